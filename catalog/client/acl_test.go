@@ -8,7 +8,7 @@ import (
 	"muster/catalog/httpapi"
 )
 
-// TestACL goes through the life of a token with a client, as the command line does.
+// TestACL follows a token through its life cycle, as the command line does.
 func TestACL(t *testing.T) {
 	set := map[string]string{}
 	a := newAgent(t, func(d *httpapi.Deps) {

@@ -10,7 +10,6 @@ import (
 	"muster/catalog/command"
 )
 
-// The client and the server understand each other.
 func TestAgainstServerKeys(t *testing.T) {
 	c, ctx := newAgent(t, nil).client(), t.Context()
 	if _, err := c.Key(ctx, "none", Query{}); !IsNotFound(err) {

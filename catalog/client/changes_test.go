@@ -17,11 +17,11 @@ import (
 	"muster/catalog/command"
 )
 
-// errEnough ends a stream that has told what a test wants to know.
+// errEnough ends a stream once the test has seen what it needs.
 var errEnough = errors.New("enough")
 
-// followed has what a stream tells written down until a message makes it enough.
-func followed(t *testing.T, c *Client, since Place, enough func(Change) bool) (told []string, err error) {
+// followUntil records a stream's messages until enough returns true.
+func followUntil(t *testing.T, c *Client, since Place, enough func(Change) bool) (messages []string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -30,34 +30,34 @@ func followed(t *testing.T, c *Client, since Place, enough func(Change) bool) (t
 		if m.Change != nil {
 			line += fmt.Sprintf(" n%d s%d c%d g%d", len(m.Change.Nodes), len(m.Change.Services), len(m.Change.Checks), len(m.Change.Gone))
 		}
-		told = append(told, line)
+		messages = append(messages, line)
 		if enough(m) {
 			return errEnough
 		}
 		return nil
 	})
-	return told, err
+	return messages, err
 }
 
 func TestFollowsChanges(t *testing.T) {
 	a := newAgent(t, nil)
 	a.apply(register("n1", "web", catalog.Passing), register("n2", "web", catalog.Passing))
-	told, err := followed(t, a.client(), Place{}, func(m Change) bool {
+	messages, err := followUntil(t, a.client(), Place{}, func(m Change) bool {
 		if m.Event == "begin" {
 			a.apply(register("n9", "db", catalog.Passing))
 		}
 		return m.Event == "change"
 	})
-	if want := []string{"begin 2", "change 3 n1 s1 c1 g0"}; !errors.Is(err, errEnough) || !slices.Equal(told, want) {
-		t.Errorf("%q, %v; want %q", told, err, want)
+	if want := []string{"begin 2", "change 3 n1 s1 c1 g0"}; !errors.Is(err, errEnough) || !slices.Equal(messages, want) {
+		t.Errorf("%q, %v; want %q", messages, err, want)
 	}
-	// Taken up again, it says at once that it is there, and goes on.
-	told, err = followed(t, a.client(), Place{Index: 2}, func(m Change) bool { return m.Event != "" })
-	if want := []string{" 0", "change 3 n1 s1 c1 g0"}; !errors.Is(err, errEnough) || !slices.Equal(told, want) {
-		t.Errorf("%q, %v; want %q", told, err, want)
+	// A resumed stream sends a heartbeat at once, and then continues.
+	messages, err = followUntil(t, a.client(), Place{Index: 2}, func(m Change) bool { return m.Event != "" })
+	if want := []string{" 0", "change 3 n1 s1 c1 g0"}; !errors.Is(err, errEnough) || !slices.Equal(messages, want) {
+		t.Errorf("%q, %v; want %q", messages, err, want)
 	}
-	if told, _ := followed(t, a.client(), Place{Index: 40}, func(m Change) bool { return m.Event != "" }); !slices.Contains(told, "reset 3") {
-		t.Errorf("of an index to come: %q", told)
+	if messages, _ := followUntil(t, a.client(), Place{Index: 40}, func(m Change) bool { return m.Event != "" }); !slices.Contains(messages, "reset 3") {
+		t.Errorf("of an index to come: %q", messages)
 	}
 	nodes, err := a.client().NodeInfos(t.Context(), Query{Filter: `Node == "n9"`})
 	if err != nil || len(nodes) != 1 || len(nodes[0].Services) != 1 || len(nodes[0].Checks) != 1 {
@@ -65,14 +65,14 @@ func TestFollowsChanges(t *testing.T) {
 	}
 }
 
-// TestChangesOfAnotherCatalog: an index says nothing in the history of another catalog, also when it is not ahead of it.
+// An index from another history cannot be resumed, even if it is not ahead of the catalog.
 func TestChangesOfAnotherCatalog(t *testing.T) {
 	a := newAgent(t, nil)
 	a.apply(register("n1", "web", catalog.Passing), register("n2", "web", catalog.Passing))
 	ours, other := catalog.Lineage{1}, catalog.Lineage{2}
 	a.apply(&command.SetLineage{Lineage: ours})
 	var at Place
-	_, _ = followed(t, a.client(), Place{}, func(m Change) bool { at = m.At; return true })
+	_, _ = followUntil(t, a.client(), Place{}, func(m Change) bool { at = m.At; return true })
 	if at.Lineage != ours.String() {
 		t.Errorf("begins at %+v", at)
 	}
@@ -81,7 +81,7 @@ func TestChangesOfAnotherCatalog(t *testing.T) {
 		{ours.String(), "change"}, {"", "change"}, {other.String(), "reset"},
 	} {
 		var got Change
-		_, _ = followed(t, a.client(), Place{at.Index, tt.lineage}, func(m Change) bool { got = m; return m.Event != "" })
+		_, _ = followUntil(t, a.client(), Place{at.Index, tt.lineage}, func(m Change) bool { got = m; return m.Event != "" })
 		if got.Event != tt.want || got.At.Lineage != ours.String() {
 			t.Errorf("with lineage %q: %+v", tt.lineage, got)
 		}
@@ -96,7 +96,7 @@ func TestBrokenStreams(t *testing.T) {
 	} {
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		c := clientOf(t, Config{Addr: srv.URL})
-		if _, err := followed(t, c, Place{}, func(Change) bool { return false }); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := followUntil(t, c, Place{}, func(Change) bool { return false }); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", body, err, want)
 		}
 		c.Close()
@@ -104,16 +104,16 @@ func TestBrokenStreams(t *testing.T) {
 	}
 	gone := newAgent(t, nil)
 	_ = gone.Close()
-	_, err := followed(t, gone.client(), Place{}, func(Change) bool { return false })
+	_, err := followUntil(t, gone.client(), Place{}, func(Change) bool { return false })
 	if _, unreachable := errors.AsType[*UnreachableError](err); !unreachable {
 		t.Errorf("nobody there: %v", err)
 	}
 }
 
-// mute answers with a stream of which nothing more comes, as a host that lost power.
-type mute struct{}
+// silentStream responds with a stream that then stays silent, like a host that has lost power.
+type silentStream struct{}
 
-func (mute) RoundTrip(r *http.Request) (*http.Response, error) {
+func (silentStream) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, lost := io.Pipe()
 	go func() {
 		_, _ = io.WriteString(lost, ":\n\n")
@@ -123,13 +123,13 @@ func (mute) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: 200, Body: body, Request: r}, nil
 }
 
-func TestGivesSilentStreamsUp(t *testing.T) {
+func TestSilentStreamFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.http.Transport = mute{}
+		c.http.Transport = silentStream{}
 		start, heard := time.Now(), 0
 		err = c.Changes(t.Context(), Place{Index: 7}, func(Change) error { heard++; time.Sleep(2 * maxSilence); return nil })
 		if !errors.Is(err, errSilence) || heard != 1 || time.Since(start) != 3*maxSilence {

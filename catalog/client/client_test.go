@@ -65,7 +65,7 @@ func TestEscape(t *testing.T) {
 	}
 }
 
-// Keys arrive as they were meant, past the path cleaning of net/http.
+// Keys arrive unchanged, despite the path cleaning of net/http.
 func TestKeysArriveWhole(t *testing.T) {
 	var got string
 	mux := http.NewServeMux()
@@ -127,7 +127,7 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-func TestGivesUp(t *testing.T) {
+func TestTimeoutAndCancel(t *testing.T) {
 	release := make(chan struct{})
 	hang := func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -170,7 +170,7 @@ func TestOverUnixSocketWithToken(t *testing.T) {
 	}
 }
 
-// Each method asks what the API documents and reads what it answers.
+// Each method sends the documented request and decodes the response.
 func TestRequests(t *testing.T) {
 	var asked, body string
 	answer := ""

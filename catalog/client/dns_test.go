@@ -7,7 +7,7 @@ import (
 	"muster/catalog/httpapi"
 )
 
-// echo is a DNS server that tells what it was asked.
+// echo is an Explainer that returns the question.
 type echo struct{}
 
 func (echo) Explain(name, qtype string, tcp bool) (api.Explanation, error) {

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience is how long tests wait for something that must happen. Only failures take that long.
 const patience = 20 * time.Second
 
-// agent is the HTTP API of an agent, with a real state behind it.
+// agent is an agent's HTTP API, backed by a real state.
 type agent struct {
 	*httpapi.Server
 	t     *testing.T
@@ -31,7 +31,7 @@ type agent struct {
 	index atomic.Uint64
 }
 
-// newAgent serves the API on loopback. adjust may change what it is made of.
+// newAgent serves the API on loopback. adjust may change its dependencies.
 func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 	t.Helper()
 	a := &agent{t: t, state: state.New()}
@@ -57,7 +57,7 @@ func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 	return a
 }
 
-// Apply implements httpapi.Consensus. Each command is committed at once, at an index of its own.
+// Apply commits each command at once, at its own index.
 func (a *agent) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return a.state.Apply(a.index.Add(1), c)
 }
@@ -83,7 +83,7 @@ func (a *agent) apply(commands ...command.Command) {
 	}
 }
 
-// register is a command that adds an instance with a check. The service's name is the id of both.
+// register returns a command that adds an instance with a check. Both have the service's name as their ID.
 func register(node, service string, status catalog.Status) *command.Register {
 	return &command.Register{
 		Node:     catalog.Node{Name: node, Address: "10.0.0.1"},
@@ -109,7 +109,7 @@ func clientOf(t *testing.T, cfg Config) *Client {
 	return c
 }
 
-// clientTo starts a server with a handler and returns a client of it.
+// clientTo starts a server with the handler and returns a client for it.
 func clientTo(t *testing.T, h http.HandlerFunc, adjust func(*Config)) *Client {
 	t.Helper()
 	srv := httptest.NewServer(h)

@@ -8,7 +8,7 @@ import (
 	"muster/catalog/command"
 )
 
-// A session that the client makes locks keys, and deletes them when it ends.
+// A session locks keys, and deletes them when it ends.
 func TestSession(t *testing.T) {
 	a := newAgent(t, nil)
 	a.apply(&command.Register{

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Answers come as they are, with their header, and no more of them than was asked for.
+// Raw returns the headers and the body, up to the limit.
 func TestRaw(t *testing.T) {
 	c := clientTo(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/x" {
@@ -74,7 +74,7 @@ func TestBlocking(t *testing.T) {
 	}
 }
 
-// A client may ask a handler of its own process, blocking reads included.
+// A client can call a handler in its own process, also with blocking reads.
 func TestVia(t *testing.T) {
 	c := clientOf(t, Config{Via: newAgent(t, nil).Passed()})
 	if ok, err := c.SetKey(t.Context(), "a", []byte("1"), 0, Write{}); err != nil || !ok {

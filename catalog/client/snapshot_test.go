@@ -68,7 +68,7 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// A stream that is cut, or stands still, is a failure and no snapshot.
+// A snapshot stream that is cut off or stalls must fail.
 func TestSnapshotStreamsThatFail(t *testing.T) {
 	silent := make(chan struct{})
 	c := clientTo(t, func(w http.ResponseWriter, r *http.Request) {

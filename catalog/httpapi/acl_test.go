@@ -16,12 +16,13 @@ import (
 	"muster/catalog/command"
 )
 
-// aclFixture is a server with ACLs on, and tokens by name: "manager" may do everything, "reader" has acl:read, "nobody" nothing.
+// aclFixture is a server with ACLs enabled and named tokens: "manager" may do everything, "reader" has acl:read, and
+// "nobody" has nothing.
 type aclFixture struct {
 	*fixture
 	config    acl.Config
 	tokens    map[string]acl.Token
-	set       map[string]string // tokens of the agent, as they were set over HTTP
+	set       map[string]string // the agent's tokens, as set over HTTP
 	resetFile string
 }
 
@@ -43,8 +44,8 @@ func (a *aclFixture) aclDeps() *ACL {
 	}
 }
 
-// by sends a request with the token of a name, "" being none.
-func (a *aclFixture) by(who, method, path, body string) response {
+// as sends a request with the named token. An unknown name is sent as the secret itself, and "" sends none.
+func (a *aclFixture) as(who, method, path, body string) response {
 	a.t.Helper()
 	secret := who
 	if token, known := a.tokens[who]; known {
@@ -53,10 +54,10 @@ func (a *aclFixture) by(who, method, path, body string) response {
 	return a.do(method, path, body, "X-Consul-Token: "+secret)
 }
 
-// make sends a request of the manager that succeeds, and decodes the answer.
-func (a *aclFixture) make(method, path, body string, into any) {
+// manage sends a request as "manager", expects success, and decodes the response.
+func (a *aclFixture) manage(method, path, body string, into any) {
 	a.t.Helper()
-	r := a.by("manager", method, path, body)
+	r := a.as("manager", method, path, body)
 	if r.status != 200 {
 		a.t.Fatalf("%s %s %s: %d %s", method, path, body, r.status, r.body)
 	}
@@ -65,25 +66,25 @@ func (a *aclFixture) make(method, path, body string, into any) {
 	}
 }
 
-// populate makes the tokens.
+// populate creates the tokens.
 func (a *aclFixture) populate() *aclFixture {
 	a.t.Helper()
 	var manager, reader, nobody acl.Token
-	a.make("PUT", "/v1/acl/bootstrap", "", &manager)
+	a.manage("PUT", "/v1/acl/bootstrap", "", &manager)
 	a.tokens["manager"] = manager
 	var policy acl.Policy
-	a.make("PUT", "/v1/acl/policy", `{"Name": "reader", "Rules": "acl = \"read\""}`, &policy)
-	a.make("PUT", "/v1/acl/token", `{"Description": "reads", "Policies": [{"Name": "reader"}]}`, &reader)
-	a.make("PUT", "/v1/acl/token", `{}`, &nobody)
+	a.manage("PUT", "/v1/acl/policy", `{"Name": "reader", "Rules": "acl = \"read\""}`, &policy)
+	a.manage("PUT", "/v1/acl/token", `{"Description": "reads", "Policies": [{"Name": "reader"}]}`, &reader)
+	a.manage("PUT", "/v1/acl/token", `{}`, &nobody)
 	a.tokens["reader"], a.tokens["nobody"] = reader, nobody
 	return a
 }
 
-// TestACLRoutesAsk walks the table: a route that takes a permission serves nobody without it.
-func TestACLRoutesAsk(t *testing.T) {
+// Every ACL route that requires a permission denies callers without it.
+func TestACLRoutesRequirePermission(t *testing.T) {
 	a := newACLFixture(t).populate()
 	before := a.consensus.applied()
-	open := map[string]string{ // routes that take less than acl:read
+	open := map[string]string{ // routes that do not require acl:read or acl:write
 		"PUT /v1/acl/bootstrap": "nothing", "GET /v1/acl/replication": "nothing", "GET /v1/acl/token/self": "a token", "/v1/acl/{path}": "nothing", "PUT /v1/agent/token/{kind}": "agent:write",
 	}
 	checked := 0
@@ -102,7 +103,7 @@ func TestACLRoutesAsk(t *testing.T) {
 				"reader": "Permission denied: token with AccessorID '" + a.tokens["reader"].AccessorID + "' lacks permission 'acl:write'",
 				"wrong":  "ACL not found",
 			} {
-				r := a.by(who, method, path, "{}")
+				r := a.as(who, method, path, "{}")
 				if who == "reader" && !writes {
 					if r.status == 403 && r.body != "token does not exist: ACL not found" {
 						t.Errorf("%s %s as %s: %d %s", method, path, who, r.status, r.body)
@@ -118,7 +119,7 @@ func TestACLRoutesAsk(t *testing.T) {
 	}
 }
 
-// TestACLTexts: what clients match.
+// Clients match these statuses and texts.
 func TestACLTexts(t *testing.T) {
 	a := newACLFixture(t).populate()
 	const none = "10000000-0000-4000-8000-000000000009"
@@ -153,7 +154,7 @@ func TestACLTexts(t *testing.T) {
 		{"", "GET", "replication", "", 200, `{"Enabled":false,"Running":false,`},
 		{"manager", "POST", "token", "", 405, `method "POST" is not allowed here, only PUT`},
 	} {
-		if r := a.by(tt.who, tt.method, "/v1/acl/"+tt.path, tt.body); r.status != tt.status || !strings.HasPrefix(r.body, tt.want) {
+		if r := a.as(tt.who, tt.method, "/v1/acl/"+tt.path, tt.body); r.status != tt.status || !strings.HasPrefix(r.body, tt.want) {
 			t.Errorf("%s %s %s: %d %s\nwant %d %s", tt.method, tt.path, tt.body, r.status, r.body, tt.status, tt.want)
 		}
 	}
@@ -164,13 +165,13 @@ func TestACLTexts(t *testing.T) {
 	}
 }
 
-// TestSecretsAreHidden: with acl:read one sees all tokens, and no secret but one's own.
+// acl:read shows all tokens, but no secret except the caller's own.
 func TestSecretsAreHidden(t *testing.T) {
 	a := newACLFixture(t).populate()
 	reader, nobody := a.tokens["reader"], a.tokens["nobody"]
 	for _, tt := range []struct {
 		who, path string
-		secrets   []string // in the order of the answer
+		secrets   []string // in the order of the response
 	}{
 		{"nobody", "token/self", []string{nobody.SecretID}},
 		{"reader", "token/" + nobody.AccessorID, []string{"<hidden>"}},
@@ -180,7 +181,7 @@ func TestSecretsAreHidden(t *testing.T) {
 		{"manager", "tokens?policy=" + reader.Policies[0].ID, []string{reader.SecretID}},
 		{"manager", "token/" + acl.AnonymousID, []string{"anonymous"}},
 	} {
-		r := a.by(tt.who, "GET", "/v1/acl/"+tt.path, "")
+		r := a.as(tt.who, "GET", "/v1/acl/"+tt.path, "")
 		var got []string
 		for _, m := range regexp.MustCompile(`"SecretID":"([^"]*)"`).FindAllStringSubmatch(r.body, -1) {
 			got = append(got, strings.NewReplacer(`\u003c`, "<", `\u003e`, ">").Replace(m[1]))
@@ -189,18 +190,18 @@ func TestSecretsAreHidden(t *testing.T) {
 			t.Errorf("%s as %s: %d, secrets %q, want %q\n%s", tt.path, tt.who, r.status, got, tt.secrets, r.body)
 		}
 	}
-	if list := a.by("reader", "GET", "/v1/acl/tokens", "").body; strings.Count(list, "hidden") != 3 || strings.Contains(list, a.tokens["manager"].SecretID) {
+	if list := a.as("reader", "GET", "/v1/acl/tokens", "").body; strings.Count(list, "hidden") != 3 || strings.Contains(list, a.tokens["manager"].SecretID) {
 		t.Errorf("the list is %s", list)
 	}
 }
 
-// TestTokenLife changes rows as clients do, which send back what they have read.
-func TestTokenLife(t *testing.T) {
+// Clients update a row by sending back what they have read.
+func TestTokenLifeCycle(t *testing.T) {
 	a := newACLFixture(t).populate()
 	var role acl.Role
-	a.make("PUT", "/v1/acl/role", `{"Name": "ops", "Policies": [{"Name": "reader"}], "ServiceIdentities": [{"ServiceName": "web"}]}`, &role)
+	a.manage("PUT", "/v1/acl/role", `{"Name": "ops", "Policies": [{"Name": "reader"}], "ServiceIdentities": [{"ServiceName": "web"}]}`, &role)
 	var token, clone acl.Token
-	a.make("PUT", "/v1/acl/token", `{"Description": "one", "Roles": [{"Name": "ops"}], "ExpirationTTL": "1h"}`, &token)
+	a.manage("PUT", "/v1/acl/token", `{"Description": "one", "Roles": [{"Name": "ops"}], "ExpirationTTL": "1h"}`, &token)
 	if token.Roles[0] != (acl.Link{ID: role.ID, Name: "ops"}) || token.ExpirationTime == nil || token.SecretID == "" || token.CreateIndex == 0 {
 		t.Errorf("made %#v", token)
 	}
@@ -208,48 +209,48 @@ func TestTokenLife(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.make("PUT", "/v1/acl/token/"+token.AccessorID, strings.Replace(string(again), "one", "two", 1), &token)
-	a.make("PUT", "/v1/acl/token/"+token.AccessorID+"/clone", `{"Description": "three"}`, &clone)
+	a.manage("PUT", "/v1/acl/token/"+token.AccessorID, strings.Replace(string(again), "one", "two", 1), &token)
+	a.manage("PUT", "/v1/acl/token/"+token.AccessorID+"/clone", `{"Description": "three"}`, &clone)
 	if token.Description != "two" || clone.Description != "three" || clone.SecretID == token.SecretID || clone.Roles[0].ID != role.ID {
 		t.Errorf("updated %#v\ncloned %#v", token, clone)
 	}
 	a.tokens["clone"] = clone
-	if r := a.by("clone", "GET", "/v1/acl/roles", ""); r.status != 200 || !strings.Contains(r.body, `"Name":"ops"`) {
+	if r := a.as("clone", "GET", "/v1/acl/roles", ""); r.status != 200 || !strings.Contains(r.body, `"Name":"ops"`) {
 		t.Errorf("the clone may not read: %d %s", r.status, r.body)
 	}
-	a.make("PUT", "/v1/acl/role/"+role.ID, `{"Name": "ops2"}`, &role)
-	if r := a.by("clone", "GET", "/v1/acl/roles", ""); r.status != 403 {
+	a.manage("PUT", "/v1/acl/role/"+role.ID, `{"Name": "ops2"}`, &role)
+	if r := a.as("clone", "GET", "/v1/acl/roles", ""); r.status != 403 {
 		t.Errorf("a role without policies still grants: %d %s", r.status, r.body)
 	}
 	for _, path := range []string{"token/" + clone.AccessorID, "role/" + role.ID, "policy/" + a.tokens["reader"].Policies[0].ID} {
-		if r := a.by("manager", "DELETE", "/v1/acl/"+path, ""); r.status != 200 || r.body != "true" {
+		if r := a.as("manager", "DELETE", "/v1/acl/"+path, ""); r.status != 200 || r.body != "true" {
 			t.Errorf("DELETE %s: %d %s", path, r.status, r.body)
 		}
 	}
-	if r := a.by("clone", "GET", "/v1/acl/token/self", ""); r.status != 403 || r.body != "ACL not found" {
+	if r := a.as("clone", "GET", "/v1/acl/token/self", ""); r.status != 403 || r.body != "ACL not found" {
 		t.Errorf("a deleted token: %d %s", r.status, r.body)
 	}
 	var tokens []acl.Token
-	a.make("GET", "/v1/acl/tokens?role="+role.ID, "", &tokens)
+	a.manage("GET", "/v1/acl/tokens?role="+role.ID, "", &tokens)
 	if len(tokens) > 0 {
 		t.Errorf("tokens keep a role that is gone: %+v", tokens)
 	}
 	var preview acl.Policy
-	a.make("POST", "/v1/acl/templated-policy/preview/builtin/node", `{"Name": "n1"}`, &preview)
+	a.manage("POST", "/v1/acl/templated-policy/preview/builtin/node", `{"Name": "n1"}`, &preview)
 	if !strings.Contains(preview.Rules, `node "n1"`) {
 		t.Errorf("preview %+v", preview)
 	}
 	var policies []acl.Policy
-	a.make("GET", "/v1/acl/policies", "", &policies)
+	a.manage("GET", "/v1/acl/policies", "", &policies)
 	if len(policies) != 2 || policies[0].Name != "global-management" || policies[0].Rules != "" {
 		t.Errorf("policies %+v", policies)
 	}
 }
 
-// TestBootstrapAgain: the operator allows it by a file with the index from the refusal.
+// An operator allows another bootstrap by writing the reset index to a file.
 func TestBootstrapAgain(t *testing.T) {
 	a := newACLFixture(t)
-	if r := a.by("wrong", "GET", "/v1/acl/tokens", ""); r.status != 403 || !strings.HasPrefix(r.body, "ACL system must be bootstrapped") {
+	if r := a.as("wrong", "GET", "/v1/acl/tokens", ""); r.status != 403 || !strings.HasPrefix(r.body, "ACL system must be bootstrapped") {
 		t.Errorf("before the bootstrap: %d %s", r.status, r.body)
 	}
 	a.populate()
@@ -269,7 +270,7 @@ func TestBootstrapAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if r := a.by("", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "5ec4e700-0000-4000-8000-000000000001"}`); r.status != tt.status || !strings.Contains(r.body, tt.want) {
+		if r := a.as("", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "5ec4e700-0000-4000-8000-000000000001"}`); r.status != tt.status || !strings.Contains(r.body, tt.want) {
 			t.Errorf("with %q in the file: %d %s", tt.file, r.status, r.body)
 		}
 	}
@@ -278,20 +279,20 @@ func TestBootstrapAgain(t *testing.T) {
 	}
 }
 
-// TestACLDuringUpgrade: a command that older servers cannot read does not get into the log.
+// A command that older servers cannot read must not reach the log.
 func TestACLDuringUpgrade(t *testing.T) {
 	a := &aclFixture{config: acl.DefaultConfig()}
 	a.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL = a.aclDeps() })
-	r := a.by("", "PUT", "/v1/acl/bootstrap", "")
+	r := a.as("", "PUT", "/v1/acl/bootstrap", "")
 	if r.status != 500 || !strings.Contains(r.body, `upgrade ["n7"]`) || a.consensus.applied() != 0 {
 		t.Errorf("%d %s, %d commands", r.status, r.body, a.consensus.applied())
 	}
 }
 
-// TestWaitForTokens: a blocking read returns when a token comes, and ends when its own is deleted.
+// A blocking read returns when a token is created, and fails when its own token is deleted.
 func TestWaitForTokens(t *testing.T) {
 	a := newACLFixture(t).populate()
-	list := a.by("reader", "GET", "/v1/acl/tokens", "")
+	list := a.as("reader", "GET", "/v1/acl/tokens", "")
 	wait := func(index string) <-chan response {
 		done := make(chan response, 1)
 		go func() {
@@ -305,13 +306,13 @@ func TestWaitForTokens(t *testing.T) {
 	}
 	next := wait(list.index())
 	var token acl.Token
-	a.make("PUT", "/v1/acl/token", `{}`, &token)
+	a.manage("PUT", "/v1/acl/token", `{}`, &token)
 	r := <-next
 	if r.status != 200 || !strings.Contains(r.body, token.AccessorID) || r.header.Get("X-Consul-Default-ACL-Policy") != "deny" {
 		t.Errorf("%d %s", r.status, r.body)
 	}
 	next = wait(r.index())
-	if r := a.by("manager", "DELETE", "/v1/acl/token/"+a.tokens["reader"].AccessorID, ""); r.status != 200 {
+	if r := a.as("manager", "DELETE", "/v1/acl/token/"+a.tokens["reader"].AccessorID, ""); r.status != 200 {
 		t.Fatal(r.body)
 	}
 	if r := <-next; r.status != 403 || r.body != "ACL not found" {
@@ -319,11 +320,11 @@ func TestWaitForTokens(t *testing.T) {
 	}
 }
 
-// TestACLThroughClient: a client agent holds no secrets and passes requests on, with its own default token if they have none.
+// A client agent holds no secrets. It forwards requests, and adds its own default token if they have none.
 func TestACLThroughClient(t *testing.T) {
 	a := newACLFixture(t).populate()
 	manager := a.tokens["manager"]
-	a.config.Tokens.Default = acl.Secret(manager.SecretID) // of the server: of no use to who asks the client
+	a.config.Tokens.Default = acl.Secret(manager.SecretID) // the server's default token must not apply to forwarded requests
 	client := &aclFixture{config: acl.DefaultConfig(), tokens: a.tokens, set: map[string]string{}}
 	client.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL, d.Elsewhere = client.aclDeps(), proxyTo(a.fixture) })
 	for _, tt := range []struct {
@@ -337,21 +338,21 @@ func TestACLThroughClient(t *testing.T) {
 		{"reader", "nobody", "token/self", 200, a.tokens["nobody"].AccessorID},
 	} {
 		client.config.Tokens.Default = acl.Secret(a.tokens[tt.own].SecretID)
-		if r := client.by(tt.who, "GET", "/v1/acl/"+tt.path, ""); r.status != tt.status || !strings.Contains(r.body, tt.want) {
+		if r := client.as(tt.who, "GET", "/v1/acl/"+tt.path, ""); r.status != tt.status || !strings.Contains(r.body, tt.want) {
 			t.Errorf("%s as %q through an agent with the token %q: %d %s", tt.path, tt.who, tt.own, r.status, r.body)
 		}
 	}
-	if r := client.by("manager", "PUT", "/v1/acl/policy", `{"Name": "made"}`); r.status != 200 || client.consensus.applied() != 0 {
+	if r := client.as("manager", "PUT", "/v1/acl/policy", `{"Name": "made"}`); r.status != 200 || client.consensus.applied() != 0 {
 		t.Errorf("a policy made through a client: %d %s, %d commands of its own", r.status, r.body, client.consensus.applied())
 	}
 }
 
 func TestSetAgentToken(t *testing.T) {
 	a := newACLFixture(t).populate()
-	if r := a.by("reader", "PUT", "/v1/agent/token/dns", `{"Token": "t"}`); r.status != 403 || !strings.Contains(r.body, `lacks permission 'agent:write' on "n1"`) {
+	if r := a.as("reader", "PUT", "/v1/agent/token/dns", `{"Token": "t"}`); r.status != 403 || !strings.Contains(r.body, `lacks permission 'agent:write' on "n1"`) {
 		t.Errorf("%d %s", r.status, r.body)
 	}
-	if r := a.by("manager", "PUT", "/v1/agent/token/dns", `{"Token": "t"}`); r.status != 200 || fmt.Sprint(a.set) != "map[dns:t]" {
+	if r := a.as("manager", "PUT", "/v1/agent/token/dns", `{"Token": "t"}`); r.status != 200 || fmt.Sprint(a.set) != "map[dns:t]" {
 		t.Errorf("%d %s, %v", r.status, r.body, a.set)
 	}
 }
@@ -392,9 +393,9 @@ func TestBootstrapStaysInItsDatacenter(t *testing.T) {
 func TestAuthorize(t *testing.T) {
 	a := newACLFixture(t).populate()
 	var policy acl.Policy
-	a.make("PUT", "/v1/acl/policy", `{"Name": "shop", "Rules": "key_prefix \"shop/\" { policy = \"read\" } key \"shop/a\" { policy = \"write\" }"}`, &policy)
+	a.manage("PUT", "/v1/acl/policy", `{"Name": "shop", "Rules": "key_prefix \"shop/\" { policy = \"read\" } key \"shop/a\" { policy = \"write\" }"}`, &policy)
 	var shop acl.Token
-	a.make("PUT", "/v1/acl/token", `{"Policies": [{"Name": "shop"}]}`, &shop)
+	a.manage("PUT", "/v1/acl/token", `{"Policies": [{"Name": "shop"}]}`, &shop)
 	a.tokens["shop"] = shop
 	for _, c := range []struct {
 		who, question string
@@ -408,16 +409,16 @@ func TestAuthorize(t *testing.T) {
 		{"", `"Resource":"key","Access":"read","Segment":"shop/a"`, false},
 	} {
 		want := fmt.Sprintf(`[{%s,"Allow":%v}]`, c.question, c.allow)
-		if r := a.by(c.who, "POST", "/v1/internal/acl/authorize", "[{"+c.question+"}]"); r.status != 200 || r.body != want {
+		if r := a.as(c.who, "POST", "/v1/internal/acl/authorize", "[{"+c.question+"}]"); r.status != 200 || r.body != want {
 			t.Errorf("%s: %d %s, want %s", c.who, r.status, r.body, want)
 		}
 	}
 	for body, status := range map[string]int{`[]`: 200, `[{"Resource":"kee","Access":"read"}]`: 400, `[{"Resource":"key","Access":"deny"}]`: 400, `{`: 400} {
-		if r := a.by("shop", "POST", "/v1/internal/acl/authorize", body); r.status != status {
+		if r := a.as("shop", "POST", "/v1/internal/acl/authorize", body); r.status != status {
 			t.Errorf("%s: %d %s, want %d", body, r.status, r.body, status)
 		}
 	}
-	if r := a.by("wrong", "POST", "/v1/internal/acl/authorize", "[]"); r.status != 403 {
+	if r := a.as("wrong", "POST", "/v1/internal/acl/authorize", "[]"); r.status != 403 {
 		t.Errorf("a wrong token: %d %s", r.status, r.body)
 	}
 }

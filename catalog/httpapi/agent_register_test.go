@@ -8,8 +8,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// TestAgentWrites: what each request tells the agent. An empty told means that
-// nothing may reach it; line is then what the client is told.
+// Each request must make the expected call to the agent. If calls is nil, the request must not reach the agent.
 func TestAgentWrites(t *testing.T) {
 	f, a := newAgentFixture(t)
 	const (
@@ -20,7 +19,7 @@ func TestAgentWrites(t *testing.T) {
 	for _, c := range []struct {
 		path, body string
 		status     int
-		line       string // part of the answer's body
+		line       string // part of the response body
 		told       []string
 	}{
 		{service, `{"Name":"web","port":80,"tags":["a"],"check":{"http":"http://x","interval":"10s"}}`, 200, "", []string{"Name:web", "Port:80", "Tags:[a]", "Interval:10s", "} false"}},
@@ -28,7 +27,7 @@ func TestAgentWrites(t *testing.T) {
 		{service + "?replace-existing-checks=false", `{"Name":"web"}`, 200, "", []string{"} false"}},
 		{service, `{"ID":"a","Name":"web","Checks":[{"CheckID":"c","TTL":"1m","DeregisterCriticalServiceAfter":"90m"}]}`, 200, "", []string{"ID:c", "TTL:1m0s", "DeregisterCriticalServiceAfter:1h30m0s"}},
 		{service, `{"Name":"web","Connect":{"Native":false},"Proxy":{"Mode":""},"Kind":"","Check":{"GRPC":"","TTL":"1s","UDP":null}}`, 200, "", []string{"Name:web", "TTL:1s"}},
-		{service, `{"Name":"web","DNS":{"Priority":70000}}`, 200, "", []string{"DNS:0x"}}, // the agent judges
+		{service, `{"Name":"web","DNS":{"Priority":70000}}`, 200, "", []string{"DNS:0x"}}, // validated by the agent, not here
 		{service, `{"Name":"web","DNS":{"TTL":"soon"}}`, 400, "dns.ttl", nil},
 		{service, `{"Name":"web","Token":"x","Whatever":{"a":1}}`, 200, "", []string{"Name:web"}},
 		{check, `{"Name":"c","script_args":["/bin/true"],"Interval":1000000000,"service_id":"web"}`, 200, "", []string{"Name:c", "Args:[/bin/true]", "Interval:1s", "ServiceID:web"}},
@@ -46,12 +45,12 @@ func TestAgentWrites(t *testing.T) {
 		{service, `{"Name":"web","Check":{"Interval":"soon"}}`, 400, "check.interval", nil},
 		{service + "?replace-existing-checks=perhaps", `{"Name":"web"}`, 400, "replace-existing-checks", nil},
 		{check, `{"Name":"c","DNS":"x:53","DNSName":"a.b","dns_type":"MX","DNSRecords":["10 c"],"Interval":"1s"}`, 200, "", []string{"DNS:x:53", "DNSName:a.b", "DNSType:MX", "DNSRecords:[10 c]"}},
-		{check, `{"Name":"c","ICMP":"x","Interval":"1s","PidFile":"/p","Hold":true}`, 200, "", []string{"ICMP:x", "PidFile:/p", "Hold:true"}}, // the agent judges
+		{check, `{"Name":"c","ICMP":"x","Interval":"1s","PidFile":"/p","Hold":true}`, 200, "", []string{"ICMP:x", "PidFile:/p", "Hold:true"}}, // validated by the agent, not here
 		{check, `{"Name":"c","HTTP":"http://x","ExpectStatus":"200,401","expect_body":"ok","HTTP2":true}`, 200, "", []string{"ExpectStatus:200,401", "ExpectBody:ok", "HTTP2:true"}},
 		{check, `{"Name":"c","File":"/f","MaxAge":"1h","TLSCAFile":"/ca"}`, 200, "", []string{"File:/f", "MaxAge:1h0m0s", "TLSCAFile:/ca"}},
 		{check, `{"Name":"c","TCP":"host"}`, 200, "", []string{"foreign tcp"}},
 		{check, `{"Name":"c","H2PING":"x:1"}`, 200, "", []string{"foreign h2ping"}},
-		{check, `{"Name":"c","Connect":{"a":1},"TTL":"1s"}`, 200, "", []string{"TTL:1s"}}, // no key of a check
+		{check, `{"Name":"c","Connect":{"a":1},"TTL":"1s"}`, 200, "", []string{"TTL:1s"}}, // Connect is not a key of a check
 		{check, `{"Name":"` + strings.Repeat("x", endpoint.MaxJSONBytes) + `"}`, 413, "limit", nil},
 
 		{"/v1/agent/service/deregister/web%2F1", "", 200, "", []string{"deregister web/1"}},
@@ -96,23 +95,23 @@ func TestAgentWrites(t *testing.T) {
 		{"/v1/agent/force-leave/n2?prune=maybe", "", 400, "prune", nil},
 	} {
 		r := f.do("PUT", c.path, c.body)
-		told := a.lastTold()
+		calls := a.lastCall()
 		if r.status != c.status || !strings.Contains(r.body, c.line) || c.line == "" && r.body != "" || strings.Contains(r.body, "\n") {
 			t.Errorf("%s %.100s: %d %q, want %d %q", c.path, c.body, r.status, r.body, c.status, c.line)
 		}
-		if c.told == nil && told != "" {
-			t.Errorf("%s %.100s: reached the agent: %s", c.path, c.body, told)
+		if c.told == nil && calls != "" {
+			t.Errorf("%s %.100s: reached the agent: %s", c.path, c.body, calls)
 		}
 		for _, part := range c.told {
-			if !strings.Contains(told, part) {
-				t.Errorf("%s %.100s: the agent was told %q, not %q", c.path, c.body, told, part)
+			if !strings.Contains(calls, part) {
+				t.Errorf("%s %.100s: the agent was told %q, not %q", c.path, c.body, calls, part)
 			}
 		}
 	}
 }
 
-// TestAgentRefusals: the agent's own refusals reach the client by the table of codes.
-func TestAgentRefusals(t *testing.T) {
+// The catalog codes of the agent's errors become HTTP statuses.
+func TestAgentErrors(t *testing.T) {
 	f, a := newAgentFixture(t)
 	for code, status := range map[catalog.Code]int{
 		catalog.Invalid: 400, catalog.Denied: 403, catalog.NotFound: 404, catalog.Conflict: 409, catalog.Unavailable: 500, catalog.Internal: 500,
@@ -140,7 +139,7 @@ func TestAgentMethods(t *testing.T) {
 			if _, known := rt.Methods[method]; known {
 				continue
 			}
-			// GET service/register is no service of that id: the literal path wins.
+			// GET service/register is not a lookup of the ID "register", because literal paths take precedence.
 			if r := f.do(method, path, ""); r.status != 405 || r.header.Get("Allow") == "" {
 				t.Errorf("%s %s: %d %q", method, path, r.status, r.body)
 			}
@@ -160,7 +159,7 @@ func TestAgentMethods(t *testing.T) {
 	}
 }
 
-// TestMistypedAddressIsLogged: it is registered, as in Consul, and the log says once that DNS leaves it out.
+// A mistyped address is registered, as in Consul, and logged once.
 func TestMistypedAddressIsLogged(t *testing.T) {
 	f := newFixture(t, nil)
 	for range 2 {

@@ -32,8 +32,8 @@ func TestAgentSelf(t *testing.T) {
 	}
 }
 
-// Clients that want Consul to be of some age are told what the operator says, of agents whose version is known.
-func TestToldVersion(t *testing.T) {
+// The configured Consul version replaces the version of every agent whose version is known.
+func TestConsulVersion(t *testing.T) {
 	o := &fakeOperator{health: threeServers(true)}
 	f := newFixture(t, func(c *Config, d *Deps) { c.ConsulVersion, d.Agent, d.Operator = "1.21.0", &o.fakeAgent, o })
 	for path, want := range map[string]string{
@@ -170,7 +170,7 @@ func TestAgentServiceWaits(t *testing.T) {
 		}
 		answers <- r
 	}()
-	a.set(instances, nil) // checks are no part of the service
+	a.set(instances, nil) // checks are not part of the service
 	edited := *instances[0]
 	edited.Port = 8080
 	a.set([]*catalog.Instance{&edited}, nil)
@@ -200,7 +200,7 @@ func TestAgentHealth(t *testing.T) {
 		checks []*catalog.Check
 		code   int
 		text   string
-		shows  int // checks in the JSON form
+		shows  int // number of checks in the JSON form
 	}{
 		{"id/web-1", checks[:1], 200, "passing", 1},
 		{"id/web-1", checks, 429, "warning", 2},
@@ -245,13 +245,13 @@ func TestAgentMonitor(t *testing.T) {
 				t.Errorf("%s: read %q, %v", query, got, err)
 			}
 		}
-		if a.asked() != want {
-			t.Errorf("%s: asked for %q, want %q", query, a.asked(), want)
+		if a.subscribed() != want {
+			t.Errorf("%s: asked for %q, want %q", query, a.subscribed(), want)
 		}
 		if err := res.Body.Close(); err != nil {
 			t.Error(err)
 		}
-		// The handler ends with its client; otherwise it would take the next one's lines.
+		// The handler must end when its client disconnects. Otherwise it would consume the next client's lines.
 		eventually(t, "the stream ends", func() bool { return strings.Contains(f.get("/metrics"), "muster_http_requests_in_flight 1\n") })
 	}
 	if r := f.do("HEAD", "/v1/agent/monitor", ""); r.status != http.StatusOK {
@@ -296,16 +296,16 @@ func TestMetricsStreamEndsWithTheServer(t *testing.T) {
 	}
 }
 
-func TestAgentStandings(t *testing.T) {
+func TestAgentCheckStates(t *testing.T) {
 	f, a := newAgentFixture(t)
 	now := time.Now()
 	next := now.Add(30 * time.Second)
 	a.set(nil, []*catalog.Check{
-		{ID: "gone", Status: catalog.Passing}, // deregistered while the list is made
+		{ID: "gone", Status: catalog.Passing}, // deregistered while the list is built
 		{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
 		{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
 	})
-	a.standings = map[string]catalog.CheckState{
+	a.states = map[string]catalog.CheckState{
 		"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
 		"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
 			{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
@@ -350,10 +350,10 @@ func TestAgentStandings(t *testing.T) {
 	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
 		t.Errorf("history %+v", history)
 	}
-	a.standings["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
+	a.states["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
 	for path, want := range map[string]string{
 		"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
-		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own
+		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own node
 		"/v1/agent/check/other/history?node=ext": `does not observe a check with id "other" on node "ext"`,
 	} {
 		if r := f.do("GET", path, ""); !strings.Contains(r.body, want) {
@@ -371,11 +371,11 @@ func TestAgentStandings(t *testing.T) {
 	}
 }
 
-// TestHashBlocking: reads of the agent's own registrations wait for what they show, and for that alone.
+// A read of the agent's registrations wakes only when its own result changes.
 func TestHashBlocking(t *testing.T) {
 	for _, c := range []struct {
-		path, want string // want is part of the answer after the change
-		woken      bool   // by the change of web-1's port; otherwise by that of check c1's output
+		path, want string // want is part of the response after the change
+		woken      bool   // woken by the change of web-1's port; otherwise by the change of c1's output
 	}{
 		{"/v1/agent/services", `"Port":8080`, true},
 		{"/v1/agent/services?filter=ID==%22web-1%22", `"Port":8080`, true},
@@ -421,7 +421,7 @@ func TestHashBlocking(t *testing.T) {
 	}
 }
 
-// TestHashBlockingEnds with its client, its server and its instance.
+// A read that blocks on a hash ends when the client disconnects, the instance is removed, or the server closes.
 func TestHashBlockingEnds(t *testing.T) {
 	f, a := newAgentFixture(t)
 	a.set(twoInstances())
@@ -454,7 +454,6 @@ func TestHashBlockingEnds(t *testing.T) {
 	}
 }
 
-// metricsText is what /metrics says.
 func (f *fixture) metricsText() string { return f.get("/metrics") }
 
 func TestProfiles(t *testing.T) {
@@ -492,8 +491,8 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// TestProfilesAreOff: without enable_debug there is no such path.
-func TestProfilesAreOff(t *testing.T) {
+// Without enable_debug, the profile routes do not exist.
+func TestProfilesDisabled(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof"} {
 		if r := f.do("GET", path, ""); r.status != 404 || !strings.HasPrefix(r.body, "no such endpoint") {

@@ -11,7 +11,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// TestBadRequests: each is refused with one line and changes nothing.
+// Each bad request gets a one-line error and changes nothing.
 func TestBadRequests(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
@@ -33,7 +33,7 @@ func TestBadRequests(t *testing.T) {
 		{"GET", "/v1/catalog", "", 404, noRoute},
 		{"GET", "/v1/catalog/nodes/", "", 404, noRoute},
 		{"GET", "/v1//catalog/nodes", "", 404, noRoute},
-		{"GET", "/v1/kv/../catalog/nodes", "", 404, ""}, // a key, which is not there
+		{"GET", "/v1/kv/../catalog/nodes", "", 404, ""}, // a key that does not exist
 		{"GET", "/v1/%2e%2e/v1/catalog/nodes", "", 404, noRoute},
 		{"GET", "/v1/catalog%2fnodes", "", 404, noRoute},
 		{"GET", "/v1/catalog/nodes%00", "", 404, noRoute},
@@ -169,8 +169,8 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-// TestErrorsOfTheState are those that only the state can tell.
-func TestErrorsOfTheState(t *testing.T) {
+// These errors are detected only when the command is applied.
+func TestErrorsFromState(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
 	for body, want := range map[string]struct {
@@ -223,7 +223,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// manyChecks is one check more than a session may need.
+// manyChecks returns one check more than a session may have.
 func manyChecks() string {
 	ids := make([]string, 65)
 	for i := range ids {
@@ -232,7 +232,7 @@ func manyChecks() string {
 	return strings.Join(ids, ",")
 }
 
-// An agent that answers but cannot write is ready, and says what is wrong.
+// An agent that cannot write is still ready, and reports the problem.
 func TestReadyWithAFullDisk(t *testing.T) {
 	var full error
 	f := newFixture(t, func(_ *Config, deps *Deps) { deps.Paused = func() error { return full } })
@@ -244,13 +244,13 @@ func TestReadyWithAFullDisk(t *testing.T) {
 	}
 }
 
-// TestNoScopes: a request for a namespace, partition or peer is not one for the only catalog there is.
-func TestNoScopes(t *testing.T) {
+// A request for a namespace, partition or peer must not reach the default catalog.
+func TestScopesAreRejected(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, c := range []struct{ method, path, header, says string }{
 		{"PUT", "/v1/kv/a?ns=team", "", "ns: there are no namespaces"},
 		{"GET", "/v1/kv/a?namespace=team", "", "namespace: there are no namespaces"},
-		{"GET", "/v1/kv/a?ns=default", "", "ns: there are no namespaces"}, // as Consul without them
+		{"GET", "/v1/kv/a?ns=default", "", "ns: there are no namespaces"}, // as in Consul's community edition
 		{"GET", "/v1/catalog/nodes?partition=p", "", "partition: there are no partitions"},
 		{"GET", "/v1/catalog/nodes?ap=p", "", "ap: there are no partitions"},
 		{"GET", "/v1/health/service/web?peer=east", "", "peer: there are no peers"},
@@ -275,9 +275,8 @@ func TestNoScopes(t *testing.T) {
 	}
 }
 
-// TestForeignRows: rows that belong to another part of the catalog are not taken for plain ones. What a client
-// read here and sends back is.
-func TestForeignRows(t *testing.T) {
+// Rows with a namespace, partition or peer are rejected. Empty values, as clients send them back, are accepted.
+func TestScopedRowsAreRejected(t *testing.T) {
 	f := newFixture(t, nil)
 	const node = `"Node": "n1", "Address": "10.0.0.1"`
 	for _, c := range []struct{ path, body, key string }{

@@ -22,7 +22,7 @@ type badRequest struct {
 
 func (b badRequest) String() string { return fmt.Sprintf("%s %s < %.60s", b.method, b.path, b.body) }
 
-// readBadRequests reads the table.
+// readBadRequests parses badRequests.
 func readBadRequests(t *testing.T) []badRequest {
 	t.Helper()
 	var out []badRequest
@@ -47,9 +47,9 @@ func readBadRequests(t *testing.T) []badRequest {
 	return out
 }
 
-// unharmed runs requests that must be refused and sees that none left anything behind:
-// no command for the log, no word to the agent, no goroutine.
-func unharmed(t *testing.T, f *fixture, o *fakeOperator, requests func()) {
+// expectNoEffect runs requests that must be rejected. It checks that they commit no command, make no call to the agent
+// and leak no goroutine.
+func expectNoEffect(t *testing.T, f *fixture, o *fakeOperator, requests func()) {
 	t.Helper()
 	f.client.CloseIdleConnections()
 	before, goroutines := f.consensus.applied(), runtime.NumGoroutine()
@@ -58,18 +58,18 @@ func unharmed(t *testing.T, f *fixture, o *fakeOperator, requests func()) {
 	if got := f.consensus.applied(); got != before {
 		t.Errorf("%d bad requests reached the log", got-before)
 	}
-	if told := o.lastTold(); told != "" {
-		t.Errorf("the agent was told %q", told)
+	if calls := o.lastCall(); calls != "" {
+		t.Errorf("the agent was told %q", calls)
 	}
 	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
 }
 
-// TestEveryRouteRefuses tries the rows of badRequests, of which each method of each route must have one.
-func TestEveryRouteRefuses(t *testing.T) {
-	f, o := newWholeFixture(t)
+// Every method of every route must have a row in badRequests.
+func TestBadRequestTable(t *testing.T) {
+	f, o := newFullFixture(t)
 	rows := readBadRequests(t)
 	tried := map[string]bool{}
-	unharmed(t, f, o, func() {
+	expectNoEffect(t, f, o, func() {
 		for _, b := range rows {
 			path, _, _ := strings.Cut(b.path, "?")
 			if rt, _ := f.router.Match(path); rt != nil {
@@ -93,7 +93,7 @@ func TestEveryRouteRefuses(t *testing.T) {
 	}
 }
 
-// concretePath is a path of a route.
+// concretePath returns a path that matches the route.
 func concretePath(rt endpoint.Route) string {
 	segments := strings.Split(rt.Template, "/")
 	for i, s := range segments {
@@ -104,10 +104,10 @@ func concretePath(rt endpoint.Route) string {
 	return strings.Join(segments, "/")
 }
 
-// TestAllRoutesRefuse: what no route takes.
-func TestAllRoutesRefuse(t *testing.T) {
-	f, o := newWholeFixture(t)
-	unharmed(t, f, o, func() {
+// Every route rejects unknown methods, malformed queries and oversized bodies.
+func TestAllRoutesRejectMalformedRequests(t *testing.T) {
+	f, o := newFullFixture(t)
+	expectNoEffect(t, f, o, func() {
 		for _, rt := range f.routes {
 			path := concretePath(rt)
 			for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"} {
@@ -125,7 +125,7 @@ func TestAllRoutesRefuse(t *testing.T) {
 					size = archive.MaxStateBytes + 1
 				}
 				if rt.StreamsBody && method == "GET" {
-					continue // whose body nobody reads
+					continue // its body is never read
 				}
 				status, line := f.raw(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n{", method, path, size))
 				if status != 413 || strings.ContainsAny(line, "\r\n") {
@@ -136,10 +136,10 @@ func TestAllRoutesRefuse(t *testing.T) {
 	})
 }
 
-// TestPathTricks: no other way of writing a path reaches a route, but for slashes in front of it.
+// Except for extra leading slashes, no other spelling of a path reaches its route.
 func TestPathTricks(t *testing.T) {
-	f, o := newWholeFixture(t)
-	unharmed(t, f, o, func() {
+	f, o := newFullFixture(t)
+	expectNoEffect(t, f, o, func() {
 		for _, rt := range f.routes {
 			path, ok := strings.CutPrefix(concretePath(rt), "/v1/")
 			if !ok {
@@ -151,7 +151,7 @@ func TestPathTricks(t *testing.T) {
 					"/v1%2f" + path, "/v1%00/" + path, "/v1/" + path + "/../../x%00",
 				} {
 					if strings.HasSuffix(trick, "%00") && slices.Contains([]string{"/v1/kv/{key}", "/v1/acl/{path}", "/v1/agent/token/{kind}"}, rt.Template) {
-						continue // keys are bytes, of which this is some; whatever is asked of ACLs, there are none
+						continue // these routes accept any bytes: a key may contain them, and ACL routes only return 401
 					}
 					if r := f.do(method, trick, ""); r.status != 404 && r.status != 400 && r.status != 405 || strings.ContainsAny(r.body, "\r\n") {
 						t.Errorf("%s %s: %d %s", method, trick, r.status, r.body)
@@ -162,10 +162,10 @@ func TestPathTricks(t *testing.T) {
 	})
 }
 
-// TestDeepJSON: whatever decodes JSON refuses to follow it to the bottom.
+// Every route that decodes JSON rejects deep nesting.
 func TestDeepJSON(t *testing.T) {
-	f, o := newWholeFixture(t)
-	const into = "body:1:" // begins the line of a row whose body is JSON
+	f, o := newFullFixture(t)
+	const into = "body:1:" // prefix of the errors of routes that decode JSON
 	var decoding []badRequest
 	for _, b := range readBadRequests(t) {
 		same := func(d badRequest) bool { return d.method == b.method && d.path == b.path }
@@ -176,7 +176,7 @@ func TestDeepJSON(t *testing.T) {
 	if len(decoding) < 12 {
 		t.Fatalf("only %d routes decode JSON", len(decoding))
 	}
-	unharmed(t, f, o, func() {
+	expectNoEffect(t, f, o, func() {
 		for _, b := range decoding {
 			for _, unit := range []string{`{"Node":`, `[`, `{"a":[`} {
 				if r := f.do(b.method, b.path, strings.Repeat(unit, endpoint.MaxJSONBytes/len(unit))); r.status != 400 || len(r.body) > 1000 || strings.ContainsAny(r.body, "\r\n") {
@@ -187,14 +187,10 @@ func TestDeepJSON(t *testing.T) {
 	})
 }
 
-// badRequests has for each method of each route what it refuses, a line each:
+// badRequests lists invalid requests for each method of each route, one per line: METHOD PATH [< BODY] => STATUS TEXT.
 //
-//	METHOD PATH [< BODY] => STATUS LINE
-//
-// What every route refuses alike (other methods, a malformed query, tricks with the
-// path, a body of 2 GiB) is in bad_routes_test.go. "nothing" stands for a request that
-// takes no input which could be wrong; it is answered with 200. A backquote in a LINE is
-// written as an apostrophe.
+// The status "nothing" marks a request without any input that could be invalid; it gets 200. An apostrophe in TEXT
+// stands for a backquote. The tests above cover what all routes reject alike.
 const badRequests = `
 GET /?a;b => 400 the query string is malformed
 GET /metrics => nothing

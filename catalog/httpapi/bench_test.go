@@ -20,7 +20,7 @@ import (
 	"muster/metrics"
 )
 
-// BenchmarkGetKey tells what a permission costs the read of a key. The network, which costs more than all of it, is left out.
+// BenchmarkGetKey measures the cost of authorizing a KV read. It leaves out the network, which would dominate.
 func BenchmarkGetKey(b *testing.B) {
 	state := state.New()
 	c := &fakeConsensus{state: state}
@@ -60,14 +60,14 @@ func BenchmarkGetKey(b *testing.B) {
 	}
 }
 
-// waiters are clients that each wait for a change on a connection of their own. They
-// are bare connections, so that what grows is the server's.
+// waiters are clients in blocking queries, each on its own connection. They are bare connections, so that the measured
+// memory is the server's.
 type waiters struct {
 	conns []net.Conn
 }
 
-// hold has n clients wait for the paths in turn, and returns when all of them wait.
-func hold(t testing.TB, s *Server, reads func() int, n int, path func(i int) string) *waiters {
+// startWaiters starts n blocking queries and returns when all of them wait.
+func startWaiters(t testing.TB, s *Server, reads func() int, n int, path func(i int) string) *waiters {
 	t.Helper()
 	w := &waiters{}
 	before := reads()
@@ -89,8 +89,8 @@ func hold(t testing.TB, s *Server, reads func() int, n int, path func(i int) str
 	return w
 }
 
-// woken reads the answer of every waiter, which must be a 200 with a new index.
-func (w *waiters) woken(t testing.TB) {
+// expectWoken reads every waiter's response, which must be a 200 with a new index.
+func (w *waiters) expectWoken(t testing.TB) {
 	t.Helper()
 	for _, conn := range w.conns {
 		if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
@@ -106,23 +106,22 @@ func (w *waiters) woken(t testing.TB) {
 	}
 }
 
-func (w *waiters) leave() {
+func (w *waiters) disconnect() {
 	for _, conn := range w.conns {
 		_ = conn.Close()
 	}
 }
 
-// BenchmarkBlockingReads has 10,000 clients wait at once, all for one key or each for
-// its own, and tells what one of them costs the process and how long it takes from the
-// command until all of them have their answer. One round is one waking of all. Where a
-// process may have no more than 20,000 files open, they are a few less.
+// BenchmarkBlockingReads blocks 10,000 clients at once, on one key, on a key each, or on a service. It reports the cost
+// of one waiter and the time from the command until all have their response. It uses fewer clients if the limit on open
+// files requires that.
 func BenchmarkBlockingReads(b *testing.B) {
 	n := 10_000
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		b.Fatal(err)
 	}
-	n = min(n, (int(files.Cur)-100)/2) // each end of a connection is one
+	n = min(n, (int(files.Cur)-100)/2) // each connection needs two descriptors
 	for name, path := range map[string]func(int) string{
 		"one key":    func(int) string { return "/v1/kv/a?index=1&wait=10m" },
 		"a key each": func(i int) string { return fmt.Sprintf("/v1/kv/a%d?index=1&wait=10m", i) },
@@ -135,11 +134,11 @@ func BenchmarkBlockingReads(b *testing.B) {
 				state := state.New()
 				c := &fakeConsensus{state: state}
 				s := benchServer(b, state, c)
-				if _, err := c.Apply(b.Context(), &command.SetKey{Key: []byte("other")}); err != nil { // from here on indexes are past 1
+				if _, err := c.Apply(b.Context(), &command.SetKey{Key: []byte("other")}); err != nil { // later indexes are greater than 1
 					b.Fatal(err)
 				}
 				was, before := measure()
-				w := hold(b, s, c.readCount, n, path)
+				w := startWaiters(b, s, c.readCount, n, path)
 				is, after := measure()
 				heap += (float64(is.HeapAlloc) - float64(was.HeapAlloc)) / float64(n)
 				stack += (float64(is.StackInuse) - float64(was.StackInuse)) / float64(n)
@@ -147,10 +146,10 @@ func BenchmarkBlockingReads(b *testing.B) {
 				b.StartTimer()
 				start := time.Now()
 				wakeAll(b, c, n)
-				w.woken(b)
+				w.expectWoken(b)
 				wake += time.Since(start).Seconds()
 				b.StopTimer()
-				w.leave()
+				w.disconnect()
 				if err := s.Close(); err != nil {
 					b.Fatal(err)
 				}
@@ -166,7 +165,7 @@ func BenchmarkBlockingReads(b *testing.B) {
 	}
 }
 
-// wakeAll changes, in one command, what everybody waits for.
+// wakeAll changes everything that the waiters wait for, in one command.
 func wakeAll(b *testing.B, c *fakeConsensus, n int) {
 	b.Helper()
 	all := &command.Batch{Commands: []command.Command{

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/command"
 )
 
-// begin starts a request and returns where its answer will be.
+// begin starts a GET and returns the channel for its response.
 func (f *fixture) begin(ctx context.Context, path string) <-chan response {
 	out := make(chan response, 1)
 	go func() {
@@ -28,7 +28,7 @@ func (f *fixture) begin(ctx context.Context, path string) <-chan response {
 	return out
 }
 
-// blocked starts a request and waits until it has looked once and found nothing new.
+// blocked starts a GET and waits until the server has begun to read the state.
 func (f *fixture) blocked(ctx context.Context, path string) <-chan response {
 	f.t.Helper()
 	before := f.consensus.readCount()
@@ -37,7 +37,6 @@ func (f *fixture) blocked(ctx context.Context, path string) <-chan response {
 	return out
 }
 
-// await returns an answer that must come.
 func await(t *testing.T, what string, out <-chan response) response {
 	t.Helper()
 	select {
@@ -52,7 +51,7 @@ func await(t *testing.T, what string, out <-chan response) response {
 func TestBlockingReads(t *testing.T) {
 	const register = "/v1/catalog/register"
 	for _, c := range []struct {
-		read, noise, noiseBody, write, body, want string // want is a part of the answer
+		read, noise, noiseBody, write, body, want string // want is part of the response
 	}{
 		{"/v1/kv/a?raw", "/v1/kv/ab", "x", "/v1/kv/a", "new", "new"},
 		{"/v1/kv/dir/?recurse", "/v1/kv/dirt", "x", "/v1/kv/dir/a", "new", "dir/a"},
@@ -99,8 +98,8 @@ func TestBlockingReads(t *testing.T) {
 	}
 }
 
-// TestBlockingReadOfWhatIsNot waits for a key to come and to go.
-func TestBlockingReadOfWhatIsNot(t *testing.T) {
+// A blocking read wakes when its key is created and when it is deleted.
+func TestBlockingReadOfMissingKey(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/b", "")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&raw")
@@ -118,7 +117,7 @@ func TestBlockingReadOfWhatIsNot(t *testing.T) {
 	}
 }
 
-// TestIndexNotReached: answers at once whenever the client is behind, and after the wait when it is not.
+// A read returns at once if the client's index is old, and otherwise after ?wait.
 func TestIndexNotReached(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/a", "1")
@@ -127,7 +126,7 @@ func TestIndexNotReached(t *testing.T) {
 		"/v1/kv/a?index=0&wait=5m":        200,
 		"/v1/kv/a?index=1&wait=5m":        200,
 		"/v1/kv/a?index=2&wait=1ms":       200,
-		"/v1/kv/a?index=99&wait=5m":       200, // no index of this cluster
+		"/v1/kv/a?index=99&wait=5m":       200, // greater than any index of this cluster
 		"/v1/kv/missing?index=1&wait=1ms": 404,
 	} {
 		want := "2"
@@ -140,7 +139,8 @@ func TestIndexNotReached(t *testing.T) {
 	}
 }
 
-// A client's copy goes back when all servers start from old data. A query that waits with an index of the lost writes returns.
+// A client agent's copy goes back when all servers start from old data. A query that blocks on a lost index must
+// return.
 func TestBlockedReadEndsWhenTheIndexGoesBack(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/a", "kept")
@@ -179,7 +179,7 @@ func TestBlockedReadEndsWithTheServer(t *testing.T) {
 	}
 }
 
-// TestBlockedReadLosesItsLeader: when woken, a read asks for its consistency again.
+// A woken read checks its consistency mode again.
 func TestBlockedReadLosesItsLeader(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/a", "1")
@@ -213,27 +213,26 @@ func TestFreshnessHeaders(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeftOfWaiters: when clients that wait go away, so does all that they cost.
-func TestNothingIsLeftOfWaiters(t *testing.T) {
+// Blocking queries release their resources when their clients disconnect.
+func TestWaitersAreReleased(t *testing.T) {
 	f := newFixture(t, func(c *Config, _ *Deps) { c.MaxConnsPerClient = -1 })
 	twoWebs(f)
 	f.client.CloseIdleConnections()
 	goroutines := runtime.NumGoroutine()
 	paths := []string{"/v1/kv/a", "/v1/kv/p?recurse", "/v1/catalog/nodes", "/v1/health/service/web", "/v1/health/state/any", "/v1/catalog/node/n1", "/v1/event/list", "/v1/query", "/v1/session/list", "/v1/coordinate/nodes"}
-	w := hold(t, f.Server, f.consensus.readCount, 400, func(i int) string {
+	w := startWaiters(t, f.Server, f.consensus.readCount, 400, func(i int) string {
 		return paths[i%len(paths)] + fmt.Sprintf("?index=%d&wait=10m", f.consensus.state.Snapshot().Index)
 	})
-	if each := float64(runtime.NumGoroutine()-goroutines) / 400; each > 2.1 { // net/http's two: one serves, one sees the client go
+	if each := float64(runtime.NumGoroutine()-goroutines) / 400; each > 2.1 { // net/http needs two: one serves, and one detects the disconnect
 		t.Errorf("%.1f goroutines for each that waits", each)
 	}
-	w.leave()
+	w.disconnect()
 	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
 	eventually(t, "end of all requests but this", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 1\n") })
 }
 
-// TestBlockingReadsOfTheirOwn are those that wait for one row by its id, or for rows
-// of a kind: each sleeps through a change of every other kind.
-func TestBlockingReadsOfTheirOwn(t *testing.T) {
+// A blocking read of one row, or of one kind of rows, ignores changes to others.
+func TestBlockingReadsIgnoreOtherRows(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
 	f.put("/v1/kv/k", "")
@@ -263,7 +262,7 @@ func TestBlockingReadsOfTheirOwn(t *testing.T) {
 	at("n2", 1)
 	fire("first")
 
-	// Of each read: a change that is near and not its own, and its own. They stand in the order of time.
+	// Each read has an unrelated change and a relevant one. The cases depend on their order.
 	n := 0.5
 	for _, c := range []struct {
 		path      string
@@ -312,9 +311,8 @@ func TestBlockingReadsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestHowReadsAreTold: what a read's headers say of how it was served. In the
-// fixture a stale read is 1.5 s behind the leader.
-func TestHowReadsAreTold(t *testing.T) {
+// A read's headers report how it was served. In the fixture, a stale read is 1.5 s behind the leader.
+func TestConsistencyHeaders(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, c := range []struct {
 		path, control string

@@ -14,7 +14,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// twoWebs registers, at indexes 1 to 3, two instances of web on two nodes, one of them critical.
+// twoWebs registers two instances of web on two nodes, at indexes 1 to 3. One of them is critical.
 func twoWebs(f *fixture) {
 	f.put("/v1/catalog/register", `{"node": "n1", "Address": "10.0.0.1", "ID": "40e4a748-2192-161a-0510-9bf59fe950b5",
 		"TaggedAddresses": {"lan": "10.0.0.1"}, "NodeMeta": {"rack": "a"},
@@ -126,7 +126,7 @@ func TestReads(t *testing.T) {
 	}
 }
 
-func TestIndexesAreTheResources(t *testing.T) {
+func TestIndexIsPerResource(t *testing.T) {
 	f := newFixture(t, nil)
 	if got := f.do("GET", "/v1/catalog/nodes", "").index(); got != "1" {
 		t.Errorf("index of an empty catalog is %s", got)
@@ -166,7 +166,7 @@ func TestDeregister(t *testing.T) {
 	}
 }
 
-func TestRegisterFillsIn(t *testing.T) {
+func TestRegisterDefaults(t *testing.T) {
 	f := newFixture(t, nil)
 	long := strings.Repeat("x", 4095) + "€"
 	f.put("/v1/catalog/register", `{"Node": "n", "Address": "host.example", "Datacenter": "dc1",
@@ -183,7 +183,7 @@ func TestRegisterFillsIn(t *testing.T) {
 	}
 }
 
-// dump reads all nodes and writes them down in short.
+// dump returns a short summary of all nodes.
 func (f *fixture) dump(query string) string {
 	f.t.Helper()
 	var nodes []api.NodeInfo
@@ -235,7 +235,7 @@ func TestInternalUINodes(t *testing.T) {
 	}
 }
 
-// TestInternalUINodesBlocks: whoever waits is woken by a change of any row, and by nothing else.
+// A change of any node, service or check wakes the read, and nothing else does.
 func TestInternalUINodesBlocks(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
@@ -266,7 +266,7 @@ func TestInternalUINodesBlocks(t *testing.T) {
 	}
 }
 
-// Definitions come as consul-esm's users write them and Consul's clients send them, and are shown as those read them.
+// Definitions are accepted as consul-esm's users and Consul's clients write them, and returned as they expect.
 func TestCheckDefinition(t *testing.T) {
 	for sent, shown := range map[string]string{
 		`{"HTTP": "https://db.example:9/up", "Interval": "5s", "Timeout": "2s", "TLSSkipVerify": true, "Header": {"A": ["b"]}}`: `{"HTTP":"https://db.example:9/up","Header":{"A":["b"]},"TLSSkipVerify":true,"Interval":"5s","Timeout":"2s"}`,
@@ -284,7 +284,7 @@ func TestCheckDefinition(t *testing.T) {
 	}
 }
 
-// TestBadCheckDefinition: a check that no agent can probe keeps the status it comes with, and says why nobody probes it.
+// A check that no agent can probe keeps its registered status, and reports why it is not probed.
 func TestBadCheckDefinition(t *testing.T) {
 	f := newFixture(t, nil)
 	for sent, want := range map[string]string{
@@ -303,9 +303,8 @@ func TestBadCheckDefinition(t *testing.T) {
 	}
 }
 
-// TestShapeOfDNS registers what an owner asks of DNS and reads it wherever instances are shown;
-// TestReads holds that nothing is shown where nothing was asked.
-func TestShapeOfDNS(t *testing.T) {
+// An instance's DNS settings appear wherever the instance does. TestReads covers instances without any.
+func TestDNSSettingsJSON(t *testing.T) {
 	f, a := newAgentFixture(t)
 	for sent, want := range map[string]string{
 		`{"Priority": 10, "TTL": "90s", "ALPN": ["h2", "h3"]}`: `{"Priority":10,"TTL":"1m30s","ALPN":["h2","h3"]}`,
@@ -324,7 +323,7 @@ func TestShapeOfDNS(t *testing.T) {
 				t.Errorf("%s after %s: no %s in %s", path, sent, want, got)
 			}
 		}
-		// What the agent shows may be sent to it again.
+		// The agent accepts its own output as input.
 		var def catalog.ServiceDefinition
 		if err := f.decodeText(`{"name": "web", "dns": `+want+`}`, &def); err != nil || !def.DNS.Equal(f.state.Snapshot().Instance("n1", "web").DNS) {
 			t.Errorf("%s sent again is %+v (%v)", want, def.DNS, err)
@@ -353,7 +352,7 @@ func TestClientSendsDNS(t *testing.T) {
 	}
 }
 
-func TestShapeOfGuard(t *testing.T) {
+func TestGuardJSON(t *testing.T) {
 	f, a := newAgentFixture(t)
 	const sent, want = `{"WhenAllCritical": "all", "brake_percent": 50, "BrakeWindow": "20s", "SlowStart": 30000000000}`,
 		`{"WhenAllCritical":"all","BrakePercent":50,"BrakeWindow":"20s","SlowStart":"30s"}`
@@ -373,8 +372,8 @@ func TestShapeOfGuard(t *testing.T) {
 	}
 }
 
-// Locality is taken with a node and an instance, and shown wherever they are.
-func TestShapeOfLocality(t *testing.T) {
+// The locality of a node or instance appears wherever that does.
+func TestLocalityJSON(t *testing.T) {
 	f, a := newAgentFixture(t)
 	f.put("/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Locality": {"Region": "eu", "Zone": "a"},
 		"Service": {"Service": "web", "Locality": {"Region": "eu", "Zone": "b"}}}`)
@@ -404,7 +403,7 @@ func TestShapeOfLocality(t *testing.T) {
 	}
 }
 
-// TestNoMesh: the lists of who takes part in a mesh are empty, even of a service that is there, and nothing wakes who waits for them.
+// The mesh lists are empty even for an existing service, and their index never changes.
 func TestNoMesh(t *testing.T) {
 	f := newFixture(t, nil)
 	if r := f.do("PUT", "/v1/catalog/register", `{"Node": "n1", "Address": "10.0.0.1", "Service": {"Service": "web"}}`); r.status != http.StatusOK {

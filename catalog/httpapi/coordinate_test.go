@@ -10,26 +10,26 @@ import (
 	"muster/catalog/api"
 )
 
-// coordJSON is a coordinate so many seconds from the middle.
+// coordJSON returns a coordinate at a distance from the origin, in seconds.
 func coordJSON(at float64) string {
 	return fmt.Sprintf(`{"Vec":[%v,0,0,0,0,0,0,0],"Error":0.5,"Adjustment":-0.001,"Height":0.01}`, at)
 }
 
-// place says where a node is. The answer has no body.
-func (f *fixture) place(body string) {
+// setCoordinate updates a node's coordinate and expects an empty response.
+func (f *fixture) setCoordinate(body string) {
 	f.t.Helper()
 	if r := f.do("PUT", "/v1/coordinate/update", body); r.status != 200 || r.body != "" {
 		f.t.Fatalf("%s: %d %q", body, r.status, r.body)
 	}
 }
 
-// fourPlaces registers an instance of web on n1 to n4 and says where three of them are.
-func fourPlaces(f *fixture) {
+// fourNodes registers web on n1 to n4, and sets the coordinates of the first three.
+func fourNodes(f *fixture) {
 	for i := 1; i <= 4; i++ {
 		f.put("/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}, "Check": {"Name": "up", "Status": "passing"}}`, i, i))
 	}
 	for i, at := range []float64{0, 0.3, -0.1} {
-		f.place(fmt.Sprintf(`{"Node": "n%d", "Segment": "", "Coord": %s}`, i+1, coordJSON(at)))
+		f.setCoordinate(fmt.Sprintf(`{"Node": "n%d", "Segment": "", "Coord": %s}`, i+1, coordJSON(at)))
 	}
 }
 
@@ -39,8 +39,8 @@ func TestCoordinates(t *testing.T) {
 			return []api.CoordinateDatacenter{{Datacenter: "dc1", AreaID: "wan", Coordinates: []api.CoordinateEntry{{Node: "n1", Coord: &catalog.Coordinate{Vec: []float64{1}}}}}}
 		}
 	})
-	fourPlaces(f)
-	f.place(`{"Node": "unknown", "Coord": ` + coordJSON(1) + `}`)
+	fourNodes(f)
+	f.setCoordinate(`{"Node": "unknown", "Coord": ` + coordJSON(1) + `}`)
 	entry := func(node string, at float64) string {
 		return `{"Node":"` + node + `","Segment":"","Coord":` + coordJSON(at) + `}`
 	}
@@ -60,15 +60,15 @@ func TestCoordinates(t *testing.T) {
 	}
 }
 
-// A read of one coordinate waits for that one alone.
+// A read of one coordinate ignores changes to others.
 func TestCoordinateBlocks(t *testing.T) {
 	f := newFixture(t, nil)
-	fourPlaces(f)
+	fourNodes(f)
 	all, one := f.do("GET", "/v1/coordinate/nodes", "").index(), f.do("GET", "/v1/coordinate/node/n1", "").index()
 	if all == one {
 		t.Fatalf("index %s of all is that of the first", all)
 	}
-	f.place(`{"Node": "n2", "Coord": ` + coordJSON(7) + `}`)
+	f.setCoordinate(`{"Node": "n2", "Coord": ` + coordJSON(7) + `}`)
 	if r := f.do("GET", "/v1/coordinate/node/n1?wait=1ms&index="+one, ""); r.index() != one {
 		t.Errorf("the index of n1 went from %s to %s with n2", one, r.index())
 	}
@@ -79,9 +79,9 @@ func TestCoordinateBlocks(t *testing.T) {
 
 func TestNear(t *testing.T) {
 	f := newFixture(t, func(c *Config, _ *Deps) { c.Node = "N3" })
-	fourPlaces(f)
+	fourNodes(f)
 	f.put("/v1/catalog/register", `{"Node": "here", "Address": "127.0.0.1"}`)
-	f.place(`{"Node": "here", "Coord": ` + coordJSON(0.2) + `}`)
+	f.setCoordinate(`{"Node": "here", "Coord": ` + coordJSON(0.2) + `}`)
 	for near, want := range map[string]string{
 		"":       "n1 n2 n3 n4",
 		"n2":     "n2 n1 n3 n4",
@@ -109,9 +109,9 @@ func TestNear(t *testing.T) {
 	}
 }
 
-// What near means is said by name to whoever answers instead.
-func TestNearPassedOn(t *testing.T) {
-	f := newFixture(t, func(c *Config, d *Deps) { d.Elsewhere = http.HandlerFunc(told) })
+// A forwarded request names the node that ?near resolves to.
+func TestNearIsForwarded(t *testing.T) {
+	f := newFixture(t, func(c *Config, d *Deps) { d.Elsewhere = http.HandlerFunc(echoRequest) })
 	f.put("/v1/catalog/register", `{"Node": "here", "Address": "127.0.0.1"}`)
 	for sent, want := range map[string]string{
 		"near=_agent":        "near=n1",
@@ -129,7 +129,7 @@ func TestNearPassedOn(t *testing.T) {
 
 func TestBadCoordinates(t *testing.T) {
 	f := newFixture(t, nil)
-	fourPlaces(f)
+	fourNodes(f)
 	before := f.consensus.applied()
 	for body, want := range map[string]string{
 		`{`: "body:", `{"Node": 7}`: "Node: wants a string", `{}`: "Node: is missing", `{"Node": "n1"}`: "Coord: is missing",

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// fakeExplainer tells what it was asked, or fails.
+// fakeExplainer echoes the question, or fails.
 type fakeExplainer struct{ failure error }
 
 func (f *fakeExplainer) Explain(name, qtype string, tcp bool) (api.Explanation, error) {

@@ -23,9 +23,9 @@ import (
 	"muster/metrics"
 )
 
-// TestRoutesDeclare: every method of every route says what it takes, and one that does not is closed.
-func TestRoutesDeclare(t *testing.T) {
-	g := newGuarded(t, nil)
+// Every method of every route declares a permission. A route without one is closed.
+func TestRoutesDeclarePermission(t *testing.T) {
+	g := newACLAgent(t, nil)
 	for _, rt := range g.routes {
 		for name, m := range rt.Methods {
 			if !m.Permission.Declared() {
@@ -47,14 +47,14 @@ func TestRoutesDeclare(t *testing.T) {
 	}
 }
 
-// TestOneCallersAnswer: what one caller has got is not given to another, however it is asked for.
-func TestOneCallersAnswer(t *testing.T) {
-	g := newGuarded(t, nil)
+// One caller's result is never served to another, in any consistency mode.
+func TestResultsAreNotShared(t *testing.T) {
+	g := newACLAgent(t, nil)
 	client := g.newClient()
 	for _, mode := range []string{"", "cached", "stale", "consistent"} {
-		for _, agent := range []*guarded{g, client} {
+		for _, agent := range []*aclAgent{g, client} {
 			for who, want := range map[string]bool{"manager": true, "service": false, "reads": true, "": false} {
-				if r := agent.by(who, "GET", "/v1/health/service/db?"+mode, ""); r.status != 200 || strings.Contains(r.body, "10.0.0.2") != want {
+				if r := agent.as(who, "GET", "/v1/health/service/db?"+mode, ""); r.status != 200 || strings.Contains(r.body, "10.0.0.2") != want {
 					t.Errorf("?%s as %q: %d %s", mode, who, r.status, r.body)
 				}
 			}
@@ -62,9 +62,9 @@ func TestOneCallersAnswer(t *testing.T) {
 	}
 }
 
-// TestFilteredFirst: what a caller may not read counts for no filter, limit or count.
-func TestFilteredFirst(t *testing.T) {
-	g := newGuarded(t, nil)
+// ACL filtering happens before ?filter, limits and counts.
+func TestACLFilteringComesFirst(t *testing.T) {
+	g := newACLAgent(t, nil)
 	for path, want := range map[string]string{
 		"/v1/health/state/any?filter=ServiceName==db":         "[]",
 		"/v1/catalog/services?filter=ServiceName==db":         "{}",
@@ -78,39 +78,39 @@ func TestFilteredFirst(t *testing.T) {
 		"/v1/agent/services?filter=Service==db":               "{}",
 		"/v1/agent/health/service/id/web-1":                   `"CheckID":"disk"`,
 	} {
-		if r := g.by("service", "GET", path, ""); r.status >= 400 && r.status != 429 || !strings.Contains(r.body, want) {
+		if r := g.as("service", "GET", path, ""); r.status >= 400 && r.status != 429 || !strings.Contains(r.body, want) {
 			t.Errorf("%s: %d %s, want %s", path, r.status, r.body, want)
 		}
 	}
 }
 
-// TestTxnChecksEach: wherever the operation stands that is not permitted, it is named, and nothing is applied.
+// A denied operation is reported at any position in a transaction, and nothing is applied.
 func TestTxnChecksEach(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newACLAgent(t, nil)
 	client := g.newClient()
 	may, mayNot := `{"KV": {"Verb": "set", "Key": "app/x"}}`, `{"KV": {"Verb": "set", "Key": "app/secret/x"}}`
 	for i := range 4 {
 		ops := []string{may, may, may, may}
 		ops[i] = mayNot
-		for _, agent := range []*guarded{g, client} {
+		for _, agent := range []*aclAgent{g, client} {
 			before := g.consensus.applied()
-			r := agent.by("keys", "PUT", "/v1/txn", "["+strings.Join(ops, ",")+"]")
+			r := agent.as("keys", "PUT", "/v1/txn", "["+strings.Join(ops, ",")+"]")
 			if want := fmt.Sprintf(`"Errors":[{"OpIndex":%d,"What":"Permission denied: `, i); r.status != 409 || !strings.Contains(r.body, want) || g.consensus.applied() != before {
 				t.Errorf("operation %d: %d %s", i, r.status, r.body)
 			}
 		}
 	}
-	for _, agent := range []*guarded{g, client} {
-		r := agent.by("keys", "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "other"}}, {"KV": {"Verb": "get", "Key": "app/a"}}, `+may+`]`)
+	for _, agent := range []*aclAgent{g, client} {
+		r := agent.as("keys", "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "other"}}, {"KV": {"Verb": "get", "Key": "app/a"}}, `+may+`]`)
 		if r.status != 200 || strings.Contains(r.body, `"other"`) || !strings.Contains(r.body, `"app/a","Flags":0,"Value":"`+base64.StdEncoding.EncodeToString([]byte("v"))) {
 			t.Errorf("%d %s", r.status, r.body)
 		}
 	}
 }
 
-// TestKeyListPolicy: with it, lists of keys need the level list.
+// With enable_key_list_policy, listing keys requires the level "list".
 func TestKeyListPolicy(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newACLAgent(t, nil)
 	g.config.EnableKeyListPolicy = true
 	g.grant("lists", `key_prefix "app/" { policy = "list" }`)
 	for _, tt := range []struct {
@@ -120,17 +120,17 @@ func TestKeyListPolicy(t *testing.T) {
 		{"lists", "app/?keys", 200}, {"lists", "app/?recurse", 200}, {"lists", "?recurse", 403}, {"reads", "app/?keys", 403}, {"reads", "app/a", 200},
 		{"writes", "?keys", 200},
 	} {
-		if r := g.by(tt.who, "GET", "/v1/kv/"+tt.path, ""); r.status != tt.status {
+		if r := g.as(tt.who, "GET", "/v1/kv/"+tt.path, ""); r.status != tt.status {
 			t.Errorf("%s as %s: %d %s", tt.path, tt.who, r.status, r.body)
 		}
 	}
 }
 
-// TestReportOnly: refusals are reported, and let through but for tokens and policies.
+// Report-only mode counts denials and allows the requests, except those for ACL data.
 func TestReportOnly(t *testing.T) {
 	var mu sync.Mutex
 	only, counted := true, map[Refusal]int{}
-	g := newGuarded(t, func(_ *Config, d *Deps) {
+	g := newACLAgent(t, func(_ *Config, d *Deps) {
 		d.ACL.ReportOnly = func() bool { mu.Lock(); defer mu.Unlock(); return only }
 		d.ACL.Refused = func(r Refusal) { mu.Lock(); defer mu.Unlock(); counted[r]++ }
 	})
@@ -149,7 +149,7 @@ func TestReportOnly(t *testing.T) {
 		{"writes", "GET", "/v1/acl/tokens", 403, "Permission denied", Refusal{"/v1/acl/tokens", "acl", "read", false}},
 		{"writes", "GET", "/v1/snapshot", 403, "Permission denied", Refusal{"/v1/snapshot", "acl", "write", false}},
 	} {
-		r := g.by(tt.who, tt.method, tt.path, "")
+		r := g.as(tt.who, tt.method, tt.path, "")
 		mu.Lock()
 		if r.status != tt.status || !strings.Contains(r.body, tt.has) || r.header.Get("X-Consul-Results-Filtered-By-Acls") != "" || counted[tt.counts] == 0 {
 			t.Errorf("%s as %s: %d %s, counted %v", tt.path, tt.who, r.status, r.body, counted)
@@ -160,7 +160,7 @@ func TestReportOnly(t *testing.T) {
 	mu.Lock()
 	only = false
 	mu.Unlock()
-	if r := g.by("keys", "PUT", "/v1/kv/other", ""); r.status != 403 || !strings.Contains(g.log.String(), `lacks permission 'key:write' on`) {
+	if r := g.as("keys", "PUT", "/v1/kv/other", ""); r.status != 403 || !strings.Contains(g.log.String(), `lacks permission 'key:write' on`) {
 		t.Errorf("%d %s", r.status, r.body)
 	}
 	for name, token := range g.tokens {
@@ -170,47 +170,47 @@ func TestReportOnly(t *testing.T) {
 	}
 }
 
-// TestRecoveryToken: it works at its own agent alone, which nobody else knows of.
+// The recovery token works only at its own agent.
 func TestRecoveryToken(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newACLAgent(t, nil)
 	g.config.Tokens.AgentRecovery = "rescue"
 	client := g.newClient()
 	client.config.Tokens.AgentRecovery = ""
 	for path, want := range map[string]int{"/v1/agent/self": 200, "/v1/agent/members": 200, "/v1/agent/host": 403, "/v1/kv/app/a": 403} {
-		if r := g.by("rescue", "GET", path, ""); r.status != want {
+		if r := g.as("rescue", "GET", path, ""); r.status != want {
 			t.Errorf("%s: %d %s", path, r.status, r.body)
 		}
-		if r := client.by("rescue", "GET", path, ""); r.status != 403 && path != "/v1/kv/app/a" {
+		if r := client.as("rescue", "GET", path, ""); r.status != 403 && path != "/v1/kv/app/a" {
 			t.Errorf("%s at another agent: %d %s", path, r.status, r.body)
 		}
 	}
 }
 
-// TestControlNeedsNoToken: the control socket lets in the agent's own user, who need not be anybody else.
+// Requests over the control socket need no token.
 func TestControlNeedsNoToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c")
-	g := newGuarded(t, func(c *Config, _ *Deps) { c.ControlSocket = path })
+	g := newACLAgent(t, func(c *Config, _ *Deps) { c.ControlSocket = path })
 	if status, body := g.rawTo("unix", path, "PUT /v1/agent/reload HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"); status != 200 {
 		t.Errorf("%d %s", status, body)
 	}
 }
 
-// TestNewTokenThroughLaggingAgent: an agent that has not heard of a token looks once more.
+// An agent that does not know a token catches up and tries once more.
 func TestNewTokenThroughLaggingAgent(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newACLAgent(t, nil)
 	client := g.newClient()
 	g.grant("new", `service "web" { policy = "read" }`)
 	late := &lateFeed{serverPort: serverPort{g}, arrives: func() { client.follow(g) }}
 	client.dispatcher.Consensus = late
-	if r := client.by("new", "GET", "/v1/agent/service/web-1", ""); r.status != 200 || late.asked != 1 {
+	if r := client.as("new", "GET", "/v1/agent/service/web-1", ""); r.status != 200 || late.asked != 1 {
 		t.Errorf("%d %s, asked %d times", r.status, r.body, late.asked)
 	}
-	if r := client.by("nobody", "GET", "/v1/agent/service/web-1", ""); r.status != 403 || r.body != "ACL not found" {
+	if r := client.as("nobody", "GET", "/v1/agent/service/web-1", ""); r.status != 403 || r.body != "ACL not found" {
 		t.Errorf("%d %s", r.status, r.body)
 	}
 }
 
-// lateFeed brings what is new when somebody asks for it.
+// lateFeed updates a client agent's copy only when a read asks for freshness.
 type lateFeed struct {
 	serverPort
 	arrives func()
@@ -223,9 +223,9 @@ func (f *lateFeed) Read(ctx context.Context, mode catalog.Consistency) (catalog.
 	return f.serverPort.Read(ctx, mode)
 }
 
-// TestPassedTokens: the token that applies at the first agent goes along in a header, and in no address.
-func TestPassedTokens(t *testing.T) {
-	g := newGuarded(t, nil)
+// A forwarded request carries the token that applies at the first agent, in a header and never in the URL.
+func TestForwardedTokens(t *testing.T) {
+	g := newACLAgent(t, nil)
 	client := g.newClient()
 	var got *http.Request
 	client.dispatcher.Cluster.Elsewhere = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r })
@@ -245,13 +245,13 @@ func TestPassedTokens(t *testing.T) {
 	}
 }
 
-// TestAllowedByDefault: before there are tokens, a default policy of allow closes nothing but what makes them.
+// Before the bootstrap, a default policy of allow denies nothing outside /v1/acl.
 func TestAllowedByDefault(t *testing.T) {
 	f := newFixture(t, func(c *Config, d *Deps) {
 		o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}}
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o
-		d.Series, d.DNS, d.Snapshots = metrics.New(metrics.Build{}), webExplained{}, &fakeSnapshots{}
+		d.Series, d.DNS, d.Snapshots = metrics.New(metrics.Build{}), webExplainer{}, &fakeSnapshots{}
 		d.ACL = (&aclFixture{config: acl.DefaultConfig(), set: map[string]string{}}).aclDeps()
 	})
 	twoWebs(f)
@@ -300,9 +300,9 @@ func (w *watchedState) waitsAfter(reads int) bool {
 }
 
 // waiting sends a blocking read that nothing but its token can end, and returns when it waits.
-func (g *guarded) waiting(who, path string) <-chan response {
+func (g *aclAgent) waiting(who, path string) <-chan response {
 	g.t.Helper()
-	done, index := make(chan response, 1), g.by("manager", "GET", path, "").index()
+	done, index := make(chan response, 1), g.as("manager", "GET", path, "").index()
 	seen, reads := g.deps.State.(*watchedState), g.consensus.readCount()
 	go func() {
 		r, err := g.try(g.t.Context(), "GET", path+"?wait=5m&index="+index, "", "X-Consul-Token: "+g.tokens[who].SecretID)
@@ -315,12 +315,12 @@ func (g *guarded) waiting(who, path string) <-chan response {
 	return done
 }
 
-// TestWaitEndsWithPermission: a blocking read ends when its token is gone, has expired, or has lost the permission.
+// A blocking read ends when its token is deleted, expires, or loses the permission.
 func TestWaitEndsWithPermission(t *testing.T) {
-	g := newGuarded(t, watched)
-	revoke := func() { g.make("DELETE", "/v1/acl/token/"+g.tokens["victim"].AccessorID, "", new(bool)) }
+	g := newACLAgent(t, watched)
+	revoke := func() { g.manage("DELETE", "/v1/acl/token/"+g.tokens["victim"].AccessorID, "", new(bool)) }
 	strip := func() {
-		g.make("PUT", "/v1/acl/token/"+g.tokens["victim"].AccessorID, `{"Description": "nothing is left"}`, &acl.Token{})
+		g.manage("PUT", "/v1/acl/token/"+g.tokens["victim"].AccessorID, `{"Description": "nothing is left"}`, &acl.Token{})
 	}
 	for _, tt := range []struct {
 		path   string
@@ -354,9 +354,9 @@ func TestWaitEndsWithPermission(t *testing.T) {
 	}
 }
 
-// TestWaitGoesOn: other tokens and policies do not concern a read that waits.
-func TestWaitGoesOn(t *testing.T) {
-	g := newGuarded(t, watched)
+// Changes to other tokens and policies do not end a blocking read.
+func TestWaitIgnoresOtherTokens(t *testing.T) {
+	g := newACLAgent(t, watched)
 	done := g.waiting("reads", "/v1/kv/app/a")
 	g.grant("other", `key "x" { policy = "read" }`)
 	g.commit(&command.SetKey{Key: []byte("app/a"), Value: []byte("news")})
@@ -365,10 +365,10 @@ func TestWaitGoesOn(t *testing.T) {
 	}
 }
 
-// TestStreamsEndWithPermission: so do streams, at once.
+// A stream ends when its token is deleted.
 func TestStreamsEndWithPermission(t *testing.T) {
 	for _, path := range []string{"/v1/agent/monitor", "/v1/agent/metrics/stream", "/v1/events/stream"} {
-		g := newGuarded(t, nil)
+		g := newACLAgent(t, nil)
 		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+g.Addrs()[0].String()+path, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -379,7 +379,7 @@ func TestStreamsEndWithPermission(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		g.make("DELETE", "/v1/acl/token/"+g.tokens["reads"].AccessorID, "", new(bool))
+		g.manage("DELETE", "/v1/acl/token/"+g.tokens["reads"].AccessorID, "", new(bool))
 		if _, err := io.Copy(io.Discard, res.Body); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
@@ -388,9 +388,9 @@ func TestStreamsEndWithPermission(t *testing.T) {
 	}
 }
 
-// TestStreamTellsItsPart: a stream has the changes that its client may see, also of rows that are gone.
-func TestStreamTellsItsPart(t *testing.T) {
-	g := newGuarded(t, nil)
+// A stream contains only the changes that its client may see, including deletions.
+func TestStreamIsFiltered(t *testing.T) {
+	g := newACLAgent(t, nil)
 	web := follow(t, g.fixture, "", g.tokens["service"].SecretID)
 	if event, _ := web.next(); event != "begin" {
 		t.Fatal(event)
@@ -410,11 +410,11 @@ func TestStreamTellsItsPart(t *testing.T) {
 	}
 	register("b", "web")
 	_ = web.change()
-	register("b", "db") // out of sight
+	register("b", "db") // becomes invisible to the client
 	if got := web.change(); got != "gone n1/b" {
 		t.Error(got)
 	}
-	// Who was cut off, or has got other permissions, begins anew.
+	// A client with a partial view gets a reset when it resumes, and when its permissions change.
 	if event, _ := follow(t, g.fixture, web.id, g.tokens["service"].SecretID).next(); event != "reset" {
 		t.Error(event)
 	}
@@ -424,28 +424,28 @@ func TestStreamTellsItsPart(t *testing.T) {
 		t.Error(got)
 	}
 	_ = web.change()
-	g.make("PUT", "/v1/acl/token/"+g.tokens["service"].AccessorID, `{"Policies": [{"Name": "reads"}]}`, &acl.Token{})
+	g.manage("PUT", "/v1/acl/token/"+g.tokens["service"].AccessorID, `{"Policies": [{"Name": "reads"}]}`, &acl.Token{})
 	register("d", "db")
 	if event, _ := web.next(); event != "reset" {
 		t.Error(event)
 	}
 }
 
-// TestQueryTokens: a query has the permissions of its own token, whoever executes it and at whichever agent. Only managers see the token.
+// A query runs with its own token, for every caller and at every agent. Only managers see that token.
 func TestQueryTokens(t *testing.T) {
-	g := newGuarded(t, nil)
-	secret := g.tokens["service"].SecretID // reads web, not db
+	g := newACLAgent(t, nil)
+	secret := g.tokens["service"].SecretID // may read web, but not db
 	for name, service := range map[string]string{"of-web": "web", "of-db": "db"} {
-		g.make("POST", "/v1/query", fmt.Sprintf(`{"Name": %q, "Token": %q, "Service": {"Service": %q}}`, name, secret, service), new(struct{ ID string }))
+		g.manage("POST", "/v1/query", fmt.Sprintf(`{"Name": %q, "Token": %q, "Service": {"Service": %q}}`, name, secret, service), new(struct{ ID string }))
 	}
-	g.make("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
+	g.manage("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
 	client := g.newClient()
 	const hidden = `"Token":"\u003chidden\u003e"`
 	for _, tt := range []struct {
 		who, path string
 		status    int
 		has       string
-		atClient  string // empty: the same
+		atClient  string // empty: same as has
 	}{
 		{"", "of-web/execute", 200, "10.0.0.1", ""},
 		{"keys", "of-web/execute", 200, "10.0.0.1", ""},
@@ -456,34 +456,34 @@ func TestQueryTokens(t *testing.T) {
 		{"manager", "?stale", 200, secret, ""},
 		{"reads", "?stale", 200, hidden, ""},
 	} {
-		for _, agent := range []*guarded{g, client} {
+		for _, agent := range []*aclAgent{g, client} {
 			has := tt.has
 			if agent == client && tt.atClient != "" {
 				has = tt.atClient
 			}
-			r := agent.by(tt.who, "GET", strings.Replace("/v1/query/"+tt.path, "/?", "?", 1), "")
+			r := agent.as(tt.who, "GET", strings.Replace("/v1/query/"+tt.path, "/?", "?", 1), "")
 			if r.status != tt.status || !strings.Contains(r.body, has) || has != secret && strings.Contains(r.body, secret) {
 				t.Errorf("%s as %q, at the client %t: %d %s, want %d with %s", tt.path, tt.who, agent == client, r.status, r.body, tt.status, has)
 			}
 		}
 	}
-	if r := g.by("manager", "PUT", "/v1/query/"+webQuery, `{"Name": "q", "Token": "<hidden>", "Service": {"Service": "web"}}`); r.status != 400 {
+	if r := g.as("manager", "PUT", "/v1/query/"+webQuery, `{"Name": "q", "Token": "<hidden>", "Service": {"Service": "web"}}`); r.status != 400 {
 		t.Errorf("<hidden> as a token: %d %s", r.status, r.body)
 	}
 }
 
-// TestQueryTokensReportOnly: this mode shows all queries to everybody, and no token.
+// Report-only mode shows all queries to everybody, but never their tokens.
 func TestQueryTokensReportOnly(t *testing.T) {
-	g := newGuarded(t, func(_ *Config, d *Deps) { d.ACL.ReportOnly = func() bool { return true } })
-	g.make("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
+	g := newACLAgent(t, func(_ *Config, d *Deps) { d.ACL.ReportOnly = func() bool { return true } })
+	g.manage("POST", "/v1/query", `{"Name": "lost", "Token": "unknown", "Service": {"Service": "web"}}`, new(struct{ ID string }))
 	for path, has := range map[string]string{"/v1/query": `"lost"`, "/v1/query/lost/execute": "10.0.0.1"} {
-		if r := g.by("keys", "GET", path, ""); r.status != 200 || !strings.Contains(r.body, has) || strings.Contains(r.body, "unknown") {
+		if r := g.as("keys", "GET", path, ""); r.status != 200 || !strings.Contains(r.body, has) || strings.Contains(r.body, "unknown") {
 			t.Errorf("%s: %d %s", path, r.status, r.body)
 		}
 	}
 }
 
-// TestQueryTokensWithoutACLs are kept and change nothing.
+// Without ACLs, a query's token is stored and has no effect.
 func TestQueryTokensWithoutACLs(t *testing.T) {
 	f := newFixture(t, nil)
 	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: 2}); err != nil {

@@ -13,7 +13,7 @@ import (
 	"muster/catalog/command"
 )
 
-// names lists the events of an answer.
+// eventNames returns the names of the events in a response.
 func eventNames(t *testing.T, body string) string {
 	t.Helper()
 	var events []api.Event
@@ -53,17 +53,17 @@ func TestEvents(t *testing.T) {
 		t.Errorf("fired %+v", e)
 	}
 	fire("there?node=n2", "")
-	fire("_rexec", "") // is for agents, and is not listed
+	fire("_rexec", "") // internal, so it is not listed
 	fire("absent?service=nothing", "")
 	fire("deploy", "again")
 	for query, want := range map[string]string{
-		"":                         "deploy here deploy", // what means other agents is not for this one
+		"":                         "deploy here deploy", // events for other agents are omitted
 		"?name=deploy":             "deploy deploy",
 		"?name=none":               "",
 		"?node=n1":                 "here",
 		"?service=^we&tag=%5B.%5D": "here",
 		"?service=nothing":         "",
-		"?dc=dc9&name=here":        "here", // an agent speaks of itself
+		"?dc=dc9&name=here":        "here", // ?dc is ignored
 	} {
 		if got := eventNames(t, f.get("/v1/event/list"+query)); got != want {
 			t.Errorf("%s: %q, want %q", query, got, want)
@@ -71,7 +71,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestEventsWake has a watch of one name sleep through events of others.
+// A blocking read for one event name ignores events with other names.
 func TestEventsWake(t *testing.T) {
 	f := newFixture(t, nil)
 	fire := func(name string) {
@@ -84,10 +84,10 @@ func TestEventsWake(t *testing.T) {
 	index := f.do("GET", "/v1/event/list?name=a", "").index()
 	woken := make(chan response, 1)
 	go func() {
-		r, _ := f.try(t.Context(), "GET", "/v1/event/list?name=a&wait=20s&index="+index, "") // a failure shows as an empty body
+		r, _ := f.try(t.Context(), "GET", "/v1/event/list?name=a&wait=20s&index="+index, "") // an error shows as an empty body
 		woken <- r
 	}()
-	for range catalog.MaxEvents { // among them the one it has seen is forgotten
+	for range catalog.MaxEvents { // this pushes the first event out of the list
 		fire("b")
 	}
 	select {
@@ -142,7 +142,7 @@ type eventReader struct {
 	id    string // of the last message
 }
 
-// follow opens the stream; lastID "" begins it.
+// follow opens the stream. An empty lastID starts a new one.
 func follow(t *testing.T, f *fixture, lastID string, secret ...string) *eventReader {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -187,7 +187,7 @@ func (r *eventReader) next() (event, data string) {
 	return "", ""
 }
 
-// change returns the next message, which must be one of changes, in short.
+// change returns a summary of the next message, which must be a "change".
 func (r *eventReader) change() string {
 	r.t.Helper()
 	event, data := r.next()
@@ -236,14 +236,14 @@ func TestEventStream(t *testing.T) {
 			t.Errorf("%s: told %q, want %q", step.body, got, step.want)
 		}
 	}
-	// Who was cut off is told of each row once, as it is now.
-	if got, want := follow(t, f, "3").change(), "node n9, gone n2/web-2, gone n3, gone n3/db, gone n3/up, gone n1"; !sameWords(got, want) {
+	// A client that resumes gets each changed row once, with its current value.
+	if got, want := follow(t, f, "3").change(), "node n9, gone n2/web-2, gone n3, gone n3/db, gone n3/up, gone n1"; !sameItems(got, want) {
 		t.Errorf("told %q, want %q", got, want)
 	}
 }
 
-// sameWords compares lists without regard to order or to checks that went with what they were of.
-func sameWords(got, want string) bool {
+// sameItems compares two summaries. It ignores their order, and checks that were deleted with their owner.
+func sameItems(got, want string) bool {
 	wanted := map[string]bool{}
 	for _, w := range strings.Split(want, ", ") {
 		wanted[w] = true
@@ -258,7 +258,7 @@ func sameWords(got, want string) bool {
 	return len(wanted) == 0
 }
 
-// TestEventStreamResets: a client that cannot be told what it missed is told so.
+// A client that cannot resume gets a "reset".
 func TestEventStreamResets(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)

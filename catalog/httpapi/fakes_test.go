@@ -14,28 +14,28 @@ import (
 	"muster/metrics"
 )
 
-// fakeAgent is an agent with rows that tests set and a record of what it was told.
+// fakeAgent serves the rows that a test sets, and records calls.
 type fakeAgent struct {
 	mu        sync.Mutex
 	instances []*catalog.Instance
 	checks    []*catalog.Check
-	standings map[string]catalog.CheckState
+	states    map[string]catalog.CheckState
 	next      map[string]time.Time
 	changed   chan struct{}
-	told      string // the last call that changes something
-	failure   error  // of every such call
+	call      string // the last call that changes something
+	failure   error  // returned by every such call
 	lines     chan []byte
-	level     string // asked of Subscribe
+	level     string // arguments of the last Subscribe
 }
 
-func (a *fakeAgent) tell(format string, args ...any) error {
+func (a *fakeAgent) record(format string, args ...any) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.told = fmt.Sprintf(format, args...)
+	a.call = fmt.Sprintf(format, args...)
 	return a.failure
 }
 
-// set replaces the rows and wakes who waits.
+// set replaces the rows and wakes the waiters.
 func (a *fakeAgent) set(instances []*catalog.Instance, checks []*catalog.Check) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -63,12 +63,12 @@ func (a *fakeAgent) Changed() <-chan struct{} {
 }
 
 func (a *fakeAgent) Standing(id string) (catalog.CheckState, bool) {
-	s, ok := a.standings[id]
+	s, ok := a.states[id]
 	return s, ok
 }
 
 func (a *fakeAgent) Observed(node, id string) (catalog.CheckState, bool) {
-	s, ok := a.standings[node+"/"+id]
+	s, ok := a.states[node+"/"+id]
 	return s, ok
 }
 
@@ -84,34 +84,34 @@ func (a *fakeAgent) Register(def catalog.ServiceDefinition, replace bool) error 
 			said += " foreign " + c.Foreign.Type
 		}
 	}
-	return a.tell("service %+v %t%s", def.Normalize(), replace, said)
+	return a.record("service %+v %t%s", def.Normalize(), replace, said)
 }
 func (a *fakeAgent) RegisterCheck(def catalog.CheckDefinition) error {
 	if def.Foreign != nil {
-		return a.tell("check %+v foreign %s", def, def.Foreign.Type)
+		return a.record("check %+v foreign %s", def, def.Foreign.Type)
 	}
-	return a.tell("check %+v", def)
+	return a.record("check %+v", def)
 }
 
-func (a *fakeAgent) Deregister(id string) error      { return a.tell("deregister %s", id) }
-func (a *fakeAgent) DeregisterCheck(id string) error { return a.tell("deregister check %s", id) }
+func (a *fakeAgent) Deregister(id string) error      { return a.record("deregister %s", id) }
+func (a *fakeAgent) DeregisterCheck(id string) error { return a.record("deregister check %s", id) }
 func (a *fakeAgent) SetMaintenance(id string, on bool, reason string, lasts time.Duration) error {
 	if lasts > 0 {
-		return a.tell("maintenance %q %t %q for %v", id, on, reason, lasts)
+		return a.record("maintenance %q %t %q for %v", id, on, reason, lasts)
 	}
-	return a.tell("maintenance %q %t %q", id, on, reason)
+	return a.record("maintenance %q %t %q", id, on, reason)
 }
 func (a *fakeAgent) Drain(id, reason string) (time.Duration, error) {
-	return 31 * time.Second, a.tell("drain %q %q", id, reason)
+	return 31 * time.Second, a.record("drain %q %q", id, reason)
 }
 func (a *fakeAgent) UpdateTTL(id string, s catalog.Status, output string) error {
-	return a.tell("ttl %s %s %q", id, s, output)
+	return a.record("ttl %s %s %q", id, s, output)
 }
 
 func (a *fakeAgent) Reload(context.Context) (string, error) {
-	return "+2 services,\n~1 check", a.tell("reload")
+	return "+2 services,\n~1 check", a.record("reload")
 }
-func (a *fakeAgent) Leave(context.Context) error { return a.tell("leave") }
+func (a *fakeAgent) Leave(context.Context) error { return a.record("leave") }
 
 func (a *fakeAgent) Self() Self {
 	return Self{
@@ -131,11 +131,11 @@ func (a *fakeAgent) Members(wan bool) ([]Member, error) {
 }
 
 func (a *fakeAgent) Join(_ context.Context, address string, wan bool) error {
-	return a.tell("join %s %t", address, wan)
+	return a.record("join %s %t", address, wan)
 }
 
 func (a *fakeAgent) ForceLeave(_ context.Context, name string, prune, wan bool) error {
-	return a.tell("force-leave %s %t %t", name, prune, wan)
+	return a.record("force-leave %s %t %t", name, prune, wan)
 }
 
 func (a *fakeAgent) Subscribe(_ context.Context, level slog.Level, json bool) <-chan []byte {
@@ -145,21 +145,21 @@ func (a *fakeAgent) Subscribe(_ context.Context, level slog.Level, json bool) <-
 	return a.lines
 }
 
-// asked returns what the last subscriber asked for, lastTold what the agent was last told.
-func (a *fakeAgent) asked() string {
+// subscribed returns the arguments of the last Subscribe.
+func (a *fakeAgent) subscribed() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.level
 }
 
-func (a *fakeAgent) lastTold() string {
+func (a *fakeAgent) lastCall() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	defer func() { a.told = "" }()
-	return a.told
+	defer func() { a.call = "" }()
+	return a.call
 }
 
-// newAgentFixture is a fixture with an agent round it.
+// newAgentFixture returns a fixture with a fake agent.
 func newAgentFixture(t *testing.T) (*fixture, *fakeAgent) {
 	a := &fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 16)}
 	f := newFixture(t, func(_ *Config, d *Deps) {
@@ -168,7 +168,7 @@ func newAgentFixture(t *testing.T) (*fixture, *fakeAgent) {
 	return f, a
 }
 
-// twoInstances are web-1 (passing, with a warning check of the node) and web-2 (critical).
+// twoInstances returns web-1 (passing), web-2 (critical) and a node check with a warning.
 func twoInstances() ([]*catalog.Instance, []*catalog.Check) {
 	return []*catalog.Instance{
 			{Node: "n1", ID: "web-1", Name: "web", Port: 80, Tags: []string{"a"}, Weights: catalog.DefaultWeights},
@@ -186,7 +186,7 @@ const (
 	key16 = "a1i101sMY8rxB+0eAKD/gw=="
 )
 
-// fakeOperator answers with what tests set and remembers what it was told.
+// fakeOperator returns what a test sets, and records calls.
 type fakeOperator struct {
 	fakeAgent
 	health []ServerHealth
@@ -200,14 +200,14 @@ func (o *fakeOperator) RaftServers() ([]RaftServer, uint64, error) {
 }
 
 func (o *fakeOperator) RemoveServer(_ context.Context, id string) error {
-	return o.tell("remove %s", id)
+	return o.record("remove %s", id)
 }
 
 func (o *fakeOperator) TransferLeader(ctx context.Context, id string) error {
 	if _, bounded := ctx.Deadline(); !bounded {
 		return catalog.Errorf(catalog.Internal, "may last for ever")
 	}
-	return o.tell("transfer %q", id)
+	return o.record("transfer %q", id)
 }
 
 func (o *fakeOperator) Health() ([]ServerHealth, error) { return o.health, o.failure }
@@ -221,16 +221,17 @@ func (o *fakeOperator) Keys(_ context.Context, localOnly bool) ([]KeyRing, error
 }
 
 func (o *fakeOperator) InstallKey(_ context.Context, key string, _ bool) error {
-	return o.tell("install %s", key)
+	return o.record("install %s", key)
 }
 func (o *fakeOperator) UseKey(_ context.Context, key string, _ bool) error {
-	return o.tell("use %s", key)
+	return o.record("use %s", key)
 }
 func (o *fakeOperator) RemoveKey(_ context.Context, key string, _ bool) error {
-	return o.tell("remove %s", key)
+	return o.record("remove %s", key)
 }
 
-// threeServers are a healthy leader and voter, and a third one with health of its own.
+// threeServers returns a healthy leader, a healthy voter, and a third server that is healthy and a voter if third is
+// true.
 func threeServers(third bool) []ServerHealth {
 	since := time.Date(2026, 11, 1, 13, 0, 0, 0, time.FixedZone("CET", 3600))
 	return []ServerHealth{
@@ -245,8 +246,8 @@ func newOperatorFixture(t *testing.T) (*fixture, *fakeOperator) {
 	return newFixture(t, func(_ *Config, d *Deps) { d.Operator = o }), o
 }
 
-// silent fails the test if a key stands in any of the texts.
-func silent(t *testing.T, texts ...string) {
+// expectNoKeys fails the test if any of the texts contains a gossip key.
+func expectNoKeys(t *testing.T, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if strings.Contains(text, key16[:8]) || strings.Contains(text, key32[:8]) {

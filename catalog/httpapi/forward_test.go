@@ -18,7 +18,7 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// proxyTo passes requests to another fixture, as the agents' own port does.
+// proxyTo forwards requests to another fixture, as the server port does.
 func proxyTo(f *fixture) http.Handler {
 	p := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: f.Addrs()[0].String()})
 	p.FlushInterval = -1
@@ -26,19 +26,19 @@ func proxyTo(f *fixture) http.Handler {
 	return p
 }
 
-// told is a handler that says what reached it.
-func told(w http.ResponseWriter, r *http.Request) {
+// echoRequest responds with a summary of the request.
+func echoRequest(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	fmt.Fprintf(w, "%s %s step=%s token=%s body=%s", r.Method, r.URL.RequestURI(), r.Header.Get(hopHeader), r.Header.Get("X-Consul-Token"), body)
 }
 
-// newClientAgent is the API of a client agent whose server is there.
+// newClientAgent returns a client agent that forwards to the handler.
 func newClientAgent(t *testing.T, there http.Handler) *fixture {
 	return newFixture(t, func(_ *Config, d *Deps) { d.Elsewhere = there })
 }
 
-func TestPassedOnWhole(t *testing.T) {
-	f := newClientAgent(t, http.HandlerFunc(told))
+func TestForwardsWholeRequest(t *testing.T) {
+	f := newClientAgent(t, http.HandlerFunc(echoRequest))
 	for _, c := range []struct{ method, path, body, want string }{
 		{"GET", "/v1/kv/a%2Fb//c?raw&dc=dc2&token=t", "", "GET /v1/kv/a%2Fb//c?raw&dc=dc2&token=t step=1 token=s3 body="},
 		{"PUT", "/v1/operator/keyring", `{"Key":"k"}`, `PUT /v1/operator/keyring step=1 token=s3 body={"Key":"k"}`},
@@ -56,8 +56,8 @@ func TestPassedOnWhole(t *testing.T) {
 	}
 }
 
-// TestClientWithItsServer: a client agent in front of a server answers as the server
-// does, headers and compression included, and stale reads from its own view.
+// A client agent responds exactly as its server does, including headers and compression. It serves stale reads from its
+// own view.
 func TestClientWithItsServer(t *testing.T) {
 	server := newFixture(t, nil)
 	twoWebs(server)
@@ -82,7 +82,7 @@ func TestClientWithItsServer(t *testing.T) {
 	}
 }
 
-func TestPassedOnBlockingRead(t *testing.T) {
+func TestForwardsBlockingRead(t *testing.T) {
 	server := newFixture(t, nil)
 	server.put("/v1/kv/a", "1")
 	client := newClientAgent(t, proxyTo(server))
@@ -102,15 +102,15 @@ func TestPassedOnBlockingRead(t *testing.T) {
 	if err := client.Close(); err != nil {
 		t.Error(err)
 	}
-	if r := await(t, "the end of the client agent", out); r.status != http.StatusBadGateway { // the proxy's word; a cut connection has none
+	if r := await(t, "the end of the client agent", out); r.status != http.StatusBadGateway { // from the test's proxy; a closed connection would have no status
 		t.Errorf("%+v", r)
 	}
 	eventually(t, "the end of the read at the server", func() bool { return strings.Contains(server.get("/metrics"), "in_flight 1\n") })
 }
 
-// TestSteps: a request goes from a client to a server, to another datacenter, to the leader, and never back.
-func TestSteps(t *testing.T) {
-	here, nobody := http.HandlerFunc(told), http.Handler(nil)
+// A request moves from a client to a server, to another datacenter, to the leader, and never backwards.
+func TestHops(t *testing.T) {
+	here, nobody := http.HandlerFunc(echoRequest), http.Handler(nil)
 	const (
 		taken    = "500 this agent was taken for another and cannot serve the request; try again"
 		leader   = "/v1/operator/autopilot/health"
@@ -119,8 +119,8 @@ func TestSteps(t *testing.T) {
 	for _, c := range []struct {
 		places Places
 		path   string
-		step   string // the header it came with
-		want   string // a part of status and body
+		step   string // the request's hop header
+		want   string // prefix of status and body
 	}{
 		{Places{Elsewhere: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
 		{Places{Elsewhere: here}, "/v1/kv/a", "1", taken},
@@ -149,8 +149,8 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// TestPassedSkipsBrowserRules: the first agent has judged Host and Origin.
-func TestPassedSkipsBrowserRules(t *testing.T) {
+// Forwarded requests skip the Host and Origin checks, which the first agent has made.
+func TestForwardedSkipsBrowserRules(t *testing.T) {
 	f := newFixture(t, nil)
 	for want, handler := range map[int]http.Handler{421: f.Server, 200: f.Passed()} {
 		out := httptest.NewRecorder()
@@ -167,10 +167,10 @@ func TestPassedSkipsBrowserRules(t *testing.T) {
 	}
 }
 
-func TestHalfAnAnswerIsNoAnswer(t *testing.T) {
+func TestPartialResponseFails(t *testing.T) {
 	f := newClientAgent(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `["half`)
-		panic(http.ErrAbortHandler) // as httputil.ReverseProxy does when its source ends early
+		panic(http.ErrAbortHandler) // as httputil.ReverseProxy does when the upstream response ends early
 	}))
 	if r, err := f.try(t.Context(), "GET", "/v1/kv/a", ""); err == nil {
 		t.Errorf("passed for an answer: %+v", r)
@@ -182,9 +182,9 @@ func TestDatacentersKnown(t *testing.T) {
 	expectJSON(t, "datacenters", f.get("/v1/catalog/datacenters"), `["dc1","far","a"]`)
 }
 
-// TestRelayDeadlines: each piece that arrives or leaves has its time, and between them there is no hurry.
-func TestRelayDeadlines(t *testing.T) {
-	f := newClientAgent(t, http.HandlerFunc(told))
+// Each read and write of a forwarded request has its own deadline, and there is none in between.
+func TestForwardingDeadlines(t *testing.T) {
+	f := newClientAgent(t, http.HandlerFunc(echoRequest))
 	w := &deadlines{ResponseWriter: httptest.NewRecorder()}
 	r := httptest.NewRequest("PUT", "http://localhost/v1/operator/keyring", strings.NewReader("body"))
 	begin := time.Now()
@@ -192,13 +192,13 @@ func TestRelayDeadlines(t *testing.T) {
 	if n := len(w.read); n < 3 || w.read[n-2].Before(begin.Add(endpoint.BodyTimeout)) || !w.read[n-1].IsZero() {
 		t.Errorf("reading: %v", w.read)
 	}
-	// At its beginning, when it may have to wait, and round each write.
+	// Write deadlines change at the start, before waiting, and around each write.
 	if n := len(w.write); n < 4 || !w.write[1].IsZero() || w.write[n-2].Before(begin.Add(endpoint.WriteTimeout)) || !w.write[n-1].IsZero() {
 		t.Errorf("writing: %v", w.write)
 	}
 }
 
-// TestWaitForALeader: a request that the leader serves waits for one as long as the client, the server, and the time it may take are there.
+// A request for the leader waits for an election until the hold timeout passes or the server closes.
 func TestWaitForALeader(t *testing.T) {
 	waiting := make(chan struct{}, 1)
 	leaderless := func(hold time.Duration) *fixture {
@@ -227,8 +227,8 @@ func TestWaitForALeader(t *testing.T) {
 	}
 }
 
-// TestFromAfar: an agent with translate_wan_addrs shows another datacenter by its public addresses, and its own as they are.
-func TestFromAfar(t *testing.T) {
+// With translate_wan_addrs, an agent shows the WAN addresses of other datacenters, but not of its own.
+func TestWANTranslation(t *testing.T) {
 	there := newFixture(t, func(c *Config, _ *Deps) { c.Datacenter = "dc2" })
 	there.put("/v1/catalog/register", `{"Node": "far", "Address": "10.9.0.1", "TaggedAddresses": {"wan": "192.0.2.1"},
 		"Service": {"Service": "web", "Address": "10.9.0.2", "Port": 80, "TaggedAddresses": {"wan": {"Address": "192.0.2.2", "Port": 8080}}}}`)
@@ -251,7 +251,7 @@ func TestFromAfar(t *testing.T) {
 			"/v1/catalog/nodes": node, "/v1/catalog/service/web": "Service" + strings.TrimPrefix(service, `"`), "/v1/health/service/web": service,
 			"/v1/catalog/node/far": service, "/v1/catalog/node-services/far": node,
 		} {
-			// The header of whoever asks counts for nothing.
+			// A client cannot request translation by sending the header itself.
 			if r := f.do("GET", path+"?dc=dc2", "", translateHeader+": 1"); !strings.Contains(r.body, want) {
 				t.Errorf("translate %v: %s: %d %s, want %s", translate, path, r.status, r.body, want)
 			}
@@ -262,12 +262,12 @@ func TestFromAfar(t *testing.T) {
 	}
 }
 
-// errBehind is what a forwarder says when its agent's state does not get on.
+// errBehind is the error of a read while the agent's state is not catching up.
 var errBehind = catalog.Errorf(catalog.Unavailable, "%w", catalog.ErrBehind)
 
-// TestReadsGoToACurrentServer: a server whose state is behind has another one serve reads, whole.
+// A server whose state is behind forwards whole reads to another server.
 func TestReadsGoToACurrentServer(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(told) })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(echoRequest) })
 	f.put("/v1/kv/a", "old")
 	f.consensus.fail(errBehind)
 	for _, c := range []struct{ method, path, body, want string }{
@@ -281,17 +281,17 @@ func TestReadsGoToACurrentServer(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.method, c.path, r.status, r.body)
 		}
 	}
-	// It was passed on already: the agent that did so tries the next server.
+	// The request has been forwarded already, so the sender must try the next server.
 	r := f.do("GET", "/v1/kv/a", "", hopHeader+": 3")
 	if r.status < 500 || r.header.Get(behindHeader) == "" || !strings.Contains(r.body, "is behind") {
 		t.Errorf("passed on before: %d %v %s", r.status, r.header, r.body)
 	}
 }
 
-// TestTokenUnknownToALaggard: a server that is behind does not refuse a token that may be new. A current one serves the request, and
-// what concerns this agent alone is to be sent again.
-func TestTokenUnknownToALaggard(t *testing.T) {
-	g := newGuarded(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(told) })
+// A server that is behind does not deny a token that may be new. It forwards the request or, for a local route, asks
+// the client to retry.
+func TestUnknownTokenAtLaggingServer(t *testing.T) {
+	g := newACLAgent(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(echoRequest) })
 	header := "X-Consul-Token: 10000000-0000-4000-8000-000000000001"
 	for _, c := range []struct {
 		late         error
@@ -316,7 +316,7 @@ func TestTokenUnknownToALaggard(t *testing.T) {
 	}
 }
 
-// TestBlockingReadFallsBehind: a blocking query that goes on elsewhere does not wait longer than it asked for.
+// A blocking query that is forwarded midway does not wait longer than it asked for.
 func TestBlockingReadFallsBehind(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		d.Current = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -335,7 +335,7 @@ func TestBlockingReadFallsBehind(t *testing.T) {
 	}
 }
 
-// TestStaleReadWithoutState: an agent that has loaded nothing does not say that there is nothing.
+// An agent without a state fails stale reads instead of returning empty results.
 func TestStaleReadWithoutState(t *testing.T) {
 	f := newFixture(t, nil)
 	f.consensus.empty.Store(true)

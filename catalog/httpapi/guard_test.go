@@ -84,7 +84,7 @@ func TestCrossSiteWrites(t *testing.T) {
 	}
 }
 
-// TestUnixSocketHasNoHosts: clients of a socket send whatever Host they like.
+// Clients of a unix socket may send any Host.
 func TestUnixSocketHasNoHosts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	f := newFixture(t, func(c *Config, _ *Deps) { c.Addresses = append(c.Addresses, "unix://"+path) })
@@ -94,7 +94,7 @@ func TestUnixSocketHasNoHosts(t *testing.T) {
 	}
 }
 
-// TestBlockedPaths: what begins like a blocked path is not served, however it is written and whether there is such a path.
+// A path with a blocked prefix gets 403 in any spelling, whether or not it exists.
 func TestBlockedPaths(t *testing.T) {
 	f := newFixture(t, func(c *Config, _ *Deps) {
 		c.BlockedPaths = []string{"/v1/kv/secret", "/v1/agent/leave", "/v1/acl", "/v1/health/service/internal"}
@@ -136,7 +136,7 @@ func TestBlockedPaths(t *testing.T) {
 	}
 }
 
-// TestWritesFrom: who is outside the networks may read and change nothing, by whatever method.
+// Clients outside the allowed networks may only read.
 func TestWritesFrom(t *testing.T) {
 	inside := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("fd00::/8")}
 	f := newFixture(t, func(c *Config, _ *Deps) { c.WritesFrom = inside })
@@ -147,7 +147,7 @@ func TestWritesFrom(t *testing.T) {
 		{"PUT", "127.0.0.9:1000", true},
 		{"PUT", "[::ffff:127.0.0.9]:1000", true},
 		{"PUT", "[fd00::1%eth0]:1000", true},
-		{"PUT", "[::1]:1000", true}, // this host, as 127.0.0.1 is
+		{"PUT", "[::1]:1000", true}, // loopback, like 127.0.0.1
 		{"GET", "192.0.2.1:1000", true},
 		{"HEAD", "192.0.2.1:1000", true},
 		{"PUT", "192.0.2.1:1000", false},
@@ -168,7 +168,7 @@ func TestWritesFrom(t *testing.T) {
 	}
 }
 
-// TestWritesFromASocket: the mode of a unix socket says who may use it.
+// A unix socket may always write, because its file mode controls access.
 func TestWritesFromASocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	f := newFixture(t, func(c *Config, _ *Deps) {
@@ -183,7 +183,7 @@ func TestWritesFromASocket(t *testing.T) {
 	}
 }
 
-// TestResponseHeaders: they stand in every answer, errors and the UI included, and do not replace what an answer says itself.
+// Configured headers appear in every response, including errors. They do not replace a response's own headers.
 func TestResponseHeaders(t *testing.T) {
 	f := newFixture(t, func(c *Config, _ *Deps) {
 		c.ResponseHeaders = map[string]string{"X-Frame-Options": "DENY", "content-type": "text/odd"}
@@ -202,7 +202,7 @@ func TestResponseHeaders(t *testing.T) {
 	}
 }
 
-// TestWritesFromLoopback: whoever may write over one family of this host's loopback may over the other.
+// A rule for the loopback address of one IP family also covers the other's.
 func TestWritesFromLoopback(t *testing.T) {
 	for _, c := range []struct {
 		network, from string

@@ -39,13 +39,13 @@ const patience = 20 * time.Second
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
 	state *state.State
-	empty atomic.Bool // nothing was loaded: stale reads fail
+	empty atomic.Bool // nothing is loaded, so stale reads fail
 
 	mu       sync.Mutex
 	index    uint64
-	commands int                   // that reached Apply
-	failure  error                 // of every call, nil for none
-	reads    []catalog.Consistency // modes asked for
+	commands int                   // calls of Apply
+	failure  error                 // returned by every call; nil: none
+	reads    []catalog.Consistency // the requested modes
 }
 
 func (f *fakeConsensus) Apply(_ context.Context, c command.Command) (command.Result, error) {
@@ -99,7 +99,7 @@ func (f *fakeConsensus) lastRead() catalog.Consistency {
 	return f.reads[len(f.reads)-1]
 }
 
-// lockedBuffer is a log that a test may read while it is written.
+// lockedBuffer is a log that a test can read while it is being written.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -117,7 +117,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// fixture is a server on loopback with a real state behind it.
+// fixture is a server on loopback, backed by a real state.
 type fixture struct {
 	*Server
 	deps      Deps
@@ -164,17 +164,15 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	return f
 }
 
-// response is what came back.
 type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// index is the X-Consul-Index header.
 func (r response) index() string { return r.header.Get("X-Consul-Index") }
 
-// do sends a request; headers are "Name: value".
+// do sends a request. Headers have the form "Name: value".
 func (f *fixture) do(method, path, body string, headers ...string) response {
 	f.t.Helper()
 	r, err := f.try(context.Background(), method, path, body, headers...)
@@ -184,7 +182,7 @@ func (f *fixture) do(method, path, body string, headers ...string) response {
 	return r
 }
 
-// try is do for requests that may fail and for other goroutines than the test's.
+// try is like do, but returns errors. Other goroutines may call it.
 func (f *fixture) try(ctx context.Context, method, path, body string, headers ...string) (response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+f.Addrs()[0].String()+path, strings.NewReader(body))
 	if err != nil {
@@ -217,7 +215,7 @@ func (f *fixture) get(path string) string {
 	return r.body
 }
 
-// put expects 200 true.
+// put expects 200 with the body "true".
 func (f *fixture) put(path, body string) {
 	f.t.Helper()
 	if r := f.do("PUT", path, body); r.status != 200 || r.body != "true" {
@@ -225,13 +223,13 @@ func (f *fixture) put(path, body string) {
 	}
 }
 
-// raw sends bytes as they are and returns the status code and body of the answer.
+// raw sends bytes unchanged and returns the response's status and body.
 func (f *fixture) raw(text string) (int, string) {
 	f.t.Helper()
 	return f.rawTo("tcp", f.Addrs()[0].String(), text)
 }
 
-// rawTo is raw for another address.
+// rawTo is like raw, for another address.
 func (f *fixture) rawTo(network, addr, text string) (int, string) {
 	f.t.Helper()
 	conn, err := net.Dial(network, addr)
@@ -251,7 +249,7 @@ func (f *fixture) rawTo(network, addr, text string) (int, string) {
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
-	if err != nil && res.StatusCode < 400 { // who refuses a request need not read all of it before it hangs up
+	if err != nil && res.StatusCode < 400 { // a server that rejects a request may close the connection without reading all of it
 		f.t.Fatal(err)
 	}
 	return res.StatusCode, string(body)
@@ -269,8 +267,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// expectJSON compares a body with the JSON it must be, letter by letter; white
-// space at the beginnings of want's lines is for the reader only.
+// expectJSON compares a body with want, byte by byte. It ignores line breaks and indentation in want.
 func expectJSON(t *testing.T, what, got, want string) {
 	t.Helper()
 	lines := strings.Split(want, "\n")
@@ -289,9 +286,8 @@ func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
 	})
 }
 
-// newWholeFixture is a fixture in which every route is served, with two instances of
-// "web" registered and a query "q".
-func newWholeFixture(t *testing.T) (*fixture, *fakeOperator) {
+// newFullFixture returns a fixture that serves every route, with two instances of "web" and a query "q".
+func newFullFixture(t *testing.T) (*fixture, *fakeOperator) {
 	o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}}
 	f := newFixture(t, func(c *Config, d *Deps) {
 		c.EnableDebug = true

@@ -66,7 +66,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// TestKeysOfAnyBytes writes keys that a path-cleaning router would bend.
+// A router that cleans paths would change these keys.
 func TestKeysOfAnyBytes(t *testing.T) {
 	f := newFixture(t, nil)
 	for escaped, key := range map[string]string{
@@ -98,7 +98,7 @@ func TestKeysOfAnyBytes(t *testing.T) {
 	}
 }
 
-func TestRawIsNoPage(t *testing.T) {
+func TestRawValueIsSandboxed(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/page", "<script>alert(1)</script>")
 	for path, want := range map[string]string{"/v1/kv/page?raw": "application/octet-stream", "/v1/kv/page": "application/json"} {
@@ -112,12 +112,12 @@ func TestRawIsNoPage(t *testing.T) {
 	}
 }
 
-// TestSlashesTooMany: addresses that end in a slash, and keys that begin with one, find what is meant.
-func TestSlashesTooMany(t *testing.T) {
+// Extra slashes before the path or before the key still find the key.
+func TestExtraSlashes(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/a/b", "1")
 	f.put("//v1/kv/a/c", "2")
-	f.put("/v1/kv//x", "3") // a key with a slash in front is one of its own
+	f.put("/v1/kv//x", "3") // a key with a leading slash is a distinct key
 	f.put("/v1/kv/x", "4")
 	for path, want := range map[string]string{
 		"//v1/kv/a/b?raw": "1", "///v1/kv/a/c?raw": "2", "/v1/kv//a/b?raw": "1", "//v1/kv//a/b?raw": "1",
@@ -139,7 +139,7 @@ func TestValueLimit(t *testing.T) {
 	if r := f.do("PUT", "/v1/kv/over", strings.Repeat("x", endpoint.MaxBodyBytes+1)); r.status != 413 || !strings.Contains(r.body, "too large") {
 		t.Errorf("one byte over: %d %s", r.status, r.body)
 	}
-	// Neither a length that is only announced nor one that is not.
+	// The limit applies both to an announced length and to a chunked body.
 	if status, _ := f.raw("PUT /v1/kv/over HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2147483648\r\n\r\n"); status != 413 {
 		t.Errorf("2 GiB announced: %d", status)
 	}
@@ -152,11 +152,10 @@ func TestValueLimit(t *testing.T) {
 	}
 }
 
-// TestDeleteStaysBelowItsPrefix: of any keys, a recursive delete takes those that begin
-// with its prefix, byte by byte, and no other.
+// A recursive delete removes exactly the keys that start with its prefix.
 func TestDeleteStaysBelowItsPrefix(t *testing.T) {
 	f := newFixture(t, nil)
-	// Few characters, so that prefixes meet keys; among them those that paths and state give a meaning.
+	// A small alphabet makes prefixes match often. It includes characters that are special in paths and in the state.
 	key := rapid.StringOfN(rapid.SampledFrom([]rune{'a', 'A', 'b', '/', '.', '%', '?', '\x00', '\x7f', 'ü', '\U0010ffff'}), 1, 6, -1)
 	rapid.Check(t, func(t *rapid.T) {
 		if r := f.do("DELETE", "/v1/kv/?recurse", ""); r.status != 200 {

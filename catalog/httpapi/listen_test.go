@@ -18,7 +18,7 @@ import (
 	"muster/consensus/certs"
 )
 
-// TestListenOnFamilies: addresses that are given together can share a port, and those for all are reached over both families.
+// Addresses can share a port, and a wildcard address is reachable over both IP families.
 func TestListenOnFamilies(t *testing.T) {
 	probe, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
@@ -55,12 +55,12 @@ func TestListenOnFamilies(t *testing.T) {
 	}
 }
 
-// TestSocketFile: who may use a unix socket is whom its file's mode and owner let in, by default nobody else.
+// A unix socket gets the configured mode and owner. By default only the agent's user may use it.
 func TestSocketFile(t *testing.T) {
 	own, none := os.Getgid(), 1<<30
 	for _, c := range []struct {
 		file SocketFile
-		mode fs.FileMode // 0: it cannot be made
+		mode fs.FileMode // 0: listening must fail
 	}{
 		{SocketFile{}, 0o600},
 		{SocketFile{Mode: 0o660}, 0o660},
@@ -68,7 +68,7 @@ func TestSocketFile(t *testing.T) {
 		{SocketFile{UID: &none, GID: &none}, 0},
 	} {
 		if c.mode == 0 && os.Getuid() == 0 {
-			continue // root may give files to anybody
+			continue // root may chown to any user
 		}
 		path := filepath.Join(t.TempDir(), "s")
 		ln, err := listen("tcp", "unix://"+path, c.file)
@@ -91,8 +91,8 @@ func TestSocketFile(t *testing.T) {
 	}
 }
 
-// httpsCerts makes a CA and a server's certificate, and returns what serves it and
-// what dials it. verify asks of clients to show a certificate.
+// httpsCerts creates a CA and a server certificate, and returns TLS configs for both sides. verify requires client
+// certificates.
 func httpsCerts(t *testing.T, verify bool) (server, client *tls.Config) {
 	t.Helper()
 	dir := t.TempDir()
@@ -123,13 +123,13 @@ func httpsCerts(t *testing.T, verify bool) (server, client *tls.Config) {
 	return server, client
 }
 
-// secured adds an address with TLS to a fixture.
-func secured(server *tls.Config) func(*Config, *Deps) {
+// withTLS adds a TLS address to a fixture.
+func withTLS(server *tls.Config) func(*Config, *Deps) {
 	return func(c *Config, _ *Deps) { c.TLSAddresses, c.TLS = []string{"127.0.0.1:0"}, server }
 }
 
-// getSecurely asks for the leader over TLS.
-func (f *fixture) getSecurely(client *tls.Config, http2 bool) (*http.Response, string, error) {
+// getOverTLS requests the leader's address over TLS.
+func (f *fixture) getOverTLS(client *tls.Config, http2 bool) (*http.Response, string, error) {
 	f.t.Helper()
 	transport := &http.Transport{TLSClientConfig: client.Clone(), ForceAttemptHTTP2: http2}
 	defer transport.CloseIdleConnections()
@@ -150,9 +150,9 @@ func (f *fixture) getSecurely(client *tls.Config, http2 bool) (*http.Response, s
 
 func TestHTTPS(t *testing.T) {
 	server, client := httpsCerts(t, false)
-	f := newFixture(t, secured(server))
+	f := newFixture(t, withTLS(server))
 	for want, http2 := range map[string]bool{"HTTP/2.0": true, "HTTP/1.1": false} {
-		res, body, err := f.getSecurely(client, http2)
+		res, body, err := f.getOverTLS(client, http2)
 		if err != nil {
 			t.Errorf("%s: %v", want, err)
 		} else if res.Proto != want || res.StatusCode != 200 || body != `"127.0.0.1:8300"` {
@@ -162,7 +162,7 @@ func TestHTTPS(t *testing.T) {
 	if got := f.get("/v1/status/leader"); got != `"127.0.0.1:8300"` {
 		t.Errorf("in plain text beside it: %s", got)
 	}
-	// Whoever mistakes the port is told so, and not sent elsewhere.
+	// Plain HTTP on the TLS port gets an error, not a redirect.
 	status, body := f.rawTo("tcp", f.TLSAddrs()[0].String(), "GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if status != 400 || !strings.Contains(body, "HTTPS server") {
 		t.Errorf("in plain text: %d %s", status, body)
@@ -171,38 +171,38 @@ func TestHTTPS(t *testing.T) {
 
 func TestHTTPSVerifiesClients(t *testing.T) {
 	server, client := httpsCerts(t, true)
-	f := newFixture(t, secured(server))
-	if res, _, err := f.getSecurely(client, true); err != nil || res.StatusCode != 200 {
+	f := newFixture(t, withTLS(server))
+	if res, _, err := f.getOverTLS(client, true); err != nil || res.StatusCode != 200 {
 		t.Errorf("with a certificate: %v", err)
 	}
 	client.GetClientCertificate = nil
-	if _, _, err := f.getSecurely(client, false); err == nil || !strings.Contains(err.Error(), "certificate required") {
+	if _, _, err := f.getOverTLS(client, false); err == nil || !strings.Contains(err.Error(), "certificate required") {
 		t.Errorf("without a certificate: %v", err)
 	}
 }
 
-func TestHTTPSAlone(t *testing.T) {
+func TestHTTPSOnly(t *testing.T) {
 	server, client := httpsCerts(t, false)
-	f := newFixture(t, func(c *Config, d *Deps) { c.Addresses = nil; secured(server)(c, d) })
+	f := newFixture(t, func(c *Config, d *Deps) { c.Addresses = nil; withTLS(server)(c, d) })
 	if len(f.Addrs()) != 0 {
 		t.Errorf("bound to %v", f.Addrs())
 	}
-	if _, _, err := f.getSecurely(client, true); err != nil {
+	if _, _, err := f.getOverTLS(client, true); err != nil {
 		t.Error(err)
 	}
 }
 
-// A handshake that hangs ends with the time a header may take, and holds up nobody.
+// A hung handshake ends at the header timeout, and does not delay other clients.
 func TestHTTPSHungHandshakes(t *testing.T) {
 	t.Parallel()
 	server, client := httpsCerts(t, false)
-	f := newFixture(t, secured(server))
+	f := newFixture(t, withTLS(server))
 	hung, err := net.Dial("tcp", f.TLSAddrs()[0].String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer hung.Close()
-	if _, _, err := f.getSecurely(client, true); err != nil {
+	if _, _, err := f.getOverTLS(client, true); err != nil {
 		t.Errorf("beside a hung handshake: %v", err)
 	}
 	hung.SetReadDeadline(time.Now().Add(patience))
@@ -213,7 +213,7 @@ func TestHTTPSHungHandshakes(t *testing.T) {
 
 func TestNewRefusesHTTPS(t *testing.T) {
 	server, _ := httpsCerts(t, false)
-	f := newFixture(t, secured(server))
+	f := newFixture(t, withTLS(server))
 	taken := f.TLSAddrs()[0].String()
 	for _, c := range []struct {
 		cfg  Config

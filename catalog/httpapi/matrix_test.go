@@ -16,9 +16,9 @@ import (
 	"muster/metrics"
 )
 
-// TestMatrix has every method of every route asked with every kind of token.
+// TestMatrix sends every method of every route with every kind of token.
 func TestMatrix(t *testing.T) {
-	g := newGuarded(t, nil)
+	g := newACLAgent(t, nil)
 	client := g.newClient()
 	tried := map[string]bool{}
 	for line := range strings.Lines(strings.TrimSpace(matrix)) {
@@ -32,7 +32,7 @@ func TestMatrix(t *testing.T) {
 		if rt, _ := g.router.Match(bare); rt != nil {
 			tried[strings.Replace(method, "HEAD", "GET", 1)+" "+rt.Template] = true
 		}
-		for name, agent := range map[string]*guarded{"server": g, "client": client} {
+		for name, agent := range map[string]*aclAgent{"server": g, "client": client} {
 			got := ""
 			for _, kind := range kinds {
 				if g.populate() {
@@ -54,10 +54,10 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-// outcome is "-" for a request that is refused, "f" for an answer that leaves something out, "." for any other.
-func (g *guarded) outcome(kind, method, path, body string) string {
+// outcome returns "-" for a denied request, "f" for a filtered response, and "." for any other.
+func (g *aclAgent) outcome(kind, method, path, body string) string {
 	who := strings.Replace(kind, "none", "", 1)
-	r := g.by(who, method, path, body)
+	r := g.as(who, method, path, body)
 	filtered := r.header.Get("X-Consul-Results-Filtered-By-Acls") == "true"
 	switch {
 	case r.status == 401:
@@ -69,12 +69,12 @@ func (g *guarded) outcome(kind, method, path, body string) string {
 	case r.status != 403:
 		return "."
 	case method != "HEAD" && !strings.HasPrefix(r.body, "Permission denied: ") && !strings.HasSuffix(r.body, "ACL not found"):
-		return "(" + r.body + ")" // clients look for the words
+		return "(" + r.body + ")" // clients match these texts
 	}
 	return "-"
 }
 
-// kinds are tokens of many kinds, in the order of the columns of the matrix, with the rules that they have.
+// kinds are the tokens of the matrix with their rules, in the order of its columns.
 var kinds = []struct{ name, rules string }{
 	{name: "none"},
 	{name: "unknown"},
@@ -91,23 +91,23 @@ var kinds = []struct{ name, rules string }{
 	{name: "manager"},
 }
 
-// guarded is a server with ACLs on that serves every route, with rows of each kind and the tokens of kinds.
-type guarded struct {
+// aclAgent is an agent with ACLs enabled that serves every route. It has rows of every type, and the tokens in kinds.
+type aclAgent struct {
 	*aclFixture
 	agent     *fakeOperator
 	populated uint64 // index after the last call of populate
 }
 
-// webExplained is what DNS says of a service.
-type webExplained struct{}
+// webExplainer explains every name as the service "web".
+type webExplainer struct{}
 
-func (webExplained) Explain(name, qtype string, _ bool) (api.Explanation, error) {
+func (webExplainer) Explain(name, qtype string, _ bool) (api.Explanation, error) {
 	return api.Explanation{Name: name, Type: qtype, Answer: []string{"10.0.0.1"}, Names: []api.ExplainedName{{Service: "web", Considered: []api.ExplainedInstance{{Node: "n1", Service: "web"}}}}}, nil
 }
 
-func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
+func newACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
 	t.Helper()
-	g := &guarded{
+	g := &aclAgent{
 		aclFixture: &aclFixture{config: acl.DefaultConfig(), tokens: map[string]acl.Token{}, set: map[string]string{}, resetFile: t.TempDir() + "/reset"},
 		agent:      &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}},
 	}
@@ -115,7 +115,7 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	g.fixture = newFixture(t, func(c *Config, d *Deps) {
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
-		d.Series, d.DNS, d.Snapshots, d.ACL = metrics.New(metrics.Build{}), webExplained{}, &fakeSnapshots{}, g.aclDeps()
+		d.Series, d.DNS, d.Snapshots, d.ACL = metrics.New(metrics.Build{}), webExplainer{}, &fakeSnapshots{}, g.aclDeps()
 		if adjust != nil {
 			adjust(c, d)
 		}
@@ -124,7 +124,7 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	g.agent.instances[1].Name, g.agent.checks[1].ServiceName = "db", "db"
 	g.commit(&command.SetLevel{Level: 2})
 	var manager acl.Token
-	g.make("PUT", "/v1/acl/bootstrap", "", &manager)
+	g.manage("PUT", "/v1/acl/bootstrap", "", &manager)
 	g.tokens["manager"] = manager
 	for _, kind := range kinds {
 		if kind.rules != "" {
@@ -140,38 +140,39 @@ func newGuarded(t *testing.T, adjust func(*Config, *Deps)) *guarded {
 	return g
 }
 
-// commit applies a command, whoever may.
-func (g *guarded) commit(c command.Command) {
+// commit applies a command without authorization.
+func (g *aclAgent) commit(c command.Command) {
 	g.t.Helper()
 	if _, err := g.consensus.Apply(g.t.Context(), c); err != nil {
 		g.t.Fatalf("%T: %v", c, err)
 	}
 }
 
-// grant makes a token with rules.
-func (g *guarded) grant(name, rules string) {
+// grant creates a token with the rules.
+func (g *aclAgent) grant(name, rules string) {
 	g.t.Helper()
 	var token acl.Token
-	g.make("PUT", "/v1/acl/policy", fmt.Sprintf(`{"Name": %q, "Rules": %q}`, name, rules), &acl.Policy{})
-	g.make("PUT", "/v1/acl/token", fmt.Sprintf(`{"Policies": [{"Name": %q}]}`, name), &token)
+	g.manage("PUT", "/v1/acl/policy", fmt.Sprintf(`{"Name": %q, "Rules": %q}`, name, rules), &acl.Policy{})
+	g.manage("PUT", "/v1/acl/token", fmt.Sprintf(`{"Policies": [{"Name": %q}]}`, name), &token)
 	g.tokens[name] = token
 }
 
-// newClient returns a client agent of the server. It has a copy of what the feed brings, and the server's port asks for permissions again.
-func (g *guarded) newClient() *guarded {
-	c := &guarded{aclFixture: &aclFixture{config: g.config, tokens: g.tokens, set: map[string]string{}}, agent: g.agent}
+// newClient returns a client agent of the server. It has a copy of the discovery data, and the server authorizes its
+// commands again.
+func (g *aclAgent) newClient() *aclAgent {
+	c := &aclAgent{aclFixture: &aclFixture{config: g.config, tokens: g.tokens, set: map[string]string{}}, agent: g.agent}
 	c.fixture = newFixture(g.t, func(cfg *Config, d *Deps) {
 		cfg.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
-		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplained{}, c.aclDeps()
+		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplainer{}, c.aclDeps()
 		d.Elsewhere, d.Consensus = g.Passed(), serverPort{g}
 	})
 	c.follow(g)
 	return c
 }
 
-// follow brings the copy up to date.
-func (g *guarded) follow(server *guarded) {
+// follow brings a client agent's copy up to date.
+func (g *aclAgent) follow(server *aclAgent) {
 	g.t.Helper()
 	var rows bytes.Buffer
 	if err := server.state.Snapshot().PersistDiscovery(&rows); err != nil {
@@ -182,8 +183,8 @@ func (g *guarded) follow(server *guarded) {
 	}
 }
 
-// serverPort takes commands from client agents.
-type serverPort struct{ *guarded }
+// serverPort accepts commands from client agents.
+type serverPort struct{ *aclAgent }
 
 func (p serverPort) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	snap := p.state.Snapshot()
@@ -211,8 +212,9 @@ const (
 	sessionOn2 = "b0000000-0000-4000-8000-000000000002"
 )
 
-// populate writes what is there before each request of the matrix. It reports whether anything has been written since the last time.
-func (g *guarded) populate() bool {
+// populate restores the rows that each request of the matrix expects. It reports whether the state had changed since
+// its last call.
+func (g *aclAgent) populate() bool {
 	g.t.Helper()
 	if g.state.Applied() == g.populated {
 		return false
@@ -244,11 +246,11 @@ func (g *guarded) populate() bool {
 	return true
 }
 
-// matrix has requests with the outcome for each of kinds, in their order:
+// matrix lists requests with the expected outcome for each of kinds: none, unknown, expired, reads, writes, service,
+// node, keys, manager.
 //
-//	none, unknown, expired, reads, writes, service, node, keys, manager
-//
-// "-" is refused, "f" leaves something out and says so, "." is anything else: it succeeds, or fails for other reasons.
+// "-" means denied, and "f" means filtered with the header that says so. "." is anything else: success, or a failure
+// for another reason.
 const matrix = `
 ......... GET /
 ---..-.-. GET /metrics

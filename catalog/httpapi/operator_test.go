@@ -15,7 +15,7 @@ import (
 	"muster/catalog/state"
 )
 
-func TestOperatorShapes(t *testing.T) {
+func TestOperatorJSON(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	twoWebs(f)
 	f.put("/v1/catalog/register", `{"Node":"n1","SkipNodeUpdate":true,"Service":{"Service":"consul"}}`)
@@ -53,11 +53,10 @@ func TestOperatorShapes(t *testing.T) {
 	if state := f.get("/v1/operator/autopilot/state"); !strings.Contains(state, `"Status":"non-voter"`) || !strings.HasSuffix(state, `"Voters":["id-1","id-2"]}`) {
 		t.Errorf("a failed server: %s", state)
 	}
-	silent(t, f.log.String())
+	expectNoKeys(t, f.log.String())
 }
 
-// TestOperatorWrites: what each request tells the operator. An empty told means that
-// nothing may reach it; line is then what the client is told.
+// Each request must make the expected call to the operator. If calls is empty, the request must not reach the operator.
 func TestOperatorWrites(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	const (
@@ -95,12 +94,12 @@ func TestOperatorWrites(t *testing.T) {
 		if r.status != c.status || c.line != "" && r.body != c.line || c.status == 200 && r.body != c.line || strings.Contains(r.body, "\n") {
 			t.Errorf("%s %s: %d %s, want %d %s", c.method, c.path, r.status, r.body, c.status, c.line)
 		}
-		if told := o.lastTold(); told != c.told {
-			t.Errorf("%s %s: told %q, want %q", c.method, c.path, told, c.told)
+		if calls := o.lastCall(); calls != c.told {
+			t.Errorf("%s %s: told %q, want %q", c.method, c.path, calls, c.told)
 		}
-		silent(t, r.body)
+		expectNoKeys(t, r.body)
 	}
-	silent(t, f.log.String())
+	expectNoKeys(t, f.log.String())
 }
 
 func TestAutopilotConfig(t *testing.T) {
@@ -110,7 +109,7 @@ func TestAutopilotConfig(t *testing.T) {
 		query, body string
 		status      int
 		line        string // of the answer
-		left        string // a part of the settings afterwards
+		left        string // part of the settings afterwards
 	}{
 		{"?cas=7", `{"MinQuorum":3}`, 200, "false", `"MinQuorum":0`},
 		{"?cas=0", `{"MinQuorum":3}`, 200, "true", `"MinQuorum":3,"ServerStabilizationTime":"10s"`},
@@ -135,7 +134,7 @@ func TestAutopilotConfig(t *testing.T) {
 			t.Errorf("after %s %s: %s, want %s", c.query, c.body, now, c.left)
 		}
 	}
-	// Who waits for the settings wakes when they change.
+	// A blocking read wakes when the settings change.
 	now := f.do("GET", path, "")
 	out := f.blocked(t.Context(), path+"?wait=5m&index="+now.index())
 	f.put("/v1/kv/noise", "")
@@ -145,8 +144,8 @@ func TestAutopilotConfig(t *testing.T) {
 	}
 }
 
-// TestOperatorRefusals: the operator's own refusals reach the client by the table of codes.
-func TestOperatorRefusals(t *testing.T) {
+// The catalog codes of the operator's errors become HTTP statuses.
+func TestOperatorErrors(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	for code, status := range map[catalog.Code]int{catalog.Invalid: 400, catalog.NotFound: 404, catalog.Unavailable: 500, catalog.Internal: 500} {
 		o.failure = catalog.Errorf(code, "why it is so")
@@ -168,10 +167,10 @@ func TestOperatorRefusals(t *testing.T) {
 	}
 }
 
-// TestUsageOfAll: the datacenters that are held are counted, and none is left out in silence.
-func TestUsageOfAll(t *testing.T) {
-	abroad := newFixture(t, nil)
-	twoWebs(abroad)
+// ?global counts every known datacenter, and fails if a replica is missing.
+func TestGlobalUsage(t *testing.T) {
+	remote := newFixture(t, nil)
+	twoWebs(remote)
 	holding := func(known []string, held Abroad) *fixture {
 		return newFixture(t, func(_ *Config, d *Deps) {
 			d.Datacenters, d.Abroad = func() []string { return known }, held
@@ -179,7 +178,7 @@ func TestUsageOfAll(t *testing.T) {
 	}
 	held := func(dc string) (*state.Snapshot, error) {
 		if dc == "dc2" {
-			return abroad.state.Snapshot(), nil
+			return remote.state.Snapshot(), nil
 		}
 		return nil, catalog.Errorf(catalog.Unavailable, "datacenter %q is out of reach", dc)
 	}
@@ -204,8 +203,8 @@ func TestUsageOfAll(t *testing.T) {
 	}
 }
 
-// braked is a fixture whose service "web" is braked.
-func braked(t *testing.T) *fixture {
+// newBrakedFixture returns a fixture in which the brake of "web" has engaged.
+func newBrakedFixture(t *testing.T) *fixture {
 	f, _ := newOperatorFixture(t)
 	for _, n := range []string{"n1", "n2", "n3"} {
 		f.put("/v1/catalog/register", `{"Node":"`+n+`","Address":"10.0.0.1","Service":{"Service":"web","Guard":{"BrakePercent":50}},
@@ -218,7 +217,7 @@ func braked(t *testing.T) *fixture {
 }
 
 func TestBrakes(t *testing.T) {
-	f := braked(t)
+	f := newBrakedFixture(t)
 	const list = "/v1/operator/brakes"
 	index := f.state.Applied()
 	expectJSON(t, list, f.get(list), `[{"Service":"web","Index":`+strconv.FormatUint(index, 10)+`,"Percent":50,"Failed":2,"Of":3,"Lifted":false}]`)

@@ -13,8 +13,8 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-// placement says where each request is served, by the role of the agent that was
-// asked. Paths of the agent itself, which are served here always, are left out.
+// placement says where each request is served, by the role of the agent that receives it. It omits Local routes, which
+// are never forwarded.
 const placement = `
 request                                         leader    follower  client
 
@@ -171,7 +171,7 @@ func (f *fixture) servedAt(p endpoint.Placement, method, target string) string {
 
 func TestPlacement(t *testing.T) {
 	servers := roles(t)
-	placed := map[*endpoint.Route]map[string]bool{} // by method, of the leader's routes
+	placed := map[*endpoint.Route]map[string]bool{} // the leader's routes and methods that the table covers
 	var columns []string
 	for line := range strings.Lines(placement) {
 		cells := strings.Fields(line)
@@ -218,8 +218,8 @@ func TestPlacement(t *testing.T) {
 	}
 }
 
-// TestOfAgent: what speaks of the agent that was asked is never passed on.
-func TestOfAgent(t *testing.T) {
+// Routes about the agent itself are never forwarded.
+func TestLocalRoutes(t *testing.T) {
 	servers := roles(t)
 	for _, rt := range servers["client"].routes {
 		own := !strings.HasPrefix(rt.Template, "/v1/") || strings.HasPrefix(rt.Template, "/v1/agent/") ||

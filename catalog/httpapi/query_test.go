@@ -16,7 +16,7 @@ import (
 	"muster/catalog/state"
 )
 
-// prepare makes a query and returns its id.
+// prepare creates a query and returns its ID.
 func prepare(t *testing.T, f *fixture, body string) string {
 	t.Helper()
 	r := f.do("POST", "/v1/query", body)
@@ -27,8 +27,7 @@ func prepare(t *testing.T, f *fixture, body string) string {
 	return made.ID
 }
 
-// execute runs a query and returns what it found, as "DATACENTER/SERVICE FAILOVERS: NODES", the nodes
-// in their order, or sorted.
+// execute runs a query and returns "DATACENTER/SERVICE FAILOVERS: NODES". The nodes are sorted if sorted is true.
 func execute(t *testing.T, f *fixture, path string, sorted bool, headers ...string) string {
 	t.Helper()
 	r := f.do("GET", "/v1/query/"+path, "", headers...)
@@ -66,7 +65,7 @@ func TestPreparedQueriesAreKept(t *testing.T) {
 	if r.index() != "1" {
 		t.Errorf("its index is %s", r.index())
 	}
-	// What is read can be sent back.
+	// A query that was read can be sent back.
 	body := strings.Replace(strings.Trim(f.get("/v1/query"), "[]"), `"q"`, `"other"`, 1)
 	if r := f.do("PUT", "/v1/query/"+id, body); r.status != 200 || r.body != "" {
 		t.Errorf("update: %d %s", r.status, r.body)
@@ -134,10 +133,10 @@ func TestExecute(t *testing.T) {
 			t.Errorf("%s: %s, want %s", path, got, want)
 		}
 	}
-	for range 20 { // so many times by chance would be a wonder
+	for range 20 { // repeated, so that a random order cannot pass
 		for path, want := range map[string]string{
 			"near-n2/execute":             "dc1/web 0: n2 n1",
-			"near-n2/execute?near=n1":     "dc1/web 0: n2 n1", // the query's own goes first
+			"near-n2/execute?near=n1":     "dc1/web 0: n2 n1", // the query's own Near takes precedence
 			"near-agent/execute":          "dc1/web 0: n1 n2",
 			"all/execute?near=n2":         "dc1/web 0: n2 n1",
 			"all/execute?near=n2&limit=1": "dc1/web 0: n2",
@@ -162,7 +161,7 @@ func TestExecute(t *testing.T) {
 	}
 }
 
-// TestExecuteOnAClient: a client agent runs queries itself, from its own view.
+// A client agent runs queries itself, on its own view.
 func TestExecuteOnAClient(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) { d.Elsewhere = http.NotFoundHandler() })
 	for i, c := range []command.Command{
@@ -225,7 +224,7 @@ func TestBadPreparedRequests(t *testing.T) {
 	if got := f.consensus.applied(); got != before {
 		t.Errorf("%d bad requests reached the log", got-before)
 	}
-	for body, line := range map[string]string{ // what only the state can tell
+	for body, line := range map[string]string{ // errors that only the state can detect
 		`{"Name": "Q", "Service": {"Service": "web"}}`:       `Name: "Q" is that of query`,
 		`{"Session": "none", "Service": {"Service": "web"}}`: `invalid session "none"`,
 	} {
@@ -240,8 +239,8 @@ func TestBadPreparedRequests(t *testing.T) {
 	}
 }
 
-// TestExecuteTellsTheAge: an answer from another datacenter has the age of the copy that it comes from.
-func TestExecuteTellsTheAge(t *testing.T) {
+// A result from another datacenter reports the age of the replica that it comes from.
+func TestExecuteReportsReplicaAge(t *testing.T) {
 	copies := map[string]Copy{}
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		far := state.New()

@@ -20,7 +20,7 @@ import (
 
 func TestServesEveryAddress(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "http.sock")
-	// A socket that a killed agent left behind is in nobody's way.
+	// A socket that a killed agent left behind does not prevent the start.
 	dead, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
@@ -252,14 +252,14 @@ func TestUI(t *testing.T) {
 	}
 }
 
-// Alerts link to the runbook, whatever the configuration of an agent.
+// Alerts link to the runbook, so every agent must serve it.
 func TestRunbookIsServedWithoutUI(t *testing.T) {
 	if r := newFixture(t, nil).do("GET", "/ui/docs/runbook.md", ""); r.status != 200 || !strings.Contains(r.body, "<h1 id=\"runbook\">") || !strings.Contains(r.header.Get("Content-Type"), "text/html") {
 		t.Errorf("%+v", r)
 	}
 }
 
-// TestMetricsNameRoutes: a path, a name or a token never becomes a label.
+// A path, name or token never becomes a metric label.
 func TestMetricsNameRoutes(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/private/key", "x")
@@ -304,7 +304,7 @@ func TestStatusTable(t *testing.T) {
 	}
 }
 
-// TestRoutesAreDocumented: the table of contrib/docs/http.md has every route, and no other.
+// The table in contrib/docs/http.md lists exactly the routes that exist.
 func TestRoutesAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../contrib/docs/http.md")
 	if err != nil {
@@ -312,26 +312,26 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 	_, table, _ := strings.Cut(string(page), "## All endpoints")
 	table, _, _ = strings.Cut(table, "\n## ")
-	told := map[string]bool{}
+	calls := map[string]bool{}
 	for line := range strings.Lines(table) {
 		if cells := strings.Split(line, "|"); len(cells) > 3 {
 			for _, path := range regexp.MustCompile("`(/[^`]*)`").FindAllStringSubmatch(cells[2], -1) {
-				told[path[1]] = true
+				calls[path[1]] = true
 			}
 		}
 	}
 	for _, rt := range newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true }).routes {
-		if !told[rt.Template] {
+		if !calls[rt.Template] {
 			t.Errorf("http.md does not tell of %s", rt.Template)
 		}
-		delete(told, rt.Template)
+		delete(calls, rt.Template)
 	}
-	for path := range told {
+	for path := range calls {
 		t.Errorf("http.md tells of %s, which is not served", path)
 	}
 }
 
-// TestParametersAreDocumented: contrib/docs/http.md has every parameter that the source reads.
+// contrib/docs/http.md mentions every query parameter that the source reads.
 func TestParametersAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../contrib/docs/http.md")
 	if err != nil {

@@ -12,23 +12,23 @@ import (
 	"muster/catalog/api"
 )
 
-// clock is a leader's clock of sessions that answers as it is told.
-type clock struct {
-	err     error
-	late    int // how many times it is not ready yet
-	renewed []string
+// fakeSessions records renewals and returns what the test sets.
+type fakeSessions struct {
+	err      error
+	notReady int // how many more calls fail with Unavailable
+	renewed  []string
 }
 
-func (c *clock) Renew(id string) error {
+func (c *fakeSessions) Renew(id string) error {
 	c.renewed = append(c.renewed, id)
-	if c.late > 0 {
-		c.late--
+	if c.notReady > 0 {
+		c.notReady--
 		return catalog.Errorf(catalog.Unavailable, "not yet")
 	}
 	return c.err
 }
 
-// create makes a session and returns its id.
+// create creates a session and returns its ID.
 func (f *fixture) create(body string) string {
 	f.t.Helper()
 	r := f.do("PUT", "/v1/session/create", body)
@@ -39,7 +39,7 @@ func (f *fixture) create(body string) string {
 	return made.ID
 }
 
-func TestSessionShapes(t *testing.T) {
+func TestSessionJSON(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
 	f.put("/v1/catalog/register", `{"Node": "n1", "SkipNodeUpdate": true, "Check": {"CheckID": "serfHealth", "Name": "alive", "Status": "passing"}}`)
@@ -96,7 +96,7 @@ func TestLocksOverHTTP(t *testing.T) {
 	}
 }
 
-func TestSessionsThatTheStateRefuses(t *testing.T) {
+func TestSessionErrorsFromState(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)
 	for body, want := range map[string]string{
@@ -119,7 +119,7 @@ func TestSessionsThatTheStateRefuses(t *testing.T) {
 }
 
 func TestRenew(t *testing.T) {
-	c := &clock{}
+	c := &fakeSessions{}
 	f := newFixture(t, func(cfg *Config, d *Deps) { d.Sessions, cfg.HoldTimeout = c, time.Second })
 	twoWebs(f)
 	id := f.create(`{"Node": "n2", "TTL": "10s"}`)
@@ -130,7 +130,7 @@ func TestRenew(t *testing.T) {
 	if len(c.renewed) != 1 || c.renewed[0] != id {
 		t.Errorf("renewed %v", c.renewed)
 	}
-	c.late = 2 // a leader that was just elected
+	c.notReady = 2 // a leader that was just elected
 	if r := f.do("PUT", path, ""); r.status != 200 || len(c.renewed) != 4 {
 		t.Errorf("a leader not ready yet: %d %s, renewed %v", r.status, r.body, c.renewed)
 	}
@@ -138,18 +138,18 @@ func TestRenew(t *testing.T) {
 	if r := f.do("PUT", path, ""); r.status != 404 || r.body != "Session id '"+id+"' not found" {
 		t.Errorf("too late: %d %s", r.status, r.body)
 	}
-	c.late = 1 << 30
+	c.notReady = 1 << 30
 	if r := f.do("PUT", path, ""); r.status != 500 || r.body != "not yet" {
 		t.Errorf("not leading: %d %s", r.status, r.body)
 	}
-	c.err, c.late = nil, 0
+	c.err, c.notReady = nil, 0
 	f.put("/v1/session/destroy/"+id, "")
 	if r := f.do("PUT", path, ""); r.status != 404 {
 		t.Errorf("destroyed: %d %s", r.status, r.body)
 	}
 }
 
-// TestSessionReadsBlock until their own result changes.
+// A blocking read of sessions wakes only when its own result changes.
 func TestSessionReadsBlock(t *testing.T) {
 	f := newFixture(t, nil)
 	twoWebs(f)

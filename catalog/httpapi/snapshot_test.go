@@ -27,7 +27,7 @@ type fakeSnapshots struct {
 	mu       sync.Mutex
 	state    *state.State
 	restored int   // calls of Restore
-	failure  error // of Restore, nil for none
+	failure  error // returned by Restore; nil: none
 }
 
 func (f *fakeSnapshots) About() archive.About {
@@ -52,7 +52,7 @@ func (f *fakeSnapshots) calls() int {
 	return f.restored
 }
 
-// newSnapshotFixture returns a server whose state holds more than a plain request body may.
+// newSnapshotFixture returns a server whose state is larger than the limit on ordinary request bodies.
 func newSnapshotFixture(t *testing.T) (*fixture, *fakeSnapshots) {
 	t.Helper()
 	snapshots := &fakeSnapshots{dir: t.TempDir()}
@@ -69,7 +69,7 @@ func newSnapshotFixture(t *testing.T) (*fixture, *fakeSnapshots) {
 	return f, snapshots
 }
 
-// persisted is the fixture's state as bytes.
+// persisted returns the fixture's state as bytes.
 func (f *fixture) persisted() []byte {
 	f.t.Helper()
 	var b bytes.Buffer
@@ -79,7 +79,7 @@ func (f *fixture) persisted() []byte {
 	return b.Bytes()
 }
 
-func TestSnapshotIsSentAndTakenBack(t *testing.T) {
+func TestSnapshotRoundTrip(t *testing.T) {
 	f, snapshots := newSnapshotFixture(t)
 	before := f.persisted()
 	r := f.do("GET", "/v1/snapshot", "", "Accept-Encoding: gzip")
@@ -148,7 +148,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", tc.what, r.status, r.body, tc.status, tc.why)
 		}
 	}
-	// Who promises more than he sends, or more than is taken.
+	// Content-Length exceeds the limit, or exceeds what is sent.
 	if status, _ := f.raw("PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: 8589934592\r\n\r\n"); status != 413 {
 		t.Errorf("a body over the limit: %d", status)
 	}
@@ -192,7 +192,7 @@ func TestSnapshotFailures(t *testing.T) {
 	}
 }
 
-// Client agents hold no keys, so they leave snapshots to a server, whatever their size.
+// Client agents hold no keys, so they forward snapshots of any size to a server.
 func TestSnapshotsThroughAClientAgent(t *testing.T) {
 	f, snapshots := newSnapshotFixture(t)
 	a := newClientAgent(t, proxyTo(f))

@@ -15,7 +15,7 @@ func TestTxn(t *testing.T) {
 	for _, step := range []struct {
 		body, want string
 		status     int
-		read       bool // without the log
+		read       bool // served without a log entry
 	}{
 		{`[]`, `{"Results":[],"Errors":null}`, 200, true},
 		{`[{"KV": {"Verb": "set", "Key": "a", "Value": "dg==", "Flags": 7}}, {"KV": {"Verb": "get", "Key": "a"}}]`,

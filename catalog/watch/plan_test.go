@@ -9,8 +9,8 @@ import (
 func TestPlans(t *testing.T) {
 	for _, tc := range []struct {
 		plan Plan
-		asks string // the path and query; empty: the plan is refused
-		says string // each problem
+		asks string // path and query; empty: the plan is invalid
+		says string // the expected problems
 	}{
 		{Plan{Type: "key", Key: "a/b", Datacenter: "dc2"}, "/v1/kv/||a/b?dc=dc2", ""},
 		{Plan{Type: "keyprefix", Prefix: "a/", Stale: true}, "/v1/kv/||a/?recurse=&stale=", ""},
@@ -49,7 +49,7 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-func TestShape(t *testing.T) {
+func TestPayload(t *testing.T) {
 	for _, tc := range []struct{ kind, body, want string }{
 		{"key", `[{"Key":"a"}]`, `{"Key":"a"}`},
 		{"key", "", "null"},

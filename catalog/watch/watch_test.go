@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// source is what an agent would answer. Its methods are called in one synctest bubble.
+// source stands in for an agent. Its methods are called in one synctest bubble.
 type source struct {
 	mu      sync.Mutex
 	body    string
@@ -65,14 +65,14 @@ func (s *source) read(ctx context.Context, _ Request, index uint64) ([]byte, uin
 	return []byte(s.body), s.index, nil
 }
 
-func (s *source) mend() {
+func (s *source) recover() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.err = nil
 }
 
-// watching runs a watch while f works, and returns what its handler got.
-func watching(t *testing.T, s *source, kind, file string, handle func() error, f func()) (got []string, err error) {
+// runWatch runs a watch while f runs, and returns what the handler received.
+func runWatch(t *testing.T, s *source, kind, file string, handle func() error, f func()) (got []string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s.changed = make(chan struct{})
@@ -111,18 +111,18 @@ func expect(t *testing.T, got []string, want ...string) {
 
 func settle() { time.Sleep(time.Second); synctest.Wait() }
 
-// A handler runs for what is there at first, and once for each change, never for what is no change.
+// The handler runs for the initial data and once per change, but not if only the index changes.
 func TestRun(t *testing.T) {
 	s := &source{index: 5, body: `["a"]`}
-	got, err := watching(t, s, "nodes", "", nil, func() {
+	got, err := runWatch(t, s, "nodes", "", nil, func() {
 		settle()
-		s.set(6, `["a"]`) // the index moved, and nothing else
+		s.set(6, `["a"]`) // only the index changes
 		settle()
 		s.set(7, `["b"]`)
-		s.set(8, `["c"]`) // within the time of 7
+		s.set(8, `["c"]`) // within the debounce time of index 7
 		settle()
 		time.Sleep(10 * time.Minute) // reads time out, and nothing happens
-		s.set(3, `["d"]`)            // a cluster that was made anew
+		s.set(3, `["d"]`)            // a rebuilt cluster has lower indexes
 		time.Sleep(time.Minute)
 	})
 	if err != nil {
@@ -131,10 +131,10 @@ func TestRun(t *testing.T) {
 	expect(t, got, `5 ["a"]`, `8 ["c"]`, `3 ["d"]`)
 }
 
-// While a handler runs changes pile up to one.
+// Changes that happen while the handler runs are merged into one.
 func TestRunSingleFlight(t *testing.T) {
 	s := &source{index: 5, body: `1`}
-	got, _ := watching(t, s, "nodes", "", func() error { time.Sleep(10 * time.Second); return nil }, func() {
+	got, _ := runWatch(t, s, "nodes", "", func() error { time.Sleep(10 * time.Second); return nil }, func() {
 		for i := range 5 {
 			s.set(uint64(6+i), fmt.Sprint(6+i))
 		}
@@ -143,11 +143,11 @@ func TestRunSingleFlight(t *testing.T) {
 	expect(t, got, "5 1", "10 10")
 }
 
-// What was handed over is kept: another start hands over changes alone, and a damaged file is told of.
-func TestRunAgain(t *testing.T) {
+// After a restart, the handler runs only for changes. A damaged state file is reported.
+func TestRunAfterRestart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "w")
 	run := func(s *source) []string {
-		got, _ := watching(t, s, "nodes", file, nil, settle)
+		got, _ := runWatch(t, s, "nodes", file, nil, settle)
 		return got
 	}
 	expect(t, run(&source{index: 5, body: `1`}), "5 1")
@@ -163,7 +163,7 @@ func TestRunAgain(t *testing.T) {
 	expect(t, run(&source{index: 10, body: `2`}), "damaged: the checksum does not match, or it is of another version", "10 2")
 }
 
-// Events are handed over once each, those from before the first start never, whatever becomes of the list.
+// Each event is delivered once, however the list changes. Events from before the first start are never delivered.
 func TestRunEvents(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "w")
 	list := func(ids ...string) string {
@@ -173,7 +173,7 @@ func TestRunEvents(t *testing.T) {
 		return "[" + strings.Join(ids, ",") + "]"
 	}
 	s := &source{index: 5, body: list("a")}
-	got, _ := watching(t, s, "event", file, nil, func() {
+	got, _ := runWatch(t, s, "event", file, nil, func() {
 		settle()
 		s.set(6, list("a", "b"))
 		settle()
@@ -186,15 +186,15 @@ func TestRunEvents(t *testing.T) {
 	})
 	expect(t, got, `6 [{"ID":"b"}]`, `7 [{"ID":"c"},{"ID":"d"}]`)
 	s = &source{index: 9, body: list("c", "d", "e")}
-	got, _ = watching(t, s, "event", file, nil, settle)
+	got, _ = runWatch(t, s, "event", file, nil, settle)
 	expect(t, got, `9 [{"ID":"e"}]`)
 }
 
 func TestRunFailures(t *testing.T) {
 	s := &source{index: 5, body: `1`, err: errors.New("no agent")}
-	got, _ := watching(t, s, "nodes", "", nil, func() {
+	got, _ := runWatch(t, s, "nodes", "", nil, func() {
 		time.Sleep(3500 * time.Millisecond)
-		s.mend()
+		s.recover()
 		time.Sleep(time.Minute)
 	})
 	expect(t, got, "no agent (1)", "no agent (2)", "no agent (3)", "5 1")
@@ -202,10 +202,10 @@ func TestRunFailures(t *testing.T) {
 		t.Errorf("read %d times", s.reads)
 	}
 	failed := errors.New("handler failed")
-	if _, err := watching(t, &source{index: 5, body: `1`}, "nodes", "", func() error { return failed }, settle); err != failed {
+	if _, err := runWatch(t, &source{index: 5, body: `1`}, "nodes", "", func() error { return failed }, settle); err != failed {
 		t.Errorf("ended with %v", err)
 	}
-	got, _ = watching(t, &source{index: 5, body: `1`}, "nodes", filepath.Join(t.TempDir(), "no", "w"), nil, settle)
+	got, _ = runWatch(t, &source{index: 5, body: `1`}, "nodes", filepath.Join(t.TempDir(), "no", "w"), nil, settle)
 	if len(got) == 0 || !strings.Contains(got[0], "no such file or directory (1)") {
 		t.Errorf("without a directory to keep the index in: %v", got)
 	}

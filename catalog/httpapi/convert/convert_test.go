@@ -6,7 +6,7 @@ import (
 	"muster/catalog/httpapi/filter"
 )
 
-// TestFilterSamples tries the samples of all shapes: a selector is as good without rows as with them.
+// Valid selectors must compile against each sample.
 func TestFilterSamples(t *testing.T) {
 	_, node := filter.New(`Meta.rack == a and Node == n1`, SampleNode)
 	_, flat := filter.New(`ServiceTags contains "a" and NodeMeta.rack == b and ServiceProxy.Mode == ""`, SampleCatalogService)

@@ -9,7 +9,7 @@ import (
 	"muster/catalog/httpapi/filter"
 )
 
-// filterRow is an entry with two checks, one of them critical.
+// filterRow returns an entry with two checks, one of them critical.
 func filterRow() *api.ServiceEntry {
 	return &api.ServiceEntry{
 		Node: &api.Node{Node: "n1", Meta: map[string]string{"rack": "a", "os/name": "linux"}},
@@ -25,7 +25,7 @@ func filterRow() *api.ServiceEntry {
 	}
 }
 
-// sample has one element in each list.
+// sample returns an entry with one element in each list.
 func sample() *api.ServiceEntry {
 	return &api.ServiceEntry{
 		Node: &api.Node{}, Service: &api.NodeService{Tags: []string{""}}, Checks: []*api.HealthCheck{{ServiceTags: []string{""}}},
@@ -96,7 +96,7 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// TestBadFilter: refused although there are no rows to try it on.
+// A bad filter is rejected even if there are no rows.
 func TestBadFilter(t *testing.T) {
 	for _, text := range []string{
 		`nonsense`,

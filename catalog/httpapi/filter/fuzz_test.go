@@ -8,8 +8,7 @@ import (
 	"muster/catalog/httpapi/filter"
 )
 
-// FuzzFilter: an expression compiles or is refused; it never panics, and it
-// judges a row or refuses to.
+// FuzzFilter checks that compiling and evaluating an expression never panics.
 func FuzzFilter(f *testing.F) {
 	for _, text := range []string{
 		`Node.Node == "a" and not Checks.Status != "critical" or "x" in Service.Tags`,

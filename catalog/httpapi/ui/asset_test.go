@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// get asks with headers, given as name and value in turn.
+// get sends a request. header holds alternating names and values.
 func get(path string, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest("GET", path, nil)
 	for i := 0; i < len(header); i += 2 {
@@ -55,7 +55,7 @@ func TestGzipAndETag(t *testing.T) {
 	}
 }
 
-// All of the pages together, as they are sent, are to stay small.
+// The compressed UI must stay small.
 func TestSize(t *testing.T) {
 	const most = 100_000
 	sum := 0
@@ -75,15 +75,15 @@ func TestSize(t *testing.T) {
 	t.Logf("%d bytes packed", sum)
 }
 
-// Files of one's own may change under the agent: they are read anew.
-func TestOwnDirectoryIsReadAnew(t *testing.T) {
+// Files in a custom directory may change while the agent runs, so they are read for each request.
+func TestCustomDirectoryIsNotCached(t *testing.T) {
 	dir := t.TempDir()
 	h := Handler(dir)
 	for _, text := range []string{"one", "another"} {
 		if err := os.WriteFile(filepath.Join(dir, "index.html"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if w := ask(h, "/ui/"); w.Body.String() != text || w.Header().Get("Content-Security-Policy") != policy {
+		if w := request(h, "/ui/"); w.Body.String() != text || w.Header().Get("Content-Security-Policy") != policy {
 			t.Errorf("%q %v, want %q", w.Body.String(), w.Header(), text)
 		}
 	}

@@ -29,13 +29,13 @@ func TestRender(t *testing.T) {
 	}
 }
 
-// Links of the runbook lead to places that agents serve.
+// The runbook links only to pages that agents serve.
 func TestRunbookLinks(t *testing.T) {
 	page, found := Manual("docs/runbook.md")
 	if !found {
 		t.Fatal("there is no runbook")
 	}
-	links := regexp.MustCompile(`href="([^"#]*)(?:#([^"]*))?"`).FindAllStringSubmatch(ask(page, "/").Body.String(), -1)
+	links := regexp.MustCompile(`href="([^"#]*)(?:#([^"]*))?"`).FindAllStringSubmatch(request(page, "/").Body.String(), -1)
 	if len(links) < 10 {
 		t.Errorf("%d links", len(links))
 	}
@@ -43,7 +43,7 @@ func TestRunbookLinks(t *testing.T) {
 		to, found := Manual("docs/" + l[1])
 		if !found {
 			t.Errorf("%s: there is no such page", l[1])
-		} else if l[2] != "" && !strings.Contains(ask(to, "/").Body.String(), `id="`+l[2]+`"`) {
+		} else if l[2] != "" && !strings.Contains(request(to, "/").Body.String(), `id="`+l[2]+`"`) {
 			t.Errorf("%s has no heading %s", l[1], l[2])
 		}
 	}

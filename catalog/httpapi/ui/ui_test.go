@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func ask(h http.Handler, path string) *httptest.ResponseRecorder {
+func request(h http.Handler, path string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	return w
@@ -35,7 +35,7 @@ func TestBuiltIn(t *testing.T) {
 		{"/ui/../ui.go", "text/plain", 404},
 		{"/ui//etc/passwd", "text/plain", 404},
 	} {
-		w := ask(h, tt.path)
+		w := request(h, tt.path)
 		if got := w.Header().Get("Content-Type"); w.Code != tt.code || !strings.Contains(got, tt.kind) {
 			t.Errorf("%s: %d %s, want %d %s", tt.path, w.Code, got, tt.code, tt.kind)
 		}
@@ -45,17 +45,17 @@ func TestBuiltIn(t *testing.T) {
 	}
 }
 
-// What the policy forbids must not stand in the page, and what it asks for must be there.
+// The page uses nothing that its content security policy forbids, and everything that it refers to exists.
 func TestPageKeepsItsPolicy(t *testing.T) {
 	h := Handler("")
-	page := ask(h, "/ui/").Body.String()
+	page := request(h, "/ui/").Body.String()
 	for _, bad := range []string{`<script>`, `<style`, ` style=`, ` on[a-z]+=`, `https?://`, `javascript:`} {
 		if found := regexp.MustCompile(bad).FindString(page); found != "" {
 			t.Errorf("the page has %q", found)
 		}
 	}
 	for _, ref := range regexp.MustCompile(`(?:src|href)="([^/#][^"]*)"`).FindAllStringSubmatch(page, -1) {
-		if w := ask(h, "/ui/"+ref[1]); w.Code != 200 {
+		if w := request(h, "/ui/"+ref[1]); w.Code != 200 {
 			t.Errorf("the page asks for %s: %d", ref[1], w.Code)
 		}
 	}
@@ -64,7 +64,7 @@ func TestPageKeepsItsPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range scripts(t) {
-		script := ask(h, "/ui/"+name).Body.String()
+		script := request(h, "/ui/"+name).Body.String()
 		if found := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacent|document\.write|eval\(|new Function|cssText|"style"|https?://`).FindString(script); found != "" {
 			t.Errorf("%s uses %s on what others wrote, or goes elsewhere", name, found)
 		}
@@ -74,14 +74,14 @@ func TestPageKeepsItsPolicy(t *testing.T) {
 			}
 		}
 		for _, from := range regexp.MustCompile(`from "\./([^"]+)"`).FindAllStringSubmatch(script, -1) {
-			if w := ask(h, "/ui/"+from[1]); w.Code != 200 {
+			if w := request(h, "/ui/"+from[1]); w.Code != 200 {
 				t.Errorf("%s asks for %s: %d", name, from[1], w.Code)
 			}
 		}
 	}
 }
 
-// scripts are the names of those built in.
+// scripts returns the names of the built-in scripts.
 func scripts(t *testing.T) []string {
 	t.Helper()
 	names, err := fs.Glob(static, "static/*.js")
@@ -94,7 +94,7 @@ func scripts(t *testing.T) []string {
 	return names
 }
 
-func TestOwnDirectory(t *testing.T) {
+func TestCustomDirectory(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"index.html": "mine", "sub/a.css": "b{}", ".git/config": "secret", "empty/x.txt": "x"} {
 		path := filepath.Join(dir, name)
@@ -118,16 +118,16 @@ func TestOwnDirectory(t *testing.T) {
 		{"/ui/../../etc/passwd", "no such page\n", 404},
 		{"/ui/app.js", "no such page\n", 404},
 	} {
-		if w := ask(h, tt.path); w.Code != tt.code || w.Body.String() != tt.body {
+		if w := request(h, tt.path); w.Code != tt.code || w.Body.String() != tt.body {
 			t.Errorf("%s: %d %q, want %d %q", tt.path, w.Code, w.Body.String(), tt.code, tt.body)
 		}
 	}
-	if w := ask(Handler(filepath.Join(dir, "gone")), "/ui/"); w.Code != 404 {
+	if w := request(Handler(filepath.Join(dir, "gone")), "/ui/"); w.Code != 404 {
 		t.Errorf("a directory that is not there: %d", w.Code)
 	}
 }
 
-// TestScripts runs what needs no browser, where node is at hand.
+// TestScripts checks the scripts with node, and runs the tests that need no browser.
 func TestScripts(t *testing.T) {
 	node, err := exec.LookPath("node")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"muster/metrics"
 )
 
-// kvCounter finds what the counter of KV reads that were answered with 404 says.
+// kvCounter returns the counter of KV reads that got 404.
 func kvCounter(t *testing.T, m *api.AgentMetrics) api.AgentSamples {
 	t.Helper()
 	for _, c := range m.Counters {
@@ -37,14 +37,14 @@ func TestMetricsIntervals(t *testing.T) {
 	start := time.Date(2026, 11, 1, 13, 0, 0, 0, time.FixedZone("CET", 3600))
 	i := newIntervals(r, start)
 	for _, c := range []struct {
-		before int           // requests before it is asked
+		before int           // requests served before this step
 		at     time.Duration // since the start
 		want   uint64
 		rate   float64
 		began  string
 	}{
 		{20, 2 * time.Second, 20, 10, "2026-11-01 12:00:00 +0000 UTC"},
-		{5, 6 * time.Second, 20, 10, "2026-11-01 12:00:00 +0000 UTC"}, // too soon: as before
+		{5, 6 * time.Second, 20, 10, "2026-11-01 12:00:00 +0000 UTC"}, // too soon, so the previous interval is returned
 		{5, 12 * time.Second, 10, 1, "2026-11-01 12:00:02 +0000 UTC"},
 		{0, 60 * time.Second, 0, 0, "2026-11-01 12:00:12 +0000 UTC"},
 	} {
@@ -107,12 +107,12 @@ func TestMetricsStream(t *testing.T) {
 		}
 		p := &pipe{header: http.Header{}, lines: make(chan string), opened: make(chan struct{})}
 		ended := make(chan struct{})
-		serve(100) // before anybody looks
+		serve(100) // before the stream starts
 		go func() {
 			defer close(ended)
 			s.streamMetrics(p, req)
 		}()
-		<-p.opened // at once: the client sees that it is connected
+		<-p.opened // the first flush shows the client that it is connected
 		start := time.Now()
 		for n, add := range []int{3, 0, 50} {
 			serve(add)
