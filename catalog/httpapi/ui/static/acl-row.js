@@ -1,18 +1,18 @@
-// One token, policy or role, and what it allows. Secrets are not shown.
+// Shows one token, policy or role and what it allows. Secrets are never shown.
 
 import { follow, path } from "./api.js";
 import { facts, h, redraw, time } from "./dom.js";
 
 const within = (datacenters) => (datacenters?.length ? ` in ${datacenters.join(", ")}` : "");
 
-// identities say what a row is allowed besides policies and roles.
+// identities lists a row's grants other than policies and roles.
 const identities = (row) => [
   ...(row.ServiceIdentities ?? []).map((s) => `service ${s.ServiceName}${within(s.Datacenters)}`),
   ...(row.NodeIdentities ?? []).map((n) => `node ${n.NodeName} in ${n.Datacenter}`),
   ...(row.TemplatedPolicies ?? []).map((t) => `${t.TemplateName}${t.TemplateVariables?.name ? ` for ${t.TemplateVariables.name}` : ""}${within(t.Datacenters)}`),
 ];
 
-// granted lists what a token or a role is allowed, by name.
+// granted lists the grants of a token or role, by name.
 export function granted(row) {
   return [...[...(row.Roles ?? []), ...(row.Policies ?? [])].map((link) => link.Name || link.ID), ...identities(row)];
 }
@@ -24,9 +24,9 @@ export function aclRow(app, kind, id) {
   follow(where[kind](id), stop.signal, (row) => {
     title.textContent = row?.Name || row?.Description || id;
     redraw(body, row ? show(app, kind, row) : h("p", { class: "empty" }, "It does not exist, or no longer."));
-  }, (error) => app.trouble("acl", error));
+  }, (error) => app.showError("acl", error));
   return {
-    title: id, up: app.link("access", kind), close: () => { stop.abort(); app.trouble("acl", null); }, update() {},
+    title: id, up: app.link("access", kind), close: () => { stop.abort(); app.showError("acl", null); }, update() {},
     element: h("section", null, h("h1", null, h("a", { href: app.link("access", kind) }, kind[0].toUpperCase() + kind.slice(1)), h("span", { class: "dim" }, " / "), title), body),
   };
 }

@@ -1,4 +1,4 @@
-// Tokens, policies and roles: which there are.
+// Lists tokens, policies and roles.
 
 import { aclRow, granted } from "./acl-row.js";
 import { follow } from "./api.js";
@@ -9,7 +9,7 @@ import { toolbar } from "./toolbar.js";
 
 const names = (list) => (list ?? []).join(", ");
 
-// kinds are the lists. name is what a row is called.
+// kinds describes each list. name returns a row's display name.
 const kinds = {
   tokens: { title: "Tokens", path: "/v1/acl/tokens", id: (t) => t.AccessorID, name: (t) => t.Description || t.AccessorID,
     columns: [{ title: "Token" }, { title: "Allows", class: "wide" }, { title: "Expires", class: "status" }],
@@ -35,12 +35,12 @@ function listPage(app, route, kind) {
   function show() {
     if (!rows) return;
     const wanted = rows.filter((row) => matches(tools.words, [id(row), name(row), row.Description, ...granted(row)]));
-    tools.say(`${wanted.length} of ${rows.length}`);
+    tools.setCount(`${wanted.length} of ${rows.length}`);
     list.set(wanted.sort((a, b) => name(a).localeCompare(name(b))));
   }
-  follow(path, stop.signal, (found) => { rows = found ?? []; show(); }, (error) => app.trouble("acl", error));
+  follow(path, stop.signal, (found) => { rows = found ?? []; show(); }, (error) => app.showError("acl", error));
   return {
-    title, list, close: () => { stop.abort(); list.close(); app.trouble("acl", null); }, update() {},
+    title, list, close: () => { stop.abort(); list.close(); app.showError("acl", null); }, update() {},
     element: h("section", { class: "fill" }, h("h1", null, title),
       h("p", { class: "line" }, Object.entries(kinds).map(([other, { title: text }]) => h("a", { href: app.link("access", other), "aria-current": other === kind ? "true" : null }, text))),
       tools.element, list.element),

@@ -1,11 +1,11 @@
-// The page as a whole: which part is shown, keyboard, theme, and whether the data is live.
+// The application shell: routing, keyboard shortcuts, theme and connection state.
 
 import { aclPage } from "./acl.js";
-import { access, get, learn } from "./api.js";
+import { access, get, setAccess } from "./api.js";
 import { Catalog } from "./catalog.js";
 import { clusterPage } from "./cluster.js";
 import { datacenter, datacenterMenu } from "./datacenter.js";
-import { h, keepTime, notice } from "./dom.js";
+import { h, startClock, notice } from "./dom.js";
 import { helpDialog } from "./help.js";
 import { kvPage } from "./kv.js";
 import { showMore } from "./nav.js";
@@ -23,47 +23,47 @@ const catalog = new Catalog(datacenter ? Poll : undefined);
 const main = document.getElementById("main"), live = document.getElementById("live"), nav = document.getElementById("nav");
 const pages = { services: (app, r) => (r.parts.length ? servicePage : servicesPage)(app, r), nodes: (app, r) => (r.parts.length ? nodePage : nodesPage)(app, r),
   kv: kvPage, sessions: sessionsPage, query: queryPage, cluster: clusterPage, access: aclPage };
-const stranger = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // for a token that may not read what the agent is
+const unknownAgent = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // used if the token may not read agent/self
 const names = Object.keys(pages);
-let current = null, at = "", ready = false, self = null, me = "", told = 0;
+let current = null, at = "", ready = false, self = null, ownNode = "", shownOutage = 0;
 
 // app is what pages share.
 const app = {
   catalog,
   link: (page, ...parts) => `#/${[page, ...parts.map(encodeURIComponent)].join("/")}`,
   key: (key) => `#/kv/${key.split("/").map(encodeURIComponent).join("/")}`,
-  // wanted is the part of the address that keep wrote, for links that stay on the page.
+  // wanted returns the query that keep wrote, for links within the same page.
   wanted: () => location.hash.match(/\?.*/)?.[0] ?? "",
   top: () => current?.list?.element.scrollTo(0, 0),
   go: (hash) => { location.hash = hash; },
   domain: "consul.",
-  // here tells whether a node is that of the agent this page comes from, once that is known.
-  here: (node) => !datacenter && me !== "" && node.toLowerCase() === me,
+  // here reports whether a node is the one that serves this page. It is false until that is known.
+  here: (node) => !datacenter && ownNode !== "" && node.toLowerCase() === ownNode,
   // self describes the agent. It is read once. Pages work without it when the token may not read it.
   self() {
     self ??= get("/v1/agent/self").catch((error) => {
-      if (error.byToken) return stranger;
+      if (error.byToken) return unknownAgent;
       self = null;
       throw error;
     });
     return self;
   },
-  // keep writes what is wanted into the address, without a step in the history.
+  // keep stores the page's parameters in the URL, without a new history entry.
   keep(wanted) {
     const [path] = (location.hash || "#/services").split("?");
     const query = new URLSearchParams(Object.entries(wanted).filter(([, v]) => v)).toString();
     at = query ? `${path}?${query}` : path;
     history.replaceState(null, "", at);
   },
-  // trouble shows that a request failed, null that it works again.
-  trouble: (topic, error) => notice(topic, error?.message ?? ""),
+  // showError shows a failed request. null clears the message.
+  showError: (topic, error) => notice(topic, error?.message ?? ""),
 };
 
 function routeOf(hash) {
   const [path, query = ""] = hash.replace(/^#\/?/, "").split("?");
   const [page, ...parts] = path.split("/");
   let decoded = parts;
-  try { decoded = parts.map(decodeURIComponent); } catch { /* a hand-made address: taken as it is written */ }
+  try { decoded = parts.map(decodeURIComponent); } catch { /* a malformed escape: use the text as it is */ }
   if (page !== "kv") decoded = decoded.filter(Boolean);
   return { page: pages[page] ? page : "services", parts: decoded, query: new URLSearchParams(query) };
 }
@@ -93,18 +93,18 @@ function show() {
 
 const states = { live: "live", wait: "connecting", lost: "not live" };
 
-// contact says since when the agent has been silent, once each time.
-function contact() {
-  if (catalog.heard === told) return;
-  told = catalog.heard;
-  notice("contact", told && ready ? `No contact with the agent since ${new Date(told).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" })}. This data is old.` : "");
+// showContact shows since when the agent has been unreachable, once per outage.
+function showContact() {
+  if (catalog.heard === shownOutage) return;
+  shownOutage = catalog.heard;
+  notice("contact", shownOutage && ready ? `No contact with the agent since ${new Date(shownOutage).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" })}. This data is old.` : "");
 }
 
 catalog.addEventListener("state", () => {
   live.dataset.state = catalog.state;
   live.textContent = states[catalog.state];
   notice("token", catalog.refusal);
-  if (!catalog.refusal) contact();
+  if (!catalog.refusal) showContact();
   if (catalog.refusal && !ready) main.replaceChildren(h("p", { class: "empty" }, "This needs another token."));
   if (!catalog.refusal && catalog.state === "lost" && !ready) main.replaceChildren(h("p", { class: "empty" }, "No answer from the agent. Retrying."));
   live.title = catalog.state === "lost" ? catalog.refusal || "No answer from the agent. Retrying." : `Changes appear at once. Index ${catalog.index}.`;
@@ -150,13 +150,13 @@ document.addEventListener("keydown", (event) => {
 addEventListener("hashchange", show);
 addEventListener("beforeunload", (event) => { if (current?.unsaved?.()) event.preventDefault(); });
 showMore(nav);
-keepTime();
+startClock();
 app.self().then(async ({ Config, DebugConfig }) => {
-  me = Config.NodeName.toLowerCase();
+  ownNode = Config.NodeName.toLowerCase();
   app.domain = DebugConfig?.DNSDomain ?? app.domain;
   if (ready) current.update({ all: true, nodes: new Set(), services: new Set() });
   const all = await get("/v1/catalog/datacenters").catch(() => []); // without a server there is no menu
   if (Config.NodeName) document.getElementById("where").replaceChildren(datacenterMenu(Config.Datacenter, all), h("span", null, ` · ${Config.NodeName}`));
-  if (DebugConfig?.ACLsEnabled) learn("acl", true);
-}, (error) => app.trouble("self", error));
+  if (DebugConfig?.ACLsEnabled) setAccess("acl", true);
+}, (error) => app.showError("self", error));
 catalog.start();

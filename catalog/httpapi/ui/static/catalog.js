@@ -1,27 +1,27 @@
-// The catalog as the page knows it: read once, kept by the stream of changes.
+// The page's copy of the catalog. It is loaded once and then updated from the change stream.
 
-import { again, get, pause } from "./api.js";
+import { retryDelay, get, sleep } from "./api.js";
 import { healthOf, statusOf, worse } from "./health.js";
-import { together } from "./dom.js";
+import { coalesce } from "./dom.js";
 import { Stream } from "./stream.js";
 
-const hiddenFor = 20000; // ms after which a page that nobody sees gives its connection back
+const hiddenTimeoutMs = 20000; // ms after which a hidden page closes its connection
 
-// Catalog tells "change" (detail: names of nodes and services in lower case) and "state" (live, wait, lost).
+// Catalog emits "change" (detail holds lower-case node and service names) and "state" (live, wait or lost).
 export class Catalog extends EventTarget {
-  nodes = new Map(); // name in lower case to {row, instances, checks}, these by id
+  nodes = new Map(); // lower-case name to {row, instances, checks}; the last two are maps by ID
   index = 0;
-  lineage = ""; // names the history that the index is of
+  lineage = ""; // ID of the history that the index belongs to
   state = "wait";
-  heard = 0; // when the agent was last heard from, while it is lost
-  refusal = ""; // what the token lacks, if that is why the catalog cannot be read
-  seen = []; // turns of checks since the page was opened, newest first
-  #queue = null; // changes that came while everything is read
+  heard = 0; // time of the last contact, while the connection is lost
+  refusal = ""; // the missing permission, if that is why the catalog cannot be read
+  seen = []; // status changes since the page was opened, newest first
+  #queue = null; // changes that arrive during the initial load
   #touched = { nodes: new Set(), services: new Set(), all: false };
   #source = null;
   #Source;
   #failures = 0;
-  #tell = together(150, () => {
+  #notify = coalesce(150, () => {
     const detail = this.#touched;
     this.#touched = { nodes: new Set(), services: new Set(), all: false };
     this.dispatchEvent(new CustomEvent("change", { detail }));
@@ -37,7 +37,7 @@ export class Catalog extends EventTarget {
     let timer = 0;
     document.addEventListener("visibilitychange", () => {
       clearTimeout(timer);
-      if (document.hidden) timer = setTimeout(() => this.#stop("wait"), hiddenFor);
+      if (document.hidden) timer = setTimeout(() => this.#stop("wait"), hiddenTimeoutMs);
       else if (!this.#source) this.#connect();
     });
     addEventListener("online", () => { this.#failures = 0; this.#connect(); });
@@ -71,7 +71,7 @@ export class Catalog extends EventTarget {
       if (this.#queue) this.#queue.push(change);
       else this.#apply(change);
     }));
-    source.addEventListener("nodes", ({ nodes }) => { // another datacenter's, all of them each time
+    source.addEventListener("nodes", ({ nodes }) => { // from Poll: all nodes of another datacenter
       this.#fill(nodes);
       if (this.state !== "live") this.#set("live");
     });
@@ -86,7 +86,7 @@ export class Catalog extends EventTarget {
     this.heard ||= this.#source?.heard || Date.now();
     this.#stop("lost");
     const wait = Math.min(10000, 500 * 2 ** this.#failures++) * (0.75 + Math.random() / 2);
-    await pause(again(reason, wait));
+    await sleep(retryDelay(reason, wait));
     if (!this.#source && !document.hidden) this.#connect();
   }
 
@@ -94,14 +94,14 @@ export class Catalog extends EventTarget {
     this.#queue = [];
     try {
       const nodes = await get("/v1/internal/ui/nodes?stale");
-      if (this.#source !== source) return; // another one reads everything anew
+      if (this.#source !== source) return; // a newer connection loads everything again
       const queue = this.#queue;
       this.#queue = null;
       this.#fill(nodes);
       queue.forEach((change) => this.#apply(change));
       this.#set("live");
     } catch (reason) {
-      if (this.#source === source) this.#lost(reason); // the state says so, and it is tried again
+      if (this.#source === source) this.#lost(reason); // sets the state to lost and retries
     }
   }
 
@@ -115,7 +115,7 @@ export class Catalog extends EventTarget {
     }
     this.#touched.all = true;
     this.#failures = 0;
-    this.#tell();
+    this.#notify();
   }
 
   #node(name) {
@@ -131,7 +131,7 @@ export class Catalog extends EventTarget {
 
   #apply({ Index, Nodes, Services, Checks, Gone }) {
     this.index = Math.max(this.index, Index);
-    // A row of another CreateIndex is another one: what was on the former went with it, within this change.
+    // A newer CreateIndex means that the row was deleted and created again, so drop what belonged to the old one.
     for (const row of Nodes) {
       if (row.CreateIndex > this.#node(row.Node).row.CreateIndex) this.#gone(row);
       this.#node(row.Node).row = row;
@@ -145,7 +145,7 @@ export class Catalog extends EventTarget {
     }
     for (const c of Checks) this.#check(c);
     for (const g of Gone) this.#gone(g);
-    this.#tell();
+    this.#notify();
   }
 
   #check(check) {
@@ -179,8 +179,8 @@ export class Catalog extends EventTarget {
     }
   }
 
-  // services lists all services by name in lower case: {name, status, counts, tags, instances, cause}. The cause is
-  // the worst check; none where all pass.
+  // services returns all services by lower-case name: {name, status, counts, tags, instances, cause}. cause is the
+  // worst check, and undefined if all pass.
   services() {
     const found = new Map();
     for (const node of this.nodes.values()) {
@@ -200,17 +200,17 @@ export class Catalog extends EventTarget {
     return found;
   }
 
-  // hasAgent tells whether an agent runs on a node, or did: gossip then has a check of it.
+  // hasAgent reports whether a node has or had an agent. Such a node has a serfHealth check.
   hasAgent(name) { return this.nodes.get(name.toLowerCase())?.checks.has("serfHealth") ?? false; }
 
-  // checksOf lists the checks an instance's health depends on; with an empty id those of the node alone.
+  // checksOf lists the checks that an instance's health depends on. An empty id gives only the node's checks.
   checksOf(nodeName, id) {
     const node = this.nodes.get(nodeName.toLowerCase());
     return node ? [...node.checks.values()].filter((c) => c.ServiceID === "" || c.ServiceID === id) : [];
   }
 }
 
-// causesOn maps each instance, and "" for the node, to the worst of its checks that do not pass.
+// causesOn maps each instance ID, and "" for the node, to its worst check that is not passing.
 function causesOn(node) {
   const out = new Map();
   for (const c of node.checks.values()) {

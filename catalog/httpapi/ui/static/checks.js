@@ -5,18 +5,18 @@ import { datacenter } from "./datacenter.js";
 import { badge, h, time } from "./dom.js";
 import { order, statusOf } from "./health.js";
 
-const mostTurns = 20;
+const maxTransitions = 20;
 
-// standings is what the agent knows about its own checks, by id. Of other nodes it returns nothing. Outputs
-// reach the catalog later than the status does.
-export async function standings(app, node) {
+// checkStates returns the agent's own state of its checks by ID, or an empty map for another node. Outputs reach the
+// catalog later than statuses do.
+export async function checkStates(app, node) {
   const self = await app.self();
   if (datacenter || self.Config.NodeName.toLowerCase() !== node.toLowerCase()) return new Map();
   return new Map((await get("/v1/agent/checks/standing")).map((s) => [s.CheckID, s]));
 }
 
-// checkList shows checks, the worst first. open remembers which histories are open, over redraws;
-// known are standings of them.
+// checkList shows checks, worst first. open keeps the expanded histories across redraws. known is the result of
+// checkStates.
 export function checkList(app, checks, open, known) {
   if (checks.length === 0) return h("p", { class: "empty" }, "No checks. DNS always includes it.");
   const rows = checks.map((c) => ({ check: c, status: statusOf(c), name: c.Name || c.CheckID })).sort(order);
@@ -39,15 +39,15 @@ function history(app, check, open) {
   box.addEventListener("toggle", () => {
     if (!box.open) return void open.delete(key);
     open.add(key);
-    turnsOf(app, check).then(([turns, none]) => body.replaceChildren(show(turns, none)), (error) => body.replaceChildren(error.message));
+    transitionsOf(app, check).then(([transitions, none]) => body.replaceChildren(show(transitions, none)), (error) => body.replaceChildren(error.message));
   });
   box.open = open.has(key);
   return box;
 }
 
-// turnsOf returns the last changes of a check, newest first, and what to say when there are none. For its own
-// checks the agent remembers them. For others it is what this page has seen.
-async function turnsOf(app, check) {
+// transitionsOf returns a check's last status changes, newest first, and the message to show if there are none. The
+// agent has the history of its own checks. For others, only the changes that this page has seen are known.
+async function transitionsOf(app, check) {
   const self = await app.self();
   if (!datacenter && self.Config.NodeName.toLowerCase() === check.Node.toLowerCase() && check.CheckID !== "serfHealth") {
     const known = await find(`${path("/v1/agent/check/", check.CheckID)}/history`);
@@ -57,7 +57,7 @@ async function turnsOf(app, check) {
   return [seen, `No change since this page was opened. For more, open the UI of the agent on ${check.Node}.`];
 }
 
-function show(turns, none) {
-  if (turns.length === 0) return h("p", { class: "dim" }, none);
-  return h("ol", { class: "turns" }, turns.slice(0, mostTurns).map((t) => h("li", null, time(t.At), " ", badge(t.From), " → ", badge(t.To), " ", h("span", { class: "dim" }, t.Reason))));
+function show(transitions, none) {
+  if (transitions.length === 0) return h("p", { class: "dim" }, none);
+  return h("ol", { class: "turns" }, transitions.slice(0, maxTransitions).map((t) => h("li", null, time(t.At), " ", badge(t.From), " → ", badge(t.To), " ", h("span", { class: "dim" }, t.Reason))));
 }

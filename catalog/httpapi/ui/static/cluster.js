@@ -1,45 +1,45 @@
-// The servers of the cluster, and the agent that the page comes from.
+// The cluster's servers, and the agent that serves this page.
 
-import { again, get, pause } from "./api.js";
+import { retryDelay, get, sleep } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, time } from "./dom.js";
 import { sourceTable } from "./sources.js";
 
-const every = 3000; // ms between two reads: nothing announces changes of these figures
+const pollMs = 3000; // ms between two polls; these values have no blocking query
 
 export function clusterPage(app) {
   const stop = new AbortController();
   const body = h("div");
   let drawn = "";
 
-  async function look() {
+  async function poll() {
     const [self, raft, health, members, sources] = await Promise.all([
       get("/v1/agent/self", stop.signal),
       get("/v1/operator/raft/configuration?stale", stop.signal),
-      get("/v1/operator/autopilot/state", stop.signal).catch((error) => ({ trouble: error.message })),
+      get("/v1/operator/autopilot/state", stop.signal).catch((error) => ({ failure: error.message })),
       get("/v1/agent/members", stop.signal),
       get("/v1/agent/sources", stop.signal),
     ]);
     const groups = datacenter ? [] : histories(members);
-    const mark = JSON.stringify([self.Stats.raft, self.Stats.catalog, self.Stats.serf_lan, self.Datacenters, raft, health, groups, sources]);
-    if (mark !== drawn) redraw(body, show(app, self, raft, health, groups, sources));
-    drawn = mark;
+    const fingerprint = JSON.stringify([self.Stats.raft, self.Stats.catalog, self.Stats.serf_lan, self.Datacenters, raft, health, groups, sources]);
+    if (fingerprint !== drawn) redraw(body, show(app, self, raft, health, groups, sources));
+    drawn = fingerprint;
   }
   (async () => {
     while (!stop.signal.aborted) {
-      let trouble = null;
+      let failure = null;
       try {
-        if (!document.hidden) await look();
-      } catch (error) { trouble = error; }
-      if (!stop.signal.aborted) app.trouble("cluster", trouble);
-      await pause(again(trouble, every), stop.signal);
+        if (!document.hidden) await poll();
+      } catch (error) { failure = error; }
+      if (!stop.signal.aborted) app.showError("cluster", failure);
+      await sleep(retryDelay(failure, pollMs), stop.signal);
     }
   })();
   return { title: "Cluster", element: h("section", null, h("h1", null, "Cluster"),
     h("p", null, h("a", { href: "docs/runbook.md", target: "_blank" }, "Runbook: symptoms and fixes")), body), close: () => stop.abort(), update() {} };
 }
 
-// histories groups the servers that are alive by the data that they hold, as `muster members` does.
+// histories groups the live servers by the history of their data, as `muster members` does.
 function histories(members) {
   const groups = new Map();
   for (const m of members) {
@@ -57,7 +57,7 @@ function show(app, self, raft, health, groups, sources) {
     groups.length > 1 && h("p", { role: "alert" }, badge("critical", "different data"), ` Servers hold different data: ${groups.join("; ")}. Run "muster doctor", or see the runbook.`),
     h("div", { class: "cards" },
       card("Leader", leader ? leader.Node : "none", leader ? leader.Address : "The cluster refuses writes", leader ? "passing" : "critical"),
-      card("Servers", `${raft.Servers.length}`, ...spare(health)),
+      card("Servers", `${raft.Servers.length}`, ...faultTolerance(health)),
       !datacenter && card("Catalog index", catalog.index, `on this agent, ${self.Config.NodeName}`),
       !datacenter && card("Catalog age", catalog.age, "since this agent's catalog was last current", catalog.ready === "true" ? "passing" : "warning"),
       !datacenter && card("Members", lan.alive, `alive; ${lan.failed} failed, ${lan.left} left`, lan.failed === "0" ? "passing" : "critical")),
@@ -81,9 +81,9 @@ function show(app, self, raft, health, groups, sources) {
   ];
 }
 
-// spare says how many servers can fail before writes stop.
-function spare({ trouble, Healthy, FailureTolerance }) {
-  if (trouble) return [trouble, "warning"];
+// faultTolerance describes how many servers can fail before writes stop.
+function faultTolerance({ failure, Healthy, FailureTolerance }) {
+  if (failure) return [failure, "warning"];
   if (!FailureTolerance) return ["No spare server: one failure stops writes", "warning"];
   return [FailureTolerance === 1 ? "1 can fail" : `${FailureTolerance} can fail`, Healthy ? "passing" : "warning"];
 }

@@ -1,9 +1,9 @@
-// Making elements. Text is set as text, never as HTML: others write these names and outputs.
+// DOM helpers. Text is always set as text, never as HTML, because names and outputs are untrusted.
 
 import { ago } from "./health.js";
 
-// h makes an element. Properties: "class", functions as listeners ("click"), the rest as attributes;
-// null and false are left out. Children are elements, texts or lists of them.
+// h creates an element. Function properties become listeners, and the others attributes. null and false are skipped.
+// Children are elements, strings or lists of them.
 export function h(tag, properties, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(properties ?? {})) {
@@ -17,7 +17,7 @@ export function h(tag, properties, ...children) {
 
 const signs = { passing: "✓", warning: "!", critical: "✕", maintenance: "‖", alive: "✓", failed: "✕", left: "–" };
 
-// badge shows a status by word, sign and colour.
+// badge shows a status as a word, a symbol and a colour.
 export function badge(status, text) {
   return h("span", { class: `badge ${/^[a-z]+$/.test(status) ? status : ""}` }, h("span", { "aria-hidden": "true" }, signs[status] ?? "·"), text ?? status);
 }
@@ -26,7 +26,7 @@ export function tags(list) {
   return list.map((t) => h("span", { class: "tag" }, t));
 }
 
-// facts is a list of names and what they stand for; those without are left out.
+// facts returns a list of labels and values. It omits empty values.
 export function facts(pairs) {
   return h("dl", { class: "facts" }, pairs.filter(([, value]) => value !== "" && value !== null && value !== undefined)
     .map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
@@ -35,14 +35,14 @@ export function facts(pairs) {
 const forms = { ago: (then, now) => `${ago(then, now)} ago`, for: (then, now) => `for ${ago(then, now)}`, atLeast: (then, now) => `for at least ${ago(then, now)}`,
   until: (then, now) => (then > now ? `in ${ago(now, then)}` : "now") };
 
-// time shows how far a moment is from now, and stays right while it is shown. The moment itself is the tooltip.
+// time shows a relative time that stays up to date. The tooltip has the absolute time.
 export function time(at, form = "ago") {
   const then = new Date(at);
   return h("time", { datetime: then.toISOString(), title: then.toLocaleString(), "data-form": form }, forms[form](then, Date.now()));
 }
 
-// keepTime renews all times on the page.
-export function keepTime() {
+// startClock updates all relative times on the page every second.
+export function startClock() {
   setInterval(() => {
     for (const e of document.querySelectorAll("time[data-form]")) {
       const text = forms[e.dataset.form](new Date(e.dateTime), Date.now());
@@ -51,7 +51,7 @@ export function keepTime() {
   }, 1000);
 }
 
-// table is a plain table for few rows. A title may come with a class for its column, as [title, class].
+// table returns a plain table for a few rows. A title may be [title, class] to set its column's class.
 export function table(caption, titles, rows) {
   return h("div", { class: "scroll" }, h("table", { class: "plain" },
     h("caption", { class: "hidden" }, caption),
@@ -59,7 +59,7 @@ export function table(caption, titles, rows) {
     h("tbody", null, rows.map((cells) => h("tr", null, cells.map((c, i) => h("td", { class: Array.isArray(titles[i]) ? titles[i][1] : null }, c)))))));
 }
 
-// notice says something that must be noticed, until it is closed or the same topic is told of anew.
+// notice shows a message until the user closes it or another one for the same topic replaces it.
 export function notice(topic, text) {
   const box = document.getElementById("notices");
   for (const old of box.children) if (old.dataset.topic === topic) old.remove();
@@ -68,13 +68,13 @@ export function notice(topic, text) {
   box.append(line);
 }
 
-// question asks for a line of text, which may be empty. null: cancelled.
+// question prompts for a line of text, which may be empty. It returns null if the user cancels.
 export async function question(title, text, label, verb) {
   const line = h("input", { id: "question", autocomplete: "off", autofocus: true, maxlength: "200", keydown: (event) => { if (event.key === "Enter") line.closest("dialog").close("yes"); } });
   return await confirm(title, text, verb, h("p", { class: "line" }, h("label", { for: "question" }, label), line)) ? line.value.trim() : null;
 }
 
-// confirm asks before something that matters.
+// confirm asks the user to confirm an action.
 export function confirm(title, text, verb, more) {
   return new Promise((resolve) => {
     const box = h("dialog", { "aria-labelledby": "confirm-title" },
@@ -88,8 +88,8 @@ export function confirm(title, text, verb, more) {
   });
 }
 
-// together calls at most once in a while, after things have happened; the last is never lost.
-export function together(milliseconds, call) {
+// coalesce returns a function that schedules call after a delay. Calls within that delay are merged into one.
+export function coalesce(milliseconds, call) {
   let timer = 0;
   const later = () => {
     if (!timer) timer = setTimeout(() => { timer = 0; call(); }, milliseconds);
@@ -98,7 +98,7 @@ export function together(milliseconds, call) {
   return later;
 }
 
-// redraw replaces what a box holds and leaves the focus on the same of its links, buttons and folds.
+// redraw replaces an element's children, and keeps the focus on the control at the same position.
 export function redraw(box, ...children) {
   const focusable = () => [...box.querySelectorAll("a, button, summary, input, select")];
   const at = focusable().indexOf(document.activeElement);

@@ -1,9 +1,9 @@
-// What to do when there is no service yet.
+// The hint that is shown while no service is registered.
 
 import { h } from "./dom.js";
 
-// firstService tells how to register a service, if there is none but the servers' own. Where not even that is shown, the
-// token lacks permissions.
+// firstService explains how to register a service, if only the servers' own service exists. If even that is missing,
+// the token lacks permissions.
 export function firstService(services) {
   if (services.size !== 1 || !services.has("consul")) return "";
   return h("div", { class: "card" }, h("h2", null, "No services yet"),

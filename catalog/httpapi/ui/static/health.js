@@ -1,29 +1,29 @@
-// What the page knows about health, apart from the page itself.
+// Health and formatting logic that does not depend on the DOM.
 
 const ranks = ["passing", "warning", "critical", "maintenance"];
 
-// statusOf returns the status of one check. Maintenance is a critical check of a known name.
+// statusOf returns a check's status. Maintenance is a critical check with a reserved ID.
 export function statusOf(check) {
   const maintenance = check.CheckID === "_node_maintenance" || check.CheckID.startsWith("_service_maintenance:");
   return maintenance ? "maintenance" : check.Status;
 }
 
-// worst returns the worst of statuses, passing when there are none.
+// worst returns the worst of the statuses, or "passing" if there are none.
 export function worst(statuses) {
   return statuses.reduce((a, b) => (ranks.indexOf(b) > ranks.indexOf(a) ? b : a), "passing");
 }
 
-// worse returns the check with the worse status, the first of equal ones. Either may be missing.
+// worse returns the check with the worse status, or the first if they are equal. Either may be missing.
 export function worse(a, b) {
   if (!a || !b) return a ?? b;
   return ranks.indexOf(statusOf(b)) > ranks.indexOf(statusOf(a)) ? b : a;
 }
 
-// answersOf is how many instances DNS names: those whose checks pass or warn.
+// answersOf returns the number of instances in DNS answers: those that pass or warn.
 export function answersOf(counts) { return counts.passing + counts.warning; }
 
-// healthOf says how a service is by what DNS answers: critical when it names no instance, a warning when it
-// names fewer than there are, or one that warns.
+// healthOf rates a service by its DNS answers. It is critical if they have no instance, and a warning if some instance
+// is critical or warns.
 export function healthOf(counts) {
   if (answersOf(counts) === 0 && counts.critical + counts.maintenance > 0) return "critical";
   if (counts.critical + counts.warning > 0) return "warning";
@@ -32,12 +32,12 @@ export function healthOf(counts) {
 
 const urgency = ["passing", "maintenance", "warning", "critical"];
 
-// byAnswers puts first what DNS does not answer, then what it answers in part.
+// byAnswers sorts services without DNS answers first, then those with partial answers.
 export function byAnswers(a, b) {
   return urgency.indexOf(b.status) - urgency.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
 }
 
-// ago writes the time since a moment for people.
+// ago formats the time between two moments.
 export function ago(then, now) {
   const seconds = Math.max(0, Math.round((now - then) / 1000));
   if (seconds < 60) return `${seconds} s`;
@@ -46,18 +46,18 @@ export function ago(then, now) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
-// order puts the worst first and names in order.
+// order sorts by status, worst first, and then by name.
 export function order(a, b) {
   return ranks.indexOf(b.status) - ranks.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
 }
 
-// address puts a host and a port together; a port of 0 is none.
+// address joins a host and a port. Port 0 is omitted.
 export function address(host, port) {
   if (!port) return host;
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-// matches tells whether each word stands in one of the texts.
+// matches reports whether every word occurs in one of the texts.
 export function matches(words, texts) {
   const all = texts.map((t) => t.toLowerCase());
   return words.toLowerCase().split(/\s+/).every((w) => all.some((t) => t.includes(w)));
@@ -71,7 +71,7 @@ export function roundTrip(a, b) {
   return adjusted > 0 ? adjusted : distance;
 }
 
-// milliseconds writes seconds for people.
+// milliseconds formats a number of seconds as milliseconds.
 export function milliseconds(seconds) {
   return seconds === null ? "" : `${(seconds * 1000).toFixed(seconds < 0.01 ? 2 : 1)} ms`;
 }

@@ -1,4 +1,4 @@
-// Keys, as folders: what stands under a prefix.
+// Shows the keys under a prefix as a folder.
 
 import { follow } from "./api.js";
 import { h } from "./dom.js";
@@ -14,14 +14,14 @@ export function kvPage(app, route) {
   return key === "" || key.endsWith("/") ? folderPage(app, route, key) : keyPage(app, key, false);
 }
 
-// crumbs are links to the folders that a key lies in.
+// crumbs returns links to the folders that contain a key.
 export function crumbs(app, key) {
   const parts = key.split("/").slice(0, -1);
   return [h("a", { href: app.key("") }, "Key/value"), parts.map((p, i) => [h("span", { class: "dim" }, " / "), h("a", { href: app.key(`${parts.slice(0, i + 1).join("/")}/`) }, p || "(empty)")]),
     key.endsWith("/") || key === "" ? null : [h("span", { class: "dim" }, " / "), key.split("/").at(-1)]];
 }
 
-// parent is the folder that a key or folder lies in.
+// parent returns the folder that contains a key or folder.
 export function parent(key) {
   return key.slice(0, key.lastIndexOf("/", key.length - 2) + 1);
 }
@@ -40,10 +40,10 @@ function folderPage(app, route, prefix) {
   function show() {
     if (!keys) return;
     const wanted = keys.filter((k) => matches(tools.words, [k.slice(prefix.length)]));
-    tools.say(`${wanted.length} of ${keys.length}`);
+    tools.setCount(`${wanted.length} of ${keys.length}`);
     list.set(wanted);
   }
-  follow(`/v1/kv/${encodeURIComponent(prefix)}?keys&separator=%2F`, stop.signal, (found) => { keys = found ?? []; show(); }, (error) => app.trouble("kv", error));
+  follow(`/v1/kv/${encodeURIComponent(prefix)}?keys&separator=%2F`, stop.signal, (found) => { keys = found ?? []; show(); }, (error) => app.showError("kv", error));
   return {
     title: prefix || "Key/value", list, up: prefix && app.key(parent(prefix)), close: () => { stop.abort(); list.close(); }, update() {},
     element: h("section", { class: "fill" }, h("h1", null, crumbs(app, prefix)), tools.element, list.element),

@@ -1,12 +1,12 @@
-// A table of any length, of which only the rows in sight exist.
+// A table of any length that renders only the visible rows.
 
 import { access, noResults } from "./api.js";
 import { h } from "./dom.js";
 
-const spare = 8; // rows kept ready above and below what is in sight
+const overscan = 8; // rows rendered above and below the visible ones
 
-// List shows items. columns: {title, class}; cells(item) gives what stands in each, the first of which
-// is or holds a link; key(item) is what an item is known by from one list to the next.
+// List shows items. columns are {title, class}. cells(item) returns the cell contents, and the first must contain a
+// link. key(item) identifies an item across updates.
 export class List {
   constructor({ label, columns, cells, key, empty }) {
     Object.assign(this, { cells, key, items: [], first: 0, last: 0, columns, nothing: empty });
@@ -32,7 +32,7 @@ export class List {
 
   #explain = () => { this.note.textContent = this.items.length ? "" : noResults(this.nothing); };
 
-  // set shows other items, at the same place of the list.
+  // set replaces the items and keeps the scroll position.
   set(items) {
     this.items = items;
     this.note.hidden = items.length > 0;
@@ -41,20 +41,20 @@ export class List {
     this.#draw();
   }
 
-  // move puts the focus some rows further, at first on the first.
+  // move moves the focus by a number of rows. If no row has the focus, it goes to the first.
   move(by) {
     if (this.items.length === 0) return;
     const at = this.#focused();
     const to = at < 0 ? 0 : Math.min(Math.max(at + by, 0), this.items.length - 1);
     const height = this.#height(), head = this.table.tHead.offsetHeight;
-    const top = to * height, sight = this.element.clientHeight - head;
+    const top = to * height, viewport = this.element.clientHeight - head;
     if (top < this.element.scrollTop) this.element.scrollTop = top;
-    else if (top + height > this.element.scrollTop + sight) this.element.scrollTop = top + height - sight;
+    else if (top + height > this.element.scrollTop + viewport) this.element.scrollTop = top + height - viewport;
     this.#draw();
     this.body.querySelector(`tr[aria-rowindex="${to + 2}"] a`)?.focus({ preventScroll: true });
   }
 
-  // resume scrolls to where the list was when it was last shown, with the focus on the row of that key.
+  // resume restores the scroll position and focuses the row with the key.
   resume(top, key) {
     this.element.scrollTop = top;
     this.#draw();
@@ -77,8 +77,8 @@ export class List {
 
   #range() {
     const height = this.#height();
-    const first = Math.max(0, Math.floor(this.element.scrollTop / height) - spare);
-    return [first, Math.min(this.items.length, first + Math.ceil(this.element.clientHeight / height) + 2 * spare)];
+    const first = Math.max(0, Math.floor(this.element.scrollTop / height) - overscan);
+    return [first, Math.min(this.items.length, first + Math.ceil(this.element.clientHeight / height) + 2 * overscan)];
   }
 
   #moved() {
@@ -99,13 +99,13 @@ export class List {
   }
 
   #space(rows) {
-    const cell = h("td"); // of one column: on narrow screens there are not as many as in the list
+    const cell = h("td"); // spans one column, because narrow screens hide some columns
     cell.style.height = `${rows * this.#height()}px`;
     return h("tr", { class: "space", "aria-hidden": "true" }, cell);
   }
 }
 
-// titleOf is the tooltip of a cell whose text may be cut: its text, or that of the link in it.
+// titleOf returns the tooltip for a cell that may be truncated: its text, or that of its link.
 function titleOf(cell) {
   return typeof cell === "string" ? cell : [cell].flat(3).find((part) => part?.tagName === "A")?.textContent;
 }

@@ -1,10 +1,10 @@
-// The bar of pages: on a narrow screen it scrolls, and fades out where there is more.
+// The navigation bar. On a narrow screen it scrolls, and fades out at a side that has more entries.
 
 export function showMore(nav) {
-  const look = () => {
+  const update = () => {
     nav.classList.toggle("before", nav.scrollLeft > 4);
     nav.classList.toggle("after", nav.scrollLeft + nav.clientWidth < nav.scrollWidth - 4);
   };
-  nav.addEventListener("scroll", look, { passive: true });
-  new ResizeObserver(look).observe(nav);
+  nav.addEventListener("scroll", update, { passive: true });
+  new ResizeObserver(update).observe(nav);
 }

@@ -1,19 +1,19 @@
-// What the page's token may change, so that nobody writes a text that cannot be saved.
+// Checks what the token may change, so that users do not edit what they cannot save.
 
-import { access, ask } from "./api.js";
+import { access, request } from "./api.js";
 
-const most = 1000; // questions in one request
+const batchSize = 1000; // queries per request
 
-// may tells of each {Resource, Access, Segment} whether it is allowed. The agent decides anew when something is written, so
-// what cannot be found out counts as allowed.
+// may reports for each {Resource, Access, Segment} whether it is allowed. If the request fails, it assumes so, because
+// the agent authorizes the write anyway.
 export async function may(wanted) {
   if (!access.acl) return wanted.map(() => true);
   const answers = [];
-  for (let i = 0; i < wanted.length; i += most) {
-    const part = wanted.slice(i, i + most);
+  for (let i = 0; i < wanted.length; i += batchSize) {
+    const part = wanted.slice(i, i + batchSize);
     try {
-      const told = await (await ask("/v1/internal/acl/authorize", { method: "POST", body: JSON.stringify(part) })).json();
-      answers.push(...told.map((t) => t.Allow));
+      const results = await (await request("/v1/internal/acl/authorize", { method: "POST", body: JSON.stringify(part) })).json();
+      answers.push(...results.map((t) => t.Allow));
     } catch {
       answers.push(...part.map(() => true));
     }

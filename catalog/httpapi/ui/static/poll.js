@@ -1,10 +1,10 @@
-// The catalog of another datacenter. Its changes are not streamed, so a blocking query brings all of it after each.
+// Another datacenter's catalog. Its changes are not streamed, so a blocking query fetches all of it after each change.
 
 import { follow } from "./api.js";
 
-const rest = 1000; // ms between two answers
+const rest = 1000; // ms between two queries
 
-// Poll stands in for Stream. It tells "nodes" with all nodes, and "error" with the reason.
+// Poll replaces Stream. It emits "nodes" with all nodes, and "error" with a reason.
 export class Poll extends EventTarget {
   #stop = new AbortController();
 

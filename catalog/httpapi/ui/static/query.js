@@ -1,7 +1,7 @@
 // What DNS answers to a query, and why.
 
 import { get } from "./api.js";
-import { badge, facts, h, redraw, table, together } from "./dom.js";
+import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
 import { address } from "./health.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
@@ -13,38 +13,38 @@ export function queryPage(app, route) {
   const tcp = h("input", { type: "checkbox", id: "tcp" });
   tcp.checked = route.query.has("tcp");
   const body = h("div", { "aria-live": "polite" });
-  let about = null; // services and nodes behind the last answer
-  let asked = 0;
+  let about = null; // the services and nodes that the last answer depends on
+  let latest = 0;
 
-  async function ask() {
-    const mine = ++asked;
+  async function load() {
+    const mine = ++latest;
     if (!name.value.trim()) return void body.replaceChildren(h("p", { class: "empty" }, "Type a service, or a full name such as web.service.consul."));
     const query = new URLSearchParams({ name: name.value.trim(), type: type.value, ...(tcp.checked && { tcp: "" }) });
     try {
       const e = await get(`/v1/dns/explain?${query}`);
-      if (mine !== asked) return;
+      if (mine !== latest) return;
       about = { services: new Set(e.Names.map((n) => n.Service.toLowerCase())), nodes: new Set(e.Names.flatMap((n) => [n.Node, ...n.Considered.map((i) => i.Node)]).map((n) => n.toLowerCase())) };
       redraw(body, explanation(app, e));
     } catch (error) {
-      if (mine === asked) redraw(body, h("p", { class: "bad", role: "alert" }, error.message));
+      if (mine === latest) redraw(body, h("p", { class: "bad", role: "alert" }, error.message));
     }
   }
-  const again = together(500, ask);
+  const refresh = coalesce(500, load);
   const submit = (event) => {
     event?.preventDefault();
     app.keep({ name: name.value.trim(), type: type.value, tcp: tcp.checked ? "1" : "" });
-    ask();
+    load();
   };
   type.addEventListener("change", submit);
   tcp.addEventListener("change", submit);
-  ask();
+  load();
   return {
-    title: "DNS", close: () => { asked++; again.stop(); },
+    title: "DNS", close: () => { latest++; refresh.stop(); },
     element: h("section", null, h("h1", null, "What does DNS answer?"),
       h("form", { class: "tools ask", submit }, h("label", { class: "filter" }, h("span", { class: "hidden" }, "Name"), name, h("kbd", { "aria-hidden": "true" }, "/")),
         h("label", null, "Type ", type), h("label", null, tcp, " over TCP"), h("button", { type: "submit", class: "primary" }, "Ask")), body),
     update(detail) {
-      if (detail.all || about && [...about.services].some((s) => detail.services.has(s)) || about && [...about.nodes].some((n) => detail.nodes.has(n))) again();
+      if (detail.all || about && [...about.services].some((s) => detail.services.has(s)) || about && [...about.nodes].some((n) => detail.nodes.has(n))) refresh();
     },
   };
 }
@@ -55,13 +55,13 @@ function explanation(app, e) {
     h("p", { class: "line" }, badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, `${e.Name} ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
     e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
     sections.map(([title, records]) => [h("h3", null, title), h("pre", { class: "records" }, records.join("\n"))]),
-    e.Names.map((n) => looked(app, n)),
+    e.Names.map((n) => lookupDetails(app, n)),
     e.Recursors.length > 0 && h("p", null, `Other names are forwarded to ${e.Recursors.join(", ")}.`),
     h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by ${e.Agent.Node} from its catalog at index ${e.Agent.Index}, last current ${e.Agent.Age} ago.`),
   ];
 }
 
-function looked(app, n) {
+function lookupDetails(app, n) {
   const rows = n.Considered.map((i) => [
     i.In ? badge("passing", "in") : badge("critical", "out"),
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : h("a", { href: app.link("nodes", i.Node) }, i.Node),

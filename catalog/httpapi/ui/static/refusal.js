@@ -1,8 +1,8 @@
-// Refusals of ACLs, in sentences for people.
+// Turns ACL errors into readable sentences.
 
 const lacking = /^Permission denied: .* lacks permission '([a-z]+:[a-z]+)'(?: on (".*"))?/s;
 
-// refusal returns the sentence for the text of an answer, "" if ACLs have nothing to do with it. own: the page has a token.
+// refusal returns the sentence for an error text, or "" if it is not an ACL error. own is whether the page has a token.
 export function refusal(text, own) {
   const [, permission, name] = lacking.exec(text) ?? [];
   if (permission) return `${own ? "Your token lacks" : "This needs a token with"} the permission ${permission}${name ? ` on ${name}` : ""}.`;
@@ -13,7 +13,7 @@ export function refusal(text, own) {
   return "";
 }
 
-// hides reports whether ACLs may have left something out of an answer. Agents tell that only to callers with a token.
+// hides reports whether ACLs may have filtered a response. Agents report that only to callers with a token.
 export function hides(headers, own) {
   return headers.get("X-Consul-Results-Filtered-By-ACLs") === "true" || !own && headers.get("X-Consul-Default-ACL-Policy") === "deny";
 }

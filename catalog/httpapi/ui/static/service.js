@@ -1,11 +1,11 @@
-// One service: its instances, and one of them with its checks.
+// The page of one service: its instances, and the checks of the selected one.
 
 import { get, path, noResults } from "./api.js";
-import { badge, facts, h, redraw, tags, together } from "./dom.js";
+import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
 import { address, matches, order, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
-import { checkList, standings } from "./checks.js";
+import { checkList, checkStates } from "./checks.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
 import { sourceOf, sourceText } from "./sources.js";
@@ -33,20 +33,20 @@ export function servicePage(app, route) {
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing") && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
-    tools.say(`${wanted.length} of ${rows.length} instances`);
+    tools.setCount(`${wanted.length} of ${rows.length} instances`);
     list.set(wanted);
     showChosen();
   }
 
   function showChosen() {
     const key = chosen ? `${chosen.node}/${chosen.id}` : "";
-    if (key !== shown) { details = null; known = new Map(); if (chosen) ask(); }
+    if (key !== shown) { details = null; known = new Map(); if (chosen) load(); }
     shown = key;
     if (!chosen) drawn = "";
     if (!chosen) return void pane.replaceChildren(h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
-    const checks = app.catalog.checksOf(chosen.node, chosen.id), mark = JSON.stringify([chosen, details, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
-    if (mark === drawn) return;
-    drawn = mark;
+    const checks = app.catalog.checksOf(chosen.node, chosen.id), fingerprint = JSON.stringify([chosen, details, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
+    if (fingerprint === drawn) return;
+    drawn = fingerprint;
     redraw(pane,
       h("h2", null, badge(chosen.status), " ", chosen.id),
       facts([["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
@@ -56,37 +56,37 @@ export function servicePage(app, route) {
       maintenance(app, chosen.node, chosen.id, checks.some((c) => c.ServiceID && statusOf(c) === "maintenance")));
   }
 
-  // ask gets what the list does not tell of the chosen instance.
-  const ask = together(100, async () => {
+  // load fetches the selected instance's details, which the list lacks.
+  const load = coalesce(100, async () => {
     const { node: where, id: which } = chosen ?? {};
     if (!which) return;
     try {
-      const [all, own, source] = await Promise.all([get(`${path("/v1/catalog/node-services/", where)}?stale`), standings(app, where), sourceOf(app, where, which)]);
+      const [all, own, source] = await Promise.all([get(`${path("/v1/catalog/node-services/", where)}?stale`), checkStates(app, where), sourceOf(app, where, which)]);
       const rest = all?.Services.find((s) => s.ID === which);
       if (!rest || chosen?.id !== which || chosen?.node !== where) return;
       known = own;
-      app.trouble("instance", null);
+      app.showError("instance", null);
       details = [["Source", sourceText(rest.Meta?.["external-source"] ?? source)], ["Weights", `${rest.Weights.Passing} passing, ${rest.Weights.Warning} warning`],
         ["Guard", rest.Guard ? JSON.stringify(rest.Guard) : ""],
         ...Object.entries(rest.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])];
       showChosen();
-    } catch (error) { app.trouble("instance", error); }
+    } catch (error) { app.showError("instance", error); }
   });
 
   show();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); ask.stop(); },
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); },
     element: h("section", { class: "fill" }, heading, tools.element, h("div", { class: "split" }, list.element, pane)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
       show();
-      if (chosen && (detail.all || detail.nodes.has(chosen.node.toLowerCase()))) ask();
+      if (chosen && (detail.all || detail.nodes.has(chosen.node.toLowerCase()))) load();
     },
   };
 }
 
 function head(app, name, service) {
-  // One word is a service to the agent, in its own datacenter.
+  // The agent reads a single label as a service in its own datacenter.
   const dns = new URLSearchParams({ name: datacenter ? `${name}.service.${datacenter}.${app.domain}` : name, type: "SRV" });
   return [
     h("h1", null, h("a", { href: app.link("services") }, "Services"), h("span", { class: "dim" }, " / "), service?.name ?? name),

@@ -5,17 +5,17 @@ import { firstService } from "./first.js";
 import { answersOf, byAnswers, matches } from "./health.js";
 import { List } from "./list.js";
 import { toolbar } from "./toolbar.js";
-import { Since, trouble } from "./trouble.js";
+import { Since, worstCheck } from "./trouble.js";
 
 export function servicesPage(app, route) {
   const list = new List({
     label: "Services", empty: "No service matches.", key: (s) => s.name,
     columns: [{ title: "Service" }, { title: "Health", class: "health" }, { title: "In DNS", class: "number" }, { title: "Worst check", class: "wide worst" }, { title: "Tags", class: "wide tags" }],
     cells: (s) => [
-      [badge(s.status, ""), h("a", { href: app.link("services", s.name) }, s.name), h("span", { class: "narrow" }, trouble(s.cause, since))],
+      [badge(s.status, ""), h("a", { href: app.link("services", s.name) }, s.name), h("span", { class: "narrow" }, worstCheck(s.cause, since))],
       bar(s),
       `${answersOf(s.counts)} of ${s.instances.length}`,
-      trouble(s.cause, since),
+      worstCheck(s.cause, since),
       tags([...s.tags].slice(0, 8)),
     ],
   });
@@ -27,7 +27,7 @@ export function servicesPage(app, route) {
     first.replaceChildren(firstService(services));
     const wanted = all.filter((s) => (!tools.failing || s.status !== "passing") && matches(tools.words, [s.name, ...s.tags])).sort(byAnswers);
     const down = all.filter((s) => s.status === "critical").length;
-    tools.say(`${wanted.length} of ${all.length} services${down ? `, ${down} without a healthy instance` : ""}`);
+    tools.setCount(`${wanted.length} of ${all.length} services${down ? `, ${down} without a healthy instance` : ""}`);
     list.set(wanted);
   }
   show();
@@ -35,7 +35,7 @@ export function servicesPage(app, route) {
     update: (detail) => { show(); if (detail.all) since.refresh(); }, close: () => { list.close(); since.close(); } };
 }
 
-// bar shows how many instances have which status, by width and in words.
+// bar shows the share of instances in each status, with a text label.
 export function bar({ counts }) {
   const present = Object.entries(counts).filter(([, n]) => n > 0);
   const box = h("span", { class: "bar", role: "img", "aria-label": present.map(([status, n]) => `${n} ${status}`).join(", "), title: present.map(([status, n]) => `${n} ${status}`).join(", ") },

@@ -7,12 +7,12 @@ import { List } from "./list.js";
 import { may } from "./permission.js";
 import { toolbar } from "./toolbar.js";
 
-const mostKeys = 5000; // keys looked through for locks without being asked to
+const maxKeys = 5000; // most keys that are searched for locks automatically
 
 export function sessionsPage(app, route) {
   const stop = new AbortController();
   const [marked] = route.parts;
-  let sessions = null, closed = new Set(); // nodes whose sessions the token may not end
+  let sessions = null, closed = new Set(); // nodes whose sessions the token may not destroy
   const list = new List({
     label: "Sessions", empty: "No sessions.", key: (s) => s.ID,
     columns: [{ title: "Session" }, { title: "Node" }, { title: "TTL", class: "wide" }, { title: "Keys when it ends", class: "wide" }, { title: "Checks", class: "wide" }, { title: "", class: "action" }],
@@ -30,10 +30,10 @@ export function sessionsPage(app, route) {
   function show() {
     if (!sessions) return;
     const wanted = sessions.filter((s) => matches(tools.words, [s.ID, s.Name, s.Node])).sort((a, b) => (b.ID === marked) - (a.ID === marked));
-    tools.say(`${wanted.length} of ${sessions.length} sessions`);
+    tools.setCount(`${wanted.length} of ${sessions.length} sessions`);
     list.set(wanted);
   }
-  async function ask() {
+  async function loadPermissions() {
     const nodes = [...new Set(sessions.map((s) => s.Node))];
     const allowed = await may(nodes.map((node) => ({ Resource: "session", Access: "write", Segment: node })));
     const now = new Set(nodes.filter((_, i) => !allowed[i]));
@@ -47,7 +47,7 @@ export function sessionsPage(app, route) {
       await write("PUT", path("/v1/session/destroy/", s.ID));
     } catch (error) { notice("sessions", `Not ended: ${error.message}`); }
   }
-  follow("/v1/session/list", stop.signal, (found) => { sessions = found ?? []; show(); ask(); locks.look(); }, (error) => app.trouble("sessions", error));
+  follow("/v1/session/list", stop.signal, (found) => { sessions = found ?? []; show(); loadPermissions(); locks.search(); }, (error) => app.showError("sessions", error));
   access.addEventListener("change", show, { signal: stop.signal });
   return {
     title: "Sessions", list, close: () => { stop.abort(); list.close(); }, update() {},
@@ -59,20 +59,20 @@ export function sessionsPage(app, route) {
 function lockFinder(app) {
   const prefix = h("input", { id: "lock-prefix", autocomplete: "off", spellcheck: "false", placeholder: "all keys" });
   const body = h("div", { "aria-live": "polite" });
-  async function look(asked) {
+  async function search(requested) {
     try {
       const under = encodeURIComponent(prefix.value);
       const keys = await find(`/v1/kv/${under}?keys`) ?? [];
-      if (keys.length > mostKeys && !asked) return redraw(body, h("p", { class: "empty" }, `There are ${keys.length} keys. Enter a prefix to search.`));
+      if (keys.length > maxKeys && !requested) return redraw(body, h("p", { class: "empty" }, `There are ${keys.length} keys. Enter a prefix to search.`));
       const held = keys.length ? (await get(`/v1/kv/${under}?recurse`)).filter((k) => k.Session) : [];
       redraw(body, held.length === 0 ? h("p", { class: "empty" }, "No key is locked.") : table("Locked keys", ["Key", "Held by"], held.slice(0, 500).map((k) => [
         h("a", { href: app.key(k.Key) }, k.Key), h("a", { href: app.link("sessions", k.Session) }, k.Session)])));
-    } catch (error) { app.trouble("locks", error); }
+    } catch (error) { app.showError("locks", error); }
   }
   return {
-    look: () => look(false),
+    search: () => search(false),
     element: h("div", { class: "locks" }, h("h2", null, "Locks"),
-      h("form", { class: "tools", submit: (event) => { event.preventDefault(); look(true); } },
+      h("form", { class: "tools", submit: (event) => { event.preventDefault(); search(true); } },
         h("label", { for: "lock-prefix" }, "Under prefix"), prefix, h("button", { type: "submit" }, "Search")), body),
   };
 }

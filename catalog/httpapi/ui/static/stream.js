@@ -1,13 +1,14 @@
-// Server-sent events by fetch: the browser's own EventSource cannot send a token.
+// Server-sent events over fetch, because EventSource cannot send a token.
 
-import { ask } from "./api.js";
+import { request } from "./api.js";
 
-const silence = 40000; // ms without a word after which the agent counts as gone: it sends one every 15 s
+const silence = 40000; // ms without data after which the connection counts as lost; the agent sends a heartbeat every 15 s
 
-// Stream tells "open", each event by its name with data, and at last "error" with the reason, unless it was closed.
+// Stream emits "open", then each event under its name with data, and finally "error" with a reason unless it was
+// closed.
 export class Stream extends EventTarget {
   #stop = new AbortController();
-  heard = 0; // when the agent last said something
+  heard = 0; // time of the last received data
 
   constructor(url) {
     super();
@@ -18,7 +19,7 @@ export class Stream extends EventTarget {
 
   async #read(url) {
     try {
-      const response = await ask(url, { signal: this.#stop.signal });
+      const response = await request(url, { signal: this.#stop.signal });
       this.dispatchEvent(new Event("open"));
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let rest = ""; ;) {
@@ -28,14 +29,14 @@ export class Stream extends EventTarget {
         if (done) throw new Error("the stream has ended");
         const blocks = (rest + value).split("\n\n");
         rest = blocks.pop();
-        blocks.forEach((block) => this.#tell(block));
+        blocks.forEach((block) => this.#emit(block));
       }
     } catch (reason) {
       if (!this.#stop.signal.aborted) this.dispatchEvent(Object.assign(new Event("error"), { reason }));
     }
   }
 
-  #tell(block) {
+  #emit(block) {
     const fields = {};
     for (const line of block.split("\n")) {
       const colon = line.indexOf(":");

@@ -1,12 +1,12 @@
-// Light, dark, or as the system says.
+// The colour theme: light, dark, or the system's.
 
 const kinds = ["auto", "light", "dark"];
 const signs = { auto: "◐", light: "☀", dark: "☾" };
 
-// theme lets a button go through the kinds and keeps the last in this browser.
+// theme makes a button cycle through the themes, and stores the choice in the browser.
 export function theme(button) {
   let kind = kinds[0];
-  try { kind = kinds.includes(localStorage.theme) ? localStorage.theme : kind; } catch { /* storage may be off: then it is not kept */ }
+  try { kind = kinds.includes(localStorage.theme) ? localStorage.theme : kind; } catch { /* storage may be disabled; the choice is then not saved */ }
   const set = () => {
     if (kind === "auto") delete document.documentElement.dataset.theme;
     else document.documentElement.dataset.theme = kind;

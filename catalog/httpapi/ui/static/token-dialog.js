@@ -1,8 +1,8 @@
-// The field for the token, and whose token the page has.
+// The dialog that sets the token and shows which one is in use.
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { hasToken, keepToken } from "./token.js";
+import { hasToken, storeToken } from "./token.js";
 
 export function tokenDialog() {
   const secret = h("input", { type: "password", id: "secret", autocomplete: "off", spellcheck: "false", required: true, autofocus: true });
@@ -12,7 +12,7 @@ export function tokenDialog() {
     const text = secret.value.trim();
     if (!/^[!-~]+$/.test(text)) return void (whose.textContent = "A token has no spaces and no accented letters.");
     try {
-      keepToken(text);
+      storeToken(text);
     } catch {
       whose.textContent = "This browser does not store data for the page, so it cannot keep a token.";
     }
@@ -21,7 +21,7 @@ export function tokenDialog() {
     h("form", { class: "edit", submit: use }, h("label", { for: "secret" }, "Secret ID"), secret,
       h("p", { class: "dim" }, "The token is forgotten when you close this tab."),
       h("div", { class: "actions" },
-        hasToken && h("button", { type: "button", class: "danger", click: () => keepToken("") }, "Remove token"),
+        hasToken && h("button", { type: "button", class: "danger", click: () => storeToken("") }, "Remove token"),
         h("button", { type: "button", click: () => box.close() }, "Cancel"),
         h("button", { type: "submit", class: "primary" }, "Use"))));
   box.addEventListener("close", () => box.remove());

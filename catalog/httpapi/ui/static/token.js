@@ -1,19 +1,19 @@
 // The token that the page sends, kept in the storage of this tab.
 
-const place = "muster.token";
+const storageKey = "muster.token";
 let secret = "";
-try { secret = sessionStorage.getItem(place) ?? ""; } catch { /* storage may be off: the page then has no token */ }
+try { secret = sessionStorage.getItem(storageKey) ?? ""; } catch { /* storage may be disabled; the page then has no token */ }
 
 export const hasToken = secret !== "";
 
-// headers are those that every request carries.
+// headers returns the headers for every request.
 export function headers() {
   return hasToken ? { "X-Consul-Token": secret } : {};
 }
 
-// keepToken replaces the token, "" takes it away. The page is loaded anew, because the new token shows something else.
-export function keepToken(next) {
-  if (next) sessionStorage.setItem(place, next);
-  else sessionStorage.removeItem(place);
+// storeToken replaces the token; "" removes it. It reloads the page, because another token may see other data.
+export function storeToken(next) {
+  if (next) sessionStorage.setItem(storageKey, next);
+  else sessionStorage.removeItem(storageKey);
   location.reload();
 }

@@ -1,8 +1,8 @@
-// The filter above a list, kept in the address so that it can be linked to.
+// The filter above a list. It is stored in the URL, so that it can be linked to.
 
 import { h } from "./dom.js";
 
-// toolbar calls change when what is wanted changes: words, failing.
+// toolbar calls change when the search words or the "failing" checkbox change.
 export function toolbar(app, route, { placeholder, failing, change }, ...more) {
   const words = h("input", { type: "search", id: "filter", autocomplete: "off", spellcheck: "false", placeholder, value: route.query.get("filter") ?? "" });
   const box = failing && h("input", { type: "checkbox", id: "failing" });
@@ -11,7 +11,7 @@ export function toolbar(app, route, { placeholder, failing, change }, ...more) {
   const tools = {
     get words() { return words.value.trim(); },
     get failing() { return box ? box.checked : false; },
-    say(text) { if (count.textContent !== text) count.textContent = text; },
+    setCount(text) { if (count.textContent !== text) count.textContent = text; },
     element: h("form", { class: "tools", role: "search", submit: (event) => event.preventDefault() },
       h("label", { class: "filter" }, h("span", { class: "hidden" }, "Filter"), words, h("kbd", { "aria-hidden": "true" }, "/")),
       box && h("label", null, box, " ", failing), count, more),

@@ -1,21 +1,21 @@
-// Why a service is in trouble: its worst check, in one line.
+// Shows a service's worst check in one line.
 
-import { standings } from "./checks.js";
-import { h, time, together } from "./dom.js";
+import { checkStates } from "./checks.js";
+import { h, time, coalesce } from "./dom.js";
 import { statusOf } from "./health.js";
 
-// Since knows how long checks have had their status: from changes that the page has seen, and for the agent's own
-// checks also from the agent.
+// Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
+// own checks.
 export class Since {
   #own = new Map();
 
   constructor(app, changed) {
     this.app = app;
-    this.refresh = together(300, async () => {
+    this.refresh = coalesce(300, async () => {
       try {
-        this.#own = await standings(app, (await app.self()).Config.NodeName);
+        this.#own = await checkStates(app, (await app.self()).Config.NodeName);
         changed();
-      } catch { /* without it the time is left out */ }
+      } catch { /* the time is then not shown */ }
     });
     this.refresh();
   }
@@ -30,14 +30,14 @@ export class Since {
   }
 }
 
-// firstLine is what a check says, in a line.
+// firstLine returns the first non-empty line of a check's output.
 export function firstLine(check) {
-  const said = statusOf(check) === "maintenance" ? check.Notes || check.Output : check.Output;
-  return said.split("\n").map((line) => line.trim()).find(Boolean) ?? check.Name;
+  const text = statusOf(check) === "maintenance" ? check.Notes || check.Output : check.Output;
+  return text.split("\n").map((line) => line.trim()).find(Boolean) ?? check.Name;
 }
 
-// trouble shows the worst check of a service. Nothing where all pass.
-export function trouble(check, since) {
+// worstCheck shows a service's worst check, or nothing if all pass.
+export function worstCheck(check, since) {
   if (!check) return "";
   const at = since.of(check);
   return h("span", { class: "trouble", title: `${check.Name}: ${firstLine(check)}` }, firstLine(check), at && [" · ", time(at, "for")]);

@@ -1,6 +1,6 @@
-// Values of keys: any bytes, shown as text where that loses nothing.
+// KV values are arbitrary bytes. They are shown as text only if that is lossless.
 
-// bytesOf decodes Base64, null being no bytes.
+// bytesOf decodes Base64. null gives no bytes.
 export function bytesOf(base64) {
   return Uint8Array.from(atob((base64 ?? "").replace(/\s+/g, "")), (c) => c.charCodeAt(0));
 }
@@ -11,7 +11,7 @@ export function base64Of(bytes) {
   return btoa(text);
 }
 
-// textOf returns the text that bytes are, or null where a text box would change them.
+// textOf decodes bytes as text. It returns null if a text box would change them.
 export function textOf(bytes) {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -21,12 +21,12 @@ export function textOf(bytes) {
   }
 }
 
-// hexOf shows the first bytes in the way of hex dumps.
-export function hexOf(bytes, most = 512) {
+// hexOf returns a hex dump of the first bytes.
+export function hexOf(bytes, limit = 512) {
   const lines = [];
-  for (let i = 0; i < Math.min(bytes.length, most); i += 16) {
+  for (let i = 0; i < Math.min(bytes.length, limit); i += 16) {
     const row = [...bytes.subarray(i, i + 16)];
     lines.push(`${i.toString(16).padStart(6, "0")}  ${row.map((b) => b.toString(16).padStart(2, "0")).join(" ").padEnd(47)}  ${row.map((b) => (b > 31 && b < 127 ? String.fromCharCode(b) : ".")).join("")}`);
   }
-  return lines.join("\n") + (bytes.length > most ? `\n… ${bytes.length} bytes` : "");
+  return lines.join("\n") + (bytes.length > limit ? `\n… ${bytes.length} bytes` : "");
 }

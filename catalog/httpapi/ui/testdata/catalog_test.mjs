@@ -1,4 +1,4 @@
-// Run with node and the path of catalog.js as a module: a stream and an agent made of functions.
+// Run with node and the path of catalog.js as a module. The stream and the agent are fakes.
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
@@ -31,7 +31,7 @@ const changed = () => new Promise((resolve) => catalog.addEventListener("change"
 const change = (parts) => ({ Index: 12, Nodes: [], Services: [], Checks: [], Gone: [], ...parts });
 const view = () => Object.fromEntries([...catalog.services()].map(([key, s]) => [key, `${s.status} ${s.instances.length}`]));
 
-// A change that comes while everything is read counts after what was read.
+// A change that arrives during the initial load is applied after it.
 let answer;
 answering = new Promise((resolve) => { answer = resolve; });
 catalog.start();
@@ -47,7 +47,7 @@ assert.deepEqual(view(), { web: "passing 2", db: "passing 1" });
 assert.deepEqual([...catalog.services().get("web").tags], ["v1", "blue"]);
 assert.equal(asked.length, 1);
 
-// Changes of a burst are told of once, with what they touch; nothing more is asked.
+// A burst of changes emits one event that names what changed, and causes no further request.
 next = changed();
 sources[0].tell("change", change({ Checks: [check("n2", "n", "", "critical", 12)] }));
 sources[0].tell("change", change({ Index: 13, Services: [{ Node: "N1", ID: "db-2", Service: "db", Address: "", Port: 1, Tags: null }] }));
@@ -57,7 +57,7 @@ assert.deepEqual(view(), { web: "warning 2", db: "warning 2" });
 assert.equal(asked.length, 1);
 assert.deepEqual(catalog.seen.map((s) => `${s.id} ${s.From} ${s.To}`), ["n passing critical", "c2 critical passing"]);
 
-// Rows that are gone: a service takes its checks along, a node all that was on it. Names come in lower case.
+// Deleting a service deletes its checks, and deleting a node deletes everything on it. Names arrive in lower case.
 next = changed();
 sources[0].tell("change", change({ Index: 14, Gone: [{ Node: "n1", ServiceID: "web-1" }] }));
 detail = await next;
@@ -68,7 +68,7 @@ sources[0].tell("change", change({ Index: 15, Gone: [{ Node: "n2" }] }));
 await next;
 assert.deepEqual(view(), { db: "passing 1" });
 
-// Cut off, it says so and goes on behind what it has; told to, it reads everything anew.
+// After a disconnect it reports the state and resumes from its index. After a reset it loads everything again.
 sources[0].dispatchEvent(new Event("error"));
 assert.equal(catalog.state, "lost");
 assert.ok(sources[0].closed);
@@ -82,7 +82,7 @@ await next;
 assert.deepEqual(view(), { web: "warning 2", db: "passing 1" });
 assert.equal(asked.length, 2);
 
-// A token that was taken back is told of in place of an agent that is gone.
+// A revoked token is reported as such, not as a lost agent.
 sources[1].dispatchEvent(Object.assign(new Event("error"), { reason: { byToken: true, message: "no longer" } }));
 assert.deepEqual([catalog.state, catalog.refusal], ["lost", "no longer"]);
-process.exit(0); // it would ask again in a minute
+process.exit(0); // otherwise it would retry in a minute

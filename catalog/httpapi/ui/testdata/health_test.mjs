@@ -25,13 +25,13 @@ assert.ok(!matches("web red", ["web", "blue"]));
 const at = (x, height, adjustment) => ({ Vec: [x, 0], Height: height, Adjustment: adjustment });
 assert.equal(roundTrip(at(0, 0, 0), at(0.25, 0, 0)), 0.25);
 assert.equal(roundTrip(at(0, 0.5, 0), at(0, 0.25, 0.25)), 1);
-assert.equal(roundTrip(at(0, 0.5, -1), at(0, 0.5, 0)), 1); // what an adjustment would make 0 or less stays
+assert.equal(roundTrip(at(0, 0.5, -1), at(0, 0.5, 0)), 1); // an adjustment that would make it 0 or less is ignored
 assert.equal(roundTrip(null, at(0, 0, 0)), null);
 assert.equal(milliseconds(0.0004), "0.40 ms");
 assert.equal(milliseconds(0.087), "87.0 ms");
 assert.equal(milliseconds(null), "");
 
-// A service is judged by what DNS answers.
+// A service is rated by its DNS answers.
 const counts = (passing, warning, critical, maintenance) => ({ passing, warning, critical, maintenance });
 for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(2, 0, 1, 0), "warning"], [counts(0, 1, 0, 0), "warning"], [counts(2, 0, 0, 1), "maintenance"],
   [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "critical"], [counts(0, 1, 2, 0), "warning"], [counts(0, 0, 0, 0), "passing"]]) {

@@ -1,4 +1,4 @@
-// Run with node and the path of stream.js as a module: answers come in pieces that end anywhere.
+// Run with node and the path of stream.js as a module. Responses arrive in chunks that may end anywhere.
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
@@ -8,7 +8,7 @@ const { Stream } = await import(pathToFileURL(process.argv[2]));
 const encoded = new TextEncoder().encode(':\n\nid: 1\nevent: begin\ndata: {"Index":1}\n\nid: 2\nevent: change\ndata: {"Node":"ä: b"}\n\nid: 3\n\nevent: change\ndata: cut');
 let sent = null;
 
-// heard returns what a stream tells until it ends.
+// heard returns the events of a stream until it ends.
 function heard(response) {
   globalThis.fetch = async (url, options) => {
     sent = { url, ...options };
