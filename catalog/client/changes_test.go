@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // errEnough ends a stream once the test has seen what it needs.
@@ -23,7 +24,7 @@ var errEnough = errors.New("enough")
 // followUntil records a stream's messages until enough returns true.
 func followUntil(t *testing.T, c *Client, since Place, enough func(Change) bool) (messages []string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
 	err = c.Changes(ctx, since, func(m Change) error {
 		line := fmt.Sprintf("%s %d", m.Event, m.At.Index)
@@ -114,11 +115,11 @@ func TestBrokenStreams(t *testing.T) {
 type silentStream struct{}
 
 func (silentStream) RoundTrip(r *http.Request) (*http.Response, error) {
-	body, lost := io.Pipe()
+	body, w := io.Pipe()
 	go func() {
-		_, _ = io.WriteString(lost, ":\n\n")
+		_, _ = io.WriteString(w, ":\n\n")
 		<-r.Context().Done()
-		_ = lost.CloseWithError(r.Context().Err())
+		_ = w.CloseWithError(r.Context().Err())
 	}()
 	return &http.Response{StatusCode: 200, Body: body, Request: r}, nil
 }

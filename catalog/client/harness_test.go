@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
@@ -19,9 +18,6 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// patience is how long tests wait for something that must happen. Only failures take that long.
-const patience = 20 * time.Second
 
 // agent is an agent's HTTP API, backed by a real state.
 type agent struct {

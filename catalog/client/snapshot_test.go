@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog/archive"
@@ -68,27 +69,32 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// A snapshot stream that is cut off or stalls must fail.
-func TestSnapshotStreamsThatFail(t *testing.T) {
-	silent := make(chan struct{})
-	c := clientTo(t, func(w http.ResponseWriter, r *http.Request) {
+// expectPartialSnapshot checks that a download delivers the given text and then fails for the given reason.
+func expectPartialSnapshot(t *testing.T, c *Client, want, reason string) {
+	t.Helper()
+	body, err := c.SaveSnapshot(t.Context(), Query{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+	if text, err := io.ReadAll(body); err == nil || !strings.Contains(err.Error(), reason) || string(text) != want {
+		t.Errorf("read %q, %v", text, err)
+	}
+}
+
+func TestTruncatedSnapshotFails(t *testing.T) {
+	c := clientTo(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "half of it")
 		_ = http.NewResponseController(w).Flush()
-		if r.URL.Query().Get("dc") == "cut" {
-			panic(http.ErrAbortHandler)
-		}
-		<-silent
-	}, func(cfg *Config) { cfg.Timeout = 300 * time.Millisecond })
-	t.Cleanup(func() { close(silent) })
-	for dc, why := range map[string]string{"cut": "unexpected EOF", "still": "no progress for 300ms"} {
-		body, err := c.SaveSnapshot(t.Context(), Query{Datacenter: dc})
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, err := io.ReadAll(body)
-		if err == nil || !strings.Contains(err.Error(), why) || string(text) != "half of it" {
-			t.Errorf("%s: %q, %v", dc, text, err)
-		}
-		_ = body.Close()
-	}
+		panic(http.ErrAbortHandler)
+	}, nil)
+	expectPartialSnapshot(t, c, "half of it", "unexpected EOF")
+}
+
+func TestStalledSnapshotFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clientOf(t, Config{Timeout: 300 * time.Millisecond})
+		c.http.Transport = silentStream{}
+		expectPartialSnapshot(t, c, ":\n\n", "no progress for 300ms")
+	})
 }

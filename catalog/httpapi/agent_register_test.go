@@ -20,7 +20,7 @@ func TestAgentWrites(t *testing.T) {
 		path, body string
 		status     int
 		line       string // part of the response body
-		told       []string
+		calls      []string
 	}{
 		{service, `{"Name":"web","port":80,"tags":["a"],"check":{"http":"http://x","interval":"10s"}}`, 200, "", []string{"Name:web", "Port:80", "Tags:[a]", "Interval:10s", "} false"}},
 		{service + "?replace-existing-checks", `{"Name":"web"}`, 200, "", []string{"service", "} true"}},
@@ -99,12 +99,12 @@ func TestAgentWrites(t *testing.T) {
 		if r.status != c.status || !strings.Contains(r.body, c.line) || c.line == "" && r.body != "" || strings.Contains(r.body, "\n") {
 			t.Errorf("%s %.100s: %d %q, want %d %q", c.path, c.body, r.status, r.body, c.status, c.line)
 		}
-		if c.told == nil && calls != "" {
+		if c.calls == nil && calls != "" {
 			t.Errorf("%s %.100s: reached the agent: %s", c.path, c.body, calls)
 		}
-		for _, part := range c.told {
+		for _, part := range c.calls {
 			if !strings.Contains(calls, part) {
-				t.Errorf("%s %.100s: the agent was told %q, not %q", c.path, c.body, calls, part)
+				t.Errorf("%s %.100s: the agent got %q, not %q", c.path, c.body, calls, part)
 			}
 		}
 	}

@@ -9,10 +9,12 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestAgentSelf(t *testing.T) {
@@ -252,7 +254,7 @@ func TestAgentMonitor(t *testing.T) {
 			t.Error(err)
 		}
 		// The handler must end when its client disconnects. Otherwise it would consume the next client's lines.
-		eventually(t, "the stream ends", func() bool { return strings.Contains(f.get("/metrics"), "muster_http_requests_in_flight 1\n") })
+		testwait.Until(t, "the stream ends", func() bool { return strings.Contains(f.get("/metrics"), "muster_http_requests_in_flight 1\n") })
 	}
 	if r := f.do("HEAD", "/v1/agent/monitor", ""); r.status != http.StatusOK {
 		t.Errorf("HEAD: %d", r.status)
@@ -297,78 +299,81 @@ func TestMetricsStreamEndsWithTheServer(t *testing.T) {
 }
 
 func TestAgentCheckStates(t *testing.T) {
-	f, a := newAgentFixture(t)
-	now := time.Now()
-	next := now.Add(30 * time.Second)
-	a.set(nil, []*catalog.Check{
-		{ID: "gone", Status: catalog.Passing}, // deregistered while the list is built
-		{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
-		{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
-	})
-	a.states = map[string]catalog.CheckState{
-		"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
-		"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
-			{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
-			{At: now.Add(-59 * time.Minute), From: catalog.Passing, To: catalog.Warning},
-			{At: now.Add(-90 * time.Second), From: catalog.Warning, To: catalog.Critical, Reason: "refused"},
-		}},
-	}
-	a.next = map[string]time.Time{"web": next}
-	var got []api.CheckStanding
-	if err := json.Unmarshal([]byte(f.get("/v1/agent/checks/standing")), &got); err != nil {
-		t.Fatal(err)
-	}
-	if len(got) != 2 || got[0].CheckID != "plain" || got[1].CheckID != "web" {
-		t.Fatalf("listed %+v", got)
-	}
-	p, w := got[0], got[1]
-	if p.Status != "passing" || !strings.HasPrefix(p.Age, "2h0m") || !p.OrBefore || p.Next != nil || p.NextIn != "" || p.LastHour != 0 {
-		t.Errorf("plain stands at %+v", p)
-	}
-	if w.Status != "critical" || !strings.HasPrefix(w.Age, "1m3") || w.Output != "refused" || w.Type != "http" || w.Interval != "10s" ||
-		w.ServiceID != "web1" || w.ServiceName != "web" || w.Name != "web's" || w.Notes != "n" || w.Next == nil || !w.Next.Equal(next) || w.LastHour != 2 {
-		t.Errorf("web stands at %+v", w)
-	}
-	if in, err := time.ParseDuration(w.NextIn); err != nil || in <= 0 || in > 30*time.Second {
-		t.Errorf("next in %q", w.NextIn)
-	}
-	for filter, want := range map[string]string{
-		`Status=="critical"`: `"CheckID":"web"`,
-		`ServiceName==web`:   `"CheckID":"web"`,
-		`Status=="warning"`:  `[]`,
-	} {
-		if body := f.get("/v1/agent/checks/standing?filter=" + url.QueryEscape(filter)); !strings.Contains(body, want) || strings.Contains(body, "plain") {
-			t.Errorf("%s: %s", filter, body)
+	synctest.Test(t, func(t *testing.T) {
+		a := &fakeAgent{}
+		f := newFixture(t, func(c *Config, d *Deps) { c.Addresses, d.Registrations = nil, a })
+		now := time.Now()
+		next := now.Add(30 * time.Second)
+		a.set(nil, []*catalog.Check{
+			{ID: "gone", Status: catalog.Passing}, // deregistered while the list is built
+			{ID: "plain", Name: "disk", Type: "script", Interval: "1m0s", Status: catalog.Passing},
+			{ID: "web", Name: "web's", Type: "http", Interval: "10s", ServiceID: "web1", ServiceName: "web", Status: catalog.Passing, Notes: "n"},
+		})
+		a.states = map[string]catalog.CheckState{
+			"plain": {Status: catalog.Passing, Since: now.Add(-2 * time.Hour), OrBefore: true},
+			"web": {Status: catalog.Critical, Output: "refused", Since: now.Add(-90 * time.Second), Transitions: []catalog.Transition{
+				{At: now.Add(-61 * time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "200 OK"},
+				{At: now.Add(-59 * time.Minute), From: catalog.Passing, To: catalog.Warning},
+				{At: now.Add(-90 * time.Second), From: catalog.Warning, To: catalog.Critical, Reason: "refused"},
+			}},
 		}
-	}
+		a.next = map[string]time.Time{"web": next}
+		var got []api.CheckStanding
+		if err := json.Unmarshal([]byte(f.get("/v1/agent/checks/standing")), &got); err != nil {
+			t.Fatal(err)
+		}
+		if len(got) != 2 || got[0].CheckID != "plain" || got[1].CheckID != "web" {
+			t.Fatalf("listed %+v", got)
+		}
+		p, w := got[0], got[1]
+		if p.Status != "passing" || p.Age != "2h0m0s" || !p.OrBefore || p.Next != nil || p.NextIn != "" || p.LastHour != 0 {
+			t.Errorf("plain is %+v", p)
+		}
+		if w.Status != "critical" || w.Age != "1m30s" || w.Output != "refused" || w.Type != "http" || w.Interval != "10s" ||
+			w.ServiceID != "web1" || w.ServiceName != "web" || w.Name != "web's" || w.Notes != "n" || w.Next == nil || !w.Next.Equal(next) || w.LastHour != 2 {
+			t.Errorf("web is %+v", w)
+		}
+		if w.NextIn != "30s" {
+			t.Errorf("next in %q", w.NextIn)
+		}
+		for filter, want := range map[string]string{
+			`Status=="critical"`: `"CheckID":"web"`,
+			`ServiceName==web`:   `"CheckID":"web"`,
+			`Status=="warning"`:  `[]`,
+		} {
+			if body := f.get("/v1/agent/checks/standing?filter=" + url.QueryEscape(filter)); !strings.Contains(body, want) || strings.Contains(body, "plain") {
+				t.Errorf("%s: %s", filter, body)
+			}
+		}
 
-	var history []api.CheckTransition
-	if err := json.Unmarshal([]byte(f.get("/v1/agent/check/web/history")), &history); err != nil {
-		t.Fatal(err)
-	}
-	last := api.CheckTransition{At: history[len(history)-1].At, From: "warning", To: "critical", Reason: "refused"}
-	if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
-		t.Errorf("history %+v", history)
-	}
-	a.states["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
-	for path, want := range map[string]string{
-		"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
-		"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own node
-		"/v1/agent/check/other/history?node=ext": `does not observe a check with id "other" on node "ext"`,
-	} {
-		if r := f.do("GET", path, ""); !strings.Contains(r.body, want) {
-			t.Errorf("%s: %d %s", path, r.status, r.body)
+		var history []api.CheckTransition
+		if err := json.Unmarshal([]byte(f.get("/v1/agent/check/web/history")), &history); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if body := f.get("/v1/agent/check/plain/history"); body != "[]" {
-		t.Errorf("no history is %q", body)
-	}
-	if r := f.do("GET", "/v1/agent/check/none/history", ""); r.status != 404 || !strings.Contains(r.body, `no check with id "none"`) {
-		t.Errorf("an unknown check: %d %s", r.status, r.body)
-	}
-	if r := f.do("PUT", "/v1/agent/check/web/history", ""); r.status != 405 {
-		t.Errorf("written: %d", r.status)
-	}
+		last := api.CheckTransition{At: history[len(history)-1].At, From: "warning", To: "critical", Reason: "refused"}
+		if len(history) != 3 || history[2] != last || !last.At.Equal(now.Add(-90*time.Second)) {
+			t.Errorf("history %+v", history)
+		}
+		a.states["ext/web"] = catalog.CheckState{Status: catalog.Passing, Transitions: []catalog.Transition{{From: catalog.Critical, To: catalog.Passing, Reason: "observed"}}}
+		for path, want := range map[string]string{
+			"/v1/agent/check/web/history?node=ext":   `"Reason":"observed"`,
+			"/v1/agent/check/web/history?node=N1":    `"Reason":"200 OK"`, // this agent's own node
+			"/v1/agent/check/other/history?node=ext": `does not observe a check with id "other" on node "ext"`,
+		} {
+			if r := f.do("GET", path, ""); !strings.Contains(r.body, want) {
+				t.Errorf("%s: %d %s", path, r.status, r.body)
+			}
+		}
+		if body := f.get("/v1/agent/check/plain/history"); body != "[]" {
+			t.Errorf("no history is %q", body)
+		}
+		if r := f.do("GET", "/v1/agent/check/none/history", ""); r.status != 404 || !strings.Contains(r.body, `no check with id "none"`) {
+			t.Errorf("an unknown check: %d %s", r.status, r.body)
+		}
+		if r := f.do("PUT", "/v1/agent/check/web/history", ""); r.status != 405 {
+			t.Errorf("written: %d", r.status)
+		}
+	})
 }
 
 // A read of the agent's registrations wakes only when its own result changes.
@@ -414,7 +419,7 @@ func TestHashBlocking(t *testing.T) {
 			default:
 			}
 			a.set(changed, []*catalog.Check{&check, checks[1], checks[2]})
-			if r := await(t, c.path, out); r.status != 200 || hash(r) == hash(first) || !strings.Contains(r.body, c.want) {
+			if r := testwait.Receive(t, c.path, out); r.status != 200 || hash(r) == hash(first) || !strings.Contains(r.body, c.want) {
 				t.Errorf("woken with %d %s", r.status, r.body)
 			}
 		})
@@ -434,22 +439,22 @@ func TestHashBlockingEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	gone := wait(ctx, "/v1/agent/services")
 	cancel()
-	await(t, "cancelled", gone)
+	testwait.Receive(t, "cancelled", gone)
 	f.client.CloseIdleConnections()
-	eventually(t, "end of the handler", func() bool { return runtime.NumGoroutine() <= goroutines })
+	testwait.Until(t, "end of the handler", func() bool { return runtime.NumGoroutine() <= goroutines })
 
 	removed := wait(t.Context(), "/v1/agent/service/web-2")
 	instances, checks := twoInstances()
 	a.set(instances[:1], checks)
-	if r := await(t, "removed", removed); r.status != 404 {
+	if r := testwait.Receive(t, "removed", removed); r.status != 404 {
 		t.Errorf("removed: %d %s", r.status, r.body)
 	}
 	closed := f.begin(t.Context(), "/v1/agent/checks?wait=10m&hash="+f.do("GET", "/v1/agent/checks", "").header.Get("X-Consul-Contenthash"))
-	eventually(t, "both are served", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 2") })
+	testwait.Until(t, "both are served", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 2") })
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if r := await(t, "closing", closed); r.status != 200 {
+	if r := testwait.Receive(t, "closing", closed); r.status != 200 {
 		t.Errorf("closing: %+v", r)
 	}
 }
@@ -457,6 +462,10 @@ func TestHashBlockingEnds(t *testing.T) {
 func (f *fixture) metricsText() string { return f.get("/metrics") }
 
 func TestProfiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("records two profiles of a second each")
+	}
+	t.Parallel()
 	f := newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true })
 	for _, c := range []struct {
 		path   string

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog/archive"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 )
 
 // badRequest is a row of badRequests.
@@ -61,7 +62,7 @@ func expectNoEffect(t *testing.T, f *fixture, o *fakeOperator, requests func()) 
 	if calls := o.lastCall(); calls != "" {
 		t.Errorf("the agent was told %q", calls)
 	}
-	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
+	testwait.Until(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
 }
 
 // Every method of every route must have a row in badRequests.
@@ -200,7 +201,7 @@ POST /debug/pprof/heap?seconds=x => 400 seconds: "x" is not a number in 0..18446
 GET /v1/health/live => nothing
 GET /v1/health/ready => nothing
 GET /v1/events/stream?index=x => 400 index: "x" is not an index
-GET /v1/events/stream?index=1&lineage=x => 400 lineage: "x" is none
+GET /v1/events/stream?index=1&lineage=x => 400 lineage: "x" is not a history ID
 GET /v1/prometheus/sd?passing=maybe => 400 passing: "maybe" is neither true nor false
 GET /v1/prometheus/sd?filter=Nope==1 => 400 filter: Failed to create boolean expression evaluator: error finding value in datum: /Nope at part 0: couldn't find key: struct field with name "Nope"
 GET /v1/internal/ui/nodes?index=x => 400 index: "x" is not a number in 0..18446744073709551615

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
@@ -81,11 +82,7 @@ func startWaiters(t testing.TB, s *Server, reads func() int, n int, path func(i 
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(patience); reads()-before < n; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("only %d of %d wait", reads()-before, n)
-		}
-	}
+	testwait.Until(t, "all queries to block", func() bool { return reads()-before >= n })
 	return w
 }
 
@@ -93,7 +90,7 @@ func startWaiters(t testing.TB, s *Server, reads func() int, n int, path func(i 
 func (w *waiters) expectWoken(t testing.TB) {
 	t.Helper()
 	for _, conn := range w.conns {
-		if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		res, err := http.ReadResponse(bufio.NewReaderSize(conn, 1<<10), nil)

@@ -9,10 +9,10 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // begin starts a GET and returns the channel for its response.
@@ -33,19 +33,8 @@ func (f *fixture) blocked(ctx context.Context, path string) <-chan response {
 	f.t.Helper()
 	before := f.consensus.readCount()
 	out := f.begin(ctx, path)
-	eventually(f.t, "read of "+path, func() bool { return f.consensus.readCount() > before })
+	testwait.Until(f.t, "read of "+path, func() bool { return f.consensus.readCount() > before })
 	return out
-}
-
-func await(t *testing.T, what string, out <-chan response) response {
-	t.Helper()
-	select {
-	case r := <-out:
-		return r
-	case <-time.After(patience):
-		t.Fatalf("%s: no answer", what)
-		return response{}
-	}
 }
 
 func TestBlockingReads(t *testing.T) {
@@ -90,7 +79,7 @@ func TestBlockingReads(t *testing.T) {
 			default:
 			}
 			f.put(c.write, c.body)
-			r := await(t, c.read, out)
+			r := testwait.Receive(t, c.read, out)
 			if r.status != 200 || !strings.Contains(r.body, c.want) || r.index() == first.index() {
 				t.Errorf("got %d index %s: %s", r.status, r.index(), r.body)
 			}
@@ -104,7 +93,7 @@ func TestBlockingReadOfMissingKey(t *testing.T) {
 	f.put("/v1/kv/b", "")
 	out := f.blocked(t.Context(), "/v1/kv/a?index=1&raw")
 	f.put("/v1/kv/a", "here")
-	if r := await(t, "coming", out); r.status != 200 || r.body != "here" || r.index() != "2" {
+	if r := testwait.Receive(t, "coming", out); r.status != 200 || r.body != "here" || r.index() != "2" {
 		t.Errorf("coming: %+v", r)
 	}
 	now := f.do("GET", "/v1/kv/a", "")
@@ -112,7 +101,7 @@ func TestBlockingReadOfMissingKey(t *testing.T) {
 	if r := f.do("DELETE", "/v1/kv/a", ""); r.body != "true" {
 		t.Fatal(r)
 	}
-	if r := await(t, "going", out); r.status != 404 || r.body != "" || r.index() != "3" {
+	if r := testwait.Receive(t, "going", out); r.status != 404 || r.body != "" || r.index() != "3" {
 		t.Errorf("going: %+v", r)
 	}
 }
@@ -153,7 +142,7 @@ func TestBlockedReadEndsWhenTheIndexGoesBack(t *testing.T) {
 	if err := f.state.Restore(&old); err != nil {
 		t.Fatal(err)
 	}
-	if r := await(t, "the blocked read", out); r.body != "kept" || r.index() != "1" {
+	if r := testwait.Receive(t, "the blocked read", out); r.body != "kept" || r.index() != "1" {
 		t.Errorf("got %q at index %s, want \"kept\" at index 1", r.body, r.index())
 	}
 }
@@ -163,8 +152,8 @@ func TestBlockedReadEndsWithItsClient(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	out := f.blocked(ctx, "/v1/kv/a?index=1&wait=10m")
 	cancel()
-	await(t, "cancelled", out)
-	eventually(t, "end of the handler", func() bool { return strings.Contains(f.log.String(), "status=499") })
+	testwait.Receive(t, "cancelled", out)
+	testwait.Until(t, "end of the handler", func() bool { return strings.Contains(f.log.String(), "status=499") })
 }
 
 func TestBlockedReadEndsWithTheServer(t *testing.T) {
@@ -174,7 +163,7 @@ func TestBlockedReadEndsWithTheServer(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if r := await(t, "closing", out); r.status != 200 || r.body != "last words" {
+	if r := testwait.Receive(t, "closing", out); r.status != 200 || r.body != "last words" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -188,7 +177,7 @@ func TestBlockedReadLosesItsLeader(t *testing.T) {
 	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
-	if r := await(t, "leaderless", out); r.status != 500 || r.body != "no leader" {
+	if r := testwait.Receive(t, "leaderless", out); r.status != 500 || r.body != "no leader" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -227,8 +216,8 @@ func TestWaitersAreReleased(t *testing.T) {
 		t.Errorf("%.1f goroutines for each that waits", each)
 	}
 	w.disconnect()
-	eventually(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
-	eventually(t, "end of all requests but this", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 1\n") })
+	testwait.Until(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
+	testwait.Until(t, "end of all requests but this", func() bool { return strings.Contains(f.metricsText(), "muster_http_requests_in_flight 1\n") })
 }
 
 // A blocking read of one row, or of one kind of rows, ignores changes to others.
@@ -305,7 +294,7 @@ func TestBlockingReadsIgnoreOtherRows(t *testing.T) {
 		default:
 		}
 		c.own()
-		if r := await(t, c.path, out); r.status != 200 || r.index() == first.index() || !strings.Contains(r.body, c.part) {
+		if r := testwait.Receive(t, c.path, out); r.status != 200 || r.index() == first.index() || !strings.Contains(r.body, c.part) {
 			t.Errorf("%s: %d index %s: %s", c.path, r.status, r.index(), r.body)
 		}
 	}

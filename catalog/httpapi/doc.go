@@ -1,15 +1,20 @@
-// Package httpapi is the HTTP door to the catalog: the part of Consul's API that
-// muster serves, and a few paths of its own.
+// Package httpapi is the HTTP server. It serves the part of Consul's API that muster supports, and a few routes of its own.
 //
-// A request passes, in this order: the per-source connection limit, the match of
-// its path against one table of routes, the Host and cross-site rules, the choice
-// of the agent that serves it (see place), the permission that its route declares,
-// the read of its body (bounded in bytes and time), and then a handler. Handlers
-// return an answer or an error; only this package's ServeHTTP writes to the wire,
-// and one table turns catalog codes into status codes.
+// This package owns the listeners. It applies the limit on connections per source, matches the path to a route, and
+// checks the Host, cross-site and http_config rules. Everything else is in the packages below it:
 //
-// With ACLs, the agent that serves a request finds out who makes it, by the token
-// that the first agent has passed on. Handlers see the catalog as that caller may,
-// and commands are asked for by package catalog. A request that waits or streams
-// asks again whenever tokens or policies change.
+//	internal/endpoint      forwarding, tokens and permissions, blocking reads, requests and responses
+//	internal/acl           tokens, policies, roles
+//	internal/agent         this agent's registrations, members, logs, metrics and readiness
+//	internal/discovery     catalog, health, coordinates, events, prepared queries, transactions
+//	internal/dnsadmin      DNS explanations, TSIG keys, dynamic records, DNSSEC
+//	internal/kv            keys and sessions
+//	internal/operator      raft, autopilot, gossip keys, datacenters, snapshots
+//	internal/registration  what the two register endpoints share
+//	convert                catalog rows to the JSON types of package api
+//	filter                 ?filter expressions
+//	ui                     the web UI and the manual
+//
+// To add a route, declare it with its placement and permission in a handler package. The tests then require a row for
+// it in matrix_test.go, bad_routes_test.go, placement_test.go (unless it is local) and contrib/docs/http.md.
 package httpapi

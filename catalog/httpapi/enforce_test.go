@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -19,7 +20,6 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -248,7 +248,7 @@ func TestForwardedTokens(t *testing.T) {
 // Before the bootstrap, a default policy of allow denies nothing outside /v1/acl.
 func TestAllowedByDefault(t *testing.T) {
 	f := newFixture(t, func(c *Config, d *Deps) {
-		o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}}
+		o := &fakeOperator{fakeAgent: fakeAgent{lines: make(chan []byte, 1)}}
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o
 		d.Series, d.DNS, d.Snapshots = metrics.New(metrics.Build{}), webExplainer{}, &fakeSnapshots{}
@@ -268,42 +268,10 @@ func TestAllowedByDefault(t *testing.T) {
 	}
 }
 
-// watchedState tells how far a read has got that is the only one.
-type watchedState struct {
-	*state.State
-	reads func() int // of the consensus
-
-	mu    sync.Mutex
-	after int // this many reads
-	looks int // there were
-}
-
-func watched(_ *Config, d *Deps) {
-	d.State = &watchedState{State: d.State.(*state.State), reads: d.Consensus.(*fakeConsensus).readCount}
-}
-
-func (w *watchedState) Snapshot() *state.Snapshot {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if reads := w.reads(); reads != w.after {
-		w.after, w.looks = reads, 0
-	}
-	w.looks++
-	return w.State.Snapshot()
-}
-
-// waitsAfter reports whether a read has come after some others, has looked for its answer, and then for what may end its wait.
-func (w *watchedState) waitsAfter(reads int) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.after > reads && w.looks > 1
-}
-
-// waiting sends a blocking read that nothing but its token can end, and returns when it waits.
+// waiting starts a blocking read with the named token, and returns once it blocks. It must run in a synctest bubble.
 func (g *aclAgent) waiting(who, path string) <-chan response {
 	g.t.Helper()
 	done, index := make(chan response, 1), g.as("manager", "GET", path, "").index()
-	seen, reads := g.deps.State.(*watchedState), g.consensus.readCount()
 	go func() {
 		r, err := g.try(g.t.Context(), "GET", path+"?wait=5m&index="+index, "", "X-Consul-Token: "+g.tokens[who].SecretID)
 		if err != nil {
@@ -311,58 +279,65 @@ func (g *aclAgent) waiting(who, path string) <-chan response {
 		}
 		done <- r
 	}()
-	eventually(g.t, "the read waits", func() bool { return seen.waitsAfter(reads) })
+	synctest.Wait()
+	if len(done) > 0 {
+		g.t.Fatalf("%s did not block: %+v", path, <-done)
+	}
 	return done
 }
 
 // A blocking read ends when its token is deleted, expires, or loses the permission.
 func TestWaitEndsWithPermission(t *testing.T) {
-	g := newACLAgent(t, watched)
-	revoke := func() { g.manage("DELETE", "/v1/acl/token/"+g.tokens["victim"].AccessorID, "", new(bool)) }
-	strip := func() {
-		g.manage("PUT", "/v1/acl/token/"+g.tokens["victim"].AccessorID, `{"Description": "nothing is left"}`, &acl.Token{})
-	}
-	for _, tt := range []struct {
-		path   string
-		change func() // nil: the token expires
-		status int
-		want   string
-	}{
-		{"/v1/kv/app/a", revoke, 403, "ACL not found"},
-		{"/v1/health/service/web", revoke, 403, "ACL not found"},
-		{"/v1/operator/autopilot/configuration", strip, 403, "Permission denied: "},
-		{"/v1/kv/app/a", strip, 403, "Permission denied: "},
-		{"/v1/health/service/web", strip, 200, "[]"},
-		{"/v1/kv/app/a", nil, 403, "ACL not found"},
-	} {
-		victim := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
-		if tt.change == nil {
-			soon := time.Now().Add(300 * time.Millisecond)
-			victim.ExpirationTime = &soon
+	synctest.Test(t, func(t *testing.T) {
+		g := newACLAgent(t, withoutNetwork)
+		revoke := func() { g.manage("DELETE", "/v1/acl/token/"+g.tokens["victim"].AccessorID, "", new(bool)) }
+		strip := func() {
+			g.manage("PUT", "/v1/acl/token/"+g.tokens["victim"].AccessorID, `{"Description": "nothing is left"}`, &acl.Token{})
 		}
-		policy, _ := g.state.Snapshot().ACL().PolicyNamed("reads")
-		victim.Policies = []acl.Link{{ID: policy.ID}}
-		g.commit(&command.ChangeACL{Change: acl.Change{SetToken: &victim}})
-		g.tokens["victim"] = victim
-		done := g.waiting("victim", tt.path)
-		if tt.change != nil {
-			tt.change()
+		for _, tt := range []struct {
+			path   string
+			change func() // nil: the token expires
+			status int
+			want   string
+		}{
+			{"/v1/kv/app/a", revoke, 403, "ACL not found"},
+			{"/v1/health/service/web", revoke, 403, "ACL not found"},
+			{"/v1/operator/autopilot/configuration", strip, 403, "Permission denied: "},
+			{"/v1/kv/app/a", strip, 403, "Permission denied: "},
+			{"/v1/health/service/web", strip, 200, "[]"},
+			{"/v1/kv/app/a", nil, 403, "ACL not found"},
+		} {
+			victim := acl.Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString()}
+			if tt.change == nil {
+				soon := time.Now().Add(300 * time.Millisecond)
+				victim.ExpirationTime = &soon
+			}
+			policy, _ := g.state.Snapshot().ACL().PolicyNamed("reads")
+			victim.Policies = []acl.Link{{ID: policy.ID}}
+			g.commit(&command.ChangeACL{Change: acl.Change{SetToken: &victim}})
+			g.tokens["victim"] = victim
+			done := g.waiting("victim", tt.path)
+			if tt.change != nil {
+				tt.change()
+			}
+			if r := <-done; r.status != tt.status || !strings.HasPrefix(r.body, tt.want) {
+				t.Errorf("%s: %d %s, want %d %s", tt.path, r.status, r.body, tt.status, tt.want)
+			}
 		}
-		if r := <-done; r.status != tt.status || !strings.HasPrefix(r.body, tt.want) {
-			t.Errorf("%s: %d %s, want %d %s", tt.path, r.status, r.body, tt.status, tt.want)
-		}
-	}
+	})
 }
 
 // Changes to other tokens and policies do not end a blocking read.
 func TestWaitIgnoresOtherTokens(t *testing.T) {
-	g := newACLAgent(t, watched)
-	done := g.waiting("reads", "/v1/kv/app/a")
-	g.grant("other", `key "x" { policy = "read" }`)
-	g.commit(&command.SetKey{Key: []byte("app/a"), Value: []byte("news")})
-	if r := <-done; r.status != 200 || !strings.Contains(r.body, "bmV3cw") {
-		t.Errorf("%d %s", r.status, r.body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newACLAgent(t, withoutNetwork)
+		done := g.waiting("reads", "/v1/kv/app/a")
+		g.grant("other", `key "x" { policy = "read" }`)
+		g.commit(&command.SetKey{Key: []byte("app/a"), Value: []byte("news")})
+		if r := <-done; r.status != 200 || !strings.Contains(r.body, "bmV3cw") {
+			t.Errorf("%d %s", r.status, r.body)
+		}
+	})
 }
 
 // A stream ends when its token is deleted.
@@ -378,12 +353,10 @@ func TestStreamsEndWithPermission(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
 		g.manage("DELETE", "/v1/acl/token/"+g.tokens["reads"].AccessorID, "", new(bool))
 		if _, err := io.Copy(io.Discard, res.Body); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
-		t.Logf("%s ended %v after the token", path, time.Since(began))
 		_ = res.Body.Close()
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // eventNames returns the names of the events in a response.
@@ -84,7 +85,7 @@ func TestEventsWake(t *testing.T) {
 	index := f.do("GET", "/v1/event/list?name=a", "").index()
 	woken := make(chan response, 1)
 	go func() {
-		r, _ := f.try(t.Context(), "GET", "/v1/event/list?name=a&wait=20s&index="+index, "") // an error shows as an empty body
+		r, _ := f.try(t.Context(), "GET", "/v1/event/list?name=a&wait=5m&index="+index, "") // an error shows as an empty body
 		woken <- r
 	}()
 	for range catalog.MaxEvents { // this pushes the first event out of the list
@@ -145,7 +146,7 @@ type eventReader struct {
 // follow opens the stream. An empty lastID starts a new one.
 func follow(t *testing.T, f *fixture, lastID string, secret ...string) *eventReader {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+f.Addrs()[0].String()+"/v1/events/stream", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/pkg/notify"
 	"muster/metrics"
 )
 
@@ -21,7 +22,7 @@ type fakeAgent struct {
 	checks    []*catalog.Check
 	states    map[string]catalog.CheckState
 	next      map[string]time.Time
-	changed   chan struct{}
+	changed   notify.Notifier
 	call      string // the last call that changes something
 	failure   error  // returned by every such call
 	lines     chan []byte
@@ -40,8 +41,7 @@ func (a *fakeAgent) set(instances []*catalog.Instance, checks []*catalog.Check) 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.instances, a.checks = instances, checks
-	close(a.changed)
-	a.changed = make(chan struct{})
+	a.changed.Notify()
 }
 
 func (a *fakeAgent) Instances() []*catalog.Instance {
@@ -56,11 +56,7 @@ func (a *fakeAgent) Checks() []*catalog.Check {
 	return a.checks
 }
 
-func (a *fakeAgent) Changed() <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.changed
-}
+func (a *fakeAgent) Changed() <-chan struct{} { return a.changed.Changed() }
 
 func (a *fakeAgent) Standing(id string) (catalog.CheckState, bool) {
 	s, ok := a.states[id]
@@ -161,7 +157,7 @@ func (a *fakeAgent) lastCall() string {
 
 // newAgentFixture returns a fixture with a fake agent.
 func newAgentFixture(t *testing.T) (*fixture, *fakeAgent) {
-	a := &fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 16)}
+	a := &fakeAgent{lines: make(chan []byte, 16)}
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		d.Registrations, d.Agent, d.Logs, d.Series = a, a, a, metrics.New(metrics.Build{Version: "1"})
 	})
@@ -242,7 +238,7 @@ func threeServers(third bool) []ServerHealth {
 }
 
 func newOperatorFixture(t *testing.T) (*fixture, *fakeOperator) {
-	o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{})}}
+	o := &fakeOperator{}
 	return newFixture(t, func(_ *Config, d *Deps) { d.Operator = o }), o
 }
 

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 )
 
 // proxyTo forwards requests to another fixture, as the server port does.
@@ -89,32 +90,32 @@ func TestForwardsBlockingRead(t *testing.T) {
 	blocked := func() <-chan response {
 		before := server.consensus.readCount()
 		out := client.begin(t.Context(), "/v1/kv/a?raw&index=1&wait=5m")
-		eventually(t, "the read waits at the server", func() bool { return server.consensus.readCount() > before })
+		testwait.Until(t, "the read waits at the server", func() bool { return server.consensus.readCount() > before })
 		return out
 	}
 	out := blocked()
 	server.put("/v1/kv/a", "2")
-	if r := await(t, "a change", out); r.status != 200 || r.body != "2" || r.index() != "2" {
+	if r := testwait.Receive(t, "a change", out); r.status != 200 || r.body != "2" || r.index() != "2" {
 		t.Errorf("%+v", r)
 	}
 	out = client.begin(t.Context(), "/v1/kv/a?raw&index=2&wait=5m")
-	eventually(t, "the read waits at the server", func() bool { return strings.Contains(server.get("/metrics"), "in_flight 2\n") })
+	testwait.Until(t, "the read waits at the server", func() bool { return strings.Contains(server.get("/metrics"), "in_flight 2\n") })
 	if err := client.Close(); err != nil {
 		t.Error(err)
 	}
-	if r := await(t, "the end of the client agent", out); r.status != http.StatusBadGateway { // from the test's proxy; a closed connection would have no status
+	if r := testwait.Receive(t, "the end of the client agent", out); r.status != http.StatusBadGateway { // from the test's proxy; a closed connection would have no status
 		t.Errorf("%+v", r)
 	}
-	eventually(t, "the end of the read at the server", func() bool { return strings.Contains(server.get("/metrics"), "in_flight 1\n") })
+	testwait.Until(t, "the end of the read at the server", func() bool { return strings.Contains(server.get("/metrics"), "in_flight 1\n") })
 }
 
 // A request moves from a client to a server, to another datacenter, to the leader, and never backwards.
 func TestHops(t *testing.T) {
 	here, nobody := http.HandlerFunc(echoRequest), http.Handler(nil)
 	const (
-		taken    = "500 this agent was taken for another and cannot serve the request; try again"
-		leader   = "/v1/operator/autopilot/health"
-		noLeader = "500 no leader is known; try again when one is elected"
+		misrouted = "500 the request was forwarded to an agent that cannot serve it; try again"
+		leader    = "/v1/operator/autopilot/health"
+		noLeader  = "500 no leader is known; try again when one is elected"
 	)
 	for _, c := range []struct {
 		places Places
@@ -123,15 +124,15 @@ func TestHops(t *testing.T) {
 		want   string // prefix of status and body
 	}{
 		{Places{Elsewhere: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
-		{Places{Elsewhere: here}, "/v1/kv/a", "1", taken},
-		{Places{Elsewhere: here}, "/v1/kv/a", "3", taken},
+		{Places{Elsewhere: here}, "/v1/kv/a", "1", misrouted},
+		{Places{Elsewhere: here}, "/v1/kv/a", "3", misrouted},
 		{Places{Elsewhere: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
 		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
-		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", taken},
+		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", misrouted},
 		{Places{Remote: func(string) (http.Handler, bool) { return nil, false }}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
 		{Places{}, "/v1/kv/a?dc=dc2", "", "500 No path to datacenter"},
 		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
-		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", taken},
+		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
 		{Places{Leader: func(context.Context) (http.Handler, bool) { return nobody, false }}, leader, "", noLeader},
 		{Places{Elsewhere: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
 		{Places{Elsewhere: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
@@ -222,7 +223,7 @@ func TestWaitForALeader(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Error(err)
 	}
-	if r := await(t, "the end of the server", out); r.status != http.StatusInternalServerError {
+	if r := testwait.Receive(t, "the end of the server", out); r.status != http.StatusInternalServerError {
 		t.Errorf("at the end of the server: %+v", r)
 	}
 }
@@ -329,7 +330,7 @@ func TestBlockingReadFallsBehind(t *testing.T) {
 	if _, err := f.state.Apply(2, &command.SetKey{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
-	r := await(t, "passed on", out)
+	r := testwait.Receive(t, "passed on", out)
 	if left, err := time.ParseDuration(r.body); err != nil || left <= 0 || left >= time.Minute+4*time.Second {
 		t.Errorf("%d %s, %v", r.status, r.body, err)
 	}

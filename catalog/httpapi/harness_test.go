@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"flag"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -20,11 +22,20 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// Property tests use a fixed seed, unless RAPID_SEED or -rapid.seed sets another.
+	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" {
+		if err := seed.Set("1"); err != nil {
+			panic(err)
+		}
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // Headers between agents. The tests spell them out, because released versions depend on them.
 const (
@@ -32,9 +43,6 @@ const (
 	behindHeader    = "X-Muster-Behind"
 	translateHeader = "X-Muster-From-Afar"
 )
-
-// patience is how long tests wait for what must happen; only failures take that long.
-const patience = 20 * time.Second
 
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
@@ -127,6 +135,7 @@ type fixture struct {
 	metrics   *metrics.Registry
 	log       *lockedBuffer
 	client    *http.Client
+	host      string
 }
 
 func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
@@ -134,7 +143,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	state := state.New()
 	f := &fixture{
 		t: t, state: state, consensus: &fakeConsensus{state: state},
-		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{},
+		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{}, host: "localhost",
 	}
 	cfg := Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1"}
 	deps := Deps{
@@ -151,7 +160,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	}
 	f.Server, f.deps = s, deps
 	transport := &http.Transport{DisableCompression: true}
-	f.client = &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error {
+	f.client = &http.Client{Transport: transport, Timeout: testwait.Timeout, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
 	t.Cleanup(func() {
@@ -160,8 +169,25 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 			t.Errorf("close: %v", err)
 		}
 	})
+	if len(cfg.Addresses) == 0 {
+		f.client.Transport = inProcess{s}
+	} else {
+		f.host = s.Addrs()[0].String()
+	}
 	s.Start()
 	return f
+}
+
+// withoutNetwork makes a fixture call the server directly, so that a test can run in a synctest bubble.
+func withoutNetwork(c *Config, _ *Deps) { c.Addresses = nil }
+
+// inProcess is a transport that calls a handler and buffers its response.
+type inProcess struct{ http.Handler }
+
+func (p inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, r)
+	return w.Result(), r.Context().Err()
 }
 
 type response struct {
@@ -184,7 +210,7 @@ func (f *fixture) do(method, path, body string, headers ...string) response {
 
 // try is like do, but returns errors. Other goroutines may call it.
 func (f *fixture) try(ctx context.Context, method, path, body string, headers ...string) (response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+f.Addrs()[0].String()+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+f.host+path, strings.NewReader(body))
 	if err != nil {
 		return response{}, err
 	}
@@ -237,7 +263,7 @@ func (f *fixture) rawTo(network, addr, text string) (int, string) {
 		f.t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 		f.t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, text); err != nil {
@@ -253,18 +279,6 @@ func (f *fixture) rawTo(network, addr, text string) (int, string) {
 		f.t.Fatal(err)
 	}
 	return res.StatusCode, string(body)
-}
-
-// eventually polls until ok.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
 }
 
 // expectJSON compares a body with want, byte by byte. It ignores line breaks and indentation in want.
@@ -288,7 +302,7 @@ func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
 
 // newFullFixture returns a fixture that serves every route, with two instances of "web" and a query "q".
 func newFullFixture(t *testing.T) (*fixture, *fakeOperator) {
-	o := &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}}
+	o := &fakeOperator{fakeAgent: fakeAgent{lines: make(chan []byte, 1)}}
 	f := newFixture(t, func(c *Config, d *Deps) {
 		c.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o

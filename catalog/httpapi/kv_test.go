@@ -133,6 +133,7 @@ func TestExtraSlashes(t *testing.T) {
 }
 
 func TestValueLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/kv/full", strings.Repeat("x", endpoint.MaxBodyBytes))
 	before := f.consensus.applied()

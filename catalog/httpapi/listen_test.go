@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
 
@@ -108,7 +109,7 @@ func httpsCerts(t *testing.T, verify bool) (server, client *tls.Config) {
 	must(ca.Save(file("ca.pem"), file("ca-key.pem")))
 	authority, err := certs.ReadAuthority(file("ca.pem"), file("ca-key.pem"))
 	must(err)
-	own, err := authority.Issue(certs.IssueOptions{Role: certs.RoleServer, Datacenter: "dc1", Domain: "consul", Lifetime: time.Minute})
+	own, err := authority.Issue(certs.IssueOptions{Role: certs.RoleServer, Datacenter: "dc1", Domain: "consul", Lifetime: 30 * time.Minute})
 	must(err)
 	must(own.Save(file("own.pem"), file("own-key.pem")))
 	store, err := certs.New(certs.Config{
@@ -133,7 +134,7 @@ func (f *fixture) getOverTLS(client *tls.Config, http2 bool) (*http.Response, st
 	f.t.Helper()
 	transport := &http.Transport{TLSClientConfig: client.Clone(), ForceAttemptHTTP2: http2}
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(f.t.Context(), testwait.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, "GET", "https://"+f.TLSAddrs()[0].String()+"/v1/status/leader", nil)
 	if err != nil {
@@ -194,6 +195,9 @@ func TestHTTPSOnly(t *testing.T) {
 
 // A hung handshake ends at the header timeout, and does not delay other clients.
 func TestHTTPSHungHandshakes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the header timeout")
+	}
 	t.Parallel()
 	server, client := httpsCerts(t, false)
 	f := newFixture(t, withTLS(server))
@@ -205,7 +209,7 @@ func TestHTTPSHungHandshakes(t *testing.T) {
 	if _, _, err := f.getOverTLS(client, true); err != nil {
 		t.Errorf("beside a hung handshake: %v", err)
 	}
-	hung.SetReadDeadline(time.Now().Add(patience))
+	hung.SetReadDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := bufio.NewReader(hung).ReadByte(); err != io.EOF {
 		t.Errorf("a hung handshake ended with %v", err)
 	}

@@ -18,6 +18,7 @@ import (
 
 // TestMatrix sends every method of every route with every kind of token.
 func TestMatrix(t *testing.T) {
+	t.Parallel()
 	g := newACLAgent(t, nil)
 	client := g.newClient()
 	tried := map[string]bool{}
@@ -109,7 +110,7 @@ func newACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
 	t.Helper()
 	g := &aclAgent{
 		aclFixture: &aclFixture{config: acl.DefaultConfig(), tokens: map[string]acl.Token{}, set: map[string]string{}, resetFile: t.TempDir() + "/reset"},
-		agent:      &fakeOperator{fakeAgent: fakeAgent{changed: make(chan struct{}), lines: make(chan []byte, 1)}},
+		agent:      &fakeOperator{fakeAgent: fakeAgent{lines: make(chan []byte, 1)}},
 	}
 	g.config.DefaultPolicy = "deny"
 	g.fixture = newFixture(t, func(c *Config, d *Deps) {

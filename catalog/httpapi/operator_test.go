@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -68,7 +69,7 @@ func TestOperatorWrites(t *testing.T) {
 	for _, c := range []struct {
 		method, path, body string
 		status             int
-		line, told         string
+		line, calls        string
 	}{
 		{"DELETE", peer + "?id=id-2", "", 200, "", "remove id-2"},
 		{"DELETE", peer + "?address=10.0.0.2:8300", "", 200, "", "remove id-2"},
@@ -94,8 +95,8 @@ func TestOperatorWrites(t *testing.T) {
 		if r.status != c.status || c.line != "" && r.body != c.line || c.status == 200 && r.body != c.line || strings.Contains(r.body, "\n") {
 			t.Errorf("%s %s: %d %s, want %d %s", c.method, c.path, r.status, r.body, c.status, c.line)
 		}
-		if calls := o.lastCall(); calls != c.told {
-			t.Errorf("%s %s: told %q, want %q", c.method, c.path, calls, c.told)
+		if calls := o.lastCall(); calls != c.calls {
+			t.Errorf("%s %s: called %q, want %q", c.method, c.path, calls, c.calls)
 		}
 		expectNoKeys(t, r.body)
 	}
@@ -119,7 +120,7 @@ func TestAutopilotConfig(t *testing.T) {
 		{"?cas=2", `{"RedundancyZoneTag":"","DisableUpgradeMigration":false,"UpgradeVersionTag":"","CreateIndex":1,"ModifyIndex":9}`, 200, "false", `"MaxTrailingLogs":9`},
 		{"?cas=x", `{}`, 400, `cas: "x" is not a number in 0..18446744073709551615`, ""},
 		{"", `{"LastContactThreshold":"soon"}`, 400, "", ""},
-		{"", `{"LastContactThreshold":"0s"}`, 400, "LastContactThreshold: 0s is not over 0", ""},
+		{"", `{"LastContactThreshold":"0s"}`, 400, "LastContactThreshold: 0s must be greater than 0", ""},
 		{"", `{"MaxTrailingLogs":-1}`, 400, "MaxTrailingLogs: -1 is negative", ""},
 		{"", `{"MinQuorum":-1}`, 400, "MinQuorum: -1 is outside 0..65535", ""},
 		{"", `{"ServerStabilizationTime":"-1s"}`, 400, "ServerStabilizationTime: -1s is negative", ""},
@@ -139,7 +140,7 @@ func TestAutopilotConfig(t *testing.T) {
 	out := f.blocked(t.Context(), path+"?wait=5m&index="+now.index())
 	f.put("/v1/kv/noise", "")
 	f.put(path, `{"MinQuorum":7}`)
-	if r := await(t, "new settings", out); !strings.Contains(r.body, `"MinQuorum":7`) {
+	if r := testwait.Receive(t, "new settings", out); !strings.Contains(r.body, `"MinQuorum":7`) {
 		t.Errorf("%+v", r)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestServesEveryAddress(t *testing.T) {
@@ -107,7 +108,7 @@ func TestConnectionsPerClient(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.WriteString(conn, "GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
@@ -131,7 +132,7 @@ func TestConnectionsPerClient(t *testing.T) {
 		t.Errorf("third: %s", line)
 	}
 	second.Close()
-	eventually(t, "a place for another", func() bool {
+	testwait.Until(t, "a place for another", func() bool {
 		conn, line := dial()
 		conn.Close()
 		return line == "HTTP/1.1 200 OK"
@@ -139,6 +140,7 @@ func TestConnectionsPerClient(t *testing.T) {
 }
 
 func TestHeaderLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for size, want := range map[int]int{15 << 10: 200, 17 << 10: 431} {
 		status, _ := f.raw("GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", size) + "\r\n\r\n")
@@ -158,7 +160,7 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 	f.put("/v1/kv/a//b", "x")
 	out := f.blocked(t.Context(), "/v1/kv/a//b?raw&index=1&wait=10m")
 	f.put("/v1/kv/a//b", "y")
-	if r := await(t, "http2", out); r.body != "y" {
+	if r := testwait.Receive(t, "http2", out); r.body != "y" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -174,7 +176,7 @@ func TestPanicIsOneRequestsFailure(t *testing.T) {
 	if r, err := f.try(t.Context(), "GET", "/ui/", ""); err == nil {
 		t.Errorf("half an answer passed for a whole one: %+v", r)
 	}
-	r := f.do("GET", "/metrics?token=geheim", "", "X-Consul-Token: geheim", "Authorization: Bearer geheim")
+	r := f.do("GET", "/metrics?token=s3cret", "", "X-Consul-Token: s3cret", "Authorization: Bearer s3cret")
 	if r.status != 500 || r.body != endpoint.InternalErrorText {
 		t.Errorf("%d %s", r.status, r.body)
 	}
@@ -182,7 +184,7 @@ func TestPanicIsOneRequestsFailure(t *testing.T) {
 	if !strings.Contains(log, "panic=planted") || !strings.Contains(log, "route=/metrics") {
 		t.Errorf("log: %s", log)
 	}
-	if strings.Contains(log, "geheim") {
+	if strings.Contains(log, "s3cret") {
 		t.Errorf("a token is in the log: %s", log)
 	}
 }
@@ -263,7 +265,7 @@ func TestRunbookIsServedWithoutUI(t *testing.T) {
 func TestMetricsNameRoutes(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/private/key", "x")
-	f.do("GET", "/v1/kv/private/gone?token=geheim", "")
+	f.do("GET", "/v1/kv/private/gone?token=s3cret", "")
 	f.do("GET", "/private/path", "")
 	f.do("BREW", "/v1/kv/private/key", "")
 	got := f.get("/metrics")
@@ -279,7 +281,7 @@ func TestMetricsNameRoutes(t *testing.T) {
 			t.Errorf("no line %s", want)
 		}
 	}
-	if strings.Contains(got, "private") || strings.Contains(got, "geheim") || strings.Contains(got, "BREW") {
+	if strings.Contains(got, "private") || strings.Contains(got, "s3cret") || strings.Contains(got, "BREW") {
 		t.Error("what was sent became a label")
 	}
 }
@@ -312,22 +314,22 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 	_, table, _ := strings.Cut(string(page), "## All endpoints")
 	table, _, _ = strings.Cut(table, "\n## ")
-	calls := map[string]bool{}
+	documented := map[string]bool{}
 	for line := range strings.Lines(table) {
 		if cells := strings.Split(line, "|"); len(cells) > 3 {
 			for _, path := range regexp.MustCompile("`(/[^`]*)`").FindAllStringSubmatch(cells[2], -1) {
-				calls[path[1]] = true
+				documented[path[1]] = true
 			}
 		}
 	}
 	for _, rt := range newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true }).routes {
-		if !calls[rt.Template] {
-			t.Errorf("http.md does not tell of %s", rt.Template)
+		if !documented[rt.Template] {
+			t.Errorf("http.md does not list %s", rt.Template)
 		}
-		delete(calls, rt.Template)
+		delete(documented, rt.Template)
 	}
-	for path := range calls {
-		t.Errorf("http.md tells of %s, which is not served", path)
+	for path := range documented {
+		t.Errorf("http.md lists %s, which is not served", path)
 	}
 }
 
@@ -355,7 +357,7 @@ func TestParametersAreDocumented(t *testing.T) {
 			found++
 			name := string(m[1]) + string(m[2])
 			if !regexp.MustCompile("[?&`]" + name + "[=`&,]").Match(page) {
-				t.Errorf("http.md does not tell of ?%s, which %s reads", name, file)
+				t.Errorf("http.md does not mention ?%s, which %s reads", name, file)
 			}
 		}
 	}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/pkg/testwait"
 )
 
 // fakeSessions records renewals and returns what the test sets.
@@ -119,34 +121,36 @@ func TestSessionErrorsFromState(t *testing.T) {
 }
 
 func TestRenew(t *testing.T) {
-	c := &fakeSessions{}
-	f := newFixture(t, func(cfg *Config, d *Deps) { d.Sessions, cfg.HoldTimeout = c, time.Second })
-	twoWebs(f)
-	id := f.create(`{"Node": "n2", "TTL": "10s"}`)
-	path := "/v1/session/renew/" + id
-	if r := f.do("PUT", path, ""); r.status != 200 || r.body != f.get("/v1/session/info/"+id) {
-		t.Errorf("renew: %d %s", r.status, r.body)
-	}
-	if len(c.renewed) != 1 || c.renewed[0] != id {
-		t.Errorf("renewed %v", c.renewed)
-	}
-	c.notReady = 2 // a leader that was just elected
-	if r := f.do("PUT", path, ""); r.status != 200 || len(c.renewed) != 4 {
-		t.Errorf("a leader not ready yet: %d %s, renewed %v", r.status, r.body, c.renewed)
-	}
-	c.err = catalog.Errorf(catalog.NotFound, "its time was up")
-	if r := f.do("PUT", path, ""); r.status != 404 || r.body != "Session id '"+id+"' not found" {
-		t.Errorf("too late: %d %s", r.status, r.body)
-	}
-	c.notReady = 1 << 30
-	if r := f.do("PUT", path, ""); r.status != 500 || r.body != "not yet" {
-		t.Errorf("not leading: %d %s", r.status, r.body)
-	}
-	c.err, c.notReady = nil, 0
-	f.put("/v1/session/destroy/"+id, "")
-	if r := f.do("PUT", path, ""); r.status != 404 {
-		t.Errorf("destroyed: %d %s", r.status, r.body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeSessions{}
+		f := newFixture(t, func(cfg *Config, d *Deps) { d.Sessions, cfg.HoldTimeout, cfg.Addresses = c, time.Second, nil })
+		twoWebs(f)
+		id := f.create(`{"Node": "n2", "TTL": "10s"}`)
+		path := "/v1/session/renew/" + id
+		if r := f.do("PUT", path, ""); r.status != 200 || r.body != f.get("/v1/session/info/"+id) {
+			t.Errorf("renew: %d %s", r.status, r.body)
+		}
+		if len(c.renewed) != 1 || c.renewed[0] != id {
+			t.Errorf("renewed %v", c.renewed)
+		}
+		c.notReady = 2 // a leader that was just elected
+		if r := f.do("PUT", path, ""); r.status != 200 || len(c.renewed) != 4 {
+			t.Errorf("a leader not ready yet: %d %s, renewed %v", r.status, r.body, c.renewed)
+		}
+		c.err = catalog.Errorf(catalog.NotFound, "its time was up")
+		if r := f.do("PUT", path, ""); r.status != 404 || r.body != "Session id '"+id+"' not found" {
+			t.Errorf("too late: %d %s", r.status, r.body)
+		}
+		c.notReady = 1 << 30
+		if r := f.do("PUT", path, ""); r.status != 500 || r.body != "not yet" {
+			t.Errorf("not leading: %d %s", r.status, r.body)
+		}
+		c.err, c.notReady = nil, 0
+		f.put("/v1/session/destroy/"+id, "")
+		if r := f.do("PUT", path, ""); r.status != 404 {
+			t.Errorf("destroyed: %d %s", r.status, r.body)
+		}
+	})
 }
 
 // A blocking read of sessions wakes only when its own result changes.
@@ -165,7 +169,7 @@ func TestSessionReadsBlock(t *testing.T) {
 	still := f.blocked(context.Background(), "/v1/session/info/"+other+"?wait=60s&index="+f.do("GET", "/v1/session/info/"+other, "").index())
 	f.put("/v1/catalog/deregister", `{"Node": "n2", "CheckID": "serfHealth"}`)
 	for i, answer := range answers {
-		if r := await(t, paths[i], answer); r.status != 200 || strings.Contains(r.body, id) {
+		if r := testwait.Receive(t, paths[i], answer); r.status != 200 || strings.Contains(r.body, id) {
 			t.Errorf("%s: %d %s", paths[i], r.status, r.body)
 		}
 	}
@@ -175,7 +179,7 @@ func TestSessionReadsBlock(t *testing.T) {
 	default:
 	}
 	f.put("/v1/session/destroy/"+other, "")
-	if r := await(t, "the other", still); r.body != "[]" {
+	if r := testwait.Receive(t, "the other", still); r.body != "[]" {
 		t.Errorf("the other: %s", r.body)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"muster/catalog/archive"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -80,6 +81,7 @@ func (f *fixture) persisted() []byte {
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	before := f.persisted()
 	r := f.do("GET", "/v1/snapshot", "", "Accept-Encoding: gzip")
@@ -115,7 +117,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if _, err := archive.Write(&foreign, f.state.Snapshot(), archive.About{Datacenter: "dc9"}); err != nil {
 		t.Fatal(err)
 	}
-	if r := f.do("PUT", "/v1/snapshot", foreign.String()); r.status != 200 || !strings.Contains(r.body, "of datacenter dc9, and was restored into dc1") {
+	if r := f.do("PUT", "/v1/snapshot", foreign.String()); r.status != 200 || !strings.Contains(r.body, "from datacenter dc9, and was restored into dc1") {
 		t.Errorf("restore from another datacenter: %+v", r)
 	}
 	if after := f.persisted(); !bytes.Equal(before, after) || snapshots.calls() != 2 {
@@ -124,6 +126,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 func TestSnapshotsAreRefused(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	good := f.get("/v1/snapshot")
 	damaged := []byte(good)
@@ -158,7 +161,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 	}
 	fmt.Fprintf(conn, "PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(good)+1, good)
 	_ = conn.Close()
-	eventually(t, "the end of all PUTs, the cut one too", func() bool {
+	testwait.Until(t, "the end of all PUTs, the cut one too", func() bool {
 		return strings.Count(f.log.String(), "method=PUT route=/v1/snapshot status=") == 10
 	})
 	if r := f.do("POST", "/v1/snapshot", good); r.status != 405 || r.header.Get("Allow") != "GET, HEAD, PUT" {
@@ -170,6 +173,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 }
 
 func TestSnapshotFailures(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	good := f.get("/v1/snapshot")
 	snapshots.failure = catalog.Errorf(catalog.Unavailable, "not the leader any more")
@@ -194,6 +198,7 @@ func TestSnapshotFailures(t *testing.T) {
 
 // Client agents hold no keys, so they forward snapshots of any size to a server.
 func TestSnapshotsThroughAClientAgent(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	a := newClientAgent(t, proxyTo(f))
 	before := f.persisted()

@@ -129,6 +129,9 @@ func TestCustomDirectory(t *testing.T) {
 
 // TestScripts checks the scripts with node, and runs the tests that need no browser.
 func TestScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts node seven times")
+	}
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("SKIPPED: node is not installed, the page's scripts are not tried")
@@ -146,10 +149,8 @@ func TestScripts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range scripts(t) {
-		if out, err := exec.Command(node, "--check", filepath.Join(dir, name)).CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", name, err, out)
-		}
+	if out, err := exec.Command(node, "--experimental-vm-modules", "testdata/link.mjs", dir).CombinedOutput(); err != nil {
+		t.Errorf("the scripts do not compile: %v\n%s", err, out)
 	}
 	for _, name := range []string{"health", "value", "catalog", "stream", "refusal", "maintenance"} {
 		test, err := filepath.Abs("testdata/" + name + "_test.mjs")

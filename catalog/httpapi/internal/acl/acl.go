@@ -162,7 +162,7 @@ func changedRow(t acl.Tables, c acl.Change) (endpoint.Response, error) {
 		row, known = t.Role(c.SetRole.ID)
 	}
 	if !known {
-		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "it was written, but somebody has deleted it since")
+		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the row was written, but has been deleted since")
 	}
 	return endpoint.JSON(row), nil
 }
@@ -200,7 +200,7 @@ func (h *handlers) authorize(r *endpoint.Request) (endpoint.Response, error) {
 		of, known := resourcesByName[q.Resource]
 		level, is := levelsByName[q.Access]
 		if !known || !is {
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "there is no access %.20q to a %.20q", q.Access, q.Resource)
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "unknown access %.20q or resource %.20q", q.Access, q.Resource)
 		}
 		allow := r.Check(of, level, q.Segment) == nil || r.ReportOnly() && of != acl.ACL
 		results = append(results, accessResult{q, allow})

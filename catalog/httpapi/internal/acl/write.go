@@ -122,7 +122,7 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, endpoint.ACLError(err)
 	}
 	if err := os.Remove(h.ACL.ResetFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		h.Log.Warn("the file that allows a bootstrap cannot be removed; it has no effect any more", "file", h.ACL.ResetFile, "error", err)
+		h.Log.Warn("cannot remove the ACL bootstrap reset file; it has no further effect", "file", h.ACL.ResetFile, "error", err)
 	}
 	h.Log.Info("ACLs were bootstrapped", "accessor", c.SetToken.AccessorID, "from", r.RemoteAddr)
 	t, _ := snap.ACL().Token(c.SetToken.AccessorID)
@@ -143,7 +143,7 @@ func (h *handlers) resetIndex() (index uint64, ok bool) {
 		index, err = strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	}
 	if err != nil {
-		h.Log.Warn("the file that allows a bootstrap is of no use, write the reset index into it", "file", h.ACL.ResetFile, "error", err)
+		h.Log.Warn("the ACL bootstrap reset file is invalid; write the reset index into it", "file", h.ACL.ResetFile, "error", err)
 	}
 	return index, err == nil
 }

@@ -56,7 +56,7 @@ func resumeAt(r *endpoint.Request) (uint64, error) {
 // lineageOf returns the history that the client's index belongs to, or zero if the client does not say.
 func lineageOf(r *endpoint.Request) (l catalog.Lineage, err error) {
 	if text := r.Query.Get("lineage"); text != "" && l.UnmarshalText([]byte(text)) != nil {
-		return l, catalog.Errorf(catalog.Invalid, "lineage: %.40q is none", text)
+		return l, catalog.Errorf(catalog.Invalid, "lineage: %.40q is not a history ID", text)
 	}
 	return l, nil
 }

@@ -104,7 +104,7 @@ func (h *handlers) setDNSKey(r *endpoint.Request) (endpoint.Response, error) {
 	snap := r.UnfilteredSnapshot()
 	stored := snap.TSIGKey(k.Name)
 	if stored == nil {
-		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "it was written, but somebody has deleted it since")
+		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the key was written, but has been deleted since")
 	}
 	out := convertKey(snap, stored)
 	out.Secret = k.Secret // only a secret that this request sent or generated

@@ -214,7 +214,7 @@ func checkHop(r *Request, to hop, next http.Handler) error {
 		return catalog.Errorf(catalog.Invalid, "%s: %.20q is not one of 1, 2, 3", hopHeader, text)
 	}
 	if to <= hop(last) {
-		return catalog.Errorf(catalog.Unavailable, "this agent was taken for another and cannot serve the request; try again")
+		return catalog.Errorf(catalog.Unavailable, "the request was forwarded to an agent that cannot serve it; try again")
 	}
 	return nil
 }

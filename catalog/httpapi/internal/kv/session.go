@@ -47,7 +47,7 @@ func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error)
 		return res, err
 	}
 	if body.Node == "" && r.Forwarded() {
-		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing, and the agent that was asked is of another datacenter")
+		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing; a request from another datacenter must set it")
 	}
 	session, err := body.session(h.Node)
 	if err != nil {
@@ -85,7 +85,7 @@ func (h *handlers) renewSession(r *endpoint.Request) (endpoint.Response, error) 
 		}
 	}
 	if h.Sessions == nil {
-		return endpoint.Response{}, catalog.Errorf(catalog.Unavailable, "this agent does not track the time of sessions")
+		return endpoint.Response{}, catalog.Errorf(catalog.Unavailable, "this agent does not track session TTLs")
 	}
 	err = h.renew(r, id)
 	if err == nil {

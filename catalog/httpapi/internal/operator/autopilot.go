@@ -78,7 +78,7 @@ func (h *handlers) setAutopilotConfig(r *endpoint.Request) (endpoint.Response, e
 func (b *autopilotBody) validate() error {
 	switch {
 	case b.LastContactThreshold <= 0:
-		return catalog.Errorf(catalog.Invalid, "LastContactThreshold: %v is not over 0", b.LastContactThreshold)
+		return catalog.Errorf(catalog.Invalid, "LastContactThreshold: %v must be greater than 0", b.LastContactThreshold)
 	case b.MaxTrailingLogs < 0:
 		return catalog.Errorf(catalog.Invalid, "MaxTrailingLogs: %d is negative", b.MaxTrailingLogs)
 	case b.MinQuorum < 0 || b.MinQuorum > math.MaxUint16:

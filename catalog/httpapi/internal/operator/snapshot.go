@@ -129,8 +129,8 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader) (warning str
 	}
 	h.Log.Warn("the state was replaced by a snapshot", "index", meta.Index, "created", meta.Created, "datacenter", meta.Datacenter, "node", meta.Node)
 	if meta.Datacenter != "" && !catalog.EqualFold(meta.Datacenter, h.Datacenter) {
-		warning = fmt.Sprintf("the snapshot is of datacenter %s, and was restored into %s; nodes without an agent here count as failed, and are removed after ten minutes", meta.Datacenter, h.Datacenter)
-		h.Log.Warn("the snapshot is of another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
+		warning = fmt.Sprintf("the snapshot is from datacenter %s, and was restored into %s; nodes without an agent here count as failed, and are removed after ten minutes", meta.Datacenter, h.Datacenter)
+		h.Log.Warn("the snapshot is from another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
 	}
 	return warning, nil
 }
