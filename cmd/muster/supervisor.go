@@ -98,7 +98,7 @@ func (s *supervisor) run(ctx context.Context) error {
 			}
 		}
 		if sig != syscall.SIGHUP {
-			s.log.Info("stopping; a second signal stops at once", "signal", sig.String())
+			s.log.Info("stopping; a second signal stops immediately", "signal", sig.String())
 			return s.stop(sig)
 		}
 		s.reload()

@@ -63,7 +63,7 @@ func printVersion(s *console.Console, c *cli.Context) error {
 // nextRelease is the version that this tree will be released as. Raise it after each release.
 const nextRelease = "0.2.0"
 
-// Builds from a git checkout take their version from what Go records. Other builds can set these two by
+// A build from a git checkout takes its version from Go's build information. Other builds can set these variables with
 // -ldflags "-X main.release=0.2.0 -X 'main.source=$(git log -1 --format='%H %cI %D')'".
 var (
 	release string // the version

@@ -70,7 +70,7 @@ var rules = sync.OnceValue(func() []rule {
 	}, slices.Concat(
 		valueRules(secretHints, secretName+`\\?["']?\s*[:=]\s*`),      // name=value and name: value
 		valueRules(secretHints, `--?[\w-]*`+secretName+`\\?["']?\s+`), // arguments of commands
-		valueRules([]string{"-p"}, argumentStart+`-p\\?["']?\s+`),     // as in: sshpass -p PASSWORD. Ports are hidden, too
+		valueRules([]string{"-p"}, argumentStart+`-p\\?["']?\s+`),     // as in "sshpass -p PASSWORD"; this also hides ports
 		[]rule{
 			{[]string{"mysql", "mariadb"}, regexp.MustCompile(`(` + argumentStart + `-p)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},
 			{[]string{"-u", "--user"}, regexp.MustCompile(`(` + argumentStart + `(?:-u|--user)\\?["']?[\s=]+\\?["']?[^\s"'\\:]+:)[^\s"'\\(][^\s"'\\]*`), "${1}" + hidden},

@@ -76,7 +76,7 @@ func (f quorumFacts) evaluateDisks() []Finding {
 }
 
 func (f quorumFacts) evaluateServers() []Finding {
-	voters, least, most := 0, ^uint64(0), uint64(0)
+	voters, minIndex, maxIndex := 0, ^uint64(0), uint64(0)
 	var unhealthy, joining []string
 	for _, s := range f.health.Servers {
 		switch {
@@ -87,7 +87,7 @@ func (f quorumFacts) evaluateServers() []Finding {
 		}
 		if s.Voter {
 			voters++
-			least, most = min(least, s.LastIndex), max(most, s.LastIndex)
+			minIndex, maxIndex = min(minIndex, s.LastIndex), max(maxIndex, s.LastIndex)
 		}
 	}
 	tolerance := f.health.FailureTolerance
@@ -104,7 +104,7 @@ func (f quorumFacts) evaluateServers() []Finding {
 	case voters%2 == 0:
 		return warn(fmt.Sprintf("add or remove a server: %d tolerate no more failures than %d", voters, voters-1), "%s", state)
 	}
-	return ok("%s; the slowest is %d entries behind", state, most-least)
+	return ok("%s; the slowest is %d entries behind", state, maxIndex-minIndex)
 }
 
 func countOrNone(n int) string {

@@ -72,7 +72,7 @@ func (h *Host) exists(name string) bool {
 	return err == nil
 }
 
-// firstOf returns the first of some paths that exists.
+// firstOf returns the first of the paths that exists.
 func (h *Host) firstOf(names ...string) (string, bool) {
 	for _, name := range names {
 		if h.exists(name) {

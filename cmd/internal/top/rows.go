@@ -56,7 +56,6 @@ type node struct {
 	level         level                // of the node itself
 }
 
-// instance is an instance of a service.
 type instance struct {
 	changeTime
 	node    *node
@@ -72,7 +71,7 @@ type instance struct {
 // key identifies an instance in the cluster.
 func (i *instance) key() string { return fold(i.node.name) + "\x00" + i.id }
 
-// service is all instances of one name.
+// service groups the instances with one name.
 type service struct {
 	changeTime
 	name      string
