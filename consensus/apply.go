@@ -21,13 +21,13 @@ func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result,
 	if err != nil {
 		return command.Result{}, err
 	}
-	began := time.Now()
+	start := time.Now()
 	response, err := r.commit(ctx, data)
 	if err != nil {
 		r.cfg.Metrics.ApplyFailed()
 		return command.Result{}, err
 	}
-	r.cfg.Metrics.Committed(time.Since(began))
+	r.cfg.Metrics.Committed(time.Since(start))
 	return response.result, response.err
 }
 
@@ -41,8 +41,8 @@ func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) 
 	}
 	wait := enqueueTimeout(ctx)
 	var response any // read only after the callback has returned
-	err := r.write(ctx, func(m *raft.Raft) error {
-		f := m.Apply(data, wait)
+	err := r.write(ctx, func(node *raft.Raft) error {
+		f := node.Apply(data, wait)
 		if err := f.Error(); err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) 
 	case error: // committed, but the FSM halted before it
 		return applyResult{}, notCommitted(command.ErrOutcomeUnknown, response)
 	default:
-		return applyResult{}, fmt.Errorf("raft answered with a %T", response)
+		return applyResult{}, fmt.Errorf("unexpected FSM response of type %T", response)
 	}
 }
 
@@ -91,13 +91,13 @@ func classifyOutcome(err error) error {
 }
 
 // commitIndex returns raft's commit index, limited to what is on the local disk.
-func (r *Replica) commitIndex(m *raft.Raft) uint64 { return r.store.ClampCommit(m.CommitIndex()) }
+func (r *Replica) commitIndex(node *raft.Raft) uint64 { return r.store.ClampCommit(node.CommitIndex()) }
 
 // hasFollowers reports whether this replica is the leader and is replicating. It is false while raft stores another
 // leader's entries, because raft steps down before that.
 func (r *Replica) hasFollowers() bool {
-	m := r.raft.Load()
-	return m != nil && m.State() == raft.Leader && r.transport.Pipelines() > 0
+	node := r.raft.Load()
+	return node != nil && node.State() == raft.Leader && r.transport.Pipelines() > 0
 }
 
 // Errors for calls that never reached raft.
@@ -130,35 +130,35 @@ func (r *Replica) checkHealthy() error {
 }
 
 // beginCall registers a call to raft. The caller must call done once raft has answered.
-func (r *Replica) beginCall() (m *raft.Raft, done func(), err error) {
+func (r *Replica) beginCall() (node *raft.Raft, done func(), err error) {
 	r.calls.Lock()
 	defer r.calls.Unlock()
 	if err := r.checkHealthy(); err != nil {
 		return nil, nil, err
 	}
-	m = r.raft.Load()
+	node = r.raft.Load()
 	switch {
 	case r.closing:
 		return nil, nil, errClosing
-	case m == nil:
+	case node == nil:
 		return nil, nil, errNotStarted
 	}
 	r.inflight.Add(1)
-	return m, r.inflight.Done, nil
+	return node, r.inflight.Done, nil
 }
 
 // call runs ask and waits until it returns, ctx ends, raft stops or the disk stalls, which can last forever. It needs a
 // goroutine because raft's futures take no context.
 func (r *Replica) call(ctx context.Context, ask func(*raft.Raft) error) error {
 	stalled := r.watchdog.StallSignal()
-	m, done, err := r.beginCall()
+	node, done, err := r.beginCall()
 	if err != nil {
 		return err
 	}
 	answer := make(chan error, 1)
 	go func() {
 		defer done()
-		answer <- ask(m)
+		answer <- ask(node)
 	}()
 	select {
 	case err := <-answer:

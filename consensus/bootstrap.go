@@ -89,8 +89,8 @@ func repairInterruptedBootstrap(s *logstore.Backend) error {
 // HasState reports whether this replica belongs or once belonged to a cluster: it was bootstrapped, added, or asked for
 // its vote. Such a replica never bootstraps. HasState also returns true if the disk cannot be read.
 func (r *Replica) HasState() bool {
-	if m := r.raft.Load(); m != nil {
-		return m.LastIndex() > 0 || m.CurrentTerm() > 0
+	if node := r.raft.Load(); node != nil {
+		return node.LastIndex() > 0 || node.CurrentTerm() > 0
 	}
 	existing, err := r.store.Backend().HasState()
 	return existing || err != nil
@@ -120,8 +120,8 @@ func (r *Replica) Bootstrap(servers []Server) error {
 		return catalog.Errorf(catalog.Unavailable, "bootstrap: %w", err)
 	}
 	r.log.Info("new cluster bootstrapped", "servers", len(servers))
-	if m := r.raft.Load(); m != nil {
-		return r.electImmediately(m)
+	if node := r.raft.Load(); node != nil {
+		return r.electImmediately(node)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (r *Replica) writeFirstConfiguration(c raft.Configuration) error {
 	if r.raft.Load() == nil {
 		return raft.BootstrapCluster(r.cfg.raftConfig(r.raftLog.Named("raft")), r.store, r.store, r.store.Backend().Snapshots, nil, c)
 	}
-	return r.call(context.Background(), func(m *raft.Raft) error { return m.BootstrapCluster(c).Error() })
+	return r.call(context.Background(), func(node *raft.Raft) error { return node.BootstrapCluster(c).Error() })
 }
 
 func errHasState() error {

@@ -54,9 +54,9 @@ func (r *Replica) onWriteError(err error) {
 		return
 	}
 	p := &pause{cause: err, condition: logstore.ResumeCondition(err, r.cfg.Dir), since: time.Now()}
-	if m := r.raft.Load(); m != nil && m.State() != raft.Leader {
-		address, id := m.LeaderWithID()
-		p.observeLeader(address, id, m.CurrentTerm())
+	if node := r.raft.Load(); node != nil && node.State() != raft.Leader {
+		address, id := node.LeaderWithID()
+		p.observeLeader(address, id, node.CurrentTerm())
 	}
 	r.pause.Store(p)
 	r.watchdog.Hold()
@@ -66,19 +66,19 @@ func (r *Replica) onWriteError(err error) {
 
 // waitForSpace stops raft, waits until the log is writable, and returns a new raft instance. It returns nil if the
 // replica is closed or fails.
-func (r *Replica) waitForSpace(m *raft.Raft) *raft.Raft {
+func (r *Replica) waitForSpace(node *raft.Raft) *raft.Raft {
 	p := r.paused()
 	r.publishLeadership(false)
-	r.stopRaft(m)
-	if last := m.LastContact(); !last.IsZero() {
+	r.stopRaft(node)
+	if last := node.LastContact(); !last.IsZero() {
 		r.priorContact.Store(last.UnixNano())
 	}
 	if err := r.store.CloseBackend(); err != nil {
-		r.log.Warn("log not closed", "error", err)
+		r.log.Warn("cannot close the raft log", "error", err)
 	}
 	r.stream.Reconnect() // to learn who the leader is
 	backoff := wait.Backoff{Min: time.Second, Max: 5 * time.Second}
-	for r.rejectRPCs(m, p, backoff.Next()) {
+	for r.rejectRPCs(node, p, backoff.Next()) {
 		next, err := r.resume()
 		switch {
 		case err == nil:
@@ -98,15 +98,15 @@ func (r *Replica) resume() (*raft.Raft, error) {
 		return nil, err
 	}
 	r.raftStarted = time.Now()
-	m, err := r.launch()
+	node, err := r.launch()
 	if err != nil {
 		return nil, errors.Join(err, r.store.CloseBackend())
 	}
 	r.endPause()
-	if err := r.electImmediately(m); err != nil {
-		r.log.Warn("election not hastened", "error", err)
+	if err := r.electImmediately(node); err != nil {
+		r.log.Warn("cannot start the election early", "error", err)
 	}
-	return m, nil
+	return node, nil
 }
 
 func (r *Replica) endPause() {
@@ -121,7 +121,7 @@ func (r *Replica) endPause() {
 }
 
 // rejectRPCs rejects incoming RPCs for the given time. It returns false if the replica is closed.
-func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, d time.Duration) bool {
+func (r *Replica) rejectRPCs(node *raft.Raft, p *pause, d time.Duration) bool {
 	answer := func(rpc raft.RPC) { p.reject(rpc); r.refreshLeaderStatus() }
 	r.transport.SetHeartbeatHandler(answer)
 	tick := time.NewTicker(r.cfg.HeartbeatTimeout)
@@ -134,7 +134,7 @@ func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, d time.Duration) bool {
 			answer(rpc)
 		case <-tick.C:
 			r.refreshLeaderStatus() // forget a silent leader
-			r.updateMetrics(m)
+			r.updateMetrics(node)
 		case <-over.C:
 			return true
 		case <-r.stop:
@@ -146,12 +146,12 @@ func (r *Replica) rejectRPCs(m *raft.Raft, p *pause, d time.Duration) bool {
 // reject answers an RPC with the pause's error, and notes the sender if it is a leader.
 func (p *pause) reject(rpc raft.RPC) {
 	var reply any
-	switch m := rpc.Command.(type) {
+	switch node := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		p.observeLeader(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
+		p.observeLeader(raft.ServerAddress(node.Addr), raft.ServerID(node.ID), node.Term)
 		reply = &raft.AppendEntriesResponse{}
 	case *raft.InstallSnapshotRequest:
-		p.observeLeader(raft.ServerAddress(m.Addr), raft.ServerID(m.ID), m.Term)
+		p.observeLeader(raft.ServerAddress(node.Addr), raft.ServerID(node.ID), node.Term)
 		reply = &raft.InstallSnapshotResponse{}
 	case *raft.RequestVoteRequest:
 		reply = &raft.RequestVoteResponse{}
@@ -182,8 +182,8 @@ func (p *pause) leaderWithID(timeout time.Duration) (raft.ServerAddress, raft.Se
 // established again: another may have been elected, and raft has not checked its lease yet.
 func (r *Replica) onDiskStall(stalled bool) {
 	if stalled {
-		if m := r.raft.Load(); m != nil {
-			r.clearLeaderTerm(m)
+		if node := r.raft.Load(); node != nil {
+			r.clearLeaderTerm(node)
 		}
 		r.stream.Disconnect()
 	} else {

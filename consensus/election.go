@@ -12,26 +12,26 @@ import (
 //
 // Raft alone checks at random times and notices after one to three timeouts. Followers are staggered by rank, so that
 // they do not split the vote.
-func (r *Replica) checkLeaderTimeout(m *raft.Raft) time.Duration {
-	_, leader := m.LeaderWithID()
+func (r *Replica) checkLeaderTimeout(node *raft.Raft) time.Duration {
+	_, leader := node.LeaderWithID()
 	limit := r.cfg.HeartbeatTimeout
-	if m.State() == raft.Leader {
+	if node.State() == raft.Leader {
 		return time.Minute // losing leadership resets the timer
 	}
 	turn := electionRank(r.cfg.ID, string(leader), r.Servers())
-	if turn < 0 || m.State() != raft.Follower {
+	if turn < 0 || node.State() != raft.Follower {
 		return limit
 	}
 	limit += time.Duration(turn) * r.cfg.HeartbeatTimeout / 5
-	last := m.LastContact()
+	last := node.LastContact()
 	if last.Before(r.raftStarted) {
 		last = r.raftStarted
 	}
 	if silent := time.Since(last); silent < limit {
 		return limit - silent
 	}
-	if err := r.forceTimeoutCheck(m); err != nil {
-		r.log.Warn("election not hastened", "error", err)
+	if err := r.forceTimeoutCheck(node); err != nil {
+		r.log.Warn("cannot start the election early", "error", err)
 	}
 	return limit
 }
@@ -60,13 +60,13 @@ const timeoutBump = time.Millisecond
 
 // forceTimeoutCheck makes raft check its last leader contact now. Raft does that whenever its heartbeat timeout is
 // lowered.
-func (r *Replica) forceTimeoutCheck(m *raft.Raft) error {
-	return errors.Join(r.setTimeouts(m, r.cfg.HeartbeatTimeout+timeoutBump), r.setTimeouts(m, r.cfg.HeartbeatTimeout))
+func (r *Replica) forceTimeoutCheck(node *raft.Raft) error {
+	return errors.Join(r.setTimeouts(node, r.cfg.HeartbeatTimeout+timeoutBump), r.setTimeouts(node, r.cfg.HeartbeatTimeout))
 }
 
 // electImmediately skips the wait for a leader that cannot exist. That applies to the only voter, and to the first
 // voter by ID of a cluster that was just bootstrapped.
-func (r *Replica) electImmediately(m *raft.Raft) error {
+func (r *Replica) electImmediately(node *raft.Raft) error {
 	servers := r.Servers()
 	voters := 0
 	for _, s := range servers {
@@ -74,10 +74,10 @@ func (r *Replica) electImmediately(m *raft.Raft) error {
 			voters++
 		}
 	}
-	if electionRank(r.cfg.ID, "", servers) != 0 || voters > 1 && m.LastIndex() != 1 {
+	if electionRank(r.cfg.ID, "", servers) != 0 || voters > 1 && node.LastIndex() != 1 {
 		return nil
 	}
-	return r.forceTimeoutCheck(m)
+	return r.forceTimeoutCheck(node)
 }
 
 const (
@@ -111,22 +111,22 @@ func (r *Replica) recordVoteTime(took time.Duration) {
 
 // updateElectionTimeout sets raft's timeout for the next election round.
 func (r *Replica) updateElectionTimeout() {
-	if m := r.raft.Load(); m != nil {
-		if err := r.setTimeouts(m, r.cfg.HeartbeatTimeout); err != nil {
+	if node := r.raft.Load(); node != nil {
+		if err := r.setTimeouts(node, r.cfg.HeartbeatTimeout); err != nil {
 			r.log.Warn("cannot change the election timeout", "error", err)
 		}
 	}
 }
 
-func (r *Replica) setTimeouts(m *raft.Raft, heartbeat time.Duration) error {
-	rc := m.ReloadableConfig()
+func (r *Replica) setTimeouts(node *raft.Raft, heartbeat time.Duration) error {
+	rc := node.ReloadableConfig()
 	rc.HeartbeatTimeout, rc.ElectionTimeout = heartbeat, r.electionTimeout()
-	return m.ReloadConfig(rc)
+	return node.ReloadConfig(rc)
 }
 
 // checkDiskSpeed adjusts the election timeout to recent writes, and warns if the disk is slow.
-func (r *Replica) checkDiskSpeed(m *raft.Raft) {
-	if leader, _ := m.LeaderWithID(); leader != "" {
+func (r *Replica) checkDiskSpeed(node *raft.Raft) {
+	if leader, _ := node.LeaderWithID(); leader != "" {
 		r.voteTime.Store(0)
 	}
 	r.updateElectionTimeout()

@@ -44,21 +44,21 @@ func (r *Replica) observeAppendEntries(req *raft.AppendEntriesRequest) {
 
 // checkReady marks a follower as ready once it has applied the first commit index that it got from a leader. Its own
 // commit index is no measure, because that advances batch by batch while it catches up.
-func (r *Replica) checkReady(m *raft.Raft) {
+func (r *Replica) checkReady(node *raft.Raft) {
 	goal := r.readyIndex.Load()
-	if goal == 0 || r.ready.Load() || max(r.commitIndex(m), m.AppliedIndex()) < goal {
+	if goal == 0 || r.ready.Load() || max(r.commitIndex(node), node.AppliedIndex()) < goal {
 		return
 	}
 	target, err := r.lastFSMIndex(goal)
 	if err != nil {
-		r.log.Warn("cannot tell whether the state is complete", "index", goal, "error", err)
+		r.log.Warn("cannot check whether this server has caught up", "index", goal, "error", err)
 		return
 	}
 	if r.state.Applied() >= target {
 		r.markAppliedThrough(goal)
 		r.freshness.advance(goal)
 		r.ready.Store(true)
-		r.log.Info("state is complete up to what was committed at the start", "index", goal)
+		r.log.Info("caught up with the leader's commit index", "index", goal)
 	}
 }
 
@@ -161,7 +161,7 @@ func (c *freshnessTracker) age() time.Duration {
 
 // Age returns how long ago the state was last known to be current, across restarts. It is 0 on the leader.
 func (r *Replica) Age() time.Duration {
-	if m := r.raft.Load(); m != nil && r.isEstablishedLeader(m) {
+	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return 0
 	}
 	r.freshness.advance(r.appliedThrough())
@@ -171,7 +171,7 @@ func (r *Replica) Age() time.Duration {
 // currentAt returns the wall-clock time at which the state was last known to be current, or zero. A leader subtracts a
 // heartbeat timeout, because it can have been partitioned and replaced for that long without noticing.
 func (r *Replica) currentAt() time.Time {
-	if m := r.raft.Load(); m != nil && r.isEstablishedLeader(m) {
+	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return time.Now().Round(0).Add(-r.cfg.HeartbeatTimeout)
 	}
 	r.freshness.advance(r.appliedThrough())
@@ -187,9 +187,9 @@ const resolveDelay = 20 * time.Millisecond
 
 // resolvePendingCommit marks the state as current if the only committed entries that it lacks are no-ops and barriers,
 // which raft never passes to the FSM.
-func (r *Replica) resolvePendingCommit(m *raft.Raft) {
+func (r *Replica) resolvePendingCommit(node *raft.Raft) {
 	commit, said := r.freshness.pending()
-	if commit == 0 || time.Since(said) < resolveDelay || max(r.commitIndex(m), m.AppliedIndex()) < commit {
+	if commit == 0 || time.Since(said) < resolveDelay || max(r.commitIndex(node), node.AppliedIndex()) < commit {
 		return
 	}
 	if last, err := r.lastFSMIndex(commit); err == nil && r.state.Applied() >= last {
@@ -200,9 +200,9 @@ func (r *Replica) resolvePendingCommit(m *raft.Raft) {
 
 // clearLeaderTerm ends this replica's established leadership. Its state was current until its last contact with a
 // quorum.
-func (r *Replica) clearLeaderTerm(m *raft.Raft) {
+func (r *Replica) clearLeaderTerm(node *raft.Raft) {
 	if term := r.leaderTerm.Swap(0); term > 0 {
-		r.freshness.markCurrent(r.quorumContact(m, term))
+		r.freshness.markCurrent(r.quorumContact(node, term))
 	}
 }
 

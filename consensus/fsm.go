@@ -150,7 +150,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // errAhead refuses a snapshot while the state is ahead of raft after a restart. Raft would label the snapshot with its
 // own lower index, and a server that installed it would apply some entries twice.
-var errAhead = errors.New("raft is still going through entries that were applied at the start")
+var errAhead = errors.New("raft has not caught up with the entries replayed at startup")
 
 // fsmSnapshot is an immutable view of the state that raft writes to disk.
 type fsmSnapshot struct{ view *state.Snapshot }

@@ -17,8 +17,8 @@ import (
 // can be asked for its vote earlier.
 const keyHistory = "muster/history"
 
-func loadHistory(s *logstore.Backend) (*catalog.History, error) {
-	text, err := s.Value(keyHistory)
+func loadHistory(b *logstore.Backend) (*catalog.History, error) {
+	text, err := b.Value(keyHistory)
 	if err != nil || text == "" {
 		return &catalog.History{}, err
 	}
@@ -44,7 +44,7 @@ func (r *Replica) saveHistory() {
 		err = r.store.SetValue("write history", keyHistory, text)
 	}
 	if err != nil {
-		r.log.Error("history not kept", "error", err) // the store has already stopped or paused the replica
+		r.log.Error("cannot save the history", "error", err) // the store has already stopped or paused the replica
 		return
 	}
 	r.history.Store(&now)
@@ -71,7 +71,7 @@ func (r *Replica) recordConflict(peer string, conflict *HistoryConflict) {
 	case conflict != nil && was.Reason != conflict.Reason:
 		r.log.Error("server has another history: no votes and no log entries are exchanged with it", "id", peer, "reason", conflict.Reason, "remedy", ConflictRemedy)
 	case conflict == nil && was.Reason != "":
-		r.log.Info("server shares the history of this one again", "id", peer)
+		r.log.Info("server has the same history as this one again", "id", peer)
 	}
 }
 
@@ -142,7 +142,7 @@ func (h handshaker) CheckLegacyPeer() error {
 	if h.history.Load().Level == 0 {
 		return nil
 	}
-	return fmt.Errorf("a server of an older version, which does not tell its history")
+	return fmt.Errorf("the peer runs an older release that does not send its history")
 }
 
 // quarantineError is the failure of a replica whose data has diverged from the cluster's.
@@ -207,18 +207,18 @@ func (r *Replica) handshake() raftnet.Handshake {
 	if h := r.history.Load(); h != nil {
 		c.History = *h
 	}
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return c
 	}
-	c.Last, c.Commit, c.Term = m.LastIndex(), r.knownCommitIndex(m), m.CurrentTerm()
-	c.CommitTerm, c.Leader, c.Leads = r.termAt(c.Commit), r.Leader() != "", m.State() == raft.Leader
+	c.Last, c.Commit, c.Term = node.LastIndex(), r.knownCommitIndex(node), node.CurrentTerm()
+	c.CommitTerm, c.Leader, c.Leads = r.termAt(c.Commit), r.Leader() != "", node.State() == raft.Leader
 	return c
 }
 
 // knownCommitIndex returns the highest index known to be committed. After a restart, the state can be ahead of raft.
-func (r *Replica) knownCommitIndex(m *raft.Raft) uint64 {
-	return max(r.commitIndex(m), r.state.Applied())
+func (r *Replica) knownCommitIndex(node *raft.Raft) uint64 {
+	return max(r.commitIndex(node), r.state.Applied())
 }
 
 // termAt returns the term of a log entry, or of the snapshot that covers it. It returns 0 if there is neither.
@@ -234,7 +234,7 @@ func (r *Replica) termAt(index uint64) uint64 {
 }
 
 // lastEntry returns the position of the last entry in this server's log.
-func (r *Replica) lastEntry(m *raft.Raft) logstore.Position {
-	index := m.LastIndex()
+func (r *Replica) lastEntry(node *raft.Raft) logstore.Position {
+	index := node.LastIndex()
 	return logstore.Position{Index: index, Term: r.termAt(index)}
 }

@@ -14,13 +14,13 @@ import (
 const statusInterval = time.Second
 
 // run supervises raft until Close or a failure. It pauses raft whenever the disk is full.
-func (r *Replica) run(m *raft.Raft) {
-	for m != nil {
-		r.monitor(m)
+func (r *Replica) run(node *raft.Raft) {
+	for node != nil {
+		r.monitor(node)
 		if r.paused() == nil {
 			break
 		}
-		m = r.waitForSpace(m)
+		node = r.waitForSpace(node)
 	}
 	if r.Err() != nil {
 		r.halt()
@@ -30,70 +30,70 @@ func (r *Replica) run(m *raft.Raft) {
 }
 
 // monitor handles the events of one raft instance until Close, a failure or a pause.
-func (r *Replica) monitor(m *raft.Raft) {
+func (r *Replica) monitor(node *raft.Raft) {
 	tick := time.NewTicker(statusInterval)
 	defer tick.Stop()
 	r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
 	defer r.leaderTimer.Stop()
 	for {
 		select {
-		case leading := <-m.LeaderCh():
+		case leading := <-node.LeaderCh():
 			r.leaderTimer.Reset(r.cfg.HeartbeatTimeout)
 			// The channel keeps only the latest value, so a quick loss and gain shows as true twice. syncLeadership
 			// compares terms to see that a new barrier is needed.
 			if !leading {
-				r.clearLeaderTerm(m)
+				r.clearLeaderTerm(node)
 			}
-			r.syncLeadership(m)
+			r.syncLeadership(node)
 		case <-r.leaderChanges:
 			r.cfg.Metrics.LeaderChanged()
 		case <-r.stallChanged:
 			if r.paused() != nil {
 				return
 			}
-			r.syncLeadership(m)
+			r.syncLeadership(node)
 		case <-r.progress:
-			r.checkReady(m)
-			r.resolvePendingCommit(m)
+			r.checkReady(node)
+			r.resolvePendingCommit(node)
 			continue
 		case <-r.leaderTimer.C:
-			r.leaderTimer.Reset(r.checkLeaderTimeout(m))
+			r.leaderTimer.Reset(r.checkLeaderTimeout(node))
 			continue
 		case <-tick.C:
-			r.leaderTimer.Reset(r.checkLeaderTimeout(m)) // the election rank may have changed
-			r.checkDiskSpeed(m)
-			r.clearLostIndex(m)
-			r.checkReady(m)
-			r.syncLeadership(m)
+			r.leaderTimer.Reset(r.checkLeaderTimeout(node)) // the election rank may have changed
+			r.checkDiskSpeed(node)
+			r.clearLostIndex(node)
+			r.checkReady(node)
+			r.syncLeadership(node)
 		case <-r.failed:
 			return
 		case <-r.stop:
 			return
 		}
-		r.updateMetrics(m)
+		r.updateMetrics(node)
 	}
 }
 
 // syncLeadership establishes leadership if raft has elected this replica, and publishes the result.
-func (r *Replica) syncLeadership(m *raft.Raft) {
-	fresh := m.State() == raft.Leader && !r.isEstablishedLeader(m) && r.establish(m)
+func (r *Replica) syncLeadership(node *raft.Raft) {
+	fresh := node.State() == raft.Leader && !r.isEstablishedLeader(node) && r.establish(node)
 	r.refreshLeaderStatus()
-	r.publishLeadership(r.isEstablishedLeader(m))
+	r.publishLeadership(r.isEstablishedLeader(node))
 	if fresh {
-		r.updateOwnAddress(m)
+		r.updateOwnAddress(node)
 	}
 }
 
 // establish commits a barrier, so that all entries of earlier terms are applied before this replica acts as leader. If
 // it fails, the next event or tick retries.
-func (r *Replica) establish(m *raft.Raft) bool {
-	term, stalls := m.CurrentTerm(), r.watchdog.Stalls()
-	if err := r.call(context.Background(), func(m *raft.Raft) error { return m.Barrier(0).Error() }); err != nil {
+func (r *Replica) establish(node *raft.Raft) bool {
+	term, stalls := node.CurrentTerm(), r.watchdog.Stalls()
+	if err := r.call(context.Background(), func(node *raft.Raft) error { return node.Barrier(0).Error() }); err != nil {
 		r.log.Debug("leadership not established", "term", term, "error", err)
 		return false
 	}
 	// Raft answers barriers even if the FSM has halted.
-	if r.Err() != nil || m.State() != raft.Leader || m.CurrentTerm() != term {
+	if r.Err() != nil || node.State() != raft.Leader || node.CurrentTerm() != term {
 		return false
 	}
 	r.leaderTerm.Store(term)
@@ -107,13 +107,13 @@ func (r *Replica) establish(m *raft.Raft) bool {
 
 // updateOwnAddress updates this server's address in the raft configuration if it has changed. In a single-server
 // cluster, nobody else can.
-func (r *Replica) updateOwnAddress(m *raft.Raft) {
-	for _, s := range m.GetConfiguration().Configuration().Servers {
+func (r *Replica) updateOwnAddress(node *raft.Raft) {
+	for _, s := range node.GetConfiguration().Configuration().Servers {
 		if s.ID != raft.ServerID(r.cfg.ID) || s.Address == raft.ServerAddress(r.cfg.Address) {
 			continue
 		}
-		err := r.call(context.Background(), func(m *raft.Raft) error {
-			return m.AddVoter(s.ID, raft.ServerAddress(r.cfg.Address), 0, 0).Error()
+		err := r.call(context.Background(), func(node *raft.Raft) error {
+			return node.AddVoter(s.ID, raft.ServerAddress(r.cfg.Address), 0, 0).Error()
 		})
 		if err != nil {
 			r.log.Warn("own address not updated in the raft configuration", "old", s.Address, "new", r.cfg.Address, "error", err)
@@ -123,19 +123,19 @@ func (r *Replica) updateOwnAddress(m *raft.Raft) {
 
 // isEstablishedLeader reports whether this replica is the leader of the current term, has applied all earlier terms, is
 // not transferring leadership, and has a working disk.
-func (r *Replica) isEstablishedLeader(m *raft.Raft) bool {
-	return m.State() == raft.Leader && r.leaderTerm.Load() == m.CurrentTerm() && r.transfers.Load() == 0 &&
+func (r *Replica) isEstablishedLeader(node *raft.Raft) bool {
+	return node.State() == raft.Leader && r.leaderTerm.Load() == node.CurrentTerm() && r.transfers.Load() == 0 &&
 		!r.watchdog.Stalled() && r.Err() == nil
 }
 
 // replicatesTo reports whether this replica is raft's leader in term and follower is in its configuration. Raft can
 // call it before Start has stored the raft instance.
 func (r *Replica) replicatesTo(term uint64, follower raft.ServerID) bool {
-	m := r.raft.Load()
-	if m == nil || m.State() != raft.Leader || m.CurrentTerm() != term {
+	node := r.raft.Load()
+	if node == nil || node.State() != raft.Leader || node.CurrentTerm() != term {
 		return false
 	}
-	for _, s := range m.GetConfiguration().Configuration().Servers {
+	for _, s := range node.GetConfiguration().Configuration().Servers {
 		if s.ID == follower {
 			return true
 		}
@@ -169,8 +169,8 @@ func (r *Replica) Leading() <-chan bool { return r.leading }
 
 // IsLeader reports whether this replica is the leader and serves default reads.
 func (r *Replica) IsLeader() bool {
-	m := r.raft.Load()
-	return m != nil && r.isEstablishedLeader(m)
+	node := r.raft.Load()
+	return node != nil && r.isEstablishedLeader(node)
 }
 
 // leaderNotifier holds the current leader status and signals changes. refresh reads the status under the lock, so
@@ -204,8 +204,8 @@ func (n *leaderNotifier) watch() (leaderStatus, <-chan struct{}) {
 // refreshLeaderStatus publishes the current leader status. It may be called from raft's goroutines.
 func (r *Replica) refreshLeaderStatus() {
 	r.leaderStatus.refresh(func() leaderStatus {
-		m := r.raft.Load()
-		return leaderStatus{leader: r.Leader(), established: m != nil && r.isEstablishedLeader(m)}
+		node := r.raft.Load()
+		return leaderStatus{leader: r.Leader(), established: node != nil && r.isEstablishedLeader(node)}
 	})
 }
 

@@ -25,26 +25,26 @@ func (r *Replica) Leader() string {
 }
 
 func (r *Replica) leaderWithID() (raft.ServerAddress, raft.ServerID) {
-	m := r.raft.Load()
-	if m == nil || r.Err() != nil {
+	node := r.raft.Load()
+	if node == nil || r.Err() != nil {
 		return "", ""
 	}
 	if p := r.paused(); p != nil {
 		return p.leaderWithID(3 * r.cfg.HeartbeatTimeout)
 	}
-	if r.watchdog.Stalled() && m.State() == raft.Leader {
+	if r.watchdog.Stalled() && node.State() == raft.Leader {
 		return "", "" // disconnected, so it cannot know who took over
 	}
-	return m.LeaderWithID()
+	return node.LeaderWithID()
 }
 
 // Peers returns the host:port of every server in the raft configuration, including non-voters and this one.
 func (r *Replica) Peers() []string {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return nil
 	}
-	servers := m.GetConfiguration().Configuration().Servers
+	servers := node.GetConfiguration().Configuration().Servers
 	peers := make([]string, len(servers)) // called for every write
 	for i, s := range servers {
 		peers[i] = string(s.Address)
@@ -55,13 +55,13 @@ func (r *Replica) Peers() []string {
 // Servers returns the newest raft configuration that this replica knows, which may be uncommitted. It is empty before
 // Start and before the replica joins a cluster.
 func (r *Replica) Servers() []Server {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return nil
 	}
 	_, leader := r.leaderWithID()
 	var servers []Server
-	for _, s := range m.GetConfiguration().Configuration().Servers {
+	for _, s := range node.GetConfiguration().Configuration().Servers {
 		servers = append(servers, Server{
 			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader,
 		})
@@ -96,11 +96,11 @@ func (r *Replica) AddServer(ctx context.Context, s Server) error {
 			return catalog.Errorf(catalog.Conflict, "address %s belongs to server %s: remove that one first", s.Address, known.ID)
 		}
 	}
-	return r.reconfigure(ctx, func(m *raft.Raft, wait time.Duration) raft.IndexFuture {
+	return r.reconfigure(ctx, func(node *raft.Raft, wait time.Duration) raft.IndexFuture {
 		if s.Voter {
-			return m.AddVoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0, wait)
+			return node.AddVoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0, wait)
 		}
-		return m.AddNonvoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0, wait)
+		return node.AddNonvoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0, wait)
 	})
 }
 
@@ -124,8 +124,8 @@ func (r *Replica) RemoveServer(ctx context.Context, id string) error {
 	case others == 0:
 		return catalog.Errorf(catalog.Conflict, "server %s is the last one that has a vote", id)
 	}
-	return r.reconfigure(ctx, func(m *raft.Raft, wait time.Duration) raft.IndexFuture {
-		return m.RemoveServer(raft.ServerID(id), 0, wait)
+	return r.reconfigure(ctx, func(node *raft.Raft, wait time.Duration) raft.IndexFuture {
+		return node.RemoveServer(raft.ServerID(id), 0, wait)
 	})
 }
 
@@ -151,15 +151,15 @@ func (r *Replica) DemoteServer(ctx context.Context, id string) error {
 	case others == 0:
 		return catalog.Errorf(catalog.Conflict, "server %s is the last one that has a vote", id)
 	}
-	return r.reconfigure(ctx, func(m *raft.Raft, wait time.Duration) raft.IndexFuture {
-		return m.DemoteVoter(raft.ServerID(id), 0, wait)
+	return r.reconfigure(ctx, func(node *raft.Raft, wait time.Duration) raft.IndexFuture {
+		return node.DemoteVoter(raft.ServerID(id), 0, wait)
 	})
 }
 
 // reconfigure makes one configuration change and waits until it is committed.
 func (r *Replica) reconfigure(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
 	wait := enqueueTimeout(ctx)
-	if err := r.write(ctx, func(m *raft.Raft) error { return change(m, wait).Error() }); err != nil {
+	if err := r.write(ctx, func(node *raft.Raft) error { return change(node, wait).Error() }); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "change of the raft configuration: %w", err)
 	}
 	return nil

@@ -21,16 +21,16 @@ func TestMembershipErrors(t *testing.T) {
 		text string
 	}{
 		{"add on a follower", func() error { return f.AddServer(within(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "the leader is " + l.cfg.Address},
-		{"remove on a follower", func() error { return f.RemoveServer(within(t), l.cfg.ID) }, catalog.Unavailable, "does not lead"},
-		{"hand over on a follower", func() error { return f.TransferLeadership(within(t), "") }, catalog.Unavailable, "does not lead"},
-		{"restore on a follower", func() error { return f.Restore(within(t), strings.NewReader("")) }, catalog.Unavailable, "does not lead"},
-		{"read index on a follower", func() error { _, err := f.ReadIndex(within(t), catalog.Default); return err }, catalog.Unavailable, "does not lead"},
+		{"remove on a follower", func() error { return f.RemoveServer(within(t), l.cfg.ID) }, catalog.Unavailable, "is not the leader"},
+		{"hand over on a follower", func() error { return f.TransferLeadership(within(t), "") }, catalog.Unavailable, "is not the leader"},
+		{"restore on a follower", func() error { return f.Restore(within(t), strings.NewReader("")) }, catalog.Unavailable, "is not the leader"},
+		{"read index on a follower", func() error { _, err := f.ReadIndex(within(t), catalog.Default); return err }, catalog.Unavailable, "is not the leader"},
 		{"add without an id", func() error { return l.AddServer(within(t), Server{Address: "h:1"}) }, catalog.Invalid, "id is missing"},
 		{"add without a port", func() error { return l.AddServer(within(t), Server{ID: "x", Address: "h"}) }, catalog.Invalid, "not host:port"},
 		{"add at another's address", func() error { return l.AddServer(within(t), Server{ID: "x", Address: f.cfg.Address}) }, catalog.Conflict, "belongs to server " + f.cfg.ID},
 		{"remove a stranger", func() error { return l.RemoveServer(within(t), "x") }, catalog.NotFound, "no server x"},
 		{"hand over to a stranger", func() error { return l.TransferLeadership(within(t), "x") }, catalog.NotFound, "no server x"},
-		{"hand over to itself", func() error { return l.TransferLeadership(within(t), l.cfg.ID) }, catalog.Conflict, "leads already"},
+		{"hand over to itself", func() error { return l.TransferLeadership(within(t), l.cfg.ID) }, catalog.Conflict, "is already the leader"},
 		{"restore rubbish", func() error { return l.Restore(within(t), strings.NewReader("rubbish")) }, catalog.Invalid, "header"},
 		{"expired", func() error { return l.AddServer(expired(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "deadline"},
 	} {

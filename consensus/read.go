@@ -95,12 +95,12 @@ func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
 // staleFreshness describes how old the result of a stale read can be.
 func (r *Replica) staleFreshness() catalog.Freshness {
 	f := catalog.Freshness{KnownLeader: r.Leader() != "", LastContact: r.Age()}
-	m := r.raft.Load()
-	if m == nil || !r.isEstablishedLeader(m) {
+	node := r.raft.Load()
+	if node == nil || !r.isEstablishedLeader(node) {
 		return f
 	}
 	// Once the lease has expired, another leader may have been elected and accepted writes.
-	if silent := time.Since(r.quorumContact(m, r.leaderTerm.Load())); silent > r.cfg.lease() {
+	if silent := time.Since(r.quorumContact(node, r.leaderTerm.Load())); silent > r.cfg.lease() {
 		f.LastContact = silent
 	}
 	return f
@@ -126,22 +126,22 @@ func (r *Replica) ReadIndex(ctx context.Context, mode catalog.Consistency) (uint
 // confirmedCommitIndex confirms leadership as the mode requires. It returns an index that covers every write
 // acknowledged before the call.
 func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consistency) (uint64, error) {
-	began := time.Now()
+	start := time.Now()
 	if err := r.awaitLeadership(ctx); err != nil {
 		return 0, err
 	}
-	m := r.raft.Load()
-	index, term := r.commitIndex(m), r.leaderTerm.Load()
-	since := began
+	node := r.raft.Load()
+	index, term := r.commitIndex(node), r.leaderTerm.Load()
+	since := start
 	if mode == catalog.Default && r.leaseVoidTerm.Load() != term {
-		since = began.Add(-r.cfg.lease())
+		since = start.Add(-r.cfg.lease())
 	}
 	// Loop, because VerifyLeader also counts responses to messages sent before the call.
-	for !r.quorumRespondedSince(m, term, since) {
+	for !r.quorumRespondedSince(node, term, since) {
 		if r.leaderTerm.Load() != term {
 			return 0, r.notLeaderError()
 		}
-		if err := r.call(ctx, func(m *raft.Raft) error { return m.VerifyLeader().Error() }); err != nil {
+		if err := r.call(ctx, func(node *raft.Raft) error { return node.VerifyLeader().Error() }); err != nil {
 			return 0, fmt.Errorf("leadership not confirmed: %w", err)
 		}
 	}
@@ -150,15 +150,15 @@ func (r *Replica) confirmedCommitIndex(ctx context.Context, mode catalog.Consist
 
 // quorumRespondedSince reports whether a quorum has answered messages that this replica sent in term, at or after
 // since.
-func (r *Replica) quorumRespondedSince(m *raft.Raft, term uint64, since time.Time) bool {
-	return !r.quorumContact(m, term).Before(since)
+func (r *Replica) quorumRespondedSince(node *raft.Raft, term uint64, since time.Time) bool {
+	return !r.quorumContact(node, term).Before(since)
 }
 
 // quorumContact returns the latest send time for which a quorum has responded in term. For the only voter it is now.
-func (r *Replica) quorumContact(m *raft.Raft, term uint64) time.Time {
+func (r *Replica) quorumContact(node *raft.Raft, term uint64) time.Time {
 	now := time.Now()
 	var sent []time.Time
-	for _, s := range m.GetConfiguration().Configuration().Servers {
+	for _, s := range node.GetConfiguration().Configuration().Servers {
 		switch {
 		case s.Suffrage != raft.Voter:
 		case s.ID == raft.ServerID(r.cfg.ID):
@@ -183,20 +183,20 @@ func (r *Replica) awaitLeadership(ctx context.Context) error {
 	if err := r.fenceErr(); err != nil {
 		return err
 	}
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return errNotStarted
 	}
 	for {
 		_, changed := r.leaderStatus.watch()
-		if r.isEstablishedLeader(m) {
+		if r.isEstablishedLeader(node) {
 			return nil
 		}
 		if err := r.checkHealthy(); err != nil {
 			return err
 		}
 		switch {
-		case m.State() != raft.Leader || r.transfers.Load() > 0:
+		case node.State() != raft.Leader || r.transfers.Load() > 0:
 			return r.notLeaderError()
 		}
 		select {
@@ -214,7 +214,7 @@ func (r *Replica) awaitLeadership(ctx context.Context) error {
 // notLeaderError returns the error for a call that needs the leader.
 func (r *Replica) notLeaderError() error {
 	if leader := r.Leader(); leader != "" && leader != r.cfg.Address {
-		return fmt.Errorf("this server does not lead, the leader is %s", leader)
+		return fmt.Errorf("this server is not the leader; the leader is %s", leader)
 	}
 	return errors.New("no leader")
 }

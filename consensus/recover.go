@@ -53,7 +53,7 @@ func recoverCluster(cfg Config, s *logstore.Backend) error {
 	}
 	done := path + ".done"
 	if err := errors.Join(os.Rename(path, done), syncDir(cfg.Dir)); err != nil {
-		return fmt.Errorf("recovery done, but its order still stands: %w", err)
+		return fmt.Errorf("recovery done, but peers.json was not renamed and would be applied again: %w", err)
 	}
 	cfg.Logger.Warn("recovery done: the raft configuration is the one of peers.json", "kept_as", done)
 	return nil
@@ -191,7 +191,7 @@ func parsePeers(data []byte) ([]Server, error) {
 	at := dec.InputOffset()
 	if err == nil {
 		if _, more := dec.Token(); !errors.Is(more, io.EOF) {
-			at, err = dec.InputOffset(), errors.New("something follows the list")
+			at, err = dec.InputOffset(), errors.New("unexpected data after the list")
 		}
 	}
 	if err != nil {

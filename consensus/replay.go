@@ -18,7 +18,7 @@ import (
 // Raft's RestoreCommittedLogs is unusable in version 1.8.0: it ignores raft configurations in the restored entries, and
 // hangs if there are more than 8192 entries.
 func (r *Replica) replayCommitted(machine *fsm) {
-	began, known, current := time.Now(), r.store.LoadCommitted(), snapshotTime(r.store.Backend().NewestSnapshot().ID)
+	start, known, current := time.Now(), r.store.LoadCommitted(), snapshotTime(r.store.Backend().NewestSnapshot().ID)
 	last, err := machine.replay(r.store.Backend().Log, known.Position)
 	if last != nil {
 		current = last.AppendedAt
@@ -33,7 +33,7 @@ func (r *Replica) replayCommitted(machine *fsm) {
 	r.saveHistory()
 	if machine.trackApplied(r.saveApplied, known.Index == 0 || err != nil) || last != nil {
 		r.replayed.Store(true)
-		r.log.Info("state loaded from disk", "index", r.state.Applied(), "age", r.Age().Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
+		r.log.Info("state loaded from disk", "index", r.state.Applied(), "age", r.Age().Round(time.Millisecond), "took", time.Since(start).Round(time.Millisecond))
 	}
 }
 

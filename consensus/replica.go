@@ -80,7 +80,7 @@ type Replica struct {
 	inflight  *sync.WaitGroup // unanswered calls to the current raft instance
 	stop      chan struct{}   // closed by Close
 	loops     sync.WaitGroup
-	haltOnce  sync.Once
+	halting   atomic.Bool
 	halted    chan struct{} // closed when raft has stopped for good
 	closeOnce sync.Once
 	closeErr  error
@@ -185,7 +185,7 @@ func (r *Replica) Start() error {
 		ClampCommit:     r.store.ClampCommit,
 	})
 	r.leaderTimer = time.NewTimer(r.cfg.HeartbeatTimeout)
-	m, err := r.launch()
+	node, err := r.launch()
 	close(r.launched)
 	if err != nil {
 		r.transport.Close()
@@ -193,15 +193,15 @@ func (r *Replica) Start() error {
 	}
 	r.ageLoopDone = make(chan struct{})
 	go r.saveAgeLoop()
-	r.loops.Go(func() { r.run(m) })
+	r.loops.Go(func() { r.run(node) })
 	r.loops.Go(r.snapshotLoop)
-	r.loops.Go(func() { r.queryVoters(m) })
-	return r.electImmediately(m)
+	r.loops.Go(func() { r.queryVoters(node) })
+	return r.electImmediately(node)
 }
 
 // launch starts a raft instance and lets calls through to it.
 func (r *Replica) launch() (*raft.Raft, error) {
-	m, err := r.startRaft()
+	node, err := r.startRaft()
 	if err != nil {
 		return nil, err
 	}
@@ -209,14 +209,14 @@ func (r *Replica) launch() (*raft.Raft, error) {
 	closing := r.closing
 	if !closing {
 		r.inflight = &sync.WaitGroup{}
-		r.raft.Store(m)
+		r.raft.Store(node)
 	}
 	r.calls.Unlock()
 	if closing { // halt has missed this instance
-		m.Shutdown().Error()
+		node.Shutdown().Error()
 		return nil, errClosing
 	}
-	m.RegisterObserver(raft.NewObserver(r.leaderChanges, false, func(o *raft.Observation) bool {
+	node.RegisterObserver(raft.NewObserver(r.leaderChanges, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
 		if ok {
 			r.refreshLeaderStatus()
@@ -224,11 +224,11 @@ func (r *Replica) launch() (*raft.Raft, error) {
 		return ok && l.LeaderID != ""
 	}))
 	r.refreshLeaderStatus()
-	return m, nil
+	return node, nil
 }
 
 // startRaft creates a raft instance. It turns raft's panic on unloadable state into an error.
-func (r *Replica) startRaft() (m *raft.Raft, err error) {
+func (r *Replica) startRaft() (node *raft.Raft, err error) {
 	machine := r.newFSM()
 	r.fsm.Store(machine)
 	defer func() {
@@ -242,7 +242,7 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 		}
 	}()
 	transport := r.transport.Borrow(r.store.MarkRaftRunning)
-	m, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.store, r.store, r.store.Backend().Snapshots, transport)
+	node, err = raft.NewRaft(r.cfg.raftConfig(r.raftLog.Named("raft")), machine, r.store, r.store, r.store.Backend().Snapshots, transport)
 	switch {
 	case err != nil && machine.snapshotErr != nil:
 		return nil, fmt.Errorf("raft state of %s %w", r.cfg.Dir, machine.snapshotErr)
@@ -250,7 +250,7 @@ func (r *Replica) startRaft() (m *raft.Raft, err error) {
 		return nil, fmt.Errorf("raft state of %s: %w", r.cfg.Dir, err)
 	}
 	r.replayCommitted(machine)
-	return m, nil
+	return node, nil
 }
 
 func (r *Replica) newFSM() *fsm {
@@ -285,23 +285,25 @@ const (
 
 // halt stops raft permanently and waits until it has stopped. It is idempotent.
 func (r *Replica) halt() {
-	r.haltOnce.Do(func() {
-		r.calls.Lock()
-		r.closing = true
-		r.calls.Unlock()
-		if m := r.raft.Load(); m != nil {
-			r.stopRaft(m)
-			r.transport.Close() // always nil
-			r.transport.CloseStreams()
-		}
-		close(r.halted)
-		r.refreshLeaderStatus()
-	})
+	if r.halting.Swap(true) {
+		<-r.halted
+		return
+	}
+	r.calls.Lock()
+	r.closing = true
+	r.calls.Unlock()
+	if node := r.raft.Load(); node != nil {
+		r.stopRaft(node)
+		r.transport.Close() // always nil
+		r.transport.CloseStreams()
+	}
+	close(r.halted)
+	r.refreshLeaderStatus()
 }
 
 // stopRaft shuts down one raft instance. New calls must already be refused. It drains calls in flight first, because
 // raft never answers some of the calls that are pending at shutdown.
-func (r *Replica) stopRaft(m *raft.Raft) {
+func (r *Replica) stopRaft(node *raft.Raft) {
 	r.calls.Lock()
 	inflight := r.inflight
 	r.calls.Unlock()
@@ -317,7 +319,7 @@ func (r *Replica) stopRaft(m *raft.Raft) {
 		r.log.Warn("raft did not answer in time, stopping without it", "waited", timeout)
 	}
 	disconnect := time.AfterFunc(shutdownGrace, r.stream.Disconnect) // an unresponsive peer must not delay shutdown
-	m.Shutdown().Error()                                             // blocks until raft has stopped; always nil
+	node.Shutdown().Error()                                          // blocks until raft has stopped; always nil
 	disconnect.Stop()
 	_ = r.store.Flush() // the store has already reported any error
 }

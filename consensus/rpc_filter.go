@@ -29,21 +29,21 @@ func (f rpcFilter) AdmitVoteRequest(rpc raft.RPC) bool {
 			return true // raft answers it while shutting down
 		}
 	}
-	m := f.raft.Load()
-	if m == nil {
+	node := f.raft.Load()
+	if node == nil {
 		return true
 	}
-	err := f.votes.checkVote(c, f.lastEntry(m))
-	if err == nil && m.LastIndex() == 0 {
+	err := f.votes.checkVote(c, f.lastEntry(node))
+	if err == nil && node.LastIndex() == 0 {
 		err = f.checkEmptyLogVote(c)
 	}
 	if err != nil {
 		logf := f.raftLog.Warn
-		if m.LastIndex() > c.last.Index { // routine: raft would refuse this vote too
+		if node.LastIndex() > c.last.Index { // routine: raft would refuse this vote too
 			logf = f.raftLog.Info
 		}
 		logf("vote refused", "reason", err)
-		refuse(m.CurrentTerm())
+		refuse(node.CurrentTerm())
 		return false
 	}
 	return true
@@ -73,11 +73,11 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	}
 	<-f.launched // wait until the state is loaded
 	leaderID, term := senderOf(rpc)
-	m := f.raft.Load()
-	if m == nil || term < m.CurrentTerm() {
+	node := f.raft.Load()
+	if node == nil || term < node.CurrentTerm() {
 		return nil
 	}
-	commit := f.knownCommitIndex(m)
+	commit := f.knownCommitIndex(node)
 	// Logs that agree on an entry agree on all earlier ones, so it is enough to check the last one committed here.
 	entry, ok := lastProvenEntry(rpc, commit)
 	if !ok || !f.contradicts(entry) {

@@ -19,8 +19,8 @@ import (
 // Snapshot takes a snapshot now and compacts the log. It also succeeds if there is nothing new to write. If ctx ends
 // first, the snapshot may still complete.
 func (r *Replica) Snapshot(ctx context.Context) error {
-	err := r.call(ctx, func(m *raft.Raft) error {
-		if err := m.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	err := r.call(ctx, func(node *raft.Raft) error {
+		if err := node.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return err
 		}
 		return r.store.Compact(r.cfg.TrailingLogs, r.cfg.LogBytes)
@@ -122,11 +122,11 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 
 // installSnapshot has raft install a snapshot on all servers, at an index above the given one.
 func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool, index uint64) error {
-	err := r.write(ctx, func(m *raft.Raft) error {
+	err := r.write(ctx, func(node *raft.Raft) error {
 		r.restoring.Add(1)
 		defer r.restoring.Add(-1)
 		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: index, Size: snapshot.Size()}
-		return m.Restore(meta, snapshot.Reader(), 0)
+		return node.Restore(meta, snapshot.Reader(), 0)
 	})
 	if err == nil {
 		err = r.Err() // the FSM halts if it cannot load the verified snapshot

@@ -14,11 +14,11 @@ import (
 // catalog_index, ready and disk_stalled. The keys disk_full and failure are present only with their cause. It is empty
 // before Start.
 func (r *Replica) Stats() map[string]string {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return map[string]string{}
 	}
-	s := m.Stats()
+	s := node.Stats()
 	s["latest_configuration_index"] = strconv.FormatUint(r.ServersIndex(), 10) // raft always reports 0
 	s["leader"] = r.Leader()
 	s["catalog_index"] = strconv.FormatUint(r.state.Applied(), 10)
@@ -37,11 +37,11 @@ func (r *Replica) Stats() map[string]string {
 // LastContact returns the time since the last contact with the leader, or since Start if there was none. It is 0 on the
 // leader and before Start. The state can be older than that; see [Replica.Age].
 func (r *Replica) LastContact() time.Duration {
-	m := r.raft.Load()
-	if m == nil || r.isEstablishedLeader(m) {
+	node := r.raft.Load()
+	if node == nil || r.isEstablishedLeader(node) {
 		return 0
 	}
-	last := m.LastContact()
+	last := node.LastContact()
 	if last.IsZero() {
 		last = time.Unix(0, r.priorContact.Load())
 	}
@@ -50,16 +50,16 @@ func (r *Replica) LastContact() time.Duration {
 
 // Term returns the newest raft term that this replica knows. It is 0 before Start.
 func (r *Replica) Term() uint64 {
-	if m := r.raft.Load(); m != nil {
-		return m.CurrentTerm()
+	if node := r.raft.Load(); node != nil {
+		return node.CurrentTerm()
 	}
 	return 0
 }
 
 // CommitIndex returns the last index that this replica knows to be committed. It is 0 before Start.
 func (r *Replica) CommitIndex() uint64 {
-	if m := r.raft.Load(); m != nil {
-		return r.commitIndex(m)
+	if node := r.raft.Load(); node != nil {
+		return r.commitIndex(node)
 	}
 	return 0
 }
@@ -67,12 +67,12 @@ func (r *Replica) CommitIndex() uint64 {
 // Behind returns how many known committed entries the state has not applied yet. Trailing no-ops and barriers do not
 // count. It is 0 before Start.
 func (r *Replica) Behind() uint64 {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return 0
 	}
-	goal := max(r.leaderCommit.Load(), r.commitIndex(m))
-	if goal <= m.LastIndex() {
+	goal := max(r.leaderCommit.Load(), r.commitIndex(node))
+	if goal <= node.LastIndex() {
 		if seen, err := r.lastFSMIndex(goal); err == nil {
 			goal = seen
 		}
@@ -86,19 +86,19 @@ func (r *Replica) logRefused(remote net.Addr, reason string) {
 	r.raftLog.Warn("raft connection refused", "remote", remote, "reason", reason)
 }
 
-func (r *Replica) updateMetrics(m *raft.Raft) {
+func (r *Replica) updateMetrics(node *raft.Raft) {
 	voters := 0
-	for _, s := range m.GetConfiguration().Configuration().Servers {
+	for _, s := range node.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			voters++
 		}
 	}
 	r.cfg.Metrics.Set(metrics.RaftStatus{
-		Term:    m.CurrentTerm(),
-		Commit:  r.commitIndex(m),
-		Applied: m.AppliedIndex(),
-		Last:    m.LastIndex(),
-		Leader:  r.isEstablishedLeader(m),
+		Term:    node.CurrentTerm(),
+		Commit:  r.commitIndex(node),
+		Applied: node.AppliedIndex(),
+		Last:    node.LastIndex(),
+		Leader:  r.isEstablishedLeader(node),
 		Peers:   voters,
 		Contact: r.LastContact(),
 	})
@@ -106,22 +106,22 @@ func (r *Replica) updateMetrics(m *raft.Raft) {
 
 // LastIndex returns the index of the last entry in the local log, committed or not. It is 0 before Start.
 func (r *Replica) LastIndex() uint64 {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return 0
 	}
-	return m.LastIndex()
+	return node.LastIndex()
 }
 
 // ServersIndex returns the log index of the configuration that Servers returns, which raft does not expose. It is 0
 // before Start.
 func (r *Replica) ServersIndex() uint64 {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return 0
 	}
 	// An uncommitted configuration counts too.
-	for i := m.LastIndex(); i > r.commitIndex(m); i-- {
+	for i := node.LastIndex(); i > r.commitIndex(node); i-- {
 		var l raft.Log
 		if err := r.store.Entry(i, &l); err != nil {
 			break // compacted
@@ -136,18 +136,18 @@ func (r *Replica) ServersIndex() uint64 {
 // PeerContacts returns the time of the last contact with other servers, by ID. The leader reports its followers, and a
 // follower reports the leader.
 func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
-	m := r.raft.Load()
-	if m == nil {
+	node := r.raft.Load()
+	if node == nil {
 		return false, nil
 	}
-	if m.State() != raft.Leader {
-		if _, leader := m.LeaderWithID(); leader != "" && !m.LastContact().IsZero() {
-			heard = map[string]time.Time{string(leader): m.LastContact()}
+	if node.State() != raft.Leader {
+		if _, leader := node.LeaderWithID(); leader != "" && !node.LastContact().IsZero() {
+			heard = map[string]time.Time{string(leader): node.LastContact()}
 		}
 		return false, heard
 	}
 	heard = map[string]time.Time{}
-	term := m.CurrentTerm()
+	term := node.CurrentTerm()
 	for _, s := range r.Servers() {
 		if at := r.transport.Contacts().LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
 			heard[s.ID] = at

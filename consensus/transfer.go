@@ -30,10 +30,10 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	m, done, err := r.beginCall()
+	node, done, err := r.beginCall()
 	if err == nil {
 		defer done()
-		err = r.transfer(ctx, m, targets)
+		err = r.transfer(ctx, node, targets)
 	}
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "leadership not handed over: %w", err)
@@ -50,9 +50,9 @@ func (r *Replica) transferTargets(id string) ([]Server, error) {
 			all = append(all, s)
 		case id == "" || s.ID != id:
 		case id == r.cfg.ID:
-			return nil, catalog.Errorf(catalog.Conflict, "server %s leads already", id)
+			return nil, catalog.Errorf(catalog.Conflict, "server %s is already the leader", id)
 		case !s.Voter:
-			return nil, catalog.Errorf(catalog.Conflict, "server %s has no vote and cannot lead", id)
+			return nil, catalog.Errorf(catalog.Conflict, "server %s has no vote and cannot become leader", id)
 		default:
 			return []Server{s}, nil
 		}
@@ -61,36 +61,36 @@ func (r *Replica) transferTargets(id string) ([]Server, error) {
 	case id != "":
 		return nil, catalog.Errorf(catalog.NotFound, "no server %s in the raft configuration", id)
 	case len(all) == 0:
-		return nil, catalog.Errorf(catalog.Conflict, "there is no other server that could lead")
+		return nil, catalog.Errorf(catalog.Conflict, "there is no other voter to transfer leadership to")
 	}
 	return all, nil
 }
 
 // transfer has three steps, each bounded by about a heartbeat timeout: find an up-to-date target, drain writes, and
 // trigger the target's election. Writes continue during the first.
-func (r *Replica) transfer(ctx context.Context, m *raft.Raft, targets []Server) error {
-	term := m.CurrentTerm()
-	target, err := r.awaitTarget(ctx, m, term, targets)
+func (r *Replica) transfer(ctx context.Context, node *raft.Raft, targets []Server) error {
+	term := node.CurrentTerm()
+	target, err := r.awaitTarget(ctx, node, term, targets)
 	if err != nil {
 		return err
 	}
 	open, ok := r.gate.close()
 	if !ok {
-		return errors.New("it is being handed over already")
+		return errors.New("another transfer is in progress")
 	}
 	defer open()
-	drainCtx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes under way did not end in time"))
+	drainCtx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errors.New("writes in progress did not finish in time"))
 	defer cancel()
 	to := raft.ServerID(target.ID)
-	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.Contacts().MatchIndex(to, term) >= m.LastIndex() }); err != nil {
+	if err := poll(drainCtx, func() bool { return r.gate.idle() && r.transport.Contacts().MatchIndex(to, term) >= node.LastIndex() }); err != nil {
 		return err
 	}
-	return r.triggerElection(ctx, m, term, to, raft.ServerAddress(target.Address))
+	return r.triggerElection(ctx, node, term, to, raft.ServerAddress(target.Address))
 }
 
 // awaitTarget returns the first target that answers a message sent from now on and has all current entries.
-func (r *Replica) awaitTarget(ctx context.Context, m *raft.Raft, term uint64, targets []Server) (Server, error) {
-	began, last := time.Now(), m.LastIndex()
+func (r *Replica) awaitTarget(ctx context.Context, node *raft.Raft, term uint64, targets []Server) (Server, error) {
+	start, last := time.Now(), node.LastIndex()
 	ctx, cancel := context.WithTimeoutCause(ctx, r.cfg.HeartbeatTimeout, errTargetLags)
 	defer cancel()
 	var ready *Server
@@ -100,7 +100,7 @@ func (r *Replica) awaitTarget(ctx context.Context, m *raft.Raft, term uint64, ta
 		for i, s := range targets {
 			id := raft.ServerID(s.ID)
 			match := r.transport.Contacts().MatchIndex(id, term)
-			switch answers := r.transport.Contacts().RespondedSince(id, term, began); {
+			switch answers := r.transport.Contacts().RespondedSince(id, term, start); {
 			case answers && match >= last:
 				ready = &targets[i]
 				return true
@@ -126,7 +126,7 @@ func (r *Replica) awaitTarget(ctx context.Context, m *raft.Raft, term uint64, ta
 }
 
 // errTargetLags ends the wait for a target that does not catch up.
-var errTargetLags = errors.New("it lags")
+var errTargetLags = errors.New("the target lags behind")
 
 // isResponsive reports whether a follower has answered a message sent within the last heartbeat timeout.
 func (r *Replica) isResponsive(id raft.ServerID, term uint64) bool {
@@ -134,7 +134,7 @@ func (r *Replica) isResponsive(id raft.ServerID, term uint64) bool {
 }
 
 // triggerElection tells the target to start an election, and waits until this replica has lost leadership.
-func (r *Replica) triggerElection(ctx context.Context, m *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
+func (r *Replica) triggerElection(ctx context.Context, node *raft.Raft, term uint64, to raft.ServerID, address raft.ServerAddress) error {
 	// The target's election ignores the lease, so reads must stop relying on it.
 	r.transfers.Add(1)
 	r.refreshLeaderStatus()
@@ -149,9 +149,9 @@ func (r *Replica) triggerElection(ctx context.Context, m *raft.Raft, term uint64
 		case refusal = <-sent:
 		default:
 		}
-		return refusal != nil || m.State() != raft.Leader || m.CurrentTerm() != term
+		return refusal != nil || node.State() != raft.Leader || node.CurrentTerm() != term
 	})
-	if m.State() != raft.Leader || m.CurrentTerm() != term {
+	if node.State() != raft.Leader || node.CurrentTerm() != term {
 		return nil
 	}
 	r.leaseVoidTerm.Store(term) // the target may have got the message, and can start its election at any time
@@ -246,11 +246,11 @@ func (r *Replica) write(ctx context.Context, ask func(*raft.Raft) error) error {
 	if err := r.gate.wait(ctx); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrLeadershipTransferInProgress, err)
 	}
-	return r.call(ctx, func(m *raft.Raft) error {
+	return r.call(ctx, func(node *raft.Raft) error {
 		if !r.gate.enter() { // closed since the wait above
 			return raft.ErrLeadershipTransferInProgress
 		}
 		defer r.gate.leave()
-		return ask(m)
+		return ask(node)
 	})
 }

@@ -41,22 +41,22 @@ func newVoteGuard() *voteGuard {
 }
 
 // require records that a leader must have an entry. It replaces the previous report from the same source.
-func (b *voteGuard) require(source string, entry logstore.Position) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.required[source] = entry
+func (g *voteGuard) require(source string, entry logstore.Position) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.required[source] = entry
 }
 
 // observeTerm records the term that a peer was in when this server started.
-func (b *voteGuard) observeTerm(term uint64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.maxPeerTerm = max(b.maxPeerTerm, term)
+func (g *voteGuard) observeTerm(term uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.maxPeerTerm = max(g.maxPeerTerm, term)
 }
 
 // highestMissing returns the highest required index that a log ending at last lacks, or 0. The caller holds mu.
-func (b *voteGuard) highestMissing(last logstore.Position) (index uint64) {
-	for _, entry := range b.required {
+func (g *voteGuard) highestMissing(last logstore.Position) (index uint64) {
+	for _, entry := range g.required {
 		if last.Lacks(entry) {
 			index = max(index, entry.Index)
 		}
@@ -65,31 +65,31 @@ func (b *voteGuard) highestMissing(last logstore.Position) (index uint64) {
 }
 
 // loadLostIndex requires the entries that this server lost in a log repair, because it may have acknowledged them.
-func (b *voteGuard) loadLostIndex(s *logstore.Backend) error {
-	index, err := s.Number(disk.KeyLostIndex)
+func (g *voteGuard) loadLostIndex(b *logstore.Backend) error {
+	index, err := b.Number(disk.KeyLostIndex)
 	if err != nil {
 		return err
 	}
-	term, err := s.Number(keyRaftTerm)
-	b.require(lostEntriesKey, logstore.Position{Index: index, Term: term})
+	term, err := b.Number(keyRaftTerm)
+	g.require(lostEntriesKey, logstore.Position{Index: index, Term: term})
 	return err
 }
 
 // lostEntry returns the last entry lost in a log repair. Its index is 0 if nothing is missing.
-func (b *voteGuard) lostEntry() logstore.Position {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.required[lostEntriesKey]
+func (g *voteGuard) lostEntry() logstore.Position {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.required[lostEntriesKey]
 }
 
 // clearLostIndex drops the requirement of loadLostIndex once the log has regained all lost entries that were committed.
 // That is also the case when the log ends exactly at the leader's commit index, in the leader's term.
-func (r *Replica) clearLostIndex(m *raft.Raft) {
+func (r *Replica) clearLostIndex(node *raft.Raft) {
 	lost := r.votes.lostEntry()
 	if lost.Index == 0 {
 		return
 	}
-	if last := r.lastEntry(m); last.Index == 0 || last.Lacks(lost) && last != (logstore.Position{Index: r.leaderCommit.Load(), Term: m.CurrentTerm()}) {
+	if last := r.lastEntry(node); last.Index == 0 || last.Lacks(lost) && last != (logstore.Position{Index: r.leaderCommit.Load(), Term: node.CurrentTerm()}) {
 		return
 	}
 	err := r.store.SetValue("record that the log is complete", disk.KeyLostIndex, nil)
@@ -99,12 +99,12 @@ func (r *Replica) clearLostIndex(m *raft.Raft) {
 	}
 }
 
-func (b *voteGuard) allowVoting() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.isAllowed {
-		b.isAllowed = true
-		close(b.allowed)
+func (g *voteGuard) allowVoting() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.isAllowed {
+		g.isAllowed = true
+		close(g.allowed)
 	}
 }
 
@@ -115,13 +115,13 @@ type candidate struct {
 }
 
 // checkVote returns why a server whose log ends at last must refuse its vote to c. Nil leaves the decision to raft.
-func (b *voteGuard) checkVote(c candidate, last logstore.Position) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if index := b.highestMissing(c.last); index > 0 {
+func (g *voteGuard) checkVote(c candidate, last logstore.Position) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if index := g.highestMissing(c.last); index > 0 {
 		return fmt.Errorf("its log ends at %d, and %d is committed", c.last.Index, index)
 	}
-	if index := b.highestMissing(last); index > 0 && c.term <= b.maxPeerTerm {
+	if index := g.highestMissing(last); index > 0 && c.term <= g.maxPeerTerm {
 		return fmt.Errorf("this server lacks entries up to %d and may have voted in term %d already", index, c.term)
 	}
 	return nil
@@ -134,13 +134,13 @@ var errExcluded = errors.New("this server does not stand for election: the clust
 func (r *Replica) Superseded() bool { return r.votes.excluded.Load() && r.Leader() == "" }
 
 // checkCandidacy returns why a server whose log ends at last must not become leader, or nil.
-func (b *voteGuard) checkCandidacy(last logstore.Position) error {
-	if b.excluded.Load() {
+func (g *voteGuard) checkCandidacy(last logstore.Position) error {
+	if g.excluded.Load() {
 		return errExcluded
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if index := b.highestMissing(last); index > 0 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if index := g.highestMissing(last); index > 0 {
 		return fmt.Errorf("this server does not stand for election: its log ends at %d, and %d is committed", last.Index, index)
 	}
 	return nil
@@ -156,7 +156,7 @@ const (
 // Voting starts as soon as all have answered and none knows a leader, or else after a heartbeat timeout. By then, a
 // leader that relied on this server's promise not to vote has lost its lease. Unreachable peers are retried until this
 // server has caught up with a leader.
-func (r *Replica) queryVoters(m *raft.Raft) {
+func (r *Replica) queryVoters(node *raft.Raft) {
 	defer r.votes.allowVoting()
 	missing := map[string]string{} // address by ID
 	for _, s := range r.Servers() {
@@ -164,7 +164,7 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 			missing[s.ID] = s.Address
 		}
 	}
-	if len(missing) == 0 || m.LastIndex() <= 1 { // the only voter, or just bootstrapped
+	if len(missing) == 0 || node.LastIndex() <= 1 { // the only voter, or just bootstrapped
 		return
 	}
 	late := time.AfterFunc(r.cfg.HeartbeatTimeout, r.votes.allowVoting)
@@ -172,8 +172,8 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 	peerHasLeader := false
 	for len(missing) > 0 && !r.Ready() {
 		type answer struct {
-			id   string
-			card *raftnet.Handshake
+			id        string
+			handshake *raftnet.Handshake
 		}
 		answers := make(chan answer, len(missing))
 		for id, addr := range missing {
@@ -181,16 +181,16 @@ func (r *Replica) queryVoters(m *raft.Raft) {
 		}
 		for range len(missing) {
 			a := <-answers
-			if a.card == nil {
+			if a.handshake == nil {
 				continue
 			}
 			delete(missing, a.id)
-			peerHasLeader = peerHasLeader || a.card.Leader
+			peerHasLeader = peerHasLeader || a.handshake.Leader
 			own := r.handshake()
-			if compareHistories(own, *a.card) == nil {
-				r.votes.require(a.id, a.card.Committed())
-				r.votes.observeTerm(a.card.Term)
-			} else if _, later := a.card.History.From(own.History.Lineage); later && a.card.Leader {
+			if compareHistories(own, *a.handshake) == nil {
+				r.votes.require(a.id, a.handshake.Committed())
+				r.votes.observeTerm(a.handshake.Term)
+			} else if _, later := a.handshake.History.From(own.History.Lineage); later && a.handshake.Leader {
 				r.votes.excluded.Store(true)
 				r.log.Warn(errExcluded.Error(), "id", a.id)
 			}

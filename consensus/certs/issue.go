@@ -252,7 +252,7 @@ func (a *Authority) verifyIssued(issued PEM, role Role) error {
 	roots := x509.NewCertPool()
 	roots.AddCert(a.cert)
 	if _, err := found[0].Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
-		return fmt.Errorf("the certificate would not pass under its CA: %s", strings.TrimPrefix(err.Error(), "x509: "))
+		return fmt.Errorf("the certificate would not be valid under its CA: %s", strings.TrimPrefix(err.Error(), "x509: "))
 	}
 	return nil
 }

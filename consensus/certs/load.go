@@ -223,7 +223,7 @@ func (m *material) checkChain(now time.Time) {
 		text  string
 	}{{x509.ExtKeyUsageServerAuth, "servers"}, {x509.ExtKeyUsageClientAuth, "clients"}} {
 		if _, err := m.own.Leaf.Verify(m.verifyOptions(intermediates(m.own), use.usage, now)); err != nil {
-			m.warn("cert_file %s: does not pass for a certificate of %s under the CA of this agent: %s",
+			m.warn("cert_file %s: is not valid for %s under the CA of this agent: %s",
 				m.cfg.CertFile, use.text, strings.TrimPrefix(err.Error(), "x509: "))
 		}
 	}

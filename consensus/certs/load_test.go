@@ -111,8 +111,8 @@ func TestWarningsAndExpiry(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, 0, []string{"open: everyone on this machine may read it (mode 0644)"}, 50 * day},
-		{"a stranger's certificate", func(c *Config) { c.CAFile = b.cert("other") }, 0, []string{"of servers under the CA of this agent", "of clients under the CA"}, 50 * day},
-		{"a certificate that cannot serve", func(c *Config) { c.CertFile, c.KeyFile = b.cert("cli"), b.key("cli") }, 0, []string{"of servers under the CA"}, 50 * day},
+		{"a stranger's certificate", func(c *Config) { c.CAFile = b.cert("other") }, 0, []string{"for servers under the CA of this agent", "for clients under the CA"}, 50 * day},
+		{"a certificate that cannot serve", func(c *Config) { c.CertFile, c.KeyFile = b.cert("cli"), b.key("cli") }, 0, []string{"for servers under the CA"}, 50 * day},
 		{"another end", func(c *Config) { c.CAFile, c.CertFile, c.KeyFile = b.cert("brief"), b.cert("doomed"), b.key("doomed") }, 0, nil, 9 * day},
 		{"an expired CA beside", func(c *Config) { c.CAFile = b.cert("both") }, 11 * day, []string{"both.pem: the certificate \"CN=brief\" expired at"}, 50 * day},
 		{"no CA at all", func(c *Config) { c.CAFile = b.cert("server") }, 0, []string{`"CN=server.dc1.consul" is not that of a CA`}, 50 * day},

@@ -59,7 +59,7 @@ func Open(dir string, o Options) (*Log, *Snapshots, error) {
 			return log, r.snapshots.Snapshots, err
 		}
 		if attempt > 0 {
-			err = errors.New("it did not help")
+			err = errors.New("the repair did not help")
 		} else if err = r.checkLossAllowed(); err == nil {
 			err = r.run()
 		}

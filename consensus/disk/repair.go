@@ -207,7 +207,7 @@ func (r *repair) members() (c raft.Configuration, index uint64) {
 		return nil
 	})
 	if err != nil {
-		r.options.Logger.Warn("the log may name more servers than can be read", "error", err)
+		r.options.Logger.Warn("cannot read all raft configurations in the log", "error", err)
 	}
 	return c, index
 }

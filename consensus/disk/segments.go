@@ -173,7 +173,7 @@ func openHighWater(dir string, log hclog.Logger) (*highWater, error) {
 
 func parseMark(b []byte) (mark, error) {
 	if len(b) != markSize || binary.LittleEndian.Uint32(b[16:]) != checksum.Sum(b[:16]) {
-		return mark{}, errors.New("the mark is damaged")
+		return mark{}, errors.New("the high-water mark is damaged")
 	}
 	return mark{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}, nil
 }

@@ -190,7 +190,7 @@ func (s *Snapshots) repairMeta(dir string) error {
 	switch {
 	case err != nil && json.Valid(data):
 		if err := atomicfile.Replace(filepath.Join(dir, metaFileCopy), checksum.PrependHeader(data)); err != nil {
-			s.log.Warn("snapshot has no copy of its description until the next start", "path", dir, "error", err)
+			s.log.Warn("cannot write the copy of a snapshot's metadata; the next start retries", "path", dir, "error", err)
 		}
 		return nil
 	case err != nil || bytes.Equal(good, data):

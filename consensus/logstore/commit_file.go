@@ -146,7 +146,7 @@ func (c CommitRecord) encode() []byte {
 
 func decodeCommitRecord(b []byte) (CommitRecord, error) {
 	if len(b) < recordBytes || string(b[:len(recordMagic)]) != recordMagic {
-		return CommitRecord{}, errors.New("cut short, or of another version")
+		return CommitRecord{}, errors.New("truncated, or written by another version")
 	}
 	body, err := checksum.CutTrailer(b[:recordBytes])
 	if err != nil {

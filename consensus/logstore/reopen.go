@@ -32,7 +32,7 @@ func IsTransient(err error) bool {
 func ResumeCondition(err error, dir string) string {
 	for _, cause := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, cause) {
-			return "it may open more files"
+			return "the process may open more files"
 		}
 	}
 	return fmt.Sprintf("%s has room for %d MiB", dir, disk.MinFreeBytes>>20)
@@ -42,7 +42,7 @@ func ResumeCondition(err error, dir string) string {
 // stopped.
 func (s *Store) CloseBackend() error { return s.Backend().Close() }
 
-// Reopen opens the backend again after CloseBackend, and accepts writes again. It fails with a transient error while
+// Reopen opens the backend again after CloseBackend, and accepts writes clone. It fails with a transient error while
 // the disk is still full, and with another if entries that were written successfully are missing.
 func (s *Store) Reopen() error {
 	if s.cfg.Dir != "" {

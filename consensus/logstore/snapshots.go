@@ -47,7 +47,7 @@ func SnapshotIndex(rc io.ReadCloser) (uint64, error) {
 		case raft.ReadCloserWrapper:
 			rc = r.WrappedReadCloser()
 		default:
-			return 0, fmt.Errorf("snapshot comes in a %T", rc)
+			return 0, fmt.Errorf("unexpected snapshot reader of type %T", rc)
 		}
 	}
 }

@@ -43,11 +43,11 @@ func (w *Watchdog) Timeout() time.Duration {
 
 // measure is like watch, and also records the duration. It is for writes that sync.
 func (w *Watchdog) measure(write func() error) error {
-	began := time.Now()
+	start := time.Now()
 	err := w.watch(write)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.times = append(w.times[max(0, len(w.times)+1-measuredWrites):], time.Since(began))
+	w.times = append(w.times[max(0, len(w.times)+1-measuredWrites):], time.Since(start))
 	if len(w.times) > 1 {
 		w.median.Store(int64(slices.Sorted(slices.Values(w.times))[(len(w.times)-1)/2]))
 	}

@@ -54,9 +54,9 @@ func (t *Transport) deliver(rpc raft.RPC) {
 // Without the ID, two servers that swap addresses could both get the vote of one term.
 func withCandidateID(rpc raft.RPC) raft.RPC {
 	if req, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(req.ID) > 0 {
-		again := *req
-		again.Addr = []byte(joinTarget(raft.ServerID(req.ID), raft.ServerAddress(req.Addr)))
-		rpc.Command = &again
+		clone := *req
+		clone.Addr = []byte(joinTarget(raft.ServerID(req.ID), raft.ServerAddress(req.Addr)))
+		rpc.Command = &clone
 	}
 	return rpc
 }

@@ -128,7 +128,7 @@ func appendSized(b []byte, value any) ([]byte, error) {
 		return nil, err
 	}
 	if len(text) > maxHandshakeBytes {
-		return nil, fmt.Errorf("a card of %d bytes, the limit is %d", len(text), maxHandshakeBytes)
+		return nil, fmt.Errorf("a handshake of %d bytes, the limit is %d", len(text), maxHandshakeBytes)
 	}
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(text))), text...), nil
 }
@@ -141,7 +141,7 @@ func readSized(from io.Reader, into any) error {
 	}
 	n := binary.BigEndian.Uint16(size[:])
 	if n > maxHandshakeBytes {
-		return fmt.Errorf("%w: a card of %d bytes", errNoHello, n)
+		return fmt.Errorf("%w: a handshake of %d bytes", errNoHello, n)
 	}
 	text := make([]byte, n)
 	if _, err := io.ReadFull(from, text); err != nil {
@@ -172,4 +172,4 @@ func PlaceholderAddress(id string) string { return id + placeholderSuffix }
 // placeholderSuffix ends in a name that never resolves (RFC 6761, section 6.4).
 const placeholderSuffix = ".moved.invalid:1"
 
-var errUnknownAddress = errors.New("the present address of this server is unknown")
+var errUnknownAddress = errors.New("the current address of the peer is unknown")

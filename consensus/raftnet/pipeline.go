@@ -32,8 +32,10 @@ type pipeline struct {
 	once      sync.Once
 	err       error
 
-	mu   sync.Mutex
-	next raft.AppendEntriesRequest // the empty request that follows the last one sent
+	// sending is a lock around sends and next. It is a channel because a send can block for seconds, and tests in
+	// virtual time cannot advance while a goroutine waits for a mutex.
+	sending chan struct{}
+	next    raft.AppendEntriesRequest // the empty request that follows the last one sent
 }
 
 // newPipeline wraps inner. next is the empty request that follows what the follower has already accepted.
@@ -41,6 +43,7 @@ func newPipeline(inner raft.AppendPipeline, to raft.ServerID, t *Transport, next
 	p := &pipeline{
 		AppendPipeline: inner, to: to, transport: t, next: next,
 		responses: make(chan raft.AppendFuture), committed: make(chan struct{}, 1), done: make(chan struct{}),
+		sending: make(chan struct{}, 1),
 	}
 	t.work.Go(p.relay)
 	t.work.Go(p.nudgeLoop)
@@ -59,8 +62,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		return nil, errBacklog
 	}
 	req.LeaderCommitIndex = p.transport.cfg.ClampCommit(req.LeaderCommitIndex)
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.sending <- struct{}{}
+	defer func() { <-p.sending }()
 	f, err := p.AppendPipeline.AppendEntries(req, resp)
 	if err == nil {
 		p.next = emptyRequestAfter(req)
@@ -126,8 +129,8 @@ func (p *pipeline) nudgeLoop() {
 
 // nudge sends the newest commit index, unless the follower already has it.
 func (p *pipeline) nudge() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.sending <- struct{}{}
+	defer func() { <-p.sending }()
 	req, ok := nudgeRequest(&p.next, *p.transport.lastCommit.Load())
 	if !ok {
 		return

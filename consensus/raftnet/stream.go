@@ -105,7 +105,7 @@ func (s *Stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Con
 		if _, conflict := s.cfg.Handshaker.Verify(reply.Card); conflict != nil {
 			err = conflict
 		} else if reply.Refused != "" {
-			err = fmt.Errorf("the server refuses messages of this one: %s", reply.Refused)
+			err = fmt.Errorf("the peer refuses raft traffic from this server: %s", reply.Refused)
 		}
 	}
 	if err != nil {
@@ -170,7 +170,7 @@ func (s *Stream) closePeer(id string) {
 	s.closeMatching(func(to string) bool { return to == id })
 }
 
-// CloseInbound closes all inbound connections, so that their peers must handshake again.
+// CloseInbound closes all inbound connections, so that their peers must handshake clone.
 func (s *Stream) CloseInbound() { s.closePeer("") }
 
 // closeMatching closes connections by peer ID. Inbound connections have the ID "".
@@ -303,11 +303,11 @@ func exchangeHello(c net.Conn, g hello, timeout time.Duration) (helloReply, erro
 	}
 	var mark [1]byte
 	if _, err := io.ReadFull(c, mark[:]); err != nil {
-		return helloReply{}, fmt.Errorf("no answer to the greeting: %w", err)
+		return helloReply{}, fmt.Errorf("no reply to the hello: %w", err)
 	}
 	var reply helloReply
 	if err := readSized(c, &reply); err != nil {
-		return helloReply{}, fmt.Errorf("answer to the greeting: %w", err)
+		return helloReply{}, fmt.Errorf("reply to the hello: %w", err)
 	}
 	return reply, nil
 }

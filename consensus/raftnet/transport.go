@@ -259,12 +259,12 @@ const (
 // The wait also ends when this server loses leadership or the follower is removed. It lasts at most rpcTimeout or the
 // follower's silence so far, whichever is longer. So raft counts few failures however long the outage is.
 func (t *Transport) awaitReachable(id raft.ServerID, term uint64) {
-	began := time.Now()
+	start := time.Now()
 	limit := time.NewTimer(max(rpcTimeout, t.contacts.Silence(id, term)))
 	defer limit.Stop()
 	tick := time.NewTicker(reachablePollInterval)
 	defer tick.Stop()
-	for !t.contacts.RespondedSince(id, term, began) && t.cfg.ReplicatesTo(term, id) {
+	for !t.contacts.RespondedSince(id, term, start) && t.cfg.ReplicatesTo(term, id) {
 		select {
 		case <-tick.C:
 		case <-limit.C:

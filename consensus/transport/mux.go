@@ -233,7 +233,7 @@ func (m *Mux) readProto(c *conn) (byte, error) {
 	var first [1]byte
 	_ = c.SetReadDeadline(time.Now().Add(m.cfg.FirstByteTimeout)) // fails only on a closed connection, and then Read fails too
 	if _, err := io.ReadFull(c, first[:]); err != nil {
-		return 0, fmt.Errorf("it did not name a protocol: %w", err)
+		return 0, fmt.Errorf("it did not send a protocol byte: %w", err)
 	}
 	_ = c.SetReadDeadline(time.Time{})
 	return first[0], nil
