@@ -12,26 +12,27 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
 
 // follower is a replica that no cluster knows of.
 func follower(t *testing.T) *Replica {
-	cfg := config(t, "")
+	cfg := config("")
 	cfg.Bootstrap = false
 	r, _ := start(t, cfg)
 	return r
 }
 
 func closed(t *testing.T) *Replica {
-	r, _ := leader(t, config(t, ""))
+	r, _ := leader(t, config(""))
 	r.Close()
 	return r
 }
 
 func unstarted(t *testing.T) *Replica {
-	r, err := New(config(t, ""), state.New())
+	r, err := New(config(""), state.New())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,7 @@ func unstarted(t *testing.T) *Replica {
 }
 
 func led(t *testing.T) *Replica {
-	r, _ := leader(t, config(t, ""))
+	r, _ := leader(t, config(""))
 	return r
 }
 
@@ -69,7 +70,7 @@ func TestApplyErrors(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := tc.replica(t)
-			ctx := within(t)
+			ctx := testwait.Context(t)
 			if tc.ctx != nil {
 				ctx = tc.ctx(t)
 			}
@@ -97,7 +98,7 @@ func TestReadModes(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r := tc.replica(t)
 			for mode, text := range tc.want {
-				f, err := r.Read(within(t), mode)
+				f, err := r.Read(testwait.Context(t), mode)
 				if text == "" {
 					if err != nil || f.KnownLeader != tc.known || tc.known && f.LastContact != 0 || f.LastContact < 0 {
 						t.Errorf("mode %v: %+v, %v", mode, f, err)
@@ -121,16 +122,16 @@ func TestReadModes(t *testing.T) {
 // which the state never sees: a read must not wait for them, nor for those among
 // them that a snapshot has cut off.
 func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	cfg.TrailingLogs = 1
 	r, _ := leader(t, cfg)
 	put(t, r, "k")
 	for range 3 {
-		if err := r.Snapshot(within(t)); err != nil {
+		if err := r.Snapshot(testwait.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 		r.Close()
-		cfg.Transport = listen(t)
+		cfg.Transport = listen()
 		var st *state.State
 		r, st = leader(t, cfg)
 		commit := r.raft.Load().CommitIndex()
@@ -138,7 +139,7 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 			t.Fatalf("state is at %d of %d: the log does not end as this test wants", st.Applied(), commit)
 		}
 		for range 2 { // the second read has the first one's finding to go by
-			if _, err := r.Read(within(t), catalog.Consistent); err != nil {
+			if _, err := r.Read(testwait.Context(t), catalog.Consistent); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -150,21 +151,21 @@ func TestReadBehindEntriesTheStateNeverSees(t *testing.T) {
 }
 
 func TestReadWaitsForTheState(t *testing.T) {
-	r, st := leader(t, config(t, ""))
+	r, st := leader(t, config(""))
 	put(t, r, "k")
 	next := st.Applied() + 1
 	// An entry that is committed but on its way to the state.
 	if err := r.store.Backend().Log.StoreLog(&raft.Log{Index: next, Type: raft.LogCommand}); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(testwait.Context(t))
 	waiting := make(chan error)
 	go func() { waiting <- r.awaitApplied(ctx, next) }()
 	cancel()
 	if err := <-waiting; !errors.Is(err, context.Canceled) {
 		t.Fatalf("reach: %v", err)
 	}
-	go func() { waiting <- r.awaitApplied(within(t), next) }()
+	go func() { waiting <- r.awaitApplied(testwait.Context(t), next) }()
 	st.Advance(next)
 	if err := <-waiting; err != nil {
 		t.Fatalf("reach: %v", err)
@@ -192,7 +193,7 @@ func TestLeadingHoldsTheLatest(t *testing.T) {
 
 // Entries no version wrote come from a newer one or a damaged disk.
 func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, st := leader(t, cfg)
 	put(t, r, "before")
 	newer := []byte{99, 1, '{', '}'}
@@ -210,7 +211,7 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 	awaitLead(t, r, false)
 	r.Close()
 
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	r, st = start(t, cfg)
 	<-r.Failed()
 	expectKeys(t, st, "before")
@@ -246,33 +247,35 @@ func TestHaltedFSM(t *testing.T) {
 }
 
 func TestStatsAndMetrics(t *testing.T) {
-	reg := metrics.New(metrics.Build{})
-	cfg := config(t, "")
-	cfg.Metrics = reg.Raft
-	r, st := start(t, cfg)
-	awaitLead(t, r, true)
-	put(t, r, "a", "b")
-	if _, err := r.Apply(expired(t), set("c")); err == nil {
-		t.Fatal("no error")
-	}
-	for key, want := range map[string]string{
-		"state": "Leader", "leader": cfg.Address, "catalog_index": strconv.FormatUint(st.Applied(), 10),
-		"ready": "true", "num_peers": "0", "last_contact": "0", "disk_stalled": "false", "failure": "",
-	} {
-		if got := r.Stats()[key]; got != want {
-			t.Errorf("%s is %q, want %q", key, got, want)
+	simulate(t, func(t *testing.T) {
+		reg := metrics.New(metrics.Build{})
+		cfg := config("")
+		cfg.Metrics = reg.Raft
+		r, st := start(t, cfg)
+		awaitLead(t, r, true)
+		put(t, r, "a", "b")
+		if _, err := r.Apply(expired(t), set("c")); err == nil {
+			t.Fatal("no error")
 		}
-	}
-	if peers := r.Peers(); len(peers) != 1 || peers[0] != cfg.Address || r.Leader() != cfg.Address {
-		t.Errorf("peers %v, leader %s", peers, r.Leader())
-	}
-	for name, want := range map[string]float64{
-		"muster_raft_is_leader": 1, "muster_raft_peers": 1, "muster_raft_leader_changes_total": 1,
-		"muster_raft_commit_index": float64(r.raft.Load().CommitIndex()), "muster_raft_commit_seconds": 2, "muster_raft_apply_failures_total": 1,
-		"muster_raft_disk_stalled": 0, "muster_raft_last_contact_seconds": 0,
-	} {
-		until(t, name+" is right", func() bool { return gather(t, reg, name) == want })
-	}
+		for key, want := range map[string]string{
+			"state": "Leader", "leader": cfg.Address, "catalog_index": strconv.FormatUint(st.Applied(), 10),
+			"ready": "true", "num_peers": "0", "last_contact": "0", "disk_stalled": "false", "failure": "",
+		} {
+			if got := r.Stats()[key]; got != want {
+				t.Errorf("%s is %q, want %q", key, got, want)
+			}
+		}
+		if peers := r.Peers(); len(peers) != 1 || peers[0] != cfg.Address || r.Leader() != cfg.Address {
+			t.Errorf("peers %v, leader %s", peers, r.Leader())
+		}
+		for name, want := range map[string]float64{
+			"muster_raft_is_leader": 1, "muster_raft_peers": 1, "muster_raft_leader_changes_total": 1,
+			"muster_raft_commit_index": float64(r.raft.Load().CommitIndex()), "muster_raft_commit_seconds": 2, "muster_raft_apply_failures_total": 1,
+			"muster_raft_disk_stalled": 0, "muster_raft_last_contact_seconds": 0,
+		} {
+			testwait.Until(t, name+" to match", func() bool { return gather(t, reg, name) == want })
+		}
+	})
 }
 
 // gather returns the value of a gauge or counter, or the count of a histogram.

@@ -43,7 +43,7 @@ func BenchmarkApply(b *testing.B) {
 		for _, writers := range []int{1, 16, 128} {
 			b.Run(fmt.Sprintf("disk=%v/writers=%d", dir, writers), func(b *testing.B) {
 				disk := &countedDisk{VFS: fs.New()}
-				cfg := config(b, "")
+				cfg := config("")
 				if dir {
 					cfg.Dir = b.TempDir()
 				}

@@ -1,121 +1,41 @@
 package consensus
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
-	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
-// network connects members of a test over loopback, and parts them by pairs of addresses.
-type network struct {
-	mu     sync.Mutex
-	parted map[pair]bool
-	conns  map[*pairedConn]struct{}
+// simulate runs a test in virtual time, so that its timeouts cost nothing and do not depend on the machine's load. The
+// clock advances only when all goroutines are blocked, so loops must sleep.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // lets goroutines that wait for a timer end
+		test(t)
+	})
 }
 
-type pair struct{ a, b string }
-
-func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
-
-// port is a member's transport in a network. While ice is held for writing the member is frozen: it
-// takes connections and whatever is sent, and says nothing.
-type port struct {
-	net.Listener
-	net *network
-	ice sync.RWMutex
+// runSimulated is t.Run in virtual time.
+func runSimulated(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { simulate(t, test) })
 }
 
-func (p *port) Accept() (net.Conn, error) {
-	c, err := p.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &frozenConn{c, p}, nil
-}
-
-type frozenConn struct {
-	net.Conn
-	port *port
-}
-
-func (c *frozenConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.port.ice.RLock()
-	defer c.port.ice.RUnlock()
-	return n, err
-}
-
-// freeze stops a member's network as SIGSTOP would, until the function it returns is called.
-func (c *cluster) freeze(m *member) (thaw func()) {
-	p := m.cfg.Transport.(*port)
-	p.ice.Lock()
-	thaw = sync.OnceFunc(p.ice.Unlock)
-	c.t.Cleanup(thaw)
-	return thaw
-}
-
-type pairedConn struct {
-	net.Conn
-	net  *network
-	pair pair
-}
-
-func (c *pairedConn) Close() error {
-	c.net.mu.Lock()
-	delete(c.net.conns, c)
-	c.net.mu.Unlock()
-	return c.Conn.Close()
-}
-
-var errParted = errors.New("parted by the test")
-
-func (p *port) Dial(addr string, timeout time.Duration) (net.Conn, error) {
-	p.ice.RLock()
-	defer p.ice.RUnlock()
-	between := pairOf(p.Addr().String(), addr)
-	raw, err := net.DialTimeout("tcp", addr, timeout)
-	if err != nil {
-		return nil, err
-	}
-	p.net.mu.Lock()
-	defer p.net.mu.Unlock()
-	if p.net.parted[between] {
-		raw.Close()
-		return nil, errParted
-	}
-	c := &pairedConn{raw, p.net, between}
-	p.net.conns[c] = struct{}{}
-	return c, nil
-}
-
-// part sets whether members can reach each other. Connections between those that cannot are closed.
-func (n *network) part(parted bool, a string, others ...string) {
-	n.mu.Lock()
-	var doomed []net.Conn
-	for _, b := range others {
-		n.parted[pairOf(a, b)] = parted
-		for c := range n.conns {
-			if parted && c.pair == pairOf(a, b) {
-				doomed = append(doomed, c)
-			}
-		}
-	}
-	n.mu.Unlock()
-	for _, c := range doomed {
-		c.Close()
+// skipIfShort skips a test that takes long even in virtual time.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }
 
@@ -138,7 +58,7 @@ type cluster struct {
 }
 
 func newCluster(t testing.TB, adjust func(*Config)) *cluster {
-	return &cluster{t: t, net: &network{parted: map[pair]bool{}, conns: map[*pairedConn]struct{}{}}, adjust: adjust}
+	return &cluster{t: t, net: newNetwork(), adjust: adjust}
 }
 
 // form returns a cluster of n voters that has a leader and can be written to.
@@ -151,7 +71,7 @@ func form(t testing.TB, n int, adjust func(*Config)) *cluster {
 	c.bootstrap()
 	c.put(nil, "formed")
 	for _, m := range c.members {
-		until(t, "all members are ready", m.Ready)
+		testwait.Until(t, "all members to be ready", m.Ready)
 	}
 	return c
 }
@@ -163,8 +83,8 @@ func calm(cfg *Config) { cfg.HeartbeatTimeout = 2 * time.Second }
 func (c *cluster) put(leftOut []*member, keys ...string) {
 	c.t.Helper()
 	for _, k := range keys {
-		until(c.t, "key "+k+" is written", func() bool {
-			_, err := c.leader(leftOut...).Apply(within(c.t), set(k))
+		testwait.Until(c.t, "a write of key "+k, func() bool {
+			_, err := c.leader(leftOut...).Apply(testwait.Context(c.t), set(k))
 			if err != nil && catalog.CodeOf(err) != catalog.Unavailable {
 				c.t.Fatal(err)
 			}
@@ -185,27 +105,12 @@ func (c *cluster) add(dir string) *member {
 	return m
 }
 
-// listen takes an address, or a new one that will be there when its member comes back:
-// the kernel gives ports of this range to nobody who does not ask for them.
-func (c *cluster) listen(address string) net.Listener {
-	c.t.Helper()
-	for {
-		ln, err := net.Listen("tcp", cmp.Or(address, fmt.Sprint("127.0.0.1:", 10000+rand.N(20000))))
-		if err == nil {
-			return ln
-		}
-		if address != "" || !errors.Is(err, syscall.EADDRINUSE) {
-			c.t.Fatal(err)
-		}
-	}
-}
-
 // start opens a member at an address of its own, the former one if it had one.
 func (c *cluster) start(m *member) {
 	c.t.Helper()
-	ln := c.listen(m.cfg.Address)
+	ln := c.net.listen(m.cfg.Address)
 	var err error
-	m.cfg.Address, m.cfg.Transport, m.cfg.Logger = ln.Addr().String(), &port{Listener: ln, net: c.net}, m.log.logger()
+	m.cfg.Address, m.cfg.Transport, m.cfg.Logger = ln.address, ln, m.log.logger()
 	if c.adjust != nil {
 		c.adjust(&m.cfg)
 	}
@@ -254,7 +159,7 @@ func (c *cluster) bootstrap() {
 func (c *cluster) isolate(m *member, parted bool) {
 	for _, o := range c.members {
 		if o != m {
-			c.net.part(parted, m.cfg.Address, o.cfg.Address)
+			c.net.partition(parted, m.cfg.Address, o.cfg.Address)
 		}
 	}
 }
@@ -263,7 +168,7 @@ func (c *cluster) isolate(m *member, parted bool) {
 func (c *cluster) leader(leftOut ...*member) *member {
 	c.t.Helper()
 	var found *member
-	until(c.t, "there is a leader", func() bool {
+	testwait.Until(c.t, "a leader", func() bool {
 		for _, m := range c.members {
 			if !slices.Contains(leftOut, m) && m.IsLeader() {
 				found = m
@@ -291,7 +196,7 @@ func (c *cluster) expect(on []*member, keys ...string) {
 	c.t.Helper()
 	for _, m := range on {
 		for _, k := range keys {
-			until(c.t, "member "+m.cfg.ID+" has key "+k, func() bool {
+			testwait.Until(c.t, "member "+m.cfg.ID+" to have key "+k, func() bool {
 				p, _ := m.state.Snapshot().Pair(k)
 				return p != nil && string(p.Value) == "value of "+k
 			})
@@ -333,7 +238,7 @@ func (c *cluster) strandLeader() *member {
 		c.isolate(old, true)
 		var writes sync.WaitGroup
 		for _, k := range keys("never", 60) {
-			writes.Go(func() { _, _ = old.Apply(within(c.t), set(k)) }) // all fail
+			writes.Go(func() { _, _ = old.Apply(testwait.Context(c.t), set(k)) }) // all fail
 		}
 		writes.Wait()
 		stranded := old.LastIndex() >= before+60
@@ -353,6 +258,33 @@ func (c *cluster) expectNot(on []*member, key string) {
 	for _, m := range on {
 		if p, _ := m.state.Snapshot().Pair(key); p != nil {
 			c.t.Errorf("member %s has key %s", m.cfg.ID, key)
+		}
+	}
+}
+
+// freeze stops a member's network as SIGSTOP would, until thaw is called.
+func (c *cluster) freeze(m *member) (thaw func()) { return m.cfg.Transport.(*port).freeze(c.t) }
+
+// kill ends a member as its death would: all its connections break at once.
+func (c *cluster) kill(m *member) {
+	c.isolate(m, true)
+	m.cfg.Transport.Close()
+}
+
+// rise starts a killed member again.
+func (c *cluster) rise(m *member) {
+	c.t.Helper()
+	m.Close()
+	c.isolate(m, false)
+	c.start(m)
+}
+
+// named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
+func (c *cluster) name(m *member, l catalog.Lineage) {
+	c.t.Helper()
+	for _, cmd := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
+		if _, err := m.Apply(testwait.Context(c.t), cmd); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 }

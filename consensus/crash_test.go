@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -21,12 +21,9 @@ const crashDir = "MUSTER_TEST_CRASH_DIR"
 // writeUntilKilled opens a replica in dir and prints each key it has written, once acknowledged.
 func writeUntilKilled(dir string) int {
 	complain := func(err error) int { fmt.Fprintln(os.Stderr, err); return 1 }
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return complain(err)
-	}
+	ln := listen()
 	r, err := New(Config{
-		Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: loopback{ln}, Bootstrap: true,
+		Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true, DiskTimeout: testwait.Timeout,
 		SnapshotInterval: 20 * time.Millisecond, SnapshotThreshold: 100, TrailingLogs: 50, // so that kills hit snapshots too
 	}, state.New())
 	if err != nil {
@@ -59,7 +56,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	for round := range 3 {
 		fresh := killWriter(t, dir, 200+300*round)
 		acked = append(acked, fresh...)
-		r, st := leader(t, config(t, dir))
+		r, st := leader(t, config(dir))
 		expectKeys(t, st, acked...)
 		t.Logf("round %d: killed after %d acknowledged writes, all %d of all rounds are there", round, len(fresh), len(acked))
 		r.Close()
@@ -81,7 +78,7 @@ func killWriter(t *testing.T, dir string, after int) []string {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	alarm := time.AfterFunc(patience, func() { cmd.Process.Kill() })
+	alarm := time.AfterFunc(testwait.Timeout, func() { cmd.Process.Kill() })
 	defer alarm.Stop()
 	var acked []string
 	lines := bufio.NewReader(out)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/disk"
 	"muster/consensus/logstore"
@@ -61,12 +62,12 @@ func zeroFrom(t *testing.T, path string, offset int64) {
 // TestDamageOfTheOnlyVoter refuses to start with a part of the data, unless somebody has
 // decided that. The package disk tests all kinds of damage.
 func TestDamageOfTheOnlyVoter(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	put(t, r, keys("a", 50)...)
 	r.Close()
 	zeroFrom(t, segmentOf(t, cfg.Dir), 4096)
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	if _, err := New(cfg, state.New()); err == nil {
 		t.Fatal("the server starts with a part of its data")
 	} else if _, ok := errors.AsType[*disk.Damage](err); !ok {
@@ -86,65 +87,69 @@ func TestDamageOfTheOnlyVoter(t *testing.T) {
 
 // TestDamageOfOneOfThree has a server lose files while the others go on. It comes back with all data.
 func TestDamageOfOneOfThree(t *testing.T) {
-	c := newCluster(t, calm)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, "formed")
-	written := []string{"formed"}
-	defer func() {
-		for _, m := range c.members {
-			if text := m.log.String(); t.Failed() {
-				t.Log(m.cfg.ID, text[max(0, len(text)-5000):])
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, calm)
+		for range 3 {
+			c.add(t.TempDir())
+		}
+		c.bootstrap()
+		c.put(nil, "formed")
+		written := []string{"formed"}
+		defer func() {
+			for _, m := range c.members {
+				if text := m.log.String(); t.Failed() {
+					t.Log(m.cfg.ID, text[max(0, len(text)-5000):])
+				}
 			}
+		}()
+		for name, damage := range map[string]func(dir string) error{
+			"log cut off":      func(dir string) error { zeroFrom(t, segmentOf(t, dir), 2048); return nil },
+			"log gone":         func(dir string) error { return os.Remove(segmentOf(t, dir)) },
+			"votes and terms":  func(dir string) error { return os.Truncate(filepath.Join(dir, "wal", "wal-meta.db"), 0) },
+			"all of snapshots": func(dir string) error { return os.RemoveAll(filepath.Join(dir, "snapshots")) },
+		} {
+			m := c.others(c.leader())[0]
+			names := keys(name, 30)
+			c.put(nil, names...)
+			c.expect([]*member{m}, names...)
+			if err := m.Snapshot(testwait.Context(t)); err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(m.Close(), damage(m.cfg.Dir)); err != nil {
+				t.Fatal(err)
+			}
+			c.put([]*member{m}, "without "+name)
+			c.start(m)
+			written = append(written, append(names, "without "+name)...)
+			c.expect([]*member{m}, written...)
 		}
-	}()
-	for name, damage := range map[string]func(dir string) error{
-		"log cut off":      func(dir string) error { zeroFrom(t, segmentOf(t, dir), 2048); return nil },
-		"log gone":         func(dir string) error { return os.Remove(segmentOf(t, dir)) },
-		"votes and terms":  func(dir string) error { return os.Truncate(filepath.Join(dir, "wal", "wal-meta.db"), 0) },
-		"all of snapshots": func(dir string) error { return os.RemoveAll(filepath.Join(dir, "snapshots")) },
-	} {
-		m := c.others(c.leader())[0]
-		names := keys(name, 30)
-		c.put(nil, names...)
-		c.expect([]*member{m}, names...)
-		if err := m.Snapshot(within(t)); err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(m.Close(), damage(m.cfg.Dir)); err != nil {
-			t.Fatal(err)
-		}
-		c.put([]*member{m}, "without "+name)
-		c.start(m)
-		written = append(written, append(names, "without "+name)...)
-		c.expect([]*member{m}, written...)
-	}
+	})
 }
 
 // A server loses entries that were never committed. Once it has caught up, it votes for a log that is shorter than its old one.
 func TestRepairOfUncommittedEntries(t *testing.T) {
-	c := formOnDisk(t, 3)
-	old := c.strandLeader()
-	segment := segmentOf(t, old.cfg.Dir)
-	data, err := os.ReadFile(segment)
-	if err != nil {
-		t.Fatal(err)
-	}
-	zeroFrom(t, segment, int64(bytes.Index(data, []byte(base64.StdEncoding.EncodeToString([]byte("never/"))))))
-	c.put([]*member{old}, "acknowledged")
-	c.start(old)
-	if !strings.Contains(old.log.String(), "has lost log entries") {
-		t.Fatal("the log was not repaired")
-	}
-	c.expect(c.members, "acknowledged")
-	until(t, "the server owes nothing", func() bool {
-		index, err := old.store.Backend().Number(disk.KeyLostIndex)
-		return err == nil && index == 0
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		old := c.strandLeader()
+		segment := segmentOf(t, old.cfg.Dir)
+		data, err := os.ReadFile(segment)
+		if err != nil {
+			t.Fatal(err)
+		}
+		zeroFrom(t, segment, int64(bytes.Index(data, []byte(base64.StdEncoding.EncodeToString([]byte("never/"))))))
+		c.put([]*member{old}, "acknowledged")
+		c.start(old)
+		if !strings.Contains(old.log.String(), "has lost log entries") {
+			t.Fatal("the log was not repaired")
+		}
+		c.expect(c.members, "acknowledged")
+		testwait.Until(t, "the lost index to be cleared", func() bool {
+			index, err := old.store.Backend().Number(disk.KeyLostIndex)
+			return err == nil && index == 0
+		})
+		gone := c.leader()
+		c.stop(gone)
+		c.put([]*member{gone}, "after")
+		c.expect(c.others(gone), "acknowledged", "after")
 	})
-	gone := c.leader()
-	c.stop(gone)
-	c.put([]*member{gone}, "after")
-	c.expect(c.others(gone), "acknowledged", "after")
 }

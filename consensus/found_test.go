@@ -40,7 +40,7 @@ func TestCheckServers(t *testing.T) {
 }
 
 func TestBootstrapIsForTheStateless(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	cfg.Bootstrap = false
 	alone := []Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}
 	r, err := New(cfg, state.New())
@@ -64,7 +64,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 	}
 	r.Close()
 
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	r, err = New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestBootstrapIsForTheStateless(t *testing.T) {
 }
 
 func TestBootstrapBeforeStart(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	cfg.Bootstrap = false
 	r, err := New(cfg, state.New())
 	if err != nil {
@@ -90,20 +90,22 @@ func TestBootstrapBeforeStart(t *testing.T) {
 }
 
 func TestOneFoundsForAll(t *testing.T) {
-	c := newCluster(t, nil)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	if err := c.members[0].Bootstrap(c.servers()); err != nil {
-		t.Fatal(err)
-	}
-	c.put(nil, "k")
-	c.expect(c.members, "k")
-	for _, m := range c.members {
-		if err := m.Bootstrap(c.servers()); catalog.CodeOf(err) != catalog.Conflict || len(m.Servers()) != 3 {
-			t.Errorf("a second Bootstrap: %v, servers %+v", err, m.Servers())
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
 		}
-	}
+		if err := c.members[0].Bootstrap(c.servers()); err != nil {
+			t.Fatal(err)
+		}
+		c.put(nil, "k")
+		c.expect(c.members, "k")
+		for _, m := range c.members {
+			if err := m.Bootstrap(c.servers()); catalog.CodeOf(err) != catalog.Conflict || len(m.Servers()) != 3 {
+				t.Errorf("a second Bootstrap: %v, servers %+v", err, m.Servers())
+			}
+		}
+	})
 }
 
 // A crash within Bootstrap leaves a member that can be bootstrapped again, or one that is.
@@ -133,7 +135,7 @@ func TestInterruptedClusterBootstrap(t *testing.T) {
 				}
 				return nil
 			}
-			cfg := config(t, "")
+			cfg := config("")
 			cfg.Bootstrap = false
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func() *Replica {

@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
@@ -85,7 +86,7 @@ func onDisk(t *testing.T, cfg Config, disk *brokenDisk) (*Replica, *state.State)
 }
 
 func TestFailedSyncStopsTheReplica(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	log := &logged{}
 	cfg.Logger = log.logger()
 	disk := &brokenDisk{VFS: fs.New()}
@@ -100,7 +101,7 @@ func TestFailedSyncStopsTheReplica(t *testing.T) {
 		work.Go(func() {
 			for i := 0; ; i++ {
 				k := fmt.Sprintf("%d/%d", w, i)
-				_, err := r.Apply(within(t), set(k))
+				_, err := r.Apply(testwait.Context(t), set(k))
 				if err != nil {
 					if catalog.CodeOf(err) != catalog.Unavailable {
 						t.Errorf("Apply: %v", err)
@@ -125,7 +126,7 @@ func TestFailedSyncStopsTheReplica(t *testing.T) {
 	expectKeys(t, st, acked...)
 	r.Close()
 
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	r, st = leader(t, cfg)
 	expectKeys(t, st, acked...)
 	put(t, r, "well again")
@@ -138,15 +139,15 @@ func expectStopped(t *testing.T, r *Replica, cause error) {
 	if err := r.Err(); !errors.Is(err, cause) {
 		t.Errorf("Err: %v, want %v", err, cause)
 	}
-	if _, err := r.Apply(within(t), set("late")); catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, cause) {
+	if _, err := r.Apply(testwait.Context(t), set("late")); catalog.CodeOf(err) != catalog.Unavailable || errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, cause) {
 		t.Errorf("Apply: %v", err)
 	}
 	for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
-		if _, err := r.Read(within(t), mode); catalog.CodeOf(err) != catalog.Unavailable {
+		if _, err := r.Read(testwait.Context(t), mode); catalog.CodeOf(err) != catalog.Unavailable {
 			t.Errorf("Read in mode %v: %v", mode, err)
 		}
 	}
-	if f, err := r.Read(within(t), catalog.Stale); (err == nil) != r.Loaded() || f.KnownLeader {
+	if f, err := r.Read(testwait.Context(t), catalog.Stale); (err == nil) != r.Loaded() || f.KnownLeader {
 		t.Errorf("stale Read: %+v, %v", f, err)
 	}
 	if r.Leader() != "" || r.IsLeader() {
@@ -231,7 +232,7 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 	}{
 		{"log", func(t *testing.T, r *Replica, f *flaky) {
 			f.logErr.Store(&broken)
-			_, err := r.Apply(within(t), set("b"))
+			_, err := r.Apply(testwait.Context(t), set("b"))
 			if catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, broken) {
 				t.Errorf("Apply: %v", err)
 			}
@@ -239,14 +240,14 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 		{"truncation", func(t *testing.T, r *Replica, f *flaky) {
 			put(t, r, keys("more", 10)...)
 			f.logErr.Store(&broken)
-			if err := r.Snapshot(within(t)); err == nil {
+			if err := r.Snapshot(testwait.Context(t)); err == nil {
 				t.Error("snapshot succeeded")
 			}
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := &flaky{InmemStore: raft.NewInmemStore()}
-			cfg := config(t, "")
+			cfg := config("")
 			cfg.TrailingLogs = 1
 			r, st := inMemory(t, cfg, f)
 			if err := r.Start(); err != nil {
@@ -274,7 +275,7 @@ func TestFailedVoteSparesTheProcess(t *testing.T) {
 	for _, key := range []string{keyRaftTerm, "LastVoteTerm", "LastVoteCand"} {
 		t.Run(key, func(t *testing.T) {
 			f := &flaky{InmemStore: raft.NewInmemStore()}
-			r, _ := inMemory(t, config(t, ""), f)
+			r, _ := inMemory(t, config(""), f)
 			terms := 0
 			f.stableErr = func(k string) error {
 				if k == keyRaftTerm {
@@ -295,7 +296,7 @@ func TestFailedVoteSparesTheProcess(t *testing.T) {
 
 func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	f := &flaky{InmemStore: raft.NewInmemStore()}
-	r, st := inMemory(t, config(t, ""), f)
+	r, st := inMemory(t, config(""), f)
 	f.gate = make(chan struct{})
 	open := sync.OnceFunc(func() { close(f.gate) })
 	t.Cleanup(open) // or raft could not end
@@ -307,20 +308,20 @@ func TestApplyGivesUpOnASlowDisk(t *testing.T) {
 	}
 	awaitLead(t, r, true)
 	before := f.arrived.Load()
-	ctx, cancel := context.WithCancelCause(within(t))
+	ctx, cancel := context.WithCancelCause(testwait.Context(t))
 	enough := errors.New("had enough")
 	answer := make(chan error)
 	go func() {
 		_, err := r.Apply(ctx, set("slow"))
 		answer <- err
 	}()
-	until(t, "the write is under way", func() bool { return f.arrived.Load() > before })
+	testwait.Until(t, "the write to start", func() bool { return f.arrived.Load() > before })
 	cancel(enough)
 	if err := <-answer; !errors.Is(err, command.ErrOutcomeUnknown) || !errors.Is(err, enough) || catalog.CodeOf(err) != catalog.Unavailable {
 		t.Errorf("Apply: %v", err)
 	}
 	open()
-	until(t, "the write comes about all the same", func() bool {
+	testwait.Until(t, "the abandoned write to be applied", func() bool {
 		p, _ := st.Snapshot().Pair("slow")
 		return p != nil
 	})

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // writing writes to a member without a pause until the function it returns is called, which
@@ -22,11 +23,12 @@ func writing(t *testing.T, m *member) (stop func() time.Duration) {
 		var worst time.Duration
 		for i := 0; ctx.Err() == nil; i++ {
 			began := time.Now()
-			if _, err := m.Apply(within(t), set(fmt.Sprint("during/", i%100))); err != nil {
+			if _, err := m.Apply(testwait.Context(t), set(fmt.Sprint("during/", i%100))); err != nil {
 				t.Errorf("write %d: %v", i, err)
 				break
 			}
 			worst = max(worst, time.Since(began))
+			time.Sleep(20 * time.Millisecond)
 		}
 		slowest <- worst
 	}()
@@ -42,9 +44,9 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 	}{
 		{"dead", func(c *cluster, m *member, _ *icy) func() { c.kill(m); return func() { c.rise(m) } }, "does not answer", false},
 		{"frozen", func(c *cluster, m *member, _ *icy) func() { return c.freeze(m) }, "does not answer", false},
-		{"lagging", func(_ *cluster, _ *member, disk *icy) func() { return freeze(t, disk) }, "lags by", true},
+		{"lagging", func(_ *cluster, _ *member, disk *icy) func() { return disk.freeze(t) }, "lags by", true},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		runSimulated(t, tc.name, func(t *testing.T) {
 			c, disks := iceCluster(t, func(cfg *Config) { calm(cfg); cfg.DiskTimeout = time.Minute })
 			c.put(nil, "before")
 			c.expect(c.members, "before")
@@ -52,13 +54,13 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			m := c.others(l)[0]
 			heal := tc.hurt(c, m, disks[m.cfg.ID])
 			if !tc.slow {
-				until(t, "it is silent", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
+				testwait.Until(t, "the target to count as unresponsive", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
 			}
 			stop := writing(t, l)
 			for range 2 {
 				put(t, l.Replica, "between") // so that it lacks something
 				began := time.Now()
-				err := l.TransferLeadership(within(t), m.cfg.ID)
+				err := l.TransferLeadership(testwait.Context(t), m.cfg.ID)
 				took := time.Since(began)
 				if catalog.CodeOf(err) != catalog.Unavailable || !strings.Contains(err.Error(), tc.want) {
 					t.Errorf("TransferLeadership: %v", err)
@@ -75,7 +77,7 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			}
 			heal()
 			c.expect([]*member{m}, "between")
-			until(t, "it can lead again", func() bool { return l.TransferLeadership(within(t), m.cfg.ID) == nil })
+			testwait.Until(t, "a successful transfer", func() bool { return l.TransferLeadership(testwait.Context(t), m.cfg.ID) == nil })
 			c.put([]*member{l}, "after")
 			c.expect(c.members, "after")
 		})
@@ -84,43 +86,47 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 
 // Nobody but the leader knows yet that a server was frozen just now.
 func TestTransferToAServerThatFreezes(t *testing.T) {
-	c := form(t, 3, calm)
-	l := c.leader()
-	m := c.others(l)[0]
-	stop := writing(t, l)
-	c.freeze(m)
-	if err := l.TransferLeadership(within(t), m.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
-		t.Errorf("TransferLeadership: %v", err)
-	}
-	stop()
-	put(t, l.Replica, "goes on")
-	if err := l.TransferLeadership(within(t), ""); err != nil {
-		t.Errorf("to any other server: %v", err)
-	}
-	if next := c.leader(l); next == m {
-		t.Error("the frozen one leads")
-	}
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		l := c.leader()
+		m := c.others(l)[0]
+		stop := writing(t, l)
+		c.freeze(m)
+		time.Sleep(time.Millisecond)
+		if err := l.TransferLeadership(testwait.Context(t), m.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
+			t.Errorf("TransferLeadership: %v", err)
+		}
+		stop()
+		put(t, l.Replica, "goes on")
+		if err := l.TransferLeadership(testwait.Context(t), ""); err != nil {
+			t.Errorf("to any other server: %v", err)
+		}
+		if next := c.leader(l); next == m {
+			t.Error("the frozen one leads")
+		}
+	})
 }
 
 // Writes during a hand-over wait for it. None of them has an unknown outcome.
 func TestWritesDuringHandOver(t *testing.T) {
-	c := form(t, 3, calm)
+	// This runs in real time, so that writes overlap the transfer. No timeout is meant to fire.
+	c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.DiskTimeout = 30*time.Second, testwait.Timeout })
 	for range 5 {
 		l := c.leader()
 		failed := make(chan error)
 		for w := range 4 {
 			go func() {
 				for i := 0; ; i++ {
-					if _, err := l.Apply(within(t), set(fmt.Sprint(w, "/", i%100))); err != nil {
+					if _, err := l.Apply(testwait.Context(t), set(fmt.Sprint(w, "/", i%100))); err != nil {
 						failed <- err
 						return
 					}
 				}
 			}()
 		}
-		until(t, "there is load", func() bool { l.gate.mu.Lock(); defer l.gate.mu.Unlock(); return l.gate.inFlight > 0 })
+		testwait.Until(t, "write load", func() bool { l.gate.mu.Lock(); defer l.gate.mu.Unlock(); return l.gate.inFlight > 0 })
 		began := time.Now()
-		if err := l.TransferLeadership(within(t), ""); err != nil {
+		if err := l.TransferLeadership(testwait.Context(t), ""); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("handed over in %v", time.Since(began))

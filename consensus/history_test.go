@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
-	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
 )
@@ -89,16 +89,6 @@ func TestOverruled(t *testing.T) {
 	}
 }
 
-// named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
-func (c *cluster) name(m *member, l catalog.Lineage) {
-	c.t.Helper()
-	for _, cmd := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
-		if _, err := m.Apply(within(c.t), cmd); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-}
-
 // copyDir copies the directory of a member that does not run.
 func copyDir(t *testing.T, from string) string {
 	t.Helper()
@@ -111,181 +101,192 @@ func copyDir(t *testing.T, from string) string {
 
 // TestServerOfAnotherCluster joins two clusters that began separately. Neither takes anything from the other.
 func TestServerOfAnotherCluster(t *testing.T) {
-	c := form(t, 3, calm)
-	leader := c.leader()
-	c.name(leader, catalog.Lineage{1})
-	other := newCluster(t, calm)
-	other.members = make([]*member, 3) // for the next id
-	stranger := other.add("")
-	if err := stranger.Bootstrap([]Server{{ID: stranger.cfg.ID, Address: stranger.cfg.Address, Voter: true}}); err != nil {
-		t.Fatal(err)
-	}
-	awaitLead(t, stranger.Replica, true)
-	other.name(stranger, catalog.Lineage{2})
-	put(t, stranger.Replica, keys("theirs", 100)...)
-
-	if err := leader.AddServer(within(t), Server{ID: stranger.cfg.ID, Address: stranger.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range []*member{leader, stranger} {
-		until(t, "the histories are found to differ", func() bool {
-			s := m.Separations()
-			return len(s) == 1 && strings.Contains(s[0].Reason, "data of another cluster")
-		})
-		if !strings.Contains(m.log.String(), "move the directory raft") {
-			t.Error("the log does not say what to do")
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		leader := c.leader()
+		c.name(leader, catalog.Lineage{1})
+		other := newCluster(t, calm)
+		other.net = c.net
+		other.members = make([]*member, 3) // for the next id
+		stranger := other.add("")
+		if err := stranger.Bootstrap([]Server{{ID: stranger.cfg.ID, Address: stranger.cfg.Address, Voter: true}}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	put(t, stranger.Replica, "still")
-	c.put([]*member{stranger}, "ours")
-	if p, _ := stranger.state.Snapshot().Pair("ours"); p != nil {
-		t.Error("the stranger took an entry of the cluster")
-	}
+		awaitLead(t, stranger.Replica, true)
+		other.name(stranger, catalog.Lineage{2})
+		put(t, stranger.Replica, keys("theirs", 100)...)
+
+		if err := leader.AddServer(testwait.Context(t), Server{ID: stranger.cfg.ID, Address: stranger.cfg.Address}); err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range []*member{leader, stranger} {
+			testwait.Until(t, "the history conflict", func() bool {
+				s := m.Separations()
+				return len(s) == 1 && strings.Contains(s[0].Reason, "data of another cluster")
+			})
+			if !strings.Contains(m.log.String(), "move the directory raft") {
+				t.Error("the log does not say what to do")
+			}
+		}
+		put(t, stranger.Replica, "still")
+		c.put([]*member{stranger}, "ours")
+		if p, _ := stranger.state.Snapshot().Pair("ours"); p != nil {
+			t.Error("the stranger took an entry of the cluster")
+		}
+	})
 }
 
 // TestOldCopyOfADirectory puts an old copy in the place of a member's directory while another member lags. Both together
 // are a majority, and lack what was acknowledged since. The member that has it is slow to stand for election.
 func TestOldCopyOfADirectory(t *testing.T) {
-	c := newCluster(t, func(cfg *Config) {
-		if cfg.ID == id(0) {
-			cfg.HeartbeatTimeout = 3 * time.Second
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, func(cfg *Config) {
+			if cfg.ID == id(0) {
+				cfg.HeartbeatTimeout = 3 * time.Second
+			}
+		})
+		for range 3 {
+			c.add(t.TempDir())
 		}
+		c.bootstrap()
+		c.put(nil, keys("a", 10)...)
+		holder, old, lagging := c.members[0], c.members[1], c.members[2]
+		testwait.Until(t, "the slow member to become leader", func() bool {
+			return holder.IsLeader() || c.leader().TransferLeadership(testwait.Context(t), holder.cfg.ID) == nil && holder.IsLeader()
+		})
+		if err := old.Close(); err != nil {
+			t.Fatal(err)
+		}
+		saved := copyDir(t, old.cfg.Dir)
+		c.start(old)
+		if err := lagging.Close(); err != nil {
+			t.Fatal(err)
+		}
+		c.put([]*member{lagging}, keys("b", 50)...)
+		if err := old.Close(); err != nil {
+			t.Fatal(err)
+		}
+		testwait.Until(t, "the leader to step down", func() bool { return holder.Leader() == "" })
+		old.cfg.Dir = saved
+		c.start(old)
+		c.start(lagging)
+		c.put(nil, "after")
+		c.expect(c.members, append(keys("b", 50), "after")...)
 	})
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, keys("a", 10)...)
-	holder, old, lagging := c.members[0], c.members[1], c.members[2]
-	until(t, "the slow member leads", func() bool {
-		return holder.IsLeader() || c.leader().TransferLeadership(within(t), holder.cfg.ID) == nil && holder.IsLeader()
-	})
-	if err := old.Close(); err != nil {
-		t.Fatal(err)
-	}
-	saved := copyDir(t, old.cfg.Dir)
-	c.start(old)
-	if err := lagging.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.put([]*member{lagging}, keys("b", 50)...)
-	if err := old.Close(); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "the leader steps down", func() bool { return holder.Leader() == "" })
-	old.cfg.Dir = saved
-	c.start(old)
-	c.start(lagging)
-	c.put(nil, "after")
-	c.expect(c.members, append(keys("b", 50), "after")...)
 }
 
 // TestLostEntriesComeBack lets two members go on without the third, which alone holds acknowledged entries. It must
 // notice when it comes back, and keep them.
 func TestLostEntriesComeBack(t *testing.T) {
-	c := newCluster(t, nil)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, keys("a", 10)...)
-	holder := c.leader()
-	var rest []*member
-	for _, m := range c.members {
-		if m != holder {
-			rest = append(rest, m)
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
 		}
-	}
-	c.expect(rest, keys("a", 10)...)
-	var saved []string
-	for _, m := range rest {
-		if err := m.Close(); err != nil {
-			t.Fatal(err)
+		c.bootstrap()
+		c.put(nil, keys("a", 10)...)
+		holder := c.leader()
+		var rest []*member
+		for _, m := range c.members {
+			if m != holder {
+				rest = append(rest, m)
+			}
 		}
-		saved = append(saved, copyDir(t, m.cfg.Dir))
-		c.start(m)
-	}
-	c.put(nil, keys("b", 50)...)
-	c.expect(c.members, keys("b", 50)...)
-	c.isolate(holder, true)
-	for i, m := range rest {
-		if err := m.Close(); err != nil {
-			t.Fatal(err)
+		c.expect(rest, keys("a", 10)...)
+		var saved []string
+		for _, m := range rest {
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+			saved = append(saved, copyDir(t, m.cfg.Dir))
+			c.start(m)
 		}
-		m.cfg.Dir = saved[i]
-	}
-	for _, m := range rest {
-		c.start(m)
-	}
-	c.put([]*member{holder}, keys("c", 50)...)
-	c.isolate(holder, false)
-	until(t, "the holder notices", func() bool {
-		s := holder.Separations()
-		return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
+		c.put(nil, keys("b", 50)...)
+		c.expect(c.members, keys("b", 50)...)
+		c.isolate(holder, true)
+		for i, m := range rest {
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+			m.cfg.Dir = saved[i]
+		}
+		for _, m := range rest {
+			c.start(m)
+		}
+		c.put([]*member{holder}, keys("c", 50)...)
+		c.isolate(holder, false)
+		testwait.Until(t, "the history conflict", func() bool {
+			s := holder.Separations()
+			return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
+		})
+		testwait.Until(t, "the quarantine", func() bool { return holder.Quarantined() != nil })
+		expectKeys(t, holder.state, keys("b", 50)...)
+		c.put([]*member{holder}, "on they go")
 	})
-	until(t, "the holder is in quarantine", func() bool { return holder.Quarantined() != nil })
-	expectKeys(t, holder.state, keys("b", 50)...)
-	c.put([]*member{holder}, "on they go")
 }
 
 // TestEmptiedDirectory empties the directory of a member that keeps its id. It must not vote before it has caught up.
 func TestEmptiedDirectory(t *testing.T) {
-	c := newCluster(t, nil)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, keys("a", 10)...)
-	leader := c.leader()
-	lagging, emptied := c.members[0], c.members[1]
-	if lagging == leader {
-		lagging = c.members[2]
-	} else if emptied == leader {
-		emptied = c.members[2]
-	}
-	if err := lagging.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.put([]*member{lagging}, keys("b", 20)...)
-	for _, m := range []*member{leader, emptied} {
-		if err := m.Close(); err != nil {
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
+		}
+		c.bootstrap()
+		c.put(nil, keys("a", 10)...)
+		leader := c.leader()
+		lagging, emptied := c.members[0], c.members[1]
+		if lagging == leader {
+			lagging = c.members[2]
+		} else if emptied == leader {
+			emptied = c.members[2]
+		}
+		if err := lagging.Close(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	emptied.cfg.Dir = t.TempDir()
-	c.start(emptied)
-	c.start(lagging)
-	until(t, "the vote is refused", func() bool { return strings.Contains(emptied.log.String(), "it votes once it has caught up") })
-	c.start(leader)
-	c.put(nil, "after")
-	c.expect(c.members, append(keys("b", 20), "after")...)
+		c.put([]*member{lagging}, keys("b", 20)...)
+		for _, m := range []*member{leader, emptied} {
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		emptied.cfg.Dir = t.TempDir()
+		c.start(emptied)
+		c.start(lagging)
+		testwait.Until(t, "the refused vote", func() bool { return strings.Contains(emptied.log.String(), "it votes once it has caught up") })
+		c.start(leader)
+		c.put(nil, "after")
+		c.expect(c.members, append(keys("b", 20), "after")...)
+	})
 }
 
 // A message without entries calls an index committed that the follower has from a deposed leader. It must not apply those entries.
 func TestCommitEndsWithTheMessage(t *testing.T) {
-	c := formOnDisk(t, 3)
-	old := c.strandLeader()
-	c.isolate(old, true)
-	c.start(old)
-	m, other := old.raft.Load(), c.others(old)[0]
-	agreed := old.state.Applied()
-	// A second transport of another member gets past the partition.
-	stream := raftnet.NewStream(raftnet.StreamConfig{
-		Port: &port{Listener: c.listen(""), net: c.net}, ID: other.cfg.ID, Address: other.cfg.Address,
-		Locate: other.Replica.cfg.Locate, Handshaker: handshaker{other.Replica},
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		old := c.strandLeader()
+		c.isolate(old, true)
+		c.start(old)
+		m, other := old.raft.Load(), c.others(old)[0]
+		agreed := old.state.Applied()
+		// A second transport of another member gets past the partition.
+		stream := raftnet.NewStream(raftnet.StreamConfig{
+			Port: c.net.listen(""), ID: other.cfg.ID, Address: other.cfg.Address,
+			Locate: other.Replica.cfg.Locate, Handshaker: handshaker{other.Replica},
+		})
+		sender := raft.NewNetworkTransportWithLogger(stream, 1, testwait.Timeout, hclog.NewNullLogger())
+		defer stream.Close()
+		defer sender.Close()
+		var resp raft.AppendEntriesResponse
+		err := sender.AppendEntries("", raft.ServerAddress(old.cfg.ID+"@"+old.cfg.Address), &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.ID), Addr: []byte(other.cfg.Address)},
+			Term:      m.CurrentTerm() + 1, PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
+		}, &resp)
+		if err != nil || !resp.Success {
+			t.Fatalf("the request was refused: %+v, %v", resp, err)
+		}
+		if m.CommitIndex() != agreed {
+			t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)
+		}
 	})
-	sender := raft.NewNetworkTransportWithLogger(stream, 1, patience, hclog.NewNullLogger())
-	defer stream.Close()
-	defer sender.Close()
-	var resp raft.AppendEntriesResponse
-	err := sender.AppendEntries("", raft.ServerAddress(old.cfg.ID+"@"+old.cfg.Address), &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.ID), Addr: []byte(other.cfg.Address)},
-		Term:      m.CurrentTerm() + 1, PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
-	}, &resp)
-	if err != nil || !resp.Success {
-		t.Fatalf("the request was refused: %+v, %v", resp, err)
-	}
-	if m.CommitIndex() != agreed {
-		t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)
-	}
 }

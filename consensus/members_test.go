@@ -7,50 +7,51 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/raftnet"
 )
 
 func TestMembershipErrors(t *testing.T) {
-	c := form(t, 3, calm)
-	l := c.leader()
-	f := c.others(l)[0]
-	for _, tc := range []struct {
-		name string
-		do   func() error
-		code catalog.Code
-		text string
-	}{
-		{"add on a follower", func() error { return f.AddServer(within(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "the leader is " + l.cfg.Address},
-		{"remove on a follower", func() error { return f.RemoveServer(within(t), l.cfg.ID) }, catalog.Unavailable, "is not the leader"},
-		{"hand over on a follower", func() error { return f.TransferLeadership(within(t), "") }, catalog.Unavailable, "is not the leader"},
-		{"restore on a follower", func() error { return f.Restore(within(t), strings.NewReader("")) }, catalog.Unavailable, "is not the leader"},
-		{"read index on a follower", func() error { _, err := f.ReadIndex(within(t), catalog.Default); return err }, catalog.Unavailable, "is not the leader"},
-		{"add without an id", func() error { return l.AddServer(within(t), Server{Address: "h:1"}) }, catalog.Invalid, "id is missing"},
-		{"add without a port", func() error { return l.AddServer(within(t), Server{ID: "x", Address: "h"}) }, catalog.Invalid, "not host:port"},
-		{"add at another's address", func() error { return l.AddServer(within(t), Server{ID: "x", Address: f.cfg.Address}) }, catalog.Conflict, "belongs to server " + f.cfg.ID},
-		{"remove a stranger", func() error { return l.RemoveServer(within(t), "x") }, catalog.NotFound, "no server x"},
-		{"hand over to a stranger", func() error { return l.TransferLeadership(within(t), "x") }, catalog.NotFound, "no server x"},
-		{"hand over to itself", func() error { return l.TransferLeadership(within(t), l.cfg.ID) }, catalog.Conflict, "is already the leader"},
-		{"restore rubbish", func() error { return l.Restore(within(t), strings.NewReader("rubbish")) }, catalog.Invalid, "header"},
-		{"expired", func() error { return l.AddServer(expired(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "deadline"},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		l := c.leader()
+		f := c.others(l)[0]
+		for _, tc := range []struct {
+			name string
+			do   func() error
+			code catalog.Code
+			text string
+		}{
+			{"add on a follower", func() error { return f.AddServer(testwait.Context(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "the leader is " + l.cfg.Address},
+			{"remove on a follower", func() error { return f.RemoveServer(testwait.Context(t), l.cfg.ID) }, catalog.Unavailable, "is not the leader"},
+			{"hand over on a follower", func() error { return f.TransferLeadership(testwait.Context(t), "") }, catalog.Unavailable, "is not the leader"},
+			{"restore on a follower", func() error { return f.Restore(testwait.Context(t), strings.NewReader("")) }, catalog.Unavailable, "is not the leader"},
+			{"read index on a follower", func() error { _, err := f.ReadIndex(testwait.Context(t), catalog.Default); return err }, catalog.Unavailable, "is not the leader"},
+			{"add without an id", func() error { return l.AddServer(testwait.Context(t), Server{Address: "h:1"}) }, catalog.Invalid, "id is missing"},
+			{"add without a port", func() error { return l.AddServer(testwait.Context(t), Server{ID: "x", Address: "h"}) }, catalog.Invalid, "not host:port"},
+			{"add at another's address", func() error { return l.AddServer(testwait.Context(t), Server{ID: "x", Address: f.cfg.Address}) }, catalog.Conflict, "belongs to server " + f.cfg.ID},
+			{"remove a stranger", func() error { return l.RemoveServer(testwait.Context(t), "x") }, catalog.NotFound, "no server x"},
+			{"hand over to a stranger", func() error { return l.TransferLeadership(testwait.Context(t), "x") }, catalog.NotFound, "no server x"},
+			{"hand over to itself", func() error { return l.TransferLeadership(testwait.Context(t), l.cfg.ID) }, catalog.Conflict, "is already the leader"},
+			{"restore rubbish", func() error { return l.Restore(testwait.Context(t), strings.NewReader("rubbish")) }, catalog.Invalid, "header"},
+			{"expired", func() error { return l.AddServer(expired(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "deadline"},
+		} {
 			if err := tc.do(); catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) {
-				t.Errorf("%s: %v, want %s: %s", catalog.CodeOf(err), err, tc.code, tc.text)
+				t.Errorf("%s: %s: %v, want %s: %s", tc.name, catalog.CodeOf(err), err, tc.code, tc.text)
 			}
-		})
-	}
-	if got := l.Servers(); len(got) != 3 {
-		t.Errorf("configuration is %+v", got)
-	}
+		}
+		if got := l.Servers(); len(got) != 3 {
+			t.Errorf("configuration is %+v", got)
+		}
+	})
 }
 
 func TestAloneErrors(t *testing.T) {
 	r := led(t)
-	if err := r.RemoveServer(within(t), nodeID); catalog.CodeOf(err) != catalog.Conflict {
+	if err := r.RemoveServer(testwait.Context(t), nodeID); catalog.CodeOf(err) != catalog.Conflict {
 		t.Errorf("remove the last: %v", err)
 	}
-	if err := r.TransferLeadership(within(t), ""); catalog.CodeOf(err) != catalog.Conflict {
+	if err := r.TransferLeadership(testwait.Context(t), ""); catalog.CodeOf(err) != catalog.Conflict {
 		t.Errorf("hand over to nobody: %v", err)
 	}
 	if s := unstarted(t).Servers(); s != nil {
@@ -70,152 +71,162 @@ func (c *cluster) find(id string) (found Server, n int) {
 }
 
 func TestServerJoinsIsPromotedMovesAndGoes(t *testing.T) {
-	c := form(t, 1, calm)
-	l := c.leader()
-	m := c.add("")
-	server := Server{ID: m.cfg.ID, Address: m.cfg.Address}
-	add := func() {
-		t.Helper()
-		before := l.CommitIndex()
-		for range 2 { // the second changes nothing
-			if err := l.AddServer(within(t), server); err != nil {
-				t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		c := form(t, 1, calm)
+		l := c.leader()
+		m := c.add("")
+		server := Server{ID: m.cfg.ID, Address: m.cfg.Address}
+		add := func() {
+			t.Helper()
+			before := l.CommitIndex()
+			for range 2 { // the second changes nothing
+				if err := l.AddServer(testwait.Context(t), server); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if after := l.CommitIndex(); after != before+1 {
+				t.Errorf("two calls made %d log entries", after-before)
+			}
+			if got, n := c.find(server.ID); got != server || n != 2 {
+				t.Errorf("configuration has %+v of %d, want %+v", got, n, server)
 			}
 		}
-		if after := l.CommitIndex(); after != before+1 {
-			t.Errorf("two calls made %d log entries", after-before)
+		add()
+		c.expect([]*member{m}, "formed")
+		testwait.Until(t, "the new member to be ready", m.Ready)
+		if peers := m.Peers(); len(peers) != 2 {
+			t.Errorf("the new one knows of %v", peers)
 		}
-		if got, n := c.find(server.ID); got != server || n != 2 {
-			t.Errorf("configuration has %+v of %d, want %+v", got, n, server)
+		if err := l.TransferLeadership(testwait.Context(t), server.ID); catalog.CodeOf(err) != catalog.Conflict || !strings.Contains(err.Error(), "has no vote") {
+			t.Errorf("hand over to a non-voter: %v", err)
 		}
-	}
-	add()
-	c.expect([]*member{m}, "formed")
-	until(t, "the new one is ready", m.Ready)
-	if peers := m.Peers(); len(peers) != 2 {
-		t.Errorf("the new one knows of %v", peers)
-	}
-	if err := l.TransferLeadership(within(t), server.ID); catalog.CodeOf(err) != catalog.Conflict || !strings.Contains(err.Error(), "has no vote") {
-		t.Errorf("hand over to a non-voter: %v", err)
-	}
 
-	server.Voter = true
-	add()
-	if err := l.AddServer(within(t), Server{ID: server.ID, Address: server.Address}); err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := c.find(server.ID); !got.Voter {
-		t.Error("AddServer took a vote away")
-	}
+		server.Voter = true
+		add()
+		if err := l.AddServer(testwait.Context(t), Server{ID: server.ID, Address: server.Address}); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := c.find(server.ID); !got.Voter {
+			t.Error("AddServer took a vote away")
+		}
 
-	// It moves to another port. Two voters, so the leader needs it for the change: it is told first.
-	m.Close()
-	m.cfg.Address = ""
-	c.start(m)
-	server.Address = m.cfg.Address
-	if err := l.AddServer(within(t), server); err != nil {
-		t.Fatal(err)
-	}
-	put(t, l.Replica, "moved")
-	c.expect([]*member{m}, "formed", "moved")
+		// It moves to another port. Two voters, so the leader needs it for the change: it is told first.
+		m.Close()
+		m.cfg.Address = ""
+		c.start(m)
+		server.Address = m.cfg.Address
+		if err := l.AddServer(testwait.Context(t), server); err != nil {
+			t.Fatal(err)
+		}
+		put(t, l.Replica, "moved")
+		c.expect([]*member{m}, "formed", "moved")
 
-	if err := l.RemoveServer(within(t), server.ID); err != nil {
-		t.Fatal(err)
-	}
-	put(t, l.Replica, "without")
-	if _, n := c.find(server.ID); n != 1 {
-		t.Errorf("%d servers are left", n)
-	}
+		if err := l.RemoveServer(testwait.Context(t), server.ID); err != nil {
+			t.Fatal(err)
+		}
+		put(t, l.Replica, "without")
+		if _, n := c.find(server.ID); n != 1 {
+			t.Errorf("%d servers are left", n)
+		}
+	})
 }
 
 func TestLeaderRemovesItself(t *testing.T) {
-	c := form(t, 3, nil)
-	old := c.leader()
-	if err := old.RemoveServer(within(t), old.cfg.ID); err != nil {
-		t.Fatal(err)
-	}
-	c.put([]*member{old}, "after")
-	c.expect(c.others(old), "after")
-	l := c.leader(old)
-	if old.IsLeader() || len(l.Servers()) != 2 {
-		t.Errorf("it leads: %v; configuration is %+v", old.IsLeader(), l.Servers())
-	}
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, nil)
+		old := c.leader()
+		if err := old.RemoveServer(testwait.Context(t), old.cfg.ID); err != nil {
+			t.Fatal(err)
+		}
+		c.put([]*member{old}, "after")
+		c.expect(c.others(old), "after")
+		l := c.leader(old)
+		if old.IsLeader() || len(l.Servers()) != 2 {
+			t.Errorf("it leads: %v; configuration is %+v", old.IsLeader(), l.Servers())
+		}
+	})
 }
 
 // A server that lost its disk comes back under a new id at the old address.
 func TestWipedServerReturns(t *testing.T) {
-	c := newCluster(t, func(cfg *Config) { calm(cfg); cfg.TrailingLogs = 1 })
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	l := c.leader()
-	put(t, l.Replica, keys("a", 50)...)
-	if err := l.Snapshot(within(t)); err != nil {
-		t.Fatal(err)
-	}
-	lost := c.others(l)[0]
-	former := lost.cfg.ID
-	lost.Close()
-	lost.cfg.Dir, lost.cfg.ID = t.TempDir(), id(9)
-	c.start(lost)
-	fresh := Server{ID: lost.cfg.ID, Address: lost.cfg.Address}
-	if err := l.AddServer(within(t), fresh); catalog.CodeOf(err) != catalog.Conflict {
-		t.Fatalf("AddServer at an address that is taken: %v", err)
-	}
-	if err := l.RemoveServer(within(t), former); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.AddServer(within(t), fresh); err != nil {
-		t.Fatal(err)
-	}
-	c.expect([]*member{lost}, keys("a", 50)...)
-	fresh.Voter = true
-	if err := l.AddServer(within(t), fresh); err != nil {
-		t.Fatal(err)
-	}
-	if got, n := c.find(fresh.ID); n != 3 || !got.Voter {
-		t.Errorf("configuration has %+v of %d", got, n)
-	}
-	// Its vote counts: with another one gone, writes need it.
-	c.others(l, lost)[0].Close()
-	put(t, l.Replica, "by two")
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, func(cfg *Config) { calm(cfg); cfg.TrailingLogs = 1 })
+		for range 3 {
+			c.add(t.TempDir())
+		}
+		c.bootstrap()
+		l := c.leader()
+		put(t, l.Replica, keys("a", 50)...)
+		if err := l.Snapshot(testwait.Context(t)); err != nil {
+			t.Fatal(err)
+		}
+		lost := c.others(l)[0]
+		former := lost.cfg.ID
+		lost.Close()
+		lost.cfg.Dir, lost.cfg.ID = t.TempDir(), id(9)
+		c.start(lost)
+		fresh := Server{ID: lost.cfg.ID, Address: lost.cfg.Address}
+		if err := l.AddServer(testwait.Context(t), fresh); catalog.CodeOf(err) != catalog.Conflict {
+			t.Fatalf("AddServer at an address that is taken: %v", err)
+		}
+		if err := l.RemoveServer(testwait.Context(t), former); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.AddServer(testwait.Context(t), fresh); err != nil {
+			t.Fatal(err)
+		}
+		c.expect([]*member{lost}, keys("a", 50)...)
+		fresh.Voter = true
+		if err := l.AddServer(testwait.Context(t), fresh); err != nil {
+			t.Fatal(err)
+		}
+		if got, n := c.find(fresh.ID); n != 3 || !got.Voter {
+			t.Errorf("configuration has %+v of %d", got, n)
+		}
+		// Its vote counts: with another one gone, writes need it.
+		c.others(l, lost)[0].Close()
+		put(t, l.Replica, "by two")
+	})
 }
 
 func TestTransferLeadership(t *testing.T) {
-	c := form(t, 3, calm)
-	for _, toWhom := range []bool{true, false} {
-		l := c.leader()
-		want := ""
-		if toWhom {
-			want = c.others(l)[0].cfg.ID
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		for _, toWhom := range []bool{true, false} {
+			l := c.leader()
+			want := ""
+			if toWhom {
+				want = c.others(l)[0].cfg.ID
+			}
+			if err := l.TransferLeadership(testwait.Context(t), want); err != nil {
+				t.Fatal(err)
+			}
+			if l.IsLeader() {
+				t.Error("it leads still")
+			}
+			next := c.leader(l)
+			if toWhom && next.cfg.ID != want {
+				t.Errorf("%s leads, not %s", next.cfg.ID, want)
+			}
+			put(t, next.Replica, "after", "after "+want)
 		}
-		if err := l.TransferLeadership(within(t), want); err != nil {
-			t.Fatal(err)
-		}
-		if l.IsLeader() {
-			t.Error("it leads still")
-		}
-		next := c.leader(l)
-		if toWhom && next.cfg.ID != want {
-			t.Errorf("%s leads, not %s", next.cfg.ID, want)
-		}
-		put(t, next.Replica, "after", "after "+want)
-	}
+	})
 }
 
 func TestTransferToTheDeadFails(t *testing.T) {
-	c := form(t, 3, calm)
-	l := c.leader()
-	dead := c.others(l)[0]
-	c.isolate(dead, true)
-	if err := l.TransferLeadership(within(t), dead.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
-		t.Fatalf("TransferLeadership: %v", err)
-	}
-	put(t, l.Replica, "leads on")
-	if _, err := l.Read(within(t), catalog.Default); err != nil {
-		t.Errorf("reads are not served again: %v", err)
-	}
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		l := c.leader()
+		dead := c.others(l)[0]
+		c.isolate(dead, true)
+		if err := l.TransferLeadership(testwait.Context(t), dead.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
+			t.Fatalf("TransferLeadership: %v", err)
+		}
+		put(t, l.Replica, "leads on")
+		if _, err := l.Read(testwait.Context(t), catalog.Default); err != nil {
+			t.Errorf("reads are not served again: %v", err)
+		}
+	})
 }
 
 // Servers that come back at one another's addresses are taken for themselves, and the
@@ -230,7 +241,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 		{"two, and raft has to do with what it has", []int{1, 2}, false},
 		{"all, each found by its id", []int{0, 1, 2}, true},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		runSimulated(t, tc.name, func(t *testing.T) {
 			now := map[string]string{} // written while no member runs
 			c := newCluster(t, func(cfg *Config) {
 				if tc.found {
@@ -274,7 +285,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 			}
 			c.put(nil, "in line")
 			c.expect(c.members, "formed", "exchanged", "in line")
-			until(t, "all confirm where they are", func() bool {
+			testwait.Until(t, "the new addresses", func() bool {
 				for _, s := range leader.Servers() {
 					for _, m := range c.members {
 						if s.ID == m.cfg.ID && (s.Address != m.cfg.Address || !s.Voter) {
@@ -299,14 +310,16 @@ func notUnderRace(t *testing.T) {
 
 // A peer that is not the one that was meant is as good as dead: nothing of a message reaches it.
 func TestMessageForAnotherMember(t *testing.T) {
-	c := form(t, 1, nil)
-	only := c.members[0]
-	stranger := c.add("")
-	if err := only.AddServer(t.Context(), Server{ID: id(7), Address: stranger.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "the refusal is logged", func() bool { return strings.Contains(stranger.log.String(), "it is meant for server") })
-	if stranger.HasState() {
-		t.Error("the stranger has taken what was meant for another")
-	}
+	simulate(t, func(t *testing.T) {
+		c := form(t, 1, nil)
+		only := c.members[0]
+		stranger := c.add("")
+		if err := only.AddServer(t.Context(), Server{ID: id(7), Address: stranger.cfg.Address}); err != nil {
+			t.Fatal(err)
+		}
+		testwait.Until(t, "the refusal in the log", func() bool { return strings.Contains(stranger.log.String(), "it is meant for server") })
+		if stranger.HasState() {
+			t.Error("the stranger has taken what was meant for another")
+		}
+	})
 }

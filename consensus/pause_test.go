@@ -13,22 +13,23 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
 )
 
 // expectPaused checks what a replica does whose disk has no room.
 func expectPaused(t *testing.T, r *Replica, cause error) {
 	t.Helper()
-	until(t, "the replica pauses", func() bool { return errors.Is(r.Paused(), cause) })
-	if _, err := r.Apply(within(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, cause) {
+	testwait.Until(t, "the pause", func() bool { return errors.Is(r.Paused(), cause) })
+	if _, err := r.Apply(testwait.Context(t), set("late")); !errors.Is(err, command.ErrNothingWritten) || !errors.Is(err, cause) {
 		t.Errorf("Apply: %v", err)
 	}
 	for _, mode := range []catalog.Consistency{catalog.Default, catalog.Consistent} {
-		if _, err := r.Read(within(t), mode); catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, cause) {
+		if _, err := r.Read(testwait.Context(t), mode); catalog.CodeOf(err) != catalog.Unavailable || !errors.Is(err, cause) {
 			t.Errorf("Read in mode %v: %v", mode, err)
 		}
 	}
-	if _, err := r.Read(within(t), catalog.Stale); err != nil {
+	if _, err := r.Read(testwait.Context(t), catalog.Stale); err != nil {
 		t.Errorf("stale Read: %v", err)
 	}
 	if got := r.Stats(); !strings.Contains(got["disk_full"], cause.Error()) || got["disk_stalled"] != "false" {
@@ -45,8 +46,8 @@ func TestFullDisk(t *testing.T) {
 		"no new log file":  func(d *brokenDisk) *atomic.Bool { return &d.full },
 		"half of an entry": func(d *brokenDisk) *atomic.Bool { return &d.torn },
 	} {
-		t.Run(name, func(t *testing.T) {
-			cfg := config(t, t.TempDir())
+		runSimulated(t, name, func(t *testing.T) {
+			cfg := config(t.TempDir())
 			log := &logged{}
 			cfg.Logger = log.logger()
 			disk := &brokenDisk{VFS: fs.New()}
@@ -58,7 +59,7 @@ func TestFullDisk(t *testing.T) {
 			value := make([]byte, catalog.MaxValueBytes)
 			acked := 0
 			for ; ; acked++ {
-				_, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, acked), Value: value})
+				_, err := r.Apply(testwait.Context(t), &command.SetKey{Key: fmt.Append(nil, acked), Value: value})
 				if err != nil {
 					if !errors.Is(err, syscall.ENOSPC) {
 						t.Errorf("Apply: %v", err)
@@ -72,7 +73,7 @@ func TestFullDisk(t *testing.T) {
 			expectPaused(t, r, syscall.ENOSPC)
 			awaitLead(t, r, false)
 			applied := st.Applied()
-			until(t, "it says so", func() bool { return strings.Contains(log.String(), "this server leaves") })
+			testwait.Until(t, "the log line", func() bool { return strings.Contains(log.String(), "this server leaves") })
 
 			hurt(disk).Store(false)
 			disk.shut.Store(false)
@@ -89,7 +90,7 @@ func TestFullDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			cfg.Transport = listen(t)
+			cfg.Transport = listen()
 			_, st = leader(t, cfg)
 			expectKeys(t, st, "before", "after")
 			for i := range acked {
@@ -132,21 +133,21 @@ func TestFullDiskInACluster(t *testing.T) {
 		{"of the leader", func(c *cluster) *member { return c.leader() }},
 		{"of a follower", func(c *cluster) *member { return c.others(c.leader())[0] }},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		runSimulated(t, tc.name, func(t *testing.T) {
 			c, disks := fullCluster(t, nil)
 			c.put(nil, keys("a", 20)...)
 			c.expect(c.members, keys("a", 20)...)
 			ill := tc.who(c)
 			cause := error(syscall.EDQUOT)
 			disks[ill.cfg.ID].logErr.Store(&cause)
-			until(t, "a write reaches the full disk", func() bool {
-				c.leader().Apply(within(t), set("b")) // it may fail
+			testwait.Until(t, "a write to the full disk", func() bool {
+				c.leader().Apply(testwait.Context(t), set("b")) // it may fail
 				return ill.Paused() != nil
 			})
 			c.put([]*member{ill}, "c")
 			c.expect(c.others(ill), "c")
 			expectPaused(t, ill.Replica, cause)
-			until(t, "it knows who leads", func() bool { return ill.Leader() == c.leader().cfg.Address })
+			testwait.Until(t, "the paused member to know the leader", func() bool { return ill.Leader() == c.leader().cfg.Address })
 			expectKeys(t, ill.state, keys("a", 20)...)
 
 			disks[ill.cfg.ID].logErr.Store(nil)

@@ -11,9 +11,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
+
+// idleTime is how long the cluster in restartAlone runs after its last write.
+const idleTime = 4 * time.Second
 
 // alone forms a cluster of three on disk that holds keys, and restarts one member while the others are down.
 // damage may change that member's file in between.
@@ -28,12 +32,13 @@ func alone(t *testing.T, snapshot bool, damage func(path string), keys ...string
 	m := c.members[0]
 	c.expect(c.members, "before the snapshot")
 	if snapshot {
-		if err := m.Snapshot(within(t)); err != nil {
+		if err := m.Snapshot(testwait.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	c.put(nil, keys...)
 	c.expect(c.members, keys...)
+	time.Sleep(idleTime)
 	for _, o := range c.members {
 		if err := o.Close(); err != nil {
 			t.Fatal(err)
@@ -42,6 +47,7 @@ func alone(t *testing.T, snapshot bool, damage func(path string), keys ...string
 	if damage != nil {
 		damage(filepath.Join(m.cfg.Dir, "committed"))
 	}
+	time.Sleep(time.Second)
 	c.start(m)
 	return m
 }
@@ -49,12 +55,12 @@ func alone(t *testing.T, snapshot bool, damage func(path string), keys ...string
 // A server that finds no majority still has all that it knew to be committed.
 func TestStateSurvivesARestartWithoutMajority(t *testing.T) {
 	for name, snapshot := range map[string]bool{"log only": false, "snapshot and log": true} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			names := keys("k", 300) // more than one batch
 			m := alone(t, snapshot, nil, names...)
 			expectKeys(t, m.state, append(names, "before the snapshot")...)
-			fresh, err := m.Read(within(t), catalog.Stale)
-			if err != nil || fresh.KnownLeader || fresh.LastContact <= 0 || fresh.LastContact > patience {
+			fresh, err := m.Read(testwait.Context(t), catalog.Stale)
+			if err != nil || fresh.KnownLeader || fresh.LastContact <= 0 || fresh.LastContact > 20*time.Second {
 				t.Errorf("stale read: %+v, %v", fresh, err)
 			}
 			if m.Ready() || !m.Loaded() {
@@ -104,7 +110,7 @@ func TestDamagedCommitIndex(t *testing.T) {
 		"other term":           {true, edit(func(c *logstore.CommitRecord) { c.Term++ }), "is of term", true},
 		"beyond the log":       {true, edit(func(c *logstore.CommitRecord) { c.Index += 1000 }), "log not found", true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			m := alone(t, tc.snapshot, tc.damage, "after it")
 			if tc.warning != "" && !bytes.Contains([]byte(m.log.String()), []byte(tc.warning)) {
 				t.Errorf("log lacks %q:\n%s", tc.warning, m.log)
@@ -112,7 +118,7 @@ func TestDamagedCommitIndex(t *testing.T) {
 			if p, _ := m.state.Snapshot().Pair("after it"); p != nil {
 				t.Error("an entry was applied that is not known to be committed")
 			}
-			_, err := m.Read(within(t), catalog.Stale)
+			_, err := m.Read(testwait.Context(t), catalog.Stale)
 			if (err == nil) != tc.loaded || m.Loaded() != tc.loaded {
 				t.Errorf("loaded: %v, stale read: %v", m.Loaded(), err)
 			}
@@ -125,48 +131,52 @@ func TestDamagedCommitIndex(t *testing.T) {
 
 // The age of the state counts from when it was last current, not from the start or the last contact.
 func TestAgeSurvivesARestart(t *testing.T) {
-	m := alone(t, false, func(path string) {
-		withStore(path, func(s *logstore.Store) {
-			c := s.LoadCommitted()
-			if time.Since(c.CurrentAt) > patience {
-				t.Errorf("the state was current at %v", c.CurrentAt)
-			}
-			c.CurrentAt = time.Now().Add(-3 * time.Hour)
-			s.SaveApplied(c)
-			c.CurrentAt = time.Now().Add(-2 * time.Hour)
-			s.SaveCurrent(c)
-		})
-	}, "k")
-	if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
-		t.Errorf("age %v, want two hours", age)
-	}
+	simulate(t, func(t *testing.T) {
+		m := alone(t, false, func(path string) {
+			withStore(path, func(s *logstore.Store) {
+				c := s.LoadCommitted()
+				if time.Since(c.CurrentAt) > idleTime-time.Second {
+					t.Errorf("the state was current at %v", c.CurrentAt)
+				}
+				c.CurrentAt = time.Now().Add(-3 * time.Hour)
+				s.SaveApplied(c)
+				c.CurrentAt = time.Now().Add(-2 * time.Hour)
+				s.SaveCurrent(c)
+			})
+		}, "k")
+		if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
+			t.Errorf("age %v, want two hours", age)
+		}
+	})
 }
 
 // After a restart the leader delivers what the state holds already. It is not applied twice.
 func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
-	c := newCluster(t, calm)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, keys("a", 200)...)
-	m := c.others(c.leader())[0]
-	c.expect(c.members, keys("a", 200)...)
-	c.restart(m)
-	c.put(nil, "then")
-	c.expect(c.members, "then")
-	until(t, "the member is ready", m.Ready)
-	if err := m.Snapshot(within(t)); err != nil {
-		t.Error(err)
-	}
-	want := persistedState(t, c.leader().state)
-	until(t, "all states are equal", func() bool {
-		for _, o := range c.members {
-			if !bytes.Equal(persistedState(t, o.state), want) {
-				return false
-			}
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, calm)
+		for range 3 {
+			c.add(t.TempDir())
 		}
-		return true
+		c.bootstrap()
+		c.put(nil, keys("a", 200)...)
+		m := c.others(c.leader())[0]
+		c.expect(c.members, keys("a", 200)...)
+		c.restart(m)
+		c.put(nil, "then")
+		c.expect(c.members, "then")
+		testwait.Until(t, "the member to be ready", m.Ready)
+		if err := m.Snapshot(testwait.Context(t)); err != nil {
+			t.Error(err)
+		}
+		want := persistedState(t, c.leader().state)
+		testwait.Until(t, "equal states", func() bool {
+			for _, o := range c.members {
+				if !bytes.Equal(persistedState(t, o.state), want) {
+					return false
+				}
+			}
+			return true
+		})
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
@@ -72,7 +73,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := t.TempDir()
-			cfg := config(t, dir)
+			cfg := config(dir)
 			cfg.Bootstrap = tc.state
 			r, _ := start(t, cfg)
 			if tc.state {
@@ -81,7 +82,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 			}
 			r.Close()
 			path := writePeers(t, dir, tc.text)
-			cfg.Transport = listen(t)
+			cfg.Transport = listen()
 			if r, err := New(cfg, state.New()); err == nil || !strings.Contains(err.Error(), tc.want) {
 				if err == nil {
 					r.Close()
@@ -93,7 +94,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.state {
-				cfg.Transport = listen(t)
+				cfg.Transport = listen()
 				_, st := leader(t, cfg)
 				expectKeys(t, st, "k")
 			}
@@ -102,52 +103,54 @@ func TestRecoveryIsRefused(t *testing.T) {
 }
 
 func TestRecoveryFromLostQuorum(t *testing.T) {
-	c := newCluster(t, nil)
-	for range 3 {
-		c.add(t.TempDir())
-	}
-	c.bootstrap()
-	c.put(nil, keys("a", 50)...)
-	last := c.members[0]
-	c.expect([]*member{last}, "a/00049")
-	for _, m := range c.members {
-		m.Close()
-	}
-	for name, text := range map[string]string{
-		"peers.json": `[{"id": "` + last.cfg.ID + `", "address": "` + last.cfg.Address + `", "non_voter": false}]`,
-		"other":      "something of the operator's",
-	} {
-		if err := os.WriteFile(filepath.Join(last.cfg.Dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
 		}
-	}
-	c.start(last)
-	awaitLead(t, last.Replica, true)
-	expectKeys(t, last.state, keys("a", 50)...)
-	put(t, last.Replica, "b")
-	if got := last.Servers(); len(got) != 1 || !got[0].Leader {
-		t.Errorf("configuration is %+v", got)
-	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile)); !os.IsNotExist(err) {
-		t.Errorf("peers.json is still there: %v", err)
-	}
-	if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile+".done")); err != nil {
-		t.Error(err)
-	}
-	if !strings.Contains(last.log.String(), "recovery done") {
-		t.Error("the log says nothing")
-	}
+		c.bootstrap()
+		c.put(nil, keys("a", 50)...)
+		last := c.members[0]
+		c.expect([]*member{last}, "a/00049")
+		for _, m := range c.members {
+			m.Close()
+		}
+		for name, text := range map[string]string{
+			"peers.json": `[{"id": "` + last.cfg.ID + `", "address": "` + last.cfg.Address + `", "non_voter": false}]`,
+			"other":      "something of the operator's",
+		} {
+			if err := os.WriteFile(filepath.Join(last.cfg.Dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.start(last)
+		awaitLead(t, last.Replica, true)
+		expectKeys(t, last.state, keys("a", 50)...)
+		put(t, last.Replica, "b")
+		if got := last.Servers(); len(got) != 1 || !got[0].Leader {
+			t.Errorf("configuration is %+v", got)
+		}
+		if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile)); !os.IsNotExist(err) {
+			t.Errorf("peers.json is still there: %v", err)
+		}
+		if _, err := os.Stat(filepath.Join(last.cfg.Dir, logstore.PeersFile+".done")); err != nil {
+			t.Error(err)
+		}
+		if !strings.Contains(last.log.String(), "recovery done") {
+			t.Error("the log says nothing")
+		}
 
-	// It stays so, and grows into a cluster again.
-	c.restart(last)
-	awaitLead(t, last.Replica, true)
-	fresh := c.add(t.TempDir())
-	for _, voter := range []bool{false, true} {
-		if err := last.AddServer(within(t), Server{ID: fresh.cfg.ID, Address: fresh.cfg.Address, Voter: voter}); err != nil {
-			t.Fatal(err)
+		// It stays so, and grows into a cluster again.
+		c.restart(last)
+		awaitLead(t, last.Replica, true)
+		fresh := c.add(t.TempDir())
+		for _, voter := range []bool{false, true} {
+			if err := last.AddServer(testwait.Context(t), Server{ID: fresh.cfg.ID, Address: fresh.cfg.Address, Voter: voter}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	c.expect([]*member{fresh}, append(keys("a", 50), "b")...)
+		c.expect([]*member{fresh}, append(keys("a", 50), "b")...)
+	})
 }
 
 // orderRecovery writes the same peers file for all survivors.
@@ -167,122 +170,132 @@ func orderRecovery(t *testing.T, survivors ...*member) {
 }
 
 func TestSecondRecoveryKeepsWrites(t *testing.T) {
-	c := formOnDisk(t, 1)
-	m := c.members[0]
-	var written []string
-	lineages := map[catalog.Lineage]bool{}
-	for _, round := range []string{"a", "b", "c"} {
-		c.put(nil, keys(round, 20)...)
-		written = append(written, keys(round, 20)...)
-		// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
-		if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 1)
+		m := c.members[0]
+		var written []string
+		lineages := map[catalog.Lineage]bool{}
+		for _, round := range []string{"a", "b", "c"} {
+			c.put(nil, keys(round, 20)...)
+			written = append(written, keys(round, 20)...)
+			// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
+			if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
+				t.Fatal(err)
+			}
+			c.stop(m)
+			orderRecovery(t, m)
+			c.start(m)
+			c.leader()
+			expectKeys(t, m.state, written...)
+			lineages[m.state.Snapshot().Lineage()] = true
 		}
-		c.stop(m)
-		orderRecovery(t, m)
-		c.start(m)
-		c.leader()
-		expectKeys(t, m.state, written...)
-		lineages[m.state.Snapshot().Lineage()] = true
-	}
-	if len(lineages) != 3 {
-		t.Errorf("three recoveries began %d histories", len(lineages))
-	}
+		if len(lineages) != 3 {
+			t.Errorf("three recoveries began %d histories", len(lineages))
+		}
+	})
 }
 
 // One survivor recovers twice, first with a wrong address of the other. Both must still have one history.
 func TestRecoveryIsRepeated(t *testing.T) {
-	c := formOnDisk(t, 3)
-	c.stop(c.members...)
-	a, b := c.members[0], c.members[1]
-	orderRecovery(t, a, &member{cfg: Config{ID: b.cfg.ID, Address: "127.0.0.1:1", Dir: t.TempDir()}})
-	c.start(a)
-	first := a.state.Snapshot()
-	c.stop(a)
-	orderRecovery(t, a, b)
-	c.start(a)
-	if again := a.state.Snapshot(); again.Lineage() != first.Lineage() || again.Index != first.Index {
-		t.Errorf("history %s at %d, after the first recovery %s at %d", again.Lineage(), again.Index, first.Lineage(), first.Index)
-	}
-	if !slices.Contains(a.Peers(), b.cfg.Address) {
-		t.Errorf("peers are %v, without the corrected address %s", a.Peers(), b.cfg.Address)
-	}
-	c.start(b)
-	c.put(c.members[2:], "after")
-	c.expect([]*member{a, b}, "named", "after")
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		c.stop(c.members...)
+		a, b := c.members[0], c.members[1]
+		orderRecovery(t, a, &member{cfg: Config{ID: b.cfg.ID, Address: "127.0.0.1:1", Dir: t.TempDir()}})
+		c.start(a)
+		first := a.state.Snapshot()
+		c.stop(a)
+		orderRecovery(t, a, b)
+		c.start(a)
+		if again := a.state.Snapshot(); again.Lineage() != first.Lineage() || again.Index != first.Index {
+			t.Errorf("history %s at %d, after the first recovery %s at %d", again.Lineage(), again.Index, first.Lineage(), first.Index)
+		}
+		if !slices.Contains(a.Peers(), b.cfg.Address) {
+			t.Errorf("peers are %v, without the corrected address %s", a.Peers(), b.cfg.Address)
+		}
+		c.start(b)
+		c.put(c.members[2:], "after")
+		c.expect([]*member{a, b}, "named", "after")
+	})
 }
 
 // The leader of a recovered cluster dials a lost server all the time, and so reaches it while it still loads its state.
 func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
-	c := formOnDisk(t, 1)
-	m := c.members[0]
-	recovered := raftnet.Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
-	c.put(nil, keys("only-here", 20)...)
-	c.stop(m)
-	m.cfg.Transport = &port{Listener: c.listen(m.cfg.Address), net: c.net}
-	r, err := New(m.cfg, state.New())
-	if err != nil {
-		t.Fatal(err)
-	}
-	dialed, verdict := make(chan struct{}), make(chan error, 1)
-	go func() {
-		close(dialed)
-		_, conflict := handshaker{r}.Verify(recovered)
-		verdict <- conflict
-	}()
-	<-dialed
-	run(t, r)
-	if <-verdict == nil {
-		t.Error("it accepts a leader that lacks its committed entries")
-	}
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 1)
+		m := c.members[0]
+		recovered := raftnet.Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
+		c.put(nil, keys("only-here", 20)...)
+		c.stop(m)
+		m.cfg.Transport = c.net.listen(m.cfg.Address)
+		r, err := New(m.cfg, state.New())
+		if err != nil {
+			t.Fatal(err)
+		}
+		dialed, verdict := make(chan struct{}), make(chan error, 1)
+		go func() {
+			close(dialed)
+			_, conflict := handshaker{r}.Verify(recovered)
+			verdict <- conflict
+		}()
+		<-dialed
+		run(t, r)
+		if <-verdict == nil {
+			t.Error("it accepts a leader that lacks its committed entries")
+		}
+	})
 }
 
 // Two lost servers are a majority of the old configuration.
 func TestLostServersElectNoSecondLeader(t *testing.T) {
-	c := formOnDisk(t, 3)
-	survivor, lost := c.members[0], c.members[1:]
-	c.expect(c.members, "named")
-	c.stop(survivor)
-	c.put([]*member{survivor}, "lost/1", "lost/2")
-	c.expect(lost, "lost/2")
-	c.stop(lost...)
-	orderRecovery(t, survivor)
-	c.start(survivor)
-	awaitLead(t, survivor.Replica, true)
-	for _, m := range lost {
-		c.start(m)
-		until(t, "it does not stand for election", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
-		if !m.Superseded() {
-			t.Error("it does not tell the agent")
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		survivor, lost := c.members[0], c.members[1:]
+		c.expect(c.members, "named")
+		c.stop(survivor)
+		c.put([]*member{survivor}, "lost/1", "lost/2")
+		c.expect(lost, "lost/2")
+		c.stop(lost...)
+		orderRecovery(t, survivor)
+		c.start(survivor)
+		awaitLead(t, survivor.Replica, true)
+		for _, m := range lost {
+			c.start(m)
+			testwait.Until(t, "the exclusion", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
+			if !m.Superseded() {
+				t.Error("it does not tell the agent")
+			}
 		}
-	}
 
-	// The recovery was a mistake. Without the recovered server, one restart lets the others continue.
-	c.stop(survivor)
-	c.restart(lost[0])
-	c.put([]*member{survivor}, "after")
-	c.expect(lost, "lost/2", "after")
-	until(t, "the other may lead again", func() bool { return !lost[1].votes.excluded.Load() })
+		// The recovery was a mistake. Without the recovered server, one restart lets the others continue.
+		c.stop(survivor)
+		c.restart(lost[0])
+		c.put([]*member{survivor}, "after")
+		c.expect(lost, "lost/2", "after")
+		testwait.Until(t, "the exclusion to end", func() bool { return !lost[1].votes.excluded.Load() })
+	})
 }
 
 // Of two survivors, one has the longer log and the other the later term. The later term counts.
 func TestRecoveryComparesTerms(t *testing.T) {
-	c := formOnDisk(t, 3)
-	old := c.strandLeader()
-	c.put([]*member{old}, "acknowledged")
-	rest := c.others(old)
-	c.expect(rest, "acknowledged")
-	c.stop(rest...)
-	survivors := []*member{old, rest[0]}
-	orderRecovery(t, survivors...)
-	for _, m := range survivors {
-		c.start(m)
-	}
-	c.put(rest[1:], "after")
-	c.expect(survivors, "acknowledged", "after")
-	c.expectNot(survivors, "never/00000")
-	// Both judge a lost server that returns by the entries that the cluster has kept.
-	if got, want := old.History().Origins, rest[0].History().Origins; len(want) == 0 || !slices.Equal(got, want) {
-		t.Errorf("the survivor with the older log left the old history at %v, the other at %v", got, want)
-	}
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		old := c.strandLeader()
+		c.put([]*member{old}, "acknowledged")
+		rest := c.others(old)
+		c.expect(rest, "acknowledged")
+		c.stop(rest...)
+		survivors := []*member{old, rest[0]}
+		orderRecovery(t, survivors...)
+		for _, m := range survivors {
+			c.start(m)
+		}
+		c.put(rest[1:], "after")
+		c.expect(survivors, "acknowledged", "after")
+		c.expectNot(survivors, "never/00000")
+		// Both judge a lost server that returns by the entries that the cluster has kept.
+		if got, want := old.History().Origins, rest[0].History().Origins; len(want) == 0 || !slices.Equal(got, want) {
+			t.Errorf("the survivor with the older log left the old history at %v, the other at %v", got, want)
+		}
+	})
 }

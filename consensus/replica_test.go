@@ -17,6 +17,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -27,33 +28,15 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const (
-	// patience bounds every wait for something that should come soon.
-	patience = 20 * time.Second
-	nodeID   = "6d1f4a9e-0b9c-4d0e-9f3b-5a0d4a9c8e11"
-)
+const nodeID = "6d1f4a9e-0b9c-4d0e-9f3b-5a0d4a9c8e11"
 
-// loopback is a transport of its own port.
-type loopback struct{ net.Listener }
-
-func (loopback) Dial(addr string, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", addr, timeout)
-}
-
-func listen(t testing.TB) loopback {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	return loopback{ln}
-}
+// listen returns a port with a new address, on a network of its own.
+func listen() *port { return newNetwork().listen("") }
 
 // config is that of a server which bootstraps in dir, on a port of its own.
-func config(t testing.TB, dir string) Config {
-	ln := listen(t)
-	return Config{Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true}
+func config(dir string) Config {
+	ln := listen()
+	return Config{Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true, DiskTimeout: testwait.Timeout}
 }
 
 // start opens and starts a replica that is closed with the test.
@@ -86,7 +69,7 @@ func leader(t testing.TB, cfg Config) (*Replica, *state.State) {
 
 func awaitLead(t testing.TB, r *Replica, want bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testwait.Timeout)
 	for {
 		select {
 		case got := <-r.Leading():
@@ -99,12 +82,6 @@ func awaitLead(t testing.TB, r *Replica, want bool) {
 	}
 }
 
-func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func set(key string) *command.SetKey {
 	return &command.SetKey{Key: []byte(key), Value: []byte("value of " + key)}
 }
@@ -112,7 +89,7 @@ func set(key string) *command.SetKey {
 func put(t testing.TB, r *Replica, keys ...string) {
 	t.Helper()
 	for _, k := range keys {
-		if res, err := r.Apply(within(t), set(k)); err != nil || !res.OK {
+		if res, err := r.Apply(testwait.Context(t), set(k)); err != nil || !res.OK {
 			t.Fatalf("put %s: %+v, %v", k, res, err)
 		}
 	}
@@ -152,17 +129,17 @@ func dump(t testing.TB, st *state.State) []byte {
 }
 
 func TestReopenHasEverything(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, st := leader(t, cfg)
 	put(t, r, keys("a", 50)...)
-	if _, err := r.Apply(within(t), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
+	if _, err := r.Apply(testwait.Context(t), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
 		t.Fatal(err)
 	}
 	before := dump(t, st)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	r, st = leader(t, cfg)
 	if !r.Ready() {
 		t.Error("leads but is not ready")
@@ -173,23 +150,11 @@ func TestReopenHasEverything(t *testing.T) {
 	put(t, r, "after")
 }
 
-// until polls until ok.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("in vain waited until " + what)
-		}
-	}
-}
-
 func TestOneAgentPerDirectory(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	second := cfg
-	second.Transport = listen(t)
+	second.Transport = listen()
 	_, err := New(second, state.New())
 	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("in use by another agent (process %d)", os.Getpid())) {
 		t.Fatalf("second open: %v", err)
@@ -203,7 +168,7 @@ func TestTwoReplicasInOneProcess(t *testing.T) {
 	for range 2 {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			r, st := leader(t, config(t, t.TempDir()))
+			r, st := leader(t, config(t.TempDir()))
 			put(t, r, keys("a", 20)...)
 			expectKeys(t, st, keys("a", 20)...)
 		})
@@ -211,7 +176,7 @@ func TestTwoReplicasInOneProcess(t *testing.T) {
 }
 
 func TestCloseUnderLoad(t *testing.T) {
-	r, st := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t.TempDir()))
 	var work sync.WaitGroup
 	acked := make([][]string, 8)
 	for w := range acked {
@@ -228,7 +193,7 @@ func TestCloseUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	until(t, "there is load", func() bool { return st.Applied() > 50 })
+	testwait.Until(t, "write load", func() bool { return st.Applied() > 50 })
 	var closing sync.WaitGroup
 	for range 3 {
 		closing.Go(func() {
@@ -246,7 +211,7 @@ func TestCloseUnderLoad(t *testing.T) {
 }
 
 func TestCloseWithoutStart(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
@@ -262,7 +227,7 @@ func TestCloseWithoutStart(t *testing.T) {
 }
 
 func TestTransportClosedFirst(t *testing.T) {
-	cfg := config(t, "")
+	cfg := config("")
 	log := &logged{}
 	cfg.Logger = log.logger()
 	r, _ := leader(t, cfg)

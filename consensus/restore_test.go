@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/disk"
 	"muster/consensus/logstore"
@@ -26,7 +27,7 @@ import (
 
 func TestRestoreReachesEveryMember(t *testing.T) {
 	for _, dir := range []bool{true, false} {
-		t.Run(fmt.Sprintf("disk=%v", dir), func(t *testing.T) {
+		runSimulated(t, fmt.Sprintf("disk=%v", dir), func(t *testing.T) {
 			c := newCluster(t, calm)
 			for range 3 {
 				if dir {
@@ -42,13 +43,13 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 			put(t, l.Replica, keys("new", 30)...)
 			before := l.CommitIndex()
 			_, mark := l.state.Snapshot().Pairs("")
-			if err := l.Restore(within(t), bytes.NewReader(saved)); err != nil {
+			if err := l.Restore(testwait.Context(t), bytes.NewReader(saved)); err != nil {
 				t.Fatal(err)
 			}
 			put(t, l.Replica, "after")
 			c.expect(c.members, append(keys("old", 30), "after")...)
 			for _, m := range c.members {
-				until(t, "all have the same state", func() bool { return m.state.Applied() == l.state.Applied() })
+				testwait.Until(t, "equal states", func() bool { return m.state.Applied() == l.state.Applied() })
 				if !bytes.Equal(dump(t, m.state), dump(t, l.state)) {
 					t.Error("the members differ")
 				}
@@ -67,7 +68,7 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 			if _, now := l.state.Snapshot().Pairs(""); now.Index <= mark.Index {
 				t.Errorf("the mark went from %d to %d", mark.Index, now.Index)
 			}
-			if _, err := l.Read(within(t), catalog.Consistent); err != nil {
+			if _, err := l.Read(testwait.Context(t), catalog.Consistent); err != nil {
 				t.Error(err)
 			}
 			if !dir {
@@ -78,7 +79,7 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 			f := c.others(l)[0]
 			for _, m := range []*member{f, l} {
 				c.restart(m)
-				until(t, "it is ready", m.Ready)
+				testwait.Until(t, "the member to be ready", m.Ready)
 				if got := dump(t, m.state); !bytes.Equal(got, want) {
 					t.Error("the state differs after a restart")
 				}
@@ -90,31 +91,33 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 // Raft aborts the writes that wait for a quorum when a restore begins. They are in the leader's log
 // already, so nobody can promise that they are gone.
 func TestRestoreLeavesWritesUnderWayOpen(t *testing.T) {
-	c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = patience }) // the leader stays
-	l := c.leader()
-	saved := dump(t, l.state)
-	c.isolate(l, true)
-	before := l.LastIndex()
-	write, restore := make(chan error, 1), make(chan error, 1)
-	go func() { _, err := l.Apply(within(t), set("under way")); write <- err }()
-	until(t, "the write is in the log", func() bool { return l.LastIndex() > before })
-	go func() { restore <- l.Restore(within(t), bytes.NewReader(saved)) }()
-	if err := <-write; !errors.Is(err, raft.ErrAbortedByRestore) || !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) {
-		t.Errorf("Apply: %v", err)
-	}
-	c.isolate(l, false)
-	if err := <-restore; err != nil {
-		t.Errorf("Restore: %v", err)
-	}
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = 20 * time.Second }) // the leader stays
+		l := c.leader()
+		saved := dump(t, l.state)
+		c.isolate(l, true)
+		before := l.LastIndex()
+		write, restore := make(chan error, 1), make(chan error, 1)
+		go func() { _, err := l.Apply(testwait.Context(t), set("under way")); write <- err }()
+		testwait.Until(t, "the write to reach the log", func() bool { return l.LastIndex() > before })
+		go func() { restore <- l.Restore(testwait.Context(t), bytes.NewReader(saved)) }()
+		if err := <-write; !errors.Is(err, raft.ErrAbortedByRestore) || !errors.Is(err, command.ErrOutcomeUnknown) || errors.Is(err, command.ErrNothingWritten) {
+			t.Errorf("Apply: %v", err)
+		}
+		c.isolate(l, false)
+		if err := <-restore; err != nil {
+			t.Errorf("Restore: %v", err)
+		}
+	})
 }
 
 func TestRestoreIntoANewCluster(t *testing.T) {
-	source, from := leader(t, config(t, ""))
+	source, from := leader(t, config(""))
 	put(t, source, keys("a", 200)...)
 	saved := dump(t, from)
-	r, st := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t.TempDir()))
 	put(t, r, "gone")
-	if err := r.Restore(within(t), bytes.NewReader(saved)); err != nil {
+	if err := r.Restore(testwait.Context(t), bytes.NewReader(saved)); err != nil {
 		t.Fatal(err)
 	}
 	expectKeys(t, st, keys("a", 200)...)
@@ -125,7 +128,7 @@ func TestRestoreIntoANewCluster(t *testing.T) {
 }
 
 func TestDamagedRestoreChangesNothing(t *testing.T) {
-	r, st := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t.TempDir()))
 	put(t, r, keys("a", 30)...)
 	good := dump(t, st)
 	forged := bytes.Clone(good)
@@ -144,7 +147,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 		{"the upload breaks off", io.MultiReader(bytes.NewReader(good[:20]), iotest.ErrReader(errors.New("reset")))},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if err := r.Restore(within(t), tc.in); catalog.CodeOf(err) != catalog.Invalid {
+			if err := r.Restore(testwait.Context(t), tc.in); catalog.CodeOf(err) != catalog.Invalid {
 				t.Errorf("Restore: %v", err)
 			}
 			if !bytes.Equal(good, dump(t, st)) {
@@ -186,7 +189,7 @@ func (s *sink) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 	broken := errors.New("broken")
 	for name, fault := range map[string]sink{"open": {open: broken}, "read": {read: broken}} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.Bootstrap = true })
 			store := &sink{SnapshotStore: raft.NewInmemSnapshotStore()}
 			c.stores = func(string) (*logstore.Backend, error) {
@@ -199,7 +202,7 @@ func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 			put(t, m.Replica, "a")
 			saved := dump(t, m.state)
 			store.open, store.read = fault.open, fault.read
-			if err := m.Restore(within(t), bytes.NewReader(saved)); catalog.CodeOf(err) != catalog.Unavailable {
+			if err := m.Restore(testwait.Context(t), bytes.NewReader(saved)); catalog.CodeOf(err) != catalog.Unavailable {
 				t.Errorf("Restore: %v", err)
 			}
 			<-m.Failed()
@@ -240,7 +243,7 @@ func (c *cluster) behind(l *member, prefix string) []string {
 	was := l.CommitIndex()
 	names := keys(prefix, 100)
 	put(c.t, l.Replica, names...)
-	until(c.t, "a snapshot shortens the log", func() bool {
+	testwait.Until(c.t, "log compaction", func() bool {
 		first, err := l.Replica.store.Backend().Log.FirstIndex()
 		return err == nil && first > was+1
 	})
@@ -248,99 +251,105 @@ func (c *cluster) behind(l *member, prefix string) []string {
 }
 
 func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
-	c, _ := snapshotCluster(t)
-	l := c.leader()
-	f := c.others(l)[0]
-	put(t, l.Replica, "first")
-	c.expect([]*member{f}, "first")
-	c.kill(f)
-	all := c.behind(l, "a")
-	c.rise(f)
-	c.expect([]*member{f}, all...)
-	until(t, "it is ready", f.Ready)
-	if !strings.Contains(f.log.String(), "Installed remote snapshot") {
-		t.Error("it was not sent a snapshot")
-	}
-	put(t, l.Replica, "last")
-	c.expect([]*member{f}, "last")
-	if !bytes.Equal(dump(t, f.state), dump(t, l.state)) {
-		t.Error("the states differ")
-	}
+	simulate(t, func(t *testing.T) {
+		c, _ := snapshotCluster(t)
+		l := c.leader()
+		f := c.others(l)[0]
+		put(t, l.Replica, "first")
+		c.expect([]*member{f}, "first")
+		c.kill(f)
+		all := c.behind(l, "a")
+		c.rise(f)
+		c.expect([]*member{f}, all...)
+		testwait.Until(t, "the member to be ready", f.Ready)
+		if !strings.Contains(f.log.String(), "Installed remote snapshot") {
+			t.Error("it was not sent a snapshot")
+		}
+		put(t, l.Replica, "last")
+		c.expect([]*member{f}, "last")
+		if !bytes.Equal(dump(t, f.state), dump(t, l.state)) {
+			t.Error("the states differ")
+		}
+	})
 }
 
 // What a follower has confirmed it must not forget: with its newest snapshot rotten, it
 // starts only if snapshot and log before make up for it.
 func TestFollowerWithARottenSnapshot(t *testing.T) {
-	c, dirs := snapshotCluster(t)
-	l := c.leader()
-	f := c.others(l)[0]
-	put(t, l.Replica, "first")
-	c.expect([]*member{f}, "first")
-	until(t, "it has a snapshot", func() bool { return f.Snapshot(within(t)) == nil })
-	c.kill(f)
-	all := c.behind(l, "a")
-	adjust := c.adjust
-	c.adjust = func(cfg *Config) {
-		adjust(cfg)
-		cfg.SnapshotInterval = time.Hour // the one it is sent stays the newest
-	}
-	c.rise(f)
-	c.expect([]*member{f}, all...)
-	c.kill(f)
-	f.Close()
-	list, err := f.Replica.store.Backend().Snapshots.List()
-	if err != nil || len(list) < 2 {
-		t.Fatalf("%d snapshots, %v", len(list), err)
-	}
-	// As right after a snapshot was installed: no log.
-	if err := logstore.TrimLog(f.Replica.store.Backend().Log, math.MaxUint64); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dirs[f.cfg.ID], "snapshots", list[0].ID, "state.bin"), []byte("rubbish"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	simulate(t, func(t *testing.T) {
+		c, dirs := snapshotCluster(t)
+		l := c.leader()
+		f := c.others(l)[0]
+		put(t, l.Replica, "first")
+		c.expect([]*member{f}, "first")
+		testwait.Until(t, "a snapshot", func() bool { return f.Snapshot(testwait.Context(t)) == nil })
+		c.kill(f)
+		all := c.behind(l, "a")
+		adjust := c.adjust
+		c.adjust = func(cfg *Config) {
+			adjust(cfg)
+			cfg.SnapshotInterval = time.Hour // the one it is sent stays the newest
+		}
+		c.rise(f)
+		c.expect([]*member{f}, all...)
+		c.kill(f)
+		f.Close()
+		list, err := f.Replica.store.Backend().Snapshots.List()
+		if err != nil || len(list) < 2 {
+			t.Fatalf("%d snapshots, %v", len(list), err)
+		}
+		// As right after a snapshot was installed: no log.
+		if err := logstore.TrimLog(f.Replica.store.Backend().Log, math.MaxUint64); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dirs[f.cfg.ID], "snapshots", list[0].ID, "state.bin"), []byte("rubbish"), 0o600); err != nil {
+			t.Fatal(err)
+		}
 
-	refused := f.cfg
-	refused.Transport = listen(t)
-	r, err := open(refused, state.New(), func(hclog.Logger) (*logstore.Backend, error) { return c.stores(f.cfg.ID) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Start(); !errors.Is(err, logstore.ErrGap) {
-		t.Errorf("Start: %v", err)
-	}
-	r.Close()
+		refused := f.cfg
+		refused.Transport = listen()
+		r, err := open(refused, state.New(), func(hclog.Logger) (*logstore.Backend, error) { return c.stores(f.cfg.ID) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := r.Start(); !errors.Is(err, logstore.ErrGap) {
+			t.Errorf("Start: %v", err)
+		}
+		r.Close()
 
-	// As the error says.
-	if err := l.RemoveServer(within(t), f.cfg.ID); err != nil {
-		t.Fatal(err)
-	}
-	f.cfg.ID = id(7)
-	c.rise(f)
-	if err := l.AddServer(within(t), Server{ID: f.cfg.ID, Address: f.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
-	c.expect([]*member{f}, all...)
+		// As the error says.
+		if err := l.RemoveServer(testwait.Context(t), f.cfg.ID); err != nil {
+			t.Fatal(err)
+		}
+		f.cfg.ID = id(7)
+		c.rise(f)
+		if err := l.AddServer(testwait.Context(t), Server{ID: f.cfg.ID, Address: f.cfg.Address}); err != nil {
+			t.Fatal(err)
+		}
+		c.expect([]*member{f}, all...)
+	})
 }
 
 // An old leader's uncommitted entries reach past the snapshot that the next leader sends it.
 func TestUncommittedEntriesPastASnapshot(t *testing.T) {
-	c := formOnDisk(t, 3)
-	backup := dump(t, c.leader().state)
-	old := c.strandLeader()
-	if err := c.leader(old).Restore(within(t), bytes.NewReader(backup)); err != nil {
-		t.Fatal(err)
-	}
-	c.put([]*member{old}, "acknowledged")
-	c.start(old)
-	c.expect(c.members, "named", "acknowledged")
-	c.expectNot(c.members, "never/00000")
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		backup := dump(t, c.leader().state)
+		old := c.strandLeader()
+		if err := c.leader(old).Restore(testwait.Context(t), bytes.NewReader(backup)); err != nil {
+			t.Fatal(err)
+		}
+		c.put([]*member{old}, "acknowledged")
+		c.start(old)
+		c.expect(c.members, "named", "acknowledged")
+		c.expectNot(c.members, "never/00000")
+	})
 }
 
 // A leader restores a backup and is cut off before the others have it. They go on without the backup.
 func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 	for name, since := range map[string]int{"the cluster is behind the restore": 1, "the cluster has passed its index": 150} {
-		t.Run(name, func(t *testing.T) {
+		runSimulated(t, name, func(t *testing.T) {
 			source := state.New()
 			if _, err := source.Apply(100, set("backup")); err != nil {
 				t.Fatal(err)
@@ -348,7 +357,7 @@ func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 			c := formOnDisk(t, 3)
 			old := c.leader()
 			c.isolate(old, true)
-			if err := old.Restore(within(t), bytes.NewReader(dump(t, source))); err == nil {
+			if err := old.Restore(testwait.Context(t), bytes.NewReader(dump(t, source))); err == nil {
 				t.Fatal("the restore succeeded without a quorum")
 			}
 			c.expect([]*member{old}, "backup")
@@ -356,7 +365,7 @@ func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 			c.put([]*member{old}, keys("acknowledged", since)...)
 			c.isolate(old, false)
 			c.start(old)
-			until(t, "the old leader is in quarantine", func() bool { return old.Quarantined() != nil })
+			testwait.Until(t, "the quarantine", func() bool { return old.Quarantined() != nil })
 			if old.Ready() {
 				t.Error("it is ready")
 			}

@@ -31,23 +31,25 @@ func TestTurnOf(t *testing.T) {
 
 // Looking at the clock leaves the timing as it was, and starts no election while there is a leader.
 func TestLookAtClockHarmsNobody(t *testing.T) {
-	c := form(t, 3, calm)
-	l := c.leader()
-	term := l.Term()
-	for _, m := range c.members {
-		raft := m.raft.Load()
-		before := raft.ReloadableConfig().HeartbeatTimeout
-		for range 20 {
-			if err := m.forceTimeoutCheck(raft); err != nil {
-				t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, calm)
+		l := c.leader()
+		term := l.Term()
+		for _, m := range c.members {
+			raft := m.raft.Load()
+			before := raft.ReloadableConfig().HeartbeatTimeout
+			for range 20 {
+				if err := m.forceTimeoutCheck(raft); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if raft.ReloadableConfig().HeartbeatTimeout != before {
+				t.Error("the timing has changed")
 			}
 		}
-		if raft.ReloadableConfig().HeartbeatTimeout != before {
-			t.Error("the timing has changed")
+		put(t, l.Replica, "k")
+		if l.Term() != term || !l.IsLeader() {
+			t.Errorf("term %d became %d", term, l.Term())
 		}
-	}
-	put(t, l.Replica, "k")
-	if l.Term() != term || !l.IsLeader() {
-		t.Errorf("term %d became %d", term, l.Term())
-	}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 
 	"muster/catalog"
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/logstore"
 )
 
@@ -34,8 +35,7 @@ func (s slowStore) SetUint64(k []byte, v uint64) error {
 func TestElectionOnSlowDisks(t *testing.T) {
 	const slow = 300 * time.Millisecond
 	for name, disks := range map[string][]time.Duration{"all": {slow, slow, slow}, "a majority": {0, slow, slow}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.DiskTimeout = 250*time.Millisecond, 250*time.Millisecond })
 			for _, takes := range disks {
 				c.stores = func(string) (*logstore.Backend, error) {
@@ -52,14 +52,14 @@ func TestElectionOnSlowDisks(t *testing.T) {
 			}
 			c.put(nil, "k")
 			c.expect(c.members, "k")
-			until(t, "the log names the slow disk", func() bool { return strings.Contains(c.members[2].log.String(), "the disk is slow") })
+			testwait.Until(t, "the slow disk warning", func() bool { return strings.Contains(c.members[2].log.String(), "the disk is slow") })
 		})
 	}
 }
 
 // The store on disk joins the two writes of a vote by the names of raft's keys. Both must be there after a restart.
 func TestVoteIsStoredWhole(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	term := r.Term()
 	r.Close()

@@ -14,18 +14,19 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
 func TestSnapshotShortensTheLog(t *testing.T) {
 	dir := t.TempDir()
-	cfg := config(t, dir)
+	cfg := config(dir)
 	cfg.TrailingLogs = 1
 	r, st := leader(t, cfg)
 	first := keys("a", 100)
 	put(t, r, first...)
 	for range 2 { // the second finds nothing new
-		if err := r.Snapshot(within(t)); err != nil {
+		if err := r.Snapshot(testwait.Context(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,7 +38,7 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 	expectPrivate(t, dir)
 	r.Close()
 
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	_, st = leader(t, cfg)
 	expectKeys(t, st, append(first, "b")...)
 	if !bytes.Equal(before, dump(t, st)) {
@@ -73,10 +74,10 @@ func expectPrivate(t *testing.T, dir string) {
 }
 
 func TestSnapshotsAreTakenWhenDue(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 5*time.Millisecond, 20, 5
 	r, _ := leader(t, cfg)
-	until(t, "a second snapshot shortens the log", func() bool {
+	testwait.Until(t, "log compaction", func() bool {
 		put(t, r, keys("a", 10)...)
 		first, err := r.store.Backend().Log.FirstIndex()
 		return err == nil && first > 50
@@ -85,26 +86,28 @@ func TestSnapshotsAreTakenWhenDue(t *testing.T) {
 
 // TestLargeValues writes much more than the state holds.
 func TestLargeValues(t *testing.T) {
-	cfg := config(t, t.TempDir())
-	cfg.LogBytes = 4 << 20
-	r, st := leader(t, cfg)
-	value := make([]byte, catalog.MaxValueBytes)
-	const writes = 200
-	for i := range writes {
-		value[0] = byte(i)
-		if _, err := r.Apply(within(t), &command.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T) {
+		cfg := config(t.TempDir())
+		cfg.LogBytes = 4 << 20
+		r, st := leader(t, cfg)
+		value := make([]byte, catalog.MaxValueBytes)
+		const writes = 200
+		for i := range writes {
+			value[0] = byte(i)
+			if _, err := r.Apply(testwait.Context(t), &command.SetKey{Key: fmt.Append(nil, i%4), Value: value}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	until(t, "the log is short", func() bool { return r.store.Backend().BytesAfter(0) <= 3*cfg.LogBytes })
-	until(t, "the directory is small", func() bool { return diskUsage(t, cfg.Dir) < 64<<20 })
-	before := dump(t, st)
-	r.Close()
-	cfg.Transport = listen(t)
-	_, st = leader(t, cfg)
-	if !bytes.Equal(before, dump(t, st)) {
-		t.Error("the state differs after a restart")
-	}
+		testwait.Until(t, "log compaction", func() bool { return r.store.Backend().BytesAfter(0) <= 3*cfg.LogBytes })
+		testwait.Until(t, "old segments to be deleted", func() bool { return diskUsage(t, cfg.Dir) < 64<<20 })
+		before := dump(t, st)
+		r.Close()
+		cfg.Transport = listen()
+		_, st = leader(t, cfg)
+		if !bytes.Equal(before, dump(t, st)) {
+			t.Error("the state differs after a restart")
+		}
+	})
 }
 
 // diskUsage is the size of all files in a directory.
@@ -130,12 +133,12 @@ func TestUnreadableSnapshot(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := t.TempDir()
-			cfg := config(t, dir)
+			cfg := config(dir)
 			cfg.TrailingLogs = 1
 			r, _ := leader(t, cfg)
 			for _, k := range []string{"a", "b", "c"} {
 				put(t, r, keys(k, 20)...)
-				if err := r.Snapshot(within(t)); err != nil {
+				if err := r.Snapshot(testwait.Context(t)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -149,7 +152,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			cfg.Transport = listen(t)
+			cfg.Transport = listen()
 			if tc.wantErr == "" {
 				_, st := leader(t, cfg)
 				expectKeys(t, st, slices.Concat(keys("a", 20), keys("b", 20), keys("c", 20))...)
@@ -163,14 +166,14 @@ func TestUnreadableSnapshot(t *testing.T) {
 }
 
 func TestSnapshotsDirectoryComesBack(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	put(t, r, "a")
 	path := filepath.Join(cfg.Dir, "snapshots")
 	if err := os.RemoveAll(path); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Snapshot(within(t)); err != nil {
+	if err := r.Snapshot(testwait.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	if all, err := r.store.Backend().Snapshots.List(); len(all) != 1 {
@@ -180,7 +183,7 @@ func TestSnapshotsDirectoryComesBack(t *testing.T) {
 }
 
 func TestUnfinishedSnapshotIsRemoved(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	left := filepath.Join(cfg.Dir, "snapshots", "2-100-1700000000000.tmp")
 	if err := os.MkdirAll(left, 0o700); err != nil {
 		t.Fatal(err)

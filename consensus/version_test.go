@@ -62,7 +62,7 @@ func readText(t *testing.T, path string) string {
 func TestDirectoryOfAnOlderVersion(t *testing.T) {
 	dir := t.TempDir()
 	unpack(t, "testdata/46c727c.tar.gz", dir)
-	cfg := config(t, filepath.Join(dir, "raft"))
+	cfg := config(filepath.Join(dir, "raft"))
 	cfg.ID = readText(t, filepath.Join(dir, "node-id"))
 	for range 2 { // the first start adds checksums
 		r, st := leader(t, cfg)
@@ -81,6 +81,6 @@ func TestDirectoryOfAnOlderVersion(t *testing.T) {
 		if sets, err := filepath.Glob(filepath.Join(cfg.Dir, "damaged-*")); len(sets) > 0 || err != nil {
 			t.Errorf("set aside: %v, %v", sets, err)
 		}
-		cfg.Transport = listen(t)
+		cfg.Transport = listen()
 	}
 }

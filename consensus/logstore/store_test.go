@@ -1,10 +1,15 @@
 package logstore
 
 import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
+	"go.uber.org/goleak"
 
 	"muster/consensus/disk"
 )
@@ -35,5 +40,22 @@ func TestDamagedEntryEndsRaft(t *testing.T) {
 	}
 	if err := <-told; !strings.Contains(err.Error(), "f is damaged, log entry 7") {
 		t.Errorf("told of %v", err)
+	}
+}
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func TestCommitRecordFormat(t *testing.T) {
+	record := CommitRecord{Position{Index: 7, Term: 2}, time.Unix(0, 9)}
+	want := []byte("muster-c\x00\x00\x00\x01")
+	for _, n := range []uint64{7, 2, 9} {
+		want = binary.BigEndian.AppendUint64(want, n)
+	}
+	want = binary.BigEndian.AppendUint32(want, crc32.Checksum(want, crc32.MakeTable(crc32.Castagnoli)))
+	if got := record.encode(); !bytes.Equal(got, want) {
+		t.Errorf("encoded as %q, want %q", got, want)
+	}
+	if got, err := decodeCommitRecord(want); err != nil || got.Position != record.Position || !got.CurrentAt.Equal(record.CurrentAt) {
+		t.Errorf("decoded as %+v, %v", got, err)
 	}
 }

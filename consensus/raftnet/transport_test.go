@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"go.uber.org/goleak"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -81,3 +82,5 @@ func TestVoteAfterAddressExchange(t *testing.T) {
 		t.Errorf("raft sees the address %s", addr)
 	}
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

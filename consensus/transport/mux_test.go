@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +15,11 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// patience bounds every wait for something that should come at once.
-const patience = 10 * time.Second
 
 // lines is a log that several goroutines write.
 type lines struct {
@@ -43,6 +43,8 @@ func start(t *testing.T, cfg Config) (*Mux, *lines) {
 	t.Helper()
 	log := &lines{}
 	cfg.Addr, cfg.Logger = "127.0.0.1:0", slog.New(slog.NewTextHandler(log, nil))
+	cfg.FirstByteTimeout = cmp.Or(cfg.FirstByteTimeout, testwait.Timeout*2)
+	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, testwait.Timeout*2)
 	m, err := Listen(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +81,7 @@ func dial(t *testing.T, m *Mux, first ...byte) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := c.Write(first); err != nil {
 		t.Fatal(err)
 	}
@@ -94,37 +96,37 @@ func read(c net.Conn, n int) (string, error) {
 }
 
 func TestFirstByteSelects(t *testing.T) {
-	m, log := start(t, Config{FirstByteTimeout: 50 * time.Millisecond})
-	echo(t, m.Layer(ProtoRaft), "raft:")
-	echo(t, m.Layer(ProtoRPC), "rpc:")
-	for _, tc := range []struct {
-		name, send, want string // want "" means cut off
-		log              string
-	}{
-		{"raft", "\x01hello", "raft:hello", ""},
-		{"rpc", "\x02hello", "rpc:hello", ""},
-		{"http", "GET / HTTP/1.1\r\n\r\n", "", "first_byte=71"},
-		{"tls", "\x16\x03\x01", "", ""}, // its line is held back by the one before
-		{"zero", "\x00", "", ""},
-		{"nothing", "", "", ""},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			c := dial(t, m, []byte(tc.send)...)
+	synctest.Test(t, func(t *testing.T) {
+		m, log, connect := startOnPipes(t, Config{FirstByteTimeout: 50 * time.Millisecond})
+		echo(t, m.Layer(ProtoRaft), "raft:")
+		echo(t, m.Layer(ProtoRPC), "rpc:")
+		for _, tc := range []struct {
+			name, send, want string // want "" means cut off
+			log              string
+		}{
+			{"raft", "\x01hello", "raft:hello", ""},
+			{"rpc", "\x02hello", "rpc:hello", ""},
+			{"http", "GET / HTTP/1.1\r\n\r\n", "", "first_byte=71"},
+			{"tls", "\x16\x03\x01", "", ""}, // its line is held back by the one before
+			{"zero", "\x00", "", ""},
+			{"nothing", "", "", ""},
+		} {
+			c := connect([]byte(tc.send)...)
 			got, err := read(c, max(1, len(tc.want)))
 			if got != tc.want || (err == nil) != (tc.want != "") {
-				t.Fatalf("got %q, %v; want %q", got, err, tc.want)
+				t.Fatalf("%s: got %q, %v; want %q", tc.name, got, err, tc.want)
 			}
 			if ne, ok := err.(net.Error); ok && ne.Timeout() {
-				t.Fatal("the connection was left open")
+				t.Fatalf("%s: the connection was left open", tc.name)
 			}
 			if !strings.Contains(log.String(), tc.log) {
 				t.Fatalf("no %q in log %q", tc.log, log)
 			}
-		})
-	}
-	if n := strings.Count(log.String(), "\n"); n != 1 {
-		t.Errorf("%d log lines for four refusals, want 1:\n%s", n, log)
-	}
+		}
+		if n := strings.Count(log.String(), "\n"); n != 1 {
+			t.Errorf("%d log lines for four refusals, want 1:\n%s", n, log)
+		}
+	})
 }
 
 func TestSilentPeersKeepNobodyWaiting(t *testing.T) {
@@ -148,7 +150,7 @@ func TestLayersTalk(t *testing.T) {
 	a, _ := start(t, Config{})
 	b, _ := start(t, Config{})
 	echo(t, b.Layer(ProtoRPC), "rpc:")
-	c, err := a.Layer(ProtoRPC).Dial(b.Addr().String(), patience)
+	c, err := a.Layer(ProtoRPC).Dial(b.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +159,7 @@ func TestLayersTalk(t *testing.T) {
 	if got, err := read(c, 8); got != "rpc:ping" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	if _, err := a.Layer(ProtoRaft).Dial("127.0.0.1:1", patience); err == nil {
+	if _, err := a.Layer(ProtoRaft).Dial("127.0.0.1:1", testwait.Timeout); err == nil {
 		t.Fatal("dialed a port nobody listens on")
 	}
 }
@@ -179,29 +181,24 @@ func TestConnectionsPerSource(t *testing.T) {
 	}
 	// A place that is given up is free for the next.
 	one.Close()
-	for deadline := time.Now().Add(patience); ; {
+	testwait.Until(t, "a free slot", func() bool {
 		c, err := net.Dial("tcp", m.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(deadline)
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(testwait.Timeout))
 		c.Write([]byte{ProtoRaft})
 		got, _ := read(c, 5)
-		c.Close()
-		if got == "raft:" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the place of a closed connection was not given back")
-		}
-	}
+		return got == "raft:"
+	})
 }
 
 func TestCloseEndsEverything(t *testing.T) {
 	m, _ := start(t, Config{})
 	l := m.Layer(ProtoRaft)
 	peer, _ := start(t, Config{})
-	dialed, err := l.Dial(peer.Addr().String(), patience)
+	dialed, err := l.Dial(peer.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +222,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept: %v", err)
 	}
-	if _, err := l.Dial(peer.Addr().String(), patience); !errors.Is(err, net.ErrClosed) {
+	if _, err := l.Dial(peer.Addr().String(), testwait.Timeout); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Dial: %v", err)
 	}
 	if _, err := net.Dial("tcp", m.Addr().String()); err == nil {
@@ -320,4 +317,24 @@ func TestFirstByteTimeoutDefault(t *testing.T) {
 		}
 		m.Close()
 	})
+}
+
+// startOnPipes is like start for a test in virtual time. connect opens a connection and sends its first bytes.
+func startOnPipes(t *testing.T, cfg Config) (m *Mux, log *lines, connect func(first ...byte) net.Conn) {
+	log = &lines{}
+	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	ln := &script{next: make(chan net.Conn)}
+	m = newMux(ln, cfg)
+	t.Cleanup(func() { m.Close() })
+	m.Start()
+	return m, log, func(first ...byte) net.Conn {
+		near, far := net.Pipe()
+		t.Cleanup(func() { near.Close() })
+		near.SetDeadline(time.Now().Add(testwait.Timeout))
+		ln.next <- far
+		if len(first) > 0 {
+			go near.Write(first)
+		}
+		return near
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
 
@@ -109,8 +110,14 @@ func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto b
 	if err != nil {
 		t.Fatal(err)
 	}
+	return speakOn(t, raw, own, secure, proto)
+}
+
+// speakOn is like speak on an open connection, which it closes.
+func speakOn(t *testing.T, raw net.Conn, own *tls.Certificate, secure bool, proto byte) string {
+	t.Helper()
 	defer raw.Close()
-	raw.SetDeadline(time.Now().Add(patience))
+	raw.SetDeadline(time.Now().Add(testwait.Timeout))
 	c := raw
 	if secure {
 		raw.Write([]byte{ProtoTLS})
@@ -204,9 +211,7 @@ func TestRefusalsSayWhy(t *testing.T) {
 			t.Errorf("%s: answered %q", tc.name, got)
 		}
 		// A peer may hear of its refusal before the log does.
-		for end := time.Now().Add(patience); log.String() == "" && time.Now().Before(end); {
-			<-time.After(time.Millisecond)
-		}
+		testwait.Until(t, "a log line", func() bool { return log.String() != "" })
 		if !strings.Contains(log.String(), tc.reason) || !strings.Contains(log.String(), "remote=127.0.0.1:") {
 			t.Errorf("%s: log %q has no %q", tc.name, log, tc.reason)
 		}
@@ -274,7 +279,7 @@ func TestDialingInPlainText(t *testing.T) {
 	echo(t, m.Layer(ProtoRPC), "c>")
 	d := NewDialer(Config{TLS: s.store("client", nil)})
 	defer d.Close()
-	c, err := d.Dial(m.Addr().String(), patience)
+	c, err := d.Dial(m.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +295,7 @@ func TestServersTalkBehindTLS(t *testing.T) {
 	b, _ := start(t, Config{TLS: policy})
 	for proto, tag := range map[byte]string{ProtoRaft: "raft:", ProtoRPC: "rpc:"} {
 		echo(t, b.Layer(proto), tag)
-		c, err := a.Layer(proto).Dial(b.Addr().String(), patience)
+		c, err := a.Layer(proto).Dial(b.Addr().String(), testwait.Timeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -311,7 +316,7 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 	policy := s.store("mine", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
 	echo(t, m.Layer(ProtoRaft), "r>")
-	old, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience)
+	old, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -341,33 +346,37 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	try("after", map[*tls.Certificate]string{&server: "", &newcomer: "r>", &stranger: ""})
-	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience); err != nil {
+	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), testwait.Timeout); err != nil {
 		t.Errorf("the port does not pass for a server with itself: %v", err)
 	}
 }
 
 func TestHungHandshakes(t *testing.T) {
-	s := newShop(t)
-	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
-	echo(t, m.Layer(ProtoRPC), "c>")
-	var hung []net.Conn
-	for range 20 {
-		hung = append(hung, dial(t, m, ProtoTLS))
-	}
-	server := s.pair("server")
-	if got := speak(t, m.Addr().String(), &server, true, ProtoRPC); got != "c>" {
-		t.Errorf("answered %q while others hang", got)
-	}
-	for _, c := range hung {
-		if _, err := read(c, 1); err == nil {
-			t.Error("a hung handshake was answered")
-		} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
-			t.Fatal("a hung handshake was not cut off")
+	synctest.Test(t, func(t *testing.T) {
+		s := shop{t, t.TempDir()}
+		s.authority("ca")
+		s.issue("ca", "server", certs.RoleServer, "dc1", time.Hour)
+		m, log, connect := startOnPipes(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
+		echo(t, m.Layer(ProtoRPC), "c>")
+		var hung []net.Conn
+		for range 20 {
+			hung = append(hung, connect(ProtoTLS))
 		}
-	}
-	if !strings.Contains(log.String(), "TLS handshake") {
-		t.Errorf("log: %s", log)
-	}
+		server := s.pair("server")
+		if got := speakOn(t, connect(), &server, true, ProtoRPC); got != "c>" {
+			t.Errorf("answered %q while others hang", got)
+		}
+		for _, c := range hung {
+			if _, err := read(c, 1); err == nil {
+				t.Error("a hung handshake was answered")
+			} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+				t.Fatal("a hung handshake was not cut off")
+			}
+		}
+		if !strings.Contains(log.String(), "TLS handshake") {
+			t.Errorf("log: %s", log)
+		}
+	})
 }
 
 // A place is taken before the handshake, so that handshakes cannot be piled up.
@@ -390,11 +399,12 @@ func TestHandshakesCountPerSource(t *testing.T) {
 // A server that never shakes hands holds a dialer neither beyond its time nor beyond Close.
 func TestDialingTheDead(t *testing.T) {
 	s := newShop(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody reads
-	if err != nil {
-		t.Fatal(err)
+	const addr = "127.0.0.1:8300"
+	dialMute := func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go io.Copy(io.Discard, far)
+		return near, nil
 	}
-	defer ln.Close()
 	policy := s.store("client", func(c *certs.Config) { c.VerifyOutgoing = true })
 	for _, tc := range []struct {
 		name string
@@ -402,36 +412,34 @@ func TestDialingTheDead(t *testing.T) {
 		dial func(*Dialer) error
 		want error
 	}{
-		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 0); return err }, context.DeadlineExceeded},
-		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 50*time.Millisecond); return err }, context.DeadlineExceeded},
+		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(addr, 0); return err }, context.DeadlineExceeded},
+		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(addr, 50*time.Millisecond); return err }, context.DeadlineExceeded},
 		{"the caller's end", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
-			ctx, cancel := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(context.Background())
 			time.AfterFunc(50*time.Millisecond, cancel)
-			_, err := d.DialContext(ctx, "", ln.Addr().String())
+			_, err := d.DialContext(ctx, "", addr)
 			return err
 		}, context.Canceled},
 		{"close", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
 			time.AfterFunc(50*time.Millisecond, func() { d.Close() })
-			_, err := d.Dial(ln.Addr().String(), 0)
+			_, err := d.Dial(addr, 0)
 			return err
 		}, net.ErrClosed},
-		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(ln.Addr().String(), 0); return err }, net.ErrClosed},
+		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(addr, 0); return err }, net.ErrClosed},
 	} {
-		tc.cfg.TLS = policy
-		d := NewDialer(tc.cfg)
-		done := make(chan error, 1)
-		go func() { done <- tc.dial(d) }()
-		select {
-		case err := <-done:
-			if !errors.Is(err, tc.want) || !strings.HasPrefix(err.Error(), "dial server 127.0.0.1:") {
+		synctest.Test(t, func(t *testing.T) {
+			tc.cfg.TLS, tc.cfg.Dial = policy, dialMute
+			d, began := NewDialer(tc.cfg), time.Now()
+			if err := tc.dial(d); !errors.Is(err, tc.want) || !strings.HasPrefix(err.Error(), "dial server 127.0.0.1:") {
 				t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
 			}
-		case <-time.After(patience):
-			t.Fatalf("%s: still dialing", tc.name)
-		}
-		if err := d.Close(); err != nil {
-			t.Errorf("%s: %v", tc.name, err)
-		}
+			if took := time.Since(began); took > 50*time.Millisecond {
+				t.Errorf("%s: dialing took %v", tc.name, took)
+			}
+			if err := d.Close(); err != nil {
+				t.Errorf("%s: %v", tc.name, err)
+			}
+		})
 	}
 }
 
@@ -442,7 +450,12 @@ func TestDialerCloseEndsConnections(t *testing.T) {
 	policy := s.store("server", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
 	l := m.Layer(ProtoRPC)
-	d := NewDialer(Config{TLS: policy})
+	var raw *countingConn
+	d := NewDialer(Config{TLS: policy, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, addr)
+		raw = &countingConn{Conn: c}
+		return raw, err
+	}})
 	c, err := d.DialContext(t.Context(), "dc1", m.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -451,27 +464,38 @@ func TestDialerCloseEndsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	raw := c.(*conn).raw                              // past TLS, which would remember the failure and skip its farewell
+	// Fill the socket below TLS, which would remember the failure and skip its close_notify.
 	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not a byte fits any more
 		raw.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		for err = nil; err == nil; {
 			_, err = raw.Write(make([]byte, size))
 		}
 	}
-	began := time.Now()
+	writes := raw.writes
 	for range 2 {
 		if err := d.Close(); err != nil {
 			t.Error(err)
 		}
 	}
-	if took := time.Since(began); took > 4*time.Second {
-		t.Errorf("closing took %v", took)
+	if raw.writes != writes {
+		t.Error("Close wrote to a peer that does not read")
 	}
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("read after close: %v", err)
 	}
-	served.SetDeadline(time.Now().Add(patience))
+	served.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := io.Copy(io.Discard, served); err == nil {
 		t.Error("the peer takes a cut for an orderly end")
 	}
+}
+
+// countingConn counts the calls of Write.
+type countingConn struct {
+	net.Conn
+	writes int
+}
+
+func (c *countingConn) Write(b []byte) (int, error) {
+	c.writes++
+	return c.Conn.Write(b)
 }
