@@ -164,6 +164,9 @@ func findNextBatch(data []byte, at int, after uint64) (from int, first uint64, o
 
 // readAll reads a whole file into buf, growing it as needed.
 func readAll(f types.ReadableFile, buf []byte) ([]byte, error) {
+	if cap(buf) == 0 {
+		buf = make([]byte, segmentBytes+1<<20) // enough for most segments
+	}
 	buf = buf[:cap(buf)]
 	at := 0
 	for {
