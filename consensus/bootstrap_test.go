@@ -39,7 +39,7 @@ func TestBootstrapsOnce(t *testing.T) {
 		} else {
 			term = now
 		}
-		// The port is another one each time, and the cluster hears of it.
+		// The address changes at each start, and the configuration must follow.
 		testwait.Until(t, "the address update", func() bool { return len(r.Peers()) == 1 && r.Peers()[0] == cfg.Address })
 		var first raft.Log
 		if err := r.store.Backend().Log.GetLog(1, &first); err != nil || first.Type != raft.LogConfiguration || first.Term != 1 {
@@ -61,7 +61,7 @@ func TestDirectoryBelongsToOneNode(t *testing.T) {
 		t.Fatalf("opened with another id: %v", err)
 	}
 	cfg.Transport = listen()
-	leader(t, cfg) // the refusal left nothing behind
+	leader(t, cfg) // the failed open released the directory
 }
 
 func TestStateWithoutNodeID(t *testing.T) {
@@ -75,15 +75,15 @@ func TestStateWithoutNodeID(t *testing.T) {
 	}
 }
 
-// A crash within bootstrap, after the term and before the log, or right after the log.
+// The bootstrap crashes between writing the term and the log, or right after the log.
 func TestInterruptedBootstrap(t *testing.T) {
 	crash := errors.New("crash")
 	for _, tc := range []struct {
 		name string
-		fail func(f *flaky)
+		fail func(f *flakyStore)
 	}{
-		{"before the log", func(f *flaky) { f.logErr.Store(&crash) }},
-		{"after the log", func(f *flaky) {
+		{"before the log", func(f *flakyStore) { f.logErr.Store(&crash) }},
+		{"after the log", func(f *flakyStore) {
 			marks := 0
 			f.stableErr = func(key string) error {
 				if key == keyBootstrap {
@@ -96,7 +96,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			f := &flaky{InmemStore: raft.NewInmemStore()}
+			f := &flakyStore{InmemStore: raft.NewInmemStore()}
 			tc.fail(f)
 			snapshots := raft.NewInmemSnapshotStore()
 			reopen := func(hclog.Logger) (*logstore.Backend, error) {
@@ -117,10 +117,182 @@ func TestInterruptedBootstrap(t *testing.T) {
 	}
 }
 
-// The only member need not wait for a leader that cannot exist; an hour's timeout shows it.
-func TestOnlyMemberLeadsAtOnce(t *testing.T) {
+// The only voter does not wait for its heartbeat timeout, which is an hour here.
+func TestOnlyVoterIsElectedImmediately(t *testing.T) {
 	cfg := config("")
 	cfg.HeartbeatTimeout = time.Hour
 	r, _ := leader(t, cfg)
 	put(t, r, "k")
+}
+
+func TestCheckServers(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		servers []Server
+		text    string // expected error text; "" for success
+	}{
+		{"three", []Server{{ID: "a", Address: "h:1", Voter: true}, {ID: "b", Address: "h:2", Voter: true}, {ID: "c", Address: "[::1]:3"}}, ""},
+		{"nobody", nil, "no server has a vote"},
+		{"no vote", []Server{{ID: "a", Address: "h:1"}}, "no server has a vote"},
+		{"others only", []Server{{ID: "b", Address: "h:1", Voter: true}}, "this server, id a, has no vote in it"},
+		{"itself without a vote", []Server{{ID: "a", Address: "h:1"}, {ID: "b", Address: "h:2", Voter: true}}, "this server, id a, has no vote in it"},
+		{"an id twice", []Server{{ID: "a", Address: "h:1", Voter: true}, {ID: "a", Address: "h:2", Voter: true}}, "server id a appears twice"},
+		{"an address twice", []Server{{ID: "a", Address: "h:1", Voter: true}, {ID: "b", Address: "h:1", Voter: true}}, "server address h:1 appears twice"},
+		{"no id", []Server{{Address: "h:1", Voter: true}}, "id is missing"},
+		{"no port", []Server{{ID: "a", Address: "h", Voter: true}}, `address "h" is not host:port`},
+		{"no host", []Server{{ID: "a", Address: ":1", Voter: true}}, `address ":1" is not host:port`},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			err := checkServers(tc.servers, "a")
+			if tc.text == "" && err != nil || tc.text != "" && (catalog.CodeOf(err) != catalog.Invalid || !strings.Contains(err.Error(), tc.text)) {
+				t.Errorf("%v, want %q", err, tc.text)
+			}
+		})
+	}
+}
+
+func TestBootstrapRequiresEmptyState(t *testing.T) {
+	cfg := config(t.TempDir())
+	cfg.Bootstrap = false
+	alone := []Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}
+	r, err := New(cfg, state.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	run(t, r)
+	if r.HasState() {
+		t.Fatal("an empty directory has state")
+	}
+	if err := r.Bootstrap(nil); catalog.CodeOf(err) != catalog.Invalid || r.HasState() {
+		t.Fatalf("Bootstrap with nobody: %v", err)
+	}
+	if err := r.Bootstrap(alone); err != nil {
+		t.Fatal(err)
+	}
+	awaitLead(t, r, true)
+	put(t, r, "k")
+	if err := r.Bootstrap(alone); catalog.CodeOf(err) != catalog.Conflict || !r.HasState() {
+		t.Fatalf("second Bootstrap: %v", err)
+	}
+	r.Close()
+
+	cfg.Transport = listen()
+	r, err = New(cfg, state.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if err := r.Bootstrap(alone); catalog.CodeOf(err) != catalog.Conflict || !r.HasState() {
+		t.Fatalf("Bootstrap after a restart, before Start: %v", err)
+	}
+}
+
+func TestBootstrapBeforeStart(t *testing.T) {
+	cfg := config(t.TempDir())
+	cfg.Bootstrap = false
+	r, err := New(cfg, state.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Bootstrap([]Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}); err != nil {
+		t.Fatal(err)
+	}
+	awaitLead(t, run(t, r), true)
+	put(t, r, "k")
+}
+
+func TestOneServerBootstrapsAll(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
+		}
+		if err := c.members[0].Bootstrap(c.servers()); err != nil {
+			t.Fatal(err)
+		}
+		c.put(nil, "k")
+		c.expect(c.members, "k")
+		for _, m := range c.members {
+			if err := m.Bootstrap(c.servers()); catalog.CodeOf(err) != catalog.Conflict || len(m.Servers()) != 3 {
+				t.Errorf("a second Bootstrap: %v, servers %+v", err, m.Servers())
+			}
+		}
+	})
+}
+
+// After a crash in Bootstrap, the member is either bootstrapped or can be bootstrapped again.
+func TestInterruptedClusterBootstrap(t *testing.T) {
+	crash := errors.New("crash")
+	for _, tc := range []struct {
+		name    string
+		logFail bool
+		markNo  int // which write of the bootstrap mark fails; 0 for none
+		founded bool
+	}{
+		{"before anything", false, 1, false},
+		{"before the log", true, 0, false},
+		{"after the log", false, 2, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			f := &flakyStore{InmemStore: raft.NewInmemStore()}
+			if tc.logFail {
+				f.logErr.Store(&crash)
+			}
+			marks := 0
+			f.stableErr = func(key string) error {
+				if key == keyBootstrap {
+					if marks++; marks == tc.markNo {
+						return crash
+					}
+				}
+				return nil
+			}
+			cfg := config("")
+			cfg.Bootstrap = false
+			snapshots := raft.NewInmemSnapshotStore()
+			reopen := func() *Replica {
+				r, err := open(cfg, state.New(), func(hclog.Logger) (*logstore.Backend, error) {
+					return &logstore.Backend{Log: f, Stable: f, Snapshots: snapshots, Close: func() error { return nil }}, nil
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { r.Close() })
+				return r
+			}
+			servers := []Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}}
+			r := reopen()
+			if err := r.Bootstrap(servers); catalog.CodeOf(err) != catalog.Unavailable {
+				t.Fatalf("Bootstrap: %v", err)
+			}
+			f.logErr.Store(nil)
+			f.stableErr = nil
+			if r = reopen(); r.HasState() != tc.founded {
+				t.Fatalf("state after the crash: %v", r.HasState())
+			}
+			if !tc.founded {
+				if err := r.Bootstrap(servers); err != nil {
+					t.Fatal(err)
+				}
+			}
+			awaitLead(t, run(t, r), true)
+			put(t, r, "k")
+		})
+	}
+}
+
+// A member whose bootstrap was interrupted may have voted since. Its term must be kept.
+func TestBootstrapRepairKeepsVotes(t *testing.T) {
+	for _, tc := range []struct{ term, want uint64 }{{0, 0}, {1, 0}, {2, 2}, {7, 7}} {
+		s := logstore.NewMemoryBackend()
+		if err := errors.Join(s.Stable.Set([]byte(keyBootstrap), []byte(bootstrapBegun)), s.Stable.SetUint64([]byte(keyRaftTerm), tc.term)); err != nil {
+			t.Fatal(err)
+		}
+		if err := repairInterruptedBootstrap(s); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Stable.GetUint64([]byte(keyRaftTerm)); got != tc.want || err != nil {
+			t.Errorf("term %d became %d, %v", tc.term, got, err)
+		}
+	}
 }

@@ -39,29 +39,29 @@ func skipIfShort(t *testing.T) {
 	}
 }
 
-// member is a replica in a cluster of a test.
+// member is one replica of a test cluster.
 type member struct {
 	*Replica
 	state *state.State
 	cfg   Config
-	log   *logged
+	log   *logBuffer
 }
 
-// cluster is some members, running or not.
+// cluster is a set of running or stopped members on one network.
 type cluster struct {
 	t       testing.TB
 	net     *network
 	members []*member
-	pause   sync.RWMutex                               // held while members are replaced
-	adjust  func(*Config)                              // of each new member; may be nil
-	stores  func(id string) (*logstore.Backend, error) // of each new member; nil: as the Config says
+	pause   sync.RWMutex                               // held while a member is restarted
+	adjust  func(*Config)                              // optional; edits the Config at each start
+	stores  func(id string) (*logstore.Backend, error) // optional; replaces the default backend
 }
 
 func newCluster(t testing.TB, adjust func(*Config)) *cluster {
 	return &cluster{t: t, net: newNetwork(), adjust: adjust}
 }
 
-// form returns a cluster of n voters that has a leader and can be written to.
+// form returns a writable in-memory cluster of n voters.
 func form(t testing.TB, n int, adjust func(*Config)) *cluster {
 	t.Helper()
 	c := newCluster(t, adjust)
@@ -76,10 +76,10 @@ func form(t testing.TB, n int, adjust func(*Config)) *cluster {
 	return c
 }
 
-// calm is for tests in which no leader falls, on a machine so busy that one might.
-func calm(cfg *Config) { cfg.HeartbeatTimeout = 2 * time.Second }
+// stableLeader sets a long heartbeat timeout, for tests that expect no election.
+func stableLeader(cfg *Config) { cfg.HeartbeatTimeout = 2 * time.Second }
 
-// put writes on whoever leads of the members that are not left out, again if leadership changes.
+// put writes keys through the leader, retrying if leadership changes. It ignores leaders in leftOut.
 func (c *cluster) put(leftOut []*member, keys ...string) {
 	c.t.Helper()
 	for _, k := range keys {
@@ -93,21 +93,22 @@ func (c *cluster) put(leftOut []*member, keys ...string) {
 	}
 }
 
-// id is the node id of the i-th member.
+// id returns the node ID of the i-th member.
 func id(i int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1) }
 
 // add starts a new member without state, on disk if dir is not empty.
 func (c *cluster) add(dir string) *member {
 	c.t.Helper()
-	m := &member{log: &logged{}, cfg: Config{Dir: dir, ID: id(len(c.members))}}
+	m := &member{log: &logBuffer{}, cfg: Config{Dir: dir, ID: id(len(c.members))}}
 	c.members = append(c.members, m)
 	c.start(m)
 	return m
 }
 
-// start opens a member at an address of its own, the former one if it had one.
+// start starts a member, at its previous address if it had one.
 func (c *cluster) start(m *member) {
 	c.t.Helper()
+	time.Sleep(time.Millisecond) // the names of snapshots and damaged files contain the time
 	ln := c.net.listen(m.cfg.Address)
 	var err error
 	m.cfg.Address, m.cfg.Transport, m.cfg.Logger = ln.address, ln, m.log.logger()
@@ -135,7 +136,7 @@ func (c *cluster) restart(m *member) {
 	c.start(m)
 }
 
-// servers is the configuration of all members.
+// servers returns a configuration with all members as voters.
 func (c *cluster) servers() []Server {
 	var list []Server
 	for _, m := range c.members {
@@ -148,23 +149,23 @@ func (c *cluster) bootstrap() {
 	c.t.Helper()
 	list := c.servers()
 	for _, m := range c.members {
-		// One may have been found by the others already.
+		// Conflict means that the others have already reached this member.
 		if err := m.Bootstrap(list); err != nil && catalog.CodeOf(err) != catalog.Conflict {
 			c.t.Fatal(err)
 		}
 	}
 }
 
-// isolate cuts a member off from all others, and with parted false undoes that.
-func (c *cluster) isolate(m *member, parted bool) {
+// isolate cuts or restores all links of a member.
+func (c *cluster) isolate(m *member, cut bool) {
 	for _, o := range c.members {
 		if o != m {
-			c.net.partition(parted, m.cfg.Address, o.cfg.Address)
+			c.net.partition(cut, m.cfg.Address, o.cfg.Address)
 		}
 	}
 }
 
-// leader waits for an established leader among the members that are not left out.
+// leader waits for an established leader that is not in leftOut.
 func (c *cluster) leader(leftOut ...*member) *member {
 	c.t.Helper()
 	var found *member
@@ -180,7 +181,7 @@ func (c *cluster) leader(leftOut ...*member) *member {
 	return found
 }
 
-// others are the members that are not given.
+// others returns all members except the given ones.
 func (c *cluster) others(given ...*member) []*member {
 	var rest []*member
 	for _, m := range c.members {
@@ -191,7 +192,7 @@ func (c *cluster) others(given ...*member) []*member {
 	return rest
 }
 
-// expect waits until members hold keys.
+// expect waits until the given members have the keys.
 func (c *cluster) expect(on []*member, keys ...string) {
 	c.t.Helper()
 	for _, m := range on {
@@ -213,7 +214,7 @@ func formOnDisk(t *testing.T, n int) *cluster {
 	}
 	c.bootstrap()
 	c.put(nil, "formed")
-	c.name(c.leader(), catalog.Lineage{1})
+	c.setLineage(c.leader(), catalog.Lineage{1})
 	c.put(nil, "named")
 	c.expect(c.members, "named")
 	return c
@@ -246,7 +247,7 @@ func (c *cluster) strandLeader() *member {
 			c.stop(old)
 		}
 		c.isolate(old, false)
-		if stranded { // on a busy machine it may step down sooner
+		if stranded { // otherwise it stepped down too early; try again
 			return old
 		}
 	}
@@ -265,22 +266,22 @@ func (c *cluster) expectNot(on []*member, key string) {
 // freeze stops a member's network as SIGSTOP would, until thaw is called.
 func (c *cluster) freeze(m *member) (thaw func()) { return m.cfg.Transport.(*port).freeze(c.t) }
 
-// kill ends a member as its death would: all its connections break at once.
+// kill breaks all connections of a member at once, as a crash would.
 func (c *cluster) kill(m *member) {
 	c.isolate(m, true)
 	m.cfg.Transport.Close()
 }
 
-// rise starts a killed member again.
-func (c *cluster) rise(m *member) {
+// revive restarts a killed member.
+func (c *cluster) revive(m *member) {
 	c.t.Helper()
 	m.Close()
 	c.isolate(m, false)
 	c.start(m)
 }
 
-// named raises the cluster of a member to level 1, as the leader of a real cluster does at once.
-func (c *cluster) name(m *member, l catalog.Lineage) {
+// setLineage gives the cluster a lineage and the newest level, as a real leader does at startup.
+func (c *cluster) setLineage(m *member, l catalog.Lineage) {
 	c.t.Helper()
 	for _, cmd := range []command.Command{&command.SetLineage{Lineage: l}, &command.SetLevel{Level: catalog.Level, Lineage: l}} {
 		if _, err := m.Apply(testwait.Context(c.t), cmd); err != nil {

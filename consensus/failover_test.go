@@ -39,7 +39,7 @@ func TestDeadLeaderIsReplaced(t *testing.T) {
 				})
 			}
 			c.expect(c.others(old), key)
-			c.rise(old)
+			c.revive(old)
 			c.expect(c.members, key, fmt.Sprint("after ", round))
 			testwait.Until(t, "the restarted member to be ready", old.Ready)
 		}
@@ -79,20 +79,20 @@ func TestTwoOfThreeDieAndReturn(t *testing.T) {
 		}
 		expectKeys(t, l.state, keys("a", 20)...)
 		for _, m := range c.others(l) {
-			c.rise(m)
+			c.revive(m)
 		}
 		c.put(nil, "again")
 		c.expect(c.members, append(keys("a", 20), "again")...)
 	})
 }
 
-// A leader that is cut off must not serve what the others have changed since.
+// A partitioned leader must not serve values that the others have since changed.
 func TestPartitionedLeader(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		old := c.leader()
 		put(t, old.Replica, "k")
-		var served time.Time // when the last read began that the old leader answered by its lease
+		var served time.Time // start of the last read that the old leader served
 		stop := make(chan struct{})
 		var reader sync.WaitGroup
 		reader.Go(func() {
@@ -146,31 +146,31 @@ func TestPartitionedLeader(t *testing.T) {
 	})
 }
 
-// Raft leaves a leader that hears nobody in office for longer than reads may lean on it.
+// The read lease expires before raft deposes a partitioned leader.
 func TestLeaseEnds(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		m, term := l.raft.Load(), l.leaderTerm.Load()
 		lease := l.Replica.cfg.lease()
 		if !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) {
-			t.Error("it has no lease while all is well")
+			t.Error("a healthy leader has no lease")
 		}
 		c.isolate(l, true)
 		testwait.Until(t, "the lease to expire", func() bool { return !l.quorumRespondedSince(m, term, time.Now().Add(-lease)) })
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		t.Logf("leads still: %v", l.IsLeader())
+		t.Logf("still the leader: %v", l.IsLeader())
 		if _, err := l.Read(ctx, catalog.Default); catalog.CodeOf(err) != catalog.Unavailable {
 			t.Errorf("Read: %v", err)
 		}
 	})
 }
 
-// Two that cannot reach each other still have a quorum each with the third.
-func TestFollowersApart(t *testing.T) {
+// Two followers that cannot reach each other each still form a quorum with the leader.
+func TestFollowersPartitionedFromEachOther(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		f := c.others(l)
 		c.net.partition(true, f[0].cfg.Address, f[1].cfg.Address)
@@ -223,7 +223,7 @@ func TestRollingRestart(t *testing.T) {
 		m := c.leader()
 		c.pause.Lock()
 		if err := m.TransferLeadership(testwait.Context(t), ""); err != nil {
-			t.Log(err) // it goes down all the same
+			t.Log(err) // restart it anyway
 		}
 		c.restart(m)
 		c.pause.Unlock()
@@ -236,7 +236,7 @@ func TestRollingRestart(t *testing.T) {
 	t.Logf("%d writes acknowledged, all are there", len(acked))
 }
 
-// write tries a write on whoever leads. It reports whether the write was acknowledged.
+// write tries one write on the leader and reports whether it was acknowledged.
 func (c *cluster) write(key string) bool {
 	c.pause.RLock()
 	defer c.pause.RUnlock()
@@ -251,10 +251,10 @@ func (c *cluster) write(key string) bool {
 	return false
 }
 
-// What a leader has committed is with its followers at once, although nothing else is written.
-func TestFollowersHearOfCommits(t *testing.T) {
+// Followers learn of a commit immediately, even if nothing else is written.
+func TestFollowersLearnOfCommitsImmediately(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		for _, m := range c.others(l) {
 			testwait.Until(t, "replication pipelines", func() bool {
@@ -281,9 +281,9 @@ func TestFollowersHearOfCommits(t *testing.T) {
 	})
 }
 
-func TestReadIndexElsewhere(t *testing.T) {
+func TestReadIndexOnFollower(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		f := c.others(l)[0]
 		for i := range 20 {
@@ -303,7 +303,7 @@ func TestReadIndexElsewhere(t *testing.T) {
 		if index, err := f.ReadIndex(testwait.Context(t), catalog.Stale); index != 0 || err != nil {
 			t.Errorf("stale: %d, %v", index, err)
 		}
-		// The log now ends in entries that no state sees, and followers must not wait for them.
+		// After the transfer the log ends in a no-op and a barrier. Followers must not wait for those.
 		if err := l.TransferLeadership(testwait.Context(t), ""); err != nil {
 			t.Fatal(err)
 		}
@@ -325,7 +325,7 @@ func TestReadIndexElsewhere(t *testing.T) {
 	})
 }
 
-// TestReturnedFollowerIsCurrent: a follower that comes back learns of the next write soon.
+// A restarted follower gets the next write without waiting out raft's backoff.
 func TestReturnedFollowerIsCurrent(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := newCluster(t, nil)
@@ -349,8 +349,8 @@ func TestReturnedFollowerIsCurrent(t *testing.T) {
 	})
 }
 
-// The death of a leader is one line on each of the others that asks it for anything.
-func TestLeaderDeathIsToldOnce(t *testing.T) {
+// A dead leader causes at most one warning on each other server.
+func TestLeaderDeathIsLoggedOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := form(t, 3, nil)
 		dead := c.leader()
@@ -360,11 +360,11 @@ func TestLeaderDeathIsToldOnce(t *testing.T) {
 		c.put([]*member{dead}, "after")
 		for _, m := range c.others(dead) {
 			if n := strings.Count(m.log.String(), `"level":"WARN"`) + strings.Count(m.log.String(), `"level":"ERROR"`); n > 1 {
-				t.Errorf("%d complaints of %s:\n%s", n, m.cfg.ID, m.log)
+				t.Errorf("%d warnings from %s:\n%s", n, m.cfg.ID, m.log)
 			}
 		}
 		if leader := c.leader(dead); strings.Count(leader.log.String(), "server does not answer") != 1 {
-			t.Errorf("the new leader does not say that the former one is away:\n%s", leader.log)
+			t.Errorf("the new leader did not log the unreachable server once:\n%s", leader.log)
 		}
 	})
 }

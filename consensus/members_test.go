@@ -13,7 +13,7 @@ import (
 
 func TestMembershipErrors(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		f := c.others(l)[0]
 		for _, tc := range []struct {
@@ -34,7 +34,7 @@ func TestMembershipErrors(t *testing.T) {
 			{"hand over to a stranger", func() error { return l.TransferLeadership(testwait.Context(t), "x") }, catalog.NotFound, "no server x"},
 			{"hand over to itself", func() error { return l.TransferLeadership(testwait.Context(t), l.cfg.ID) }, catalog.Conflict, "is already the leader"},
 			{"restore rubbish", func() error { return l.Restore(testwait.Context(t), strings.NewReader("rubbish")) }, catalog.Invalid, "header"},
-			{"expired", func() error { return l.AddServer(expired(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "deadline"},
+			{"expired", func() error { return l.AddServer(expiredContext(t), Server{ID: "x", Address: "h:1"}) }, catalog.Unavailable, "deadline"},
 		} {
 			if err := tc.do(); catalog.CodeOf(err) != tc.code || !strings.Contains(err.Error(), tc.text) {
 				t.Errorf("%s: %s: %v, want %s: %s", tc.name, catalog.CodeOf(err), err, tc.code, tc.text)
@@ -46,20 +46,20 @@ func TestMembershipErrors(t *testing.T) {
 	})
 }
 
-func TestAloneErrors(t *testing.T) {
-	r := led(t)
+func TestSingleServerMembershipErrors(t *testing.T) {
+	r := leaderReplica(t)
 	if err := r.RemoveServer(testwait.Context(t), nodeID); catalog.CodeOf(err) != catalog.Conflict {
 		t.Errorf("remove the last: %v", err)
 	}
 	if err := r.TransferLeadership(testwait.Context(t), ""); catalog.CodeOf(err) != catalog.Conflict {
 		t.Errorf("hand over to nobody: %v", err)
 	}
-	if s := unstarted(t).Servers(); s != nil {
+	if s := unstartedReplica(t).Servers(); s != nil {
 		t.Errorf("servers before Start: %+v", s)
 	}
 }
 
-// find returns a server of the leader's configuration, and how many there are.
+// find returns a server from the leader's configuration, and the number of servers.
 func (c *cluster) find(id string) (found Server, n int) {
 	servers := c.leader().Servers()
 	for _, s := range servers {
@@ -70,9 +70,9 @@ func (c *cluster) find(id string) (found Server, n int) {
 	return found, len(servers)
 }
 
-func TestServerJoinsIsPromotedMovesAndGoes(t *testing.T) {
+func TestAddPromoteMoveAndRemoveServer(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 1, calm)
+		c := form(t, 1, stableLeader)
 		l := c.leader()
 		m := c.add("")
 		server := Server{ID: m.cfg.ID, Address: m.cfg.Address}
@@ -110,7 +110,8 @@ func TestServerJoinsIsPromotedMovesAndGoes(t *testing.T) {
 			t.Error("AddServer took a vote away")
 		}
 
-		// It moves to another port. Two voters, so the leader needs it for the change: it is told first.
+		// Move it to another address. With two voters, the change commits only because the leader uses the new address
+		// immediately.
 		m.Close()
 		m.cfg.Address = ""
 		c.start(m)
@@ -150,7 +151,7 @@ func TestLeaderRemovesItself(t *testing.T) {
 // A server that lost its disk comes back under a new id at the old address.
 func TestWipedServerReturns(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := newCluster(t, func(cfg *Config) { calm(cfg); cfg.TrailingLogs = 1 })
+		c := newCluster(t, func(cfg *Config) { stableLeader(cfg); cfg.TrailingLogs = 1 })
 		for range 3 {
 			c.add(t.TempDir())
 		}
@@ -183,60 +184,19 @@ func TestWipedServerReturns(t *testing.T) {
 		if got, n := c.find(fresh.ID); n != 3 || !got.Voter {
 			t.Errorf("configuration has %+v of %d", got, n)
 		}
-		// Its vote counts: with another one gone, writes need it.
+		// Its vote counts: with another voter down, writes need it.
 		c.others(l, lost)[0].Close()
 		put(t, l.Replica, "by two")
 	})
 }
 
-func TestTransferLeadership(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
-		for _, toWhom := range []bool{true, false} {
-			l := c.leader()
-			want := ""
-			if toWhom {
-				want = c.others(l)[0].cfg.ID
-			}
-			if err := l.TransferLeadership(testwait.Context(t), want); err != nil {
-				t.Fatal(err)
-			}
-			if l.IsLeader() {
-				t.Error("it leads still")
-			}
-			next := c.leader(l)
-			if toWhom && next.cfg.ID != want {
-				t.Errorf("%s leads, not %s", next.cfg.ID, want)
-			}
-			put(t, next.Replica, "after", "after "+want)
-		}
-	})
-}
-
-func TestTransferToTheDeadFails(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
-		l := c.leader()
-		dead := c.others(l)[0]
-		c.isolate(dead, true)
-		if err := l.TransferLeadership(testwait.Context(t), dead.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
-			t.Fatalf("TransferLeadership: %v", err)
-		}
-		put(t, l.Replica, "leads on")
-		if _, err := l.Read(testwait.Context(t), catalog.Default); err != nil {
-			t.Errorf("reads are not served again: %v", err)
-		}
-	})
-}
-
-// Servers that come back at one another's addresses are taken for themselves, and the
-// configuration can be brought in line with where they are.
+// Servers that restart at each other's addresses keep their identities, and the configuration can then be corrected.
 func TestMembersExchangeAddresses(t *testing.T) {
-	notUnderRace(t)
+	skipUnderRace(t)
 	for _, tc := range []struct {
 		name  string
 		moved []int // these members take the address of the next one in the list
-		found bool  // whether members can tell where another is now
+		found bool  // whether Config.Locate knows the new addresses
 	}{
 		{"two, and raft has to do with what it has", []int{1, 2}, false},
 		{"all, each found by its id", []int{0, 1, 2}, true},
@@ -299,27 +259,27 @@ func TestMembersExchangeAddresses(t *testing.T) {
 	}
 }
 
-// notUnderRace leaves a test that gives running members other addresses to the run without race detector: raft
-// 1.8.0 then reads a follower's id without its lock (updateLastAppended), which is the same before and after.
-func notUnderRace(t *testing.T) {
+// skipUnderRace skips a test that changes the addresses of running members. Raft 1.8.0 then reads a follower's ID
+// without its lock (updateLastAppended). The ID does not change, so the race is harmless.
+func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("raft 1.8.0 has a harmless race of its own here; the run without race detector has this test")
 	}
 }
 
-// A peer that is not the one that was meant is as good as dead: nothing of a message reaches it.
+// A server that answers at another's address gets none of its RPCs.
 func TestMessageForAnotherMember(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := form(t, 1, nil)
 		only := c.members[0]
-		stranger := c.add("")
-		if err := only.AddServer(t.Context(), Server{ID: id(7), Address: stranger.cfg.Address}); err != nil {
+		foreign := c.add("")
+		if err := only.AddServer(t.Context(), Server{ID: id(7), Address: foreign.cfg.Address}); err != nil {
 			t.Fatal(err)
 		}
-		testwait.Until(t, "the refusal in the log", func() bool { return strings.Contains(stranger.log.String(), "it is meant for server") })
-		if stranger.HasState() {
-			t.Error("the stranger has taken what was meant for another")
+		testwait.Until(t, "the refusal in the log", func() bool { return strings.Contains(foreign.log.String(), "it is meant for server") })
+		if foreign.HasState() {
+			t.Error("the server accepted RPCs meant for another")
 		}
 	})
 }

@@ -19,7 +19,7 @@ import (
 func TestParsePeers(t *testing.T) {
 	for _, tc := range []struct {
 		name, text string
-		err        string // "": good
+		err        string // expected error text; "" for success
 	}{
 		{"Consul's", `[{"id": "a", "address": "10.0.0.1:8300", "non_voter": false}, {"id": "b", "address": "10.0.0.2:8300", "non_voter": true}]`, ""},
 		{"without suffrage", "[\n {\"id\": \"a\", \"address\": \"10.0.0.1:8300\"}\n]\n", ""},
@@ -89,7 +89,7 @@ func TestRecoveryIsRefused(t *testing.T) {
 				}
 				t.Fatalf("New: %v, want %q", err, tc.want)
 			}
-			// The order still stands, and without it all is as before.
+			// peers.json is still there. Without it, the server starts as before.
 			if err := os.Remove(path); err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +140,7 @@ func TestRecoveryFromLostQuorum(t *testing.T) {
 			t.Error("the log says nothing")
 		}
 
-		// It stays so, and grows into a cluster again.
+		// The recovery survives a restart, and the cluster can grow again.
 		c.restart(last)
 		awaitLead(t, last.Replica, true)
 		fresh := c.add(t.TempDir())
@@ -153,8 +153,8 @@ func TestRecoveryFromLostQuorum(t *testing.T) {
 	})
 }
 
-// orderRecovery writes the same peers file for all survivors.
-func orderRecovery(t *testing.T, survivors ...*member) {
+// requestRecovery writes the same peers.json for all survivors.
+func requestRecovery(t *testing.T, survivors ...*member) {
 	t.Helper()
 	var peers []peer
 	for _, m := range survivors {
@@ -178,12 +178,12 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 		for _, round := range []string{"a", "b", "c"} {
 			c.put(nil, keys(round, 20)...)
 			written = append(written, keys(round, 20)...)
-			// dd41eac left this mark after a recovery, and took it as a reason to skip the next snapshot.
+			// Release dd41eac left this key after a recovery, and skipped the next recovery's snapshot if it was set.
 			if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
 				t.Fatal(err)
 			}
 			c.stop(m)
-			orderRecovery(t, m)
+			requestRecovery(t, m)
 			c.start(m)
 			c.leader()
 			expectKeys(t, m.state, written...)
@@ -195,17 +195,17 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 	})
 }
 
-// One survivor recovers twice, first with a wrong address of the other. Both must still have one history.
+// One survivor recovers twice, first with a wrong address for the other. Both must end up with the same history.
 func TestRecoveryIsRepeated(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 3)
 		c.stop(c.members...)
 		a, b := c.members[0], c.members[1]
-		orderRecovery(t, a, &member{cfg: Config{ID: b.cfg.ID, Address: "127.0.0.1:1", Dir: t.TempDir()}})
+		requestRecovery(t, a, &member{cfg: Config{ID: b.cfg.ID, Address: "127.0.0.1:1", Dir: t.TempDir()}})
 		c.start(a)
 		first := a.state.Snapshot()
 		c.stop(a)
-		orderRecovery(t, a, b)
+		requestRecovery(t, a, b)
 		c.start(a)
 		if again := a.state.Snapshot(); again.Lineage() != first.Lineage() || again.Index != first.Index {
 			t.Errorf("history %s at %d, after the first recovery %s at %d", again.Lineage(), again.Index, first.Lineage(), first.Index)
@@ -219,7 +219,8 @@ func TestRecoveryIsRepeated(t *testing.T) {
 	})
 }
 
-// The leader of a recovered cluster dials a lost server all the time, and so reaches it while it still loads its state.
+// The leader of a recovered cluster keeps dialing a lost server, so it connects while that server is still loading its
+// state.
 func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 1)
@@ -256,18 +257,18 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 		c.put([]*member{survivor}, "lost/1", "lost/2")
 		c.expect(lost, "lost/2")
 		c.stop(lost...)
-		orderRecovery(t, survivor)
+		requestRecovery(t, survivor)
 		c.start(survivor)
 		awaitLead(t, survivor.Replica, true)
 		for _, m := range lost {
 			c.start(m)
 			testwait.Until(t, "the exclusion", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
 			if !m.Superseded() {
-				t.Error("it does not tell the agent")
+				t.Error("the exclusion is not reported")
 			}
 		}
 
-		// The recovery was a mistake. Without the recovered server, one restart lets the others continue.
+		// Undo the recovery: with the recovered server stopped, one restart lets the others continue.
 		c.stop(survivor)
 		c.restart(lost[0])
 		c.put([]*member{survivor}, "after")
@@ -276,7 +277,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 	})
 }
 
-// Of two survivors, one has the longer log and the other the later term. The later term counts.
+// One survivor has the longer log and the other the later term. The later term wins.
 func TestRecoveryComparesTerms(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 3)
@@ -286,14 +287,14 @@ func TestRecoveryComparesTerms(t *testing.T) {
 		c.expect(rest, "acknowledged")
 		c.stop(rest...)
 		survivors := []*member{old, rest[0]}
-		orderRecovery(t, survivors...)
+		requestRecovery(t, survivors...)
 		for _, m := range survivors {
 			c.start(m)
 		}
 		c.put(rest[1:], "after")
 		c.expect(survivors, "acknowledged", "after")
 		c.expectNot(survivors, "never/00000")
-		// Both judge a lost server that returns by the entries that the cluster has kept.
+		// Both must agree on where the old history ended, to treat a returning server alike.
 		if got, want := old.History().Origins, rest[0].History().Origins; len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("the survivor with the older log left the old history at %v, the other at %v", got, want)
 		}

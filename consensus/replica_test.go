@@ -33,13 +33,13 @@ const nodeID = "6d1f4a9e-0b9c-4d0e-9f3b-5a0d4a9c8e11"
 // listen returns a port with a new address, on a network of its own.
 func listen() *port { return newNetwork().listen("") }
 
-// config is that of a server which bootstraps in dir, on a port of its own.
+// config returns the configuration of a server that bootstraps itself in dir.
 func config(dir string) Config {
 	ln := listen()
 	return Config{Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true, DiskTimeout: testwait.Timeout}
 }
 
-// start opens and starts a replica that is closed with the test.
+// start opens and starts a replica, and closes it when the test ends.
 func start(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
 	st := state.New()
@@ -59,7 +59,7 @@ func run(t testing.TB, r *Replica) *Replica {
 	return r
 }
 
-// leader is start and a wait for leadership.
+// leader starts a replica and waits until it is the leader.
 func leader(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
 	r, st := start(t, cfg)
@@ -95,7 +95,7 @@ func put(t testing.TB, r *Replica, keys ...string) {
 	}
 }
 
-// keys returns n names of keys.
+// keys returns n key names.
 func keys(prefix string, n int) []string {
 	out := make([]string, n)
 	for i := range out {
@@ -118,7 +118,7 @@ func expectKeys(t testing.TB, st *state.State, want ...string) {
 	}
 }
 
-// dump is everything a state holds, as bytes.
+// dump returns the persisted form of a state.
 func dump(t testing.TB, st *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -228,7 +228,7 @@ func TestCloseWithoutStart(t *testing.T) {
 
 func TestTransportClosedFirst(t *testing.T) {
 	cfg := config("")
-	log := &logged{}
+	log := &logBuffer{}
 	cfg.Logger = log.logger()
 	r, _ := leader(t, cfg)
 	cfg.Transport.Close()
@@ -241,38 +241,72 @@ func TestTransportClosedFirst(t *testing.T) {
 	}
 }
 
-func TestConfigNamesAllThatIsMissing(t *testing.T) {
+func TestConfigReportsAllMissingFields(t *testing.T) {
 	_, err := New(Config{}, state.New())
 	for _, name := range []string{"ID", "Address", "Transport"} {
 		if err == nil || !strings.Contains(err.Error(), name+" is missing") {
-			t.Errorf("no word of %s: %v", name, err)
+			t.Errorf("the error does not mention %s: %v", name, err)
 		}
 	}
 }
 
-// logged is a JSON log of every level that several goroutines write.
-type logged struct {
+// logBuffer collects JSON logs of all levels. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-func (l *logged) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-func (l *logged) logger() *slog.Logger {
+func (l *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug - 4, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}
 		return a
 	}}))
+}
+
+// unjoinedReplica returns a running replica that belongs to no cluster.
+func unjoinedReplica(t *testing.T) *Replica {
+	cfg := config("")
+	cfg.Bootstrap = false
+	r, _ := start(t, cfg)
+	return r
+}
+
+func closedReplica(t *testing.T) *Replica {
+	r, _ := leader(t, config(""))
+	r.Close()
+	return r
+}
+
+func unstartedReplica(t *testing.T) *Replica {
+	r, err := New(config(""), state.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	return r
+}
+
+func leaderReplica(t *testing.T) *Replica {
+	r, _ := leader(t, config(""))
+	return r
+}
+
+func expiredContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithDeadline(context.Background(), time.Now().Add(-time.Second))
+	t.Cleanup(cancel)
+	return ctx
 }

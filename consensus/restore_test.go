@@ -28,7 +28,7 @@ import (
 func TestRestoreReachesEveryMember(t *testing.T) {
 	for _, dir := range []bool{true, false} {
 		runSimulated(t, fmt.Sprintf("disk=%v", dir), func(t *testing.T) {
-			c := newCluster(t, calm)
+			c := newCluster(t, stableLeader)
 			for range 3 {
 				if dir {
 					c.add(t.TempDir())
@@ -63,10 +63,10 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 			select {
 			case <-mark.Changed:
 			default:
-				t.Error("who waited was not told")
+				t.Error("the watcher was not notified")
 			}
 			if _, now := l.state.Snapshot().Pairs(""); now.Index <= mark.Index {
-				t.Errorf("the mark went from %d to %d", mark.Index, now.Index)
+				t.Errorf("the query index went from %d to %d", mark.Index, now.Index)
 			}
 			if _, err := l.Read(testwait.Context(t), catalog.Consistent); err != nil {
 				t.Error(err)
@@ -74,7 +74,7 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 			if !dir {
 				return
 			}
-			// The state is the same after a restart, from the snapshot and the log.
+			// A restart from the snapshot and the log gives the same state.
 			want := dump(t, l.state)
 			f := c.others(l)[0]
 			for _, m := range []*member{f, l} {
@@ -88,11 +88,11 @@ func TestRestoreReachesEveryMember(t *testing.T) {
 	}
 }
 
-// Raft aborts the writes that wait for a quorum when a restore begins. They are in the leader's log
-// already, so nobody can promise that they are gone.
-func TestRestoreLeavesWritesUnderWayOpen(t *testing.T) {
+// A restore aborts writes that are waiting for a quorum. They are already in the leader's log, so their outcome is
+// unknown.
+func TestRestoreLeavesPendingWritesUnknown(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = 20 * time.Second }) // the leader stays
+		c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = 20 * time.Second }) // the isolated leader must not step down
 		l := c.leader()
 		saved := dump(t, l.state)
 		c.isolate(l, true)
@@ -158,7 +158,7 @@ func TestDamagedRestoreChangesNothing(t *testing.T) {
 	put(t, r, "b")
 }
 
-// An index that is forged together with the checksum must not leave raft without indexes.
+// A forged index with a valid checksum must not exhaust raft's index space.
 func TestRestoreRefusesIndexesOutOfRange(t *testing.T) {
 	s := state.New()
 	s.Advance(maxRestoredIndex + 1)
@@ -167,14 +167,14 @@ func TestRestoreRefusesIndexesOutOfRange(t *testing.T) {
 	}
 }
 
-// sink is a snapshot store that fails to give back what it has been given.
-type sink struct {
+// unreadableSnapshots is a snapshot store that fails to open or read snapshots.
+type unreadableSnapshots struct {
 	raft.SnapshotStore
 	open error
 	read error
 }
 
-func (s *sink) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s *unreadableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if s.open != nil {
 		return nil, nil, s.open
 	}
@@ -185,13 +185,13 @@ func (s *sink) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, rc, err
 }
 
-// Raft panics when the state it has just stored cannot be loaded.
+// Raft panics if it cannot load the snapshot that it has just stored.
 func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 	broken := errors.New("broken")
-	for name, fault := range map[string]sink{"open": {open: broken}, "read": {read: broken}} {
+	for name, fault := range map[string]unreadableSnapshots{"open": {open: broken}, "read": {read: broken}} {
 		runSimulated(t, name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.Bootstrap = true })
-			store := &sink{SnapshotStore: raft.NewInmemSnapshotStore()}
+			store := &unreadableSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 			c.stores = func(string) (*logstore.Backend, error) {
 				s := logstore.NewMemoryBackend()
 				s.Snapshots = store
@@ -214,13 +214,12 @@ func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 	}
 }
 
-// snapshotCluster is three members that keep next to no log, and their snapshots on
-// disk. The log on disk would not do: it still gives what was cut off it until a segment is full.
+// snapshotCluster returns three members with very short in-memory logs and snapshots on disk.
 func snapshotCluster(t *testing.T) (c *cluster, dirs map[string]string) {
 	dirs = map[string]string{}
 	logs := map[string]*disk.Memory{}
 	c = newCluster(t, func(cfg *Config) {
-		calm(cfg)
+		stableLeader(cfg)
 		cfg.SnapshotInterval, cfg.SnapshotThreshold, cfg.TrailingLogs = 10*time.Millisecond, 20, 5
 	})
 	c.stores = func(id string) (*logstore.Backend, error) {
@@ -237,8 +236,8 @@ func snapshotCluster(t *testing.T) (c *cluster, dirs map[string]string) {
 	return c, dirs
 }
 
-// behind writes until the leader's log no longer reaches back to what was there before.
-func (c *cluster) behind(l *member, prefix string) []string {
+// writeUntilCompacted writes until the leader has compacted all entries from before the call.
+func (c *cluster) writeUntilCompacted(l *member, prefix string) []string {
 	c.t.Helper()
 	was := l.CommitIndex()
 	names := keys(prefix, 100)
@@ -258,8 +257,8 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		put(t, l.Replica, "first")
 		c.expect([]*member{f}, "first")
 		c.kill(f)
-		all := c.behind(l, "a")
-		c.rise(f)
+		all := c.writeUntilCompacted(l, "a")
+		c.revive(f)
 		c.expect([]*member{f}, all...)
 		testwait.Until(t, "the member to be ready", f.Ready)
 		if !strings.Contains(f.log.String(), "Installed remote snapshot") {
@@ -273,9 +272,9 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 	})
 }
 
-// What a follower has confirmed it must not forget: with its newest snapshot rotten, it
-// starts only if snapshot and log before make up for it.
-func TestFollowerWithARottenSnapshot(t *testing.T) {
+// A follower must not forget what it has acknowledged. If its newest snapshot is corrupt, it starts only if an older
+// snapshot and the log cover the same entries.
+func TestFollowerWithCorruptSnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c, dirs := snapshotCluster(t)
 		l := c.leader()
@@ -284,13 +283,13 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 		c.expect([]*member{f}, "first")
 		testwait.Until(t, "a snapshot", func() bool { return f.Snapshot(testwait.Context(t)) == nil })
 		c.kill(f)
-		all := c.behind(l, "a")
+		all := c.writeUntilCompacted(l, "a")
 		adjust := c.adjust
 		c.adjust = func(cfg *Config) {
 			adjust(cfg)
-			cfg.SnapshotInterval = time.Hour // the one it is sent stays the newest
+			cfg.SnapshotInterval = time.Hour // the installed snapshot stays the newest
 		}
-		c.rise(f)
+		c.revive(f)
 		c.expect([]*member{f}, all...)
 		c.kill(f)
 		f.Close()
@@ -298,7 +297,7 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 		if err != nil || len(list) < 2 {
 			t.Fatalf("%d snapshots, %v", len(list), err)
 		}
-		// As right after a snapshot was installed: no log.
+		// Empty the log, as it is right after installing a snapshot.
 		if err := logstore.TrimLog(f.Replica.store.Backend().Log, math.MaxUint64); err != nil {
 			t.Fatal(err)
 		}
@@ -317,12 +316,12 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 		}
 		r.Close()
 
-		// As the error says.
+		// Follow the remedy in the error.
 		if err := l.RemoveServer(testwait.Context(t), f.cfg.ID); err != nil {
 			t.Fatal(err)
 		}
 		f.cfg.ID = id(7)
-		c.rise(f)
+		c.revive(f)
 		if err := l.AddServer(testwait.Context(t), Server{ID: f.cfg.ID, Address: f.cfg.Address}); err != nil {
 			t.Fatal(err)
 		}
@@ -330,7 +329,7 @@ func TestFollowerWithARottenSnapshot(t *testing.T) {
 	})
 }
 
-// An old leader's uncommitted entries reach past the snapshot that the next leader sends it.
+// A deposed leader's uncommitted entries extend past the snapshot that the next leader sends it.
 func TestUncommittedEntriesPastASnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 3)
@@ -346,7 +345,7 @@ func TestUncommittedEntriesPastASnapshot(t *testing.T) {
 	})
 }
 
-// A leader restores a backup and is cut off before the others have it. They go on without the backup.
+// A leader restores a backup but is partitioned before it can replicate it. The others continue without the backup.
 func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 	for name, since := range map[string]int{"the cluster is behind the restore": 1, "the cluster has passed its index": 150} {
 		runSimulated(t, name, func(t *testing.T) {

@@ -1,9 +1,14 @@
 package consensus
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/pkg/testwait"
+	"muster/consensus/raftnet"
 )
 
 func TestLastProvenEntry(t *testing.T) {
@@ -29,4 +34,86 @@ func TestLastProvenEntry(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want entry %d of term %d", tc.name, got, ok, tc.index, tc.term)
 		}
 	}
+}
+
+// Two members continue from old copies while the third alone has some acknowledged entries. When it returns, it must
+// detect that and keep them.
+func TestDivergedServerIsQuarantined(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		for range 3 {
+			c.add(t.TempDir())
+		}
+		c.bootstrap()
+		c.put(nil, keys("a", 10)...)
+		holder := c.leader()
+		var rest []*member
+		for _, m := range c.members {
+			if m != holder {
+				rest = append(rest, m)
+			}
+		}
+		c.expect(rest, keys("a", 10)...)
+		var saved []string
+		for _, m := range rest {
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+			saved = append(saved, copyDir(t, m.cfg.Dir))
+			c.start(m)
+		}
+		c.put(nil, keys("b", 50)...)
+		c.expect(c.members, keys("b", 50)...)
+		c.isolate(holder, true)
+		for i, m := range rest {
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+			m.cfg.Dir = saved[i]
+		}
+		for _, m := range rest {
+			c.start(m)
+		}
+		c.put([]*member{holder}, keys("c", 50)...)
+		c.isolate(holder, false)
+		testwait.Until(t, "the history conflict", func() bool {
+			s := holder.Separations()
+			return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
+		})
+		testwait.Until(t, "the quarantine", func() bool { return holder.Quarantined() != nil })
+		expectKeys(t, holder.state, keys("b", 50)...)
+		c.put([]*member{holder}, "on they go")
+	})
+}
+
+// An empty request carries a commit index that covers entries from a deposed leader in the follower's log. The follower
+// must not commit those.
+func TestCommitIsLimitedToMatchedEntries(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := formOnDisk(t, 3)
+		old := c.strandLeader()
+		c.isolate(old, true)
+		c.start(old)
+		m, other := old.raft.Load(), c.others(old)[0]
+		agreed := old.state.Applied()
+		// Send from a new address, which the partition does not cover.
+		stream := raftnet.NewStream(raftnet.StreamConfig{
+			Port: c.net.listen(""), ID: other.cfg.ID, Address: other.cfg.Address,
+			Locate: other.Replica.cfg.Locate, Handshaker: handshaker{other.Replica},
+		})
+		sender := raft.NewNetworkTransportWithLogger(stream, 1, testwait.Timeout, hclog.NewNullLogger())
+		defer stream.Close()
+		defer sender.Close()
+		var resp raft.AppendEntriesResponse
+		err := sender.AppendEntries("", raft.ServerAddress(old.cfg.ID+"@"+old.cfg.Address), &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.ID), Addr: []byte(other.cfg.Address)},
+			Term:      m.CurrentTerm() + 1, PrevLogEntry: agreed, PrevLogTerm: old.termAt(agreed), LeaderCommitIndex: m.LastIndex(),
+		}, &resp)
+		if err != nil || !resp.Success {
+			t.Fatalf("the request was refused: %+v, %v", resp, err)
+		}
+		if m.CommitIndex() != agreed {
+			t.Errorf("the commit index is %d, want %d", m.CommitIndex(), agreed)
+		}
+	})
 }

@@ -18,14 +18,15 @@ import (
 	"muster/catalog/state"
 )
 
-func TestSnapshotShortensTheLog(t *testing.T) {
+func TestSnapshotCompactsTheLog(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config(dir)
 	cfg.TrailingLogs = 1
 	r, st := leader(t, cfg)
 	first := keys("a", 100)
 	put(t, r, first...)
-	for range 2 { // the second finds nothing new
+	for range 2 { // the second call has nothing new to write
+		time.Sleep(time.Millisecond) // snapshot IDs contain the time
 		if err := r.Snapshot(testwait.Context(t)); err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +47,7 @@ func TestSnapshotShortensTheLog(t *testing.T) {
 	}
 }
 
-// expectPrivate checks that nobody but the owner may read anything under dir.
+// expectPrivate checks that only the owner can access anything under dir.
 func expectPrivate(t *testing.T, dir string) {
 	t.Helper()
 	seen := 0
@@ -84,8 +85,9 @@ func TestSnapshotsAreTakenWhenDue(t *testing.T) {
 	})
 }
 
-// TestLargeValues writes much more than the state holds.
+// Overwriting large values must not make the log or the directory grow without bound.
 func TestLargeValues(t *testing.T) {
+	skipIfShort(t)
 	simulate(t, func(t *testing.T) {
 		cfg := config(t.TempDir())
 		cfg.LogBytes = 4 << 20
@@ -110,7 +112,7 @@ func TestLargeValues(t *testing.T) {
 	})
 }
 
-// diskUsage is the size of all files in a directory.
+// diskUsage returns the total size of the files under dir.
 func diskUsage(t *testing.T, dir string) int64 {
 	t.Helper()
 	size := int64(0)
@@ -125,8 +127,8 @@ func diskUsage(t *testing.T, dir string) int64 {
 func TestUnreadableSnapshot(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
-		damaged int    // how many of two, the newest first
-		wantErr string // "": the older snapshot and the log make up for it
+		damaged int    // how many of the two snapshots, newest first
+		wantErr string // "" if the older snapshot and the log suffice
 	}{
 		{"the newest", 1, ""},
 		{"both", 2, "state.bin: the checksum does not match"},
@@ -165,7 +167,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 	}
 }
 
-func TestSnapshotsDirectoryComesBack(t *testing.T) {
+func TestSnapshotsDirectoryIsRecreated(t *testing.T) {
 	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	put(t, r, "a")

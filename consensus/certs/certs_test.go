@@ -13,22 +13,22 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const day = 24 * time.Hour
 
-// bench makes certificates in a directory of its own: NAME.pem and NAME-key.pem.
-type bench struct {
+// certDir creates certificates in a directory, as NAME.pem and NAME-key.pem.
+type certDir struct {
 	t   *testing.T
 	dir string
 }
 
-func newBench(t *testing.T) bench { return bench{t, t.TempDir()} }
+func newCertDir(t *testing.T) certDir { return certDir{t, t.TempDir()} }
 
-func (b bench) file(name string) string { return filepath.Join(b.dir, name) }
+func (b certDir) file(name string) string { return filepath.Join(b.dir, name) }
 
-func (b bench) cert(name string) string { return b.file(name + ".pem") }
+func (b certDir) cert(name string) string { return b.file(name + ".pem") }
 
-func (b bench) key(name string) string { return b.file(name + "-key.pem") }
+func (b certDir) key(name string) string { return b.file(name + "-key.pem") }
 
-// save replaces what was there under the name.
-func (b bench) save(name string, p PEM, err error) {
+// save writes a certificate and its key, replacing any of that name.
+func (b certDir) save(name string, p PEM, err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
@@ -44,14 +44,14 @@ func (b bench) save(name string, p PEM, err error) {
 }
 
 // authority makes a CA.
-func (b bench) authority(name string, life time.Duration) {
+func (b certDir) authority(name string, life time.Duration) {
 	b.t.Helper()
 	p, err := NewAuthority(AuthorityOptions{CommonName: name, Lifetime: life})
 	b.save(name, p, err)
 }
 
-// issue makes a certificate of dc1 under a CA made before.
-func (b bench) issue(ca, name string, role Role, life time.Duration) {
+// issue creates a certificate for dc1, signed by an existing CA.
+func (b certDir) issue(ca, name string, role Role, life time.Duration) {
 	b.t.Helper()
 	a, err := ReadAuthority(b.cert(ca), b.key(ca))
 	if err != nil {
@@ -61,8 +61,8 @@ func (b bench) issue(ca, name string, role Role, life time.Duration) {
 	b.save(name, p, err)
 }
 
-// write makes a file of bytes.
-func (b bench) write(name string, data ...[]byte) {
+// write writes the concatenation of data to a file.
+func (b certDir) write(name string, data ...[]byte) {
 	b.t.Helper()
 	var all []byte
 	for _, d := range data {
@@ -73,7 +73,7 @@ func (b bench) write(name string, data ...[]byte) {
 	}
 }
 
-func (b bench) read(name string) []byte {
+func (b certDir) read(name string) []byte {
 	b.t.Helper()
 	data, err := os.ReadFile(b.file(name))
 	if err != nil {
@@ -82,8 +82,8 @@ func (b bench) read(name string) []byte {
 	return data
 }
 
-// config is that of an agent that shows a certificate of a CA and verifies everything.
-func (b bench) config(ca, own string) Config {
+// config returns a configuration with the given CA and certificate, and all checks enabled.
+func (b certDir) config(ca, own string) Config {
 	return Config{
 		CAFile: b.cert(ca), CertFile: b.cert(own), KeyFile: b.key(own),
 		VerifyIncoming: true, VerifyOutgoing: true, VerifyServerHostname: true,

@@ -13,7 +13,7 @@ import (
 )
 
 func TestIssue(t *testing.T) {
-	b := newBench(t)
+	b := newCertDir(t)
 	p, err := NewAuthority(AuthorityOptions{Lifetime: 10 * day, OnlyDomains: []string{"consul", "localhost", "example.com"}})
 	b.save("ca", p, err)
 	ca, err := ReadAuthority(b.cert("ca"), b.key("ca"))
@@ -77,7 +77,7 @@ func TestIssue(t *testing.T) {
 }
 
 func TestReadAuthorityRefuses(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	for _, tc := range []struct{ cert, key, want string }{
 		{b.cert("none"), b.key("ca"), "no such file"},
 		{b.cert("ca"), b.key("none"), "no such file"},
@@ -90,9 +90,9 @@ func TestReadAuthorityRefuses(t *testing.T) {
 	}
 }
 
-// Nothing is written over, and a key never stays behind alone.
+// Save never overwrites a file and never leaves a key without its certificate.
 func TestSave(t *testing.T) {
-	b := newBench(t)
+	b := newCertDir(t)
 	b.authority("ca", day)
 	for name, want := range map[string]os.FileMode{b.cert("ca"): 0o644, b.key("ca"): 0o600} {
 		if info, err := os.Stat(name); err != nil || info.Mode().Perm()&^want != 0 {

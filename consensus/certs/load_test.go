@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// furnish makes the certificates that the tables below speak of.
-func furnish(t *testing.T) bench {
-	b := newBench(t)
+// newFixtures creates the certificates that the tests refer to.
+func newFixtures(t *testing.T) certDir {
+	b := newCertDir(t)
 	b.authority("ca", 100*day)
 	b.authority("other", 100*day)
 	b.authority("brief", 10*day)
@@ -35,12 +35,12 @@ func furnish(t *testing.T) bench {
 }
 
 func TestLoadRefuses(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	for _, tc := range []struct {
 		name string
 		edit func(*Config)
 		in   time.Duration // from now
-		want []string      // parts of the error; none: it is accepted
+		want []string      // substrings of the error; nil for success
 	}{
 		{"everything in order", func(c *Config) {}, 0, nil},
 		{"a directory of CAs", func(c *Config) { c.CAFile, c.CAPath = "", b.file("dir") }, 0, nil},
@@ -95,7 +95,7 @@ func TestLoadRefuses(t *testing.T) {
 }
 
 func TestWarningsAndExpiry(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	for _, tc := range []struct {
 		name string
 		edit func(*Config)
@@ -135,16 +135,16 @@ func TestWarningsAndExpiry(t *testing.T) {
 	}
 }
 
-// A certificate is of no more use than the CA behind it.
+// A certificate expires no later than its CA.
 func TestExpiryOfTheChain(t *testing.T) {
-	b := newBench(t)
+	b := newCertDir(t)
 	b.authority("ca", 100*day)
 	b.issue("ca", "server", RoleServer, 50*day)
 	m, err := load(b.config("ca", "server"), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.own.Leaf.NotAfter = m.own.Leaf.NotAfter.Add(100 * day) // as one from elsewhere may
+	m.own.Leaf.NotAfter = m.own.Leaf.NotAfter.Add(100 * day) // possible if another tool issued it
 	if got := m.chainExpiry(time.Now()); !got.Equal(m.cas[0].NotAfter) {
 		t.Errorf("ends %v, want %v, when its CA does", got, m.cas[0].NotAfter)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// subject is whom the store's configuration for the server port speaks for.
+// subject returns the issuer and subject of a configuration's certificate.
 func subject(t *testing.T, c *tls.Config) string {
 	t.Helper()
 	if c == nil {
@@ -21,7 +21,7 @@ func subject(t *testing.T, c *tls.Config) string {
 }
 
 func TestReload(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	cfg := b.config("ca", "server")
 	s, err := New(cfg)
 	if err != nil {
@@ -33,7 +33,7 @@ func TestReload(t *testing.T) {
 		t.Errorf("unchanged files are a change: %v, %v", change, err)
 	}
 
-	// A pair of which half has been written is refused, and nothing changes.
+	// A half-written pair is refused, and nothing changes.
 	b.issue("ca", "next", RoleServer, 20*day)
 	b.write("server.pem", b.read("next.pem"))
 	if err := s.Reload(); err == nil || !strings.Contains(err.Error(), "server-key.pem") {
@@ -47,7 +47,7 @@ func TestReload(t *testing.T) {
 		t.Errorf("new files are no change: %v", err)
 	}
 	if !s.Expiry().Equal(before) {
-		t.Error("a change is in use before its time")
+		t.Error("the change is in use before Commit")
 	}
 	if err := s.Reload(); err != nil || !s.Expiry().Before(before) {
 		t.Errorf("%v, expiry %v, was %v", err, s.Expiry(), before)
@@ -72,13 +72,13 @@ func TestReload(t *testing.T) {
 	}
 }
 
-func TestSettingsThatImply(t *testing.T) {
-	b := furnish(t)
+func TestImpliedSettings(t *testing.T) {
+	b := newFixtures(t)
 	if (Config{Server: true, Datacenter: "dc1", Domain: "consul", MinVersion: tls.VersionTLS13}).On() {
 		t.Error("on without anything set")
 	}
 	if _, err := New(Config{}); err == nil {
-		t.Error("a store of nothing")
+		t.Error("an empty configuration was accepted")
 	}
 	s, err := New(Config{CAFile: b.cert("ca"), VerifyServerHostname: true, Datacenter: "dc1", Domain: "consul"})
 	if err != nil {
@@ -97,10 +97,10 @@ func TestSettingsThatImply(t *testing.T) {
 	}
 }
 
-// An agent starts with an expired certificate, but a reload does not put one in place of a valid one.
+// An agent starts with an expired certificate, but a reload never replaces a valid one with it.
 func TestExpiredCertificateOnlyAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := furnish(t)
+		b := newFixtures(t)
 		valid, err := New(b.config("ca", "server"))
 		if err != nil {
 			t.Fatal(err)
@@ -120,9 +120,9 @@ func TestExpiredCertificateOnlyAtStart(t *testing.T) {
 	})
 }
 
-// greet shakes hands over a pipe, and has the client read a byte, since only then
-// does it learn that its certificate was refused (TLS 1.3).
-func greet(server, client *tls.Config) (tls.ConnectionState, error) {
+// handshake connects client and server over a pipe. The client also reads a byte, because in TLS 1.3 it learns only
+// then that its certificate was refused.
+func handshake(server, client *tls.Config) (tls.ConnectionState, error) {
 	a, b := net.Pipe()
 	deadline := time.Now().Add(20 * time.Second)
 	a.SetDeadline(deadline)
@@ -144,7 +144,7 @@ func greet(server, client *tls.Config) (tls.ConnectionState, error) {
 }
 
 func TestHTTPSConfig(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(b.read("ca.pem"))
 	own := func(name string) []tls.Certificate {
@@ -159,7 +159,7 @@ func TestHTTPSConfig(t *testing.T) {
 		name   string
 		server func(*Config)
 		client *tls.Config
-		want   string // of the error; empty: none
+		want   string // expected error text; "" for success
 		proto  string
 	}{
 		{"HTTP/2", func(*Config) {}, &tls.Config{NextProtos: []string{"h2"}}, "", "h2"},
@@ -168,7 +168,7 @@ func TestHTTPSConfig(t *testing.T) {
 		{"TLS 1.1", func(*Config) {}, &tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, "protocol version", ""},
 		{"less than asked for", func(c *Config) { c.MinVersion = tls.VersionTLS13 }, &tls.Config{MaxVersion: tls.VersionTLS12}, "protocol version", ""},
 		{"no certificate", func(c *Config) { c.VerifyIncoming = true }, &tls.Config{}, "certificate required", ""},
-		{"a stranger's", func(c *Config) { c.VerifyIncoming = true }, &tls.Config{Certificates: own("stranger")}, "certificate required", ""}, // crypto/tls shows none that the server does not know
+		{"a stranger's", func(c *Config) { c.VerifyIncoming = true }, &tls.Config{Certificates: own("stranger")}, "certificate required", ""}, // crypto/tls sends no certificate from a CA that the server does not list
 		{"one of ours", func(c *Config) { c.VerifyIncoming = true }, &tls.Config{Certificates: own("cli")}, "", ""},
 	} {
 		cfg := Config{CAFile: b.cert("ca"), CertFile: b.cert("server"), KeyFile: b.key("server")}
@@ -182,7 +182,7 @@ func TestHTTPSConfig(t *testing.T) {
 			t.Fatal(err)
 		}
 		tc.client.RootCAs, tc.client.ServerName = roots, "localhost"
-		state, err := greet(server, tc.client)
+		state, err := handshake(server, tc.client)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
@@ -192,9 +192,9 @@ func TestHTTPSConfig(t *testing.T) {
 	}
 }
 
-// A listener that has its configuration since the start shows what was reloaded.
+// A listener's configuration serves reloaded certificates without being replaced.
 func TestHTTPSConfigFollowsReloads(t *testing.T) {
-	b := furnish(t)
+	b := newFixtures(t)
 	s, err := New(Config{CertFile: b.cert("server"), KeyFile: b.key("server")})
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func TestHTTPSConfigFollowsReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	shown := func() string {
-		state, err := greet(server, &tls.Config{InsecureSkipVerify: true})
+		state, err := handshake(server, &tls.Config{InsecureSkipVerify: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,11 +12,11 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 )
 
-// fill makes a log with an entry for each letter, each in an append of its own.
+// fill appends one entry per letter, each in its own batch.
 func fill(t *testing.T, dir, letters string) {
 	t.Helper()
 	log, _ := openDir(t, dir)
-	if err := errors.Join(takeStep(log, letters, 0, 0), log.Close()); err != nil {
+	if err := errors.Join(applyStep(log, letters, 0, 0), log.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -34,9 +34,11 @@ func edit(t *testing.T, dir string, change func([]byte) []byte) {
 	}
 }
 
-// TestTornOrDamaged opens logs with something wrong at their end. What was never confirmed
-// is removed; all else is damage, which the only voter does not accept.
+// A torn last write is removed. Any other fault at the end of the log is damage, which the only voter refuses.
 func TestTornOrDamaged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	// An append of one letter: frame, index, term, type, data, extensions, time; then the commit frame.
 	const appended = frameHeader + 24 + frameHeader
 	end := func(data []byte) int { return len(trimZeros(data)) }
@@ -83,7 +85,7 @@ func TestTornOrDamaged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := errors.Join(takeStep(log, "d", 0, 0), log.Close()); err != nil {
+			if err := errors.Join(applyStep(log, "d", 0, 0), log.Close()); err != nil {
 				t.Fatal(err)
 			}
 			log, _ = openDir(t, dir)
@@ -95,9 +97,12 @@ func TestTornOrDamaged(t *testing.T) {
 	}
 }
 
-// TestCrashBeforeTheNextSegment fills a segment and undoes what the wal does next. The wal,
-// up to its version 0.4.0, could never write to such a log again.
+// The test fills a segment and then undoes the rotation, as if by a crash. raft-wal 0.4.0 alone could never write to
+// that log again.
 func TestCrashBeforeTheNextSegment(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	dir := t.TempDir()
 	wal := filepath.Join(dir, "wal")
 	fill(t, dir, "ab")
@@ -113,7 +118,7 @@ func TestCrashBeforeTheNextSegment(t *testing.T) {
 	if err := log.StoreLog(&raft.Log{Index: 3, Term: 1, Data: make([]byte, segmentBytes)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(takeStep(log, "x", 0, 0), log.Close()); err != nil { // waits for the next segment
+	if err := errors.Join(applyStep(log, "x", 0, 0), log.Close()); err != nil { // waits for the next segment
 		t.Fatal(err)
 	}
 	next, err := filepath.Glob(filepath.Join(wal, "00000000000000000004-*.wal"))
@@ -138,12 +143,12 @@ func TestCrashBeforeTheNextSegment(t *testing.T) {
 	}
 }
 
-// TestDamageUnderAnOpenLog flips a bit while the log is open.
+// A bit flips while the log is open.
 func TestDamageUnderAnOpenLog(t *testing.T) {
 	dir := t.TempDir()
 	log, _ := openDir(t, dir)
 	defer log.Close()
-	if err := takeStep(log, "abc", 0, 0); err != nil {
+	if err := applyStep(log, "abc", 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "wal", "00000000000000000001-0000000000000000.wal")

@@ -16,8 +16,8 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 )
 
-// damages are what happens to files. Each gets the content without the zeros that a log
-// file ends with, and returns what is there afterwards; nil: the file is gone.
+// damages lists ways to corrupt a file. Each gets the content without trailing zeros and returns the new content, or
+// nil to delete the file.
 var damages = []struct {
 	name string
 	do   func(content []byte) []byte
@@ -34,24 +34,24 @@ var damages = []struct {
 	{"last bit flipped", func(b []byte) []byte { b[len(b)-1] ^= 1; return b }},
 }
 
-// used is a directory in use: its files by path, without the zeros at their end.
-type used map[string]usedFile
+// dirImage holds the files of a data directory by path, without their trailing zeros.
+type dirImage map[string]fileImage
 
-type usedFile struct {
+type fileImage struct {
 	content []byte
 	size    int
 }
 
-func readDir(t *testing.T, dir string) used {
+func readDir(t *testing.T, dir string) dirImage {
 	t.Helper()
-	files := used{}
+	files := dirImage{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		data, err := os.ReadFile(path)
 		name, _ := filepath.Rel(dir, path)
-		files[name] = usedFile{bytes.Clone(bytes.TrimRight(trimZeros(data), "\x00")), len(data)}
+		files[name] = fileImage{bytes.Clone(bytes.TrimRight(trimZeros(data), "\x00")), len(data)}
 		return err
 	})
 	if err != nil {
@@ -60,8 +60,8 @@ func readDir(t *testing.T, dir string) used {
 	return files
 }
 
-// write makes a directory of the files, one of which is damaged.
-func (u used) write(t *testing.T, damaged string, do func([]byte) []byte) (dir string) {
+// write creates a directory from the image, and applies do to the file named damaged.
+func (u dirImage) write(t *testing.T, damaged string, do func([]byte) []byte) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	for name, f := range u {
@@ -81,7 +81,7 @@ func (u used) write(t *testing.T, damaged string, do func([]byte) []byte) (dir s
 	return dir
 }
 
-// members is a configuration of voters.
+// members returns a configuration of voters.
 func members(ids ...string) raft.Configuration {
 	var c raft.Configuration
 	for _, id := range ids {
@@ -90,8 +90,8 @@ func members(ids ...string) raft.Configuration {
 	return c
 }
 
-// use makes a directory with a configuration, 39 entries, and snapshots at 10 and 20.
-func use(t *testing.T, c raft.Configuration) used {
+// newDirImage returns a directory with a configuration, 39 more entries, and snapshots at 10 and 20.
+func newDirImage(t *testing.T, c raft.Configuration) dirImage {
 	t.Helper()
 	dir := t.TempDir()
 	_, trans := raft.NewInmemTransport("")
@@ -115,9 +115,8 @@ func use(t *testing.T, c raft.Configuration) used {
 	return readDir(t, dir)
 }
 
-// last returns the last entry that a server can build its state up to. It finds that
-// everything before it is there and right.
-func last(log *Log, snapshots *Snapshots) (uint64, error) {
+// lastUsableIndex verifies the newest snapshot and the entries after it, and returns the last index.
+func lastUsableIndex(log *Log, snapshots *Snapshots) (uint64, error) {
 	all, err := snapshots.List()
 	if err != nil {
 		return 0, err
@@ -145,15 +144,18 @@ func last(log *Log, snapshots *Snapshots) (uint64, error) {
 	return at, err
 }
 
-// TestDamage damages each file of a server, in each way. Only damage in the log behind the
-// newest snapshot, at 20, may cost anything. The only voter is then refused; one of three goes on without it.
+// Every file is damaged in every way. Only damage in the log after the newest snapshot, at 20, may lose data. The only
+// voter is then refused, and one of three voters continues with the rest.
 func TestDamage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
 	for _, voters := range [][]string{{"a"}, {"a", "b", "c"}} {
-		files := use(t, members(voters...))
+		files := newDirImage(t, members(voters...))
 		lost := 0
 		for name, f := range files {
 			if len(voters) > 1 && !strings.HasSuffix(name, ".wal") {
-				continue // who else votes makes no difference
+				continue // the number of voters matters only for segments
 			}
 			for _, d := range damages {
 				t.Run(fmt.Sprint(len(voters), " ", name, " ", d.name), func(t *testing.T) {
@@ -174,7 +176,7 @@ func TestDamage(t *testing.T) {
 						t.Fatal(err)
 					}
 					defer log.Close()
-					end, err := last(log, snapshots)
+					end, err := lastUsableIndex(log, snapshots)
 					lostIndex, lostErr := log.GetUint64([]byte(KeyLostIndex))
 					term, termErr := log.GetUint64([]byte("CurrentTerm"))
 					if err := errors.Join(err, lostErr, termErr); err != nil || term != 7 {
@@ -185,7 +187,7 @@ func TestDamage(t *testing.T) {
 					case segment && len(voters) > 1 && end >= 20 && end < 40 && lostIndex == 40:
 						lost++
 					default:
-						t.Errorf("it has entries up to %d and owes those up to %d", end, lostIndex)
+						t.Errorf("it has entries up to %d and lost those up to %d", end, lostIndex)
 					}
 					if err := log.StoreLog(&raft.Log{Index: end + 1, Term: 8}); err != nil {
 						t.Error(err)
@@ -199,28 +201,28 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// TestAcceptedLoss opens the only voter of a cluster with what is left.
+// With AcceptLoss, the only voter opens with what is readable.
 func TestAcceptedLoss(t *testing.T) {
-	files := use(t, members("a"))
+	files := newDirImage(t, members("a"))
 	dir := files.write(t, "wal/00000000000000000001-0000000000000000.wal", func(b []byte) []byte { return b[:len(b)-100] })
 	log, snapshots, err := Open(dir, Options{Files: walfs.New(), Logger: hclog.NewNullLogger(), AcceptLoss: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	end, err := last(log, snapshots)
+	end, err := lastUsableIndex(log, snapshots)
 	if lostIndex, _ := log.GetUint64([]byte(KeyLostIndex)); err != nil || end < 30 || end == 40 || lostIndex != 0 {
-		t.Errorf("it has entries up to %d and owes those up to %d: %v", end, lostIndex, err)
+		t.Errorf("it has entries up to %d and lost those up to %d: %v", end, lostIndex, err)
 	}
 	if sets, _ := filepath.Glob(filepath.Join(dir, damagedPrefix+"*", "wal", "*.wal")); len(sets) != 1 {
 		t.Errorf("set aside: %v", sets)
 	}
 }
 
-// TestBothSnapshotsDamaged leaves nothing to begin with, as the log begins after them.
+// The start of the log is compacted, so nothing is usable without a snapshot.
 func TestBothSnapshotsDamaged(t *testing.T) {
 	for _, voters := range [][]string{{"a"}, {"a", "b"}} {
-		files := use(t, members(voters...))
+		files := newDirImage(t, members(voters...))
 		dir := files.write(t, "", nil)
 		log, _ := openDir(t, dir)
 		states, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*", stateFile))
@@ -241,28 +243,27 @@ func TestBothSnapshotsDamaged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		end, err := last(log, snapshots)
+		end, err := lastUsableIndex(log, snapshots)
 		if lostIndex, _ := log.GetUint64([]byte(KeyLostIndex)); err != nil || end != 0 || lostIndex != 40 {
-			t.Errorf("it has entries up to %d and owes those up to %d: %v", end, lostIndex, err)
+			t.Errorf("it has entries up to %d and lost those up to %d: %v", end, lostIndex, err)
 		}
 		log.Close()
 	}
 }
 
-// TestCutLogOfAnOlderVersion cuts a log that nothing tells the length of, within what a snapshot covers.
-func TestCutLogOfAnOlderVersion(t *testing.T) {
-	files := use(t, members("a"))
+// A log without a high-water mark is truncated within the range that a snapshot covers.
+func TestTruncatedLogOfAnOlderVersion(t *testing.T) {
+	files := newDirImage(t, members("a"))
 	delete(files, "wal/"+highWaterFile)
 	dir := files.write(t, "wal/00000000000000000001-0000000000000000.wal", func(b []byte) []byte { return b[:len(b)/4] })
 	if _, _, err := Open(dir, Options{Files: walfs.New(), Logger: hclog.NewNullLogger()}); err == nil {
-		t.Error("nothing is said of the rest")
+		t.Error("the truncation was not detected")
 	}
 }
 
-// TestEntryBeforeTheLog loses all entries but not the snapshot that covers them. A leader that
-// sends what follows names the last of them.
+// All entries are lost, but not the snapshot. The leader's next request refers to the snapshot's last entry.
 func TestEntryBeforeTheLog(t *testing.T) {
-	files := use(t, members("a", "b"))
+	files := newDirImage(t, members("a", "b"))
 	dir := files.write(t, "wal/00000000000000000001-0000000000000000.wal", func([]byte) []byte { return nil })
 	log, _ := openDir(t, dir)
 	defer log.Close()
@@ -278,7 +279,7 @@ func TestEntryBeforeTheLog(t *testing.T) {
 	}
 }
 
-// openDir opens a directory that must be in order.
+// openDir opens a directory and fails the test on an error.
 func openDir(t testing.TB, dir string) (*Log, *Snapshots) {
 	t.Helper()
 	log, snapshots, err := Open(dir, Options{Files: walfs.New(), Logger: hclog.NewNullLogger()})

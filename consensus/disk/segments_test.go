@@ -10,18 +10,17 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 )
 
-// TestLogCutAtItsEnd takes back entries, as a follower does of a deposed leader's,
-// and opens the log again.
-func TestLogCutAtItsEnd(t *testing.T) {
+// The end of the log is truncated, as a follower does with a deposed leader's entries, and the log is reopened.
+func TestTruncateEndAndReopen(t *testing.T) {
 	type step struct {
 		append string // one entry for each letter
-		cut    uint64 // entries from here on go
-		head   uint64 // entries up to here go
+		cut    uint64 // delete the entries from this index on
+		head   uint64 // delete the entries up to this index
 	}
 	for _, tc := range []struct {
 		name  string
 		steps []step
-		want  string // of the first entry that is there on
+		want  string // the remaining entries
 	}{
 		{"one entry", []step{{append: "abc"}, {cut: 3}, {append: "D"}}, "abD"},
 		{"and nothing after it", []step{{append: "abc"}, {cut: 3}}, "ab"},
@@ -44,8 +43,8 @@ func TestLogCutAtItsEnd(t *testing.T) {
 				return log
 			}
 			for _, s := range tc.steps {
-				log := open() // every step after a restart
-				if err := takeStep(log, s.append, s.cut, s.head); err != nil {
+				log := open() // restart before every step
+				if err := applyStep(log, s.append, s.cut, s.head); err != nil {
 					t.Fatalf("%+v: %v", s, err)
 				}
 				if err := log.Close(); err != nil {
@@ -61,7 +60,7 @@ func TestLogCutAtItsEnd(t *testing.T) {
 	}
 }
 
-func takeStep(log raft.LogStore, add string, cut, head uint64) error {
+func applyStep(log raft.LogStore, add string, cut, head uint64) error {
 	last, err := log.LastIndex()
 	if err != nil {
 		return err
@@ -81,7 +80,7 @@ func takeStep(log raft.LogStore, add string, cut, head uint64) error {
 	return nil
 }
 
-// contents reads the whole log, and finds nothing around it.
+// contents returns the data of all entries, and checks that none is found outside of the log's range.
 func contents(log raft.LogStore) (string, error) {
 	first, err1 := log.FirstIndex()
 	last, err2 := log.LastIndex()

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What was not confirmed is cut off, and what was must be there.
-func TestEndOfAnOpenedLog(t *testing.T) {
+// Entries whose write failed are removed, and all others must still be there.
+func TestReconcileLogEnd(t *testing.T) {
 	log := func(n int) *raft.InmemStore {
 		s := raft.NewInmemStore()
 		for i := 1; i <= n; i++ {
@@ -20,7 +20,7 @@ func TestEndOfAnOpenedLog(t *testing.T) {
 		name string
 		want logEnd
 		has  int
-		last uint64 // 0: it is refused
+		last uint64 // 0 if the log is refused
 	}{
 		{"all is there", logEnd{Position{5, 2}, 5}, 5, 5},
 		{"the failed write arrived", logEnd{Position{5, 2}, 5}, 7, 5},

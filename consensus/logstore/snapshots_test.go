@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestIndexOf(t *testing.T) {
+func TestSnapshotIndex(t *testing.T) {
 	inner := snapshotReader{io.NopCloser(strings.NewReader("")), 7}
 	if got, err := SnapshotIndex(wrapped{wrapped{inner}}); got != 7 || err != nil {
 		t.Errorf("%d, %v", got, err)
@@ -23,7 +23,7 @@ type wrapped struct{ io.ReadCloser }
 
 func (w wrapped) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
 
-func TestComplete(t *testing.T) {
+func TestCheckNoGap(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		snapshots   []uint64
@@ -40,7 +40,7 @@ func TestComplete(t *testing.T) {
 		{"the older, no log", []uint64{10, 20}, 0, 0, 10, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &Backend{Log: raft.NewInmemStore(), Snapshots: listing(tc.snapshots)}
+			s := &Backend{Log: raft.NewInmemStore(), Snapshots: snapshotList(tc.snapshots)}
 			for i := tc.first; i > 0 && i <= tc.last; i++ {
 				if err := s.Log.StoreLog(&raft.Log{Index: i}); err != nil {
 					t.Fatal(err)
@@ -53,19 +53,19 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-// listing is a snapshot store with snapshots of these indexes.
-type listing []uint64
+// snapshotList is a snapshot store that only lists snapshots with these indexes.
+type snapshotList []uint64
 
-func (l listing) List() ([]*raft.SnapshotMeta, error) {
+func (l snapshotList) List() ([]*raft.SnapshotMeta, error) {
 	var out []*raft.SnapshotMeta
 	for _, i := range l {
 		out = append(out, &raft.SnapshotMeta{Index: i})
 	}
 	return out, nil
 }
-func (listing) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (snapshotList) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return nil, nil, errors.ErrUnsupported
 }
-func (listing) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
+func (snapshotList) Create(raft.SnapshotVersion, uint64, uint64, raft.Configuration, uint64, raft.Transport) (raft.SnapshotSink, error) {
 	return nil, errors.ErrUnsupported
 }

@@ -19,14 +19,14 @@ type damagedLog struct{ raft.LogStore }
 
 func (damagedLog) GetLog(uint64, *raft.Log) error { return &disk.Damage{File: "f", Index: 7} }
 
-// TestDamagedEntryEndsRaft reads a damaged entry as raft's goroutines do. They would panic.
+// Reading a damaged entry ends the goroutine of a running raft, which would otherwise panic.
 func TestDamagedEntryEndsRaft(t *testing.T) {
 	told := make(chan error, 1)
 	s := &Store{cfg: Config{OnError: func(err error) { told <- err }}, writer: newAsyncWriter(nil, nil)}
 	s.backend.Store(&Backend{Log: damagedLog{}})
 	var l raft.Log
 	if err := s.GetLog(7, &l); err == nil {
-		t.Error("a damaged entry is read") // before raft runs this is an error like any other
+		t.Error("a damaged entry is read") // before raft runs, it is an ordinary error
 	}
 	s.MarkRaftRunning()
 	ended := make(chan bool, 1)
@@ -36,10 +36,10 @@ func TestDamagedEntryEndsRaft(t *testing.T) {
 		ended <- true
 	}()
 	if <-ended {
-		t.Error("raft goes on")
+		t.Error("the goroutine was not ended")
 	}
 	if err := <-told; !strings.Contains(err.Error(), "f is damaged, log entry 7") {
-		t.Errorf("told of %v", err)
+		t.Errorf("OnError got %v", err)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestWatchdog(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		writes []write
-		want   []time.Duration // when it turned: stalled, well, stalled, ...
+		want   []time.Duration // times of the changes: stalled, recovered, stalled, ...
 	}{
 		{"quick", []write{{0, 10}, {20, 99}}, nil},
 		{"slow", []write{{0, 150}}, []time.Duration{100, 150}},
@@ -52,7 +52,7 @@ func TestWatchdog(t *testing.T) {
 	}
 }
 
-func TestOnStall(t *testing.T) {
+func TestStallSignal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchdog(100, func(bool) {})
 		told := func() bool {
@@ -67,16 +67,16 @@ func TestOnStall(t *testing.T) {
 		go w.watch(func() error { <-time.After(200); return nil })
 		<-early
 		if !told() {
-			t.Error("who asks during a stall is not told")
+			t.Error("the signal is not closed during a stall")
 		}
 		<-time.After(150)
 		if told() {
-			t.Error("who asks after the stall is told of it")
+			t.Error("the signal is still closed after the stall")
 		}
 	})
 }
 
-func TestLimitFollowsTheDisk(t *testing.T) {
+func TestTimeoutFollowsWriteTimes(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tc := range []struct {
 		name   string

@@ -49,7 +49,7 @@ func TestWriter(t *testing.T) {
 				t.Errorf("entry %d: %v, %v", index, got, l)
 			}
 		}
-		if err := w.wait(4); err != nil { // at once
+		if err := w.wait(4); err != nil { // must not block
 			t.Error(err)
 		}
 		reached := make(chan string, 3)
@@ -94,7 +94,7 @@ func TestWriter(t *testing.T) {
 	})
 }
 
-// TestWriterWaits has a leader send no more entries than fit in memory.
+// The queue is bounded, so add blocks while it is full.
 func TestWriterWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})

@@ -31,8 +31,8 @@ func TestContacts(t *testing.T) {
 	}{
 		{func() {}, []asked{{"a", 0, 1, false}, {"a", 1, 1, false}}},
 		{func() { c.record("a", 3, at(10), 7) }, []asked{{"a", 3, 10, true}, {"a", 3, 9, true}, {"a", 3, 11, false}, {"b", 3, 1, false}, {"a", 2, 1, false}, {"a", 4, 1, false}}},
-		{func() { c.record("a", 3, at(5), 7) }, []asked{{"a", 3, 10, true}}},                                          // an answer that was long under way
-		{func() { c.record("b", 2, at(50), 7) }, []asked{{"b", 3, 1, false}, {"b", 2, 1, false}}},                     // to a leader deposed
+		{func() { c.record("a", 3, at(5), 7) }, []asked{{"a", 3, 10, true}}},                                          // a delayed response
+		{func() { c.record("b", 2, at(50), 7) }, []asked{{"b", 3, 1, false}, {"b", 2, 1, false}}},                     // a response from an earlier term
 		{func() { c.record("b", 4, at(20), 7) }, []asked{{"b", 4, 20, true}, {"a", 4, 1, false}, {"a", 3, 1, false}}}, // elected again
 	} {
 		step.note()
@@ -66,7 +66,7 @@ func TestContactsMatchAndSilence(t *testing.T) {
 	})
 }
 
-func TestOutages(t *testing.T) {
+func TestOutageLog(t *testing.T) {
 	log := &bytes.Buffer{}
 	o := newOutageLog(jsonLogger(log))
 	dead := errors.New("connection refused")
@@ -94,8 +94,8 @@ func TestOutages(t *testing.T) {
 }
 
 // jsonLogger logs every level to w, without timestamps.
-func jsonLogger(w io.Writer) *slog.Logger {
-	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: slog.LevelDebug - 4, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+func jsonLogger(tr io.Writer) *slog.Logger {
+	return slog.New(slog.NewJSONHandler(tr, &slog.HandlerOptions{Level: slog.LevelDebug - 4, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}

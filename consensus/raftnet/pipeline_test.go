@@ -11,7 +11,7 @@ import (
 	"muster/consensus/logstore"
 )
 
-func TestFollowing(t *testing.T) {
+func TestNudgeRequest(t *testing.T) {
 	for _, tc := range []struct {
 		name        string
 		term        uint64 // of the pipeline
@@ -41,7 +41,7 @@ func TestFollowing(t *testing.T) {
 	}
 }
 
-// fakePipeline answers each message when the test says so. At most one is under way.
+// fakePipeline hands each request to the test, and gets its responses from the test.
 type fakePipeline struct {
 	sent    chan *raft.AppendEntriesRequest
 	answers chan raft.AppendFuture
@@ -74,16 +74,16 @@ func (f *fakePipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.App
 func (f *fakePipeline) Consumer() <-chan raft.AppendFuture { return f.answers }
 func (f *fakePipeline) Close() error                       { close(f.closed); return nil }
 
-func fakeLine() (*fakePipeline, *pipeline, *Transport) {
+func newFakePipeline() (*fakePipeline, *pipeline, *Transport) {
 	inner := &fakePipeline{make(chan *raft.AppendEntriesRequest), make(chan raft.AppendFuture), make(chan struct{})}
-	w := &Transport{pipelines: map[*pipeline]struct{}{}, cfg: Config{
+	tr := &Transport{pipelines: map[*pipeline]struct{}{}, cfg: Config{
 		LastIndex:   func() uint64 { return 7 },
 		ClampCommit: func(commit uint64) uint64 { return commit },
 	}}
-	w.lastCommit.Store(&logstore.Position{})
-	p := newPipeline(inner, "f", w, raft.AppendEntriesRequest{})
-	w.pipelines[p] = struct{}{}
-	return inner, p, w
+	tr.lastCommit.Store(&logstore.Position{})
+	p := newPipeline(inner, "f", tr, raft.AppendEntriesRequest{})
+	tr.pipelines[p] = struct{}{}
+	return inner, p, tr
 }
 
 func entries(term uint64, indexes ...uint64) []*raft.Log {
@@ -96,7 +96,7 @@ func entries(term uint64, indexes ...uint64) []*raft.Log {
 
 func TestNudge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		inner, p, w := fakeLine()
+		inner, p, tr := newFakePipeline()
 		send := func(commit uint64, logs []*raft.Log) {
 			go p.AppendEntries(&raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 4, PrevLogTerm: 1, LeaderCommitIndex: commit, Entries: logs}, nil)
 			<-inner.sent
@@ -110,33 +110,33 @@ func TestNudge(t *testing.T) {
 			}
 		}
 		send(4, entries(2, 5, 6, 7))
-		w.NotifyCommit(logstore.Position{Index: 6, Term: 2})
+		tr.NotifyCommit(logstore.Position{Index: 6, Term: 2})
 		began := time.Now()
 		if req := <-inner.sent; req.LeaderCommitIndex != 6 || req.PrevLogEntry != 7 || req.PrevLogTerm != 2 || len(req.Entries) != 0 || time.Since(began) > nudgeDelay {
 			t.Errorf("after %v: %+v", time.Since(began), req)
 		}
-		w.NotifyCommit(logstore.Position{Index: 6, Term: 2})
+		tr.NotifyCommit(logstore.Position{Index: 6, Term: 2})
 		quiet("the follower knows")
-		w.NotifyCommit(logstore.Position{Index: 7, Term: 2})
+		tr.NotifyCommit(logstore.Position{Index: 7, Term: 2})
 		send(7, nil)
 		quiet("raft was quicker")
 		for range 2 {
-			if err := p.Close(); err != nil || len(w.pipelines) != 0 {
-				t.Errorf("the wire keeps a closed pipeline (%v)", err)
+			if err := p.Close(); err != nil || len(tr.pipelines) != 0 {
+				t.Errorf("the transport keeps a closed pipeline (%v)", err)
 			}
 		}
-		w.NotifyCommit(logstore.Position{Index: 8, Term: 2})
-		w.work.Wait()
+		tr.NotifyCommit(logstore.Position{Index: 8, Term: 2})
+		tr.work.Wait()
 	})
 }
 
-// Raft stops reading answers at the first refusal, and may be about to send.
-func TestRefusalClosesThePipeline(t *testing.T) {
+// Raft stops reading responses at the first rejection, and may be blocked in a send.
+func TestRejectionClosesThePipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		inner, p, w := fakeLine()
+		inner, p, tr := newFakePipeline()
 		sent := time.Now()
 		inner.answers <- &fakeFuture{req: &raft.AppendEntriesRequest{Term: 2}, success: true, start: sent}
-		if f := <-p.Consumer(); !f.Response().Success || !w.contacts.RespondedSince("f", 2, sent) {
+		if f := <-p.Consumer(); !f.Response().Success || !tr.contacts.RespondedSince("f", 2, sent) {
 			t.Error("a good answer was lost")
 		}
 		blocked := make(chan error)
@@ -144,14 +144,14 @@ func TestRefusalClosesThePipeline(t *testing.T) {
 			_, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 2}, nil)
 			blocked <- err
 		}()
-		<-time.After(time.Second) // it is under way by then
+		<-time.After(time.Second) // let the send block
 		inner.answers <- &fakeFuture{req: &raft.AppendEntriesRequest{Term: 2}, start: time.Now()}
-		if f := <-p.Consumer(); f.Response().Success || w.contacts.RespondedSince("f", 2, time.Now()) {
-			t.Error("a refusal counts as a contact")
+		if f := <-p.Consumer(); f.Response().Success || tr.contacts.RespondedSince("f", 2, time.Now()) {
+			t.Error("a rejection counts as a contact")
 		}
 		if err := <-blocked; err != errFakeClosed {
 			t.Errorf("the message that was waiting: %v", err)
 		}
-		w.work.Wait()
+		tr.work.Wait()
 	})
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipes is a transport of pipes within the process: the test holds the far ends.
-type pipes struct {
+// pipePort is a Port made of pipes whose far ends the test holds.
+type pipePort struct {
 	in     chan net.Conn
 	dialed chan net.Conn
 	closed chan struct{}
 }
 
-func newPipes() *pipes {
-	return &pipes{make(chan net.Conn), make(chan net.Conn, 8), make(chan struct{})}
+func newPipePort() *pipePort {
+	return &pipePort{make(chan net.Conn), make(chan net.Conn, 8), make(chan struct{})}
 }
 
-func (p *pipes) Accept() (net.Conn, error) {
+func (p *pipePort) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.in:
 		return c, nil
@@ -30,9 +30,9 @@ func (p *pipes) Accept() (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 }
-func (p *pipes) Addr() net.Addr { return advertisedAddr("pipes") }
-func (p *pipes) Close() error   { close(p.closed); return nil }
-func (p *pipes) Dial(string, time.Duration) (net.Conn, error) {
+func (p *pipePort) Addr() net.Addr { return advertisedAddr("pipes") }
+func (p *pipePort) Close() error   { close(p.closed); return nil }
+func (p *pipePort) Dial(string, time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
 	p.dialed <- far
 	return near, nil
@@ -52,9 +52,9 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				transport, refused := newPipes(), ""
+				transport, refused := newPipePort(), ""
 				s := NewStream(StreamConfig{
-					Port: transport, ID: "me", Address: "a:1", Handshaker: noHistory{},
+					Port: transport, ID: "me", Address: "a:1", Handshaker: legacyHandshaker{},
 					OnRefused: func(_ net.Addr, reason string) { refused += reason },
 				})
 				near, far := net.Pipe()
@@ -71,7 +71,7 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 				if string(b[:n]) != tc.passes || tc.passes == "" && err != io.EOF || refused != tc.refused {
 					t.Errorf("read %q, %v; refused: %q", b[:n], err, refused)
 				}
-				if tc.passes != "" { // then it may be silent for as long as it likes, and say anything
+				if tc.passes != "" { // after the hello there is no deadline and no filtering
 					go func() { <-time.After(time.Hour); far.Write([]byte("later")) }()
 					if n, err := c.Read(b); err != nil || string(b[:n]) != "later" {
 						t.Errorf("read %q, %v", b[:n], err)
@@ -85,9 +85,9 @@ func TestStreamLetsOnlyRaftIn(t *testing.T) {
 	}
 }
 
-func TestStreamIsCutAndMended(t *testing.T) {
-	transport := newPipes()
-	s := NewStream(StreamConfig{Port: transport, Address: "a:1", Locate: func(string) string { return "" }, Handshaker: noHistory{}})
+func TestStreamDisconnectAndReconnect(t *testing.T) {
+	transport := newPipePort()
+	s := NewStream(StreamConfig{Port: transport, Address: "a:1", Locate: func(string) string { return "" }, Handshaker: legacyHandshaker{}})
 	dead := func(c net.Conn) bool { _, err := c.Read(make([]byte, 1)); return err == io.EOF }
 	if _, err := s.Dial("b@b:1", 0); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestStreamIsCutAndMended(t *testing.T) {
 	first := <-transport.dialed
 	s.Disconnect()
 	if !dead(first) {
-		t.Error("a connection outlives the cut")
+		t.Error("a connection outlives Disconnect")
 	}
 	if _, err := s.Dial("b@b:1", 0); !errors.Is(err, ErrDisconnected) {
 		t.Errorf("Dial: %v", err)
@@ -105,14 +105,14 @@ func TestStreamIsCutAndMended(t *testing.T) {
 	go func() { c, _ := s.Accept(); accepted <- c }()
 	transport.in <- near
 	if !dead(far) {
-		t.Error("a connection came in during the cut")
+		t.Error("a connection was accepted while disconnected")
 	}
 	s.Reconnect()
 	near, far = net.Pipe()
 	transport.in <- near
 	in := <-accepted
 	if c, err := s.Dial("b@b:1", 0); err != nil || in == nil {
-		t.Errorf("mended, Dial: %v, Accept: %v", err, in)
+		t.Errorf("after Reconnect, Dial: %v, Accept: %v", err, in)
 	} else {
 		c.Close()
 		c.Close()
@@ -135,7 +135,7 @@ func TestStreamIsCutAndMended(t *testing.T) {
 	}
 }
 
-// Raft's addresses carry the id that is meant; the member is looked for where it is now.
+// Raft's targets include the server ID, and Locate overrides their address.
 func TestStreamFindsMembers(t *testing.T) {
 	for _, tc := range []struct{ name, target, located, dialed, says string }{
 		{"at raft's address", "b@b:1", "", "b:1", "\xa1\x01bhi"},
@@ -145,8 +145,8 @@ func TestStreamFindsMembers(t *testing.T) {
 		{"listed nowhere", string(joinTarget("b", raft.ServerAddress(PlaceholderAddress("b")))), "", "", ""},
 		{"no id", "b:1", "", "", ""},
 	} {
-		transport, dialed := newPipes(), ""
-		s := NewStream(StreamConfig{Port: dialNotes{transport, &dialed}, Locate: func(string) string { return tc.located }, Handshaker: noHistory{}})
+		transport, dialed := newPipePort(), ""
+		s := NewStream(StreamConfig{Port: dialRecorder{transport, &dialed}, Locate: func(string) string { return tc.located }, Handshaker: legacyHandshaker{}})
 		c, err := s.Dial(raft.ServerAddress(tc.target), 0)
 		if (err == nil) != (tc.dialed != "") || dialed != tc.dialed {
 			t.Errorf("%s: dialed %q, %v", tc.name, dialed, err)
@@ -168,21 +168,21 @@ func TestStreamFindsMembers(t *testing.T) {
 	}
 }
 
-// dialNotes notes what was dialed.
-type dialNotes struct {
-	*pipes
+// dialRecorder records the dialed address.
+type dialRecorder struct {
+	*pipePort
 	to *string
 }
 
-func (d dialNotes) Dial(addr string, timeout time.Duration) (net.Conn, error) {
+func (d dialRecorder) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	*d.to = addr
-	return d.pipes.Dial(addr, timeout)
+	return d.pipePort.Dial(addr, timeout)
 }
 
-// noHistory greets as servers of the first release do.
-type noHistory struct{}
+// legacyHandshaker behaves like a release without handshakes.
+type legacyHandshaker struct{}
 
-func (noHistory) Supported(string) bool               { return false }
-func (noHistory) Local() Handshake                    { return Handshake{} }
-func (noHistory) Verify(Handshake) (Handshake, error) { return Handshake{}, nil }
-func (noHistory) CheckLegacyPeer() error              { return nil }
+func (legacyHandshaker) Supported(string) bool               { return false }
+func (legacyHandshaker) Local() Handshake                    { return Handshake{} }
+func (legacyHandshaker) Verify(Handshake) (Handshake, error) { return Handshake{}, nil }
+func (legacyHandshaker) CheckLegacyPeer() error              { return nil }

@@ -21,27 +21,27 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// lines is a log that several goroutines write.
-type lines struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-func start(t *testing.T, cfg Config) (*Mux, *lines) {
+func start(t *testing.T, cfg Config) (*Mux, *logBuffer) {
 	t.Helper()
-	log := &lines{}
+	log := &logBuffer{}
 	cfg.Addr, cfg.Logger = "127.0.0.1:0", slog.New(slog.NewTextHandler(log, nil))
 	cfg.FirstByteTimeout = cmp.Or(cfg.FirstByteTimeout, testwait.Timeout*2)
 	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, testwait.Timeout*2)
@@ -54,7 +54,7 @@ func start(t *testing.T, cfg Config) (*Mux, *lines) {
 	return m, log
 }
 
-// echo answers every connection of a layer with its tag and what it reads.
+// echo answers each connection of a layer with tag, and then echoes its input.
 func echo(t *testing.T, l *Layer, tag string) {
 	var work sync.WaitGroup
 	t.Cleanup(func() { l.Close(); work.Wait() })
@@ -73,7 +73,7 @@ func echo(t *testing.T, l *Layer, tag string) {
 	})
 }
 
-// dial opens a plain TCP connection and writes what is given.
+// dial opens a plaintext connection and sends the given bytes.
 func dial(t *testing.T, m *Mux, first ...byte) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", m.Addr().String())
@@ -88,7 +88,7 @@ func dial(t *testing.T, m *Mux, first ...byte) net.Conn {
 	return c
 }
 
-// read returns n bytes, or fewer and the error that came instead.
+// read reads n bytes. On an error it returns the bytes read so far.
 func read(c net.Conn, n int) (string, error) {
 	b := make([]byte, n)
 	got, err := io.ReadFull(c, b)
@@ -101,13 +101,13 @@ func TestFirstByteSelects(t *testing.T) {
 		echo(t, m.Layer(ProtoRaft), "raft:")
 		echo(t, m.Layer(ProtoRPC), "rpc:")
 		for _, tc := range []struct {
-			name, send, want string // want "" means cut off
+			name, send, want string // an empty want means that the connection is closed
 			log              string
 		}{
 			{"raft", "\x01hello", "raft:hello", ""},
 			{"rpc", "\x02hello", "rpc:hello", ""},
 			{"http", "GET / HTTP/1.1\r\n\r\n", "", "first_byte=71"},
-			{"tls", "\x16\x03\x01", "", ""}, // its line is held back by the one before
+			{"tls", "\x16\x03\x01", "", ""}, // its log line is throttled
 			{"zero", "\x00", "", ""},
 			{"nothing", "", "", ""},
 		} {
@@ -129,7 +129,7 @@ func TestFirstByteSelects(t *testing.T) {
 	})
 }
 
-func TestSilentPeersKeepNobodyWaiting(t *testing.T) {
+func TestSilentPeersBlockNobody(t *testing.T) {
 	m, _ := start(t, Config{FirstByteTimeout: time.Hour})
 	echo(t, m.Layer(ProtoRaft), "raft:")
 	var silent []net.Conn
@@ -139,7 +139,7 @@ func TestSilentPeersKeepNobodyWaiting(t *testing.T) {
 	if got, err := read(dial(t, m, ProtoRaft), 5); got != "raft:" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	// A slow peer is served once it makes up its mind.
+	// A slow peer is served once it sends its protocol byte.
 	silent[0].Write([]byte{ProtoRaft, 'x'})
 	if got, err := read(silent[0], 6); got != "raft:x" {
 		t.Fatalf("%q, %v", got, err)
@@ -179,7 +179,7 @@ func TestConnectionsPerSource(t *testing.T) {
 	if !strings.Contains(log.String(), "too many from this address") {
 		t.Fatalf("log: %s", log)
 	}
-	// A place that is given up is free for the next.
+	// Closing a connection frees its slot.
 	one.Close()
 	testwait.Until(t, "a free slot", func() bool {
 		c, err := net.Dial("tcp", m.Addr().String())
@@ -207,7 +207,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waiting := dial(t, m) // has not named a protocol
+	waiting := dial(t, m) // has not sent a protocol byte
 	queued := dial(t, m, ProtoRaft)
 	for range 2 {
 		if err := m.Close(); err != nil {
@@ -252,15 +252,15 @@ func TestLayerCloseLeavesTheOthers(t *testing.T) {
 	}
 }
 
-// script is a listener that fails some times before it yields connections.
-type script struct {
+// fakeListener fails a number of times and then returns the connections sent on next.
+type fakeListener struct {
 	net.Listener
 	fail  int
 	calls chan struct{}
 	next  chan net.Conn
 }
 
-func (s *script) Accept() (net.Conn, error) {
+func (s *fakeListener) Accept() (net.Conn, error) {
 	if s.fail > 0 {
 		s.fail--
 		s.calls <- struct{}{}
@@ -273,12 +273,12 @@ func (s *script) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func (s *script) Close() error { close(s.next); return nil }
+func (s *fakeListener) Close() error { close(s.next); return nil }
 
 func TestAcceptSurvivesErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := &lines{}
-		ln := &script{fail: 12, calls: make(chan struct{}, 12), next: make(chan net.Conn, 1)}
+		log := &logBuffer{}
+		ln := &fakeListener{fail: 12, calls: make(chan struct{}, 12), next: make(chan net.Conn, 1)}
 		m := newMux(ln, Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
 		l := m.Layer(ProtoRaft)
 		m.Start()
@@ -303,7 +303,7 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 
 func TestFirstByteTimeoutDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ln := &script{next: make(chan net.Conn, 1)}
+		ln := &fakeListener{next: make(chan net.Conn, 1)}
 		m := newMux(ln, Config{})
 		m.Start()
 		here, there := net.Pipe()
@@ -320,10 +320,10 @@ func TestFirstByteTimeoutDefault(t *testing.T) {
 }
 
 // startOnPipes is like start for a test in virtual time. connect opens a connection and sends its first bytes.
-func startOnPipes(t *testing.T, cfg Config) (m *Mux, log *lines, connect func(first ...byte) net.Conn) {
-	log = &lines{}
+func startOnPipes(t *testing.T, cfg Config) (m *Mux, log *logBuffer, connect func(first ...byte) net.Conn) {
+	log = &logBuffer{}
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
-	ln := &script{next: make(chan net.Conn)}
+	ln := &fakeListener{next: make(chan net.Conn)}
 	m = newMux(ln, cfg)
 	t.Cleanup(func() { m.Close() })
 	m.Start()

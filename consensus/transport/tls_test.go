@@ -17,16 +17,16 @@ import (
 	"muster/consensus/certs"
 )
 
-// shop makes certificates in a directory: NAME.pem and NAME-key.pem.
-type shop struct {
+// certDir creates certificates in a directory, as NAME.pem and NAME-key.pem.
+type certDir struct {
 	t   *testing.T
 	dir string
 }
 
-// newShop makes two CAs, "ca" and "other", and a certificate of each kind that may come to the port.
-func newShop(t *testing.T) shop {
-	s := shop{t, t.TempDir()}
-	// A bubble lives in the year 2000, so that what is made in it for a day has expired long ago.
+// newCertDir creates two CAs, "ca" and "other", and one certificate for each kind of peer.
+func newCertDir(t *testing.T) certDir {
+	s := certDir{t, t.TempDir()}
+	// Virtual time starts in the year 2000, so this one-day certificate has long expired.
 	synctest.Test(t, func(t *testing.T) {
 		s.authority("ca")
 		s.authority("other")
@@ -42,12 +42,12 @@ func newShop(t *testing.T) shop {
 	return s
 }
 
-func (s shop) cert(name string) string { return filepath.Join(s.dir, name+".pem") }
+func (s certDir) cert(name string) string { return filepath.Join(s.dir, name+".pem") }
 
-func (s shop) key(name string) string { return filepath.Join(s.dir, name+"-key.pem") }
+func (s certDir) key(name string) string { return filepath.Join(s.dir, name+"-key.pem") }
 
-// save replaces what was there under the name.
-func (s shop) save(name string, p certs.PEM, err error) {
+// save writes a certificate and its key, replacing any of that name.
+func (s certDir) save(name string, p certs.PEM, err error) {
 	s.t.Helper()
 	err = errors.Join(err, os.RemoveAll(s.cert(name)), os.RemoveAll(s.key(name)), p.Save(s.cert(name), s.key(name)))
 	if err != nil {
@@ -55,12 +55,12 @@ func (s shop) save(name string, p certs.PEM, err error) {
 	}
 }
 
-func (s shop) authority(name string) {
+func (s certDir) authority(name string) {
 	p, err := certs.NewAuthority(certs.AuthorityOptions{CommonName: name, Lifetime: 100 * 365 * 24 * time.Hour})
 	s.save(name, p, err)
 }
 
-func (s shop) issue(ca, name string, role certs.Role, dc string, life time.Duration, names ...string) {
+func (s certDir) issue(ca, name string, role certs.Role, dc string, life time.Duration, names ...string) {
 	s.t.Helper()
 	a, err := certs.ReadAuthority(s.cert(ca), s.key(ca))
 	if err != nil {
@@ -70,8 +70,8 @@ func (s shop) issue(ca, name string, role certs.Role, dc string, life time.Durat
 	s.save(name, p, err)
 }
 
-// store loads a certificate, none if it has no name, and the CA "ca".
-func (s shop) store(own string, adjust func(*certs.Config)) *certs.Store {
+// store loads the CA "ca" and the certificate own, if that is not empty.
+func (s certDir) store(own string, adjust func(*certs.Config)) *certs.Store {
 	s.t.Helper()
 	cfg := certs.Config{CAFile: s.cert("ca"), Datacenter: "dc1", Domain: "consul"}
 	if own != "" {
@@ -87,13 +87,13 @@ func (s shop) store(own string, adjust func(*certs.Config)) *certs.Store {
 	return store
 }
 
-// verifyAll sets what a careful server sets.
+// verifyAll enables all checks of a server.
 func verifyAll(c *certs.Config) {
 	c.Server, c.VerifyIncoming, c.VerifyOutgoing, c.VerifyServerHostname = true, true, true, true
 }
 
-// pair reads a certificate for use without a store, since a store takes no bad ones.
-func (s shop) pair(name string) tls.Certificate {
+// pair reads a certificate without a Store, which would refuse bad ones.
+func (s certDir) pair(name string) tls.Certificate {
 	s.t.Helper()
 	pair, err := tls.LoadX509KeyPair(s.cert(name), s.key(name))
 	if err != nil {
@@ -102,8 +102,8 @@ func (s shop) pair(name string) tls.Certificate {
 	return pair
 }
 
-// speak connects as a peer would that knows nothing of this package, shows a
-// certificate unless own is nil, names a protocol and returns what is answered.
+// speak connects without this package's dialer, presents own unless it is nil, sends a protocol byte, and returns the
+// answer.
 func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto byte) string {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
@@ -127,7 +127,7 @@ func speakOn(t *testing.T, raw net.Conn, own *tls.Certificate, secure bool, prot
 		}
 		c = tls.Client(raw, cfg)
 	}
-	c.Write([]byte{proto}) // whether it arrives shows in the answer
+	c.Write([]byte{proto}) // a failure shows in the answer
 	got := make([]byte, 2)
 	n, err := io.ReadFull(c, got)
 	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
@@ -136,15 +136,15 @@ func speakOn(t *testing.T, raw net.Conn, own *tls.Certificate, secure bool, prot
 	return string(got[:n])
 }
 
-// Who may speak what, by the settings of the server.
-func TestWhoMaySpeakWhat(t *testing.T) {
-	s := newShop(t)
+// The server's settings decide which peers may use which protocol.
+func TestProtocolAuthorization(t *testing.T) {
+	s := newCertDir(t)
 	peers := []string{"server", "client", "cli", "server-dc2", "wildcard", "stranger", "expired", "nothing", "plain text"}
 	for _, tc := range []struct {
 		name     string
 		settings func(*certs.Config) // nil: TLS is off
 		own      string              // the server's certificate
-		raft     string              // the peers that may speak it
+		raft     string              // the peers that may use it
 		rpc      string
 	}{
 		{"off", nil, "", "plain text", "plain text"},
@@ -185,8 +185,8 @@ func TestWhoMaySpeakWhat(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayWhy(t *testing.T) {
-	s := newShop(t)
+func TestRefusalReasonsAreLogged(t *testing.T) {
+	s := newCertDir(t)
 	for _, tc := range []struct {
 		name   string
 		tls    TLS
@@ -210,7 +210,7 @@ func TestRefusalsSayWhy(t *testing.T) {
 		if got := speak(t, m.Addr().String(), own, tc.peer != "", ProtoRaft); got != "" {
 			t.Errorf("%s: answered %q", tc.name, got)
 		}
-		// A peer may hear of its refusal before the log does.
+		// The peer can see the refusal before it is logged.
 		testwait.Until(t, "a log line", func() bool { return log.String() != "" })
 		if !strings.Contains(log.String(), tc.reason) || !strings.Contains(log.String(), "remote=127.0.0.1:") {
 			t.Errorf("%s: log %q has no %q", tc.name, log, tc.reason)
@@ -218,9 +218,9 @@ func TestRefusalsSayWhy(t *testing.T) {
 	}
 }
 
-// Which servers a dialer takes for what they say they are, by its settings.
-func TestWhomToDial(t *testing.T) {
-	s := newShop(t)
+// The dialer's settings decide which server certificates it accepts.
+func TestDialerVerifiesServers(t *testing.T) {
+	s := newCertDir(t)
 	outgoing := func(c *certs.Config) { c.VerifyOutgoing = true }
 	names := func(c *certs.Config) { c.VerifyServerHostname = true }
 	for _, tc := range []struct {
@@ -228,7 +228,7 @@ func TestWhomToDial(t *testing.T) {
 		settings func(*certs.Config)
 		server   string // its certificate
 		dc       string
-		want     string // of the error; empty: none
+		want     string // expected error text; "" for success
 	}{
 		{"a server", names, "server", "", ""},
 		{"a server, by datacenter", names, "server", "dc1", ""},
@@ -243,7 +243,7 @@ func TestWhomToDial(t *testing.T) {
 		{"expired", outgoing, "expired", "", "expired"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			m, _ := start(t, Config{TLS: fixed{tls: &tls.Config{Certificates: []tls.Certificate{s.pair(tc.server)}}}})
+			m, _ := start(t, Config{TLS: fixedTLS{tls: &tls.Config{Certificates: []tls.Certificate{s.pair(tc.server)}}}})
 			echo(t, m.Layer(ProtoRPC), "c>")
 			d := NewDialer(Config{TLS: s.store("", tc.settings)})
 			defer d.Close()
@@ -261,20 +261,20 @@ func TestWhomToDial(t *testing.T) {
 	}
 }
 
-// fixed is a server that shows one certificate, whatever it is worth.
-type fixed struct{ tls *tls.Config }
+// fixedTLS presents one certificate without validating it.
+type fixedTLS struct{ tls *tls.Config }
 
-func (f fixed) VerifyIncoming() bool                    { return true }
-func (f fixed) VerifyOutgoing() bool                    { return true }
-func (f fixed) ServerConfig() *tls.Config               { return f.tls }
-func (f fixed) ClientConfig(string) *tls.Config         { return nil }
-func (f fixed) IsServer(tls.ConnectionState) bool       { return false }
-func (f fixed) Expiry() time.Time                       { return time.Time{} }
-func (f fixed) AuthorizeRaft(tls.ConnectionState) error { return nil }
+func (f fixedTLS) VerifyIncoming() bool                    { return true }
+func (f fixedTLS) VerifyOutgoing() bool                    { return true }
+func (f fixedTLS) ServerConfig() *tls.Config               { return f.tls }
+func (f fixedTLS) ClientConfig(string) *tls.Config         { return nil }
+func (f fixedTLS) IsServer(tls.ConnectionState) bool       { return false }
+func (f fixedTLS) Expiry() time.Time                       { return time.Time{} }
+func (f fixedTLS) AuthorizeRaft(tls.ConnectionState) error { return nil }
 
 // Without verify_outgoing nothing changes on the wire.
 func TestDialingInPlainText(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	m, _ := start(t, Config{})
 	echo(t, m.Layer(ProtoRPC), "c>")
 	d := NewDialer(Config{TLS: s.store("client", nil)})
@@ -289,7 +289,7 @@ func TestDialingInPlainText(t *testing.T) {
 }
 
 func TestServersTalkBehindTLS(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	policy := s.store("server", verifyAll)
 	a, _ := start(t, Config{TLS: policy})
 	b, _ := start(t, Config{TLS: policy})
@@ -309,9 +309,9 @@ func TestServersTalkBehindTLS(t *testing.T) {
 	}
 }
 
-// New certificates show on the next connection; those that are open go on.
+// Reloaded certificates apply to new connections, and open connections continue.
 func TestReloadUnderLiveConnections(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	s.issue("ca", "mine", certs.RoleServer, "dc1", time.Hour)
 	policy := s.store("mine", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
@@ -321,7 +321,7 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	server, stranger := s.pair("server"), s.pair("stranger")
-	// The CA is exchanged: strangers become the servers, and the servers strangers.
+	// Replace the CA, so that the old servers are no longer trusted and new ones are.
 	s.authority("ca")
 	s.issue("ca", "mine", certs.RoleServer, "dc1", time.Hour)
 	s.issue("ca", "newcomer", certs.RoleServer, "dc1", time.Hour)
@@ -347,13 +347,13 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 	}
 	try("after", map[*tls.Certificate]string{&server: "", &newcomer: "r>", &stranger: ""})
 	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), testwait.Timeout); err != nil {
-		t.Errorf("the port does not pass for a server with itself: %v", err)
+		t.Errorf("the port does not accept its own certificate: %v", err)
 	}
 }
 
 func TestHungHandshakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := shop{t, t.TempDir()}
+		s := certDir{t, t.TempDir()}
 		s.authority("ca")
 		s.issue("ca", "server", certs.RoleServer, "dc1", time.Hour)
 		m, log, connect := startOnPipes(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
@@ -379,9 +379,9 @@ func TestHungHandshakes(t *testing.T) {
 	})
 }
 
-// A place is taken before the handshake, so that handshakes cannot be piled up.
+// A connection counts toward the limit before its handshake, so that handshakes cannot pile up.
 func TestHandshakesCountPerSource(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Hour, MaxPerSource: 2})
 	dial(t, m, ProtoTLS)
 	dial(t, m, ProtoTLS)
@@ -391,14 +391,14 @@ func TestHandshakesCountPerSource(t *testing.T) {
 	if !strings.Contains(log.String(), "too many from this address") {
 		t.Errorf("log: %s", log)
 	}
-	if err := m.Close(); err != nil { // with two handshakes under way
+	if err := m.Close(); err != nil { // with two handshakes in progress
 		t.Error(err)
 	}
 }
 
-// A server that never shakes hands holds a dialer neither beyond its time nor beyond Close.
-func TestDialingTheDead(t *testing.T) {
-	s := newShop(t)
+// A server that never completes the handshake cannot block a dial past its timeout or Close.
+func TestDialUnresponsiveServer(t *testing.T) {
+	s := newCertDir(t)
 	const addr = "127.0.0.1:8300"
 	dialMute := func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
@@ -443,10 +443,9 @@ func TestDialingTheDead(t *testing.T) {
 	}
 }
 
-// Close cuts what was dialed, also when the peer has stopped to read and would
-// hold up the farewell of TLS.
+// Close aborts dialed connections without close_notify, which would block on a peer that has stopped reading.
 func TestDialerCloseEndsConnections(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	policy := s.store("server", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
 	l := m.Layer(ProtoRPC)
@@ -465,7 +464,7 @@ func TestDialerCloseEndsConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Fill the socket below TLS, which would remember the failure and skip its close_notify.
-	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not a byte fits any more
+	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not even one byte fits
 		raw.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		for err = nil; err == nil; {
 			_, err = raw.Write(make([]byte, size))
@@ -485,7 +484,7 @@ func TestDialerCloseEndsConnections(t *testing.T) {
 	}
 	served.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := io.Copy(io.Discard, served); err == nil {
-		t.Error("the peer takes a cut for an orderly end")
+		t.Error("the peer saw a clean close")
 	}
 }
 

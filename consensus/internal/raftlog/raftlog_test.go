@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-type live struct{ Secret string }
+type liveObject struct{ Secret string }
 
-func (live) String() string { return "Node at 10.0.0.1 [Leader]" }
+func (liveObject) String() string { return "Node at 10.0.0.1 [Leader]" }
 
-func TestBridge(t *testing.T) {
+func TestLog(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		log  func(hclog.Logger)
@@ -41,10 +41,10 @@ func TestBridge(t *testing.T) {
 		}, `{"level":"ERROR","msg":"failed to decode incoming command","error":"unknown rpc type 9"}`},
 		{"error", func(l hclog.Logger) { l.Error("no", "error", errors.New("disk")) }, `{"level":"ERROR","msg":"no","error":"disk"}`},
 		{"format", func(l hclog.Logger) { l.Error("m", "n", hclog.Fmt("%d of %d", 1, 2)) }, `{"level":"ERROR","msg":"m","n":"1 of 2"}`},
-		{"stringer", func(l hclog.Logger) { l.Error("m", "leader", live{"x"}) }, `{"level":"ERROR","msg":"m","leader":"Node at 10.0.0.1 [Leader]"}`},
+		{"stringer", func(l hclog.Logger) { l.Error("m", "leader", liveObject{"x"}) }, `{"level":"ERROR","msg":"m","leader":"Node at 10.0.0.1 [Leader]"}`},
 		{"duration", func(l hclog.Logger) { l.Error("m", "took", time.Second) }, `{"level":"ERROR","msg":"m","took":1000000000}`},
 		{"names", func(l hclog.Logger) { l.Named("raft").Named("net").Error("m") }, `{"level":"ERROR","msg":"m","part":"raft.net"}`},
-		{"with", func(l hclog.Logger) { l.With("id", live{}).Error("m") }, `{"level":"ERROR","msg":"m","id":"Node at 10.0.0.1 [Leader]"}`},
+		{"with", func(l hclog.Logger) { l.With("id", liveObject{}).Error("m") }, `{"level":"ERROR","msg":"m","id":"Node at 10.0.0.1 [Leader]"}`},
 		{"standard", func(l hclog.Logger) { l.StandardLogger(nil).Print("line") }, `{"level":"DEBUG","msg":"line"}`},
 		{"off", func(l hclog.Logger) { l.Log(hclog.Off, "m") }, ``},
 	} {
@@ -58,7 +58,7 @@ func TestBridge(t *testing.T) {
 	}
 }
 
-func TestBridgeLevel(t *testing.T) {
+func TestGetLevel(t *testing.T) {
 	for level, want := range map[slog.Level]hclog.Level{
 		slog.LevelDebug - 4: hclog.Trace, slog.LevelDebug: hclog.Info, slog.LevelInfo: hclog.Warn, slog.LevelWarn: hclog.Warn, slog.LevelError: hclog.Error,
 	} {
@@ -83,7 +83,7 @@ func jsonLogger(w io.Writer) *slog.Logger {
 	}}))
 }
 
-func TestComplaints(t *testing.T) {
+func TestThrottlePerPeer(t *testing.T) {
 	log := &bytes.Buffer{}
 	l := New(jsonLogger(log))
 	for range 3 {

@@ -15,20 +15,56 @@ import (
 	"muster/consensus/logstore"
 )
 
-// slowStore is a store in memory whose writes take time.
-type slowStore struct {
-	*raft.InmemStore
-	takes time.Duration
+func TestElectionRank(t *testing.T) {
+	list := []Server{
+		{ID: "c", Voter: true}, {ID: "a", Voter: true}, {ID: "n"}, {ID: "b", Voter: true},
+	}
+	for _, tc := range []struct {
+		name, id, leader string
+		servers          []Server
+		want             int
+	}{
+		{"first", "a", "", list, 0},
+		{"last", "c", "", list, 2},
+		{"the leader has no turn", "b", "a", list, 0},
+		{"nor is it counted", "c", "a", list, 1},
+		{"a leader behind it", "a", "c", list, 0},
+		{"no vote", "n", "a", list, -1},
+		{"a stranger", "x", "a", list, -1},
+		{"itself", "a", "a", list, -1},
+		{"nobody", "a", "", nil, -1},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if got := electionRank(tc.id, tc.leader, tc.servers); got != tc.want {
+				t.Errorf("turn %d, want %d", got, tc.want)
+			}
+		})
+	}
 }
 
-func (s slowStore) StoreLogs(l []*raft.Log) error {
-	<-time.After(s.takes)
-	return s.InmemStore.StoreLogs(l)
-}
-
-func (s slowStore) SetUint64(k []byte, v uint64) error {
-	<-time.After(s.takes)
-	return s.InmemStore.SetUint64(k, v)
+// forceTimeoutCheck leaves the timeouts unchanged, and starts no election while there is a leader.
+func TestForceTimeoutCheckIsHarmless(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		l := c.leader()
+		term := l.Term()
+		for _, m := range c.members {
+			raft := m.raft.Load()
+			before := raft.ReloadableConfig().HeartbeatTimeout
+			for range 20 {
+				if err := m.forceTimeoutCheck(raft); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if raft.ReloadableConfig().HeartbeatTimeout != before {
+				t.Error("the timing has changed")
+			}
+		}
+		put(t, l.Replica, "k")
+		if l.Term() != term || !l.IsLeader() {
+			t.Errorf("term %d became %d", term, l.Term())
+		}
+	})
 }
 
 // Each write takes longer than the disk timeout, and a vote longer than the longest election timeout of a fast disk.
@@ -45,7 +81,8 @@ func TestElectionOnSlowDisks(t *testing.T) {
 				c.add("")
 			}
 			for _, m := range c.members {
-				// The first writes are overdue, so the call fails. The bootstrap goes on, or another server's has reached this one.
+				// The first writes exceed the disk timeout, so the call fails. The bootstrap still completes, here or
+				// through another server.
 				if err := m.Bootstrap(c.servers()); err != nil && !errors.Is(err, errDiskTimeout) && catalog.CodeOf(err) != catalog.Unavailable && catalog.CodeOf(err) != catalog.Conflict {
 					t.Fatal(err)
 				}
@@ -57,7 +94,7 @@ func TestElectionOnSlowDisks(t *testing.T) {
 	}
 }
 
-// The store on disk joins the two writes of a vote by the names of raft's keys. Both must be there after a restart.
+// Package disk merges a vote's two writes by raft's key names. Both values must survive a restart.
 func TestVoteIsStoredWhole(t *testing.T) {
 	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)

@@ -7,12 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog/pkg/testwait"
+	"muster/consensus/logstore"
 )
 
-// The log comes to a new member in pieces; none but the last makes it whole.
-func TestReadyOnlyWhenWhole(t *testing.T) {
+// A new member gets the log in batches, and is ready only after the last.
+func TestReadyOnlyWhenCaughtUp(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := newCluster(t, calm)
+		c := newCluster(t, stableLeader)
 		c.add(t.TempDir())
 		c.bootstrap()
 		l := c.leader()
@@ -25,7 +26,7 @@ func TestReadyOnlyWhenWhole(t *testing.T) {
 		testwait.Until(t, "the new member to be ready", m.Ready)
 		expectKeys(t, m.state, all...)
 
-		// After a restart its log holds everything, but only a leader can say what of it is committed.
+		// After a restart it has the whole log, but needs a leader to become ready.
 		c.isolate(m, true)
 		c.restart(m)
 		put(t, l.Replica, "meanwhile")
@@ -45,7 +46,7 @@ func TestReadyOnlyWhenWhole(t *testing.T) {
 	})
 }
 
-func TestCatchUp(t *testing.T) {
+func TestCheckReady(t *testing.T) {
 	r, st := leader(t, config(""))
 	put(t, r, "k")
 	m, applied := r.raft.Load(), st.Applied()
@@ -63,7 +64,7 @@ func TestCatchUp(t *testing.T) {
 			r.ready.Store(false)
 			r.readyIndex.Store(0)
 			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
-			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // the first counts
+			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // only the first commit index counts
 			if tc.goal == 0 {
 				r.readyIndex.Store(0)
 			}
@@ -85,12 +86,56 @@ func TestBehind(t *testing.T) {
 	if n := r.Behind(); n != 0 {
 		t.Errorf("a leader that has applied all is behind by %d", n)
 	}
-	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as from another leader
+	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as if from another leader
 	if n := r.Behind(); n != 100 {
 		t.Errorf("behind by %d, want 100", n)
 	}
 	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
 	if n := r.Behind(); n != 0 {
 		t.Errorf("behind by %d what was committed long ago", n)
+	}
+}
+
+// Age counts from when the state was last current, not from the restart or the last contact.
+func TestAgeSurvivesARestart(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := restartAlone(t, false, func(path string) {
+			withStore(path, func(s *logstore.Store) {
+				c := s.LoadCommitted()
+				if time.Since(c.CurrentAt) > idleTime-time.Second {
+					t.Errorf("the state was current at %v", c.CurrentAt)
+				}
+				c.CurrentAt = time.Now().Add(-3 * time.Hour)
+				s.SaveApplied(c)
+				c.CurrentAt = time.Now().Add(-2 * time.Hour)
+				s.SaveCurrent(c)
+			})
+		}, "k")
+		if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
+			t.Errorf("age %v, want two hours", age)
+		}
+	})
+}
+
+// A follower that is catching up is in constant contact with the leader, but its state is still old.
+func TestAgeWhileCatchingUp(t *testing.T) {
+	var c freshnessTracker
+	c.start(time.Now().Add(-time.Hour))
+	if c.observeCommit(100, 50) {
+		t.Error("a state at 50 of 100 is called current")
+	}
+	if age := c.age(); age < time.Hour {
+		t.Errorf("age %v while catching up", age)
+	}
+	c.advance(99)
+	if age := c.age(); age < time.Hour {
+		t.Errorf("age %v one entry before the end", age)
+	}
+	c.advance(100)
+	if age := c.age(); age > time.Minute {
+		t.Errorf("age %v when complete", age)
+	}
+	if !c.observeCommit(100, 100) {
+		t.Error("a complete state is not current")
 	}
 }

@@ -12,18 +12,17 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
-	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
 
 // idleTime is how long the cluster in restartAlone runs after its last write.
 const idleTime = 4 * time.Second
 
-// alone forms a cluster of three on disk that holds keys, and restarts one member while the others are down.
-// damage may change that member's file in between.
-func alone(t *testing.T, snapshot bool, damage func(path string), keys ...string) *member {
+// restartAlone writes keys to a cluster of three on disk, stops it, and restarts one member. damage, if set, first gets
+// the path of that member's commit file.
+func restartAlone(t *testing.T, snapshot bool, damage func(path string), keys ...string) *member {
 	t.Helper()
-	c := newCluster(t, calm)
+	c := newCluster(t, stableLeader)
 	for range 3 {
 		c.add(t.TempDir())
 	}
@@ -52,12 +51,12 @@ func alone(t *testing.T, snapshot bool, damage func(path string), keys ...string
 	return m
 }
 
-// A server that finds no majority still has all that it knew to be committed.
+// A server that finds no quorum still serves everything that it knew to be committed.
 func TestStateSurvivesARestartWithoutMajority(t *testing.T) {
 	for name, snapshot := range map[string]bool{"log only": false, "snapshot and log": true} {
 		runSimulated(t, name, func(t *testing.T) {
 			names := keys("k", 300) // more than one batch
-			m := alone(t, snapshot, nil, names...)
+			m := restartAlone(t, snapshot, nil, names...)
 			expectKeys(t, m.state, append(names, "before the snapshot")...)
 			fresh, err := m.Read(testwait.Context(t), catalog.Stale)
 			if err != nil || fresh.KnownLeader || fresh.LastContact <= 0 || fresh.LastContact > 20*time.Second {
@@ -73,8 +72,9 @@ func TestStateSurvivesARestartWithoutMajority(t *testing.T) {
 	}
 }
 
-// A damaged file means only that less is known, and nothing is made up.
+// With a damaged commit file, less is replayed, and never anything uncommitted.
 func TestDamagedCommitIndex(t *testing.T) {
+	skipIfShort(t)
 	change := func(f func([]byte) []byte) func(string) {
 		return func(path string) {
 			data, err := os.ReadFile(path)
@@ -111,7 +111,7 @@ func TestDamagedCommitIndex(t *testing.T) {
 		"beyond the log":       {true, edit(func(c *logstore.CommitRecord) { c.Index += 1000 }), "log not found", true},
 	} {
 		runSimulated(t, name, func(t *testing.T) {
-			m := alone(t, tc.snapshot, tc.damage, "after it")
+			m := restartAlone(t, tc.snapshot, tc.damage, "after it")
 			if tc.warning != "" && !bytes.Contains([]byte(m.log.String()), []byte(tc.warning)) {
 				t.Errorf("log lacks %q:\n%s", tc.warning, m.log)
 			}
@@ -129,31 +129,10 @@ func TestDamagedCommitIndex(t *testing.T) {
 	}
 }
 
-// The age of the state counts from when it was last current, not from the start or the last contact.
-func TestAgeSurvivesARestart(t *testing.T) {
+// After a restart, raft delivers the replayed entries again. They must not be applied twice.
+func TestReplayedEntriesAreAppliedOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		m := alone(t, false, func(path string) {
-			withStore(path, func(s *logstore.Store) {
-				c := s.LoadCommitted()
-				if time.Since(c.CurrentAt) > idleTime-time.Second {
-					t.Errorf("the state was current at %v", c.CurrentAt)
-				}
-				c.CurrentAt = time.Now().Add(-3 * time.Hour)
-				s.SaveApplied(c)
-				c.CurrentAt = time.Now().Add(-2 * time.Hour)
-				s.SaveCurrent(c)
-			})
-		}, "k")
-		if age := m.Age(); age < 2*time.Hour || age > 2*time.Hour+time.Minute {
-			t.Errorf("age %v, want two hours", age)
-		}
-	})
-}
-
-// After a restart the leader delivers what the state holds already. It is not applied twice.
-func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := newCluster(t, calm)
+		c := newCluster(t, stableLeader)
 		for range 3 {
 			c.add(t.TempDir())
 		}
@@ -168,48 +147,16 @@ func TestRecalledEntriesAreAppliedOnce(t *testing.T) {
 		if err := m.Snapshot(testwait.Context(t)); err != nil {
 			t.Error(err)
 		}
-		want := persistedState(t, c.leader().state)
+		want := dump(t, c.leader().state)
 		testwait.Until(t, "equal states", func() bool {
 			for _, o := range c.members {
-				if !bytes.Equal(persistedState(t, o.state), want) {
+				if !bytes.Equal(dump(t, o.state), want) {
 					return false
 				}
 			}
 			return true
 		})
 	})
-}
-
-func persistedState(t *testing.T, s *state.State) []byte {
-	t.Helper()
-	var b bytes.Buffer
-	if err := s.Snapshot().Persist(&b); err != nil {
-		t.Fatal(err)
-	}
-	return b.Bytes()
-}
-
-// A follower that catches up hears from its leader all the time. Its state is old all the same.
-func TestAgeWhileCatchingUp(t *testing.T) {
-	var c freshnessTracker
-	c.start(time.Now().Add(-time.Hour))
-	if c.observeCommit(100, 50) {
-		t.Error("a state at 50 of 100 is called current")
-	}
-	if age := c.age(); age < time.Hour {
-		t.Errorf("age %v while catching up", age)
-	}
-	c.advance(99)
-	if age := c.age(); age < time.Hour {
-		t.Errorf("age %v one entry before the end", age)
-	}
-	c.advance(100)
-	if age := c.age(); age > time.Minute {
-		t.Errorf("age %v when complete", age)
-	}
-	if !c.observeCommit(100, 100) {
-		t.Error("a complete state is not current")
-	}
 }
 
 // withStore opens the store of the first member, which is stopped, given the path of its commit file.

@@ -14,9 +14,8 @@ import (
 	"muster/catalog/pkg/testwait"
 )
 
-// writing writes to a member without a pause until the function it returns is called, which
-// tells how long the slowest write took.
-func writing(t *testing.T, m *member) (stop func() time.Duration) {
+// keepWriting writes to a member until stop is called. stop returns the duration of the slowest write.
+func keepWriting(t *testing.T, m *member) (stop func() time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	slowest := make(chan time.Duration)
 	go func() {
@@ -38,16 +37,16 @@ func writing(t *testing.T, m *member) (stop func() time.Duration) {
 func TestTransferToAServerThatCannotLead(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		hurt func(c *cluster, m *member, disk *icy) (heal func())
+		hurt func(c *cluster, m *member, disk *freezableStore) (heal func())
 		want string
-		slow bool // it answers, so it gets an election timeout to catch up
+		slow bool // the target responds, so it gets a heartbeat timeout to catch up
 	}{
-		{"dead", func(c *cluster, m *member, _ *icy) func() { c.kill(m); return func() { c.rise(m) } }, "does not answer", false},
-		{"frozen", func(c *cluster, m *member, _ *icy) func() { return c.freeze(m) }, "does not answer", false},
-		{"lagging", func(_ *cluster, _ *member, disk *icy) func() { return disk.freeze(t) }, "lags by", true},
+		{"dead", func(c *cluster, m *member, _ *freezableStore) func() { c.kill(m); return func() { c.revive(m) } }, "does not answer", false},
+		{"frozen", func(c *cluster, m *member, _ *freezableStore) func() { return c.freeze(m) }, "does not answer", false},
+		{"lagging", func(_ *cluster, _ *member, disk *freezableStore) func() { return disk.freeze(t) }, "lags by", true},
 	} {
 		runSimulated(t, tc.name, func(t *testing.T) {
-			c, disks := iceCluster(t, func(cfg *Config) { calm(cfg); cfg.DiskTimeout = time.Minute })
+			c, disks := freezableCluster(t, func(cfg *Config) { stableLeader(cfg); cfg.DiskTimeout = time.Minute })
 			c.put(nil, "before")
 			c.expect(c.members, "before")
 			l := c.leader()
@@ -56,9 +55,9 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			if !tc.slow {
 				testwait.Until(t, "the target to count as unresponsive", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
 			}
-			stop := writing(t, l)
+			stop := keepWriting(t, l)
 			for range 2 {
-				put(t, l.Replica, "between") // so that it lacks something
+				put(t, l.Replica, "between") // make the target lag
 				began := time.Now()
 				err := l.TransferLeadership(testwait.Context(t), m.cfg.ID)
 				took := time.Since(began)
@@ -84,13 +83,13 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 	}
 }
 
-// Nobody but the leader knows yet that a server was frozen just now.
+// The target freezes right before the transfer, so it still counts as responsive.
 func TestTransferToAServerThatFreezes(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := form(t, 3, calm)
+		c := form(t, 3, stableLeader)
 		l := c.leader()
 		m := c.others(l)[0]
-		stop := writing(t, l)
+		stop := keepWriting(t, l)
 		c.freeze(m)
 		time.Sleep(time.Millisecond)
 		if err := l.TransferLeadership(testwait.Context(t), m.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
@@ -102,13 +101,13 @@ func TestTransferToAServerThatFreezes(t *testing.T) {
 			t.Errorf("to any other server: %v", err)
 		}
 		if next := c.leader(l); next == m {
-			t.Error("the frozen one leads")
+			t.Error("the frozen server is the leader")
 		}
 	})
 }
 
-// Writes during a hand-over wait for it. None of them has an unknown outcome.
-func TestWritesDuringHandOver(t *testing.T) {
+// Writes wait during a transfer. None of them ends with an unknown outcome.
+func TestWritesDuringTransfer(t *testing.T) {
 	// This runs in real time, so that writes overlap the transfer. No timeout is meant to fire.
 	c := form(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.DiskTimeout = 30*time.Second, testwait.Timeout })
 	for range 5 {
@@ -136,4 +135,44 @@ func TestWritesDuringHandOver(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTransferLeadership(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		for _, toWhom := range []bool{true, false} {
+			l := c.leader()
+			want := ""
+			if toWhom {
+				want = c.others(l)[0].cfg.ID
+			}
+			if err := l.TransferLeadership(testwait.Context(t), want); err != nil {
+				t.Fatal(err)
+			}
+			if l.IsLeader() {
+				t.Error("it is still the leader")
+			}
+			next := c.leader(l)
+			if toWhom && next.cfg.ID != want {
+				t.Errorf("%s leads, not %s", next.cfg.ID, want)
+			}
+			put(t, next.Replica, "after", "after "+want)
+		}
+	})
+}
+
+func TestTransferToUnreachableServerFails(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := form(t, 3, stableLeader)
+		l := c.leader()
+		dead := c.others(l)[0]
+		c.isolate(dead, true)
+		if err := l.TransferLeadership(testwait.Context(t), dead.cfg.ID); catalog.CodeOf(err) != catalog.Unavailable {
+			t.Fatalf("TransferLeadership: %v", err)
+		}
+		put(t, l.Replica, "leads on")
+		if _, err := l.Read(testwait.Context(t), catalog.Default); err != nil {
+			t.Errorf("reads are not served again: %v", err)
+		}
+	})
 }

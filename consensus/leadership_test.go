@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestBeacon(t *testing.T) {
+func TestLeaderNotifier(t *testing.T) {
 	b := new(leaderNotifier)
 	show := func(s leaderStatus) { b.refresh(func() leaderStatus { return s }) }
 	isClosed := func(c <-chan struct{}) bool {
@@ -42,8 +42,8 @@ func TestBeacon(t *testing.T) {
 	}
 }
 
-// Whoever takes channel and value together, and waits for the channel, ends up with the last value.
-func TestBeaconMissesNothing(t *testing.T) {
+// A watcher that gets the status and the channel together always ends up with the final status.
+func TestLeaderNotifierMissesNothing(t *testing.T) {
 	b := new(leaderNotifier)
 	var work sync.WaitGroup
 	for range 4 {
@@ -73,4 +73,23 @@ func TestBeaconMissesNothing(t *testing.T) {
 		})
 	}
 	work.Wait()
+}
+
+func TestLeadingKeepsLatestValue(t *testing.T) {
+	r := unstartedReplica(t)
+	for _, v := range []bool{true, false, true, true} { // must not block without a reader
+		r.publishLeadership(v)
+	}
+	if !<-r.Leading() {
+		t.Error("the latest was true")
+	}
+	select {
+	case v := <-r.Leading():
+		t.Errorf("then came %v", v)
+	default:
+	}
+	r.publishLeadership(false)
+	if <-r.Leading() {
+		t.Error("the latest was false")
+	}
 }
