@@ -100,7 +100,7 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	want := []string{"join []string yes", "max,most int no", "join_wan []string ", "max_wan,most_wan int no",
-		"deep.timing.max,most int no", "deep.level document_test.level ", "meta map[string]string "}
+		"deep.timing.max,most int no", "deep.level decode_test.level ", "meta map[string]string "}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
