@@ -24,13 +24,9 @@ import (
 	"muster/catalog/command"
 )
 
-const (
-	// historyKeys keys are in use at a time. A quarter of them is only written by CAS, and half of the requests go to
-	// the few hot keys.
-	historyKeys, chainKeys, hotKeys = 64, 16, 8
-	// generation is how long a set of keys is in use. It keeps each key's history short.
-	generation = 10 * time.Second
-)
+// historyKeys keys are in use at a time. A quarter of them is only written by CAS, and half of the requests go to
+// the few hot keys.
+const historyKeys, chainKeys, hotKeys = 64, 16, 8
 
 // recorder collects a history.
 type recorder struct {

@@ -18,6 +18,9 @@ import (
 	"muster/cmd/internal/config"
 )
 
+// generation is how long a set of keys is in use. It keeps each key's history short.
+const generation = 10 * time.Second
+
 // clientsPerAgent is the number of concurrent clients per agent.
 const clientsPerAgent = 3
 

@@ -142,6 +142,7 @@ func TestKeysOfAllDatacenters(t *testing.T) {
 	testwait.Equal(t, "installed where they answer", "dc1 of 2: old:2+new:2, old:2; dc2 is silent; wan of 1: old:1+new:1, old:1", here.rings)
 	n.heal()
 	testwait.Equal(t, "dc2 is back", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", here.rings)
+	testwait.Equal(t, "dc2 sees dc1 again", "dc1 of 2: old:2+new:2, old:2; dc2 of 2: old:2, old:2; wan of 2: old:2+new:1, old:2", there.rings)
 	refused("PUT", newKey, "datacenter dc2 0 of 2 members have the key")
 
 	twice("POST", newKey)
