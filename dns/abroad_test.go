@@ -12,8 +12,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestOtherDatacenters asks for names of datacenters that this agent holds, in
-// whatever state that copy is, and of one it has never heard of.
+// TestOtherDatacenters queries remote datacenters whose copies are in various states, and an unknown one.
 func TestOtherDatacenters(t *testing.T) {
 	state := dnstest.Catalog(t, `
 node n1 10.0.0.11
@@ -35,7 +34,7 @@ service far back id=back-9 addr=web.service.consul port=80`)
 		return v, known
 	}}
 	h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.MaxStale = time.Hour })
-	consul := dnstest.SOA("consul.", "consul.", state) // of the zone as this agent serves it, not of the other catalog
+	consul := dnstest.SOA("consul.", "consul.", state) // the local zone's SOA, not the remote catalog's
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.0.0.11"},
 		{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A 10.9.0.1"},
@@ -60,12 +59,12 @@ service far back id=back-9 addr=web.service.consul port=80`)
 	})
 }
 
-// TestAgeOfOtherDatacenters: max_stale_by_datacenter takes the place of max_stale for questions about that datacenter alone.
+// TestAgeOfOtherDatacenters checks that max_stale_by_datacenter overrides max_stale for that datacenter only.
 func TestAgeOfOtherDatacenters(t *testing.T) {
 	here, there := dnstest.Catalog(t, "node n1 10.0.0.11"), dnstest.Catalog(t, "node far 10.9.0.1\nservice far web")
-	q := asks("web")
+	q := dnstest.QueryFor("web")
 	q.Failover.Datacenters = []string{"us"}
-	prepare(t, here, catalog.PreparedQuery{Name: "web", Service: q})
+	dnstest.AddPreparedQueries(t, here, catalog.PreparedQuery{Name: "web", Service: q})
 	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: 20 * time.Second}, true
 	}}
@@ -97,12 +96,12 @@ func TestAgeOfOtherDatacenters(t *testing.T) {
 	}
 }
 
-// TestExplainTellsTheAgeOfTheCopy: the home catalog may be current while the answer is not.
-func TestExplainTellsTheAgeOfTheCopy(t *testing.T) {
+// TestExplainReportsRemoteAge checks that an explanation has the age of the remote copy, not of the local catalog.
+func TestExplainReportsRemoteAge(t *testing.T) {
 	here, there := dnstest.Catalog(t, "node n1 10.0.0.11\nservice n1 away addr=web.service.us.consul"), dnstest.Catalog(t, "node far 10.9.0.1\nservice far web\nservice far db")
-	q := asks("db")
+	q := dnstest.QueryFor("db")
 	q.Failover.Datacenters = []string{"us"}
-	prepare(t, here, catalog.PreparedQuery{Name: "db", Service: q})
+	dnstest.AddPreparedQueries(t, here, catalog.PreparedQuery{Name: "db", Service: q})
 	view := resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: time.Hour}, true
 	}}
@@ -128,12 +127,12 @@ func TestExplainTellsTheAgeOfTheCopy(t *testing.T) {
 	}
 }
 
-// TestOtherDatacentersAreNotKept changes a datacenter that the cache's marks know nothing of.
-func TestOtherDatacentersAreNotKept(t *testing.T) {
+// TestOtherDatacentersAreNotCached changes a remote datacenter, which the cache's watches do not cover.
+func TestOtherDatacentersAreNotCached(t *testing.T) {
 	here := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 away addr=web.service.dc2.consul")
 	there := dnstest.Catalog(t, "node far 10.9.0.1\nservice far web")
 	known := false
-	d, _ := newDesk(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+	d, _ := newMeteredCache(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, known
 	}}}, nil)
 	for _, name := range []string{"web.service.dc2.consul. A", "away.service.consul. A"} {
@@ -149,7 +148,7 @@ func TestOtherDatacentersAreNotKept(t *testing.T) {
 	}
 }
 
-// TestTranslatedAddresses: with translate_wan_addrs other datacenters are named by the addresses they have for this one.
+// TestTranslatedAddresses checks that translate_wan_addrs answers remote datacenters with their WAN addresses.
 func TestTranslatedAddresses(t *testing.T) {
 	here, there := dnstest.Catalog(t, "node n1 10.0.0.11"), state.New()
 	wan := func(a string) map[string]string {

@@ -15,8 +15,8 @@ import (
 	"muster/metrics"
 )
 
-// send puts a query to a handler from a stranger, over UDP unless told otherwise, with
-// a COOKIE option in hexadecimal unless that is empty. A nil reply means that there was none.
+// send queries a handler from a public address. cookie is an optional COOKIE option in hexadecimal. reply is nil if
+// there was none.
 func send(t *testing.T, h *dns.Handler, ask, cookie string, tcp bool) (query, reply *mdns.Msg) {
 	t.Helper()
 	query = new(mdns.Msg)
@@ -55,7 +55,7 @@ func cookieOf(m *mdns.Msg) string {
 	return ""
 }
 
-// TestCookies holds what becomes of a COOKIE option: never a refusal of a question, never silence.
+// TestCookies checks that no COOKIE option makes a question be refused or dropped.
 func TestCookies(t *testing.T) {
 	const client, forged = "0102030405060708", "0102030405060708010000005cf79f111f8130c3eee29480"
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
@@ -99,10 +99,10 @@ func TestCookies(t *testing.T) {
 	}
 }
 
-// TestReplyRateLimit holds what limited clients get, kind of question by kind, and who is not limited.
+// TestReplyRateLimit checks what limited clients get for each kind of query, and who is exempt.
 func TestReplyRateLimit(t *testing.T) { synctest.Test(t, testReplyRateLimit) }
 
-// testReplyRateLimit runs while the clock stands still.
+// testReplyRateLimit runs in virtual time, so no budget is refilled.
 func testReplyRateLimit(t *testing.T) {
 	cfg := resolve.DefaultConfig()
 	cfg.RateLimit, cfg.RateLimitErrors, cfg.RateLimitSlip = 1, 1, 2
@@ -126,7 +126,7 @@ func testReplyRateLimit(t *testing.T) {
 				silent++
 			}
 		}
-		if silent != 25 { // one is answered, of the others every second
+		if silent != 25 { // one is answered, and every second of the others slips
 			t.Errorf("%s: %d of 50 without a reply", c.name, silent)
 		}
 		for _, cookie := range []string{"", "0102030405060708"} {
@@ -157,12 +157,12 @@ func testReplyRateLimit(t *testing.T) {
 	}
 	w := &dnstest.Writer{From: netip.MustParseAddr(dnstest.PublicClient), OverUDP: true}
 	for range 10 {
-		h.ServeWire(t.Context(), w, make([]byte, 12)) // cannot be read, and counts as an error
+		h.ServeWire(t.Context(), w, make([]byte, 12)) // malformed, so it counts as an error
 	}
 	if len(w.Replies) != 5 {
 		t.Errorf("%d of 10 bare replies", len(w.Replies))
 	}
-	tooNew := shape{"", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0000", "", ""}.message(t, 1)
+	tooNew := messageCase{"", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0000", "", ""}.message(t, 1)
 	w.Replies = nil
 	for range 10 {
 		h.ServeWire(t.Context(), w, tooNew)

@@ -1,7 +1,6 @@
 package dns_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -12,46 +11,12 @@ import (
 	"muster/dns/resolve"
 )
 
-// reader is what a token with some rules may read by DNS. Each word is RESOURCE:NAME, and a trailing '*' is for a prefix.
-func readToken(t testing.TB, words string) *resolve.Access {
-	t.Helper()
-	var text strings.Builder
-	for word := range strings.FieldsSeq(words) {
-		resource, name, _ := strings.Cut(word, ":")
-		if prefix, is := strings.CutSuffix(name, "*"); is {
-			resource, name = resource+"_prefix", prefix
-		}
-		text.WriteString(resource + ` "` + name + `" { policy = "read" }` + "\n")
-	}
-	rules, err := acl.ParseRules(text.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return resolve.NewAccess(acl.Caller{AccessorID: "a1", Authorizer: acl.Compile(acl.Deny, rules)}, nil)
-}
-
 const readsAll = "service:* node:*"
 
-// guardedWorld has what the token of TestAccess may read, and what it may not: db, and all on the node vault.
-const guardedWorld = `
-node n1 10.0.0.11
-node vault 10.0.0.12
-node a.rack 10.0.0.13
-node b.cage 10.0.0.14
-service n1 consul id=c port=8300
-service vault consul id=c port=8300
-service n1 web id=w1 addr=10.1.0.1 port=80 tags=blue
-service vault web id=w2 addr=10.1.0.2 port=80 tags=green
-service vault safe id=s1 addr=10.1.0.3 port=80
-service n1 db id=d1 addr=10.2.0.1 port=80
-service n1 sick id=k1 addr=10.1.0.4 status=critical
-service n1 far id=f1 addr=db.service.consul
-`
-
 func TestAccess(t *testing.T) {
-	state := dnstest.Catalog(t, guardedWorld)
+	state := dnstest.Catalog(t, dnstest.ACLWorld)
 	view := dnstest.SourceOf(state)
-	view.Access = readToken(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
+	view.Access = dnstest.ReadToken(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
 	h := dnstest.NewHandler(t, view, func(c *resolve.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
 	const address = "node:read and service:read on all names, so it is not told whether something has the address"
 	refused := func(ask, lacks string) dnstest.Case {
@@ -93,9 +58,9 @@ func TestAccess(t *testing.T) {
 	})
 }
 
-// TestNoAccess is a token that does not exist: the zone answers, and nothing in it.
+// TestNoAccess uses a token that does not exist. Only the zone's own records are answered.
 func TestNoAccess(t *testing.T) {
-	state := dnstest.Catalog(t, guardedWorld)
+	state := dnstest.Catalog(t, dnstest.ACLWorld)
 	view := dnstest.SourceOf(state)
 	view.Access = resolve.NewAccess(acl.Caller{}, acl.ErrNotFound)
 	const ede = "18 the token that answers go by is refused: ACL not found"
@@ -108,22 +73,22 @@ func TestNoAccess(t *testing.T) {
 	})
 }
 
-// guarded is a catalog with what the token of DNS may read at the moment.
-type guarded struct {
+// aclSource is a source whose permissions can change.
+type aclSource struct {
 	dnstest.LiveSource
 	access *resolve.Access
 }
 
-func (g *guarded) View() resolve.View {
+func (g *aclSource) View() resolve.View {
 	v := g.LiveSource.View()
 	v.Access = g.access
 	return v
 }
 
-// TestAccessTakenAtOnce: an answer that was kept is not given once the token may not have it, and the other way round.
-func TestAccessTakenAtOnce(t *testing.T) {
-	src := &guarded{LiveSource: dnstest.LiveSource{dnstest.Catalog(t, guardedWorld)}}
-	d, _ := newDesk(t, src, nil)
+// TestAccessChangeAppliesAtOnce checks that cached answers follow a change of permissions in both directions.
+func TestAccessChangeAppliesAtOnce(t *testing.T) {
+	src := &aclSource{LiveSource: dnstest.LiveSource{dnstest.Catalog(t, dnstest.ACLWorld)}}
+	d, _ := newMeteredCache(t, src, nil)
 	for _, step := range []struct{ may, ask, answer, path string }{
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
 		{"", "db.service.consul. A", "10.2.0.1", "hit"},
@@ -139,7 +104,7 @@ func TestAccessTakenAtOnce(t *testing.T) {
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
 	} {
 		if step.may != "" {
-			src.access = readToken(t, step.may)
+			src.access = dnstest.ReadToken(t, step.may)
 		}
 		answer, path := d.ask(step.ask)
 		if answer == "10.1.0.2, 10.1.0.1" {
@@ -151,19 +116,19 @@ func TestAccessTakenAtOnce(t *testing.T) {
 	}
 }
 
-// TestCapturedAccess: a prepared query looks for instances with a token of its own. When tokens change, it is asked for that again.
+// TestCapturedAccess checks that a prepared query uses its own token, and resolves it again when tokens change.
 func TestCapturedAccess(t *testing.T) {
-	state := dnstest.Catalog(t, guardedWorld)
-	prepare(t, state, catalog.PreparedQuery{Name: "own", Service: asks("db")}, catalog.PreparedQuery{Name: "plain", Service: asks("db")})
-	src := &guarded{dnstest.LiveSource{state}, readToken(t, "service:web node:*")}
-	own := readToken(t, readsAll)
+	state := dnstest.Catalog(t, dnstest.ACLWorld)
+	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "own", Service: dnstest.QueryFor("db")}, catalog.PreparedQuery{Name: "plain", Service: dnstest.QueryFor("db")})
+	src := &aclSource{dnstest.LiveSource{state}, dnstest.ReadToken(t, "service:web node:*")}
+	own := dnstest.ReadToken(t, readsAll)
 	src.access.Captured = func(q *catalog.PreparedQuery) *resolve.Access {
 		if q.Name == "own" {
 			return own
 		}
 		return nil
 	}
-	d, _ := newDesk(t, src, nil)
+	d, _ := newMeteredCache(t, src, nil)
 	try := func(ask, answer, path string) {
 		t.Helper()
 		if a, p := d.ask(ask); a != answer || p != path {
@@ -173,12 +138,12 @@ func TestCapturedAccess(t *testing.T) {
 	try("plain.query.consul. A", "REFUSED", "miss")
 	try("own.query.consul. A", "10.2.0.1", "miss")
 	try("own.query.consul. A", "10.2.0.1", "hit")
-	own = readToken(t, "node:*")
+	own = dnstest.ReadToken(t, "node:*")
 	dnstest.Apply(t, state, &command.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
-		&command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: preparedID(9), Name: "p"}}})
+		&command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: dnstest.PreparedID(9), Name: "p"}}})
 	try("own.query.consul. A", "REFUSED", "miss")
-	own = readToken(t, readsAll)
+	own = dnstest.ReadToken(t, readsAll)
 	own.Expires = time.Now().Add(time.Hour)
-	dnstest.Apply(t, state, &command.ChangeACL{Change: acl.Change{DeletePolicy: preparedID(9)}})
+	dnstest.Apply(t, state, &command.ChangeACL{Change: acl.Change{DeletePolicy: dnstest.PreparedID(9)}})
 	try("own.query.consul. A", "", "")
 }

@@ -21,7 +21,7 @@ import (
 
 const amplificationPage = "../contrib/docs/amplification.md"
 
-// attack is a question that might be worth forging. Of those of a kind the worst counts.
+// attack is a query that could be used for amplification. The worst of each kind is reported.
 type attack struct {
 	kind   string
 	ask    string
@@ -29,7 +29,7 @@ type attack struct {
 	cookie bool
 }
 
-// attacks are asked with EDNS and without. Names are as short as names can be.
+// attacks are sent with and without EDNS, with the shortest possible names.
 var attacks = []attack{
 	{kind: "A", ask: "a.service.consul. A"}, {kind: "A", ask: "b.service.consul. A"}, {kind: "A", ask: "c.service.consul. A"},
 	{kind: "AAAA", ask: "c.service.consul. AAAA"},
@@ -49,13 +49,13 @@ var attacks = []attack{
 	{kind: "class CH, refused", ask: "version.bind. TXT CH"},
 }
 
-// rival is the worst of a kind.
-type rival struct {
+// worstCase is the attack of one kind with the highest amplification.
+type worstCase struct {
 	attack
 	question, reply int
 }
 
-func (r rival) ratio() float64 { return float64(r.reply) / float64(r.question) }
+func (r worstCase) ratio() float64 { return float64(r.reply) / float64(r.question) }
 
 func TestAmplification(t *testing.T) {
 	page, err := os.ReadFile(amplificationPage)
@@ -79,9 +79,9 @@ func TestAmplification(t *testing.T) {
 
 // amplification measures every attack and returns the worst of each kind as a table.
 func amplification(t *testing.T) string {
-	src := dnstest.SourceOf(prize(t))
+	src := dnstest.SourceOf(worstCatalog(t))
 	h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.RateLimit, c.RateLimitErrors, c.ServiceMetaTXT = 0, 0, []string{"*"} })
-	worst := map[string]rival{}
+	worst := map[string]worstCase{}
 	for _, a := range attacks {
 		for _, edns := range []bool{false, true} {
 			a.edns = edns
@@ -90,14 +90,14 @@ func amplification(t *testing.T) string {
 			if most := 1232; len(reply) > most || !edns && len(reply) > 512 {
 				t.Errorf("%s: %d octets", a.ask, len(reply))
 			}
-			r := rival{a, len(query), len(reply)}
+			r := worstCase{a, len(query), len(reply)}
 			if w, ok := worst[a.kind]; !ok || r.ratio() > w.ratio() {
 				worst[a.kind] = r
 			}
 		}
 	}
 	for kind, query := range map[string][]byte{"message that cannot be read (FORMERR)": make([]byte, 12), "unknown opcode (NOTIMP)": {0, 0, 0x78, 11: 0}} {
-		worst[kind] = rival{attack{kind: kind}, len(query), len(forge(h, query))}
+		worst[kind] = worstCase{attack{kind: kind}, len(query), len(forge(h, query))}
 	}
 	for _, r := range slips(t, src) {
 		worst[r.kind] = r
@@ -105,11 +105,13 @@ func amplification(t *testing.T) string {
 			t.Errorf("%s: a slip is %.2f times its question", r.ask, r.ratio())
 		}
 	}
-	rivals := make([]rival, 0, len(worst))
+	rivals := make([]worstCase, 0, len(worst))
 	for _, r := range worst {
 		rivals = append(rivals, r)
 	}
-	slices.SortFunc(rivals, func(a, b rival) int { return cmp.Or(cmp.Compare(b.ratio(), a.ratio()), cmp.Compare(a.kind, b.kind)) })
+	slices.SortFunc(rivals, func(a, b worstCase) int {
+		return cmp.Or(cmp.Compare(b.ratio(), a.ratio()), cmp.Compare(a.kind, b.kind))
+	})
 	var out strings.Builder
 	out.WriteString("| question | worst | EDNS | octets | of the reply | ratio |\n|---|---|---|---|---|---|\n")
 	for _, r := range rivals {
@@ -125,8 +127,8 @@ func amplification(t *testing.T) string {
 	return out.String()
 }
 
-// slips measures what a client over the limit gets, while the clock stands still.
-func slips(t *testing.T, src resolve.Source) (out []rival) {
+// slips measures the replies to a client over the rate limit, in virtual time.
+func slips(t *testing.T, src resolve.Source) (out []worstCase) {
 	for _, a := range []attack{
 		{kind: "slip", ask: "a.service.consul. SRV"},
 		{kind: "slip with EDNS", ask: "a.service.consul. SRV", edns: true},
@@ -137,7 +139,7 @@ func slips(t *testing.T, src resolve.Source) (out []rival) {
 			h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.RateLimit, c.RateLimitErrors, c.RateLimitSlip = 1, 1, 1 })
 			query := a.message(t)
 			forge(h, query)
-			out = append(out, rival{a, len(query), len(forge(h, query))})
+			out = append(out, worstCase{a, len(query), len(forge(h, query))})
 		})
 	}
 	return out
@@ -160,16 +162,16 @@ func (a attack) message(t *testing.T) []byte {
 	return msg
 }
 
-// forge sends a query over UDP in a stranger's name.
+// forge sends a query to the in-memory handler as if from a public address over UDP.
 func forge(h *dns.Handler, query []byte) []byte {
 	w := &dnstest.Writer{From: netip.MustParseAddr(dnstest.PublicClient), OverUDP: true}
 	h.ServeWire(context.Background(), w, query)
 	return w.Replies[0]
 }
 
-// prize is a catalog that is worth attacking: a service of 1,000 instances, one of ten, one of both
-// families, much meta, three servers, an address with hundreds of names.
-func prize(t *testing.T) *state.State {
+// worstCatalog returns a catalog with large answers: services of 1,000 and of ten instances, a dual-stack service, much
+// meta, three servers, and an address with hundreds of names.
+func worstCatalog(t *testing.T) *state.State {
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 500) + "\n")
 	for i := range 3 {

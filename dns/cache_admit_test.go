@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	mdns "github.com/miekg/dns"
 
@@ -17,9 +18,14 @@ import (
 	"muster/metrics"
 )
 
-// TestRateLimitOfHits holds that kept answers are under the same limit as others.
+// TestRateLimitOfHits checks that the rate limit applies to cache hits.
 func TestRateLimitOfHits(t *testing.T) {
-	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
+	synctest.Test(t, testRateLimitOfHits)
+}
+
+// testRateLimitOfHits runs in virtual time, so that no budget is refilled.
+func testRateLimitOfHits(t *testing.T) {
+	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
 	stranger, query := netip.MustParseAddr("192.0.2.1"), dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 1232)
 	var sizes []int
 	for range 8 {
@@ -43,7 +49,7 @@ func TestRateLimitOfHits(t *testing.T) {
 	}
 }
 
-// TestHitsAreLogged holds that the query log tells of kept answers as of others.
+// TestHitsAreLogged checks that cache hits appear in the query log.
 func TestHitsAreLogged(t *testing.T) {
 	var text bytes.Buffer
 	cfg := resolve.DefaultConfig()
@@ -69,9 +75,14 @@ func TestHitsAreLogged(t *testing.T) {
 	}
 }
 
-// TestDenialsAreLimited holds that denials are under the same limit as others, and counted.
+// TestDenialsAreLimited checks that fast NXDOMAIN replies are rate limited and counted.
 func TestDenialsAreLimited(t *testing.T) {
-	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
+	synctest.Test(t, testDenialsAreLimited)
+}
+
+// testDenialsAreLimited runs in virtual time, so that no budget is refilled.
+func testDenialsAreLimited(t *testing.T) {
+	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
 	stranger := netip.MustParseAddr("192.0.2.1")
 	var rcodes []int
 	for i := range 8 {

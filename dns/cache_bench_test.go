@@ -15,7 +15,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// catalogOf returns a state with services s0, s1, ... of so many instances each.
+// catalogOf returns a state with the services s0, s1, ..., each with the given number of instances.
 func catalogOf(t testing.TB, services, instances int) *state.State {
 	s := state.New()
 	for i := range services {
@@ -37,14 +37,14 @@ func catalogOf(t testing.TB, services, instances int) *state.State {
 	return s
 }
 
-// TestHitAllocatesNothing holds for every shape of kept answer, also when the catalog has moved elsewhere.
+// TestHitAllocatesNothing covers every kind of cached response, also after unrelated catalog changes.
 func TestHitAllocatesNothing(t *testing.T) {
 	t.Run("ACLs off", func(t *testing.T) { hitAllocatesNothing(t, nil) })
-	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, readToken(t, readsAll)) })
+	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, dnstest.ReadToken(t, readsAll)) })
 }
 
 func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
-	h := dnstest.NewHandler(t, &guarded{dnstest.LiveSource{catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
+	h := dnstest.NewHandler(t, &aclSource{dnstest.LiveSource{catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
@@ -67,7 +67,7 @@ func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
 	}
 }
 
-// benchmarkHits asks for services in turn, as one batch.
+// benchmarkHits queries the services in turn, as one batch.
 func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*resolve.Config)) {
 	benchmarkHitsOf(b, dnstest.LiveSource{catalogOf(b, services, instances)}, services, qtype, change)
 }
@@ -100,19 +100,20 @@ func BenchmarkHitSRV(b *testing.B)       { benchmarkHits(b, 1000, 3, mdns.TypeSR
 func BenchmarkHit10kNames(b *testing.B)  { benchmarkHits(b, 10000, 10, mdns.TypeA, nil) }
 func BenchmarkHit100kNames(b *testing.B) { benchmarkHits(b, 100000, 1, mdns.TypeA, nil) }
 
-// BenchmarkHitByToken is BenchmarkHit without and with ACLs. What a token may read is settled when an answer is made, so all three cost the same.
+// BenchmarkHitByToken is BenchmarkHit without and with ACLs. Permissions are checked when a response is built, so all
+// variants should cost the same.
 func BenchmarkHitByToken(b *testing.B) {
 	state := dnstest.LiveSource{catalogOf(b, 1000, 3)}
 	for _, c := range []struct {
 		name   string
 		access *resolve.Access
-	}{{"off", nil}, {"all", readToken(b, readsAll)}, {"some", readToken(b, "service:s* node:n*")}} {
-		b.Run(c.name, func(b *testing.B) { benchmarkHitsOf(b, &guarded{state, c.access}, 1000, mdns.TypeA, nil) })
+	}{{"off", nil}, {"all", dnstest.ReadToken(b, readsAll)}, {"some", dnstest.ReadToken(b, "service:s* node:n*")}} {
+		b.Run(c.name, func(b *testing.B) { benchmarkHitsOf(b, &aclSource{state, c.access}, 1000, mdns.TypeA, nil) })
 	}
 }
 
-// BenchmarkHitOfMany draws from services of very different size: what a reply holds is bounded,
-// and so must be its price. The limit of 3 is by weight where there is more to choose from.
+// BenchmarkHitOfMany selects from services of very different sizes. A reply's size is bounded, so its cost must be too.
+// The limit of 3 selects by weight.
 func BenchmarkHitOfMany(b *testing.B) {
 	for _, n := range []int{100, 1000, 10000} {
 		b.Run(fmt.Sprint("fill/", n), func(b *testing.B) { benchmarkHits(b, 1, n, mdns.TypeA, nil) })
@@ -124,7 +125,7 @@ func BenchmarkHitOfMany(b *testing.B) {
 	}
 }
 
-// benchmarkOnce asks for names that begin with a run of an 'a', each once.
+// benchmarkOnce queries distinct names, made by varying the leading run of 'a'.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
 	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, services, instances)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
@@ -144,7 +145,7 @@ func benchmarkOnce(b *testing.B, name string, services, instances int) {
 	}
 }
 
-// BenchmarkMiss asks for names that exist for the sake of others, as anybody can make up.
+// BenchmarkMiss queries empty non-terminals that clients can invent.
 func BenchmarkMiss(b *testing.B) { benchmarkOnce(b, "_aaaaaaaaaaaa.service.consul.", 1000, 3) }
 
 // BenchmarkNXDomain asks for names that do not exist.
@@ -156,12 +157,12 @@ func BenchmarkNXDomain(b *testing.B) {
 	b.Run("of100k", func(b *testing.B) { benchmarkOnce(b, "aaaaaaaaaaaa.service.consul.", 10000, 10) })
 }
 
-// BenchmarkSlowPath is what a hit saves.
+// BenchmarkSlowPath measures what a cache hit saves.
 func BenchmarkSlowPath(b *testing.B) {
 	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, 1000, 3)}, nil)
 	query := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
 	b.ReportAllocs()
 	for b.Loop() {
-		dns.Whole(h, query, true)
+		dns.FullReply(h, query, true)
 	}
 }

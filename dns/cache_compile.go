@@ -36,7 +36,7 @@ func (c *Cache) compile(q *simpleQuery) (resp *packedResponse) {
 func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packedResponse) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("dns answer not compiled", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("panic while caching a dns answer", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
 			resp = nil
 		}
 	}()

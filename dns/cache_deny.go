@@ -71,7 +71,7 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 func (c *Cache) absent() (origin string, why resolve.Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("dns name not denied", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("panic while checking whether a dns name exists", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
 			ok = false
 		}
 	}()

@@ -13,9 +13,10 @@ import (
 	"muster/dns/dnstest"
 )
 
-// TestDenialsSayWhatTheSlowPathSays holds that a name which is denied at once is denied in the octets
-// of the slow path, but for letter case: over random catalogs, settings and names, which come close to existing.
-func TestDenialsSayWhatTheSlowPathSays(t *testing.T) {
+// TestDenialsMatchSlowPath checks that a fast NXDOMAIN has the same bytes as the slow path's, except for letter case.
+// It uses random catalogs and settings, and names that nearly exist.
+func TestDenialsMatchSlowPath(t *testing.T) {
+	dnstest.Slow(t)
 	asked, denied := 0, map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		p := newPair(t)
@@ -28,7 +29,7 @@ func TestDenialsSayWhatTheSlowPathSays(t *testing.T) {
 			default:
 				for range 5 {
 					asked++
-					if why, ok := p.deny(t, drawMessage(t, drawStranger(t))); ok {
+					if why, ok := p.deny(t, drawMessage(t, drawName(t))); ok {
 						denied[why]++
 					}
 				}
@@ -45,8 +46,8 @@ func TestDenialsSayWhatTheSlowPathSays(t *testing.T) {
 	t.Logf("%d names asked for, denied %v", asked, denied)
 }
 
-// deny asks for a denial and the slow path. If there is a denial it returns its explanation, up to
-// what that quotes; none for clients that get none.
+// deny compares the fast NXDOMAIN with the slow path. It returns the EDE text up to its first quote, if the client gets
+// one.
 func (p *pair) deny(t *rapid.T, query []byte) (why string, ok bool) {
 	client := netip.MustParseAddr(rapid.SampledFrom([]string{"127.0.0.1", "127.0.0.1", "10.0.0.5", "192.0.2.1"}).Draw(t, "client"))
 	udp := rapid.IntRange(0, 4).Draw(t, "transport") > 0
@@ -71,7 +72,7 @@ func (p *pair) deny(t *rapid.T, query []byte) (why string, ok bool) {
 	return why, true
 }
 
-// inLower is a message with all octets that could be letters in lower case.
+// inLower lower-cases every byte of a message that could be a letter.
 func inLower(msg []byte) []byte {
 	out := bytes.Clone(msg)
 	for i, c := range out {
@@ -82,7 +83,7 @@ func inLower(msg []byte) []byte {
 	return out
 }
 
-// strangeLabels are the labels of what exists, of what does not, and of all that has a meaning.
+// strangeLabels are labels that exist, labels that do not, and all keywords.
 var strangeLabels = []string{
 	"s0", "S1", "s2", "consul", "n0", "n1", "a", "b", "blue", "v1", "x", "i1.n0", "i2.a.b", "s0-", "s", "none", "nobody", "below", "made", "up", "y", "deep", "er", "fixed", "sub",
 	"service", "node", "addr", "query", "connect", "virtual", "ingress", "dc", "dc1", "dc9", "ns", "hostmaster", "0a000109",
@@ -90,17 +91,17 @@ var strangeLabels = []string{
 	"a.b", "b.", ".", "we\"ird", `back\slash`, "\x00\xff", "caf\xc3\xa9", " ", "*", "\x7f", strings.Repeat("l", 63), strings.Repeat("\x01", 63),
 }
 
-// strangeForms are forms of names; a '?' stands for any label.
+// strangeForms are name patterns; '?' stands for any label.
 var strangeForms = []string{
 	"?.service", "?.service", "?.?.service", "?.?.?.service", "?.service.?", "?.service.?.dc", "?._tcp.service", "_none.?.service", "?._tcp", "?._tcp.?",
 	"?._none._tcp", "?.?._tcp", "?.node", "?.node", "?.?.node", "?.node.?", "?.query", "?.query", "q.query", "?.?.query", "q-?.query", "_?._?.query", "_q.query", "?.query.dc1", "?.?.connect", "?.addr", "?", "?", "?.?", "?.?.?", "?.?.?.?", "",
-	"s0.service", "blue.s0.service", "?.s0.service", "?.s1.service", "?.x.s0.service", "x.?.s0.service", "x.blue.s0.service", "_s0._?.service", "_s0._?", "i1.n0._s0._tcp", "n0.node", "n1.node", "b.node", "a.b.node", // which there may be
-	"none.service", "below.service", "made.node", "up.node", "?.made.node", "er", "fixed", "?.fixed", // records may stand there, or below
+	"s0.service", "blue.s0.service", "?.s0.service", "?.s1.service", "?.x.s0.service", "x.?.s0.service", "x.blue.s0.service", "_s0._?.service", "_s0._?", "i1.n0._s0._tcp", "n0.node", "n1.node", "b.node", "a.b.node", // these may exist
+	"none.service", "below.service", "made.node", "up.node", "?.made.node", "er", "fixed", "?.fixed", // records may be at or below these
 	"?.service.ns", "?.x.hostmaster", "hostmaster", "9.0.0",
 }
 
-// drawStranger is a name in wire form that may or may not exist.
-func drawStranger(t *rapid.T) []byte {
+// drawName returns a name in wire format that may or may not exist.
+func drawName(t *rapid.T) []byte {
 	var labels []string
 	for l := range strings.SplitSeq(rapid.SampledFrom(strangeForms).Draw(t, "form"), ".") {
 		if l == "?" {
@@ -131,7 +132,7 @@ func drawStranger(t *rapid.T) []byte {
 	return name
 }
 
-// wireName is a name in wire form, cut from the left to what a name can hold.
+// wireName packs labels, and drops leading ones until the name is short enough.
 func wireName(labels []string) []byte {
 	for {
 		var name []byte

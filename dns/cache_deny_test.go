@@ -9,7 +9,7 @@ import (
 	"muster/dns/dnstest"
 )
 
-// TestDenyAllocatesNothing holds for names that nobody has asked for before.
+// TestDenyAllocatesNothing queries names that were never seen before.
 func TestDenyAllocatesNothing(t *testing.T) {
 	cache, out := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 20, 2)}, nil).NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, form := range []string{
@@ -27,7 +27,7 @@ func TestDenyAllocatesNothing(t *testing.T) {
 			}
 			i++
 		}
-		for range 50 { // what is made once
+		for range 50 { // warm up the templates and indexes
 			ask()
 		}
 		if n := testing.AllocsPerRun(200, ask); n > 0 {

@@ -16,7 +16,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// addressesOf asks a cache for the addresses of service s0, as one client of many, and returns their last 16 bits, in order.
+// addressesOf queries service s0 as the given client, and returns the last 16 bits of each address in order.
 func addressesOf(t *testing.T, cache dns.CacheDriver, out, query []byte, client int) []int {
 	n, ok := cache.Answer(out, query, netip.AddrFrom4([4]byte{10, byte(client >> 16), byte(client >> 8), byte(client)}))
 	if !ok {
@@ -29,10 +29,10 @@ func addressesOf(t *testing.T, cache dns.CacheDriver, out, query []byte, client 
 	return got
 }
 
-// TestHitsAreFair holds that whatever part of a service an answer carries, in size or by
-// limit, each instance has its share of the answers and of their first places. The seed is
-// fixed; the bounds are the 99.99 % points of the chi-squared distribution.
+// TestHitsAreFair checks that each instance gets its share of the answers and of the first places, whether size or a
+// limit cuts the answer. The seed is fixed. The bounds are the 99.99 % points of the chi-squared distribution.
 func TestHitsAreFair(t *testing.T) {
+	dnstest.Slow(t)
 	for _, c := range []struct {
 		instances, limit, draws int
 		bound                   float64 // for classes - 1 degrees of freedom
@@ -77,8 +77,8 @@ func chiSquaredEven(counts []int, total int) float64 {
 	return x
 }
 
-// TestHitsAreDrawnByWeight holds that where a limit cuts, the first place goes by weight and the
-// second by weight among the rest, that weight 0 comes last, and lower priorities first.
+// TestHitsAreDrawnByWeight checks the order under a limit. The first place goes by weight, and the second by weight
+// among the rest. Lower priorities come first and weight 0 comes last.
 func TestHitsAreDrawnByWeight(t *testing.T) {
 	s := state.New()
 	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {

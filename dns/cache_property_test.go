@@ -22,14 +22,14 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestCacheSaysWhatTheSlowPathSays holds that a cached reply is the slow path's, but for
-// the id, letter case, and which records are drawn in what order; over random catalogs,
-// settings and questions, with changes and reloads between them.
-func TestCacheSaysWhatTheSlowPathSays(t *testing.T) {
+// TestCacheMatchesSlowPath checks that a cached reply equals the slow path's, except for the ID, letter case, and the
+// selection and order of records. It uses random catalogs, settings and queries, with changes and reloads in between.
+func TestCacheMatchesSlowPath(t *testing.T) {
+	dnstest.Slow(t)
 	answered := 0
 	rapid.Check(t, func(t *rapid.T) {
 		p := newPair(t)
-		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)} // few, so that changes meet kept answers
+		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)} // only a few, so that changes hit cached answers
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			switch rapid.IntRange(0, 9).Draw(t, "step") {
 			case 0, 1, 2:
@@ -48,13 +48,13 @@ func TestCacheSaysWhatTheSlowPathSays(t *testing.T) {
 	}
 }
 
-// pair is a handler, and a cache in front of it, at the two transports.
+// pair has UDP and TCP caches, and a handler to compare them with.
 type pair struct {
 	state *state.State
 	h     *dns.Handler
-	slow  *dns.Handler // keeps nothing
+	slow  *dns.Handler // caches nothing
 	cfg   resolve.Config
-	cache map[bool]dns.CacheDriver // by whether it is for UDP
+	cache map[bool]dns.CacheDriver // true for UDP
 }
 
 func newPair(t *rapid.T) *pair {
@@ -119,7 +119,7 @@ func drawConfig(t *rapid.T) resolve.Config {
 		cfg.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	}
 	if some("recursor", 0, 0, 1) == 1 {
-		cfg.Recursors = []string{"127.0.0.1:1"} // asked by nobody: see ask
+		cfg.Recursors = []string{"127.0.0.1:1"} // never contacted; see ask
 		cfg.RecursorNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	}
 	cfg.SortByRTT, cfg.Node = some("sort_by_rtt", 0, 0, 1) == 1, "n0"
@@ -130,7 +130,7 @@ func drawConfig(t *rapid.T) resolve.Config {
 	return cfg
 }
 
-// longDomain is one with which some negative replies do not fit a small message, when names are not compressed.
+// longDomain makes some negative replies exceed 512 bytes when compression is off.
 var longDomain = strings.Repeat("long", 8) + "." + strings.Repeat("long", 8) + ".alt"
 
 func (p *pair) change(t *rapid.T) {
@@ -143,7 +143,7 @@ func drawChange(t *rapid.T) command.Command {
 	id := fmt.Sprint("i", rapid.IntRange(0, 9).Draw(t, "id"))
 	switch rapid.IntRange(0, 11).Draw(t, "change") {
 	case 10, 11:
-		return drawWritten(t)
+		return drawDynamic(t)
 	case 8, 9:
 		return drawPrepared(t)
 	case 0:
@@ -189,7 +189,7 @@ func drawChange(t *rapid.T) command.Command {
 	return c
 }
 
-// drawPrepared makes or deletes a prepared query, or moves a node.
+// drawPrepared creates or deletes a prepared query, or changes a node's coordinate.
 func drawPrepared(t *rapid.T) command.Command {
 	some := func(label string, of ...string) string { return rapid.SampledFrom(of).Draw(t, label) }
 	id := "00000000-0000-4000-8000-00000000000" + some("query", "0", "1", "2")
@@ -213,7 +213,7 @@ func drawPrepared(t *rapid.T) command.Command {
 	case 7:
 		q.Service.IgnoreCheckIDs = []string{"ci1", "ci2", "node"}
 	}
-	return &command.SetPreparedQuery{Query: q, Checked: true} // updates what there is
+	return &command.SetPreparedQuery{Query: q, Checked: true} // replaces an existing query
 }
 
 func drawStatus(t *rapid.T) catalog.Status {
@@ -254,7 +254,7 @@ func drawQuery(t *rapid.T) []byte {
 	return drawMessage(t, msg[:end])
 }
 
-// drawMessage is a query for a name in wire form.
+// drawMessage returns a query for a name in wire format.
 func drawMessage(t *rapid.T, name []byte) []byte {
 	m := &mdns.Msg{}
 	m.Id = rapid.Uint16().Draw(t, "id")
@@ -271,7 +271,7 @@ func drawMessage(t *rapid.T, name []byte) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const at = 12 // where the root stands now
+	const at = 12 // offset of the root label
 	return slices.Concat(msg[:at], name, msg[at+1:])
 }
 
@@ -288,20 +288,20 @@ func mixCase(name string, bits uint64) string {
 	return string(b)
 }
 
-// ask asks cache and slow path, and reports whether the cache answered.
+// ask compares the cache with the slow path, and reports whether the cache answered.
 func (p *pair) ask(t *rapid.T, query []byte) bool {
 	client := netip.MustParseAddr(rapid.SampledFrom([]string{"127.0.0.1", "10.0.0.5", "192.0.2.1"}).Draw(t, "client"))
 	udp := rapid.IntRange(0, 4).Draw(t, "transport") > 0
 	out := make([]byte, mdns.MaxMsgSize)
 	n, ok := p.cache[udp].Answer(out, query, client)
 	got := out[:n]
-	if !ok || rapid.IntRange(0, 3).Draw(t, "with options") == 0 { // which workers do not answer
+	if !ok || rapid.IntRange(0, 3).Draw(t, "with options") == 0 { // workers do not answer queries with options
 		if got, ok = dns.AnswerLarge(p.h, query, client, udp); !ok {
 			return false
 		}
 	}
 	w := &dnstest.Writer{From: client, OverUDP: udp}
-	want := exchange(w, p.slow, query) // were a recursor asked, it would be an error beside which the cache's answer stands out
+	want := exchange(w, p.slow, query) // asking a recursor would give an error, and so a mismatch
 	if most := udpLimit(unpack(t, query), client); udp && len(got) > most {
 		t.Fatalf("%d octets over UDP for a client that takes %d", len(got), most)
 	}
@@ -312,7 +312,7 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	return true
 }
 
-// udpLimit is the largest reply over UDP to a query: on loopback, the client's size alone counts.
+// udpLimit returns the size limit of a UDP reply. On loopback only the client's size counts.
 func udpLimit(query *mdns.Msg, client netip.Addr) int {
 	o := query.IsEdns0()
 	switch {
@@ -324,7 +324,7 @@ func udpLimit(query *mdns.Msg, client netip.Addr) int {
 	return min(max(int(o.UDPSize()), 512), 1232)
 }
 
-// questionIn is the question of a message as it stands there.
+// questionIn returns the bytes of a message's question.
 func questionIn(msg []byte) []byte {
 	end := 12
 	for msg[end] != 0 {
@@ -346,7 +346,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 	if got.MsgHdr == want.MsgHdr && slices.EqualFunc(g[:], w[:], slices.Equal) {
 		return
 	}
-	// Both may be choices: then they are of one kind and of the same records.
+	// Both may be subsets. They must then come from the same RRset.
 	all := p.universe(t, query, udp)
 	whole := sections(all)
 	if len(whole[0]) <= len(g[0]) && len(whole[2]) <= len(g[2]) {
@@ -368,7 +368,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 	}
 }
 
-// universe is the answer to a query with no limit, of size or count.
+// universe returns the answer to a query without any limit of size or count.
 func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
@@ -376,15 +376,15 @@ func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return unpack(t, dns.Whole(h, query, udp))
+	return unpack(t, dns.FullReply(h, query, udp))
 }
 
-// sameSize reports whether all answers of a message are as long, so that each choice of them is.
+// sameSize reports whether all answer records have the same size, so that all selections do.
 func sameSize(m *mdns.Msg) bool {
 	return !slices.ContainsFunc(m.Answer, func(rr mdns.RR) bool { return mdns.Len(rr) != mdns.Len(m.Answer[0]) })
 }
 
-// sections are the texts of the records of a message, in lower case, sorted.
+// sections returns the records of each section as sorted lower-case text.
 func sections(m *mdns.Msg) (out [3][]string) {
 	for i, section := range [3][]mdns.RR{m.Answer, m.Ns, m.Extra} {
 		for _, rr := range section {

@@ -9,8 +9,8 @@ import (
 	"muster/dns/dnstest"
 )
 
-// TestPlain tells which queries the fast path takes: nothing in them that it would overlook.
-func TestPlain(t *testing.T) {
+// TestSimpleQuery checks which queries the fast path accepts.
+func TestSimpleQuery(t *testing.T) {
 	pack := func(ask string, change func(*mdns.Msg)) []byte { return dnstest.PackQueryWith(t, ask, change) }
 	base := pack("web.service.consul. A", nil)
 	with := func(at int, b byte) []byte { c := append([]byte(nil), base...); c[at] = b; return c }
@@ -50,9 +50,8 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// FuzzPlain holds that what the fast path takes the slow path can read, and that both
-// understand the same: a cached reply to it is the slow path's.
-func FuzzPlain(f *testing.F) {
+// FuzzSimpleQuery checks that the slow path accepts every simple query, and gives the same reply as the cache.
+func FuzzSimpleQuery(f *testing.F) {
 	state := dnstest.Catalog(f, "node n1 10.0.0.1\nservice n1 web addr=10.1.0.1 port=80\n")
 	h := dnstest.NewHandler(f, dnstest.LiveSource{state}, nil)
 	cache := h.NewCacheDriver(true, 1)

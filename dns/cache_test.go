@@ -20,14 +20,14 @@ import (
 	"muster/metrics"
 )
 
-// desk is a cache and what it counts.
-type desk struct {
+// meteredCache is a cache with its metrics.
+type meteredCache struct {
 	t     *testing.T
 	cache dns.CacheDriver
 	reg   *metrics.Registry
 }
 
-func newDesk(t *testing.T, src resolve.Source, change func(*resolve.Config)) (*desk, *dns.Handler) {
+func newMeteredCache(t *testing.T, src resolve.Source, change func(*resolve.Config)) (*meteredCache, *dns.Handler) {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	if change != nil {
@@ -38,12 +38,12 @@ func newDesk(t *testing.T, src resolve.Source, change func(*resolve.Config)) (*d
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &desk{t, h.NewCacheDriver(true, 1), reg}, h
+	return &meteredCache{t, h.NewCacheDriver(true, 1), reg}, h
 }
 
-// answer asks the cache and returns the texts of the answer's records, or else the response code. It is
-// "" when the cache leaves the question to others.
-func (d *desk) answer(ask string) string {
+// answer returns the cached answer's records as text, or else its rcode. It returns "" if the query needs the slow
+// path.
+func (d *meteredCache) answer(ask string) string {
 	d.t.Helper()
 	m := new(mdns.Msg)
 	dnstest.Question(d.t, m, ask)
@@ -69,9 +69,9 @@ func (d *desk) answer(ask string) string {
 	return strings.Join(texts, ", ")
 }
 
-// ask is answer, and also returns the path by which the answer came: "hit", "negative" or "miss".
-// It reads all series of the registry, which takes some milliseconds.
-func (d *desk) ask(ask string) (answer, path string) {
+// ask is answer, but also returns the path: "hit", "negative" or "miss". It reads the whole registry, which takes some
+// milliseconds.
+func (d *meteredCache) ask(ask string) (answer, path string) {
 	d.t.Helper()
 	before := d.paths()
 	if answer = d.answer(ask); answer == "" {
@@ -87,8 +87,8 @@ func (d *desk) ask(ask string) (answer, path string) {
 	return "", ""
 }
 
-// paths are the counts of answers by path.
-func (d *desk) paths() map[string]float64 {
+// paths returns the number of answers by path.
+func (d *meteredCache) paths() map[string]float64 {
 	r, err := d.reg.Read()
 	if err != nil {
 		d.t.Fatal(err)
@@ -102,9 +102,9 @@ func (d *desk) paths() map[string]float64 {
 	return out
 }
 
-// TestVisibleAtOnce changes one thing and asks again: the next answer shows it. Answers
-// that do not depend on it come from the cache as before.
+// TestVisibleAtOnce checks that the next answer shows a change, and that unrelated answers stay cached.
 func TestVisibleAtOnce(t *testing.T) {
+	dnstest.Slow(t)
 	node := func(name, address string) catalog.Node {
 		return catalog.Node{Name: name, Address: address, Datacenter: "dc1"}
 	}
@@ -118,7 +118,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		ask, before string
 		change      command.Command
 		after       string
-		others      []string // whose answers stay
+		others      []string // queries that must stay cached
 	}{
 		{"web.service.consul. A", "10.1.0.1", check("n1", "c", "w1", catalog.Critical), "NXDOMAIN", []string{"db.service.consul. A", "n1.node.consul. A", "plain.service.consul. A", "none.service.consul. A"}},
 		{"web.service.consul. A", "10.1.0.1", instance("w1", "web", "10.1.0.9"), "10.1.0.9", []string{"db.service.consul. A", "n1.node.consul. A", "none.service.consul. A"}},
@@ -140,7 +140,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		{"web.service.consul. A", "10.1.0.1", &command.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
 		s := dnstest.Catalog(t, dnstest.SmallWorld)
-		d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
+		d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 		got, path := d.ask(c.ask)
 		first, again := "miss", "hit"
 		if c.before == "NXDOMAIN" && !strings.Contains(c.ask, "PTR") {
@@ -167,10 +167,10 @@ func TestVisibleAtOnce(t *testing.T) {
 	}
 }
 
-// A name without healthy instances is kept as one that does not exist, until an update writes a record below it.
+// A service without healthy instances is cached as NXDOMAIN until an update writes a record below it.
 func TestDenialEndsWithRecordBelow(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
-	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 	const ask = "down.service.consul. A"
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
@@ -184,12 +184,12 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 	}
 }
 
-// TestNothingFromBeforeAfterApply changes an address over and over while others ask. Whoever
-// asks after a change has been applied must not be told an older one.
-func TestNothingFromBeforeAfterApply(t *testing.T) {
+// TestNoOldAnswerAfterApply changes an address repeatedly during concurrent queries. A query that starts after a change
+// must not get an older address.
+func TestNoOldAnswerAfterApply(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
-	_, h := newDesk(t, dnstest.LiveSource{s}, nil)
-	var mu sync.RWMutex // of applied
+	_, h := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	var mu sync.RWMutex // guards applied
 	applied := uint32(0)
 	done := make(chan struct{})
 	var workers sync.WaitGroup
@@ -232,39 +232,39 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	workers.Wait()
 }
 
-// TestStaleViewsAreNotKept holds that the cache keeps out of what depends on the view's age.
-func TestStaleViewsAreNotKept(t *testing.T) {
+// TestStaleViewsAreNotCached checks that the cache leaves stale views to the slow path.
+func TestStaleViewsAreNotCached(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
 	v := resolve.View{Snapshot: s.Snapshot(), Ready: true}
 	src := &adjustable{v}
-	d, _ := newDesk(t, src, nil)
+	d, _ := newMeteredCache(t, src, nil)
 	d.ask("web.service.consul. A")
 	for name, view := range map[string]resolve.View{
 		"not ready": {}, "stale": {Snapshot: v.Snapshot, Ready: true, Age: 6e9},
 	} {
-		src.View_ = view
+		src.view = view
 		if got, path := d.ask("web.service.consul. A"); path != "" {
 			t.Errorf("%s: %q by %s", name, got, path)
 		}
 	}
-	src.View_ = v
+	src.view = v
 	if _, path := d.ask("web.service.consul. A"); path != "hit" {
 		t.Error("nothing is left of the answer")
 	}
-	// Another state has watches of its own: nothing of the former may stay.
-	src.View_.Snapshot = dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web addr=10.9.9.9").Snapshot()
+	// Another state has its own watches, so the cache must be cleared.
+	src.view.Snapshot = dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web addr=10.9.9.9").Snapshot()
 	if got, _ := d.ask("web.service.consul. A"); got != "10.9.9.9" {
 		t.Errorf("another catalog: %s", got)
 	}
 }
 
-type adjustable struct{ View_ resolve.View }
+type adjustable struct{ view resolve.View }
 
-func (a *adjustable) View() resolve.View { return a.View_ }
+func (a *adjustable) View() resolve.View { return a.view }
 
-// TestNameServersAreDrawnAnew holds that what was drawn in a way that cannot be kept is not.
-func TestNameServersAreDrawnAnew(t *testing.T) {
-	d, _ := newDesk(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
+// TestNameServersAreReshuffled checks that answers whose randomness the cache cannot replay are not cached.
+func TestNameServersAreReshuffled(t *testing.T) {
+	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
 	if got, path := d.ask("consul. NS"); path != "" {
 		t.Errorf("%q by %s", got, path)
 	}
@@ -276,14 +276,15 @@ func TestNameServersAreDrawnAnew(t *testing.T) {
 	}
 }
 
-// TestStrangersDriveOutNothing asks for a million octets of made-up names: what is kept of
-// the catalog's own stays, and no more than the bound is kept at all.
-func TestStrangersDriveOutNothing(t *testing.T) {
-	d, h := newDesk(t, dnstest.LiveSource{catalogOf(t, 3000, 2)}, nil)
+// TestInventedNamesEvictNothing floods the cache with invented names. Catalog answers must stay, and the size limit
+// must hold.
+func TestInventedNamesEvictNothing(t *testing.T) {
+	dnstest.Slow(t)
+	d, h := newMeteredCache(t, dnstest.LiveSource{catalogOf(t, 3000, 2)}, nil)
 	for i := range 3000 {
 		d.cache.Answer(make([]byte, 1232), dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
-	before, octets := d.cache.Kept()
+	before, octets := d.cache.Stored()
 	if before != 3000 {
 		t.Fatalf("%d answers kept", before)
 	}
@@ -293,19 +294,19 @@ func TestStrangersDriveOutNothing(t *testing.T) {
 		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
-	if now, bytes := d.cache.Kept(); now != before || bytes != octets {
+	if now, bytes := d.cache.Stored(); now != before || bytes != octets {
 		t.Errorf("%d answers of %d octets, want %d of %d", now, bytes, before, octets)
 	}
 
 	small := h.NewCacheDriverOf(100_000)
 	for i := range 3000 {
 		small.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
-		small.Answer(out, dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0), dnstest.Localhost) // asked all the time
-		if _, bytes := small.Kept(); bytes > 100_000 {
+		small.Answer(out, dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0), dnstest.Localhost) // keep it recently used
+		if _, bytes := small.Stored(); bytes > 100_000 {
 			t.Fatalf("%d octets kept", bytes)
 		}
 	}
-	if n, _ := small.Kept(); n < 50 || !small.Has(dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
+	if n, _ := small.Stored(); n < 50 || !small.Has(dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
 		t.Errorf("of %d answers kept none is that to the question asked all the time", n)
 	}
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // errNoSignature means that a signature is not cached and cannot be made here.
-var errNoSignature = errors.New("the signature is not kept")
+var errNoSignature = errors.New("the signature is not cached")
 
 const (
 	// signingWait limits the wait for a server to sign an answer.
@@ -115,7 +115,7 @@ func (h *Handler) requestSigned(ctx context.Context, to *resolve.Signing, q reso
 	m.SetEdns0(dns.MaxMsgSize, true)
 	query, err := m.Pack()
 	if err != nil {
-		h.log.Error("question for signatures does not pack", "name", q.Name, "error", err)
+		h.log.Error("cannot encode the query for DNSSEC signatures", "name", q.Name, "error", err)
 		return nil
 	}
 	select {
@@ -133,7 +133,7 @@ func (h *Handler) requestSigned(ctx context.Context, to *resolve.Signing, q reso
 	}
 	if err != nil {
 		h.signingPausedUntil.Store(now.Add(signingPause).UnixNano())
-		h.log.Debug("no server signs answers", "error", err)
+		h.log.Debug("cannot get DNSSEC signatures from a server", "error", err)
 		return nil
 	}
 	return reply

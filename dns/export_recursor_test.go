@@ -1,7 +1,6 @@
 package dns
 
-// WithoutHedges makes the present recursors of a handler ask nobody else because a reply is late, so that
-// tests may count questions on machines that stall.
+// WithoutHedges turns off hedged requests to the current recursors, so that tests can count queries on a slow machine.
 func (h *Handler) WithoutHedges() *Handler {
 	h.current.Load().recursor.DisableHedging()
 	return h

@@ -13,7 +13,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// CacheDriver lets tests ask a worker's cache, as a worker does.
+// CacheDriver calls a Cache as a worker does.
 type CacheDriver struct{ c *Cache }
 
 // NewCacheDriver returns the cache of one of several workers.
@@ -21,14 +21,14 @@ func (h *Handler) NewCacheDriver(udp bool, workers int) CacheDriver {
 	return CacheDriver{h.NewCache(udp, workers)}
 }
 
-// Answer writes the reply to one query into out. It is not ok when the slow path has to answer.
+// Answer writes the reply to one query into out. ok is false if the query needs the slow path.
 func (c CacheDriver) Answer(out, query []byte, client netip.Addr) (n int, ok bool) {
 	c.c.Begin()
 	defer c.c.End()
 	return c.Again(out, query, client)
 }
 
-// Begin and Again are Answer for the queries of a batch.
+// Begin and Again split Answer for a batch.
 func (c CacheDriver) Begin() { c.c.Begin() }
 
 func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool) {
@@ -38,7 +38,7 @@ func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool
 	return n, ok
 }
 
-// Denies is Answer for names that are denied at once. It is not ok when something else has to answer.
+// Denies is Answer for the fast NXDOMAIN path only.
 func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
 	c.c.Begin()
 	defer c.c.End()
@@ -49,8 +49,8 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 	return c.c.deny(out, client)
 }
 
-// Kept returns how many answers the table holds, and how many bytes they take.
-func (c CacheDriver) Kept() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
+// Stored returns the number of responses in the main table, and their size in bytes.
+func (c CacheDriver) Stored() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
 
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(msg []byte) bool {
@@ -62,8 +62,8 @@ func ReadQuery(msg []byte) bool {
 	return code == 0
 }
 
-// Whole is the slow path's reply to a query, not cut to any size.
-func Whole(h *Handler, msg []byte, udp bool) []byte {
+// FullReply returns the slow path's reply without any size limit.
+func FullReply(h *Handler, msg []byte, udp bool) []byte {
 	head, _ := wire.ReadHeader(msg)
 	q, _ := readQuery(head, msg)
 	q.udp = udp
@@ -76,27 +76,27 @@ func Whole(h *Handler, msg []byte, udp bool) []byte {
 	return out
 }
 
-// NewCacheDriverOf returns a cache whose table is bounded to so many bytes.
+// NewCacheDriverOf returns a cache whose main table has the given size limit.
 func (h *Handler) NewCacheDriverOf(bytes int) CacheDriver {
 	c := h.NewCache(true, 1)
 	c.table.maxBytes = bytes
 	return CacheDriver{c}
 }
 
-// Has reports whether an answer to a query is kept in the table.
+// Has reports whether the main table has a response to the query.
 func (c CacheDriver) Has(query []byte) bool {
 	q := new(simpleQuery)
 	return q.read(query) && c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
 }
 
-// Idle hands over what was counted.
+// Idle flushes the metrics.
 func (c CacheDriver) Idle() { c.c.Idle() }
 
-// Seed makes what the cache draws the same in every run.
+// Seed makes the cache's shuffles repeatable.
 func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }
 
-// KeptImage identifies what the table keeps of a query; nil: nothing.
-func KeptImage(c CacheDriver, query []byte) any {
+// CachedResponse returns the identity of the cached response to a query.
+func CachedResponse(c CacheDriver, query []byte) any {
 	q := new(simpleQuery)
 	if !q.read(query) {
 		return nil
@@ -104,7 +104,7 @@ func KeptImage(c CacheDriver, query []byte) any {
 	return c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()).packedResponse
 }
 
-// SignedSets returns the record sets in the answer to a question that needs signatures: those that anybody can bring about, and the others.
+// SignedSets returns the RRsets that the answer to a question needs signed, split into synthetic and known ones.
 func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []string) {
 	set, view := h.current.Load(), h.src.View()
 	s := resolve.Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(of dnssec.Set) (*dnssec.Signed, error) {
@@ -122,13 +122,13 @@ func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []strin
 	return synthetic, known
 }
 
-// SetAhead has a cache believe that its clock was ahead when it last looked.
+// SetAhead moves the time of the cache's last batch forward.
 func (c CacheDriver) SetAhead(by time.Duration) { c.c.now = c.c.now.Add(by) }
 
-// LargeFrom sets from how many instances on a handler keeps answers for all workers together.
+// LargeFrom sets the number of instances from which responses are shared between workers.
 func LargeFrom(h *Handler, instances int) { h.large.minInstances = instances }
 
-// AnswerLarge has a query answered as the slow path answers one about a large service. It is not ok when that needs a decision of its own.
+// AnswerLarge answers a query from the shared cache of large responses. ok is false if that is not possible.
 func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []byte, ok bool) {
 	head, _ := wire.ReadHeader(msg)
 	q, code := readQuery(head, msg)
@@ -142,12 +142,12 @@ func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []b
 	return r.msg, ok
 }
 
-// KeptWire identifies the memory of what the table keeps of a query. It must be kept.
-func KeptWire(c CacheDriver, query []byte) *byte {
-	return &KeptImage(c, query).(*packedResponse).data[0]
+// CachedBytes returns the address of a cached response's bytes. The response must be cached.
+func CachedBytes(c CacheDriver, query []byte) *byte {
+	return &CachedResponse(c, query).(*packedResponse).data[0]
 }
 
-// CheckPatches has each image that was patched compared with one that is made anew. It returns how many there were.
+// CheckPatches compares each patched response with a rebuilt one. It returns a counter of the patches.
 func CheckPatches(h *Handler, failed func(what string)) *int {
 	n := new(int)
 	h.large.patched = func(resp, rebuilt *packedResponse) {

@@ -104,7 +104,7 @@ func hasType(records []dns.RR, t uint16) bool {
 func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, resolve.Reason) {
 	asked, err := upstream.NewQuestion(question, q.edns.DO, q.msg.CheckingDisabled)
 	if err != nil {
-		h.log.Error("question cannot be put to recursors", "error", err)
+		h.log.Error("cannot encode the query for the recursors", "error", err)
 		return nil, resolve.Reason{Kind: resolve.InternalError}
 	}
 	reply, ok := set.recursor.Cached(asked)
@@ -122,7 +122,7 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 	}
 	m, err := reply.Message(asked)
 	if err != nil {
-		h.log.Error("reply of a recursor cannot be handed on", "error", err)
+		h.log.Error("cannot decode a recursor's reply", "error", err)
 		return nil, resolve.Reason{Kind: resolve.InternalError}
 	}
 	return m, resolve.Reason{}

@@ -10,7 +10,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestTargetsOutside: recursors know the addresses of host names that SRV records point to.
+// TestTargetsOutside checks that recursors supply the addresses of external SRV targets.
 func TestTargetsOutside(t *testing.T) {
 	u := newUpstream(t, func(_ string, m *mdns.Msg) {
 		q := m.Question[0]

@@ -12,9 +12,8 @@ import (
 	"muster/dns/resolve"
 )
 
-// FuzzMessage holds of every message: no panic (which the handler would turn into
-// SERVFAIL), silence for responses and scraps only, replies that unpack, that keep id and
-// opcode, and that fit what the client can take.
+// FuzzMessage checks that no message causes a panic, which would show as SERVFAIL. Only responses and fragments of a
+// header get no reply. Replies must unpack, keep the ID and opcode, and fit the client's size.
 func FuzzMessage(f *testing.F) {
 	h := dnstest.NewHandler(f, dnstest.SourceOf(dnstest.Catalog(f, dnstest.World)), func(c *resolve.Config) { c.EnableChaos, c.NSID = true, "x" })
 	for _, ask := range []string{"web.service.consul. SRV", "consul. SOA", "n1.node.consul. ANY", "11.0.0.10.in-addr.arpa. PTR",
@@ -49,7 +48,7 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// checkReply holds of one reply what is said of all of them.
+// checkReply checks the properties that every reply must have.
 func checkReply(query, reply []byte, udp bool) error {
 	if silent := len(query) < 12 || query[2]&0x80 != 0; silent != (reply == nil) {
 		return fmt.Errorf("reply to %x: %x", query, reply)

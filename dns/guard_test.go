@@ -14,15 +14,16 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
 
-// guardedFleet is a service "web" of one instance on each of some nodes, all passing: "a" is 10.0.0.1 and so on.
+// guardedFleet returns a service "web" with one passing instance per node. Node "a" has 10.0.0.1, and so on.
 func guardedFleet(t *testing.T, nodes string, g *catalog.Guard) *state.State {
 	t.Helper()
 	s := state.New()
 	for i, n := range strings.Fields(nodes) {
-		applied(t, s, &command.Register{
+		dnstest.Apply(t, s, &command.Register{
 			Node: catalog.Node{Name: n, Datacenter: "dc1", Address: fmt.Sprint("10.0.0.", i+1)},
 			Instance: &catalog.Instance{ID: "web", Name: "web", Port: 80, Tags: []string{"t" + n}, Weights: catalog.DefaultWeights, Guard: g,
 				DNS: &catalog.InstanceDNS{Priority: 1}},
@@ -32,23 +33,16 @@ func guardedFleet(t *testing.T, nodes string, g *catalog.Guard) *state.State {
 	return s
 }
 
-func applied(t *testing.T, s *state.State, c command.Command) {
-	t.Helper()
-	if _, err := s.Apply(s.Applied()+1, c); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// statuses has nodes' instances take a status, such as "a b critical".
+// statuses sets the status of the instances on some nodes, such as "a b critical".
 func statuses(t *testing.T, s *state.State, text string) {
 	t.Helper()
 	words := strings.Fields(text)
 	for _, n := range words[:len(words)-1] {
-		applied(t, s, &command.SetStatus{Node: n, CheckID: "up", Status: catalog.Status(words[len(words)-1])})
+		dnstest.Apply(t, s, &command.SetStatus{Node: n, CheckID: "up", Status: catalog.Status(words[len(words)-1])})
 	}
 }
 
-// answersOf lists who answers a name: last octets of addresses, or of SRV records targets and weights.
+// answersOf summarizes an answer: the last byte of each address, or the targets and weights of SRV records.
 func answersOf(t *testing.T, s *state.State, cfg resolve.Config, name string, qtype uint16) string {
 	t.Helper()
 	r, err := resolve.NewResolver(cfg)
@@ -110,7 +104,7 @@ func TestGuardedAnswers(t *testing.T) {
 				statuses(t, s, step)
 			}
 			if tt.command != nil {
-				applied(t, s, tt.command)
+				dnstest.Apply(t, s, tt.command)
 			}
 			if tt.ask == "" {
 				tt.ask = "web.service.consul."
@@ -122,27 +116,27 @@ func TestGuardedAnswers(t *testing.T) {
 	}
 }
 
-// TestLastPassing has instances fail so far apart that the first fall is forgotten.
+// TestLastPassing fails instances so far apart that the first failure is forgotten.
 func TestLastPassing(t *testing.T) {
 	s := guardedFleet(t, "a b c", &catalog.Guard{WhenAllCritical: catalog.AnswerLastPassing})
 	statuses(t, s, "a critical")
-	tend(t, s, 0)
+	advanceTransitions(t, s, 0)
 	statuses(t, s, "b c critical")
-	tend(t, s, 0)
+	advanceTransitions(t, s, 0)
 	if got := answersOf(t, s, resolve.DefaultConfig(), "web.service.consul.", mdns.TypeA); got != "b c" {
 		t.Errorf("answers %q", got)
 	}
 }
 
-// tend moves all turns on, or forgets them.
-func tend(t *testing.T, s *state.State, step int) {
+// advanceTransitions moves all health transitions to a step, or removes them.
+func advanceTransitions(t *testing.T, s *state.State, step int) {
 	t.Helper()
 	c := &command.AdvanceTransitions{}
 	turns, _ := s.Snapshot().Turns()
 	for _, r := range turns {
 		c.Turns = append(c.Turns, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
 	}
-	applied(t, s, c)
+	dnstest.Apply(t, s, c)
 }
 
 func TestSlowStart(t *testing.T) {
@@ -158,9 +152,9 @@ func TestSlowStart(t *testing.T) {
 	says("b:1")
 	statuses(t, s, "a passing")
 	says("a:1 b:10")
-	tend(t, s, 4)
+	advanceTransitions(t, s, 4)
 	says("a:5 b:10")
-	tend(t, s, catalog.RampSteps)
+	advanceTransitions(t, s, catalog.RampSteps)
 	says("a:1 b:1")
 	statuses(t, s, "a warning")
 	says("a:1 b:1")
@@ -169,13 +163,13 @@ func TestSlowStart(t *testing.T) {
 	says("a:1 b:1")
 }
 
-// TestSlowStartKeepsProportions: large weights have parts of their own, and cannot be multiplied.
+// TestSlowStartKeepsProportions uses weights that are too large to be scaled up.
 func TestSlowStartKeepsProportions(t *testing.T) {
 	s := guardedFleet(t, "a b", nil)
 	for n, w := range map[string]int{"a": 100, "b": 65535} {
 		row := *s.Snapshot().Instance(n, "web")
 		row.Weights.Passing, row.Guard = w, &catalog.Guard{SlowStart: time.Minute}
-		applied(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Instance: &row})
+		dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Instance: &row})
 	}
 	statuses(t, s, "a critical")
 	statuses(t, s, "a passing")
@@ -206,9 +200,9 @@ func TestGuardsAreExplained(t *testing.T) {
 	}
 }
 
-// TestCacheWithGuards is TestCacheSaysWhatTheSlowPathSays for services with guards, some
-// of which brake, start slowly, or are critical in the whole.
+// TestCacheWithGuards is TestCacheMatchesSlowPath for services with guards: braked, in slow start, or all critical.
 func TestCacheWithGuards(t *testing.T) {
+	dnstest.Slow(t)
 	answered, braked := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		p := newPair(t)
@@ -233,7 +227,7 @@ func TestCacheWithGuards(t *testing.T) {
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
 				c = &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
-			_, _ = p.state.Apply(p.state.Applied()+1, c) // some of them cannot be, which is fine
+			_, _ = p.state.Apply(p.state.Applied()+1, c) // some commands are invalid, which is fine
 			if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {
 				answered++
 			}
@@ -256,8 +250,9 @@ func allTo(s *state.Snapshot, status catalog.Status) command.Command {
 	return all
 }
 
-// TestGuardThatAsksForNothing: answers are those of a catalog without guards.
-func TestGuardThatAsksForNothing(t *testing.T) {
+// TestEmptyGuard checks that a guard without settings does not change answers.
+func TestEmptyGuard(t *testing.T) {
+	dnstest.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		plain, guarded := state.New(), state.New()
 		r, err := resolve.NewResolver(drawConfig(t))

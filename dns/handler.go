@@ -180,7 +180,7 @@ type reply struct {
 func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, msg []byte, q *query, code int) (r reply) {
 	defer func() {
 		if p := recover(); p != nil {
-			h.log.Error("dns reply failed", "query", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
+			h.log.Error("panic while building a dns reply", "query", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
 			r = h.errorReply(head, nil, dns.RcodeServerFailure, "other")
 		}
 	}()
@@ -201,7 +201,7 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 	if a.Signed {
 		packed, err := wire.PackSigned(m, q.limit(), q.udp)
 		if err != nil {
-			h.log.Error("signed dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
+			h.log.Error("cannot encode a signed dns reply", "name", q.question.Name, "type", qtype, "error", err)
 			return h.errorReply(head, msg, dns.RcodeServerFailure, qtype)
 		}
 		return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
@@ -215,7 +215,7 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 		packed, _, err = wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
 	}
 	if err != nil {
-		h.log.Error("dns reply does not pack", "name", q.question.Name, "type", qtype, "error", err)
+		h.log.Error("cannot encode a dns reply", "name", q.question.Name, "type", qtype, "error", err)
 		return h.errorReply(head, msg, dns.RcodeServerFailure, qtype)
 	}
 	return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
@@ -225,7 +225,7 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 func (h *Handler) errorReply(head wire.Header, msg []byte, rcode int, qtype string) reply {
 	packed, err := head.ErrorReply(msg, rcode).Pack()
 	if err != nil {
-		panic("dns: a bare header does not pack: " + err.Error())
+		panic("dns: cannot encode an error reply: " + err.Error())
 	}
 	r := reply{msg: packed, rcode: rcode, qtype: qtype}
 	if rcode == dns.RcodeServerFailure {
@@ -239,7 +239,7 @@ func (h *Handler) errorReply(head wire.Header, msg []byte, rcode int, qtype stri
 func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (a resolve.Answer) {
 	defer func() {
 		if p := recover(); p != nil {
-			h.log.Error("dns question failed", "name", q.question.Name, "type", q.question.Qtype, "panic", p, "stack", string(debug.Stack()))
+			h.log.Error("panic while resolving a dns question", "name", q.question.Name, "type", q.question.Qtype, "panic", p, "stack", string(debug.Stack()))
 			a = resolve.Failed(resolve.InternalError)
 		}
 	}()

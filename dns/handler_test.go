@@ -17,7 +17,7 @@ func (empty) View() resolve.View {
 	return resolve.View{Snapshot: state.New().Snapshot(), Ready: true}
 }
 
-// TestPanicIsServfail holds that no bug on the way to a reply is more than one failed query.
+// TestPanicIsServfail checks that a panic fails only one query.
 func TestPanicIsServfail(t *testing.T) {
 	h, err := NewHandler(resolve.DefaultConfig(), empty{}, Deps{Metrics: metrics.New(metrics.Build{}).DNS})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"muster/dns/dnstest"
 )
 
-// largeCatalog has one service with more instances than fit into any message, each with a check.
+// largeCatalog returns one service whose instances each have a check.
 func largeCatalog(t testing.TB, instances int) *state.State {
 	s := state.New()
 	var all command.Batch
@@ -33,7 +33,7 @@ func largeCatalog(t testing.TB, instances int) *state.State {
 	return s
 }
 
-// BenchmarkLarge is an answer about a service of which one message holds a part only: again, and after one of its instances has changed.
+// BenchmarkLarge answers for a service that does not fit one message: repeatedly, and after one instance has changed.
 func BenchmarkLarge(b *testing.B) {
 	state := largeCatalog(b, 20000)
 	for _, udp := range []bool{false, true} {
@@ -65,7 +65,7 @@ func BenchmarkLarge(b *testing.B) {
 	}
 }
 
-// change has the check of one instance fail, or pass again.
+// change toggles one instance's check between critical and passing.
 func change(t testing.TB, state *state.State, i int) {
 	id := i / 2 % 20000
 	c := &command.SetStatus{Node: fmt.Sprint("n", id%1000), CheckID: fmt.Sprint("ci", id), Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2]}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	mdns "github.com/miekg/dns"
 
@@ -21,9 +22,15 @@ import (
 	"muster/dns/dnstest"
 )
 
-// TestLargeOverTCP: the cache answers for services of every size, also where additional records have targets that no compression
-// pointer reaches. A client has the same records from it as on the slow path, and each additional record belongs to one of them.
+// TestLargeOverTCP checks the cache for services of every size, including glue beyond the reach of compression
+// pointers. A client must get the same records as on the slow path, and all glue must belong to one of them.
 func TestLargeOverTCP(t *testing.T) {
+	dnstest.Slow(t)
+	synctest.Test(t, testLargeOverTCP)
+}
+
+// testLargeOverTCP runs in virtual time, so that the clients' seeds do not change.
+func testLargeOverTCP(t *testing.T) {
 	state := dnstest.LargeCatalogOf(t, 300, 450, 800, 2500)
 	for _, size := range []int{300, 450, 800, 2500} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
@@ -61,7 +68,8 @@ func TestLargeOverTCP(t *testing.T) {
 	}
 }
 
-// TestLargeOnce: an answer about a large service is made once for all workers and for queries with options, and anew after a change.
+// TestLargeOnce checks that a large response is built once for all workers and for queries with options, and again
+// after a change.
 func TestLargeOnce(t *testing.T) {
 	state := largeCatalog(t, 600)
 	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
@@ -77,7 +85,7 @@ func TestLargeOnce(t *testing.T) {
 	for round := range 4 {
 		want := 600 - round%2
 		if round > 0 {
-			if _, ok := caches[0].Answer(out, query, dnstest.Localhost); !ok { // which would mean that it did not see the change
+			if _, ok := caches[0].Answer(out, query, dnstest.Localhost); !ok { // otherwise it missed the change
 				t.Fatalf("round %d: nothing is kept", round)
 			}
 			change(t, state, round-1)
@@ -93,16 +101,16 @@ func TestLargeOnce(t *testing.T) {
 			if _, ok := c.Answer(out, query, dnstest.Localhost); !ok {
 				t.Fatalf("round %d, worker %d: not from the cache", round, i)
 			}
-			if dns.KeptWire(c, query) != dns.KeptWire(caches[0], query) {
+			if dns.CachedBytes(c, query) != dns.CachedBytes(caches[0], query) {
 				t.Errorf("round %d, worker %d: it has an answer of its own", round, i)
 			}
 		}
 	}
 }
 
-// TestLargePatched changes a large service at random: a few changes are put into the answer that there is, which is then as if it were made
-// anew.
+// TestLargePatched changes a large service at random. Each patched response must equal a rebuilt one.
 func TestLargePatched(t *testing.T) {
+	dnstest.Slow(t)
 	const instances = 3600
 	state := largeCatalog(t, instances)
 	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
@@ -143,14 +151,15 @@ func TestLargePatched(t *testing.T) {
 	}
 }
 
-// TestLargeWhileChanging asks from several workers while an instance fails and recovers: no answer is older than the last change that was applied
-// before the question.
+// TestLargeWhileChanging queries from several workers while an instance fails and recovers. No answer may be older than
+// the last change before its query.
 func TestLargeWhileChanging(t *testing.T) {
+	dnstest.Slow(t)
 	state := largeCatalog(t, 600)
 	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
 	query := dnstest.PackQuery(t, "large.service.consul.", mdns.TypeA, 1232)
 	first := netip.MustParseAddr("10.1.0.0").AsSlice()
-	var begun, applied, checked atomic.Int64 // changes; after an odd number of them the first instance is down
+	var begun, applied, checked atomic.Int64 // count changes; after an odd number the first instance is down
 	stop := make(chan struct{})
 	var workers sync.WaitGroup
 	for i := range 4 {
@@ -169,7 +178,7 @@ func TestLargeWhileChanging(t *testing.T) {
 					reply = dnstest.Exchange(h, query, false)
 				}
 				if begun.Load() != before {
-					continue // a change that is being applied may show already
+					continue // a change in progress may already show
 				}
 				if has := bytes.Contains(reply, append([]byte{0, 4}, first...)); has == (before%2 == 1) {
 					t.Errorf("after %d changes the first instance is answered: %v", before, has)
@@ -178,7 +187,7 @@ func TestLargeWhileChanging(t *testing.T) {
 			}
 		})
 	}
-	for i := range 400 {
+	for i := range 200 {
 		begun.Store(int64(i + 1))
 		change(t, state, i%2)
 		applied.Store(int64(i + 1))

@@ -70,7 +70,7 @@ func (h *Handler) Truncate(reply []byte, client netip.Addr) (size int) {
 	if size = wire.Truncate(reply, limit); size >= len(reply) || size > limit {
 		return 0
 	}
-	h.log.Debug("dns reply shortened to what the network takes", "client", client, "octets", limit)
+	h.log.Debug("dns reply truncated to the path MTU", "client", client, "bytes", limit)
 	return size
 }
 

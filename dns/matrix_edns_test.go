@@ -2,7 +2,7 @@ package dns_test
 
 import "strings"
 
-var ednsShapes = []shape{
+var ednsShapes = []messageCase{
 	{"EDNS", "0000", "1/0/0/1", "(web) A IN OPT0", ednsOK, ""},
 	{"size 0", "0000", "1/0/0/1", "(web) A IN 00 0029 0000 00000000 0000", ednsOK, ""},
 	{"size 511", "0000", "1/0/0/1", "(web) A IN 00 0029 01ff 00000000 0000", ednsOK, ""},
@@ -26,7 +26,7 @@ var ednsShapes = []shape{
 	{"version 1, outside", "0000", "1/0/0/1", "(out) A IN OPT 00010000 0000", "BADVERS 1/0/0/1 edns", ""},
 }
 
-var optionShapes = []shape{
+var optionShapes = []messageCase{
 	{"unknown option", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0008 0064 0004 01020304", ednsOK, ""},
 	{"local option, empty", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 fde9 0000", ednsOK, ""},
 	{"option 0", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 0000 0000", ednsOK, ""},
@@ -53,7 +53,7 @@ var optionShapes = []shape{
 	{"option without length", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0002 0064", "FORMERR 1/0/0/1 edns", ""},
 }
 
-var sectionShapes = []shape{
+var sectionShapes = []messageCase{
 	{"two OPT", "0000", "1/0/0/2", "(web) A IN OPT0 OPT0", formerr, ""},
 	{"OPT of another owner", "0000", "1/0/0/1", "(web) A IN 0161 OPT0", formerr, ""},
 	{"OPT of a compressed owner", "0000", "1/0/0/1", "(web) A IN c00c 0029 04d0 00000000 0000", formerr, ""},

@@ -18,7 +18,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestMatrix puts every shape to a server through its sockets. Zero deviations are allowed.
+// TestMatrix sends every message of the table to a server over UDP and TCP.
 func TestMatrix(t *testing.T) {
 	var catalog strings.Builder
 	catalog.WriteString(dnstest.World)
@@ -48,8 +48,8 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-// message is the shape in wire form.
-func (c shape) message(t testing.TB, id uint16) []byte {
+// message returns the case's query in wire format.
+func (c messageCase) message(t testing.TB, id uint16) []byte {
 	t.Helper()
 	var counts [4]uint16
 	if _, err := fmt.Sscanf(c.count, "%d/%d/%d/%d", &counts[0], &counts[1], &counts[2], &counts[3]); err != nil {
@@ -70,16 +70,15 @@ func (c shape) message(t testing.TB, id uint16) []byte {
 	return append(out, rest...)
 }
 
-// ask sends a query and describes the reply. Where silence is expected a second query, which is
-// answered, follows: with its reply comes the proof that there was none to the first. Replies of
-// other ids, late ones to silent shapes among them, are deviations.
+// ask sends a query and describes the reply. If no reply is expected, a second query follows, whose reply proves that
+// the first had none. A reply with any other ID is an error.
 func ask(t *testing.T, conn net.Conn, query []byte, silent bool) string {
 	t.Helper()
 	write(t, conn, query)
 	id := binary.BigEndian.Uint16(query)
 	if silent {
 		id++
-		write(t, conn, shape{"sentinel", "0000", "1/0/0/0", "(web) A IN", "", ""}.message(t, id))
+		write(t, conn, messageCase{"sentinel", "0000", "1/0/0/0", "(web) A IN", "", ""}.message(t, id))
 	}
 	reply := read(t, conn)
 	if got := binary.BigEndian.Uint16(reply); got != id {
@@ -118,7 +117,7 @@ func read(t *testing.T, conn net.Conn) []byte {
 	return buf[:n]
 }
 
-// describe is a reply as shape.want has it: code, opcode, flags, counts, and of EDNS what is not as ever.
+// describe formats a reply like messageCase.want: rcode, opcode, flags, counts and unusual EDNS fields.
 func describe(query, reply []byte) string {
 	m := new(mdns.Msg)
 	if err := m.Unpack(reply); err != nil {

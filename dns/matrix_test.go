@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// shape is one message and the reply expected, by UDP and TCP alike (RFC 8906 section 8, RFC 6891, and beyond).
-type shape struct {
+// messageCase is one message and the expected reply (RFC 8906 section 8, RFC 6891, and more).
+type messageCase struct {
 	name  string
 	flags string // bits of the header, four hexadecimal digits
 	count string // of the sections, such as "1/0/0/1"
-	body  string // hexadecimal with names for parts, see parts
-	want  string // "RCODE [opcodeN] flags counts [edns ...]", see describe; empty: silence
-	tcp   string // over TCP, if another
+	body  string // hexadecimal, with the names from parts
+	want  string // "RCODE [opcodeN] flags counts [edns ...]", see describe; empty for no reply
+	tcp   string // the reply over TCP, if it differs
 }
 
-// parts are the names that stand for octets in shape.body.
+// parts are the named byte strings for messageCase.body.
 var parts = strings.NewReplacer(
 	"(web)", name("web.service.consul"), "(WeB)", name("WeB.sErViCe.cOnSuL"), "(big)", name("big.service.consul"),
 	"(n1)", name("n1.node.consul"), "(nope)", name("nope.service.consul"), "(out)", name("example.com"), "(consul)", name("consul"), "(version)", name("version.bind"),
@@ -34,20 +34,20 @@ func name(s string) string {
 }
 
 const (
-	formerr = "FORMERR 0/0/0/0"    // nothing of the query could be relied on
+	formerr = "FORMERR 0/0/0/0"    // nothing of the query is echoed
 	plainOK = "NOERROR aa 1/2/0/0" // both addresses of web
 	ednsOK  = "NOERROR aa 1/2/0/1 edns"
 )
 
-// matrix returns the table in groups.
-func matrix() (out []shape) {
-	for _, group := range [][]shape{headerShapes, questionShapes, kindShapes, ednsShapes, optionShapes, sectionShapes} {
+// matrix returns all cases.
+func matrix() (out []messageCase) {
+	for _, group := range [][]messageCase{headerShapes, questionShapes, kindShapes, ednsShapes, optionShapes, sectionShapes} {
 		out = append(out, group...)
 	}
 	return out
 }
 
-var headerShapes = []shape{
+var headerShapes = []messageCase{
 	{"plain", "0000", "1/0/0/0", "(web) A IN", plainOK, ""},
 	{"RD", "0100", "1/0/0/0", "(web) A IN", "NOERROR aa rd 1/2/0/0", ""},
 	{"AD", "0020", "1/0/0/0", "(web) A IN", plainOK, ""},
@@ -72,7 +72,7 @@ var headerShapes = []shape{
 	{"UPDATE with EDNS", "2800", "1/1/1/1", "(consul) 0006 IN 00 00ff 00fe 00000000 0000 00 00ff 00ff 00000000 0000 OPT 00008000 0000", "NOTIMP opcode5 0/0/0/1 edns do", ""},
 }
 
-var questionShapes = []shape{
+var questionShapes = []messageCase{
 	{"no question", "0000", "0/0/0/0", "", formerr, ""},
 	{"no question with EDNS", "0000", "0/0/0/1", "OPT0", "FORMERR 0/0/0/1 edns", ""},
 	{"two questions", "0000", "2/0/0/0", "(web) A IN (web) 001c IN", formerr, ""},
@@ -104,7 +104,7 @@ var questionShapes = []shape{
 	{"unknown with EDNS", "0000", "1/0/0/1", "(nope) A IN OPT0", "NXDOMAIN aa 1/0/1/1 edns ede0", ""},
 }
 
-var kindShapes = []shape{
+var kindShapes = []messageCase{
 	{"type 0", "0000", "1/0/0/0", "(web) 0000 IN", "FORMERR 1/0/0/0", ""},
 	{"type 1000", "0000", "1/0/0/0", "(web) 03e8 IN", "NOERROR aa 1/0/1/0", ""},
 	{"type 65280", "0000", "1/0/0/0", "(web) ff00 IN", "NOERROR aa 1/0/1/0", ""},

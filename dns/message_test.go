@@ -90,8 +90,8 @@ func TestEDNS(t *testing.T) {
 	}
 }
 
-// TestBareReplies holds what is answered to messages that cannot be read.
-func TestBareReplies(t *testing.T) {
+// TestErrorReplies checks the replies to malformed messages.
+func TestErrorReplies(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	question := "03776562" + "0773657276696365" + "06636f6e73756c" + "00" + "0001" + "0001" // web.service.consul. A IN
 	opt := "00" + "0029" + "04d0" + "00000000" + "0000"
@@ -154,7 +154,7 @@ func TestViews(t *testing.T) {
 	dnstest.Run(t, dnstest.NewHandler(t, view(true, 6*time.Second), func(c *resolve.Config) { c.AllowStale = false }), tooStale)
 }
 
-// panics is a source that is broken.
+// panics is a source that panics.
 type panics struct{}
 
 func (panics) View() resolve.View { panic("broken") }
@@ -165,7 +165,7 @@ func TestInternalErrorIsServfail(t *testing.T) {
 	})
 }
 
-// TestDesignated asks how else this agent can be asked. Recursors never hear of it: there is none at that address.
+// TestDesignated queries resolver.arpa. The configured recursor does not exist, so forwarding would fail.
 func TestDesignated(t *testing.T) {
 	base := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
 	for name, change := range map[string]func(*resolve.Config){
@@ -197,7 +197,7 @@ func TestDesignated(t *testing.T) {
 				t.Fatal(err)
 			}
 			reply := new(mdns.Msg)
-			if err := reply.Unpack(dns.Whole(h, msg, false)); err != nil {
+			if err := reply.Unpack(dns.FullReply(h, msg, false)); err != nil {
 				t.Fatal(err)
 			}
 			got := mdns.RcodeToString[reply.Rcode]

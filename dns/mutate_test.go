@@ -18,9 +18,10 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestMutations damages good messages in every way that comes to mind and holds of each reply what
-// FuzzMessage holds, of the workers' fast path too. MUSTER_DNS_MUTATIONS is how many messages, MUSTER_DNS_SEED where they begin.
+// TestMutations mutates valid messages and checks the properties of FuzzMessage on both paths. MUSTER_DNS_MUTATIONS
+// sets the number of messages, and MUSTER_DNS_SEED the seed.
 func TestMutations(t *testing.T) {
+	dnstest.Slow(t)
 	report := struct {
 		Seed, Messages, Fast, Replies, NoError, Refused, Unreadable int
 		Verdict                                                     string
@@ -98,7 +99,7 @@ func setting(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
-// goodMessages are what of the matrix is no error, and a question of every form of name and type.
+// goodMessages returns the valid messages of the matrix, and a query for every form of name and type.
 func goodMessages(t *testing.T) (out [][]byte) {
 	for i, c := range matrix() {
 		if strings.HasPrefix(c.want, "NO") || strings.HasPrefix(c.want, "NX") || strings.HasPrefix(c.want, "BAD") {
@@ -124,7 +125,7 @@ func goodMessages(t *testing.T) (out [][]byte) {
 	return out
 }
 
-// mutate returns a message with a few damages.
+// mutate returns a message with a few random mutations.
 func mutate(rng *rand.Rand, seeds [][]byte) []byte {
 	odd := []byte{0x00, 0x01, 0x29, 0x3f, 0x40, 0x7f, 0x80, 0xc0, 0xff, '.', '\\', '_'}
 	b := bytes.Clone(seeds[rng.IntN(len(seeds))])
@@ -150,12 +151,12 @@ func mutate(rng *rand.Rand, seeds [][]byte) []byte {
 		case 7: // the tail of another
 			other := seeds[rng.IntN(len(seeds))]
 			b = append(b[:at:at], other[rng.IntN(len(other)):]...)
-		case 8: // a piece once more
+		case 8: // a repeated piece
 			b = append(b[:at:at], append(bytes.Clone(b[at/2:at]), b[at:]...)...)
 		}
 	}
 	if len(b) > 2 && rng.IntN(16) > 0 {
-		b[2] &= 0x07 // a plain query, or most would be answered by their header alone
+		b[2] &= 0x07 // clear QR and the opcode, or most replies would be just a header
 	}
 	return b
 }

@@ -35,7 +35,7 @@ func zoneOf(t testing.TB, z *resolve.ExportedZone, s *state.Snapshot) map[string
 	return out
 }
 
-func TestPlainZone(t *testing.T) {
+func TestExportedZone(t *testing.T) {
 	state := dnstest.Catalog(t, `
 node srv1 10.0.0.1
 service srv1 consul port=8300
@@ -135,9 +135,10 @@ taken.service.dc1.@ SRV 1 1 10 n1.node.dc1.@
 	}
 }
 
-// TestPlainZoneIsWhatIsAnswered holds, over random catalogs and settings, that the records of each name in a zone are those that
-// clients are answered, and that the differences between versions lead from one to the other.
-func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
+// TestExportMatchesAnswers checks that an exported zone has the records that clients get, and that each diff leads from
+// one version to the next. It uses random catalogs and settings.
+func TestExportMatchesAnswers(t *testing.T) {
+	dnstest.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		cfg := drawConfig(rt)
 		cfg.ARecordLimit, cfg.UDPAnswerLimit, cfg.PreferLocal, cfg.SortByRTT = 0, 0, false, false
@@ -185,7 +186,7 @@ func TestPlainZoneIsWhatIsAnswered(t *testing.T) {
 	})
 }
 
-// drawUpdate writes or removes a record at a name that the catalog may come to have.
+// drawUpdate writes or removes a dynamic record at a name that the catalog may also get.
 func drawUpdate(t *rapid.T) command.Command {
 	name, err := dynamic.ParseName(rapid.SampledFrom([]string{
 		"@", "free", "x.free", "_s0._tcp", "_acme-challenge.s0.service", "_acme-challenge.n1.node", "1.0.0.10.in-addr.arpa.", "77.0.0.10.in-addr.arpa.",

@@ -18,7 +18,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// coordinate is so many milliseconds from the middle.
+// coordinate places a node ms milliseconds from the origin.
 func coordinate(node string, ms int) command.Command {
 	return &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: catalog.Coordinate{Vec: []float64{float64(ms) / 1000, 0, 0, 0, 0, 0, 0, 0}}}}}
 }
@@ -31,8 +31,8 @@ func do(t interface{ Fatal(...any) }, s *state.State, commands ...command.Comman
 	}
 }
 
-// spread is a state with an instance of web on each of some nodes; each line is NODE
-// REGION/ZONE MILLISECONDS STATUS PRIORITY, "-" for what is not said. Addresses are 10.1.0.1 and so on.
+// spread returns a state with one instance of web per line. A line is NODE REGION/ZONE MILLISECONDS STATUS PRIORITY,
+// with "-" for a default. The addresses are 10.1.0.1 and so on.
 func spread(t testing.TB, text string) *state.State {
 	s, n := state.New(), 0
 	for line := range strings.Lines(text) {
@@ -59,7 +59,7 @@ func spread(t testing.TB, text string) *state.State {
 	return s
 }
 
-// lastOctets asks and returns the last octets of the addresses or targets answered, in their order.
+// lastOctets returns the last byte of each address or target in the answer, in order.
 func lastOctets(t *testing.T, h *dns.Handler, qtype uint16) string {
 	t.Helper()
 	w := &dnstest.Writer{From: dnstest.Localhost, OverUDP: true}
@@ -113,7 +113,7 @@ func TestPreferLocal(t *testing.T) {
 	for _, c := range []struct {
 		name, world, zone string
 		min               int
-		want              string // sorted by distance, so that it is certain
+		want              string // sorted by distance, so the order is fixed
 	}{
 		{"zone", places, "eu/a", 1, "1 4"},
 		{"as many as there are", places, "eu/a", 2, "1 4"},
@@ -137,7 +137,7 @@ func TestPreferLocal(t *testing.T) {
 	}
 }
 
-// Which instances are near is decided for each type of record: an address of the other family far away is better than none.
+// Locality is applied per record type: a distant address of the other family is better than none.
 func TestPreferLocalByFamily(t *testing.T) {
 	s := spread(t, places)
 	do(t, s, &command.Register{Node: catalog.Node{Name: "n3"}, SkipNodeUpdate: true,
@@ -146,7 +146,7 @@ func TestPreferLocalByFamily(t *testing.T) {
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "web.service.consul. AAAA", Answer: "web.service.consul. AAAA 2001:db8::1"}})
 }
 
-// Nothing changes while both are off, whatever is known of distances.
+// Distances have no effect while both settings are off.
 func TestPreferenceIsOff(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, places)}, func(c *resolve.Config) { c.Node, c.Locality = "me", catalog.Locality{Region: "eu", Zone: "a"} })
 	orders := map[string]bool{}
@@ -162,8 +162,9 @@ func TestPreferenceIsOff(t *testing.T) {
 	}
 }
 
-// A kept answer in the order of distance is the slow path's, octet for octet, whatever moves meanwhile.
+// A cached answer in order of distance equals the slow path's, byte for byte, while nodes move.
 func TestCacheKeepsTheOrder(t *testing.T) {
+	dnstest.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		s := state.New()
 		const nodes = 30
@@ -182,7 +183,7 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 		cache := h.NewCacheDriver(true, 1)
 		for range 10 {
 			if i := rapid.IntRange(0, 2*nodes).Draw(t, "moves"); 0 < i && i < nodes { // all distances differ as long as n0 is at one end
-				do(t, s, coordinate(fmt.Sprint("n", i), 2*rapid.IntRange(0, nodes).Draw(t, "to")*nodes+2*i+1)) // to a distance of its own
+				do(t, s, coordinate(fmt.Sprint("n", i), 2*rapid.IntRange(0, nodes).Draw(t, "to")*nodes+2*i+1)) // to a unique distance
 			}
 			m := new(mdns.Msg)
 			m.SetQuestion("web.service.consul.", rapid.SampledFrom([]uint16{mdns.TypeA, mdns.TypeSRV}).Draw(t, "type"))
@@ -201,7 +202,7 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 	})
 }
 
-// A hit that is ordered or cut allocates nothing, and a move elsewhere does not disturb kept answers unless they are ordered.
+// A sorted or filtered hit allocates nothing. A coordinate change invalidates only sorted answers.
 func TestPreferredHits(t *testing.T) {
 	s := spread(t, places)
 	for _, sorts := range []bool{true, false} {
@@ -218,10 +219,10 @@ func TestPreferredHits(t *testing.T) {
 		if n := testing.AllocsPerRun(100, hit); n > 0 {
 			t.Errorf("sorted %v: %v allocations", sorts, n)
 		}
-		kept := dns.KeptImage(cache, query)
+		kept := dns.CachedResponse(cache, query)
 		do(t, s, coordinate("n2", 31), coordinate("n2", 30))
 		hit()
-		if same := dns.KeptImage(cache, query) == kept; same == sorts {
+		if same := dns.CachedResponse(cache, query) == kept; same == sorts {
 			t.Errorf("sorted %v: answer kept through a move: %v", sorts, same)
 		}
 	}

@@ -1,7 +1,6 @@
 package dns_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -9,28 +8,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
-
-// preparedID is the id of a test's prepared query.
-func preparedID(n int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", n) }
-
-// prepare adds queries to a state.
-func prepare(t *testing.T, s *state.State, queries ...catalog.PreparedQuery) {
-	t.Helper()
-	for _, q := range queries {
-		if q.ID == "" {
-			q.ID = preparedID(int(s.Applied()))
-		}
-		if _, err := s.Apply(s.Applied()+1, &command.SetPreparedQuery{Query: q}); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func asks(service string) catalog.ServiceQuery { return catalog.ServiceQuery{Service: service} }
 
 func TestPreparedQueries(t *testing.T) {
 	state := dnstest.Catalog(t, `
@@ -42,21 +22,21 @@ service n2 web id=w3 addr=10.1.0.3 port=82 status=critical
 service n1 six id=six addr=2001:db8::1 port=1
 service n1 host id=host addr=www.example.com port=1
 service n1 sick id=sick status=critical`)
-	failover := asks("sick")
+	failover := dnstest.QueryFor("sick")
 	failover.Failover.Targets = []catalog.QueryTarget{{Service: "none"}, {Service: "six"}}
-	blue, notBlue, passing, ignoring, zoned := asks("web"), asks("web"), asks("web"), asks("web"), asks("web")
+	blue, notBlue, passing, ignoring, zoned := dnstest.QueryFor("web"), dnstest.QueryFor("web"), dnstest.QueryFor("web"), dnstest.QueryFor("web"), dnstest.QueryFor("web")
 	blue.Tags, notBlue.Tags = []string{"BLUE", "v1"}, []string{"!blue"}
 	passing.OnlyPassing, ignoring.IgnoreCheckIDs = true, []string{"service:w2", "service:w3"}
 	zoned.ServiceMeta, zoned.NodeMeta = map[string]string{"zone": "x"}, map[string]string{"rack": "b"}
-	tagged := asks("web")
+	tagged := dnstest.QueryFor("web")
 	tagged.Tags = []string{"${match(1)}"}
-	prepare(t, state,
-		catalog.PreparedQuery{ID: preparedID(1), Name: "Web", Service: asks("web"), TTL: "30s"},
+	dnstest.AddPreparedQueries(t, state,
+		catalog.PreparedQuery{ID: dnstest.PreparedID(1), Name: "Web", Service: dnstest.QueryFor("web"), TTL: "30s"},
 		catalog.PreparedQuery{Name: "blue", Service: blue}, catalog.PreparedQuery{Name: "not-blue", Service: notBlue},
 		catalog.PreparedQuery{Name: "passing", Service: passing}, catalog.PreparedQuery{Name: "ignoring", Service: ignoring},
 		catalog.PreparedQuery{Name: "zoned", Service: zoned}, catalog.PreparedQuery{Name: "next", Service: failover},
-		catalog.PreparedQuery{Name: "host", Service: asks("host")}, catalog.PreparedQuery{Name: "sick", Service: asks("sick")},
-		catalog.PreparedQuery{Name: "none", Service: asks("none")}, catalog.PreparedQuery{Name: "a.dotted", Service: asks("six")},
+		catalog.PreparedQuery{Name: "host", Service: dnstest.QueryFor("host")}, catalog.PreparedQuery{Name: "sick", Service: dnstest.QueryFor("sick")},
+		catalog.PreparedQuery{Name: "none", Service: dnstest.QueryFor("none")}, catalog.PreparedQuery{Name: "a.dotted", Service: dnstest.QueryFor("six")},
 		catalog.PreparedQuery{Name: "tag-", Template: &catalog.QueryTemplate{Regexp: "^tag-(.*)$"}, Service: tagged},
 	)
 	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, func(c *resolve.Config) { c.ServiceTTL = map[string]time.Duration{"web": 5 * time.Second} })
@@ -68,7 +48,7 @@ service n1 sick id=sick status=critical`)
 		{Ask: "web.query.dc1.consul. A", Answer: strings.ReplaceAll(both, "query.", "query.dc1.")},
 		{Ask: "_web._tcp.query.consul. A", Answer: strings.ReplaceAll(both, "web.query.", "_web._tcp.query.")},
 		{Ask: "_web._any.query.consul. A", Answer: strings.ReplaceAll(both, "web.query.", "_web._any.query.")},
-		{Ask: preparedID(1) + ".query.consul. A", Answer: strings.ReplaceAll(both, "web.query.", preparedID(1)+".query.")},
+		{Ask: dnstest.PreparedID(1) + ".query.consul. A", Answer: strings.ReplaceAll(both, "web.query.", dnstest.PreparedID(1)+".query.")},
 		{Ask: "web.query.consul. AAAA", Ns: consul},
 		{Ask: "web.query.consul. SRV",
 			Answer: "web.query.consul. 30 SRV 1 3 80 0a010001.addr.dc1.consul.\nweb.query.consul. 30 SRV 1 1 81 n2.node.dc1.consul.",
@@ -101,16 +81,16 @@ service n1 sick id=sick status=critical`)
 	})
 }
 
-// TestPreparedQueriesFailOver has a query at home go abroad, and one abroad come here.
+// TestPreparedQueriesFailOver fails over from the local datacenter to a remote one, and the other way.
 func TestPreparedQueriesFailOver(t *testing.T) {
 	home, far := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web status=critical\nservice n1 db"), dnstest.Catalog(t, "node far 10.9.0.1\nservice far web port=9")
-	nearest, listed, lost, back := asks("web"), asks("web"), asks("web"), asks("db")
+	nearest, listed, lost, back := dnstest.QueryFor("web"), dnstest.QueryFor("web"), dnstest.QueryFor("web"), dnstest.QueryFor("db")
 	nearest.Failover.NearestN = 1
 	listed.Failover.Datacenters = []string{"dc9", "new", "DC2"}
 	lost.Failover.Datacenters = []string{"dc9", "new"}
 	back.Failover.Datacenters = []string{"dc1"}
-	prepare(t, home, catalog.PreparedQuery{Name: "nearest", Service: nearest}, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "lost", Service: lost})
-	prepare(t, far, catalog.PreparedQuery{Name: "back", Service: back})
+	dnstest.AddPreparedQueries(t, home, catalog.PreparedQuery{Name: "nearest", Service: nearest}, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "lost", Service: lost})
+	dnstest.AddPreparedQueries(t, far, catalog.PreparedQuery{Name: "back", Service: back})
 	src := dnstest.FixedSource{Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "dc2"} }, Remote: func(dc string) (resolve.View, bool) {
 		switch catalog.Fold(dc) {
 		case "dc2":
@@ -128,8 +108,10 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 	})
 }
 
-// TestPreparedQueriesInOrder holds that what is nearer comes first, from the cache as well, and that who asks decides where he may.
+// TestPreparedQueriesInOrder checks that nearer instances come first, also from the cache, and that "_ip" uses the
+// client's address.
 func TestPreparedQueriesInOrder(t *testing.T) {
+	dnstest.Slow(t)
 	state := dnstest.Catalog(t, `
 node n1 10.0.0.1
 node n2 10.0.0.2
@@ -138,16 +120,16 @@ service n1 web port=1 priority=7
 service n2 web port=1 priority=9
 service n3 web port=1`)
 	at := func(x float64) catalog.Coordinate { return catalog.Coordinate{Vec: []float64{x, 0, 0, 0, 0, 0, 0, 0}} }
-	near := func(node string) catalog.ServiceQuery { q := asks("web"); q.Near = node; return q }
+	near := func(node string) catalog.ServiceQuery { q := dnstest.QueryFor("web"); q.Near = node; return q }
 	if _, err := state.Apply(state.Applied()+1, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{
 		{Node: "n1", Coord: at(1)}, {Node: "n2", Coord: at(2)}, {Node: "n3", Coord: at(4)},
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	prepare(t, state, catalog.PreparedQuery{Name: "n3", Service: near("n3")}, catalog.PreparedQuery{Name: "agent", Service: near("_agent")},
+	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "n3", Service: near("n3")}, catalog.PreparedQuery{Name: "agent", Service: near("_agent")},
 		catalog.PreparedQuery{Name: "me", Service: near("_ip")}, catalog.PreparedQuery{Name: "nobody", Service: near("nobody")})
 	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Node: "n2"}
-	d, h := newDesk(t, src, nil)
+	d, h := newMeteredCache(t, src, nil)
 	order := func(answer string) string {
 		var out []string
 		for line := range strings.Lines(strings.ReplaceAll(answer, ", ", "\n")) {
@@ -191,9 +173,9 @@ service n3 web port=1`)
 
 func TestExplainsPreparedQueries(t *testing.T) {
 	state := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web id=w1 tags=blue\nservice n1 web id=w2")
-	q := asks("${match(1)}")
+	q := dnstest.QueryFor("${match(1)}")
 	q.Tags = []string{"!blue"}
-	prepare(t, state, catalog.PreparedQuery{Name: "not-", Template: &catalog.QueryTemplate{Regexp: "not-(.*)"}, Service: q})
+	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "not-", Template: &catalog.QueryTemplate{Regexp: "not-(.*)"}, Service: q})
 	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
@@ -215,13 +197,14 @@ func TestExplainsPreparedQueries(t *testing.T) {
 	}
 }
 
-// TestPreparedQueriesPassOverTheLost goes by failover_max_age and by what an operator took out, and says how old the last resort is.
-func TestPreparedQueriesPassOverTheLost(t *testing.T) {
+// TestPreparedQueriesSkipLostDatacenters checks failover_max_age and stopped datacenters, and that a last-resort answer
+// reports its age.
+func TestPreparedQueriesSkipLostDatacenters(t *testing.T) {
 	home := dnstest.Catalog(t, "node n1 10.0.0.1")
 	us, ap := dnstest.Catalog(t, "node us 10.1.0.1\nservice us web"), dnstest.Catalog(t, "node ap 10.2.0.1\nservice ap web\nservice ap other")
-	listed, nearest := asks("web"), asks("web")
+	listed, nearest := dnstest.QueryFor("web"), dnstest.QueryFor("web")
 	listed.Failover.Datacenters, nearest.Failover.NearestN = []string{"us", "ap"}, 1
-	prepare(t, home, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "nearest", Service: nearest})
+	dnstest.AddPreparedQueries(t, home, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "nearest", Service: nearest})
 	const lost = 3 * time.Second // less than stale_after
 	for _, tt := range []struct {
 		name    string

@@ -17,7 +17,7 @@ import (
 	"muster/dns/server"
 )
 
-// logged asks questions of a handler with a query log and returns the lines written, decoded.
+// logged runs queries against a handler with a query log, and returns the decoded lines.
 func logged(t *testing.T, every int, ask func(*dns.Handler)) []map[string]any {
 	t.Helper()
 	var out bytes.Buffer
@@ -67,7 +67,7 @@ func TestQueryLog(t *testing.T) {
 	}
 }
 
-func TestQueryLogOfWhatCannotBeRead(t *testing.T) {
+func TestQueryLogOfMalformedQuery(t *testing.T) {
 	lines := logged(t, 1, func(h *dns.Handler) {
 		dnstest.Exchange(h, []byte{1, 2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0}, true) // a question is missing
 		dnstest.Exchange(h, []byte{1, 2, 0x80, 0, 0, 1, 0, 0, 0, 0, 0, 0}, true)
@@ -91,7 +91,7 @@ func TestQueryLogSamples(t *testing.T) {
 	}
 }
 
-// lockedBuffer may be read while others write.
+// lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -109,9 +109,9 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// TestQueryLogTellsThePath asks the same question twice on one socket, which one
-// worker answers, and once in a way that the cache is not asked for.
-func TestQueryLogTellsThePath(t *testing.T) {
+// TestQueryLogPath sends the same query twice from one socket, so that one worker gets both, and then one that needs
+// the slow path.
+func TestQueryLogPath(t *testing.T) {
 	var out lockedBuffer
 	cfg, d := resolve.DefaultConfig(), dnstest.NewDeps()
 	cfg.Addrs, cfg.QueryLog = []string{"127.0.0.1:0"}, 1

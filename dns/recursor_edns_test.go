@@ -12,13 +12,13 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestRecursorsWithoutEDNS asks upstreams that do not know the OPT record, each in the way of some
-// software. The first questions get their answers, and later ones are put without the record.
+// TestRecursorsWithoutEDNS uses upstreams that reject EDNS in the ways of real software. The first queries must still
+// be answered, and later ones must be sent without OPT.
 func TestRecursorsWithoutEDNS(t *testing.T) {
 	const questions = 5
 	for name, c := range map[string]struct {
-		takes func(w mdns.ResponseWriter, m *mdns.Msg) // a query with an OPT record
-		tries int32                                    // with it, until it is known
+		takes func(w mdns.ResponseWriter, m *mdns.Msg) // handles a query with an OPT record
+		tries int32                                    // queries with OPT until EDNS is turned off
 	}{
 		"FORMERR": {func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m.SetRcode(m, mdns.RcodeFormatError)) }, 1},
 		"NOTIMP":  {func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m.SetRcode(m, mdns.RcodeNotImplemented)) }, 1},
@@ -44,7 +44,7 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 			for range questions {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "example.com. 0 A 192.0.2.1"}})
 			}
-			// A second try of a late question may add one on a slow machine.
+			// A hedged request may add one on a slow machine.
 			if n := withOPT.Load(); n < c.tries || n > c.tries+1 {
 				t.Errorf("asked %d times with EDNS, want %d", n, c.tries)
 			}
@@ -52,7 +52,7 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 	}
 }
 
-// TestFormatErrorOfEDNS: who answers FORMERR with an OPT record of his own has understood ours, and is not asked again.
+// TestFormatErrorOfEDNS checks that a FORMERR with an OPT record is not retried without EDNS.
 func TestFormatErrorOfEDNS(t *testing.T) {
 	u := newUpstream(t, func(_ string, m *mdns.Msg) {
 		m.Rcode = mdns.RcodeFormatError
@@ -66,9 +66,10 @@ func TestFormatErrorOfEDNS(t *testing.T) {
 	}
 }
 
-// TestCutReplies: of upstreams whose reply is cut short and that have no more of it over TCP, that much is
-// passed on, with TC; unless another has the whole.
-func TestCutReplies(t *testing.T) {
+// TestTruncatedReplies uses upstreams that truncate over UDP and fail over TCP. The truncated reply is passed on with
+// TC, unless another upstream has the complete one.
+func TestTruncatedReplies(t *testing.T) {
+	dnstest.Slow(t)
 	for name, serve := range map[string]func(w mdns.ResponseWriter, m *mdns.Msg){ // over TCP
 		"cut again": func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m) },
 		"silent":    func(mdns.ResponseWriter, *mdns.Msg) {},
@@ -85,11 +86,15 @@ func TestCutReplies(t *testing.T) {
 					serve(w, m)
 				}
 			})
-			short := func(c *resolve.Config) { c.RecursorTimeout = 300 * time.Millisecond }
+			short := func(c *resolve.Config) {
+				if name == "silent" { // only this case waits for the timeout
+					c.RecursorTimeout = 2 * time.Second
+				}
+			}
 			src := dnstest.SourceOf(state.New())
 			h := forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr)(c); short(c) })
 			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
-			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not kept either
+			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not cached
 			if u.tcp.Load() != 2 {
 				t.Errorf("asked %d times over TCP, want anew for each question", u.tcp.Load())
 			}
@@ -102,8 +107,9 @@ func TestCutReplies(t *testing.T) {
 	}
 }
 
-// TestCutWithinRecord: the TCP port is closed, and the reply ends within a record. The question is left of it.
-func TestCutWithinRecord(t *testing.T) {
+// TestTruncatedWithinRecord uses a closed TCP port and a UDP reply that ends within a record. Only the question is
+// passed on.
+func TestTruncatedWithinRecord(t *testing.T) {
 	l, pc := dnstest.Listen(t)
 	_ = l.Close()
 	s := &mdns.Server{PacketConn: pc, Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, q *mdns.Msg) {

@@ -11,7 +11,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// upstream is a resolver on loopback that answers as told. It serves until the test ends.
+// upstream is a fake recursor on loopback. It serves until the test ends.
 type upstream struct {
 	addr  string
 	asked atomic.Int32 // over UDP and TCP
@@ -19,7 +19,7 @@ type upstream struct {
 	rd    atomic.Bool
 }
 
-// newUpstream makes an upstream that sends the reply as answer changed it; with id 0, none.
+// newUpstream starts an upstream that sends the reply as answer has filled it in. ID 0 suppresses the reply.
 func newUpstream(t *testing.T, answer func(network string, reply *mdns.Msg)) *upstream {
 	t.Helper()
 	return newScripted(t, func(network string, w mdns.ResponseWriter, _, reply *mdns.Msg) {
@@ -30,7 +30,7 @@ func newUpstream(t *testing.T, answer func(network string, reply *mdns.Msg)) *up
 	})
 }
 
-// newScripted makes an upstream that sends whatever serve writes. reply echoes the query.
+// newScripted starts an upstream that sends whatever serve writes. reply is an empty reply to the query.
 func newScripted(t *testing.T, serve func(network string, w mdns.ResponseWriter, query, reply *mdns.Msg)) *upstream {
 	t.Helper()
 	u := &upstream{}
@@ -56,7 +56,7 @@ func rr(t *testing.T, text string) mdns.RR {
 	return r
 }
 
-// forwarder is a handler that makes no second tries because a reply is late.
+// forwarder returns a handler without hedged requests.
 func forwarder(t *testing.T, src resolve.Source, change func(*resolve.Config)) *dns.Handler {
 	t.Helper()
 	return dnstest.NewHandler(t, src, change).WithoutHedges()

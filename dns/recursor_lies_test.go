@@ -19,8 +19,8 @@ import (
 	"muster/metrics"
 )
 
-// TestLyingUpstreams asks upstreams that send, beside or instead of the truth, what does not
-// belong to the question. A lie never comes through, and where the truth is to be had it does.
+// TestLyingUpstreams uses upstreams that send mismatched replies, with or without the real one. A mismatched reply must
+// never reach the client, and the real one must.
 func TestLyingUpstreams(t *testing.T) {
 	truth := func(m *mdns.Msg) { m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")} }
 	lie := func(w mdns.ResponseWriter, m *mdns.Msg, change func(*mdns.Msg)) {
@@ -69,7 +69,7 @@ func TestLyingUpstreams(t *testing.T) {
 			t.Errorf("%s: asked %d times over TCP", name, flood.tcp.Load())
 		}
 		if name == "case" {
-			continue // over TCP that is an upstream with bad manners, not a forger
+			continue // over TCP, changed case is not a forgery
 		}
 		always := newScripted(t, func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 			for range 5 {
@@ -91,7 +91,7 @@ func swapCase(s string) string {
 	return strings.ToLower(s)
 }
 
-// TestFoldingUpstream holds that one that changes the case of names is doubted once, and not for ever.
+// TestFoldingUpstream checks that an upstream that changes letter case causes only one retry over TCP.
 func TestFoldingUpstream(t *testing.T) {
 	u := newUpstream(t, func(_ string, m *mdns.Msg) {
 		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
@@ -106,7 +106,7 @@ func TestFoldingUpstream(t *testing.T) {
 	}
 }
 
-// TestUselessReplies asks upstreams whose replies belong to the question and cannot be used.
+// TestUselessReplies uses upstreams whose replies match the query but are unusable.
 func TestUselessReplies(t *testing.T) {
 	for name, c := range map[string]struct {
 		serve func(network string, w mdns.ResponseWriter, query, reply *mdns.Msg)
@@ -114,7 +114,7 @@ func TestUselessReplies(t *testing.T) {
 	}{
 		"records that are none": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 			msg, _ := m.Pack()
-			msg[7] = 9 // as many answers
+			msg[7] = 9 // ANCOUNT
 			_, _ = w.Write(append(msg, 0xc0, 12, 0, 1))
 		}, "reply cannot be read"},
 		"a code of its own": {func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
@@ -135,7 +135,7 @@ func TestUselessReplies(t *testing.T) {
 	}
 }
 
-// TestWrongSource has a stranger send a perfect reply, before the upstream does.
+// TestWrongSource sends a matching reply from another socket before the upstream's.
 func TestWrongSource(t *testing.T) {
 	u := newScripted(t, func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 		forged := m.Copy()
@@ -160,7 +160,7 @@ func TestWrongSource(t *testing.T) {
 	})
 }
 
-// TestPortsAndIDs holds that each query has an id and a port of its own, hard to foresee.
+// TestPortsAndIDs checks that IDs and source ports are random.
 func TestPortsAndIDs(t *testing.T) {
 	const questions = 100
 	seen := make(chan [2]uint16, questions)
@@ -175,12 +175,12 @@ func TestPortsAndIDs(t *testing.T) {
 		s := <-seen
 		ids[s[0]], ports[s[1]] = true, true
 	}
-	if len(ids) < questions*9/10 || len(ports) < questions/2 { // chance of so many repeats: nil
+	if len(ids) < questions*9/10 || len(ports) < questions/2 { // practically impossible by chance
 		t.Errorf("%d ids and %d ports in %d queries", len(ids), len(ports), questions)
 	}
 }
 
-// TestForwardLoop has an upstream that sends every question back to where it came from.
+// TestForwardLoop uses an upstream that forwards every query back to us.
 func TestForwardLoop(t *testing.T) {
 	var h atomic.Pointer[dns.Handler]
 	back := newScripted(t, func(_ string, w mdns.ResponseWriter, q, _ *mdns.Msg) {
@@ -198,7 +198,7 @@ func TestForwardLoop(t *testing.T) {
 	if n := back.asked.Load(); n != 1 {
 		t.Errorf("the question went round %d times", n)
 	}
-	// A short name has no mark. It waits for itself, and goes round no further.
+	// A short name is not tracked. It joins its own flight, so it loops only once.
 	h.Store(forwarder(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) {
 		dnstest.WithRecursors(back.addr)(c)
 		c.RecursorTimeout = 300 * time.Millisecond
@@ -209,7 +209,7 @@ func TestForwardLoop(t *testing.T) {
 	}
 }
 
-// TestDeadUpstreamIsAskedLast holds that a dead upstream costs one question and not all of them.
+// TestDeadUpstreamIsAskedLast checks that a dead upstream delays only a few queries.
 func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
 	good := newUpstream(t, always(t, "0"))
@@ -226,7 +226,7 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 			t.Fatalf("no answer: %s", reply)
 		}
 	}
-	if n := silent.asked.Load(); n > questions/4 { // 3 until it is known, and a probe now and then
+	if n := silent.asked.Load(); n > questions/4 { // 3 until it is marked down, then an occasional probe
 		t.Errorf("the silent one was asked %d times of %d", n, questions)
 	}
 	counts := map[string]float64{}
@@ -243,8 +243,9 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	}
 }
 
-// TestCloseEndsWaits holds that whoever waits for recursors is let go when the server closes.
+// TestCloseEndsWaits checks that Close cancels queries that wait for recursors.
 func TestCloseEndsWaits(t *testing.T) {
+	dnstest.Slow(t)
 	asked := make(chan struct{}, 10)
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) {
 		m.Id = 0
@@ -264,7 +265,7 @@ func TestCloseEndsWaits(t *testing.T) {
 	defer cancel()
 	go func() {
 		<-asked
-		_ = s.Close() // returns only when all goroutines have ended: goleak looks
+		_ = s.Close() // goleak checks that all goroutines have ended
 	}()
 	reply, _, err := c.ExchangeContext(ctx, q, s.Addrs()[0].String())
 	if err == nil && reply.Rcode != mdns.RcodeServerFailure {

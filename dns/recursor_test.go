@@ -82,7 +82,7 @@ func TestRecursorsFail(t *testing.T) {
 	afar.From, afar.EDE = "10.9.9.9", "23"
 	h := forwarder(t, src, dnstest.WithRecursors(broken.addr, refuses.addr))
 	dnstest.Run(t, h, []dnstest.Case{fails, viaAlias, afar, fails})
-	if n := broken.asked.Load(); n != 3 { // the last two were answered from memory
+	if n := broken.asked.Load(); n != 3 { // the last two came from the failure cache
 		t.Errorf("asked %d times for what failed just now", n)
 	}
 	h = forwarder(t, src, func(c *resolve.Config) {
@@ -92,7 +92,7 @@ func TestRecursorsFail(t *testing.T) {
 	dnstest.Run(t, h, []dnstest.Case{fails})
 }
 
-// TestOverload holds that queries waiting for recursors are bounded, and hold up no local answer.
+// TestOverload checks that queries waiting for recursors are limited, and do not delay local answers.
 func TestOverload(t *testing.T) {
 	asked, release := make(chan struct{}), make(chan struct{})
 	slow := newUpstream(t, func(_ string, m *mdns.Msg) {
@@ -135,11 +135,11 @@ func TestRandomStrategy(t *testing.T) {
 	}
 }
 
-// TestReplyIsKept asks the same in many ways: upstream is asked once for each that may differ.
-func TestReplyIsKept(t *testing.T) {
+// TestReplyIsCached varies one query. The upstream is asked once per variant that can have a different answer.
+func TestReplyIsCached(t *testing.T) {
 	u := newUpstream(t, func(_ string, m *mdns.Msg) {
 		q := m.Question[0]
-		m.Compress = true // so that names point into the question, and have its case
+		m.Compress = true // so that names point into the question and take its case
 		m.Answer = []mdns.RR{rr(t, q.Name+" 3600 CNAME cdn."+q.Name), rr(t, "cdn."+q.Name+" 3600 A 192.0.2.1")}
 	})
 	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dnstest.WithRecursors(u.addr))
@@ -153,7 +153,7 @@ func TestReplyIsKept(t *testing.T) {
 		{"www.example.com.", "rd", "1232 do", "", 2},
 		{"www.example.com.", "rd cd", "1232 do", "", 3},
 		{"www.example.com.", "rd cd", "", "", 4},
-		{"www.example.com.", "rd", "", "203.0.113.9", 4}, // a stranger gets nothing of it
+		{"www.example.com.", "rd", "", "203.0.113.9", 4}, // a public client is refused, even from the cache
 		{"www.example.com.", "", "", "", 4},
 		{"www.Example.com.", "rd", "", "", 4},
 	} {
@@ -176,7 +176,7 @@ func TestReplyIsKept(t *testing.T) {
 	}
 }
 
-// TestRecursorReload holds what a reload keeps: what was learned of the same recursors, and nothing else.
+// TestRecursorReload checks that a reload keeps the cache only if the recursors are the same.
 func TestRecursorReload(t *testing.T) {
 	a, b := newUpstream(t, always(t, "3600")), newUpstream(t, always(t, "3600"))
 	cfg := resolve.DefaultConfig()
@@ -219,7 +219,7 @@ func TestRecursorReload(t *testing.T) {
 	}
 }
 
-// TestRecursorInZone: a recursor's address may have a zone, and a port behind it.
+// TestRecursorInZone uses a recursor address with an IPv6 zone and a port.
 func TestRecursorInZone(t *testing.T) {
 	if _, err := net.InterfaceByName("lo"); err != nil || !dnstest.HasIPv6() {
 		t.Skip("this host has no IPv6, or no interface lo")

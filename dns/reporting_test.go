@@ -9,10 +9,11 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
 
-// Instances of agents that reach no server are answered only if there are no others, and then as stale.
+// Instances whose agents cannot reach a server are answered only if there are no others, and then as stale.
 func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 	for _, tc := range []struct {
 		name, cutOff, critical, want string
@@ -30,7 +31,7 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 			if strings.Contains(tc.cutOff, n) {
 				health.Output = catalog.NoServerOutput
 			}
-			applied(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+			dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
 			if strings.Contains(tc.critical, n) {
 				statuses(t, s, n+" critical")
 			}

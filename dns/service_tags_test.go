@@ -11,11 +11,11 @@ import (
 	"muster/dns/dnstest"
 )
 
-// TestTagsComeAndGo holds that a tag which was denied is answered once an instance has it, and
-// denied again when none has, whatever the instances' health; over more services than tags are kept of.
+// TestTagsComeAndGo checks that a denied tag is answered once an instance has it, and denied again when none has. It
+// uses more services than the tag index holds.
 func TestTagsComeAndGo(t *testing.T) {
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
-	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 	instance := func(service int, tags ...string) command.Command {
 		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: fmt.Sprint("i", service), Name: fmt.Sprint("s", service), Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
@@ -25,7 +25,7 @@ func TestTagsComeAndGo(t *testing.T) {
 	for i := range services {
 		dnstest.Apply(t, s, instance(i, fmt.Sprint("own", i)))
 	}
-	for i := range services { // after those of others
+	for i := range services { // after the other services have evicted its tags
 		if got := d.answer(fmt.Sprintf("none.s%d.service.consul. A", i)); got != "NXDOMAIN" {
 			t.Fatalf("a tag of no service: %q", got)
 		}
@@ -56,8 +56,8 @@ func TestTagsComeAndGo(t *testing.T) {
 	}
 }
 
-// TestManyTagsAreNotKept holds that a service with more tags than are kept is answered as others are.
-func TestManyTagsAreNotKept(t *testing.T) {
+// TestManyTags uses a service with more tags than the tag index holds.
+func TestManyTags(t *testing.T) {
 	var tags []string
 	for i := range 2000 {
 		tags = append(tags, fmt.Sprint("t", i))
@@ -66,7 +66,7 @@ func TestManyTagsAreNotKept(t *testing.T) {
 	dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 		ID: "i", Name: "web", Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
 	}})
-	d, _ := newDesk(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 	for ask, want := range map[string]string{"t7.web.service.consul. A": "10.1.0.1", "none.web.service.consul. A": "NXDOMAIN"} {
 		if got, path := d.ask(ask); got != want || path != "miss" {
 			t.Errorf("%s: %q by %q", ask, got, path)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	mdns "github.com/miekg/dns"
 
@@ -12,9 +13,14 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestClientsKeepTheirRecords: what a limit leaves of an answer is the same for a client, from the cache and
-// on the slow path, which clients with cookies take. Other clients have other records.
+// TestClientsKeepTheirRecords checks that a client gets the same subset from the cache and from the slow path, and that
+// other clients get others.
 func TestClientsKeepTheirRecords(t *testing.T) {
+	synctest.Test(t, testClientsKeepTheirRecords)
+}
+
+// testClientsKeepTheirRecords runs in virtual time, so that the clients' seeds do not change.
+func testClientsKeepTheirRecords(t *testing.T) {
 	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
 	for _, c := range []struct {
 		ask           string

@@ -12,8 +12,8 @@ import (
 	"muster/dns/resolve"
 )
 
-// A client agent answers with the signatures of a server, also when none is left.
-func TestBorrowedSignatures(t *testing.T) {
+// A client agent answers with a server's signatures, even after it has lost all servers.
+func TestSignaturesFromServer(t *testing.T) {
 	state := dnstest.Catalog(t, signedCatalog)
 	signing := newSigning(t)
 	server := dnstest.NewHandler(t, &signedView{state, signing}, signedConfig)

@@ -45,8 +45,8 @@ func BenchmarkSignedHit(b *testing.B) {
 	}
 }
 
-// BenchmarkHitWhileSigning is a hit of a client that wants no signatures, alone and while another worker gets as many questions for
-// made-up names as it can answer, without DO and with it. Signatures cost the hits what the last is above the one before.
+// BenchmarkHitWhileSigning measures unsigned hits: alone, and while another worker answers a flood of invented names
+// without and with DO. The difference between the last two is what signing costs the hits.
 func BenchmarkHitWhileSigning(b *testing.B) {
 	for _, flood := range []string{"none", "unsigned", "signed"} {
 		b.Run("flood="+flood, func(b *testing.B) {
@@ -85,7 +85,7 @@ func BenchmarkHitWhileSigning(b *testing.B) {
 	}
 }
 
-// flood asks for signatures of names that nobody has asked for before.
+// flood queries ever new names with DO set.
 type flood struct {
 	h          *dns.Handler
 	cache      dns.CacheDriver
@@ -108,8 +108,8 @@ func (f *flood) next() []byte {
 	return dnstest.Exchange(f.h, f.query, true)
 }
 
-// TestFloodOfSignatures: when denials have taken the time that they may, others are refused as the slow path refuses them, without any
-// memory; services still get their signatures.
+// TestFloodOfSignatures exhausts the budget for signed denials. The cache must then refuse them exactly as the slow
+// path does, while services still get signatures.
 func TestFloodOfSignatures(t *testing.T) {
 	h := dnstest.NewHandler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
 	f := newFlood(t, h)
@@ -125,7 +125,7 @@ func TestFloodOfSignatures(t *testing.T) {
 		fast, ok := f.cache.Answer(f.out, f.query, dnstest.Localhost)
 		slow := dnstest.Exchange(h, f.query, true)
 		if !ok || !refused(slow) {
-			continue // there was time again
+			continue // the budget was refilled
 		}
 		if got := f.out[:fast]; !bytes.Equal(got, slow) {
 			t.Fatalf("refused with\n%x, on the slow path with\n%x", got, slow)

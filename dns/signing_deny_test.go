@@ -15,7 +15,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// A resolver keeps denials and answers with them by itself, so they must not cover a CNAME that leads nowhere.
+// Resolvers synthesize answers from cached NSEC records, so those must not cover a dangling CNAME.
 func TestDenialsSpareAliases(t *testing.T) {
 	h := dnstest.NewHandler(t, &signedView{dnstest.Catalog(t, signedCatalog), newSigning(t)}, signedConfig)
 	m := new(mdns.Msg)
@@ -35,9 +35,9 @@ func TestDenialsSpareAliases(t *testing.T) {
 	}
 }
 
-// What two made-up names have in common is signed once. All else has to count as made up, or whoever asks for such names takes the time
-// that signatures of services need.
-func TestMadeUpSets(t *testing.T) {
+// RRsets that two invented names share count as known. All others must count as synthetic, or such queries could use up
+// the budget for services.
+func TestSyntheticSets(t *testing.T) {
 	state := dnstest.Catalog(t, signedCatalog)
 	if _, err := state.Apply(state.Applied()+1, &command.SetPreparedQuery{Query: catalog.PreparedQuery{
 		ID: "11111111-2222-3333-4444-555555555555", Name: "any-", Template: &catalog.QueryTemplate{}, Service: catalog.ServiceQuery{Service: "web"},
@@ -73,7 +73,7 @@ func TestSignaturesAfterClockIsSetBack(t *testing.T) {
 		if _, ok := c.Answer(out, query, dnstest.Localhost); !ok {
 			t.Fatal("not from the cache")
 		}
-		n, _ := c.Kept()
+		n, _ := c.Stored()
 		return n
 	}
 	other := signedQuery(t, "web1.node.consul.", mdns.TypeA)

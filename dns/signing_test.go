@@ -18,7 +18,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// signedView is a catalog whose zones are signed.
+// signedView is a source with DNSSEC on.
 type signedView struct {
 	*state.State
 	signing *resolve.Signing
@@ -63,7 +63,7 @@ func signedQuery(t testing.TB, name string, qtype uint16) []byte {
 	return msg
 }
 
-// validated returns what an answer says, "" for nothing, and why a validating resolver would not believe it.
+// validated summarizes an answer, and returns an error if a validating resolver would reject it.
 func validated(m *mdns.Msg, keys *dnssec.Keys, name string, qtype uint16) (says string, err error) {
 	signed := func(section []mdns.RR) error {
 		for _, rr := range section {
@@ -126,7 +126,7 @@ func validated(m *mdns.Msg, keys *dnssec.Keys, name string, qtype uint16) (says 
 var signedAnswers = []struct {
 	name  string
 	qtype uint16
-	want  string // types of the answer's records and the code
+	want  string // the answer's record types and the rcode
 }{
 	{"web.service.consul.", mdns.TypeA, "A A NOERROR"},
 	{"WEB.Service.consul.", mdns.TypeA, "A A NOERROR"},
@@ -182,7 +182,7 @@ func TestSignedAnswers(t *testing.T) {
 					out := make([]byte, mdns.MaxMsgSize)
 					n, ok := cache.Answer(out, query, dnstest.Localhost)
 					if !ok && c.qtype == mdns.TypeSOA {
-						continue // the serial is signed with it
+						continue // the signature covers the serial, so it is not cached
 					}
 					if !ok {
 						t.Errorf("%s %s: not from the cache", c.name, mdns.TypeToString[c.qtype])

@@ -10,8 +10,8 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestUnfragmentedNetworks: clients there get as much as they ask for, from the cache and on the slow path; others no
-// more than crosses every path.
+// TestUnfragmentedNetworks checks that clients in those networks get the size that they ask for, on both paths. Others
+// get at most 1232 bytes.
 func TestUnfragmentedNetworks(t *testing.T) {
 	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
 	jumbo := func(c *resolve.Config) { c.UnfragmentedNetworks = []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")} }
@@ -27,7 +27,7 @@ func TestUnfragmentedNetworks(t *testing.T) {
 		{"127.0.0.1", 0, nil, false},
 		{"10.7.0.1", 8192, nil, false},
 		{"10.7.0.1", 8192, jumbo, true},
-		{"127.0.0.1", 8192, jumbo, false}, // the key replaces its default
+		{"127.0.0.1", 8192, jumbo, false}, // the setting replaces the default
 		{dnstest.PublicClient, 8192, jumbo, false},
 	} {
 		h, client := dnstest.NewHandler(t, src, c.change), netip.MustParseAddr(c.from)
@@ -49,7 +49,7 @@ func TestUnfragmentedNetworks(t *testing.T) {
 	}
 }
 
-// TestLargeHits: a large reply allocates nothing, and those to other clients are as they were.
+// TestLargeHits checks that an oversized reply allocates nothing and does not affect other clients' replies.
 func TestLargeHits(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)

@@ -12,9 +12,10 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestSizes asks for services of every size over every transport: no reply is too
-// long (Ask sees to that), TC is set exactly when records are missing over UDP, OPT stays.
+// TestSizes queries services of every size over every transport. Ask checks the size limit. TC must be set exactly when
+// a UDP reply lacks records, and OPT must stay.
 func TestSizes(t *testing.T) {
+	dnstest.Slow(t)
 	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60, 5000))
 	for _, compression := range []bool{true, false} {
 		h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.DisableCompression = !compression })
@@ -39,7 +40,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestFill holds that a truncated reply is as full as it can be.
+// TestFill checks that a truncated reply is as full as possible.
 func TestFill(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), nil)
 	for _, c := range []struct {
@@ -55,7 +56,7 @@ func TestFill(t *testing.T) {
 			t.Errorf("%s %s: %d answers and %d additional, want %d and %d", c.Ask, c.EDNS, len(reply.Answer), len(reply.Extra), c.answers, c.extra)
 		}
 	}
-	// Additional records go before answers do: these SRV leave room for none of their glue.
+	// Additional records are dropped before answers. These SRV records leave no space for glue.
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "s60.service.consul. SRV", EDNS: "1232"})
 	if len(reply.Answer) < 15 || len(reply.Extra) != 1 || !reply.Truncated {
 		t.Errorf("%d SRV with %d additional, TC %t", len(reply.Answer), len(reply.Extra), reply.Truncated)
@@ -87,7 +88,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestWeightOfAnAddress holds that an address weighs what all its instances weigh together.
+// TestWeightOfAnAddress checks that a shared address has the sum of its instances' weights.
 func TestWeightOfAnAddress(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.ARecordLimit = 1 })
 	for range 30 {

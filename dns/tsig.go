@@ -53,7 +53,7 @@ func cutToQuestion(reply []byte) []byte {
 func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) (_ ResponseWriter, _ wire.Header, _ []byte, done bool) {
 	defer func() {
 		if p := recover(); p != nil { // a bug must not stop the agent
-			h.log.Error("signed dns query or zone transfer failed", "client", w.Client(), "panic", p, "stack", string(debug.Stack()))
+			h.log.Error("panic in a TSIG query or zone transfer", "client", w.Client(), "panic", p, "stack", string(debug.Stack()))
 			done = true
 		}
 	}()

@@ -51,7 +51,7 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (re
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			u.Logger.Error("dns update failed", "message", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
+			u.Logger.Error("panic while processing a dns update", "message", hex.EncodeToString(msg), "panic", p, "stack", string(debug.Stack()))
 			reply, err = u.errorReply(head, msg, dns.RcodeServerFailure), nil
 		}
 	}()
@@ -165,7 +165,7 @@ func (u *Updater) commit(ctx context.Context, m *dns.Msg, signature *tsig.Signat
 			return nil, err
 		}
 	}
-	return nil, errors.New("other updates came in between")
+	return nil, errors.New("too many concurrent updates")
 }
 
 func (u *Updater) log(client netip.Addr, m *dns.Msg, signature *tsig.Signature, refused *update.Refusal) {
@@ -174,7 +174,7 @@ func (u *Updater) log(client netip.Addr, m *dns.Msg, signature *tsig.Signature, 
 		key = signature.Key.Name
 	}
 	if refused == nil {
-		u.Logger.Debug("dns update made", "client", client, "key", key, "zone", m.Question[0].Name, "changes", len(m.Ns))
+		u.Logger.Debug("dns update applied", "client", client, "key", key, "zone", m.Question[0].Name, "changes", len(m.Ns))
 		return
 	}
 	if signature != nil && signature.Error == 0 || u.deniedLog.Allow() {
@@ -187,7 +187,7 @@ func (u *Updater) log(client netip.Addr, m *dns.Msg, signature *tsig.Signature, 
 type UpdateForwarder func(ctx context.Context, client netip.Addr, udp bool, msg []byte) (reply []byte, err error)
 
 // ErrNoUpdates means that the leader's version does not support dynamic updates.
-var ErrNoUpdates = errors.New("the leader runs a version that knows no dynamic updates")
+var ErrNoUpdates = errors.New("the leader runs a version without dynamic updates")
 
 // forwardUpdate answers an update with the leader's reply. The leader signs it, so it is passed on unchanged.
 func (h *Handler) forwardUpdate(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) reply {
@@ -197,7 +197,7 @@ func (h *Handler) forwardUpdate(ctx context.Context, w ResponseWriter, head wire
 		return h.errorReply(head, msg, dns.RcodeNotImplemented, "other")
 	case err != nil:
 		if h.forwardErrorLog.Allow() {
-			h.log.Warn("dns update not passed on to the leader", "client", w.Client(), "error", err)
+			h.log.Warn("cannot forward a dns update to the leader", "client", w.Client(), "error", err)
 		}
 		return h.errorReply(head, msg, dns.RcodeServerFailure, "other")
 	case len(packed) < wire.HeaderSize:

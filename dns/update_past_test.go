@@ -11,7 +11,7 @@ import (
 	"muster/metrics"
 )
 
-// TestRepeatedUpdate: the same message again is answered as the first time, and changes nothing.
+// TestRepeatedUpdate checks that a repeated message gets the same rcode and changes nothing.
 func TestRepeatedUpdate(t *testing.T) {
 	state := state.New()
 	u, _ := newZoneUpdater(t, state, nil)

@@ -46,20 +46,20 @@ func newZoneUpdater(t *testing.T, state *state.State, adjust func(*resolve.Confi
 	return u, h
 }
 
-// send sends an update of records, each an addition, in a zone, and returns code and extended error of the reply.
+// send sends an update that adds records to a zone, and returns the reply's rcode and extended error.
 func (u *zoneUpdater) send(key, zone string, records ...string) string {
 	u.t.Helper()
 	return u.exchange(u.sign(key, zone, nil, records...))
 }
 
-// signed is a message and what its reply is checked with.
+// signed is a message with what is needed to verify its reply.
 type signed struct {
 	wire []byte
 	id   uint16
 	mac  string
 }
 
-// sign makes an update that adds records if names have no records yet.
+// sign builds an update that adds records, with the prerequisite that the unused names have none.
 func (u *zoneUpdater) sign(key, zone string, unused []string, records ...string) signed {
 	u.t.Helper()
 	m := new(mdns.Msg).SetUpdate(zone)
@@ -166,7 +166,7 @@ func TestUpdates(t *testing.T) {
 		{Name: "beside a record", Ask: "b.dhcp.consul. A", Rcode: "NXDOMAIN", Ns: ns},
 	})
 
-	// A service and a node that come later have their names, and the records stay.
+	// A service and a node that are registered later hide the records, which stay stored.
 	u.apply(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.9.0.1"}, Instance: &catalog.Instance{ID: "ldap", Name: "ldap", Port: 389, Weights: catalog.DefaultWeights}})
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. SRV 1 1 389 n2.node.dc1.consul.", Extra: "n2.node.dc1.consul. A 10.9.0.1"},
@@ -183,8 +183,8 @@ func TestUpdates(t *testing.T) {
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. 60 SRV 1 1 389 a.dhcp.consul.", Extra: "a.dhcp.consul. 60 A 10.9.0.1"}})
 }
 
-// drawWritten writes or removes a record as an update does.
-func drawWritten(t *rapid.T) command.Command {
+// drawDynamic writes or removes a dynamic record.
+func drawDynamic(t *rapid.T) command.Command {
 	owner, err := dynamic.ParseName(rapid.SampledFrom([]string{
 		"w", "x.w", "@", "_s0._tcp", "fixed", "deep.er", "_acme-challenge.s0.service", "_acme-challenge", "9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.",
 	}).Draw(t, "owner"))

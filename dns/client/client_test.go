@@ -8,17 +8,15 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns/client"
 	"muster/dns/dnstest"
 )
 
-// patience bounds every wait on a socket of these tests.
-const patience = 20 * time.Second
-
 func query(t *testing.T, server, name, qtype string, o client.Options) *client.Reply {
 	t.Helper()
 	if o.Timeout == 0 {
-		o.Timeout = patience
+		o.Timeout = testwait.Timeout
 	}
 	r, err := client.Query(t.Context(), server, name, qtype, o)
 	if err != nil {
@@ -35,7 +33,7 @@ func serve(t *testing.T, answer func(network string, w mdns.ResponseWriter, quer
 	})
 }
 
-// TestClientWaitsForItsReply sends packets that answer something else first.
+// TestClientWaitsForItsReply sends unrelated packets before the reply.
 func TestClientWaitsForItsReply(t *testing.T) {
 	u := serve(t, func(_ string, w mdns.ResponseWriter, query, reply *mdns.Msg) {
 		other := reply.Copy()
@@ -44,7 +42,7 @@ func TestClientWaitsForItsReply(t *testing.T) {
 		other = reply.Copy()
 		other.Question[0].Name = "other.example.com."
 		_ = w.WriteMsg(other)
-		_ = w.WriteMsg(query) // no response at all
+		_ = w.WriteMsg(query) // not a response
 		_, _ = w.Write([]byte("short"))
 		answer, err := mdns.NewRR(`www.example.com. 60 TXT "two  blanks" "a\009tab"`)
 		if err != nil {
@@ -59,7 +57,7 @@ func TestClientWaitsForItsReply(t *testing.T) {
 	}
 }
 
-func TestClientShowsBareReplies(t *testing.T) {
+func TestClientShowsErrorReplies(t *testing.T) {
 	u := serve(t, func(_ string, w mdns.ResponseWriter, query, _ *mdns.Msg) {
 		bare := &mdns.Msg{MsgHdr: mdns.MsgHdr{Id: query.Id, Response: true, Rcode: mdns.RcodeFormatError}}
 		_ = w.WriteMsg(bare)
@@ -91,7 +89,7 @@ func TestClientWithoutReply(t *testing.T) {
 	}{
 		{silent, "a", "A", client.Options{Timeout: 50 * time.Millisecond}, "(udp): no reply in 50ms"},
 		{silent, "a", "A", client.Options{Timeout: 50 * time.Millisecond, TCP: true}, "(tcp): no reply in 50ms"},
-		{cut, "a", "A", client.Options{Timeout: patience}, "the reply over UDP is cut short, and over TCP: "},
+		{cut, "a", "A", client.Options{Timeout: testwait.Timeout}, "the reply over UDP is cut short, and over TCP: "},
 		{gone, "a", "A", client.Options{TCP: true}, "connection refused"},
 		{gone, "a..b", "A", client.Options{}, "is not a domain name"},
 		{gone, "a", "bogus", client.Options{}, "is not a record type"},

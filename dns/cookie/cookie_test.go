@@ -23,7 +23,7 @@ func secret(t testing.TB, s string) (k [16]byte) {
 	return k
 }
 
-// TestCookieVectors are the conversations of RFC 9018, appendix A.
+// TestCookieVectors uses the examples of RFC 9018, appendix A.
 func TestCookieVectors(t *testing.T) {
 	const old, young = "dd3bdf9344b678b185a6f5cb60fca715", "445536bcd2513298075a5d379663c962"
 	const first = "e5e973e5a6b2a43f48e7dc849e37bfcf"
@@ -66,7 +66,7 @@ func TestCookieVectors(t *testing.T) {
 			}
 		})
 	}
-	// The hash of A.3 is good: only its age is not.
+	// The cookie of A.3 has a valid hash, but has expired.
 	s := secretPair{current: secret(t, first)}
 	state, _ := s.verify(unhex(t, "fc93fc62807ddb8601abcdef5cf78f71a314227b6679ebf5"), netip.MustParseAddr("203.0.113.203"), time.Unix(1559728000, 0))
 	if state != Good {
@@ -111,7 +111,7 @@ func TestCookieLife(t *testing.T) {
 	}
 }
 
-// TestCookieSecrets holds that secrets turn once a day, and that the one before is still good then.
+// TestCookieSecrets checks that secrets rotate daily, and that the previous one stays valid.
 func TestCookieSecrets(t *testing.T) {
 	now, from := time.Unix(1_700_000_000, 0), netip.MustParseAddr("2001:db8::1")
 	checker := New(now)

@@ -38,7 +38,7 @@ func newKeys(t *testing.T) *Keys {
 	return keys
 }
 
-func TestBook(t *testing.T) {
+func TestSignatureCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, b := newKeys(t), NewSignatureCache()
 		two := records(t, "web.consul. 0 IN A 10.0.0.1", "web.consul. 0 IN A 10.0.0.2")
@@ -100,10 +100,10 @@ func TestLearn(t *testing.T) {
 	}
 }
 
-// Names that do not exist must not take the time that signatures of services need.
-func TestMadeUpNamesAreBounded(t *testing.T) {
+// Invented names must not use up the signing budget of services.
+func TestSyntheticBudget(t *testing.T) {
 	k, b := newKeys(t), NewSignatureCache()
-	now := time.Now() // which stands still, so nothing is refilled
+	now := time.Now() // fixed, so the budget is not refilled
 	b.syntheticBudget.each = time.Millisecond
 	signed := 0
 	for i := 0; ; i++ {
@@ -128,7 +128,7 @@ func TestMadeUpNamesAreBounded(t *testing.T) {
 	}
 }
 
-// A clock that was ahead, as those of machines may be that have just started, leaves signatures that do not hold yet.
+// A clock that was ahead, as it can be just after boot, leaves signatures that are not valid yet.
 func TestClockSetBack(t *testing.T) {
 	k, b, now := newKeys(t), NewSignatureCache(), time.Now()
 	set := Set{Records: records(t, "web.consul. 0 IN A 10.0.0.1"), Zone: "consul."}

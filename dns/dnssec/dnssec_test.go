@@ -29,13 +29,13 @@ func compare(t *testing.T, a, b string) int {
 	return slices.CompareFunc(labels(a), labels(b), bytes.Compare)
 }
 
-func TestDeny(t *testing.T) {
+func TestDenyName(t *testing.T) {
 	full := strings.Repeat("x", 63)
 	last := strings.Repeat(`\255`, 63)
 	for _, c := range []struct {
 		name, encloser, zone string
-		neighbours           []string // that exist, or may
-		owner, next          string   // of the first record, where the test spells it
+		neighbours           []string // names that may exist
+		owner, next          string   // of the first record; optional
 	}{
 		{"web.service.consul.", "service.consul.", "consul.", []string{"service.consul.", "wea.service.consul.", "weaz.service.consul.", "web2.service.consul.", "web-1.service.consul.", "a.wea.service.consul."},
 			`wea\255.service.consul.`, `web\000.service.consul.`},
@@ -85,8 +85,8 @@ func TestDeny(t *testing.T) {
 	}
 }
 
-// A type that is not listed does not exist, for whoever has seen the record.
-func TestLack(t *testing.T) {
+// A resolver that has cached the record treats every unlisted type as missing.
+func TestDenyType(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		qtype uint16

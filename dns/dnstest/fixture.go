@@ -2,6 +2,7 @@ package dnstest
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/dns"
@@ -21,11 +24,13 @@ type FixedSource resolve.View
 
 func (f FixedSource) View() resolve.View { return resolve.View(f) }
 
+// SourceOf returns a source with the state's current snapshot.
 func SourceOf(s *state.State) FixedSource { return FixedSource{Snapshot: s.Snapshot(), Ready: true} }
 
+// NewDeps returns the required dependencies of a handler.
 func NewDeps() dns.Deps { return dns.Deps{Metrics: metrics.New(metrics.Build{}).DNS} }
 
-// NewHandler answers from a catalog text with the default configuration, as changed.
+// NewHandler returns a handler with the default configuration and optional changes.
 func NewHandler(t testing.TB, src resolve.Source, change func(*resolve.Config)) *dns.Handler {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
@@ -39,12 +44,12 @@ func NewHandler(t testing.TB, src resolve.Source, change func(*resolve.Config)) 
 	return h
 }
 
-// SOA is the zone text of a SOA record with the default times, at the state's index.
+// SOA returns the text of an SOA record with the default timers, at the state's index.
 func SOA(origin, domain string, s *state.State) string {
 	return fmt.Sprintf("%s SOA ns.%s hostmaster.%s %d 3600 600 86400 0", origin, domain, domain, s.Applied())
 }
 
-// World is what most tables ask about.
+// World is the catalog that most tests use.
 const World = `
 node srv1 10.0.0.1
 service srv1 consul port=8300
@@ -92,12 +97,14 @@ service n2 txt id=t2 addr=10.8.0.2 meta.version=1 meta.public-a=y
 service n1 _under addr=10.9.0.1
 `
 
+// LiveSource is a source that follows a state.
 type LiveSource struct{ *state.State }
 
 func (s LiveSource) View() resolve.View {
 	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"}
 }
 
+// PackQuery packs a query. A size above 0 adds an OPT record.
 func PackQuery(t testing.TB, name string, qtype, size uint16) []byte {
 	m := new(mdns.Msg)
 	m.SetQuestion(name, qtype)
@@ -111,9 +118,10 @@ func PackQuery(t testing.TB, name string, qtype, size uint16) []byte {
 	return msg
 }
 
+// Localhost is the address of most test clients.
 var Localhost = netip.MustParseAddr("127.0.0.1")
 
-// PackQueryWith is the wire form of a query, as changed.
+// PackQueryWith packs a query such as "web.service.consul. A" with optional changes.
 func PackQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
@@ -128,11 +136,13 @@ func PackQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
 	return msg
 }
 
+// WithNSID adds the NSID option, which forces the slow path.
 func WithNSID(m *mdns.Msg) {
 	o := m.SetEdns0(4096, false).IsEdns0()
 	o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
 }
 
+// Apply applies commands to a state.
 func Apply(t *testing.T, s *state.State, commands ...command.Command) {
 	t.Helper()
 	for _, c := range commands {
@@ -142,6 +152,7 @@ func Apply(t *testing.T, s *state.State, commands ...command.Command) {
 	}
 }
 
+// SmallWorld is a small catalog for tests that change it.
 const SmallWorld = `
 node n1 10.0.0.1 meta.a=1
 node n2 10.0.0.2
@@ -152,8 +163,7 @@ service n1 plain id=p1 port=9
 service n2 down id=x1 status=critical
 `
 
-// LargeCatalogOf is a catalog with services of the sizes given, whose instances have an IPv4
-// and an IPv6 address each, and a node with much meta.
+// LargeCatalogOf returns a catalog with a dual-stack service sN for each size N, on a node with a long meta value.
 func LargeCatalogOf(t testing.TB, sizes ...int) *state.State {
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
@@ -165,8 +175,10 @@ func LargeCatalogOf(t testing.TB, sizes ...int) *state.State {
 	return Catalog(t, text.String())
 }
 
+// PublicClient is an address outside the default trusted networks. It is for in-memory clients only.
 const PublicClient = "203.0.113.9"
 
+// WithRecursors returns a configuration change that sets the recursors.
 func WithRecursors(addrs ...string) func(*resolve.Config) {
 	return func(c *resolve.Config) {
 		c.Recursors = addrs
@@ -174,10 +186,71 @@ func WithRecursors(addrs ...string) func(*resolve.Config) {
 	}
 }
 
-// DeadAddr is an address where nobody listens.
+// DeadAddr returns a loopback address that refuses queries. A socket that is connected to itself keeps the UDP port, so
+// that no other test can get it.
 func DeadAddr(t *testing.T) string {
 	t.Helper()
 	l, pc := Listen(t)
 	_, _ = l.Close(), pc.Close()
-	return l.Addr().String()
+	addr := pc.LocalAddr().(*net.UDPAddr)
+	holder, err := net.DialUDP("udp", addr, addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = holder.Close() })
+	return addr.String()
 }
+
+// PreparedID returns the ID of a test's prepared query.
+func PreparedID(n int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", n) }
+
+// AddPreparedQueries adds queries to a state.
+func AddPreparedQueries(t *testing.T, s *state.State, queries ...catalog.PreparedQuery) {
+	t.Helper()
+	for _, q := range queries {
+		if q.ID == "" {
+			q.ID = PreparedID(int(s.Applied()))
+		}
+		if _, err := s.Apply(s.Applied()+1, &command.SetPreparedQuery{Query: q}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// QueryFor returns a prepared query for a service.
+func QueryFor(service string) catalog.ServiceQuery { return catalog.ServiceQuery{Service: service} }
+
+// ReadToken returns the permissions of a token. Each word is RESOURCE:NAME, and a trailing '*' marks a prefix.
+func ReadToken(t testing.TB, words string) *resolve.Access {
+	t.Helper()
+	var text strings.Builder
+	for word := range strings.FieldsSeq(words) {
+		resource, name, _ := strings.Cut(word, ":")
+		if prefix, is := strings.CutSuffix(name, "*"); is {
+			resource, name = resource+"_prefix", prefix
+		}
+		text.WriteString(resource + ` "` + name + `" { policy = "read" }` + "\n")
+	}
+	rules, err := acl.ParseRules(text.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resolve.NewAccess(acl.Caller{AccessorID: "a1", Authorizer: acl.Compile(acl.Deny, rules)}, nil)
+}
+
+// ACLWorld has rows that the token of TestAccess may read, and some that it may not: db, and everything on the node
+// vault.
+const ACLWorld = `
+node n1 10.0.0.11
+node vault 10.0.0.12
+node a.rack 10.0.0.13
+node b.cage 10.0.0.14
+service n1 consul id=c port=8300
+service vault consul id=c port=8300
+service n1 web id=w1 addr=10.1.0.1 port=80 tags=blue
+service vault web id=w2 addr=10.1.0.2 port=80 tags=green
+service vault safe id=s1 addr=10.1.0.3 port=80
+service n1 db id=d1 addr=10.2.0.1 port=80
+service n1 sick id=k1 addr=10.1.0.4 status=critical
+service n1 far id=f1 addr=db.service.consul
+`

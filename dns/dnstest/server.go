@@ -14,6 +14,7 @@ import (
 	"muster/dns/server"
 )
 
+// StartServer starts a server on loopback for the duration of the test.
 func StartServer(t testing.TB, src resolve.Source, change func(*resolve.Config)) (*server.Server, resolve.Config) {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
@@ -34,6 +35,7 @@ func StartServer(t testing.TB, src resolve.Source, change func(*resolve.Config))
 	return s, cfg
 }
 
+// QueryServer sends one query over "udp" or "tcp".
 func QueryServer(t *testing.T, network, addr, name string, qtype uint16) *mdns.Msg {
 	t.Helper()
 	m := new(mdns.Msg)
@@ -45,6 +47,7 @@ func QueryServer(t *testing.T, network, addr, name string, qtype uint16) *mdns.M
 	return reply
 }
 
+// AnswerIPs returns the sorted IPv4 addresses of an answer, joined by spaces.
 func AnswerIPs(m *mdns.Msg) string {
 	var out []string
 	for _, rr := range m.Answer {
@@ -56,6 +59,7 @@ func AnswerIPs(m *mdns.Msg) string {
 	return strings.Join(out, " ")
 }
 
+// HasIPv6 reports whether the loopback interface has IPv6.
 func HasIPv6() bool {
 	c, err := net.ListenPacket("udp", "[::1]:0")
 	if err == nil {
@@ -64,4 +68,14 @@ func HasIPv6() bool {
 	return err == nil
 }
 
+// PortOf returns an address's port as text.
 func PortOf(a netip.AddrPort) string { _, p, _ := net.SplitHostPort(a.String()); return p }
+
+// Slow marks a test that takes about a second or more. It is skipped with -short, and otherwise runs in parallel.
+func Slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+}

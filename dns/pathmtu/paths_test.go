@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestPaths learns of networks on loopback, where the system says that packets of any size go whole: then 512 octets do for certain.
+// TestPaths learns limits on loopback. The kernel reports a huge MTU there, so the limit falls back to 512 bytes.
 func TestPaths(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	client := netip.MustParseAddr("127.0.1.1")
@@ -37,7 +37,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// TestPathsAreBounded: one network more than there is room for, and only that is known.
+// TestPathsAreBounded checks that a full table starts again with only the new network.
 func TestPathsAreBounded(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	var p Paths

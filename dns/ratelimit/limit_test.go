@@ -22,7 +22,7 @@ func networks(texts ...string) (out []netip.Prefix) {
 	return out
 }
 
-// limitOf is a limit of ten answers and four errors a second, as changed.
+// limitOf returns a limit of ten answers and four errors per second, with optional changes.
 func limitOf(change func(*Settings)) *Limit {
 	s := Settings{Answers: 10, Errors: 4, Size: usual, Slip: 2, Exempt: networks("127.0.0.0/8", "::1/128", "10.0.0.0/8", "192.168.0.0/16", "fe80::/10")}
 	if change != nil {
@@ -31,7 +31,7 @@ func limitOf(change func(*Settings)) *Limit {
 	return New(s, NewTable(born))
 }
 
-// TestLargeRepliesCountMore: the limit is one of octets, too.
+// TestLargeRepliesCountMore checks that the limit also applies to bytes.
 func TestLargeRepliesCountMore(t *testing.T) {
 	client := netip.MustParseAddr("192.0.2.1")
 	for size, want := range map[int]int{12: 10, usual: 10, usual + 1: 5, 5 * usual: 2, 60000: 1} {
@@ -47,7 +47,7 @@ func TestLargeRepliesCountMore(t *testing.T) {
 	}
 }
 
-// tally asks n times at one moment and writes what became of it: "10 sent" or "10 sent, 2 cut, 3 none".
+// tally makes n requests at one moment and summarizes the decisions: "10 sent" or "10 sent, 2 cut, 3 none".
 func tally(l *Limit, n int, client string, class Class, after time.Duration) string {
 	var got [3]int
 	for range n {
@@ -120,8 +120,7 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// TestRateLimitFlood holds that half a million forged networks do not free one that is limited:
-// the table forgets whom it owes least.
+// TestRateLimitFlood checks that half a million other networks do not evict a limited one.
 func TestRateLimitFlood(t *testing.T) {
 	l := limitOf(nil)
 	if got := tally(l, 20, "192.0.2.1", Answer, 0); got != "10 sent, 5 cut, 5 none" {
@@ -137,8 +136,8 @@ func TestRateLimitFlood(t *testing.T) {
 	}
 }
 
-// TestRateLimitTogether holds that callers at once get no more than one would, and that a decision allocates nothing.
-func TestRateLimitTogether(t *testing.T) {
+// TestRateLimitConcurrent checks that concurrent callers share one limit, and that a decision allocates nothing.
+func TestRateLimitConcurrent(t *testing.T) {
 	l := limitOf(func(c *Settings) { c.Answers = 1000 })
 	client := netip.MustParseAddr("2001:db8::1")
 	var sent atomic.Int64

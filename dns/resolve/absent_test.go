@@ -11,8 +11,7 @@ import (
 	"muster/dns/resolve"
 )
 
-// TestNodeSuffixesKeepUp holds that what has nodes below it is known at any time, whether
-// it is looked up or has been collected.
+// TestNodeSuffixesKeepUp checks that the index follows node changes, before and after it has collected the suffixes.
 func TestNodeSuffixesKeepUp(t *testing.T) {
 	put := func(name string) command.Command {
 		return &command.Register{Node: catalog.Node{Name: name, Datacenter: "dc1", Address: "10.0.0.1"}}
@@ -25,7 +24,7 @@ func TestNodeSuffixesKeepUp(t *testing.T) {
 	} {
 		dnstest.Apply(t, s, c)
 		snapshot := s.Snapshot()
-		for range 40 { // enough for all ways to know it
+		for range 40 { // more than maxScans
 			for _, name := range []string{"example", "rack2.example", "rack2", "web1.rack2.example", "ack2.example", "other", "plain", "none"} {
 				if got, want := ends.HasNodeBelow(snapshot, name), snapshot.HasNodeBelow(name); got != want {
 					t.Fatalf("step %d: nodes below %s: %t, want %t", step, name, got, want)
@@ -35,7 +34,7 @@ func TestNodeSuffixesKeepUp(t *testing.T) {
 	}
 }
 
-// BenchmarkNodeSuffixes is what an unknown node costs beside its own row.
+// BenchmarkNodeSuffixes measures the extra cost of an unknown node name.
 func BenchmarkNodeSuffixes(b *testing.B) {
 	s := state.New()
 	for i := range 5000 {

@@ -137,8 +137,9 @@ func TestEveryInstanceHasAName(t *testing.T) {
 	}
 }
 
-// TestBrowseMany: lists say so when they are cut, and describe nothing when they are long.
+// TestBrowseMany checks that cut lists set TC, and that long lists have no additional records.
 func TestBrowseMany(t *testing.T) {
+	dnstest.Slow(t)
 	var text strings.Builder
 	text.WriteString("node n 10.0.0.1\n")
 	for i := range 3000 {

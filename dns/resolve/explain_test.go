@@ -15,10 +15,9 @@ import (
 	"muster/dns/resolve"
 )
 
-// told is an explanation in the notation of the tables below: rcode and reason,
-// then for each name how it was read, its TTLs, the cut, and each that was
-// considered with its verdict, its weight and the checks against it.
-func told(e resolve.Explanation) string {
+// summarize formats an explanation for the tables below. It has the rcode and reason, and then for each name its
+// reading, TTLs and cut. Each instance follows with its verdict, weight and failing checks.
+func summarize(e resolve.Explanation) string {
 	out := []string{strings.TrimSpace(e.Answer.RcodeName() + " " + e.Answer.Reason.String())}
 	for _, s := range e.Steps {
 		out = append(out, fmt.Sprintf("%s %s: %s", s.Name, s.Zone, s.Reading))
@@ -207,7 +206,7 @@ func TestExplain(t *testing.T) {
 	} {
 		t.Run(c.ask, func(t *testing.T) {
 			r := resolver(t, c.change)
-			got := told(r.Explain(question(t, c.ask), worldView(t), rand.New(rand.NewPCG(1, 2))))
+			got := summarize(r.Explain(question(t, c.ask), worldView(t), rand.New(rand.NewPCG(1, 2))))
 			if want := tidied(c.want); got != want {
 				t.Errorf("got\n%s\nwant\n%s", got, want)
 			}
@@ -253,9 +252,9 @@ func question(t *testing.T, ask string) resolve.Question {
 	return q
 }
 
-// TestExplainedIsAnswered holds that an explanation is of the very answer: the same
-// draws give the same records, and who is said to be in has one of them.
-func TestExplainedIsAnswered(t *testing.T) {
+// TestExplainMatchesResolve checks that the same random numbers give the same records, and that each instance reported
+// as answered has one of them.
+func TestExplainMatchesResolve(t *testing.T) {
 	view := worldView(t)
 	services, _ := view.Snapshot.Services()
 	names := []string{"consul.", "ns.consul.", "n1.node.consul.", "red.web.service.consul.", "1.0.1.10.in-addr.arpa."}
@@ -292,8 +291,8 @@ func TestExplainedIsAnswered(t *testing.T) {
 func TestExplainView(t *testing.T) {
 	r, q := resolver(t, nil), question(t, "web.service.consul. A")
 	rng := rand.New(rand.NewPCG(1, 2))
-	if e := r.Explain(q, resolve.View{}, rng); told(e) != "SERVFAIL the catalog is not loaded yet" || e.Ready || e.Index != 0 {
-		t.Errorf("before the catalog is loaded: %s, %+v", told(e), e)
+	if e := r.Explain(q, resolve.View{}, rng); summarize(e) != "SERVFAIL the catalog is not loaded yet" || e.Ready || e.Index != 0 {
+		t.Errorf("before the catalog is loaded: %s, %+v", summarize(e), e)
 	}
 	old := worldView(t)
 	old.Age = time.Minute
@@ -302,8 +301,7 @@ func TestExplainView(t *testing.T) {
 	}
 }
 
-// TestExplainZone: what explanations say of names that Consul's zone lacks. Of each
-// instance considered its id and verdict are compared.
+// TestExplainZone covers the names that Consul does not have. It compares each instance's ID and verdict.
 func TestExplainZone(t *testing.T) {
 	view := resolve.View(dnstest.SourceOf(dnstest.Catalog(t, `
 		node n1 10.0.0.1
@@ -354,7 +352,7 @@ func TestExplainZone(t *testing.T) {
 	}
 }
 
-// TestExplainMessage holds what a handler adds: refusals, recursors, and what fits.
+// TestExplainMessage checks what the handler adds: refusals, recursors and message sizes.
 func TestExplainMessage(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), func(c *resolve.Config) { c.Recursors = []string{"192.0.2.53"} })
 	for _, c := range []struct {
@@ -386,7 +384,7 @@ func TestExplainMessage(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", c.ask, got, c.want)
 		}
-		// The limit is what the reply has to keep, whatever it holds.
+		// The limit does not depend on the reply's content.
 		if e.Message.Size > e.Message.Limit {
 			t.Errorf("%s: %d octets", c.ask, e.Message.Size)
 		}
@@ -418,7 +416,7 @@ func TestNewQuestion(t *testing.T) {
 	}
 }
 
-// TestMistypedAddresses: what can only be a mistyped IP address is no alias, and the explanation shows it.
+// TestMistypedAddresses checks that a mistyped IP address does not become a CNAME, and that the explanation shows it.
 func TestMistypedAddresses(t *testing.T) {
 	state := dnstest.Catalog(t, `
 		node n1 10.0.0.1

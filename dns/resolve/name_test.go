@@ -69,8 +69,7 @@ func TestParseName(t *testing.T) {
 	}
 }
 
-// FuzzName holds that every name the wire can carry is cut into the labels it has
-// there, and that whatever is made of them can be read without a panic.
+// FuzzName checks that every valid name splits into its wire labels and parses without a panic.
 func FuzzName(f *testing.F) {
 	for _, s := range []string{"\x03web\x07service\x06consul\x00", "\x04_web\x04_tcp\x03dc1\x00", "\x01.\x01\\\x00", "\x00",
 		"\x0220\x0210\x01a\x07in-addr\x04arpa\x00", "\x080a000001\x04addr\x00"} {
@@ -121,7 +120,7 @@ func TestMetaText(t *testing.T) {
 	}
 }
 
-func TestOnLabels(t *testing.T) {
+func TestSplitAtLabels(t *testing.T) {
 	for network, want := range map[string]string{
 		"10.0.0.0/8":    "10.0.0.0/8",
 		"172.20.0.0/14": "172.20.0.0/16 172.21.0.0/16 172.22.0.0/16 172.23.0.0/16",

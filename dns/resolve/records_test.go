@@ -110,7 +110,7 @@ func TestPriorities(t *testing.T) {
 			Extra: "0a020001.addr.dc1.consul. A 10.2.0.1"},
 	})
 	limited := dnstest.NewHandler(t, dnstest.SourceOf(state), func(c *resolve.Config) { c.UDPAnswerLimit = 3 })
-	for range 20 { // whatever is drawn, the lower priorities are in
+	for range 20 { // every selection must include the lower priorities
 		dnstest.Run(t, limited, []dnstest.Case{
 			{Ask: "db.service.consul. SRV", Answer: srv(3), Extra: glue(3)},
 			{Ask: "db.service.consul. A", Answer: `db.service.consul. A 10.1.0.1
@@ -120,7 +120,7 @@ func TestPriorities(t *testing.T) {
 	}
 }
 
-// TestTruncationKeepsTheLowestPriorities: what does not fit is left out from the end.
+// TestTruncationKeepsTheLowestPriorities checks that the highest priority values are dropped first.
 func TestTruncationKeepsTheLowestPriorities(t *testing.T) {
 	text := "node n 10.0.0.1\n"
 	for i := range 60 {
@@ -141,7 +141,7 @@ func TestTruncationKeepsTheLowestPriorities(t *testing.T) {
 	}
 }
 
-func TestTTLsAskedFor(t *testing.T) {
+func TestRequestedTTLs(t *testing.T) {
 	state := dnstest.Catalog(t, ranked)
 	h := dnstest.NewHandler(t, dnstest.SourceOf(state), func(c *resolve.Config) {
 		c.ServiceTTL = map[string]time.Duration{"*": 35 * time.Second}

@@ -274,7 +274,7 @@ func (l *lookup) local(r request, qtype uint16) Answer {
 	case formPrepared:
 		return l.prepared(r, qtype)
 	}
-	panic("dns: a form of name without an answer")
+	panic("dns: unhandled form of name")
 }
 
 // found returns an answer with the records, or NODATA with the given reason if there are none.

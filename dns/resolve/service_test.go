@@ -235,7 +235,7 @@ func TestTagsTogether(t *testing.T) {
 	})
 }
 
-// TestNamedPorts asks for ports by name. Who names none gets the default one.
+// TestNamedPorts queries ports by name. A query without a port name gets the default port.
 func TestNamedPorts(t *testing.T) {
 	state := state.New()
 	ports := []catalog.ServicePort{{Name: "http", Port: 80, Default: true}, {Name: "admin", Port: 9000}}
@@ -263,10 +263,10 @@ func TestNamedPorts(t *testing.T) {
 	})
 }
 
-// TestSubsetsAreFair asks for two of four addresses and holds the ordered pairs against what drawing
-// by weight without replacement makes of them: w1/sum * w2/(sum-w1). Of equal weights, and of SRV
-// records, likewise. The bound is the 99.9 % point of chi-squared for 11 degrees of freedom.
+// TestSubsetsAreFair selects two of four addresses or SRV records. It compares the ordered pairs with weighted sampling
+// without replacement: w1/sum * w2/(sum-w1). The bound is the 99.9 % point of chi-squared for 11 degrees of freedom.
 func TestSubsetsAreFair(t *testing.T) {
+	dnstest.Slow(t)
 	const draws, bound = 5000, 31.3
 	for seed, weights := range [][]int{{10, 3, 1, 6}, {1, 1, 1, 1}, {8, 2, 8, 2}} {
 		text, total := "node n 10.0.0.1\n", 0
@@ -306,7 +306,7 @@ func TestSubsetsAreFair(t *testing.T) {
 	}
 }
 
-// which tells of which instance a record is.
+// which returns the index of a record's instance.
 func which(rr mdns.RR) int {
 	switch rr := rr.(type) {
 	case *mdns.A:
@@ -317,7 +317,7 @@ func which(rr mdns.RR) int {
 	return int(rr.(*mdns.SRV).Port)
 }
 
-// TestStaticOrder: configured records take turns like any.
+// TestStaticOrder checks that static records are shuffled.
 func TestStaticOrder(t *testing.T) {
 	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, "node n 10.0.0.1")), withRecords("www A 192.0.2.1", "www A 192.0.2.2"))
 	first := map[string]bool{}

@@ -119,7 +119,7 @@ func TestStaticProblems(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		records []string
-		want    string // of the last one; "": none
+		want    string // problem of the last record; empty for none
 	}{
 		{"fine", []string{"www A 192.0.2.1"}, ""},
 		{"comment", []string{"www A 192.0.2.1 ; the old one"}, ""},
@@ -207,7 +207,7 @@ func TestRecordNames(t *testing.T) {
 	}
 }
 
-// TestStaticRecordsReload: a reload takes other records, or none of them when one is wrong.
+// TestStaticRecordsReload checks that a reload replaces all records, or none if one is invalid.
 func TestStaticRecordsReload(t *testing.T) {
 	state := dnstest.Catalog(t, "node n 10.0.0.1")
 	s, cfg := dnstest.StartServer(t, dnstest.SourceOf(state), withRecords("www A 192.0.2.1"))
@@ -227,7 +227,7 @@ func TestStaticRecordsReload(t *testing.T) {
 	}
 }
 
-// FuzzRecord holds that every text is either a record that is answered at its name, or a problem of one line.
+// FuzzRecord checks that every text is either answered at its name or rejected with a one-line error.
 func FuzzRecord(f *testing.F) {
 	for _, s := range []string{"www A 192.0.2.1", "@ MX 1 a", "a.consul. 5 IN CNAME c", `\000.x TXT "a" b`, "_a._b SRV 1 2 3 .",
 		"x.x.y. TXT (a\nb)", "A\n", "$TTL 5", "x CAA 0 issue \"c\"", "h SSHFP 1 1 00", "_1._tcp TLSA 3 1 1 00"} {

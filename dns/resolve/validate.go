@@ -310,7 +310,7 @@ func (c *Config) ZoneSettings() catalog.ZoneSettings {
 	} {
 		text, err := json.Marshal(value)
 		if err != nil {
-			panic("dns: a setting has no text: " + err.Error())
+			panic("dns: cannot encode a setting: " + err.Error())
 		}
 		sum := sha256.Sum256(text)
 		s.Sums[key] = hex.EncodeToString(sum[:6])

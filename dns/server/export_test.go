@@ -1,6 +1,6 @@
 package server
 
-// ReadSingly has a server that is not started read its packets one by one.
+// ReadSingly makes a server that is not started yet read one packet at a time.
 func ReadSingly(s *Server) error {
 	for i, b := range s.binds {
 		for k, c := range b.udp {
@@ -19,5 +19,5 @@ func ReadSingly(s *Server) error {
 	return nil
 }
 
-// Take has a server serve a connection as if it had been accepted.
+// Take serves a connection as if it had been accepted.
 func (s *Server) Take(conn stream) { s.serveStreamConn(conn) }

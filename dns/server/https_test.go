@@ -24,12 +24,9 @@ import (
 	"muster/dns/server"
 )
 
-// Slow clients hold a connection no longer than the limits allow, whatever they ask for.
+// TestHTTPSLimits checks that slow clients cannot hold a connection beyond the timeouts.
 func TestHTTPSLimits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for timeouts")
-	}
-	t.Parallel()
+	dnstest.Slow(t)
 	rows := new(strings.Builder)
 	rows.WriteString(dnstest.World)
 	for i := range 500 {
@@ -225,10 +222,7 @@ func TestHTTP2Limits(t *testing.T) {
 
 // TestHTTPSIdle checks that requests without a DNS query do not keep a connection open.
 func TestHTTPSIdle(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a timeout")
-	}
-	t.Parallel()
+	dnstest.Slow(t)
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.Limits.Idle = time.Second })
 	client, stream := dialH2(t, s, cfg), uint32(1)
 	untilCut(t, func() error {

@@ -90,7 +90,7 @@ func adoptAll(files []*os.File) (all []inherited, err error) {
 	for _, f := range files {
 		l, c, err := openFile(f)
 		if err != nil {
-			return all, fmt.Errorf("socket %q that was passed: %w", f.Name(), err)
+			return all, fmt.Errorf("inherited socket %q: %w", f.Name(), err)
 		}
 		addr := addrPortOf(l, c)
 		i := slices.IndexFunc(all, func(p inherited) bool { return p.addr == addr })
@@ -101,14 +101,14 @@ func adoptAll(files []*os.File) (all []inherited, err error) {
 		if l != nil {
 			if all[i].tcp != nil {
 				_ = l.Close()
-				return all, fmt.Errorf("socket %q that was passed: %s over TCP is there twice", f.Name(), addr)
+				return all, fmt.Errorf("inherited socket %q: %s has two TCP sockets", f.Name(), addr)
 			}
 			all[i].tcp = l
 			continue
 		}
 		udp, err := adopt(c)
 		if err != nil {
-			return all, fmt.Errorf("socket %q that was passed: %w", f.Name(), err)
+			return all, fmt.Errorf("inherited socket %q: %w", f.Name(), err)
 		}
 		all[i].udp = append(all[i].udp, udp)
 	}
@@ -125,9 +125,9 @@ type inherited struct {
 func (p *inherited) validate() error {
 	switch {
 	case p.tcp == nil:
-		return catalog.Errorf(catalog.Invalid, "of %s only a socket for UDP was passed: DNS needs ListenStream= beside ListenDatagram=", p.addr)
+		return catalog.Errorf(catalog.Invalid, "for %s only a socket for UDP was passed: DNS needs ListenStream= beside ListenDatagram=", p.addr)
 	case len(p.udp) == 0:
-		return catalog.Errorf(catalog.Invalid, "of %s only a socket for TCP was passed: DNS needs ListenDatagram= beside ListenStream=", p.addr)
+		return catalog.Errorf(catalog.Invalid, "for %s only a socket for TCP was passed: DNS needs ListenDatagram= beside ListenStream=", p.addr)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (s *Server) listen(files []*os.File) error {
 	}
 	defer func() {
 		for _, p := range given {
-			s.log.Warn("a socket that was passed is not used: its address is not one of DNS, nor its name", "name", p.name, "address", p.addr.String(), "want", SocketName)
+			s.log.Warn("ignoring an inherited socket: neither its address nor its name is for DNS", "name", p.name, "address", p.addr.String(), "want", SocketName)
 			p.close()
 		}
 	}()

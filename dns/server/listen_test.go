@@ -16,7 +16,7 @@ import (
 	"muster/dns/server"
 )
 
-// socketPair opens the sockets of one address as a service manager does, and returns them as files of a name.
+// socketPair opens the sockets of one address as a service manager does, and returns them as named files.
 func socketPair(t *testing.T, host, name string) (netip.AddrPort, []*os.File) {
 	t.Helper()
 	for range 10 {
@@ -28,7 +28,7 @@ func socketPair(t *testing.T, host, name string) (netip.AddrPort, []*os.File) {
 		addr := l.Addr().(*net.TCPAddr).AddrPort()
 		c, err := net.ListenPacket("udp", addr.String())
 		if err != nil {
-			continue // somebody else's
+			continue // the UDP port is taken
 		}
 		defer c.Close()
 		var files []*os.File
@@ -41,7 +41,7 @@ func socketPair(t *testing.T, host, name string) (netip.AddrPort, []*os.File) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_ = f.Close() // another descriptor, whose name cannot be chosen
+			_ = f.Close() // its name cannot be set
 			named := os.NewFile(uintptr(fd), name)
 			t.Cleanup(func() { _ = named.Close() })
 			files = append(files, named)
@@ -65,7 +65,7 @@ func serverOn(t *testing.T, listen []string, files []*os.File) (*server.Server, 
 	return s, log.String(), err
 }
 
-// TestPassedSockets answers on sockets that somebody else bound.
+// TestPassedSockets serves on inherited sockets.
 func TestPassedSockets(t *testing.T) {
 	for name, c := range map[string]struct {
 		host, socket string
@@ -86,7 +86,7 @@ func TestPassedSockets(t *testing.T) {
 				t.Fatalf("%v, logged %s", err, log)
 			}
 			for _, f := range files {
-				_ = f.Close() // the server has its own by now
+				_ = f.Close() // the server has duplicated it
 			}
 			addrs := s.Addrs()
 			if c.configured && len(addrs) != 1 || addrs[len(addrs)-1] != addr {
@@ -107,7 +107,7 @@ func TestPassedSockets(t *testing.T) {
 	}
 }
 
-// TestPassedSocketsOutlive: what waits in a socket while nobody serves it is answered by the next server.
+// TestPassedSocketsOutlive checks that inherited sockets can serve one server after another.
 func TestPassedSocketsOutlive(t *testing.T) {
 	addr, files := socketPair(t, "127.0.0.1", server.SocketName)
 	for range 2 {
@@ -131,7 +131,7 @@ func TestPassedSocketsRefused(t *testing.T) {
 	}{
 		"UDP is missing":     {files: files[:1], err: "only a socket for TCP was passed"},
 		"TCP is missing":     {files: files[1:], err: "only a socket for UDP was passed"},
-		"TCP is there twice": {files: []*os.File{files[0], files[1], files[0]}, err: "over TCP is there twice"},
+		"TCP is there twice": {files: []*os.File{files[0], files[1], files[0]}, err: "has two TCP sockets"},
 		"no socket":          {files: []*os.File{os.Stdin}, err: `socket "/dev/stdin" that was passed`},
 		"not asked for":      {files: twin, logged: "a socket that was passed is not used"},
 	} {

@@ -40,7 +40,7 @@ type quicBinding struct {
 func (s *Server) listenQUIC(cfg *tls.Config) error {
 	for _, a := range s.cfg.QUICAddrs {
 		if cfg == nil {
-			return errors.New("DNS over QUIC has no certificate to show")
+			return errors.New("DNS over QUIC has no certificate")
 		}
 		network, at := networkOf(a)
 		udp, err := net.ListenUDP("udp"+network[len("tcp"):], &net.UDPAddr{IP: at.IP, Port: at.Port, Zone: at.Zone})
@@ -133,7 +133,7 @@ func (s *Server) serveQUIC(b quicBinding) {
 			return
 		}
 		if err != nil {
-			s.log.Error("dns over quic has ended: restart the agent", "address", b.addr, "error", err)
+			s.log.Error("dns over quic listener failed: restart the agent", "address", b.addr, "error", err)
 			return
 		}
 		conn.Context().Value(quicKey{}).(*quicLink).established <- conn

@@ -46,8 +46,8 @@ func dialQUIC(t testing.TB, s *server.Server, cfg *tls.Config) *quic.Conn {
 	return conn
 }
 
-// tell sends octets on a stream of their own, and returns what comes back.
-func tell(t testing.TB, conn *quic.Conn, octets []byte) ([]byte, error) {
+// roundTrip sends bytes on a new stream and returns the response.
+func roundTrip(t testing.TB, conn *quic.Conn, octets []byte) ([]byte, error) {
 	t.Helper()
 	stream, err := conn.OpenStream()
 	if err != nil {
@@ -67,7 +67,7 @@ func framed(query []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)
 }
 
-// TestOverQUIC asks what the cache and what the slow path answer, with and without padding, many at once.
+// TestOverQUIC sends concurrent queries for both paths, with and without padding.
 func TestOverQUIC(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	conn := dialQUIC(t, s, cfg)
@@ -89,7 +89,7 @@ func TestOverQUIC(t *testing.T) {
 		for _, tc := range cases {
 			go func() {
 				defer func() { done <- struct{}{} }()
-				reply, err := tell(t, conn, framed(tc.query))
+				reply, err := roundTrip(t, conn, framed(tc.query))
 				if err != nil || len(reply) < 2 || int(binary.BigEndian.Uint16(reply)) != len(reply)-2 {
 					t.Errorf("%s: %x, %v", tc.name, reply, err)
 					return
@@ -106,7 +106,7 @@ func TestOverQUIC(t *testing.T) {
 	}
 }
 
-// TestQUICRules has each break of the rules end its connection with DOQ_PROTOCOL_ERROR, and say why.
+// TestQUICRules checks that each protocol error closes the connection with DOQ_PROTOCOL_ERROR and a reason.
 func TestQUICRules(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	good := padded(t, 0, "n1.node.consul.", mdns.TypeA, false)
@@ -125,14 +125,14 @@ func TestQUICRules(t *testing.T) {
 		{"a response", framed(response), "a response"},
 		{"keepalive", framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false, &mdns.EDNS0_TCP_KEEPALIVE{Code: mdns.EDNS0TCPKEEPALIVE})), "is for TCP"},
 	} {
-		reply, err := tell(t, dialQUIC(t, s, cfg), tc.octets)
+		reply, err := roundTrip(t, dialQUIC(t, s, cfg), tc.octets)
 		if e, ok := errors.AsType[*quic.ApplicationError](err); !ok || !e.Remote || e.ErrorCode != 2 || !strings.Contains(e.ErrorMessage, tc.want) {
 			t.Errorf("%s: %x, %v, want %q", tc.name, reply, err, tc.want)
 		}
 	}
 }
 
-// TestQUICLimits has connections over QUIC count with those over TCP.
+// TestQUICLimits checks that QUIC and TCP connections count toward the same limit.
 func TestQUICLimits(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.Limits.ConnsPerHost = 1 })
 	first := dialQUIC(t, s, cfg)
@@ -149,25 +149,23 @@ func TestQUICLimits(t *testing.T) {
 		t.Errorf("a connection over TCP beside it: %v", err)
 	}
 	_ = first.CloseWithError(0, "")
-	for deadline := time.Now().Add(testwait.Timeout); ; {
+	testwait.NoError(t, "a free connection slot", func() error {
 		c, err := overQUIC(t, s, cfg)
 		if err == nil {
 			_ = c.CloseWithError(0, "")
-			break
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no connection after one has ended: %v", err)
-		}
-	}
+		return err
+	})
 }
 
-// TestQUICResumes connects twice and looks whether the second time was short. Early data could be replayed, and is off.
+// TestQUICResumes checks that the second connection resumes the session. Early data must be off, because it can be
+// replayed.
 func TestQUICResumes(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	cfg.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	for i, want := range []bool{false, true} {
 		conn := dialQUIC(t, s, cfg)
-		if _, err := tell(t, conn, framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))); err != nil { // the ticket comes along
+		if _, err := roundTrip(t, conn, framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))); err != nil { // this also receives the session ticket
 			t.Fatal(err)
 		}
 		if state := conn.ConnectionState(); state.TLS.DidResume != want || state.Used0RTT {
@@ -176,7 +174,7 @@ func TestQUICResumes(t *testing.T) {
 	}
 }
 
-// TestQUICIdle has a connection end by which nothing is asked.
+// TestQUICIdle checks that an idle connection is closed.
 func TestQUICIdle(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.Limits.Idle = 300 * time.Millisecond })
 	select {
@@ -186,7 +184,7 @@ func TestQUICIdle(t *testing.T) {
 	}
 }
 
-// TestClientOverQUIC asks as muster query does, and is told why there is no reply.
+// TestClientOverQUIC uses the client of "muster query" and checks its errors.
 func TestClientOverQUIC(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	at := s.QUICAddrs()[0].String()
@@ -201,11 +199,11 @@ func TestClientOverQUIC(t *testing.T) {
 	}
 }
 
-// TestQUICFarewell closes a server while a client is connected, which is told.
-func TestQUICFarewell(t *testing.T) {
+// TestQUICShutdown checks that a connected client learns that the server closes.
+func TestQUICShutdown(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	conn := dialQUIC(t, s, cfg)
-	if _, err := tell(t, conn, framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))); err != nil {
+	if _, err := roundTrip(t, conn, framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
@@ -217,7 +215,7 @@ func TestQUICFarewell(t *testing.T) {
 	}
 }
 
-// TestOtherQUIC has an implementation that is not the server's own ask: two of one make might agree on a mistake.
+// TestOtherQUIC uses a second QUIC implementation, because quic-go could agree with itself on a mistake.
 func TestOtherQUIC(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)

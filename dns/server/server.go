@@ -150,10 +150,10 @@ func (s *Server) Start() {
 func (s *Server) Reload(cfg resolve.Config) error {
 	if !slices.Equal(cfg.Addrs, s.cfg.Addrs) || !slices.Equal(cfg.TLSAddrs, s.cfg.TLSAddrs) || !slices.Equal(cfg.HTTPSAddrs, s.cfg.HTTPSAddrs) ||
 		!slices.Equal(cfg.QUICAddrs, s.cfg.QUICAddrs) {
-		return catalog.Errorf(catalog.Invalid, "dns: addresses change with a restart only")
+		return catalog.Errorf(catalog.Invalid, "dns: changing addresses needs a restart")
 	}
 	if cfg.Limits != s.cfg.Limits {
-		return catalog.Errorf(catalog.Invalid, "dns: limits change with a restart only")
+		return catalog.Errorf(catalog.Invalid, "dns: changing limits needs a restart")
 	}
 	if err := s.checkLoop(cfg); err != nil {
 		return err

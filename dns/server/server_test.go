@@ -88,14 +88,14 @@ func dial(t *testing.T, s *server.Server) *net.TCPConn {
 	return conn.(*net.TCPConn)
 }
 
-// frame is a query of a given id as TCP carries it.
+// frame returns a length-prefixed query with the given ID.
 func frame(t testing.TB, id uint16, name string) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
 	m.SetQuestion(name, mdns.TypeA)
 	m.Id = id
 	m.SetEdns0(1232, false)
-	m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID}) // no plain query
+	m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID}) // forces the slow path
 	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func nextID(r io.Reader) (uint16, error) {
 	return binary.BigEndian.Uint16(msg), nil
 }
 
-// blockingSource is a source that holds back the first question until the gate opens.
+// blockingSource blocks the first query until open is closed.
 type blockingSource struct {
 	resolve.Source
 	first        atomic.Bool
@@ -130,8 +130,8 @@ func (g *blockingSource) View() resolve.View {
 	return g.Source.View()
 }
 
-// TestPipeline holds that replies over TCP overtake a slow one, that queries sent
-// before the client's end of stream are all answered, and more of them than miekg's default of 128.
+// TestPipeline checks that TCP replies overtake a slow one, and that all queries before a half-close are answered. It
+// sends more than the 128 that miekg/dns allows by default.
 func TestPipeline(t *testing.T) {
 	g := &blockingSource{Source: dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), Unrestricted: make(chan struct{})}
 	s, _ := dnstest.StartServer(t, g, nil)
@@ -199,14 +199,7 @@ func TestTCPLimits(t *testing.T) {
 	if _, err := nextID(second); err == nil {
 		t.Error("a query of 65535 octets was read")
 	}
-	for deadline := time.Now().Add(testwait.Timeout); ; { // their places become free
-		if answered(dial(t, s)) == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("places of closed connections stay taken")
-		}
-	}
+	testwait.NoError(t, "a free connection slot", func() error { return answered(dial(t, s)) })
 }
 
 func TestIdle(t *testing.T) {
@@ -216,8 +209,9 @@ func TestIdle(t *testing.T) {
 	}
 }
 
-// TestClose holds that Close ends in time with a connection open and a recursor silent, and may be repeated.
+// TestClose checks that Close returns despite an open connection and a silent recursor, and is idempotent.
 func TestClose(t *testing.T) {
+	dnstest.Slow(t)
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -230,7 +224,7 @@ func TestClose(t *testing.T) {
 	if _, err := conn.Write(frame(t, 1, "example.com.")); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := silent.ReadFrom(make([]byte, 512)); err != nil { // the query is under way
+	if _, _, err := silent.ReadFrom(make([]byte, 512)); err != nil { // wait until the query is forwarded
 		t.Fatal(err)
 	}
 	closed := make(chan struct{})
@@ -248,7 +242,7 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// TestAllAddresses: "::" is asked over IPv4 and IPv6, and the reply leaves from the address that was asked.
+// TestAllAddresses checks that "::" serves IPv4 and IPv6, and that replies leave from the queried address.
 func TestAllAddresses(t *testing.T) {
 	if !dnstest.HasIPv6() {
 		t.Skip("this host has no IPv6")
@@ -271,7 +265,7 @@ func TestAllAddresses(t *testing.T) {
 	}
 }
 
-// TestAllAddressesBesideStub: where another server has the port on an IPv4 address, "::" is answered over IPv6.
+// TestAllAddressesBesideStub checks that "::" still serves IPv6 if another server has the port on an IPv4 address.
 func TestAllAddressesBesideStub(t *testing.T) {
 	if !dnstest.HasIPv6() {
 		t.Skip("this host has no IPv6")

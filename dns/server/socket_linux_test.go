@@ -15,8 +15,8 @@ import (
 	"muster/dns/server"
 )
 
-// TestSmallMTU runs itself in a network of its own, whose one interface takes packets of 1,000 octets. Replies
-// that are longer come cut to that, with TC.
+// TestSmallMTU reruns itself in a network namespace with an MTU of 1,000 bytes. Longer replies must be truncated to
+// fit, with TC.
 func TestSmallMTU(t *testing.T) {
 	const mtu, inside = 1000, "MUSTER_TEST_SMALL_MTU"
 	if os.Getenv(inside) == "" {

@@ -174,7 +174,7 @@ func (s *Server) countEnd(err error) {
 
 var (
 	errIdle    = errors.New("connection is idle")
-	errNoQuery = errors.New("what was sent has no query's length")
+	errNoQuery = errors.New("invalid query")
 )
 
 // stream is a connection that can be half-closed.

@@ -21,8 +21,8 @@ import (
 	"muster/dns/server"
 )
 
-// FuzzFraming holds of every run of octets over TCP, however it is cut up: each message that is no
-// response, up to the first length that no query has, gets one reply, whole; then the connection ends.
+// FuzzFraming sends arbitrary bytes over TCP in arbitrary pieces. Each query before the first invalid length must get
+// exactly one complete reply, and then the connection must end.
 func FuzzFraming(f *testing.F) {
 	s, _ := dnstest.StartServer(f, dnstest.SourceOf(dnstest.Catalog(f, dnstest.World)), func(c *resolve.Config) { c.Addrs, c.Limits.ConnsPerHost = nil, 1000 })
 	query := frame(f, 7, "web.service.consul.")
@@ -39,7 +39,7 @@ func FuzzFraming(f *testing.F) {
 		go func() {
 			for piece := range slices.Chunk(sent, int(cut)+1) {
 				if _, err := conn.Write(piece); err != nil {
-					return // the server has seen enough
+					return // the server has closed the connection
 				}
 			}
 			_ = conn.CloseWrite()
@@ -62,7 +62,7 @@ func FuzzFraming(f *testing.F) {
 	})
 }
 
-// idsOf returns, sorted, the ids of the messages in a run of octets that are to be answered.
+// idsOf returns the sorted IDs of the messages that must be answered.
 func idsOf(sent []byte) (ids []uint16) {
 	for len(sent) >= 2 {
 		n := int(binary.BigEndian.Uint16(sent))
@@ -78,7 +78,7 @@ func idsOf(sent []byte) (ids []uint16) {
 	return ids
 }
 
-// plainFrame is a plain query as TCP carries it.
+// plainFrame returns a length-prefixed simple query.
 func plainFrame(t testing.TB, id uint16, name string, qtype uint16) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
@@ -91,9 +91,9 @@ func plainFrame(t testing.TB, id uint16, name string, qtype uint16) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...)
 }
 
-// TestPipelinedPlainQueries sends plain queries and others mixed, in one piece, in pieces cut anywhere, and
-// one by one: each has the reply that it has alone, and the plain ones keep their order.
-func TestPipelinedPlainQueries(t *testing.T) {
+// TestPipelinedSimpleQueries mixes simple and other queries, sent at once, in random pieces and one by one. Each must
+// get its usual reply, and the simple ones must stay in order.
+func TestPipelinedSimpleQueries(t *testing.T) {
 	var sent []byte
 	var plain []uint16
 	questions := []struct {
@@ -165,17 +165,17 @@ func nextReply(t *testing.T, conn net.Conn) *mdns.Msg {
 	return m
 }
 
-// TestUnreadPlainReplies holds that a client that sends plain queries and never reads is cut off
-// in the write time, and holds up nobody meanwhile.
-func TestUnreadPlainReplies(t *testing.T) {
+// TestUnreadCachedReplies checks that a client that never reads its cached replies is closed after the write timeout,
+// and delays no other client.
+func TestUnreadCachedReplies(t *testing.T) {
 	inBubble(t, nil, func(t *testing.T, s *server.Server, _ *slow) {
-		deaf, other := connect(t, s, dnstest.PublicClient), connect(t, s, "203.0.113.10")
+		nonReader, other := connect(t, s, dnstest.PublicClient), connect(t, s, "203.0.113.10")
 		start := time.Now()
 		var asking sync.WaitGroup
 		asking.Go(func() {
 			query := bytes.Repeat(plainFrame(t, 1, "web.service.consul.", mdns.TypeA), 10)
 			for {
-				if _, err := deaf.Write(query); err != nil {
+				if _, err := nonReader.Write(query); err != nil {
 					return
 				}
 			}
@@ -194,8 +194,8 @@ func TestUnreadPlainReplies(t *testing.T) {
 	})
 }
 
-// TestPlainOverTCPSeesChanges asks again and again over one connection while the catalog changes.
-func TestPlainOverTCPSeesChanges(t *testing.T) {
+// TestCacheOverTCPSeesChanges repeats a query on one connection while the catalog changes.
+func TestCacheOverTCPSeesChanges(t *testing.T) {
 	state := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 only status=passing")
 	check := state.Snapshot().ChecksOfService("only")[0]
 	s, _ := dnstest.StartServer(t, dnstest.LiveSource{state}, nil)

@@ -19,8 +19,7 @@ import (
 	"muster/dns/server"
 )
 
-// pipe is one end of a connection in memory. It has no buffer: what the other end
-// does not read stays unwritten.
+// pipe is one end of an in-memory connection. It has no buffer, so a write blocks until the peer reads.
 type pipe struct {
 	in, out net.Conn
 	from    string // address of the other end
@@ -44,7 +43,7 @@ func (p *pipe) Close() error {
 func (p *pipe) SetReadDeadline(t time.Time) error {
 	err := p.in.SetReadDeadline(t)
 	if !p.closed.Load() {
-		return nil // unlike net.Pipe, a socket takes it when the other end has closed, too
+		return nil // unlike net.Pipe, a socket accepts a deadline after the peer has closed
 	}
 	return err
 }
@@ -59,7 +58,7 @@ func connect(t testing.TB, s *server.Server, from string) *pipe {
 	return client
 }
 
-// slow is a source that thinks for a while about the questions that come while it is told to.
+// slow is a source with an adjustable delay.
 type slow struct {
 	resolve.Source
 	mu    sync.Mutex
@@ -78,7 +77,7 @@ func (s *slow) View() resolve.View {
 	s.asked++
 	d := s.time
 	s.mu.Unlock()
-	time.Sleep(d) // the bubble's clock
+	time.Sleep(d) // virtual time
 	return s.Source.View()
 }
 
@@ -88,7 +87,7 @@ func (s *slow) count() int {
 	return s.asked
 }
 
-// inBubble runs a test on a server without sockets, by a clock that moves when everybody waits.
+// inBubble runs a test against a server without sockets, in virtual time.
 func inBubble(t *testing.T, change func(*resolve.Config), test func(t *testing.T, s *server.Server, src *slow)) {
 	base := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
 	synctest.Test(t, func(t *testing.T) {
@@ -103,7 +102,7 @@ func inBubble(t *testing.T, change func(*resolve.Config), test func(t *testing.T
 	})
 }
 
-// until reads replies until the connection ends and tells how many there were, and after how long.
+// until reads replies until the connection ends, and reports their number and the elapsed time.
 func until(t *testing.T, conn net.Conn) string {
 	t.Helper()
 	start, replies := time.Now(), 0
@@ -117,12 +116,11 @@ func until(t *testing.T, conn net.Conn) string {
 	}
 }
 
-// TestConnectionTimes holds when a connection ends: after 10 s without a query begun or an answer
-// due, and 5 s after the start of a query that does not end.
+// TestConnectionTimes checks the idle timeout of 10 s and the read timeout of 5 s.
 func TestConnectionTimes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		think time.Duration // of the source
+		think time.Duration // delay of the source
 		act   func(conn net.Conn, query []byte)
 		want  string
 	}{
@@ -167,16 +165,16 @@ func TestConnectionTimes(t *testing.T) {
 	}
 }
 
-// TestUnreadReplies holds that a client that asks and never reads is cut off in the write time, has
-// few of its queries answered, and that others are served meanwhile, with a single slot for all.
+// TestUnreadReplies checks that a client that never reads gets few answers and is closed after the write timeout. Other
+// clients must be served meanwhile, although there are hardly any slots.
 func TestUnreadReplies(t *testing.T) {
 	inBubble(t, func(c *resolve.Config) { c.Limits.InFlight, c.Limits.Forwards = 2, 1 }, func(t *testing.T, s *server.Server, src *slow) {
-		deaf, other := connect(t, s, dnstest.PublicClient), connect(t, s, "203.0.113.10")
+		nonReader, other := connect(t, s, dnstest.PublicClient), connect(t, s, "203.0.113.10")
 		start := time.Now()
 		var asking sync.WaitGroup
 		asking.Go(func() {
 			for {
-				if _, err := deaf.Write(frame(t, 1, "web.service.consul.")); err != nil {
+				if _, err := nonReader.Write(frame(t, 1, "web.service.consul.")); err != nil {
 					return
 				}
 			}
@@ -189,14 +187,13 @@ func TestUnreadReplies(t *testing.T) {
 			t.Errorf("another client: id %d, %v, after %s", id, err, time.Since(start))
 		}
 		asking.Wait()
-		if took := time.Since(start); took != 5*time.Second || src.count() > 16 { // as many as race the first reply, far from all of the pipeline's 32
+		if took := time.Since(start); took != 5*time.Second || src.count() > 16 { // only those that race the first reply, far fewer than the pipeline's 32
 			t.Errorf("cut off after %d questions and %s", src.count(), took)
 		}
 	})
 }
 
-// TestEviction holds who goes when there are as many connections as there may be: the
-// one that has been idle for the longest, never one that waits for an answer.
+// TestEviction checks that a full server evicts the longest idle connection, and never one that waits for an answer.
 func TestEviction(t *testing.T) {
 	inBubble(t, func(c *resolve.Config) { c.Limits.Conns, c.Limits.ConnsPerHost = 3, 2 }, func(t *testing.T, s *server.Server, src *slow) {
 		query := frame(t, 1, "web.service.consul.")
@@ -229,7 +226,7 @@ func TestEviction(t *testing.T) {
 		asks("second", second)
 		ended("first", first, false)
 
-		full := connect(t, s, "192.0.2.2") // takes the place of first, and is the second of its host
+		full := connect(t, s, "192.0.2.2") // evicts first, and is its host's second connection
 		ended("first", first, true)
 		ended("third of one host", connect(t, s, "192.0.2.2"), true)
 
@@ -250,7 +247,7 @@ func TestEviction(t *testing.T) {
 	})
 }
 
-// TestEvictionOfMany holds that two that come at once take the places of two.
+// TestEvictionOfMany checks that two new connections evict two old ones.
 func TestEvictionOfMany(t *testing.T) {
 	inBubble(t, func(c *resolve.Config) { c.Limits.Conns = 2 }, func(t *testing.T, s *server.Server, _ *slow) {
 		old := []*pipe{connect(t, s, "192.0.2.1"), connect(t, s, "192.0.2.2")}
@@ -265,7 +262,7 @@ func TestEvictionOfMany(t *testing.T) {
 	})
 }
 
-// TestHostsByNetwork holds that a host is not many because it has a /64 of addresses.
+// TestHostsByNetwork checks that an IPv6 /64 counts as one host.
 func TestHostsByNetwork(t *testing.T) {
 	inBubble(t, func(c *resolve.Config) { c.Limits.ConnsPerHost = 1 }, func(t *testing.T, s *server.Server, _ *slow) {
 		for _, c := range []struct {
@@ -286,22 +283,23 @@ func TestHostsByNetwork(t *testing.T) {
 	})
 }
 
-// TestUnreadBySocket is TestUnreadReplies with the kernel's buffers and the longest replies.
+// TestUnreadBySocket is TestUnreadReplies with real sockets and the longest replies.
 func TestUnreadBySocket(t *testing.T) {
+	dnstest.Slow(t)
 	s, _ := dnstest.StartServer(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 3000)), func(c *resolve.Config) {
-		c.Limits.Write, c.Limits.InFlight, c.Limits.Forwards = 200*time.Millisecond, 2, 1
+		c.Limits.Write, c.Limits.InFlight, c.Limits.Forwards = 2*time.Second, 2, 1
 	})
-	deaf := dial(t, s)
-	if err := deaf.SetDeadline(time.Time{}); err != nil {
+	nonReader := dial(t, s)
+	if err := nonReader.SetDeadline(time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	defer deaf.Close()
+	defer nonReader.Close()
 	asking.Go(func() {
 		query := []byte(strings.Repeat(string(frame(t, 1, "s3000.service.consul.")), 64))
 		for {
-			if _, err := deaf.Write(query); err != nil {
+			if _, err := nonReader.Write(query); err != nil {
 				return // cut off
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// FuzzTLSRecords sends a stream in pieces. It must arrive unchanged, no read may reach into the next record, and a hasty read
-// may begin only a record that is there whole.
+// FuzzTLSRecords sends a stream in pieces, which must arrive unchanged. No read may cross a record boundary, and a
+// nonblocking read may start only a complete record.
 func FuzzTLSRecords(f *testing.F) {
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -63,7 +63,7 @@ func FuzzTLSRecords(f *testing.F) {
 				read += n
 			}
 		}
-		if _, err := io.CopyN(io.Discard, server, int64(sent-read-(r.end-r.at))); err != nil { // the next input uses the connection
+		if _, err := io.CopyN(io.Discard, server, int64(sent-read-(r.end-r.at))); err != nil { // the next input reuses the connection
 			t.Fatal(err)
 		}
 	})

@@ -26,7 +26,7 @@ import (
 	"muster/dns/server"
 )
 
-// identity makes a certificate for 127.0.0.1, and who trusts it.
+// identity returns a certificate for 127.0.0.1 and a pool that trusts it.
 func identity(t testing.TB) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -47,7 +47,7 @@ func identity(t testing.TB) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, roots
 }
 
-// serveSecure starts a server that speaks all forms of DNS, and returns what clients trust.
+// serveSecure starts a server on all transports, and returns a client configuration that trusts it.
 func serveSecure(t testing.TB, src resolve.Source, change func(*resolve.Config)) (s *server.Server, client *tls.Config) {
 	t.Helper()
 	own, roots := identity(t)
@@ -73,7 +73,7 @@ func serveSecure(t testing.TB, src resolve.Source, change func(*resolve.Config))
 func overTLS(s *server.Server) string   { a, _ := s.SecureAddrs(); return a[0].String() }
 func overHTTPS(s *server.Server) string { _, a := s.SecureAddrs(); return a[0].String() }
 
-// padded is a query with or without padding.
+// padded returns a query with or without padding.
 func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, more ...mdns.EDNS0) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
@@ -90,7 +90,7 @@ func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, more .
 	return msg
 }
 
-// TestOverTLS asks on one connection, in one piece, what the cache and what the slow path answer, with and without padding.
+// TestOverTLS pipelines queries for both paths on one connection, with and without padding.
 func TestOverTLS(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	cfg.NextProtos = []string{"dot"}
@@ -147,7 +147,7 @@ func TestOverTLS(t *testing.T) {
 	}
 }
 
-// TestTLSResumes connects twice and looks whether the second time was short.
+// TestTLSResumes checks that the second connection resumes the session.
 func TestTLSResumes(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	cfg.ClientSessionCache = tls.NewLRUClientSessionCache(1)
@@ -161,7 +161,7 @@ func TestTLSResumes(t *testing.T) {
 		if _, err := c.Write(padded(t, 1, "n1.node.consul.", mdns.TypeA, false)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.ReadMsg(); err != nil { // the ticket comes along
+		if _, err := c.ReadMsg(); err != nil { // this also receives the session ticket
 			t.Fatal(err)
 		}
 		if got := conn.ConnectionState().DidResume; got != want {
@@ -171,7 +171,7 @@ func TestTLSResumes(t *testing.T) {
 	}
 }
 
-// TestSecureLimits has connections in plain text and over TLS count as one, and those that never shake hands end.
+// TestConnsPerHostCountAllProtocols checks that TCP and TLS connections count toward the same limit.
 func TestConnsPerHostCountAllProtocols(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.Limits.ConnsPerHost, c.Limits.Idle = 1, time.Minute })
 	c, err := mdns.DialTimeout("tcp", s.Addrs()[0].String(), testwait.Timeout)
@@ -205,16 +205,13 @@ func TestSilentHandshakeEnds(t *testing.T) {
 	if n, err := silent.Read(make([]byte, 1)); n > 0 || err == nil || strings.Contains(err.Error(), "timeout") {
 		t.Errorf("a handshake that does not begin: %d octets, %v", n, err)
 	}
-	for deadline := time.Now().Add(testwait.Timeout); ; {
+	testwait.NoError(t, "a free connection slot", func() error {
 		c, err := tls.Dial("tcp", overTLS(s), cfg)
 		if err == nil {
 			_ = c.Close()
-			return
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no connection after one has ended: %v", err)
-		}
-	}
+		return err
+	})
 }
 
 func TestOverHTTPS(t *testing.T) {
@@ -289,7 +286,7 @@ func TestOverHTTPS(t *testing.T) {
 	}
 }
 
-// TestClientOverTLS asks as muster query does, and is told why there is no reply.
+// TestClientOverTLS uses the client of "muster query" and checks its errors.
 func TestClientOverTLS(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	other := &tls.Config{RootCAs: cfg.RootCAs, ServerName: "other.example"}

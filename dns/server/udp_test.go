@@ -18,9 +18,10 @@ import (
 	"muster/dns/server"
 )
 
-// TestLargeOverUDP asks servers on loopback, through their sockets, for more and for less than fits the buffers of a
-// batch; and for more than the interface takes, which is cut to that.
+// TestLargeOverUDP requests replies over loopback that are smaller and larger than a batch buffer, and larger than the
+// interface's MTU.
 func TestLargeOverUDP(t *testing.T) {
+	dnstest.Slow(t)
 	state := dnstest.LargeCatalogOf(t, 1, 60, 2500)
 	for _, way := range []string{"batches", "singles"} {
 		for _, listen := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::1]:0"} {
@@ -78,9 +79,8 @@ func serverOf(t *testing.T, state *state.State, listen string) *server.Server {
 	return s
 }
 
-// TestBursts sends more queries at once than a batch holds, of those that the cache
-// answers, those that others do, and those that nobody may: each gets its own reply, and just one.
-// Both ways to read a socket are tried, on an address and on all addresses.
+// TestBursts sends more packets than fit a batch: cache hits, slow queries and responses. Each query must get exactly
+// one reply. It covers both read loops, on specific and wildcard addresses.
 func TestBursts(t *testing.T) {
 	for _, c := range []struct {
 		way    string
@@ -121,7 +121,7 @@ func newServer(t *testing.T, listen string) *server.Server {
 	return s
 }
 
-// burst asks through connected sockets, so that a reply from another address than the one asked is not seen.
+// burst uses a connected socket, so a reply from the wrong address is not received.
 func burst(t *testing.T, to netip.AddrPort) {
 	const queries = 150
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
@@ -183,8 +183,7 @@ func burst(t *testing.T, to netip.AddrPort) {
 	}
 }
 
-// TestQuietSocketWakes asks one query after another, each when the worker has gone to sleep
-// on the answer to the one before, and bursts between them.
+// TestQuietSocketWakes alternates single queries, before which the worker sleeps, with bursts.
 func TestQuietSocketWakes(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	s.Start()
@@ -196,9 +195,9 @@ func TestQuietSocketWakes(t *testing.T) {
 	}
 }
 
-// TestDatagramsAreNotSharedWithStrangers holds that no other server gets some of an
-// address' queries, although its sockets share it among themselves.
-func TestDatagramsAreNotSharedWithStrangers(t *testing.T) {
+// TestAddressIsNotShared checks that a second server cannot bind the address, although the UDP sockets use
+// SO_REUSEPORT.
+func TestAddressIsNotShared(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{s.Addrs()[0].String()}

@@ -2,7 +2,7 @@ package siphash
 
 import "testing"
 
-// TestSum64 has vectors of the authors' reference: key 00 01 ... 0f, data 00 01 ... of each length.
+// TestSum64 uses the reference vectors: key 00 01 ... 0f, and data 00 01 ... of each length.
 func TestSum64(t *testing.T) {
 	data := make([]byte, 64)
 	for i := range data {

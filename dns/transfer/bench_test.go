@@ -16,7 +16,8 @@ import (
 	"muster/dns/transfer"
 )
 
-// BenchmarkTransfer is a whole copy of a zone with 10,000 instances of 1,000 services, as contrib/bench/transfer.sh has them, without a network.
+// BenchmarkTransfer measures a full transfer of 10,000 instances of 1,000 services, as in contrib/bench/transfer.sh but
+// without a network.
 func BenchmarkTransfer(b *testing.B) {
 	loopback := netip.MustParseAddr("127.0.0.1")
 	cfg, state := resolve.DefaultConfig(), state.New()
@@ -55,7 +56,7 @@ func BenchmarkTransfer(b *testing.B) {
 	}
 }
 
-// counter counts the octets written and keeps nothing.
+// counter counts and discards the bytes written.
 type counter struct {
 	dnstest.Writer
 	bytes int

@@ -11,11 +11,12 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
 
-// TestOddQuestions are refused whoever asks.
+// TestOddQuestions checks queries that are refused for every client.
 func TestOddQuestions(t *testing.T) {
 	r := start(t, func(c *resolve.Config) { c.Transfer.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
 	chaos := new(mdns.Msg).SetAxfr("consul.")
@@ -31,7 +32,7 @@ func TestOddQuestions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
 		wire, err := tt.query.Pack()
 		if err != nil {
 			t.Fatal(err)
@@ -46,7 +47,7 @@ func TestOddQuestions(t *testing.T) {
 	}
 }
 
-// TestForgedSerial: the sender of a UDP packet is anybody, so what it claims to have does not raise the serial.
+// TestForgedSerial checks that a serial in an unsigned UDP query does not raise ours.
 func TestForgedSerial(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
 	r := start(t, func(c *resolve.Config) {
@@ -66,16 +67,14 @@ func TestForgedSerial(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { r.server.Run(ctx); close(ended) }()
 	defer func() { cancel(); <-ended }()
-	for deadline := time.Now().Add(10 * time.Second); r.serial() <= 5000 && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
-	}
+	testwait.Until(t, "the serial to be raised", func() bool { return r.serial() > 5000 })
 	if got := r.serial(); got != 5001 {
 		t.Errorf("the serial is %d, want 5001", got)
 	}
 }
 
-// TestSaysWhyNobodyCopies: each reason once, however many ask.
-func TestSaysWhyNobodyCopies(t *testing.T) {
+// TestRefusalIsLoggedOnce checks that each reason is logged once, however many clients ask.
+func TestRefusalIsLoggedOnce(t *testing.T) {
 	r := start(t, nil)
 	var said strings.Builder
 	r.server.Logger = slog.New(slog.NewTextHandler(&said, nil))

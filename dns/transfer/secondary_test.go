@@ -2,13 +2,14 @@ package transfer_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/pkg/testwait"
 	"muster/dns/resolve"
 )
 
@@ -29,7 +30,7 @@ func listen(t *testing.T, answer mdns.HandlerFunc) string {
 	return s.PacketConn.LocalAddr().String()
 }
 
-// TestSecondary: a listed one is told of a change within 200 ms, and a serial that is ahead of ours is overtaken.
+// TestSecondary checks that a configured secondary is notified, and that our serial is raised above its newer one.
 func TestSecondary(t *testing.T) {
 	var has atomic.Uint32
 	has.Store(5000)
@@ -53,16 +54,10 @@ func TestSecondary(t *testing.T) {
 
 	await := func(what string, ok func(uint32) bool) uint32 {
 		t.Helper()
-		late := time.After(10 * time.Second)
 		for {
-			select {
-			case serial := <-notified:
-				if ok(serial) {
-					has.Store(serial)
-					return serial
-				}
-			case <-late:
-				t.Fatal("not told of ", what)
+			if serial := testwait.Receive(t, what, notified); ok(serial) {
+				has.Store(serial)
+				return serial
 			}
 		}
 	}
@@ -70,16 +65,15 @@ func TestSecondary(t *testing.T) {
 	for len(notified) > 0 {
 		<-notified
 	}
-	deadline := time.Now().Add(10 * time.Second)
-	for s := r.server.Secondaries(); len(s) != 1 || s[0].Lag != 0 || s[0].Err != nil || s[0].Serial != above; s = r.server.Secondaries() {
-		if time.Now().After(deadline) {
-			t.Fatalf("secondaries: %+v", s)
+	testwait.NoError(t, "the secondary to catch up", func() error {
+		if s := r.server.Secondaries(); len(s) != 1 || s[0].Lag != 0 || s[0].Err != nil || s[0].Serial != above {
+			return fmt.Errorf("secondaries: %+v", s)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 }
 
-// TestUnsignedReply: with a key for the secondaries, a reply without signature may come from anybody.
+// TestUnsignedReply checks that an unsigned reply is rejected when a key is configured.
 func TestUnsignedReply(t *testing.T) {
 	secondary := listen(t, func(w mdns.ResponseWriter, q *mdns.Msg) {
 		m := new(mdns.Msg).SetReply(q)
@@ -92,13 +86,10 @@ func TestUnsignedReply(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { r.server.Lead(ctx); close(ended) }()
 	defer func() { cancel(); <-ended }()
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		s := r.server.Secondaries()
-		if len(s) == 1 && s[0].Err != nil && strings.Contains(s[0].Err.Error(), "is not signed") {
-			return
+	testwait.NoError(t, "the reply to be rejected", func() error {
+		if s := r.server.Secondaries(); len(s) != 1 || s[0].Err == nil || !strings.Contains(s[0].Err.Error(), "is not signed") {
+			return fmt.Errorf("secondaries: %+v", s)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("secondaries: %+v", s)
-		}
-	}
+		return nil
+	})
 }

@@ -89,7 +89,7 @@ func sendIncremental(out *stream, zone *resolve.ExportedZone, steps []state.Zone
 
 func (s *Server) report(out *stream, zone *resolve.ExportedZone, kind string, serial uint32, began time.Time) {
 	if err := out.end(); err != nil {
-		s.Logger.Info("zone transfer broken off", "zone", zone.Origin(), "client", out.w.Client(), "error", err)
+		s.Logger.Info("zone transfer aborted", "zone", zone.Origin(), "client", out.w.Client(), "error", err)
 		return
 	}
 	s.Metrics.Transferred(kind)

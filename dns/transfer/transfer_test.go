@@ -35,7 +35,7 @@ func (l local) View() resolve.View { return resolve.View{Snapshot: l.state.Snaps
 
 const secret = "0123456789abcdef0123456789abcdef"
 
-// rig is a primary.
+// rig is a primary server.
 type rig struct {
 	t      *testing.T
 	state  *state.State
@@ -90,7 +90,7 @@ func (r *rig) serial() uint32 {
 	return serial
 }
 
-// copy asks for the zone, or for what changed since a serial.
+// copy requests a full transfer, or an incremental one since a serial.
 func (r *rig) copy(zone string, since *uint32, key string) ([]mdns.RR, error) {
 	m := new(mdns.Msg).SetAxfr(zone)
 	if since != nil {
@@ -167,7 +167,7 @@ func TestOtherSettingsAreRefused(t *testing.T) {
 
 func TestDifferences(t *testing.T) {
 	r := start(t, nil)
-	if _, err := r.copy("consul.", nil, "copy"); err != nil { // from now on versions are kept
+	if _, err := r.copy("consul.", nil, "copy"); err != nil { // this turns on the journal
 		t.Fatal(err)
 	}
 	r.apply(&command.SetKey{Key: []byte("k")})

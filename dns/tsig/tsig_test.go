@@ -20,7 +20,7 @@ func keys(name string) *dynamic.Key {
 	return &dynamic.Key{Name: "dhcp.example", Algorithm: "hmac-sha256", Secret: secret}
 }
 
-// ask makes a query signed by the library.
+// ask returns a query signed by miekg/dns.
 func ask(t testing.TB, name, algorithm, key string, signed time.Time) (query []byte, mac string) {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
@@ -66,7 +66,7 @@ func TestVerify(t *testing.T) {
 		key, algorithm, secret string
 		signed                 time.Time
 		want                   uint16
-		signs                  bool // the reply
+		signs                  bool // the reply is signed
 	}{
 		"good":              {"DHCP.example.", dns.HmacSHA256, good, now, 0, true},
 		"clocks differ":     {"dhcp.example.", dns.HmacSHA256, good, now.Add(-299 * time.Second), 0, true},
@@ -101,9 +101,9 @@ func TestVerify(t *testing.T) {
 		if !tt.signs {
 			continue
 		}
-		err = dns.TsigVerify(s2.Sign(replyTo(t, query, dns.RcodeRefused), now), good, mac, false) // the library looks into no NOTAUTH
+		err = dns.TsigVerify(s2.Sign(replyTo(t, query, dns.RcodeRefused), now), good, mac, false) // miekg/dns does not verify NOTAUTH replies
 		if tt.want == dns.RcodeBadTime && errors.Is(err, dns.ErrTime) {
-			err = nil // the client's own time, which is wrong, and a good MAC
+			err = nil // the MAC is valid, and the time is the client's wrong one
 		}
 		if err != nil {
 			t.Errorf("%s: the client does not take the reply: %v", name, err)
@@ -111,7 +111,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestTransfer: each message of a sequence is signed with the one before it.
+// TestTransfer checks that each message's signature covers the previous one.
 func TestTransfer(t *testing.T) {
 	good := base64.StdEncoding.EncodeToString(secret)
 	query, mac := ask(t, "dhcp.example.", dns.HmacSHA256, good, time.Now())
@@ -122,7 +122,7 @@ func TestTransfer(t *testing.T) {
 	for i := range 4 {
 		reply := s.Sign(replyTo(t, query, dns.RcodeSuccess), time.Now())
 		next := tsigOf(t, reply).MAC
-		if err := dns.TsigVerify(reply, good, mac, i > 0); err != nil { // it takes the signature off
+		if err := dns.TsigVerify(reply, good, mac, i > 0); err != nil { // this removes the signature
 			t.Errorf("message %d: %v", i, err)
 		}
 		mac = next
@@ -139,7 +139,7 @@ func TestUnsigned(t *testing.T) {
 	}
 }
 
-// TestMalformed: no damaged message is a signed one, and none brings the server down.
+// TestMalformed checks that no damaged message verifies or causes a panic.
 func TestMalformed(t *testing.T) {
 	query, _ := ask(t, "dhcp.example.", dns.HmacSHA256, base64.StdEncoding.EncodeToString(secret), time.Now())
 	for i := range query {
@@ -173,7 +173,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// TestNoData: a signature without any data is malformed, not made by an unknown key.
+// TestNoData checks that an empty TSIG record gives FORMERR and not BADKEY.
 func TestNoData(t *testing.T) {
 	m := new(dns.Msg).SetUpdate("consul.")
 	m.Extra = []dns.RR{&dns.ANY{Hdr: dns.RR_Header{Name: "dhcp.example.", Rrtype: dns.TypeTSIG, Class: dns.ClassANY}}}

@@ -55,7 +55,7 @@ func record(text string) dns.RR {
 	return rr
 }
 
-// message reads an update from lines such as nsupdate has them, and puts it through the wire.
+// message builds an update from nsupdate commands, then packs and unpacks it.
 func message(t testing.TB, lines string) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
@@ -127,7 +127,7 @@ func fixture(t *testing.T) *state.State {
 	return s
 }
 
-// zoneText is all records of updates.
+// zoneText returns all dynamic records as text.
 func zoneText(s *state.Snapshot) string {
 	var out []string
 	records, _ := s.Records("")
@@ -197,7 +197,7 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
-// TestWriteAgain: a record that its key writes again lives on, and is no change of the zone.
+// TestWriteAgain checks that rewriting a record extends its lifetime without changing the zone.
 func TestWriteAgain(t *testing.T) {
 	s := fixture(t)
 	write := func(at time.Time) *command.ChangeRecords {
@@ -246,7 +246,7 @@ func TestTooMuch(t *testing.T) {
 	}
 }
 
-// countedZone counts how often the records of the catalog are made.
+// countedZone counts the calls of Generated.
 type countedZone struct {
 	zone
 	made *int
@@ -254,7 +254,8 @@ type countedZone struct {
 
 func (z countedZone) Generated(owner string) []dns.RR { *z.made++; return z.zone.Generated(owner) }
 
-// TestPrerequisitesCostOnce: a message has room for thousands of prerequisites, and a service for as many records.
+// TestPrerequisitesCostOnce checks that a name's records are generated once. A message can have thousands of
+// prerequisites, and a service as many records.
 func TestPrerequisitesCostOnce(t *testing.T) {
 	s, made := fixture(t), 0
 	m := message(t, "yx web.service.consul.; yx web.service.consul. A; nx web.service.consul. MX; is web.service.consul. A 10.0.0.1")

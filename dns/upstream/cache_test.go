@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// replyText makes a reply from zone text, its sections parted by "--".
+// replyText builds a reply from zone text, with "--" between the sections.
 func replyText(t testing.TB, rcode int, name, text string) *dns.Msg {
 	t.Helper()
 	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 7, Response: true, Rcode: rcode}, Compress: true,
@@ -30,7 +30,7 @@ func replyText(t testing.TB, rcode int, name, text string) *dns.Msg {
 	return m
 }
 
-func TestLifeOf(t *testing.T) {
+func TestCacheTTL(t *testing.T) {
 	const soa = "example. 300 SOA ns.example. h.example. 1 2 3 4 60"
 	for name, c := range map[string]struct {
 		rcode    int
@@ -66,7 +66,7 @@ func TestLifeOf(t *testing.T) {
 	}
 }
 
-// keep reads a reply as if it came from an upstream.
+// keep parses a message as an upstream's reply.
 func keep(t testing.TB, q Question, m *dns.Msg) Reply {
 	t.Helper()
 	msg, err := m.Pack()
@@ -89,9 +89,8 @@ func question(t testing.TB, name string) Question {
 	return q
 }
 
-// TestKeptReply follows one reply through time: it is never served past its TTL, and
-// what is left of the TTL is never too much.
-func TestKeptReply(t *testing.T) {
+// TestCachedReply checks that a reply is never served past its TTL, and that the remaining TTL is never too long.
+func TestCachedReply(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "www.example.")
 	f := keep(t, q, replyText(t, 0, "wWw.eXample.", "wWw.eXample. 10 CNAME host.eXample.\nhost.eXample. 12 A 192.0.2.1 -- -- other. 15 A 192.0.2.9"))
@@ -124,7 +123,7 @@ func TestKeptReply(t *testing.T) {
 	}
 }
 
-// TestNegativeTTL holds that the SOA of a kept negative answer counts down from its minimum.
+// TestNegativeTTL checks that a cached negative reply counts down from the SOA's MINIMUM.
 func TestNegativeTTL(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "no.example.")
@@ -165,8 +164,8 @@ func TestCacheTellsQuestionsApart(t *testing.T) {
 	}
 }
 
-// TestCacheIsBounded fills a cache with random names and replies: those in use stay, and
-// negative ones drive out only their like.
+// TestCacheIsBounded fills a cache with random replies. Those in use must stay, and negative ones may evict only each
+// other.
 func TestCacheIsBounded(t *testing.T) {
 	const size = 64 << 10
 	c := newReplyCache(size)
@@ -222,7 +221,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-// TestReplacing holds that what is put in place of something leaves nothing of it.
+// TestReplacing checks that a new entry completely replaces the old one.
 func TestReplacing(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	size := 0
@@ -241,7 +240,7 @@ func TestReplacing(t *testing.T) {
 	}
 }
 
-func TestFailuresAreKeptBriefly(t *testing.T) {
+func TestFailuresAreCachedBriefly(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(0))
 	if f, ok := c.get("k", at(1.9)); !ok || f.err == nil {

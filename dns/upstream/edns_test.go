@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// TestEDNSMemory tells stories of one upstream and EDNS, and how it is asked in the end.
-func TestEDNSMemory(t *testing.T) {
+// TestEDNSState applies sequences of events and checks the resulting mode.
+func TestEDNSState(t *testing.T) {
 	for story, want := range map[string]ednsMode{
 		"":                                  ednsUnknown,
 		"answered":                          ednsOn,
 		"silent":                            ednsUnknown, // a packet may have been lost
 		"silent, silent":                    ednsOff,
 		"silent, answered, silent":          ednsOn,
-		"silent, silent, later":             ednsUnknown, // another chance
+		"silent, silent, later":             ednsUnknown, // EDNS is tried again
 		"silent, silent, later, silent":     ednsOff,
 		"refused":                           ednsOff,
 		"refused, later":                    ednsUnknown,
 		"refused, later, answered":          ednsOn,
-		"answered, refused":                 ednsOff, // replaced by another software
+		"answered, refused":                 ednsOff, // the software was replaced
 		"answered, unheard":                 ednsUnknown,
 		"answered, unheard, silent, silent": ednsOff,
 		"refused, later, answered, silent":  ednsOn,

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// at is a moment of the tests' own clock.
+// at returns a time on the test's clock.
 func at(seconds float64) time.Time {
 	return time.Unix(1_700_000_000, 0).Add(time.Duration(seconds * float64(time.Second)))
 }
 
-// TestHealth tells stories of one upstream: what happened, and until when it is asked last.
+// TestHealth applies sequences of events and checks until when the upstream is tried last.
 func TestHealth(t *testing.T) {
 	for name, c := range map[string]struct {
 		story string // "T ok", "T fail", "T strike"; "B>T fail" for a try begun at B; T in seconds
@@ -127,14 +127,14 @@ func TestOrder(t *testing.T) {
 	fail(2, 1)
 	fail(1, 1.5)
 	want(1.6, "3421")
-	for range 50 { // the healthy ones change places, those that are down do not
+	for range 50 { // only the healthy ones are shuffled
 		if got := order(1.6, true); got != "3421" && got != "4321" {
 			t.Errorf("random order %s", got)
 		}
 	}
-	want(2, "2341")   // 2 is due: for one question
-	want(2, "3412")   // which has it until 4
-	want(2.5, "1342") // and 1 is
+	want(2, "2341")   // 2 is due for a probe
+	want(2, "3412")   // its lease lasts until 4
+	want(2.5, "1342") // now 1 is due
 	want(3, "3421")
 	if _, back := p.update(p.list[1], func(h *health) { h.answered(time.Millisecond) }); !back {
 		t.Error("2 did not come back")
@@ -144,7 +144,7 @@ func TestOrder(t *testing.T) {
 	fail(3, 9)
 	fail(4, 9)
 	fail(2, 9)
-	want(9, "2341") // nobody is up; 1 has its probe until 11
+	want(9, "2341") // all are down; the lease of 1 lasts until 11
 }
 
 func TestHedgesAreBounded(t *testing.T) {

@@ -46,7 +46,7 @@ func TestUpstreamQuery(t *testing.T) {
 	}
 }
 
-func TestJudgeReply(t *testing.T) {
+func TestMatchReply(t *testing.T) {
 	q := question(t, "www.example.com.")
 	query := q.query(true, true)
 	query[headerSize+1], query[headerSize+2] = 'W', 'w'
@@ -81,12 +81,12 @@ func TestJudgeReply(t *testing.T) {
 	}
 }
 
-func TestLoopMarks(t *testing.T) {
+func TestLoopDetector(t *testing.T) {
 	var k loopDetector
 	u := &upstream{}
 	long, short := question(t, "www.example.com."), question(t, "a.example.")
 	query := long.query(true, true)
-	for !distinctive(string(questionIn(query))) { // in the one case in 8192 that chance drew one case only
+	for !distinctive(string(questionIn(query))) { // once in 8192 times all letters have the same case
 		query = long.query(true, true)
 	}
 	release := k.add(query, u)

@@ -16,19 +16,19 @@ import (
 	"github.com/miekg/dns"
 )
 
-// script says how a fake upstream takes each question: the time until its reply
-// and what that is. "ok", "refused", "dead" (nothing until the timeout) or "gone" (no such port).
+// script gives a fake upstream's delay and result: "ok", "refused", "dead" (silent until the timeout) or "gone" (port
+// unreachable).
 type script struct {
 	after time.Duration
 	says  string
 }
 
-// stage is a recursor whose upstreams follow scripts, in the time of a synctest bubble.
+// stage is a Resolver with scripted upstreams, in virtual time.
 type stage struct {
 	*Resolver
 	begun time.Time
 	mu    sync.Mutex
-	log   []string // "port@milliseconds" of each question put
+	log   []string // "port@milliseconds" of each attempt
 }
 
 func newStage(timeout time.Duration, scripts ...script) *stage {
@@ -68,14 +68,14 @@ func newStage(timeout time.Duration, scripts ...script) *stage {
 	return s
 }
 
-// set changes how an upstream takes questions.
+// set changes an upstream's script.
 func (s *stage) set(scripts []script, i int, to script) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	scripts[i] = to
 }
 
-// asks puts one question and returns who was asked when, who won and when.
+// asks resolves one question and returns the attempts and the winner, with their times.
 func (s *stage) asks(ctx context.Context) string {
 	s.log = nil
 	f := s.race(ctx, Question{})
@@ -119,7 +119,7 @@ func TestRace(t *testing.T) {
 	}
 }
 
-// TestRaceRemembers puts question after question while upstreams change.
+// TestRaceRemembers sends a series of queries while the upstreams change.
 func TestRaceRemembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scripts := []script{{10 * ms, "ok"}, {20 * ms, "ok"}}
@@ -144,7 +144,7 @@ func TestRaceRemembers(t *testing.T) {
 		ask("1@0: 1@10") // it is back
 		ask("1@0: 1@10")
 
-		s.set(scripts, 0, dead) // silence, hidden by the second tries
+		s.set(scripts, 0, dead) // hedged requests hide the silence
 		ask("1@0 2@50: 2@70")
 		ask("1@0 2@50: 2@70")
 		ask("1@0 2@50: 2@70")
@@ -152,7 +152,7 @@ func TestRaceRemembers(t *testing.T) {
 	})
 }
 
-// TestOverloadedUpstreams holds that second tries stay few when everybody is slow.
+// TestOverloadedUpstreams checks that hedged requests stay rare when all upstreams are slow.
 func TestOverloadedUpstreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(10*time.Second, script{time.Second, "ok"}, script{time.Second, "ok"})
@@ -168,8 +168,8 @@ func TestOverloadedUpstreams(t *testing.T) {
 	})
 }
 
-// TestGivenUp holds that an end from outside says nothing about upstreams, and is not remembered.
-func TestGivenUp(t *testing.T) {
+// TestCanceled checks that a canceled query is neither cached nor held against the upstreams.
+func TestCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(2*time.Second, dead)
 		for range 5 {
@@ -185,7 +185,7 @@ func TestGivenUp(t *testing.T) {
 	})
 }
 
-// TestStorm asks the same from many sides at once.
+// TestStorm sends many equal queries at once.
 func TestStorm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scripts := []script{{30 * ms, "ok"}}
@@ -225,8 +225,8 @@ func TestStorm(t *testing.T) {
 	})
 }
 
-// TestFlightChangesHands holds that those who wait go on when the one they wait for gives up.
-func TestFlightChangesHands(t *testing.T) {
+// TestFlightTakeover checks that a waiter takes over when the first caller gives up.
+func TestFlightTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(2*time.Second, script{150 * ms, "ok"})
 		first, leave := context.WithCancel(t.Context())
@@ -260,8 +260,8 @@ func TestFlightChangesHands(t *testing.T) {
 	})
 }
 
-// TestFlightOfAPanic holds that a question whose work panics does not bury those that wait.
-func TestFlightOfAPanic(t *testing.T) {
+// TestFlightPanic checks that a panic in work does not block the waiters.
+func TestFlightPanic(t *testing.T) {
 	var f flights
 	func() {
 		defer func() { _ = recover() }()

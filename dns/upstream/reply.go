@@ -129,7 +129,7 @@ func (f Reply) Message(q Question) (*dns.Msg, error) {
 	copy(msg[headerSize:], q.spelled)
 	m := new(dns.Msg)
 	if err := m.Unpack(msg); err != nil {
-		return nil, fmt.Errorf("kept reply cannot be read: %w", err)
+		return nil, fmt.Errorf("cached reply cannot be read: %w", err)
 	}
 	m.Extra = withoutHop(m.Extra)
 	for _, section := range [][]dns.RR{m.Answer, m.Ns, m.Extra} {

@@ -94,7 +94,7 @@ func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (reply Reply) {
 	defer func() {
 		if p := recover(); p != nil {
-			r.log.Error("recursor's reply failed", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
+			r.log.Error("panic while querying a recursor", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
 			reply = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
 		}
 	}()
@@ -155,7 +155,7 @@ func (r *Resolver) record(u *upstream, result string, begun time.Time, rtt time.
 		}
 	})
 	if down {
-		r.log.Warn("recursor is asked last for a while", "recursor", u.addr, "last", result)
+		r.log.Warn("recursor is failing and will be tried last", "recursor", u.addr, "last", result)
 	}
 	if back {
 		r.log.Info("recursor answers again", "recursor", u.addr)
@@ -169,7 +169,7 @@ func (r *Resolver) IsLoop(q Question) bool {
 		return false
 	}
 	if !u.loops.Swap(true) {
-		r.log.Warn("recursor sends our own questions back to us: a loop", "recursor", u.addr)
+		r.log.Warn("forwarding loop: recursor sends our queries back to us", "recursor", u.addr)
 	}
 	return true
 }

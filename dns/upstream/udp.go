@@ -102,7 +102,7 @@ func (t *udpExchange) recordNoEDNS() {
 		news = t.upstream.edns.silent(now)
 	}
 	if news {
-		t.log.Info("recursor does not know EDNS and is asked without", "recursor", t.upstream.addr)
+		t.log.Info("recursor does not support EDNS, querying it without", "recursor", t.upstream.addr)
 	}
 }
 

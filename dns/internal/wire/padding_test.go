@@ -22,7 +22,7 @@ func asking(t *testing.T, options ...dns.EDNS0) []byte {
 	return msg
 }
 
-func TestWithoutWishes(t *testing.T) {
+func TestStripHopOptions(t *testing.T) {
 	bare := asking(t)
 	padding := &dns.EDNS0_PADDING{Padding: make([]byte, 60)}
 	keepalive := &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE}
@@ -52,7 +52,7 @@ func TestWithoutWishes(t *testing.T) {
 	}
 }
 
-func TestFulfil(t *testing.T) {
+func TestApplyHopOptions(t *testing.T) {
 	reply := func(size int, opt bool) []byte {
 		m := new(dns.Msg)
 		m.SetQuestion("web.service.consul.", dns.TypeTXT)
@@ -74,7 +74,7 @@ func TestFulfil(t *testing.T) {
 	for name, tc := range map[string]struct {
 		reply []byte
 		w     HopOptions
-		want  int // octets; 0: as before
+		want  int // bytes; 0 for unchanged
 	}{
 		"small":          {reply(10, true), HopOptions{Padding: true}, 468},
 		"large":          {reply(600, true), HopOptions{Padding: true}, 936},
