@@ -162,3 +162,9 @@ func CheckPatches(h *Handler, failed func(what string)) *int {
 	}
 	return n
 }
+
+// WithoutHedges turns off hedged requests to the current recursors, so that tests can count queries on a slow machine.
+func (h *Handler) WithoutHedges() *Handler {
+	h.current.Load().recursor.DisableHedging()
+	return h
+}

@@ -1,9 +1,193 @@
 package dns_test
 
 import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
+	"io"
+	"net"
 	"strings"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/catalog/pkg/testwait"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
+
+// TestMatrix sends every message of the table to a server over UDP and TCP.
+func TestMatrix(t *testing.T) {
+	var catalog strings.Builder
+	catalog.WriteString(dnstest.World)
+	for i := range 100 {
+		fmt.Fprintf(&catalog, "service n1 big id=big-%d addr=10.20.0.%d\n", i, i+1)
+	}
+	s, _ := dnstest.StartServer(t, dnstest.SourceOf(dnstest.Catalog(t, catalog.String())), func(c *resolve.Config) { c.NSID = "srv1" })
+	for _, network := range []string{"udp", "tcp"} {
+		conn, err := net.Dial(network, s.Addrs()[0].String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
+			t.Fatal(err)
+		}
+		for i, c := range matrix() {
+			want := c.want
+			if network == "tcp" && c.tcp != "" {
+				want = c.tcp
+			}
+			query := c.message(t, uint16(2*i))
+			if got := ask(t, conn, query, want == ""); got != want {
+				t.Errorf("%s, %s: %q, want %q", network, c.name, got, want)
+			}
+		}
+	}
+}
+
+// message returns the case's query in wire format.
+func (c messageCase) message(t testing.TB, id uint16) []byte {
+	t.Helper()
+	var counts [4]uint16
+	if _, err := fmt.Sscanf(c.count, "%d/%d/%d/%d", &counts[0], &counts[1], &counts[2], &counts[3]); err != nil {
+		t.Fatalf("%s: %v", c.name, err)
+	}
+	rest, err := hex.DecodeString(strings.ReplaceAll(parts.Replace(c.body), " ", ""))
+	if err != nil {
+		t.Fatalf("%s: %v", c.name, err)
+	}
+	out, err := hex.DecodeString(c.flags)
+	if err != nil {
+		t.Fatalf("%s: %v", c.name, err)
+	}
+	out = append(binary.BigEndian.AppendUint16(nil, id), out...)
+	for _, n := range counts {
+		out = binary.BigEndian.AppendUint16(out, n)
+	}
+	return append(out, rest...)
+}
+
+// ask sends a query and describes the reply. If no reply is expected, a second query follows, whose reply proves that
+// the first had none. A reply with any other ID is an error.
+func ask(t *testing.T, conn net.Conn, query []byte, silent bool) string {
+	t.Helper()
+	write(t, conn, query)
+	id := binary.BigEndian.Uint16(query)
+	if silent {
+		id++
+		write(t, conn, messageCase{"sentinel", "0000", "1/0/0/0", "(web) A IN", "", ""}.message(t, id))
+	}
+	reply := read(t, conn)
+	if got := binary.BigEndian.Uint16(reply); got != id {
+		return fmt.Sprintf("reply %x with id %d", reply, got)
+	}
+	if silent {
+		return ""
+	}
+	return describe(query, reply)
+}
+
+func write(t *testing.T, conn net.Conn, message []byte) {
+	t.Helper()
+	if _, ok := conn.(*net.TCPConn); ok {
+		message = append(binary.BigEndian.AppendUint16(nil, uint16(len(message))), message...)
+	}
+	if _, err := conn.Write(message); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, conn net.Conn) []byte {
+	t.Helper()
+	buf := make([]byte, 1<<16)
+	n, err := 0, error(nil)
+	if _, ok := conn.(*net.TCPConn); ok {
+		if _, err = io.ReadFull(conn, buf[:2]); err == nil {
+			n, err = io.ReadFull(conn, buf[:binary.BigEndian.Uint16(buf)])
+		}
+	} else {
+		n, err = conn.Read(buf)
+	}
+	if err != nil || n < 12 {
+		t.Fatalf("%d octets, %v", n, err)
+	}
+	return buf[:n]
+}
+
+// describe formats a reply like messageCase.want: rcode, opcode, flags, counts and unusual EDNS fields.
+func describe(query, reply []byte) string {
+	m := new(mdns.Msg)
+	if err := m.Unpack(reply); err != nil {
+		return fmt.Sprintf("%x: %v", reply, err)
+	}
+	bits := binary.BigEndian.Uint16(reply[2:])
+	words := []string{mdns.RcodeToString[m.Rcode]}
+	if m.Rcode == mdns.RcodeBadVers {
+		words[0] = "BADVERS"
+	}
+	if bits&0x8000 == 0 {
+		words = append(words, "NO-QR")
+	}
+	if opcode := bits >> 11 & 0xf; opcode != 0 {
+		words = append(words, fmt.Sprintf("opcode%d", opcode))
+	}
+	for i, name := range []string{"aa", "tc", "rd", "ra", "z", "ad", "cd"} {
+		if bits&(0x400>>i) != 0 {
+			words = append(words, name)
+		}
+	}
+	words = append(words, fmt.Sprintf("%d/%d/%d/%d", len(m.Question), len(m.Answer), len(m.Ns), len(m.Extra)))
+	if len(m.Question) > 0 {
+		end := 12
+		for query[end] != 0 {
+			end += 1 + int(query[end])
+		}
+		end += 1 + 4
+		if len(reply) < end || !bytes.Equal(query[12:end], reply[12:end]) {
+			words = append(words, "ANOTHER-QUESTION")
+		}
+	}
+	if o := m.IsEdns0(); o != nil {
+		words = append(words, describeOPT(o)...)
+	}
+	return strings.Join(words, " ")
+}
+
+func describeOPT(o *mdns.OPT) []string {
+	words := []string{"edns"}
+	if o.Version() != 0 || o.UDPSize() != 1232 || o.Hdr.Ttl&0x7fff != 0 || o.Hdr.Name != "." {
+		words = append(words, strings.Fields(o.String())...)
+	}
+	if o.Do() {
+		words = append(words, "do")
+	}
+	for _, option := range o.Option {
+		switch option := option.(type) {
+		case *mdns.EDNS0_NSID:
+			words = append(words, "nsid")
+		case *mdns.EDNS0_SUBNET:
+			words = append(words, "ecs")
+			if option.SourceScope != 0 {
+				words = append(words, "SCOPE")
+			}
+		case *mdns.EDNS0_COOKIE:
+			words = append(words, "cookie")
+			if len(option.Cookie) != 48 {
+				words = append(words, option.Cookie)
+			}
+		case *mdns.EDNS0_TCP_KEEPALIVE:
+			words = append(words, fmt.Sprintf("keepalive%d", option.Timeout))
+		case *mdns.EDNS0_EDE:
+			words = append(words, fmt.Sprintf("ede%d", option.InfoCode))
+		default:
+			words = append(words, fmt.Sprintf("option%d", option.Option()))
+		}
+	}
+	return words
+}
 
 // messageCase is one message and the expected reply (RFC 8906 section 8, RFC 6891, and more).
 type messageCase struct {
@@ -131,4 +315,78 @@ var kindShapes = []messageCase{
 	{"too much for 512", "0000", "1/0/0/1", "(big) A IN 00 0029 0200 00008000 0000", "NOERROR aa tc 1/29/0/1 edns do", "NOERROR aa 1/100/0/1 edns do"},
 	{"too much for 1232", "0000", "1/0/0/1", "(big) A IN 00 0029 04d0 00000000 0000", "NOERROR aa tc 1/74/0/1 edns", "NOERROR aa 1/100/0/1 edns"},
 	{"not for 65535 on loopback", "0000", "1/0/0/1", "(big) A IN 00 0029 ffff 00000000 0000", "NOERROR aa 1/100/0/1 edns", "NOERROR aa 1/100/0/1 edns"},
+}
+
+var ednsShapes = []messageCase{
+	{"EDNS", "0000", "1/0/0/1", "(web) A IN OPT0", ednsOK, ""},
+	{"size 0", "0000", "1/0/0/1", "(web) A IN 00 0029 0000 00000000 0000", ednsOK, ""},
+	{"size 511", "0000", "1/0/0/1", "(web) A IN 00 0029 01ff 00000000 0000", ednsOK, ""},
+	{"size 512", "0000", "1/0/0/1", "(web) A IN 00 0029 0200 00000000 0000", ednsOK, ""},
+	{"size 4096", "0000", "1/0/0/1", "(web) A IN 00 0029 1000 00000000 0000", ednsOK, ""},
+	{"size 65535", "0000", "1/0/0/1", "(web) A IN 00 0029 ffff 00000000 0000", ednsOK, ""},
+	{"DO", "0000", "1/0/0/1", "(web) A IN OPT 00008000 0000", "NOERROR aa 1/2/0/1 edns do", ""},
+	{"DO, AD and CD", "0030", "1/0/0/1", "(web) A IN OPT 00008000 0000", "NOERROR aa cd 1/2/0/1 edns do", ""},
+	{"an unknown flag", "0000", "1/0/0/1", "(web) A IN OPT 00000040 0000", ednsOK, ""},
+	{"all flags", "0000", "1/0/0/1", "(web) A IN OPT 0000ffff 0000", "NOERROR aa 1/2/0/1 edns do", ""},
+	{"extended rcode", "0000", "1/0/0/1", "(web) A IN OPT ff000000 0000", ednsOK, ""},
+	{"version 1", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0000", "BADVERS 1/0/0/1 edns", ""},
+	{"version 100", "0000", "1/0/0/1", "(web) A IN OPT 00640000 0000", "BADVERS 1/0/0/1 edns", ""},
+	{"version 255", "0100", "1/0/0/1", "(web) A IN OPT 00ff0000 0000", "BADVERS rd 1/0/0/1 edns", ""},
+	{"version 1, DO", "0000", "1/0/0/1", "(web) A IN OPT 00018000 0000", "BADVERS 1/0/0/1 edns do", ""},
+	{"version 1, an unknown flag", "0000", "1/0/0/1", "(web) A IN OPT 00010040 0000", "BADVERS 1/0/0/1 edns", ""},
+	{"version 1, an unknown option", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0008 0064 0004 01020304", "BADVERS 1/0/0/1 edns", ""},
+	{"version 1, known options", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0010 NSID COOKIE", "BADVERS 1/0/0/1 edns", ""},
+	{"version 1, no options as we know them", "0000", "1/0/0/1", "(web) A IN OPT 00010000 0002 ffff", "BADVERS 1/0/0/1 edns", ""},
+	{"version 1, type 0", "0000", "1/0/0/1", "(web) 0000 IN OPT 00010000 0000", "BADVERS 1/0/0/1 edns", ""},
+	{"version 1, outside", "0000", "1/0/0/1", "(out) A IN OPT 00010000 0000", "BADVERS 1/0/0/1 edns", ""},
+}
+
+var optionShapes = []messageCase{
+	{"unknown option", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0008 0064 0004 01020304", ednsOK, ""},
+	{"local option, empty", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 fde9 0000", ednsOK, ""},
+	{"option 0", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 0000 0000", ednsOK, ""},
+	{"NSID option", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 NSID", "NOERROR aa 1/2/0/1 edns nsid", ""},
+	{"NSID, not empty", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0005 0003 0001 61", "NOERROR aa 1/2/0/1 edns nsid", ""},
+	{"COOKIE option", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000c COOKIE", "NOERROR aa 1/2/0/1 edns cookie", ""},
+	{"COOKIE of 4", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0008 000a 0004 01020304", "FORMERR 1/0/0/1 edns", ""},
+	{"COOKIE of 12", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0010 000a 000c 010203040506070809101112", "FORMERR 1/0/0/1 edns", ""},
+	{"COOKIE alone", "0000", "0/0/0/1", "OPT 00000000 000c COOKIE", "NOERROR 0/0/0/1 edns cookie", ""},
+	{"COOKIE alone, a bad one", "0000", "0/0/0/1", "OPT 00000000 0014 000a 0010 0102030405060708 0102030405060708", "BADCOOKIE 0/0/0/1 edns cookie", ""},
+	{"COOKIE twice", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0011 COOKIE 000a 0001 01", "NOERROR aa 1/2/0/1 edns cookie", ""},
+	{"client subnet", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000b ECS", "NOERROR aa 1/2/0/1 edns ecs", ""},
+	{"client subnet, none", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0008 0008 0004 0001 00 00", "NOERROR aa 1/2/0/1 edns ecs", ""},
+	{"client subnet, family 9", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000b 0008 0007 0009 18 00 c00002", "FORMERR 1/0/0/1 edns", ""},
+	{"client subnet, scope", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000b 0008 0007 0001 18 18 c00002", "FORMERR 1/0/0/1 edns", ""},
+	{"client subnet, too long", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000c 0008 0008 0001 18 00 c0000201", "FORMERR 1/0/0/1 edns", ""},
+	{"client subnet, bits beyond", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000b 0008 0007 0001 17 00 c00003", "FORMERR 1/0/0/1 edns", ""},
+	{"client subnet, /33", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000d 0008 0009 0001 21 00 c000020180", "FORMERR 1/0/0/1 edns", ""},
+	{"keepalive", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0004 000b 0000", ednsOK, "NOERROR aa 1/2/0/1 edns keepalive100"},
+	{"EXPIRE, padding, an extended error", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0013 EXPIRE 000c 0003 000000 000f 0004 0000 6161", ednsOK, ""},
+	{"known options that are odd", "0000", "1/0/0/1", "(web) A IN OPT 00000000 000f 000f 0001 00 0009 0001 00 0001 0001 00", ednsOK, ""},
+	{"all of RFC 8906 8.2.10", "0000", "1/0/0/1", "(web) A IN OPT 00000000 001f NSID COOKIE ECS EXPIRE", "NOERROR aa 1/2/0/1 edns nsid ecs cookie", ""},
+	{"option longer than OPT", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0006 0064 0004 0102", "FORMERR 1/0/0/1 edns", ""},
+	{"option without length", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0002 0064", "FORMERR 1/0/0/1 edns", ""},
+}
+
+var sectionShapes = []messageCase{
+	{"two OPT", "0000", "1/0/0/2", "(web) A IN OPT0 OPT0", formerr, ""},
+	{"OPT of another owner", "0000", "1/0/0/1", "(web) A IN 0161 OPT0", formerr, ""},
+	{"OPT of a compressed owner", "0000", "1/0/0/1", "(web) A IN c00c 0029 04d0 00000000 0000", formerr, ""},
+	{"OPT as answer", "0000", "1/1/0/0", "(web) A IN OPT0", formerr, ""},
+	{"OPT as authority", "0000", "1/0/1/0", "(web) A IN OPT0", formerr, ""},
+	{"OPT cut off", "0000", "1/0/0/1", "(web) A IN 00 0029 04d0 0000", formerr, ""},
+	{"OPT shorter than said", "0000", "1/0/0/1", "(web) A IN OPT 00000000 0008 0064 0000", formerr, ""},
+	{"OPT not counted", "0000", "1/0/0/0", "(web) A IN OPT0", formerr, ""},
+	{"OPT missing", "0000", "1/0/0/1", "(web) A IN", formerr, ""},
+	{"octets behind OPT", "0000", "1/0/0/1", "(web) A IN OPT0 00", formerr, ""},
+	{"OPT, then TSIG", "0000", "1/0/0/2", "(web) A IN OPT0 TSIG", ednsOK, ""},
+	{"another additional record", "0000", "1/0/0/1", "(web) A IN c00c A IN 00000000 0004 01020304", plainOK, ""},
+	{"an additional record of no sense", "0000", "1/0/0/1", "(web) A IN c00c A IN 00000000 0001 01", plainOK, ""},
+	{"an owner with a label of 64", "0000", "1/0/0/1", "(web) A IN 40" + strings.Repeat("61", 64) + "00 A IN 00000000 0000", formerr, ""},
+	{"an owner of 256 octets", "0000", "1/0/0/1", "(web) A IN (256) A IN 00000000 0000", formerr, ""},
+	{"an owner with a label type of old", "0000", "1/0/0/1", "(web) A IN 80 61 00 A IN 00000000 0000", formerr, ""},
+	{"three additional records", "0000", "1/0/0/3", "(web) A IN OPT0 TSIG TSIG", "FORMERR 0/0/0/1 edns", ""},
+	{"an answer", "0000", "1/1/0/0", "(web) A IN c00c A IN 00000000 0004 01020304", formerr, ""},
+	{"two authority records", "0000", "1/0/2/0", "(web) A IN TSIG TSIG", formerr, ""},
+	{"65535 additional records", "0000", "1/0/0/65535", "(web) A IN OPT0", formerr, ""},
 }

@@ -2,8 +2,11 @@ package dns_test
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	mdns "github.com/miekg/dns"
 
@@ -116,5 +119,128 @@ func TestLongMeta(t *testing.T) {
 	}
 	if got := strings.Join(reply.Answer[0].(*mdns.TXT).Txt, ""); got != "long="+strings.Repeat("x", 700) {
 		t.Errorf("text has %d octets", len(got))
+	}
+}
+
+// TestUnfragmentedNetworks checks that clients in those networks get the size that they ask for, on both paths. Others
+// get at most 1232 bytes.
+func TestUnfragmentedNetworks(t *testing.T) {
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	jumbo := func(c *resolve.Config) { c.UnfragmentedNetworks = []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")} }
+	for _, c := range []struct {
+		from   string
+		size   uint16
+		change func(*resolve.Config)
+		whole  bool
+	}{
+		{"127.0.0.1", 8192, nil, true},
+		{"::1", 8192, nil, true},
+		{"127.0.0.1", 1232, nil, false},
+		{"127.0.0.1", 0, nil, false},
+		{"10.7.0.1", 8192, nil, false},
+		{"10.7.0.1", 8192, jumbo, true},
+		{"127.0.0.1", 8192, jumbo, false}, // the setting replaces the default
+		{dnstest.PublicClient, 8192, jumbo, false},
+	} {
+		h, client := dnstest.NewHandler(t, src, c.change), netip.MustParseAddr(c.from)
+		query := dnstest.PackQuery(t, "s60.service.consul.", mdns.TypeSRV, c.size)
+		fast := make([]byte, mdns.MaxMsgSize)
+		n, ok := h.NewCacheDriver(true, 1).Answer(fast, query, client)
+		if !ok {
+			t.Fatal("not from the cache")
+		}
+		for way, msg := range map[string][]byte{"cache": fast[:n], "slow path": exchange(&dnstest.Writer{From: client, OverUDP: true}, h, query)} {
+			m := new(mdns.Msg)
+			if err := m.Unpack(msg); err != nil {
+				t.Fatal(err)
+			}
+			if whole := len(m.Answer) == 60 && len(m.Extra) == 2*60+1 && !m.Truncated; whole != c.whole || !whole && len(msg) > 1232 {
+				t.Errorf("%+v, %s: %d answers and %d additional in %d octets, TC %t", c, way, len(m.Answer), len(m.Extra), len(msg), m.Truncated)
+			}
+		}
+	}
+}
+
+// TestLargeHits checks that an oversized reply allocates nothing and does not affect other clients' replies.
+func TestLargeHits(t *testing.T) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}, nil)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)
+	for _, size := range []uint16{8192, 1232} {
+		query := dnstest.PackQuery(t, "s60.service.consul.", mdns.TypeSRV, size)
+		cache.Answer(out, query, dnstest.Localhost)
+		if n := testing.AllocsPerRun(100, func() { cache.Answer(out, query, dnstest.Localhost) }); n > 0 {
+			t.Errorf("size %d: %v allocations", size, n)
+		}
+	}
+}
+
+// TestClientsKeepTheirRecords checks that a client gets the same subset from the cache and from the slow path, and that
+// other clients get others.
+func TestClientsKeepTheirRecords(t *testing.T) {
+	synctest.Test(t, testClientsKeepTheirRecords)
+}
+
+// testClientsKeepTheirRecords runs in virtual time, so that the clients' seeds do not change.
+func testClientsKeepTheirRecords(t *testing.T) {
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	for _, c := range []struct {
+		ask           string
+		size          uint16
+		aLimit, limit int
+		records       int // 0: as many as fit
+	}{
+		{"s60.service.consul. SRV", 1232, 0, 0, 0},
+		{"s60.service.consul. AAAA", 1232, 0, 0, 0},
+		{"s60.service.consul. A", 0, 0, 0, 0},
+		{"s60.service.consul. SRV", 0, 0, 3, 3},
+		{"s60.service.consul. A", 1232, 5, 0, 5},
+		{"s60.service.consul. A", 1232, 20, 0, 20},
+	} {
+		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
+		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
+		for client := range 10 {
+			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
+			m := new(mdns.Msg)
+			dnstest.Question(t, m, c.ask)
+			if c.size > 0 {
+				m.SetEdns0(c.size, false)
+			}
+			query, err := m.Pack()
+			if err != nil {
+				t.Fatal(err)
+			}
+			first, orders := "", map[string]bool{}
+			for i := range 12 {
+				msg := make([]byte, 1232)
+				if n, ok := cache.Answer(msg, query, from); i%3 > 0 && ok {
+					msg = msg[:n]
+				} else {
+					msg = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
+				}
+				if err := m.Unpack(msg); err != nil {
+					t.Fatal(err)
+				}
+				var records []string
+				for _, rr := range m.Answer {
+					records = append(records, rr.String())
+				}
+				orders[strings.Join(records, "\n")] = true
+				slices.Sort(records)
+				got := strings.Join(records, "\n")
+				if first == "" {
+					first = got
+				}
+				if got != first || len(records) == 60 || c.records > 0 && len(records) != c.records {
+					t.Fatalf("%+v: %d records for %s:\n%s\nfirst\n%s", c, len(records), from, got, first)
+				}
+			}
+			if len(orders) < 2 {
+				t.Errorf("%+v: always in one order", c)
+			}
+			choices[first] = true
+		}
+		if len(choices) < 5 {
+			t.Errorf("%+v: %d choices for 10 clients", c, len(choices))
+		}
 	}
 }

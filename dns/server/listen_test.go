@@ -133,7 +133,7 @@ func TestPassedSocketsRefused(t *testing.T) {
 		"TCP is missing":     {files: files[1:], err: "only a socket for UDP was passed"},
 		"TCP is there twice": {files: []*os.File{files[0], files[1], files[0]}, err: "has two TCP sockets"},
 		"no socket":          {files: []*os.File{os.Stdin}, err: `socket "/dev/stdin" that was passed`},
-		"not asked for":      {files: twin, logged: "a socket that was passed is not used"},
+		"not asked for":      {files: twin, logged: "ignoring an inherited socket"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, log, err := serverOn(t, []string{"127.0.0.1:0"}, c.files)

@@ -1,7 +1,10 @@
 package update
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -185,4 +188,154 @@ func (u *update) add(n dynamic.Name, rr dns.RR) *Refusal {
 	}
 	u.after[n] = append(kept, next)
 	return nil
+}
+
+// set identifies an RRset.
+type set struct {
+	owner dynamic.Name
+	rtype uint16
+}
+
+// prerequisites checks the prerequisite section (RFC 2136 section 3.2).
+func (u *update) prerequisites(list []dns.RR) *Refusal {
+	wanted := map[set][]dns.RR{} // RRsets that must have exactly these records
+	for _, rr := range list {
+		h := rr.Header()
+		n, ok := u.Place(h.Name)
+		switch {
+		case h.Ttl != 0:
+			return refuse(dns.RcodeFormatError, "%s: a prerequisite has no TTL", h.Name)
+		case !ok:
+			return refuse(dns.RcodeNotZone, "%s is outside the zone", h.Name)
+		case h.Class == dns.ClassINET && h.Rdlength > 0 && !isMetaType(h.Rrtype):
+			wanted[set{n, h.Rrtype}] = append(wanted[set{n, h.Rrtype}], rr)
+			continue
+		case h.Class != dns.ClassANY && h.Class != dns.ClassNONE || h.Rdlength != 0 || isMetaType(h.Rrtype) && h.Rrtype != dns.TypeANY:
+			return refuse(dns.RcodeFormatError, "%s: no form of prerequisite", h.Name)
+		}
+		there := u.has(h.Name, n, h.Rrtype)
+		switch {
+		case h.Class == dns.ClassANY && !there && h.Rrtype == dns.TypeANY:
+			return refuse(dns.RcodeNameError, "%s does not exist", h.Name)
+		case h.Class == dns.ClassANY && !there:
+			return refuse(dns.RcodeNXRrset, "%s has no %s records", h.Name, dns.Type(h.Rrtype))
+		case h.Class == dns.ClassNONE && there && h.Rrtype == dns.TypeANY:
+			return refuse(dns.RcodeYXDomain, "%s exists", h.Name)
+		case h.Class == dns.ClassNONE && there:
+			return refuse(dns.RcodeYXRrset, "%s has %s records", h.Name, dns.Type(h.Rrtype))
+		}
+	}
+	for s, records := range wanted {
+		if !u.equals(s, records) {
+			return refuse(dns.RcodeNXRrset, "%s has other %s records", s.owner, dns.Type(s.rtype))
+		}
+	}
+	return nil
+}
+
+// has reports whether a name has records of a type, or of any type for ANY.
+func (u *update) has(owner string, n dynamic.Name, rtype uint16) bool {
+	return slices.ContainsFunc(u.records(n), func(r *dynamic.Record) bool { return rtype == dns.TypeANY || r.Type == rtype }) ||
+		slices.ContainsFunc(u.generatedAt(n, owner), func(rr dns.RR) bool { return rtype == dns.TypeANY || rr.Header().Rrtype == rtype })
+}
+
+// equals reports whether an RRset has exactly the given records. TTLs are ignored.
+func (u *update) equals(s set, records []dns.RR) bool {
+	owner := records[0].Header().Name
+	var there []dns.RR
+	for _, r := range u.records(s.owner) {
+		if rr, err := RR(r, owner); err == nil && r.Type == s.rtype {
+			there = append(there, rr)
+		}
+	}
+	for _, rr := range u.generatedAt(s.owner, owner) {
+		if rr.Header().Rrtype == s.rtype {
+			there = append(there, rr)
+		}
+	}
+	within := func(some, all []dns.RR) bool {
+		return !slices.ContainsFunc(some, func(rr dns.RR) bool {
+			return !slices.ContainsFunc(all, func(o dns.RR) bool { return dns.IsDuplicate(rr, o) })
+		})
+	}
+	return within(there, records) && within(records, there)
+}
+
+// change returns the command that turns the records before the update into those after it.
+func (u *update) change() (*command.ChangeRecords, *Refusal) {
+	c := &command.ChangeRecords{Basis: u.rows.RecordsIndex(), Key: u.key.Name, KeyIndex: u.key.ModifyIndex}
+	for _, n := range u.names {
+		was := map[string]*dynamic.Record{}
+		for _, r := range u.before[n] {
+			was[idOf(r)] = r
+		}
+		for _, r := range u.after[n] {
+			old := was[idOf(r)]
+			delete(was, idOf(r))
+			if old == nil || old.TTL != r.TTL || old.Key != r.Key || old.Lifetime != r.Lifetime || r.Lifetime > 0 && !old.Written.Equal(r.Written) {
+				c.Put = append(c.Put, *r)
+			}
+		}
+		for _, r := range u.before[n] { // not the map, whose order is random
+			if was[idOf(r)] != nil {
+				c.Remove = append(c.Remove, r.ID)
+			}
+		}
+	}
+	switch changes := len(c.Put) + len(c.Remove); {
+	case changes == 0:
+		return nil, nil
+	case changes > dynamic.MaxChanges:
+		return nil, refuse(dns.RcodeRefused, "the update changes %d records, the limit is %d", changes, dynamic.MaxChanges)
+	}
+	return c, nil
+}
+
+func idOf(r *dynamic.Record) string {
+	return string([]byte{byte(r.Type >> 8), byte(r.Type)}) + string(r.Data)
+}
+
+// dataOf returns a record's data in wire format, without compression.
+func dataOf(rr dns.RR) ([]byte, error) {
+	wire := make([]byte, dns.Len(rr)+dns.MinMsgSize)
+	end, err := dns.PackRR(rr, wire, 0, nil, false)
+	if err != nil {
+		return nil, err
+	}
+	_, at, err := dns.UnpackDomainName(wire, 0)
+	if err != nil {
+		return nil, err
+	}
+	if at += 10; at >= end { // type, class, TTL, length
+		return nil, errors.New("a record without data")
+	}
+	return wire[at:end:end], nil
+}
+
+// RR converts a stored record to a miekg/dns record with the given owner.
+func RR(r *dynamic.Record, owner string) (dns.RR, error) {
+	rr, _, err := dns.UnpackRRWithHeader(dns.RR_Header{Name: owner, Rrtype: r.Type, Class: dns.ClassINET, Ttl: r.TTL, Rdlength: uint16(len(r.Data))}, r.Data, 0)
+	return rr, err
+}
+
+// Text returns a record's type and data in zone file format.
+func Text(r *dynamic.Record) (rtype, data string) {
+	rtype = dns.Type(r.Type).String()
+	if rr, err := RR(r, "."); err == nil {
+		if fields := strings.SplitN(rr.String(), "\t", 5); len(fields) == 5 { // name, TTL, class, type
+			return rtype, strings.ReplaceAll(fields[4], "\t", " ")
+		}
+	}
+	return rtype, fmt.Sprintf("\\# %d %x", len(r.Data), r.Data) // RFC 3597 section 5
+}
+
+// same reports whether a stored record has the same data as rr. Names are compared case-insensitively.
+func same(r *dynamic.Record, rr dns.RR) bool {
+	stored, err := RR(r, rr.Header().Name)
+	if err != nil {
+		return false
+	}
+	other := dns.Copy(rr)
+	other.Header().Class = dns.ClassINET
+	return dns.IsDuplicate(stored, other)
 }

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"muster/metrics"
@@ -172,4 +174,130 @@ func (r *Resolver) IsLoop(q Question) bool {
 		r.log.Warn("forwarding loop: recursor sends our queries back to us", "recursor", u.addr)
 	}
 	return true
+}
+
+// errLost cancels the remaining attempts when one has succeeded.
+var errLost = errors.New("another upstream was faster")
+
+// race asks the upstreams in order until one replies NOERROR or NXDOMAIN. The next is asked as soon as an attempt
+// fails, and once per query also when a reply is late. The first good reply wins. A single upstream is asked again
+// instead, because packets get lost.
+//
+// At most two attempts run at once, and race waits for all of them to end. It returns a truncated reply only if no
+// upstream gave a complete one.
+func (r *Resolver) race(ctx context.Context, q Question) Reply {
+	order := r.pool.order(time.Now(), r.random, r.timeout)
+	if len(order) == 1 {
+		order = append(order, order[0])
+	}
+	r.hedges.earn()
+	ctx, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	defer func() {
+		cancel(errLost)
+		running.Wait()
+	}()
+
+	tries := make(chan Reply, len(order))
+	late := time.NewTimer(0)
+	defer late.Stop()
+	waiting, next, hedged := 0, 0, false
+	begin := func() {
+		u := order[next]
+		waiting, next = waiting+1, next+1
+		late.Reset(r.pool.delay(u, r.timeout))
+		running.Go(func() { tries <- r.try(ctx, u, q) })
+	}
+	begin()
+	var failures []string
+	var cut Reply
+	for waiting > 0 {
+		select {
+		case f := <-tries:
+			if f.err == nil && !f.truncated {
+				return f
+			}
+			waiting--
+			if f.truncated {
+				cut = f
+			} else {
+				failures = append(failures, f.err.Error())
+			}
+			if next < len(order) && order[next] != order[next-1] && ctx.Err() == nil {
+				begin()
+			}
+		case <-late.C:
+			if hedged || next == len(order) || !r.hedges.spend() {
+				continue
+			}
+			hedged = true
+			r.metrics.Hedged()
+			begin()
+		}
+	}
+	if ctx.Err() != nil {
+		return Reply{err: errCanceled}
+	}
+	if cut.truncated {
+		return cut
+	}
+	return Reply{err: errors.New(strings.Join(failures, "; ")), negative: true, ttl: failureTTL}
+}
+
+// errCanceled means that the caller gave up before there was an answer.
+var errCanceled = errors.New("given up")
+
+// flights lets concurrent equal questions share one upstream query. The zero value is ready to use.
+type flights struct {
+	mu    sync.Mutex
+	byKey map[string]*flight
+}
+
+type flight struct {
+	done  chan struct{} // closed when reply is set
+	reply Reply
+}
+
+// do calls work, or waits for the result of a running call with the same key. work runs under its caller's context. If
+// that ends first, one of the waiters takes over.
+func (f *flights) do(ctx context.Context, key string, work func() Reply) (reply Reply, shared bool) {
+	for {
+		running, mine := f.join(key)
+		if mine {
+			defer f.finish(key, running)
+			running.reply = work()
+			return running.reply, false
+		}
+		select {
+		case <-ctx.Done():
+			return Reply{err: errCanceled}, true
+		case <-running.done:
+			if !errors.Is(running.reply.err, errCanceled) {
+				return running.reply, true
+			}
+		}
+	}
+}
+
+// join returns the flight for a key, and whether the caller must run it.
+func (f *flights) join(key string) (running *flight, mine bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if running, ok := f.byKey[key]; ok {
+		return running, false
+	}
+	if f.byKey == nil {
+		f.byKey = map[string]*flight{}
+	}
+	// Waiters see errCanceled if work panics.
+	running = &flight{done: make(chan struct{}), reply: Reply{err: errCanceled}}
+	f.byKey[key] = running
+	return running, true
+}
+
+func (f *flights) finish(key string, running *flight) {
+	f.mu.Lock()
+	delete(f.byKey, key)
+	f.mu.Unlock()
+	close(running.done)
 }

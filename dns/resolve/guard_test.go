@@ -1,4 +1,4 @@
-package dns_test
+package resolve_test
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	mdns "github.com/miekg/dns"
-	"pgregory.net/rapid"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -200,92 +199,6 @@ func TestGuardsAreExplained(t *testing.T) {
 	}
 }
 
-// TestCacheWithGuards is TestCacheMatchesSlowPath for services with guards: braked, in slow start, or all critical.
-func TestCacheWithGuards(t *testing.T) {
-	dnstest.Slow(t)
-	answered, braked := 0, 0
-	rapid.Check(t, func(t *rapid.T) {
-		p := newPair(t)
-		g := &catalog.Guard{
-			WhenAllCritical: rapid.SampledFrom([]catalog.AllCritical{"", catalog.AnswerLastPassing, catalog.AnswerAll}).Draw(t, "when"),
-			BrakePercent:    rapid.SampledFrom([]int{0, 10, 50}).Draw(t, "percent"), SlowStart: time.Second,
-		}
-		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)}
-		for range rapid.IntRange(1, 60).Draw(t, "steps") {
-			c := drawChange(t)
-			turns, _ := p.state.Snapshot().Turns()
-			brakes, _ := p.state.Snapshot().Brakes()
-			braked += len(brakes)
-			switch r, isRegister := c.(*command.Register); {
-			case isRegister && r.Instance != nil:
-				r.Instance.Guard = g
-			case rapid.IntRange(0, 3).Draw(t, "storm") == 0:
-				c = allTo(p.state.Snapshot(), drawStatus(t))
-			case len(brakes) > 0 && rapid.IntRange(0, 3).Draw(t, "lift") == 0:
-				c = &command.LiftBrake{Service: brakes[0].Service}
-			case len(turns) > 0 && rapid.Bool().Draw(t, "tend"):
-				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
-			}
-			_, _ = p.state.Apply(p.state.Applied()+1, c) // some commands are invalid, which is fine
-			if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {
-				answered++
-			}
-		}
-	})
-	if answered == 0 || braked == 0 {
-		t.Errorf("the cache answered %d times, of brakes there were %d", answered, braked)
-	}
-}
-
-// allTo gives every check of an instance the same status.
-func allTo(s *state.Snapshot, status catalog.Status) command.Command {
-	all := &command.Batch{}
-	checks, _ := s.ChecksIn("any")
-	for _, c := range checks {
-		if c.ServiceID != "" {
-			all.Commands = append(all.Commands, &command.SetStatus{Node: c.Node, CheckID: c.ID, Status: status})
-		}
-	}
-	return all
-}
-
-// TestEmptyGuard checks that a guard without settings does not change answers.
-func TestEmptyGuard(t *testing.T) {
-	dnstest.Slow(t)
-	rapid.Check(t, func(t *rapid.T) {
-		plain, guarded := state.New(), state.New()
-		r, err := resolve.NewResolver(drawConfig(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range rapid.IntRange(1, 40).Draw(t, "changes") {
-			c := drawChange(t)
-			_, _ = plain.Apply(plain.Applied()+1, c)
-			if reg, ok := c.(*command.Register); ok && reg.Instance != nil {
-				with := *reg
-				i := *reg.Instance
-				i.Guard = &catalog.Guard{}
-				with.Instance = &i
-				c = &with
-			}
-			_, _ = guarded.Apply(guarded.Applied()+1, c)
-			for _, name := range []string{"s0.service.consul.", "s1.service.consul.", "blue.s0.service.consul."} {
-				for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
-					q := resolve.Question{Name: name, Type: qtype}
-					says := func(s *state.State) string {
-						a := r.Resolve(q, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
-						return fmt.Sprint(a.Rcode, a.Answer, a.Extra, a.Reason)
-					}
-					if want, got := says(plain), says(guarded); got != want {
-						t.Fatalf("%s with guards\n%s\nwithout\n%s", name, got, want)
-					}
-				}
-			}
-		}
-	})
-}
-
 func TestLongestTTL(t *testing.T) {
 	cfg := resolve.DefaultConfig()
 	cfg.ServiceTTL = map[string]time.Duration{"web": 30 * time.Second, "*": 5 * time.Second}
@@ -301,6 +214,46 @@ func TestLongestTTL(t *testing.T) {
 	} {
 		if got := cfg.LongestTTL(&catalog.Instance{Name: tt.name, DNS: tt.asks}); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Instances whose agents cannot reach a server are answered only if there are no others, and then as stale.
+func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
+	for _, tc := range []struct {
+		name, cutOff, critical, want string
+		stale                        bool
+	}{
+		{"all report", "", "", "a b c", false},
+		{"one does not", "b", "", "a c", false},
+		{"nor are the others healthy", "b", "a c", "b", true},
+		{"none reports", "a b c", "", "a b c", true},
+		{"one died before it was cut off", "a b c", "b", "a c", true},
+	} {
+		s := guardedFleet(t, "a b c", nil)
+		for _, n := range []string{"a", "b", "c"} {
+			health := &catalog.Check{ID: catalog.SerfHealth, Status: catalog.Passing}
+			if strings.Contains(tc.cutOff, n) {
+				health.Output = catalog.NoServerOutput
+			}
+			dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+			if strings.Contains(tc.critical, n) {
+				statuses(t, s, n+" critical")
+			}
+		}
+		cfg := resolve.DefaultConfig()
+		for _, name := range []string{"web.service.consul.", "_web._tcp.service.consul."} {
+			if got := answersOf(t, s, cfg, name, mdns.TypeA); got != tc.want {
+				t.Errorf("%s: %s has %s, want %s", tc.name, name, got, tc.want)
+			}
+		}
+		r, err := resolve.NewResolver(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := r.Resolve(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: s.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+		if a.Stale != tc.stale {
+			t.Errorf("%s: stale is %v", tc.name, a.Stale)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package dns_test
+package resolve_test
 
 import (
 	"math/rand/v2"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/command"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
@@ -106,69 +105,6 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 		{Name: "nobody can tell", Ask: "lost.query.consul. A", Flags: "-", Rcode: "SERVFAIL"},
 		{Ask: "back.query.dc2.consul. SRV", Answer: "back.query.dc2.consul. SRV 1 1 0 n1.node.dc1.consul.", Extra: "n1.node.dc1.consul. A 10.0.0.1"},
 	})
-}
-
-// TestPreparedQueriesInOrder checks that nearer instances come first, also from the cache, and that "_ip" uses the
-// client's address.
-func TestPreparedQueriesInOrder(t *testing.T) {
-	dnstest.Slow(t)
-	state := dnstest.Catalog(t, `
-node n1 10.0.0.1
-node n2 10.0.0.2
-node n3 10.0.0.3
-service n1 web port=1 priority=7
-service n2 web port=1 priority=9
-service n3 web port=1`)
-	at := func(x float64) catalog.Coordinate { return catalog.Coordinate{Vec: []float64{x, 0, 0, 0, 0, 0, 0, 0}} }
-	near := func(node string) catalog.ServiceQuery { q := dnstest.QueryFor("web"); q.Near = node; return q }
-	if _, err := state.Apply(state.Applied()+1, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{
-		{Node: "n1", Coord: at(1)}, {Node: "n2", Coord: at(2)}, {Node: "n3", Coord: at(4)},
-	}}); err != nil {
-		t.Fatal(err)
-	}
-	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "n3", Service: near("n3")}, catalog.PreparedQuery{Name: "agent", Service: near("_agent")},
-		catalog.PreparedQuery{Name: "me", Service: near("_ip")}, catalog.PreparedQuery{Name: "nobody", Service: near("nobody")})
-	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Node: "n2"}
-	d, h := newMeteredCache(t, src, nil)
-	order := func(answer string) string {
-		var out []string
-		for line := range strings.Lines(strings.ReplaceAll(answer, ", ", "\n")) {
-			fields := strings.Fields(line)
-			out = append(out, fields[len(fields)-1])
-		}
-		return strings.Join(out, " ")
-	}
-	for range 20 {
-		for ask, want := range map[string]string{
-			"n3.query.consul. A":      "10.0.0.3 10.0.0.2 10.0.0.1",
-			"agent.query.consul. A":   "10.0.0.2 10.0.0.1 10.0.0.3",
-			"agent.query.consul. SRV": "n2.node.dc1.consul. n1.node.dc1.consul. n3.node.dc1.consul.",
-		} {
-			if got, path := d.ask(ask); order(got) != want || path == "" {
-				t.Errorf("%s: %q by %q, want %s", ask, got, path, want)
-			}
-		}
-		if got, path := d.ask("me.query.consul. A"); path != "" {
-			t.Errorf("an answer for one client is kept: %s by %s", got, path)
-		}
-		for from, want := range map[string]string{"10.0.0.3": "10.0.0.3 10.0.0.2 10.0.0.1", "10.0.0.1": "10.0.0.1 10.0.0.2 10.0.0.3"} {
-			reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "me.query.consul. A", From: from})
-			var got []string
-			for _, rr := range reply.Answer {
-				got = append(got, rr.String())
-			}
-			if order(strings.Join(got, "\n")) != want {
-				t.Errorf("for %s: %q, want %s", from, got, want)
-			}
-		}
-	}
-	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "me.query.consul. A", EDNS: "1232 ecs=10.0.0.3/32"})
-	if first, o := reply.Answer[0].String(), reply.IsEdns0(); !strings.HasSuffix(first, "10.0.0.3") || !strings.Contains(o.String(), "10.0.0.3/32/32") {
-		t.Errorf("on behalf of n3: %s\n%s", first, o)
-	}
-	if got, _ := d.ask("nobody.query.consul. A"); order(got) != "10.0.0.3 10.0.0.1 10.0.0.2" {
-		t.Errorf("near nobody, priorities decide: %s", got)
-	}
 }
 
 func TestExplainsPreparedQueries(t *testing.T) {

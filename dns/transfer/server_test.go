@@ -16,8 +16,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/dns"
+	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/transfer"
@@ -197,4 +199,135 @@ func TestDifferences(t *testing.T) {
 	if all, err = r.copy("consul.", &long, "copy"); err != nil || len(all) < 20 || all[1].Header().Rrtype == mdns.TypeSOA {
 		t.Errorf("who is far behind gets %d records, %v", len(all), err)
 	}
+}
+
+// TestOddQuestions checks queries that are refused for every client.
+func TestOddQuestions(t *testing.T) {
+	r := start(t, func(c *resolve.Config) { c.Transfer.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+	chaos := new(mdns.Msg).SetAxfr("consul.")
+	chaos.Question[0].Qclass = mdns.ClassCHAOS
+	malformed := new(mdns.Msg).SetAxfr("consul.")
+	malformed.Extra = []mdns.RR{&mdns.ANY{Hdr: mdns.RR_Header{Name: "copy.", Rrtype: mdns.TypeTSIG, Class: mdns.ClassANY}}}
+	for _, tt := range []struct {
+		name  string
+		query *mdns.Msg
+		want  int
+	}{{"another class", chaos, mdns.RcodeNotAuth}, {"a signature without data", malformed, mdns.RcodeFormatError}} {
+		c, err := mdns.DialTimeout("tcp", r.addr, 10*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
+		wire, err := tt.query.Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Write(wire); err != nil {
+			t.Fatal(err)
+		}
+		if reply, err := c.ReadMsg(); err != nil || reply.Rcode != tt.want {
+			t.Errorf("%s: %v, %v", tt.name, reply, err)
+		}
+		_ = c.Close()
+	}
+}
+
+// TestForgedSerial checks that a serial in an unsigned UDP query does not raise ours.
+func TestForgedSerial(t *testing.T) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	r := start(t, func(c *resolve.Config) {
+		c.Transfer.Networks, c.Transfer.Secondaries = []netip.Prefix{netip.PrefixFrom(loopback, 32)}, []string{"127.0.0.1:1"}
+	})
+	ask := func(has uint32, udp bool) {
+		t.Helper()
+		wire, err := new(mdns.Msg).SetIxfr("consul.", has, "a.", "b.").Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.server.Transfer(t.Context(), &dnstest.Writer{From: loopback, OverUDP: udp}, wire, nil)
+	}
+	ask(1_000_000, true)
+	ask(5000, false)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() { r.server.Run(ctx); close(ended) }()
+	defer func() { cancel(); <-ended }()
+	testwait.Until(t, "the serial to be raised", func() bool { return r.serial() > 5000 })
+	if got := r.serial(); got != 5001 {
+		t.Errorf("the serial is %d, want 5001", got)
+	}
+}
+
+// TestRefusalIsLoggedOnce checks that each reason is logged once, however many clients ask.
+func TestRefusalIsLoggedOnce(t *testing.T) {
+	r := start(t, nil)
+	var said strings.Builder
+	r.server.Logger = slog.New(slog.NewTextHandler(&said, nil))
+	wire, err := new(mdns.Msg).SetAxfr("consul.").Pack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := r.state.Snapshot().TSIGKey("copy")
+	for _, change := range []func(*resolve.Config){func(c *resolve.Config) { c.NodeTTL = time.Minute }, func(c *resolve.Config) { c.OnlyPassing = !c.OnlyPassing }} {
+		other := r.cfg
+		change(&other)
+		r.apply(&command.SetZone{Settings: other.ZoneSettings()})
+		for range 3 {
+			r.server.Transfer(t.Context(), &dnstest.Writer{}, wire, key)
+		}
+	}
+	if n := strings.Count(said.String(), "no zone transfers"); n != 2 {
+		t.Errorf("said %d times:\n%s", n, &said)
+	}
+}
+
+// BenchmarkTransfer measures a full transfer of 10,000 instances of 1,000 services, as in contrib/bench/transfer.sh but
+// without a network.
+func BenchmarkTransfer(b *testing.B) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	cfg, state := resolve.DefaultConfig(), state.New()
+	cfg.Transfer.Networks = []netip.Prefix{netip.PrefixFrom(loopback, 32)}
+	all := []command.Command{&command.SetLevel{Level: catalog.Level}, &command.SetZone{Settings: cfg.ZoneSettings()}}
+	for i := range 10000 {
+		all = append(all, &command.Register{
+			Node: catalog.Node{Name: fmt.Sprint("n", i/100), Address: fmt.Sprint("10.0.0.", i/100), Datacenter: "dc1"},
+			Instance: &catalog.Instance{
+				ID: fmt.Sprint("i", i), Name: fmt.Sprint("s", i/10), Port: 1000 + i%10, Tags: []string{"v1"}, Weights: catalog.DefaultWeights,
+				Address: fmt.Sprintf("10.1.%d.%d", i>>8, i&255),
+			},
+		})
+	}
+	for _, c := range all {
+		if _, err := state.Apply(state.Applied()+1, c); err != nil {
+			b.Fatal(err)
+		}
+	}
+	s, err := transfer.New(cfg, transfer.Deps{State: state, Ready: func() bool { return true }, Raft: local{state}, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		b.Fatal(err)
+	}
+	query, err := new(mdns.Msg).SetAxfr("consul.").Pack()
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		w := &counter{Writer: dnstest.Writer{From: loopback}}
+		s.Transfer(b.Context(), w, query, nil)
+		if w.bytes < 1e6 {
+			b.Fatalf("%d octets", w.bytes)
+		}
+		b.ReportMetric(float64(w.bytes), "octets")
+	}
+}
+
+// counter counts and discards the bytes written.
+type counter struct {
+	dnstest.Writer
+	bytes int
+}
+
+func (c *counter) Write(reply []byte) error {
+	c.bytes += len(reply)
+	return nil
 }

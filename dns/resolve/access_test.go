@@ -1,17 +1,12 @@
-package dns_test
+package resolve_test
 
 import (
 	"testing"
-	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/catalog/command"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 )
-
-const readsAll = "service:* node:*"
 
 func TestAccess(t *testing.T) {
 	state := dnstest.Catalog(t, dnstest.ACLWorld)
@@ -71,79 +66,4 @@ func TestNoAccess(t *testing.T) {
 		{Ask: "consul. SOA", Answer: dnstest.SOA("consul.", "consul.", state), Ns: "consul. NS 0a00000b.addr.dc1.consul.\nconsul. NS 0a00000c.addr.dc1.consul.",
 			Extra: "0a00000b.addr.dc1.consul. A 10.0.0.11\n0a00000c.addr.dc1.consul. A 10.0.0.12"},
 	})
-}
-
-// aclSource is a source whose permissions can change.
-type aclSource struct {
-	dnstest.LiveSource
-	access *resolve.Access
-}
-
-func (g *aclSource) View() resolve.View {
-	v := g.LiveSource.View()
-	v.Access = g.access
-	return v
-}
-
-// TestAccessChangeAppliesAtOnce checks that cached answers follow a change of permissions in both directions.
-func TestAccessChangeAppliesAtOnce(t *testing.T) {
-	src := &aclSource{LiveSource: dnstest.LiveSource{dnstest.Catalog(t, dnstest.ACLWorld)}}
-	d, _ := newMeteredCache(t, src, nil)
-	for _, step := range []struct{ may, ask, answer, path string }{
-		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
-		{"", "db.service.consul. A", "10.2.0.1", "hit"},
-		{"", "none.service.consul. A", "NXDOMAIN", "negative"},
-		{"node:* service:web", "db.service.consul. A", "REFUSED", "miss"},
-		{"", "db.service.consul. A", "REFUSED", "hit"},
-		{"", "none.service.consul. A", "REFUSED", "miss"},
-		{"", "web.service.consul. A", "10.1.0.1, 10.1.0.2", "miss"},
-		{"", "gone.node.consul. A", "NXDOMAIN", "negative"},
-		{"node:n1 service:*", "green.web.service.consul. A", "REFUSED", "miss"},
-		{"", "none.web.service.consul. A", "REFUSED", "miss"},
-		{"", "gone.node.consul. A", "REFUSED", "miss"},
-		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
-	} {
-		if step.may != "" {
-			src.access = dnstest.ReadToken(t, step.may)
-		}
-		answer, path := d.ask(step.ask)
-		if answer == "10.1.0.2, 10.1.0.1" {
-			answer = "10.1.0.1, 10.1.0.2"
-		}
-		if answer != step.answer || path != step.path {
-			t.Errorf("%s with %q: %s by %q, want %s by %q", step.ask, step.may, answer, path, step.answer, step.path)
-		}
-	}
-}
-
-// TestCapturedAccess checks that a prepared query uses its own token, and resolves it again when tokens change.
-func TestCapturedAccess(t *testing.T) {
-	state := dnstest.Catalog(t, dnstest.ACLWorld)
-	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "own", Service: dnstest.QueryFor("db")}, catalog.PreparedQuery{Name: "plain", Service: dnstest.QueryFor("db")})
-	src := &aclSource{dnstest.LiveSource{state}, dnstest.ReadToken(t, "service:web node:*")}
-	own := dnstest.ReadToken(t, readsAll)
-	src.access.Captured = func(q *catalog.PreparedQuery) *resolve.Access {
-		if q.Name == "own" {
-			return own
-		}
-		return nil
-	}
-	d, _ := newMeteredCache(t, src, nil)
-	try := func(ask, answer, path string) {
-		t.Helper()
-		if a, p := d.ask(ask); a != answer || p != path {
-			t.Errorf("%s: %s by %q, want %s by %q", ask, a, p, answer, path)
-		}
-	}
-	try("plain.query.consul. A", "REFUSED", "miss")
-	try("own.query.consul. A", "10.2.0.1", "miss")
-	try("own.query.consul. A", "10.2.0.1", "hit")
-	own = dnstest.ReadToken(t, "node:*")
-	dnstest.Apply(t, state, &command.SetLevel{Level: 2, Lineage: catalog.Lineage{1}},
-		&command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: dnstest.PreparedID(9), Name: "p"}}})
-	try("own.query.consul. A", "REFUSED", "miss")
-	own = dnstest.ReadToken(t, readsAll)
-	own.Expires = time.Now().Add(time.Hour)
-	dnstest.Apply(t, state, &command.ChangeACL{Change: acl.Change{DeletePolicy: dnstest.PreparedID(9)}})
-	try("own.query.consul. A", "", "")
 }

@@ -3,16 +3,76 @@ package dns_test
 import (
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/state"
+	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"
 )
+
+// upstream is a fake recursor on loopback. It serves until the test ends.
+type upstream struct {
+	addr  string
+	asked atomic.Int32 // over UDP and TCP
+	tcp   atomic.Int32
+	rd    atomic.Bool
+}
+
+// newUpstream starts an upstream that sends the reply as answer has filled it in. ID 0 suppresses the reply.
+func newUpstream(t *testing.T, answer func(network string, reply *mdns.Msg)) *upstream {
+	t.Helper()
+	return newScripted(t, func(network string, w mdns.ResponseWriter, _, reply *mdns.Msg) {
+		answer(network, reply)
+		if reply.Id != 0 {
+			_ = w.WriteMsg(reply)
+		}
+	})
+}
+
+// newScripted starts an upstream that sends whatever serve writes. reply is an empty reply to the query.
+func newScripted(t *testing.T, serve func(network string, w mdns.ResponseWriter, query, reply *mdns.Msg)) *upstream {
+	t.Helper()
+	u := &upstream{}
+	u.addr = dnstest.Serve(t, func(network string, w mdns.ResponseWriter, q *mdns.Msg) {
+		u.asked.Add(1)
+		if network == "tcp" {
+			u.tcp.Add(1)
+		}
+		u.rd.Store(q.RecursionDesired)
+		reply := new(mdns.Msg)
+		reply.SetReply(q)
+		serve(network, w, q, reply)
+	})
+	return u
+}
+
+func rr(t *testing.T, text string) mdns.RR {
+	t.Helper()
+	r, err := mdns.NewRR(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// forwarder returns a handler without hedged requests.
+func forwarder(t *testing.T, src resolve.Source, change func(*resolve.Config)) *dns.Handler {
+	t.Helper()
+	return dnstest.NewHandler(t, src, change).WithoutHedges()
+}
+
+// always answers every question with one address.
+func always(t *testing.T, ttl string) func(string, *mdns.Msg) {
+	return func(_ string, m *mdns.Msg) {
+		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" "+ttl+" A 192.0.2.1")}
+	}
+}
 
 func TestForward(t *testing.T) {
 	good := newUpstream(t, func(network string, m *mdns.Msg) {
@@ -228,4 +288,182 @@ func TestRecursorInZone(t *testing.T) {
 	up, _ := dnstest.StartServer(t, src, func(c *resolve.Config) { c.Addrs, c.Domain = []string{"[::1]:0"}, "up.example" })
 	h := forwarder(t, src, dnstest.WithRecursors("[::1%lo]:"+dnstest.PortOf(up.Addrs()[0])))
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "n2.node.up.example. A", With: "rd", Answer: "n2.node.up.example. A 10.0.0.12", Flags: "rd ra"}})
+}
+
+// TestTargetsOutside checks that recursors supply the addresses of external SRV targets.
+func TestTargetsOutside(t *testing.T) {
+	u := newUpstream(t, func(_ string, m *mdns.Msg) {
+		q := m.Question[0]
+		name := strings.ToLower(q.Name)
+		switch {
+		case name == "silent.example.com.":
+			m.Id = 0
+		case name == "www.example.com.":
+			m.Answer = []mdns.RR{rr(t, q.Name+" 60 CNAME cdn.example.net.")}
+			if q.Qtype == mdns.TypeA {
+				m.Answer = append(m.Answer, rr(t, "cdn.example.net. 50 A 192.0.2.1"), rr(t, "cdn.example.net. 50 A 192.0.2.2"))
+			}
+		case q.Qtype == mdns.TypeAAAA:
+			m.Answer = []mdns.RR{rr(t, q.Name+" 70 AAAA 2001:db8::1")}
+		}
+	})
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, `
+node n1 10.0.0.1
+service n1 web id=1 addr=www.example.com port=1
+service n1 web id=2 addr=WWW.example.com port=2
+service n1 web id=3 addr=six.example.com port=3
+service n1 web id=4 port=4
+service n1 slow addr=silent.example.com port=5`)), func(c *resolve.Config) {
+		dnstest.WithRecursors(u.addr)(c)
+		c.Records = []string{"_ldap._tcp SRV 0 5 389 six.example.com."}
+	})
+	const answer = `web.service.consul. SRV 1 1 1 www.example.com.
+		web.service.consul. SRV 1 1 2 WWW.example.com.
+		web.service.consul. SRV 1 1 3 six.example.com.
+		web.service.consul. SRV 1 1 4 n1.node.dc1.consul.`
+	const known = "n1.node.dc1.consul. A 10.0.0.1\n"
+	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "web.service.consul. SRV", With: "rd", EDNS: "1232"})
+	var extra []string
+	for _, rr := range reply.Extra {
+		if f := strings.Fields(strings.ToLower(rr.String())); len(f) == 5 { // OPT is longer
+			extra = append(extra, f[0]+" "+f[3]+" "+f[4])
+		}
+	}
+	for _, want := range []string{"n1.node.dc1.consul. a 10.0.0.1", "www.example.com. cname cdn.example.net.", "cdn.example.net. a 192.0.2.1",
+		"cdn.example.net. a 192.0.2.2", "six.example.com. aaaa 2001:db8::1"} {
+		if n := strings.Count(strings.Join(extra, "\n")+"\n", want+"\n"); n != 1 {
+			t.Errorf("%q is there %d times in\n%s", want, n, strings.Join(extra, "\n"))
+		}
+	}
+	dnstest.Run(t, h, []dnstest.Case{
+		{Name: "a stranger has no recursors", Ask: "web.service.consul. SRV", With: "rd", From: "203.0.113.9", Flags: "aa rd", Answer: answer, Extra: known},
+		{Name: "nor has who wants none", Ask: "web.service.consul. SRV", Flags: "aa ra", Answer: answer, Extra: known},
+		{Name: "an answer does not wait for ever", Ask: "slow.service.consul. SRV", With: "rd", Flags: "aa rd ra", Answer: "slow.service.consul. SRV 1 1 5 silent.example.com."},
+	})
+	configured, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "_ldap._tcp.consul. SRV", With: "rd"})
+	if len(configured.Extra) != 1 || configured.Extra[0].Header().Rrtype != mdns.TypeAAAA {
+		t.Errorf("a configured record has %v", configured.Extra)
+	}
+}
+
+// TestRecursorsWithoutEDNS uses upstreams that reject EDNS in the ways of real software. The first queries must still
+// be answered, and later ones must be sent without OPT.
+func TestRecursorsWithoutEDNS(t *testing.T) {
+	const questions = 5
+	for name, c := range map[string]struct {
+		takes func(w mdns.ResponseWriter, m *mdns.Msg) // handles a query with an OPT record
+		tries int32                                    // queries with OPT until EDNS is turned off
+	}{
+		"FORMERR": {func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m.SetRcode(m, mdns.RcodeFormatError)) }, 1},
+		"NOTIMP":  {func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m.SetRcode(m, mdns.RcodeNotImplemented)) }, 1},
+		"FORMERR, a header alone": {func(w mdns.ResponseWriter, m *mdns.Msg) {
+			m.Response, m.Rcode, m.Question = true, mdns.RcodeFormatError, nil
+			_ = w.WriteMsg(m)
+		}, 1},
+		"silence": {func(mdns.ResponseWriter, *mdns.Msg) {}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var withOPT atomic.Int32
+			u := newScripted(t, func(_ string, w mdns.ResponseWriter, q, m *mdns.Msg) {
+				if q.IsEdns0() != nil {
+					withOPT.Add(1)
+					c.takes(w, m)
+					return
+				}
+				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
+				_ = w.WriteMsg(m)
+			})
+			h := dnstest.NewHandler(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
+			for range questions {
+				dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "example.com. 0 A 192.0.2.1"}})
+			}
+			// A hedged request may add one on a slow machine.
+			if n := withOPT.Load(); n < c.tries || n > c.tries+1 {
+				t.Errorf("asked %d times with EDNS, want %d", n, c.tries)
+			}
+		})
+	}
+}
+
+// TestFormatErrorOfEDNS checks that a FORMERR with an OPT record is not retried without EDNS.
+func TestFormatErrorOfEDNS(t *testing.T) {
+	u := newUpstream(t, func(_ string, m *mdns.Msg) {
+		m.Rcode = mdns.RcodeFormatError
+		m.SetEdns0(1232, false)
+	})
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
+		{Ask: "example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra", EDE: "23 recursor " + u.addr + ": says FORMERR"},
+	})
+	if n := u.asked.Load(); n != 1 {
+		t.Errorf("asked %d times", n)
+	}
+}
+
+// TestTruncatedReplies uses upstreams that truncate over UDP and fail over TCP. The truncated reply is passed on with
+// TC, unless another upstream has the complete one.
+func TestTruncatedReplies(t *testing.T) {
+	dnstest.Slow(t)
+	for name, serve := range map[string]func(w mdns.ResponseWriter, m *mdns.Msg){ // over TCP
+		"cut again": func(w mdns.ResponseWriter, m *mdns.Msg) { _ = w.WriteMsg(m) },
+		"silent":    func(mdns.ResponseWriter, *mdns.Msg) {},
+		"hangs up":  func(w mdns.ResponseWriter, _ *mdns.Msg) { _ = w.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			u := newScripted(t, func(network string, w mdns.ResponseWriter, _, m *mdns.Msg) {
+				m.Truncated = true
+				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
+				if network == "udp" {
+					_ = w.WriteMsg(m)
+				} else {
+					serve(w, m)
+				}
+			})
+			short := func(c *resolve.Config) {
+				if name == "silent" { // only this case waits for the timeout
+					c.RecursorTimeout = 2 * time.Second
+				}
+			}
+			src := dnstest.SourceOf(state.New())
+			h := forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr)(c); short(c) })
+			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
+			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not cached
+			if u.tcp.Load() != 2 {
+				t.Errorf("asked %d times over TCP, want anew for each question", u.tcp.Load())
+			}
+			whole := newUpstream(t, func(_ string, m *mdns.Msg) {
+				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1"), rr(t, m.Question[0].Name+" 300 A 192.0.2.2")}
+			})
+			h = forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr, whole.addr)(c); short(c) })
+			dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1\nexample.com. 300 A 192.0.2.2"}})
+		})
+	}
+}
+
+// TestTruncatedWithinRecord uses a closed TCP port and a UDP reply that ends within a record. Only the question is
+// passed on.
+func TestTruncatedWithinRecord(t *testing.T) {
+	l, pc := dnstest.Listen(t)
+	_ = l.Close()
+	s := &mdns.Server{PacketConn: pc, Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, q *mdns.Msg) {
+		m := new(mdns.Msg).SetReply(q)
+		m.Truncated = true
+		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1")}
+		msg, err := m.Pack()
+		if err != nil {
+			t.Error(err)
+		}
+		_, _ = w.Write(msg[:len(msg)-3])
+	})}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = s.ActivateAndServe()
+	}()
+	defer func() {
+		_ = pc.Close()
+		<-done
+	}()
+	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
 }

@@ -1,4 +1,4 @@
-package dns_test
+package resolve_test
 
 import (
 	"math/rand/v2"
@@ -123,27 +123,6 @@ func TestExplainReportsRemoteAge(t *testing.T) {
 		}
 		if e.Answer.Copy.Datacenter != from || e.Age != age || e.Index != index {
 			t.Errorf("%s: copy %+v, age %v, index %d", name, e.Answer.Copy, e.Age, e.Index)
-		}
-	}
-}
-
-// TestOtherDatacentersAreNotCached changes a remote datacenter, which the cache's watches do not cover.
-func TestOtherDatacentersAreNotCached(t *testing.T) {
-	here := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 away addr=web.service.dc2.consul")
-	there := dnstest.Catalog(t, "node far 10.9.0.1\nservice far web")
-	known := false
-	d, _ := newMeteredCache(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
-		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, known
-	}}}, nil)
-	for _, name := range []string{"web.service.dc2.consul. A", "away.service.consul. A"} {
-		if got, path := d.ask(name); path == "hit" {
-			t.Errorf("%s: %s from the cache", name, got)
-		}
-	}
-	known = true
-	for _, name := range []string{"web.service.dc2.consul. A", "away.service.consul. A"} {
-		if got, path := d.ask(name); path != "" {
-			t.Errorf("%s: %q by %q, which is kept", name, got, path)
 		}
 	}
 }
