@@ -30,7 +30,7 @@ type Deps struct {
 	Operator       Operator                                   // nil on client agents
 	Places                                                    // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
-	Abroad         Abroad                                     // nil: there are no other datacenters
+	Abroad         RemoteCatalog                              // nil: there are no other datacenters
 	ACL            *ACL                                       // nil: ACLs are disabled
 	Snapshots      Snapshotter                                // nil: snapshots are not served
 	DNS            Explainer                                  // nil: DNS is disabled
@@ -53,18 +53,18 @@ type Consensus interface {
 	operator.RaftStatus
 }
 
-// Abroad returns this agent's replica of another datacenter's catalog. The error is NotFound for an unknown datacenter,
+// RemoteCatalog returns this agent's replica of another datacenter's catalog. The error is NotFound for an unknown datacenter,
 // and Unavailable while the replica is missing or too old.
-type Abroad func(dc string) (*state.Snapshot, error)
+type RemoteCatalog func(dc string) (*state.Snapshot, error)
 
 // The packages that call these interfaces declare and document them.
 type (
-	State    = endpoint.State
-	Places   = endpoint.Cluster
-	Copy     = endpoint.ReplicaStatus
-	ACL      = endpoint.ACL
-	Resolver = endpoint.Resolver
-	Refusal  = endpoint.Refusal
+	State         = endpoint.State
+	Places        = endpoint.Cluster
+	ReplicaStatus = endpoint.ReplicaStatus
+	ACL           = endpoint.ACL
+	Resolver      = endpoint.Resolver
+	Refusal       = endpoint.Refusal
 
 	Agent         = agent.Agent
 	Self          = agent.Self

@@ -172,7 +172,7 @@ func TestOperatorErrors(t *testing.T) {
 func TestGlobalUsage(t *testing.T) {
 	remote := newFixture(t, nil)
 	twoWebs(remote)
-	holding := func(known []string, held Abroad) *fixture {
+	holding := func(known []string, held RemoteCatalog) *fixture {
 		return newFixture(t, func(_ *Config, d *Deps) {
 			d.Datacenters, d.Abroad = func() []string { return known }, held
 		})
@@ -246,8 +246,8 @@ func TestDatacenters(t *testing.T) {
 	removed := ""
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
-		d.Copy = func(dc string) Copy {
-			return map[string]Copy{
+		d.Copy = func(dc string) ReplicaStatus {
+			return map[string]ReplicaStatus{
 				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.FailoverLost},
 				"new": {Missing: true, Fitness: catalog.FailoverStopped, Reason: "by itself"},
 			}[dc]

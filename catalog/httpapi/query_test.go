@@ -241,26 +241,26 @@ func TestBadPreparedRequests(t *testing.T) {
 
 // A result from another datacenter reports the age of the replica that it comes from.
 func TestExecuteReportsReplicaAge(t *testing.T) {
-	copies := map[string]Copy{}
+	copies := map[string]ReplicaStatus{}
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		far := state.New()
 		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}); err != nil {
 			t.Fatal(err)
 		}
 		d.Abroad = func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }
-		d.Copy = func(dc string) Copy { return copies[dc] }
+		d.Copy = func(dc string) ReplicaStatus { return copies[dc] }
 	})
 	prepare(t, f, `{"Name": "web", "Service": {"Service": "web", "Failover": {"Datacenters": ["us", "ap"]}}}`)
-	well, lost := Copy{Age: 40 * time.Millisecond, KnownLeader: true}, Copy{Age: time.Minute, Fitness: catalog.FailoverLost}
+	well, lost := ReplicaStatus{Age: 40 * time.Millisecond, KnownLeader: true}, ReplicaStatus{Age: time.Minute, Fitness: catalog.FailoverLost}
 	for _, tt := range []struct {
-		us, ap Copy
+		us, ap ReplicaStatus
 		want   string // datacenter, age, leader
 	}{
 		{well, well, "us/web 1: far, 40 true"},
 		{lost, well, "ap/web 1: far, 40 true"},
 		{lost, lost, "us/web 1: far, 60000 false"},
-		{Copy{Fitness: catalog.FailoverStopped}, lost, "ap/web 1: far, 60000 false"},
-		{Copy{Fitness: catalog.FailoverStopped}, Copy{Fitness: catalog.FailoverStopped}, "dc1/web 0: , 0 true"},
+		{ReplicaStatus{Fitness: catalog.FailoverStopped}, lost, "ap/web 1: far, 60000 false"},
+		{ReplicaStatus{Fitness: catalog.FailoverStopped}, ReplicaStatus{Fitness: catalog.FailoverStopped}, "dc1/web 0: , 0 true"},
 	} {
 		copies["us"], copies["ap"] = tt.us, tt.ap
 		r := f.do("GET", "/v1/query/web/execute", "")

@@ -237,13 +237,13 @@ func (vs *Views) DNSView(dc string) (resolve.View, bool) {
 }
 
 // Freshness describes the age and usability of this agent's copy of a remote datacenter.
-func (vs *Views) Freshness(dc string) httpapi.Copy {
+func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 	v, _ := vs.View(dc)
 	if v == nil {
-		return httpapi.Copy{Missing: true}
+		return httpapi.ReplicaStatus{Missing: true}
 	}
 	s := v.Status()
-	c := httpapi.Copy{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
+	c := httpapi.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
 	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
