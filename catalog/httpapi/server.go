@@ -35,7 +35,7 @@ const (
 // Config says where the API listens and whom it serves.
 type Config struct {
 	// Addresses and TLSAddresses are "host:port" (port 0 picks one) or "unix:///path". TLSAddresses requires TLS.
-	// Without any address, the API serves only forwarded requests; see Passed.
+	// Without any address, the API serves only the requests that other agents forward.
 	Addresses, TLSAddresses []string
 	// SocketFile applies to the addresses that are unix sockets.
 	SocketFile SocketFile
