@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/catalog/acl"
-	"muster/catalog/beat"
 	"muster/catalog/command"
 	"muster/catalog/state"
 )
@@ -194,7 +193,7 @@ func spaced(interval time.Duration, agents int) time.Duration {
 
 // reap has the store deregister what was critical for too long, until ctx ends.
 func (y *Syncer) reap(ctx context.Context) {
-	tick := beat.NewTicker(reapEvery)
+	tick := time.NewTicker(reapEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -202,7 +201,6 @@ func (y *Syncer) reap(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			y.cfg.Store.Reap(now)
-			tick.Again()
 		}
 	}
 }
