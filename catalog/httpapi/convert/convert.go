@@ -11,6 +11,7 @@ import (
 	"muster/catalog/state"
 )
 
+// Node converts a node.
 func Node(n *catalog.Node) *api.Node {
 	return &api.Node{
 		ID: n.ID, Node: n.Name, Address: n.Address, Datacenter: n.Datacenter,
@@ -19,6 +20,7 @@ func Node(n *catalog.Node) *api.Node {
 	}
 }
 
+// CatalogService converts an instance and its node into one flat object.
 func CatalogService(n *catalog.Node, i *catalog.Instance) *api.CatalogService {
 	kind, socket, proxy, connect := meshFields(i.Mesh)
 	return &api.CatalogService{
@@ -33,6 +35,7 @@ func CatalogService(n *catalog.Node, i *catalog.Instance) *api.CatalogService {
 	}
 }
 
+// Service converts an instance.
 func Service(i *catalog.Instance) *api.NodeService {
 	kind, socket, proxy, connect := meshFields(i.Mesh)
 	return &api.NodeService{
@@ -44,6 +47,7 @@ func Service(i *catalog.Instance) *api.NodeService {
 	}
 }
 
+// Check converts a check.
 func Check(c *catalog.Check) *api.HealthCheck {
 	return &api.HealthCheck{
 		Node: c.Node, CheckID: c.ID, Name: c.Name, Status: string(c.Status), Notes: c.Notes, Output: c.Output,
@@ -53,10 +57,12 @@ func Check(c *catalog.Check) *api.HealthCheck {
 	}
 }
 
+// Entry converts an instance with its node and checks.
 func Entry(e catalog.Entry) *api.ServiceEntry {
 	return &api.ServiceEntry{Node: Node(e.Node), Service: Service(e.Instance), Checks: Each(e.Checks, Check)}
 }
 
+// Addresses converts tagged addresses. The result is never nil.
 func Addresses(m map[string]catalog.ServiceAddress) map[string]api.ServiceAddress {
 	out := make(map[string]api.ServiceAddress, len(m))
 	for name, a := range m {
@@ -65,6 +71,7 @@ func Addresses(m map[string]catalog.ServiceAddress) map[string]api.ServiceAddres
 	return out
 }
 
+// ServiceDNS converts an instance's DNS settings, which may be nil.
 func ServiceDNS(d *catalog.InstanceDNS) *api.ServiceDNS {
 	if d == nil {
 		return nil
@@ -76,6 +83,7 @@ func ServiceDNS(d *catalog.InstanceDNS) *api.ServiceDNS {
 	return out
 }
 
+// Guard converts an instance's guard settings, which may be nil.
 func Guard(g *catalog.Guard) *api.ServiceGuard {
 	if g == nil {
 		return nil
@@ -103,6 +111,7 @@ func Each[A, B any](rows []A, convert func(A) B) []B {
 	return out
 }
 
+// NonNil replaces a nil slice by an empty one, so that it encodes as [] and not as null.
 func NonNil[T any](s []T) []T {
 	if s == nil {
 		return []T{}
@@ -110,6 +119,7 @@ func NonNil[T any](s []T) []T {
 	return s
 }
 
+// NonNilMap replaces a nil map by an empty one, so that it encodes as {} and not as null.
 func NonNilMap[V any](m map[string]V) map[string]V {
 	if m == nil {
 		return map[string]V{}
@@ -141,6 +151,7 @@ func meshFields(m *catalog.Mesh) (kind, socket string, p api.Proxy, c api.Connec
 	return m.Kind, m.SocketPath, api.NewProxy(m.Proxy), api.NewConnect(m.Connect)
 }
 
+// Pair converts a key. An empty value encodes as null, as in Consul.
 func Pair(p *catalog.Pair) *api.Pair {
 	out := &api.Pair{
 		LockIndex: p.LockIndex, Key: p.Key, Flags: p.Flags,
@@ -190,19 +201,22 @@ func DNSRecord(r *dynamic.Record, text func(*dynamic.Record) (rtype, data string
 	return out
 }
 
-// A ?filter is tried on a sample row before it is used. Each list in a sample has one element, so that selectors
-// through the list are checked too.
-
+// SampleNode returns the row that a ?filter is tried on before it is used. Each list in a sample has one element, so
+// that selectors through the list are checked too.
 func SampleNode() *api.Node { return &api.Node{} }
 
+// SampleCatalogService is like SampleNode, for a flat instance.
 func SampleCatalogService() *api.CatalogService {
 	return &api.CatalogService{ServiceTags: []string{""}}
 }
 
+// SampleService is like SampleNode, for an instance.
 func SampleService() *api.NodeService { return &api.NodeService{Tags: []string{""}} }
 
+// SampleCheck is like SampleNode, for a check.
 func SampleCheck() *api.HealthCheck { return &api.HealthCheck{ServiceTags: []string{""}} }
 
+// SampleEntry is like SampleNode, for an instance with its node and checks.
 func SampleEntry() *api.ServiceEntry {
 	return &api.ServiceEntry{Node: SampleNode(), Service: SampleService(), Checks: []*api.HealthCheck{SampleCheck()}}
 }

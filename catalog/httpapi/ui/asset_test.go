@@ -3,11 +3,16 @@ package ui
 import (
 	"compress/gzip"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 )
+
+// builtIn is shared by the tests, because compressing the files is slow.
+var builtIn = sync.OnceValue(func() http.Handler { return Handler("") })
 
 // get sends a request. header holds alternating names and values.
 func get(path string, header ...string) *httptest.ResponseRecorder {
@@ -16,13 +21,13 @@ func get(path string, header ...string) *httptest.ResponseRecorder {
 		r.Header.Set(header[i], header[i+1])
 	}
 	w := httptest.NewRecorder()
-	Handler("").ServeHTTP(w, r)
+	builtIn().ServeHTTP(w, r)
 	return w
 }
 
 func TestGzipAndETag(t *testing.T) {
-	plain, assets := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
-	z, err := gzip.NewReader(assets.Body)
+	plain, zipped := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
+	z, err := gzip.NewReader(zipped.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +35,7 @@ func TestGzipAndETag(t *testing.T) {
 	if err != nil || string(text) != plain.Body.String() {
 		t.Errorf("unpacked: %d bytes, %v; want %d", len(text), err, plain.Body.Len())
 	}
-	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": assets.Header().Get("ETag")}
+	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": zipped.Header().Get("ETag")}
 	if tags[""] == "" || tags["gzip"] == "" || tags[""] == tags["gzip"] {
 		t.Errorf("tags %q: two forms need one each", tags)
 	}
@@ -59,7 +64,7 @@ func TestGzipAndETag(t *testing.T) {
 func TestSize(t *testing.T) {
 	const most = 100_000
 	sum := 0
-	for name, a := range Handler("").(handler).assets {
+	for name, a := range builtIn().(handler).assets {
 		if a.mediaType == "" || a.tag == "" {
 			t.Errorf("%s: type %q, tag %q", name, a.mediaType, a.tag)
 		}

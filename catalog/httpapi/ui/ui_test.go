@@ -19,7 +19,7 @@ func request(h http.Handler, path string) *httptest.ResponseRecorder {
 }
 
 func TestBuiltIn(t *testing.T) {
-	h := Handler("")
+	h := builtIn()
 	for _, tt := range []struct {
 		path, kind string
 		code       int
@@ -47,7 +47,7 @@ func TestBuiltIn(t *testing.T) {
 
 // The page uses nothing that its content security policy forbids, and everything that it refers to exists.
 func TestPageKeepsItsPolicy(t *testing.T) {
-	h := Handler("")
+	h := builtIn()
 	page := request(h, "/ui/").Body.String()
 	for _, bad := range []string{`<script>`, `<style`, ` style=`, ` on[a-z]+=`, `https?://`, `javascript:`} {
 		if found := regexp.MustCompile(bad).FindString(page); found != "" {

@@ -32,7 +32,7 @@ func listTokens(r *endpoint.Request, snap *state.Snapshot, caller acl.Caller) (e
 			}
 		}
 	}
-	return endpoint.Result{Value: list, Mark: snap.TokensMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.TokensMark()}, nil
 }
 
 func (h *handlers) readToken(r *endpoint.Request, snap *state.Snapshot, caller acl.Caller) (endpoint.Result, error) {
@@ -59,12 +59,12 @@ func (h *handlers) tokenResult(r *endpoint.Request, snap *state.Snapshot, caller
 	}
 	t = redactToken(caller, t)
 	if !r.Has("expanded") {
-		return endpoint.Result{Value: t, Mark: snap.TokensMark()}, nil
+		return endpoint.Result{Value: t, Index: snap.TokensMark()}, nil
 	}
 	expanded, err := snap.ACL().Expand(t)
 	cfg := h.ACL.Config()
 	expanded.AgentACLDefaultPolicy, expanded.AgentACLDownPolicy, expanded.ResolvedByAgent = cfg.DefaultPolicy, cfg.DownPolicy, h.Node
-	return endpoint.Result{Value: expanded, Mark: snap.TokensMark()}, err
+	return endpoint.Result{Value: expanded, Index: snap.TokensMark()}, err
 }
 
 func listPolicies(_ *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
@@ -74,7 +74,7 @@ func listPolicies(_ *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endp
 		p.Rules = "" // lists omit the rules
 		list = append(list, p)
 	}
-	return endpoint.Result{Value: list, Mark: snap.PoliciesMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.PoliciesMark()}, nil
 }
 
 func readPolicy(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
@@ -95,7 +95,7 @@ func lookupByPath[T any](r *endpoint.Request, param string, find func(string) (T
 	if !known {
 		return endpoint.Result{}, none
 	}
-	return endpoint.Result{Value: row, Mark: index}, nil
+	return endpoint.Result{Value: row, Index: index}, nil
 }
 
 func listRoles(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
@@ -103,7 +103,7 @@ func listRoles(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoin
 	for role := range snap.ACL().Roles(r.Query.Get("policy")) {
 		list = append(list, role)
 	}
-	return endpoint.Result{Value: list, Mark: snap.RolesMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.RolesMark()}, nil
 }
 
 func readRole(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {

@@ -30,7 +30,7 @@ func (h *handlers) coordinateNodes(r *endpoint.Request) (endpoint.Response, erro
 		if r.Query.Get("segment") != "" { // only the default segment exists
 			rows = nil
 		}
-		return endpoint.Result{Value: convert.Each(rows, convertCoordinate), Mark: index}, nil
+		return endpoint.Result{Value: convert.Each(rows, convertCoordinate), Index: index}, nil
 	})
 }
 
@@ -46,9 +46,9 @@ func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error
 		}
 		row, index := snap.Coordinate(node)
 		if row == nil || r.Query.Get("segment") != "" {
-			return endpoint.Result{Mark: index, Missing: true}, nil
+			return endpoint.Result{Index: index, Missing: true}, nil
 		}
-		return endpoint.Result{Value: []api.CoordinateEntry{convertCoordinate(row)}, Mark: index}, nil
+		return endpoint.Result{Value: []api.CoordinateEntry{convertCoordinate(row)}, Index: index}, nil
 	})
 }
 
@@ -74,8 +74,8 @@ func (h *handlers) coordinateUpdate(r *endpoint.Request) (endpoint.Response, err
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
-		return a, err
+	if res, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
+		return res, err
 	}
 	switch {
 	case body.Node == "":

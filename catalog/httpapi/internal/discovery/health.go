@@ -61,9 +61,9 @@ func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([
 	meta, near := nodeMeta(r), r.Near()
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, index := find(snap)
-		result := endpoint.Result{Mark: index}
+		result := endpoint.Result{Index: index}
 		if meta != nil {
-			_, result.Also = snap.Nodes()
+			_, result.AlsoIndex = snap.Nodes()
 		}
 		checks := []*api.HealthCheck{}
 		for _, c := range rows {
@@ -103,7 +103,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 		}
 		entries, err := rowFilter.Only(entries)
 		sortNear(snap, near, entries, func(e *api.ServiceEntry) string { return e.Node.Node })
-		return endpoint.Result{Value: entries, Mark: snap.ServiceMark(service)}, err
+		return endpoint.Result{Value: entries, Index: snap.ServiceMark(service)}, err
 	})
 }
 
@@ -140,7 +140,7 @@ func emptyList[T any](param string, sample func() T) endpoint.Handler {
 			}
 		}
 		return r.Read(func(*state.Snapshot) (endpoint.Result, error) {
-			return endpoint.Result{Value: []struct{}{}, Mark: state.QueryIndex{Index: 1}}, nil
+			return endpoint.Result{Value: []struct{}{}, Index: state.QueryIndex{Index: 1}}, nil
 		})
 	}
 }

@@ -56,12 +56,12 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 				groups = append(groups, target(e))
 			}
 		}
-		return endpoint.Result{Value: groups, Mark: state.QueryIndex{Index: snap.Index}}, nil
+		return endpoint.Result{Value: groups, Index: state.QueryIndex{Index: snap.Index}}, nil
 	})
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{JSON: result.Value, Meta: &endpoint.QueryMeta{Index: result.Mark.Index, Freshness: fresh}}, nil
+	return endpoint.Response{JSON: result.Value, Meta: &endpoint.QueryMeta{Index: result.Index.Index, Freshness: fresh}}, nil
 }
 
 // inServices reports whether an instance belongs to one of the services. An empty list matches all.

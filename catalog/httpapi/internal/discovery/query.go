@@ -40,7 +40,7 @@ var errNoPreparedQuery = endpoint.Errorf(http.StatusNotFound, "Query not found")
 func (h *handlers) getPreparedQueries(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		all, index := snap.PreparedQueries()
-		return endpoint.Result{Value: convert.Each(all, func(q *catalog.PreparedQuery) *api.PreparedQuery { return convertQuery(r, q) }), Mark: index}, nil
+		return endpoint.Result{Value: convert.Each(all, func(q *catalog.PreparedQuery) *api.PreparedQuery { return convertQuery(r, q) }), Index: index}, nil
 	})
 }
 
@@ -55,7 +55,7 @@ func (h *handlers) getPreparedQuery(r *endpoint.Request) (endpoint.Response, err
 		if q == nil {
 			return endpoint.Result{}, h.missingQueryError(r, id)
 		}
-		return endpoint.Result{Value: []*api.PreparedQuery{convertQuery(r, q)}, Mark: index}, nil
+		return endpoint.Result{Value: []*api.PreparedQuery{convertQuery(r, q)}, Index: index}, nil
 	})
 }
 
@@ -273,7 +273,7 @@ func (p querySource) Fitness(dc string) catalog.FailoverStatus {
 
 // forwardIfRemote forwards only requests for another datacenter. The agent that was asked runs all other queries
 // itself, so that "_agent" and "_ip" refer to it and its client.
-func (h *handlers) forwardIfRemote(r *endpoint.Request) (a endpoint.Response, forwarded bool, err error) {
+func (h *handlers) forwardIfRemote(r *endpoint.Request) (res endpoint.Response, forwarded bool, err error) {
 	dc := r.Query.Get("dc")
 	if r.IsLocalDatacenter(dc) {
 		return endpoint.Response{}, false, nil
@@ -283,8 +283,8 @@ func (h *handlers) forwardIfRemote(r *endpoint.Request) (a endpoint.Response, fo
 
 // readPrepared finds the query that the path names, renders its template, and responds with the result of run.
 func (h *handlers) readPrepared(r *endpoint.Request, run func(*state.Snapshot, *catalog.PreparedQuery) (any, error)) (endpoint.Response, error) {
-	if a, forwarded, err := h.forwardIfRemote(r); forwarded || err != nil {
-		return a, err
+	if res, forwarded, err := h.forwardIfRemote(r); forwarded || err != nil {
+		return res, err
 	}
 	name, err := r.PathName("id")
 	if err != nil {
@@ -297,7 +297,7 @@ func (h *handlers) readPrepared(r *endpoint.Request, run func(*state.Snapshot, *
 			return endpoint.Result{}, errNoPreparedQuery
 		}
 		value, err := run(snap, q.Render(name))
-		return endpoint.Result{Value: value, Mark: state.QueryIndex{Index: snap.Index}}, err
+		return endpoint.Result{Value: value, Index: state.QueryIndex{Index: snap.Index}}, err
 	})
 }
 
@@ -313,7 +313,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "connect: there is no service mesh")
 	}
 	from := "" // the datacenter that has the result
-	a, err := h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
+	res, err := h.readPrepared(r, func(snap *state.Snapshot, q *catalog.PreparedQuery) (any, error) {
 		source, err := h.querySource(r, q, snap)
 		if err != nil {
 			return nil, err
@@ -343,11 +343,11 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		}
 		return out, nil
 	})
-	if from != "" && a.Meta != nil && h.ReplicaStatus != nil {
+	if from != "" && res.Meta != nil && h.ReplicaStatus != nil {
 		replica := h.ReplicaStatus(from)
-		a.Meta.Freshness = catalog.Freshness{KnownLeader: replica.KnownLeader, LastContact: max(replica.Age, a.Meta.Freshness.LastContact)}
+		res.Meta.Freshness = catalog.Freshness{KnownLeader: replica.KnownLeader, LastContact: max(replica.Age, res.Meta.Freshness.LastContact)}
 	}
-	return a, err
+	return res, err
 }
 
 func (h *handlers) explainPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {

@@ -74,8 +74,8 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
-		return a, err
+	if res, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
+		return res, err
 	}
 	cmd, err := body.command(h.Datacenter)
 	if err != nil {
@@ -83,11 +83,11 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	i := cmd.Instance
 	mistyped := i != nil && registration.NewlyMistyped(r.UnfilteredSnapshot(), cmd.Node.Name, i.ID, i.Address)
-	a, err := r.ApplyAndReply(cmd)
+	res, err := r.ApplyAndReply(cmd)
 	if err == nil && mistyped {
 		registration.WarnMistyped(h.Log, i.ID, i.Address)
 	}
-	return a, err
+	return res, err
 }
 
 // command validates the body and turns it into a command.
@@ -245,8 +245,8 @@ func (h *handlers) deregister(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.DecodeWith(&body, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if a, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
-		return a, err
+	if res, forwarded, err := r.ForwardByBody(endpoint.ViewData, body.Datacenter); forwarded || err != nil {
+		return res, err
 	}
 	if body.Node == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing")

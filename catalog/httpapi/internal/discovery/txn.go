@@ -133,13 +133,13 @@ func (h *handlers) readTxn(r *endpoint.Request, c *command.Txn) (endpoint.Respon
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	var a endpoint.Response
+	var res endpoint.Response
 	_, err = r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
-		a = txnReply(snap.Txn(c))
-		a.Meta = &endpoint.QueryMeta{Index: snap.Index, Freshness: fresh, Mode: opts.Mode}
+		res = txnReply(snap.Txn(c))
+		res.Meta = &endpoint.QueryMeta{Index: snap.Index, Freshness: fresh, Mode: opts.Mode}
 		return endpoint.Result{}, nil
 	})
-	return a, err
+	return res, err
 }
 
 func txnReply(rows []command.TxnRow, errs []command.TxnError) endpoint.Response {

@@ -36,7 +36,7 @@ func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
 		out := api.DNSSEC{Keys: []api.DNSSECKey{}, Zones: []api.DNSSECZone{}}
 		set, index := snap.ZoneKeys()
 		if set == nil {
-			return endpoint.Result{Value: out, Mark: index}, nil
+			return endpoint.Result{Value: out, Index: index}, nil
 		}
 		zones, err := h.Zones.Anchors(set)
 		if err != nil {
@@ -55,7 +55,7 @@ func (h *handlers) dnssec(r *endpoint.Request) (endpoint.Response, error) {
 			}
 			out.Keys = append(out.Keys, key)
 		}
-		return endpoint.Result{Value: out, Mark: index}, nil
+		return endpoint.Result{Value: out, Index: index}, nil
 	})
 }
 
@@ -140,7 +140,7 @@ func (h *handlers) exportZoneKeys(r *endpoint.Request) (endpoint.Response, error
 		if set == nil {
 			return endpoint.Result{}, catalog.Errorf(catalog.NotFound, "the DNS zones are not signed")
 		}
-		return endpoint.Result{Value: set, Mark: index}, nil
+		return endpoint.Result{Value: set, Index: index}, nil
 	})
 }
 

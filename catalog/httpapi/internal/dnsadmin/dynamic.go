@@ -55,7 +55,7 @@ func (h *handlers) listDNSKeys(r *endpoint.Request) (endpoint.Response, error) {
 		for i, k := range keys {
 			out[i] = convertKey(snap, k)
 		}
-		return endpoint.Result{Value: out, Mark: index, Also: snap.RecordsMark()}, nil
+		return endpoint.Result{Value: out, Index: index, AlsoIndex: snap.RecordsMark()}, nil
 	})
 }
 
@@ -158,7 +158,7 @@ func (h *handlers) listDNSRecords(r *endpoint.Request) (endpoint.Response, error
 		for i, row := range rows {
 			out[i] = convert.DNSRecord(row, h.RecordText)
 		}
-		return endpoint.Result{Value: out, Mark: index}, err
+		return endpoint.Result{Value: out, Index: index}, err
 	})
 }
 

@@ -90,14 +90,14 @@ func (o ReadOptions) jitteredWait() time.Duration { return o.wait + rand.N(o.wai
 
 // A Result is what a query finds in one snapshot.
 type Result struct {
-	Value   any
-	Mark    state.QueryIndex // index and change channel of the resource that Value depends on
-	Also    state.QueryIndex // the same for a second resource; zero: none
-	Missing bool             // answer 404 with an empty body
-	Raw     []byte           // if not nil, sent as it is instead of Value
+	Value     any
+	Index     state.QueryIndex // index and change channel of the resource that Value depends on
+	AlsoIndex state.QueryIndex // the same for a second resource; zero: none
+	Missing   bool             // answer 404 with an empty body
+	Raw       []byte           // if not nil, sent as it is instead of Value
 }
 
-func (res *Result) index() uint64 { return max(res.Mark.Index, res.Also.Index, 1) }
+func (res *Result) maxIndex() uint64 { return max(res.Index.Index, res.AlsoIndex.Index, 1) }
 
 // A QueryFunc answers a read from a snapshot. It is called again whenever a resource of its last result changes.
 type QueryFunc func(*state.Snapshot) (Result, error)
@@ -124,19 +124,19 @@ func (r *Request) Read(query QueryFunc) (Response, error) {
 		if err != nil {
 			return res, err
 		}
-		if done || result.index() > opts.index {
+		if done || result.maxIndex() > opts.index {
 			return res.withResult(result, meta), nil
 		}
 		result.Value, result.Raw = nil, nil // thousands of requests may wait, so do not hold data that will not be sent
 		res.Blocked = true
-		if done, err = waiter.Wait(result.Mark.Changed, result.Also.Changed); err != nil {
+		if done, err = waiter.Wait(result.Index.Changed, result.AlsoIndex.Changed); err != nil {
 			return res, err
 		}
 	}
 }
 
 func (res Response) withResult(result Result, meta QueryMeta) Response {
-	meta.Index = result.index()
+	meta.Index = result.maxIndex()
 	res.Meta = &meta
 	switch {
 	case result.Missing:

@@ -48,12 +48,12 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		separator := r.Query.Get("separator")
 		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, index := snap.Keys(key, separator)
-			return endpoint.Result{Value: convert.NonNil(keys), Mark: index, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.checkList(r, key)
+			return endpoint.Result{Value: convert.NonNil(keys), Index: index, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.checkList(r, key)
 		}))
 	case r.Has("recurse"):
 		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			pairs, index := snap.Pairs(key)
-			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Mark: index, Missing: len(pairs) == 0}, h.checkList(r, key)
+			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Index: index, Missing: len(pairs) == 0}, h.checkList(r, key)
 		}))
 	case key == "":
 		return endpoint.Response{}, errNoKey
@@ -66,11 +66,11 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		pair, index := snap.Pair(key)
 		switch {
 		case pair == nil:
-			return endpoint.Result{Mark: index, Missing: true}, nil
+			return endpoint.Result{Index: index, Missing: true}, nil
 		case raw:
-			return endpoint.Result{Raw: convert.NonNil(pair.Value), Mark: index}, nil
+			return endpoint.Result{Raw: convert.NonNil(pair.Value), Index: index}, nil
 		}
-		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Mark: index}, nil
+		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Index: index}, nil
 	}))
 	if raw {
 		// A stored value must not run as a script in a browser that opens it.
@@ -89,7 +89,7 @@ func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (
 			return result, err
 		}
 		other, err := find(snap, trimmed)
-		other.Also = result.Mark
+		other.AlsoIndex = result.Index
 		return other, err
 	}
 }

@@ -139,7 +139,7 @@ func (h *handlers) getSession(r *endpoint.Request) (endpoint.Response, error) {
 		if session != nil {
 			out = append(out, convertSession(session))
 		}
-		return endpoint.Result{Value: out, Mark: index}, nil
+		return endpoint.Result{Value: out, Index: index}, nil
 	})
 }
 
@@ -150,14 +150,14 @@ func (h *handlers) getSessionsOn(r *endpoint.Request) (endpoint.Response, error)
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, index := snap.SessionsOn(node)
-		return endpoint.Result{Value: convert.Each(sessions, convertSession), Mark: index}, nil
+		return endpoint.Result{Value: convert.Each(sessions, convertSession), Index: index}, nil
 	})
 }
 
 func (h *handlers) getSessions(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, index := snap.Sessions()
-		return endpoint.Result{Value: convert.Each(sessions, convertSession), Mark: index}, nil
+		return endpoint.Result{Value: convert.Each(sessions, convertSession), Index: index}, nil
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 func (h *handlers) autopilotConfig(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		c, index := snap.Autopilot()
-		return endpoint.Result{Mark: index, Value: api.AutopilotConfig{
+		return endpoint.Result{Index: index, Value: api.AutopilotConfig{
 			CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: c.LastContactThreshold.String(),
 			MaxTrailingLogs: c.MaxTrailingLogs, MinQuorum: c.MinQuorum,
 			ServerStabilizationTime: c.ServerStabilizationTime.String(),
@@ -113,14 +113,14 @@ func (h *handlers) autopilotState(*endpoint.Request) (endpoint.Response, error) 
 	out := api.AutopilotState{Servers: map[string]api.AutopilotServer{}, Voters: []string{}}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	out.OptimisticFailureTolerance = out.FailureTolerance
-	for _, h := range servers {
-		server := convertAutopilotServer(h)
-		out.Servers[h.ID] = server
-		if h.Leader {
-			out.Leader = h.ID
+	for _, s := range servers {
+		server := convertAutopilotServer(s)
+		out.Servers[s.ID] = server
+		if s.Leader {
+			out.Leader = s.ID
 		}
-		if h.Voter {
-			out.Voters = append(out.Voters, h.ID)
+		if s.Voter {
+			out.Voters = append(out.Voters, s.ID)
 		}
 	}
 	return endpoint.JSON(out), nil

@@ -31,7 +31,7 @@ func (h *handlers) listDatacenters(r *endpoint.Request) (endpoint.Response, erro
 		for i, name := range names {
 			out[i] = h.datacenter(r, name, known)
 		}
-		return endpoint.Result{Value: out, Mark: index}, nil
+		return endpoint.Result{Value: out, Index: index}, nil
 	})
 }
 
@@ -133,7 +133,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 			}
 		}
 		_, nodes := snap.Nodes()
-		return endpoint.Result{Value: api.Usage{Usage: all}, Mark: snap.InstancesMark(), Also: nodes}, nil
+		return endpoint.Result{Value: api.Usage{Usage: all}, Index: snap.InstancesMark(), AlsoIndex: nodes}, nil
 	})
 }
 
@@ -176,7 +176,7 @@ func usageOf(snap *state.Snapshot) api.DatacenterUsage {
 func (h *handlers) brakes(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, index := snap.Brakes()
-		return endpoint.Result{Mark: index, Value: convert.Each(rows, convert.Brake)}, nil
+		return endpoint.Result{Index: index, Value: convert.Each(rows, convert.Brake)}, nil
 	})
 }
 
