@@ -250,7 +250,7 @@ func TestWANTranslation(t *testing.T) {
 		}
 		for path, want := range map[string]string{
 			"/v1/catalog/nodes": node, "/v1/catalog/service/web": "Service" + strings.TrimPrefix(service, `"`), "/v1/health/service/web": service,
-			"/v1/catalog/node/far": service, "/v1/catalog/node-services/far": node,
+			"/v1/catalog/node/far": service, "/v1/catalog/node-services/far": node, "/v1/catalog/node/unknown": "null",
 		} {
 			// A client cannot request translation by sending the header itself.
 			if r := f.do("GET", path+"?dc=dc2", "", translateHeader+": 1"); !strings.Contains(r.body, want) {

@@ -242,6 +242,9 @@ func UseWANAddresses(value any) {
 			translateService(e.Service)
 		}
 	case *api.NodeServices:
+		if v == nil { // an unknown node
+			return
+		}
 		translateNode(v.Node)
 		for _, i := range v.Services {
 			translateService(i)
