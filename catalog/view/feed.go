@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/beat"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
@@ -95,7 +95,7 @@ func (f *feed) greet() error {
 
 // follow sends what happens. The first heartbeat may be due at once.
 func (f *feed) follow(due bool) error {
-	tick := beat.NewTickerAfter(heartbeat, f.src.Turn)
+	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
 	var resting <-chan time.Time // fires when the index alone is news again
 	for {
@@ -112,8 +112,8 @@ func (f *feed) follow(due bool) error {
 			due = true
 			continue
 		case len(list) > 0:
-			if wait := changePause - time.Since(f.sent); wait > 0 { // other changes may come meanwhile, and go along
-				if err := f.pause(wait); err != nil {
+			if delay := changePause - time.Since(f.sent); delay > 0 { // other changes may come meanwhile, and go along
+				if err := wait.Sleep(f.ctx, delay); err != nil {
 					return err
 				}
 				f.sent = time.Time{}
@@ -127,7 +127,7 @@ func (f *feed) follow(due bool) error {
 			if err := f.steps(nil, head); err != nil {
 				return err
 			}
-			resting = time.After(beat.NextAfter(indexPause, f.src.Turn)) // at a heartbeat, if one is due
+			resting = time.After(indexPause)
 		}
 		if due {
 			if _, err := f.status(current, head); err != nil {
@@ -154,19 +154,10 @@ func (f *feed) follow(due bool) error {
 }
 
 // beat is called at each heartbeat.
-func (f *feed) beat(tick *beat.Ticker) {
-	tick.Again()
+func (f *feed) beat(tick *time.Ticker) {
+	tick.Reset(heartbeat) // after a late tick, the follower still gets a whole interval to acknowledge
 	if f.src.Beat != nil {
 		f.src.Beat()
-	}
-}
-
-func (f *feed) pause(d time.Duration) error {
-	select {
-	case <-f.ctx.Done():
-		return f.ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }
 

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"time"
 
+	"muster/catalog/pkg/checksum"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
@@ -44,7 +44,7 @@ func (l label) write(w io.Writer) error {
 	}
 	b := binary.BigEndian.AppendUint32([]byte(labelMagic), uint32(len(body)))
 	b = append(b, body...)
-	_, err = w.Write(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
+	_, err = w.Write(checksum.AppendTrailer(b))
 	return err
 }
 
@@ -62,7 +62,7 @@ func readLabel(r io.Reader) (l label, err error) {
 		return l, damage(err)
 	}
 	body, sum := rest[:size], binary.BigEndian.Uint32(rest[size:])
-	if crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, body) != sum {
+	if checksum.Sum(head, body) != sum {
 		return l, fmt.Errorf("%w: checksum of the label does not match", errDamaged)
 	}
 	if err := json.Unmarshal(body, &l); err != nil {

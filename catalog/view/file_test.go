@@ -100,7 +100,7 @@ func TestSaving(t *testing.T) {
 		cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
 		_, _, stop := following(t, cfg, a)
 		defer stop()
-		time.Sleep(2 * saveEvery) // the first beat comes after half as much to half as much again
+		time.Sleep(2 * saveEvery)
 		first := labelOf(t, cfg.File)
 		saves := map[int64]bool{}
 		for i := range 100 { // changes all the time

@@ -5,8 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
+
+	"muster/catalog/pkg/checksum"
 )
 
 // magic begins a stream. Its last byte is the version of all that follows.
@@ -41,13 +42,11 @@ const (
 // errInvalid marks what no honest Serve sends. The stream cannot be gone on with.
 var errInvalid = errors.New("invalid feed")
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // appendHead appends what stands before the payload of a frame.
 func appendHead(b []byte, k kind, payload []byte) []byte {
 	at := len(b)
 	b = binary.BigEndian.AppendUint32(append(b, byte(k)), uint32(len(payload)))
-	sum := crc32.Update(crc32.Checksum(b[at:], castagnoli), castagnoli, payload)
+	sum := checksum.Sum(b[at:], payload)
 	return binary.BigEndian.AppendUint32(b, sum)
 }
 
@@ -105,7 +104,7 @@ func (f *frames) frame() (kind, error) {
 	if _, err := io.ReadFull(f.r, f.buf[at:]); err != nil {
 		return 0, noEOF(err)
 	}
-	sum := crc32.Update(crc32.Checksum(head[:5], castagnoli), castagnoli, f.buf[at:])
+	sum := checksum.Sum(head[:5], f.buf[at:])
 	if sum != binary.BigEndian.Uint32(head[5:]) {
 		return 0, fmt.Errorf("%w: checksum of a frame does not match", errInvalid)
 	}

@@ -2,8 +2,8 @@ package view
 
 import (
 	"encoding/binary"
+	"time"
 
-	"muster/catalog/beat"
 	"muster/catalog/state"
 )
 
@@ -55,7 +55,7 @@ func (f *feed) await(turn *load) error {
 		return nil
 	default:
 	}
-	tick := beat.NewTickerAfter(heartbeat, f.src.Turn)
+	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
 	for {
 		if err := f.queued(); err != nil {

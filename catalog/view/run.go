@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -28,7 +29,7 @@ var (
 
 // follow opens one stream after the other.
 func (v *View) follow(ctx context.Context) {
-	var wait time.Duration
+	backoff, immediate := wait.Backoff{Min: firstBackoff, Max: maxBackoff}, true
 	s := &stream{view: v, patience: basePatience, resync: v.inexact}
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -39,16 +40,14 @@ func (v *View) follow(ctx context.Context) {
 		}
 		s.ended(err)
 		if time.Since(began) >= lasting || s.resumed && s.resync {
-			wait = 0 // there was trouble no more, or asking for a snapshot is a way out of it
+			// The feed worked for a while, or asking for a snapshot solves the problem.
+			backoff.Reset()
+			immediate = true
 		}
-		if wait > 0 {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(wait/2 + rand.N(wait/2)):
-			}
+		if !immediate && wait.Sleep(ctx, wait.Jitter(backoff.Next())) != nil {
+			return
 		}
-		wait = min(max(2*wait, firstBackoff), maxBackoff)
+		immediate = false
 	}
 }
 

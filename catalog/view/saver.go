@@ -8,7 +8,6 @@ import (
 	"os"
 	"time"
 
-	"muster/catalog/beat"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
 )
@@ -40,7 +39,7 @@ func (s *saver) seenPath() string { return s.path + ".seen" }
 
 // run saves from time to time until ctx ends.
 func (s *saver) run(ctx context.Context) {
-	tick := beat.NewTicker(saveEvery)
+	tick := time.NewTicker(saveEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -48,7 +47,6 @@ func (s *saver) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		tick.Again()
 		began := time.Now()
 		if began.Before(s.next) {
 			continue

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/beat"
 	"muster/catalog/command"
 )
 
@@ -125,7 +124,6 @@ func TestFeed(t *testing.T) {
 			s.age, s.ready = time.Second, !strings.Contains(tt.want, "ready=false")
 			near, far := net.Pipe()
 			ctx, cancel := context.WithCancel(t.Context())
-			time.Sleep(beat.Next(heartbeat)) // the first heartbeat comes half a second after the start then
 			served, read := make(chan error), make(chan struct{})
 			var got []string
 			began := time.Now()

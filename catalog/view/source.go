@@ -27,8 +27,6 @@ type Source struct {
 	Digests int
 	// Beat is called with each heartbeat. It must not block. May be nil.
 	Beat func()
-	// Turn is how much later than those of other feeds the heartbeats are sent, so that thousands do not leave at once.
-	Turn time.Duration
 
 	// Replies is what the follower says, if it can be asked about its rows. Close must end a Read in progress. Nil for older versions.
 	Replies io.ReadCloser

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/beat"
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/metrics"
@@ -17,7 +16,6 @@ import (
 
 func TestFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(beat.Next(heartbeat))
 		a, b := newServer("a", filled(t, 30)), (*server)(nil)
 		b = newServer("b", a.state)
 		v, c, stop := following(t, Config{Metrics: metrics.New(metrics.Build{}).View}, a, b)

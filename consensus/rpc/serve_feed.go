@@ -67,7 +67,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	member := memberOf(query)
 	defer s.limitSilence(ctx, &src, member)()
 	defer s.reportLost(r.Context(), member)
-	defer s.scheduleHeartbeats(&src, member, line)()
+	defer s.checkLiveness(&src, member, line)()
 	switch err := view.Serve(ctx, line.to, src, since); {
 	case errors.Is(err, view.ErrUnread):
 		s.cfg.Logger.Warn("connection that sends catalog updates closed; the agent will reconnect", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
@@ -221,19 +221,14 @@ const (
 	// missedAckSilence is how long a follower has been silent if its ack is missing when the next heartbeat is due.
 	missedAckSilence = 500 * time.Millisecond
 
-	// feedsPerSlot is how many feeds send their heartbeats at the same time. Each further group is one slotWidth later.
-	feedsPerSlot = 16
-	slotWidth    = 10 * time.Millisecond
-	slots        = 50 // as many as fit between two heartbeats
 	// maxBeatFeeds is the number of feeds up to which Beat is called at every heartbeat. With twice as many it is
 	// called at every second one, and so on.
 	maxBeatFeeds = 300
 )
 
-// scheduleHeartbeats gives a feed its heartbeat slot and its liveness check. Call done when the feed ends.
-func (s *Server) scheduleHeartbeats(src *view.Source, member string, l *feedConn) (done func()) {
-	place := s.feeds.Add(1) - 1
-	src.Turn = time.Duration(place/feedsPerSlot%slots) * slotWidth
+// checkLiveness gives a feed a liveness check that runs with each heartbeat. Call done when the feed ends.
+func (s *Server) checkLiveness(src *view.Source, member string, l *feedConn) (done func()) {
+	s.feeds.Add(1)
 	switch {
 	case member == "":
 	case l.acks && s.cfg.Lost != nil:
