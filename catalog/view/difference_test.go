@@ -17,14 +17,14 @@ import (
 	"muster/catalog/state"
 )
 
-// withPorts is a registration that only the rules of level 1 store whole.
+// withPorts returns a registration that only level 1 stores completely.
 func withPorts(i int) *command.Register {
 	r := registration(i)
 	r.Instance.Ports = []catalog.ServicePort{{Name: "admin", Port: 81}}
 	return r
 }
 
-// cloned returns a server's state as a copy of its directory has it.
+// cloned returns a server's state as restored from a copy of its directory.
 func cloned(t rapid.TB, of *state.State) *state.State {
 	var saved bytes.Buffer
 	if err := of.Snapshot().Persist(&saved); err != nil {
@@ -37,8 +37,7 @@ func cloned(t rapid.TB, of *state.State) *state.State {
 	return s
 }
 
-// TestCopyEqualsItsServer plays commands, changes of level, disconnects and restarts of either side. The copy then has the server's rows, and
-// never needed a repair for that.
+// After random commands, level changes, disconnects and restarts, the copy equals the server without any repair.
 func TestCopyEqualsItsServer(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "view")
 	synctest.Test(t, func(t *testing.T) {
@@ -56,7 +55,7 @@ func TestCopyEqualsItsServer(t *testing.T) {
 				stop()
 				_ = v.Discard()
 			}()
-			write := func(c command.Command) { _, _ = a.state.Apply(a.state.Applied()+1, c) } // failures are part of it
+			write := func(c command.Command) { _, _ = a.state.Apply(a.state.Applied()+1, c) } // failures are part of the test
 			which := rapid.IntRange(0, 5)
 			r.Repeat(map[string]func(*rapid.T){
 				"register":   func(r *rapid.T) { write(registration(which.Draw(r, "which"))) },
@@ -90,8 +89,7 @@ func TestCopyEqualsItsServer(t *testing.T) {
 	})
 }
 
-// TestServerPutBackInTime starts a lone server from an old copy of its state, of the same lineage. It registers other instances before its
-// client is back.
+// A lone server starts from an old state of the same lineage, and registers other instances before its client returns.
 func TestServerPutBackInTime(t *testing.T) {
 	for name, registers := range map[string]int{"short of the client's index": 5, "up to it": 10, "past it": 30} {
 		t.Run(name, synctestOf(func(t *testing.T) {
@@ -117,7 +115,7 @@ func TestServerPutBackInTime(t *testing.T) {
 	}
 }
 
-// TestDifferenceIsFoundAmidWrites: the server never rests at one index.
+// The server never stays at one index.
 func TestDifferenceIsFoundAmidWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 10))
@@ -137,7 +135,7 @@ func TestDifferenceIsFoundAmidWrites(t *testing.T) {
 	})
 }
 
-// TestRepairsBackOff has a copy differ again after every reload. It follows its server and stays ready meanwhile.
+// A copy that differs after every reload still follows its server and stays ready.
 func TestRepairsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 3))
@@ -160,7 +158,7 @@ func TestRepairsBackOff(t *testing.T) {
 	})
 }
 
-// TestCopyOfEarlierReleaseIsReloaded: dd41eac dropped named ports from its copy. Its servers send no digest that would show it.
+// dd41eac dropped named ports from its copy, and its servers send no digest that would show it.
 func TestCopyOfEarlierReleaseIsReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, wrong := newServer("a", state.New()), state.New()
@@ -168,7 +166,7 @@ func TestCopyOfEarlierReleaseIsReloaded(t *testing.T) {
 		add(t, a.state, &command.SetLevel{Level: 1}, withPorts(1))
 		add(t, wrong, nil, withPorts(1))
 		var saved bytes.Buffer
-		if err := writeCopy(&saved, label{Rows: 1, Index: 2, Current: time.Now()}, wrong.Snapshot()); err != nil {
+		if err := writeCopy(&saved, fileHeader{Rows: 1, Index: 2, Current: time.Now()}, wrong.Snapshot()); err != nil {
 			t.Fatal(err)
 		}
 		file := filepath.Join(t.TempDir(), "view")

@@ -14,28 +14,68 @@ import (
 	"muster/catalog/zonekeys"
 )
 
+// Source is a state that others follow: a server's, or another View's. Its functions may be called from any goroutine
+// and must not block.
+type Source struct {
+	State  *state.State
+	Age    func() time.Duration // time since the state was last known to be current; 0 on a leader
+	Leader func() string        // host:port; "" if none
+	// Ready reports whether the state is loaded. Until then followers wait and get no rows.
+	Ready func() bool
+	// Datacenters returns the replicated list of datacenters. It may be nil or return nil.
+	Datacenters func() *catalog.Datacenters
+	// Level is the highest [catalog.Level] whose rows the follower understands. It gets no later ones.
+	Level int
+	// Digests is the follower's [state.DigestVersion], or 0. It gets digests if that matches ours.
+	Digests int
+	// Beat, if not nil, is called at each heartbeat.
+	Beat func()
+
+	// Replies carries the follower's checksums. Close must interrupt a Read. It is nil for older releases.
+	Replies io.ReadCloser
+	// Copy means that the follower has rows to diff against.
+	Copy bool
+	// Loads, if not nil, limits how many followers load a snapshot at the same time.
+	Loads *Loads
+	// Loading, if not nil, is called before and after a snapshot is sent. The follower is then busy and may not read.
+	Loading func(begins bool)
+}
+
+// ErrUnread ends a feed whose follower has not read for 10 s.
+var ErrUnread = errors.New("the follower does not read")
+
+// Serve feeds one follower until ctx ends, which is no error, or w fails. It sends the changes after since if the
+// source has them all. Otherwise, or if since is 0, it sends a snapshot first. A change on an idle feed is sent
+// immediately, and further ones in batches 5 ms apart.
+//
+// Serve uses SetWriteDeadline and Flush if w or its http.ResponseController supports them. A follower that stops
+// reading hits the deadline, and Serve returns ErrUnread.
+func Serve(ctx context.Context, w io.Writer, src Source, since uint64) error {
+	return newFeed(ctx, w, src).run(since)
+}
+
 const (
 	heartbeat = 500 * time.Millisecond
-	// changePause and indexPause are how long a feed waits before it sends what came after a change, or after
-	// news that the index moved without one, as it does all the time where keys are written.
+	// A feed waits changePause after a change, to batch the following ones. It waits indexPause after an index advance
+	// without a change, which every KV write causes.
 	changePause = 5 * time.Millisecond
 	indexPause  = 100 * time.Millisecond
-	readyPause  = 50 * time.Millisecond // between two looks whether the source is ready
+	readyPause  = 50 * time.Millisecond // between polls of Source.Ready
 
-	stepsBytes = 256 << 10 // of commands in a message, unless one alone is longer
+	batchBytes = 256 << 10 // commands per message, unless a single one is longer
 )
 
-// feed is one call of Serve.
+// feed is the state of one Serve call.
 type feed struct {
-	ctx      context.Context
-	src      Source
-	out      *sender
-	changes  *state.ChangeLog
-	at       uint64 // all up to it was sent
-	told     *catalog.Datacenters
-	toldKeys *zonekeys.Set
-	payload  []byte
-	sent     time.Time // when the last change went out
+	ctx             context.Context
+	src             Source
+	out             *sender
+	changes         *state.ChangeLog
+	at              uint64 // everything up to this index was sent
+	sentDatacenters *catalog.Datacenters
+	sentKeys        *zonekeys.Set
+	payload         []byte
+	sent            time.Time // when the last change was sent
 }
 
 func newFeed(ctx context.Context, w io.Writer, src Source) *feed {
@@ -46,13 +86,13 @@ func (f *feed) run(since uint64) error {
 	defer f.out.cutWithContext()()
 	f.at = since
 	err := f.feed()
-	if f.ctx.Err() != nil && !errors.Is(err, ErrUnread) { // a stream that is cut ends its context too
+	if f.ctx.Err() != nil && !errors.Is(err, ErrUnread) { // a cut stream also ends its context
 		return nil
 	}
 	return err
 }
 
-// feed returns an error, sooner or later.
+// feed runs until it fails. It never returns nil.
 func (f *feed) feed() error {
 	if err := f.out.begin(); err != nil {
 		return err
@@ -62,7 +102,7 @@ func (f *feed) feed() error {
 	}
 	f.changes = f.src.State.Changes()
 	if f.at > 0 {
-		return f.follow(f.digests() && f.at < f.changes.Snapshot().Index) // the greeting could not bring a digest
+		return f.follow(f.digests() && f.at < f.changes.Snapshot().Index) // the first status could not carry a digest
 	}
 	if err := f.load(); err != nil {
 		return err
@@ -70,14 +110,14 @@ func (f *feed) feed() error {
 	return f.follow(true)
 }
 
-// greet sends heartbeats until one has said that the source is ready.
+// greet sends heartbeats until one reports that the source is ready.
 func (f *feed) greet() error {
 	again := time.NewTicker(heartbeat)
 	defer again.Stop()
-	look := time.NewTicker(readyPause)
-	defer look.Stop()
+	poll := time.NewTicker(readyPause)
+	defer poll.Stop()
 	for {
-		if ready, err := f.status(f.greeted(), f.src.State.Changes().Snapshot()); ready || err != nil {
+		if ready, err := f.status(f.initialFreshness(), f.src.State.Changes().Snapshot()); ready || err != nil {
 			return err
 		}
 		for due := false; !due; {
@@ -86,48 +126,48 @@ func (f *feed) greet() error {
 				return f.ctx.Err()
 			case <-again.C:
 				due = true
-			case <-look.C:
+			case <-poll.C:
 				due = f.src.Ready()
 			}
 		}
 	}
 }
 
-// follow sends what happens. The first heartbeat may be due at once.
+// follow streams changes and heartbeats. With due, the first heartbeat is sent immediately.
 func (f *feed) follow(due bool) error {
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
-	var resting <-chan time.Time // fires when the index alone is news again
+	var indexDelay <-chan time.Time // fires when a bare index advance may be sent again
 	for {
-		current := f.current() // of no more than what is sent below
-		due = due || f.datacenters() != f.told
+		current := f.current() // read first, so that it claims no more than is sent below
+		due = due || f.datacenters() != f.sentDatacenters
 		changed := f.changes.Changed()
 		list, head, ok := f.changes.Follow(f.at)
 		list = state.ForLevel(list, f.src.Level)
 		switch {
-		case !ok || slices.ContainsFunc(list, overlong):
+		case !ok || slices.ContainsFunc(list, tooLong):
 			if err := f.load(); err != nil {
 				return err
 			}
 			due = true
 			continue
 		case len(list) > 0:
-			if delay := changePause - time.Since(f.sent); delay > 0 { // other changes may come meanwhile, and go along
+			if delay := changePause - time.Since(f.sent); delay > 0 { // batch the changes that arrive meanwhile
 				if err := wait.Sleep(f.ctx, delay); err != nil {
 					return err
 				}
 				f.sent = time.Time{}
 				continue
 			}
-			if err := f.steps(list, head); err != nil {
+			if err := f.sendChanges(list, head); err != nil {
 				return err
 			}
 			f.sent = time.Now()
-		case head.Index > f.at && (due || resting == nil):
-			if err := f.steps(nil, head); err != nil {
+		case head.Index > f.at && (due || indexDelay == nil):
+			if err := f.sendChanges(nil, head); err != nil {
 				return err
 			}
-			resting = time.After(indexPause)
+			indexDelay = time.After(indexPause)
 		}
 		if due {
 			if _, err := f.status(current, head); err != nil {
@@ -135,7 +175,7 @@ func (f *feed) follow(due bool) error {
 			}
 		}
 		var moved <-chan struct{}
-		if resting == nil {
+		if indexDelay == nil {
 			moved = f.src.State.Reached(f.at + 1)
 		}
 		due = false
@@ -147,13 +187,13 @@ func (f *feed) follow(due bool) error {
 			f.beat(tick)
 		case <-changed:
 		case <-moved:
-		case <-resting:
-			resting = nil
+		case <-indexDelay:
+			indexDelay = nil
 		}
 	}
 }
 
-// beat is called at each heartbeat.
+// beat runs at each heartbeat.
 func (f *feed) beat(tick *time.Ticker) {
 	tick.Reset(heartbeat) // after a late tick, the follower still gets a whole interval to acknowledge
 	if f.src.Beat != nil {
@@ -161,8 +201,9 @@ func (f *feed) beat(tick *time.Ticker) {
 	}
 }
 
-// greeted returns since when a new follower's rows were current. Nobody knows it if they are older than the steps that are kept.
-func (f *feed) greeted() time.Time {
+// initialFreshness returns when a new follower's rows were last current. That is unknown if they are older than the
+// change log.
+func (f *feed) initialFreshness() time.Time {
 	if _, _, ok := f.src.State.Changes().Since(f.at); f.at > 0 && !ok {
 		return time.Now().Add(-unknownAge)
 	}
@@ -172,26 +213,26 @@ func (f *feed) greeted() time.Time {
 // current returns when the source's rows were last known to be current.
 func (f *feed) current() time.Time { return time.Now().Add(-f.src.Age()) }
 
-// status sends a heartbeat, and returns whether it said that the source is ready. What stands at f.at was current at a time.
-// If the follower is at the index of the source's rows, their digest goes along.
+// status sends a heartbeat and returns whether it reported the source as ready. current is when the rows at f.at were
+// current. A follower at the source's index also gets the digest.
 func (f *feed) status(current time.Time, now *state.Snapshot) (ready bool, err error) {
 	s := status{sent: f.at, index: now.Index, age: time.Since(current), ready: f.src.Ready(), lineage: now.Lineage(), leader: f.src.Leader()}
-	if d := f.datacenters(); s.ready && d != f.told { // a state that is being loaded may have an old one
+	if d := f.datacenters(); s.ready && d != f.sentDatacenters { // a state that is still loading may have an outdated list
 		if s.datacenters, err = json.Marshal(d); err != nil {
 			return false, err
 		}
-		f.told = d
+		f.sentDatacenters = d
 	}
-	if f.src.Level >= firstTold {
-		s.serial, s.tellsSerial = now.ZoneSerial()
-		if keys := now.ZoneKeySet(); s.ready && s.tellsSerial && keys != f.toldKeys {
+	if f.src.Level >= firstFeedLevel {
+		s.serial, s.hasSerial = now.ZoneSerial()
+		if keys := now.ZoneKeySet(); s.ready && s.hasSerial && keys != f.sentKeys {
 			if s.zoneKeys, err = json.Marshal(keys.Redact()); err != nil {
 				return false, err
 			}
-			f.toldKeys = keys
+			f.sentKeys = keys
 		}
 	}
-	for level := firstTold; level <= f.src.Level; level++ {
+	for level := firstFeedLevel; level <= f.src.Level; level++ {
 		s.changed = append(s.changed, now.ChangedIndex(level))
 	}
 	k, b := kindStatus, f.payload[:0]
@@ -202,10 +243,10 @@ func (f *feed) status(current time.Time, now *state.Snapshot) (ready bool, err e
 	return s.ready, f.out.send(k, f.payload)
 }
 
-// digests reports whether the follower can compare our digests with its own.
+// digests reports whether the follower uses our digest version.
 func (f *feed) digests() bool { return f.src.Digests == state.DigestVersion }
 
-// forgetsLevel reports whether the follower is of the release dd41eac: the first one that replies, and the last one without digests.
+// forgetsLevel reports whether the follower is of release dd41eac, the only one that replies but has no digests.
 func (f *feed) forgetsLevel() bool { return f.src.Replies != nil && f.src.Digests == 0 }
 
 func (f *feed) datacenters() *catalog.Datacenters {
@@ -215,14 +256,15 @@ func (f *feed) datacenters() *catalog.Datacenters {
 	return f.src.Datacenters()
 }
 
-// overlong reports whether a step is too long for a message. A transaction can be, because each of its checks repeats the tags of its service.
-func overlong(c *state.Change) bool {
-	data, _ := c.Encode() // steps reports the error
+// tooLong reports whether a change exceeds a message. A transaction can, because each of its checks repeats its
+// service's tags.
+func tooLong(c *state.Change) bool {
+	data, _ := c.Encode() // sendChanges reports the error
 	return len(data) > maxMessageBytes-1<<10
 }
 
-// steps sends the steps that lead from f.at to the rows of head.
-func (f *feed) steps(list []*state.Change, head *state.Snapshot) (err error) {
+// sendChanges sends the changes from f.at to head.
+func (f *feed) sendChanges(list []*state.Change, head *state.Snapshot) (err error) {
 	if f.forgetsLevel() {
 		for i, c := range list {
 			if list[i], err = c.WithLevel(head.Lineage()); err != nil {
@@ -231,28 +273,28 @@ func (f *feed) steps(list []*state.Change, head *state.Snapshot) (err error) {
 		}
 	}
 	for {
-		// What one message has no room for goes into the next; its end is that of its last step.
+		// Changes that do not fit go into the next message. This one then ends at its last change.
 		end, n, size := head.Index, len(list), 0
 		for i, c := range list {
 			data, err := c.Encode()
 			if err != nil {
 				return err
 			}
-			if size += len(data); size > stepsBytes && i > 0 {
+			if size += len(data); size > batchBytes && i > 0 {
 				end, n = list[i-1].Index, i
 				break
 			}
 		}
-		b := appendSteps(f.payload[:0], f.at, end)
+		b := appendChangesHead(f.payload[:0], f.at, end)
 		for _, c := range list[:n] {
 			data, err := c.Encode()
 			if err != nil {
 				return err
 			}
-			b = appendStep(b, c.Index, data)
+			b = appendChange(b, c.Index, data)
 		}
 		f.payload = b
-		if err := f.out.send(kindSteps, b); err != nil {
+		if err := f.out.send(kindChanges, b); err != nil {
 			return err
 		}
 		if cap(b) > keptBytes {

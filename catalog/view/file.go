@@ -2,59 +2,65 @@ package view
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"time"
 
+	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
-// A copy on disk is a label and what Snapshot.PersistDiscovery writes, which has a checksum of its own.
-// Beside it a second, small file holds a newer label of the same rows, for
-// when nothing changed but time and index. A label is a magic, a length, JSON and a checksum.
+// A saved copy is a header followed by the output of Snapshot.PersistDiscovery, which has its own checksum. A second,
+// small file holds a newer header for the same rows, for when only time and index changed. A header is a magic, a
+// length, JSON and a checksum.
 const (
-	labelMagic = "muster-copy\x00\x01" // the last byte is the format version
-	maxLabel   = 64 << 10
+	headerMagic    = "muster-copy\x00\x01" // the last byte is the format version
+	maxHeaderBytes = 64 << 10
 )
 
-// label says what rows a file holds. Fields may be added.
-type label struct {
+// fileHeader describes the rows in a file. Fields may be added, but not renamed.
+type fileHeader struct {
 	Datacenter string
-	Rows       int64     // names the rows: the two files belong together if it is the same
-	Index      uint64    // raft index the rows are at
+	Rows       int64     // identifies the rows; the two files belong together if it matches
+	Index      uint64    // raft index of the rows
 	Current    time.Time // when they were last known to be current
-	// ZoneKeys are the public parts of the keys that sign the DNS zones. Without them answers from the disk would look forged to validating resolvers.
+	// ZoneKeys holds the public DNSSEC keys. Without them, validating resolvers would reject answers from the saved
+	// copy.
 	ZoneKeys *zonekeys.Set `json:",omitempty"`
-	// Exact is missing in the files of releases up to dd41eac, which dropped parts of what their servers stored. Such a copy is reloaded once.
+	// Exact is missing in files of releases up to dd41eac, which dropped some fields that their servers stored. Such a
+	// copy is reloaded once.
 	Exact bool `json:",omitempty"`
 }
 
-// errDamaged marks a file that is not what was once written.
+// errDamaged marks a file whose content is invalid.
 var errDamaged = errors.New("damaged, or of another version")
 
-func (l label) write(w io.Writer) error {
+func (l fileHeader) write(w io.Writer) error {
 	body, err := json.Marshal(l)
 	if err != nil {
 		return err
 	}
-	b := binary.BigEndian.AppendUint32([]byte(labelMagic), uint32(len(body)))
+	b := binary.BigEndian.AppendUint32([]byte(headerMagic), uint32(len(body)))
 	b = append(b, body...)
 	_, err = w.Write(checksum.AppendTrailer(b))
 	return err
 }
 
-func readLabel(r io.Reader) (l label, err error) {
-	head := make([]byte, len(labelMagic)+4)
+func readHeader(r io.Reader) (l fileHeader, err error) {
+	head := make([]byte, len(headerMagic)+4)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return l, damage(err)
 	}
-	size := binary.BigEndian.Uint32(head[len(labelMagic):])
-	if !bytes.HasPrefix(head, []byte(labelMagic)) || size > maxLabel {
+	size := binary.BigEndian.Uint32(head[len(headerMagic):])
+	if !bytes.HasPrefix(head, []byte(headerMagic)) || size > maxHeaderBytes {
 		return l, fmt.Errorf("%w: it has no label", errDamaged)
 	}
 	rest := make([]byte, size+4)
@@ -71,24 +77,24 @@ func readLabel(r io.Reader) (l label, err error) {
 	return l, nil
 }
 
-// writeCopy writes a label and rows.
-func writeCopy(w io.Writer, l label, rows *state.Snapshot) error {
+// writeCopy writes a header and rows.
+func writeCopy(w io.Writer, l fileHeader, rows *state.Snapshot) error {
 	if err := l.write(w); err != nil {
 		return err
 	}
 	return rows.PersistDiscovery(w)
 }
 
-// readCopy puts the rows of a copy into a state, if they are those of a datacenter.
-func readCopy(r io.Reader, datacenter string, into *state.State) (label, error) {
-	l, err := readLabel(r)
+// readCopy restores a saved copy into a state, if it belongs to the datacenter.
+func readCopy(r io.Reader, datacenter string, into *state.State) (fileHeader, error) {
+	l, err := readHeader(r)
 	if err != nil {
 		return l, err
 	}
 	if l.Datacenter != datacenter {
 		return l, fmt.Errorf("%w: it belongs to datacenter %q, not %q", errDamaged, l.Datacenter, datacenter)
 	}
-	in := &failing{r: r}
+	in := &errorRecorder{r: r}
 	err = into.Restore(in)
 	switch {
 	case in.err != nil:
@@ -101,13 +107,13 @@ func readCopy(r io.Reader, datacenter string, into *state.State) (label, error) 
 	return l, nil
 }
 
-// failing keeps the error of a reader that failed: the disk's fault, not the content's.
-type failing struct {
+// errorRecorder keeps a reader's error, to tell I/O failures from damaged content.
+type errorRecorder struct {
 	r   io.Reader
 	err error
 }
 
-func (f *failing) Read(b []byte) (int, error) {
+func (f *errorRecorder) Read(b []byte) (int, error) {
 	n, err := f.r.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
 		f.err = err
@@ -115,10 +121,146 @@ func (f *failing) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// damage is err, where an end of input is damage.
+// damage converts an early end of input to errDamaged.
 func damage(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it is cut off", errDamaged)
 	}
 	return err
+}
+
+const (
+	saveInterval = 5 * time.Second
+	// saveShare limits saving to 1/saveShare of the time, which matters for large copies that keep changing.
+	saveShare = 400
+	// coordinateSaveInterval applies when only coordinates changed. In a large cluster some always do.
+	coordinateSaveInterval = 2 * time.Minute
+	seenInterval           = 30 * time.Second
+)
+
+// saver keeps the copy on disk.
+type saver struct {
+	view *View
+	path string
+
+	saved   uint64     // revision of the rows on disk
+	savedAt time.Time  // when they were saved
+	header  fileHeader // as saved; Rows is 0 while nothing is saved
+	next    time.Time  // earliest time of the next save
+	failing bool       // the last save failed and was logged
+}
+
+func newSaver(v *View) *saver { return &saver{view: v, path: v.cfg.File} }
+
+func (s *saver) seenPath() string { return s.path + ".seen" }
+
+// run saves periodically until ctx ends.
+func (s *saver) run(ctx context.Context) {
+	tick := time.NewTicker(saveInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		began := time.Now()
+		if began.Before(s.next) {
+			continue
+		}
+		s.save(false)
+		s.next = began.Add(saveShare * time.Since(began))
+	}
+}
+
+// save writes the rows if they changed. Otherwise it writes only the time at which they were current, if the saved time
+// is old or this is the last save.
+func (s *saver) save(last bool) {
+	v := s.view
+	v.mu.Lock()
+	revision, answers, current := v.sync.revisions, v.sync.answers, v.sync.current
+	v.mu.Unlock()
+	if current.IsZero() {
+		return // no server has confirmed anything, so the saved copy is as good
+	}
+	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last {
+		return // a newer header would claim that the saved coordinates are current
+	}
+	// Read the rows after the time, so that they are never older than it claims.
+	rows := v.state.Changes().Snapshot()
+	var err error
+	switch l := (fileHeader{Datacenter: v.cfg.Datacenter, Rows: s.header.Rows, Index: rows.Index, Current: current.Round(0).UTC(), ZoneKeys: v.ZoneKeys().Redact(), Exact: true}); {
+	case revision != s.saved || s.header.Rows == 0:
+		l.Rows = max(time.Now().UnixNano(), s.header.Rows+1)
+		if err = atomicfile.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
+			s.saved, s.savedAt, s.header = revision, time.Now(), l
+		}
+	case l.Current.Sub(s.header.Current) >= seenInterval, last && l.Current.After(s.header.Current):
+		if err = atomicfile.ReplaceBy(s.seenPath(), l.write); err == nil {
+			s.header = l
+		}
+	}
+	if err != nil && !s.failing {
+		v.cfg.Logger.Error("catalog cannot be saved", "file", s.path, "error", err)
+	}
+	s.failing = err != nil
+}
+
+// load loads the saved copy, if there is one. Without it the view waits for a server.
+func (v *View) load() {
+	s := v.saver
+	state := state.NewFollower()
+	l, err := s.read(state)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return
+	case err != nil:
+		atomicfile.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
+		return
+	}
+	v.state, s.header, v.inexact = state, l, !l.Exact
+	v.zoneKeys.Store(l.ZoneKeys)
+	now := time.Now()
+	v.sync.has, v.sync.status.FromDisk = true, true
+	v.sync.onDisk, v.sync.began = l.Current.Round(0), now
+	if l.Current.After(now) {
+		v.cfg.Logger.Warn("clock was set back since the catalog was saved, its age is not known",
+			"file", s.path, "saved", l.Current, "now", now)
+	}
+	v.cfg.Logger.Info("catalog loaded from disk", "file", s.path, "index", l.Index, "age", v.sync.age().Round(time.Second))
+}
+
+// read reads the saved rows and their newest header.
+func (s *saver) read(into *state.State) (fileHeader, error) {
+	f, err := os.Open(s.path)
+	if err != nil {
+		return fileHeader{}, err
+	}
+	defer f.Close()
+	l, err := readCopy(f, s.view.cfg.Datacenter, into)
+	if err != nil {
+		return l, err
+	}
+	seen, err := s.readSeen()
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return l, nil
+	case err != nil:
+		atomicfile.GiveUp(s.view.cfg.Logger, s.seenPath(), "the time at which the copy of the catalog was last current; it may be newer than its age says", err)
+		return l, nil
+	case seen.Rows != l.Rows || seen.Index < l.Index:
+		return l, nil // it describes rows that were replaced since
+	}
+	into.Advance(seen.Index)
+	return seen, nil
+}
+
+// readSeen reads the newer header from its own file.
+func (s *saver) readSeen() (fileHeader, error) {
+	f, err := os.Open(s.seenPath())
+	if err != nil {
+		return fileHeader{}, err
+	}
+	defer f.Close()
+	return readHeader(f)
 }

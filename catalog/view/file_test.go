@@ -15,9 +15,10 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/catalog/zonekeys"
 )
 
-// loaded returns a View of what is on disk, that follows nobody, and what it logged.
+// loaded returns a View of the saved copy that follows no server, and its log.
 func loaded(t *testing.T, cfg Config) (*View, string) {
 	t.Helper()
 	var logged bytes.Buffer
@@ -29,11 +30,11 @@ func loaded(t *testing.T, cfg Config) (*View, string) {
 	return v, logged.String()
 }
 
-// copyOf writes a copy of a state as of a time, and returns where.
+// copyOf saves a copy of a state as of a time, and returns its path.
 func copyOf(t testing.TB, state *state.State, current time.Time) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "view")
-	l := label{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, Exact: true}
+	l := fileHeader{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, Exact: true}
 	var b bytes.Buffer
 	if err := writeCopy(&b, l, state.Snapshot()); err != nil {
 		t.Fatal(err)
@@ -44,21 +45,21 @@ func copyOf(t testing.TB, state *state.State, current time.Time) string {
 	return path
 }
 
-func labelOf(t *testing.T, path string) label {
+func headerOf(t *testing.T, path string) fileHeader {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	l, err := readLabel(f)
+	l, err := readHeader(f)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return l
 }
 
-// TestReboot starts a View with no server in reach: it answers from the disk and knows how old that is.
+// A View without a reachable server answers from disk and knows the copy's age.
 func TestReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 20))
@@ -93,52 +94,52 @@ func TestReboot(t *testing.T) {
 	})
 }
 
-// TestSaving looks at the disk while a View runs, as if the machine lost its power then.
+// The test inspects the disk while a View runs, as after a power cut.
 func TestSaving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 20))
 		cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
 		_, _, stop := following(t, cfg, a)
 		defer stop()
-		time.Sleep(2 * saveEvery)
-		first := labelOf(t, cfg.File)
+		time.Sleep(2 * saveInterval)
+		first := headerOf(t, cfg.File)
 		saves := map[int64]bool{}
-		for i := range 100 { // changes all the time
+		for i := range 100 { // constant changes
 			add(t, a.state, registration(50+i))
 			time.Sleep(300 * time.Millisecond)
-			saves[labelOf(t, cfg.File).Rows] = true
+			saves[headerOf(t, cfg.File).Rows] = true
 		}
 		if len(saves) < 4 || len(saves) > 8 {
 			t.Errorf("%d saves in 30 s", len(saves))
 		}
 		saves = map[int64]bool{}
-		for i := range 120 { // distances all the time
+		for i := range 120 { // constant coordinate updates
 			node := registration(i % 20).Node.Name
 			at := catalog.Coordinate{Vec: make([]float64, 8), Error: 1, Height: float64(1+i) / 1000}
 			add(t, a.state, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: node, Coord: at}}})
 			time.Sleep(2 * time.Second)
-			saves[labelOf(t, cfg.File).Rows] = true
+			saves[headerOf(t, cfg.File).Rows] = true
 		}
-		if len(saves) < 2 || len(saves) > 3 { // it depends on where the beats fall
+		if len(saves) < 2 || len(saves) > 3 { // depends on the ticker's phase
 			t.Errorf("%d copies in four minutes in which nodes moved", len(saves))
 		}
-		time.Sleep(movesEvery + 10*time.Second)
-		settled := labelOf(t, cfg.File)
-		for range 60 { // nothing but keys
+		time.Sleep(coordinateSaveInterval + 10*time.Second)
+		settled := headerOf(t, cfg.File)
+		for range 60 { // only KV writes
 			add(t, a.state, &command.SetKey{Key: []byte("k")})
 			time.Sleep(2 * time.Second)
 		}
-		if now := labelOf(t, cfg.File); now != settled || settled.Rows == first.Rows {
+		if now := headerOf(t, cfg.File); now != settled || settled.Rows == first.Rows {
 			t.Errorf("rows did not change, yet they were saved: %+v, %+v", now, settled)
 		}
 		v, _ := loaded(t, cfg)
-		if s := v.Status(); s.Age > seenEvery+2*saveEvery || s.Index < a.state.Applied()-20 || s.Index <= settled.Index {
+		if s := v.Status(); s.Age > seenInterval+2*saveInterval || s.Index < a.state.Applied()-20 || s.Index <= settled.Index {
 			t.Errorf("index %d of %d, age %v", s.Index, a.state.Applied(), s.Age)
 		}
 		if rows(t, v.State()) != rows(t, a.state) {
 			t.Error("rows differ")
 		}
-		// A label that is not of these rows is of no account.
+		// mangled returns a file's content with one byte changed.
 		add(t, a.state, registration(1))
 		if err := os.WriteFile(cfg.File+".seen", mangled(t, cfg.File+".seen", 3), 0o600); err != nil {
 			t.Fatal(err)
@@ -162,7 +163,7 @@ func mangled(t *testing.T, path string, at int) []byte {
 func TestSeenOfOtherRows(t *testing.T) {
 	now := time.Now()
 	path := copyOf(t, filled(t, 3), now.Add(-time.Hour))
-	for _, l := range []label{{Datacenter: "dc1", Rows: 2, Index: 9, Current: now}, {Datacenter: "dc1", Rows: 1, Index: 2, Current: now}} {
+	for _, l := range []fileHeader{{Datacenter: "dc1", Rows: 2, Index: 9, Current: now}, {Datacenter: "dc1", Rows: 1, Index: 2, Current: now}} {
 		var b bytes.Buffer
 		if err := l.write(&b); err != nil {
 			t.Fatal(err)
@@ -177,7 +178,7 @@ func TestSeenOfOtherRows(t *testing.T) {
 	}
 }
 
-// TestClockSetBack loads a copy from the future: its age is counted from now on, until the clock is right.
+// A copy from the future ages from now on, until the clock is right.
 func TestClockSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := copyOf(t, filled(t, 3), time.Now().Add(time.Hour))
@@ -195,7 +196,7 @@ func TestClockSetBack(t *testing.T) {
 	})
 }
 
-// TestDamagedFile flips every byte and cuts at every length: what is not whole is moved aside.
+// A file that is flipped or truncated anywhere is set aside.
 func TestDamagedFile(t *testing.T) {
 	path := copyOf(t, filled(t, 1), time.Now())
 	good, err := os.ReadFile(path)
@@ -249,7 +250,7 @@ func TestFileThatCannotBe(t *testing.T) {
 		a := newServer("a", filled(t, 3))
 		log := slog.New(slog.NewTextHandler(&logged, nil))
 		v, _, stop := following(t, Config{File: filepath.Join(dir, "missing", "view"), Logger: log}, a)
-		time.Sleep(4 * saveEvery)
+		time.Sleep(4 * saveInterval)
 		if s := v.Status(); !s.Ready || !s.Connected {
 			t.Errorf("%+v", s)
 		}
@@ -262,7 +263,7 @@ func TestFileThatCannotBe(t *testing.T) {
 
 func FuzzFile(f *testing.F) {
 	var b bytes.Buffer
-	if err := writeCopy(&b, label{Datacenter: "dc1", Rows: 1, Index: 3}, filled(f, 3).Snapshot()); err != nil {
+	if err := writeCopy(&b, fileHeader{Datacenter: "dc1", Rows: 1, Index: 3}, filled(f, 3).Snapshot()); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b.Bytes())
@@ -271,6 +272,30 @@ func FuzzFile(f *testing.F) {
 		state := state.New()
 		if l, err := readCopy(bytes.NewReader(data), "dc1", state); err == nil && (state.Applied() != l.Index || l.Datacenter != "dc1") {
 			t.Fatalf("%+v was taken for the label of a state at %d", l, state.Applied())
+		}
+	})
+}
+
+// An agent that starts without a server answers from disk. It must know that the zones are signed, because validating
+// resolvers reject unsigned answers.
+func TestZoneKeysAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := state.New()
+		path := copyOf(t, state, time.Now())
+		v, _ := loaded(t, Config{File: path, Datacenter: "dc1"})
+		key := zonekeys.Key{Public: make([]byte, 64), Private: zonekeys.Secret("secret")}
+		v.zoneKeys.Store(zonekeys.New(key, zonekeys.DefaultHoldDown, time.Now().UTC()))
+		time.Sleep(time.Minute)
+		v.confirm(time.Now(), "")
+		v.saver.save(true)
+
+		again, _ := loaded(t, Config{File: path, Datacenter: "dc1"})
+		got := again.ZoneKeys()
+		if got == nil || got.String() != "active" {
+			t.Fatalf("keys after a restart: %v", got)
+		}
+		if len(got.Keys[0].Private) > 0 {
+			t.Error("a private key is on the disk of a client agent")
 		}
 	})
 }

@@ -2,18 +2,22 @@ package view
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"sync"
+	"time"
 
 	"muster/catalog/pkg/checksum"
 )
 
-// magic begins a stream. Its last byte is the version of all that follows.
+// magic starts a stream. Its last byte is the protocol version.
 const magic = "muster-view\x00\x01"
 
-// kind is what a frame holds. Values are for ever.
+// kind identifies a frame's content. The values must never change.
 type kind byte
 
 const (
@@ -21,28 +25,28 @@ const (
 	kindSnapshotBegin kind = 2
 	kindSnapshotChunk kind = 3
 	kindSnapshotEnd   kind = 4
-	kindSteps         kind = 5
-	kindPart          kind = 6 // the beginning of a message that is too long for a frame
+	kindChanges       kind = 5
+	kindPart          kind = 6 // a leading part of a message that exceeds one frame
 
-	// Of these a source sends the first three to followers that can reply, and they send it the last one.
-	kindQueued  kind = 7 // others load their rows first
-	kindCompare kind = 8 // the source asks what rows the follower has
-	kindPatch   kind = 9 // part of a snapshot, of which the follower has some already
+	// The next four are only for followers that can reply. Only kindSums goes from follower to source.
+	kindQueued  kind = 7 // other followers are loading first
+	kindCompare kind = 8 // the source asks for checksums
+	kindPatch   kind = 9 // a part of a snapshot, as a diff against the follower's copy
 	kindSums    kind = 10
 
-	kindDigest kind = 11 // a status behind a digest of the rows, for followers that ask for digests
+	kindDigest kind = 11 // a digest followed by a status
 )
 
 const (
-	headBytes       = 1 + 4 + 4 // kind, length, sum of kind, length and payload
+	headBytes       = 1 + 4 + 4 // kind, length, and a checksum of kind, length and payload
 	maxFrameBytes   = 1 << 20   // of a payload
-	maxMessageBytes = 16 << 20  // in frames
+	maxMessageBytes = 16 << 20  // across frames
 )
 
-// errInvalid marks what no honest Serve sends. The stream cannot be gone on with.
+// errInvalid marks data that Serve never sends. The stream cannot continue.
 var errInvalid = errors.New("invalid feed")
 
-// appendHead appends what stands before the payload of a frame.
+// appendHead appends a frame's header.
 func appendHead(b []byte, k kind, payload []byte) []byte {
 	at := len(b)
 	b = binary.BigEndian.AppendUint32(append(b, byte(k)), uint32(len(payload)))
@@ -50,7 +54,7 @@ func appendHead(b []byte, k kind, payload []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, sum)
 }
 
-// frames reads messages off a stream.
+// frames reads messages from a stream.
 type frames struct {
 	r   *bufio.Reader
 	buf []byte
@@ -70,7 +74,7 @@ func (f *frames) begin() error {
 	return nil
 }
 
-// next reads a message. Its payload is good until the next call.
+// next reads a message. Its payload is valid until the next call.
 func (f *frames) next() (kind, []byte, error) {
 	if f.buf = f.buf[:0]; cap(f.buf) > maxFrameBytes {
 		f.buf = nil
@@ -111,7 +115,7 @@ func (f *frames) frame() (kind, error) {
 	return kind(head[0]), nil
 }
 
-// noEOF is err, where an end of input is a truncation.
+// noEOF converts io.EOF to io.ErrUnexpectedEOF.
 func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -130,4 +134,126 @@ func PassReply(to io.Writer, from *bufio.Reader) error {
 	}
 	_, err = io.CopyN(to, from, headBytes+int64(binary.BigEndian.Uint32(head[1:])))
 	return err
+}
+
+const (
+	// writeTimeout is how long a follower may stop reading before it is disconnected.
+	writeTimeout = 10 * time.Second
+	// keptBytes bounds the buffers of an idle feed, because there may be thousands.
+	keptBytes = 16 << 10
+)
+
+// sender writes messages to a follower that may have stopped reading.
+type sender struct {
+	ctx   context.Context
+	w     io.Writer
+	flush func() error
+	limit func(time.Time) error // sets the write deadline
+	buf   []byte
+
+	mu  sync.Mutex
+	cut bool // writing has ended; the deadline stays in the past
+}
+
+func newSender(ctx context.Context, w io.Writer) *sender {
+	s := &sender{ctx: ctx, w: w, flush: func() error { return nil }, limit: func(time.Time) error { return nil }}
+	if rw, ok := w.(http.ResponseWriter); ok {
+		c := http.NewResponseController(rw)
+		s.flush, s.limit = c.Flush, c.SetWriteDeadline
+		return s
+	}
+	if f, ok := w.(http.Flusher); ok {
+		s.flush = func() error { f.Flush(); return nil }
+	}
+	if d, ok := w.(interface{ SetWriteDeadline(time.Time) error }); ok {
+		s.limit = d.SetWriteDeadline
+	}
+	return s
+}
+
+// cutWithContext interrupts a blocked write when the context ends. Call release after the last write; w is not touched
+// afterwards.
+func (s *sender) cutWithContext() (release func()) {
+	done := make(chan struct{})
+	stop := context.AfterFunc(s.ctx, func() {
+		defer close(done)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cut = true
+		_ = s.limit(time.Unix(1, 0)) // a writer without deadlines cannot be interrupted
+	})
+	return func() {
+		if !stop() {
+			<-done
+		}
+	}
+}
+
+// arm sets the deadline for the next write.
+func (s *sender) arm() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cut {
+		return s.ctx.Err()
+	}
+	if err := s.limit(time.Now().Add(writeTimeout)); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("feed: set write deadline: %w", err)
+	}
+	return nil
+}
+
+// write writes with a deadline.
+func (s *sender) write(b []byte) error {
+	if err := s.arm(); err != nil {
+		return err
+	}
+	began := time.Now()
+	_, err := s.w.Write(b)
+	return failure("write", began, err)
+}
+
+// failure wraps a write error. It detects a timeout by the elapsed time, because each kind of connection reports it
+// differently.
+func failure(what string, began time.Time, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case time.Since(began) >= writeTimeout:
+		return fmt.Errorf("%w: feed: %s: %w", ErrUnread, what, err)
+	}
+	return fmt.Errorf("feed: %s: %w", what, err)
+}
+
+// begin writes the magic, which is flushed with the first message.
+func (s *sender) begin() error { return s.write([]byte(magic)) }
+
+// send writes a message in one or more frames, and flushes.
+func (s *sender) send(k kind, payload []byte) error {
+	for len(payload) > maxFrameBytes {
+		if err := s.frame(kindPart, payload[:maxFrameBytes]); err != nil {
+			return err
+		}
+		payload = payload[maxFrameBytes:]
+	}
+	if err := s.frame(k, payload); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := s.flush(); !errors.Is(err, errors.ErrUnsupported) {
+		return failure("flush", began, err)
+	}
+	return nil
+}
+
+// frame writes a frame. A small one takes a single write, so that it fits one packet.
+func (s *sender) frame(k kind, payload []byte) error {
+	s.buf = appendHead(s.buf[:0], k, payload)
+	if len(payload) <= keptBytes {
+		s.buf = append(s.buf, payload...)
+		return s.write(s.buf)
+	}
+	if err := s.write(s.buf); err != nil {
+		return err
+	}
+	return s.write(payload)
 }

@@ -2,17 +2,19 @@ package view
 
 import (
 	"encoding/binary"
+	"slices"
+	"sync"
 	"time"
 
 	"muster/catalog/state"
 )
 
-// load brings the follower to our rows, when it is its turn: by all of them, or by what differs from its copy.
-// Unless they are of this moment they are not called current before what followed is sent too.
+// load sends the follower a snapshot, in full or as a diff, once it is admitted. The follower counts as current only
+// after the later changes are sent too.
 func (f *feed) load() error {
-	turn := f.src.Loads.enter(f.src.Copy || f.at > 0)
-	defer turn.end()
-	if err := f.await(turn); err != nil {
+	slot := f.src.Loads.enter(f.src.Copy || f.at > 0)
+	defer slot.end()
+	if err := f.await(slot); err != nil {
 		return err
 	}
 	if f.src.Loading != nil {
@@ -48,10 +50,10 @@ func (f *feed) load() error {
 	return f.out.send(kindSnapshotEnd, nil)
 }
 
-// await waits for the follower's turn and tells it so.
-func (f *feed) await(turn *load) error {
+// await blocks until the follower is admitted, and keeps its feed alive meanwhile.
+func (f *feed) await(slot *load) error {
 	select {
-	case <-turn.turn:
+	case <-slot.admitted:
 		return nil
 	default:
 	}
@@ -62,7 +64,7 @@ func (f *feed) await(turn *load) error {
 			return err
 		}
 		select {
-		case <-turn.turn:
+		case <-slot.admitted:
 			return nil
 		case <-f.ctx.Done():
 			return f.ctx.Err()
@@ -72,7 +74,8 @@ func (f *feed) await(turn *load) error {
 	}
 }
 
-// queued tells the follower that it waits for its turn. Older versions know only a source that is not ready, and look for another one after a while.
+// queued tells the follower that it is waiting. Older releases get a not-ready status instead, and try another server
+// after a while.
 func (f *feed) queued() error {
 	if f.src.Replies != nil {
 		return f.out.send(kindQueued, nil)
@@ -81,4 +84,79 @@ func (f *feed) queued() error {
 	s := status{sent: f.at, index: now.Index, age: unknownAge, lineage: now.Lineage(), leader: f.src.Leader()}
 	f.payload = s.append(f.payload[:0])
 	return f.out.send(kindStatus, f.payload)
+}
+
+// slotTimeout is how long a slow follower keeps its slot. Without it, one follower could block the others.
+const slotTimeout = 30 * time.Second
+
+// Loads limits how many followers load a snapshot at the same time. Followers without a copy to answer from go first.
+type Loads struct {
+	mu      sync.Mutex
+	free    int
+	waiting [2][]*load // without a copy, and with one
+}
+
+// NewLoads returns a limiter with the given number of slots.
+func NewLoads(atOnce int) *Loads { return &Loads{free: atOnce} }
+
+// load is one follower's place in the queue.
+type load struct {
+	of       *Loads // nil: no limit
+	admitted chan struct{}
+	expires  *time.Timer // set once admitted
+	over     bool
+}
+
+// enter queues a load. Its channel closes when it is admitted. The caller must call end.
+func (l *Loads) enter(hasCopy bool) *load {
+	one := &load{of: l, admitted: make(chan struct{})}
+	if l == nil {
+		close(one.admitted)
+		return one
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	queue := &l.waiting[0]
+	if hasCopy {
+		queue = &l.waiting[1]
+	}
+	*queue = append(*queue, one)
+	l.admit()
+	return one
+}
+
+// admit admits waiting loads while slots are free. The caller holds the lock.
+func (l *Loads) admit() {
+	for i := range l.waiting {
+		for l.free > 0 && len(l.waiting[i]) > 0 {
+			next := l.waiting[i][0]
+			l.waiting[i] = slices.Delete(l.waiting[i], 0, 1)
+			l.free--
+			next.expires = time.AfterFunc(slotTimeout, next.end)
+			close(next.admitted)
+		}
+	}
+}
+
+// end frees the slot or leaves the queue. It is idempotent.
+func (one *load) end() {
+	l := one.of
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if one.over {
+		return
+	}
+	one.over = true
+	if one.expires == nil { // never admitted
+		for i, queue := range l.waiting {
+			l.waiting[i] = slices.DeleteFunc(queue, func(other *load) bool { return other == one })
+		}
+		return
+	}
+	one.expires.Stop()
+	l.free++
+	l.admit()
 }

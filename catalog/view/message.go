@@ -3,6 +3,7 @@ package view
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 	"time"
 
 	"muster/catalog"
@@ -10,35 +11,36 @@ import (
 	"muster/catalog/state"
 )
 
-// status is a heartbeat. It also opens a stream and follows each snapshot.
+// status is a heartbeat. One also starts a stream and follows each snapshot.
 type status struct {
-	sent    uint64        // index that the follower has reached who took all that was sent before
-	index   uint64        // of the source; less than sent if the follower is ahead of it
+	sent    uint64        // the follower's index after all earlier messages
+	index   uint64        // the source's index; below sent if the follower is ahead
 	age     time.Duration // of the rows at sent
 	ready   bool          // the source's state is loaded
 	lineage catalog.Lineage
 	leader  string
-	// datacenters is what the source's servers agree on about datacenters, in JSON; nil: as before, and at first nothing.
+	// datacenters is the replicated list of datacenters in JSON. Nil means unchanged, or none at first.
 	datacenters []byte
-	// changed is catalog.Snapshot.ChangedIndex at index, of the levels from firstTold to the one that the follower knows. Only followers of
-	// the release dd41eac look at it.
+	// changed holds [state.Snapshot.ChangedIndex] for each level from firstFeedLevel to the follower's. Only followers
+	// of release dd41eac use it.
 	changed []uint64
-	// serial is that of the DNS zones, if the source tells.
-	tellsSerial bool
-	serial      uint32
-	// zoneKeys are the public parts of the keys that sign the zones, in JSON; nil: as before, and at first none. They come with a serial alone.
+	// serial is the DNS zones' serial, if hasSerial is set.
+	hasSerial bool
+	serial    uint32
+	// zoneKeys holds the public DNSSEC keys in JSON. Nil means unchanged, or none at first. They are sent only with a
+	// serial.
 	zoneKeys []byte
 }
 
 const (
-	firstTold   = 2 // the first level that added rows to the feed
-	serialLevel = 3 // the serial follows the index of this level
+	firstFeedLevel = 2 // the first level that added rows to the feed
+	serialLevel    = 3 // the serial follows the index of this level
 )
 
 const (
-	statusBytes = 8 + 8 + 8 + 1 + len(catalog.Lineage{}) + 1 // and the leader
+	statusBytes = 8 + 8 + 8 + 1 + len(catalog.Lineage{}) + 1 // without the leader
 	maxLeader   = 255
-	// unknownAge is that of rows of which nobody knows how old they are. It is as long as no rows are.
+	// unknownAge stands for an unknown age. It exceeds any real one.
 	unknownAge = 200 * 365 * 24 * time.Hour
 )
 
@@ -57,14 +59,14 @@ func (s status) append(b []byte) []byte {
 	for _, index := range s.changed {
 		b = binary.BigEndian.AppendUint64(b, index)
 	}
-	if s.tellsSerial {
+	if s.hasSerial {
 		b = binary.BigEndian.AppendUint32(b, s.serial)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.zoneKeys))), s.zoneKeys...)
 	}
 	return b
 }
 
-// parseStatus is the inverse of append. Bytes behind it are for later versions to use.
+// parseStatus is the inverse of append. It ignores trailing bytes, which later releases may use.
 func parseStatus(b []byte) (s status, err error) {
 	if len(b) < statusBytes || len(b) < statusBytes+int(b[statusBytes-1]) {
 		return s, fmt.Errorf("%w: a status of %d bytes", errInvalid, len(b))
@@ -86,11 +88,11 @@ func parseStatus(b []byte) (s status, err error) {
 		}
 		more = more[size:]
 	}
-	for level := firstTold; level <= catalog.Level && len(more) >= 8; level++ {
+	for level := firstFeedLevel; level <= catalog.Level && len(more) >= 8; level++ {
 		s.changed, more = append(s.changed, binary.BigEndian.Uint64(more)), more[8:]
 	}
-	if firstTold+len(s.changed) > serialLevel && len(more) >= 4 {
-		s.tellsSerial, s.serial = true, binary.BigEndian.Uint32(more)
+	if firstFeedLevel+len(s.changed) > serialLevel && len(more) >= 4 {
+		s.hasSerial, s.serial = true, binary.BigEndian.Uint32(more)
 		more = more[4:]
 	}
 	if len(more) >= 4 {
@@ -108,9 +110,9 @@ func parseStatus(b []byte) (s status, err error) {
 	return s, nil
 }
 
-// digest stands for the rows that a follower must have at the index of a status.
+// digest summarizes the rows that a follower must have at a status's index.
 type digest struct {
-	level int // up to which it gets rows
+	level int // the follower's level
 	sum   uint64
 }
 
@@ -120,7 +122,7 @@ func (d digest) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(b, byte(d.level)), d.sum)
 }
 
-// parseDigest is the inverse of append. It returns what follows, too.
+// parseDigest is the inverse of append. It also returns the remaining bytes.
 func parseDigest(b []byte) (d digest, rest []byte, err error) {
 	if len(b) < digestBytes {
 		return d, nil, fmt.Errorf("%w: a digest of %d bytes", errInvalid, len(b))
@@ -128,24 +130,24 @@ func parseDigest(b []byte) (d digest, rest []byte, err error) {
 	return digest{int(b[0]), binary.BigEndian.Uint64(b[1:])}, b[digestBytes:], nil
 }
 
-// appendSteps appends the head of a message of steps; appendStep goes on with it.
-func appendSteps(b []byte, from, to uint64) []byte {
+// appendChangesHead starts a message of changes. appendChange adds one.
+func appendChangesHead(b []byte, from, to uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, from), to)
 }
 
-func appendStep(b []byte, index uint64, command []byte) []byte {
+func appendChange(b []byte, index uint64, command []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, index)
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(command))), command...)
 }
 
-// steps leads a state from one index to another.
-type steps struct {
+// changeBatch moves a state from one index to another.
+type changeBatch struct {
 	from, to uint64
-	list     []state.LogEntry // the last one is at to
-	rows     bool             // there are commands among them
+	list     []state.LogEntry // the last entry is at to
+	rows     bool             // some entry has a command
 }
 
-func parseSteps(b []byte) (s steps, err error) {
+func parseChanges(b []byte) (s changeBatch, err error) {
 	if len(b) < 16 {
 		return s, fmt.Errorf("%w: steps of %d bytes", errInvalid, len(b))
 	}
@@ -157,7 +159,7 @@ func parseSteps(b []byte) (s steps, err error) {
 		}
 		index, size := binary.BigEndian.Uint64(b), int(binary.BigEndian.Uint32(b[8:]))
 		if index <= last || index > s.to {
-			return s, fmt.Errorf("%w: step %d behind %d, on the way to %d", errInvalid, index, last, s.to)
+			return s, fmt.Errorf("%w: change %d follows %d in a batch that ends at %d", errInvalid, index, last, s.to)
 		}
 		command, err := command.Decode(b[12 : 12+size])
 		if err != nil {
@@ -174,4 +176,28 @@ func parseSteps(b []byte) (s steps, err error) {
 		s.list = append(s.list, state.LogEntry{Index: s.to})
 	}
 	return s, nil
+}
+
+// Greeting is the content of a feed's first status.
+type Greeting struct {
+	Lineage catalog.Lineage // of the server's catalog
+	Index   uint64
+	Leader  string // host:port as the server knows it; "" if none
+}
+
+// Greet reads the first status of a feed.
+func Greet(r io.Reader) (Greeting, error) {
+	in := newFrames(r)
+	if err := in.begin(); err != nil {
+		return Greeting{}, err
+	}
+	k, payload, err := in.next()
+	if err != nil {
+		return Greeting{}, err
+	}
+	if k != kindStatus {
+		return Greeting{}, fmt.Errorf("%w: it begins with a message of kind %d", errInvalid, k)
+	}
+	s, err := parseStatus(payload)
+	return Greeting{s.lineage, s.index, s.leader}, err
 }

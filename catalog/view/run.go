@@ -13,13 +13,13 @@ import (
 
 const (
 	openTimeout = 2 * time.Second
-	// silence is how long nothing may come off an open stream: three heartbeats.
+	// silence is how long an open stream may send nothing: three heartbeats.
 	silence = 1500 * time.Millisecond
 
-	firstBackoff = 100 * time.Millisecond // after the retry that is made at once
+	firstBackoff = 100 * time.Millisecond // after the immediate first retry
 	maxBackoff   = 2 * time.Second
-	// lasting is how long a stream must live for the next retry to be made at once again.
-	lasting = 2 * time.Second
+	// stableAfter is how long a stream must last to reset the backoff.
+	stableAfter = 2 * time.Second
 )
 
 var (
@@ -27,10 +27,10 @@ var (
 	errOpen   = errors.New("no server opened a feed in time")
 )
 
-// follow opens one stream after the other.
+// follow opens one feed after another until ctx ends.
 func (v *View) follow(ctx context.Context) {
 	backoff, immediate := wait.Backoff{Min: firstBackoff, Max: maxBackoff}, true
-	s := &stream{view: v, patience: basePatience, resync: v.inexact}
+	s := &stream{view: v, staleTimeout: baseStaleTimeout, resync: v.inexact}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.run(ctx)
@@ -39,7 +39,7 @@ func (v *View) follow(ctx context.Context) {
 			return
 		}
 		s.ended(err)
-		if time.Since(began) >= lasting || s.resumed && s.resync {
+		if time.Since(began) >= stableAfter || s.resumed && s.resync {
 			// The feed worked for a while, or asking for a snapshot solves the problem.
 			backoff.Reset()
 			immediate = true
@@ -51,7 +51,7 @@ func (v *View) follow(ctx context.Context) {
 	}
 }
 
-// open opens a feed whose reads end with an error when ctx ends or nothing comes for a while. end must be called.
+// open opens a feed whose reads fail when ctx ends or the server is silent. The caller must call end.
 func (v *View) open(ctx context.Context, since uint64, copied bool) (r *watchedReader, server string, end func(), err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	late := time.AfterFunc(openTimeout, func() { cancel(errOpen) })
@@ -70,11 +70,11 @@ func (v *View) open(ctx context.Context, since uint64, copied bool) (r *watchedR
 	if named, ok := body.(interface{ Server() string }); ok {
 		server = named.Server()
 	}
-	r = &watchedReader{body: body, received: v.cfg.Metrics.Received, answer: func() {}}
+	r = &watchedReader{body: body, received: v.cfg.Metrics.Received, ack: func() {}}
 	if a, ok := body.(interface{ Answer() }); ok {
-		r.answer = a.Answer
+		r.ack = a.Answer
 	}
-	r.close = sync.OnceFunc(func() { _ = body.Close() }) // only what was read counts
+	r.close = sync.OnceFunc(func() { _ = body.Close() }) // only read errors matter
 	r.timer = time.AfterFunc(silence, func() {
 		r.silent.Store(true)
 		cancel(errSilent)
@@ -90,14 +90,14 @@ func (v *View) open(ctx context.Context, since uint64, copied bool) (r *watchedR
 	}, nil
 }
 
-// watchedReader cuts a stream that says nothing. Time that its user takes between reads does not count.
+// watchedReader closes a silent stream. The time between reads does not count.
 type watchedReader struct {
 	body     io.ReadCloser
 	close    func()
 	timer    *time.Timer
 	silent   atomic.Bool
 	received func(int)
-	answer   func() // tells the server that a heartbeat has arrived
+	ack      func() // acknowledges a heartbeat
 }
 
 func (r *watchedReader) Read(b []byte) (int, error) {
@@ -111,7 +111,7 @@ func (r *watchedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write answers the server, if it can be answered.
+// Write replies to the server, if the stream allows it.
 func (r *watchedReader) Write(b []byte) (int, error) {
 	w, ok := r.body.(io.Writer)
 	if !ok {
@@ -119,4 +119,52 @@ func (r *watchedReader) Write(b []byte) (int, error) {
 	}
 	defer time.AfterFunc(writeTimeout, r.close).Stop()
 	return w.Write(b)
+}
+
+// outageLogDelay is how long all feeds may fail before a warning is logged. Switching servers takes less.
+const outageLogDelay = 5 * time.Second
+
+// outage is a period without a working feed.
+type outage struct {
+	server string // the server followed before; "" if none
+	since  time.Time
+	err    error // why that feed ended
+	logged bool
+}
+
+// ended records why a feed ended. If the copy cannot continue, the next feed asks for a snapshot.
+func (s *stream) ended(err error) {
+	s.view.setFeedError(err)
+	log := s.view.cfg.Logger
+	if s.outage == nil {
+		s.outage = &outage{server: s.server, since: time.Now(), err: err}
+	}
+	switch {
+	case errors.Is(err, errInvalid), errors.Is(err, errResync):
+		s.resync = true
+		log.Warn("catalog must be fetched again", "server", s.server, "error", err)
+	case !s.outage.logged && time.Since(s.outage.since) >= outageLogDelay:
+		s.outage.logged = true
+		log.Warn("no server sends catalog updates", "server_before", s.outage.server, "since", s.outage.since, "error", err)
+	default:
+		log.Debug("catalog updates ended", "server", s.server, "error", err)
+	}
+}
+
+// markWorking records that a feed works, and logs the end of an outage. A process's first feed is not logged here.
+func (s *stream) markWorking() {
+	s.view.setFeedError(nil)
+	was := s.outage
+	if s.outage = nil; was == nil || was.server == "" && !was.logged {
+		return
+	}
+	s.view.cfg.Logger.Info("catalog updates continue", "server", s.server, "server_before", was.server,
+		"gap", time.Since(was.since).Round(time.Millisecond), "index", s.at, "why", was.err)
+}
+
+// setFeedError records why no feed works, or nil.
+func (v *View) setFeedError(err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.sync.status.Trouble = err
 }

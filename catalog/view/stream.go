@@ -17,43 +17,43 @@ import (
 )
 
 const (
-	// basePatience is how long a feed is kept that makes our rows no more current. Each such
-	// feed doubles it: if all servers are like this, there is no point in going round.
-	basePatience = 3 * time.Second
-	maxPatience  = time.Minute
-	// staleSource is the age of a server's rows beyond which another one is tried.
+	// baseStaleTimeout is how long a feed may fail to make the copy current before another server is tried. It doubles
+	// each time, because switching is pointless if all servers are stale.
+	baseStaleTimeout = 3 * time.Second
+	maxStaleTimeout  = time.Minute
+	// staleSource is the age at which a server's rows count as stale.
 	staleSource = 5 * time.Second
 )
 
-// errResync marks why the rows must come anew, as a snapshot.
-var errResync = errors.New("the copy must be fetched anew")
+// errResync marks errors after which the follower needs a snapshot.
+var errResync = errors.New("the copy must be fetched again")
 
-// errUseless ends a stream that is of no use; another server may be better.
-var errUseless = errors.New("the server's own state is not current")
+// errStaleServer ends a feed so that another server is tried.
+var errStaleServer = errors.New("the server's own state is not current")
 
-// stream is the feed that a View is at, and what is remembered from one to the next.
+// stream holds a View's current feed, and what carries over to the next.
 type stream struct {
-	view     *View
-	resync   bool          // ask for a snapshot
-	whole    bool          // ask for all of it: what differed from our rows made no good ones
-	patience time.Duration // with feeds that are not current
-	reached  time.Time     // when our index last moved
-	lost     *loss         // why there is no feed that works, or nil
-	repairs  repairs
+	view         *View
+	resync       bool          // ask for a snapshot
+	fullSnapshot bool          // ask for a full snapshot, because a diff failed
+	staleTimeout time.Duration // for feeds that are not current
+	reached      time.Time     // when the copy's index last moved
+	outage       *outage       // nil while a feed works
+	repairs      repairs
 
-	// Of the present feed:
-	server  string
-	resumed bool      // it was asked for what follows our rows
-	at      uint64    // index that the feed has led us to; 0 before a snapshot that was asked for
-	has     bool      // our rows are those at that index
-	ready   bool      // the server said so: its rows count
-	foreign bool      // the server's lineage is not ours
-	useful  time.Time // when the feed last told that we are current
-	ctx     context.Context
-	own     *copied // our rows, if the source may ask what of them differs
+	// State of the current feed:
+	server      string
+	resumed     bool      // it continues from the copy's index
+	at          uint64    // index that the feed has reached; 0 until a requested snapshot arrives
+	has         bool      // the copy is at that index
+	ready       bool      // the server has reported ready
+	foreign     bool      // the server has another lineage
+	confirmedAt time.Time // when the feed last confirmed that the copy is current
+	ctx         context.Context
+	own         *localCopy // set once checksums were computed for a diff
 }
 
-// run follows one feed to its end and returns why it ended.
+// run follows one feed and returns why it ended.
 func (s *stream) run(ctx context.Context) error {
 	s.resumed = s.view.holdsRows() && !s.resync
 	s.at, s.has = 0, s.resumed
@@ -63,9 +63,9 @@ func (s *stream) run(ctx context.Context) error {
 	if s.reached.IsZero() {
 		s.reached = time.Now()
 	}
-	s.ready, s.foreign, s.useful = false, false, time.Now()
+	s.ready, s.foreign, s.confirmedAt = false, false, time.Now()
 	s.ctx, s.own = ctx, nil
-	r, server, end, err := s.view.open(ctx, s.at, s.view.holdsRows() && !s.whole)
+	r, server, end, err := s.view.open(ctx, s.at, s.view.holdsRows() && !s.fullSnapshot)
 	if err != nil {
 		return err
 	}
@@ -80,17 +80,17 @@ func (s *stream) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := s.take(k, payload, in, r); err != nil {
+		if err := s.handle(k, payload, in, r); err != nil {
 			return err
 		}
 		if k == kindStatus || k == kindDigest || k == kindQueued {
-			r.answer()
+			r.ack()
 		}
 	}
 }
 
-// take acts on one message.
-func (s *stream) take(k kind, payload []byte, in *frames, reply io.Writer) error {
+// handle processes one message.
+func (s *stream) handle(k kind, payload []byte, in *frames, reply io.Writer) error {
 	switch k {
 	case kindStatus:
 		return s.status(payload, nil)
@@ -100,8 +100,8 @@ func (s *stream) take(k kind, payload []byte, in *frames, reply io.Writer) error
 			return err
 		}
 		return s.status(rest, &d)
-	case kindSteps:
-		return s.steps(payload)
+	case kindChanges:
+		return s.applyChanges(payload)
 	case kindSnapshotBegin:
 		return s.snapshot(payload, in)
 	case kindQueued:
@@ -109,10 +109,10 @@ func (s *stream) take(k kind, payload []byte, in *frames, reply io.Writer) error
 	case kindCompare:
 		return s.compare(payload, reply)
 	}
-	return fmt.Errorf("%w: a message of kind %d is out of place", errInvalid, k)
+	return fmt.Errorf("%w: unexpected message of kind %d", errInvalid, k)
 }
 
-// status acts on a heartbeat, which may bring a digest.
+// status processes a heartbeat and its optional digest.
 func (s *stream) status(payload []byte, theirs *digest) error {
 	m, err := parseStatus(payload)
 	if err != nil {
@@ -120,7 +120,7 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 	}
 	s.view.connected(s.server, m.index)
 	if m.sent != s.at {
-		return fmt.Errorf("%w: the server believes us at %d, we are at %d", errInvalid, m.sent, s.at)
+		return fmt.Errorf("%w: the server expects index %d, the copy is at %d", errInvalid, m.sent, s.at)
 	}
 	if err := s.datacenters(m); err != nil {
 		return err
@@ -128,15 +128,15 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 	if err := s.zoneKeys(m); err != nil {
 		return err
 	}
-	if m.ready && m.tellsSerial {
-		s.view.serial.Store(toldSerial | uint64(m.serial))
+	if m.ready && m.hasSerial {
+		s.view.serial.Store(serialKnown | uint64(m.serial))
 	}
 	s.ready = s.ready || m.ready
 	if !m.ready || !s.has {
-		return s.wait()
+		return s.checkStale()
 	}
 	if ours := s.view.state.Snapshot().Lineage(); m.lineage != ours {
-		// Once it may be a snapshot that is on its way, or a lineage that was just set.
+		// One mismatch is fine: a snapshot may be on its way, or the lineage was just set.
 		if s.foreign {
 			return fmt.Errorf("%w: the server's lineage is %v, ours %v", errResync, m.lineage, ours)
 		}
@@ -150,18 +150,19 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 		return err
 	}
 	if m.index < m.sent {
-		return s.wait()
+		return s.checkStale()
 	}
 	s.view.confirm(current, m.leader)
 	if m.age > staleSource {
-		return s.wait()
+		return s.checkStale()
 	}
-	s.useful, s.patience = time.Now(), basePatience
-	s.works()
+	s.confirmedAt, s.staleTimeout = time.Now(), baseStaleTimeout
+	s.markWorking()
 	return nil
 }
 
-// datacenters takes over what a status says of datacenters. The first one of a server that is ready says all there is.
+// datacenters stores a status's list of datacenters. A ready server's first status is complete, so nil there means
+// none.
 func (s *stream) datacenters(m status) error {
 	if !m.ready || m.datacenters == nil && s.ready {
 		return nil
@@ -174,11 +175,11 @@ func (s *stream) datacenters(m status) error {
 	}
 	s.view.mu.Lock()
 	defer s.view.mu.Unlock()
-	s.view.standing.datacenters = now
+	s.view.sync.datacenters = now
 	return nil
 }
 
-// zoneKeys takes over what a status says of the keys that sign the DNS zones. Likewise the first one says all there is.
+// zoneKeys stores a status's DNSSEC keys, in the same way as datacenters.
 func (s *stream) zoneKeys(m status) error {
 	if !m.ready || m.zoneKeys == nil && s.ready {
 		return nil
@@ -189,24 +190,24 @@ func (s *stream) zoneKeys(m status) error {
 			return fmt.Errorf("%w: keys of the DNS zones: %w", errInvalid, err)
 		}
 	}
-	// What was made of the same set, such as kept answers, stays good when another server tells it.
+	// Keep the pointer for an equal set, so that cached answers stay valid after a server switch.
 	if was := s.view.zoneKeys.Load(); !reflect.DeepEqual(was, now) {
 		s.view.zoneKeys.Store(now)
 	}
 	return nil
 }
 
-// wait gives up on a feed that has been of no use for too long.
-func (s *stream) wait() error {
-	if time.Since(s.useful) <= s.patience {
+// checkStale ends a feed that has been stale for too long.
+func (s *stream) checkStale() error {
+	if time.Since(s.confirmedAt) <= s.staleTimeout {
 		return nil
 	}
-	s.patience = min(2*s.patience, maxPatience)
-	return errUseless
+	s.staleTimeout = min(2*s.staleTimeout, maxStaleTimeout)
+	return errStaleServer
 }
 
-func (s *stream) steps(payload []byte) error {
-	m, err := parseSteps(payload)
+func (s *stream) applyChanges(payload []byte) error {
+	m, err := parseChanges(payload)
 	if err != nil {
 		return err
 	}
@@ -237,3 +238,68 @@ func (s *stream) steps(payload []byte) error {
 }
 
 func (s *stream) arrive(index uint64) { s.at, s.reached = index, time.Now() }
+
+const (
+	// indexMargin is how much later than this agent a current server may reach an index. It covers network delay.
+	indexMargin = 2 * time.Second
+
+	// A differing copy is reloaded immediately. If it keeps differing, the pauses between reloads double. They reset
+	// after twice the longest pause.
+	firstRepairPause = time.Second
+	maxRepairPause   = 5 * time.Minute
+)
+
+// repairs rate-limits the reloads of a copy that keeps differing, as it does when the servers differ from each other.
+type repairs struct {
+	last  time.Time
+	pause time.Duration
+}
+
+// check compares the copy with a server of the same lineage, whose rows were current at the given time.
+func (s *stream) check(m status, current time.Time, theirs *digest) {
+	switch {
+	case theirs != nil && theirs.sum == s.view.state.Snapshot().FeedDigest(theirs.level):
+		s.view.setDifference(nil)
+	case theirs != nil:
+		s.differs(fmt.Errorf("the server has other rows at index %d", m.sent))
+	case m.index < m.sent && current.Sub(s.reached) > indexMargin: // the server lost entries, so it has no digest for our index
+		s.differs(fmt.Errorf("the server is current at index %d, and the copy is at %d", m.index, m.sent))
+	}
+}
+
+// differs records that the copy differs from the server's rows.
+func (s *stream) differs(how error) {
+	if s.view.setDifference(how) {
+		s.view.cfg.Metrics.Differed()
+		s.view.cfg.Logger.Warn("copy of the catalog differs from the server's; it answers until it is reloaded", "server", s.server, "difference", how)
+	}
+}
+
+// repair returns an error that ends the feed if the copy differs and a reload is due.
+func (s *stream) repair() error {
+	how := s.view.Status().Difference
+	if how == nil {
+		return nil
+	}
+	r := &s.repairs
+	switch since := time.Since(r.last); {
+	case since < r.pause:
+		return nil
+	case since > 2*maxRepairPause:
+		r.pause = 0
+	}
+	r.last, r.pause = time.Now(), min(max(2*r.pause, firstRepairPause), maxRepairPause)
+	return fmt.Errorf("%w: %w", errResync, how)
+}
+
+// setDifference records how the copy differs, or nil. It reports whether the difference is new.
+func (v *View) setDifference(how error) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	s := &v.sync.status
+	isNew := how != nil && s.Difference == nil
+	if s.Difference = how; isNew {
+		s.Differences, s.LastDifference = s.Differences+1, time.Now()
+	}
+	return isNew
+}

@@ -36,15 +36,15 @@ func (s *script) status(sent, index uint64, ready bool) *script {
 }
 
 func (s *script) steps(from, to uint64, list ...state.LogEntry) *script {
-	b := appendSteps(nil, from, to)
+	b := appendChangesHead(nil, from, to)
 	for _, step := range list {
 		data, err := command.Encode(step.Command)
 		if err != nil {
 			panic(err)
 		}
-		b = appendStep(b, step.Index, data)
+		b = appendChange(b, step.Index, data)
 	}
-	return s.frame(kindSteps, b)
+	return s.frame(kindChanges, b)
 }
 
 func (s *script) raw(b ...byte) *script { s.b = append(s.b, b...); return s }
@@ -53,7 +53,7 @@ func (s *script) snapshot(claim uint64, data []byte) *script {
 	return s.frame(kindSnapshotBegin, binary.BigEndian.AppendUint64(nil, claim)).frame(kindSnapshotChunk, data).frame(kindSnapshotEnd, nil)
 }
 
-// feedOf is a feed that ends with its script, or stays silent then.
+// feedOf is a feed that ends or goes silent after its script.
 type feedOf struct {
 	io.Reader
 	ctx    context.Context
@@ -70,15 +70,14 @@ func (f feedOf) Read(b []byte) (int, error) {
 
 func (f feedOf) Close() error { return nil }
 
-// TestImpossibleFeeds has a View with rows at index 5 follow what no honest server sends. It keeps
-// its rows, and fetches them anew or goes on where it was, as the fault demands.
-func TestImpossibleFeeds(t *testing.T) {
+// A View at index 5 gets invalid feeds. It keeps its rows, and reloads or continues as the fault requires.
+func TestInvalidFeeds(t *testing.T) {
 	good := filled(t, 5)
 	whole := persistedOf(t, good)
 	at := func(i uint64) state.LogEntry { return state.LogEntry{Index: i, Command: registration(int(i))} }
 	ready := func() *script { return scripted().status(5, 5, true) }
 	fails := state.LogEntry{Index: 6, Command: &command.SetStatus{Node: "none", CheckID: "c", Status: catalog.Passing}}
-	huge := ready().raw(byte(kindSteps), 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)
+	huge := ready().raw(byte(kindChanges), 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)
 	many := ready()
 	for range maxMessageBytes/maxFrameBytes + 1 {
 		many.frame(kindPart, make([]byte, maxFrameBytes))
@@ -90,7 +89,7 @@ func TestImpossibleFeeds(t *testing.T) {
 		name   string
 		feed   *script
 		silent bool
-		then   uint64 // what the next feed is asked for
+		then   uint64 // the index that the next feed is asked for
 	}{
 		{"nothing", &script{}, true, 5},
 		{"an end", scripted(), false, 5},
@@ -105,9 +104,9 @@ func TestImpossibleFeeds(t *testing.T) {
 		{"an end without a beginning", ready().frame(kindSnapshotEnd, nil), false, 0},
 		{"a short status", ready().frame(kindStatus, []byte{1, 2}), false, 0},
 		{"a status of other steps", ready().status(7, 7, true), false, 0},
-		{"short steps", ready().frame(kindSteps, []byte{1, 2}), false, 0},
-		{"a step cut off", ready().frame(kindSteps, appendStep(appendSteps(nil, 5, 6), 6, []byte("\x01\x01{}"))[:30]), false, 0},
-		{"a step that is none", ready().frame(kindSteps, appendStep(appendSteps(nil, 5, 6), 6, []byte("\x01\x63{}"))), false, 0},
+		{"short steps", ready().frame(kindChanges, []byte{1, 2}), false, 0},
+		{"a step cut off", ready().frame(kindChanges, appendChange(appendChangesHead(nil, 5, 6), 6, []byte("\x01\x01{}"))[:30]), false, 0},
+		{"a step that is none", ready().frame(kindChanges, appendChange(appendChangesHead(nil, 5, 6), 6, []byte("\x01\x63{}"))), false, 0},
 		{"a gap", ready().steps(6, 7, at(7)), false, 0},
 		{"steps from the past", ready().steps(4, 5, at(5)), false, 0},
 		{"steps backwards", ready().steps(5, 4), false, 0},
@@ -162,7 +161,7 @@ func persistedOf(t testing.TB, s *state.State) []byte {
 	return b.Bytes()
 }
 
-// TestOpenHangs has a server that accepts nobody: another one is asked.
+// If opening a feed hangs, another server is tried.
 func TestOpenHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -172,7 +171,7 @@ func TestOpenHangs(t *testing.T) {
 				cancel()
 			}
 			<-ctx.Done()
-			if asked == 2 { // it came after all, too late
+			if asked == 2 { // the feed opens too late
 				return feedOf{bytes.NewReader(nil), ctx, false}, nil
 			}
 			return nil, ctx.Err()
@@ -188,9 +187,8 @@ func TestOpenHangs(t *testing.T) {
 	})
 }
 
-// TestFollowersStayEqual plays random writes, cuts, restores, restarts and pauses to Views
-// of several servers. Whenever a View is connected and had a moment, it holds what its servers do; at
-// all times its rows are ones that its servers had at that index.
+// Views of several servers see random writes, cuts, restores, restarts and pauses. A connected View catches up, and its
+// rows are always ones that its servers had at that index.
 func TestFollowersStayEqual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rapid.Check(inBubble{t}, func(r *rapid.T) {
@@ -200,7 +198,7 @@ func TestFollowersStayEqual(t *testing.T) {
 			defer stop()
 			history := map[string]bool{rows(r, st): true, rows(r, state.New()): true}
 			write := func(c command.Command) {
-				_, _ = st.Apply(st.Applied()+1, c) // failures are part of it
+				_, _ = st.Apply(st.Applied()+1, c) // failures are part of the test
 				history[rows(r, st)] = true
 			}
 			honest := func() {
@@ -257,12 +255,12 @@ func TestFollowersStayEqual(t *testing.T) {
 	})
 }
 
-// inBubble hides the deadline of a test, which may not be asked for in a bubble.
+// inBubble hides a test's deadline, which must not be read inside a synctest bubble.
 type inBubble struct{ rapid.TB }
 
 func FuzzFrames(f *testing.F) {
 	f.Add(scripted().status(5, 5, true).steps(5, 6, state.LogEntry{Index: 6, Command: registration(6)}).b)
-	f.Add(scripted().frame(kindPart, []byte("part")).frame(kindSteps, []byte("rest")).b)
+	f.Add(scripted().frame(kindPart, []byte("part")).frame(kindChanges, []byte("rest")).b)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		in := newFrames(bytes.NewReader(data))
 		if in.begin() != nil {
@@ -278,7 +276,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// FuzzPayloads gets behind the checksum, which keeps a fuzzer out.
+// FuzzPayloads bypasses the frame checksum, which would stop a fuzzer.
 func FuzzPayloads(f *testing.F) {
 	f.Add(status{leader: "10.0.0.1:8300"}.append(nil), true)
 	f.Add(status{leader: "10.0.0.1:8300", datacenters: []byte("{}")}.append(nil), true)
@@ -289,12 +287,12 @@ func FuzzPayloads(f *testing.F) {
 		if heartbeat {
 			checkPayload(t, kindStatus, data)
 		} else {
-			checkPayload(t, kindSteps, data)
+			checkPayload(t, kindChanges, data)
 		}
 	})
 }
 
-// checkPayload holds what is parsed to being what is written again.
+// checkPayload checks that a parsed payload encodes to the same bytes.
 func checkPayload(t *testing.T, k kind, payload []byte) {
 	switch k {
 	case kindStatus:
@@ -305,8 +303,8 @@ func checkPayload(t *testing.T, k kind, payload []byte) {
 		if again, err := parseStatus(m.append(nil)); err != nil || !reflect.DeepEqual(again, m) {
 			t.Fatalf("%+v became %+v, %v", m, again, err)
 		}
-	case kindSteps:
-		m, err := parseSteps(payload)
+	case kindChanges:
+		m, err := parseChanges(payload)
 		if err != nil {
 			return
 		}

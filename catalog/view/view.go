@@ -1,3 +1,5 @@
+// Package view keeps a copy of another agent's discovery catalog: nodes, instances and checks, but no keys. [Serve]
+// feeds one follower, and a [View] follows. DESIGN.md describes the protocol.
 package view
 
 import (
@@ -16,78 +18,80 @@ import (
 	"muster/metrics"
 )
 
-// Config says whom a View follows and where it keeps its copy.
+// Config says which servers a View follows and where it saves its copy.
 type Config struct {
-	// File is the copy on disk; its directory must exist. File+".seen" stands beside it. Empty: none.
+	// File is the saved copy, in an existing directory. File+".seen" is written beside it. Empty disables saving.
 	File string
-	// Datacenter the catalog belongs to; a file of another one is not used.
+	// Datacenter is the catalog's datacenter. A file from another one is not used.
 	Datacenter string
-	// Open returns a server's feed of what follows index since, as [Serve] writes it; 0
-	// asks for everything. It picks another server each time it is called after a
-	// failure. If copied, the server may ask over the reader, then an io.Writer too, what of the copy differs. ctx lasts as long as the reader is in use. If the reader has a method
-	// Server() string, its answer becomes Status.Server. Close must end a Read in progress.
+	// Open returns a server's feed after index since, as [Serve] writes it. 0 asks for a snapshot. After a failure it
+	// picks another server.
+	//
+	// If copied is set, the reader may also be an io.Writer, for replies with checksums. ctx lasts as long as the
+	// reader is used. If the reader has a method Server() string, its result becomes Status.Server. Close must
+	// interrupt a Read.
 	Open func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error)
-	// MaxStale is the age beyond which the copy is not Ready. 0: no limit.
+	// MaxStale is the age beyond which the copy is not Ready. 0 means no limit.
 	MaxStale time.Duration
 	Logger   *slog.Logger
 	Metrics  *metrics.View // nil: none
 }
 
-// Status tells how good the copy is.
+// Status describes how current the copy is.
 type Status struct {
-	Index     uint64        // raft index the rows are at
-	Behind    uint64        // entries that the server heard last was ahead of that; 0 without any
-	Age       time.Duration // since they were last known to be current; 0 without any
-	Ready     bool          // there is a copy, no older than MaxStale
-	Connected bool          // a server's feed is open and not silent
-	FromDisk  bool          // the rows come from the disk, and no server has confirmed or replaced them yet
-	Leader    string        // host:port of the leader as the last server heard knew it; "" none
-	Server    string        // whose feed it is, if Open's reader tells; "" when not connected
+	Index     uint64        // raft index of the rows
+	Behind    uint64        // entries that the last server was ahead
+	Age       time.Duration // time since the rows were last known to be current; 0 without rows
+	Ready     bool          // there is a copy no older than MaxStale
+	Connected bool          // a feed is open and not silent
+	FromDisk  bool          // the rows are from disk, and no server has confirmed or replaced them yet
+	Leader    string        // host:port of the leader according to the last server; "" if none
+	Server    string        // the current feed's server, if known; "" when not connected
 	Resyncs   uint64        // snapshots that replaced a copy
-	Trouble   error         // why the last feed ended, while no other works
+	Trouble   error         // why the last feed ended; nil while one works
 
-	Difference     error     // how the copy differs from its server's rows, until it is reloaded; nil: it does not
-	Differences    uint64    // how often it was found to differ
-	LastDifference time.Time // when that was; zero: never
+	Difference     error     // how the copy differs from its server's rows, until it is reloaded
+	Differences    uint64    // how often a difference was found
+	LastDifference time.Time // when the last one was found
 }
 
-// View follows a server. Run is called once; everything else is for all.
+// View follows a server. Call Run once. All other methods are safe for concurrent use.
 type View struct {
 	cfg   Config
 	state *state.State
 	saver *saver // nil: no file
-	// inexact says that the rows on disk are those of a release which could store other rows than its servers.
+	// inexact means that the saved rows are from a release whose copies could differ from its servers'.
 	inexact bool
 
-	serial   atomic.Uint64                // of the DNS zones, with toldSerial once a server told it
-	zoneKeys atomic.Pointer[zonekeys.Set] // public parts of the keys of the DNS zones, as the server heard last told them
+	serial   atomic.Uint64                // the DNS zones' serial, with serialKnown set once a server has sent it
+	zoneKeys atomic.Pointer[zonekeys.Set] // public DNSSEC keys from the last server
 
-	mu       sync.Mutex
-	standing standing
+	mu   sync.Mutex
+	sync syncState
 }
 
-// standing is what a View knows about its rows.
-type standing struct {
-	status    Status    // without Index, Behind, Age and Ready
-	source    uint64    // index of the server heard last
-	has       bool      // there are rows
-	current   time.Time // when a server last knew them to be current; zero until one says so
-	onDisk    time.Time // the same, as the file has it, on the wall clock
-	began     time.Time // when the rows came
-	alone     time.Time // since when no server feeds them; zero: one does
-	revisions uint64    // grows with each change of rows
-	answers   uint64    // the last revision that changed more than distances between nodes
-	// datacenters is what the servers agree on, as the one heard last told it.
+// syncState is what a View knows about its rows.
+type syncState struct {
+	status         Status    // without Index, Behind, Age and Ready
+	source         uint64    // index of the last server
+	has            bool      // there are rows
+	current        time.Time // when a server last confirmed them as current; zero until one does
+	onDisk         time.Time // the same from the saved copy, by the wall clock
+	began          time.Time // when the rows arrived
+	disconnectedAt time.Time // since when there is no feed; zero while there is one
+	revisions      uint64    // grows with each change of rows
+	answers        uint64    // the last revision that changed more than coordinates
+	// datacenters is the list from the last server.
 	datacenters *catalog.Datacenters
 }
 
-// New loads the copy on disk. If that is damaged, the view begins without rows.
+// New loads the saved copy. If that is damaged, the view starts without rows.
 func New(cfg Config) (*View, error) {
 	if cfg.Open == nil || cfg.Logger == nil {
 		return nil, errors.New("view: Open and Logger are required")
 	}
 	v := &View{cfg: cfg, state: state.NewFollower()}
-	v.standing.alone = time.Now()
+	v.sync.disconnectedAt = time.Now()
 	if cfg.File == "" {
 		return v, nil
 	}
@@ -96,35 +100,34 @@ func New(cfg Config) (*View, error) {
 	return v, nil
 }
 
-// State returns the copy. It stays the same one for good, and belongs to the View: nobody else applies anything to it.
+// State returns the copy. The pointer never changes, and only the View applies commands to it.
 func (v *View) State() *state.State { return v.state }
 
-// Status tells how good the copy is now.
+// Status returns how current the copy is.
 func (v *View) Status() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s := v.standing.status
+	s := v.sync.status
 	s.Index = v.state.Applied()
-	s.Behind = max(v.standing.source, s.Index) - s.Index
-	s.Age = v.standing.age()
-	s.Ready = v.standing.has && (v.cfg.MaxStale == 0 || s.Age <= v.cfg.MaxStale)
+	s.Behind = max(v.sync.source, s.Index) - s.Index
+	s.Age = v.sync.age()
+	s.Ready = v.sync.has && (v.cfg.MaxStale == 0 || s.Age <= v.cfg.MaxStale)
 	return s
 }
 
-// Disconnected is for how long no server has fed the copy, 0 if one does.
+// Disconnected returns how long there has been no feed, or 0.
 func (v *View) Disconnected() time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.standing.alone.IsZero() {
+	if v.sync.disconnectedAt.IsZero() {
 		return 0
 	}
-	return time.Since(v.standing.alone)
+	return time.Since(v.sync.disconnectedAt)
 }
 
-// age is counted by the monotonic clock since the rows came, and for the time before, while
-// the machine may have been off, by the wall clock. If that was set back since, so that it says less than
-// the monotonic one, it is not believed.
-func (s *standing) age() time.Duration {
+// age uses the monotonic clock since the rows arrived. For saved rows it also uses the wall clock, because the machine
+// may have been off. It takes the larger value, in case the wall clock was set back.
+func (s *syncState) age() time.Duration {
 	switch {
 	case !s.has:
 		return 0
@@ -134,25 +137,25 @@ func (s *standing) age() time.Duration {
 	return max(time.Since(s.began), time.Now().Round(0).Sub(s.onDisk))
 }
 
-// Datacenters returns what the servers of the catalog agree on about datacenters, nil while none has told it.
+// Datacenters returns the replicated list of datacenters, or nil until a server sends it.
 func (v *View) Datacenters() *catalog.Datacenters {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.standing.datacenters
+	return v.sync.datacenters
 }
 
-const toldSerial = 1 << 32
+const serialKnown = 1 << 32
 
-// Serial returns the serial of the DNS zones that the server heard last told.
-func (v *View) Serial() (serial uint32, told bool) {
+// Serial returns the DNS zones' serial from the last server.
+func (v *View) Serial() (serial uint32, known bool) {
 	s := v.serial.Load()
-	return uint32(s), s >= toldSerial
+	return uint32(s), s >= serialKnown
 }
 
-// ZoneKeys returns the public parts of the keys that sign the DNS zones, nil if they are not signed or no server has told it.
+// ZoneKeys returns the public DNSSEC keys. It is nil if signing is off or no server has sent them.
 func (v *View) ZoneKeys() *zonekeys.Set { return v.zoneKeys.Load() }
 
-// Source returns the copy for others to follow: servers pass on what they hold of other datacenters.
+// Source returns the copy as a source for other followers. Servers relay remote datacenters this way.
 func (v *View) Source() Source {
 	return Source{
 		State:  v.state,
@@ -181,7 +184,7 @@ func (v *View) Run(ctx context.Context) {
 	}
 }
 
-// Discard removes the copy on disk. Run has ended.
+// Discard removes the saved copy. Run must have returned.
 func (v *View) Discard() error {
 	if v.saver == nil {
 		return nil
@@ -189,50 +192,50 @@ func (v *View) Discard() error {
 	return errors.Join(atomicfile.Remove(v.saver.path), atomicfile.Remove(v.saver.seenPath()))
 }
 
-// connected notes that the feed of a server at an index speaks to us.
+// connected records a status from a server at an index.
 func (v *View) connected(server string, index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.standing.status.Connected, v.standing.status.Server = true, server
-	v.standing.alone = time.Time{}
-	v.standing.source = index
+	v.sync.status.Connected, v.sync.status.Server = true, server
+	v.sync.disconnectedAt = time.Time{}
+	v.sync.source = index
 }
 
 func (v *View) disconnected() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.standing.status.Connected, v.standing.status.Server = false, ""
-	if v.standing.alone.IsZero() {
-		v.standing.alone = time.Now()
+	v.sync.status.Connected, v.sync.status.Server = false, ""
+	if v.sync.disconnectedAt.IsZero() {
+		v.sync.disconnectedAt = time.Now()
 	}
 }
 
-// confirm notes that the rows were current at a time.
+// confirm records that the rows were current at a time.
 func (v *View) confirm(current time.Time, leader string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s := &v.standing
+	s := &v.sync
 	s.status.Leader, s.status.FromDisk = leader, false
 	if current.After(s.current) {
 		s.current = current
 	}
 }
 
-// changed notes that rows changed. moved says that these are nothing but distances between nodes.
-func (v *View) changed(moved bool) {
+// changed records a change of rows. onlyCoordinates means that nothing else changed.
+func (v *View) changed(onlyCoordinates bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.standing.revisions++
-	if !moved {
-		v.standing.answers = v.standing.revisions
+	v.sync.revisions++
+	if !onlyCoordinates {
+		v.sync.answers = v.sync.revisions
 	}
 }
 
-// replaced notes that the rows are others now, and reports whether there were any before.
+// replaced records that a snapshot replaced the rows, and reports whether there were any before.
 func (v *View) replaced() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s := &v.standing
+	s := &v.sync
 	again := s.has
 	if again {
 		s.status.Resyncs++
@@ -250,5 +253,5 @@ func (v *View) replaced() bool {
 func (v *View) holdsRows() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.standing.has
+	return v.sync.has
 }

@@ -3,12 +3,15 @@ package view
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/metrics"
@@ -39,7 +42,7 @@ func TestFollow(t *testing.T) {
 
 		a.set(func(s *server) { s.age = 700 * time.Millisecond })
 		time.Sleep(600 * time.Millisecond)
-		want.Age = 600 * time.Millisecond // from when it was last said to be current, not from the heartbeat
+		want.Age = 600 * time.Millisecond // counted from the last confirmation, not from the heartbeat
 		check("behind a server that is out of date", want)
 		a.set(func(s *server) { s.age = 0 })
 		time.Sleep(time.Second)
@@ -61,9 +64,9 @@ func TestFollow(t *testing.T) {
 	})
 }
 
-// TestMovesOn has servers fail in every way. The View is on another one within a second of
-// noticing, goes on where it was, and its rows stay as they were meanwhile.
-func TestMovesOn(t *testing.T) {
+// Servers fail in every way. The View switches within a second of noticing, continues from its index, and keeps its
+// rows meanwhile.
+func TestSwitchesServers(t *testing.T) {
 	tests := []struct {
 		name   string
 		fail   func(a, b *server)
@@ -115,7 +118,7 @@ func TestMovesOn(t *testing.T) {
 	}
 }
 
-// TestOtherHistories has the servers' state be replaced by one that ours is no part of.
+// The servers' state is replaced by one from another history.
 func TestOtherHistories(t *testing.T) {
 	of := func(lineage byte, count int) *state.State {
 		s := state.New()
@@ -193,7 +196,7 @@ func sameRowsSoon(t *testing.T, v *View, want *state.State, within time.Duration
 	sameRows(t, v.State(), want)
 }
 
-// TestLiveRestore restores the source while a View follows and others write: nothing is lost, nobody sees half of it.
+// The source is restored while a View follows and others write. Nothing is lost, and no reader sees a partial restore.
 func TestLiveRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 20))
@@ -219,7 +222,7 @@ func TestLiveRestore(t *testing.T) {
 	})
 }
 
-// TestRelay has a View follow a View: both are equal to the source, and the age of the first is passed on.
+// A View follows a View. Both equal the source, and the first one's age is passed on.
 func TestRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 5))
@@ -268,7 +271,7 @@ func TestMaxStale(t *testing.T) {
 	})
 }
 
-// TestBackoff counts how often servers that are down are asked: at once, and then ever less often.
+// Servers that are down are retried immediately, and then less and less often.
 func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newServer("a", filled(t, 5))
@@ -322,5 +325,107 @@ func TestBehind(t *testing.T) {
 		if n := v.Status().Behind; n != 0 {
 			t.Errorf("behind by %d a server that is behind us", n)
 		}
+	})
+}
+
+// An upgraded agent's copy lacks ACLs. It reloads once, and then gets each change immediately. Its file has no secrets.
+func TestFollowACL(t *testing.T) {
+	const secret = "5ec4e700-0000-4000-8000-000000000001"
+	token := func(id string) *command.ChangeACL {
+		return &command.ChangeACL{Change: acl.InitialToken(secret+id, acl.Fresh{ID: "10000000-0000-4000-8000-00000000000" + id, Now: time.Now()})}
+	}
+	file := filepath.Join(t.TempDir(), "catalog")
+	synctest.Test(t, func(t *testing.T) {
+		a := newServer("a", filled(t, 3))
+		add(t, a.state, &command.SetLevel{Level: 2}, token("1"))
+		older, c, stop := following(t, Config{File: file}, a)
+		synctest.Wait()
+		if older.State().Snapshot().ACLIndex() != 0 || older.State().Applied() != 5 {
+			t.Errorf("an older version at %d gets ACLs", older.State().Applied())
+		}
+		add(t, a.state, token("2"))
+		time.Sleep(time.Second)
+		if got := c.requests(); !slices.Equal(got, []string{"a 0"}) || older.State().Applied() != 6 {
+			t.Errorf("an older version stumbles: it asks for %q", got)
+		}
+		stop()
+
+		a.set(func(s *server) { s.level = catalog.Level })
+		v, c, stop := following(t, Config{File: file}, a)
+		time.Sleep(time.Second)
+		if got := c.requests(); !slices.Equal(got, []string{"a 6", "a 0"}) {
+			t.Errorf("after the upgrade the agent asks for %q", got)
+		}
+		sameRows(t, v.State(), a.state)
+		add(t, a.state, token("3"))
+		synctest.Wait()
+		if _, has := v.State().Snapshot().ACL().Token("10000000-0000-4000-8000-000000000003"); !has {
+			t.Error("a new token did not come at once")
+		}
+		stop()
+		if saved, err := os.ReadFile(file); err != nil || bytes.Contains(saved, []byte("5ec4e700")) || !bytes.Contains(saved, []byte("SecretHash")) {
+			t.Errorf("the file has a secret or no token, %v", err)
+		}
+
+		v, c, _ = following(t, Config{File: file}, a)
+		time.Sleep(time.Second)
+		if got := c.requests(); !slices.Equal(got, []string{"a 7"}) {
+			t.Errorf("after a restart the agent asks for %q", got)
+		}
+		sameRows(t, v.State(), a.state)
+	})
+}
+
+// A View learns the list of datacenters when it changes and when it switches servers. An older server sends none.
+func TestDatacentersAreSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		list := func(names ...string) *catalog.Datacenters {
+			d := &catalog.Datacenters{Stopped: []catalog.StoppedFailover{{Datacenter: "us", Reason: "disks"}}}
+			for _, n := range names {
+				d.Known = append(d.Known, catalog.Datacenter{Name: n, Servers: []string{"s1." + n}, RTT: time.Millisecond})
+			}
+			return d
+		}
+		a, b := newServer("a", filled(t, 5)), newServer("b", filled(t, 5))
+		b.datacenters = list("ap")
+		v, _, stop := following(t, Config{}, a, b)
+		expect := func(when string, want ...string) {
+			t.Helper()
+			time.Sleep(heartbeat)
+			synctest.Wait()
+			got := v.Datacenters()
+			if len(want) == 0 && got == nil {
+				return
+			}
+			names := []string{}
+			if got != nil {
+				for _, k := range got.Known {
+					names = append(names, k.Name)
+				}
+			}
+			if reason, stopped := got.StoppedFor("US"); len(names) != len(want) || !stopped || reason != "disks" {
+				t.Fatalf("%s: %+v, want %v", when, got, want)
+			}
+			for i := range want {
+				if names[i] != want[i] {
+					t.Fatalf("%s: %v, want %v", when, names, want)
+				}
+			}
+		}
+		expect("nothing is agreed on")
+		a.set(func(s *server) { s.datacenters = list("us", "ap") })
+		expect("set", "us", "ap")
+		a.set(func(s *server) { s.datacenters = list() })
+		expect("all are gone", []string{}...)
+		a.set(func(s *server) { s.down = true })
+		a.cut()
+		expect("the next server", "ap")
+		a.set(func(s *server) { s.down, s.datacenters = false, nil })
+		b.set(func(s *server) { s.down = true })
+		b.cut()
+		expect("one that says nothing")
+		a.set(func(s *server) { s.ready, s.datacenters = false, list("old") })
+		expect("one that is being loaded")
+		stop()
 	})
 }

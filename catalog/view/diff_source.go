@@ -9,18 +9,18 @@ import (
 	"muster/catalog/state"
 )
 
-// compareTime is how long a follower may take to tell what rows it has.
-const compareTime = 30 * time.Second
+// compareTimeout is how long a follower may take to send its checksums.
+const compareTimeout = 30 * time.Second
 
-// ranges are the rows of a follower, as [catalog.RangeSum] sums them.
+// ranges holds a follower's range checksums; see [state.RangeSum].
 type ranges struct {
 	sums []uint64
-	ends []uint32 // number of the row behind each
+	ends []uint32 // for each range, the number of the row after it
 }
 
 const (
-	rangeBytes = 8 + 2 // of a range in a message: sum, rows
-	sumBytes   = 8     // of a row
+	rangeBytes = 8 + 2 // a range in a message: checksum and row count
+	sumBytes   = 8     // a row's checksum
 )
 
 func parseRanges(b []byte) (*ranges, error) {
@@ -35,7 +35,7 @@ func parseRanges(b []byte) (*ranges, error) {
 	return r, nil
 }
 
-// rows returns the numbers of the rows of a range: the first one, and the one behind the last.
+// rows returns the half-open interval of row numbers in a range.
 func (r *ranges) rows(i int) (from, to uint32) {
 	if i > 0 {
 		from = r.ends[i-1]
@@ -43,13 +43,13 @@ func (r *ranges) rows(i int) (from, to uint32) {
 	return from, r.ends[i]
 }
 
-// ask asks the follower about its rows.
+// ask requests checksums from the follower.
 func (f *feed) ask(question []byte) ([]byte, error) {
 	if err := f.out.send(kindCompare, question); err != nil {
 		return nil, err
 	}
-	end := func() { _ = f.src.Replies.Close() } // the read tells
-	defer time.AfterFunc(compareTime, end).Stop()
+	end := func() { _ = f.src.Replies.Close() } // the read reports the error
+	defer time.AfterFunc(compareTimeout, end).Stop()
 	defer context.AfterFunc(f.ctx, end)()
 	k, payload, err := newFrames(f.src.Replies).next()
 	if err != nil {
@@ -69,26 +69,26 @@ func (f *feed) askForRanges() (*ranges, error) {
 	return parseRanges(reply)
 }
 
-// compare finds out which of our rows the follower has. Those in ranges that differ it has to tell one by one.
-func (f *feed) compare(theirs *ranges, rows *state.RowStream) (has, error) {
-	told := time.Now()
-	if err := rows.Each(func(state.Chunk) error { // they are being made; the follower must not take us for dead
-		if time.Since(told) < heartbeat {
+// compare finds the rows that the follower already has. It asks for row checksums only in the ranges that differ.
+func (f *feed) compare(theirs *ranges, rows *state.RowStream) (rowMap, error) {
+	lastSent := time.Now()
+	if err := rows.Each(func(state.Chunk) error { // keep the feed alive while the rows are encoded
+		if time.Since(lastSent) < heartbeat {
 			return nil
 		}
-		told = time.Now()
+		lastSent = time.Now()
 		return f.queued()
 	}); err != nil {
 		return nil, err
 	}
-	places, err := rows.Places()
+	positions, err := rows.Places()
 	if err != nil {
 		return nil, err
 	}
-	found, question, differ := make(has, places.Count), []byte(nil), []int(nil)
+	found, question, differ := make(rowMap, positions.Count), []byte(nil), []int(nil)
 	for i, sum := range theirs.sums {
 		from, to := theirs.rows(i)
-		at, same := places.Ranges[sum]
+		at, same := positions.Ranges[sum]
 		if !same || int(at)+int(to-from) > len(found) {
 			question, differ = binary.BigEndian.AppendUint32(question, uint32(i)), append(differ, i)
 			continue
@@ -105,8 +105,8 @@ func (f *feed) compare(theirs *ranges, rows *state.RowStream) (has, error) {
 		return nil, err
 	}
 	for _, i := range differ {
-		for from, to := theirs.rows(i); from < to && len(reply) >= sumBytes; from++ { // what the follower does not tell it is sent
-			if at, same := places.Rows[binary.BigEndian.Uint64(reply)]; same {
+		for from, to := theirs.rows(i); from < to && len(reply) >= sumBytes; from++ { // rows without a checksum are sent in full
+			if at, same := positions.Rows[binary.BigEndian.Uint64(reply)]; same {
 				found[at] = from + 1
 			}
 			reply = reply[sumBytes:]
@@ -115,27 +115,27 @@ func (f *feed) compare(theirs *ranges, rows *state.RowStream) (has, error) {
 	return found, nil
 }
 
-// has is what a follower has of our rows: the number of each in its own order, from 1 on; 0 for those it lacks.
-type has []uint32
+// rowMap maps each of our rows to its number in the follower's copy, counted from 1. 0 means that it is missing.
+type rowMap []uint32
 
-// patcher sends rows to a follower that has some of them.
+// patcher sends a snapshot as a diff against the follower's copy.
 type patcher struct {
 	out  *sender
-	has  has    // of the rows not sent yet
-	next uint32 // rows before it were passed by: the follower reads its copy once
+	has  rowMap // for the rows not sent yet
+	next uint32 // the follower reads its copy once, so earlier rows cannot be used
 	buf  []byte
-	head int // where the last part of buf begins
+	head int // offset of the last part in buf
 }
 
-// A patch is made of parts: the number of the first row to copy, how many, how many bytes follow, and these bytes.
+// A patch consists of parts: the first row to copy, the number of rows, a length, and that many literal bytes.
 const patchHead = 4 + 4 + 4
 
-func (p *patcher) send(piece state.Chunk) error {
+func (p *patcher) send(chunk state.Chunk) error {
 	p.buf = p.buf[:0]
 	p.begin(0)
-	p.buf = append(p.buf, piece.Data[:piece.Head]...)
-	data := piece.Data[piece.Head:]
-	for i, r := range piece.Rows {
+	p.buf = append(p.buf, chunk.Data[:chunk.Head]...)
+	data := chunk.Data[chunk.Head:]
+	for i, r := range chunk.Rows {
 		if n := p.has[i]; n > p.next {
 			p.copy(n - 1)
 		} else {
@@ -143,7 +143,7 @@ func (p *patcher) send(piece state.Chunk) error {
 		}
 		data = data[r.Size:]
 	}
-	p.has = p.has[len(piece.Rows):]
+	p.has = p.has[len(chunk.Rows):]
 	p.buf = append(p.buf, data...)
 	p.finish()
 	return p.out.send(kindPatch, p.buf)
@@ -158,7 +158,7 @@ func (p *patcher) finish() {
 	binary.BigEndian.PutUint32(p.buf[p.head+8:], uint32(len(p.buf)-p.head-patchHead))
 }
 
-// copy has the follower take a row of its own.
+// copy tells the follower to reuse one of its rows.
 func (p *patcher) copy(row uint32) {
 	count := binary.BigEndian.Uint32(p.buf[p.head+4:])
 	if len(p.buf)-p.head > patchHead || count > 0 && row != p.next {

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// server is one that Views follow. Its fields may be changed under mu at any time.
+// server is a source for Views. Its fields may be changed under mu at any time.
 type server struct {
 	name string
 
@@ -39,10 +39,10 @@ type server struct {
 	state  *state.State
 	age    time.Duration
 	ready  bool
-	down   bool // refuses
-	level  int  // up to which its followers know the rows
-	frozen bool // accepts and says nothing
-	old    bool // of a version that asks no followers about their rows
+	down   bool // refuses connections
+	level  int  // its followers' level
+	frozen bool // accepts connections but stays silent
+	old    bool // a release without diffs
 	loads  *Loads
 
 	noDigests bool // it sends none, or its followers ask for none
@@ -86,7 +86,7 @@ func (s *server) cut() {
 	}
 }
 
-// cluster opens feeds at its servers in turn and notes what it was asked for.
+// cluster opens feeds at its servers in turn and records the requests.
 type cluster struct {
 	ctx     context.Context
 	servers []*server
@@ -97,7 +97,7 @@ type cluster struct {
 	asked []string // "server since"
 }
 
-// namedPipe is a feed that says whose it is.
+// namedPipe is a feed that names its server.
 type namedPipe struct {
 	net.Conn
 	name string
@@ -133,19 +133,19 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 			<-ctx.Done()
 			return
 		}
-		_ = Serve(ctx, far, src, since) // the other side tells
+		_ = Serve(ctx, far, src, since) // the follower reports errors
 	})
 	return namedPipe{near, s.name}, nil
 }
 
-// asks returns how often somebody asked since the last call of requests.
+// asks returns the number of requests since the last call of requests.
 func (c *cluster) asks() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.asked)
 }
 
-// requests returns what was asked for since the last call.
+// requests returns the requests since the last call.
 func (c *cluster) requests() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,7 +192,7 @@ func registration(i int) *command.Register {
 	}
 }
 
-// filled returns a state with so many instances, at that index.
+// filled returns a state with count instances, at index count.
 func filled(t testing.TB, count int) *state.State {
 	t.Helper()
 	s := state.New()
@@ -212,7 +212,7 @@ func add(t testing.TB, s *state.State, commands ...command.Command) {
 	}
 }
 
-// rows renders what a View holds of a state, but for the index they are at.
+// rows renders the rows that a View holds of a state, without their index.
 func rows(t interface{ Fatal(...any) }, s *state.State) string {
 	var b bytes.Buffer
 	if err := s.Snapshot().PersistDiscovery(&b); err != nil {

@@ -18,7 +18,7 @@ import (
 	"muster/catalog/command"
 )
 
-// transcript reads a feed and writes down what comes, and how long after the start.
+// transcript reads a feed and records each message with its time.
 func transcript(r io.Reader, began time.Time, tell func(string)) error {
 	in := newFrames(r)
 	if err := in.begin(); err != nil {
@@ -37,8 +37,8 @@ func transcript(r io.Reader, began time.Time, tell func(string)) error {
 				return err
 			}
 			text = fmt.Sprintf("status sent=%d index=%d age=%v ready=%v %s", m.sent, m.index, m.age, m.ready, m.leader)
-		case kindSteps:
-			m, err := parseSteps(payload)
+		case kindChanges:
+			m, err := parseChanges(payload)
 			if err != nil {
 				return err
 			}
@@ -55,7 +55,7 @@ func transcript(r io.Reader, began time.Time, tell func(string)) error {
 	}
 }
 
-// TestFeed plays scripts to a feed in a bubble where time is exact.
+// Each case is a script for a feed, in virtual time.
 func TestFeed(t *testing.T) {
 	register := func(s *server, i int) { s.state.Apply(s.state.Applied()+1, registration(i)) }
 	key := func(s *server) {
@@ -154,7 +154,7 @@ func TestFeed(t *testing.T) {
 	}
 }
 
-// TestSlowFollowerIsCut has a follower stop reading: the state does not notice, others neither, and it is cut.
+// A follower that stops reading is disconnected, and blocks neither the state nor other followers.
 func TestSlowFollowerIsCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer("a", filled(t, 3))
@@ -166,7 +166,7 @@ func TestSlowFollowerIsCut(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 20 {
-			add(t, s.state, registration(i+10)) // would hang if it waited: time stands still
+			add(t, s.state, registration(i+10)) // this would hang if it blocked, because virtual time stands still
 			time.Sleep(100 * time.Millisecond)
 			synctest.Wait()
 			sameRows(t, v.State(), s.state)
@@ -184,7 +184,7 @@ func TestSlowFollowerIsCut(t *testing.T) {
 	})
 }
 
-// TestCutWhileWriting ends a feed whose follower does not read by its context.
+// The context ends a feed whose follower does not read.
 func TestCutWhileWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
@@ -208,7 +208,7 @@ func TestCutWhileWriting(t *testing.T) {
 	})
 }
 
-// TestServeOverHTTP finds the flush and the deadline of a response, behind a wrapper too.
+// Serve finds a response's Flush and deadline, even behind a wrapper.
 func TestServeOverHTTP(t *testing.T) {
 	s := newServer("a", filled(t, 3))
 	ts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -240,8 +240,8 @@ type wrapped struct{ http.ResponseWriter }
 
 func (w wrapped) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// A step that no message holds is replaced by the rows that it leads to.
-func TestOverlongStep(t *testing.T) {
+// A change that exceeds a message is replaced by a snapshot.
+func TestTooLongChange(t *testing.T) {
 	state := filled(t, 1)
 	var batch command.Batch
 	for i := range 3 {
@@ -262,7 +262,7 @@ func TestOverlongStep(t *testing.T) {
 	}
 }
 
-// TestLongMessages sends a step that no frame holds, and more steps than one message does.
+// One change exceeds a frame, and a batch exceeds a message.
 func TestLongMessages(t *testing.T) {
 	state := filled(t, 1)
 	add(t, state, &command.Register{
@@ -284,10 +284,10 @@ func TestLongMessages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if k != kindSteps {
+		if k != kindChanges {
 			continue
 		}
-		m, err := parseSteps(payload)
+		m, err := parseChanges(payload)
 		if err != nil || m.from != copied.Applied() {
 			t.Fatalf("steps from %d at %d: %v", m.from, copied.Applied(), err)
 		}

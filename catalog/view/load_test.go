@@ -10,8 +10,8 @@ import (
 	"muster/catalog/state"
 )
 
-// TestLoadsTakeTurns has five followers load two at a time.
-func TestLoadsTakeTurns(t *testing.T) {
+// Five followers load two at a time.
+func TestLoadsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLoads(2)
 		var all []*load
@@ -23,7 +23,7 @@ func TestLoadsTakeTurns(t *testing.T) {
 			var got []int
 			for i, one := range all {
 				select {
-				case <-one.turn:
+				case <-one.admitted:
 					got = append(got, i)
 				default:
 				}
@@ -33,12 +33,12 @@ func TestLoadsTakeTurns(t *testing.T) {
 			}
 		}
 		turns(0, 1)
-		all[2].end() // went away
+		all[2].end() // disconnected
 		turns(0, 1)
 		all[1].end()
 		all[1].end()
 		turns(0, 1, 4) // has no copy
-		time.Sleep(loadTime)
+		time.Sleep(slotTimeout)
 		synctest.Wait()
 		turns(0, 1, 3, 4, 5)
 		for _, one := range all {
@@ -50,9 +50,9 @@ func TestLoadsTakeTurns(t *testing.T) {
 	})
 }
 
-// TestFollowersWaitForTheirTurn has Views return whose copies are too old while somebody else loads: they answer from
-// these copies and stay, and are brought up to date then. Those of older versions look for another server now and then.
-func TestFollowersWaitForTheirTurn(t *testing.T) {
+// Views with outdated copies return while another follower loads. They keep answering, stay connected, and are updated
+// afterwards. Older releases try other servers meanwhile.
+func TestFollowersWaitForASlot(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprint("old version ", old), synctestOf(func(t *testing.T) {
 			state := state.New()
@@ -69,10 +69,10 @@ func TestFollowersWaitForTheirTurn(t *testing.T) {
 			other := a.loads.enter(false)
 			v, c, stop := following(t, Config{File: copied, Datacenter: "dc1"}, a)
 			defer stop()
-			time.Sleep(loadTime - time.Second)
+			time.Sleep(slotTimeout - time.Second)
 			synctest.Wait()
 			s, asks := v.Status(), c.asks()
-			if !s.Ready || s.Index != 20 || s.Behind != 20 || s.Age < loadTime-time.Second {
+			if !s.Ready || s.Index != 20 || s.Behind != 20 || s.Age < slotTimeout-time.Second {
 				t.Errorf("while it waits: %+v", s)
 			}
 			if old && (asks < 2 || asks > 6) || !old && asks != 1 {

@@ -2,11 +2,14 @@ package view
 
 import (
 	"bytes"
+	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -27,7 +30,7 @@ func (c *counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// loadOver has a view with the rows of one state load those of another one, and returns its stream and how many bytes it was sent.
+// loadOver makes a view of one state load another. It returns the stream and the bytes received.
 func loadOver(t testing.TB, copied, source *state.State) (s *stream, received int, err error) {
 	t.Helper()
 	v, err := New(Config{Open: dialing("none"), Logger: slog.New(slog.DiscardHandler)})
@@ -49,14 +52,14 @@ func loadOver(t testing.TB, copied, source *state.State) (s *stream, received in
 		var k kind
 		var payload []byte
 		if k, payload, err = in.next(); err == nil {
-			err = s.take(k, payload, in, line)
+			err = s.handle(k, payload, in, line)
 		}
 	}
 	near.Close()
 	return s, line.read, errors.Join(err, <-served)
 }
 
-// TestLoadOfWhatDiffers: whatever copy a follower has, in the end it has the rows of its source.
+// Whatever copy a follower starts with, it ends with the source's rows.
 func TestLoadOfWhatDiffers(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		change := func(s *state.State) {
@@ -81,10 +84,10 @@ func TestLoadOfWhatDiffers(t *testing.T) {
 		change(source)
 		copied := state.New()
 		switch rapid.IntRange(0, 3).Draw(r, "copy") {
-		case 0: // of another cluster
+		case 0: // from another cluster
 			copied = filled(t, 200)
 			change(copied)
-		default: // of this one, before
+		default: // an earlier state of this cluster
 			if err := copied.Restore(bytes.NewReader(persistedOf(t, source))); err != nil {
 				r.Fatal(err)
 			}
@@ -95,13 +98,13 @@ func TestLoadOfWhatDiffers(t *testing.T) {
 			r.Fatal(err)
 		}
 		sameRows(t, s.view.State(), source)
-		if s.at != source.Applied() || s.resync || s.whole {
-			r.Fatalf("at %d of %d, resync %t, whole %t", s.at, source.Applied(), s.resync, s.whole)
+		if s.at != source.Applied() || s.resync || s.fullSnapshot {
+			r.Fatalf("at %d of %d, resync %t, whole %t", s.at, source.Applied(), s.resync, s.fullSnapshot)
 		}
 	})
 }
 
-// TestLoadIsSmall counts what a follower is sent whose copy lacks a few changes.
+// A follower that lacks a few changes receives little data.
 func TestLoadIsSmall(t *testing.T) {
 	source, copied := filled(t, 10_000), filled(t, 10_000)
 	_, all, err := loadOver(t, state.New(), source)
@@ -114,5 +117,58 @@ func TestLoadIsSmall(t *testing.T) {
 	_, differs, err := loadOver(t, copied, source)
 	if err != nil || differs > all/100 {
 		t.Errorf("%d bytes, all rows take %d; %v", differs, all, err)
+	}
+}
+
+// asking is a feed that accepts replies and ignores them.
+type asking struct{ feedOf }
+
+func (asking) Write(b []byte) (int, error) { return len(b), nil }
+
+// A View at index 5 gets invalid patches. It keeps its rows and asks for a full snapshot.
+func TestInvalidPatches(t *testing.T) {
+	good := filled(t, 5)
+	part := func(from, count, size uint32, data ...byte) []byte {
+		b := binary.BigEndian.AppendUint32(nil, from)
+		return append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, count), size), data...)
+	}
+	for _, tt := range []struct {
+		name  string
+		patch []byte
+	}{
+		{"rows that are missing", part(0, 1, 0)},
+		{"ranges that do not exist", part(0, 999, 0)},
+		{"ranges from the past", append(part(1, 1, 0), part(0, 1, 0)...)},
+		{"a part cut off", part(0, 1, 0)[:5]},
+		{"bytes cut off", part(0, 1, 9, 'x')},
+	} {
+		t.Run(tt.name, synctestOf(func(t *testing.T) {
+			feed := scripted().status(5, 9, true).frame(kindCompare, nil).
+				frame(kindSnapshotBegin, make([]byte, 8)).frame(kindPatch, tt.patch).frame(kindSnapshotEnd, nil)
+			type request struct {
+				since  uint64
+				copied bool
+			}
+			var asked []request
+			ctx, cancel := context.WithCancel(t.Context())
+			v, err := New(Config{
+				File: copyOf(t, good, time.Now()), Datacenter: "dc1", Logger: slog.New(slog.DiscardHandler),
+				Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
+					if asked = append(asked, request{since, copied}); len(asked) > 1 {
+						cancel()
+						return nil, errors.New("that was all")
+					}
+					return asking{feedOf{bytes.NewReader(feed.b), ctx, true}}, nil
+				},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			v.Run(ctx)
+			if len(asked) != 2 || asked[0] != (request{5, true}) || asked[1] != (request{0, false}) {
+				t.Errorf("asked for %+v", asked)
+			}
+			sameRows(t, v.State(), good)
+		}))
 	}
 }

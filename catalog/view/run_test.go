@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// lines is a log that others may write to meanwhile. It holds messages and who they are about.
+// lines is a log that is safe for concurrent writes.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -36,8 +36,8 @@ func (l *lines) take() string {
 	return strings.Join(out, "; ")
 }
 
-// TestWhatIsToldOfFeeds has a View move between servers, lose all of them, and find one again.
-func TestWhatIsToldOfFeeds(t *testing.T) {
+// A View switches servers, loses all of them, and finds one again.
+func TestOutageLogging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := filled(t, 5)
 		a, b := newServer("a", state), newServer("b", state)
