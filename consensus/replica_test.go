@@ -17,6 +17,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -27,36 +28,18 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const (
-	// patience bounds every wait for something that should come soon.
-	patience = 20 * time.Second
-	nodeID   = "6d1f4a9e-0b9c-4d0e-9f3b-5a0d4a9c8e11"
-)
+const nodeID = "6d1f4a9e-0b9c-4d0e-9f3b-5a0d4a9c8e11"
 
-// loopback is a transport of its own port.
-type loopback struct{ net.Listener }
+// listen returns a port with a new address, on a network of its own.
+func listen() *port { return newNetwork().listen("") }
 
-func (loopback) Dial(addr string, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", addr, timeout)
+// config returns the configuration of a server that bootstraps itself in dir.
+func config(dir string) Config {
+	ln := listen()
+	return Config{Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true, DiskTimeout: testwait.Timeout}
 }
 
-func listen(t testing.TB) loopback {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	return loopback{ln}
-}
-
-// config is that of a server which bootstraps in dir, on a port of its own.
-func config(t testing.TB, dir string) Config {
-	ln := listen(t)
-	return Config{Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true}
-}
-
-// start opens and starts a replica that is closed with the test.
+// start opens and starts a replica, and closes it when the test ends.
 func start(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
 	st := state.New()
@@ -76,7 +59,7 @@ func run(t testing.TB, r *Replica) *Replica {
 	return r
 }
 
-// leader is start and a wait for leadership.
+// leader starts a replica and waits until it is the leader.
 func leader(t testing.TB, cfg Config) (*Replica, *state.State) {
 	t.Helper()
 	r, st := start(t, cfg)
@@ -86,7 +69,7 @@ func leader(t testing.TB, cfg Config) (*Replica, *state.State) {
 
 func awaitLead(t testing.TB, r *Replica, want bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testwait.Timeout)
 	for {
 		select {
 		case got := <-r.Leading():
@@ -99,12 +82,6 @@ func awaitLead(t testing.TB, r *Replica, want bool) {
 	}
 }
 
-func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func set(key string) *command.SetKey {
 	return &command.SetKey{Key: []byte(key), Value: []byte("value of " + key)}
 }
@@ -112,13 +89,13 @@ func set(key string) *command.SetKey {
 func put(t testing.TB, r *Replica, keys ...string) {
 	t.Helper()
 	for _, k := range keys {
-		if res, err := r.Apply(within(t), set(k)); err != nil || !res.OK {
+		if res, err := r.Apply(testwait.Context(t), set(k)); err != nil || !res.OK {
 			t.Fatalf("put %s: %+v, %v", k, res, err)
 		}
 	}
 }
 
-// keys returns n names of keys.
+// keys returns n key names.
 func keys(prefix string, n int) []string {
 	out := make([]string, n)
 	for i := range out {
@@ -141,7 +118,7 @@ func expectKeys(t testing.TB, st *state.State, want ...string) {
 	}
 }
 
-// dump is everything a state holds, as bytes.
+// dump returns the persisted form of a state.
 func dump(t testing.TB, st *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -152,17 +129,17 @@ func dump(t testing.TB, st *state.State) []byte {
 }
 
 func TestReopenHasEverything(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, st := leader(t, cfg)
 	put(t, r, keys("a", 50)...)
-	if _, err := r.Apply(within(t), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
+	if _, err := r.Apply(testwait.Context(t), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}); err != nil {
 		t.Fatal(err)
 	}
 	before := dump(t, st)
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	cfg.Transport = listen(t)
+	cfg.Transport = listen()
 	r, st = leader(t, cfg)
 	if !r.Ready() {
 		t.Error("leads but is not ready")
@@ -173,23 +150,11 @@ func TestReopenHasEverything(t *testing.T) {
 	put(t, r, "after")
 }
 
-// until polls until ok.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("in vain waited until " + what)
-		}
-	}
-}
-
 func TestOneAgentPerDirectory(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, _ := leader(t, cfg)
 	second := cfg
-	second.Transport = listen(t)
+	second.Transport = listen()
 	_, err := New(second, state.New())
 	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("in use by another agent (process %d)", os.Getpid())) {
 		t.Fatalf("second open: %v", err)
@@ -203,7 +168,7 @@ func TestTwoReplicasInOneProcess(t *testing.T) {
 	for range 2 {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			r, st := leader(t, config(t, t.TempDir()))
+			r, st := leader(t, config(t.TempDir()))
 			put(t, r, keys("a", 20)...)
 			expectKeys(t, st, keys("a", 20)...)
 		})
@@ -211,7 +176,7 @@ func TestTwoReplicasInOneProcess(t *testing.T) {
 }
 
 func TestCloseUnderLoad(t *testing.T) {
-	r, st := leader(t, config(t, t.TempDir()))
+	r, st := leader(t, config(t.TempDir()))
 	var work sync.WaitGroup
 	acked := make([][]string, 8)
 	for w := range acked {
@@ -228,7 +193,7 @@ func TestCloseUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	until(t, "there is load", func() bool { return st.Applied() > 50 })
+	testwait.Until(t, "write load", func() bool { return st.Applied() > 50 })
 	var closing sync.WaitGroup
 	for range 3 {
 		closing.Go(func() {
@@ -246,7 +211,7 @@ func TestCloseUnderLoad(t *testing.T) {
 }
 
 func TestCloseWithoutStart(t *testing.T) {
-	cfg := config(t, t.TempDir())
+	cfg := config(t.TempDir())
 	r, err := New(cfg, state.New())
 	if err != nil {
 		t.Fatal(err)
@@ -262,8 +227,8 @@ func TestCloseWithoutStart(t *testing.T) {
 }
 
 func TestTransportClosedFirst(t *testing.T) {
-	cfg := config(t, "")
-	log := &logged{}
+	cfg := config("")
+	log := &logBuffer{}
 	cfg.Logger = log.logger()
 	r, _ := leader(t, cfg)
 	cfg.Transport.Close()
@@ -276,38 +241,72 @@ func TestTransportClosedFirst(t *testing.T) {
 	}
 }
 
-func TestConfigNamesAllThatIsMissing(t *testing.T) {
+func TestConfigReportsAllMissingFields(t *testing.T) {
 	_, err := New(Config{}, state.New())
 	for _, name := range []string{"ID", "Address", "Transport"} {
 		if err == nil || !strings.Contains(err.Error(), name+" is missing") {
-			t.Errorf("no word of %s: %v", name, err)
+			t.Errorf("the error does not mention %s: %v", name, err)
 		}
 	}
 }
 
-// logged is a JSON log of every level that several goroutines write.
-type logged struct {
+// logBuffer collects JSON logs of all levels. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-func (l *logged) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-func (l *logged) logger() *slog.Logger {
+func (l *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewJSONHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug - 4, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}
 		return a
 	}}))
+}
+
+// unjoinedReplica returns a running replica that belongs to no cluster.
+func unjoinedReplica(t *testing.T) *Replica {
+	cfg := config("")
+	cfg.Bootstrap = false
+	r, _ := start(t, cfg)
+	return r
+}
+
+func closedReplica(t *testing.T) *Replica {
+	r, _ := leader(t, config(""))
+	r.Close()
+	return r
+}
+
+func unstartedReplica(t *testing.T) *Replica {
+	r, err := New(config(""), state.New())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	return r
+}
+
+func leaderReplica(t *testing.T) *Replica {
+	r, _ := leader(t, config(""))
+	return r
+}
+
+func expiredContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithDeadline(context.Background(), time.Now().Add(-time.Second))
+	t.Cleanup(cancel)
+	return ctx
 }

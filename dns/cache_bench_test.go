@@ -3,7 +3,6 @@ package dns_test
 import (
 	"bytes"
 	"fmt"
-	"net/netip"
 	"testing"
 
 	mdns "github.com/miekg/dns"
@@ -12,9 +11,11 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/dns"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
-// catalogOf returns a state with services s0, s1, ... of so many instances each.
+// catalogOf returns a state with the services s0, s1, ..., each with the given number of instances.
 func catalogOf(t testing.TB, services, instances int) *state.State {
 	s := state.New()
 	for i := range services {
@@ -36,30 +37,15 @@ func catalogOf(t testing.TB, services, instances int) *state.State {
 	return s
 }
 
-func packed(t testing.TB, name string, qtype, size uint16) []byte {
-	m := new(mdns.Msg)
-	m.SetQuestion(name, qtype)
-	if size > 0 {
-		m.SetEdns0(size, false)
-	}
-	wire, err := m.Pack()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return wire
-}
-
-var localhost = netip.MustParseAddr("127.0.0.1")
-
-// TestHitAllocatesNothing holds for every shape of kept answer, also when the catalog has moved elsewhere.
+// TestHitAllocatesNothing covers every kind of cached response, also after unrelated catalog changes.
 func TestHitAllocatesNothing(t *testing.T) {
 	t.Run("ACLs off", func(t *testing.T) { hitAllocatesNothing(t, nil) })
-	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, reader(t, readsAll)) })
+	t.Run("ACLs on", func(t *testing.T) { hitAllocatesNothing(t, dnstest.ReadToken(t, readsAll)) })
 }
 
-func hitAllocatesNothing(t *testing.T, access *dns.Access) {
-	h := handler(t, &guarded{live{catalogOf(t, 2, 50)}, access}, func(c *dns.Config) { c.UDPAnswerLimit = 20 })
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
+	h := dnstest.NewHandler(t, &aclSource{dnstest.LiveSource{catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
 		qtype uint16
@@ -68,10 +54,10 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 		{"s0.service.consul.", mdns.TypeA, 1232}, {"s1.service.consul.", mdns.TypeSRV, 1232}, {"S1.service.consul.", mdns.TypeSRV, 0},
 		{"none.service.consul.", mdns.TypeA, 1232}, {"n1.node.consul.", mdns.TypeA, 0}, {"0a000001.addr.consul.", mdns.TypeA, 0},
 	} {
-		query := packed(t, q.name, q.qtype, q.size)
-		cache.Answer(out, query, localhost)
+		query := dnstest.PackQuery(t, q.name, q.qtype, q.size)
+		cache.Answer(out, query, dnstest.Localhost)
 		hit := func() {
-			if _, ok := cache.Answer(out, query, localhost); !ok {
+			if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
 				t.Fatalf("%s: not from the cache", q.name)
 			}
 		}
@@ -81,26 +67,26 @@ func hitAllocatesNothing(t *testing.T, access *dns.Access) {
 	}
 }
 
-// benchmarkHits asks for services in turn, as one batch.
-func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*dns.Config)) {
-	benchmarkHitsOf(b, live{catalogOf(b, services, instances)}, services, qtype, change)
+// benchmarkHits queries the services in turn, as one batch.
+func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*resolve.Config)) {
+	benchmarkHitsOf(b, dnstest.LiveSource{catalogOf(b, services, instances)}, services, qtype, change)
 }
 
-func benchmarkHitsOf(b *testing.B, src dns.Source, services int, qtype uint16, change func(*dns.Config)) {
-	h := handler(b, src, change)
+func benchmarkHitsOf(b *testing.B, src resolve.Source, services int, qtype uint16, change func(*resolve.Config)) {
+	h := dnstest.NewHandler(b, src, change)
 	queries := make([][]byte, services)
 	for i := range queries {
-		queries[i] = packed(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
+		queries[i] = dnstest.PackQuery(b, fmt.Sprintf("s%d.service.consul.", i*7919%services), qtype, 1232)
 	}
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range queries {
-		cache.Answer(out, q, localhost)
+		cache.Answer(out, q, dnstest.Localhost)
 	}
 	cache.Begin()
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
-		if n, ok := cache.Again(out, queries[i], localhost); !ok || n == 0 {
+		if n, ok := cache.Again(out, queries[i], dnstest.Localhost); !ok || n == 0 {
 			b.Fatal("not from the cache")
 		}
 		if i++; i == services {
@@ -114,35 +100,36 @@ func BenchmarkHitSRV(b *testing.B)       { benchmarkHits(b, 1000, 3, mdns.TypeSR
 func BenchmarkHit10kNames(b *testing.B)  { benchmarkHits(b, 10000, 10, mdns.TypeA, nil) }
 func BenchmarkHit100kNames(b *testing.B) { benchmarkHits(b, 100000, 1, mdns.TypeA, nil) }
 
-// BenchmarkHitByToken is BenchmarkHit without and with ACLs. What a token may read is settled when an answer is made, so all three cost the same.
+// BenchmarkHitByToken is BenchmarkHit without and with ACLs. Permissions are checked when a response is built, so all
+// variants should cost the same.
 func BenchmarkHitByToken(b *testing.B) {
-	state := live{catalogOf(b, 1000, 3)}
+	state := dnstest.LiveSource{catalogOf(b, 1000, 3)}
 	for _, c := range []struct {
 		name   string
-		access *dns.Access
-	}{{"off", nil}, {"all", reader(b, readsAll)}, {"some", reader(b, "service:s* node:n*")}} {
-		b.Run(c.name, func(b *testing.B) { benchmarkHitsOf(b, &guarded{state, c.access}, 1000, mdns.TypeA, nil) })
+		access *resolve.Access
+	}{{"off", nil}, {"all", dnstest.ReadToken(b, readsAll)}, {"some", dnstest.ReadToken(b, "service:s* node:n*")}} {
+		b.Run(c.name, func(b *testing.B) { benchmarkHitsOf(b, &aclSource{state, c.access}, 1000, mdns.TypeA, nil) })
 	}
 }
 
-// BenchmarkHitOfMany draws from services of very different size: what a reply holds is bounded,
-// and so must be its price. The limit of 3 is by weight where there is more to choose from.
+// BenchmarkHitOfMany selects from services of very different sizes. A reply's size is bounded, so its cost must be too.
+// The limit of 3 selects by weight.
 func BenchmarkHitOfMany(b *testing.B) {
 	for _, n := range []int{100, 1000, 10000} {
 		b.Run(fmt.Sprint("fill/", n), func(b *testing.B) { benchmarkHits(b, 1, n, mdns.TypeA, nil) })
 	}
 	for _, n := range []int{1, 3, 100, 10000} {
 		b.Run(fmt.Sprint("three/", n), func(b *testing.B) {
-			benchmarkHits(b, 1, n, mdns.TypeA, func(c *dns.Config) { c.ARecordLimit = 3 })
+			benchmarkHits(b, 1, n, mdns.TypeA, func(c *resolve.Config) { c.ARecordLimit = 3 })
 		})
 	}
 }
 
-// benchmarkOnce asks for names that begin with a run of an 'a', each once.
+// benchmarkOnce queries distinct names, made by varying the leading run of 'a'.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
-	h := handler(b, live{catalogOf(b, services, instances)}, nil)
-	cache, out := h.NewCache(true, 1), make([]byte, 1232)
-	query := packed(b, name, mdns.TypeA, 1232)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, services, instances)}, nil)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
+	query := dnstest.PackQuery(b, name, mdns.TypeA, 1232)
 	first := bytes.IndexByte(query, 'a')
 	cache.Begin()
 	b.ReportAllocs()
@@ -152,13 +139,13 @@ func benchmarkOnce(b *testing.B, name string, services, instances int) {
 			query[at] = 'a'
 		}
 		query[at]++
-		if _, ok := cache.Again(out, query, localhost); !ok {
+		if _, ok := cache.Again(out, query, dnstest.Localhost); !ok {
 			b.Fatal("not from the cache")
 		}
 	}
 }
 
-// BenchmarkMiss asks for names that exist for the sake of others, as anybody can make up.
+// BenchmarkMiss queries empty non-terminals that clients can invent.
 func BenchmarkMiss(b *testing.B) { benchmarkOnce(b, "_aaaaaaaaaaaa.service.consul.", 1000, 3) }
 
 // BenchmarkNXDomain asks for names that do not exist.
@@ -170,12 +157,12 @@ func BenchmarkNXDomain(b *testing.B) {
 	b.Run("of100k", func(b *testing.B) { benchmarkOnce(b, "aaaaaaaaaaaa.service.consul.", 10000, 10) })
 }
 
-// BenchmarkSlowPath is what a hit saves.
+// BenchmarkSlowPath measures what a cache hit saves.
 func BenchmarkSlowPath(b *testing.B) {
-	h := handler(b, live{catalogOf(b, 1000, 3)}, nil)
-	query := packed(b, "s7.service.consul.", mdns.TypeA, 1232)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, 1000, 3)}, nil)
+	query := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
 	b.ReportAllocs()
 	for b.Loop() {
-		dns.Whole(h, query, true)
+		dns.FullReply(h, query, true)
 	}
 }

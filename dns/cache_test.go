@@ -17,19 +17,20 @@ import (
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 	"muster/metrics"
 )
 
-// desk is a cache and what it counts.
-type desk struct {
+// meteredCache is a cache with its metrics.
+type meteredCache struct {
 	t     *testing.T
-	cache dns.Cache
+	cache dns.CacheDriver
 	reg   *metrics.Registry
 }
 
-func newDesk(t *testing.T, src dns.Source, change func(*dns.Config)) (*desk, *dns.Handler) {
+func newMeteredCache(t *testing.T, src resolve.Source, change func(*resolve.Config)) (*meteredCache, *dns.Handler) {
 	t.Helper()
-	cfg := dns.DefaultConfig()
+	cfg := resolve.DefaultConfig()
 	if change != nil {
 		change(&cfg)
 	}
@@ -38,12 +39,12 @@ func newDesk(t *testing.T, src dns.Source, change func(*dns.Config)) (*desk, *dn
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &desk{t, h.NewCache(true, 1), reg}, h
+	return &meteredCache{t, h.NewCacheDriver(true, 1), reg}, h
 }
 
-// answer asks the cache and returns the texts of the answer's records, or else the response code. It is
-// "" when the cache leaves the question to others.
-func (d *desk) answer(ask string) string {
+// answer returns the cached answer's records as text, or else its rcode. It returns "" if the query needs the slow
+// path.
+func (d *meteredCache) answer(ask string) string {
 	d.t.Helper()
 	m := new(mdns.Msg)
 	dnstest.Question(d.t, m, ask)
@@ -52,7 +53,7 @@ func (d *desk) answer(ask string) string {
 		d.t.Fatal(err)
 	}
 	out := make([]byte, 1232)
-	n, ok := d.cache.Answer(out, query, localhost)
+	n, ok := d.cache.Answer(out, query, dnstest.Localhost)
 	if !ok {
 		return ""
 	}
@@ -69,9 +70,9 @@ func (d *desk) answer(ask string) string {
 	return strings.Join(texts, ", ")
 }
 
-// ask is answer, and also returns the path by which the answer came: "hit", "negative" or "miss".
-// It reads all series of the registry, which takes some milliseconds.
-func (d *desk) ask(ask string) (answer, path string) {
+// ask is answer, but also returns the path: "hit", "negative" or "miss". It reads the whole registry, which takes some
+// milliseconds.
+func (d *meteredCache) ask(ask string) (answer, path string) {
 	d.t.Helper()
 	before := d.paths()
 	if answer = d.answer(ask); answer == "" {
@@ -87,8 +88,8 @@ func (d *desk) ask(ask string) (answer, path string) {
 	return "", ""
 }
 
-// paths are the counts of answers by path.
-func (d *desk) paths() map[string]float64 {
+// paths returns the number of answers by path.
+func (d *meteredCache) paths() map[string]float64 {
 	r, err := d.reg.Read()
 	if err != nil {
 		d.t.Fatal(err)
@@ -102,28 +103,9 @@ func (d *desk) paths() map[string]float64 {
 	return out
 }
 
-func apply(t *testing.T, s *state.State, commands ...command.Command) {
-	t.Helper()
-	for _, c := range commands {
-		if _, err := s.Apply(s.Applied()+1, c); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-const watchedWorld = `
-node n1 10.0.0.1 meta.a=1
-node n2 10.0.0.2
-service n1 web id=w1 addr=10.1.0.1 port=80
-service n2 db id=d1 addr=10.2.0.1 port=1
-service n1 far id=f1 addr=web.service.consul
-service n1 plain id=p1 port=9
-service n2 down id=x1 status=critical
-`
-
-// TestVisibleAtOnce changes one thing and asks again: the next answer shows it. Answers
-// that do not depend on it come from the cache as before.
+// TestVisibleAtOnce checks that the next answer shows a change, and that unrelated answers stay cached.
 func TestVisibleAtOnce(t *testing.T) {
+	dnstest.Slow(t)
 	node := func(name, address string) catalog.Node {
 		return catalog.Node{Name: name, Address: address, Datacenter: "dc1"}
 	}
@@ -137,7 +119,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		ask, before string
 		change      command.Command
 		after       string
-		others      []string // whose answers stay
+		others      []string // queries that must stay cached
 	}{
 		{"web.service.consul. A", "10.1.0.1", check("n1", "c", "w1", catalog.Critical), "NXDOMAIN", []string{"db.service.consul. A", "n1.node.consul. A", "plain.service.consul. A", "none.service.consul. A"}},
 		{"web.service.consul. A", "10.1.0.1", instance("w1", "web", "10.1.0.9"), "10.1.0.9", []string{"db.service.consul. A", "n1.node.consul. A", "none.service.consul. A"}},
@@ -158,8 +140,8 @@ func TestVisibleAtOnce(t *testing.T) {
 		{"1.0.0.10.in-addr.arpa. PTR", "n1.node.dc1.consul.", &command.Register{Node: node("n1", "10.0.0.7")}, "NXDOMAIN", nil},
 		{"web.service.consul. A", "10.1.0.1", &command.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
-		s := dnstest.Catalog(t, watchedWorld)
-		d, _ := newDesk(t, live{s}, nil)
+		s := dnstest.Catalog(t, dnstest.SmallWorld)
+		d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 		got, path := d.ask(c.ask)
 		first, again := "miss", "hit"
 		if c.before == "NXDOMAIN" && !strings.Contains(c.ask, "PTR") {
@@ -174,7 +156,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		if got, path := d.ask(c.ask); got != c.before || path != again {
 			t.Errorf("%s: again %q by %s, want %q", c.ask, got, path, c.before)
 		}
-		apply(t, s, c.change)
+		dnstest.Apply(t, s, c.change)
 		if got, _ := d.ask(c.ask); got != c.after {
 			t.Errorf("%s after %+v: %q, want %q", c.ask, c.change, got, c.after)
 		}
@@ -186,15 +168,15 @@ func TestVisibleAtOnce(t *testing.T) {
 	}
 }
 
-// A name without healthy instances is kept as one that does not exist, until an update writes a record below it.
+// A service without healthy instances is cached as NXDOMAIN until an update writes a record below it.
 func TestDenialEndsWithRecordBelow(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
-	d, _ := newDesk(t, live{s}, nil)
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
 	const ask = "down.service.consul. A"
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
 	}
-	apply(t, s, &command.ChangeRecords{Checked: true, Put: []dynamic.Record{{
+	dnstest.Apply(t, s, &command.ChangeRecords{Checked: true, Put: []dynamic.Record{{
 		ID:  dynamic.ID{Owner: dynamic.MakeName([]string{"_acme-challenge", "down", "service"}, false), Type: mdns.TypeTXT, Data: []byte("\x01x")},
 		Key: "k", Written: time.Unix(1, 0), TTL: 60,
 	}}})
@@ -203,19 +185,19 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 	}
 }
 
-// TestNothingFromBeforeAfterApply changes an address over and over while others ask. Whoever
-// asks after a change has been applied must not be told an older one.
-func TestNothingFromBeforeAfterApply(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
-	_, h := newDesk(t, live{s}, nil)
-	var mu sync.RWMutex // of applied
+// TestNoOldAnswerAfterApply changes an address repeatedly during concurrent queries. A query that starts after a change
+// must not get an older address.
+func TestNoOldAnswerAfterApply(t *testing.T) {
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	_, h := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	var mu sync.RWMutex // guards applied
 	applied := uint32(0)
 	done := make(chan struct{})
 	var workers sync.WaitGroup
 	for range 4 {
 		workers.Go(func() {
-			cache, out := h.NewCache(true, 4), make([]byte, 1232)
-			query := packed(t, "web.service.consul.", mdns.TypeA, 0)
+			cache, out := h.NewCacheDriver(true, 4), make([]byte, 1232)
+			query := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
 			for {
 				select {
 				case <-done:
@@ -223,15 +205,15 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 				default:
 				}
 				mu.RLock()
-				least := applied
+				lowest := applied
 				mu.RUnlock()
-				n, ok := cache.Answer(out, query, localhost)
+				n, ok := cache.Answer(out, query, dnstest.Localhost)
 				if !ok {
 					t.Error("not answered")
 					return
 				}
-				if got := binary.BigEndian.Uint32(out[n-4:]); got < 11<<24+least && least > 0 {
-					t.Errorf("told %d after %d was applied", got-11<<24, least)
+				if got := binary.BigEndian.Uint32(out[n-4:]); got < 11<<24+lowest && lowest > 0 {
+					t.Errorf("told %d after %d was applied", got-11<<24, lowest)
 					return
 				}
 			}
@@ -240,7 +222,7 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	for i := range uint32(3000) {
 		var a [4]byte
 		binary.BigEndian.PutUint32(a[:], 11<<24+i+1)
-		apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
+		dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: "w1", Name: "web", Address: netip.AddrFrom4(a).String(), Weights: catalog.DefaultWeights,
 		}})
 		mu.Lock()
@@ -251,39 +233,39 @@ func TestNothingFromBeforeAfterApply(t *testing.T) {
 	workers.Wait()
 }
 
-// TestStaleViewsAreNotKept holds that the cache keeps out of what depends on the view's age.
-func TestStaleViewsAreNotKept(t *testing.T) {
-	s := dnstest.Catalog(t, watchedWorld)
-	v := dns.View{Snapshot: s.Snapshot(), Ready: true}
+// TestStaleViewsAreNotCached checks that the cache leaves stale views to the slow path.
+func TestStaleViewsAreNotCached(t *testing.T) {
+	s := dnstest.Catalog(t, dnstest.SmallWorld)
+	v := resolve.View{Snapshot: s.Snapshot(), Ready: true}
 	src := &adjustable{v}
-	d, _ := newDesk(t, src, nil)
+	d, _ := newMeteredCache(t, src, nil)
 	d.ask("web.service.consul. A")
-	for name, view := range map[string]dns.View{
+	for name, view := range map[string]resolve.View{
 		"not ready": {}, "stale": {Snapshot: v.Snapshot, Ready: true, Age: 6e9},
 	} {
-		src.View_ = view
+		src.view = view
 		if got, path := d.ask("web.service.consul. A"); path != "" {
 			t.Errorf("%s: %q by %s", name, got, path)
 		}
 	}
-	src.View_ = v
+	src.view = v
 	if _, path := d.ask("web.service.consul. A"); path != "hit" {
 		t.Error("nothing is left of the answer")
 	}
-	// Another state has watches of its own: nothing of the former may stay.
-	src.View_.Snapshot = dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web addr=10.9.9.9").Snapshot()
+	// Another state has its own watches, so the cache must be cleared.
+	src.view.Snapshot = dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 web addr=10.9.9.9").Snapshot()
 	if got, _ := d.ask("web.service.consul. A"); got != "10.9.9.9" {
 		t.Errorf("another catalog: %s", got)
 	}
 }
 
-type adjustable struct{ View_ dns.View }
+type adjustable struct{ view resolve.View }
 
-func (a *adjustable) View() dns.View { return a.View_ }
+func (a *adjustable) View() resolve.View { return a.view }
 
-// TestNameServersAreDrawnAnew holds that what was drawn in a way that cannot be kept is not.
-func TestNameServersAreDrawnAnew(t *testing.T) {
-	d, _ := newDesk(t, live{dnstest.Catalog(t, world+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
+// TestNameServersAreReshuffled checks that answers whose randomness the cache cannot replay are not cached.
+func TestNameServersAreReshuffled(t *testing.T) {
+	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
 	if got, path := d.ask("consul. NS"); path != "" {
 		t.Errorf("%q by %s", got, path)
 	}
@@ -295,36 +277,139 @@ func TestNameServersAreDrawnAnew(t *testing.T) {
 	}
 }
 
-// TestStrangersDriveOutNothing asks for a million octets of made-up names: what is kept of
-// the catalog's own stays, and no more than the bound is kept at all.
-func TestStrangersDriveOutNothing(t *testing.T) {
-	d, h := newDesk(t, live{catalogOf(t, 3000, 2)}, nil)
+// TestInventedNamesEvictNothing floods the cache with invented names. Catalog answers must stay, and the size limit
+// must hold.
+func TestInventedNamesEvictNothing(t *testing.T) {
+	dnstest.Slow(t)
+	d, h := newMeteredCache(t, dnstest.LiveSource{catalogOf(t, 3000, 2)}, nil)
 	for i := range 3000 {
-		d.cache.Answer(make([]byte, 1232), packed(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(make([]byte, 1232), dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
-	before, octets := d.cache.Kept()
+	before, octets := d.cache.Stored()
 	if before != 3000 {
 		t.Fatalf("%d answers kept", before)
 	}
 	out := make([]byte, 1232)
 	for i := range 20000 {
-		d.cache.Answer(out, packed(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packed(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		d.cache.Answer(out, packed(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("x%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("_x%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		d.cache.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("%08x.addr.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
-	if now, bytes := d.cache.Kept(); now != before || bytes != octets {
+	if now, bytes := d.cache.Stored(); now != before || bytes != octets {
 		t.Errorf("%d answers of %d octets, want %d of %d", now, bytes, before, octets)
 	}
 
-	small := h.NewCacheOf(100_000)
+	small := h.NewCacheDriverOf(100_000)
 	for i := range 3000 {
-		small.Answer(out, packed(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), localhost)
-		small.Answer(out, packed(t, "s1.service.consul.", mdns.TypeA, 0), localhost) // asked all the time
-		if _, bytes := small.Kept(); bytes > 100_000 {
+		small.Answer(out, dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
+		small.Answer(out, dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0), dnstest.Localhost) // keep it recently used
+		if _, bytes := small.Stored(); bytes > 100_000 {
 			t.Fatalf("%d octets kept", bytes)
 		}
 	}
-	if n, _ := small.Kept(); n < 50 || !small.Has(packed(t, "s1.service.consul.", mdns.TypeA, 0)) {
+	if n, _ := small.Stored(); n < 50 || !small.Has(dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
 		t.Errorf("of %d answers kept none is that to the question asked all the time", n)
+	}
+}
+
+// addressesOf queries service s0 as the given client, and returns the last 16 bits of each address in order.
+func addressesOf(t *testing.T, cache dns.CacheDriver, out, query []byte, client int) []int {
+	n, ok := cache.Answer(out, query, netip.AddrFrom4([4]byte{10, byte(client >> 16), byte(client >> 8), byte(client)}))
+	if !ok {
+		t.Fatal("not from the cache")
+	}
+	var got []int
+	for at := len(query); at+16 <= n; at += 16 {
+		got = append(got, int(binary.BigEndian.Uint16(out[at+14:])))
+	}
+	return got
+}
+
+// TestHitsAreFair checks that each instance gets its share of the answers and of the first places, whether size or a
+// limit cuts the answer. The seed is fixed. The bounds are the 99.99 % points of the chi-squared distribution.
+func TestHitsAreFair(t *testing.T) {
+	dnstest.Slow(t)
+	for _, c := range []struct {
+		instances, limit, draws int
+		bound                   float64 // for classes - 1 degrees of freedom
+		classes                 int
+	}{
+		{3, 0, 30000, 18.4, 3},
+		{10, 0, 30000, 33.7, 10},
+		{10000, 0, 5000, 33.7, 10}, // as many as fit into the message
+		{10000, 3, 20000, 33.7, 10},
+	} {
+		h := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 1, c.instances)}, func(cfg *resolve.Config) { cfg.ARecordLimit = c.limit })
+		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
+		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
+		for client := range c.draws {
+			got := addressesOf(t, cache, out, query, client)
+			first[got[0]*c.classes/c.instances]++
+			seen := map[int]bool{}
+			for _, i := range got {
+				if seen[i] {
+					t.Fatalf("%d of %d: %d twice in %v", c.limit, c.instances, i, got)
+				}
+				seen[i] = true
+				found[i*c.classes/c.instances]++
+				total++
+			}
+		}
+		if x := chiSquaredEven(first, c.draws); x > c.bound {
+			t.Errorf("%d of %d: first places %v, chi-squared %.1f", c.limit, c.instances, first, x)
+		}
+		if x := chiSquaredEven(found, total); x > c.bound {
+			t.Errorf("%d of %d: places %v, chi-squared %.1f", c.limit, c.instances, found, x)
+		}
+	}
+}
+
+func chiSquaredEven(counts []int, total int) float64 {
+	expected, x := float64(total)/float64(len(counts)), 0.0
+	for _, n := range counts {
+		d := float64(n) - expected
+		x += d * d / expected
+	}
+	return x
+}
+
+// TestHitsAreDrawnByWeight checks the order under a limit. The first place goes by weight, and the second by weight
+// among the rest. Lower priorities come first and weight 0 comes last.
+func TestHitsAreDrawnByWeight(t *testing.T) {
+	s := state.New()
+	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {
+		dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
+			ID: fmt.Sprint(i), Name: "s0", Address: fmt.Sprintf("10.0.0.%d", i), Weights: catalog.Weights{Passing: w.weight},
+			DNS: &catalog.InstanceDNS{Priority: w.priority},
+		}})
+	}
+	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
+	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
+	const draws = 40000
+	pairs, last := map[[2]int]int{}, map[int]int{}
+	for client := range draws {
+		got := addressesOf(t, cache, out, query, client)
+		if len(got) != 5 || got[0] != 5 {
+			t.Fatalf("drew %v: the lowest priority comes first", got)
+		}
+		pairs[[2]int{got[1], got[2]}]++
+		last[got[4]]++
+	}
+	x, classes := 0.0, 0
+	for a, wa := range map[int]float64{0: 6, 1: 3, 3: 1} {
+		for b, wb := range map[int]float64{0: 6, 1: 3, 3: 1} {
+			if a != b {
+				expected := draws * wa / 10 * wb / (10 - wa)
+				d := float64(pairs[[2]int{a, b}]) - expected
+				x += d * d / expected
+				classes++
+			}
+		}
+	}
+	if classes != 6 || x > 25.7 { // 99.99 % for 5 degrees of freedom
+		t.Errorf("pairs %v, chi-squared %.1f", pairs, x)
+	}
+	if last[2]+last[4] != draws || chiSquaredEven([]int{last[2], last[4]}, draws) > 15.1 {
+		t.Errorf("last places %v", last)
 	}
 }

@@ -7,95 +7,57 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/dns/cookie"
+	"muster/dns/internal/wire"
 )
 
-// headSize is the size of a message header (RFC 1035 section 4.1.1).
-const headSize = 12
-
-// head is the fixed part of a message.
-type head struct {
-	id       uint16
-	response bool
-	opcode   int
-	rd, cd   bool
-	ad       bool      // the client wants to know whether the answer was validated (RFC 6840 section 5.7)
-	counts   [4]uint16 // questions, answers, authority, additional
-}
-
-func readHead(b []byte) (h head, ok bool) {
-	if len(b) < headSize {
-		return h, false
-	}
-	bits := binary.BigEndian.Uint16(b[2:])
-	h = head{
-		id: binary.BigEndian.Uint16(b), response: bits&(1<<15) != 0, opcode: int(bits>>11) & 0xf,
-		rd: bits&(1<<8) != 0, cd: bits&(1<<4) != 0, ad: bits&(1<<5) != 0,
-	}
-	for i := range h.counts {
-		h.counts[i] = binary.BigEndian.Uint16(b[4+2*i:])
-	}
-	return h, true
-}
-
-// bare is the reply to a query that cannot be answered: the header, and OPT if the query
-// had one that can be read. Without it the client would take us for a server that has no EDNS.
-func (h head) bare(wire []byte, rcode int) *dns.Msg {
-	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.id, Response: true, Opcode: h.opcode, RecursionDesired: h.rd, Rcode: rcode}}
-	if e := strayEDNS(h, wire); e.present {
-		m.Extra = []dns.RR{opt(e.do)}
-	}
-	return m
-}
-
-// query is a query message, understood.
+// query is a parsed query message.
 type query struct {
-	msg      *dns.Msg // header and question alone
-	question dns.Question
-	end      int // where the question ends in the message
-	edns     edns
-	ad       bool // as in head
-	client   netip.Addr
-	udp      bool
-	size     int  // the most octets of a reply over UDP
-	settled  bool // see [Question]
-	cookie   cookie.State
-	cookies  []byte // the reply's COOKIE option; nil: none
+	msg         *dns.Msg // header and question only
+	question    dns.Question
+	end         int // offset after the question
+	edns        wire.EDNS
+	ad          bool // as in wire.Header
+	client      netip.Addr
+	udp         bool
+	size        int  // size limit of a UDP reply
+	stableOrder bool // see resolve.Question
+	cookie      cookie.State
+	cookies     []byte // COOKIE option for the reply, or nil
 }
 
-// readQuery reads a message that is not a response. A code other than NOERROR says
-// why it cannot be answered; the bare reply is then all there is to say.
-func readQuery(h head, wire []byte) (*query, int) {
+// readQuery parses a message that is not a response. A code other than NOERROR means that it gets only an error reply.
+func readQuery(h wire.Header, msg []byte) (*query, int) {
 	switch {
-	case h.opcode != dns.OpcodeQuery:
+	case h.Opcode != dns.OpcodeQuery:
 		return nil, dns.RcodeNotImplemented
-	case h.counts[0] > 1 || h.counts[1] > 0 || h.counts[2] > 1 || h.counts[3] > 2:
+	case h.Counts[0] > 1 || h.Counts[1] > 0 || h.Counts[2] > 1 || h.Counts[3] > 2:
 		// IXFR carries an SOA in the authority section; OPT and TSIG may both be present.
 		return nil, dns.RcodeFormatError
 	}
-	q := &query{end: headSize, ad: h.ad, msg: &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.id, RecursionDesired: h.rd, CheckingDisabled: h.cd}}}
-	if h.counts[0] == 1 && !q.readQuestion(wire) {
+	q := &query{end: wire.HeaderSize, ad: h.AD, msg: &dns.Msg{MsgHdr: dns.MsgHdr{Id: h.ID, RecursionDesired: h.RD, CheckingDisabled: h.CD}}}
+	if h.Counts[0] == 1 && !q.readQuestion(msg) {
 		return nil, dns.RcodeFormatError
 	}
-	e, ok := readEDNS(wire, q.end, h.counts)
-	if !ok || h.counts[0] == 0 && e.cookie == nil {
+	e, ok := wire.ReadEDNS(msg, q.end, h.Counts)
+	if !ok || h.Counts[0] == 0 && e.Cookie == nil {
 		return nil, dns.RcodeFormatError
 	}
 	q.edns = e
 	return q, dns.RcodeSuccess
 }
 
-// readQuestion reads the question. Its name comes first in the message, so there
-// is nothing that it could be compressed against (RFC 1035 section 4.1.4).
-func (q *query) readQuestion(wire []byte) bool {
-	end, compressed, ok := skipName(wire, headSize)
-	if !ok || compressed || len(wire) < end+4 {
+// readQuestion parses the question. Its name is the first in the message, so it cannot be compressed (RFC 1035 section
+// 4.1.4).
+func (q *query) readQuestion(msg []byte) bool {
+	end, compressed, ok := wire.SkipName(msg, wire.HeaderSize)
+	if !ok || compressed || len(msg) < end+4 {
 		return false
 	}
-	name, _, err := dns.UnpackDomainName(wire, headSize)
+	name, _, err := dns.UnpackDomainName(msg, wire.HeaderSize)
 	if err != nil {
 		return false
 	}
-	q.question = dns.Question{Name: name, Qtype: binary.BigEndian.Uint16(wire[end:]), Qclass: binary.BigEndian.Uint16(wire[end+2:])}
+	q.question = dns.Question{Name: name, Qtype: binary.BigEndian.Uint16(msg[end:]), Qclass: binary.BigEndian.Uint16(msg[end+2:])}
 	q.msg.Question = []dns.Question{q.question}
 	q.end = end + 4
 	return true
@@ -104,18 +66,101 @@ func (q *query) readQuestion(wire []byte) bool {
 // empty reports whether the query has no question and asks for a cookie only (RFC 7873 section 5.4).
 func (q *query) empty() bool { return len(q.msg.Question) == 0 }
 
-// origin is on whose behalf the query is: its client subnet's, or else its client.
+// origin returns the address of the client subnet option if there is one, or else the client's.
 func (q *query) origin() netip.Addr {
-	if a := subnetAddr(q.edns.subnet); a.IsValid() && !q.edns.malformed {
+	if a := wire.SubnetAddr(q.edns.Subnet); a.IsValid() && !q.edns.Malformed {
 		return a.Unmap()
 	}
 	return q.client
 }
 
-// limit is the most octets the reply may have.
+// limit returns the size limit of the reply.
 func (q *query) limit() int {
 	if q.udp {
 		return q.size
 	}
 	return dns.MaxMsgSize
 }
+
+// simpleQuery is a query in the form that nearly every client sends: one question of class IN, and at most an OPT
+// record without options. All others take the slow path.
+type simpleQuery struct {
+	key   [wire.MaxName + 2]byte // lower-case name in wire format, then the type
+	name  int                    // length of the name
+	qtype uint16
+	edns  wire.EDNS
+}
+
+// wireKey returns the cache key: query name and type.
+func (q *simpleQuery) wireKey() []byte { return q.key[:q.name+2] }
+
+// end returns the offset after the question.
+func (q *simpleQuery) end() int { return wire.HeaderSize + q.name + 4 }
+
+// read parses a query and reports whether it is simple. readQuery must accept every such query with the same result.
+func (q *simpleQuery) read(msg []byte) bool {
+	const smallest = wire.HeaderSize + 1 + 4
+	if len(msg) < smallest ||
+		msg[2]&0xf8 != 0 || msg[3]&0x0f != 0 || // QR, opcode or rcode is set
+		binary.BigEndian.Uint32(msg[4:]) != 1<<16 || // one question, no answers
+		binary.BigEndian.Uint32(msg[8:])&^1 != 0 { // no authority, at most one additional record
+		return false
+	}
+	end := wire.HeaderSize
+	for msg[end] != 0 {
+		if msg[end] > wire.MaxLabel {
+			return false
+		}
+		if end += 1 + int(msg[end]); end >= len(msg) {
+			return false
+		}
+	}
+	end++
+	q.name = end - wire.HeaderSize
+	if q.name > wire.MaxName || len(msg) < end+4 || binary.BigEndian.Uint16(msg[end+2:]) != 1 {
+		return false
+	}
+	foldInto(q.key[:], msg[wire.HeaderSize:end])
+	q.key[q.name], q.key[q.name+1] = msg[end], msg[end+1]
+	q.qtype = binary.BigEndian.Uint16(msg[end:])
+	return q.readOPT(msg[end+4:], msg[11] == 1)
+}
+
+// readOPT parses what follows the question: an OPT record if the header announces one, otherwise nothing.
+func (q *simpleQuery) readOPT(rest []byte, expected bool) bool {
+	q.edns = wire.EDNS{}
+	if !expected {
+		return len(rest) == 0
+	}
+	if len(rest) != wire.EmptyOPTSize || rest[0] != 0 || rest[1] != 0 || rest[2] != 41 ||
+		rest[5] != 0 || rest[6] != 0 || // extended code, version
+		rest[9] != 0 || rest[10] != 0 { // options
+		return false
+	}
+	q.edns.Present, q.edns.Size, q.edns.DO = true, binary.BigEndian.Uint16(rest[3:]), rest[7]&0x80 != 0
+	return true
+}
+
+// foldInto copies a name in wire format and lower-cases it. Label lengths are below 'A', so they are unchanged.
+func foldInto(dst, name []byte) {
+	i := 0
+	for ; i+8 <= len(name); i += 8 {
+		x := binary.LittleEndian.Uint64(name[i:])
+		// In each byte, bit 7 of (low7 + 0x80-c) is set if low7 >= c.
+		const ones, low7 = 0x0101010101010101, 0x7f7f7f7f7f7f7f7f
+		low := x & low7
+		letters := (low + ones*(0x80-'A')) &^ (low + ones*(0x80-'Z'-1)) &^ x & (ones << 7)
+		binary.LittleEndian.PutUint64(dst[i:], x|letters>>2)
+	}
+	for ; i < len(name); i++ {
+		c := name[i]
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		dst[i] = c
+	}
+}
+
+// IsSimpleQuery reports whether a message has the form that a [Cache] can answer: one question of class IN, and no EDNS
+// options.
+func IsSimpleQuery(msg []byte) bool { return new(simpleQuery).read(msg) }

@@ -2,35 +2,26 @@ package dns_test
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	mdns "github.com/miekg/dns"
 
-	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
 )
 
-// crowd is a catalog with services of the sizes given, whose instances have an IPv4
-// and an IPv6 address each, and a node with much meta.
-func crowd(t testing.TB, sizes ...int) *state.State {
-	var text strings.Builder
-	text.WriteString("node n 10.0.0.1 meta.long=" + strings.Repeat("x", 700) + "\n")
-	for _, n := range sizes {
-		for i := range n {
-			fmt.Fprintf(&text, "service n s%d id=s%d-%d port=%d addr=10.1.%d.%d lan_ipv6=2001:db8::%x\n", n, n, i, i+1, i/250, i%250+1, i+1)
-		}
-	}
-	return dnstest.Catalog(t, text.String())
-}
-
-// TestSizes asks for services of every size over every transport: no reply is too
-// long (Ask sees to that), TC is set exactly when records are missing over UDP, OPT stays.
+// TestSizes queries services of every size over every transport. Ask checks the size limit. TC must be set exactly when
+// a UDP reply lacks records, and OPT must stay.
 func TestSizes(t *testing.T) {
-	src := current(crowd(t, 1, 60, 5000))
+	dnstest.Slow(t)
+	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60, 5000))
 	for _, compression := range []bool{true, false} {
-		h := handler(t, src, func(c *dns.Config) { c.DisableCompression = !compression })
+		h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.DisableCompression = !compression })
 		for _, n := range []int{1, 60, 5000} {
 			for _, qtype := range []string{"A", "AAAA", "SRV"} {
 				for _, c := range []dnstest.Case{{}, {EDNS: "512"}, {EDNS: "100"}, {EDNS: "1000 do"}, {EDNS: "65535"}, {TCP: true}, {TCP: true, EDNS: "512"}} {
@@ -52,9 +43,9 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestFill holds that a truncated reply is as full as it can be.
+// TestFill checks that a truncated reply is as full as possible.
 func TestFill(t *testing.T) {
-	h := handler(t, current(crowd(t, 1, 60)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), nil)
 	for _, c := range []struct {
 		dnstest.Case
 		answers, extra int
@@ -68,7 +59,7 @@ func TestFill(t *testing.T) {
 			t.Errorf("%s %s: %d answers and %d additional, want %d and %d", c.Ask, c.EDNS, len(reply.Answer), len(reply.Extra), c.answers, c.extra)
 		}
 	}
-	// Additional records go before answers do: these SRV leave room for none of their glue.
+	// Additional records are dropped before answers. These SRV records leave no space for glue.
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "s60.service.consul. SRV", EDNS: "1232"})
 	if len(reply.Answer) < 15 || len(reply.Extra) != 1 || !reply.Truncated {
 		t.Errorf("%d SRV with %d additional, TC %t", len(reply.Answer), len(reply.Extra), reply.Truncated)
@@ -76,9 +67,9 @@ func TestFill(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	src := current(crowd(t, 1, 60))
-	limited := handler(t, src, func(c *dns.Config) { c.ARecordLimit, c.UDPAnswerLimit = 4, 2 })
-	only := handler(t, src, func(c *dns.Config) { c.ARecordLimit = 4 })
+	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60))
+	limited := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.ARecordLimit, c.UDPAnswerLimit = 4, 2 })
+	only := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.ARecordLimit = 4 })
 	for _, c := range []struct {
 		h    *dns.Handler
 		ask  dnstest.Case
@@ -100,16 +91,16 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestWeightOfAnAddress holds that an address weighs what all its instances weigh together.
+// TestWeightOfAnAddress checks that a shared address has the sum of its instances' weights.
 func TestWeightOfAnAddress(t *testing.T) {
-	h := handler(t, current(dnstest.Catalog(t, world)), func(c *dns.Config) { c.ARecordLimit = 1 })
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.ARecordLimit = 1 })
 	for range 30 {
 		dnstest.Run(t, h, []dnstest.Case{{Ask: "heavy.service.consul. A", Answer: "heavy.service.consul. A 10.5.1.1"}})
 	}
 }
 
 func TestTruncateOff(t *testing.T) {
-	h := handler(t, current(crowd(t, 1, 60)), func(c *dns.Config) { c.EnableTruncate = false })
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), func(c *resolve.Config) { c.EnableTruncate = false })
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "s60.service.consul. A"})
 	if reply.Truncated || len(reply.Answer) != 29 {
 		t.Errorf("%d answers, TC %t", len(reply.Answer), reply.Truncated)
@@ -121,12 +112,135 @@ func TestTruncateOff(t *testing.T) {
 }
 
 func TestLongMeta(t *testing.T) {
-	h := handler(t, current(crowd(t, 1, 60)), nil)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60)), nil)
 	reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "n.node.consul. TXT", EDNS: "1232"})
 	if len(reply.Answer) != 1 {
 		t.Fatalf("%d answers", len(reply.Answer))
 	}
 	if got := strings.Join(reply.Answer[0].(*mdns.TXT).Txt, ""); got != "long="+strings.Repeat("x", 700) {
 		t.Errorf("text has %d octets", len(got))
+	}
+}
+
+// TestUnfragmentedNetworks checks that clients in those networks get the size that they ask for, on both paths. Others
+// get at most 1232 bytes.
+func TestUnfragmentedNetworks(t *testing.T) {
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	jumbo := func(c *resolve.Config) { c.UnfragmentedNetworks = []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")} }
+	for _, c := range []struct {
+		from   string
+		size   uint16
+		change func(*resolve.Config)
+		whole  bool
+	}{
+		{"127.0.0.1", 8192, nil, true},
+		{"::1", 8192, nil, true},
+		{"127.0.0.1", 1232, nil, false},
+		{"127.0.0.1", 0, nil, false},
+		{"10.7.0.1", 8192, nil, false},
+		{"10.7.0.1", 8192, jumbo, true},
+		{"127.0.0.1", 8192, jumbo, false}, // the setting replaces the default
+		{dnstest.PublicClient, 8192, jumbo, false},
+	} {
+		h, client := dnstest.NewHandler(t, src, c.change), netip.MustParseAddr(c.from)
+		query := dnstest.PackQuery(t, "s60.service.consul.", mdns.TypeSRV, c.size)
+		fast := make([]byte, mdns.MaxMsgSize)
+		n, ok := h.NewCacheDriver(true, 1).Answer(fast, query, client)
+		if !ok {
+			t.Fatal("not from the cache")
+		}
+		for way, msg := range map[string][]byte{"cache": fast[:n], "slow path": exchange(&dnstest.Writer{From: client, OverUDP: true}, h, query)} {
+			m := new(mdns.Msg)
+			if err := m.Unpack(msg); err != nil {
+				t.Fatal(err)
+			}
+			if whole := len(m.Answer) == 60 && len(m.Extra) == 2*60+1 && !m.Truncated; whole != c.whole || !whole && len(msg) > 1232 {
+				t.Errorf("%+v, %s: %d answers and %d additional in %d octets, TC %t", c, way, len(m.Answer), len(m.Extra), len(msg), m.Truncated)
+			}
+		}
+	}
+}
+
+// TestLargeHits checks that an oversized reply allocates nothing and does not affect other clients' replies.
+func TestLargeHits(t *testing.T) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}, nil)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)
+	for _, size := range []uint16{8192, 1232} {
+		query := dnstest.PackQuery(t, "s60.service.consul.", mdns.TypeSRV, size)
+		cache.Answer(out, query, dnstest.Localhost)
+		if n := testing.AllocsPerRun(100, func() { cache.Answer(out, query, dnstest.Localhost) }); n > 0 {
+			t.Errorf("size %d: %v allocations", size, n)
+		}
+	}
+}
+
+// TestClientsKeepTheirRecords checks that a client gets the same subset from the cache and from the slow path, and that
+// other clients get others.
+func TestClientsKeepTheirRecords(t *testing.T) {
+	synctest.Test(t, testClientsKeepTheirRecords)
+}
+
+// testClientsKeepTheirRecords runs in virtual time, so that the clients' seeds do not change.
+func testClientsKeepTheirRecords(t *testing.T) {
+	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	for _, c := range []struct {
+		ask           string
+		size          uint16
+		aLimit, limit int
+		records       int // 0: as many as fit
+	}{
+		{"s60.service.consul. SRV", 1232, 0, 0, 0},
+		{"s60.service.consul. AAAA", 1232, 0, 0, 0},
+		{"s60.service.consul. A", 0, 0, 0, 0},
+		{"s60.service.consul. SRV", 0, 0, 3, 3},
+		{"s60.service.consul. A", 1232, 5, 0, 5},
+		{"s60.service.consul. A", 1232, 20, 0, 20},
+	} {
+		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
+		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
+		for client := range 10 {
+			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
+			m := new(mdns.Msg)
+			dnstest.Question(t, m, c.ask)
+			if c.size > 0 {
+				m.SetEdns0(c.size, false)
+			}
+			query, err := m.Pack()
+			if err != nil {
+				t.Fatal(err)
+			}
+			first, orders := "", map[string]bool{}
+			for i := range 12 {
+				msg := make([]byte, 1232)
+				if n, ok := cache.Answer(msg, query, from); i%3 > 0 && ok {
+					msg = msg[:n]
+				} else {
+					msg = exchange(&dnstest.Writer{From: from, OverUDP: true}, h, query)
+				}
+				if err := m.Unpack(msg); err != nil {
+					t.Fatal(err)
+				}
+				var records []string
+				for _, rr := range m.Answer {
+					records = append(records, rr.String())
+				}
+				orders[strings.Join(records, "\n")] = true
+				slices.Sort(records)
+				got := strings.Join(records, "\n")
+				if first == "" {
+					first = got
+				}
+				if got != first || len(records) == 60 || c.records > 0 && len(records) != c.records {
+					t.Fatalf("%+v: %d records for %s:\n%s\nfirst\n%s", c, len(records), from, got, first)
+				}
+			}
+			if len(orders) < 2 {
+				t.Errorf("%+v: always in one order", c)
+			}
+			choices[first] = true
+		}
+		if len(choices) < 5 {
+			t.Errorf("%+v: %d choices for 10 clients", c, len(choices))
+		}
 	}
 }

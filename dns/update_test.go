@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -18,6 +19,8 @@ import (
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/metrics"
 )
 
 // zoneUpdater sends signed updates to a catalog.
@@ -36,8 +39,8 @@ func (u *zoneUpdater) apply(c command.Command) {
 	}
 }
 
-func newZoneUpdater(t *testing.T, state *state.State, adjust func(*dns.Config)) (*zoneUpdater, *dns.Handler) {
-	h := handler(t, live{state}, adjust)
+func newZoneUpdater(t *testing.T, state *state.State, adjust func(*resolve.Config)) (*zoneUpdater, *dns.Handler) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
 	u.Commit = func(_ context.Context, c command.Command) (command.Result, error) {
 		return state.Apply(state.Applied()+1, c)
@@ -45,20 +48,20 @@ func newZoneUpdater(t *testing.T, state *state.State, adjust func(*dns.Config)) 
 	return u, h
 }
 
-// send sends an update of records, each an addition, in a zone, and returns code and extended error of the reply.
+// send sends an update that adds records to a zone, and returns the reply's rcode and extended error.
 func (u *zoneUpdater) send(key, zone string, records ...string) string {
 	u.t.Helper()
 	return u.exchange(u.sign(key, zone, nil, records...))
 }
 
-// signed is a message and what its reply is checked with.
+// signed is a message with what is needed to verify its reply.
 type signed struct {
 	wire []byte
 	id   uint16
 	mac  string
 }
 
-// sign makes an update that adds records if names have no records yet.
+// sign builds an update that adds records, with the prerequisite that the unused names have none.
 func (u *zoneUpdater) sign(key, zone string, unused []string, records ...string) signed {
 	u.t.Helper()
 	m := new(mdns.Msg).SetUpdate(zone)
@@ -73,18 +76,18 @@ func (u *zoneUpdater) sign(key, zone string, unused []string, records ...string)
 		m.Insert([]mdns.RR{rr})
 	}
 	m.SetEdns0(1232, false)
-	wire, mac := []byte(nil), ""
+	msg, mac := []byte(nil), ""
 	var err error
 	if key == "" {
-		wire, err = m.Pack()
+		msg, err = m.Pack()
 	} else {
 		m.SetTsig(key+".", mdns.HmacSHA256, 300, time.Now().Unix())
-		wire, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
+		msg, mac, err = mdns.TsigGenerate(m, base64.StdEncoding.EncodeToString(tsigSecret), "", false)
 	}
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	return signed{wire, m.Id, mac}
+	return signed{msg, m.Id, mac}
 }
 
 func (u *zoneUpdater) exchange(m signed) string {
@@ -114,7 +117,7 @@ func TestUpdates(t *testing.T) {
 		node srv1 10.0.0.1
 		service srv1 consul port=8300
 		service srv1 web addr=10.1.0.1 port=80`)
-	u, h := newZoneUpdater(t, state, func(c *dns.Config) {
+	u, h := newZoneUpdater(t, state, func(c *resolve.Config) {
 		c.AltDomain, c.Records = "alt.example", []string{"www A 192.0.2.1"}
 		c.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	})
@@ -150,7 +153,7 @@ func TestUpdates(t *testing.T) {
 			t.Errorf("%s in %s: %s, want %s", tt.records, tt.zone, got, tt.want)
 		}
 	}
-	ns := soa("consul.", "consul.", state)
+	ns := dnstest.SOA("consul.", "consul.", state)
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "A.dhcp.consul. A", Answer: "A.dhcp.consul. 60 A 10.9.0.1"},
 		{Ask: "a.dhcp.alt.example. A", Answer: "a.dhcp.alt.example. 60 A 10.9.0.1"},
@@ -165,13 +168,13 @@ func TestUpdates(t *testing.T) {
 		{Name: "beside a record", Ask: "b.dhcp.consul. A", Rcode: "NXDOMAIN", Ns: ns},
 	})
 
-	// A service and a node that come later have their names, and the records stay.
+	// A service and a node that are registered later hide the records, which stay stored.
 	u.apply(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.9.0.1"}, Instance: &catalog.Instance{ID: "ldap", Name: "ldap", Port: 389, Weights: catalog.DefaultWeights}})
 	dnstest.Run(t, h, []dnstest.Case{
 		{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. SRV 1 1 389 n2.node.dc1.consul.", Extra: "n2.node.dc1.consul. A 10.9.0.1"},
 		{Ask: "1.0.9.10.in-addr.arpa. PTR", Answer: "1.0.9.10.in-addr.arpa. PTR n2.node.dc1.consul."},
 	})
-	q, err := dns.NewQuestion("_ldap._tcp.consul", "SRV", true)
+	q, err := resolve.NewQuestion("_ldap._tcp.consul", "SRV", true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,8 +185,8 @@ func TestUpdates(t *testing.T) {
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. 60 SRV 1 1 389 a.dhcp.consul.", Extra: "a.dhcp.consul. 60 A 10.9.0.1"}})
 }
 
-// drawWritten writes or removes a record as an update does.
-func drawWritten(t *rapid.T) command.Command {
+// drawDynamic writes or removes a dynamic record.
+func drawDynamic(t *rapid.T) command.Command {
 	owner, err := dynamic.ParseName(rapid.SampledFrom([]string{
 		"w", "x.w", "@", "_s0._tcp", "fixed", "deep.er", "_acme-challenge.s0.service", "_acme-challenge", "9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.",
 	}).Draw(t, "owner"))
@@ -198,4 +201,49 @@ func drawWritten(t *rapid.T) command.Command {
 		return &command.ChangeRecords{Remove: []dynamic.ID{id}, Checked: true}
 	}
 	return &command.ChangeRecords{Put: []dynamic.Record{{ID: id, TTL: 60, Key: "k", Written: time.Unix(0, 0)}}, Checked: true}
+}
+
+// TestRepeatedUpdate checks that a repeated message gets the same rcode and changes nothing.
+func TestRepeatedUpdate(t *testing.T) {
+	state := state.New()
+	u, _ := newZoneUpdater(t, state, nil)
+	registry := metrics.New(metrics.Build{})
+	u.Metrics = registry.Updates
+	u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
+	first := u.sign("all", "consul.", []string{"a.consul."}, "a.consul. 60 A 192.0.2.5")
+	second := u.sign("all", "consul.", []string{"a.consul."}, "a.consul. 60 A 192.0.2.6")
+	for _, step := range []struct {
+		message signed
+		want    string
+	}{{first, "NOERROR"}, {first, "NOERROR"}, {second, "YXDOMAIN a.consul. exists"}, {second, "YXDOMAIN the same message was refused before"}} {
+		if got := u.exchange(step.message); got != step.want {
+			t.Errorf("%s, want %s", got, step.want)
+		}
+	}
+	records, _ := state.Snapshot().Records("")
+	drop := &command.DropRecords{}
+	for _, r := range records {
+		drop.Records = append(drop.Records, command.DroppedRecord{ID: r.ID, ModifyIndex: r.ModifyIndex})
+	}
+	u.apply(drop)
+	for _, replayed := range []signed{first, second} {
+		u.exchange(replayed)
+	}
+	if records, _ := state.Snapshot().Records(""); len(records) > 0 {
+		t.Errorf("a recorded message writes %d records", len(records))
+	}
+	reading, err := registry.Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	counted := map[string]float64{}
+	for _, c := range reading.Counters {
+		if c.Name == "muster_dns_updates_total" && c.Value > 0 {
+			counted[c.Labels["result"]] = c.Value
+		}
+	}
+	if want := map[string]float64{"made": 1, "refused": 1, "repeated": 4}; !maps.Equal(counted, want) {
+		t.Errorf("counted %v, want %v", counted, want)
+	}
 }

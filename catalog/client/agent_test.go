@@ -10,7 +10,6 @@ import (
 	"muster/catalog/command"
 )
 
-// The client and the server understand each other.
 func TestAgainstServerKeys(t *testing.T) {
 	c, ctx := newAgent(t, nil).client(), t.Context()
 	if _, err := c.Key(ctx, "none", Query{}); !IsNotFound(err) {
@@ -101,5 +100,14 @@ func TestAgainstServerCatalog(t *testing.T) {
 	}
 	if _, err := c.Nodes(ctx, Query{Filter: "((("}); err == nil || IsNotFound(err) {
 		t.Errorf("a filter that is none: %v", err)
+	}
+}
+
+func TestFiresEvents(t *testing.T) {
+	c := newAgent(t, nil).client()
+	want := Event{Name: "a b/c", Payload: []byte("x"), Node: "n.", Service: "s", Tag: "t", Datacenter: "dc1"}
+	e, err := c.FireEvent(t.Context(), want)
+	if err != nil || e.ID == "" || e.Name != want.Name || e.NodeFilter != "n." || e.ServiceFilter != "s" || e.TagFilter != "t" {
+		t.Errorf("%+v, %v", e, err)
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"flag"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -15,12 +17,25 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
 )
+
+func TestMain(m *testing.M) {
+	// Property tests use a fixed seed, unless RAPID_SEED or -rapid.seed sets another.
+	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" {
+		if err := seed.Set("1"); err != nil {
+			panic(err)
+		}
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // Headers between agents. The tests spell them out, because released versions depend on them.
 const (
@@ -29,19 +44,16 @@ const (
 	translateHeader = "X-Muster-From-Afar"
 )
 
-// patience is how long tests wait for what must happen; only failures take that long.
-const patience = 20 * time.Second
-
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
 	state *state.State
-	empty atomic.Bool // nothing was loaded: stale reads fail
+	empty atomic.Bool // nothing is loaded, so stale reads fail
 
 	mu       sync.Mutex
 	index    uint64
-	commands int                   // that reached Apply
-	failure  error                 // of every call, nil for none
-	reads    []catalog.Consistency // modes asked for
+	commands int                   // calls of Apply
+	failure  error                 // returned by every call; nil: none
+	reads    []catalog.Consistency // the requested modes
 }
 
 func (f *fakeConsensus) Apply(_ context.Context, c command.Command) (command.Result, error) {
@@ -95,7 +107,7 @@ func (f *fakeConsensus) lastRead() catalog.Consistency {
 	return f.reads[len(f.reads)-1]
 }
 
-// lockedBuffer is a log that a test may read while it is written.
+// lockedBuffer is a log that a test can read while it is being written.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -113,7 +125,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// fixture is a server on loopback with a real state behind it.
+// fixture is a server on loopback, backed by a real state.
 type fixture struct {
 	*Server
 	deps      Deps
@@ -123,6 +135,7 @@ type fixture struct {
 	metrics   *metrics.Registry
 	log       *lockedBuffer
 	client    *http.Client
+	host      string
 }
 
 func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
@@ -130,7 +143,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	state := state.New()
 	f := &fixture{
 		t: t, state: state, consensus: &fakeConsensus{state: state},
-		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{},
+		metrics: metrics.New(metrics.Build{}), log: &lockedBuffer{}, host: "localhost",
 	}
 	cfg := Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1"}
 	deps := Deps{
@@ -147,7 +160,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	}
 	f.Server, f.deps = s, deps
 	transport := &http.Transport{DisableCompression: true}
-	f.client = &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error {
+	f.client = &http.Client{Transport: transport, Timeout: testwait.Timeout, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
 	t.Cleanup(func() {
@@ -156,21 +169,36 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 			t.Errorf("close: %v", err)
 		}
 	})
+	if len(cfg.Addresses) == 0 {
+		f.client.Transport = inProcess{s}
+	} else {
+		f.host = s.Addrs()[0].String()
+	}
 	s.Start()
 	return f
 }
 
-// response is what came back.
+// withoutNetwork makes a fixture call the server directly, so that a test can run in a synctest bubble.
+func withoutNetwork(c *Config, _ *Deps) { c.Addresses = nil }
+
+// inProcess is a transport that calls a handler and buffers its response.
+type inProcess struct{ http.Handler }
+
+func (p inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, r)
+	return w.Result(), r.Context().Err()
+}
+
 type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// index is the X-Consul-Index header.
 func (r response) index() string { return r.header.Get("X-Consul-Index") }
 
-// do sends a request; headers are "Name: value".
+// do sends a request. Headers have the form "Name: value".
 func (f *fixture) do(method, path, body string, headers ...string) response {
 	f.t.Helper()
 	r, err := f.try(context.Background(), method, path, body, headers...)
@@ -180,9 +208,9 @@ func (f *fixture) do(method, path, body string, headers ...string) response {
 	return r
 }
 
-// try is do for requests that may fail and for other goroutines than the test's.
+// try is like do, but returns errors. Other goroutines may call it.
 func (f *fixture) try(ctx context.Context, method, path, body string, headers ...string) (response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+f.Addrs()[0].String()+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+f.host+path, strings.NewReader(body))
 	if err != nil {
 		return response{}, err
 	}
@@ -213,7 +241,7 @@ func (f *fixture) get(path string) string {
 	return r.body
 }
 
-// put expects 200 true.
+// put expects 200 with the body "true".
 func (f *fixture) put(path, body string) {
 	f.t.Helper()
 	if r := f.do("PUT", path, body); r.status != 200 || r.body != "true" {
@@ -221,13 +249,13 @@ func (f *fixture) put(path, body string) {
 	}
 }
 
-// raw sends bytes as they are and returns the status code and body of the answer.
+// raw sends bytes unchanged and returns the response's status and body.
 func (f *fixture) raw(text string) (int, string) {
 	f.t.Helper()
 	return f.rawTo("tcp", f.Addrs()[0].String(), text)
 }
 
-// rawTo is raw for another address.
+// rawTo is like raw, for another address.
 func (f *fixture) rawTo(network, addr, text string) (int, string) {
 	f.t.Helper()
 	conn, err := net.Dial(network, addr)
@@ -235,7 +263,7 @@ func (f *fixture) rawTo(network, addr, text string) (int, string) {
 		f.t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 		f.t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, text); err != nil {
@@ -247,26 +275,13 @@ func (f *fixture) rawTo(network, addr, text string) (int, string) {
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
-	if err != nil && res.StatusCode < 400 { // who refuses a request need not read all of it before it hangs up
+	if err != nil && res.StatusCode < 400 { // a server that rejects a request may close the connection without reading all of it
 		f.t.Fatal(err)
 	}
 	return res.StatusCode, string(body)
 }
 
-// eventually polls until ok.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}
-
-// expectJSON compares a body with the JSON it must be, letter by letter; white
-// space at the beginnings of want's lines is for the reader only.
+// expectJSON compares a body with want, byte by byte. It ignores line breaks and indentation in want.
 func expectJSON(t *testing.T, what, got, want string) {
 	t.Helper()
 	lines := strings.Split(want, "\n")
@@ -283,4 +298,18 @@ func (f *fixture) routesUnder(prefixes ...string) []endpoint.Route {
 	return slices.DeleteFunc(slices.Clone(f.routes), func(rt endpoint.Route) bool {
 		return !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(rt.Template, p) })
 	})
+}
+
+// newFullFixture returns a fixture that serves every route, with two instances of "web" and a query "q".
+func newFullFixture(t *testing.T) (*fixture, *fakeOperator) {
+	o := &fakeOperator{fakeAgent: fakeAgent{lines: make(chan []byte, 1)}}
+	f := newFixture(t, func(c *Config, d *Deps) {
+		c.EnableDebug = true
+		d.Registrations, d.Agent, d.Logs, d.Operator = &o.fakeAgent, &o.fakeAgent, &o.fakeAgent, o
+		d.Series, d.DNS = metrics.New(metrics.Build{}), &fakeExplainer{}
+		d.Snapshots = &fakeSnapshots{}
+	})
+	twoWebs(f)
+	prepare(t, f, `{"Name": "q", "Service": {"Service": "web"}}`)
+	return f, o
 }

@@ -1,16 +1,22 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
-func TestOperatorShapes(t *testing.T) {
+func TestOperatorJSON(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	twoWebs(f)
 	f.put("/v1/catalog/register", `{"Node":"n1","SkipNodeUpdate":true,"Service":{"Service":"consul"}}`)
@@ -48,11 +54,10 @@ func TestOperatorShapes(t *testing.T) {
 	if state := f.get("/v1/operator/autopilot/state"); !strings.Contains(state, `"Status":"non-voter"`) || !strings.HasSuffix(state, `"Voters":["id-1","id-2"]}`) {
 		t.Errorf("a failed server: %s", state)
 	}
-	silent(t, f.log.String())
+	expectNoKeys(t, f.log.String())
 }
 
-// TestOperatorWrites: what each request tells the operator. An empty told means that
-// nothing may reach it; line is then what the client is told.
+// Each request must make the expected call to the operator. If calls is empty, the request must not reach the operator.
 func TestOperatorWrites(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	const (
@@ -64,7 +69,7 @@ func TestOperatorWrites(t *testing.T) {
 	for _, c := range []struct {
 		method, path, body string
 		status             int
-		line, told         string
+		line, calls        string
 	}{
 		{"DELETE", peer + "?id=id-2", "", 200, "", "remove id-2"},
 		{"DELETE", peer + "?address=10.0.0.2:8300", "", 200, "", "remove id-2"},
@@ -90,12 +95,12 @@ func TestOperatorWrites(t *testing.T) {
 		if r.status != c.status || c.line != "" && r.body != c.line || c.status == 200 && r.body != c.line || strings.Contains(r.body, "\n") {
 			t.Errorf("%s %s: %d %s, want %d %s", c.method, c.path, r.status, r.body, c.status, c.line)
 		}
-		if told := o.lastTold(); told != c.told {
-			t.Errorf("%s %s: told %q, want %q", c.method, c.path, told, c.told)
+		if calls := o.lastCall(); calls != c.calls {
+			t.Errorf("%s %s: called %q, want %q", c.method, c.path, calls, c.calls)
 		}
-		silent(t, r.body)
+		expectNoKeys(t, r.body)
 	}
-	silent(t, f.log.String())
+	expectNoKeys(t, f.log.String())
 }
 
 func TestAutopilotConfig(t *testing.T) {
@@ -105,7 +110,7 @@ func TestAutopilotConfig(t *testing.T) {
 		query, body string
 		status      int
 		line        string // of the answer
-		left        string // a part of the settings afterwards
+		left        string // part of the settings afterwards
 	}{
 		{"?cas=7", `{"MinQuorum":3}`, 200, "false", `"MinQuorum":0`},
 		{"?cas=0", `{"MinQuorum":3}`, 200, "true", `"MinQuorum":3,"ServerStabilizationTime":"10s"`},
@@ -115,7 +120,7 @@ func TestAutopilotConfig(t *testing.T) {
 		{"?cas=2", `{"RedundancyZoneTag":"","DisableUpgradeMigration":false,"UpgradeVersionTag":"","CreateIndex":1,"ModifyIndex":9}`, 200, "false", `"MaxTrailingLogs":9`},
 		{"?cas=x", `{}`, 400, `cas: "x" is not a number in 0..18446744073709551615`, ""},
 		{"", `{"LastContactThreshold":"soon"}`, 400, "", ""},
-		{"", `{"LastContactThreshold":"0s"}`, 400, "LastContactThreshold: 0s is not over 0", ""},
+		{"", `{"LastContactThreshold":"0s"}`, 400, "LastContactThreshold: 0s must be greater than 0", ""},
 		{"", `{"MaxTrailingLogs":-1}`, 400, "MaxTrailingLogs: -1 is negative", ""},
 		{"", `{"MinQuorum":-1}`, 400, "MinQuorum: -1 is outside 0..65535", ""},
 		{"", `{"ServerStabilizationTime":"-1s"}`, 400, "ServerStabilizationTime: -1s is negative", ""},
@@ -130,18 +135,18 @@ func TestAutopilotConfig(t *testing.T) {
 			t.Errorf("after %s %s: %s, want %s", c.query, c.body, now, c.left)
 		}
 	}
-	// Who waits for the settings wakes when they change.
+	// A blocking read wakes when the settings change.
 	now := f.do("GET", path, "")
 	out := f.blocked(t.Context(), path+"?wait=5m&index="+now.index())
 	f.put("/v1/kv/noise", "")
 	f.put(path, `{"MinQuorum":7}`)
-	if r := await(t, "new settings", out); !strings.Contains(r.body, `"MinQuorum":7`) {
+	if r := testwait.Receive(t, "new settings", out); !strings.Contains(r.body, `"MinQuorum":7`) {
 		t.Errorf("%+v", r)
 	}
 }
 
-// TestOperatorRefusals: the operator's own refusals reach the client by the table of codes.
-func TestOperatorRefusals(t *testing.T) {
+// The catalog codes of the operator's errors become HTTP statuses.
+func TestOperatorErrors(t *testing.T) {
 	f, o := newOperatorFixture(t)
 	for code, status := range map[catalog.Code]int{catalog.Invalid: 400, catalog.NotFound: 404, catalog.Unavailable: 500, catalog.Internal: 500} {
 		o.failure = catalog.Errorf(code, "why it is so")
@@ -163,18 +168,18 @@ func TestOperatorRefusals(t *testing.T) {
 	}
 }
 
-// TestUsageOfAll: the datacenters that are held are counted, and none is left out in silence.
-func TestUsageOfAll(t *testing.T) {
-	abroad := newFixture(t, nil)
-	twoWebs(abroad)
-	holding := func(known []string, held Abroad) *fixture {
+// ?global counts every known datacenter, and fails if a replica is missing.
+func TestGlobalUsage(t *testing.T) {
+	remote := newFixture(t, nil)
+	twoWebs(remote)
+	holding := func(known []string, held RemoteCatalog) *fixture {
 		return newFixture(t, func(_ *Config, d *Deps) {
 			d.Datacenters, d.Abroad = func() []string { return known }, held
 		})
 	}
 	held := func(dc string) (*state.Snapshot, error) {
 		if dc == "dc2" {
-			return abroad.state.Snapshot(), nil
+			return remote.state.Snapshot(), nil
 		}
 		return nil, catalog.Errorf(catalog.Unavailable, "datacenter %q is out of reach", dc)
 	}
@@ -196,5 +201,110 @@ func TestUsageOfAll(t *testing.T) {
 	}
 	if text := f.get("/v1/operator/usage?global=false"); strings.Contains(text, "dc2") {
 		t.Errorf("only this one was asked for: %s", text)
+	}
+}
+
+// newBrakedFixture returns a fixture in which the brake of "web" has engaged.
+func newBrakedFixture(t *testing.T) *fixture {
+	f, _ := newOperatorFixture(t)
+	for _, n := range []string{"n1", "n2", "n3"} {
+		f.put("/v1/catalog/register", `{"Node":"`+n+`","Address":"10.0.0.1","Service":{"Service":"web","Guard":{"BrakePercent":50}},
+			"Check":{"CheckID":"up","ServiceID":"web","Status":"passing"}}`)
+	}
+	for _, n := range []string{"n1", "n2"} {
+		f.put("/v1/catalog/register", `{"Node":"`+n+`","SkipNodeUpdate":true,"Check":{"CheckID":"up","ServiceID":"web","Status":"critical"}}`)
+	}
+	return f
+}
+
+func TestBrakes(t *testing.T) {
+	f := newBrakedFixture(t)
+	const list = "/v1/operator/brakes"
+	index := f.state.Applied()
+	expectJSON(t, list, f.get(list), `[{"Service":"web","Index":`+strconv.FormatUint(index, 10)+`,"Percent":50,"Failed":2,"Of":3,"Lifted":false}]`)
+	for path, want := range map[string]int{
+		"/v1/operator/brake/lift": 400, "/v1/operator/brake/lift?service=db": 404, "/v1/operator/brake/lift?service=Web": 200,
+	} {
+		if r := f.do("PUT", path, ""); r.status != want {
+			t.Errorf("%s: %d %s", path, r.status, r.body)
+		}
+	}
+	if got := f.get(list); !strings.Contains(got, `"Lifted":true`) {
+		t.Error(got)
+	}
+	if b, mark := f.state.Snapshot().Brakes(); len(b) != 1 || mark.Index <= index {
+		t.Errorf("%d brakes, index %d after %d", len(b), mark.Index, index)
+	}
+	f.put("/v1/catalog/deregister", `{"Node":"n1"}`)
+	f.put("/v1/catalog/deregister", `{"Node":"n2"}`)
+	if got := f.get(list); strings.TrimSpace(got) != "[]" {
+		t.Error(got)
+	}
+}
+
+func TestDatacenters(t *testing.T) {
+	removed := ""
+	f := newFixture(t, func(_ *Config, d *Deps) {
+		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
+		d.Copy = func(dc string) ReplicaStatus {
+			return map[string]ReplicaStatus{
+				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.FailoverLost},
+				"new": {Missing: true, Fitness: catalog.FailoverStopped, Reason: "by itself"},
+			}[dc]
+		}
+		d.Remove = func(_ context.Context, dc string) error { removed = dc; return nil }
+	})
+	const list, maintenance = "/v1/operator/datacenters", "/v1/operator/datacenter/maintenance"
+	if r := f.do("PUT", maintenance+"?name=us&enable=true", ""); r.status != 409 {
+		t.Errorf("while servers do not agree on a list: %d %s", r.status, r.body)
+	}
+	if _, err := f.consensus.Apply(t.Context(), &command.SetDatacenters{Known: []catalog.Datacenter{
+		{Name: "us", Servers: []string{"s1.us", "s9.us"}, RTT: 80 * time.Millisecond, Lineage: catalog.Lineage{1}, Others: []catalog.OtherServer{{Name: "s9.us", Lineage: catalog.Lineage{9}, Leader: "10.0.0.9:8300"}}},
+		{Name: "ap", Servers: []string{"s1.ap"}}, {Name: "new"},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		method, path string
+		status       int
+		body         string
+	}{
+		{"PUT", maintenance + "?name=us&enable=true&reason=new+disks", 200, "true"},
+		{"PUT", maintenance + "?name=DC1&enable=true", 200, "true"},
+		{"PUT", maintenance + "?name=dc1&enable=false", 200, "true"},
+		{"PUT", maintenance + "?name=us", 400, "enable: set enable=true or enable=false"},
+		{"PUT", maintenance + "?enable=true", 400, "name: say which datacenter, such as name=dc2"},
+		{"PUT", maintenance + "?name=eu&enable=true", 404, `no datacenter "eu"`},
+		{"DELETE", "/v1/operator/datacenter?name=dc1", 400, `name: "dc1" is the datacenter of this agent`},
+		{"DELETE", "/v1/operator/datacenter?name=eu", 404, `no datacenter "eu"`},
+		{"DELETE", "/v1/operator/datacenter?name=ap", 200, ""},
+	} {
+		if r := f.do(tt.method, tt.path, ""); r.status != tt.status || strings.TrimSpace(r.body) != tt.body {
+			t.Errorf("%s %s: %d %q, want %d %q", tt.method, tt.path, r.status, r.body, tt.status, tt.body)
+		}
+	}
+	if removed != "ap" {
+		t.Errorf("removed %q", removed)
+	}
+	var all []api.Datacenter
+	if err := json.Unmarshal([]byte(f.get(list)), &all); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, d := range all {
+		if ago := time.Duration(0); d.LostSince != nil {
+			if ago = time.Since(*d.LostSince); ago < 59*time.Minute || ago > 61*time.Minute {
+				t.Errorf("%s: lost since %v", d.Name, d.LostSince)
+			}
+		}
+		got = append(got, fmt.Sprintf("%s %v rtt=%s age=%s lost=%v since=%v maintenance=%v %s history=%s others=%v",
+			d.Name, d.Servers, d.RTT, d.Age, d.Lost, d.LostSince != nil, d.Maintenance, d.MaintenanceReason, d.History, d.Others))
+	}
+	want := `dc1 [] rtt= age= lost=false since=false maintenance=false  history= others=[]
+us [s1.us s9.us] rtt=80ms age=20ms lost=false since=false maintenance=true new disks history=01000000 others=[{s9.us 09000000 10.0.0.9:8300}]
+ap [s1.ap] rtt= age=1h0m0s lost=true since=true maintenance=false  history= others=[]
+new [] rtt= age= lost=true since=false maintenance=true by itself history= others=[]`
+	if strings.Join(got, "\n") != want {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), want)
 	}
 }

@@ -9,17 +9,19 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 )
 
 func TestServesEveryAddress(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "http.sock")
-	// A socket that a killed agent left behind is in nobody's way.
+	// A socket that a killed agent left behind does not prevent the start.
 	dead, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +108,7 @@ func TestConnectionsPerClient(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(testwait.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.WriteString(conn, "GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
@@ -130,7 +132,7 @@ func TestConnectionsPerClient(t *testing.T) {
 		t.Errorf("third: %s", line)
 	}
 	second.Close()
-	eventually(t, "a place for another", func() bool {
+	testwait.Until(t, "a place for another", func() bool {
 		conn, line := dial()
 		conn.Close()
 		return line == "HTTP/1.1 200 OK"
@@ -138,6 +140,7 @@ func TestConnectionsPerClient(t *testing.T) {
 }
 
 func TestHeaderLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for size, want := range map[int]int{15 << 10: 200, 17 << 10: 431} {
 		status, _ := f.raw("GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\nX: " + strings.Repeat("x", size) + "\r\n\r\n")
@@ -157,7 +160,7 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 	f.put("/v1/kv/a//b", "x")
 	out := f.blocked(t.Context(), "/v1/kv/a//b?raw&index=1&wait=10m")
 	f.put("/v1/kv/a//b", "y")
-	if r := await(t, "http2", out); r.body != "y" {
+	if r := testwait.Receive(t, "http2", out); r.body != "y" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -173,7 +176,7 @@ func TestPanicIsOneRequestsFailure(t *testing.T) {
 	if r, err := f.try(t.Context(), "GET", "/ui/", ""); err == nil {
 		t.Errorf("half an answer passed for a whole one: %+v", r)
 	}
-	r := f.do("GET", "/metrics?token=geheim", "", "X-Consul-Token: geheim", "Authorization: Bearer geheim")
+	r := f.do("GET", "/metrics?token=s3cret", "", "X-Consul-Token: s3cret", "Authorization: Bearer s3cret")
 	if r.status != 500 || r.body != endpoint.InternalErrorText {
 		t.Errorf("%d %s", r.status, r.body)
 	}
@@ -181,7 +184,7 @@ func TestPanicIsOneRequestsFailure(t *testing.T) {
 	if !strings.Contains(log, "panic=planted") || !strings.Contains(log, "route=/metrics") {
 		t.Errorf("log: %s", log)
 	}
-	if strings.Contains(log, "geheim") {
+	if strings.Contains(log, "s3cret") {
 		t.Errorf("a token is in the log: %s", log)
 	}
 }
@@ -251,18 +254,18 @@ func TestUI(t *testing.T) {
 	}
 }
 
-// Alerts link to the runbook, whatever the configuration of an agent.
+// Alerts link to the runbook, so every agent must serve it.
 func TestRunbookIsServedWithoutUI(t *testing.T) {
 	if r := newFixture(t, nil).do("GET", "/ui/docs/runbook.md", ""); r.status != 200 || !strings.Contains(r.body, "<h1 id=\"runbook\">") || !strings.Contains(r.header.Get("Content-Type"), "text/html") {
 		t.Errorf("%+v", r)
 	}
 }
 
-// TestMetricsNameRoutes: a path, a name or a token never becomes a label.
+// A path, name or token never becomes a metric label.
 func TestMetricsNameRoutes(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/kv/private/key", "x")
-	f.do("GET", "/v1/kv/private/gone?token=geheim", "")
+	f.do("GET", "/v1/kv/private/gone?token=s3cret", "")
 	f.do("GET", "/private/path", "")
 	f.do("BREW", "/v1/kv/private/key", "")
 	got := f.get("/metrics")
@@ -278,7 +281,7 @@ func TestMetricsNameRoutes(t *testing.T) {
 			t.Errorf("no line %s", want)
 		}
 	}
-	if strings.Contains(got, "private") || strings.Contains(got, "geheim") || strings.Contains(got, "BREW") {
+	if strings.Contains(got, "private") || strings.Contains(got, "s3cret") || strings.Contains(got, "BREW") {
 		t.Error("what was sent became a label")
 	}
 }
@@ -300,5 +303,65 @@ func TestStatusTable(t *testing.T) {
 		if got := code.HTTPStatus(); got != want {
 			t.Errorf("%s: %d, want %d", code, got, want)
 		}
+	}
+}
+
+// The table in contrib/docs/http.md lists exactly the routes that exist.
+func TestRoutesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../contrib/docs/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "## All endpoints")
+	table, _, _ = strings.Cut(table, "\n## ")
+	documented := map[string]bool{}
+	for line := range strings.Lines(table) {
+		if cells := strings.Split(line, "|"); len(cells) > 3 {
+			for _, path := range regexp.MustCompile("`(/[^`]*)`").FindAllStringSubmatch(cells[2], -1) {
+				documented[path[1]] = true
+			}
+		}
+	}
+	for _, rt := range newFixture(t, func(c *Config, _ *Deps) { c.EnableDebug = true }).routes {
+		if !documented[rt.Template] {
+			t.Errorf("http.md does not list %s", rt.Template)
+		}
+		delete(documented, rt.Template)
+	}
+	for path := range documented {
+		t.Errorf("http.md lists %s, which is not served", path)
+	}
+}
+
+// contrib/docs/http.md mentions every query parameter that the source reads.
+func TestParametersAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../contrib/docs/http.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := filepath.Glob("internal/*/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := regexp.MustCompile(`\b(?:[qQ]uery\.Get\(|r\.Has\(|r\.Flag\(|r\.Uint\(|session(?:Param)?\(r, )"([a-z-]+)"\)|\.Query\["([a-z-]+)"\]`)
+	found := 0
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range read.FindAllSubmatch(source, -1) {
+			found++
+			name := string(m[1]) + string(m[2])
+			if !regexp.MustCompile("[?&`]" + name + "[=`&,]").Match(page) {
+				t.Errorf("http.md does not mention ?%s, which %s reads", name, file)
+			}
+		}
+	}
+	if found < 50 {
+		t.Errorf("only %d parameters were found", found)
 	}
 }

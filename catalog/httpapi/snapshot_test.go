@@ -17,6 +17,7 @@ import (
 	"muster/catalog/archive"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 )
 
@@ -27,7 +28,7 @@ type fakeSnapshots struct {
 	mu       sync.Mutex
 	state    *state.State
 	restored int   // calls of Restore
-	failure  error // of Restore, nil for none
+	failure  error // returned by Restore; nil: none
 }
 
 func (f *fakeSnapshots) About() archive.About {
@@ -52,7 +53,7 @@ func (f *fakeSnapshots) calls() int {
 	return f.restored
 }
 
-// newSnapshotFixture returns a server whose state holds more than a plain request body may.
+// newSnapshotFixture returns a server whose state is larger than the limit on ordinary request bodies.
 func newSnapshotFixture(t *testing.T) (*fixture, *fakeSnapshots) {
 	t.Helper()
 	snapshots := &fakeSnapshots{dir: t.TempDir()}
@@ -69,7 +70,7 @@ func newSnapshotFixture(t *testing.T) (*fixture, *fakeSnapshots) {
 	return f, snapshots
 }
 
-// persisted is the fixture's state as bytes.
+// persisted returns the fixture's state as bytes.
 func (f *fixture) persisted() []byte {
 	f.t.Helper()
 	var b bytes.Buffer
@@ -79,7 +80,8 @@ func (f *fixture) persisted() []byte {
 	return b.Bytes()
 }
 
-func TestSnapshotIsSentAndTakenBack(t *testing.T) {
+func TestSnapshotRoundTrip(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	before := f.persisted()
 	r := f.do("GET", "/v1/snapshot", "", "Accept-Encoding: gzip")
@@ -115,7 +117,7 @@ func TestSnapshotIsSentAndTakenBack(t *testing.T) {
 	if _, err := archive.Write(&foreign, f.state.Snapshot(), archive.About{Datacenter: "dc9"}); err != nil {
 		t.Fatal(err)
 	}
-	if r := f.do("PUT", "/v1/snapshot", foreign.String()); r.status != 200 || !strings.Contains(r.body, "of datacenter dc9, and was restored into dc1") {
+	if r := f.do("PUT", "/v1/snapshot", foreign.String()); r.status != 200 || !strings.Contains(r.body, "from datacenter dc9, and was restored into dc1") {
 		t.Errorf("restore from another datacenter: %+v", r)
 	}
 	if after := f.persisted(); !bytes.Equal(before, after) || snapshots.calls() != 2 {
@@ -124,6 +126,7 @@ func TestSnapshotIsSentAndTakenBack(t *testing.T) {
 }
 
 func TestSnapshotsAreRefused(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	good := f.get("/v1/snapshot")
 	damaged := []byte(good)
@@ -148,7 +151,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", tc.what, r.status, r.body, tc.status, tc.why)
 		}
 	}
-	// Who promises more than he sends, or more than is taken.
+	// Content-Length exceeds the limit, or exceeds what is sent.
 	if status, _ := f.raw("PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: 8589934592\r\n\r\n"); status != 413 {
 		t.Errorf("a body over the limit: %d", status)
 	}
@@ -158,7 +161,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 	}
 	fmt.Fprintf(conn, "PUT /v1/snapshot HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n%s", len(good)+1, good)
 	_ = conn.Close()
-	eventually(t, "the end of all PUTs, the cut one too", func() bool {
+	testwait.Until(t, "the end of all PUTs, the cut one too", func() bool {
 		return strings.Count(f.log.String(), "method=PUT route=/v1/snapshot status=") == 10
 	})
 	if r := f.do("POST", "/v1/snapshot", good); r.status != 405 || r.header.Get("Allow") != "GET, HEAD, PUT" {
@@ -170,6 +173,7 @@ func TestSnapshotsAreRefused(t *testing.T) {
 }
 
 func TestSnapshotFailures(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	good := f.get("/v1/snapshot")
 	snapshots.failure = catalog.Errorf(catalog.Unavailable, "not the leader any more")
@@ -192,8 +196,9 @@ func TestSnapshotFailures(t *testing.T) {
 	}
 }
 
-// Client agents hold no keys, so they leave snapshots to a server, whatever their size.
+// Client agents hold no keys, so they forward snapshots of any size to a server.
 func TestSnapshotsThroughAClientAgent(t *testing.T) {
+	t.Parallel()
 	f, snapshots := newSnapshotFixture(t)
 	a := newClientAgent(t, proxyTo(f))
 	before := f.persisted()

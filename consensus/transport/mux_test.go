@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,35 +15,36 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait for something that should come at once.
-const patience = 10 * time.Second
-
-// lines is a log that several goroutines write.
-type lines struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(p)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-func start(t *testing.T, cfg Config) (*Mux, *lines) {
+func start(t *testing.T, cfg Config) (*Mux, *logBuffer) {
 	t.Helper()
-	log := &lines{}
+	log := &logBuffer{}
 	cfg.Addr, cfg.Logger = "127.0.0.1:0", slog.New(slog.NewTextHandler(log, nil))
+	cfg.FirstByteTimeout = cmp.Or(cfg.FirstByteTimeout, testwait.Timeout*2)
+	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, testwait.Timeout*2)
 	m, err := Listen(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +54,7 @@ func start(t *testing.T, cfg Config) (*Mux, *lines) {
 	return m, log
 }
 
-// echo answers every connection of a layer with its tag and what it reads.
+// echo answers each connection of a layer with tag, and then echoes its input.
 func echo(t *testing.T, l *Layer, tag string) {
 	var work sync.WaitGroup
 	t.Cleanup(func() { l.Close(); work.Wait() })
@@ -71,7 +73,7 @@ func echo(t *testing.T, l *Layer, tag string) {
 	})
 }
 
-// dial opens a plain TCP connection and writes what is given.
+// dial opens a plaintext connection and sends the given bytes.
 func dial(t *testing.T, m *Mux, first ...byte) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", m.Addr().String())
@@ -79,14 +81,14 @@ func dial(t *testing.T, m *Mux, first ...byte) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := c.Write(first); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// read returns n bytes, or fewer and the error that came instead.
+// read reads n bytes. On an error it returns the bytes read so far.
 func read(c net.Conn, n int) (string, error) {
 	b := make([]byte, n)
 	got, err := io.ReadFull(c, b)
@@ -94,40 +96,40 @@ func read(c net.Conn, n int) (string, error) {
 }
 
 func TestFirstByteSelects(t *testing.T) {
-	m, log := start(t, Config{FirstByteTimeout: 50 * time.Millisecond})
-	echo(t, m.Layer(ProtoRaft), "raft:")
-	echo(t, m.Layer(ProtoRPC), "rpc:")
-	for _, tc := range []struct {
-		name, send, want string // want "" means cut off
-		log              string
-	}{
-		{"raft", "\x01hello", "raft:hello", ""},
-		{"rpc", "\x02hello", "rpc:hello", ""},
-		{"http", "GET / HTTP/1.1\r\n\r\n", "", "first_byte=71"},
-		{"tls", "\x16\x03\x01", "", ""}, // its line is held back by the one before
-		{"zero", "\x00", "", ""},
-		{"nothing", "", "", ""},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			c := dial(t, m, []byte(tc.send)...)
+	synctest.Test(t, func(t *testing.T) {
+		m, log, connect := startOnPipes(t, Config{FirstByteTimeout: 50 * time.Millisecond})
+		echo(t, m.Layer(ProtoRaft), "raft:")
+		echo(t, m.Layer(ProtoRPC), "rpc:")
+		for _, tc := range []struct {
+			name, send, want string // an empty want means that the connection is closed
+			log              string
+		}{
+			{"raft", "\x01hello", "raft:hello", ""},
+			{"rpc", "\x02hello", "rpc:hello", ""},
+			{"http", "GET / HTTP/1.1\r\n\r\n", "", "first_byte=71"},
+			{"tls", "\x16\x03\x01", "", ""}, // its log line is throttled
+			{"zero", "\x00", "", ""},
+			{"nothing", "", "", ""},
+		} {
+			c := connect([]byte(tc.send)...)
 			got, err := read(c, max(1, len(tc.want)))
 			if got != tc.want || (err == nil) != (tc.want != "") {
-				t.Fatalf("got %q, %v; want %q", got, err, tc.want)
+				t.Fatalf("%s: got %q, %v; want %q", tc.name, got, err, tc.want)
 			}
 			if ne, ok := err.(net.Error); ok && ne.Timeout() {
-				t.Fatal("the connection was left open")
+				t.Fatalf("%s: the connection was left open", tc.name)
 			}
 			if !strings.Contains(log.String(), tc.log) {
 				t.Fatalf("no %q in log %q", tc.log, log)
 			}
-		})
-	}
-	if n := strings.Count(log.String(), "\n"); n != 1 {
-		t.Errorf("%d log lines for four refusals, want 1:\n%s", n, log)
-	}
+		}
+		if n := strings.Count(log.String(), "\n"); n != 1 {
+			t.Errorf("%d log lines for four refusals, want 1:\n%s", n, log)
+		}
+	})
 }
 
-func TestSilentPeersKeepNobodyWaiting(t *testing.T) {
+func TestSilentPeersBlockNobody(t *testing.T) {
 	m, _ := start(t, Config{FirstByteTimeout: time.Hour})
 	echo(t, m.Layer(ProtoRaft), "raft:")
 	var silent []net.Conn
@@ -137,7 +139,7 @@ func TestSilentPeersKeepNobodyWaiting(t *testing.T) {
 	if got, err := read(dial(t, m, ProtoRaft), 5); got != "raft:" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	// A slow peer is served once it makes up its mind.
+	// A slow peer is served once it sends its protocol byte.
 	silent[0].Write([]byte{ProtoRaft, 'x'})
 	if got, err := read(silent[0], 6); got != "raft:x" {
 		t.Fatalf("%q, %v", got, err)
@@ -148,7 +150,7 @@ func TestLayersTalk(t *testing.T) {
 	a, _ := start(t, Config{})
 	b, _ := start(t, Config{})
 	echo(t, b.Layer(ProtoRPC), "rpc:")
-	c, err := a.Layer(ProtoRPC).Dial(b.Addr().String(), patience)
+	c, err := a.Layer(ProtoRPC).Dial(b.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +159,7 @@ func TestLayersTalk(t *testing.T) {
 	if got, err := read(c, 8); got != "rpc:ping" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	if _, err := a.Layer(ProtoRaft).Dial("127.0.0.1:1", patience); err == nil {
+	if _, err := a.Layer(ProtoRaft).Dial("127.0.0.1:1", testwait.Timeout); err == nil {
 		t.Fatal("dialed a port nobody listens on")
 	}
 }
@@ -177,31 +179,26 @@ func TestConnectionsPerSource(t *testing.T) {
 	if !strings.Contains(log.String(), "too many from this address") {
 		t.Fatalf("log: %s", log)
 	}
-	// A place that is given up is free for the next.
+	// Closing a connection frees its slot.
 	one.Close()
-	for deadline := time.Now().Add(patience); ; {
+	testwait.Until(t, "a free slot", func() bool {
 		c, err := net.Dial("tcp", m.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(deadline)
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(testwait.Timeout))
 		c.Write([]byte{ProtoRaft})
 		got, _ := read(c, 5)
-		c.Close()
-		if got == "raft:" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the place of a closed connection was not given back")
-		}
-	}
+		return got == "raft:"
+	})
 }
 
 func TestCloseEndsEverything(t *testing.T) {
 	m, _ := start(t, Config{})
 	l := m.Layer(ProtoRaft)
 	peer, _ := start(t, Config{})
-	dialed, err := l.Dial(peer.Addr().String(), patience)
+	dialed, err := l.Dial(peer.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +207,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waiting := dial(t, m) // has not named a protocol
+	waiting := dial(t, m) // has not sent a protocol byte
 	queued := dial(t, m, ProtoRaft)
 	for range 2 {
 		if err := m.Close(); err != nil {
@@ -225,7 +222,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept: %v", err)
 	}
-	if _, err := l.Dial(peer.Addr().String(), patience); !errors.Is(err, net.ErrClosed) {
+	if _, err := l.Dial(peer.Addr().String(), testwait.Timeout); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Dial: %v", err)
 	}
 	if _, err := net.Dial("tcp", m.Addr().String()); err == nil {
@@ -255,15 +252,15 @@ func TestLayerCloseLeavesTheOthers(t *testing.T) {
 	}
 }
 
-// script is a listener that fails some times before it yields connections.
-type script struct {
+// fakeListener fails a number of times and then returns the connections sent on next.
+type fakeListener struct {
 	net.Listener
 	fail  int
 	calls chan struct{}
 	next  chan net.Conn
 }
 
-func (s *script) Accept() (net.Conn, error) {
+func (s *fakeListener) Accept() (net.Conn, error) {
 	if s.fail > 0 {
 		s.fail--
 		s.calls <- struct{}{}
@@ -276,12 +273,12 @@ func (s *script) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func (s *script) Close() error { close(s.next); return nil }
+func (s *fakeListener) Close() error { close(s.next); return nil }
 
 func TestAcceptSurvivesErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := &lines{}
-		ln := &script{fail: 12, calls: make(chan struct{}, 12), next: make(chan net.Conn, 1)}
+		log := &logBuffer{}
+		ln := &fakeListener{fail: 12, calls: make(chan struct{}, 12), next: make(chan net.Conn, 1)}
 		m := newMux(ln, Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
 		l := m.Layer(ProtoRaft)
 		m.Start()
@@ -306,7 +303,7 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 
 func TestFirstByteTimeoutDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ln := &script{next: make(chan net.Conn, 1)}
+		ln := &fakeListener{next: make(chan net.Conn, 1)}
 		m := newMux(ln, Config{})
 		m.Start()
 		here, there := net.Pipe()
@@ -320,4 +317,24 @@ func TestFirstByteTimeoutDefault(t *testing.T) {
 		}
 		m.Close()
 	})
+}
+
+// startOnPipes is like start for a test in virtual time. connect opens a connection and sends its first bytes.
+func startOnPipes(t *testing.T, cfg Config) (m *Mux, log *logBuffer, connect func(first ...byte) net.Conn) {
+	log = &logBuffer{}
+	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	ln := &fakeListener{next: make(chan net.Conn)}
+	m = newMux(ln, cfg)
+	t.Cleanup(func() { m.Close() })
+	m.Start()
+	return m, log, func(first ...byte) net.Conn {
+		near, far := net.Pipe()
+		t.Cleanup(func() { near.Close() })
+		near.SetDeadline(time.Now().Add(testwait.Timeout))
+		ln.next <- far
+		if len(first) > 0 {
+			go near.Write(first)
+		}
+		return near
+	}
 }

@@ -13,19 +13,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
 
-// shop makes certificates in a directory: NAME.pem and NAME-key.pem.
-type shop struct {
+// certDir creates certificates in a directory, as NAME.pem and NAME-key.pem.
+type certDir struct {
 	t   *testing.T
 	dir string
 }
 
-// newShop makes two CAs, "ca" and "other", and a certificate of each kind that may come to the port.
-func newShop(t *testing.T) shop {
-	s := shop{t, t.TempDir()}
-	// A bubble lives in the year 2000, so that what is made in it for a day has expired long ago.
+// newCertDir creates two CAs, "ca" and "other", and one certificate for each kind of peer.
+func newCertDir(t *testing.T) certDir {
+	s := certDir{t, t.TempDir()}
+	// Virtual time starts in the year 2000, so this one-day certificate has long expired.
 	synctest.Test(t, func(t *testing.T) {
 		s.authority("ca")
 		s.authority("other")
@@ -41,12 +42,12 @@ func newShop(t *testing.T) shop {
 	return s
 }
 
-func (s shop) cert(name string) string { return filepath.Join(s.dir, name+".pem") }
+func (s certDir) cert(name string) string { return filepath.Join(s.dir, name+".pem") }
 
-func (s shop) key(name string) string { return filepath.Join(s.dir, name+"-key.pem") }
+func (s certDir) key(name string) string { return filepath.Join(s.dir, name+"-key.pem") }
 
-// save replaces what was there under the name.
-func (s shop) save(name string, p certs.PEM, err error) {
+// save writes a certificate and its key, replacing any of that name.
+func (s certDir) save(name string, p certs.PEM, err error) {
 	s.t.Helper()
 	err = errors.Join(err, os.RemoveAll(s.cert(name)), os.RemoveAll(s.key(name)), p.Save(s.cert(name), s.key(name)))
 	if err != nil {
@@ -54,12 +55,12 @@ func (s shop) save(name string, p certs.PEM, err error) {
 	}
 }
 
-func (s shop) authority(name string) {
+func (s certDir) authority(name string) {
 	p, err := certs.NewAuthority(certs.AuthorityOptions{CommonName: name, Lifetime: 100 * 365 * 24 * time.Hour})
 	s.save(name, p, err)
 }
 
-func (s shop) issue(ca, name string, role certs.Role, dc string, life time.Duration, names ...string) {
+func (s certDir) issue(ca, name string, role certs.Role, dc string, life time.Duration, names ...string) {
 	s.t.Helper()
 	a, err := certs.ReadAuthority(s.cert(ca), s.key(ca))
 	if err != nil {
@@ -69,8 +70,8 @@ func (s shop) issue(ca, name string, role certs.Role, dc string, life time.Durat
 	s.save(name, p, err)
 }
 
-// store loads a certificate, none if it has no name, and the CA "ca".
-func (s shop) store(own string, adjust func(*certs.Config)) *certs.Store {
+// store loads the CA "ca" and the certificate own, if that is not empty.
+func (s certDir) store(own string, adjust func(*certs.Config)) *certs.Store {
 	s.t.Helper()
 	cfg := certs.Config{CAFile: s.cert("ca"), Datacenter: "dc1", Domain: "consul"}
 	if own != "" {
@@ -86,13 +87,13 @@ func (s shop) store(own string, adjust func(*certs.Config)) *certs.Store {
 	return store
 }
 
-// verifyAll sets what a careful server sets.
+// verifyAll enables all checks of a server.
 func verifyAll(c *certs.Config) {
 	c.Server, c.VerifyIncoming, c.VerifyOutgoing, c.VerifyServerHostname = true, true, true, true
 }
 
-// pair reads a certificate for use without a store, since a store takes no bad ones.
-func (s shop) pair(name string) tls.Certificate {
+// pair reads a certificate without a Store, which would refuse bad ones.
+func (s certDir) pair(name string) tls.Certificate {
 	s.t.Helper()
 	pair, err := tls.LoadX509KeyPair(s.cert(name), s.key(name))
 	if err != nil {
@@ -101,16 +102,22 @@ func (s shop) pair(name string) tls.Certificate {
 	return pair
 }
 
-// speak connects as a peer would that knows nothing of this package, shows a
-// certificate unless own is nil, names a protocol and returns what is answered.
+// speak connects without this package's dialer, presents own unless it is nil, sends a protocol byte, and returns the
+// answer.
 func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto byte) string {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return speakOn(t, raw, own, secure, proto)
+}
+
+// speakOn is like speak on an open connection, which it closes.
+func speakOn(t *testing.T, raw net.Conn, own *tls.Certificate, secure bool, proto byte) string {
+	t.Helper()
 	defer raw.Close()
-	raw.SetDeadline(time.Now().Add(patience))
+	raw.SetDeadline(time.Now().Add(testwait.Timeout))
 	c := raw
 	if secure {
 		raw.Write([]byte{ProtoTLS})
@@ -120,7 +127,7 @@ func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto b
 		}
 		c = tls.Client(raw, cfg)
 	}
-	c.Write([]byte{proto}) // whether it arrives shows in the answer
+	c.Write([]byte{proto}) // a failure shows in the answer
 	got := make([]byte, 2)
 	n, err := io.ReadFull(c, got)
 	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
@@ -129,15 +136,15 @@ func speak(t *testing.T, addr string, own *tls.Certificate, secure bool, proto b
 	return string(got[:n])
 }
 
-// Who may speak what, by the settings of the server.
-func TestWhoMaySpeakWhat(t *testing.T) {
-	s := newShop(t)
+// The server's settings decide which peers may use which protocol.
+func TestProtocolAuthorization(t *testing.T) {
+	s := newCertDir(t)
 	peers := []string{"server", "client", "cli", "server-dc2", "wildcard", "stranger", "expired", "nothing", "plain text"}
 	for _, tc := range []struct {
 		name     string
 		settings func(*certs.Config) // nil: TLS is off
 		own      string              // the server's certificate
-		raft     string              // the peers that may speak it
+		raft     string              // the peers that may use it
 		rpc      string
 	}{
 		{"off", nil, "", "plain text", "plain text"},
@@ -178,8 +185,8 @@ func TestWhoMaySpeakWhat(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayWhy(t *testing.T) {
-	s := newShop(t)
+func TestRefusalReasonsAreLogged(t *testing.T) {
+	s := newCertDir(t)
 	for _, tc := range []struct {
 		name   string
 		tls    TLS
@@ -203,19 +210,17 @@ func TestRefusalsSayWhy(t *testing.T) {
 		if got := speak(t, m.Addr().String(), own, tc.peer != "", ProtoRaft); got != "" {
 			t.Errorf("%s: answered %q", tc.name, got)
 		}
-		// A peer may hear of its refusal before the log does.
-		for end := time.Now().Add(patience); log.String() == "" && time.Now().Before(end); {
-			<-time.After(time.Millisecond)
-		}
+		// The peer can see the refusal before it is logged.
+		testwait.Until(t, "a log line", func() bool { return log.String() != "" })
 		if !strings.Contains(log.String(), tc.reason) || !strings.Contains(log.String(), "remote=127.0.0.1:") {
 			t.Errorf("%s: log %q has no %q", tc.name, log, tc.reason)
 		}
 	}
 }
 
-// Which servers a dialer takes for what they say they are, by its settings.
-func TestWhomToDial(t *testing.T) {
-	s := newShop(t)
+// The dialer's settings decide which server certificates it accepts.
+func TestDialerVerifiesServers(t *testing.T) {
+	s := newCertDir(t)
 	outgoing := func(c *certs.Config) { c.VerifyOutgoing = true }
 	names := func(c *certs.Config) { c.VerifyServerHostname = true }
 	for _, tc := range []struct {
@@ -223,7 +228,7 @@ func TestWhomToDial(t *testing.T) {
 		settings func(*certs.Config)
 		server   string // its certificate
 		dc       string
-		want     string // of the error; empty: none
+		want     string // expected error text; "" for success
 	}{
 		{"a server", names, "server", "", ""},
 		{"a server, by datacenter", names, "server", "dc1", ""},
@@ -238,7 +243,7 @@ func TestWhomToDial(t *testing.T) {
 		{"expired", outgoing, "expired", "", "expired"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			m, _ := start(t, Config{TLS: fixed{tls: &tls.Config{Certificates: []tls.Certificate{s.pair(tc.server)}}}})
+			m, _ := start(t, Config{TLS: fixedTLS{tls: &tls.Config{Certificates: []tls.Certificate{s.pair(tc.server)}}}})
 			echo(t, m.Layer(ProtoRPC), "c>")
 			d := NewDialer(Config{TLS: s.store("", tc.settings)})
 			defer d.Close()
@@ -256,25 +261,25 @@ func TestWhomToDial(t *testing.T) {
 	}
 }
 
-// fixed is a server that shows one certificate, whatever it is worth.
-type fixed struct{ tls *tls.Config }
+// fixedTLS presents one certificate without validating it.
+type fixedTLS struct{ tls *tls.Config }
 
-func (f fixed) VerifyIncoming() bool                    { return true }
-func (f fixed) VerifyOutgoing() bool                    { return true }
-func (f fixed) ServerConfig() *tls.Config               { return f.tls }
-func (f fixed) ClientConfig(string) *tls.Config         { return nil }
-func (f fixed) IsServer(tls.ConnectionState) bool       { return false }
-func (f fixed) Expiry() time.Time                       { return time.Time{} }
-func (f fixed) AuthorizeRaft(tls.ConnectionState) error { return nil }
+func (f fixedTLS) VerifyIncoming() bool                    { return true }
+func (f fixedTLS) VerifyOutgoing() bool                    { return true }
+func (f fixedTLS) ServerConfig() *tls.Config               { return f.tls }
+func (f fixedTLS) ClientConfig(string) *tls.Config         { return nil }
+func (f fixedTLS) IsServer(tls.ConnectionState) bool       { return false }
+func (f fixedTLS) Expiry() time.Time                       { return time.Time{} }
+func (f fixedTLS) AuthorizeRaft(tls.ConnectionState) error { return nil }
 
 // Without verify_outgoing nothing changes on the wire.
 func TestDialingInPlainText(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	m, _ := start(t, Config{})
 	echo(t, m.Layer(ProtoRPC), "c>")
 	d := NewDialer(Config{TLS: s.store("client", nil)})
 	defer d.Close()
-	c, err := d.Dial(m.Addr().String(), patience)
+	c, err := d.Dial(m.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -284,13 +289,13 @@ func TestDialingInPlainText(t *testing.T) {
 }
 
 func TestServersTalkBehindTLS(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	policy := s.store("server", verifyAll)
 	a, _ := start(t, Config{TLS: policy})
 	b, _ := start(t, Config{TLS: policy})
 	for proto, tag := range map[byte]string{ProtoRaft: "raft:", ProtoRPC: "rpc:"} {
 		echo(t, b.Layer(proto), tag)
-		c, err := a.Layer(proto).Dial(b.Addr().String(), patience)
+		c, err := a.Layer(proto).Dial(b.Addr().String(), testwait.Timeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -304,19 +309,19 @@ func TestServersTalkBehindTLS(t *testing.T) {
 	}
 }
 
-// New certificates show on the next connection; those that are open go on.
+// Reloaded certificates apply to new connections, and open connections continue.
 func TestReloadUnderLiveConnections(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	s.issue("ca", "mine", certs.RoleServer, "dc1", time.Hour)
 	policy := s.store("mine", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
 	echo(t, m.Layer(ProtoRaft), "r>")
-	old, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience)
+	old, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), testwait.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	server, stranger := s.pair("server"), s.pair("stranger")
-	// The CA is exchanged: strangers become the servers, and the servers strangers.
+	// Replace the CA, so that the old servers are no longer trusted and new ones are.
 	s.authority("ca")
 	s.issue("ca", "mine", certs.RoleServer, "dc1", time.Hour)
 	s.issue("ca", "newcomer", certs.RoleServer, "dc1", time.Hour)
@@ -341,38 +346,42 @@ func TestReloadUnderLiveConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	try("after", map[*tls.Certificate]string{&server: "", &newcomer: "r>", &stranger: ""})
-	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), patience); err != nil {
-		t.Errorf("the port does not pass for a server with itself: %v", err)
+	if _, err := m.Layer(ProtoRaft).Dial(m.Addr().String(), testwait.Timeout); err != nil {
+		t.Errorf("the port does not accept its own certificate: %v", err)
 	}
 }
 
 func TestHungHandshakes(t *testing.T) {
-	s := newShop(t)
-	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
-	echo(t, m.Layer(ProtoRPC), "c>")
-	var hung []net.Conn
-	for range 20 {
-		hung = append(hung, dial(t, m, ProtoTLS))
-	}
-	server := s.pair("server")
-	if got := speak(t, m.Addr().String(), &server, true, ProtoRPC); got != "c>" {
-		t.Errorf("answered %q while others hang", got)
-	}
-	for _, c := range hung {
-		if _, err := read(c, 1); err == nil {
-			t.Error("a hung handshake was answered")
-		} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
-			t.Fatal("a hung handshake was not cut off")
+	synctest.Test(t, func(t *testing.T) {
+		s := certDir{t, t.TempDir()}
+		s.authority("ca")
+		s.issue("ca", "server", certs.RoleServer, "dc1", time.Hour)
+		m, log, connect := startOnPipes(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Second, FirstByteTimeout: time.Hour, MaxPerSource: 30})
+		echo(t, m.Layer(ProtoRPC), "c>")
+		var hung []net.Conn
+		for range 20 {
+			hung = append(hung, connect(ProtoTLS))
 		}
-	}
-	if !strings.Contains(log.String(), "TLS handshake") {
-		t.Errorf("log: %s", log)
-	}
+		server := s.pair("server")
+		if got := speakOn(t, connect(), &server, true, ProtoRPC); got != "c>" {
+			t.Errorf("answered %q while others hang", got)
+		}
+		for _, c := range hung {
+			if _, err := read(c, 1); err == nil {
+				t.Error("a hung handshake was answered")
+			} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
+				t.Fatal("a hung handshake was not cut off")
+			}
+		}
+		if !strings.Contains(log.String(), "TLS handshake") {
+			t.Errorf("log: %s", log)
+		}
+	})
 }
 
-// A place is taken before the handshake, so that handshakes cannot be piled up.
+// A connection counts toward the limit before its handshake, so that handshakes cannot pile up.
 func TestHandshakesCountPerSource(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	m, log := start(t, Config{TLS: s.store("server", verifyAll), HandshakeTimeout: time.Hour, MaxPerSource: 2})
 	dial(t, m, ProtoTLS)
 	dial(t, m, ProtoTLS)
@@ -382,19 +391,20 @@ func TestHandshakesCountPerSource(t *testing.T) {
 	if !strings.Contains(log.String(), "too many from this address") {
 		t.Errorf("log: %s", log)
 	}
-	if err := m.Close(); err != nil { // with two handshakes under way
+	if err := m.Close(); err != nil { // with two handshakes in progress
 		t.Error(err)
 	}
 }
 
-// A server that never shakes hands holds a dialer neither beyond its time nor beyond Close.
-func TestDialingTheDead(t *testing.T) {
-	s := newShop(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody reads
-	if err != nil {
-		t.Fatal(err)
+// A server that never completes the handshake cannot block a dial past its timeout or Close.
+func TestDialUnresponsiveServer(t *testing.T) {
+	s := newCertDir(t)
+	const addr = "127.0.0.1:8300"
+	dialMute := func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go io.Copy(io.Discard, far)
+		return near, nil
 	}
-	defer ln.Close()
 	policy := s.store("client", func(c *certs.Config) { c.VerifyOutgoing = true })
 	for _, tc := range []struct {
 		name string
@@ -402,47 +412,49 @@ func TestDialingTheDead(t *testing.T) {
 		dial func(*Dialer) error
 		want error
 	}{
-		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 0); return err }, context.DeadlineExceeded},
-		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(ln.Addr().String(), 50*time.Millisecond); return err }, context.DeadlineExceeded},
+		{"its own bound", Config{HandshakeTimeout: 50 * time.Millisecond}, func(d *Dialer) error { _, err := d.Dial(addr, 0); return err }, context.DeadlineExceeded},
+		{"the caller's bound", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error { _, err := d.Dial(addr, 50*time.Millisecond); return err }, context.DeadlineExceeded},
 		{"the caller's end", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
-			ctx, cancel := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(context.Background())
 			time.AfterFunc(50*time.Millisecond, cancel)
-			_, err := d.DialContext(ctx, "", ln.Addr().String())
+			_, err := d.DialContext(ctx, "", addr)
 			return err
 		}, context.Canceled},
 		{"close", Config{HandshakeTimeout: time.Hour}, func(d *Dialer) error {
 			time.AfterFunc(50*time.Millisecond, func() { d.Close() })
-			_, err := d.Dial(ln.Addr().String(), 0)
+			_, err := d.Dial(addr, 0)
 			return err
 		}, net.ErrClosed},
-		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(ln.Addr().String(), 0); return err }, net.ErrClosed},
+		{"closed", Config{}, func(d *Dialer) error { d.Close(); _, err := d.Dial(addr, 0); return err }, net.ErrClosed},
 	} {
-		tc.cfg.TLS = policy
-		d := NewDialer(tc.cfg)
-		done := make(chan error, 1)
-		go func() { done <- tc.dial(d) }()
-		select {
-		case err := <-done:
-			if !errors.Is(err, tc.want) || !strings.HasPrefix(err.Error(), "dial server 127.0.0.1:") {
+		synctest.Test(t, func(t *testing.T) {
+			tc.cfg.TLS, tc.cfg.Dial = policy, dialMute
+			d, began := NewDialer(tc.cfg), time.Now()
+			if err := tc.dial(d); !errors.Is(err, tc.want) || !strings.HasPrefix(err.Error(), "dial server 127.0.0.1:") {
 				t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
 			}
-		case <-time.After(patience):
-			t.Fatalf("%s: still dialing", tc.name)
-		}
-		if err := d.Close(); err != nil {
-			t.Errorf("%s: %v", tc.name, err)
-		}
+			if took := time.Since(began); took > 50*time.Millisecond {
+				t.Errorf("%s: dialing took %v", tc.name, took)
+			}
+			if err := d.Close(); err != nil {
+				t.Errorf("%s: %v", tc.name, err)
+			}
+		})
 	}
 }
 
-// Close cuts what was dialed, also when the peer has stopped to read and would
-// hold up the farewell of TLS.
+// Close aborts dialed connections without close_notify, which would block on a peer that has stopped reading.
 func TestDialerCloseEndsConnections(t *testing.T) {
-	s := newShop(t)
+	s := newCertDir(t)
 	policy := s.store("server", verifyAll)
 	m, _ := start(t, Config{TLS: policy})
 	l := m.Layer(ProtoRPC)
-	d := NewDialer(Config{TLS: policy})
+	var raw *countingConn
+	d := NewDialer(Config{TLS: policy, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, addr)
+		raw = &countingConn{Conn: c}
+		return raw, err
+	}})
 	c, err := d.DialContext(t.Context(), "dc1", m.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -451,27 +463,38 @@ func TestDialerCloseEndsConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	raw := c.(*conn).raw                              // past TLS, which would remember the failure and skip its farewell
-	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not a byte fits any more
+	// Fill the socket below TLS, which would remember the failure and skip its close_notify.
+	for _, size := range []int{1 << 16, 1 << 10, 1} { // until not even one byte fits
 		raw.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		for err = nil; err == nil; {
 			_, err = raw.Write(make([]byte, size))
 		}
 	}
-	began := time.Now()
+	writes := raw.writes
 	for range 2 {
 		if err := d.Close(); err != nil {
 			t.Error(err)
 		}
 	}
-	if took := time.Since(began); took > 4*time.Second {
-		t.Errorf("closing took %v", took)
+	if raw.writes != writes {
+		t.Error("Close wrote to a peer that does not read")
 	}
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("read after close: %v", err)
 	}
-	served.SetDeadline(time.Now().Add(patience))
+	served.SetDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := io.Copy(io.Discard, served); err == nil {
-		t.Error("the peer takes a cut for an orderly end")
+		t.Error("the peer saw a clean close")
 	}
+}
+
+// countingConn counts the calls of Write.
+type countingConn struct {
+	net.Conn
+	writes int
+}
+
+func (c *countingConn) Write(b []byte) (int, error) {
+	c.writes++
+	return c.Conn.Write(b)
 }

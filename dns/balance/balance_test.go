@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 )
 
-// chiSquared is the statistic of counts against what was expected.
+// chiSquared returns the chi-squared statistic of counts.
 func chiSquared(counts []int, expected []float64) float64 {
 	x := 0.0
 	for i, n := range counts {
@@ -20,8 +20,8 @@ func chiSquared(counts []int, expected []float64) float64 {
 	return x
 }
 
-// crew is the shares of so many instances, of weight 1 or else of 1 to 3.
-func crew(n int, even bool) []Share {
+// makeShares returns the shares of n instances, with weight 1 if even is set and 1 to 3 otherwise.
+func makeShares(n int, even bool) []Share {
 	out := make([]Share, n)
 	for i := range out {
 		out[i] = Share{Weight: 1, Instance: &catalog.Instance{Node: "n", ID: fmt.Sprint("web-", i)}}
@@ -32,18 +32,18 @@ func crew(n int, even bool) []Share {
 	return out
 }
 
-// TestChoiceIsSettled: a client has the same records for as long as its turn lasts, in changing order, whether the limit is
-// one of number or the message is cut later. Clients differ.
-func TestChoiceIsSettled(t *testing.T) {
+// TestSelectionIsStable checks that a seed always selects the same records, in varying order, whether a count or the
+// message size limits them. Different seeds select different records.
+func TestSelectionIsStable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	for _, even := range []bool{true, false} {
-		set := crew(60, even)
+		set := makeShares(60, even)
 		for _, k := range []int{2, 5, 30} {
 			choices := map[string]bool{}
 			for client := range 20 {
-				turn := Turn(scramble(uint64(client + 1)))
+				turn := Seed(scramble(uint64(client + 1)))
 				want := Choose(rng, set, k, turn, true)
-				if whole := Choose(rng, set, 60, turn, true)[:k]; even && k >= fewKept && !slices.Equal(whole, want) {
+				if whole := Choose(rng, set, 60, turn, true)[:k]; even && k >= minArc && !slices.Equal(whole, want) {
 					t.Errorf("%d of 60: %v, cut later %v", k, want, whole)
 				}
 				slices.Sort(want)
@@ -67,13 +67,13 @@ func TestChoiceIsSettled(t *testing.T) {
 	}
 }
 
-// TestChoiceStays: one instance more or less changes two records of a choice at most.
-func TestChoiceStays(t *testing.T) {
+// TestSelectionSurvivesChange checks that adding or removing an instance changes at most two records.
+func TestSelectionSurvivesChange(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	for _, n := range []int{40, 60, 200} {
 		for _, k := range []int{2, 5, 30} {
 			for client := range 50 {
-				turn, set := Turn(scramble(uint64(client+1))), crew(n, true)
+				turn, set := Seed(scramble(uint64(client+1))), makeShares(n, true)
 				ids := func(set []Share) map[string]bool {
 					out := map[string]bool{}
 					for _, i := range Choose(rng, set, k, turn, false) {
@@ -97,31 +97,31 @@ func TestChoiceStays(t *testing.T) {
 	}
 }
 
-// TestOneOfMany: a limit of one record spreads the load over all, by a new choice each time.
+// TestOneOfMany checks that a limit of one record selects anew each time.
 func TestOneOfMany(t *testing.T) {
 	rng, seen := rand.New(rand.NewPCG(9, 9)), map[int]bool{}
 	for range 200 {
-		seen[Choose(rng, crew(5, true), 1, 7, false)[0]] = true
+		seen[Choose(rng, makeShares(5, true), 1, 7, false)[0]] = true
 	}
 	if len(seen) != 5 {
 		t.Errorf("one client got %v", seen)
 	}
 }
 
-// TestTurns: a client's turn lasts, and each ends at a moment of its own.
-func TestTurns(t *testing.T) {
+// TestClientSeed checks that seeds last, and that clients change them at different times.
+func TestClientSeed(t *testing.T) {
 	ends := map[int64]bool{}
 	for i := range 50 {
 		client := netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
-		changes, last := 0, TurnOf(client, 1_700_000_000)
-		for s := range int64(turnLife) {
-			if now := TurnOf(client, 1_700_000_001+s); now != last {
+		changes, last := 0, ClientSeed(client, 1_700_000_000)
+		for s := range int64(seedLifetime) {
+			if now := ClientSeed(client, 1_700_000_001+s); now != last {
 				changes, last = changes+1, now
 				ends[s] = true
 			}
 		}
 		if changes != 1 {
-			t.Errorf("%s: %d changes in %d s", client, changes, turnLife)
+			t.Errorf("%s: %d changes in %d s", client, changes, seedLifetime)
 		}
 	}
 	if len(ends) < 40 {
@@ -159,7 +159,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestChooseIsFair: where the cut falls, weights decide; a class that fits whole is shuffled
+// TestChooseIsFair checks that weights decide where the limit falls, and that a complete priority group is shuffled
 // uniformly. The bounds are the 99.9 % points of chi-squared for 2 degrees of freedom.
 func TestChooseIsFair(t *testing.T) {
 	const draws = 30000
@@ -179,20 +179,20 @@ func TestChooseIsFair(t *testing.T) {
 	}
 }
 
-func TestTogether(t *testing.T) {
+func TestMerge(t *testing.T) {
 	for _, c := range [][3]Share{
 		{{Priority: 1, Weight: 5}, {Priority: 1, Weight: 3}, {Priority: 1, Weight: 8}},
 		{{Priority: 1, Weight: 5}, {Priority: 2, Weight: 9}, {Priority: 1, Weight: 5}},
 		{{Priority: 2, Weight: 9}, {Priority: 1, Weight: 5}, {Priority: 1, Weight: 5}},
 	} {
-		if got := c[0].Together(c[1]); got != c[2] {
+		if got := c[0].Merge(c[1]); got != c[2] {
 			t.Errorf("%v and %v make %v, want %v", c[0], c[1], got, c[2])
 		}
 	}
 }
 
-// TestPickAllocatesNothing draws from one plan again and again, as answers are given from the cache. A message that has room for fewer
-// records holds those that come first for the client.
+// TestPickAllocatesNothing picks from one plan repeatedly, as the cache does. With less space, a message must hold a
+// prefix of the client's selection.
 func TestPickAllocatesNothing(t *testing.T) {
 	sizes := make([]uint32, 61)
 	for i := range sizes {
@@ -200,8 +200,8 @@ func TestPickAllocatesNothing(t *testing.T) {
 	}
 	for _, even := range []bool{true, false} {
 		for _, keep := range []int{3, 30} {
-			plan, order := NewPlan(crew(60, even), keep)
-			if plan.Even(60) != (even && keep >= fewKept) || plan.Weighed() == even || len(order) != 60 {
+			plan, order := NewPlan(makeShares(60, even), keep)
+			if plan.Even(60) != (even && keep >= minArc) || plan.Weighted() == even || len(order) != 60 {
 				t.Errorf("%d of 60, weights even %t: %+v", keep, even, plan)
 			}
 			p := Picker{Rand: rand.NewPCG(1, 2)}

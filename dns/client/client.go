@@ -1,7 +1,8 @@
-// Package client asks DNS servers over UDP, TCP, TLS, HTTPS and QUIC, and tells what they reply in the words of DNS.
+// Package client sends one DNS query over UDP, TCP, TLS, HTTPS or QUIC, and returns the reply as text fields.
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -9,36 +10,40 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptrace"
 	"time"
 
 	mdns "github.com/miekg/dns"
+	"github.com/quic-go/quic-go"
 
-	"muster/dns"
+	"muster/dns/internal/quicsock"
+	"muster/dns/resolve"
 )
 
-// Options say how a question is put to a server.
+// Options say how to send a query.
 type Options struct {
-	TCP   bool        // at once, rather than when the reply over UDP is cut short
-	TLS   *tls.Config // ask over TLS, and trust whom this says; nil: in plain text
+	TCP   bool        // use TCP at once, and not only after a truncated UDP reply
+	TLS   *tls.Config // use TLS with this configuration; nil for plain DNS
 	HTTPS bool        // with TLS: over HTTPS
 	QUIC  bool        // with TLS: over QUIC
-	// Unvalidated has a validating resolver return what it cannot validate, too (CD, and DO, which some want with it).
+	// Unvalidated sets CD, so that a validating resolver also returns what it cannot validate. It sets DO too, which
+	// some resolvers require for that.
 	Unvalidated bool
-	Timeout     time.Duration // of each transport; 0: five seconds
+	Timeout     time.Duration // per transport; 0 means five seconds
 }
 
 const (
 	defaultTimeout = 5 * time.Second
-	// udpSize is the longest reply over UDP that we take: it crosses every common path in one piece.
+	// udpSize is the announced UDP payload size. It crosses every common path without fragmentation.
 	udpSize = 1232
 )
 
-// Query puts a question of class IN to a server, "host:port", and returns what it
-// replied, whatever that says. RD is set and EDNS spoken. A reply that is cut short
-// over UDP is fetched again over TCP. The errors say that there was no reply, or
-// that the question cannot be asked.
+// Query sends a question of class IN to server, a "host:port", and returns the reply whatever its rcode. It sets RD and
+// uses EDNS. It retries a truncated UDP reply over TCP. An error means that the question is invalid or there was no
+// reply.
 func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, error) {
-	q, err := dns.NewQuestion(name, qtype, !o.TCP && o.TLS == nil)
+	q, err := resolve.NewQuestion(name, qtype, !o.TCP && o.TLS == nil)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +61,7 @@ func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, 
 		return exchange(ctx, "tcp", server, q, o)
 	}
 	r, err := exchange(ctx, "udp", server, q, o)
-	if err != nil || !r.cut {
+	if err != nil || !r.truncated {
 		return r, err
 	}
 	whole, err := exchange(ctx, "tcp", server, q, o)
@@ -68,7 +73,7 @@ func Query(ctx context.Context, server, name, qtype string, o Options) (*Reply, 
 }
 
 // exchange sends one query over one transport and waits for the reply to it.
-func exchange(ctx context.Context, network, server string, q dns.Question, o Options) (*Reply, error) {
+func exchange(ctx context.Context, network, server string, q resolve.Question, o Options) (*Reply, error) {
 	m, timeout := newQuery(q, o), o.Timeout
 	if network == "tls" {
 		padQuery(m)
@@ -91,50 +96,48 @@ func exchange(ctx context.Context, network, server string, q dns.Question, o Opt
 		return nil, noReply(ctx, network, server, timeout, err)
 	}
 	for {
-		wire, err := conn.ReadMsgHeader(nil)
+		msg, err := conn.ReadMsgHeader(nil)
 		if errors.Is(err, mdns.ErrShortRead) {
 			continue
 		}
 		if err != nil {
 			return nil, noReply(ctx, network, server, timeout, err)
 		}
-		if !answers(wire, m) {
-			continue // late, or forged; waiting goes on
+		if !isReplyTo(msg, m) {
+			continue // late or forged; keep waiting
 		}
 		reply := new(mdns.Msg)
-		if err := reply.Unpack(wire); err != nil {
+		if err := reply.Unpack(msg); err != nil {
 			return nil, fmt.Errorf("the reply of %s cannot be read: %w", server, err)
 		}
 		r := newReply(reply)
-		r.Server, r.Protocol, r.Took, r.Size = raw.RemoteAddr().String(), network, time.Since(begun), len(wire)
+		r.Server, r.Protocol, r.Took, r.Size = raw.RemoteAddr().String(), network, time.Since(begun), len(msg)
 		return r, nil
 	}
 }
 
-// newQuery returns the message that asks a question.
-func newQuery(q dns.Question, o Options) *mdns.Msg {
+func newQuery(q resolve.Question, o Options) *mdns.Msg {
 	m := new(mdns.Msg)
-	m.SetQuestion(q.Name, q.Type) // RD, and an id at random
+	m.SetQuestion(q.Name, q.Type) // sets RD and a random ID
 	m.CheckingDisabled = o.Unvalidated
 	m.SetEdns0(udpSize, o.Unvalidated)
 	return m
 }
 
-// answers reports whether a message is a reply to a query: by its id and, unless it
-// is a bare header, by its question.
-func answers(wire []byte, query *mdns.Msg) bool {
+// isReplyTo reports whether a message has the query's ID and, unless it has no question, the query's question.
+func isReplyTo(msg []byte, query *mdns.Msg) bool {
 	m := new(mdns.Msg)
-	_ = m.Unpack(wire) // what is wrong behind the question is told by who reads the whole
+	_ = m.Unpack(msg) // the caller reports errors after the question
 	if !m.Response || m.Id != query.Id {
 		return false
 	}
-	if binary.BigEndian.Uint16(wire[4:]) == 0 { // questions
+	if binary.BigEndian.Uint16(msg[4:]) == 0 { // QDCOUNT
 		return true
 	}
 	return len(m.Question) == 1 && m.Question[0] == query.Question[0]
 }
 
-// noReply words the failure of an exchange.
+// noReply returns a readable error for a failed exchange.
 func noReply(ctx context.Context, network, server string, timeout time.Duration, err error) error {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		err = errors.New("this port does not speak TLS")
@@ -150,4 +153,134 @@ func noReply(ctx context.Context, network, server string, timeout time.Duration,
 		err = ctx.Err()
 	}
 	return fmt.Errorf("%s (%s): %w", server, network, err)
+}
+
+const (
+	// queryBlock is the block size of padded queries (RFC 8467 section 4.1).
+	queryBlock = 128
+	// optionHeader is the size of an option's code and length.
+	optionHeader = 4
+	// httpsPath is the path of DNS over HTTPS, and httpsType the media type of its messages (RFC 8484).
+	httpsPath, httpsType = "/dns-query", "application/dns-message"
+)
+
+// dial connects to a server over a transport, "udp", "tcp" or "tls".
+func (o *Options) dial(ctx context.Context, network, server string) (net.Conn, error) {
+	if network != "tls" {
+		return new(net.Dialer).DialContext(ctx, network, server)
+	}
+	cfg := o.TLS.Clone()
+	cfg.NextProtos = []string{"dot"}
+	return (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", server)
+}
+
+// padQuery pads a query, so that its size reveals little about the name.
+func padQuery(m *mdns.Msg) {
+	o := m.IsEdns0()
+	over := (m.Len() + optionHeader) % queryBlock
+	o.Option = append(o.Option, &mdns.EDNS0_PADDING{Padding: make([]byte, (queryBlock-over)%queryBlock)})
+}
+
+// exchangeHTTPS sends one query by POST to /dns-query.
+func exchangeHTTPS(ctx context.Context, server string, q resolve.Question, o Options) (*Reply, error) {
+	m := newQuery(q, o)
+	m.Id = 0 // lets HTTP caches store the reply (RFC 8484 section 4.1)
+	padQuery(m)
+	query, err := m.Pack()
+	if err != nil {
+		return nil, fmt.Errorf("pack the question: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	at := server
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { at = c.Conn.RemoteAddr().String() }})
+	req, err := http.NewRequestWithContext(traced, http.MethodPost, "https://"+server+httpsPath, bytes.NewReader(query))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", httpsType)
+	req.Header.Set("Accept", httpsType)
+	transport := &http.Transport{TLSClientConfig: o.TLS.Clone(), ForceAttemptHTTP2: true, DisableKeepAlives: true}
+	begun := time.Now()
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, noReply(ctx, "https", server, o.Timeout, err)
+	}
+	defer resp.Body.Close()
+	msg, err := io.ReadAll(io.LimitReader(resp.Body, mdns.MaxMsgSize+1))
+	if err != nil {
+		return nil, noReply(ctx, "https", server, o.Timeout, err)
+	}
+	took := time.Since(begun)
+	if kind := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || kind != httpsType {
+		return nil, fmt.Errorf("%s (https): the server replies %s (%s) at %s, and no DNS message", server, resp.Status, kind, httpsPath)
+	}
+	return parseReply(m, msg, server, at, "https", took)
+}
+
+// parseReply parses the reply from an HTTP response or a QUIC stream, where no other reply can arrive.
+func parseReply(query *mdns.Msg, msg []byte, server, at, protocol string, took time.Duration) (*Reply, error) {
+	if !isReplyTo(msg, query) {
+		return nil, fmt.Errorf("%s (%s): the reply is to another question", server, protocol)
+	}
+	reply := new(mdns.Msg)
+	if err := reply.Unpack(msg); err != nil {
+		return nil, fmt.Errorf("the reply of %s cannot be read: %w", server, err)
+	}
+	r := newReply(reply)
+	r.Server, r.Protocol, r.Took, r.Size = at, protocol, took, len(msg)
+	return r, nil
+}
+
+// Error codes for closing a connection (RFC 9250 section 4.3).
+const noError, requestCancelled = 0, 3
+
+// exchangeQUIC sends one query over QUIC (RFC 9250).
+func exchangeQUIC(ctx context.Context, server string, q resolve.Question, o Options) (*Reply, error) {
+	m := newQuery(q, o)
+	m.Id = 0 // required; the stream identifies the reply
+	padQuery(m)
+	query, err := m.Pack()
+	if err != nil {
+		return nil, fmt.Errorf("pack the question: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	cfg := o.TLS.Clone()
+	cfg.NextProtos = []string{"doq"}
+	begun := time.Now()
+	var conn *quic.Conn
+	quicsock.Quietly(func() { conn, err = quic.DialAddr(ctx, server, cfg, &quic.Config{HandshakeIdleTimeout: o.Timeout}) })
+	if err != nil {
+		return nil, noReply(ctx, "quic", server, o.Timeout, err)
+	}
+	defer conn.CloseWithError(noError, "")
+	defer context.AfterFunc(ctx, func() { _ = conn.CloseWithError(requestCancelled, "") })()
+	msg, err := overStream(ctx, conn, query)
+	if err != nil {
+		return nil, noReply(ctx, "quic", server, o.Timeout, err)
+	}
+	return parseReply(m, msg, server, conn.RemoteAddr().String(), "quic", time.Since(begun))
+}
+
+// overStream sends a query on a new stream and returns the reply.
+func overStream(ctx context.Context, conn *quic.Conn, query []byte) ([]byte, error) {
+	stream, err := conn.OpenStreamSync(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = stream.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)); err == nil {
+		err = stream.Close()
+	}
+	if err != nil {
+		return nil, err
+	}
+	framed, err := io.ReadAll(io.LimitReader(stream, 2+mdns.MaxMsgSize))
+	if err != nil {
+		return nil, err
+	}
+	if len(framed) < 2 || int(binary.BigEndian.Uint16(framed)) != len(framed)-2 {
+		return nil, errors.New("the stream has no whole reply")
+	}
+	return framed[2:], nil
 }

@@ -29,13 +29,13 @@ func compare(t *testing.T, a, b string) int {
 	return slices.CompareFunc(labels(a), labels(b), bytes.Compare)
 }
 
-func TestDeny(t *testing.T) {
+func TestDenyName(t *testing.T) {
 	full := strings.Repeat("x", 63)
 	last := strings.Repeat(`\255`, 63)
 	for _, c := range []struct {
 		name, encloser, zone string
-		neighbours           []string // that exist, or may
-		owner, next          string   // of the first record, where the test spells it
+		neighbours           []string // names that may exist
+		owner, next          string   // of the first record; optional
 	}{
 		{"web.service.consul.", "service.consul.", "consul.", []string{"service.consul.", "wea.service.consul.", "weaz.service.consul.", "web2.service.consul.", "web-1.service.consul.", "a.wea.service.consul."},
 			`wea\255.service.consul.`, `web\000.service.consul.`},
@@ -50,7 +50,7 @@ func TestDeny(t *testing.T) {
 		{full + "." + full + "." + full + "." + full[:53] + ".consul.", full + "." + full + "." + full[:53] + ".consul.", "consul.", []string{"a.consul."}, "", ""},
 		{"9.1.0.10.in-addr.arpa.", "1.0.10.in-addr.arpa.", "10.in-addr.arpa.", []string{"8.1.0.10.in-addr.arpa.", "90.1.0.10.in-addr.arpa.", "10.1.0.10.in-addr.arpa."}, "", ""},
 	} {
-		records, err := Deny(c.name, c.encloser, c.zone, 7)
+		records, err := DenyName(c.name, c.encloser, c.zone, 7)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -85,8 +85,8 @@ func TestDeny(t *testing.T) {
 	}
 }
 
-// A type that is not listed does not exist, for whoever has seen the record.
-func TestLack(t *testing.T) {
+// A resolver that has cached the record treats every unlisted type as missing.
+func TestDenyType(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		qtype uint16
@@ -99,7 +99,7 @@ func TestLack(t *testing.T) {
 			[]uint16{dns.TypeAAAA, dns.TypeCNAME, dns.TypeDNAME, dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY, dns.TypeDS, dns.TypeANY}},
 		{"consul.", dns.TypeA, true, []uint16{dns.TypeAAAA, dns.TypeNS, dns.TypeSOA, dns.TypeDNSKEY, dns.TypeNSEC}, []uint16{dns.TypeA, dns.TypeCNAME, dns.TypeDS}},
 	} {
-		rr, err := Lack(c.name, c.qtype, c.apex, 5)
+		rr, err := DenyType(c.name, c.qtype, c.apex, 5)
 		if err != nil {
 			t.Fatal(err)
 		}

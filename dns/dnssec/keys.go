@@ -16,7 +16,7 @@ import (
 	"muster/catalog/zonekeys"
 )
 
-// Keys are the keys of the zones, ready for use. Those of client agents have no private part.
+// Keys are the parsed keys of the zones. On client agents they have no private part.
 type Keys struct {
 	set    *zonekeys.Set
 	keys   []key
@@ -32,7 +32,7 @@ type key struct {
 
 const flagsOfKey = dns.ZONE | dns.SEP
 
-// NewKey makes a key.
+// NewKey generates an ECDSA P-256 key.
 func NewKey(now time.Time) (zonekeys.Key, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -46,14 +46,14 @@ func NewKey(now time.Time) (zonekeys.Key, error) {
 	if err != nil {
 		return zonekeys.Key{}, fmt.Errorf("encode a key: %w", err)
 	}
-	// RFC 6605 leaves out the octet that says that the point is not compressed.
+	// RFC 6605 omits the byte that marks an uncompressed point.
 	return zonekeys.Key{Created: now, Public: point[1:], Private: der}, nil
 }
 
 func parsePrivate(der []byte) (*ecdsa.PrivateKey, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		return nil, errors.New("the private key is not in PKCS #8") // the parser's error may show parts of it
+		return nil, errors.New("the private key is not in PKCS #8") // the parser's error could reveal key material
 	}
 	private, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || private.Curve != elliptic.P256() {
@@ -62,7 +62,7 @@ func parsePrivate(der []byte) (*ecdsa.PrivateKey, error) {
 	return private, nil
 }
 
-// Load makes a set of keys ready for use.
+// Load parses a set of keys.
 func Load(set *zonekeys.Set) (*Keys, error) {
 	k := &Keys{set: set, active: -1}
 	for i, from := range set.Keys {
@@ -107,7 +107,7 @@ func (k *key) at(zone string) *dns.DNSKEY {
 	return &record
 }
 
-// Anchor is what resolvers are told to trust for a zone.
+// Anchor is a trust anchor for resolvers.
 type Anchor struct {
 	Zone   string
 	Tag    uint16
@@ -116,7 +116,7 @@ type Anchor struct {
 	DNSKEY string // the data of the DNSKEY record
 }
 
-// Anchors returns the trust anchors of a zone. There is none for a key that is revoked.
+// Anchors returns a zone's trust anchors, one per key that is not revoked.
 func (k *Keys) Anchors(zone string) []Anchor {
 	var out []Anchor
 	for i := range k.keys {
@@ -131,6 +131,59 @@ func (k *Keys) Anchors(zone string) []Anchor {
 			DS:     fmt.Sprintf("%d %d %d %s", ds.KeyTag, ds.Algorithm, ds.DigestType, ds.Digest),
 			DNSKEY: fmt.Sprintf("%d %d %d %s", record.Flags, record.Protocol, record.Algorithm, record.PublicKey),
 		})
+	}
+	return out
+}
+
+const (
+	// Validity is how long a signature is valid. An on-path attacker can replay an old answer for that long. A client
+	// agent that loses all servers can use its cached signatures for at least half of it.
+	Validity = 4 * 24 * time.Hour
+	// clockSkew is how far a resolver's clock may be behind ours.
+	clockSkew = time.Hour
+)
+
+var errNoPrivate = errors.New("this agent has no private key")
+
+// Sign signs an RRset with the active key, or with all keys if it is the DNSKEY set. The records must have the same
+// owner, type and TTL. Names must be spelled as they will be sent, in lower case below the zone.
+func (k *Keys) Sign(set []dns.RR, zone string, now time.Time) ([]dns.RR, error) {
+	head := set[0].Header()
+	name := head.Name
+	set = withLiteralOwner(set)
+	var out []dns.RR
+	for i := range k.keys {
+		if i != k.active && head.Rrtype != dns.TypeDNSKEY {
+			continue
+		}
+		if k.keys[i].private == nil {
+			return nil, errNoPrivate
+		}
+		sig := &dns.RRSIG{
+			Hdr:       dns.RR_Header{Name: name, Rrtype: dns.TypeRRSIG, Class: dns.ClassINET, Ttl: head.Ttl},
+			Algorithm: dns.ECDSAP256SHA256, KeyTag: k.keys[i].tag, SignerName: zone,
+			Inception: uint32(now.Add(-clockSkew).Unix()), Expiration: uint32(now.Add(Validity).Unix()),
+		}
+		if err := sig.Sign(k.keys[i].private, set); err != nil {
+			return nil, err
+		}
+		sig.Hdr.Name = name
+		out = append(out, sig)
+	}
+	return out, nil
+}
+
+// withLiteralOwner escapes a leading asterisk in the owner. miekg/dns would otherwise sign a name like "*web.consul."
+// as a wildcard.
+func withLiteralOwner(set []dns.RR) []dns.RR {
+	name := set[0].Header().Name
+	if len(name) < 2 || name[0] != '*' || name[1] == '.' {
+		return set
+	}
+	out := make([]dns.RR, len(set))
+	for i, rr := range set {
+		out[i] = dns.Copy(rr)
+		out[i].Header().Name = `\042` + name[1:]
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package dnstest
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +13,8 @@ import (
 	"muster/dns"
 )
 
-// Case is a question and the reply expected. Records are zone text, one a line;
-// a missing TTL means 0, a missing class IN. Their order does not matter.
+// Case is a query and the expected reply. Records are in zone file format, one per line, in any order. The default TTL
+// is 0 and the default class is IN.
 type Case struct {
 	Name string // of the subtest; empty: Ask
 	Ask  string // "NAME TYPE" or "NAME TYPE CLASS"
@@ -23,11 +24,11 @@ type Case struct {
 	EDNS string // OPT of the query: size, then "do", "nsid", "ecs=PREFIX", "v=N", "unknown"; empty: none
 
 	Rcode  string // empty: NOERROR
-	Flags  string // of the reply beside qr; empty: "aa"; "-": none
+	Flags  string // reply flags other than qr; empty: "aa"; "-": none
 	Answer string
 	Ns     string
 	Extra  string // without OPT
-	// Pick expects that many of Answer's records, whichever, instead of all.
+	// Pick expects any Pick of Answer's records instead of all.
 	Pick int
 	// EDE lists extended errors, "CODE" or "CODE TEXT", joined by "; ". Compared when EDNS is set.
 	EDE string
@@ -149,7 +150,7 @@ func same(t *testing.T, section string, want, got []string) {
 // Records parses zone text into the sorted texts of its records.
 func Records(t testing.TB, zone string) []string {
 	t.Helper()
-	text := "$TTL 0\n" // so that no line takes the TTL of the one above
+	text := "$TTL 0\n" // so that a line does not inherit the previous TTL
 	for line := range strings.SplitSeq(zone, "\n") {
 		text += strings.TrimSpace(line) + "\n" // a leading blank would mean "same owner"
 	}
@@ -200,7 +201,7 @@ func flagsOf(m *mdns.Msg) string {
 	return strings.Join(out, " ")
 }
 
-// EDE returns the extended errors of a reply as Case.EDE has them.
+// EDE returns a reply's extended errors in the format of Case.EDE.
 func EDE(m *mdns.Msg) string {
 	var out []string
 	if o := m.IsEdns0(); o != nil {
@@ -211,4 +212,56 @@ func EDE(m *mdns.Msg) string {
 		}
 	}
 	return strings.Join(out, "; ")
+}
+
+// optOf makes the OPT record that Case.EDNS describes.
+func optOf(t testing.TB, text string) *mdns.OPT {
+	t.Helper()
+	o := &mdns.OPT{Hdr: mdns.RR_Header{Name: ".", Rrtype: mdns.TypeOPT}}
+	for _, word := range strings.Fields(text) {
+		key, value, _ := strings.Cut(word, "=")
+		n, err := strconv.Atoi(key)
+		switch {
+		case err == nil:
+			o.SetUDPSize(uint16(n))
+		case key == "do":
+			o.SetDo()
+		case key == "nsid":
+			o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
+		case key == "unknown":
+			o.Option = append(o.Option, &mdns.EDNS0_LOCAL{Code: 65001, Data: []byte("?")})
+		case key == "ecs":
+			p := netip.MustParsePrefix(value)
+			o.Option = append(o.Option, &mdns.EDNS0_SUBNET{
+				Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: uint8(p.Bits()), Address: p.Addr().AsSlice(),
+			})
+		case key == "v":
+			v, err := strconv.ParseUint(value, 10, 8)
+			if err != nil {
+				t.Fatalf("EDNS version in %q: %v", text, err)
+			}
+			o.SetVersion(uint8(v))
+		default:
+			t.Fatalf("unknown word %q in EDNS %q", word, text)
+		}
+	}
+	return o
+}
+
+// limit returns the size limit of the reply with the default configuration.
+func (c Case) limit() int {
+	if c.TCP {
+		return mdns.MaxMsgSize
+	}
+	if c.EDNS == "" {
+		return 512
+	}
+	size, err := strconv.Atoi(strings.Fields(c.EDNS)[0])
+	if err != nil {
+		return 512
+	}
+	if c.From == "" { // loopback
+		return max(size, 512)
+	}
+	return min(max(size, 512), 1232)
 }

@@ -1,7 +1,9 @@
 package tsig
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"testing"
 	"time"
@@ -20,7 +22,7 @@ func keys(name string) *dynamic.Key {
 	return &dynamic.Key{Name: "dhcp.example", Algorithm: "hmac-sha256", Secret: secret}
 }
 
-// ask makes a query signed by the library.
+// ask returns a query signed by miekg/dns.
 func ask(t testing.TB, name, algorithm, key string, signed time.Time) (query []byte, mac string) {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
@@ -66,7 +68,7 @@ func TestVerify(t *testing.T) {
 		key, algorithm, secret string
 		signed                 time.Time
 		want                   uint16
-		signs                  bool // the reply
+		signs                  bool // the reply is signed
 	}{
 		"good":              {"DHCP.example.", dns.HmacSHA256, good, now, 0, true},
 		"clocks differ":     {"dhcp.example.", dns.HmacSHA256, good, now.Add(-299 * time.Second), 0, true},
@@ -101,9 +103,9 @@ func TestVerify(t *testing.T) {
 		if !tt.signs {
 			continue
 		}
-		err = dns.TsigVerify(s2.Sign(replyTo(t, query, dns.RcodeRefused), now), good, mac, false) // the library looks into no NOTAUTH
+		err = dns.TsigVerify(s2.Sign(replyTo(t, query, dns.RcodeRefused), now), good, mac, false) // miekg/dns does not verify NOTAUTH replies
 		if tt.want == dns.RcodeBadTime && errors.Is(err, dns.ErrTime) {
-			err = nil // the client's own time, which is wrong, and a good MAC
+			err = nil // the MAC is valid, and the time is the client's wrong one
 		}
 		if err != nil {
 			t.Errorf("%s: the client does not take the reply: %v", name, err)
@@ -111,7 +113,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestTransfer: each message of a sequence is signed with the one before it.
+// TestTransfer checks that each message's signature covers the previous one.
 func TestTransfer(t *testing.T) {
 	good := base64.StdEncoding.EncodeToString(secret)
 	query, mac := ask(t, "dhcp.example.", dns.HmacSHA256, good, time.Now())
@@ -122,7 +124,7 @@ func TestTransfer(t *testing.T) {
 	for i := range 4 {
 		reply := s.Sign(replyTo(t, query, dns.RcodeSuccess), time.Now())
 		next := tsigOf(t, reply).MAC
-		if err := dns.TsigVerify(reply, good, mac, i > 0); err != nil { // it takes the signature off
+		if err := dns.TsigVerify(reply, good, mac, i > 0); err != nil { // this removes the signature
 			t.Errorf("message %d: %v", i, err)
 		}
 		mac = next
@@ -139,7 +141,7 @@ func TestUnsigned(t *testing.T) {
 	}
 }
 
-// TestMalformed: no damaged message is a signed one, and none brings the server down.
+// TestMalformed checks that no damaged message verifies or causes a panic.
 func TestMalformed(t *testing.T) {
 	query, _ := ask(t, "dhcp.example.", dns.HmacSHA256, base64.StdEncoding.EncodeToString(secret), time.Now())
 	for i := range query {
@@ -173,7 +175,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// TestNoData: a signature without any data is malformed, not made by an unknown key.
+// TestNoData checks that an empty TSIG record gives FORMERR and not BADKEY.
 func TestNoData(t *testing.T) {
 	m := new(dns.Msg).SetUpdate("consul.")
 	m.Extra = []dns.RR{&dns.ANY{Hdr: dns.RR_Header{Name: "dhcp.example.", Rrtype: dns.TypeTSIG, Class: dns.ClassANY}}}
@@ -184,4 +186,44 @@ func TestNoData(t *testing.T) {
 	if _, s, err := Verify(query, keys, time.Now()); !errors.Is(err, ErrFormat) {
 		t.Errorf("%+v, %v", s, err)
 	}
+}
+
+// FuzzVerify checks that only what the key signed passes, and that every reply can be signed.
+func FuzzVerify(f *testing.F) {
+	now, key := time.Unix(1_800_000_000, 0), base64.StdEncoding.EncodeToString(secret)
+	good, _ := ask(f, "dhcp.example.", dns.HmacSHA256, key, now)
+	late, _ := ask(f, "dhcp.example.", dns.HmacSHA256, key, now.Add(-time.Hour))
+	unknown, _ := ask(f, "other.", dns.HmacSHA512, key, now)
+	signed, _, err := Verify(good, keys, now)
+	if err != nil {
+		f.Fatal(err)
+	}
+	for _, seed := range [][]byte{good, late, unknown, signed, good[:len(good)-3], good[:12]} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, query []byte) {
+		sent := bytes.Clone(query)
+		rest, s, err := Verify(query, keys, now)
+		if !bytes.Equal(query, sent) {
+			t.Fatal("the query was changed")
+		}
+		if s == nil {
+			if err != nil && !errors.Is(err, ErrFormat) || !bytes.Equal(rest, query) {
+				t.Fatalf("no signature: %x, %v", rest, err)
+			}
+			return
+		}
+		if s.Error == 0 && !bytes.Equal(rest[2:], signed[2:]) { // a forwarder may change the ID
+			t.Fatalf("accepted what nobody signed: %x", rest)
+		}
+		const header = 12
+		size := s.Size()
+		reply := s.Sign(make([]byte, header), now)
+		if len(reply) > header+size || binary.BigEndian.Uint16(reply[10:]) != 1 {
+			t.Fatalf("the signature has %d octets, %d were reserved: %x", len(reply)-header, size, reply)
+		}
+		if got := tsigOf(t, reply).Error; got != s.Error {
+			t.Fatalf("the reply has error %d, want %d", got, s.Error)
+		}
+	})
 }

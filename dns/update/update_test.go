@@ -37,7 +37,7 @@ func (zone) Reserved(n dynamic.Name, _ uint16) string {
 	return ""
 }
 
-func (zone) Made(owner string) []dns.RR {
+func (zone) Generated(owner string) []dns.RR {
 	switch strings.ToLower(owner) {
 	case "web.service.consul.":
 		return []dns.RR{record("web.service.consul. A 10.0.0.1")}
@@ -55,7 +55,7 @@ func record(text string) dns.RR {
 	return rr
 }
 
-// message reads an update from lines such as nsupdate has them, and puts it through the wire.
+// message builds an update from nsupdate commands, then packs and unpacks it.
 func message(t testing.TB, lines string) *dns.Msg {
 	t.Helper()
 	m := new(dns.Msg).SetUpdate("consul.")
@@ -127,7 +127,7 @@ func fixture(t *testing.T) *state.State {
 	return s
 }
 
-// zoneText is all records of updates.
+// zoneText returns all dynamic records as text.
 func zoneText(s *state.Snapshot) string {
 	var out []string
 	records, _ := s.Records("")
@@ -197,7 +197,7 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
-// TestWriteAgain: a record that its key writes again lives on, and is no change of the zone.
+// TestWriteAgain checks that rewriting a record extends its lifetime without changing the zone.
 func TestWriteAgain(t *testing.T) {
 	s := fixture(t)
 	write := func(at time.Time) *command.ChangeRecords {
@@ -246,19 +246,69 @@ func TestTooMuch(t *testing.T) {
 	}
 }
 
-// countedZone counts how often the records of the catalog are made.
+// countedZone counts the calls of Generated.
 type countedZone struct {
 	zone
 	made *int
 }
 
-func (z countedZone) Made(owner string) []dns.RR { *z.made++; return z.zone.Made(owner) }
+func (z countedZone) Generated(owner string) []dns.RR { *z.made++; return z.zone.Generated(owner) }
 
-// TestPrerequisitesCostOnce: a message has room for thousands of prerequisites, and a service for as many records.
+// TestPrerequisitesCostOnce checks that a name's records are generated once. A message can have thousands of
+// prerequisites, and a service as many records.
 func TestPrerequisitesCostOnce(t *testing.T) {
 	s, made := fixture(t), 0
 	m := message(t, "yx web.service.consul.; yx web.service.consul. A; nx web.service.consul. MX; is web.service.consul. A 10.0.0.1")
 	if _, refused := Evaluate(m, countedZone{made: &made}, s.Snapshot(), s.Snapshot().TSIGKey("all"), noon); refused != nil || made != 1 {
 		t.Errorf("%v, the records of one name were made %d times", refused, made)
 	}
+}
+
+// FuzzUpdate checks that the state takes every accepted update, that a key writes only its own names, and that DNS can
+// send every stored record.
+func FuzzUpdate(f *testing.F) {
+	for _, seed := range []string{
+		"yx a.dhcp.consul. TXT; nx b.dhcp.consul.; del a.dhcp.consul. TXT; add b.dhcp.consul. 1 AAAA ::1",
+		"is a.dhcp.consul. A 10.0.0.1; is a.dhcp.consul. A 10.0.0.2; del a.dhcp.consul.",
+		"del a.dhcp.consul. A 10.0.0.1; add c.dhcp.consul. 5 CNAME a.dhcp.consul.; add c.dhcp.consul. 5 TXT x",
+		`add b.dhcp.consul. 5 TYPE65280 \# 3 010203; add b.dhcp.consul. 5 SRV 1 2 3 a.dhcp.consul.`,
+		"add b.dhcp.consul. 5 HTTPS 1 . alpn=h2 port=8443; add b.dhcp.consul. 5 MX 1 a.dhcp.consul.",
+		"del alias.consul.",
+	} {
+		wire, err := message(f, seed).Pack()
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(wire)
+	}
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		var m dns.Msg
+		if m.Unpack(wire) != nil {
+			return
+		}
+		s := fixture(t)
+		change, refused := Evaluate(&m, zone{}, s.Snapshot(), s.Snapshot().TSIGKey("dhcp"), noon.Add(time.Minute))
+		if change == nil {
+			return
+		}
+		if res, err := s.Apply(s.Applied()+1, change); refused != nil || err != nil || !res.OK {
+			t.Fatalf("refusal %v, result %v, %v", refused, res, err)
+		}
+		if text := zoneText(s.Snapshot()); !strings.Contains(text, "alias 60 CNAME a.dhcp.consul.") {
+			t.Fatalf("the record of another key is gone: %s", text)
+		}
+		records, _ := s.Snapshot().Records("")
+		for _, r := range records {
+			if r.Key == "dhcp" && !strings.HasSuffix(r.Owner.String(), ".dhcp") {
+				t.Fatalf("the key wrote %s", r.Owner)
+			}
+			rr, err := RR(r, "a.")
+			if err == nil {
+				_, err = (&dns.Msg{Answer: []dns.RR{rr}}).Pack()
+			}
+			if err != nil {
+				t.Fatalf("type %d, data %x cannot be sent: %v", r.Type, r.Data, err)
+			}
+		}
+	})
 }

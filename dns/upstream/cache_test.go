@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// replyText makes a reply from zone text, its sections parted by "--".
+// replyText builds a reply from zone text, with "--" between the sections.
 func replyText(t testing.TB, rcode int, name, text string) *dns.Msg {
 	t.Helper()
 	m := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 7, Response: true, Rcode: rcode}, Compress: true,
@@ -30,7 +30,7 @@ func replyText(t testing.TB, rcode int, name, text string) *dns.Msg {
 	return m
 }
 
-func TestLifeOf(t *testing.T) {
+func TestCacheTTL(t *testing.T) {
 	const soa = "example. 300 SOA ns.example. h.example. 1 2 3 4 60"
 	for name, c := range map[string]struct {
 		rcode    int
@@ -59,21 +59,21 @@ func TestLifeOf(t *testing.T) {
 		"alias without its target": {0, dns.TypeA, "a.example. 50 CNAME b.example.", 0, true},
 		"nothing":                  {0, dns.TypeA, "", 0, true},
 	} {
-		life, negative := lifeOf(replyText(t, c.rcode, "a.example.", c.text), c.qtype)
+		life, negative := cacheTTL(replyText(t, c.rcode, "a.example.", c.text), c.qtype)
 		if life != c.life || negative != c.negative {
 			t.Errorf("%s: %s, negative %t; want %s, %t", name, life, negative, c.life, c.negative)
 		}
 	}
 }
 
-// keep reads a reply as if it came from an upstream.
+// keep parses a message as an upstream's reply.
 func keep(t testing.TB, q Question, m *dns.Msg) Reply {
 	t.Helper()
-	wire, err := m.Pack()
+	msg, err := m.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := readReply(wire, q)
+	f, err := readReply(msg, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,21 +82,20 @@ func keep(t testing.TB, q Question, m *dns.Msg) Reply {
 
 func question(t testing.TB, name string) Question {
 	t.Helper()
-	q, err := Ask(dns.Question{Name: name, Qtype: dns.TypeA}, false, false)
+	q, err := NewQuestion(dns.Question{Name: name, Qtype: dns.TypeA}, false, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return q
 }
 
-// TestKeptReply follows one reply through time: it is never served past its TTL, and
-// what is left of the TTL is never too much.
-func TestKeptReply(t *testing.T) {
+// TestCachedReply checks that a reply is never served past its TTL, and that the remaining TTL is never too long.
+func TestCachedReply(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "www.example.")
 	f := keep(t, q, replyText(t, 0, "wWw.eXample.", "wWw.eXample. 10 CNAME host.eXample.\nhost.eXample. 12 A 192.0.2.1 -- -- other. 15 A 192.0.2.9"))
-	if size := c.put(q.key(), f, at(100)); size < len(f.wire) {
-		t.Errorf("%d bytes for a reply of %d", size, len(f.wire))
+	if size := c.put(q.key(), f, at(100)); size < len(f.msg) {
+		t.Errorf("%d bytes for a reply of %d", size, len(f.msg))
 	}
 	for _, c2 := range []struct {
 		now  float64
@@ -124,7 +123,7 @@ func TestKeptReply(t *testing.T) {
 	}
 }
 
-// TestNegativeTTL holds that the SOA of a kept negative answer counts down from its minimum.
+// TestNegativeTTL checks that a cached negative reply counts down from the SOA's MINIMUM.
 func TestNegativeTTL(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "no.example.")
@@ -165,8 +164,8 @@ func TestCacheTellsQuestionsApart(t *testing.T) {
 	}
 }
 
-// TestCacheIsBounded fills a cache with random names and replies: those in use stay, and
-// negative ones drive out only their like.
+// TestCacheIsBounded fills a cache with random replies. Those in use must stay, and negative ones may evict only each
+// other.
 func TestCacheIsBounded(t *testing.T) {
 	const size = 64 << 10
 	c := newReplyCache(size)
@@ -177,7 +176,7 @@ func TestCacheIsBounded(t *testing.T) {
 		c.put(q.key(), keep(t, q, replyText(t, 3, fmt.Sprintf("n%d.example.", i), "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(1))
 	}
 	failure := func(i int) {
-		c.put(fmt.Sprintf("f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, life: failureLife}, at(1))
+		c.put(fmt.Sprintf("f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, ttl: failureTTL}, at(1))
 	}
 	positive := func(i int) {
 		name := fmt.Sprintf("p%d.example.", i)
@@ -211,7 +210,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 	big := used
 	big.qtype = dns.TypeTXT
-	c.put(big.key(), Reply{wire: make([]byte, size/8), life: time.Hour}, at(2))
+	c.put(big.key(), Reply{msg: make([]byte, size/8), ttl: time.Hour}, at(2))
 	if _, ok := c.get(big.key(), at(2)); ok {
 		t.Error("a reply that takes the room of many was kept")
 	}
@@ -222,36 +221,36 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 }
 
-// TestReplacing holds that what is put in place of something leaves nothing of it.
+// TestReplacing checks that a new entry completely replaces the old one.
 func TestReplacing(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	size := 0
 	for i, f := range []Reply{
-		{wire: make([]byte, 30), life: time.Hour}, {wire: make([]byte, 30), life: time.Minute},
-		{wire: make([]byte, 30), life: time.Minute, negative: true}, {wire: make([]byte, 30), life: time.Minute},
+		{msg: make([]byte, 30), ttl: time.Hour}, {msg: make([]byte, 30), ttl: time.Minute},
+		{msg: make([]byte, 30), ttl: time.Minute, negative: true}, {msg: make([]byte, 30), ttl: time.Minute},
 	} {
 		n := c.put("k", f, at(float64(i)))
-		if got, ok := c.get("k", at(float64(i))); !ok || got.negative != f.negative || got.life != f.life || size > 0 && n != size {
+		if got, ok := c.get("k", at(float64(i))); !ok || got.negative != f.negative || got.ttl != f.ttl || size > 0 && n != size {
 			t.Errorf("%d: %+v, %d bytes", i, got, n)
 		}
 		size = n
 	}
-	if n := c.put("k", Reply{wire: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
+	if n := c.put("k", Reply{msg: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
 		t.Errorf("%d bytes for a reply that may not be kept", n)
 	}
 }
 
-func TestFailuresAreKeptBriefly(t *testing.T) {
+func TestFailuresAreCachedBriefly(t *testing.T) {
 	c := newReplyCache(1 << 20)
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, life: failureLife}, at(0))
+	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(0))
 	if f, ok := c.get("k", at(1.9)); !ok || f.err == nil {
 		t.Error("forgotten at once")
 	}
 	if _, ok := c.get("k", at(2)); ok {
 		t.Error("kept for too long")
 	}
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, life: failureLife}, at(3))
-	c.put("k", Reply{wire: make([]byte, 30), life: time.Minute}, at(4))
+	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(3))
+	c.put("k", Reply{msg: make([]byte, 30), ttl: time.Minute}, at(4))
 	if f, ok := c.get("k", at(4)); !ok || f.err != nil {
 		t.Error("a failure hid what was found after it")
 	}

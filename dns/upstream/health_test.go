@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// at is a moment of the tests' own clock.
+// at returns a time on the test's clock.
 func at(seconds float64) time.Time {
 	return time.Unix(1_700_000_000, 0).Add(time.Duration(seconds * float64(time.Second)))
 }
 
-// TestHealth tells stories of one upstream: what happened, and until when it is asked last.
+// TestHealth applies sequences of events and checks until when the upstream is tried last.
 func TestHealth(t *testing.T) {
 	for name, c := range map[string]struct {
 		story string // "T ok", "T fail", "T strike"; "B>T fail" for a try begun at B; T in seconds
@@ -43,13 +43,13 @@ func TestHealth(t *testing.T) {
 			if event == "" {
 				continue
 			}
-			times, what, _ := strings.Cut(event, " ")
+			times, reply, _ := strings.Cut(event, " ")
 			begun, now := 0.0, 0.0
 			if n, _ := fmt.Sscanf(times, "%g>%g", &begun, &now); n < 2 {
 				begun = now + parse(t, times)
 				now = begun
 			}
-			switch what {
+			switch reply {
 			case "ok":
 				h.answered(time.Millisecond)
 			case "fail":
@@ -119,7 +119,7 @@ func TestOrder(t *testing.T) {
 	}
 	fail := func(i int, now float64) {
 		t.Helper()
-		if down, _ := p.note(p.list[i-1], func(h *health) { h.failed(at(now), at(now)) }); !down {
+		if down, _ := p.update(p.list[i-1], func(h *health) { h.failed(at(now), at(now)) }); !down {
 			t.Errorf("%d did not go down", i)
 		}
 	}
@@ -127,16 +127,16 @@ func TestOrder(t *testing.T) {
 	fail(2, 1)
 	fail(1, 1.5)
 	want(1.6, "3421")
-	for range 50 { // the healthy ones change places, those that are down do not
+	for range 50 { // only the healthy ones are shuffled
 		if got := order(1.6, true); got != "3421" && got != "4321" {
 			t.Errorf("random order %s", got)
 		}
 	}
-	want(2, "2341")   // 2 is due: for one question
-	want(2, "3412")   // which has it until 4
-	want(2.5, "1342") // and 1 is
+	want(2, "2341")   // 2 is due for a probe
+	want(2, "3412")   // its lease lasts until 4
+	want(2.5, "1342") // now 1 is due
 	want(3, "3421")
-	if _, back := p.note(p.list[1], func(h *health) { h.answered(time.Millisecond) }); !back {
+	if _, back := p.update(p.list[1], func(h *health) { h.answered(time.Millisecond) }); !back {
 		t.Error("2 did not come back")
 	}
 	want(3, "2341")
@@ -144,11 +144,11 @@ func TestOrder(t *testing.T) {
 	fail(3, 9)
 	fail(4, 9)
 	fail(2, 9)
-	want(9, "2341") // nobody is up; 1 has its probe until 11
+	want(9, "2341") // all are down; the lease of 1 lasts until 11
 }
 
 func TestHedgesAreBounded(t *testing.T) {
-	var h hedges
+	var h hedgeBudget
 	spend := func() (n int) {
 		for h.spend() {
 			n++

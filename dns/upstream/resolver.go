@@ -9,23 +9,25 @@ import (
 	"net/netip"
 	"runtime/debug"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"muster/metrics"
 )
 
-// Config says whom to ask, and how.
+// Config configures a Resolver.
 type Config struct {
-	Addrs      []netip.AddrPort // none twice
-	Random     bool             // the order in which they are asked; false: as they stand
-	Timeout    time.Duration    // of one try over one transport
-	CacheBytes int              // for replies; 0: none is kept
+	Addrs      []netip.AddrPort // without duplicates
+	Random     bool             // try them in random order
+	Timeout    time.Duration    // per attempt and transport
+	CacheBytes int              // 0 turns the cache off
 }
 
-// Resolver puts questions to upstreams. A change of settings makes another one, which
-// takes over what this one has learned when it is about the same upstreams.
+// Resolver forwards questions to upstreams. A reload creates a new Resolver, which keeps the cache and the health data
+// if the upstreams and the cache size are the same.
 type Resolver struct {
-	*learned
+	*sharedState
 	random  bool
 	timeout time.Duration
 	ask     func(ctx context.Context, u *upstream, q Question) (f Reply, rtt time.Duration, err error)
@@ -33,18 +35,18 @@ type Resolver struct {
 	metrics *metrics.Recursor
 }
 
-// learned is what is known of a list of upstreams and of what they said.
-type learned struct {
+// sharedState is the part of a Resolver that survives reloads.
+type sharedState struct {
 	addrs   []netip.AddrPort
 	bytes   int
 	pool    *upstreamPool
-	hedges  hedges
+	hedges  hedgeBudget
 	cache   *replyCache
 	flights flights
-	marks   loopMarks
+	loops   loopDetector
 }
 
-// New returns nil when there is no upstream. before is the resolver it replaces, or nil.
+// New returns a resolver, or nil if there is no upstream. before is the resolver that it replaces, or nil.
 func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recursor) *Resolver {
 	if len(cfg.Addrs) == 0 {
 		counts.Cached(0)
@@ -52,17 +54,17 @@ func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recurso
 	}
 	r := &Resolver{random: cfg.Random, timeout: cfg.Timeout, log: log, metrics: counts}
 	if before != nil && slices.Equal(before.addrs, cfg.Addrs) && before.bytes == cfg.CacheBytes {
-		r.learned = before.learned
+		r.sharedState = before.sharedState
 	} else {
-		r.learned = &learned{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
+		r.sharedState = &sharedState{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
 		counts.Cached(0)
 	}
-	r.ask = (&exchanger{timeout: r.timeout, marks: &r.marks, log: log, metrics: counts}).ask
+	r.ask = (&exchanger{timeout: r.timeout, loops: &r.loops, log: log, metrics: counts}).ask
 	return r
 }
 
-// Kept returns what is known without asking, if anything.
-func (r *Resolver) Kept(q Question) (Reply, bool) {
+// Cached returns the cached reply, if there is one.
+func (r *Resolver) Cached(q Question) (Reply, bool) {
 	f, ok := r.cache.get(q.key(), time.Now())
 	if ok {
 		r.metrics.Looked("hit")
@@ -70,11 +72,11 @@ func (r *Resolver) Kept(q Question) (Reply, bool) {
 	return f, ok
 }
 
-// Resolve asks the upstreams, once for all who have the same question at the same time.
+// Resolve asks the upstreams. Concurrent calls with the same question share one query.
 func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 	key := q.key()
 	f, shared := r.flights.do(ctx, key, func() Reply {
-		// It may have been answered between the look into the cache and now.
+		// Another flight may have filled the cache since the caller checked it.
 		if f, ok := r.cache.get(key, time.Now()); ok {
 			return f
 		}
@@ -90,23 +92,22 @@ func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 	return f
 }
 
-// try asks one upstream and takes note of how that went.
-// A panic on the way must not take the agent down: it is an error like others.
-func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (what Reply) {
+// try asks one upstream and updates its health. A panic becomes an error, so that a bug does not stop the agent.
+func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (reply Reply) {
 	defer func() {
 		if p := recover(); p != nil {
-			r.log.Error("recursor's reply failed", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
-			what = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
+			r.log.Error("panic while querying a recursor", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
+			reply = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
 		}
 	}()
 	begun := time.Now()
 	f, rtt, err := r.ask(ctx, u, q)
-	result := r.judge(ctx, err)
+	result := r.classify(ctx, err)
 	if result == "" {
-		return Reply{err: errGivenUp}
+		return Reply{err: errCanceled}
 	}
 	r.metrics.Tried(result)
-	r.remember(u, result, begun, rtt)
+	r.record(u, result, begun, rtt)
 	switch {
 	case result == "ok":
 		r.metrics.Replied(time.Since(begun))
@@ -117,9 +118,9 @@ func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (what Reply
 	return Reply{err: fmt.Errorf("recursor %s: %w", u.addr, err)}
 }
 
-// judge names what became of a try, as the metrics do. Empty: the question was given
-// up, which says nothing about the upstream.
-func (r *Resolver) judge(ctx context.Context, err error) string {
+// classify returns the metric label for an attempt's result. It is empty if the caller gave up, which says nothing
+// about the upstream.
+func (r *Resolver) classify(ctx context.Context, err error) string {
 	_, refused := errors.AsType[refusal](err)
 	network, _ := errors.AsType[net.Error](err)
 	switch {
@@ -137,17 +138,17 @@ func (r *Resolver) judge(ctx context.Context, err error) string {
 	return "other"
 }
 
-// remember takes note of what became of a try, and logs when an upstream goes down or comes back.
-func (r *Resolver) remember(u *upstream, result string, begun time.Time, rtt time.Duration) {
+// record updates an upstream's health, and logs when it goes down or comes back.
+func (r *Resolver) record(u *upstream, result string, begun time.Time, rtt time.Duration) {
 	now := time.Now()
-	down, back := r.pool.note(u, func(h *health) {
+	down, back := r.pool.update(u, func(h *health) {
 		switch result {
 		case "ok":
 			h.answered(rtt)
 		case "refused":
 			h.strike(begun, now)
 		case "lost":
-			// One that was asked only just now has not been slow.
+			// An attempt that has only just started was not slow.
 			if now.Sub(begun) >= h.delay(r.timeout) {
 				h.strike(begun, now)
 			}
@@ -156,21 +157,147 @@ func (r *Resolver) remember(u *upstream, result string, begun time.Time, rtt tim
 		}
 	})
 	if down {
-		r.log.Warn("recursor is asked last for a while", "recursor", u.addr, "last", result)
+		r.log.Warn("recursor is failing and will be tried last", "recursor", u.addr, "last", result)
 	}
 	if back {
 		r.log.Info("recursor answers again", "recursor", u.addr)
 	}
 }
 
-// Loops reports whether a question that came in is one of ours that an upstream has sent back.
-func (r *Resolver) Loops(q Question) bool {
-	u := r.marks.back(q.spelled, q.qtype)
+// IsLoop reports whether an incoming question is our own, sent back by an upstream.
+func (r *Resolver) IsLoop(q Question) bool {
+	u := r.loops.find(q.spelled, q.qtype)
 	if u == nil {
 		return false
 	}
 	if !u.loops.Swap(true) {
-		r.log.Warn("recursor sends our own questions back to us: a loop", "recursor", u.addr)
+		r.log.Warn("forwarding loop: recursor sends our queries back to us", "recursor", u.addr)
 	}
 	return true
+}
+
+// errLost cancels the remaining attempts when one has succeeded.
+var errLost = errors.New("another upstream was faster")
+
+// race asks the upstreams in order until one replies NOERROR or NXDOMAIN. The next is asked as soon as an attempt
+// fails, and once per query also when a reply is late. The first good reply wins. A single upstream is asked again
+// instead, because packets get lost.
+//
+// At most two attempts run at once, and race waits for all of them to end. It returns a truncated reply only if no
+// upstream gave a complete one.
+func (r *Resolver) race(ctx context.Context, q Question) Reply {
+	order := r.pool.order(time.Now(), r.random, r.timeout)
+	if len(order) == 1 {
+		order = append(order, order[0])
+	}
+	r.hedges.earn()
+	ctx, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	defer func() {
+		cancel(errLost)
+		running.Wait()
+	}()
+
+	tries := make(chan Reply, len(order))
+	late := time.NewTimer(0)
+	defer late.Stop()
+	waiting, next, hedged := 0, 0, false
+	begin := func() {
+		u := order[next]
+		waiting, next = waiting+1, next+1
+		late.Reset(r.pool.delay(u, r.timeout))
+		running.Go(func() { tries <- r.try(ctx, u, q) })
+	}
+	begin()
+	var failures []string
+	var cut Reply
+	for waiting > 0 {
+		select {
+		case f := <-tries:
+			if f.err == nil && !f.truncated {
+				return f
+			}
+			waiting--
+			if f.truncated {
+				cut = f
+			} else {
+				failures = append(failures, f.err.Error())
+			}
+			if next < len(order) && order[next] != order[next-1] && ctx.Err() == nil {
+				begin()
+			}
+		case <-late.C:
+			if hedged || next == len(order) || !r.hedges.spend() {
+				continue
+			}
+			hedged = true
+			r.metrics.Hedged()
+			begin()
+		}
+	}
+	if ctx.Err() != nil {
+		return Reply{err: errCanceled}
+	}
+	if cut.truncated {
+		return cut
+	}
+	return Reply{err: errors.New(strings.Join(failures, "; ")), negative: true, ttl: failureTTL}
+}
+
+// errCanceled means that the caller gave up before there was an answer.
+var errCanceled = errors.New("given up")
+
+// flights lets concurrent equal questions share one upstream query. The zero value is ready to use.
+type flights struct {
+	mu    sync.Mutex
+	byKey map[string]*flight
+}
+
+type flight struct {
+	done  chan struct{} // closed when reply is set
+	reply Reply
+}
+
+// do calls work, or waits for the result of a running call with the same key. work runs under its caller's context. If
+// that ends first, one of the waiters takes over.
+func (f *flights) do(ctx context.Context, key string, work func() Reply) (reply Reply, shared bool) {
+	for {
+		running, mine := f.join(key)
+		if mine {
+			defer f.finish(key, running)
+			running.reply = work()
+			return running.reply, false
+		}
+		select {
+		case <-ctx.Done():
+			return Reply{err: errCanceled}, true
+		case <-running.done:
+			if !errors.Is(running.reply.err, errCanceled) {
+				return running.reply, true
+			}
+		}
+	}
+}
+
+// join returns the flight for a key, and whether the caller must run it.
+func (f *flights) join(key string) (running *flight, mine bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if running, ok := f.byKey[key]; ok {
+		return running, false
+	}
+	if f.byKey == nil {
+		f.byKey = map[string]*flight{}
+	}
+	// Waiters see errCanceled if work panics.
+	running = &flight{done: make(chan struct{}), reply: Reply{err: errCanceled}}
+	f.byKey[key] = running
+	return running, true
+}
+
+func (f *flights) finish(key string, running *flight) {
+	f.mu.Lock()
+	delete(f.byKey, key)
+	f.mu.Unlock()
+	close(running.done)
 }

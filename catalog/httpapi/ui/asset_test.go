@@ -3,26 +3,31 @@ package ui
 import (
 	"compress/gzip"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
-// get asks with headers, given as name and value in turn.
+// builtIn is shared by the tests, because compressing the files is slow.
+var builtIn = sync.OnceValue(func() http.Handler { return Handler("") })
+
+// get sends a request. header holds alternating names and values.
 func get(path string, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest("GET", path, nil)
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
 	w := httptest.NewRecorder()
-	Handler("").ServeHTTP(w, r)
+	builtIn().ServeHTTP(w, r)
 	return w
 }
 
 func TestGzipAndETag(t *testing.T) {
-	plain, packed := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
-	z, err := gzip.NewReader(packed.Body)
+	plain, zipped := get("/ui/app.js"), get("/ui/app.js", "Accept-Encoding", "gzip, deflate, br")
+	z, err := gzip.NewReader(zipped.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +35,7 @@ func TestGzipAndETag(t *testing.T) {
 	if err != nil || string(text) != plain.Body.String() {
 		t.Errorf("unpacked: %d bytes, %v; want %d", len(text), err, plain.Body.Len())
 	}
-	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": packed.Header().Get("ETag")}
+	tags := map[string]string{"": plain.Header().Get("ETag"), "gzip": zipped.Header().Get("ETag")}
 	if tags[""] == "" || tags["gzip"] == "" || tags[""] == tags["gzip"] {
 		t.Errorf("tags %q: two forms need one each", tags)
 	}
@@ -55,13 +60,13 @@ func TestGzipAndETag(t *testing.T) {
 	}
 }
 
-// All of the pages together, as they are sent, are to stay small.
+// The compressed UI must stay small.
 func TestSize(t *testing.T) {
 	const most = 100_000
 	sum := 0
-	for name, a := range Handler("").(handler).packed {
-		if a.kind == "" || a.tag == "" {
-			t.Errorf("%s: type %q, tag %q", name, a.kind, a.tag)
+	for name, a := range builtIn().(handler).assets {
+		if a.mediaType == "" || a.tag == "" {
+			t.Errorf("%s: type %q, tag %q", name, a.mediaType, a.tag)
 		}
 		size := len(a.plain)
 		if a.zipped != nil {
@@ -75,15 +80,15 @@ func TestSize(t *testing.T) {
 	t.Logf("%d bytes packed", sum)
 }
 
-// Files of one's own may change under the agent: they are read anew.
-func TestOwnDirectoryIsReadAnew(t *testing.T) {
+// Files in a custom directory may change while the agent runs, so they are read for each request.
+func TestCustomDirectoryIsNotCached(t *testing.T) {
 	dir := t.TempDir()
 	h := Handler(dir)
 	for _, text := range []string{"one", "another"} {
 		if err := os.WriteFile(filepath.Join(dir, "index.html"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if w := ask(h, "/ui/"); w.Body.String() != text || w.Header().Get("Content-Security-Policy") != policy {
+		if w := request(h, "/ui/"); w.Body.String() != text || w.Header().Get("Content-Security-Policy") != policy {
 			t.Errorf("%q %v, want %q", w.Body.String(), w.Header(), text)
 		}
 	}

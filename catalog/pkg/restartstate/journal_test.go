@@ -18,10 +18,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 type note struct{ Text string }
 
-func open(t *testing.T, dir, life string) (*Journal, *bytes.Buffer) {
+func open(t *testing.T, dir, epoch string) (*Journal, *bytes.Buffer) {
 	t.Helper()
 	log := &bytes.Buffer{}
-	j, err := Open(dir, life, slog.New(slog.NewTextHandler(log, nil)))
+	j, err := Open(dir, epoch, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func open(t *testing.T, dir, life string) (*Journal, *bytes.Buffer) {
 	return j, log
 }
 
-// recalled returns the notes of a journal's former life by key, "-" for none.
+// recalled returns the previous process's notes by key, with "-" for none.
 func recalled(j *Journal, keys ...string) string {
 	var out []string
 	for _, key := range keys {
@@ -42,7 +42,7 @@ func recalled(j *Journal, keys ...string) string {
 	return strings.Join(out, " ")
 }
 
-// killed copies the files of a directory, as a process finds them that follows one killed just now.
+// killed copies a directory, as the next process would find it after kill -9.
 func killed(t *testing.T, dir string) string {
 	t.Helper()
 	next := t.TempDir()
@@ -92,7 +92,7 @@ func TestValuesOutliveTheProcess(t *testing.T) {
 
 func (j *Journal) dir() string { return filepath.Dir(j.file.path) }
 
-func TestWhatNobodyRecallsIsForgotten(t *testing.T) {
+func TestUnclaimedValuesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		j, _ := open(t, dir, "boot1")
@@ -102,7 +102,7 @@ func TestWhatNobodyRecallsIsForgotten(t *testing.T) {
 		j.Close()
 		j, _ = open(t, dir, "boot1")
 		recalled(j, "a")
-		time.Sleep(claimTime + 2*aliveEvery)
+		time.Sleep(claimTimeout + 2*aliveInterval)
 		j.Close()
 		j, _ = open(t, dir, "boot1")
 		if got := recalled(j, "a", "b"); got != "1 -" {
@@ -117,7 +117,7 @@ func TestAway(t *testing.T) {
 		for _, want := range []time.Duration{0, 0, time.Hour} {
 			time.Sleep(want)
 			j, _ := open(t, dir, "boot1")
-			if got := j.Away(); got < want || got > want+aliveEvery {
+			if got := j.Away(); got < want || got > want+aliveInterval {
 				t.Errorf("away for %v, want %v", got, want)
 			}
 			In[note](j, "notes").Keep("a", note{"1"})
@@ -128,7 +128,7 @@ func TestAway(t *testing.T) {
 	})
 }
 
-// TestWritesAreCoalesced counts what 500 flips and 1,000 heartbeats a second cost.
+// Counts the writes for 500 transitions and 1,000 heartbeats a second.
 func TestWritesAreCoalesced(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -202,8 +202,8 @@ func TestDamagedFileCostsOnlyItsValues(t *testing.T) {
 	}
 }
 
-// TestFailedWriteIsMadeUpFor takes the directory away for a while.
-func TestFailedWriteIsMadeUpFor(t *testing.T) {
+// The directory is missing for a while.
+func TestFailedWriteIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "d")
 		j, log := open(t, dir, "boot1")
@@ -220,7 +220,7 @@ func TestFailedWriteIsMadeUpFor(t *testing.T) {
 		if err := os.Rename(dir+"x", dir); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(aliveEvery)
+		time.Sleep(aliveInterval)
 		j.Close()
 		if j, _ = open(t, dir, "boot1"); recalled(j, "a") != "1" {
 			t.Error("the value was lost")

@@ -16,6 +16,7 @@ import (
 	"muster/consensus/rpc"
 	"muster/dns"
 	"muster/dns/dnssec"
+	"muster/dns/resolve"
 )
 
 // dnsSource gives the DNS server the catalog, its age, the permissions of DNS and the signing keys.
@@ -26,15 +27,15 @@ type dnsSource struct {
 	log       *slog.Logger
 
 	// These are bound once, because binding a method allocates.
-	remote  func(dc string) (dns.View, bool)
+	remote  func(dc string) (resolve.View, bool)
 	nearest func() []string
 
 	keys atomic.Pointer[loadedKeys] // caches the parsed zone keys
 }
 
 // View implements dns.Source. It is on the hot path and must not allocate.
-func (s *dnsSource) View() dns.View {
-	v := dns.View{
+func (s *dnsSource) View() resolve.View {
+	v := resolve.View{
 		Snapshot: s.node.State.Snapshot(), Ready: s.integrity.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,
 		Datacenters: s.nearest, Node: s.node.Config().NodeName,
 	}
@@ -52,11 +53,11 @@ func (s *dnsSource) View() dns.View {
 
 type loadedKeys struct {
 	set     *zonekeys.Set
-	signing *dns.Signing // nil: the zones are unsigned, or the keys are unusable
+	signing *resolve.Signing // nil: the zones are unsigned, or the keys are unusable
 }
 
 // signing returns how DNS signs answers. It returns the same pointer while the keys are unchanged.
-func (s *dnsSource) signing(snap *state.Snapshot) *dns.Signing {
+func (s *dnsSource) signing(snap *state.Snapshot) *resolve.Signing {
 	set := snap.ZoneKeySet()
 	if s.node.Replica == nil {
 		set = s.node.View.ZoneKeys()
@@ -71,7 +72,7 @@ func (s *dnsSource) signing(snap *state.Snapshot) *dns.Signing {
 		if err != nil {
 			s.log.Error("the DNS zones are not signed, and validating resolvers reject all answers", "error", err)
 		} else {
-			now.signing = &dns.Signing{Keys: keys}
+			now.signing = &resolve.Signing{Keys: keys}
 			if s.node.Replica == nil {
 				now.signing.Ask = s.querySigned
 			}

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,8 +75,6 @@ func (i *Index) describe(self *api.AgentSelf, cfg *Config) {
 	}
 }
 
-func some(names []string) string { return strings.Join(names, ", ") }
-
 // Size limits, before compression.
 const (
 	maxFile  = 16 << 20
@@ -101,7 +98,7 @@ func newWriter(w io.Writer, dir string) *writer {
 	return &writer{dir: dir, zip: zip, tar: tar.NewWriter(zip), left: maxTotal}
 }
 
-var errFull = errors.New("left out: the bundle is as large as it may be")
+var errFull = errors.New("left out: the bundle has reached its size limit")
 
 // add writes a file.
 func (w *writer) add(name string, data []byte) error {

@@ -19,8 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
-	"muster/catalog/pkg/decode"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Config holds the settings of one agent. [Load] returns it resolved and validated. It shares nothing with the loader,
@@ -52,7 +51,7 @@ type Config struct {
 	ACL acl.Config `key:"*" reload:"no"` // only the tokens are reloadable
 
 	// DNS holds the zones, recursors and dns_config. [Config.DNSConfig] adds the addresses and the datacenter.
-	DNS dns.Config `key:"*"`
+	DNS resolve.Config `key:"*"`
 
 	HTTP   HTTPSettings `key:"*"`
 	Limits Limits       `key:"limits.*" reload:"no"`
@@ -161,7 +160,7 @@ func DefaultConfig() Config {
 		Autopilot:             catalog.DefaultAutopilot(),
 		SnapshotAgent:         SnapshotAgent{Retain: 30},
 		ACL:                   acl.DefaultConfig(),
-		DNS:                   dns.DefaultConfig(),
+		DNS:                   resolve.DefaultConfig(),
 		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,
@@ -189,7 +188,7 @@ func DevConfig() Config {
 // need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
-	for _, k := range decode.Keys(from.Type()) {
+	for _, k := range allKeys() {
 		if k.Tag("reload") != "no" {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/muster/console"
 	"muster/probes/child"
 )
@@ -30,14 +31,14 @@ func (s *commandSet) lockCommand() *cli.Command {
 			"Flags go before PREFIX. Exit code 1: the lock was not obtained, or was lost.",
 		Flags: console.AgentFlags(
 			&cli.IntFlag{Name: "n", Value: 1, Usage: "allow this many `HOLDERS` at a time; use the same number everywhere"},
-			&cli.StringFlag{Name: "name", Usage: "`NAME` of the session, for people", DefaultText: "made of the command"},
+			&cli.StringFlag{Name: "name", Usage: "`NAME` of the session, for people", DefaultText: "derived from the command"},
 			console.SwitchFlag("pass-stdin", "let the command read standard input"),
 			&cli.DurationFlag{Name: "try", Usage: "give up if the lock is not free within `DURATION`", DefaultText: "never"},
 			&cli.DurationFlag{Name: "timeout", Usage: "the same as -try", DefaultText: "never"},
 			&cli.IntFlag{Name: "monitor-retry", Value: 3, Usage: "retry reading the lock `TIMES` times, two seconds apart, before it counts as lost"},
 			console.SwitchFlag("child-exit-code", "exit with 2 if the command fails; without this, a failing command exits with 0"),
 			shellFlag(),
-			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; the session is on a server there, and ends only when its time is over", DefaultText: "the agent's own"},
+			&cli.StringFlag{Name: "datacenter", Usage: "lock in `DC`; the session is on a server there, so only its TTL ends it if this host fails", DefaultText: "the agent's own"},
 		),
 		Action: s.lock,
 	}
@@ -150,11 +151,11 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 			return true
 		case err != nil:
 			failed, index = failed+1, 0
-			_ = console.Pause(ctx, monitorRetryDelay) // the loop ends with ctx
+			_ = wait.Sleep(ctx, monitorRetryDelay) // the loop ends with ctx
 		case !l.held(pairs):
 			return true
 		case at == index:
-			_ = console.Pause(ctx, 200*time.Millisecond) // a stopping agent answers immediately
+			_ = wait.Sleep(ctx, 200*time.Millisecond) // a stopping agent answers immediately
 			fallthrough
 		default:
 			failed, index = 0, at
@@ -254,7 +255,7 @@ func (l *lock) acquire(ctx context.Context) error {
 		}
 		if index = at; free { // the end of a lock delay does not wake a blocking query
 			index = 0
-			if err := console.Pause(ctx, lockDelayRetry); err != nil {
+			if err := wait.Sleep(ctx, lockDelayRetry); err != nil {
 				return err
 			}
 		}

@@ -11,7 +11,8 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
-	"muster/dns"
+	"muster/dns/resolve"
+	"muster/dns/server"
 	"muster/dns/update"
 	"muster/probes/remote"
 )
@@ -20,7 +21,7 @@ import (
 type Explainer struct {
 	Version       string
 	Node          *cluster.Node
-	DNS           *dns.Server
+	DNS           *server.Server
 	Syncer        *local.Syncer
 	Observer      *remote.Observer
 	Registrations httpapi.Registrations
@@ -33,7 +34,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	if !strings.Contains(name, ".") {
 		name += ".service." + cfg.DNS.Domain
 	}
-	q, err := dns.NewQuestion(name, qtype, !tcp)
+	q, err := resolve.NewQuestion(name, qtype, !tcp)
 	if err != nil {
 		return api.Explanation{}, err
 	}
@@ -41,7 +42,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	ans := &e.Answer
 	out := api.Explanation{
 		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: ans.RcodeName(),
-		Answer: dns.ZoneText(ans.Answer), Authority: dns.ZoneText(ans.Ns), Additional: dns.ZoneText(ans.Extra),
+		Answer: resolve.ZoneText(ans.Answer), Authority: resolve.ZoneText(ans.Ns), Additional: resolve.ZoneText(ans.Extra),
 		Reason: ans.Reason.String(), ErrorCode: int(ans.Reason.Code()), Stale: ans.Stale,
 		Names:     make([]api.ExplainedName, len(e.Steps)),
 		Recursors: append([]string{}, e.Recursors...),
@@ -57,7 +58,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	return out, nil
 }
 
-func (x *Explainer) name(s *dns.Step) api.ExplainedName {
+func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 	out := api.ExplainedName{
 		Name: s.Name, Zone: s.Zone, ReadAs: s.Reading.String(),
 		Form: s.Form, Service: s.Service, Tag: s.Tag, Node: s.Node, Query: s.Query, Address: s.Address, Datacenter: s.Datacenter,
@@ -89,14 +90,14 @@ func (x *Explainer) name(s *dns.Step) api.ExplainedName {
 	return out
 }
 
-func (x *Explainer) considered(c *dns.Considered) api.ExplainedInstance {
+func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
 		Node: c.Node.Name, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
 		Checks: make([]api.ExplainedCheck, len(c.Checks)),
 	}
 	switch {
-	case c.Kept != dns.NotKept:
+	case c.Kept != resolve.NotKept:
 		out.Guard, out.GuardWhy = c.Kept.Code(), c.Kept.String()
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)

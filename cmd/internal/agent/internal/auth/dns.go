@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/state"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // dnsCache caches the access of DNS, which asks for it with every batch of queries.
@@ -27,8 +27,8 @@ type dnsAccess struct {
 
 	who     acl.Caller
 	err     error
-	expires time.Time   // zero: never
-	access  *dns.Access // nil: everything, because refusals are only reported
+	expires time.Time       // zero: never
+	access  *resolve.Access // nil: everything, because refusals are only reported
 }
 
 // downRule says whether the local ACL tables decide, or down_policy gives everybody the same level.
@@ -39,7 +39,7 @@ type downRule struct {
 
 // DNSAccess returns what DNS may answer from a snapshot of the given age. It returns the same pointer, without
 // allocating, for as long as the DNS token's permissions are unchanged.
-func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *dns.Access {
+func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *resolve.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
 	if x.viewAge != nil {
 		rule.everybody, rule.useTables = x.settings.CutOff(age, true)
@@ -62,7 +62,7 @@ func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *dns.Access {
 	case x.settings.ReportOnly:
 		now.log(x.log, "DNS would refuse names")
 	default:
-		now.access = dns.NewAccess(now.who, now.err)
+		now.access = resolve.NewAccess(now.who, now.err)
 		now.access.Captured = x.captured
 		now.log(x.log, "DNS refuses names")
 	}
@@ -72,14 +72,14 @@ func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *dns.Access {
 
 // captured returns what a prepared query may read with its own token, or nil if it has none. An unknown token may read
 // nothing.
-func (x *Enforcer) captured(q *catalog.PreparedQuery) *dns.Access {
+func (x *Enforcer) captured(q *catalog.PreparedQuery) *resolve.Access {
 	hash := q.Captured()
 	if hash == nil {
 		return nil
 	}
 	tables := x.snapshot().ACL()
 	who, err := x.ResolveHash(tables, *hash, time.Now())
-	own := dns.NewAccess(who, err)
+	own := resolve.NewAccess(who, err)
 	own.Expires = expiryOf(tables, who)
 	return own
 }

@@ -11,7 +11,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
@@ -40,7 +40,7 @@ func TestDNSAccess(t *testing.T) {
 		}
 		x.settings.DownPolicy = "deny"
 		tomorrow := time.Now().Add(24 * time.Hour)
-		var last *dns.Access
+		var last *resolve.Access
 		for _, step := range []struct {
 			name    string
 			do      command.Command

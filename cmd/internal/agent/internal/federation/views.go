@@ -18,7 +18,7 @@ import (
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
-	"muster/dns"
+	"muster/dns/resolve"
 )
 
 // Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
@@ -227,23 +227,23 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 }
 
 // DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
-func (vs *Views) DNSView(dc string) (dns.View, bool) {
+func (vs *Views) DNSView(dc string) (resolve.View, bool) {
 	v, known := vs.find(dc)
 	if v == nil {
-		return dns.View{}, known
+		return resolve.View{}, known
 	}
 	s := v.Status()
-	return dns.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
+	return resolve.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
 }
 
 // Freshness describes the age and usability of this agent's copy of a remote datacenter.
-func (vs *Views) Freshness(dc string) httpapi.Copy {
+func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 	v, _ := vs.View(dc)
 	if v == nil {
-		return httpapi.Copy{Missing: true}
+		return httpapi.ReplicaStatus{Missing: true}
 	}
 	s := v.Status()
-	c := httpapi.Copy{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
+	c := httpapi.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
 	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {

@@ -1,0 +1,316 @@
+package dnssec
+
+import (
+	"crypto/sha256"
+	"errors"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// SignatureCache caches signatures by the content of the RRset, and limits the CPU time spent on signing. An RRset that
+// changes and changes back finds its old signatures. It is safe for concurrent use.
+type SignatureCache struct {
+	mu              sync.Mutex
+	known           generations // RRsets from the catalog or the configuration
+	synthetic       generations // RRsets that clients can invent
+	knownBudget     cpuBudget
+	syntheticBudget cpuBudget
+}
+
+// The cache sizes in RRsets. Each takes about 600 bytes.
+const (
+	maxKnown     = 1 << 15
+	maxSynthetic = 1 << 12
+)
+
+// NewSignatureCache returns an empty cache. Signing may use half of the CPU time for known RRsets, and an eighth for
+// synthetic ones.
+func NewSignatureCache() *SignatureCache {
+	processors := float64(runtime.GOMAXPROCS(0))
+	return &SignatureCache{
+		known: generations{capacity: maxKnown}, synthetic: generations{capacity: maxSynthetic},
+		knownBudget: cpuBudget{share: processors / 2}, syntheticBudget: cpuBudget{share: processors / 8},
+	}
+}
+
+// ErrBusy means that the CPU budget for signing is exhausted.
+var ErrBusy = errors.New("too many signatures are requested")
+
+// Set is an RRset to be signed.
+type Set struct {
+	Records []dns.RR // of one owner, type and TTL
+	Zone    string
+	// Synthetic marks RRsets that clients can invent without limit.
+	Synthetic bool
+	// AnySerial is for the SOA record of a negative answer. Only its TTLs matter there, so a cached record with an
+	// older serial may be used.
+	AnySerial bool
+}
+
+// Signed is a record set with its signatures.
+type Signed struct {
+	Records, Signatures []dns.RR
+	Renew               time.Time // when new signatures should be made
+	begins, expires     time.Time
+	tag                 uint16
+}
+
+// Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
+func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
+	id, err := keyOf(s)
+	if err != nil {
+		return nil
+	}
+	b.mu.Lock()
+	found := b.known.find(id)
+	if found == nil {
+		found = b.synthetic.find(id)
+	}
+	b.mu.Unlock()
+	// If the clock was ahead when they were made, the signatures are not valid yet.
+	if found == nil || found.tag != k.keys[k.active].tag || now.Before(found.begins) || !now.Before(found.expires) {
+		return nil
+	}
+	if s.AnySerial {
+		return found
+	}
+	of := *found
+	of.Records = s.Records
+	return &of
+}
+
+// Admits reports whether there is budget to start an answer that needs a synthetic RRset signed. It is cheap.
+func (b *SignatureCache) Admits(now time.Time) bool { return b.syntheticBudget.admits(now) }
+
+// Sign returns the RRset with cached signatures, or with new ones if those are missing or due for renewal.
+func (b *SignatureCache) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
+	kept := b.Lookup(k, s, now)
+	if kept != nil && now.Before(kept.Renew) {
+		return kept, nil
+	}
+	from := &b.knownBudget
+	if s.Synthetic {
+		from = &b.syntheticBudget
+	}
+	reserved, ok := from.take(now)
+	if !ok {
+		if kept != nil {
+			return kept, nil
+		}
+		return nil, ErrBusy
+	}
+	began := time.Now()
+	signatures, err := k.Sign(s.Records, s.Zone, now)
+	from.took(reserved, time.Since(began))
+	if err != nil {
+		return nil, err
+	}
+	return b.store(k, s, signatures)
+}
+
+// Learn caches the signatures in a server's reply, for an agent without private keys. It ignores RRsets that do not
+// verify with the active key.
+func (b *SignatureCache) Learn(k *Keys, reply *dns.Msg, now time.Time) {
+	b.learn(k, reply.Answer, false, now)
+	b.learn(k, reply.Ns, true, now)
+	b.learn(k, reply.Extra, false, now)
+}
+
+func (b *SignatureCache) learn(k *Keys, section []dns.RR, authority bool, now time.Time) {
+	for _, rr := range section {
+		sig, ok := rr.(*dns.RRSIG)
+		if !ok || sig.KeyTag != k.keys[k.active].tag || !sig.ValidityPeriod(now) {
+			continue
+		}
+		s := Set{Zone: sig.SignerName, Synthetic: sig.TypeCovered == dns.TypeNSEC, AnySerial: authority && sig.TypeCovered == dns.TypeSOA}
+		var signatures []dns.RR
+		for _, rr := range section {
+			switch of, isSig := rr.(*dns.RRSIG); {
+			case rr.Header().Name != sig.Hdr.Name:
+			case isSig && of.TypeCovered == sig.TypeCovered:
+				signatures = append(signatures, rr)
+			case rr.Header().Rrtype == sig.TypeCovered:
+				s.Records = append(s.Records, rr)
+			}
+		}
+		if len(s.Records) > 0 && b.verify(k, sig, s, now) {
+			_, _ = b.store(k, s, signatures) // fails only for records that cannot be packed, and these were just unpacked
+		}
+	}
+}
+
+// verify reports whether a signature is valid. That costs as much as signing, so synthetic RRsets use the budget.
+func (b *SignatureCache) verify(k *Keys, sig *dns.RRSIG, s Set, now time.Time) bool {
+	if !s.Synthetic {
+		return sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records) == nil
+	}
+	reserved, ok := b.syntheticBudget.take(now)
+	if !ok {
+		return false
+	}
+	began := time.Now()
+	err := sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records)
+	b.syntheticBudget.took(reserved, time.Since(began))
+	return err == nil
+}
+
+func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
+	id, err := keyOf(s)
+	if err != nil {
+		return nil, err
+	}
+	of := &Signed{Records: s.Records, Signatures: signatures, tag: k.keys[k.active].tag}
+	for _, rr := range signatures {
+		sig := rr.(*dns.RRSIG)
+		// Signature times are modulo 2^32 seconds (RFC 4034 section 3.1.5). These are our own and recent, so wraparound
+		// is ignored.
+		begins, ends := time.Unix(int64(sig.Inception), 0), time.Unix(int64(sig.Expiration), 0)
+		if of.expires.IsZero() || ends.Before(of.expires) {
+			of.expires, of.Renew = ends, begins.Add(ends.Sub(begins)/2)
+		}
+		if begins.After(of.begins) {
+			of.begins = begins
+		}
+	}
+	kept := *of
+	if !s.AnySerial {
+		kept.Records = nil // the key identifies them
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.partition(s).store(id, &kept)
+	return of, nil
+}
+
+func (b *SignatureCache) partition(s Set) *generations {
+	if s.Synthetic {
+		return &b.synthetic
+	}
+	return &b.known
+}
+
+// generations is an approximate LRU cache. When the young map is full it replaces the old one. A hit in the old map
+// copies the entry to the young one.
+type generations struct {
+	capacity   int // entries in both maps
+	young, old map[setKey]*Signed
+}
+
+func (g *generations) find(at setKey) *Signed {
+	if s := g.young[at]; s != nil {
+		return s
+	}
+	s := g.old[at]
+	if s != nil {
+		g.store(at, s)
+	}
+	return s
+}
+
+func (g *generations) store(at setKey, s *Signed) {
+	if g.young == nil || len(g.young) >= g.capacity/2 {
+		g.old, g.young = g.young, make(map[setKey]*Signed)
+	}
+	g.young[at] = s
+}
+
+// cpuBudget is a token bucket for the time spent on signing. It uses measured durations, so a slow or busy machine
+// makes fewer signatures.
+type cpuBudget struct {
+	share float64 // refill rate in processors; may exceed 1
+
+	mu   sync.Mutex
+	left time.Duration
+	last time.Time
+	each time.Duration // moving average of a signature's duration
+
+	admitted time.Time // last admission while the budget was low
+}
+
+// maxBurst is the size of the bucket.
+const maxBurst = 200 * time.Millisecond
+
+// take reserves time for one signature. ok is false if the budget is exhausted.
+func (a *cpuBudget) take(now time.Time) (reserved time.Duration, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refill(now)
+	if a.left <= 0 {
+		return 0, false
+	}
+	a.left -= a.each
+	return a.each, true
+}
+
+func (a *cpuBudget) refill(now time.Time) {
+	if a.last.IsZero() {
+		a.left = maxBurst
+	} else if passed := now.Sub(a.last); passed > 0 {
+		a.left = min(a.left+time.Duration(float64(min(passed, time.Second))*a.share), maxBurst)
+	}
+	if a.last.Before(now) {
+		a.last = now
+	}
+}
+
+// admits reports whether to start an answer that needs a signature. When the budget is low, it admits answers only at
+// the refill rate, because the work on any others would be wasted.
+func (a *cpuBudget) admits(now time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refill(now)
+	if a.left > maxBurst/2 {
+		return true
+	}
+	if a.left <= 0 || float64(now.Sub(a.admitted))*a.share < float64(a.each) {
+		return false
+	}
+	a.admitted = now
+	return true
+}
+
+// took corrects a reservation by the measured duration.
+func (a *cpuBudget) took(reserved, d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.left -= d - reserved
+	a.each = (7*a.each + d) / 8
+}
+
+// setKey is the cache key of an RRset: a hash of its records that ignores their order.
+type setKey [sha256.Size]byte
+
+func keyOf(s Set) (setKey, error) {
+	packed := make([]string, len(s.Records))
+	var room [512]byte
+	for i, rr := range s.Records {
+		if soa, ok := rr.(*dns.SOA); ok && s.AnySerial {
+			withoutSerial := *soa
+			withoutSerial.Serial = 0
+			rr = &withoutSerial
+		}
+		buf := room[:]
+		if need := dns.Len(rr) + 1; need > len(buf) {
+			buf = make([]byte, need)
+		}
+		end, err := dns.PackRR(rr, buf, 0, nil, false)
+		if err != nil {
+			return setKey{}, err
+		}
+		packed[i] = string(buf[:end])
+	}
+	slices.Sort(packed)
+	h := sha256.New()
+	h.Write([]byte(s.Zone))
+	if s.AnySerial {
+		h.Write([]byte{0})
+	}
+	for _, p := range packed {
+		h.Write([]byte(p))
+	}
+	return setKey(h.Sum(nil)), nil
+}
