@@ -294,7 +294,7 @@ func (r *Replica) halt() {
 	r.calls.Unlock()
 	if node := r.raft.Load(); node != nil {
 		r.stopRaft(node)
-		r.transport.Close() // always nil
+		r.transport.Close() // always returns nil
 		r.transport.CloseStreams()
 	}
 	close(r.halted)

@@ -86,7 +86,7 @@ func inspectDir(dir string, o Options) (r *repair, err error) {
 		r.need = max(r.need, r.snapshots.newest+1)
 	}
 	if r.snapshots.newest == 0 && string(r.log.meta.data.Stable[KeyBootstrap]) == BootstrapDone {
-		r.need = max(r.need, 1) // the first configuration
+		r.need = max(r.need, 1) // the log must hold at least the first configuration
 	}
 	r.kept, r.whole = usableSpan(r.log.pieces, r.snapshots.newest, r.need)
 	return r, nil

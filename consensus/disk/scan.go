@@ -25,7 +25,7 @@ const (
 
 // entry is the location and checksum of a log entry in a segment.
 type entry struct {
-	offset, size uint32 // of its data
+	offset, size uint32 // of the entry's data
 	sum          uint32
 }
 

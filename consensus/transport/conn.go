@@ -51,7 +51,7 @@ func (c *conn) Certified() bool {
 	return is && len(secure.ConnectionState().VerifiedChains) > 0
 }
 
-// CertifiedServer reports whether that certificate names a server of this datacenter.
+// CertifiedServer reports whether the peer presented a verified certificate of a server in this datacenter.
 func (c *conn) CertifiedServer() bool {
 	secure, is := c.Conn.(*tls.Conn)
 	return is && c.mux.cfg.TLS.IsServer(secure.ConnectionState())
