@@ -11,11 +11,12 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
-// tokenClock deletes expired tokens while this server leads, and makes the management token of the configuration. An expired token is of no use
-// before it is deleted; but whoever waits or streams with it looks again only when the rows change.
+// tokenClock deletes expired tokens and creates the initial management token, while this server leads. An expired token
+// is refused even before that, but blocking queries and streams check it again only when the ACL rows change.
 type tokenClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
@@ -23,19 +24,19 @@ type tokenClock struct {
 	log      *slog.Logger
 }
 
-// tokenPause is the least time from one look to the next, so that many tokens with one lifetime are few entries of the log.
-const tokenPause = 50 * time.Millisecond
+// minPassInterval is the minimum time between two passes, so that many expirations share one log entry.
+const minPassInterval = 50 * time.Millisecond
 
-// run keeps the time during one term, until ctx ends.
+// run works for one term, until ctx ends.
 func (c *tokenClock) run(ctx context.Context) {
-	made := "" // once a term and secret: an operator may delete the token
+	made := "" // once per term and secret, so that an operator can delete the token
 	for failing := false; ; {
 		snap := c.snapshot()
 		changed, history := snap.ACLChanged(), snap.HistoryChanged()
-		next := time.Now().Add(lookInterval) // a reload may bring another secret
+		next := time.Now().Add(idleInterval) // a reload may change the secret
 		if snap.TakesACL() == nil {
 			secret := c.initial()
-			err := c.tend(ctx, snap.ACL(), secret, secret != made)
+			err := c.maintain(ctx, snap.ACL(), secret, secret != made)
 			if ctx.Err() != nil {
 				return
 			}
@@ -43,7 +44,7 @@ func (c *tokenClock) run(ctx context.Context) {
 				c.log.Warn("cannot maintain the ACL tokens, trying again", "error", err)
 			}
 			if failing = err != nil; failing {
-				next = time.Now().Add(retryPause)
+				next = time.Now().Add(retryInterval)
 			} else {
 				made = secret
 			}
@@ -51,7 +52,7 @@ func (c *tokenClock) run(ctx context.Context) {
 				next = earlier(next, at)
 			}
 		}
-		if !wait(ctx, time.After(tokenPause)) {
+		if wait.Sleep(ctx, minPassInterval) != nil {
 			return
 		}
 		select {
@@ -64,9 +65,9 @@ func (c *tokenClock) run(ctx context.Context) {
 	}
 }
 
-// tend makes the token with a secret if it is missing, and deletes those that have expired, as many as go into one entry of the log.
-func (c *tokenClock) tend(ctx context.Context, t acl.Tables, secret string, initial bool) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+// maintain creates the initial token if it is missing, and deletes one batch of expired tokens.
+func (c *tokenClock) maintain(ctx context.Context, t acl.Tables, secret string, initial bool) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	now := time.Now().UTC()
 	if initial && secret != "" && !t.HasSecret(secret) {
@@ -77,7 +78,7 @@ func (c *tokenClock) tend(ctx context.Context, t acl.Tables, secret string, init
 		c.log.Info("made the management token of acl.tokens.initial_management", "accessor", token.SetToken.AccessorID)
 	}
 	var over command.Batch
-	for _, accessor := range t.Expired(now, maxDeeds) {
+	for _, accessor := range t.Expired(now, maxBatch) {
 		over.Commands = append(over.Commands, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}})
 	}
 	if len(over.Commands) == 0 {

@@ -16,18 +16,18 @@ import (
 	"muster/catalog/state"
 )
 
-// tokenRig is a state whose tokens a clock tends.
+// tokenRig is a state with a running tokenClock.
 type tokenRig struct {
 	*testing.T
-	raft   *direct
+	raft   *fakeLog
 	log    bytes.Buffer
 	secret atomic.Value // initial_management
 	stop   func()
 }
 
-func tendingTokens(t *testing.T, level int, test func(r *tokenRig)) {
+func withTokenClock(t *testing.T, level int, test func(r *tokenRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &tokenRig{T: t, raft: &direct{state: state.New()}}
+		r := &tokenRig{T: t, raft: &fakeLog{state: state.New()}}
 		r.secret.Store("root")
 		r.do(&command.SetLevel{Level: level})
 		r.elect()
@@ -57,7 +57,7 @@ func (r *tokenRig) do(c command.Command) {
 	}
 }
 
-// tokens are the secrets of all tokens but the anonymous one.
+// tokens returns the secrets of all tokens except the anonymous one.
 func (r *tokenRig) tokens() string {
 	var secrets []string
 	for t := range r.raft.state.Snapshot().ACL().Tokens(acl.TokenFilter{}) {
@@ -69,7 +69,7 @@ func (r *tokenRig) tokens() string {
 }
 
 func TestInitialManagement(t *testing.T) {
-	tendingTokens(t, 1, func(r *tokenRig) {
+	withTokenClock(t, 1, func(r *tokenRig) {
 		if r.tokens() != "" {
 			r.Error("a token was made while older servers may be there")
 		}
@@ -92,7 +92,7 @@ func TestInitialManagement(t *testing.T) {
 			r.Error("a token that was deleted comes back in the same term")
 		}
 		r.secret.Store("other")
-		r.after(2 * lookInterval)
+		r.after(2 * idleInterval)
 		if r.tokens() != "other" {
 			r.Errorf("after a reload: %q", r.tokens())
 		}
@@ -102,11 +102,11 @@ func TestInitialManagement(t *testing.T) {
 	})
 }
 
-// TestExpiredTokens: they go when their time is over, many in one entry of the log, also if there was no leader then.
+// Expired tokens are deleted in batches, even if there was no leader when they expired.
 func TestExpiredTokens(t *testing.T) {
-	tendingTokens(t, 2, func(r *tokenRig) {
+	withTokenClock(t, 2, func(r *tokenRig) {
 		r.secret.Store("")
-		const count = 2*maxDeeds + 10
+		const count = 2*maxBatch + 10
 		hour, day := time.Now().Add(time.Hour), time.Now().Add(24*time.Hour)
 		for i := range count + 1 {
 			token := &acl.Token{AccessorID: fmt.Sprint("t", i), SecretID: fmt.Sprint("s", i), ExpirationTime: &hour}

@@ -7,41 +7,42 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 	"muster/consensus"
 	"muster/consensus/rpc"
 )
 
-// checkups is how the leader knows how every server does: it asks them.
-type checkups struct {
-	self      string // the leader's node id
+// healthMonitor polls the status of every server.
+type healthMonitor struct {
+	self      string // the leader's node ID
 	servers   func() []consensus.Server
 	autopilot func() catalog.Autopilot
 	own       func() rpc.ServerStatus
 	ask       func(ctx context.Context, address string) (rpc.ServerStatus, error)
 
 	mu      sync.Mutex
-	last    map[string]Checkup // by node id
-	applied uint64             // the leader's index at the last round
+	last    map[string]ServerHealth // by node ID
+	applied uint64                  // the leader's index in the previous round
 }
 
-// Checkup is what a server said last. While it is silent, the last contact goes on ageing.
-type Checkup struct {
+// ServerHealth is the last status of a server. While the server is silent, LastContact keeps growing.
+type ServerHealth struct {
 	rpc.ServerStatus
-	heard   time.Time // when it last had contact; zero: never
-	Problem string    // why it is not healthy; empty: it is, or it does not answer
+	heard   time.Time // its last contact with the leader; zero if never
+	Problem string    // why it is unhealthy; empty if it is healthy or does not answer
 	Healthy bool
-	Since   time.Time // of healthy being what it is
-	// ClockOff is by how much its clock is ahead of the leader's, at the least. 0: they agree, or it does not tell.
+	Since   time.Time // when Healthy last changed
+	// ClockOffset is at least how far its clock is ahead of the leader's. It is 0 if they agree or it does not say.
 	ClockOff time.Duration
-	told     bool // it answered, and said what time it is
+	hasClock bool // it answered and reported its time
 }
 
-// clockOff returns by how much the clock of a server is ahead that told its time between two moments.
-func clockOff(told int64, asked, answered time.Time) time.Duration {
-	if told == 0 {
+// clockOffset returns at least how far a server's clock is ahead, given a time that it read between asked and answered.
+func clockOffset(reported int64, asked, answered time.Time) time.Duration {
+	if reported == 0 {
 		return 0
 	}
-	at := time.UnixMilli(told)
+	at := time.UnixMilli(reported)
 	switch {
 	case at.After(answered):
 		return at.Sub(answered)
@@ -52,44 +53,44 @@ func clockOff(told int64, asked, answered time.Time) time.Duration {
 }
 
 const (
-	checkupEvery = 2 * time.Second
-	checkupTime  = 800 * time.Millisecond // for an answer
+	healthInterval = 2 * time.Second
+	healthTimeout  = 800 * time.Millisecond // for one round
 )
 
-// run asks every server at intervals until ctx ends, which ends the term of this leader too.
-func (c *checkups) run(ctx context.Context) {
+// run polls all servers at intervals, until ctx ends with the term.
+func (c *healthMonitor) run(ctx context.Context) {
 	defer c.set(nil)
 	for ctx.Err() == nil {
 		c.set(c.round(ctx))
-		wait(ctx, time.After(checkupEvery))
+		_ = wait.Sleep(ctx, healthInterval) // the loop checks ctx
 	}
 }
 
-func (c *checkups) set(last map[string]Checkup) {
+func (c *healthMonitor) set(last map[string]ServerHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = last
 }
 
-// of returns the last checkup of a server, if it has had one.
-func (c *checkups) of(id string) (Checkup, bool) {
+// get returns the last result for a server, if there is one.
+func (c *healthMonitor) get(id string) (ServerHealth, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k, ok := c.last[id]
 	return k, ok
 }
 
-// round asks everybody at once.
-func (c *checkups) round(ctx context.Context) map[string]Checkup {
-	ctx, cancel := context.WithTimeout(ctx, checkupTime)
+// round polls all servers concurrently.
+func (c *healthMonitor) round(ctx context.Context) map[string]ServerHealth {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	leader := c.own()
 	settings := c.autopilot()
 	servers := c.servers()
-	said := make([]Checkup, len(servers))
-	var asking sync.WaitGroup
+	reported := make([]ServerHealth, len(servers))
+	var polls sync.WaitGroup
 	for i, s := range servers {
-		asking.Go(func() {
+		polls.Go(func() {
 			now, answered, asked := leader, true, time.Now()
 			if s.ID != c.self {
 				var err error
@@ -97,31 +98,31 @@ func (c *checkups) round(ctx context.Context) map[string]Checkup {
 				answered = err == nil
 			}
 			came := time.Now()
-			said[i] = c.judge(s.ID, now, answered, leader, settings)
+			reported[i] = c.evaluate(s.ID, now, answered, leader, settings)
 			if answered && s.ID != c.self {
-				said[i].ClockOff, said[i].told = clockOff(now.Clock, asked, came), now.Clock != 0
+				reported[i].ClockOff, reported[i].hasClock = clockOffset(now.Clock, asked, came), now.Clock != 0
 			}
 		})
 	}
-	asking.Wait()
+	polls.Wait()
 	c.applied = leader.Applied
-	out := map[string]Checkup{}
+	out := map[string]ServerHealth{}
 	for i, s := range servers {
-		out[s.ID] = said[i]
+		out[s.ID] = reported[i]
 	}
 	return out
 }
 
-// judge makes a checkup of what a server says now, if it answered.
-func (c *checkups) judge(id string, now rpc.ServerStatus, answered bool, leader rpc.ServerStatus, settings catalog.Autopilot) Checkup {
-	was, known := c.of(id)
-	k := Checkup{ServerStatus: now, Since: time.Now()}
+// evaluate computes a server's health from its status, or from the previous one if it did not answer.
+func (c *healthMonitor) evaluate(id string, now rpc.ServerStatus, answered bool, leader rpc.ServerStatus, settings catalog.Autopilot) ServerHealth {
+	was, known := c.get(id)
+	k := ServerHealth{ServerStatus: now, Since: time.Now()}
 	switch {
 	case answered:
 		if now.LastContact >= 0 {
 			k.heard = time.Now().Add(-now.LastContact)
 		}
-		k.Problem = ailment(now, leader, settings)
+		k.Problem = followerProblem(now, leader, settings)
 		if stuck := c.applied > now.Applied && now.Applied == was.Applied; k.Problem == "" && stuck && now.Applied > 0 {
 			k.Problem = fmt.Sprintf("it stays at index %d, the leader is at %d", now.Applied, leader.Applied)
 		}
@@ -138,8 +139,8 @@ func (c *checkups) judge(id string, now rpc.ServerStatus, answered bool, leader 
 	return k
 }
 
-// ailment returns why a server does not follow the leader as autopilot's settings ask, "" if it does.
-func ailment(s, leader rpc.ServerStatus, settings catalog.Autopilot) string {
+// followerProblem returns why a server does not keep up with the leader as autopilot requires, or "".
+func followerProblem(s, leader rpc.ServerStatus, settings catalog.Autopilot) string {
 	switch {
 	case s.Apart != "":
 		return s.Apart
@@ -157,5 +158,5 @@ func ailment(s, leader rpc.ServerStatus, settings catalog.Autopilot) string {
 	return ""
 }
 
-// minContact is the least threshold that makes sense: older leaders are heard only four times a second.
+// minContact is the lowest useful contact threshold, because older leaders send only four heartbeats a second.
 const minContact = 500 * time.Millisecond

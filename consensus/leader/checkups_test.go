@@ -12,13 +12,13 @@ import (
 	"muster/consensus/rpc"
 )
 
-// TestCheckups follows servers that behave, lag, fall silent and were never heard, as the leader sees them.
-func TestCheckups(t *testing.T) {
+// The leader sees servers that are healthy, lag, fall silent, or never answered.
+func TestServerHealth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := rpc.ServerStatus{Term: 3, LastIndex: 1000}
 		fine := rpc.ServerStatus{Term: 3, LastIndex: 990, LastContact: 50 * time.Millisecond}
 		says := map[string]rpc.ServerStatus{"a": fine, "b": fine, "old": {Term: 2, LastIndex: 990}, "far": {Term: 3, LastIndex: 1}, "deaf": {Term: 3, LastIndex: 990, LastContact: -1}}
-		c := &checkups{
+		c := &healthMonitor{
 			self: "l", own: func() rpc.ServerStatus { return leader }, autopilot: catalog.DefaultAutopilot,
 			servers: func() (out []consensus.Server) {
 				for _, id := range []string{"l", "a", "b", "old", "far", "deaf", "never"} {
@@ -40,7 +40,7 @@ func TestCheckups(t *testing.T) {
 		}
 		expect := func(id string, healthy bool, contact time.Duration, index uint64, since time.Duration) {
 			t.Helper()
-			k, ok := c.of(id)
+			k, ok := c.get(id)
 			if !ok || k.Healthy != healthy || k.LastContact != contact || k.LastIndex != index || k.Since.Sub(began) != since {
 				t.Errorf("%s: %+v, since %v", id, k, k.Since.Sub(began))
 			}
@@ -62,7 +62,7 @@ func TestCheckups(t *testing.T) {
 		round()
 		expect("b", true, 50*time.Millisecond, 990, 4*time.Second)
 
-		// Followers that are close behind, but have other data or do not move on.
+		// Followers that are caught up, but have other data or are stuck.
 		leader.Applied, leader.History = 900, "1.a"
 		stuck, other := fine, fine
 		stuck.Applied, other.Applied, other.History = 890, 900, "2.a"

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// commonTime returns what time it is by the clocks of most servers. It is not known while fewer than that have told.
-// A leader whose clock is wrong would otherwise take steps too early that cannot be taken back.
-func (c *checkups) commonTime() (now time.Time, known bool) {
+// commonTime returns the median time of the servers' clocks. known is false until a majority has reported. A leader
+// with a wrong clock would otherwise take irreversible steps too early.
+func (c *healthMonitor) commonTime() (now time.Time, known bool) {
 	servers := c.servers()
-	ahead := []time.Duration{0} // this server's own
+	ahead := []time.Duration{0} // this server
 	for _, s := range servers {
-		if k, _ := c.of(s.ID); k.told && s.ID != c.self {
+		if k, _ := c.get(s.ID); k.hasClock && s.ID != c.self {
 			ahead = append(ahead, k.ClockOff)
 		}
 	}
 	slices.Sort(ahead)
-	// Of two in the middle the earlier one counts: a step may be late.
+	// Of two middle values take the earlier: a late step is harmless.
 	return time.Now().Add(ahead[(len(ahead)-1)/2]).UTC(), 2*len(ahead) > len(servers)
 }

@@ -17,7 +17,7 @@ func TestCommonTime(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	for _, c := range []struct {
 		name   string
-		others []time.Duration // by how much their clocks are ahead of the leader's; 1: that server is silent
+		others []time.Duration // how far each clock is ahead of the leader's; 1 means that the server is silent
 		want   time.Duration
 		known  bool
 	}{
@@ -37,7 +37,7 @@ func TestCommonTime(t *testing.T) {
 					id := string(rune('a' + i))
 					servers, says[id] = append(servers, consensus.Server{ID: id, Address: id}), off
 				}
-				k := &checkups{
+				k := &healthMonitor{
 					self: "l", own: func() rpc.ServerStatus { return rpc.ServerStatus{} }, autopilot: catalog.DefaultAutopilot,
 					servers: func() []consensus.Server { return servers },
 					ask: func(_ context.Context, address string) (rpc.ServerStatus, error) {

@@ -11,45 +11,48 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus"
 )
 
 const (
-	compareEvery = time.Minute
-	// compareAgain is the pause after a round that found a difference, or too few servers to compare with.
-	compareAgain = 3 * time.Second
-	// compareTime bounds a round. A follower may need a moment to reach the index that it is asked about.
-	compareTime = 3 * time.Second
-	// outvotedRounds is how often in a row a majority must have agreed on other data before a server withdraws.
+	compareInterval = time.Minute
+	// compareRetry is the pause after a round that found a difference or too few servers.
+	compareRetry = 3 * time.Second
+	// compareTimeout limits a round. A follower may need a moment to reach the requested index.
+	compareTimeout = 3 * time.Second
+	// outvotedRounds is in how many consecutive rounds a majority must agree on other data before a server withdraws.
 	outvotedRounds = 3
 )
 
-// DifferenceRemedy is what the log of a server says to do if its data differs from that of the others.
+// DifferenceRemedy is the advice that a server logs if its data differs from that of the others.
 const DifferenceRemedy = "it may hold acknowledged writes that the others lack: run `muster doctor` here before you remove any data"
 
-// Comparison compares the data of this server with that of the voters. Every server does so and judges only itself, so the leader is
-// judged like the others.
+// Comparison compares this server's data with that of the voters. Every server runs it and judges only itself, so the
+// leader is checked like any other.
 type Comparison struct {
-	Node    string // id of this server
+	Node    string // this server's ID
 	State   *state.State
 	Servers func() []consensus.Server
 	// LeaderWatch returns a channel that is closed when this server loses or finds a leader.
 	LeaderWatch func() (leader string, changed <-chan struct{})
-	// Ask returns the digest that the server at an address had at an index. It is not ok if the server does not tell.
+	// Ask returns the digest that the server at an address had at an index. ok is false if the server does not provide
+	// it.
 	Ask func(ctx context.Context, address string, index uint64) (d state.Digest, ok bool)
-	// Name returns the name of a server, by its id; "" if gossip has not met it.
+	// Name returns the name of the server with an ID, or "" if gossip does not know it.
 	Name func(id string) string
 	// Withdraw takes this server out of the cluster and reports whether it did.
 	Withdraw func(cause error) bool
 	Logger   *slog.Logger
 
 	difference atomic.Pointer[string]
-	outvoted   int      // rounds in a row
-	minority   []string // servers that differed from this one and its majority in the last round
+	outvoted   int      // consecutive rounds
+	minority   []string // servers that differed from this server's majority in the last round
 }
 
-// Difference says from whom the data of this server differs, "" if nothing is known of that or a majority has the same.
+// Difference says whose data differs from this server's. It is "" if no difference is known, or a majority agrees with
+// this server.
 func (c *Comparison) Difference() string {
 	if text := c.difference.Load(); text != nil {
 		return *text
@@ -57,7 +60,8 @@ func (c *Comparison) Difference() string {
 	return ""
 }
 
-// Run compares at once, whenever the leader changes, and once a minute. It returns when ctx ends or this server has withdrawn.
+// Run compares immediately, whenever the leader changes, and once a minute. It returns when ctx ends or this server has
+// withdrawn.
 func (c *Comparison) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := c.LeaderWatch()
@@ -65,27 +69,27 @@ func (c *Comparison) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if cause := c.judge(t); cause != nil && c.Withdraw(cause) {
+		if cause := c.evaluate(t); cause != nil && c.Withdraw(cause) {
 			return
 		}
-		if !wait(ctx, time.After(compareAgain)) || !t.confirmed() {
+		if wait.Sleep(ctx, compareRetry) != nil || !t.confirmed() {
 			continue
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(compareEvery - compareAgain):
+		case <-time.After(compareInterval - compareRetry):
 		}
 	}
 }
 
-// tally is what the voters held at one index.
+// tally counts the voters' digests at one index.
 type tally struct {
 	index  uint64
 	voters int
-	same   int                 // voters with the digest of this server, itself included
+	same   int                 // voters with this server's digest, including itself
 	others map[uint64][]string // names of the voters with other digests, by digest
-	heard  bool                // another voter told a digest that can be compared
+	heard  bool                // another voter sent a comparable digest
 }
 
 // confirmed reports whether a majority has the data of this server.
@@ -101,7 +105,7 @@ func (t tally) outvoted() bool {
 	return false
 }
 
-// differing returns the names of the voters with other data, in order.
+// differing returns the sorted names of the voters with other data.
 func (t tally) differing() (all []string) {
 	for _, names := range t.others {
 		all = append(all, names...)
@@ -110,29 +114,29 @@ func (t tally) differing() (all []string) {
 	return all
 }
 
-// round asks all voters for their digests at the index of this server.
+// round asks all voters for their digests at this server's index.
 func (c *Comparison) round(ctx context.Context) tally {
 	own, ok := c.State.DigestAt(c.State.Applied())
 	if !ok {
 		return tally{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	voters := slices.DeleteFunc(slices.Clone(c.Servers()), func(s consensus.Server) bool { return !s.Voter })
-	digests := make([]*state.Digest, len(voters)) // nil: none that can be compared
-	var asking sync.WaitGroup
+	digests := make([]*state.Digest, len(voters)) // nil if missing or not comparable
+	var polls sync.WaitGroup
 	for i, s := range voters {
 		if s.ID == c.Node {
 			digests[i] = &own
 			continue
 		}
-		asking.Go(func() {
+		polls.Go(func() {
 			if d, ok := c.Ask(ctx, s.Address, own.Index); ok && own.Comparable(d) {
 				digests[i] = &d
 			}
 		})
 	}
-	asking.Wait()
+	polls.Wait()
 	t := tally{index: own.Index, voters: len(voters), others: map[uint64][]string{}}
 	for i, d := range digests {
 		switch {
@@ -148,10 +152,10 @@ func (c *Comparison) round(ctx context.Context) tally {
 	return t
 }
 
-// judge takes note of a round. It returns why this server should withdraw, or nil.
-func (c *Comparison) judge(t tally) error {
+// evaluate records the result of a round. It returns why this server should withdraw, or nil.
+func (c *Comparison) evaluate(t tally) error {
 	if !t.heard && !t.confirmed() {
-		return nil // nothing new is known
+		return nil // no new information
 	}
 	names := t.differing()
 	c.Logger.Debug("data compared with the voters", "index", t.index, "voters", t.voters, "same", t.same, "other", len(names))

@@ -12,18 +12,17 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus"
 )
 
-// compared runs the comparisons of servers a, b, c, ... for five minutes in which writes never stop and each server is at another index. A
-// server is described by the data that it began with, and then by any of these:
+// runComparisons runs the comparisons of servers a, b, c, ... for five minutes of constant writes, with each server at
+// another index. It returns the result for each: "ok", "differs" or "withdrew".
 //
-//   - does not answer      ^  is at another level       v  has another digest version
-//     ?  has no vote          !  is set to alert only
-//
-// It returns what became of each: "ok", "differs" or "withdrew".
-func compared(t *testing.T, described string) string {
+// A server is described by its initial data and these flags: "-" does not answer, "^" is at another level, "v" has
+// another digest version, "?" has no vote, "!" only alerts.
+func runComparisons(t *testing.T, described string) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	kinds := strings.Fields(described)
 	var servers []consensus.Server
@@ -41,7 +40,7 @@ func compared(t *testing.T, described string) string {
 	results := slices.Repeat([]string{"ok"}, len(kinds))
 	for i, kind := range kinds {
 		running.Go(func() {
-			for index := uint64(3); wait(ctx, time.After(100*time.Millisecond+time.Duration(i)*10*time.Microsecond)); index++ {
+			for index := uint64(3); wait.Sleep(ctx, 100*time.Millisecond+time.Duration(i)*10*time.Microsecond) == nil; index++ {
 				_, _ = states[i].Apply(index, &command.SetKey{Key: []byte("counter"), Flags: index})
 			}
 		})
@@ -94,7 +93,7 @@ func TestComparison(t *testing.T) {
 	} {
 		t.Run(servers, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if got := compared(t, servers); got != want {
+				if got := runComparisons(t, servers); got != want {
 					t.Errorf("%s, want %s", got, want)
 				}
 			})
@@ -121,7 +120,7 @@ func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
 		c := &Comparison{Logger: slog.New(slog.DiscardHandler)}
 		var cause error
 		for _, r := range history {
-			cause = c.judge(rounds[r])
+			cause = c.evaluate(rounds[r])
 		}
 		if got := fmt.Sprintf("%q, %v", c.Difference(), cause); got != want {
 			t.Errorf("%s: %s, want %s", history, got, want)

@@ -13,51 +13,51 @@ import (
 	"muster/consensus/rpc"
 )
 
-// Greeting is what a server of another datacenter says of its catalog.
+// Greeting is a remote server's description of its catalog.
 type Greeting = rpc.Greeting
 
-// settleTime is how long servers of a datacenter must have told different histories before one of them is chosen. After a
-// restore they change one after the other.
-const settleTime = 10 * time.Second
+// historyDebounce is how long a change in a datacenter's histories must last before it is accepted. After a restore its
+// servers change one by one.
+const historyDebounce = 10 * time.Second
 
-// histories tells apart clusters that use the name of one datacenter.
+// histories tells apart clusters that use the same datacenter name.
 type histories struct {
-	heard   map[string]Greeting // by name of the server, of those that answered last time
-	pending map[string]choice   // by datacenter: what differs from the catalog
+	greetings map[string]Greeting // from the last poll, by server name
+	pending   map[string]choice   // by datacenter: choices that differ from the catalog
 }
 
-// choice is a decision that has to last before it counts.
+// choice is a decision that takes effect after historyDebounce.
 type choice struct {
 	lineage catalog.Lineage
 	others  []catalog.OtherServer
 	since   time.Time
 }
 
-// greetAll asks all servers of other datacenters that are alive, at the same time, and returns what they say, by name.
+// greetAll polls all live servers of other datacenters concurrently, and returns their greetings by name.
 func greetAll(ctx context.Context, home string, members []gossip.Member, greet func(ctx context.Context, dc, addr string) (Greeting, error)) map[string]Greeting {
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var polls sync.WaitGroup
 	heard := map[string]Greeting{}
 	for _, m := range members {
 		if !m.Server || m.Status != gossip.Alive || !m.RPC.IsValid() || catalog.EqualFold(m.Datacenter, home) {
 			continue
 		}
-		asking.Go(func() {
+		polls.Go(func() {
 			g, err := greet(ctx, catalog.Fold(m.Datacenter), m.RPC.String())
-			if err == nil && g.Lineage != (catalog.Lineage{}) { // else it is silent or still being loaded
+			if err == nil && g.Lineage != (catalog.Lineage{}) { // otherwise it is silent or still loading
 				mu.Lock()
 				defer mu.Unlock()
 				heard[m.Name] = g
 			}
 		})
 	}
-	asking.Wait()
+	polls.Wait()
 	return heard
 }
 
-// of returns whose history a datacenter has, and the servers with others. Both stay as they are until something
-// else has been so for a while.
-func (h *histories) of(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
+// resolve returns a datacenter's history, and its servers that have another one. Both change only after
+// historyDebounce.
+func (h *histories) resolve(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
 	c := h.choose(d)
 	c.since = now
 	if was, known := h.pending[d.Name]; known && was.lineage == c.lineage && slices.Equal(was.others, c.others) {
@@ -66,7 +66,7 @@ func (h *histories) of(d *catalog.Datacenter, now time.Time) (catalog.Lineage, [
 	delete(h.pending, d.Name)
 	same := c.lineage == d.Lineage && slices.Equal(c.others, d.Others)
 	first := d.Lineage == catalog.Lineage{} && len(c.others) == 0
-	if same || first || now.Sub(c.since) >= settleTime {
+	if same || first || now.Sub(c.since) >= historyDebounce {
 		return c.lineage, c.others
 	}
 	if h.pending == nil {
@@ -76,12 +76,12 @@ func (h *histories) of(d *catalog.Datacenter, now time.Time) (catalog.Lineage, [
 	return d.Lineage, d.Others
 }
 
-// choose decides between the histories that the servers of a datacenter tell. The present one stays while a leader has it.
-// One that was refused before does not take its place when the present one is merely out of reach.
+// choose picks one of the histories that a datacenter's servers report. The current one stays while it has a leader. A
+// history that was rejected before does not replace it merely because it is unreachable.
 func (h *histories) choose(d *catalog.Datacenter) choice {
 	servers, led := map[catalog.Lineage]int{}, map[catalog.Lineage]bool{}
 	for _, name := range d.Servers {
-		if g, answered := h.heard[name]; answered {
+		if g, answered := h.greetings[name]; answered {
 			servers[g.Lineage]++
 			led[g.Lineage] = led[g.Lineage] || g.Leader != ""
 		}
@@ -101,8 +101,8 @@ func (h *histories) choose(d *catalog.Datacenter) choice {
 	if c.lineage == (catalog.Lineage{}) {
 		return c
 	}
-	for _, name := range d.Servers { // they are sorted
-		g, answered := h.heard[name]
+	for _, name := range d.Servers { // sorted
+		g, answered := h.greetings[name]
 		before := slices.IndexFunc(d.Others, func(o catalog.OtherServer) bool { return o.Name == name })
 		switch {
 		case answered && g.Lineage != c.lineage:

@@ -9,9 +9,9 @@ import (
 	"muster/consensus/gossip"
 )
 
-// look returns the list as it is to be.
-func (n *neighbours) look(was *catalog.Datacenters, members []gossip.Member, now time.Time) []catalog.Datacenter {
-	seen := map[string]*sight{}
+// desired returns the list of datacenters that the catalog should have.
+func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Member, now time.Time) []catalog.Datacenter {
+	seen := map[string]*gossipView{}
 	for i := range members {
 		m := &members[i]
 		dc := catalog.Fold(m.Datacenter)
@@ -19,7 +19,7 @@ func (n *neighbours) look(was *catalog.Datacenters, members []gossip.Member, now
 			continue
 		}
 		if seen[dc] == nil {
-			seen[dc] = &sight{}
+			seen[dc] = &gossipView{}
 		}
 		seen[dc].add(m)
 	}
@@ -34,13 +34,13 @@ func (n *neighbours) look(was *catalog.Datacenters, members []gossip.Member, now
 		if d.Lineage == (catalog.Lineage{}) {
 			d.Lineage = n.Held(d.Name)
 		}
-		d.RTT = steady(d.RTT, distances[d.Name])
-		d.Lineage, d.Others = n.histories.of(&d, now)
+		d.RTT = stableRTT(d.RTT, distances[d.Name])
+		d.Lineage, d.Others = n.histories.resolve(&d, now)
 		list = append(list, d)
 	}
 	if was != nil {
-		for _, d := range was.Known { // they go before new ones when there are too many
-			if d.Name != catalog.Fold(n.home) { // which a snapshot of another datacenter has
+		for _, d := range was.Known { // known ones take precedence if there are too many
+			if d.Name != catalog.Fold(n.home) { // a snapshot from another datacenter can list this one
 				update(d)
 			}
 		}
@@ -65,23 +65,23 @@ func boolCompare(a, b bool) int {
 	return 1
 }
 
-// steady returns the round trip to order by: the one before unless the new one differs by more than a quarter, and
-// by more than half a millisecond. Else datacenters at about the same distance would change places all the time.
-func steady(was, now time.Duration) time.Duration {
+// stableRTT returns the round-trip time to sort by. It keeps the old value unless the new one differs by more than a
+// quarter and by more than 0.5 ms. Otherwise datacenters at a similar distance would keep swapping places.
+func stableRTT(was, now time.Duration) time.Duration {
 	if now == 0 || was != 0 && (now-was).Abs() <= max(was/4, 500*time.Microsecond) {
 		return was
 	}
 	return now.Round(time.Microsecond)
 }
 
-// sight is what gossip has of the servers of a datacenter.
-type sight struct {
-	alive   bool     // one of them is
+// gossipView is what gossip knows about the servers of one datacenter.
+type gossipView struct {
+	alive   bool     // at least one is alive
 	present []string // names of those that have not left
 	left    []string
 }
 
-func (s *sight) add(m *gossip.Member) {
+func (s *gossipView) add(m *gossip.Member) {
 	if m.Status == gossip.Left {
 		s.left = append(s.left, m.Name)
 		return
@@ -90,9 +90,9 @@ func (s *sight) add(m *gossip.Member) {
 	s.alive = s.alive || m.Status == gossip.Alive && !m.Remembered
 }
 
-// servers returns which servers have not left, given those from before. While one is alive gossip knows. Else it may have
-// forgotten some that failed: they count until they are said to have left.
-func (s *sight) servers(was []string) []string {
+// servers returns the servers that have not left, given the previous list. While one is alive, gossip is authoritative.
+// Otherwise it may have forgotten failed servers, so these count until they are known to have left.
+func (s *gossipView) servers(was []string) []string {
 	if s == nil {
 		return was
 	}

@@ -10,27 +10,29 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
-// Abroad is how a leader sees other datacenters.
-type Abroad struct {
-	// Members returns the servers of all datacenters, those that were pruned included, and a channel that is closed when that changes.
+// WAN is a leader's view of the other datacenters.
+type WAN struct {
+	// Members returns the servers of all datacenters, including pruned ones, and a channel that is closed when they
+	// change.
 	Members func() ([]gossip.Member, <-chan struct{})
-	// Distances are the median round trips to the servers of datacenters, by folded name.
+	// Distances returns the median round-trip time to each datacenter's servers, by folded name.
 	Distances func() map[string]time.Duration
-	// Held returns the history of the copy that this server answers from for a datacenter, zero if there is none. It
-	// counts until the datacenter has a history in the catalog.
+	// Held returns the history of this server's copy of a datacenter, or zero. It is used until the catalog records a
+	// history for that datacenter.
 	Held func(dc string) catalog.Lineage
-	// Greet asks the server of another datacenter at an address whose catalog it has.
+	// Greet asks a server of another datacenter which catalog it holds.
 	Greet func(ctx context.Context, dc, addr string) (Greeting, error)
 }
 
-// neighbours keeps the list of datacenters in the catalog in line with what this server sees while it leads. All agents
-// follow that list, so a datacenter is there for all of them or for none.
-type neighbours struct {
-	*Abroad
+// datacenterSync keeps the catalog's list of datacenters in sync with the WAN pool, while this server leads. All agents
+// follow that list, so a datacenter exists for all of them or for none.
+type datacenterSync struct {
+	*WAN
 	home     string
 	applier  applier
 	snapshot func() *state.Snapshot
@@ -40,92 +42,92 @@ type neighbours struct {
 }
 
 const (
-	// neighboursPause is the least time between two looks: news of members come in bursts.
-	neighboursPause = 50 * time.Millisecond
-	// neighboursEvery is how often distances and histories are looked at.
-	neighboursEvery = 10 * time.Second
-	// greetPause is the least time between two questions to all servers.
-	greetPause = time.Second
+	// datacenterMinInterval is the minimum time between two passes, because member changes come in bursts.
+	datacenterMinInterval = 50 * time.Millisecond
+	// datacenterInterval is how often distances and histories are checked.
+	datacenterInterval = 10 * time.Second
+	// greetInterval is the minimum time between two polls of all servers.
+	greetInterval = time.Second
 )
 
-// run looks whenever members change, and at intervals, until ctx ends.
-func (n *neighbours) run(ctx context.Context) {
+// run updates the list when members change, and at intervals, until ctx ends.
+func (n *datacenterSync) run(ctx context.Context) {
 	heard := make(chan map[string]Greeting)
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	asking.Go(func() { n.ask(ctx, heard) })
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	polls.Go(func() { n.poll(ctx, heard) })
 	for failing := false; ctx.Err() == nil; {
-		members, met := n.Members()
+		members, membersChanged := n.Members()
 		snap := n.snapshot()
-		levelled := snap.HistoryChanged()
+		historyChanged := snap.HistoryChanged()
 		now, mark := snap.Datacenters()
-		pause := neighboursEvery
+		pause := datacenterInterval
 		if snap.Level() >= datacentersLevel {
-			if err := n.tell(ctx, now, n.look(now, members, time.Now())); err != nil {
+			if err := n.commit(ctx, now, n.desired(now, members, time.Now())); err != nil {
 				if !failing && ctx.Err() == nil {
 					n.log.Warn("cannot bring the list of datacenters up to date, trying again", "error", err)
 				}
-				failing, pause, met, mark.Changed = true, retryPause, nil, nil
+				failing, pause, membersChanged, mark.Changed = true, retryInterval, nil, nil
 			} else {
 				failing = false
 			}
 		}
-		if len(n.histories.pending) > 0 { // time alone may decide
-			pause = min(pause, greetPause)
+		if len(n.histories.pending) > 0 { // a choice is waiting for historyDebounce
+			pause = min(pause, greetInterval)
 		}
-		if !wait(ctx, time.After(neighboursPause)) {
+		if wait.Sleep(ctx, datacenterMinInterval) != nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
-		case <-met:
-		case <-levelled:
+		case <-membersChanged:
+		case <-historyChanged:
 		case <-mark.Changed:
-		case n.histories.heard = <-heard:
+		case n.histories.greetings = <-heard:
 		case <-time.After(pause):
 		}
 	}
 }
 
-// ask has servers tell their histories, at intervals. Silent ones must not hold up what run does.
-func (n *neighbours) ask(ctx context.Context, heard chan<- map[string]Greeting) {
+// poll collects the servers' histories at intervals. It has its own goroutine, so that silent servers do not delay run.
+func (n *datacenterSync) poll(ctx context.Context, heard chan<- map[string]Greeting) {
 	for ctx.Err() == nil {
-		members, met := n.Members()
+		members, membersChanged := n.Members()
 		select {
 		case heard <- greetAll(ctx, n.home, members, n.Greet):
 		case <-ctx.Done():
 		}
-		wait(ctx, time.After(greetPause))
+		_ = wait.Sleep(ctx, greetInterval) // the loop checks ctx
 		select {
 		case <-ctx.Done():
-		case <-met:
-		case <-time.After(neighboursEvery - greetPause):
+		case <-membersChanged:
+		case <-time.After(datacenterInterval - greetInterval):
 		}
 	}
 }
 
-// datacentersLevel is the level from which there is a list of datacenters.
+// datacentersLevel is the catalog level that introduced the list of datacenters.
 const datacentersLevel = 2
 
-// tell writes a list that is news into the catalog.
-func (n *neighbours) tell(ctx context.Context, was *catalog.Datacenters, known []catalog.Datacenter) error {
+// commit writes the list to the catalog if it has changed.
+func (n *datacenterSync) commit(ctx context.Context, was *catalog.Datacenters, known []catalog.Datacenter) error {
 	c := &command.SetDatacenters{Known: known}
 	if was != nil {
 		if c.Index = was.ModifyIndex; len(known) == len(was.Known) && (len(known) == 0 || reflect.DeepEqual(known, was.Known)) {
 			return nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
-	res, err := n.applier.Apply(ctx, c) // not OK: an operator was quicker, and the next look is at once
+	res, err := n.applier.Apply(ctx, c) // if it is not OK, an operator changed the list, which triggers the next pass
 	if err == nil && res.OK {
 		n.report(was, known)
 	}
 	return err
 }
 
-// report tells of what people should know.
-func (n *neighbours) report(was *catalog.Datacenters, known []catalog.Datacenter) {
+// report logs the changes that operators should know about.
+func (n *datacenterSync) report(was *catalog.Datacenters, known []catalog.Datacenter) {
 	now := &catalog.Datacenters{Known: known}
 	for _, d := range known {
 		old := was.Find(d.Name)

@@ -21,18 +21,18 @@ import (
 	"muster/consensus/gossip"
 )
 
-// world is a WAN pool as a leader in dc1 sees it.
-type world struct {
+// fakeWAN is the WAN pool as a leader in dc1 sees it.
+type fakeWAN struct {
 	mu        sync.Mutex
 	changed   chan struct{}
 	members   map[string]gossip.Member
 	distances map[string]time.Duration
-	greetings map[string]Greeting // by address; those that are missing are silent
+	greetings map[string]Greeting // by address; a missing server is silent
 	held      catalog.Lineage
 }
 
-// set makes members of words like "s1.us alive"; without a status the member is forgotten.
-func (w *world) set(members ...string) {
+// set sets members from descriptions like "s1.us alive". Without a status the member is forgotten.
+func (w *fakeWAN) set(members ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, text := range members {
@@ -50,12 +50,12 @@ func (w *world) set(members ...string) {
 	w.changed = make(chan struct{})
 }
 
-// addressFor is where a member named sN.DC is.
+// addressFor returns the address of a member named sN.DC.
 func addressFor(name string) string {
 	return fmt.Sprintf("10.0.%d.%c:8300", len(name), name[1])
 }
 
-func (w *world) tells(name string, lineage byte, leader string) {
+func (w *fakeWAN) setGreeting(name string, lineage byte, leader string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if lineage == 0 {
@@ -65,14 +65,14 @@ func (w *world) tells(name string, lineage byte, leader string) {
 	w.greetings[addressFor(name)] = Greeting{Lineage: catalog.Lineage{lineage}, Leader: leader}
 }
 
-func (w *world) moves(dc string, rtt time.Duration) {
+func (w *fakeWAN) setRTT(dc string, rtt time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.distances[dc] = rtt
 }
 
-func (w *world) abroad() *Abroad {
-	return &Abroad{
+func (w *fakeWAN) wan() *WAN {
+	return &WAN{
 		Members: func() ([]gossip.Member, <-chan struct{}) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -92,15 +92,15 @@ func (w *world) abroad() *Abroad {
 	}
 }
 
-// watched runs a leader's view of a world, within a bubble of synctest.
-func watched(t *testing.T, state *state.State, log *bytes.Buffer) (w *world, list func() string, end func()) {
-	w = &world{changed: make(chan struct{}), members: map[string]gossip.Member{}, distances: map[string]time.Duration{}, greetings: map[string]Greeting{}}
-	n := &neighbours{Abroad: w.abroad(), home: "DC1", applier: &direct{state: state}, snapshot: state.Snapshot, log: slog.New(slog.NewTextHandler(log, nil))}
+// startDatacenterSync runs a datacenterSync on a fakeWAN. Call it in a synctest bubble.
+func startDatacenterSync(t *testing.T, state *state.State, log *bytes.Buffer) (w *fakeWAN, list func() string, end func()) {
+	w = &fakeWAN{changed: make(chan struct{}), members: map[string]gossip.Member{}, distances: map[string]time.Duration{}, greetings: map[string]Greeting{}}
+	n := &datacenterSync{WAN: w.wan(), home: "DC1", applier: &fakeLog{state: state}, snapshot: state.Snapshot, log: slog.New(slog.NewTextHandler(log, nil))}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { n.run(ctx); close(done) }()
 	return w, func() string {
-		time.Sleep(2 * neighboursPause)
+		time.Sleep(2 * datacenterMinInterval)
 		synctest.Wait()
 		d, _ := state.Snapshot().Datacenters()
 		if d == nil {
@@ -128,18 +128,18 @@ func level(t *testing.T, s *state.State, level int) {
 	}
 }
 
-// TestDatacentersCome and go: only with the last of their servers, whatever gossip forgets.
+// A datacenter is removed only when its last server leaves, whatever gossip forgets.
 func TestDatacentersComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state, log := state.New(), &bytes.Buffer{}
 		level(t, state, 1)
-		w, list, end := watched(t, state, log)
+		w, list, end := startDatacenterSync(t, state, log)
 		w.set("s1.dc1 alive", "s1.us alive", "s2.us alive")
 		if got := list(); got != "none" {
 			t.Fatalf("before the servers know of lists: %s", got)
 		}
 		if _, err := state.Apply(state.Applied()+1, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc1", Servers: []string{"s1.dc1"}}}}); err != nil {
-			t.Fatal(err) // as a snapshot of us has it
+			t.Fatal(err) // as in a snapshot from "us"
 		}
 		level(t, state, 2)
 		for _, step := range []struct {
@@ -148,13 +148,13 @@ func TestDatacentersComeAndGo(t *testing.T) {
 		}{
 			{"", "us [s1.us s2.us]"},
 			{"s1.ap failed", "ap [s1.ap], us [s1.us s2.us]"},
-			{"s1.ap", "ap [s1.ap], us [s1.us s2.us]"}, // forgotten, and yet it has not left
+			{"s1.ap", "ap [s1.ap], us [s1.us s2.us]"}, // forgotten, but it has not left
 			{"s1.ap left", "us [s1.us s2.us]"},
 			{"s1.us left", "us [s2.us]"},
 			{"s2.us failed", "us [s2.us]"},
 			{"s2.us", "us [s2.us]"},
 			{"s1.us", "us [s2.us]"},
-			{"s3.us alive", "us [s3.us]"}, // it knows who else there is
+			{"s3.us alive", "us [s3.us]"}, // gossip is authoritative again
 			{"s3.us leaving", "us [s3.us]"},
 			{"s3.us left", ""},
 			{"s3.us alive", "us [s3.us]"},
@@ -178,15 +178,15 @@ func TestDatacentersComeAndGo(t *testing.T) {
 	})
 }
 
-// TestDatacentersAreInOrder: the order follows distances, but not each small change.
+// Datacenters are sorted by distance, ignoring small changes.
 func TestDatacentersAreInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
 		level(t, state, 2)
-		w, list, end := watched(t, state, &bytes.Buffer{})
+		w, list, end := startDatacenterSync(t, state, &bytes.Buffer{})
 		w.set("s1.eu alive", "s1.us alive", "s1.ap alive")
 		for _, step := range []struct {
-			eu, us, ap int // ms; 0: not known
+			eu, us, ap int // in ms; 0 means unknown
 			want       string
 		}{
 			{0, 0, 0, "ap eu us"},
@@ -196,12 +196,12 @@ func TestDatacentersAreInOrder(t *testing.T) {
 			{20, 95, 60, "eu ap us"},
 			{20, 62, 70, "eu ap us"},
 			{20, 40, 70, "eu us ap"},
-			{0, 0, 0, "eu us ap"}, // out of reach
+			{0, 0, 0, "eu us ap"}, // unreachable
 		} {
 			for dc, ms := range map[string]int{"eu": step.eu, "us": step.us, "ap": step.ap} {
-				w.moves(dc, time.Duration(ms)*time.Millisecond)
+				w.setRTT(dc, time.Duration(ms)*time.Millisecond)
 			}
-			time.Sleep(neighboursEvery)
+			time.Sleep(datacenterInterval)
 			list()
 			d, _ := state.Snapshot().Datacenters()
 			var names []string
@@ -216,37 +216,37 @@ func TestDatacentersAreInOrder(t *testing.T) {
 	})
 }
 
-// TestTwoClustersOfOneName: the one that was there first stays until its history ends, and the second is reported.
+// Of two clusters with one name, the first stays until its history ends, and the second is reported.
 func TestTwoClustersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state, log := state.New(), &bytes.Buffer{}
 		level(t, state, 2)
-		w, list, end := watched(t, state, log)
+		w, list, end := startDatacenterSync(t, state, log)
 		w.set("s1.us alive", "s2.us alive")
-		w.tells("s1.us", 1, "a")
-		w.tells("s2.us", 1, "a")
+		w.setGreeting("s1.us", 1, "a")
+		w.setGreeting("s2.us", 1, "a")
 		const reported = "two clusters use the name of one datacenter"
 		for _, step := range []struct {
 			name string
 			do   func()
 			want string
-			told int // reports in all
+			told int // total number of reports
 		}{
 			{"one cluster", func() {}, "us [s1.us s2.us] 1", 0},
-			{"a restore", func() { w.tells("s1.us", 2, "a"); w.tells("s2.us", 2, "a") }, "us [s1.us s2.us] 2", 0},
-			{"a second one", func() { w.set("s9.us alive"); w.tells("s9.us", 9, "b") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
-			{"the first is out of reach", func() { w.tells("s1.us", 0, ""); w.tells("s2.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
-			{"it returns", func() { w.tells("s1.us", 2, "a"); w.tells("s2.us", 2, "a") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
-			{"the second is silent", func() { w.tells("s9.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
-			{"the first has left", func() { w.tells("s9.us", 9, "b"); w.set("s1.us left", "s2.us left") }, "us [s9.us] 9", 1},
+			{"a restore", func() { w.setGreeting("s1.us", 2, "a"); w.setGreeting("s2.us", 2, "a") }, "us [s1.us s2.us] 2", 0},
+			{"a second one", func() { w.set("s9.us alive"); w.setGreeting("s9.us", 9, "b") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
+			{"the first is out of reach", func() { w.setGreeting("s1.us", 0, ""); w.setGreeting("s2.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
+			{"it returns", func() { w.setGreeting("s1.us", 2, "a"); w.setGreeting("s2.us", 2, "a") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
+			{"the second is silent", func() { w.setGreeting("s9.us", 0, "") }, "us [s1.us s2.us s9.us] 2 not s9.us 9 b", 1},
+			{"the first has left", func() { w.setGreeting("s9.us", 9, "b"); w.set("s1.us left", "s2.us left") }, "us [s9.us] 9", 1},
 			{"recovered, with one left over", func() {
 				w.set("s8.us alive")
-				w.tells("s9.us", 10, "b")
-				w.tells("s8.us", 9, "")
+				w.setGreeting("s9.us", 10, "b")
+				w.setGreeting("s8.us", 9, "")
 			}, "us [s8.us s9.us] 10 not s8.us 9 ", 1},
 		} {
 			step.do()
-			time.Sleep(2*neighboursEvery + settleTime)
+			time.Sleep(2*datacenterInterval + historyDebounce)
 			if got := list(); got != step.want {
 				t.Fatalf("%s: %s, want %s", step.name, got, step.want)
 			}
@@ -258,20 +258,20 @@ func TestTwoClustersOfOneName(t *testing.T) {
 	})
 }
 
-// TestTwoClustersFromTheStart: the one that agents follow already is the first.
+// If two clusters exist from the start, the one that agents already follow wins.
 func TestTwoClustersFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
 		level(t, state, 2)
-		w, list, end := watched(t, state, &bytes.Buffer{})
+		w, list, end := startDatacenterSync(t, state, &bytes.Buffer{})
 		w.mu.Lock()
 		w.held = catalog.Lineage{9}
 		w.mu.Unlock()
-		w.tells("s1.us", 1, "a")
-		w.tells("s2.us", 1, "a")
-		w.tells("s9.us", 9, "b")
+		w.setGreeting("s1.us", 1, "a")
+		w.setGreeting("s2.us", 1, "a")
+		w.setGreeting("s9.us", 9, "b")
 		w.set("s1.us alive", "s2.us alive", "s9.us alive")
-		time.Sleep(2*neighboursEvery + settleTime)
+		time.Sleep(2*datacenterInterval + historyDebounce)
 		if got, want := list(), "us [s1.us s2.us s9.us] 9 not s1.us 1 a not s2.us 1 a"; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

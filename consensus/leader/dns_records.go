@@ -6,24 +6,25 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
-// recordClock removes records of dynamic DNS updates that their key has not written again in time.
+// recordClock removes dynamic DNS records that were not refreshed within their lifetime.
 type recordClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
 }
 
-// run keeps the time during one term, until ctx ends.
+// run works for one term, until ctx ends.
 func (c *recordClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
 		mark := snap.RecordsMark()
 		history := snap.HistoryChanged()
 		over, at, ok := snap.EndedRecords(time.Now())
-		next := time.Now().Add(lookInterval)
+		next := time.Now().Add(idleInterval)
 		if ok {
 			next = earlier(next, at)
 		}
@@ -36,10 +37,10 @@ func (c *recordClock) run(ctx context.Context) {
 				c.log.Warn("cannot remove outdated DNS records, trying again", "error", err)
 			}
 			if failing = err != nil; failing {
-				next = time.Now().Add(retryPause)
+				next = time.Now().Add(retryInterval)
 			}
 		}
-		if !wait(ctx, time.After(tokenPause)) {
+		if wait.Sleep(ctx, minPassInterval) != nil {
 			return
 		}
 		select {
@@ -53,7 +54,7 @@ func (c *recordClock) run(ctx context.Context) {
 }
 
 func (c *recordClock) drop(ctx context.Context, over *command.DropRecords) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	_, err := c.applier.Apply(ctx, over)
 	if err == nil {

@@ -13,14 +13,14 @@ import (
 	"muster/catalog/state"
 )
 
-// recordState is a log of one server.
+// recordState applies commands directly, like a single server.
 type recordState struct{ *state.State }
 
 func (s recordState) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	return s.State.Apply(s.Applied()+1, c)
 }
 
-// TestRecordsEnd: a record goes when its key has not written it again for its lifetime, and not before.
+// A record is removed when it has not been refreshed for its lifetime, and not before.
 func TestRecordsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := recordState{state.New()}

@@ -1,3 +1,8 @@
-// Package leader is what the server that leads a datacenter does for the others. It keeps the rows of members in the
-// catalog and the members of raft in line with gossip, ends sessions, lock delays and brakes in time, and makes a new cluster.
+// Package leader runs the duties of a datacenter's raft leader.
+//
+// It reconciles the catalog's nodes and the raft configuration with gossip. It runs the timers that the deterministic
+// state cannot have: sessions, lock delays, guards, tokens, DNS records and zone keys. Timers that count durations
+// restart when the leader changes, so they can be late but never early.
+//
+// Two parts run on every server: [Founder] bootstraps a new cluster, and [Comparison] detects diverged data.
 package leader

@@ -8,8 +8,9 @@ import (
 	"muster/consensus/gossip"
 )
 
-// foreign reports whether a server has the data of another cluster. One that only missed a restore or a recovery has not.
-func (s *situation) foreign(m *gossip.Member) bool {
+// foreign reports whether a server has the data of another cluster. A server that only missed a restore or a recovery
+// does not.
+func (s *clusterState) foreign(m *gossip.Member) bool {
 	theirs, _, _ := strings.Cut(m.Tags[TagHistory], ".")
 	ours := s.catalog.History()
 	switch {
@@ -21,8 +22,9 @@ func (s *situation) foreign(m *gossip.Member) bool {
 	return !ours.Includes(theirs)
 }
 
-// formerPeer reports whether a server knows others of this cluster from raft: it was removed while it was away.
-func (s *situation) formerPeer(m *gossip.Member) bool {
+// formerPeer reports whether a server's raft configuration lists others of this cluster. It was then removed while it
+// was down.
+func (s *clusterState) formerPeer(m *gossip.Member) bool {
 	known := strings.Fields(m.Tags[TagPeers])
 	return slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return r.ID != m.ID && slices.Contains(known, PeerName(r.ID)) })
 }

@@ -35,9 +35,9 @@ func TestForeignServerStaysOutOfRaft(t *testing.T) {
 	} {
 		m := member(t, "s4 server", time.Now())
 		m.Level, m.Tags = catalog.Level, map[string]string{TagHistory: tc.history, TagPeers: tc.peers}
-		s := &situation{datacenter: "dc1", self: "id-s1", servers: []consensus.Server{{ID: "id-s1", Address: "1", Voter: true}}, catalog: state.Snapshot(), members: []gossip.Member{m}, now: time.Now()}
-		var d deeds
-		s.raft(&d)
+		s := &clusterState{datacenter: "dc1", self: "id-s1", servers: []consensus.Server{{ID: "id-s1", Address: "1", Voter: true}}, catalog: state.Snapshot(), members: []gossip.Member{m}, now: time.Now()}
+		var d plan
+		s.planRaft(&d)
 		if added := len(d.put) == 1; added != tc.added || (len(d.foreign) == 1) == tc.added {
 			t.Errorf("%s: deeds %+v", tc.name, d)
 		}

@@ -8,19 +8,18 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/wait"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
-// Founder makes a cluster of servers that have met, once, if each was told how
-// many to wait for.
+// Founder bootstraps a cluster once, when bootstrap_expect servers have met.
 //
-// Servers meet at different times, so two of them could each see enough others and
-// found a cluster of their own. Therefore only one founds: the one with the smallest
-// id of those it sees, and only when each of the chosen has promised itself to it.
-// A server promises itself to one founder at a time and to none once it has state.
+// Servers meet at different times, so two could each see enough others and bootstrap separate clusters. To prevent
+// that, only the server with the smallest ID among those it sees bootstraps, and only after each chosen server has
+// given it a promise. A server gives its promise to one founder at a time, and to none once it has raft state.
 type Founder struct {
-	ID      string // this node
+	ID      string // this node's ID
 	Expect  int
 	Replica interface {
 		HasState() bool
@@ -34,40 +33,36 @@ type Founder struct {
 }
 
 const (
-	foundRetry = 500 * time.Millisecond
-	// foundTime bounds the founding, and is well below promiseFor.
-	foundTime = 2 * time.Second
-	// promiseFor is how long a promise binds; a founder that dies must not block all others.
-	promiseFor = 15 * time.Second
+	bootstrapRetry = 500 * time.Millisecond
+	// bootstrapTimeout limits one attempt. It must be well below promiseTTL.
+	bootstrapTimeout = 2 * time.Second
+	// promiseTTL is how long a promise binds. A founder that dies must not block all others.
+	promiseTTL = 15 * time.Second
 )
 
-// Run ends when this server belongs to a cluster, its own founding or another's, or with ctx.
+// Run returns when this server belongs to a cluster, whoever bootstrapped it, or when ctx ends.
 func (f *Founder) Run(ctx context.Context) {
-	said := 0
+	reported := 0
 	for !f.Replica.HasState() {
 		members, changed := f.Members()
 		chosen, waiting := f.choose(members)
-		if n := len(waiting); n != said && chosen == nil {
+		if n := len(waiting); n != reported && chosen == nil {
 			f.Logger.Info("waiting for servers to form a cluster", "met", strings.Join(waiting, " "), "expected", f.Expect)
-			said = n
+			reported = n
 		}
 		if chosen != nil && chosen[0].ID == f.ID {
-			if err := f.found(ctx, chosen); err != nil && ctx.Err() == nil {
+			if err := f.bootstrap(ctx, chosen); err != nil && ctx.Err() == nil {
 				f.Logger.Info("cluster not bootstrapped yet, trying again", "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, bootstrapRetry, changed) != nil {
 			return
-		case <-changed:
-		case <-time.After(foundRetry):
 		}
 	}
 }
 
-// choose returns the servers of the new cluster in the order of their ids; nil
-// while there are too few, or one belongs to a cluster already, which will then take in the
-// others. Waiting are the names of those who wait.
+// choose returns the servers of the new cluster, sorted by ID, and the names of the waiting servers. chosen is nil if
+// there are too few, or if one already belongs to a cluster, which will then add the others.
 func (f *Founder) choose(members []gossip.Member) (chosen []consensus.Server, waiting []string) {
 	joined := false
 	for _, m := range members {
@@ -88,9 +83,9 @@ func (f *Founder) choose(members []gossip.Member) (chosen []consensus.Server, wa
 	return chosen, waiting
 }
 
-// found bootstraps the cluster if everybody is willing.
-func (f *Founder) found(ctx context.Context, chosen []consensus.Server) error {
-	ctx, cancel := context.WithTimeout(ctx, foundTime)
+// bootstrap creates the cluster if all chosen servers give their promise.
+func (f *Founder) bootstrap(ctx context.Context, chosen []consensus.Server) error {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	if !f.Promises.Give(f.ID) {
 		return errPromised{f.ID}
@@ -110,14 +105,14 @@ func (f *Founder) found(ctx context.Context, chosen []consensus.Server) error {
 	return f.Replica.Bootstrap(chosen)
 }
 
-// errPromised is why a server did not join a founding.
+// errPromised says that a server refused its promise.
 type errPromised struct{ id string }
 
 func (e errPromised) Error() string {
 	return "server " + e.id + " belongs to a cluster, or waits for another founder"
 }
 
-// Promises holds whom this server has promised itself to.
+// Promises records which founder has this server's promise.
 type Promises struct {
 	HasState func() bool
 
@@ -126,11 +121,11 @@ type Promises struct {
 	at time.Time
 }
 
-// Give promises this server to a founder, and reports whether it may.
+// Give gives this server's promise to a founder, and reports whether that was possible.
 func (p *Promises) Give(founder string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.HasState() || p.to != "" && p.to != founder && time.Since(p.at) < promiseFor {
+	if p.HasState() || p.to != "" && p.to != founder && time.Since(p.at) < promiseTTL {
 		return false
 	}
 	p.to, p.at = founder, time.Now()

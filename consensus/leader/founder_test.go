@@ -14,18 +14,18 @@ import (
 	"muster/consensus/gossip"
 )
 
-// newborn is a server without state in a bubble, with what it sees of others.
-type newborn struct {
+// freshServer is a server without raft state.
+type freshServer struct {
 	id       string
 	sees     func() []gossip.Member
 	promises *Promises
 	mu       sync.Mutex
-	cluster  []consensus.Server // nil: no state
+	cluster  []consensus.Server // nil until it has state
 }
 
-func (n *newborn) HasState() bool { n.mu.Lock(); defer n.mu.Unlock(); return n.cluster != nil }
+func (n *freshServer) HasState() bool { n.mu.Lock(); defer n.mu.Unlock(); return n.cluster != nil }
 
-func (n *newborn) Bootstrap(servers []consensus.Server) error {
+func (n *freshServer) Bootstrap(servers []consensus.Server) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.cluster != nil {
@@ -35,21 +35,21 @@ func (n *newborn) Bootstrap(servers []consensus.Server) error {
 	return nil
 }
 
-// nursery runs a founder for each server; sees tells by id whom it has met, itself included.
-func nursery(t *testing.T, expect int, sees map[string]string, run time.Duration, down ...string) map[string]*newborn {
+// runFounders runs a Founder for each server. sees lists, by ID, the servers that each one sees, including itself.
+func runFounders(t *testing.T, expect int, sees map[string]string, run time.Duration, down ...string) map[string]*freshServer {
 	t.Helper()
-	all := map[string]*newborn{}
+	all := map[string]*freshServer{}
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), run)
 		defer cancel()
 		var running sync.WaitGroup
-		for id, met := range sees {
-			n := &newborn{id: "id-" + id}
+		for id, membersChanged := range sees {
+			n := &freshServer{id: "id-" + id}
 			n.promises = &Promises{HasState: n.HasState}
 			n.sees = func() []gossip.Member {
 				var out []gossip.Member
-				for _, words := range strings.Split(met, ", ") {
+				for _, words := range strings.Split(membersChanged, ", ") {
 					m := member(t, words, now)
 					m.Expect = expect
 					out = append(out, m)
@@ -58,7 +58,7 @@ func nursery(t *testing.T, expect int, sees map[string]string, run time.Duration
 			}
 			all[n.id] = n
 		}
-		byAddress := map[string]*newborn{}
+		byAddress := map[string]*freshServer{}
 		for id, n := range all {
 			byAddress["10.0.0."+id[len(id)-1:]+":8300"] = n
 		}
@@ -83,7 +83,7 @@ func nursery(t *testing.T, expect int, sees map[string]string, run time.Duration
 	return all
 }
 
-func founders(all map[string]*newborn) []string {
+func founders(all map[string]*freshServer) []string {
 	var out []string
 	for id, n := range all {
 		if n.cluster != nil {
@@ -93,7 +93,7 @@ func founders(all map[string]*newborn) []string {
 	return out
 }
 
-func TestOneFounds(t *testing.T) {
+func TestOneServerBootstraps(t *testing.T) {
 	everybody := "s1 server, s2 server, s3 server, c4"
 	for _, tc := range []struct {
 		name string
@@ -109,7 +109,7 @@ func TestOneFounds(t *testing.T) {
 		{"clients do not count", map[string]string{"s1": "s1 server, s2 server, c3, c4"}, nil, "", 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			all := nursery(t, 3, tc.sees, time.Minute, tc.down...)
+			all := runFounders(t, 3, tc.sees, time.Minute, tc.down...)
 			got := founders(all)
 			if strings.Join(got, " ") != tc.want {
 				t.Fatalf("founders %q, want %q", got, tc.want)
@@ -121,10 +121,10 @@ func TestOneFounds(t *testing.T) {
 	}
 }
 
-// TestNoTwoFound has servers that see different others, so that two could found.
-func TestNoTwoFound(t *testing.T) {
-	for range 20 { // the order in which they wake is chance
-		all := nursery(t, 3, map[string]string{
+// Only one server bootstraps, although two see enough others.
+func TestNoSecondBootstrap(t *testing.T) {
+	for range 20 { // they wake in random order
+		all := runFounders(t, 3, map[string]string{
 			"s1": "s1 server, s2 server, s3 server",
 			"s2": "s2 server, s3 server, s4 server",
 			"s3": "s1 server, s2 server, s3 server, s4 server",
@@ -148,7 +148,7 @@ func TestPromises(t *testing.T) {
 				t.Errorf("promise to %s: %v", c.founder, got)
 			}
 		}
-		time.Sleep(promiseFor)
+		time.Sleep(promiseTTL)
 		if !p.Give("b") || p.Give("a") {
 			t.Error("a promise ends")
 		}

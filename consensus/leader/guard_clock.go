@@ -10,31 +10,32 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
-// guardClock keeps the time of guards while this server leads: it has falls be
-// forgotten, and moves slow starts on. A term begins without a past: after a change of
-// leaders a fall counts, and a step lasts, for its whole time anew.
+// guardClock runs the timers of guards while this server leads: it expires failures and advances slow starts. After a
+// change of leader each timer starts again.
 type guardClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
 }
 
-// guardPause is the least time from one look to the next, so that the steps of many are one entry of the log.
-const guardPause = 50 * time.Millisecond
+// guardMinInterval is the minimum time between two passes, so that many steps share one log entry.
+const guardMinInterval = 50 * time.Millisecond
 
-// heldPause is how long falls that decide what is answered are left alone: what ends that need not be a change of theirs.
-const heldPause = time.Second
+// heldRecheck is how often failures that a guard holds in the answers are checked. A hold can end without a change to
+// them.
+const heldRecheck = time.Second
 
-// run keeps the time during one term, until ctx ends.
+// run works for one term, until ctx ends.
 func (c *guardClock) run(ctx context.Context) {
-	due := map[turnID]turnDue{}
+	due := map[transitionID]transitionTimer{}
 	for failing := false; ; {
 		snap := c.snapshot()
 		_, changed := snap.Turns()
-		todo, next := lookAtTurns(snap, due, time.Now())
+		todo, next := dueTransitions(snap, due, time.Now())
 		err := c.apply(ctx, todo)
 		if ctx.Err() != nil {
 			return
@@ -43,51 +44,48 @@ func (c *guardClock) run(ctx context.Context) {
 			c.log.Warn("cannot update the guards of services, trying again", "error", err)
 		}
 		if failing = err != nil; failing {
-			next = time.Now().Add(retryPause)
+			next = time.Now().Add(retryInterval)
 		}
-		if !wait(ctx, time.After(guardPause)) {
+		if wait.Sleep(ctx, guardMinInterval) != nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
 			return
-		case <-changed:
-		case <-time.After(time.Until(next)):
 		}
 	}
 }
 
-// turnID names an instance that turned.
-type turnID struct{ node, id string }
+// transitionID identifies an instance whose health changed.
+type transitionID struct{ node, id string }
 
-// turnDue is when something is to be done about a turn as it was seen first.
-type turnDue struct {
+// transitionTimer is the deadline for one step of a transition, counted from when this leader first saw it.
+type transitionTimer struct {
 	index uint64
 	step  int
 	at    time.Time
 }
 
-// lookAtTurns starts and drops countdowns as the state has it. It returns what is to be
-// done now, and when to look again if no turn changes before.
-func lookAtTurns(snap *state.Snapshot, due map[turnID]turnDue, now time.Time) (todo []command.TransitionRef, next time.Time) {
+// dueTransitions starts and stops timers to match the state. It returns the steps that are due, and when to check again
+// if nothing changes.
+func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, now time.Time) (todo []command.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
 	turns, _ := snap.Turns()
-	seen := make(map[turnID]bool, len(turns))
+	seen := make(map[transitionID]bool, len(turns))
 	for _, r := range turns {
-		id := turnID{r.Node, r.ID}
+		id := transitionID{r.Node, r.ID}
 		i := snap.Instance(r.Node, r.ID)
-		if i == nil || i.Guard == nil { // cannot be, and is not one of ours if it is
+		if i == nil || i.Guard == nil { // cannot happen
 			continue
 		}
 		if r.Fell && snap.Held(r) {
-			delete(due, id) // counts from the end of that
-			next = earlier(next, now.Add(heldPause))
+			delete(due, id) // the timer starts when the hold ends
+			next = earlier(next, now.Add(heldRecheck))
 			continue
 		}
 		seen[id] = true
 		d, known := due[id]
 		if !known || d.index != r.Index || d.step != r.Step {
-			d = turnDue{r.Index, r.Step, now.Add(lastsFor(r, i.Guard))}
+			d = transitionTimer{r.Index, r.Step, now.Add(stepDuration(r, i.Guard))}
 			due[id] = d
 		}
 		if now.Before(d.at) {
@@ -104,8 +102,8 @@ func lookAtTurns(snap *state.Snapshot, due map[turnID]turnDue, now time.Time) (t
 	return todo, next
 }
 
-// lastsFor is how long a fall is remembered, or a slow start stays at its step.
-func lastsFor(r *catalog.HealthTransition, g *catalog.Guard) time.Duration {
+// stepDuration is how long a failure is remembered, or a slow start stays at one step.
+func stepDuration(r *catalog.HealthTransition, g *catalog.Guard) time.Duration {
 	if r.Fell {
 		return g.Window()
 	}
@@ -119,12 +117,12 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// apply carries out what a look came to.
+// apply commits the steps that are due.
 func (c *guardClock) apply(ctx context.Context, todo []command.TransitionRef) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	var errs []error
-	for part := range slices.Chunk(todo, maxDeeds) {
+	for part := range slices.Chunk(todo, maxBatch) {
 		if _, err := c.applier.Apply(ctx, &command.AdvanceTransitions{Turns: part}); err != nil {
 			errs = append(errs, fmt.Errorf("tend guards: %w", err))
 		}

@@ -14,16 +14,16 @@ import (
 	"muster/catalog/state"
 )
 
-// guardRig is a service "web" on nodes of its own, with a clock that tends its guards.
+// guardRig is a service "web" on several nodes, with a running guardClock.
 type guardRig struct {
 	*testing.T
-	raft *direct
+	raft *fakeLog
 	stop func()
 }
 
 func underGuard(t *testing.T, g *catalog.Guard, nodes string, test func(r *guardRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &guardRig{T: t, raft: &direct{state: state.New()}}
+		r := &guardRig{T: t, raft: &fakeLog{state: state.New()}}
 		for n := range strings.FieldsSeq(nodes) {
 			r.do(&command.Register{
 				Node: catalog.Node{Name: n, Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web", Guard: g},
@@ -36,7 +36,7 @@ func underGuard(t *testing.T, g *catalog.Guard, nodes string, test func(r *guard
 	})
 }
 
-// elect begins a term on a server that remembers nothing but the state.
+// elect starts a term on a server that has only the state.
 func (r *guardRig) elect() {
 	if r.stop != nil {
 		r.stop()
@@ -56,8 +56,8 @@ func (r *guardRig) do(c command.Command) {
 	}
 }
 
-// transcript plays results against the clock: "0s a fail; 5s b pass" is an offset, nodes, a
-// status. What stands behind "->" is what guards then remember.
+// transcript plays check results over time. "0s a fail; 5s b pass" gives an offset, nodes and a status per step. The
+// text after "->" is what the guards must then remember.
 func (r *guardRig) transcript(text string) {
 	r.Helper()
 	start := time.Now()
@@ -153,7 +153,7 @@ func TestGuardsWithoutLeader(t *testing.T) {
 	})
 }
 
-// TestStepsAreFewEntries: many that come back at once take as many log entries as one.
+// Many instances that recover together need no more log entries than one.
 func TestStepsAreFewEntries(t *testing.T) {
 	var names []string
 	for i := range 200 {

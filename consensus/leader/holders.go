@@ -5,9 +5,8 @@ import (
 	"muster/consensus/gossip"
 )
 
-// Holders returns the member that each node ID belongs to, by folded ID. A renamed agent
-// is a member under its former names, too, for days: the living one counts, and
-// among those that are gone the one that started last.
+// Holders returns the current member for each node ID, by folded ID. A renamed agent stays listed under its old names
+// for days. The live member wins, and otherwise the one that started last.
 func Holders(members []gossip.Member) map[string]*gossip.Member {
 	by := map[string]*gossip.Member{}
 	for i := range members {
@@ -19,7 +18,7 @@ func Holders(members []gossip.Member) map[string]*gossip.Member {
 	return by
 }
 
-// succeeds reports whether a member, and not another one with its ID, is what the agent is now.
+// succeeds reports whether m is more current than another member with the same ID.
 func succeeds(m, other *gossip.Member) bool {
 	if alive := m.Status == gossip.Alive; alive != (other.Status == gossip.Alive) {
 		return alive

@@ -17,12 +17,12 @@ import (
 	"muster/consensus/gossip"
 )
 
-// applier hands commands to the leader, wherever it is.
+// applier commits commands.
 type applier interface {
 	Apply(context.Context, command.Command) (command.Result, error)
 }
 
-// raft is this server's member of raft, with what a leader can do about the others.
+// raft is this server's raft member, with the leader's operations on the configuration.
 type raft interface {
 	applier
 	Servers() []consensus.Server
@@ -31,26 +31,25 @@ type raft interface {
 	DemoteServer(ctx context.Context, id string) error
 }
 
-// Leader is what an agent does while it leads: it keeps those rows of the
-// catalog that no agent registers for itself, and the members of raft, in line with
-// the members that gossip knows. What is to be done is decided by [situation.decide].
+// Leader runs an agent's duties while it leads. Its main loop reconciles the raft configuration, and the catalog rows
+// that agents do not register themselves, with the gossip members. [clusterState.decide] makes the decisions.
 type Leader struct {
-	cfg      Config
-	checkups *checkups
-	surveyor *surveyor
+	cfg         Config
+	health      *healthMonitor
+	coordinates *coordinateSync
 
-	busy    sync.Mutex           // held while the cluster is looked at and changed, so that nothing comes between
+	busy    sync.Mutex           // held from observing the cluster until the changes are made
 	leaving map[string]departure // by folded node ID; guarded by busy
 
-	missing map[string]time.Time // as in situation
-	since   time.Time            // this agent leads
-	failing bool                 // whether the last look ended in an error
+	missing map[string]time.Time // see clusterState.missing
+	since   time.Time            // when this term began
+	failing bool                 // the last pass failed
 }
 
-// Checkup returns what a server said last, if it was asked.
-func (d *Leader) Checkup(id string) (Checkup, bool) { return d.checkups.of(id) }
+// ServerHealth returns the last known health of a server, if it was polled.
+func (d *Leader) Checkup(id string) (ServerHealth, bool) { return d.health.get(id) }
 
-// Run does the duties during each term of leadership that leading announces, until ctx ends.
+// Run runs the duties during each term that leading announces, until ctx ends.
 func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
 	stop := func() {}
 	defer func() { stop() }()
@@ -68,26 +67,26 @@ func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
 	}
 }
 
-// startTerm looks after the cluster in the background; the function it returns ends that and waits.
+// startTerm starts the duties in the background. stop ends them and waits.
 func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
-	work.Go(func() { d.checkups.run(ctx) })
+	work.Go(func() { d.health.run(ctx) })
 	work.Go(func() { d.cfg.Sessions.run(ctx) })
-	work.Go(func() { d.surveyor.run(ctx) })
+	work.Go(func() { d.coordinates.run(ctx) })
 	delays := &delayClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { delays.run(ctx) })
 	grace := &graceClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, grace: d.cfg.SessionGrace, log: d.cfg.Logger}
 	work.Go(func() { grace.run(ctx) })
 	guards := &guardClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { guards.run(ctx) })
-	zoneKeys := &zoneKeyClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.checkups.commonTime, log: d.cfg.Logger}
+	zoneKeys := &zoneKeyClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.health.commonTime, log: d.cfg.Logger}
 	work.Go(func() { zoneKeys.run(ctx) })
 	records := &recordClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { records.run(ctx) })
 	if d.cfg.Abroad != nil {
-		abroad := &neighbours{Abroad: d.cfg.Abroad, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
-		work.Go(func() { abroad.run(ctx) })
+		datacenters := &datacenterSync{WAN: d.cfg.Abroad, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
+		work.Go(func() { datacenters.run(ctx) })
 	}
 	if d.cfg.InitialManagement != nil {
 		tokens := &tokenClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, initial: d.cfg.InitialManagement, log: d.cfg.Logger}
@@ -99,47 +98,48 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	if d.cfg.Mirror != nil {
 		work.Go(func() { d.cfg.Mirror(ctx) })
 	}
-	work.Go(func() { d.term(ctx) })
+	work.Go(func() { d.reconcileLoop(ctx) })
 	return func() { cancel(); work.Wait() }
 }
 
 const (
-	lookInterval = time.Minute            // between looks when nothing changes
-	retryPause   = 100 * time.Millisecond // after a failure
-	waitPause    = time.Second            // while time alone may call for more
-	deedTime     = 5 * time.Second        // that one look's deeds may take
+	idleInterval    = time.Minute            // between passes while nothing changes
+	retryInterval   = 100 * time.Millisecond // after a failure
+	pendingInterval = time.Second            // while a decision waits for time to pass
+	applyTimeout    = 5 * time.Second        // for the changes of one pass
 )
 
-// term looks at once, whenever members, nodes or the service of the servers change, and at intervals.
-func (d *Leader) term(ctx context.Context) {
+// reconcileLoop reconciles immediately, whenever the members, the nodes or the servers' service change, and at
+// intervals.
+func (d *Leader) reconcileLoop(ctx context.Context) {
 	d.missing, d.since = map[string]time.Time{}, time.Now()
 	for {
 		d.busy.Lock()
-		members, met := d.cfg.Members()
+		members, membersChanged := d.cfg.Members()
 		snap := d.cfg.Snapshot()
 		_, nodes := snap.Nodes()
 		servers := snap.ServiceMark(catalog.ServersService)
-		s := d.look(members, snap, time.Now())
+		s := d.observe(members, snap, time.Now())
 		todo := s.decide()
-		pause := lookInterval
+		pause := idleInterval
 		if todo.wait {
-			pause = waitPause
+			pause = pendingInterval
 		}
-		err := d.do(ctx, todo)
+		err := d.execute(ctx, todo)
 		d.busy.Unlock()
 		if err != nil && ctx.Err() == nil {
 			if !d.failing {
 				d.cfg.Logger.Warn("cannot update the list of servers and nodes, trying again", "error", err)
 			}
 			d.failing = true
-			pause, met, nodes.Changed, servers.Changed = retryPause, nil, nil, nil
+			pause, membersChanged, nodes.Changed, servers.Changed = retryInterval, nil, nil, nil
 		} else {
 			d.failing = false
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-met:
+		case <-membersChanged:
 		case <-nodes.Changed:
 		case <-servers.Changed:
 		case <-time.After(pause):
@@ -147,15 +147,15 @@ func (d *Leader) term(ctx context.Context) {
 	}
 }
 
-// look takes in the situation and notes what it has been for how long.
-func (d *Leader) look(members []gossip.Member, snap *state.Snapshot, now time.Time) *situation {
+// observe collects the state of the cluster, and tracks since when members have been missing.
+func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time.Time) *clusterState {
 	autopilot, _ := snap.Autopilot()
 	members = slices.DeleteFunc(slices.Clone(members), func(m gossip.Member) bool { return !catalog.EqualFold(m.Datacenter, d.cfg.Datacenter) })
-	s := &situation{
+	s := &clusterState{
 		datacenter: d.cfg.Datacenter, version: d.cfg.Version, self: d.cfg.Node, expect: d.cfg.Expect, now: now,
 		members: members, servers: d.cfg.Raft.Servers(), catalog: snap, autopilot: autopilot, initial: d.cfg.Autopilot,
-		healthy: map[string]time.Time{}, missing: d.missing, parting: d.parting(members, now),
-		acquainted: now.Sub(d.cfg.Started) >= missingIsFailed, settled: now.Sub(d.since) >= NoServerTime,
+		healthy: map[string]time.Time{}, missing: d.missing, leaving: d.leavingServers(members, now),
+		gossipConverged: now.Sub(d.cfg.Started) >= missingIsFailed, clientsReconnected: now.Sub(d.since) >= NoServerTime,
 	}
 	rand.Read(s.lineage[:]) // never fails
 	missing := map[string]bool{}
@@ -174,16 +174,16 @@ func (d *Leader) look(members []gossip.Member, snap *state.Snapshot, now time.Ti
 		m := known[catalog.Fold(r.ID)]
 		if m == nil {
 			missing[r.ID] = true
-		} else if k, _ := d.checkups.of(r.ID); k.Healthy && m.Status == gossip.Alive {
+		} else if k, _ := d.health.get(r.ID); k.Healthy && m.Status == gossip.Alive {
 			s.healthy[r.ID] = k.Since
 		}
 	}
-	note(d.missing, missing, now)
+	trackSince(d.missing, missing, now)
 	return s
 }
 
-// note keeps since when something has been so.
-func note(since map[string]time.Time, is map[string]bool, now time.Time) {
+// trackSince updates since, so that it holds the first time at which each current key was seen.
+func trackSince(since map[string]time.Time, is map[string]bool, now time.Time) {
 	maps.DeleteFunc(since, func(key string, _ time.Time) bool { return !is[key] })
 	for key := range is {
 		if since[key].IsZero() {
@@ -192,15 +192,15 @@ func note(since map[string]time.Time, is map[string]bool, now time.Time) {
 	}
 }
 
-// maxDeeds bounds how many commands go into one log entry.
-const maxDeeds = 256
+// maxBatch is the maximum number of commands in one log entry.
+const maxBatch = 256
 
-// do carries deeds out. What fails is left for the next look.
-func (d *Leader) do(ctx context.Context, todo deeds) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+// execute carries out a plan. What fails is retried in the next pass.
+func (d *Leader) execute(ctx context.Context, todo plan) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	var errs []error
-	for commands := range slices.Chunk(todo.commands, maxDeeds) {
+	for commands := range slices.Chunk(todo.commands, maxBatch) {
 		res, err := d.cfg.Raft.Apply(ctx, &command.Batch{Commands: commands})
 		if err != nil {
 			return fmt.Errorf("register members: %w", err)

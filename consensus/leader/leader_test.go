@@ -17,37 +17,37 @@ import (
 	"muster/consensus/rpc"
 )
 
-// direct applies commands to a state as the log of a single server does, and fails while it is down.
-type direct struct {
+// fakeLog applies commands to a state like a single server. It fails while it is down.
+type fakeLog struct {
 	state *state.State
 
 	mu      sync.Mutex
 	down    bool
-	latency time.Duration // from a command's place in the log to its commit
+	latency time.Duration // from append to commit
 	last    chan struct{} // closed when the newest command is committed; nil: there is none
 	calls   int
 }
 
-func (d *direct) setDown(down bool) {
+func (d *fakeLog) setDown(down bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.down = down
 }
 
-func (d *direct) setLatency(latency time.Duration) {
+func (d *fakeLog) setLatency(latency time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.latency = latency
 }
 
-func (d *direct) count() int {
+func (d *fakeLog) count() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.calls
 }
 
-// enqueue gives a command its place in the log.
-func (d *direct) enqueue() (before, own chan struct{}, latency time.Duration, err error) {
+// enqueue appends a command to the log.
+func (d *fakeLog) enqueue() (before, own chan struct{}, latency time.Duration, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.calls++
@@ -59,7 +59,7 @@ func (d *direct) enqueue() (before, own chan struct{}, latency time.Duration, er
 	return before, own, d.latency, nil
 }
 
-func (d *direct) Apply(_ context.Context, c command.Command) (command.Result, error) {
+func (d *fakeLog) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	before, own, latency, err := d.enqueue()
 	if err != nil {
 		return command.Result{}, err
@@ -74,29 +74,33 @@ func (d *direct) Apply(_ context.Context, c command.Command) (command.Result, er
 	return d.state.Apply(d.state.Applied()+1, c)
 }
 
-// still is a raft configuration that nothing is done to.
-type still struct{}
+// fixedConfig is a raft configuration that refuses changes.
+type fixedConfig struct{}
 
-func (still) Servers() []consensus.Server {
+func (fixedConfig) Servers() []consensus.Server {
 	return []consensus.Server{{ID: "id-n1", Address: "10.0.0.1:8300", Voter: true, Leader: true}}
 }
-func (still) AddServer(context.Context, consensus.Server) error {
+func (fixedConfig) AddServer(context.Context, consensus.Server) error {
 	return errors.New("nobody asked for that")
 }
-func (still) RemoveServer(context.Context, string) error { return errors.New("nobody asked for that") }
-func (still) DemoteServer(context.Context, string) error { return errors.New("nobody asked for that") }
+func (fixedConfig) RemoveServer(context.Context, string) error {
+	return errors.New("nobody asked for that")
+}
+func (fixedConfig) DemoteServer(context.Context, string) error {
+	return errors.New("nobody asked for that")
+}
 
 func TestLeaderKeepsItsRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
-		raft := &direct{state: state, down: true}
+		raft := &fakeLog{state: state, down: true}
 		log := slog.New(slog.DiscardHandler)
 		d := New(Config{
 			Datacenter: "dc1", Node: "id-n1", Snapshot: state.Snapshot, Autopilot: catalog.DefaultAutopilot(), Logger: log,
 			Raft: struct {
-				*direct
-				still
-			}{raft, still{}},
+				*fakeLog
+				fixedConfig
+			}{raft, fixedConfig{}},
 			Members: func() ([]gossip.Member, <-chan struct{}) {
 				return []gossip.Member{member(t, "n1 server", time.Now())}, nil
 			},
@@ -123,7 +127,7 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 		leading <- true
 		synctest.Wait()
 		raft.setDown(false)
-		time.Sleep(time.Second) // in the bubble's own time: past the retry
+		time.Sleep(time.Second) // past the retry
 		stands("after a failed try")
 		settled := raft.count()
 		time.Sleep(10 * time.Minute)

@@ -2,9 +2,9 @@ package leader
 
 import "muster/catalog"
 
-// commonLevel returns the newest level of the catalog's rules that every server in raft knows. A server
-// that gossip has not met counts as one that knows none.
-func (s *situation) commonLevel() int {
+// commonLevel returns the newest catalog level that every server in raft supports. A server that gossip does not know
+// counts as level 0.
+func (s *clusterState) commonLevel() int {
 	members, common := s.raftMembers(), catalog.Level
 	for _, r := range s.servers {
 		if m := members[catalog.Fold(r.ID)]; m != nil {

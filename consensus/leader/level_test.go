@@ -31,7 +31,7 @@ func TestLevelDuringUpgrade(t *testing.T) {
 			{Name: "old-b", ID: "b", Server: true, Datacenter: "dc1", Status: gossip.Failed}}, current},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &situation{datacenter: "dc1", members: tc.members, servers: []consensus.Server{{ID: "a"}, {ID: "b"}}, catalog: state.New().Snapshot()}
+			s := &clusterState{datacenter: "dc1", members: tc.members, servers: []consensus.Server{{ID: "a"}, {ID: "b"}}, catalog: state.New().Snapshot()}
 			raised := slices.ContainsFunc(s.decide().commands, func(c command.Command) bool {
 				set, ok := c.(*command.SetLevel)
 				return ok && set.Level == tc.want
@@ -43,9 +43,9 @@ func TestLevelDuringUpgrade(t *testing.T) {
 	}
 }
 
-// TestRenamedWhileAway: rows move to the new name with the state from before, so they do not count until the agent has reported.
+// A renamed agent's rows keep their old status, so they do not count until the agent has reported.
 func TestRenamedWhileAway(t *testing.T) {
-	s := (&scene{nodes: []string{"c4 failed services"}, members: []string{"b4#c4", "c4 failed"}}).situation(t)
+	s := (&scenario{nodes: []string{"c4 failed services"}, members: []string{"b4#c4", "c4 failed"}}).clusterState(t)
 	d := s.decide()
 	if got := d.words(); !slices.Contains(got, "register b4 back") {
 		t.Errorf("the leader does %q", got)

@@ -9,31 +9,30 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
 // delayClock ends lock delays while this server leads.
 //
-// It puts the command that ends a delay into the log at the moment the delay is over, and does not wait for
-// the commit. An attempt to acquire the key that reaches the leader after that moment stands behind the command in the
-// log and succeeds, however slow the disks are. So a delay is exact without a clock in the replicated state.
-//
-// A new leader does not know when a delay began, so the delay starts again when the leader changes.
+// It appends the command that ends a delay at the moment the delay is over, and does not wait for the commit. A later
+// attempt to acquire the key follows that command in the log and succeeds, however slow the disks are. So delays are
+// exact without a clock in the replicated state. A new leader does not know when a delay began, and starts it again.
 type delayClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
 	sending sync.WaitGroup
-	failing atomic.Bool // so that the log tells only the first failure in a row
+	failing atomic.Bool // only the first of consecutive failures is logged
 }
 
-// delayRetry is when the end of a delay is sent again if the delay is still there.
+// delayRetry is when the command is sent again if the delay still exists.
 const delayRetry = time.Second
 
 // delayEnd is when a delay is over.
 type delayEnd struct {
-	index uint64 // of the delay: a key may get a new one
+	index uint64 // identifies the delay, because a key may get a new one
 	due   time.Time
 }
 
@@ -45,26 +44,23 @@ func (c *delayClock) run(ctx context.Context) {
 		began := time.Now()
 		snap := c.snapshot()
 		_, changed := snap.Delays()
-		over, next := lookAtDelays(snap, ends, began)
-		for part := range slices.Chunk(over, maxDeeds) {
+		over, next := dueDelays(snap, ends, began)
+		for part := range slices.Chunk(over, maxBatch) {
 			c.sending.Go(func() { c.end(ctx, part) })
 		}
-		// Thousands of locks may be lost one by one. The pause limits this loop to half a processor.
-		if !wait(ctx, time.After(time.Since(began))) {
+		// Thousands of locks may be lost one by one. This pause limits the loop to half a core.
+		if wait.Sleep(ctx, time.Since(began)) != nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
 			return
-		case <-changed:
-		case <-time.After(time.Until(next)):
 		}
 	}
 }
 
-// lookAtDelays notes when each new delay is over and forgets those that ended. It returns the delays that
-// are over now, and when to look again if no delay changes before.
-func lookAtDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (over []command.DelayRef, next time.Time) {
+// dueDelays starts timers for new delays and drops those of ended ones. It returns the delays that are over, and when
+// to check again if nothing changes.
+func dueDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (over []command.DelayRef, next time.Time) {
 	next = now.Add(time.Hour)
 	delays, _ := snap.Delays()
 	there := make(map[string]bool, len(delays))
@@ -89,9 +85,9 @@ func lookAtDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time)
 	return over, next
 }
 
-// end lets keys be acquired again.
+// end commits the end of delays.
 func (c *delayClock) end(ctx context.Context, delays []command.DelayRef) {
-	within, cancel := context.WithTimeout(ctx, deedTime)
+	within, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	_, err := c.applier.Apply(within, &command.EndDelays{Delays: delays})
 	if failed := err != nil && ctx.Err() == nil; !c.failing.Swap(failed) && failed {

@@ -9,7 +9,7 @@ import (
 	"muster/catalog/command"
 )
 
-// delayError is how much longer than asked for a lock delay may last.
+// delayError is how much longer than requested a lock delay may last.
 const delayError = 3 * time.Millisecond
 
 func TestLockDelaysAreExact(t *testing.T) {
@@ -55,8 +55,8 @@ func TestLockDelaysAreExact(t *testing.T) {
 	}
 }
 
-// TestSlowDisksDoNotLengthenDelays: a client that asks for the lock when the delay is over gets it at the first try,
-// although the command that ended the delay is not committed yet.
+// A client that asks for the lock when the delay is over gets it at once, although the end of the delay is not yet
+// committed.
 func TestSlowDisksDoNotLengthenDelays(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.raft.setLatency(80 * time.Millisecond)
@@ -73,7 +73,7 @@ func TestSlowDisksDoNotLengthenDelays(t *testing.T) {
 	})
 }
 
-// TestDelaysEndOnceTheLogIsBack: a command that ends a delay is sent again if it is lost.
+// The command that ends a delay is retried if it is lost.
 func TestDelaysEndOnceTheLogIsBack(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 0, 100*time.Millisecond)
@@ -90,9 +90,9 @@ func TestDelaysEndOnceTheLogIsBack(t *testing.T) {
 	})
 }
 
-// TestManyDelaysEndTogether: thousands of locks that are lost at once do not become thousands of log entries.
+// Thousands of locks that are lost together need only a few log entries.
 func TestManyDelaysEndTogether(t *testing.T) {
-	const keys = 3 * maxDeeds
+	const keys = 3 * maxBatch
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 0, time.Second)
 		for i := range keys {

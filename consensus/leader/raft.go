@@ -10,35 +10,35 @@ import (
 	"muster/consensus/raftnet"
 )
 
-// raft compares the server members with the raft configuration.
-func (s *situation) raft(d *deeds) {
+// planRaft compares the server members with the raft configuration.
+func (s *clusterState) planRaft(d *plan) {
 	byID := s.raftMembers()
-	claims := map[string]int{} // of addresses
+	claims := map[string]int{} // live members per address
 	for _, m := range byID {
 		if m.Status == gossip.Alive {
 			claims[m.RPC.String()]++
 		}
 	}
-	listed := slices.Clone(s.servers) // as the deeds change them
+	listed := slices.Clone(s.servers) // updated as the plan grows
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		m := byID[id]
 		switch {
-		case m.Status != gossip.Alive, s.parting[id]:
+		case m.Status != gossip.Alive, s.leaving[id]:
 		case claims[m.RPC.String()] > 1:
-			d.wait = true // one of them has gone from there, and gossip is about to find out
+			d.wait = true // one of them is gone, and gossip will soon notice
 		case m.Level < s.catalog.Level():
 			d.tooOld = append(d.tooOld, m.Name)
 		case s.foreign(m) && !slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return catalog.EqualFold(r.ID, m.ID) }):
 			d.foreign = append(d.foreign, m.Name)
 		default:
-			s.welcome(d, m, listed, byID)
+			s.planServer(d, m, listed, byID)
 		}
 	}
-	s.partings(d, byID)
+	s.planRemovals(d, byID)
 }
 
 // raftMembers returns the members of this datacenter that are servers, by folded ID.
-func (s *situation) raftMembers() map[string]*gossip.Member {
+func (s *clusterState) raftMembers() map[string]*gossip.Member {
 	byID := Holders(s.members)
 	maps.DeleteFunc(byID, func(_ string, m *gossip.Member) bool {
 		return !m.Server || !catalog.EqualFold(m.Datacenter, s.datacenter)
@@ -46,9 +46,9 @@ func (s *situation) raftMembers() map[string]*gossip.Member {
 	return byID
 }
 
-// welcome adds an alive server to raft, first without a vote, moves one whose
-// address has changed, and gives a vote to one that has proved itself.
-func (s *situation) welcome(d *deeds, m *gossip.Member, listed []consensus.Server, members map[string]*gossip.Member) {
+// planServer adds a live server to raft as a non-voter, updates a changed address, and promotes a server that has been
+// healthy for long enough.
+func (s *clusterState) planServer(d *plan, m *gossip.Member, listed []consensus.Server, members map[string]*gossip.Member) {
 	address := m.RPC.String()
 	var in *consensus.Server
 	for i := range listed {
@@ -56,7 +56,7 @@ func (s *situation) welcome(d *deeds, m *gossip.Member, listed []consensus.Serve
 			in = &listed[i]
 		}
 	}
-	s.vacate(d, address, in, listed, members)
+	s.freeAddress(d, address, in, listed, members)
 	if in == nil {
 		d.put = append(d.put, consensus.Server{ID: m.ID, Address: address})
 		d.wait = true
@@ -74,16 +74,16 @@ func (s *situation) welcome(d *deeds, m *gossip.Member, listed []consensus.Serve
 	}
 }
 
-// vacate makes room at the address of a server for it, listed as in, or nil if raft has
-// not got it. Who is listed there is elsewhere.
-func (s *situation) vacate(d *deeds, address string, in *consensus.Server, listed []consensus.Server, members map[string]*gossip.Member) {
+// freeAddress removes other servers from an address in the raft configuration. in is the entry of the server that now
+// has the address, or nil if raft does not list it.
+func (s *clusterState) freeAddress(d *plan, address string, in *consensus.Server, listed []consensus.Server, members map[string]*gossip.Member) {
 	for i := range listed {
 		old := &listed[i]
 		if old == in || old.Address != address {
 			continue
 		}
 		if m := members[catalog.Fold(old.ID)]; in == nil && (m == nil || m.Status != gossip.Alive) {
-			d.remove = append(d.remove, old.ID) // it lost its disk, and came back under another id
+			d.remove = append(d.remove, old.ID) // it lost its disk and came back with another ID
 			continue
 		}
 		old.Address = raftnet.PlaceholderAddress(old.ID)
@@ -91,16 +91,16 @@ func (s *situation) vacate(d *deeds, address string, in *consensus.Server, liste
 	}
 }
 
-// partings removes servers from raft that left, and those that failed once there is no need of them.
-func (s *situation) partings(d *deeds, members map[string]*gossip.Member) {
+// planRemovals removes servers that left from raft, and failed ones once enough others are alive.
+func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) {
 	var failed []consensus.Server
 	alive := 0
 	for _, r := range s.servers {
 		m := members[catalog.Fold(r.ID)]
 		switch {
 		case slices.Contains(d.remove, r.ID):
-		case s.parting[catalog.Fold(r.ID)]:
-			d.wait = true // it still answers its clients
+		case s.leaving[catalog.Fold(r.ID)]:
+			d.wait = true // it still serves its clients
 		case r.ID == s.self, m != nil && m.Status == gossip.Alive:
 			if r.Voter {
 				alive++
@@ -130,7 +130,7 @@ func (s *situation) partings(d *deeds, members map[string]*gossip.Member) {
 			if m != nil {
 				d.expel = append(d.expel, m.Name)
 			}
-			return // one at a time: each is looked at with the rest as it then is
+			return // one per pass, so that each removal sees the result of the last
 		}
 	}
 }

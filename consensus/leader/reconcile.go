@@ -10,60 +10,57 @@ import (
 	"muster/consensus/gossip"
 )
 
-// situation is all that the leader looks at when it decides what to do about its
-// cluster. Deciding changes nothing.
-type situation struct {
+// clusterState is everything that the leader's decisions depend on. Deciding has no side effects.
+type clusterState struct {
 	datacenter string
-	version    string // of Consul, as clients are told
-	self       string // the leader's node id
-	expect     int    // bootstrap_expect; the cluster is not shrunk below it
+	version    string // the Consul version that is reported to clients
+	self       string // the leader's node ID
+	expect     int    // bootstrap_expect; the cluster never shrinks below it
 	now        time.Time
 
 	members   []gossip.Member
-	servers   []consensus.Server // of the raft configuration
+	servers   []consensus.Server // the raft configuration
 	catalog   *state.Snapshot
 	autopilot catalog.Autopilot
-	initial   catalog.Autopilot // what autopilot's settings are to be until somebody sets others
-	lineage   catalog.Lineage   // at random, should the catalog need a name
-	// healthy says since when a server, by node id, has been alive and close behind
-	// the leader. Who is not listed is not.
+	initial   catalog.Autopilot // autopilot's settings until an operator changes them
+	lineage   catalog.Lineage   // random; used if the catalog has none yet
+	// healthy holds since when each healthy server has been alive and caught up, by node ID.
 	healthy map[string]time.Time
-	// missing says since when nobody has heard of a node, by name, or of a raft
-	// server, by id, that ought to be a member.
+	// missing holds since when gossip has not known a catalog node (by name) or a raft server (by ID).
 	missing map[string]time.Time
-	// acquainted is set when this agent has had the time to meet everybody. Then a node that gossip does not
-	// know comes from a restored snapshot, and has failed.
-	acquainted bool
-	// settled is set when this leader has led for long enough for all agents to have found the servers again.
-	settled bool
-	// parting are the servers that are about to leave, by folded node ID. They are not registered again, and keep
-	// their places in raft, without a vote.
-	parting map[string]bool
+	// gossipConverged is set once this agent has had time to meet all members. A node that gossip does not know then
+	// comes from a restored snapshot, and counts as failed.
+	gossipConverged bool
+	// clientsReconnected is set once this term has lasted long enough for all agents to find the servers again.
+	clientsReconnected bool
+	// leaving holds the servers that are about to leave, by folded node ID. They are not registered again, and stay in
+	// raft as non-voters.
+	leaving map[string]bool
 }
 
-// deeds are what a situation calls for, to be done in this order.
-type deeds struct {
-	commands []command.Command  // the catalog's rows
-	expel    []string           // members that are given up, by name: gossip is told that they left
-	remove   []string           // raft servers, by id
-	put      []consensus.Server // raft servers to add, to move or to promote
-	foreign  []string           // servers, by name, that have the data of another cluster and stay out of raft
-	tooOld   []string           // servers, by name, that do not know the rules of this cluster and stay out of raft
-	// wait is set when time alone will call for more.
+// plan lists the changes to make, in this order.
+type plan struct {
+	commands []command.Command  // changes to the catalog
+	expel    []string           // members to force-leave, by name
+	remove   []string           // raft servers, by ID
+	put      []consensus.Server // raft servers to add, move or promote
+	foreign  []string           // servers that stay out of raft because they have another cluster's data, by name
+	tooOld   []string           // servers that stay out of raft because their catalog level is too low, by name
+	// wait is set if more changes can become due as time passes.
 	wait bool
 }
 
 const (
-	// missingIsFailed is how long a leader that was just started may take to meet everybody. A node that is unknown to gossip
-	// counts as failed after that.
+	// missingIsFailed is how long a new leader may take to meet all members. After that, a node unknown to gossip
+	// counts as failed.
 	missingIsFailed = 10 * time.Second
-	// missingIsGone is how long until its rows go. Members that failed are known for far longer.
+	// missingIsGone is when such a node's rows are removed. Gossip keeps failed members for much longer.
 	missingIsGone = 10 * time.Minute
 )
 
-// decide compares the members that gossip knows with the catalog and with raft.
-func (s *situation) decide() deeds {
-	var d deeds
+// decide compares the gossip members with the catalog and with raft.
+func (s *clusterState) decide() plan {
+	var d plan
 	lineage := s.catalog.Lineage()
 	if lineage == (catalog.Lineage{}) {
 		lineage = s.lineage
@@ -85,15 +82,15 @@ func (s *situation) decide() deeds {
 	for _, m := range s.members {
 		is := now[catalog.Fold(m.ID)]
 		switch {
-		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.parting[catalog.Fold(m.ID)]:
+		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.leaving[catalog.Fold(m.ID)]:
 		case is.Name == m.Name || is.Status != gossip.Alive:
 			d.commands = append(d.commands, s.rows(&m)...)
-			d.wait = d.wait || m.Tags[TagNoServer] == "1" && !s.settled
+			d.wait = d.wait || m.Tags[TagNoServer] == "1" && !s.clientsReconnected
 		case m.Status == gossip.Failed:
-			d.expel = append(d.expel, m.Name) // a former name of an agent that was renamed: nobody will come back under it
+			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
 		}
 	}
-	s.unknownNodes(&d, members)
-	s.raft(&d)
+	s.planUnknownNodes(&d, members)
+	s.planRaft(&d)
 	return d
 }

@@ -16,8 +16,9 @@ import (
 	"muster/consensus/gossip"
 )
 
-// member makes a member from words: "s1 server alive", "c1 alive", "c1#other failed@2", "x left dc2", "c1 synced".
-// Its id is that of its name unless # gives another; its address is 10.0.0.N for N the number in it, or behind @.
+// member builds a member from a description like "s1 server alive", "c1#other failed@2", "x left dc2" or "c1 synced".
+// Its ID derives from its name, unless # gives another. Its address is 10.0.0.N, where N is the number in its name or
+// after @.
 func member(t *testing.T, words string, now time.Time) gossip.Member {
 	t.Helper()
 	m := gossip.Member{Status: gossip.Alive, Datacenter: "dc1", Build: "1", Since: now.Add(-time.Hour)}
@@ -50,8 +51,8 @@ func member(t *testing.T, words string, now time.Time) gossip.Member {
 		case w == "lost":
 			m.Tags = map[string]string{TagNoServer: "1"}
 		case w == "synced":
-			m.Tags = map[string]string{TagInLine: "1"}
-		case w == "services", w == "waiting": // of the node in the catalog
+			m.Tags = map[string]string{TagSynced: "1"}
+		case w == "services", w == "waiting": // these describe the node in the catalog
 		case w == "dc2":
 			m.Datacenter = w
 		case w == "alive":
@@ -64,19 +65,19 @@ func member(t *testing.T, words string, now time.Time) gossip.Member {
 	return m
 }
 
-// scene is a situation in words. Nodes are registered as they would be for members so described.
-type scene struct {
+// scenario describes a clusterState. Nodes are registered as they would be for members with the same description.
+type scenario struct {
 	name       string
 	members    []string
-	nodes      []string            // what stands in the catalog already; "external" for one without serfHealth, "services" for one with an instance, "waiting" for one known to be back
+	nodes      []string            // already in the catalog; "external" has no serfHealth, "services" has an instance, "waiting" is known to be back
 	raft       []string            // "s1", "s2 novote"
-	healthy    map[string]duration // id: for how long
+	healthy    map[string]duration // for how long, by ID
 	missing    map[string]duration
 	expect     int
 	keepDead   bool
 	acquainted bool
 	settled    bool
-	parting    string // the id of a server that leaves
+	leaving    string // the ID of a leaving server
 	want       []string
 	wait       bool
 }
@@ -86,7 +87,7 @@ type duration = time.Duration
 func TestDecide(t *testing.T) {
 	three := []string{"s1 server", "s2 server", "s3 server"}
 	raft3 := []string{"s1", "s2", "s3"}
-	for _, tc := range []scene{
+	for _, tc := range []scenario{
 		{name: "all is well", members: append(three, "c4"), nodes: append(three, "c4"), raft: raft3},
 		{name: "newcomers are registered", members: append(three, "c4"), nodes: []string{"s1 server"}, raft: raft3,
 			want: []string{"register c4 passing", "register s2 passing", "register s3 passing"}},
@@ -150,9 +151,9 @@ func TestDecide(t *testing.T) {
 			raft: []string{"s1", "s2", "s4", "s3"}, want: []string{"put id-s3 10.0.0.9:8300 vote", "put id-s4 10.0.0.3:8300 vote"}},
 		{name: "two at one address: wait until gossip knows better", members: append(three[:2:2], "s3@2 server"), nodes: append(three[:2:2], "s3@2 server"), raft: raft3, wait: true},
 		{name: "a server left", members: append(three[:2:2], "s3 server left"), nodes: three[:2], raft: raft3, want: []string{"remove id-s3"}},
-		{name: "a server that is about to leave", members: three, nodes: three[:2], raft: append(raft3[:2:2], "s3 novote"), parting: "id-s3", wait: true,
+		{name: "a server that is about to leave", members: three, nodes: three[:2], raft: append(raft3[:2:2], "s3 novote"), leaving: "id-s3", wait: true,
 			healthy: map[string]duration{"id-s3": time.Minute}},
-		{name: "and has left, but still answers", members: append(three[:2:2], "s3 server left"), nodes: three, raft: append(raft3[:2:2], "s3 novote"), parting: "id-s3",
+		{name: "and has left, but still answers", members: append(three[:2:2], "s3 server left"), nodes: three, raft: append(raft3[:2:2], "s3 novote"), leaving: "id-s3",
 			want: []string{"deregister s3"}, wait: true},
 		{name: "a wiped server", members: append(three[:2:2], "s3#new server"), nodes: three, raft: raft3,
 			want: []string{"deregister s3", "register s3 passing", "remove id-s3", "put id-new 10.0.0.3:8300 novote"}, wait: true},
@@ -177,7 +178,7 @@ func TestDecide(t *testing.T) {
 		{name: "a renamed client", members: append(three, "b4#c4", "c4 failed"), nodes: append(three, "c4"), raft: raft3, want: []string{"register b4 passing", "expel c4"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := tc.situation(t)
+			s := tc.clusterState(t)
 			d := s.decide()
 			if got := d.words(); !slices.Equal(got, tc.want) && len(got)+len(tc.want) > 0 {
 				t.Errorf("deeds %q, want %q", got, tc.want)
@@ -185,12 +186,12 @@ func TestDecide(t *testing.T) {
 			if d.wait != tc.wait {
 				t.Errorf("wait %v, want %v", d.wait, tc.wait)
 			}
-			tc.settles(t, s, d)
+			tc.converges(t, s, d)
 		})
 	}
 }
 
-func (tc *scene) situation(t *testing.T) *situation {
+func (tc *scenario) clusterState(t *testing.T) *clusterState {
 	t.Helper()
 	now := time.Now()
 	state := state.New()
@@ -221,18 +222,18 @@ func (tc *scene) situation(t *testing.T) *situation {
 			apply(&command.Register{Node: catalog.Node{Name: m.Name, Address: m.Addr.String()}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
 		}
 		if strings.Contains(words, "waiting") {
-			apply(registration(&m, "dc1", "", silentCheck(m.Name), true))
+			apply(registration(&m, "dc1", "", unsyncedCheck(m.Name), true))
 		}
 		if m.Status == gossip.Failed {
 			apply(failure(state.Snapshot().Node(m.Name)))
 		}
 	}
 	apply(&command.SetLineage{Lineage: catalog.Lineage{1}})
-	s := &situation{
+	s := &clusterState{
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),
 		autopilot: catalog.Autopilot{CleanupDeadServers: !tc.keepDead, ServerStabilizationTime: 10 * time.Second},
 		healthy:   map[string]time.Time{}, missing: map[string]time.Time{},
-		parting: map[string]bool{tc.parting: true}, acquainted: tc.acquainted, settled: tc.settled,
+		leaving: map[string]bool{tc.leaving: true}, gossipConverged: tc.acquainted, clientsReconnected: tc.settled,
 	}
 	s.initial = s.autopilot
 	for _, words := range tc.members {
@@ -252,8 +253,8 @@ func (tc *scene) situation(t *testing.T) *situation {
 	return s
 }
 
-// words renders deeds.
-func (d *deeds) words() []string {
+// words describes a plan.
+func (d *plan) words() []string {
 	var out []string
 	for _, c := range d.commands {
 		switch c := c.(type) {
@@ -263,7 +264,7 @@ func (d *deeds) words() []string {
 				continue
 			}
 			how := string(c.Checks[0].Status)
-			if c.Checks[0].SameAs(silentCheck(c.Node.Name)) {
+			if c.Checks[0].SameAs(unsyncedCheck(c.Node.Name)) {
 				how = "back"
 			} else if c.Checks[0].SameAs(outdatedCheck(c.Node.Name)) {
 				how = "outdated"
@@ -286,8 +287,8 @@ func (d *deeds) words() []string {
 	return out
 }
 
-// settles carries deeds out and expects that the rows then call for nothing more.
-func (tc *scene) settles(t *testing.T, s *situation, d deeds) {
+// converges executes a plan and checks that the rows then need no further change.
+func (tc *scenario) converges(t *testing.T, s *clusterState, d plan) {
 	t.Helper()
 	state := state.New()
 	var persisted strings.Builder
@@ -305,6 +306,6 @@ func (tc *scene) settles(t *testing.T, s *situation, d deeds) {
 	}
 	s.catalog = state.Snapshot()
 	if again := s.decide(); len(again.commands) > 0 {
-		t.Errorf("still calls for %q", (&deeds{commands: again.commands}).words())
+		t.Errorf("still calls for %q", (&plan{commands: again.commands}).words())
 	}
 }

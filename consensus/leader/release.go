@@ -13,19 +13,19 @@ import (
 	"muster/consensus/rpc"
 )
 
-// releaseTime is how long, beyond the time for which it still answers its clients, a server may take to leave
-// after it was released. Then the leader removes it from raft, or takes it back if it is still alive.
-const releaseTime = 5 * time.Second
+// releaseTimeout is how long a released server may take to leave, in addition to its drain time. The leader then
+// removes it from raft, or takes it back if it is still alive.
+const releaseTimeout = 5 * time.Second
 
-// departure is an agent that leaves: the run in which it asked to, and when.
+// departure records in which run a server asked to leave, and when.
 type departure struct {
 	run uint64
 	at  time.Time
 }
 
-// Release does a step for the server with a node ID that leaves. One server leaves at a time. It stays in raft without
-// a vote until it has gone, so that it can answer its clients until then. The last server may leave: this leader
-// itself. Its rows go at once, because nobody will remove them later.
+// Release runs one step for the leaving server with a node ID. One server leaves at a time. It stays in raft as a
+// non-voter until it exits, so that it can serve its clients. The last server, which is this leader, may leave too. Its
+// rows are removed immediately, because nobody could do that later.
 func (d *Leader) Release(ctx context.Context, id string, step rpc.LeaveStep) error {
 	d.busy.Lock()
 	defer d.busy.Unlock()
@@ -38,13 +38,13 @@ func (d *Leader) Release(ctx context.Context, id string, step rpc.LeaveStep) err
 		return catalog.Errorf(catalog.Invalid, "%q is not a step of leaving", step)
 	}
 	// Every step checks the quorum: a caller may skip the earlier ones.
-	parting := d.parting(members, time.Now())
-	staying := slices.DeleteFunc(d.cfg.Raft.Servers(), func(s consensus.Server) bool { return !s.Voter && parting[catalog.Fold(s.ID)] })
+	leaving := d.leavingServers(members, time.Now())
+	staying := slices.DeleteFunc(d.cfg.Raft.Servers(), func(s consensus.Server) bool { return !s.Voter && leaving[catalog.Fold(s.ID)] })
 	if err := MayLeave(id, staying, members); err != nil || step == rpc.LeaveAsk {
 		return err
 	}
 	if step == rpc.LeaveVote {
-		return d.letGo(ctx, m)
+		return d.demote(ctx, m)
 	}
 	if err := d.cfg.Raft.RemoveServer(ctx, id); err != nil && catalog.CodeOf(err) != catalog.NotFound {
 		return err
@@ -52,8 +52,8 @@ func (d *Leader) Release(ctx context.Context, id string, step rpc.LeaveStep) err
 	return nil
 }
 
-// letGo takes a server's vote and notes that it leaves.
-func (d *Leader) letGo(ctx context.Context, m *gossip.Member) error {
+// demote takes a server's vote and records that it is leaving.
+func (d *Leader) demote(ctx context.Context, m *gossip.Member) error {
 	if d.leaving == nil {
 		d.leaving = map[string]departure{}
 	}
@@ -70,12 +70,12 @@ func (d *Leader) letGo(ctx context.Context, m *gossip.Member) error {
 	return err
 }
 
-// parting returns the servers that were released lately and have not started again, by folded node ID.
-func (d *Leader) parting(members []gossip.Member, now time.Time) map[string]bool {
+// leavingServers returns the servers that were released recently and have not restarted, by folded node ID.
+func (d *Leader) leavingServers(members []gossip.Member, now time.Time) map[string]bool {
 	out := map[string]bool{}
 	for id, m := range Holders(members) {
 		r, leaves := d.leaving[id]
-		if leaves && (m.Run != r.run || now.Sub(r.at) > d.cfg.DrainTime+releaseTime) {
+		if leaves && (m.Run != r.run || now.Sub(r.at) > d.cfg.DrainTime+releaseTimeout) {
 			delete(d.leaving, id)
 		} else if leaves {
 			out[id] = true
@@ -84,7 +84,7 @@ func (d *Leader) parting(members []gossip.Member, now time.Time) map[string]bool
 	return out
 }
 
-// MayLeave returns a Conflict if servers remain without one that could not elect a leader.
+// MayLeave returns a Conflict if the remaining servers could not elect a leader without this one.
 func MayLeave(id string, servers []consensus.Server, members []gossip.Member) error {
 	by := Holders(members)
 	votes, voters, alive, waiting, dead := false, 0, 0, 0, []string(nil)

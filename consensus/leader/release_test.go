@@ -17,7 +17,7 @@ func TestMayLeave(t *testing.T) {
 		name, id string
 		members  []string
 		raft     []string // "s2 novote"
-		refusal  string   // "" none
+		refusal  string   // "" if it may leave
 	}{
 		{"all are alive", "id-s3", []string{"s1 server", "s2 server", "s3 server"}, []string{"s1", "s2", "s3"}, ""},
 		{"one is dead", "id-s3", []string{"s1 server", "s2 server failed", "s3 server"}, []string{"s1", "s2", "s3"},
@@ -50,10 +50,10 @@ func TestMayLeave(t *testing.T) {
 	}
 }
 
-// threeVoters is a raft configuration that nothing may be done to.
+// threeVoters is a raft configuration that refuses changes.
 type threeVoters struct {
-	*direct
-	still
+	*fakeLog
+	fixedConfig
 }
 
 func (threeVoters) Servers() []consensus.Server {

@@ -8,54 +8,54 @@ import (
 	"muster/consensus/gossip"
 )
 
-// rows returns what the catalog lacks of a member.
-func (s *situation) rows(m *gossip.Member) []command.Command {
+// rows returns the commands that bring a member's catalog rows up to date.
+func (s *clusterState) rows(m *gossip.Member) []command.Command {
 	node := s.catalog.Node(m.Name)
-	stranger := node != nil && node.ID != "" && !catalog.EqualFold(node.ID, m.ID)
+	otherID := node != nil && node.ID != "" && !catalog.EqualFold(node.ID, m.ID)
 	switch m.Status {
 	case gossip.Alive:
 		var out []command.Command
-		if stranger {
-			out = append(out, s.makeWay(node))
+		if otherID {
+			out = append(out, s.freeName(node))
 		}
 		health := aliveCheck(m.Name)
 		switch {
-		case s.settled && m.Tags[TagNoServer] == "1":
+		case s.clientsReconnected && m.Tags[TagNoServer] == "1":
 			health = outdatedCheck(m.Name)
-		case !stranger && s.silent(m):
-			health = silentCheck(m.Name)
+		case !otherID && s.awaitsSync(m):
+			health = unsyncedCheck(m.Name)
 		}
-		if stranger || !s.registered(m, node, health) {
-			keep := node != nil && !stranger && node.ID != "" && node.Address == m.Addr.String()
+		if otherID || !s.registered(m, node, health) {
+			keep := node != nil && !otherID && node.ID != "" && node.Address == m.Addr.String()
 			out = append(out, registration(m, s.datacenter, s.version, health, keep))
 		}
 		return out
 	case gossip.Failed:
-		if node == nil || stranger {
+		if node == nil || otherID {
 			return nil
 		}
 		if health := s.catalog.Check(m.Name, catalog.SerfHealth); health == nil || !health.SameAs(deadCheck(node.Name)) {
 			return []command.Command{failure(node)}
 		}
 	case gossip.Left:
-		if node != nil && !stranger {
+		if node != nil && !otherID {
 			return []command.Command{&command.Deregister{Node: node.Name}}
 		}
 	}
 	return nil
 }
 
-// makeWay frees the name of a node for a member. Gossip lets a name go to another id only when its former owner is dead. A copy
-// of a node in Consul lives on under another name.
-func (s *situation) makeWay(node *catalog.Node) command.Command {
+// freeName frees a node's name for a member with another ID. Gossip allows that only when the former owner is dead. A
+// node copied from Consul is kept under another name.
+func (s *clusterState) freeName(node *catalog.Node) command.Command {
 	if aside := node.Aside(); node.Copied() && s.catalog.Node(aside.Name) == nil {
 		return &command.Register{Node: aside}
 	}
 	return &command.Deregister{Node: node.Name}
 }
 
-// registered reports whether the catalog has an alive member as it should.
-func (s *situation) registered(m *gossip.Member, node *catalog.Node, want *catalog.Check) bool {
+// registered reports whether a live member's rows are up to date.
+func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, want *catalog.Check) bool {
 	if node == nil || node.ID == "" || node.Address != m.Addr.String() {
 		return false
 	}
@@ -73,16 +73,16 @@ func (s *situation) registered(m *gossip.Member, node *catalog.Node, want *catal
 	return have != nil && have.SameAs(server)
 }
 
-// silent reports whether a member that was dead is alive and the rows of its services
-// are still those of before. One that passes is left to pass: it was away for less
-// than it takes to notice, and its own report is as fast as any word of ours.
-func (s *situation) silent(m *gossip.Member) bool {
+// awaitsSync reports whether a member that had failed is alive again, but has not yet updated its service rows. A
+// member whose check still passes is left alone: it was back before anyone noticed, and its own report is as fast as
+// the leader's.
+func (s *clusterState) awaitsSync(m *gossip.Member) bool {
 	name := m.Name
 	if n := s.catalog.NodeByID(m.ID); n != nil {
-		name = n.Name // the agent may have been renamed, and its rows not yet
+		name = n.Name // the agent may have been renamed before its rows were
 	}
 	health := s.catalog.Check(name, catalog.SerfHealth)
-	if m.Tags[TagInLine] == "1" || health == nil || health.Status != catalog.Critical {
+	if m.Tags[TagSynced] == "1" || health == nil || health.Status != catalog.Critical {
 		return false
 	}
 	for _, i := range s.catalog.InstancesOn(name) {
@@ -93,8 +93,8 @@ func (s *situation) silent(m *gossip.Member) bool {
 	return false
 }
 
-// registration is a member with what the leader registers for it. The rest of a
-// node's row is for the node itself to say, so a row that stands is kept.
+// registration returns the leader's registration of a member. The agent owns the rest of its node row, so keep leaves
+// an existing row unchanged.
 func registration(m *gossip.Member, datacenter, version string, health *catalog.Check, keep bool) *command.Register {
 	r := &command.Register{
 		Node:           memberNode(m, datacenter),
@@ -113,13 +113,14 @@ func memberNode(m *gossip.Member, datacenter string) catalog.Node {
 	}
 }
 
-// serverInstance is a server as an instance of the service consul. version is that of Consul which clients are told.
+// serverInstance returns a server's instance of the service "consul". version is the Consul version that is reported to
+// clients.
 func serverInstance(m *gossip.Member, version string) *catalog.Instance {
 	return &catalog.Instance{
 		ID: catalog.ServersService, Name: catalog.ServersService, Node: m.Name, Port: int(m.RPC.Port()),
 		Meta: map[string]string{
 			"version": version, "muster": m.Build,
-			"raft_version": "3", "serf_protocol_current": "2", "serf_protocol_min": "1", "serf_protocol_max": "5", // as Consul's servers say
+			"raft_version": "3", "serf_protocol_current": "2", "serf_protocol_min": "1", "serf_protocol_max": "5", // the values of Consul's servers
 		},
 		Weights: catalog.DefaultWeights,
 	}
@@ -133,7 +134,7 @@ func outdatedCheck(node string) *catalog.Check {
 	return serfHealth(node, catalog.Passing, catalog.NoServerOutput)
 }
 
-func silentCheck(node string) *catalog.Check {
+func unsyncedCheck(node string) *catalog.Check {
 	return serfHealth(node, catalog.Critical, "Agent is back and has not reported its services yet")
 }
 
@@ -150,8 +151,8 @@ func failure(node *catalog.Node) command.Command {
 	return &command.Register{Node: *node, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck(node.Name)}}
 }
 
-// unknownNodes deals with nodes that had an agent once, as serfHealth tells, and that gossip does not know.
-func (s *situation) unknownNodes(d *deeds, members map[string]*gossip.Member) {
+// planUnknownNodes handles nodes that have a serfHealth check, and so once had an agent, but that gossip does not know.
+func (s *clusterState) planUnknownNodes(d *plan, members map[string]*gossip.Member) {
 	nodes, _ := s.catalog.Nodes()
 	for _, n := range nodes {
 		health := s.catalog.Check(n.Name, catalog.SerfHealth)
@@ -163,13 +164,13 @@ func (s *situation) unknownNodes(d *deeds, members map[string]*gossip.Member) {
 		switch gone := s.now.Sub(since); {
 		case noted && gone >= missingIsGone:
 			d.commands = append(d.commands, &command.Deregister{Node: n.Name})
-		case noted && (gone >= missingIsFailed || s.acquainted) && health.Status != catalog.Critical:
+		case noted && (gone >= missingIsFailed || s.gossipConverged) && health.Status != catalog.Critical:
 			d.commands = append(d.commands, failure(n))
 		}
 	}
 }
 
-// taggedAddresses are a member's address by the names that Consul's clients look under.
+// taggedAddresses returns a member's address under the keys that Consul's clients use.
 func taggedAddresses(a netip.Addr) map[string]string {
 	family, text := "_ipv4", a.String()
 	if !a.Unmap().Is4() {

@@ -7,13 +7,13 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
 // graceClock ends the sessions of nodes whose agent is dead, while this server leads. DNS drops a dead node within
-// about a second. Locks wait for the grace period, so that an agent can be restarted without losing them.
-//
-// A new leader does not know when an agent died, so the grace period starts again when the leader changes.
+// about a second. Locks wait for the grace period, so that an agent can restart without losing them. A new leader does
+// not know when an agent died, and starts the period again.
 type graceClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
@@ -23,8 +23,8 @@ type graceClock struct {
 	died map[string]time.Time // by folded node name
 }
 
-// gracePause is the shortest time between two looks: any check that changes may wake this clock.
-const gracePause = 200 * time.Millisecond
+// graceMinInterval is the minimum time between two passes, because any change of a check wakes this clock.
+const graceMinInterval = 200 * time.Millisecond
 
 // run ends sessions during one term, until ctx ends.
 func (c *graceClock) run(ctx context.Context) {
@@ -33,7 +33,7 @@ func (c *graceClock) run(ctx context.Context) {
 		snap := c.snapshot()
 		_, sessions := snap.Sessions()
 		checks := snap.ChecksMark()
-		over, next := c.look(snap, time.Now())
+		over, next := c.due(snap, time.Now())
 		err := applyAll(ctx, c.applier, over)
 		if ctx.Err() != nil {
 			return
@@ -42,9 +42,9 @@ func (c *graceClock) run(ctx context.Context) {
 			c.log.Warn("cannot end the sessions of dead nodes, trying again", "error", err)
 		}
 		if failing = err != nil; failing {
-			next = time.Now().Add(retryPause)
+			next = time.Now().Add(retryInterval)
 		}
-		if !wait(ctx, time.After(gracePause)) {
+		if wait.Sleep(ctx, graceMinInterval) != nil {
 			return
 		}
 		select {
@@ -57,14 +57,14 @@ func (c *graceClock) run(ctx context.Context) {
 	}
 }
 
-// look notes since when nodes with sessions are dead. It returns the commands that end the sessions whose grace
-// period is over, and when to look again if the state does not change before.
-func (c *graceClock) look(snap *state.Snapshot, now time.Time) (over []command.Command, next time.Time) {
+// due tracks since when nodes with sessions have been dead. It returns the commands that end sessions after their grace
+// period, and when to check again if nothing changes.
+func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Command, next time.Time) {
 	next = now.Add(time.Hour)
 	died, grace := map[string]time.Time{}, c.grace()
 	sessions, _ := snap.Sessions()
 	for _, s := range sessions {
-		if !s.Needs(catalog.SerfHealth) || !dead(snap, s.Node) {
+		if !s.Needs(catalog.SerfHealth) || !agentDead(snap, s.Node) {
 			continue
 		}
 		node := catalog.Fold(s.Node)
@@ -83,8 +83,8 @@ func (c *graceClock) look(snap *state.Snapshot, now time.Time) (over []command.C
 	return over, next
 }
 
-// dead reports whether a node's agent is dead. One that is back and has not reported its services yet is alive.
-func dead(snap *state.Snapshot, node string) bool {
+// agentDead reports whether a node's agent is dead. An agent that is back but has not reported its services is alive.
+func agentDead(snap *state.Snapshot, node string) bool {
 	health := snap.Check(node, catalog.SerfHealth)
-	return health != nil && health.Status == catalog.Critical && health.Output != silentCheck(node).Output
+	return health != nil && health.Status == catalog.Critical && health.Output != unsyncedCheck(node).Output
 }

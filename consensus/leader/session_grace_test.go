@@ -8,15 +8,15 @@ import (
 	"muster/catalog/command"
 )
 
-// TestSessionsOutliveTheirAgent: a lock stays with a node whose agent is back within the grace period.
+// A node keeps its lock if its agent is back within the grace period.
 func TestSessionsOutliveTheirAgent(t *testing.T) {
 	for name, tc := range map[string]struct {
-		steps []*catalog.Check // of the node's agent, 3 s apart
+		steps []*catalog.Check // serfHealth results, 3 s apart
 		ends  time.Duration    // after the last step; 0: never
 	}{
 		"dead":                          {[]*catalog.Check{deadCheck("n1")}, nodeGrace},
 		"back in time":                  {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1")}, 0},
-		"back, services not known yet":  {[]*catalog.Check{deadCheck("n1"), silentCheck("n1")}, 0},
+		"back, services not known yet":  {[]*catalog.Check{deadCheck("n1"), unsyncedCheck("n1")}, 0},
 		"back and dead again":           {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1"), deadCheck("n1")}, nodeGrace},
 		"said to be dead by two checks": {[]*catalog.Check{deadCheck("n1"), serfHealth("n1", catalog.Critical, "unplugged")}, nodeGrace - 3*time.Second},
 	} {

@@ -11,11 +11,12 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
-// SessionClock ends the sessions that nobody renews, while this server leads. A new leader knows
-// no earlier renewals, so every session gets its whole time again when the leader changes.
+// SessionClock ends sessions that are not renewed, while this server leads. A new leader does not know earlier
+// renewals, so every session gets its full time again.
 type SessionClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
@@ -26,32 +27,32 @@ type SessionClock struct {
 	sessions map[string]*countdown // by session ID; sessions without a TTL have none
 }
 
-// NewSessionClock returns a clock that stands until this server leads.
+// NewSessionClock returns a clock that is idle until this server leads.
 func NewSessionClock(raft applier, snapshot func() *state.Snapshot, log *slog.Logger) *SessionClock {
 	return &SessionClock{applier: raft, snapshot: snapshot, log: log}
 }
 
-// countdown is the time that a session has left.
+// countdown is a session's deadline.
 type countdown struct {
 	due    time.Time
-	ending bool // the time is up and the command that ends the session is on its way
+	ending bool // it has expired, and the command that ends it is in flight
 }
 
-// lifeOf is how long a session lives after its last renewal. Consul uses twice the TTL too, and
-// clients such as Patroni and libkv rely on it: they create sessions with half the TTL that they mean.
-func lifeOf(ttl time.Duration) time.Duration { return 2 * ttl }
+// sessionLifetime is how long a session lives after its last renewal. Consul also uses twice the TTL, and clients such
+// as Patroni and libkv rely on that: they ask for half the TTL that they need.
+func sessionLifetime(ttl time.Duration) time.Duration { return 2 * ttl }
 
-// lookPause is the shortest time between two looks at the state, so that one look covers many new sessions.
-const lookPause = 50 * time.Millisecond
+// sessionMinInterval is the minimum time between two passes, so that one pass covers many new sessions.
+const sessionMinInterval = 50 * time.Millisecond
 
-// run keeps the time during one term, until ctx ends.
+// run works for one term, until ctx ends.
 func (c *SessionClock) run(ctx context.Context) {
 	c.begin()
 	defer c.end()
 	for failing := false; ; {
 		snap := c.snapshot()
 		_, sessions := snap.Sessions()
-		commands, next := c.look(snap, time.Now())
+		commands, next := c.due(snap, time.Now())
 		err := applyAll(ctx, c.applier, commands)
 		if ctx.Err() != nil {
 			return
@@ -60,27 +61,14 @@ func (c *SessionClock) run(ctx context.Context) {
 			c.log.Warn("cannot end sessions that were not renewed, trying again", "error", err)
 		}
 		if failing = err != nil; failing {
-			next = time.Now().Add(retryPause)
+			next = time.Now().Add(retryInterval)
 		}
-		if !wait(ctx, time.After(lookPause)) {
+		if wait.Sleep(ctx, sessionMinInterval) != nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, time.Until(next), sessions.Changed) != nil {
 			return
-		case <-sessions.Changed:
-		case <-time.After(time.Until(next)):
 		}
-	}
-}
-
-// wait returns false when ctx ended first.
-func wait(ctx context.Context, over <-chan time.Time) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-over:
-		return true
 	}
 }
 
@@ -96,9 +84,9 @@ func (c *SessionClock) end() {
 	c.leads, c.sessions = false, nil
 }
 
-// look starts a countdown for each new session and drops those of sessions that ended. It returns the
-// commands that are due now, and when to look again if the state does not change before.
-func (c *SessionClock) look(snap *state.Snapshot, now time.Time) (commands []command.Command, next time.Time) {
+// due starts countdowns for new sessions and drops those of ended ones. It returns the commands that are due, and when
+// to check again if nothing changes.
+func (c *SessionClock) due(snap *state.Snapshot, now time.Time) (commands []command.Command, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next = now.Add(time.Hour)
@@ -110,7 +98,7 @@ func (c *SessionClock) look(snap *state.Snapshot, now time.Time) (commands []com
 		}
 		d := c.sessions[s.ID]
 		if d == nil {
-			d = &countdown{due: now.Add(lifeOf(s.TTL))}
+			d = &countdown{due: now.Add(sessionLifetime(s.TTL))}
 		}
 		running[s.ID] = d
 		if d.ending = d.ending || !now.Before(d.due); d.ending {
@@ -123,12 +111,12 @@ func (c *SessionClock) look(snap *state.Snapshot, now time.Time) (commands []com
 	return commands, next
 }
 
-// applyAll commits commands that end sessions, many to a log entry.
+// applyAll commits commands that end sessions, in batches.
 func applyAll(ctx context.Context, to applier, commands []command.Command) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	var errs []error
-	for part := range slices.Chunk(commands, maxDeeds) {
+	for part := range slices.Chunk(commands, maxBatch) {
 		res, err := to.Apply(ctx, &command.Batch{Commands: part})
 		if err != nil {
 			return fmt.Errorf("end sessions: %w", err)
@@ -140,7 +128,7 @@ func applyAll(ctx context.Context, to applier, commands []command.Command) error
 	return errors.Join(errs...)
 }
 
-// Renew implements httpapi.Sessions.
+// Renew restarts a session's countdown. It fails if this server does not lead, or the session has expired.
 func (c *SessionClock) Renew(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,6 +145,6 @@ func (c *SessionClock) Renew(id string) error {
 	if d := c.sessions[id]; d != nil && d.ending {
 		return catalog.Errorf(catalog.NotFound, "the session with id %.80q has expired", id)
 	}
-	c.sessions[id] = &countdown{due: time.Now().Add(lifeOf(s.TTL))}
+	c.sessions[id] = &countdown{due: time.Now().Add(sessionLifetime(s.TTL))}
 	return nil
 }

@@ -11,16 +11,16 @@ import (
 	"muster/catalog/state"
 )
 
-// TestEveryEndOfASession: whatever ends a session, its locks are free, or their keys gone, as it asked for; nobody takes
-// one within its delay; and the lock index of the next holder of a key that is still there is higher.
+// However a session ends, its keys are released or deleted as it asked. Nobody acquires one during the lock delay, and
+// the next holder of a remaining key gets a higher lock index.
 func TestEveryEndOfASession(t *testing.T) {
 	const ttl, delay = 10 * time.Second, 15 * time.Second
 	check := func(id string, status catalog.Status) *command.Register {
 		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, Name: id, Status: status}}}
 	}
 	for name, end := range map[string]struct {
-		by       command.Command // nil: its time
-		from, to time.Duration   // when it ends, from when the command came or it was renewed last
+		by       command.Command // nil means that the TTL expires
+		from, to time.Duration   // when it ends, after the command or the last renewal
 	}{
 		"time":           {nil, 2 * ttl, 2*ttl + time.Second},
 		"destroyed":      {&command.DestroySession{ID: "a"}, 0, 0},
@@ -52,7 +52,7 @@ func TestEveryEndOfASession(t *testing.T) {
 							r.do(end.by)
 						}
 						r.between("the session", r.endsIn("a", 3*ttl), end.from, end.to)
-						r.afterwards(behavior, delay)
+						r.checkAfterEnd(behavior, delay)
 					})
 				})
 			}
@@ -60,8 +60,8 @@ func TestEveryEndOfASession(t *testing.T) {
 	}
 }
 
-// afterwards checks what is left of session a, which held "k", and has b lock it.
-func (r *clockRig) afterwards(behavior catalog.Behavior, delay time.Duration) {
+// checkAfterEnd checks the key "k" that session a held, and lets session b lock it.
+func (r *clockRig) checkAfterEnd(behavior catalog.Behavior, delay time.Duration) {
 	r.Helper()
 	p, _ := r.raft.state.Snapshot().Pair("k")
 	if gone := p == nil; gone != (behavior == catalog.DeleteKeys) || !gone && (p.Session != "" || p.LockIndex != 1) {
@@ -71,14 +71,14 @@ func (r *clockRig) afterwards(behavior catalog.Behavior, delay time.Duration) {
 	for !r.lock("b") && time.Since(start) < time.Hour {
 		time.Sleep(time.Millisecond)
 	}
-	r.between("the next holder", time.Since(start), delay-100*time.Millisecond, delay+delayError) // the end was seen so late
+	r.between("the next holder", time.Since(start), delay-100*time.Millisecond, delay+delayError) // the end was polled every 100 ms
 	if p, _ := r.raft.state.Snapshot().Pair("k"); p.Session != "b" || p.LockIndex != index {
 		r.Errorf("the next holder has %+v, want lock index %d", p, index)
 	}
 }
 
-// TestReleaseKnowsNoDelay: who lets go of a lock is done with it.
-func TestReleaseKnowsNoDelay(t *testing.T) {
+// Releasing a lock starts no delay.
+func TestReleaseHasNoDelay(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 10*time.Second, 15*time.Second)
 		r.open("b", 0, 0)
@@ -92,9 +92,10 @@ func TestReleaseKnowsNoDelay(t *testing.T) {
 	})
 }
 
-// TestCountdownsAreMonotonic: a wall clock that is set neither ends sessions nor keeps them. (A bubble has no such clock.)
+// Setting the wall clock neither ends nor extends sessions. This runs in real time, because a bubble has no monotonic
+// clock.
 func TestCountdownsAreMonotonic(t *testing.T) {
-	raft := &direct{state: state.New()}
+	raft := &fakeLog{state: state.New()}
 	for _, c := range []command.Command{
 		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
 		&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
@@ -106,12 +107,12 @@ func TestCountdownsAreMonotonic(t *testing.T) {
 	}
 	clock := &SessionClock{applier: raft, snapshot: raft.state.Snapshot, log: slog.New(slog.DiscardHandler)}
 	clock.begin()
-	clock.look(raft.state.Snapshot(), time.Now())
+	clock.due(raft.state.Snapshot(), time.Now())
 	if err := clock.Renew("a"); err != nil {
 		t.Fatal(err)
 	}
 	for what, d := range map[string]*countdown{"renewed": clock.sessions["a"], "new": clock.sessions["b"]} {
-		if d == nil || d.due == d.due.Round(0) { // which strips the monotonic reading
+		if d == nil || d.due == d.due.Round(0) { // Round(0) strips the monotonic reading
 			t.Errorf("%s: %+v", what, d)
 		}
 	}

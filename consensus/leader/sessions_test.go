@@ -14,21 +14,21 @@ import (
 	"muster/catalog/state"
 )
 
-// clockRig is a state with clocks over it, in a bubble's own time.
+// clockRig is a state with the session clocks running, in virtual time.
 type clockRig struct {
 	*testing.T
-	raft *direct
-	stop func() // the present term
+	raft *fakeLog
+	stop func() // ends the current term
 	now  *SessionClock
 }
 
 // nodeGrace is how long sessions outlive the agent of their node.
 const nodeGrace = 5 * time.Second
 
-// inTerm runs a test while a clock runs. The state has a node.
+// inTerm runs a test while the clocks run. The state has one node.
 func inTerm(t *testing.T, test func(r *clockRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &clockRig{T: t, raft: &direct{state: state.New()}}
+		r := &clockRig{T: t, raft: &fakeLog{state: state.New()}}
 		r.do(&command.SetLevel{Level: catalog.Level})
 		r.do(&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}})
 		r.elect()
@@ -37,7 +37,7 @@ func inTerm(t *testing.T, test func(r *clockRig)) {
 	})
 }
 
-// elect begins a term on another server, which has the same state and no memory of the last.
+// elect starts a term on another server, which has only the state.
 func (r *clockRig) elect() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &SessionClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: slog.New(slog.DiscardHandler)}
@@ -66,7 +66,7 @@ func (r *clockRig) do(c command.Command) bool {
 	return res.OK
 }
 
-// open makes a session and waits until the clock has seen it.
+// open creates a session and waits until the clock has seen it.
 func (r *clockRig) open(id string, ttl, delay time.Duration) {
 	r.Helper()
 	r.do(&command.CreateSession{Session: catalog.Session{ID: id, Node: "n1", Behavior: catalog.ReleaseKeys, TTL: ttl, LockDelay: delay}})
@@ -78,7 +78,7 @@ func (r *clockRig) lives(id string) bool {
 	return s != nil
 }
 
-// endsIn lets time go by and tells when a session ended, at most after a limit.
+// endsIn waits until a session has ended, at most for limit, and returns how long that took.
 func (r *clockRig) endsIn(id string, limit time.Duration) time.Duration {
 	start := time.Now()
 	for r.lives(id) && time.Since(start) <= limit {
@@ -98,7 +98,7 @@ func (r *clockRig) between(what string, got, from, to time.Duration) {
 	}
 }
 
-// atTwice is when a session ends after its last renewal: no earlier than twice its TTL, and at most 1 s later.
+// atTwice checks that a session ended after twice its TTL, and at most 1 s later.
 func (r *clockRig) atTwice(what string, got, ttl time.Duration) {
 	r.Helper()
 	r.between(what, got, 2*ttl, 2*ttl+time.Second)
@@ -134,7 +134,7 @@ func TestRenewedSessionsLive(t *testing.T) {
 	})
 }
 
-func TestANewLeaderBeginsAnew(t *testing.T) {
+func TestNewLeaderRestartsTTL(t *testing.T) {
 	const ttl = 10 * time.Second
 	inTerm(t, func(r *clockRig) {
 		r.open("a", ttl, 0)
@@ -142,7 +142,7 @@ func TestANewLeaderBeginsAnew(t *testing.T) {
 			time.Sleep(2*ttl - time.Second)
 			r.stop()
 			if err := r.now.Renew("a"); catalog.CodeOf(err) != catalog.Unavailable {
-				r.Errorf("renewed by who does not lead: %v", err)
+				r.Errorf("renewed on a follower: %v", err)
 			}
 			r.elect()
 		}
@@ -150,7 +150,7 @@ func TestANewLeaderBeginsAnew(t *testing.T) {
 	})
 }
 
-// TestNoRenewalOnceTimeIsUp: who was told that his session lives must not lose it to what was decided before.
+// A renewal fails once the session's end is in flight, so that a renewed session never ends early.
 func TestNoRenewalOnceTimeIsUp(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
 		r.open("a", 10*time.Second, 0)
@@ -181,7 +181,7 @@ func TestAnIdleClockWritesNothing(t *testing.T) {
 
 func TestManySessionsEndTogether(t *testing.T) {
 	inTerm(t, func(r *clockRig) {
-		for i := range 3 * maxDeeds {
+		for i := range 3 * maxBatch {
 			r.open(fmt.Sprint(i), 10*time.Second, 0)
 		}
 		before := r.raft.count()

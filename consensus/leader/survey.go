@@ -12,44 +12,45 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
 const (
-	// surveyInterval is the least time between two looks at where members are, and
-	// surveyJitter up to what is added, so that nothing on the leader keeps step with it.
-	surveyInterval, surveyJitter = 15 * time.Second, 3 * time.Second
-	// maxSurveyed is how many coordinates go into the log after one look: 64 a second, as
-	// with Consul. In larger clusters that all move each waits its turn.
-	maxSurveyed = 64 * int(surveyInterval/time.Second)
+	// coordinateInterval is the minimum time between two passes. Up to coordinateJitter is added, so that the passes do
+	// not synchronize with other work.
+	coordinateInterval, coordinateJitter = 15 * time.Second, 3 * time.Second
+	// maxCoordinates is how many coordinates one pass commits: 64 a second, as in Consul. In larger clusters nodes take
+	// turns.
+	maxCoordinates = 64 * int(coordinateInterval/time.Second)
 )
 
-// surveyor brings the catalog in line with where members are, while this server leads. It
-// has that from its own pings, so members send nothing.
-type surveyor struct {
+// coordinateSync writes the members' coordinates to the catalog, while this server leads. It gets them from its own
+// pings, so members send nothing.
+type coordinateSync struct {
 	applier     applier
 	snapshot    func() *state.Snapshot
-	coordinates func() map[string]gossip.Coordinate // of members, by name
+	coordinates func() map[string]gossip.Coordinate // by member name
 	log         *slog.Logger
 
-	last string // of the names told last: the next look goes on behind it
+	last string // the last name committed; the next pass continues after it
 }
 
-// run looks at intervals during one term, until ctx ends.
-func (s *surveyor) run(ctx context.Context) {
+// run works at intervals for one term, until ctx ends.
+func (s *coordinateSync) run(ctx context.Context) {
 	failing := false
-	for wait(ctx, time.After(surveyInterval+rand.N(surveyJitter))) {
-		err := s.tell(ctx, s.moved(s.snapshot(), s.coordinates()))
+	for wait.Sleep(ctx, coordinateInterval+rand.N(coordinateJitter)) == nil {
+		err := s.commit(ctx, s.moved(s.snapshot(), s.coordinates()))
 		if err != nil && ctx.Err() == nil && !failing {
-			s.log.Warn("coordinates of members do not reach the catalog, trying again", "error", err)
+			s.log.Warn("cannot update the coordinates of members, trying again", "error", err)
 		}
 		failing = err != nil
 	}
 }
 
-// moved returns the nodes that the catalog has at another place than gossip, in the order in which it is their turn.
-func (s *surveyor) moved(snap *state.Snapshot, now map[string]gossip.Coordinate) []catalog.NodeCoordinate {
+// moved returns the nodes whose coordinate in the catalog is outdated, up to maxCoordinates.
+func (s *coordinateSync) moved(snap *state.Snapshot, now map[string]gossip.Coordinate) []catalog.NodeCoordinate {
 	var out []catalog.NodeCoordinate
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		next := catalog.Coordinate(now[name])
@@ -57,28 +58,28 @@ func (s *surveyor) moved(snap *state.Snapshot, now map[string]gossip.Coordinate)
 			continue
 		}
 		row, _ := snap.Coordinate(name)
-		// One that has just started knows nothing yet, and less than it did before.
-		if row == nil || row.Coord.Moved(&next) && next.Error < nothingKnown {
+		// A restarted agent has an unmeasured coordinate, which is worse than its old one.
+		if row == nil || row.Coord.Moved(&next) && next.Error < initialError {
 			out = append(out, catalog.NodeCoordinate{Node: name, Coord: next})
 		}
 	}
-	if len(out) <= maxSurveyed {
+	if len(out) <= maxCoordinates {
 		return out
 	}
 	from, _ := slices.BinarySearchFunc(out, s.last+"\x00", func(c catalog.NodeCoordinate, name string) int {
 		return strings.Compare(c.Node, name)
 	})
-	out = slices.Concat(out[from:], out[:from])[:maxSurveyed]
-	s.last = out[maxSurveyed-1].Node
+	out = slices.Concat(out[from:], out[:from])[:maxCoordinates]
+	s.last = out[maxCoordinates-1].Node
 	return out
 }
 
-// nothingKnown is the error of a coordinate that no ping has moved.
-const nothingKnown = 1.5
+// initialError is the error of a coordinate that no ping has updated.
+const initialError = 1.5
 
-// tell has the catalog know.
-func (s *surveyor) tell(ctx context.Context, moved []catalog.NodeCoordinate) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+// commit writes coordinates to the catalog.
+func (s *coordinateSync) commit(ctx context.Context, moved []catalog.NodeCoordinate) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	for part := range slices.Chunk(moved, catalog.MaxCoordinateUpdates) {
 		if _, err := s.applier.Apply(ctx, &command.UpdateCoordinates{Updates: part}); err != nil {

@@ -16,33 +16,33 @@ import (
 	"muster/consensus/gossip"
 )
 
-// distant is a coordinate so many milliseconds from the middle.
+// distant returns a coordinate that is ms milliseconds from the origin.
 func distant(ms float64) gossip.Coordinate {
 	return gossip.Coordinate{Vec: []float64{ms / 1000, 0, 0, 0, 0, 0, 0, 0}, Height: 0.001, Error: 0.2}
 }
 
-// places is where members are, for a test that moves them while it is looked at.
-type places struct {
+// positions holds member coordinates that a test changes concurrently.
+type positions struct {
 	mu sync.Mutex
 	at map[string]gossip.Coordinate
 }
 
-func (p *places) move(name string, to gossip.Coordinate) {
+func (p *positions) move(name string, to gossip.Coordinate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.at[name] = to
 }
 
-func (p *places) all() map[string]gossip.Coordinate {
+func (p *positions) all() map[string]gossip.Coordinate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.at)
 }
 
-// newSurveyor returns a surveyor over a catalog with nodes n0000, n0001, ...
-func newSurveyor(t *testing.T, nodes int) (*surveyor, *direct, *places) {
-	raft := &direct{state: state.New()}
-	at := &places{at: map[string]gossip.Coordinate{}}
+// newCoordinateSync returns a coordinateSync for a catalog with nodes n0000, n0001, ...
+func newCoordinateSync(t *testing.T, nodes int) (*coordinateSync, *fakeLog, *positions) {
+	raft := &fakeLog{state: state.New()}
+	at := &positions{at: map[string]gossip.Coordinate{}}
 	for i := range nodes {
 		name := fmt.Sprintf("n%04d", i)
 		if _, err := raft.Apply(t.Context(), &command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}}); err != nil {
@@ -50,16 +50,16 @@ func newSurveyor(t *testing.T, nodes int) (*surveyor, *direct, *places) {
 		}
 		at.move(name, distant(float64(i)))
 	}
-	return &surveyor{
+	return &coordinateSync{
 		applier: raft, snapshot: raft.state.Snapshot, log: slog.New(slog.DiscardHandler),
 		coordinates: at.all,
 	}, raft, at
 }
 
-// The catalog learns where members are within half a minute, and is then left alone until one moves.
-func TestSurvey(t *testing.T) {
+// Coordinates reach the catalog within half a minute, and are rewritten only when a member moves.
+func TestCoordinateSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, raft, at := newSurveyor(t, 3)
+		s, raft, at := newCoordinateSync(t, 3)
 		at.move("stranger", distant(1))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -78,38 +78,38 @@ func TestSurvey(t *testing.T) {
 				t.Fatalf("n0000 is at %v, want %v ms", all[0].Coord.Vec, first)
 			}
 		}
-		after(surveyInterval-time.Second, 0, 0, 0)
-		after(surveyJitter+time.Second, 1, 3, 0)
-		after(10*surveyInterval, 1, 3, 0)
-		at.move("n0000", distant(0.05)) // too little to be told
-		after(2*surveyInterval, 1, 3, 0)
+		after(coordinateInterval-time.Second, 0, 0, 0)
+		after(coordinateJitter+time.Second, 1, 3, 0)
+		after(10*coordinateInterval, 1, 3, 0)
+		at.move("n0000", distant(0.05)) // too little to be committed
+		after(2*coordinateInterval, 1, 3, 0)
 		at.move("n0000", distant(5))
-		after(2*surveyInterval, 2, 3, 5)
+		after(2*coordinateInterval, 2, 3, 5)
 		fresh := distant(0)
-		fresh.Error = nothingKnown
-		at.move("n0000", fresh) // the agent has started again
-		after(2*surveyInterval, 2, 3, 5)
+		fresh.Error = initialError
+		at.move("n0000", fresh) // the agent has restarted
+		after(2*coordinateInterval, 2, 3, 5)
 		at.move("n0000", distant(9))
 		raft.setDown(true)
-		after(2*surveyInterval, 2, 3, 5)
+		after(2*coordinateInterval, 2, 3, 5)
 		raft.setDown(false)
-		after(2*surveyInterval, 3, 3, 9)
+		after(2*coordinateInterval, 3, 3, 9)
 	})
 }
 
-// However large the cluster, a look writes no more than its share, and everybody has a turn.
-func TestSurveyOfManyTakesTurns(t *testing.T) {
-	const nodes = 2*maxSurveyed + 100
-	s, raft, at := newSurveyor(t, nodes)
+// One pass commits a limited number of coordinates, and every node gets its turn.
+func TestCoordinateSyncTakesTurns(t *testing.T) {
+	const nodes = 2*maxCoordinates + 100
+	s, raft, at := newCoordinateSync(t, nodes)
 	for look := range 3 {
-		for name, c := range at.all() { // all move between two looks
+		for name, c := range at.all() { // all move between two passes
 			at.move(name, distant(c.Vec[0]*1000+100))
 		}
 		moved := s.moved(raft.state.Snapshot(), at.all())
-		if len(moved) != maxSurveyed {
+		if len(moved) != maxCoordinates {
 			t.Fatalf("look %d: %d rows", look, len(moved))
 		}
-		if err := s.tell(t.Context(), moved); err != nil {
+		if err := s.commit(t.Context(), moved); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,19 +6,20 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
 )
 
-// zoneKeyClock moves the keys of the DNS zones on while this server leads. When is said by [zonekeys.Set.Next].
+// zoneKeyClock advances the DNSSEC key rollover while this server leads. [zonekeys.Set.Next] decides when.
 type zoneKeyClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
-	now      func() (now time.Time, known bool) // see [checkups.commonTime]
+	now      func() (now time.Time, known bool) // see [healthMonitor.commonTime]
 	log      *slog.Logger
 }
 
-// run keeps the time during one term, until ctx ends.
+// run works for one term, until ctx ends.
 func (c *zoneKeyClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
@@ -30,7 +31,7 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 				pause = min(pause, at.Sub(now))
 			}
 			if moved := set.Next(now); moved != set && !known {
-				pause = waitPause // until the other servers have told what time it is
+				pause = pendingInterval // until a majority of servers has reported its time
 			} else if moved != set {
 				err := c.move(ctx, set, moved)
 				if ctx.Err() != nil {
@@ -40,20 +41,17 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 					c.log.Warn("cannot continue the rollover of the DNSSEC keys, trying again", "error", err)
 				}
 				failing = err != nil
-				pause = retryPause
+				pause = retryInterval
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if wait.SleepOrWake(ctx, pause, mark.Changed) != nil {
 			return
-		case <-mark.Changed:
-		case <-time.After(pause):
 		}
 	}
 }
 
 func (c *zoneKeyClock) move(ctx context.Context, from, to *zonekeys.Set) error {
-	ctx, cancel := context.WithTimeout(ctx, deedTime)
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	res, err := c.applier.Apply(ctx, &command.SetZoneKeys{Keys: to, Index: from.ModifyIndex})
 	if err == nil && res.OK {

@@ -14,7 +14,7 @@ import (
 
 func TestZoneKeysRoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &direct{state: state.New()}
+		d := &fakeLog{state: state.New()}
 		key := func(n byte) zonekeys.Key {
 			return zonekeys.Key{Public: append(make([]byte, 63), n), Private: zonekeys.Secret{n}}
 		}

@@ -100,7 +100,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 		tg.Integrity.addHistoryTags(t)
 	}
 	if inSync {
-		t[leader.TagInLine] = "1"
+		t[leader.TagSynced] = "1"
 	}
 	if tg.Node.View != nil && tg.Node.View.Disconnected() >= leader.NoServerTime || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
 		t[leader.TagNoServer] = "1"

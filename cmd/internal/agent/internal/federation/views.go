@@ -262,11 +262,11 @@ func (vs *Views) outOfFailover(dc string, v *view.View) bool {
 }
 
 // LeaderConfig returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
-func (vs *Views) LeaderConfig() *leader.Abroad {
+func (vs *Views) LeaderConfig() *leader.WAN {
 	if vs.directory.Node.WAN == nil {
 		return nil
 	}
-	return &leader.Abroad{
+	return &leader.WAN{
 		Members: func() ([]gossip.Member, <-chan struct{}) {
 			changed := vs.directory.Node.WAN.Changed() // before the read, so that no change is missed
 			return vs.directory.Node.WAN.MembersAndPruned(), changed
