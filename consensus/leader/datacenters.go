@@ -1,8 +1,10 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -13,6 +15,7 @@ import (
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 )
 
 // WAN is a leader's view of the other datacenters.
@@ -153,4 +156,204 @@ func (n *datacenterSync) report(was *catalog.Datacenters, known []catalog.Datace
 			}
 		}
 	}
+}
+
+// desired returns the list of datacenters that the catalog should have.
+func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Member, now time.Time) []catalog.Datacenter {
+	seen := map[string]*gossipView{}
+	for i := range members {
+		m := &members[i]
+		dc := catalog.Fold(m.Datacenter)
+		if !m.Server || dc == catalog.Fold(n.home) || catalog.ValidServiceName(dc) != nil {
+			continue
+		}
+		if seen[dc] == nil {
+			seen[dc] = &gossipView{}
+		}
+		seen[dc].add(m)
+	}
+	var list []catalog.Datacenter
+	distances := n.Distances()
+	update := func(d catalog.Datacenter) {
+		s := seen[d.Name]
+		delete(seen, d.Name)
+		if d.Servers = s.servers(d.Servers); len(d.Servers) == 0 || len(list) == catalog.MaxDatacenters {
+			return
+		}
+		if d.Lineage == (catalog.Lineage{}) {
+			d.Lineage = n.Held(d.Name)
+		}
+		d.RTT = stableRTT(d.RTT, distances[d.Name])
+		d.Lineage, d.Others = n.histories.resolve(&d, now)
+		list = append(list, d)
+	}
+	if was != nil {
+		for _, d := range was.Known { // known ones take precedence if there are too many
+			if d.Name != catalog.Fold(n.home) { // a snapshot from another datacenter can list this one
+				update(d)
+			}
+		}
+	}
+	for dc := range seen {
+		update(catalog.Datacenter{Name: dc})
+	}
+	slices.SortFunc(list, func(a, b catalog.Datacenter) int {
+		return cmp.Or(boolCompare(a.RTT == 0, b.RTT == 0), cmp.Compare(a.RTT, b.RTT), cmp.Compare(a.Name, b.Name))
+	})
+	return list
+}
+
+// boolCompare orders false before true.
+func boolCompare(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// stableRTT returns the round-trip time to sort by. It keeps the old value unless the new one differs by more than a
+// quarter and by more than 0.5 ms. Otherwise datacenters at a similar distance would keep swapping places.
+func stableRTT(was, now time.Duration) time.Duration {
+	if now == 0 || was != 0 && (now-was).Abs() <= max(was/4, 500*time.Microsecond) {
+		return was
+	}
+	return now.Round(time.Microsecond)
+}
+
+// gossipView is what gossip knows about the servers of one datacenter.
+type gossipView struct {
+	alive   bool     // at least one is alive
+	present []string // names of those that have not left
+	left    []string
+}
+
+func (s *gossipView) add(m *gossip.Member) {
+	if m.Status == gossip.Left {
+		s.left = append(s.left, m.Name)
+		return
+	}
+	s.present = append(s.present, m.Name)
+	s.alive = s.alive || m.Status == gossip.Alive && !m.Remembered
+}
+
+// servers returns the servers that have not left, given the previous list. While one is alive, gossip is authoritative.
+// Otherwise it may have forgotten failed servers, so these count until they are known to have left.
+func (s *gossipView) servers(was []string) []string {
+	if s == nil {
+		return was
+	}
+	all := slices.Clone(s.present)
+	if !s.alive {
+		for _, name := range was {
+			if !slices.Contains(s.left, name) && !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Greeting is a remote server's description of its catalog.
+type Greeting = rpc.Greeting
+
+// historyDebounce is how long a change in a datacenter's histories must last before it is accepted. After a restore its
+// servers change one by one.
+const historyDebounce = 10 * time.Second
+
+// histories tells apart clusters that use the same datacenter name.
+type histories struct {
+	greetings map[string]Greeting // from the last poll, by server name
+	pending   map[string]choice   // by datacenter: choices that differ from the catalog
+}
+
+// choice is a decision that takes effect after historyDebounce.
+type choice struct {
+	lineage catalog.Lineage
+	others  []catalog.OtherServer
+	since   time.Time
+}
+
+// greetAll polls all live servers of other datacenters concurrently, and returns their greetings by name.
+func greetAll(ctx context.Context, home string, members []gossip.Member, greet func(ctx context.Context, dc, addr string) (Greeting, error)) map[string]Greeting {
+	var mu sync.Mutex
+	var polls sync.WaitGroup
+	heard := map[string]Greeting{}
+	for _, m := range members {
+		if !m.Server || m.Status != gossip.Alive || !m.RPC.IsValid() || catalog.EqualFold(m.Datacenter, home) {
+			continue
+		}
+		polls.Go(func() {
+			g, err := greet(ctx, catalog.Fold(m.Datacenter), m.RPC.String())
+			if err == nil && g.Lineage != (catalog.Lineage{}) { // otherwise it is silent or still loading
+				mu.Lock()
+				defer mu.Unlock()
+				heard[m.Name] = g
+			}
+		})
+	}
+	polls.Wait()
+	return heard
+}
+
+// resolve returns a datacenter's history, and its servers that have another one. Both change only after
+// historyDebounce.
+func (h *histories) resolve(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
+	c := h.choose(d)
+	c.since = now
+	if was, known := h.pending[d.Name]; known && was.lineage == c.lineage && slices.Equal(was.others, c.others) {
+		c.since = was.since
+	}
+	delete(h.pending, d.Name)
+	same := c.lineage == d.Lineage && slices.Equal(c.others, d.Others)
+	first := d.Lineage == catalog.Lineage{} && len(c.others) == 0
+	if same || first || now.Sub(c.since) >= historyDebounce {
+		return c.lineage, c.others
+	}
+	if h.pending == nil {
+		h.pending = map[string]choice{}
+	}
+	h.pending[d.Name] = c
+	return d.Lineage, d.Others
+}
+
+// choose picks one of the histories that a datacenter's servers report. The current one stays while it has a leader. A
+// history that was rejected before does not replace it merely because it is unreachable.
+func (h *histories) choose(d *catalog.Datacenter) choice {
+	servers, led := map[catalog.Lineage]int{}, map[catalog.Lineage]bool{}
+	for _, name := range d.Servers {
+		if g, answered := h.greetings[name]; answered {
+			servers[g.Lineage]++
+			led[g.Lineage] = led[g.Lineage] || g.Leader != ""
+		}
+	}
+	refused := func(l catalog.Lineage) bool {
+		return len(d.Others) < len(d.Servers) && slices.ContainsFunc(d.Others, func(o catalog.OtherServer) bool { return o.Lineage == l })
+	}
+	c := choice{lineage: d.Lineage}
+	if !led[d.Lineage] {
+		candidates := slices.DeleteFunc(slices.Collect(maps.Keys(led)), func(l catalog.Lineage) bool { return !led[l] || refused(l) })
+		if len(candidates) > 0 {
+			c.lineage = slices.MaxFunc(candidates, func(a, b catalog.Lineage) int {
+				return cmp.Or(servers[a]-servers[b], cmp.Compare(b.String(), a.String()))
+			})
+		}
+	}
+	if c.lineage == (catalog.Lineage{}) {
+		return c
+	}
+	for _, name := range d.Servers { // sorted
+		g, answered := h.greetings[name]
+		before := slices.IndexFunc(d.Others, func(o catalog.OtherServer) bool { return o.Name == name })
+		switch {
+		case answered && g.Lineage != c.lineage:
+			c.others = append(c.others, catalog.OtherServer{Name: name, Lineage: g.Lineage, Leader: g.Leader})
+		case !answered && before >= 0 && d.Others[before].Lineage != c.lineage:
+			c.others = append(c.others, d.Others[before])
+		}
+	}
+	return c
 }

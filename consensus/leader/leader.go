@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -15,7 +16,55 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 )
+
+// Config is what a Leader needs from its agent.
+type Config struct {
+	Datacenter string
+	Version    string // the Consul version that is reported to clients
+	Node       string // node ID
+	Expect     int    // bootstrap_expect
+	Raft       raft
+	Snapshot   func() *state.Snapshot
+	// Members returns the gossip members, and a channel that is closed when they change.
+	Members func() ([]gossip.Member, <-chan struct{})
+	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
+	Expel func(name string) error
+	// Status returns this server's status, and Ask that of the server at an address.
+	Standing    func() rpc.ServerStatus
+	Ask         func(ctx context.Context, address string) (rpc.ServerStatus, error)
+	Coordinates func() map[string]gossip.Coordinate // by member name
+	Sessions    *SessionClock
+	Abroad      *WAN // nil if this server has no WAN pool
+	// SessionGrace is how long sessions outlive the agent of their node.
+	SessionGrace func() time.Duration
+	Autopilot    catalog.Autopilot // used until an operator sets other values
+	Started      time.Time         // when this agent started gossip
+	DrainTime    time.Duration     // how long agents keep serving clients after they have left
+	Logger       *slog.Logger
+
+	// Zones runs the leader's tasks for the DNS zones until its context ends. It may be nil.
+	Zones func(context.Context)
+	// Mirror keeps the catalog in sync with a running Consul until its context ends. It may be nil.
+	Mirror func(context.Context)
+
+	// InitialManagement returns the secret of the management token that the leader creates, or "". It is nil if ACLs
+	// are off.
+	InitialManagement func() string
+}
+
+// New returns a Leader. It does nothing until Run.
+func New(c Config) *Leader {
+	return &Leader{
+		cfg: c,
+		health: &healthMonitor{
+			self: c.Node, servers: c.Raft.Servers, own: c.Standing, ask: c.Ask,
+			autopilot: func() catalog.Autopilot { s, _ := c.Snapshot().Autopilot(); return s },
+		},
+		coordinates: &coordinateSync{applier: c.Raft, snapshot: c.Snapshot, coordinates: c.Coordinates, log: c.Logger},
+	}
+}
 
 // applier commits commands.
 type applier interface {
@@ -234,3 +283,36 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 	}
 	return errors.Join(errs...)
 }
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// The gossip tags that the leader reads. Names and values are part of the protocol.
+const (
+	// TagState is "1" if the server has raft state, and so belongs to a cluster.
+	TagState = "raft"
+	// TagSynced is "1" if the catalog has the agent's current services. The leader waits for it before it trusts the
+	// rows of an agent that comes back.
+	TagSynced = "synced"
+	// TagNoServer is "1" if the client has reached no server for [NoServerTime]. Its services in the catalog may be
+	// outdated.
+	TagNoServer = "no-server"
+	// TagHistory identifies a server's data: the lineage, a dot, and the snapshot's MixTag or "withdrawn". A server
+	// whose data differs from that of its datacenter gets no requests and is not added to raft.
+	TagHistory = "history"
+	// TagPeers lists the ID prefixes of the servers in the raft configuration. It is set with an unknown history.
+	TagPeers = "peers"
+)
+
+// UnknownHistory is the history of a server whose data predates level 1. It learns its history from its leader.
+const UnknownHistory = "?"
+
+// NoServerTime is how long a client looks for a server before it sets TagNoServer. A server's restart takes less.
+const NoServerTime = 5 * time.Second
+
+// PeerName returns the form of an ID in [TagPeers].
+func PeerName(id string) string { return fmt.Sprintf("%.8s", catalog.Fold(id)) }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -147,4 +148,164 @@ func (c *SessionClock) Renew(id string) error {
 	}
 	c.sessions[id] = &countdown{due: time.Now().Add(sessionLifetime(s.TTL))}
 	return nil
+}
+
+// graceClock ends the sessions of nodes whose agent is dead, while this server leads. DNS drops a dead node within
+// about a second. Locks wait for the grace period, so that an agent can restart without losing them. A new leader does
+// not know when an agent died, and starts the period again.
+type graceClock struct {
+	applier  applier
+	snapshot func() *state.Snapshot
+	grace    func() time.Duration // session_node_grace
+	log      *slog.Logger
+
+	died map[string]time.Time // by folded node name
+}
+
+// graceMinInterval is the minimum time between two passes, because any change of a check wakes this clock.
+const graceMinInterval = 200 * time.Millisecond
+
+// run ends sessions during one term, until ctx ends.
+func (c *graceClock) run(ctx context.Context) {
+	c.died = map[string]time.Time{}
+	for failing := false; ; {
+		snap := c.snapshot()
+		_, sessions := snap.Sessions()
+		checks := snap.ChecksMark()
+		over, next := c.due(snap, time.Now())
+		err := applyAll(ctx, c.applier, over)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil && !failing {
+			c.log.Warn("cannot end the sessions of dead nodes, trying again", "error", err)
+		}
+		if failing = err != nil; failing {
+			next = time.Now().Add(retryInterval)
+		}
+		if wait.Sleep(ctx, graceMinInterval) != nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-sessions.Changed:
+		case <-checks.Changed:
+		case <-time.After(time.Until(next)):
+		}
+	}
+}
+
+// due tracks since when nodes with sessions have been dead. It returns the commands that end sessions after their grace
+// period, and when to check again if nothing changes.
+func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Command, next time.Time) {
+	next = now.Add(time.Hour)
+	died, grace := map[string]time.Time{}, c.grace()
+	sessions, _ := snap.Sessions()
+	for _, s := range sessions {
+		if !s.Needs(catalog.SerfHealth) || !agentDead(snap, s.Node) {
+			continue
+		}
+		node := catalog.Fold(s.Node)
+		since, known := c.died[node]
+		if !known {
+			since = now
+		}
+		died[node] = since
+		if end := since.Add(grace); now.Before(end) {
+			next = earlier(next, end)
+		} else {
+			over = append(over, &command.DestroySession{ID: s.ID})
+		}
+	}
+	c.died = died
+	return over, next
+}
+
+// agentDead reports whether a node's agent is dead. An agent that is back but has not reported its services is alive.
+func agentDead(snap *state.Snapshot, node string) bool {
+	health := snap.Check(node, catalog.SerfHealth)
+	return health != nil && health.Status == catalog.Critical && health.Output != unsyncedCheck(node).Output
+}
+
+// delayClock ends lock delays while this server leads.
+//
+// It appends the command that ends a delay at the moment the delay is over, and does not wait for the commit. A later
+// attempt to acquire the key follows that command in the log and succeeds, however slow the disks are. So delays are
+// exact without a clock in the replicated state. A new leader does not know when a delay began, and starts it again.
+type delayClock struct {
+	applier  applier
+	snapshot func() *state.Snapshot
+	log      *slog.Logger
+
+	sending sync.WaitGroup
+	failing atomic.Bool // only the first of consecutive failures is logged
+}
+
+// delayRetry is when the command is sent again if the delay still exists.
+const delayRetry = time.Second
+
+// delayEnd is when a delay is over.
+type delayEnd struct {
+	index uint64 // identifies the delay, because a key may get a new one
+	due   time.Time
+}
+
+// run ends delays during one term, until ctx ends.
+func (c *delayClock) run(ctx context.Context) {
+	defer c.sending.Wait()
+	ends := map[string]delayEnd{} // by key
+	for {
+		began := time.Now()
+		snap := c.snapshot()
+		_, changed := snap.Delays()
+		over, next := dueDelays(snap, ends, began)
+		for part := range slices.Chunk(over, maxBatch) {
+			c.sending.Go(func() { c.end(ctx, part) })
+		}
+		// Thousands of locks may be lost one by one. This pause limits the loop to half a core.
+		if wait.Sleep(ctx, time.Since(began)) != nil {
+			return
+		}
+		if wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
+			return
+		}
+	}
+}
+
+// dueDelays starts timers for new delays and drops those of ended ones. It returns the delays that are over, and when
+// to check again if nothing changes.
+func dueDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (over []command.DelayRef, next time.Time) {
+	next = now.Add(time.Hour)
+	delays, _ := snap.Delays()
+	there := make(map[string]bool, len(delays))
+	for _, d := range delays {
+		there[d.Key] = true
+		end, known := ends[d.Key]
+		if !known || end.index != d.Index {
+			end = delayEnd{d.Index, now.Add(d.Delay)}
+		}
+		if !now.Before(end.due) {
+			over = append(over, command.DelayRef{Key: []byte(d.Key), Index: d.Index})
+			end.due = now.Add(delayRetry)
+		}
+		ends[d.Key] = end
+		next = earlier(next, end.due)
+	}
+	for key := range ends {
+		if !there[key] {
+			delete(ends, key)
+		}
+	}
+	return over, next
+}
+
+// end commits the end of delays.
+func (c *delayClock) end(ctx context.Context, delays []command.DelayRef) {
+	within, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	_, err := c.applier.Apply(within, &command.EndDelays{Delays: delays})
+	if failed := err != nil && ctx.Err() == nil; !c.failing.Swap(failed) && failed {
+		c.log.Warn("cannot end lock delays, trying again", "error", err)
+	}
 }

@@ -191,3 +191,245 @@ func TestManySessionsEndTogether(t *testing.T) {
 		}
 	})
 }
+
+// However a session ends, its keys are released or deleted as it asked. Nobody acquires one during the lock delay, and
+// the next holder of a remaining key gets a higher lock index.
+func TestEveryEndOfASession(t *testing.T) {
+	const ttl, delay = 10 * time.Second, 15 * time.Second
+	check := func(id string, status catalog.Status) *command.Register {
+		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, Name: id, Status: status}}}
+	}
+	for name, end := range map[string]struct {
+		by       command.Command // nil means that the TTL expires
+		from, to time.Duration   // when it ends, after the command or the last renewal
+	}{
+		"time":           {nil, 2 * ttl, 2*ttl + time.Second},
+		"destroyed":      {&command.DestroySession{ID: "a"}, 0, 0},
+		"node failed":    {check(catalog.SerfHealth, catalog.Critical), nodeGrace, nodeGrace + time.Second},
+		"check failed":   {check("disk", catalog.Critical), 0, 0},
+		"check deleted":  {&command.Deregister{Node: "n1", CheckID: "disk"}, 0, 0},
+		"node deleted":   {&command.Deregister{Node: "n1"}, 0, 0},
+		"of those, none": {check("other", catalog.Critical), 2 * ttl, 2*ttl + time.Second},
+	} {
+		for _, behavior := range []catalog.Behavior{catalog.ReleaseKeys, catalog.DeleteKeys} {
+			for _, delay := range []time.Duration{0, delay} {
+				t.Run(fmt.Sprintf("%s, %s, delay %v", name, behavior, delay), func(t *testing.T) {
+					inTerm(t, func(r *clockRig) {
+						r.do(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
+						r.do(check(catalog.SerfHealth, catalog.Passing))
+						r.do(check("disk", catalog.Warning))
+						r.do(&command.CreateSession{Session: catalog.Session{
+							ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth, "disk"}, Behavior: behavior, TTL: ttl, LockDelay: delay,
+						}})
+						r.do(&command.CreateSession{Session: catalog.Session{ID: "b", Node: "n2", Behavior: catalog.ReleaseKeys}})
+						if !r.lock("a") {
+							r.Fatal("not acquired")
+						}
+						time.Sleep(ttl - time.Second)
+						if err := r.now.Renew("a"); err != nil || r.lock("b") {
+							r.Fatalf("renewed: %v; or its lock was taken", err)
+						}
+						if end.by != nil {
+							r.do(end.by)
+						}
+						r.between("the session", r.endsIn("a", 3*ttl), end.from, end.to)
+						r.checkAfterEnd(behavior, delay)
+					})
+				})
+			}
+		}
+	}
+}
+
+// checkAfterEnd checks the key "k" that session a held, and lets session b lock it.
+func (r *clockRig) checkAfterEnd(behavior catalog.Behavior, delay time.Duration) {
+	r.Helper()
+	p, _ := r.raft.state.Snapshot().Pair("k")
+	if gone := p == nil; gone != (behavior == catalog.DeleteKeys) || !gone && (p.Session != "" || p.LockIndex != 1) {
+		r.Errorf("the key is %+v", p)
+	}
+	start, index := time.Now(), map[catalog.Behavior]uint64{catalog.ReleaseKeys: 2, catalog.DeleteKeys: 1}[behavior]
+	for !r.lock("b") && time.Since(start) < time.Hour {
+		time.Sleep(time.Millisecond)
+	}
+	r.between("the next holder", time.Since(start), delay-100*time.Millisecond, delay+delayError) // the end was polled every 100 ms
+	if p, _ := r.raft.state.Snapshot().Pair("k"); p.Session != "b" || p.LockIndex != index {
+		r.Errorf("the next holder has %+v, want lock index %d", p, index)
+	}
+}
+
+// Releasing a lock starts no delay.
+func TestReleaseHasNoDelay(t *testing.T) {
+	inTerm(t, func(r *clockRig) {
+		r.open("a", 10*time.Second, 15*time.Second)
+		r.open("b", 0, 0)
+		if !r.lock("a") || !r.do(&command.SetKey{Key: []byte("k"), Release: "a"}) || !r.lock("b") {
+			r.Error("not handed over")
+		}
+		r.endsIn("a", time.Minute)
+		if p, _ := r.raft.state.Snapshot().Pair("k"); p.Session != "b" || p.LockIndex != 2 {
+			r.Errorf("the end of who held it before took the lock: %+v", p)
+		}
+	})
+}
+
+// Setting the wall clock neither ends nor extends sessions. This runs in real time, because a bubble has no monotonic
+// clock.
+func TestCountdownsAreMonotonic(t *testing.T) {
+	raft := &fakeLog{state: state.New()}
+	for _, c := range []command.Command{
+		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
+		&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
+		&command.CreateSession{Session: catalog.Session{ID: "b", Node: "n1", Behavior: catalog.ReleaseKeys, TTL: 10 * time.Second}},
+	} {
+		if _, err := raft.Apply(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	clock := &SessionClock{applier: raft, snapshot: raft.state.Snapshot, log: slog.New(slog.DiscardHandler)}
+	clock.begin()
+	clock.due(raft.state.Snapshot(), time.Now())
+	if err := clock.Renew("a"); err != nil {
+		t.Fatal(err)
+	}
+	for what, d := range map[string]*countdown{"renewed": clock.sessions["a"], "new": clock.sessions["b"]} {
+		if d == nil || d.due == d.due.Round(0) { // Round(0) strips the monotonic reading
+			t.Errorf("%s: %+v", what, d)
+		}
+	}
+}
+
+// A node keeps its lock if its agent is back within the grace period.
+func TestSessionsOutliveTheirAgent(t *testing.T) {
+	for name, tc := range map[string]struct {
+		steps []*catalog.Check // serfHealth results, 3 s apart
+		ends  time.Duration    // after the last step; 0: never
+	}{
+		"dead":                          {[]*catalog.Check{deadCheck("n1")}, nodeGrace},
+		"back in time":                  {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1")}, 0},
+		"back, services not known yet":  {[]*catalog.Check{deadCheck("n1"), unsyncedCheck("n1")}, 0},
+		"back and dead again":           {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1"), deadCheck("n1")}, nodeGrace},
+		"said to be dead by two checks": {[]*catalog.Check{deadCheck("n1"), serfHealth("n1", catalog.Critical, "unplugged")}, nodeGrace - 3*time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTerm(t, func(r *clockRig) {
+				r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
+				r.do(&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth}, Behavior: catalog.ReleaseKeys}})
+				r.open("unchecked", 0, 0)
+				for i, health := range tc.steps {
+					if i > 0 {
+						time.Sleep(3 * time.Second)
+					}
+					r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+				}
+				took := r.endsIn("a", time.Minute)
+				if tc.ends == 0 && !r.lives("a") {
+					r.Errorf("ended after %v", took)
+				} else if tc.ends > 0 {
+					r.between("the end", took, tc.ends, tc.ends+time.Second)
+				}
+				if !r.lives("unchecked") {
+					r.Error("a session that does not need the agent ended")
+				}
+			})
+		})
+	}
+}
+
+// delayError is how much longer than requested a lock delay may last.
+const delayError = 3 * time.Millisecond
+
+func TestLockDelaysAreExact(t *testing.T) {
+	for name, end := range map[string]command.Command{
+		"destroyed": &command.DestroySession{ID: "a"},
+		"node gone": &command.Batch{Commands: []command.Command{
+			&command.Deregister{Node: "n1"},
+			&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}},
+		}},
+	} {
+		for _, delay := range []time.Duration{0, time.Millisecond, 40 * time.Millisecond, 15 * time.Second} {
+			for _, elections := range []int{0, 3} {
+				t.Run(fmt.Sprintf("%s, %v, %d elections", name, delay, elections), func(t *testing.T) {
+					inTerm(t, func(r *clockRig) {
+						r.do(&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}})
+						r.do(&command.CreateSession{Session: catalog.Session{ID: "next", Node: "n2", Behavior: catalog.ReleaseKeys}})
+						r.open("a", 0, delay)
+						if !r.lock("a") {
+							r.Fatal("not acquired")
+						}
+						r.do(end)
+						for range elections {
+							time.Sleep(delay - delay/10)
+							r.stop()
+							r.elect()
+						}
+						start := time.Now()
+						for !r.lock("next") && time.Since(start) < time.Hour {
+							time.Sleep(100 * time.Microsecond)
+						}
+						longest := delay
+						if delay > 0 {
+							longest += delayError
+						}
+						r.between("the next holder", time.Since(start), delay, longest)
+						if p, _ := r.raft.state.Snapshot().Pair("k"); p.LockIndex != 2 {
+							r.Errorf("lock index %d", p.LockIndex)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// A client that asks for the lock when the delay is over gets it at once, although the end of the delay is not yet
+// committed.
+func TestSlowDisksDoNotLengthenDelays(t *testing.T) {
+	inTerm(t, func(r *clockRig) {
+		r.raft.setLatency(80 * time.Millisecond)
+		r.open("b", 0, 0)
+		r.open("a", 0, time.Millisecond)
+		if !r.lock("a") {
+			r.Fatal("not acquired")
+		}
+		r.do(&command.DestroySession{ID: "a"})
+		time.Sleep(time.Millisecond + delayError)
+		if !r.lock("b") {
+			r.Error("refused after the delay")
+		}
+	})
+}
+
+// The command that ends a delay is retried if it is lost.
+func TestDelaysEndOnceTheLogIsBack(t *testing.T) {
+	inTerm(t, func(r *clockRig) {
+		r.open("a", 0, 100*time.Millisecond)
+		r.open("b", 0, 0)
+		r.lock("a")
+		r.do(&command.DestroySession{ID: "a"})
+		r.raft.setDown(true)
+		time.Sleep(time.Minute)
+		r.raft.setDown(false)
+		time.Sleep(delayRetry)
+		if !r.lock("b") {
+			r.Error("the delay never ended")
+		}
+	})
+}
+
+// Thousands of locks that are lost together need only a few log entries.
+func TestManyDelaysEndTogether(t *testing.T) {
+	const keys = 3 * maxBatch
+	inTerm(t, func(r *clockRig) {
+		r.open("a", 0, time.Second)
+		for i := range keys {
+			r.do(&command.SetKey{Key: fmt.Append(nil, i), Acquire: "a"})
+		}
+		before := r.raft.count()
+		r.do(&command.DestroySession{ID: "a"})
+		time.Sleep(time.Second + delayError)
+		if left, _ := r.raft.state.Snapshot().Delays(); len(left) != 0 || r.raft.count()-before > 10 {
+			r.Errorf("%d delays are left after %d writes", len(left), r.raft.count()-before)
+		}
+	})
+}

@@ -110,13 +110,6 @@ func stepDuration(r *catalog.HealthTransition, g *catalog.Guard) time.Duration {
 	return g.SlowStart / catalog.RampSteps
 }
 
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
 // apply commits the steps that are due.
 func (c *guardClock) apply(ctx context.Context, todo []command.TransitionRef) error {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)

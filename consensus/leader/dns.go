@@ -11,6 +11,59 @@ import (
 	"muster/catalog/zonekeys"
 )
 
+// recordClock removes dynamic DNS records that were not refreshed within their lifetime.
+type recordClock struct {
+	applier  applier
+	snapshot func() *state.Snapshot
+	log      *slog.Logger
+}
+
+// run works for one term, until ctx ends.
+func (c *recordClock) run(ctx context.Context) {
+	for failing := false; ; {
+		snap := c.snapshot()
+		mark := snap.RecordsMark()
+		history := snap.HistoryChanged()
+		over, at, ok := snap.EndedRecords(time.Now())
+		next := time.Now().Add(idleInterval)
+		if ok {
+			next = earlier(next, at)
+		}
+		if over != nil {
+			err := c.drop(ctx, over)
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil && !failing {
+				c.log.Warn("cannot remove outdated DNS records, trying again", "error", err)
+			}
+			if failing = err != nil; failing {
+				next = time.Now().Add(retryInterval)
+			}
+		}
+		if wait.Sleep(ctx, minPassInterval) != nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-mark.Changed:
+		case <-history:
+		case <-time.After(time.Until(next)):
+		}
+	}
+}
+
+func (c *recordClock) drop(ctx context.Context, over *command.DropRecords) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	_, err := c.applier.Apply(ctx, over)
+	if err == nil {
+		c.log.Debug("removed DNS records that were not written again in time", "records", len(over.Records))
+	}
+	return err
+}
+
 // zoneKeyClock advances the DNSSEC key rollover while this server leads. [zonekeys.Set.Next] decides when.
 type zoneKeyClock struct {
 	applier  applier
