@@ -49,7 +49,7 @@ type Handshake struct {
 
 // Committed returns the last entry that the sender knows to be committed. The term is an upper bound.
 func (c Handshake) Committed() logstore.Position {
-	return logstore.Position{c.Commit, cmp.Or(c.CommitTerm, c.Term)}
+	return logstore.Position{Index: c.Commit, Term: cmp.Or(c.CommitTerm, c.Term)}
 }
 
 // Handshaker supplies this server's handshake and checks those of its peers. Its methods are called concurrently.
