@@ -105,6 +105,10 @@ func (r *clockRig) atTwice(what string, got, ttl time.Duration) {
 }
 
 func TestSessionsEndAtTwiceTheirTTL(t *testing.T) {
+	if testing.Short() {
+		t.Skip("polls through long spans of virtual time")
+	}
+	t.Parallel()
 	for _, ttl := range []time.Duration{10 * time.Second, 30 * time.Second, 24 * time.Hour} {
 		inTerm(t, func(r *clockRig) {
 			r.open("a", ttl, 0)
@@ -195,6 +199,10 @@ func TestManySessionsEndTogether(t *testing.T) {
 // However a session ends, its keys are released or deleted as it asked. Nobody acquires one during the lock delay, and
 // the next holder of a remaining key gets a higher lock index.
 func TestEveryEndOfASession(t *testing.T) {
+	if testing.Short() {
+		t.Skip("polls through long spans of virtual time")
+	}
+	t.Parallel()
 	const ttl, delay = 10 * time.Second, 15 * time.Second
 	check := func(id string, status catalog.Status) *command.Register {
 		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: id, Name: id, Status: status}}}
@@ -340,6 +348,10 @@ func TestSessionsOutliveTheirAgent(t *testing.T) {
 const delayError = 3 * time.Millisecond
 
 func TestLockDelaysAreExact(t *testing.T) {
+	if testing.Short() {
+		t.Skip("polls through long spans of virtual time")
+	}
+	t.Parallel()
 	for name, end := range map[string]command.Command{
 		"destroyed": &command.DestroySession{ID: "a"},
 		"node gone": &command.Batch{Commands: []command.Command{

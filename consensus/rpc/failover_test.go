@@ -262,7 +262,7 @@ func TestFeedViaPeer(t *testing.T) {
 		t.Error("went back, though the way is lost")
 	}
 	cut[0].Store(false)
-	testwait.Until(t, "goes back to its own way", func() bool { return around.moveToDirect(t.Context(), one, "us") })
+	testwait.Until(t, "the switch to a direct feed", func() bool { return around.moveToDirect(t.Context(), one, "us") })
 	around.Close()
 	back := open(t, one, "us")
 	defer back.Close()
