@@ -6,12 +6,11 @@ import (
 	"muster/catalog"
 )
 
-// maxBatchBytes is about how large one raft entry of a pass may grow. A single
-// registration may be larger; it is not taken apart, so that an instance never
-// appears without its checks.
+// maxBatchBytes is the approximate size limit of one raft entry. A single registration may exceed it. It is never
+// split, so that an instance never appears without its checks.
 const maxBatchBytes = 128 << 10
 
-// batches splits steps into runs that each fit one raft entry and have one token, in order.
+// batches splits steps, in order, into runs that share one token and fit one raft entry.
 func batches(steps []step) iter.Seq[[]step] {
 	return func(yield func([]step) bool) {
 		start, size := 0, 0
@@ -31,7 +30,7 @@ func batches(steps []step) iter.Seq[[]step] {
 	}
 }
 
-// rowBytes is about what a row weighs beside its texts.
+// rowBytes is the approximate encoded size of a row without its variable text.
 const rowBytes = 256
 
 func weight(s *step) int {

@@ -6,8 +6,8 @@ import (
 	"muster/catalog/acl"
 )
 
-// ReadToken returns the token whose permissions a check reads the catalog with: the one that it or its service was registered with.
-// A request without a token had the default token's permissions, and its check gets no more.
+// ReadToken returns the token with which a check reads the catalog: the one that the check or its service was
+// registered with. A request without a token had the permissions of the default token, so its check gets no more.
 func (s *Store) ReadToken(checkID string, own acl.AgentTokens) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

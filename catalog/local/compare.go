@@ -6,8 +6,8 @@ import (
 	"muster/catalog"
 )
 
-// The catalog spells a node's name as it was first registered and fills in the
-// service name and tags of checks itself; neither is a difference.
+// The comparisons below ignore what the catalog sets itself: the case of the node name, which the first registration
+// fixes, and the service name and tags of checks.
 
 func sameNode(want, have *catalog.Node) bool {
 	return have != nil && catalog.EqualFold(want.Name, have.Name) && (want.ID == "" || catalog.EqualFold(want.ID, have.ID)) &&
@@ -22,7 +22,7 @@ func sameInstance(want, have *catalog.Instance) bool {
 	return w.SameAs(have)
 }
 
-// sameDefinition compares all but the verdict.
+// sameDefinition compares everything except status and output.
 func sameDefinition(want, have *catalog.Check) bool {
 	w := *want
 	w.Node, w.ServiceName, w.ServiceTags = have.Node, have.ServiceName, have.ServiceTags
@@ -30,7 +30,7 @@ func sameDefinition(want, have *catalog.Check) bool {
 	return w.SameButOutput(have) && sameProbe(want, have)
 }
 
-// sameProbe compares what observers probe. It ignores the initial status, which [demand.registered] replaces.
+// sameProbe compares what observers probe. It ignores the initial status, which [planner.checkToRegister] replaces.
 func sameProbe(want, have *catalog.Check) bool {
 	if want.Definition == nil || have.Definition == nil {
 		return want.SameProbe(have)
@@ -40,12 +40,12 @@ func sameProbe(want, have *catalog.Check) bool {
 	return have.SameProbe(&catalog.Check{Definition: &def})
 }
 
-// worse tells bad news of a check from good.
+// worse reports whether a status change is a degradation.
 func worse(now, before catalog.Status) bool {
 	return now != before && (now == catalog.Critical || before == catalog.Passing)
 }
 
-// cover reports whether all of some rows are among those of r.
+// contains reports whether r has an equal row, or the same removal, for every entry of some.
 func (r rows) cover(some rows) bool {
 	for id, i := range some.instances {
 		own, ok := r.instances[id]

@@ -8,14 +8,13 @@ import (
 	"muster/catalog"
 )
 
-// LoadConfig makes the given definitions the ones that config files contribute,
-// in place of those of the last call. What came over HTTP stays, except under an
-// id that a config file defines. Checks whose id stays keep their verdict.
+// LoadConfig replaces the definitions that come from config files. Registrations made over HTTP stay, unless a config
+// file defines the same ID. A check that keeps its ID keeps its status.
 //
-// It is all or nothing: with any definition refused (the error joins every
-// reason) nothing has changed. Call it once at start, also without any
-// definition, so that what the directory holds for services in config files can
-// be told from what lost its service.
+// The call is atomic: if any definition is invalid, nothing changes and the error lists every reason.
+//
+// Call it once at startup, even with no definitions. Until then the store cannot tell saved checks of configured
+// services from checks whose service is gone.
 func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (Diff, error) {
 	wanted, err := s.admitConfig(services, checks)
 	if err != nil {
@@ -38,7 +37,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 			case s.disk.mayReturn(c.def.ServiceID), s.cfg.Copies && !s.memory.copied:
 				waiting = append(waiting, c)
 			default:
-				e.dirtyChecks[c.def.ID] = true // its file goes
+				e.dirtyChecks[c.def.ID] = true // deletes its file
 				lost = append(lost, c)
 			}
 		}
@@ -55,7 +54,8 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 	return d, nil
 }
 
-// settle ends the start: what still waits is for services whose files are damaged.
+// finishStartup marks the config as loaded. The checks in waiting belong to services whose files are damaged, or that a
+// source may still bring.
 func (s *Store) settle(waiting []*check) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -68,8 +68,7 @@ func (s *Store) settle(waiting []*check) {
 	s.memory.started = true
 }
 
-// admitConfig returns definitions as the table that they alone would make, or
-// everything that speaks against them.
+// admitConfig validates definitions and returns them as a table. The error lists every problem.
 func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (table, error) {
 	t := table{services: map[string]*service{}, checks: map[string]*check{}}
 	var errs []error
@@ -106,7 +105,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 	return t, joined(errs)
 }
 
-// joined returns errors as one, with the code of the first.
+// joinErrors joins errors and keeps the code of the first.
 func joined(errs []error) error {
 	if len(errs) < 2 {
 		return errors.Join(errs...)
@@ -114,7 +113,7 @@ func joined(errs []error) error {
 	return catalog.Errorf(catalog.CodeOf(errs[0]), "%w", errors.Join(errs...))
 }
 
-// load replaces all that came from config files by wanted.
+// load replaces everything that came from config files with wanted.
 func (e *edit) load(wanted table) error {
 	for id, v := range e.services {
 		if v.from == fromConfig && wanted.services[id] == nil {
@@ -128,7 +127,7 @@ func (e *edit) load(wanted table) error {
 		case c.from == fromConfig:
 			e.dropCheck(id)
 		case c.attached && wanted.services[c.def.ServiceID] != nil:
-			// It came over HTTP as part of a definition that now gives way to a config file's.
+			// The check was part of an HTTP registration that a config file now overrides.
 			e.dropCheck(id)
 		}
 	}

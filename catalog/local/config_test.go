@@ -81,7 +81,7 @@ func TestConfigAndHTTP(t *testing.T) {
 	fromFile := []catalog.ServiceDefinition{svc("a", ttl("file"))}
 	load(t, s, fromFile)
 
-	// HTTP adds to what a config file defines, until the next load also in its place.
+	// HTTP can add to a configured service, and can replace it until the next load.
 	onFile := ttl("late")
 	onFile.ServiceID = "a"
 	must(t, s.RegisterCheck(onFile), s.SetMaintenance("a", true, "", 0), s.Register(svc("b", ttl("http")), false))
@@ -97,7 +97,7 @@ func TestConfigAndHTTP(t *testing.T) {
 		t.Errorf("after the load %q, want %q", got, want)
 	}
 
-	// What waits on disk for a config file's service comes back with it.
+	// A saved check of a configured service is restored with that service.
 	s = open(t, dir)
 	if got, want := summary(s), "b | http=c"; got != want {
 		t.Errorf("before the load %q, want %q", got, want)
@@ -107,7 +107,7 @@ func TestConfigAndHTTP(t *testing.T) {
 		t.Errorf("after a restart %q, want %q", got, want)
 	}
 
-	// And goes with it, for good.
+	// It is deleted permanently with that service.
 	s = open(t, dir)
 	load(t, s, nil)
 	s = open(t, dir)
@@ -116,7 +116,7 @@ func TestConfigAndHTTP(t *testing.T) {
 		t.Errorf("after the service was away %q, want %q", got, want)
 	}
 
-	// A service that HTTP removes is away until the next load.
+	// A service deregistered over HTTP returns with the next load.
 	must(t, s.Deregister("a"))
 	if got, want := summary(s), "b | http=c"; got != want {
 		t.Errorf("after deregistering %q, want %q", got, want)
@@ -152,7 +152,7 @@ func TestScripts(t *testing.T) {
 	if len(s.Definitions()) != 1 {
 		t.Fatal("an allowed script is not to be probed")
 	}
-	// Switched off later, the check stays where people see it, critical, and is not run.
+	// When scripts are disabled later, the check stays visible, is critical and does not run.
 	s = open(t, dir, func(c *Config) { c.ScriptsFromConfig = true })
 	load(t, s, []catalog.ServiceDefinition{svc("b", script("x"))})
 	if got := summary(s); got != "a b | c=c x=c" {
@@ -164,7 +164,7 @@ func TestScripts(t *testing.T) {
 	if defs := s.Definitions(); len(defs) != 1 || defs[0].ID != "x" {
 		t.Errorf("to be probed: %+v", defs)
 	}
-	// A reload brings script checks before the restart that switches them on.
+	// A reload adds script checks before the restart that enables them.
 	s = open(t, "")
 	load(t, s, []catalog.ServiceDefinition{svc("b", script("x"))})
 	if got := summary(s); got != "b | x=c" || len(s.Definitions()) > 0 || s.Checks()[0].Output != notRun(&check{from: fromConfig}) {

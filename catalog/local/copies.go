@@ -8,18 +8,19 @@ import (
 	"muster/catalog"
 )
 
-// Verdict is how a check stands by the word of the source that it came from.
+// CheckResult is the result of a check that a source evaluates itself.
 type Verdict struct {
 	CheckID string
 	Status  catalog.Status
 	Output  string
 }
 
-// LoadCopies makes the given definitions the ones that the watched source contributes, in place of those of the last call. Checks whose
-// id stays keep their verdict; those that the source judges itself get told. Nothing of it is on disk.
+// LoadCopies replaces the definitions that come from the watched source, and applies results to the checks that the
+// source evaluates. A check that keeps its ID keeps its status. The definitions are not saved to disk.
 //
-// It returns why definitions are left out, by the ID of the service: they cannot be, or the ID belongs to a file or to the HTTP
-// API. A service that somebody deregistered stays away until its definition changes or it was gone from the source.
+// refused gives, by service ID, why a definition was skipped: it is invalid, or its ID belongs to a config file or an
+// HTTP registration. A deregistered service stays away until its definition changes, or until it leaves the source and
+// returns.
 func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict) (refused map[string]error, err error) {
 	refused = map[string]error{}
 	wanted := make(map[string]catalog.ServiceDefinition, len(services))
@@ -47,7 +48,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict)
 			}
 			copies[id] = n
 			if last, known := s.copies[id]; known && reflect.DeepEqual(last, n) {
-				continue // as it is, or deregistered
+				continue // unchanged, or deregistered on purpose
 			}
 			e.copyService(n)
 			s.returned(e, id)
@@ -67,24 +68,24 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict)
 	s.writing.Unlock()
 	now := time.Now()
 	for _, v := range told {
-		if err := s.Report(v.CheckID, v.Status, v.Output, now); err != nil && catalog.CodeOf(err) != catalog.NotFound { // its service was left out
+		if err := s.Report(v.CheckID, v.Status, v.Output, now); err != nil && catalog.CodeOf(err) != catalog.NotFound { // NotFound: its service was skipped
 			return refused, err
 		}
 	}
 	return refused, nil
 }
 
-// dropWaiting ends the wait of checks from disk for services that the source does not have.
+// dropWaiting deletes the saved checks that wait for a service that the source does not have.
 func (s *Store) dropWaiting(e *edit) {
 	for _, c := range s.waiting {
 		if id := c.def.ID; e.checks[id] == nil && !s.disk.mayReturn(c.def.ServiceID) {
-			e.dirtyChecks[id] = true // its file goes
+			e.dirtyChecks[id] = true // deletes its file
 			s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", id, "service", c.def.ServiceID)
 		}
 	}
 }
 
-// copyService registers a service of a source with just the checks that it has there.
+// copyService registers a service of the source, and removes the checks that the source no longer lists for it.
 func (e *edit) copyService(n catalog.ServiceDefinition) {
 	for _, c := range e.checksOf(n.ID) {
 		if c.from == fromSource && !names(n, c.def.ID) {
@@ -97,9 +98,10 @@ func (e *edit) copyService(n catalog.ServiceDefinition) {
 	}
 }
 
-// withFormerStart gives checks that the source judges the status that they once started with, so that a new one is no new definition.
+// keepInitialStatus gives container checks their original initial status, so that a status change does not count as a
+// new definition.
 func (e *edit) withFormerStart(n catalog.ServiceDefinition) catalog.ServiceDefinition {
-	for i := range n.Checks { // Normalize has made them anew
+	for i := range n.Checks { // Normalize copied the slice
 		c := &n.Checks[i]
 		if old := e.checks[c.ID]; c.Kind() == catalog.KindContainer && old != nil && old.def.Kind() == catalog.KindContainer {
 			c.Status = old.def.Status
@@ -108,7 +110,8 @@ func (e *edit) withFormerStart(n catalog.ServiceDefinition) catalog.ServiceDefin
 	return n
 }
 
-// mayCopy refuses to take what files or the HTTP API have registered.
+// mayCopy returns an error if the service's ID belongs to a config file or an HTTP registration, or one of its check
+// IDs to another owner.
 func (e *edit) mayCopy(n catalog.ServiceDefinition) error {
 	if old := e.services[n.ID]; old != nil && old.from != fromSource {
 		return catalog.Errorf(catalog.Conflict, "service id %q is already registered by a file or over HTTP", n.ID)

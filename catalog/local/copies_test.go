@@ -8,7 +8,7 @@ import (
 	"muster/catalog"
 )
 
-// judged is a check that the source judges, as it was when its service was registered.
+// containerCheck returns a check that the source evaluates, with its initial status.
 func judged(id string, s catalog.Status) catalog.CheckDefinition {
 	return catalog.CheckDefinition{ID: id, Told: true, Status: s}
 }
@@ -72,7 +72,7 @@ func TestCopiesRefused(t *testing.T) {
 	}
 }
 
-// A restarted agent has no copies until the source is heard of. Their checks then go on, and so does their maintenance.
+// A restarted agent has no copies until the source is loaded. Their check states and maintenance then resume.
 func TestCopiesAfterRestart(t *testing.T) {
 	dir := t.TempDir()
 	copies := []catalog.ServiceDefinition{svc("a", ttl("c")), svc("b")}

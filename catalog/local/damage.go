@@ -12,16 +12,16 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// giveUp leaves out a registration whose file cannot be used.
+// quarantine skips a registration whose file is unusable.
 func (d *disk) giveUp(path string, data []byte, cause error) {
 	d.unusable[path] = true
 	atomicfile.GiveUp(d.log, path, lostName(data, path)+"; register it again", cause)
 }
 
-// idText finds what may be the id of a registration in a damaged file.
+// idPattern matches candidates for the ID of a registration in a damaged file.
 var idText = regexp.MustCompile(`"ID": ("(?:[^"\\]|\\.)*")`)
 
-// lostName names the registration of a damaged file. The id in it counts only if it fits the name of the file.
+// describeDamaged names the registration in a damaged file. It trusts an ID only if that hashes to the file name.
 func lostName(data []byte, path string) string {
 	dir := filepath.Dir(path)
 	for _, m := range idText.FindAllSubmatch(data, -1) {
@@ -33,16 +33,16 @@ func lostName(data []byte, path string) string {
 	return "a registration of " + filepath.Base(dir) + " whose id cannot be read"
 }
 
-// mayReturn tells whether a service is missing only because its file is damaged. Until the operator
-// deletes that file, the checks and the maintenance of the service wait for it to be registered again.
+// mayReturn reports whether a service is missing only because its file is damaged. Until the operator deletes that
+// file, the service's checks and maintenance wait for it to be registered again.
 func (d *disk) mayReturn(serviceID string) bool {
 	path := fileOf(d.services, serviceID)
 	_, err := os.Lstat(path + atomicfile.DamagedSuffix)
 	return err == nil || d.unusable[path]
 }
 
-// keepMaintenance puts the node and its services back into maintenance if the file about that cannot
-// be used: otherwise instances that an operator took out would be in the answers again.
+// keepMaintenance puts the node or a service back into maintenance if its maintenance file is unusable. Otherwise
+// instances that an operator took out would reappear in answers.
 func (s *Store) keepMaintenance(e *edit) {
 	if s.disk == nil || len(s.disk.unusable) == 0 {
 		return
@@ -60,7 +60,7 @@ func (s *Store) keepMaintenance(e *edit) {
 	}
 }
 
-// returned gives a service that is registered again the checks that have waited for it.
+// attachWaiting adds the checks that waited for a service that is now registered again.
 func (s *Store) returned(e *edit, serviceID string) {
 	for _, c := range s.waiting {
 		if c.def.ServiceID == serviceID && e.checks[c.def.ID] == nil {
@@ -69,7 +69,7 @@ func (s *Store) returned(e *edit, serviceID string) {
 	}
 }
 
-// forgetWaiting ends the wait of checks for a service that is registered again.
+// forgetWaiting removes a service's checks from the waiting list.
 func (s *Store) forgetWaiting(serviceID string) {
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -7,16 +7,17 @@ import (
 	"muster/catalog/command"
 )
 
-// deniedPause is how long a write that ACLs refuse rests, unless tokens or policies change. It grows no better by itself.
+// deniedPause is the delay before a write that ACLs denied is retried. A change of tokens or policies ends it early.
 const deniedPause = 15 * time.Second
 
-// denied remembers writes that ACLs refuse, so that they neither hold up the others nor cost the cluster much.
+// deniedWrites remembers writes that ACLs denied, so that they neither block other writes nor load the servers.
 type denied struct {
-	until map[[sha256.Size]byte]time.Time // when to try again, by command and token
-	acls  uint64                          // index of the tokens and policies that refused
+	until map[[sha256.Size]byte]time.Time // retry time, by hash of command and token
+	acls  uint64                          // ACL index at the last denial
 }
 
-// due returns the steps to try now, with the fallbacks in place of those that rest. What ACLs have refused is tried again once they have changed.
+// due returns the steps to try now. A step that is backing off is replaced by its fallback. A new ACL index ends all
+// backoffs.
 func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
 	if len(d.until) == 0 {
 		return steps
@@ -36,13 +37,13 @@ func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
 	return out
 }
 
-// note makes a refused step rest.
+// add starts the backoff of a denied step.
 func (d *denied) note(s *step, acls uint64, now time.Time) {
 	if d.until == nil {
 		d.until = map[[sha256.Size]byte]time.Time{}
 	}
 	for print, until := range d.until {
-		if now.Sub(until) > deniedPause { // nobody wants it any more
+		if now.Sub(until) > deniedPause { // it was not retried, so it is obsolete
 			delete(d.until, print)
 		}
 	}
@@ -50,11 +51,11 @@ func (d *denied) note(s *step, acls uint64, now time.Time) {
 	d.until[printOf(s)] = now.Add(deniedPause)
 }
 
-// printOf identifies a command with its token.
+// hashStep identifies a command together with its token.
 func printOf(s *step) [sha256.Size]byte {
 	body, err := command.Encode(s.command)
 	if err != nil {
-		return [sha256.Size]byte{} // nobody could send it either
+		return [sha256.Size]byte{} // such a command cannot be sent either
 	}
 	return sha256.Sum256(append(body, s.secret...))
 }

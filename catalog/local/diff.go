@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Diff counts what a LoadConfig changed.
+// Diff counts the changes of one LoadConfig call.
 type Diff struct {
 	ServicesAdded, ServicesChanged, ServicesRemoved int
 	ChecksAdded, ChecksChanged, ChecksRemoved       int
 }
 
-// String returns a line for people, such as "+2 services, ~1 check".
+// String returns a summary such as "+2 services, ~1 check".
 func (d Diff) String() string {
 	var parts []string
 	for _, p := range []struct {

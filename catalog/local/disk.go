@@ -15,19 +15,19 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// disk keeps registrations as one file each, named by the hash of the id, since
-// an id may hold what a file name cannot. A file is replaced as a whole or not at all.
+// disk stores each registration in its own file, which is replaced atomically. The file name is the hash of the ID,
+// because an ID may contain characters that a file name cannot.
 type disk struct {
 	services string // directory
 	checks   string // directory
 	tokens   *tokens
 	log      *slog.Logger
-	unusable map[string]bool // files that this start could not use
+	unusable map[string]bool // paths of the files that were unusable at startup
 }
 
 const recordSuffix = ".json"
 
-// openDisk makes the directories and removes the temporary files that a crash left in them.
+// openDisk creates the directories and removes temporary files left by a crash.
 func openDisk(dir string, log *slog.Logger) (*disk, error) {
 	d := &disk{services: filepath.Join(dir, "services"), checks: filepath.Join(dir, "checks"), log: log, unusable: map[string]bool{}}
 	for _, sub := range []string{d.services, d.checks} {
@@ -64,8 +64,8 @@ func (d *disk) load() (services []catalog.ServiceDefinition, checks []*check, er
 	return services, checks, errors.Join(serviceErr, checkErr)
 }
 
-// each hands every record of a directory to take, which refuses the wrong kind. A file that
-// cannot be used costs only its own registration.
+// each passes every record in dir to accept, which returns false for a record of the wrong kind. An unusable file loses
+// only its own registration.
 func (d *disk) each(dir string, take func(record) bool) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -73,7 +73,7 @@ func (d *disk) each(dir string, take func(record) bool) error {
 	}
 	for _, f := range entries {
 		if !strings.HasSuffix(f.Name(), recordSuffix) {
-			continue // not ours
+			continue // not a record
 		}
 		path := filepath.Join(dir, f.Name())
 		data, err := os.ReadFile(path)
@@ -96,8 +96,8 @@ func (d *disk) each(dir string, take func(record) bool) error {
 	return nil
 }
 
-// save writes what an edit changed. Services come first: a check's own file may
-// only go once it stands in its service's, and with its service gone it is recognised as lost.
+// save writes the changes of an edit. Services go first, for crash safety: a check's own file may be deleted only after
+// its service's file includes it, and a check file left without its service is recognized as an orphan.
 func (d *disk) save(e *edit) error {
 	for id := range e.dirtyServices {
 		path := fileOf(d.services, id)
@@ -133,7 +133,8 @@ func (d *disk) save(e *edit) error {
 	return nil
 }
 
-// write keeps a record with its tokens. These come first: a record without them would be written with other permissions.
+// write saves a record and its tokens. The tokens go first, because a record without them would be synced with other
+// permissions.
 func (d *disk) write(path string, r record) error {
 	if err := d.tokens.keep(path, r); err != nil {
 		return err
@@ -143,7 +144,7 @@ func (d *disk) write(path string, r record) error {
 		return err
 	}
 	if err := atomicfile.Replace(path, data); err != nil {
-		return catalog.Errorf(catalog.Unavailable, "keep registration: %w", err) // so that the client is told the cause
+		return catalog.Errorf(catalog.Unavailable, "keep registration: %w", err) // this code shows the cause to the client
 	}
 	return nil
 }

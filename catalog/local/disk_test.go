@@ -15,7 +15,7 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// everything is a definition with every field set, so that a field lost on the way to disk shows.
+// fullDefinition sets every field, so that a field lost on disk is noticed.
 func everything() catalog.ServiceDefinition {
 	minute := time.Minute
 	return catalog.ServiceDefinition{
@@ -76,7 +76,7 @@ func TestDamage(t *testing.T) {
 		name  string
 		harm  func([]byte) []byte
 		says  string
-		named bool // the file still says whose it is
+		named bool // the ID is still readable
 	}{
 		{"empty", func([]byte) []byte { return nil }, "first line", false},
 		{"cut short", func(b []byte) []byte { return b[:len(b)-9] }, "checksum", true},
@@ -115,13 +115,13 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// What an operator took out of service stays out when the file about that, or about the service, is damaged.
+// Maintenance survives damage to its own file or to the service's file.
 func TestDamageAndMaintenance(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		bad  func(*disk) string
-		want string // after the start
-		then string // when the service is registered again
+		want string // after startup
+		then string // after the service is registered again
 	}{
 		{"of the service", func(d *disk) string { return fileOf(d.checks, catalog.ServiceMaintenancePrefix+"a") },
 			"_service_maintenance:a", "_service_maintenance:a"},
@@ -144,7 +144,7 @@ func TestDamageAndMaintenance(t *testing.T) {
 				}
 				return strings.Join(out, " ")
 			}
-			for range 2 { // the second start knows no more of the damage
+			for range 2 { // the second start no longer sees the damaged file
 				s = open(t, dir)
 				load(t, s, nil)
 				load(t, s, nil) // a reload
@@ -186,10 +186,10 @@ func TestDeathInTheMiddle(t *testing.T) {
 	must(t, s.Register(svc("a"), false), s.RegisterCheck(onA))
 	alone, err := os.ReadFile(fileOf(s.disk.checks, "c"))
 	must(t, err)
-	// The check moves into its service's file, and the agent dies before its own is gone.
+	// The check moves into its service's file, and the agent crashes before it deletes the old file.
 	must(t, s.Register(svc("a", catalog.CheckDefinition{ID: "c", TTL: time.Hour}), false))
 	must(t, os.WriteFile(fileOf(s.disk.checks, "c"), alone, 0o600))
-	// Another registration dies before it has its name.
+	// Another registration crashes before its file is renamed.
 	temp := filepath.Join(s.disk.services, ".tmp-muster-123")
 	must(t, os.WriteFile(temp, []byte("half"), 0o600))
 
@@ -200,7 +200,7 @@ func TestDeathInTheMiddle(t *testing.T) {
 	if _, err := os.Stat(temp); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the temporary file: %v", err)
 	}
-	// And its stale file does not come back when the service lets go of the check.
+	// The stale file does not restore the check after the service drops it.
 	load(t, s, nil)
 	must(t, s.DeregisterCheck("c"))
 	if got := summary(open(t, dir)); got != "a |" {

@@ -1,11 +1,18 @@
-// Package local keeps what this node itself registered, and brings the catalog
-// in line with it.
+// Package local holds the services and checks registered on this node, and syncs them to the catalog (anti-entropy).
 //
-// A [Store] holds services and checks from config files and from the agent's
-// HTTP API, the latter also on disk, and the last verdict on each check. It is
-// the authority on its node: a [Syncer] compares it with the node's rows in the
-// catalog and sends the differences as commands, in either direction of doubt
-// the Store being right.
+// A [Store] holds registrations from config files, the agent's HTTP API and a watched source, with the latest result of
+// each check. A [Syncer] compares the store with the node's rows in the catalog and sends the differences as commands.
 //
-// Rows handed out by a Store are shared and must not be modified.
+// Invariants:
+//
+// The store is the authority for its node. The syncer restores missing rows and removes unknown ones, except those that
+// the leader owns: serfHealth and the servers' service.
+//
+// An HTTP registration is on disk before it becomes visible. Check results never wait for the disk. The field names of
+// saved records, tokens and journal entries are JSON keys, and must not change.
+//
+// The syncer has one command in flight at a time and sends failures first. Its snapshot may be stale, so it rewrites a
+// row until a snapshot shows the last write.
+//
+// Rows returned by a Store are shared and must not be modified.
 package local

@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// TestDefaultGuard changes the guard of services that state none, under way.
+// TestDefaultGuard changes the default guard at runtime.
 func TestDefaultGuard(t *testing.T) {
 	s := open(t, "")
 	own := &catalog.Guard{}

@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 )
 
-// told renders transitions as "minutes from-to reason".
+// transitions renders a check's history as "minutes from-to reason".
 func told(s *Store, id string, start time.Time) []string {
 	st, _ := s.Standing(id)
 	var out []string
@@ -56,7 +56,7 @@ func TestTransitionsAreBounded(t *testing.T) {
 	s := open(t, "")
 	must(t, s.RegisterCheck(ttl("c")))
 	start := time.Now()
-	const reasonBytes = 200 // of what is told in one line
+	const reasonBytes = 200 // limit of a transition's reason
 	var before []catalog.Transition
 	for i := range 2*catalog.MaxTransitions + 1 {
 		if i == catalog.MaxTransitions {
@@ -100,7 +100,7 @@ func TestUnproven(t *testing.T) {
 	}
 	expect("script", "tcp")
 	changed := s.Changed()
-	must(t, s.Report("tcp", catalog.Passing, "", time.Now())) // says what was assumed
+	must(t, s.Report("tcp", catalog.Passing, "", time.Now())) // confirms the initial status
 	expect("script")
 	select {
 	case <-changed:

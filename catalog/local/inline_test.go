@@ -12,7 +12,7 @@ import (
 )
 
 func TestInLineIsTold(t *testing.T) {
-	var said []bool // guarded by the bench
+	var said []bool // guarded by the fixture
 	down := func(command.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
 		b.before = down
@@ -48,14 +48,14 @@ func TestInLineIsTold(t *testing.T) {
 	})
 }
 
-// TestOneRefusalDoesNotHoldUpTheRest has a row in the first of several batches refused for good.
+// One row in the first of several batches is rejected permanently.
 func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
-	inLine := false // guarded by the bench
+	inLine := false // guarded by the fixture
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
 		sc.InLine = func(is bool) { b.with(func() { inLine = is }) }
 		b.refuse = "a000"
 	}, func(b *bench) {
-		for i := range 1000 { // some three batches
+		for i := range 1000 { // about three batches
 			must(t, b.store.Register(svc(fmt.Sprintf("a%03d", i)), false))
 		}
 		pause(soon)
@@ -70,8 +70,7 @@ func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 	})
 }
 
-// TestFirstPassDoubtsTheCopy starts with a copy of the catalog in which a check is
-// critical, as a new agent holds it to be, while the catalog says it passes.
+// The check is critical in the initial snapshot and in the new agent's store, but passing on the servers.
 func TestFirstPassDoubtsTheCopy(t *testing.T) {
 	var copied *state.Snapshot
 	inBubble(t, func(c *Config, sc *SyncConfig, b *bench) {
@@ -83,7 +82,7 @@ func TestFirstPassDoubtsTheCopy(t *testing.T) {
 		copied = b.state.Snapshot()
 		_, err = b.Apply(t.Context(), &command.SetStatus{Node: "n1", CheckID: "c", Status: catalog.Passing})
 		must(t, err)
-		// Registered before the first pass, as config files are.
+		// Register before the first pass, as config files do.
 		c.Dir = t.TempDir()
 		must(t, open(t, c.Dir).Register(svc("a", ttl("c")), false))
 	}, func(b *bench) {

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var self = catalog.Node{ID: "6a5b7c1e-0000-4000-8000-000000000001", Name: "n1", Address: "10.0.0.1", Datacenter: "dc1"}
 
-// open returns a store; dir "" keeps nothing.
+// open returns a store. With an empty dir it saves nothing.
 func open(t *testing.T, dir string, tune ...func(*Config)) *Store {
 	t.Helper()
 	cfg := Config{Node: func() catalog.Node { return self }, Dir: dir}
@@ -59,7 +59,7 @@ func load(t *testing.T, s *Store, services []catalog.ServiceDefinition, checks .
 	return d.String()
 }
 
-// summary is a store in one line: service ids, then checks with their first letter of status.
+// summary renders a store in one line: service IDs, then checks with the first letter of their status.
 func summary(s *Store) string {
 	out := ""
 	for _, i := range s.Instances() {
@@ -72,17 +72,16 @@ func summary(s *Store) string {
 	return out
 }
 
-// replica is a catalog of one, with failures on demand. Tests touch its fields
-// inside with, and find state as it is.
+// replica is a single-node catalog with fault injection. Access its fields inside with; state needs no lock.
 type replica struct {
 	state *state.State
 
 	mu    sync.Mutex
 	index uint64
-	// before sees each command and may fail it (with lost, after it was applied).
+	// before sees each command and may fail it. lost fails a command after it was applied.
 	before func(command.Command) error
 	lost   error
-	refuse string // id of an instance whose registration in a batch is refused
+	refuse string // ID of an instance whose registration in a batch is rejected
 	log    []command.Command
 }
 
@@ -94,7 +93,7 @@ func (r *replica) with(f func()) {
 	f()
 }
 
-// applied returns how many commands were.
+// applied returns the number of applied commands.
 func (r *replica) applied() (n int) {
 	r.with(func() { n = len(r.log) })
 	return n
@@ -117,7 +116,7 @@ func (r *replica) Apply(_ context.Context, c command.Command) (command.Result, e
 	return res, err
 }
 
-// spoiled makes the registration of the instance to refuse one that cannot be.
+// invalidate replaces the registration of the instance r.refuse with an invalid one.
 func (r *replica) spoiled(c command.Command) command.Command {
 	batch, ok := c.(*command.Batch)
 	if !ok || r.refuse == "" {

@@ -6,15 +6,16 @@ import (
 	"muster/catalog"
 )
 
-// SetMaintenance takes a service instance, or with an empty id the whole node,
-// out of service or back in. It is a check that stays critical, with the reason
-// as its note, and outlives a restart. It ends by itself after the time it lasts; with 0 it
-// lasts until it is turned off. Turning it on again changes reason and time,
-// turning it off when it is off does nothing. NotFound: no such service here.
+// SetMaintenance turns maintenance on or off for a service instance, or for the node if serviceID is empty. It returns
+// NotFound for an unknown service.
+//
+// Maintenance is a check that stays critical, has the reason as its note, and survives a restart. It expires after
+// duration; zero means never. Turning it on again replaces the reason and the duration. Turning it off when it is off
+// does nothing.
 func (s *Store) SetMaintenance(serviceID string, on bool, reason string, lasts time.Duration) error {
 	var until time.Time
 	if lasts > 0 {
-		until = time.Now().Add(lasts + time.Second - 1).UTC().Truncate(time.Second) // no shorter than asked
+		until = time.Now().Add(lasts + time.Second - 1).UTC().Truncate(time.Second) // rounded up
 	}
 	def := maintenanceCheck(serviceID, reason, until)
 	return s.change(func(e *edit) error {
@@ -31,8 +32,8 @@ func (s *Store) SetMaintenance(serviceID string, on bool, reason string, lasts t
 	})
 }
 
-// Drain is maintenance that a restart of the agent ends, for what is about to stop. What
-// is in maintenance stays as it is. It returns since when it has been so.
+// Drain starts maintenance that ends when the agent restarts, for a service or node that is about to stop. Existing
+// maintenance is left unchanged. Drain returns when the maintenance began.
 func (s *Store) Drain(serviceID, reason string) (since time.Time, err error) {
 	def := maintenanceCheck(serviceID, reason, time.Time{})
 	err = s.change(func(e *edit) error {
@@ -54,7 +55,7 @@ func (s *Store) Drain(serviceID, reason string) (since time.Time, err error) {
 	return since, err
 }
 
-// expire ends the maintenance whose time is over.
+// expireMaintenance ends maintenance whose duration has passed.
 func (s *Store) expire(now time.Time) {
 	over := func(c *check) bool { return c != nil && !c.until.IsZero() && !now.Before(c.until) }
 	s.mu.Lock()
@@ -67,7 +68,7 @@ func (s *Store) expire(now time.Time) {
 	s.mu.Unlock()
 	for _, id := range due {
 		err := s.change(func(e *edit) error {
-			if over(e.checks[id]) { // somebody may have prolonged it
+			if over(e.checks[id]) { // it may have been extended meanwhile
 				e.dropCheck(id)
 			}
 			return nil

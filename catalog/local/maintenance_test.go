@@ -38,18 +38,18 @@ func TestMaintenanceExpires(t *testing.T) {
 		s = open(t, dir) // the agent restarts
 		load(t, s, nil)
 		looks(10*time.Minute-time.Second, node+"; "+until)
-		must(t, s.SetMaintenance("web", true, "new disk", 20*time.Minute)) // prolonged
+		must(t, s.SetMaintenance("web", true, "new disk", 20*time.Minute)) // extended
 		looks(10*time.Minute, node+"; "+strings.Replace(until, "00:10", "00:20", 1))
 		looks(20*time.Minute, node)
 		s = open(t, dir)
 		load(t, s, nil)
 		looks(0, node)
-		must(t, s.SetMaintenance("web", true, "x", time.Minute), s.SetMaintenance("web", true, "x", 0)) // for good after all
+		must(t, s.SetMaintenance("web", true, "x", time.Minute), s.SetMaintenance("web", true, "x", 0)) // made permanent
 		looks(time.Hour, node+"; _service_maintenance:web: x")
 	})
 }
 
-// TestMaintenanceEndsWhileDown: what expired while the agent was down ends once it is back.
+// Maintenance that expired while the agent was down ends after the restart.
 func TestMaintenanceEndsWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

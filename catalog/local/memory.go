@@ -8,11 +8,11 @@ import (
 	"muster/catalog/state"
 )
 
-// keptFor is the age up to which a probe's verdict counts after a restart of the agent: it is not used
-// by an agent that was away for longer, nor when a new result takes longer.
+// maxResumeAge limits how long a probe result stays valid across an agent restart. The result is discarded if the agent
+// was down that long, or if no new result arrives that long after the restart.
 const keptFor = time.Minute
 
-// kept is what a check's state goes on from after a restart of the agent.
+// savedState is the journal entry of a check. Its field names are stored as JSON keys.
 type kept struct {
 	Definition    string // fingerprint
 	Status        catalog.Status
@@ -23,13 +23,13 @@ type kept struct {
 	History       []catalog.Transition `json:",omitempty"`
 }
 
-// memory keeps the states of checks for the agent's next life.
+// stateJournal saves check states across agent restarts.
 type memory struct {
 	journal *restartstate.Journal
 	states  restartstate.Section[kept]
-	// started: what the former process had is registered again. A check that comes now is new.
+	// configLoaded is set once the previous process's registrations are back. A check registered later is new.
 	started bool
-	// copied is the same for what comes from a source.
+	// sourceLoaded is the same for registrations from a source.
 	copied bool
 }
 
@@ -37,12 +37,12 @@ func newMemory(j *restartstate.Journal) memory {
 	return memory{journal: j, states: restartstate.In[kept](j, "status")}
 }
 
-// resume returns the state of a check that is new to this process: as the former one left it. A check
-// that was edited meanwhile keeps its status only over a short restart.
+// resume restores the state that the previous process saved for a check. A check whose definition changed meanwhile
+// keeps its status only across a short restart.
 func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
 	late := m.started
 	if st.check.from == fromSource {
-		late = m.copied || st.check.def.Kind() == catalog.KindContainer // of which the engine knows better
+		late = m.copied || st.check.def.Kind() == catalog.KindContainer // the engine has the current status
 	}
 	if late {
 		return st
@@ -67,14 +67,14 @@ func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
 	if row.Status == catalog.Critical {
 		next.criticalSince = now
 		if !k.CriticalSince.IsZero() && !edited {
-			// Nobody looked while the agent was away: that time does not count.
+			// Downtime does not count as critical time, because nothing was probed.
 			next.criticalSince = earlier(now, k.CriticalSince.Add(away))
 		}
 	}
 	return &next
 }
 
-// keep keeps a state. One whose status did not change may be written later.
+// save records a state. The write may be deferred unless the status changed.
 func (m memory) keep(st *checkState, turned bool) {
 	write := m.states.KeepLater
 	if turned {
@@ -86,8 +86,8 @@ func (m memory) keep(st *checkState, turned bool) {
 	})
 }
 
-// Adopt takes over the status that the catalog has for the checks of which nothing is known yet. It is for
-// the first start after an upgrade from a release that kept no states.
+// Adopt copies the catalog's status into checks that have no result yet. It is for the first start after an upgrade
+// from a release that saved no check states.
 func (s *Store) Adopt(snap *state.Snapshot) {
 	node, now := s.cfg.Node().Name, time.Now()
 	s.mu.Lock()
@@ -111,7 +111,7 @@ func (s *Store) Adopt(snap *state.Snapshot) {
 	s.changed.fire()
 }
 
-// outdated returns the checks whose status is still that of the former process and too old to count.
+// outdated returns the checks whose status was restored from the previous process and is now too old.
 func outdated(states map[string]*checkState, now time.Time) []string {
 	var out []string
 	for id, st := range states {
@@ -123,7 +123,7 @@ func outdated(states map[string]*checkState, now time.Time) []string {
 	return out
 }
 
-// dropOutdated fails the checks that nothing was heard of since the agent was restarted.
+// failOutdated marks checks critical that have had no result since the agent restarted.
 func (s *Store) dropOutdated(now time.Time) {
 	s.mu.Lock()
 	due := outdated(s.states, now)

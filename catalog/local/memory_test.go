@@ -11,7 +11,7 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// life is one process of an agent on a directory.
+// process is one run of an agent on a directory.
 type life struct {
 	*Store
 	journal *restartstate.Journal
@@ -26,7 +26,7 @@ func live(t *testing.T, dir, boot string) *life {
 	return &life{open(t, dir, func(c *Config) { c.Journal = j }), j, dir}
 }
 
-// killed returns the directory as the next process finds it when this one is killed now.
+// killed returns a copy of the directory as a kill at this moment would leave it.
 func (l *life) killed(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -38,7 +38,7 @@ func tcp(id string) catalog.CheckDefinition {
 	return catalog.CheckDefinition{ID: id, TCP: "127.0.0.1:1", Interval: 10 * time.Second}
 }
 
-// TestStateOutlivesTheAgent has every kind of check and origin pass, but for one that warns.
+// The test covers every kind and origin of check. All pass, except one that warns.
 func TestStateOutlivesTheAgent(t *testing.T) {
 	const all = "cfg web | _service_maintenance:cfg=c alias=p cfgttl=p node=w tcp=p ttl=p"
 	for _, c := range []struct {
@@ -94,7 +94,7 @@ func TestHistoryOutlivesTheAgent(t *testing.T) {
 	})
 }
 
-// TestEditedWhileTheAgentIsDown changes a check of the configuration while the agent is down.
+// A configured check is edited while the agent is down.
 func TestEditedWhileTheAgentIsDown(t *testing.T) {
 	for away, want := range map[time.Duration]string{time.Second: "| a=p b=p", time.Hour: "| a=p b=c"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestEditedWhileTheAgentIsDown(t *testing.T) {
 	}
 }
 
-// TestDeregisterTimerGoesOn restarts the agent each minute while a check is critical.
+// The agent restarts every minute while a check is critical.
 func TestDeregisterTimerGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := ttl("c")
@@ -126,24 +126,24 @@ func TestDeregisterTimerGoesOn(t *testing.T) {
 			if gone := a.Reap(time.Now()); gone != nil {
 				t.Fatalf("too early: %v", gone)
 			}
-			synctest.Wait() // the journal is not in the midst of a write
+			synctest.Wait() // let the journal finish writing
 			a = live(t, a.killed(t), "boot1")
 		}
 		synctest.Wait()
 		dir := a.killed(t)
-		time.Sleep(time.Hour) // nobody looks: that does not count
+		time.Sleep(time.Hour) // downtime does not count
 		a = live(t, dir, "boot1")
 		if gone := a.Reap(time.Now()); gone != nil {
 			t.Fatalf("time without an agent counts: %v", gone)
 		}
-		time.Sleep(time.Minute + 10*aliveError) // each of ten deaths may cost as much
+		time.Sleep(time.Minute + 10*aliveError) // each of the ten kills may lose this much
 		if gone := a.Reap(time.Now()); len(gone) != 1 {
 			t.Errorf("still there after 10 minutes: %v", summary(a.Store))
 		}
 	})
 }
 
-// aliveError is to how much a journal knows when its process ended.
+// exitTimePrecision is how precisely a journal knows when its process ended.
 const aliveError = 10 * time.Second
 
 func TestStatusWithoutANewResultIsDropped(t *testing.T) {

@@ -8,8 +8,7 @@ import (
 	"muster/catalog/command"
 )
 
-// A check that others observe too gets this node's verdict as one of several, and the
-// catalog is in line with this node whatever the others make of it.
+// For a check with several observers, this node's result is one vote. The node is in sync whatever the aggregate is.
 func TestVerdictAmongOthers(t *testing.T) {
 	check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: 3}
 	inBubble(t, nil, func(b *bench) {
@@ -37,7 +36,7 @@ func TestVerdictAmongOthers(t *testing.T) {
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 
-		// Others go, and this node decides again.
+		// The other observers leave, and this node decides again.
 		b.Apply(t.Context(), &command.Deregister{Node: "n2"})
 		b.Apply(t.Context(), &command.Deregister{Node: "n3"})
 		must(t, b.store.Report("c", catalog.Passing, "", time.Now()))
@@ -49,7 +48,7 @@ func TestVerdictAmongOthers(t *testing.T) {
 	})
 }
 
-// An edit keeps the status that the observers decided, whatever this node sees and the definition starts with.
+// An edit keeps the aggregate status, whatever this node's result and the initial status are.
 func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 	for name, tc := range map[string]struct {
 		observers              int // before the edit

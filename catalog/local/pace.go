@@ -6,58 +6,57 @@ import (
 )
 
 const (
-	// coalesce is how long a change that comes after a quiet time waits for company: what
-	// fails together is taken out together.
+	// coalesceDelay is how long the first change after a quiet period waits, so that checks that fail together share
+	// one raft entry.
 	coalesce = 3 * time.Millisecond
-	// urgentGap is the least time between a raft entry of this agent and the next one.
+	// urgentGap is the minimum time between two raft entries of this agent.
 	urgentGap = 20 * time.Millisecond
-	// newsBurst entries within newsPeriod are the most that mere news is reason for. Both
-	// bound what an agent whose checks are in turmoil costs the cluster.
+	// Routine changes cause at most routineBurst entries per routinePeriod. This bounds the load that an agent with
+	// flapping checks puts on the cluster.
 	newsBurst  = 4
 	newsPeriod = 400 * time.Millisecond
-	// restless is within which time of the turn before the last one a check's failure is
-	// mere news: who flaps does not hasten everybody.
+	// flapWindow defines flapping: a failure within this time of the check's second-last transition is routine, not
+	// urgent.
 	restless = 3 * time.Second
-	// settle is how long a change of this node's rows in the catalog that was not
-	// awaited is left alone. Mostly it is this agent's own, seen late; two who
-	// contend for a row must not do so without end in sight.
+	// driftDelay is the delay before the syncer reacts to a change of this node's rows in the catalog. Usually the
+	// change is its own write, seen late. The delay also slows two writers that fight over a row.
 	settle = 500 * time.Millisecond
 )
 
-// wakes are the reasons for a pass before its time; each channel is closed, or nil.
+// triggers start a pass early. Each channel fires by being closed. A nil channel is disabled.
 type wakes struct {
-	waited  <-chan struct{} // somebody waits, so each entry is as dear as that call
-	urgent  <-chan struct{} // the catalog must learn of it at once
-	news    <-chan struct{} // it must learn of it
-	allowed <-chan struct{} // ACLs may allow what they have refused
-	behind  <-chan struct{} // the catalog changed behind the store's back
+	waited  <-chan struct{} // a caller waits; not paced, as each call costs at most one pass
+	urgent  <-chan struct{} // a change that must be synced at once
+	news    <-chan struct{} // any other change that must be synced
+	allowed <-chan struct{} // denied writes may be allowed now
+	behind  <-chan struct{} // this node's rows changed in the catalog
 }
 
-// pace knows when the last entries were written. The zero value: long ago.
+// pacer limits the rate of raft entries. The zero value has no recent writes.
 type pace struct {
-	wrote [newsBurst]time.Time // a ring
-	next  int                  // the oldest of them
+	wrote [newsBurst]time.Time // ring buffer
+	next  int                  // index of the oldest write
 }
 
-// write notes an entry.
+// record notes that an entry was written.
 func (p *pace) write(now time.Time) {
 	p.wrote[p.next] = now
 	p.next = (p.next + 1) % newsBurst
 }
 
-// urgent is when an entry with something urgent may follow that is known now.
+// nextUrgent returns the earliest time to send an urgent change that occurs now.
 func (p *pace) urgent(now time.Time) time.Time {
 	last := p.wrote[(p.next+newsBurst-1)%newsBurst]
 	return later(now.Add(coalesce), last.Add(urgentGap))
 }
 
-// news is when one with mere news may.
+// nextRoutine returns the earliest time to send a routine change that occurs now.
 func (p *pace) news(now time.Time) time.Time {
 	return later(p.urgent(now), p.wrote[p.next].Add(newsPeriod))
 }
 
-// rest waits for the end of pause or, and then as long as the pace asks, for a reason
-// for a pass. It returns false when ctx ended.
+// waitForPass waits until pause ends, or until a trigger has fired and the pacer allows a pass. It returns false if ctx
+// ends.
 func rest(ctx context.Context, w wakes, pause time.Duration, p *pace) bool {
 	end := time.Now().Add(pause)
 	timer := time.NewTimer(pause)

@@ -41,7 +41,7 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// flood registers a service with so many checks, which pass and are at rest.
+// flood registers a service with n checks that are passing and stable.
 func (b *bench) flood(t *testing.T, n int) (ids []string) {
 	t.Helper()
 	var defs []catalog.CheckDefinition
@@ -57,7 +57,7 @@ func (b *bench) flood(t *testing.T, n int) (ids []string) {
 	return ids
 }
 
-// TestTurmoilIsFewEntries flips a hundred checks a second, each once, for ten seconds.
+// A hundred checks flip per second, each once, for ten seconds.
 func TestTurmoilIsFewEntries(t *testing.T) {
 	inBubble(t, nil, func(b *bench) {
 		ids := b.flood(t, 100)
@@ -87,7 +87,7 @@ func TestFailureAfterRestIsUrgentInTurmoil(t *testing.T) {
 	inBubble(t, nil, func(b *bench) {
 		ids := b.flood(t, 100)
 		steady, ids := ids[0], ids[1:]
-		for i := range 300 { // restless from the third turn on
+		for i := range 300 { // flapping from the third transition on
 			must(t, b.store.Report(ids[i%10], []catalog.Status{catalog.Critical, catalog.Passing}[i/10%2], "", time.Now()))
 			pause(10 * time.Millisecond)
 		}
@@ -98,11 +98,11 @@ func TestFailureAfterRestIsUrgentInTurmoil(t *testing.T) {
 	})
 }
 
-// slow makes each command take a while, and tells when two are under way at once.
+// slowApplier delays each command, and detects two commands in flight at once.
 type slow struct {
 	Applier
 	takes  time.Duration
-	flying chan struct{} // of one token
+	flying chan struct{} // semaphore of one
 }
 
 func (s *slow) Apply(ctx context.Context, c command.Command) (command.Result, error) {
@@ -122,7 +122,7 @@ func slowly(takes time.Duration) func(*Config, *SyncConfig, *bench) {
 	}
 }
 
-// wrote lists what commands did to checks, one line each.
+// wrote lists the check changes of each command, one line per command.
 func (b *bench) wrote(from int) (lines []string) {
 	b.with(func() {
 		for _, c := range b.log[from:] {
@@ -146,7 +146,7 @@ func TestOneCommandAtATimeAndFailuresFirst(t *testing.T) {
 		report("c004", catalog.Critical)
 		pause(restless)
 		report("c003", catalog.Critical)
-		pause(10 * time.Millisecond) // on its way
+		pause(10 * time.Millisecond) // the command is in flight
 		report("c004", catalog.Passing)
 		report("c001", catalog.Critical)
 		report("c000", catalog.Warning)
@@ -161,7 +161,7 @@ func TestOneCommandAtATimeAndFailuresFirst(t *testing.T) {
 	})
 }
 
-// TestFailureOvertakesALongPass fails a check while registrations fill many entries.
+// A check fails while registrations fill many entries.
 func TestFailureOvertakesALongPass(t *testing.T) {
 	const each = 50 * time.Millisecond
 	inBubble(t, slowly(each), func(b *bench) {
@@ -183,7 +183,7 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 		if n := len(b.state.Snapshot().InstancesOn("n1")); n != len(many)+1 {
 			t.Errorf("%d instances arrived, want %d", n, len(many)+1)
 		}
-		// Nothing was sent twice for the interruption.
+		// The interruption caused no duplicate writes.
 		sent := 0
 		b.with(func() {
 			for _, c := range b.log[before:] {
@@ -222,10 +222,10 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 				for id, s := range map[string]catalog.Status{"c000": catalog.Passing, "c001": catalog.Passing, "c002": catalog.Critical, "a": catalog.Passing} {
 					b.want(t, id, s)
 				}
-				// Nobody knows that the rows are there, so they come whole.
+				// The rows are unconfirmed, so they are registered in full.
 				want := "+,c001,c002 +0 a=passing "
 				if lost {
-					want = "+0 a=passing " // the copy of the catalog shows that it arrived
+					want = "+0 a=passing " // the snapshot shows that the write arrived
 				}
 				if got := b.wrote(before); len(got) != 1 || got[0] != want {
 					t.Errorf("wrote %q, want %q", got, want)

@@ -12,8 +12,8 @@ import (
 	"muster/catalog/command"
 )
 
-// pass makes one full comparison and sends what differs. sent tells whether the catalog
-// has answered to all of it, if only by refusing some of it, which is then the error.
+// pass compares all rows once and sends the differences. sent reports whether the catalog answered every command. If it
+// rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
 	d := demand{node: node, done: newRows(), refused: y.refused}
@@ -42,16 +42,18 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 
 // publishRefusals makes the refusals of a pass visible to Refusals.
 func (y *Syncer) publishRefusals(d *demand) {
-	if d.want.checks != nil { // else the pass ended before it compared rows
+	if d.want.checks != nil { // otherwise the pass ended before it compared rows
 		y.refused.prune(d.want, d.have)
 	}
 	list := y.refused.list()
 	y.published.Store(&list)
 }
 
-// registerNode registers the node if the catalog has it otherwise. Alone and first: while the name belongs to another node's id
-// this is refused, and then nothing of ours may land on that node. own tells whether the rest may follow: it may when ACLs refuse
-// no more than a change of the node, for services can have tokens of their own.
+// registerNode registers the node if the catalog's row differs. It runs first and alone: if the name belongs to another
+// node ID, the registration fails and none of our rows may be written to that node.
+//
+// own reports whether the pass may continue. It may if ACLs deny only the node update, because services can have their
+// own tokens.
 func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.Time) (own bool, err error) {
 	have := y.cfg.Snapshot().Node(node.Name)
 	if sameNode(&node, have) {
@@ -68,8 +70,8 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 	return have == nil || have.ID == node.ID, nil
 }
 
-// round sends what a demand comes to at this moment. It stops between two batches when there
-// is something urgent: more is true then, and the next round begins with that.
+// round plans from the current state and sends the plan. If an urgent change arrives, it stops between two batches and
+// returns more, so that the next round sends that change first.
 func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool, err error) {
 	urgent := y.cfg.Store.urgent.wait()
 	_, d.want, d.seen = y.cfg.Store.view()
@@ -84,7 +86,7 @@ func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool
 	y.told = d.tell()
 	if tags := d.overridden(); !maps.EqualFunc(tags, y.retagged, slices.Equal) {
 		y.retagged = tags
-		y.cfg.Store.changed.fire() // for those who read them through this agent
+		y.cfg.Store.changed.fire() // readers of this agent's API see the catalog's tags
 	}
 	y.held = p.held
 	for steps := range batches(p.steps) {
@@ -109,7 +111,7 @@ func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool
 	return refused, false, nil
 }
 
-// confirm forgets the rows sent that have arrived in the catalog's copy.
+// confirm forgets the sent rows that the snapshot now shows.
 func (y *Syncer) confirm(have rows) {
 	for id, sent := range y.sent.instances {
 		got := have.instances[id]
@@ -125,8 +127,8 @@ func (y *Syncer) confirm(have rows) {
 	}
 }
 
-// send applies one batch and looks at every outcome. refused is the first refusal; what
-// else is in the batch has been applied all the same.
+// send applies one batch and checks every result. refused is the first rejection; the other commands were still
+// applied.
 func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	batch := &command.Batch{}
 	for _, s := range steps {
@@ -144,7 +146,7 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 		y.isDenied(&steps[0], err)
 		fallback := y.denied.due(steps[0].fallback, y.cfg.Snapshot().ACLIndex(), time.Now())
 		return y.sendAll(ctx, fallback)
-	default: // a part of it is allowed
+	default: // bisect to find the allowed steps
 		half := len(steps) / 2
 		refused, err := y.send(ctx, steps[:half])
 		if err != nil {
@@ -157,7 +159,7 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 		switch {
 		case out.Err != nil:
 			refused = cmp.Or(refused, out.Err)
-			// A row that is gone although the comparison saw it: do not look, write.
+			// A row vanished after the comparison, so the snapshot is stale. Rewrite everything.
 			y.all = y.all || catalog.CodeOf(out.Err) == catalog.NotFound
 		case !steps[i].turned.IsZero():
 			y.cfg.Observe(time.Since(steps[i].turned))
@@ -177,7 +179,7 @@ func (y *Syncer) sendAll(ctx context.Context, all []step) (refused, err error) {
 	return refused, nil
 }
 
-// noteSent records the rows of steps that may have been written. If the servers accepted the steps, their refusals end.
+// recordSent records the rows that steps may have written. If the servers accepted the steps, it clears their refusals.
 func (y *Syncer) noteSent(steps []step, accepted bool) {
 	for _, s := range steps {
 		maps.Copy(y.sent.instances, s.writes.instances)
@@ -190,7 +192,7 @@ func (y *Syncer) noteSent(steps []step, accepted bool) {
 	}
 }
 
-// isDenied reports whether ACLs refuse a step, which then rests for a while.
+// recordDenial reports whether err is an ACL denial. If so, it starts the step's backoff.
 func (y *Syncer) isDenied(s *step, err error) bool {
 	if y.cfg.Tokens == nil || catalog.CodeOf(err) != catalog.Denied {
 		return false
@@ -202,7 +204,7 @@ func (y *Syncer) isDenied(s *step, err error) bool {
 	return true
 }
 
-// secrets returns the tokens to write with, nil when ACLs are off.
+// secrets returns the tokens to write with, or nil if ACLs are off.
 func (y *Syncer) secrets() *secrets {
 	if y.cfg.Tokens == nil {
 		return nil

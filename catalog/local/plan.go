@@ -11,8 +11,7 @@ import (
 	"muster/catalog/state"
 )
 
-// rows are this node's instances and checks by id: as the store wants them, or
-// as the catalog has them.
+// rows holds this node's instances and checks by ID, either from the store or from the catalog.
 type rows struct {
 	instances map[string]*catalog.Instance
 	checks    map[string]*catalog.Check
@@ -22,8 +21,8 @@ func newRows() rows {
 	return rows{instances: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}}
 }
 
-// rowsOn returns what the catalog has on a node, without what the leader owns there. A check
-// that others observe too has the verdict that this node gave, not that of all.
+// rowsOn returns a node's rows in the catalog, except those that the leader owns. A check with several observers has
+// this node's result, not the aggregate.
 func rowsOn(snap *state.Snapshot, node string) rows {
 	r := newRows()
 	for _, i := range snap.InstancesOn(node) {
@@ -39,8 +38,7 @@ func rowsOn(snap *state.Snapshot, node string) rows {
 	return r
 }
 
-// rank orders commands within a pass: who must not be asked any more comes
-// first, good news last.
+// rank orders the commands of a pass. Those that take instances out of answers go first, recoveries last.
 type rank int
 
 const (
@@ -53,50 +51,49 @@ const (
 // step is one command of a plan.
 type step struct {
 	rank    rank
-	key     string // makes the order of steps of one rank the same every time
+	key     string // orders steps of equal rank deterministically
 	command command.Command
-	secret  string    // to write it with
-	writes  rows      // the rows as they will be; nil rows are removed
-	later   bool      // behind the instance that its checks belong to
-	turned  time.Time // for a check that turns critical: when that was seen
-	service string    // the ID of the instance that the rows belong to; empty: the node
-	// fallback is sent if ACLs refuse this step.
+	secret  string    // the token to write with
+	writes  rows      // the resulting rows; a nil row is removed
+	later   bool      // sorts after the step that registers the checks' instance
+	turned  time.Time // when the failure was seen, if the check becomes critical
+	service string    // ID of the instance that owns the rows; empty for the node
+	// fallback is sent if ACLs deny this step.
 	fallback   []step
 	isFallback bool
 }
 
-// plan is what stands between the store and the catalog.
+// plan lists the commands that make the catalog match the store.
 type plan struct {
 	steps []step
-	// held: some outputs differ and were left alone.
+	// outputsDeferred is set if some outputs differ but are not due yet.
 	held bool
 }
 
-// demand is all that a plan is made of.
+// planner holds the inputs of a plan.
 type demand struct {
 	node catalog.Node
 	want rows
-	seen map[string]time.Time // by check id: when its status was seen
+	seen map[string]time.Time // when each check's status was seen, by check ID
 	have rows
-	// snapshot is the source of have. It has the status that the observers of a check decided.
+	// snapshot is the source of have. It holds the aggregate status of checks with observers.
 	snapshot *state.Snapshot
-	// doubt names rows of which the catalog's copy proves nothing, because a
-	// command that wrote them is not known to be in it. They are written again.
+	// unconfirmed holds rows whose last write the snapshot may not include. They are written again.
 	doubt  rows
-	all    bool // doubt everything
-	checks bool // doubt every check
-	// outputs: also send checks of which nothing but the output changed.
+	all    bool // rewrite every row
+	checks bool // rewrite every check
+	// sendOutputs includes checks whose only change is their output.
 	outputs bool
-	// told are the tags, by service id, that the owner last wished for and the
-	// catalog was told. A new wish overrides what others made of the tags meanwhile.
+	// syncedTags holds, by service ID, the registered tags that last reached the catalog. Registering different tags
+	// overrides any external change.
 	told    map[string][]string
 	secrets *secrets
-	refused refusedRows // are written again, too
-	// done are rows that need no step, whatever speaks for one.
+	refused refusedRows // also written again
+	// done holds the rows already sent in this pass. They get no further step.
 	done rows
 }
 
-// plan compares what is wanted with what there is.
+// plan compares the wanted rows with the catalog's.
 func (d *demand) plan() plan {
 	var p plan
 	registers := d.instanceSteps()
@@ -111,7 +108,7 @@ func (d *demand) plan() plan {
 		for _, c := range r.Checks {
 			w.checks[c.ID] = c
 			if have := d.have.checks[c.ID]; have != nil && worse(c.Status, have.Status) {
-				rank = rankFailure // a verdict in doubt comes again as this
+				rank = rankFailure // an unconfirmed failure is resent as a registration
 			}
 		}
 		slices.SortFunc(r.Checks, func(a, b *catalog.Check) int { return cmp.Compare(a.ID, b.ID) })
@@ -137,8 +134,8 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// registrant is a service, "" for the node, and the token to register it or some of its checks with. A check with a token of its own
-// must not get what that of its service allows.
+// registrationKey groups rows into one Register command, by service ("" for the node) and token. A check with its own
+// token must not gain the permissions of its service's token.
 type registrant struct{ service, secret string }
 
 // instanceSteps returns the registrations needed.
@@ -159,13 +156,13 @@ func (d *demand) instanceSteps() map[registrant]*command.Register {
 	return out
 }
 
-// retagged reports whether the owner of an instance changed its tags since the catalog was told.
+// retagged reports whether an instance was registered with new tags since its tags last reached the catalog.
 func (d *demand) retagged(want *catalog.Instance) bool {
 	told, known := d.told[want.ID]
 	return known && !slices.Equal(told, want.Tags)
 }
 
-// tell returns the owners' wishes of which the catalog's copy shows that it was told.
+// nextSyncedTags returns the next value of syncedTags. New tags count as synced once the snapshot shows them.
 func (d *demand) tell() map[string][]string {
 	out := map[string][]string{}
 	for id, want := range d.want.instances {
@@ -180,7 +177,7 @@ func (d *demand) tell() map[string][]string {
 	return out
 }
 
-// overridden returns the tags that the catalog has of services whose tags others may change.
+// overriddenTags returns the catalog's tags of the services that have EnableTagOverride.
 func (d *demand) overridden() map[string][]string {
 	out := map[string][]string{}
 	for id, want := range d.want.instances {
@@ -191,7 +188,7 @@ func (d *demand) overridden() map[string][]string {
 	return out
 }
 
-// checkSteps adds verdicts to the plan, and checks that differ in more to the registrations.
+// checkSteps adds status updates to the plan. Checks that differ in more than their result go into registers.
 func (d *demand) checkSteps(p *plan, registers map[registrant]*command.Register) {
 	for id, want := range d.want.checks {
 		have := d.have.checks[id]
@@ -208,8 +205,9 @@ func (d *demand) checkSteps(p *plan, registers map[registrant]*command.Register)
 	}
 }
 
-// registered returns a check as it is sent in a registration. When the definition of a check with observers changes, the catalog
-// resets the check to that definition's initial status. So an edited definition names the current status as its initial one.
+// checkToRegister returns a check as it is sent in a registration. When the definition of a check with observers
+// changes, the catalog resets the check to the definition's initial status. An edited definition therefore carries the
+// current status as its initial one.
 func (d *demand) registered(want *catalog.Check) *catalog.Check {
 	have := d.have.checks[want.ID]
 	if want.Definition == nil || have == nil || have.ServiceID != want.ServiceID {
@@ -217,7 +215,7 @@ func (d *demand) registered(want *catalog.Check) *catalog.Check {
 	}
 	row, def := *want, *want.Definition
 	row.Definition = &def
-	// The servers may have a definition that was sent after the copy's.
+	// The servers may have a newer definition than the snapshot.
 	if sent := d.doubt.checks[want.ID]; sameProbe(want, have) && (sent == nil || sameProbe(want, sent)) {
 		def.Status = have.Definition.Status
 	} else {
@@ -226,13 +224,13 @@ func (d *demand) registered(want *catalog.Check) *catalog.Check {
 	return &row
 }
 
-// doubts reports whether the catalog's copy proves nothing about a check.
+// mustRewrite reports whether a check must be written even if the snapshot matches.
 func (d *demand) doubts(checkID string) bool {
 	_, doubtful := d.doubt.checks[checkID]
 	return doubtful || d.all || d.checks
 }
 
-// verdict returns the step that writes the result of a check that the catalog has.
+// statusStep returns the step that writes the result of a check that the catalog already has.
 func (d *demand) verdict(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
@@ -251,18 +249,18 @@ func (d *demand) verdict(c *catalog.Check) step {
 	return s
 }
 
-// register returns the registration of a service, or with "" of the node, to add rows to.
+// register returns the Register command for a key, and creates it if needed.
 func (d *demand) register(m map[registrant]*command.Register, of registrant) *command.Register {
 	r := m[of]
 	if r == nil {
-		// The whole node goes along: should its row have vanished, this brings it back.
+		// Include the whole node, so that the command recreates its row if that is missing.
 		r = &command.Register{Node: d.node, SkipNodeUpdate: true}
 		m[of] = r
 	}
 	return r
 }
 
-// removalSteps removes what nobody wants. An instance takes its checks with it.
+// removalSteps removes the rows that the store does not have. Removing an instance also removes its checks.
 func (d *demand) removalSteps(p *plan) {
 	for id := range union(d.have.instances, d.doubt.instances) {
 		if d.want.instances[id] == nil {

@@ -11,7 +11,7 @@ import (
 	"muster/catalog/command"
 )
 
-// describe is a step in a few words.
+// describe summarizes a step.
 func describe(s step) string {
 	switch c := s.command.(type) {
 	case *command.SetStatus:
@@ -142,7 +142,7 @@ func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
 	}
 }
 
-// TestTagOverrideEndsWithANewWish: tags that others changed stay until the owner itself registers others.
+// Externally changed tags stay until the service is registered with different tags.
 func TestTagOverrideEndsWithANewWish(t *testing.T) {
 	of := func(tags ...string) rows {
 		return rows{instances: instances(catalog.Instance{ID: "a", EnableTagOverride: true, Tags: tags})}
@@ -150,13 +150,13 @@ func TestTagOverrideEndsWithANewWish(t *testing.T) {
 	var told map[string][]string
 	for i, step := range []struct {
 		want, have rows
-		sent       []string // nil: nothing
+		sent       []string // nil if nothing is sent
 	}{
 		{of("replica"), rows{}, []string{"replica"}},
 		{of("replica"), of("replica"), nil},
 		{of("replica"), of("theirs"), nil},
 		{of("master"), of("theirs"), []string{"master"}},
-		{of("master"), of("theirs"), []string{"master"}}, // the copy does not show it yet
+		{of("master"), of("theirs"), []string{"master"}}, // the snapshot does not show it yet
 		{of("master"), of("master"), nil},
 		{of("master"), of("theirs"), nil},
 	} {

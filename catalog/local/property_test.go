@@ -14,7 +14,7 @@ import (
 	"muster/catalog/command"
 )
 
-// machine does random things to a store and to the catalog behind its back.
+// machine applies random operations to a store, and directly to the catalog.
 type machine struct {
 	store *Store
 	*replica
@@ -41,7 +41,7 @@ func drawService(t *rapid.T) catalog.ServiceDefinition {
 	}
 }
 
-// expected passes over the refusals that random input earns.
+// expected ignores the errors that random input can cause.
 func expected(t *rapid.T, err error) {
 	switch catalog.CodeOf(err) {
 	case "", catalog.Conflict, catalog.NotFound, catalog.Invalid, catalog.Unavailable:
@@ -74,7 +74,7 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 			_, err := m.store.LoadConfig(rapid.SliceOfN(rapid.Custom(drawService), 0, 2).Draw(t, "services"), nil)
 			expected(t, err)
 		},
-		"sync": func(*rapid.T) { _, _ = m.sync.pass(tt.Context(), time.Now()) }, // refused now and then, by design of "fail"
+		"sync": func(*rapid.T) { _, _ = m.sync.pass(tt.Context(), time.Now()) }, // the "fail" action makes some passes fail
 		"fail": func(t *rapid.T) {
 			m.lost = nil
 			if rapid.Bool().Draw(t, "lost") {
@@ -93,8 +93,7 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 	}
 }
 
-// inLine is the invariant: after one comparison without failures, a second one
-// at most where a row vanished under a verdict, the catalog is what the store says.
+// inSync checks the invariant: after one pass without failures, the catalog matches the store.
 func (m *machine) inLine(t *rapid.T) {
 	if !rapid.Bool().Draw(t, "look") {
 		return
@@ -134,7 +133,7 @@ func TestOneSyncBringsTheCatalogInLine(t *testing.T) {
 	})
 }
 
-// What came over HTTP is the same after a restart, whatever happened before.
+// HTTP registrations are the same after a restart, whatever happened before.
 func TestRestartLosesNothing(t *testing.T) {
 	root := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {

@@ -7,9 +7,9 @@ import (
 	"muster/catalog"
 )
 
-// Reap ends maintenance whose time is over, deregisters the services that have a check which has been critical for
-// longer than its definition allows, and returns the ids of those in order. A service
-// that cannot be removed stays for the next time, and the log says so.
+// Reap ends expired maintenance, fails checks whose restored status is too old, and deregisters services with a check
+// that has been critical for longer than its definition allows. It returns the sorted IDs of those services. A failed
+// removal is logged, and the next call retries it.
 func (s *Store) Reap(now time.Time) []string {
 	s.expire(now)
 	s.dropOutdated(now)
@@ -23,7 +23,7 @@ func (s *Store) Reap(now time.Time) []string {
 		case "":
 			gone = append(gone, id)
 			s.cfg.Logger.Info("service deregistered: critical for too long", "service", id)
-		case catalog.NotFound: // somebody was faster
+		case catalog.NotFound: // already deregistered
 		default:
 			s.cfg.Logger.Error("service critical for too long could not be deregistered", "service", id, "error", err)
 		}
@@ -31,7 +31,7 @@ func (s *Store) Reap(now time.Time) []string {
 	return gone
 }
 
-// overdue decides which services have been critical for too long.
+// overdue returns the services that have been critical for too long.
 func overdue(states map[string]*checkState, now time.Time) []string {
 	var out []string
 	for _, st := range states {

@@ -13,22 +13,21 @@ import (
 	"muster/catalog"
 )
 
-// A record is one file: a header line "muster-local VERSION SHA256" and a JSON
-// body, over which, with all before the sum, the sum is taken.
+// A record file has the header line "muster-local VERSION SHA256", followed by a JSON body. The hash covers the magic,
+// the version and the body.
 const (
 	recordMagic   = "muster-local"
 	recordVersion = "1"
 )
 
-// record is what the body says: a service with the checks that belong to its
-// definition, or a check that stands alone.
+// record is the body of a file: either a service with its attached checks, or a standalone check. Its field names are
+// stored as JSON keys.
 type record struct {
 	Service *catalog.ServiceDefinition `json:",omitempty"`
 	Check   *catalog.CheckDefinition   `json:",omitempty"`
-	Until   time.Time                  `json:",omitzero"` // when a maintenance check goes; zero: never
+	Until   time.Time                  `json:",omitzero"` // when maintenance expires; zero means never
 }
 
-// id is that of the service or check.
 func (r record) id() string {
 	if r.Service != nil {
 		return r.Service.ID
@@ -65,7 +64,7 @@ func decodeRecord(data []byte) (record, error) {
 		return record{}, errors.New("damaged: the checksum does not match")
 	}
 	dec := json.NewDecoder(bytes.NewReader(body))
-	dec.DisallowUnknownFields() // what this build does not know it would lose
+	dec.DisallowUnknownFields() // unknown fields would be lost at the next write
 	var r record
 	if err := dec.Decode(&r); err != nil {
 		return record{}, fmt.Errorf("written by another build: %w", err)

@@ -11,12 +11,12 @@ import (
 
 // Refusal is a registration that ACLs keep out of the catalog.
 type Refusal struct {
-	ServiceID string // empty: the node or one of its checks
-	Service   string // the name
+	ServiceID string // empty for the node or one of its checks
+	Service   string // the service name
 	Reason    string // the server's error
 }
 
-// Refusals returns the registrations that ACLs refuse now, in order. It is safe for concurrent use.
+// Refusals returns the registrations that ACLs currently deny, sorted. It is safe for concurrent use.
 func (y *Syncer) Refusals() []Refusal {
 	if list := y.published.Load(); list != nil {
 		return *list
@@ -24,8 +24,8 @@ func (y *Syncer) Refusals() []Refusal {
 	return nil
 }
 
-// refusedRows are the rows that their own tokens cannot write. The syncer sends them again until a write succeeds,
-// so a refusal stays visible while the node's token keeps their status current.
+// refusedRows holds the rows that their own tokens cannot write. The syncer resends them until a write succeeds, so a
+// refusal stays visible while the node's token keeps their status current.
 type refusedRows map[rowKey]Refusal
 
 // rowKey names an instance or a check. The zero value is the node.
@@ -51,7 +51,7 @@ func (s *step) keys() []rowKey {
 	return keys
 }
 
-// add records a refused step, and reports whether that is news.
+// add records a denied step, and reports whether any of its rows is newly refused.
 func (r refusedRows) add(s *step, err error) (news bool) {
 	for _, key := range s.keys() {
 		news = news || !r.has(key)
@@ -60,7 +60,7 @@ func (r refusedRows) add(s *step, err error) (news bool) {
 	return news
 }
 
-// prune forgets the rows that neither the store nor the catalog has, and fills in the names of services.
+// prune forgets the rows that neither the store nor the catalog has, and fills in service names.
 func (r refusedRows) prune(want, have rows) {
 	for key, refusal := range r {
 		if i := cmp.Or(want.instances[refusal.ServiceID], have.instances[refusal.ServiceID]); i != nil {
@@ -84,7 +84,7 @@ func (r refusedRows) list() []Refusal {
 	}))
 }
 
-// withToken returns a step that is sent with another token if the earlier ones are refused.
+// withToken returns s with one more token to try if the earlier ones are denied.
 func (s step) withToken(secret string) step {
 	switch {
 	case s.secret == secret:
@@ -98,8 +98,9 @@ func (s step) withToken(secret string) step {
 	return s
 }
 
-// healthFallback returns what the node's token writes when a registration is refused: the results of the checks that the catalog has.
-// If a check fails that the catalog lacks, only removing the instance takes it out of DNS.
+// healthFallback returns the steps that the node's token writes when a registration is denied: the results of the
+// checks that the catalog has. If a failing check is missing from the catalog, the instance is removed, because nothing
+// else takes it out of DNS.
 func (d *demand) healthFallback(of registrant, r *command.Register) []step {
 	if d.secrets == nil {
 		return nil
@@ -111,7 +112,7 @@ func (d *demand) healthFallback(of registrant, r *command.Register) []step {
 		case want.IsMaintenance():
 		case have == nil:
 			failed := want.Status == catalog.Critical && !d.seen[want.ID].IsZero()
-			// With another token the syncer would register the instance again.
+			// If the service has a different token, the syncer would only register the instance again.
 			if failed && d.have.instances[of.service] != nil && of.secret == d.secrets.service(of.service) {
 				s := d.removeInstance(of.service)
 				s.isFallback = true

@@ -12,7 +12,7 @@ import (
 	"muster/catalog/state"
 )
 
-// guarded is a replica behind ACLs with default deny.
+// aclReplica is a replica behind ACLs with default deny.
 type guarded struct {
 	*replica
 	rules map[string]string // by secret; under the replica's lock

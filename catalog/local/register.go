@@ -7,15 +7,12 @@ import (
 	"muster/catalog"
 )
 
-// Register registers a service instance and its checks from outside the config
-// files, and keeps them on disk. Registering the same id again replaces the
-// service; a check whose id stays keeps its verdict. Checks of
-// the service that def no longer names stay, unless replaceChecks. The store
-// keeps def: its maps and slices must not change afterwards.
+// Register registers a service instance and its checks from the HTTP API, and saves them to disk. An existing service
+// with the same ID is replaced. A check that keeps its ID keeps its status. Existing checks that def omits stay, unless
+// replaceChecks is set. The store retains def, so the caller must not modify its maps and slices.
 //
-// Errors: Invalid for a definition that cannot be, Denied for a script check
-// that may not be, Conflict for a check id that belongs elsewhere, Internal when
-// the disk fails. The registration has then not happened.
+// On error nothing is registered. The code is Invalid for a bad definition, Denied for a forbidden script check,
+// Conflict for a check ID that has another owner, and Unavailable or Internal for a disk failure.
 func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
 	n, err := s.admitService(def, fromHTTP)
 	if err != nil {
@@ -45,8 +42,8 @@ func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) erro
 	return err
 }
 
-// RegisterCheck registers a check of the node or, with a ServiceID, of a service
-// registered with this agent (NotFound if there is none). It is otherwise like Register.
+// RegisterCheck is like Register for a single check. The check belongs to the node, or to the service named by
+// ServiceID. It returns NotFound if this agent has no such service.
 func (s *Store) RegisterCheck(def catalog.CheckDefinition) error {
 	n, err := s.admitCheck(def, fromHTTP)
 	if err != nil {
@@ -59,8 +56,7 @@ func (s *Store) RegisterCheck(def catalog.CheckDefinition) error {
 		if err := e.mayOwn(n); err != nil {
 			return err
 		}
-		// A check that stands in its service's file is replaced there: one check
-		// must not stand in two files that may disagree after a crash.
+		// An attached check is replaced in its service's file. Two files for one check could disagree after a crash.
 		old, owner := e.checks[n.ID], e.services[n.ServiceID]
 		attached := old != nil && old.attached && owner != nil && owner.from == fromHTTP
 		e.putCheck(&check{def: n, from: fromHTTP, attached: attached})
@@ -68,8 +64,8 @@ func (s *Store) RegisterCheck(def catalog.CheckDefinition) error {
 	})
 }
 
-// Deregister removes a service and its checks; NotFound if there is none. One
-// that a config file defines comes back with the next LoadConfig.
+// Deregister removes a service and its checks, or returns NotFound. A service from a config file returns with the next
+// LoadConfig.
 func (s *Store) Deregister(serviceID string) error {
 	return s.change(func(e *edit) error {
 		if e.services[serviceID] == nil {
@@ -80,8 +76,7 @@ func (s *Store) Deregister(serviceID string) error {
 	})
 }
 
-// DeregisterCheck removes a check; NotFound if there is none. One that a config
-// file defines comes back with the next LoadConfig.
+// DeregisterCheck removes a check, or returns NotFound. A check from a config file returns with the next LoadConfig.
 func (s *Store) DeregisterCheck(checkID string) error {
 	return s.change(func(e *edit) error {
 		if e.checks[checkID] == nil {
@@ -92,7 +87,7 @@ func (s *Store) DeregisterCheck(checkID string) error {
 	})
 }
 
-// admitService returns a definition normalised, or why it is refused.
+// admitService validates and normalizes a service definition.
 func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalog.ServiceDefinition, error) {
 	if err := def.Validate().Err(); err != nil {
 		return def, catalog.Errorf(catalog.Invalid, "service %q: %w", label(def.ID, def.Name), err)
@@ -104,7 +99,7 @@ func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalo
 	switch {
 	case n.ID == catalog.ServersService:
 		return n, catalog.Errorf(catalog.Invalid, "service id %q is muster's own", n.ID)
-	case !utf8.ValidString(n.ID): // neither JSON nor the raft log would give it back
+	case !utf8.ValidString(n.ID): // it would not survive JSON or the raft log
 		return n, catalog.Errorf(catalog.Invalid, "service id %q is not UTF-8", n.ID)
 	}
 	seen := map[string]bool{}
@@ -121,7 +116,7 @@ func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalo
 	return n, nil
 }
 
-// admitCheck is admitService for a check that stands alone.
+// admitCheck validates and normalizes a standalone check.
 func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.CheckDefinition, error) {
 	if err := def.Validate(false).Err(); err != nil {
 		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", label(def.ID, def.Name), err)
@@ -130,7 +125,7 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 	return n, s.admitted(&n, from)
 }
 
-// admitted refuses what is valid in itself but not for this agent.
+// checkAllowed rejects a check that is valid but not allowed on this agent.
 func (s *Store) admitted(c *catalog.CheckDefinition, from origin) error {
 	if c.ID == catalog.SerfHealth || c.ID == catalog.NodeMaintenance || strings.HasPrefix(c.ID, catalog.ServiceMaintenancePrefix) {
 		return catalog.Errorf(catalog.Invalid, "check id %q is muster's own", c.ID)
@@ -139,7 +134,7 @@ func (s *Store) admitted(c *catalog.CheckDefinition, from origin) error {
 		return catalog.Errorf(catalog.Invalid, "check id %q is not UTF-8", c.ID)
 	}
 	if from != fromConfig && (c.TLSCAFile != "" || c.TLSCertFile != "") {
-		// Whoever reaches HTTP could otherwise have the agent show its keys' worth to any address.
+		// Otherwise any HTTP client could make the agent authenticate with its keys to any address.
 		return catalog.Errorf(catalog.Denied, "check %q names files for TLS; only checks of config files may", c.ID)
 	}
 	if c.Kind() == catalog.KindScript && from != fromConfig && !s.scriptsAllowed(from) {
@@ -148,8 +143,8 @@ func (s *Store) admitted(c *catalog.CheckDefinition, from origin) error {
 	return nil
 }
 
-// mayOwn refuses to move a check from one owner to another: two services that
-// name one check would take it from each other, and either would then look healthy.
+// mayOwn refuses to move a check to another owner. Two services that use the same check ID would take the check from
+// each other, and the one without it would look healthy.
 func (e *edit) mayOwn(c catalog.CheckDefinition) error {
 	if old := e.checks[c.ID]; old != nil && old.def.ServiceID != c.ServiceID {
 		return catalog.Errorf(catalog.Conflict, "check id %q already belongs to %s; give one of the checks another id", c.ID, owner(old.def.ServiceID))
@@ -173,7 +168,7 @@ func names(d catalog.ServiceDefinition, checkID string) bool {
 	return false
 }
 
-// label is what to call a definition that may lack an id.
+// label names a definition in errors, even if it has no ID.
 func label(id, name string) string {
 	if id != "" {
 		return id

@@ -57,7 +57,7 @@ func TestRegister(t *testing.T) {
 			if got := summary(s); got != tt.want {
 				t.Errorf("have %q, want %q", got, tt.want)
 			}
-			// All of it came over HTTP, so all of it comes back, with verdicts forgotten.
+			// Everything was registered over HTTP, so everything is restored, without results.
 			back := open(t, dir)
 			load(t, back, nil)
 			if got, want := summary(back), strings.ReplaceAll(tt.want, "=p", "=c"); got != want {

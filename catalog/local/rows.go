@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// instanceRow is a definition as a row of the catalog, with a guard if it states none.
+// instanceRow converts a definition to a catalog row. guard applies if the definition has none.
 func instanceRow(node string, d *catalog.ServiceDefinition, guard *catalog.Guard) *catalog.Instance {
 	i := d.Instance()
 	i.Node = node
@@ -16,8 +16,7 @@ func instanceRow(node string, d *catalog.ServiceDefinition, guard *catalog.Guard
 	return i
 }
 
-// checkRow is a definition as a row of the catalog, without a verdict. i is the
-// instance it belongs to, nil for a check of the node.
+// checkRow converts a definition to a catalog row without a result. i is its instance, or nil for a node check.
 func checkRow(node string, d *catalog.CheckDefinition, i *catalog.Instance) catalog.Check {
 	row := catalog.Check{
 		Node:      node,

@@ -7,14 +7,14 @@ import (
 	"muster/catalog/acl"
 )
 
-// secrets are the tokens to write with. Nil: ACLs are off, and no command has one.
+// secrets holds the tokens to write with. A nil value means that ACLs are off, and yields empty tokens.
 type secrets struct {
 	own      acl.AgentTokens
-	services map[string]string // that came with registrations, by ID
+	services map[string]string // tokens given at registration, by ID
 	checks   map[string]string
 }
 
-// secrets returns the tokens of what is registered.
+// secrets collects the tokens of all registrations.
 func (s *Store) secrets(own acl.AgentTokens) *secrets {
 	out := &secrets{own: own, services: map[string]string{}, checks: map[string]string{}}
 	s.mu.Lock()
@@ -32,7 +32,7 @@ func (s *Store) secrets(own acl.AgentTokens) *secrets {
 	return out
 }
 
-// service returns the token for a service, or with "" for the node.
+// service returns the token for a service, or for the node if id is empty.
 func (s *secrets) service(id string) string {
 	switch {
 	case s == nil:
@@ -43,7 +43,7 @@ func (s *secrets) service(id string) string {
 	return cmp.Or(s.services[id], s.own.ForServices())
 }
 
-// check returns the token for a check: its own, else that of its owner.
+// check returns the check's own token, or else that of its owner.
 func (s *secrets) check(c *catalog.Check) string {
 	if s == nil {
 		return ""
@@ -51,7 +51,7 @@ func (s *secrets) check(c *catalog.Check) string {
 	return cmp.Or(s.checks[c.ID], s.service(c.ServiceID))
 }
 
-// inherit keeps the earlier tokens of checks that only the catalog still has. Removing a check needs its token.
+// inherit keeps the earlier tokens of checks that only the catalog still has, because removing a check needs its token.
 func (s *secrets) inherit(earlier *secrets, want, have rows) {
 	if s == nil || earlier == nil {
 		return

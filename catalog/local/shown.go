@@ -7,11 +7,11 @@ import (
 	"muster/catalog/state"
 )
 
-// Hasten has the catalog brought in line with the store at once, because somebody waits for it.
+// SyncNow starts a sync without pacing. Use it when a caller waits for the result.
 func (s *Store) Hasten() { s.waited.fire() }
 
-// ShowsService reports whether a catalog has a service and its checks as the store does, or neither has it. Outputs
-// may be older, and others may have changed the tags where they are allowed to. "" stands for the node with its checks.
+// ServiceSynced reports whether snap and the store agree on a service and its checks, including when neither has it. It
+// ignores outputs, and tags if EnableTagOverride is set. An empty id means the node's checks.
 func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
@@ -30,7 +30,7 @@ func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
 	return len(have) == len(checks) && !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return !showsCheck(snap, node, c.ID, c) })
 }
 
-// ShowsCheck is ShowsService for one check.
+// CheckSynced is like ServiceSynced for one check.
 func (s *Store) ShowsCheck(snap *state.Snapshot, id string) bool {
 	var want *catalog.Check
 	s.mu.Lock()

@@ -1,13 +1,13 @@
 package local
 
-// Where services of a store come from, as people and programs are told.
+// Origins of a service, as the API reports them.
 const (
 	SourceFile = "file"
 	SourceHTTP = "http"
 )
 
-// Source returns where a service was registered: SourceFile, SourceHTTP, or "" for one that is not
-// registered here or was copied from a source that its meta names.
+// Source returns SourceFile or SourceHTTP. It returns "" for an unknown service, and for a copy whose meta names its
+// source.
 func (s *Store) Source(serviceID string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"muster/catalog"
 )
 
-// Standing returns how a check of this agent stands; ok is false when there is none with this id.
+// CheckState returns the status and history of a check. ok is false if this agent has no such check.
 func (s *Store) Standing(checkID string) (standing catalog.CheckState, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -21,9 +21,8 @@ func (s *Store) Standing(checkID string) (standing catalog.CheckState, ok bool) 
 	return standing, true
 }
 
-// Unproven returns, in order, the ids of checks that answers go by although no
-// verdict has come yet: their definitions let them start as passing or warning.
-// Heartbeats, which nobody can hasten, are not among them.
+// Unproven returns the sorted IDs of checks that are passing or warning but have had no result in this process. It
+// omits TTL checks, because the agent cannot run them.
 func (s *Store) Unproven() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,7 +27,7 @@ func TestStanding(t *testing.T) {
 		stands("c", catalog.CheckState{Status: catalog.Critical, Since: start, OrBefore: true})
 		stands(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: start, OrBefore: true})
 
-		time.Sleep(time.Minute) // in the bubble's own time
+		time.Sleep(time.Minute) // virtual time
 		passed := time.Now()
 		must(t, s.Report("c", catalog.Passing, "up", passed))
 		time.Sleep(time.Minute)
@@ -36,7 +36,7 @@ func TestStanding(t *testing.T) {
 		must(t, s.Report("c", catalog.Critical, "down", time.Now()))
 		stands("c", catalog.CheckState{Status: catalog.Critical, Output: "down", Since: time.Now()})
 
-		// What a restart forgets is not made up: only that it may be older is said.
+		// After a restart the time of the transition is unknown, and the state says that it may be earlier.
 		time.Sleep(time.Minute)
 		s = open(t, dir)
 		stands(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: time.Now(), OrBefore: true})

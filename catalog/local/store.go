@@ -12,57 +12,56 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// Config says how a Store works.
+// Config configures a Store.
 type Config struct {
-	// Node returns this node as it should stand in the catalog. It is called from
-	// New on and from any goroutine; its Name never changes.
+	// Node returns this node's catalog row. New already calls it, and it must be safe for concurrent use. The Name must
+	// never change.
 	Node func() catalog.Node
-	// Dir is where registrations that came over HTTP are kept. Empty: nowhere.
+	// Dir is where HTTP registrations are saved. If empty, nothing is saved.
 	Dir string
-	// ScriptsFromConfig and ScriptsFromHTTP allow checks that run programs, by
-	// where their definition comes from.
+	// ScriptsFromConfig and ScriptsFromHTTP allow script checks, by the origin of their definition.
 	ScriptsFromConfig bool
 	ScriptsFromHTTP   bool
-	// Copies tells that LoadCopies will be called. Checks on disk wait for the services that it brings.
+	// Copies promises a call to LoadCopies. Saved checks then wait for the services that it brings.
 	Copies bool
-	// UpdateInterval is how often a check's output is sent to the catalog while
-	// its status stays the same. 0: at once, at the cost of a raft entry per probe.
+	// UpdateInterval is how often a check's output is synced while its status is unchanged. Zero syncs every change, at
+	// the cost of up to one raft entry per probe.
 	UpdateInterval time.Duration
-	// Journal keeps the states of checks over a restart of the agent. Nil: checks start anew.
+	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
-	// Logger is told what no caller can be told. Nil: nobody.
+	// Logger receives problems that cannot be returned to a caller. It may be nil.
 	Logger *slog.Logger
 }
 
-// Store is what this node registered. All methods are safe for concurrent use.
+// Store holds this node's registrations and check results. It is safe for concurrent use.
 type Store struct {
 	cfg    Config
-	disk   *disk // nil: nothing is kept
+	disk   *disk // nil if nothing is saved
 	memory memory
 
-	changed signal // anything a reader can see
-	urgent  signal // anything the catalog must learn at once
-	news    signal // anything else that it must learn
-	waited  signal // somebody waits until it has
+	changed signal // any change visible to readers
+	urgent  signal // a change that must be synced at once
+	news    signal // any other change that must be synced
+	waited  signal // a caller waits for a sync
 
-	// writing lets one registration in at a time. It is held over disk writes,
-	// which mu is not: a slow disk must not hold up verdicts.
+	// writeMu serializes registrations, and is taken before mu. Only writeMu is held during disk writes, so that a slow
+	// disk cannot delay check results.
 	writing sync.Mutex
-	// waiting holds checks from disk whose service is not known, because it
-	// stands in config files that are yet to be loaded. Guarded by writing.
+	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
+	// Guarded by writeMu.
 	waiting []*check
-	// copies is what LoadCopies registered last. Guarded by writing.
+	// copies holds what LoadCopies last registered. Guarded by writeMu.
 	copies map[string]catalog.ServiceDefinition
 
 	mu        sync.Mutex
 	table     table                        // replaced as a whole, under both locks
 	instances map[string]*catalog.Instance // rows of table.services
-	states    map[string]*checkState       // verdicts on table.checks
-	guard     *catalog.Guard               // of services that state none
+	states    map[string]*checkState       // states of table.checks
+	guard     *catalog.Guard               // default for services without a guard
 }
 
-// New returns a store with what its directory holds. A damaged file costs only its own
-// registration; the log names both.
+// New returns a store with the registrations saved in cfg.Dir. A damaged file loses only its own registration, and is
+// logged.
 func New(cfg Config) (*Store, error) {
 	if cfg.Node == nil {
 		return nil, catalog.Errorf(catalog.Invalid, "local store: Node is missing")
@@ -94,7 +93,7 @@ func New(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// restore takes in what the directory holds.
+// restore loads the saved registrations.
 func (s *Store) restore() error {
 	services, checks, err := s.disk.load()
 	if err != nil {
@@ -111,8 +110,7 @@ func (s *Store) restore() error {
 		d := &c.def
 		switch {
 		case e.checks[d.ID] != nil:
-			// The check was taken into its service's definition and the agent died
-			// before the older file was gone.
+			// The check moved into its service's file, and the agent crashed before it deleted the old file.
 			e.dirtyChecks[d.ID] = true
 		case d.ServiceID != "" && e.services[d.ServiceID] == nil:
 			s.waiting = append(s.waiting, c)
@@ -129,14 +127,14 @@ func (s *Store) restore() error {
 	return nil
 }
 
-// Instances returns the registered instances in the order of their ids.
+// Instances returns the registered instances, sorted by ID.
 func (s *Store) Instances() []*catalog.Instance {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return sorted(maps.Values(s.instances), func(i *catalog.Instance) string { return i.ID })
 }
 
-// Checks returns the registered checks with their last verdicts, in the order of their ids.
+// Checks returns the registered checks with their latest results, sorted by ID.
 func (s *Store) Checks() []*catalog.Check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,9 +145,8 @@ func (s *Store) Checks() []*catalog.Check {
 	return sorted(slices.Values(out), func(c *catalog.Check) string { return c.ID })
 }
 
-// Definitions returns the normalised definition of every check that is to be
-// probed, in the order of their ids. Maintenance checks are not among them, nor
-// scripts from the directory that may no longer run.
+// Definitions returns the normalized definitions of the checks to probe, sorted by ID. It omits maintenance checks,
+// container checks and checks that are not allowed to run.
 func (s *Store) Definitions() []catalog.CheckDefinition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,12 +159,12 @@ func (s *Store) Definitions() []catalog.CheckDefinition {
 	return sorted(slices.Values(out), func(d catalog.CheckDefinition) string { return d.ID })
 }
 
-// Changed returns a channel that is closed at the next change of what
-// Instances, Checks, Definitions or Unproven return. Take it before reading those.
+// Changed returns a channel that is closed when the result of Instances, Checks, Definitions or Unproven changes. Call
+// it before you read them.
 func (s *Store) Changed() <-chan struct{} { return s.changed.wait() }
 
-// change lets f edit the table and makes the result durable, then visible. When
-// f or the disk fails, nothing has changed in memory.
+// change lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes in
+// memory.
 func (s *Store) change(f func(*edit) error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -184,7 +181,7 @@ func (s *Store) change(f func(*edit) error) error {
 	return nil
 }
 
-// adopt makes an edited table the current one.
+// commit makes an edited table the current one.
 func (s *Store) adopt(e *edit) {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
@@ -203,7 +200,7 @@ func (s *Store) adopt(e *edit) {
 	}
 	now := time.Now()
 	for id, c := range e.checks {
-		// A check repeats its service's name and tags.
+		// A check row repeats its service's name and tags.
 		if e.dirtyChecks[id] || e.dirtyServices[c.def.ServiceID] {
 			old := s.states[id]
 			st := old.become(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
@@ -218,11 +215,11 @@ func (s *Store) adopt(e *edit) {
 	if len(e.dirtyServices)+len(e.dirtyChecks) > 0 {
 		s.changed.fire()
 	}
-	// Also when nothing changed: who registers again may have missed its row in the catalog.
+	// Sync even if nothing changed: a client may register again because its row is missing from the catalog.
 	s.urgent.fire()
 }
 
-// SetGuard sets the guard of services whose definitions state none. Nil: they have none.
+// SetGuard sets the default guard for services that define none. Nil removes the default.
 func (s *Store) SetGuard(g *catalog.Guard) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -242,7 +239,7 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 	}
 }
 
-// mayRun reports whether a check is allowed to be probed where its definition comes from.
+// mayRun reports whether this agent supports a check and allows it to run, given its origin.
 func (s *Store) mayRun(c *check) bool {
 	return c.def.Kind() != catalog.KindForeign && (len(c.def.Args) == 0 || s.scriptsAllowed(c.from))
 }
@@ -258,8 +255,7 @@ func sorted[T any](seq func(func(T) bool), key func(T) string) []T {
 	return slices.SortedFunc(seq, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
 }
 
-// view returns all that the catalog should have of this node at one moment, and
-// by check id when its status was seen.
+// desired returns a consistent view of the rows that the catalog should have, and when each check's status was seen.
 func (s *Store) view() (catalog.Node, rows, map[string]time.Time) {
 	node := s.cfg.Node()
 	s.mu.Lock()

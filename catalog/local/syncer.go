@@ -14,85 +14,79 @@ import (
 	"muster/catalog/state"
 )
 
-// Applier puts a command into the raft log. When it returns nil the command has
-// been applied; an error leaves open whether it has been or will be.
+// Applier submits a command to the raft log. A nil error means that it was applied. After an error the outcome is
+// unknown, and the command may still be applied later.
 type Applier interface {
 	Apply(ctx context.Context, c command.Command) (command.Result, error)
 }
 
-// SyncConfig says how a Syncer works. Store, Applier and Snapshot must be set.
+// SyncConfig configures a Syncer. Store, Applier and Snapshot are required.
 type SyncConfig struct {
 	Store   *Store
 	Applier Applier
-	// Snapshot returns the catalog as this agent knows it, which may lag behind what Applier did.
+	// Snapshot returns this agent's view of the catalog, which may lag behind Applier.
 	Snapshot func() *state.Snapshot
-	// Tokens returns what the agent writes with where a registration brought no token. Nil: ACLs are off.
+	// Tokens returns the tokens for registrations that have none of their own. Nil means that ACLs are off.
 	Tokens func() acl.AgentTokens
-	// Interval is the longest time between two comparisons, varied by a tenth so
-	// that agents do not march in step. 0: a minute. It grows with the cluster, as
-	// all agents compare against the same few servers; see Agents.
+	// Interval is the time between periodic passes, with 10% jitter. Zero means one minute. It grows with the cluster,
+	// because all agents use the same few servers; see Agents.
 	Interval time.Duration
-	// Agents returns how many agents there are. Each doubling beyond 128 adds one
-	// Interval to the time between comparisons. Nil: a few.
+	// Agents returns the cluster size. Each doubling beyond 128 adds one Interval between passes. Nil means a small
+	// cluster.
 	Agents func() int
-	// Logger is told of trouble, once for each streak of it. Nil: nobody.
+	// Logger receives one line per streak of failures. It may be nil.
 	Logger *slog.Logger
-	// Observe is told, for each check that turned critical, the time from its
-	// verdict to the commit in the catalog. Nil: nobody.
+	// Observe receives, for each check that became critical, the time from the result to its commit. It may be nil.
 	Observe func(seenToApplied time.Duration)
-	// InLine is told when all that the store holds has come to the catalog for the
-	// first time, when it has not for a while, and when it has again. It must not block. Nil: nobody.
+	// OnSyncState is called with true after the first complete sync, with false when syncs have failed for
+	// outOfSyncAfter, and with true again on recovery. It must not block. It may be nil.
 	InLine func(bool)
 }
 
 const (
 	defaultInterval = time.Minute
-	// applyTimeout is when a command's outcome is given up on; it is sent again.
+	// applyTimeout bounds the wait for a command, which is then sent again.
 	applyTimeout = 5 * time.Second
-	// reapEvery is how late a service critical for too long may be deregistered, and maintenance end.
+	// reapInterval bounds how late a critical service is deregistered and maintenance expires.
 	reapEvery = 5 * time.Second
-	// outOfLine is how long nothing may get through before this agent no longer says that
-	// the catalog is in line with it. An election takes less.
+	// outOfSyncAfter is how long syncs must fail before the agent reports itself out of sync. An election takes less.
 	outOfLine = 3 * time.Second
-	// Bounds of the pause after a failure.
+	// Bounds of the backoff after a failed pass.
 	minPause = 50 * time.Millisecond
 	maxPause = time.Second
 )
 
-// Syncer brings this node's rows in the catalog in line with a Store.
+// Syncer makes this node's rows in the catalog match a Store.
 type Syncer struct {
 	cfg SyncConfig
-	// sent holds rows that were written and have not been seen in a snapshot
-	// since; a nil row was removed. Until then a snapshot that agrees with the
-	// store may do so by being old.
+	// sent holds written rows that no snapshot has shown yet; a nil row was removed. For these rows, a snapshot that
+	// matches the store may simply be stale.
 	sent rows
-	// told is what owners last wished for their tags, by service id, as far as the
-	// catalog's copy has shown that it was told; see [demand].
+	// syncedTags carries the field of [planner] from round to round.
 	told map[string][]string
-	// retagged holds the tags that the catalog has of services whose tags others may change, by service id.
+	// overriddenTags holds the catalog's tags of services with EnableTagOverride, by service ID.
 	retagged map[string][]string
-	// all makes the next pass register everything again.
+	// rewriteAll makes the next pass register everything again.
 	all bool
-	// checks makes it register every check again. The first pass does: the copy of the
-	// catalog that an agent starts with may be of any age, and a check that is
-	// critical in it may still be passing for all others.
+	// rewriteChecks makes the next pass register every check again. It is set for the first pass, because the snapshot
+	// at startup may be of any age: a check that is critical in it may still be passing on the servers.
 	checks bool
-	// flushed is when outputs were last sent for their own sake.
+	// flushed is when output-only changes were last sent.
 	flushed time.Time
 	held    bool
 	pace    pace
 	denied  denied
 	refused refusedRows
-	// published is refused as a list, for other goroutines.
+	// published is a copy of refused for other goroutines.
 	published atomic.Pointer[[]Refusal]
-	// tokens are those of the last round.
+	// tokens holds the tokens of the last round.
 	tokens  *secrets
-	trouble int // failures in a row
+	trouble int // consecutive failed passes
 	inLine  bool
-	unsent  time.Time // since when passes have not got through; zero: the last one has
+	unsent  time.Time // zero if the last pass got through
 }
 
-// NewSyncer returns a Syncer; Run runs it.
+// NewSyncer returns a Syncer. Call Run to start it.
 func NewSyncer(cfg SyncConfig) *Syncer {
 	if cfg.Interval <= 0 {
 		cfg.Interval = defaultInterval
@@ -112,13 +106,12 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	return &Syncer{cfg: cfg, sent: newRows(), refused: refusedRows{}, checks: true}
 }
 
-// Run compares and sends until ctx ends: at once, after each change here or of this
-// node's rows in the catalog, and every Interval. It also has the store reap services critical for too long. It
-// leaves the catalog as it is when it returns. It may be called again then.
+// Run syncs until ctx ends: at once, after each change to the store or to this node's catalog rows, and every Interval.
+// It also calls Store.Reap periodically. It deregisters nothing when it returns, and may then be called again.
 func (y *Syncer) Run(ctx context.Context) {
 	var reaper sync.WaitGroup
 	defer reaper.Wait()
-	// Apart, because it writes to disk, and a stuck disk must not hold up verdicts.
+	// Reaping writes to disk. It has its own goroutine so that a stuck disk cannot delay check results.
 	reaper.Go(func() { y.reap(ctx) })
 	y.flushed = time.Now()
 	for {
@@ -139,7 +132,7 @@ func (y *Syncer) Run(ctx context.Context) {
 			pause = min(pause, deniedPause)
 		}
 		if err != nil {
-			wake = wakes{} // a change makes a failing catalog no better, and who waits does not wait for long
+			wake = wakes{} // changes must not cut the backoff short; waiting callers time out
 		}
 		if !rest(ctx, wake, pause, &y.pace) {
 			return
@@ -147,7 +140,7 @@ func (y *Syncer) Run(ctx context.Context) {
 	}
 }
 
-// tellInLine tells whether the catalog is in line with the store, if that is new.
+// reportSyncState calls the callback if the sync state has changed.
 func (y *Syncer) tellInLine(sent bool, now time.Time) {
 	is := y.inLine
 	switch {
@@ -164,7 +157,7 @@ func (y *Syncer) tellInLine(sent bool, now time.Time) {
 	}
 }
 
-// takeNote takes note of how a pass went and returns how long to rest.
+// nextPause records the outcome of a pass and returns the delay before the next one.
 func (y *Syncer) takeNote(err error) time.Duration {
 	if err == nil {
 		if y.trouble > 0 {
@@ -185,13 +178,13 @@ func (y *Syncer) takeNote(err error) time.Duration {
 	return jitter(pause, 0.25)
 }
 
-// spaced is the time between comparisons in a cluster of a size.
+// scaleInterval returns the time between passes for a cluster size.
 func spaced(interval time.Duration, agents int) time.Duration {
 	const few = 128
 	return interval * time.Duration(1+bits.Len(uint(max(agents-1, 0)/few)))
 }
 
-// reap has the store deregister what was critical for too long, until ctx ends.
+// reap calls Store.Reap periodically until ctx ends.
 func (y *Syncer) reap(ctx context.Context) {
 	tick := time.NewTicker(reapEvery)
 	defer tick.Stop()

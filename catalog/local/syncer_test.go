@@ -14,7 +14,7 @@ import (
 	"muster/catalog/state"
 )
 
-// bench is a store, a catalog and a running syncer inside a synctest bubble.
+// fixture is a store, a catalog and a running syncer inside a synctest bubble.
 type bench struct {
 	*replica
 	store    *Store
@@ -24,7 +24,7 @@ type bench struct {
 	stop     func()
 }
 
-// Write takes the syncer's log.
+// Write collects the syncer's log.
 func (b *bench) Write(p []byte) (n int, err error) {
 	b.with(func() { n, err = b.logged.Write(p) })
 	return n, err
@@ -61,16 +61,16 @@ func inBubble(t *testing.T, tune func(*Config, *SyncConfig, *bench), f func(*ben
 	})
 }
 
-// pause lets an amount of the bubble's time pass and its goroutines settle.
+// pause advances virtual time and waits until all goroutines block.
 func pause(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// soon is when anything has arrived, and nothing that follows is held up.
+// soon is long enough for any change to be synced and for pacing to reset.
 const soon = newsPeriod
 
-// status returns what the catalog says of a check, "" when it is not there.
+// status returns a check's status in the catalog, or "" if it is missing.
 func (b *bench) status(id string) catalog.Status {
 	if c := b.state.Snapshot().Check("n1", id); c != nil {
 		return c.Status
@@ -144,7 +144,7 @@ func TestOutputsWait(t *testing.T) {
 					pause(time.Second)
 					pushed += b.applied() - before
 				}
-				// Twenty minutes: each second, or as often as five minutes fit in.
+				// Over twenty minutes: one write per second, or one per five minutes.
 				if want := map[time.Duration][2]int{0: {1199, 1200}, 5 * time.Minute: {3, 4}}[every]; pushed < want[0] || pushed > want[1] {
 					t.Errorf("%d outputs sent, want %v", pushed, want)
 				}
@@ -160,7 +160,7 @@ func TestSabotageIsMended(t *testing.T) {
 		ctx := t.Context()
 		_, err := b.Apply(ctx, &command.Deregister{Node: "n1"})
 		must(t, err)
-		// What the leader owns on a server's node is not ours to remove; anything else is.
+		// The syncer removes unknown rows, except those that the leader owns on a server's node.
 		_, err = b.Apply(ctx, &command.Register{Node: self,
 			Instance: &catalog.Instance{ID: "consul", Name: "consul"},
 			Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing},
@@ -168,7 +168,7 @@ func TestSabotageIsMended(t *testing.T) {
 		must(t, err)
 		_, err = b.Apply(ctx, &command.Register{Node: self, Instance: &catalog.Instance{ID: "stray", Name: "stray"}})
 		must(t, err)
-		pause(3 * settle) // long before the next comparison by the clock
+		pause(3 * settle) // long before the next periodic pass
 		snap := b.state.Snapshot()
 		if snap.Instance("n1", "a") == nil || snap.Instance("n1", "stray") != nil || snap.Instance("n1", "consul") == nil {
 			t.Errorf("instances %+v", snap.InstancesOn("n1"))
@@ -184,7 +184,7 @@ func TestVerdictOnAVanishedRow(t *testing.T) {
 	inBubble(t, nil, func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(soon)
-		// The row goes after the comparison saw it and before the verdict arrives.
+		// The row is removed between the comparison and the status update.
 		b.with(func() {
 			b.before = func(command.Command) error {
 				b.before = nil
@@ -201,12 +201,12 @@ func TestVerdictOnAVanishedRow(t *testing.T) {
 
 func TestFailuresAreRetriedQuietly(t *testing.T) {
 	down := catalog.Errorf(catalog.Unavailable, "no leader")
-	tries := 0 // guarded by the bench
+	tries := 0 // guarded by the fixture
 	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
 		b.before = func(command.Command) error { tries++; return down }
 	}, func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
-		for range 600 { // changes do not make it try more often
+		for range 600 { // changes do not shorten the backoff
 			must(t, b.store.Report("c", catalog.Passing, "", time.Now()), b.store.Report("c", catalog.Critical, "", time.Now()))
 			pause(100 * time.Millisecond)
 		}
@@ -263,7 +263,7 @@ func TestCaseOfTheNodeNameIsNoDifference(t *testing.T) {
 	})
 }
 
-// lagging makes the syncer see a copy of the catalog, once there is one.
+// lagging makes the syncer read *copied once that is set.
 func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *bench) {
 	return func(_ *Config, sc *SyncConfig, b *bench) {
 		sc.Snapshot = func() *state.Snapshot {
@@ -276,8 +276,7 @@ func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *bench) {
 }
 
 func TestOldSnapshotsDoNotFool(t *testing.T) {
-	// A client's copy of the catalog lags; the syncer must not take its own
-	// change, not yet in the copy, for one that needs not be undone.
+	// A client's snapshot lags. The syncer must undo its own write even though the snapshot does not show it yet.
 	var copied *state.Snapshot
 	inBubble(t, lagging(&copied), func(b *bench) {
 		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
@@ -311,7 +310,7 @@ func TestOldSnapshotOfAVanishedRow(t *testing.T) {
 
 func TestDeregistrationBeatsALateSync(t *testing.T) {
 	inBubble(t, nil, func(b *bench) {
-		// The registration is committed, but its answer is lost on the way.
+		// The registration is committed, but its response is lost.
 		b.with(func() { b.lost = catalog.Errorf(catalog.Unavailable, "timeout") })
 		must(t, b.store.Register(svc("a"), false))
 		pause(soon)

@@ -8,39 +8,39 @@ import (
 	"muster/catalog"
 )
 
-// origin tells where a registration came from.
+// origin is where a registration came from.
 type origin byte
 
 const (
-	fromConfig origin = iota + 1 // a config file: gone once the files no longer say so
-	fromHTTP                     // the agent's HTTP API: kept on disk
-	fromDrain                    // this process, for as long as it lives
-	fromSource                   // what this agent watches: held by that, never by what is on disk
+	fromConfig origin = iota + 1 // a config file; removed when the files no longer define it
+	fromHTTP                     // the agent's HTTP API; saved to disk
+	fromDrain                    // Drain; lasts until the process exits
+	fromSource                   // a watched source; never saved to disk
 )
 
-// service is a registered service instance. Entries are never modified, only replaced.
+// service is a registered service instance. It is immutable.
 type service struct {
-	def  catalog.ServiceDefinition // normalised; its checks stand in the table's own right
+	def  catalog.ServiceDefinition // normalized; its checks are in table.checks
 	from origin
 }
 
-// check is a registered check. Entries are never modified, only replaced.
+// check is a registered check. It is immutable.
 type check struct {
-	def  catalog.CheckDefinition // normalised
+	def  catalog.CheckDefinition // normalized
 	from origin
-	// attached: part of its service's definition, and on disk in the service's
-	// file, so that a service never comes back without its checks.
+	// attached marks a check that is part of its service's definition. It is saved in the service's file, so that a
+	// service is never restored without its checks.
 	attached bool
-	until    time.Time // when maintenance ends; zero: no such time
+	until    time.Time // when maintenance expires; zero means never
 }
 
-// table is everything registered, by id. A table in use is never edited.
+// table holds all registrations by ID. A published table is immutable.
 type table struct {
 	services map[string]*service
 	checks   map[string]*check
 }
 
-// edit is a table on its way to replace another, and the ids in which they differ.
+// edit is a modified copy of a table, with the IDs that changed.
 type edit struct {
 	table
 	dirtyServices map[string]bool
@@ -89,7 +89,7 @@ func (e *edit) dropCheck(id string) {
 	e.dirtyChecks[id] = true
 }
 
-// dropService removes a service and all its checks, whoever registered them.
+// dropService removes a service and all its checks, whatever their origin.
 func (e *edit) dropService(id string) {
 	for _, c := range e.checksOf(id) {
 		e.dropCheck(c.def.ID)
@@ -98,7 +98,7 @@ func (e *edit) dropService(id string) {
 	e.dirtyServices[id] = true
 }
 
-// checksOf returns the checks of a service, in no order.
+// checksOf returns the checks of a service, unsorted.
 func (t table) checksOf(serviceID string) []*check {
 	var out []*check
 	for _, c := range t.checks {
@@ -109,7 +109,6 @@ func (t table) checksOf(serviceID string) []*check {
 	return out
 }
 
-// bare returns a definition without its checks.
 func bare(d catalog.ServiceDefinition) catalog.ServiceDefinition {
 	d.Check, d.Checks = nil, nil
 	return d

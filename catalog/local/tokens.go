@@ -12,14 +12,15 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-// tokens keeps the tokens that came with registrations, each beside the record that it belongs to. They are no part of the records,
-// because versions that do not know them refuse records with more than they know.
+// tokenFiles stores the tokens of registrations, in one file per record. They are not part of the records, because
+// older releases reject records with unknown fields.
 type tokens struct {
 	dir  string
-	have map[string]bool // names of files that are there
+	have map[string]bool // names of the existing files
 }
 
-// tokenRecord is the tokens of one record: of a service with its checks by ID, or of a check.
+// tokenRecord holds the tokens of one record: that of the service or check, and those of attached checks by ID. Its
+// field names are stored as JSON keys.
 type tokenRecord struct {
 	Own    string            `json:",omitempty"`
 	Checks map[string]string `json:",omitempty"`
@@ -37,12 +38,12 @@ func openTokens(dir string) (*tokens, error) {
 	return t, err
 }
 
-// nameFor returns the file for the tokens of a record, which stands in the directory of services or of checks.
+// nameFor returns the name of the token file for a record's path.
 func (t *tokens) nameFor(record string) string {
 	return filepath.Base(filepath.Dir(record)) + "-" + filepath.Base(record)
 }
 
-// restore puts the tokens of a record back into it.
+// restore loads a record's tokens into it.
 func (t *tokens) restore(path string, r *record) error {
 	name := t.nameFor(path)
 	if !t.have[name] {
@@ -68,7 +69,7 @@ func (t *tokens) restore(path string, r *record) error {
 	return nil
 }
 
-// keep writes the tokens of a record, or removes those that it had.
+// save writes a record's tokens, or removes the file if it has none.
 func (t *tokens) keep(path string, r record) error {
 	var kept tokenRecord
 	if r.Check != nil {

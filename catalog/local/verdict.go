@@ -9,21 +9,20 @@ import (
 	"muster/catalog/pkg/restartstate"
 )
 
-// checkState is what is known about a check beyond its definition. Values are never
-// modified, only replaced.
+// trackedCheck is a registered check with its runtime state. It is immutable.
 type checkState struct {
 	check         *check
-	print         string         // fingerprint of the definition
-	row           *catalog.Check // the definition and the verdict
-	seen          time.Time      // when the verdict that set the status was seen; zero: there was none yet
-	since         time.Time      // when the definition was registered or read back
-	criticalSince time.Time      // zero: it is not critical
-	reported      bool           // there was a verdict, even if it changed nothing
-	resumed       time.Time      // when the status was taken over from the former process; zero: it was not
+	print         string         // of the definition
+	row           *catalog.Check // the definition and the latest result
+	seen          time.Time      // time of the result that set the status; zero if there was none
+	since         time.Time      // when the definition was registered or restored
+	criticalSince time.Time      // zero unless critical
+	reported      bool           // a result arrived, even if it changed nothing
+	resumed       time.Time      // when the status was restored from the previous process, or zero
 	history       []catalog.Transition
 }
 
-// notRun says why a check is critical without having been run.
+// notRunReason returns the output of a check that is critical because it may not run.
 func notRun(c *check) string {
 	if c.def.Foreign != nil {
 		return "not run: " + c.def.Foreign.Why
@@ -34,11 +33,11 @@ func notRun(c *check) string {
 	return "not run: script checks are switched off until this agent is restarted with enable_local_script_checks"
 }
 
-// become returns the state of a check that was (re)registered as c. A check keeps its status, output
-// and history while its id and its service stay, whatever else changes. old is nil for a new check.
+// redefine returns the state after the check is registered as c. A check keeps its status, output and history as long
+// as its ID and service are unchanged. old is nil for a new check.
 func (old *checkState) become(c *check, mayRun bool, row catalog.Check, now time.Time) *checkState {
 	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
-		old = nil // the status was that of another service
+		old = nil // the status belonged to another service
 	}
 	st := checkState{since: now}
 	row.Status = c.def.InitialStatus()
@@ -50,7 +49,7 @@ func (old *checkState) become(c *check, mayRun bool, row catalog.Check, now time
 		st.print = restartstate.Fingerprint(c.def)
 	}
 	if row.Status == catalog.Critical && (old == nil || old.print != st.print) {
-		st.criticalSince = now // an edit gets the full deregister_critical_service_after to take effect
+		st.criticalSince = now // an edit restarts the deregister_critical_service_after timer
 	}
 	if mayRun {
 		return &st
@@ -62,7 +61,7 @@ func (old *checkState) become(c *check, mayRun bool, row catalog.Check, now time
 	return st.verdict(catalog.Critical, notRun(c), now)
 }
 
-// verdict returns the state after a report.
+// withResult returns the state after a result.
 func (old *checkState) verdict(status catalog.Status, output string, seen time.Time) *checkState {
 	row := *old.row
 	st := *old
@@ -78,9 +77,8 @@ func (old *checkState) verdict(status catalog.Status, output string, seen time.T
 	return &st
 }
 
-// Report records a verdict on a check that was seen at the given time. Output
-// beyond the definition's limit is cut. An id that is not registered is NotFound,
-// a check that is not probed (maintenance) or an unknown status is Invalid.
+// Report records a check result that was seen at the given time, and truncates the output to the definition's limit. It
+// returns NotFound for an unknown ID, and Invalid for an unknown status or a maintenance check.
 func (s *Store) Report(checkID string, status catalog.Status, output string, seen time.Time) error {
 	if !status.Valid() {
 		return catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", checkID, status)
@@ -115,20 +113,20 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 	return nil
 }
 
-// fails reports whether a verdict is bad news of a check that does not flap.
+// isUrgent reports whether a result degrades a check that is not flapping.
 func (old *checkState) fails(status catalog.Status, seen time.Time) bool {
-	const before = 2 // the last turn may have been its start
+	const before = 2 // the last transition may be just the check's first result
 	calm := len(old.history) < before || seen.Sub(old.history[len(old.history)-before].At) >= restless
 	return calm && worse(status, old.row.Status)
 }
 
-// capOutput cuts output to limit bytes (0 or too much: catalog.MaxCheckOutput)
-// without splitting a character, and makes it valid UTF-8, which JSON needs.
+// capOutput truncates output to limit bytes at a character boundary, and makes it valid UTF-8 for JSON. A limit that is
+// zero or too large means catalog.MaxCheckOutput.
 func capOutput(output string, limit int) string {
 	if limit <= 0 || limit > catalog.MaxCheckOutput {
 		limit = catalog.MaxCheckOutput
 	}
-	// A bad byte becomes three, and only what is kept is worth mending.
+	// Cut first, so that only the retained part is repaired. An invalid byte grows to three.
 	if len(output) > limit+utf8.UTFMax {
 		output = output[:limit+utf8.UTFMax]
 	}
@@ -142,7 +140,7 @@ func capOutput(output string, limit int) string {
 	return output[:limit]
 }
 
-// Clients of Consul tell these two by how they begin.
+// Consul clients match the beginning of these two errors.
 
 func unknownCheck(id string) error {
 	return catalog.Errorf(catalog.NotFound, "Unknown check ID %q: this agent has none by that id; a check's name is not its id", id)

@@ -1,7 +1,6 @@
-// Package source keeps how the sources of an agent stand. A source is something that muster
-// watches and whose services it keeps in the catalog, such as a container engine or a running Consul.
-//
-// Services copied from a source have its name in their meta, under catalog.MetaSource.
+// Package source tracks the sync status of an agent's sources. A source is an external system whose services muster
+// copies into the catalog, such as a container engine or a Consul cluster. A copied service names its source in its
+// meta, under catalog.MetaSource.
 package source
 
 import (
@@ -9,7 +8,7 @@ import (
 	"time"
 )
 
-// Kind says what is watched. Metrics have it as a label.
+// Kind is the type of a source. It is a metrics label.
 type Kind string
 
 // The kinds of sources.
@@ -18,29 +17,29 @@ const (
 	Consul     Kind = "consul"
 )
 
-// Status is how a source stands.
+// Status is the sync status of a source.
 type Status struct {
-	Name     string    // what its services have as catalog.MetaSource
+	Name     string    // the catalog.MetaSource of its services
 	Kind     Kind      //
-	Current  bool      // the catalog follows it; otherwise it has what was last known
-	Since    time.Time // since when that has been so
-	Error    string    // the last failure, also once it is over; empty: there was none
-	Services int       // instances copied from it
+	Current  bool      // in sync; otherwise the catalog has the last known state
+	Since    time.Time // when Current last changed
+	Error    string    // the last failure, kept after recovery; empty if there was none
+	Services int       // number of copied instances
 }
 
-// Board has the sources of one agent. The zero value is ready and may be used by many at once.
+// Registry holds the sources of one agent. The zero value is ready to use, and it is safe for concurrent use.
 type Board struct {
 	mu      sync.Mutex
 	sources []*Source
 }
 
-// Source is one entry of a board, kept up to date by whoever watches the source.
+// Source is an entry of a Registry. The code that watches the source updates it.
 type Source struct {
 	board  *Board
-	status Status // guarded by board.mu
+	status Status // guarded by registry.mu
 }
 
-// Add enters a source that is not current yet. The name may be set later.
+// Add registers a source that is not in sync yet. The name may be set later.
 func (b *Board) Add(kind Kind, name string) *Source {
 	s := &Source{board: b, status: Status{Kind: kind, Name: name, Since: time.Now()}}
 	b.mu.Lock()
@@ -49,7 +48,7 @@ func (b *Board) Add(kind Kind, name string) *Source {
 	return s
 }
 
-// Remove takes a source off the board, such as one that another agent watches from now on.
+// Remove unregisters a source, for example when another agent takes it over.
 func (b *Board) Remove(s *Source) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,7 +60,7 @@ func (b *Board) Remove(s *Source) {
 	}
 }
 
-// All returns how all sources stand, in the order in which they were added.
+// All returns the status of every source, in the order they were added.
 func (b *Board) All() []Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -72,14 +71,15 @@ func (b *Board) All() []Status {
 	return out
 }
 
-// SetName sets the name, for a source that tells it itself.
+// SetName sets the name, for a source that reports its own.
 func (s *Source) SetName(name string) {
 	s.board.mu.Lock()
 	defer s.board.mu.Unlock()
 	s.status.Name = name
 }
 
-// Current says that the catalog follows the source, with so many instances. It reports whether that is news.
+// MarkCurrent records that the source is in sync, with the given number of instances. It reports whether the state
+// changed.
 func (s *Source) Current(services int) bool {
 	s.board.mu.Lock()
 	defer s.board.mu.Unlock()
@@ -87,14 +87,14 @@ func (s *Source) Current(services int) bool {
 	return s.turn(true)
 }
 
-// Holds says how many instances the catalog has of the source, followed or not.
+// SetServices sets the number of copied instances without changing the sync state.
 func (s *Source) Holds(services int) {
 	s.board.mu.Lock()
 	defer s.board.mu.Unlock()
 	s.status.Services = services
 }
 
-// Behind says that the source cannot be followed, and why. It reports whether that is news.
+// MarkStale records why the source is out of sync. It reports whether the state changed or this is the first failure.
 func (s *Source) Behind(why error) bool {
 	s.board.mu.Lock()
 	defer s.board.mu.Unlock()

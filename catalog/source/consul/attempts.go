@@ -7,11 +7,11 @@ import (
 	"muster/catalog"
 )
 
-// attempts remembers what was sent and is not seen yet. The answer of the other side may be older than the change, or the
-// other side may refuse it or store something else. So the same change waits longer each time.
+// attempts remembers changes that were sent but are not visible yet. The destination's view may be stale, or it may
+// reject a change or store it differently. Repeats of the same change therefore back off.
 type attempts map[target]attempt
 
-// target is the row that a change is about.
+// target identifies the row that a change affects.
 type target struct {
 	remove                 bool
 	node, service, checkID string
@@ -20,7 +20,7 @@ type target struct {
 type attempt struct {
 	change Change
 	times  int
-	at     time.Time // of the last one
+	at     time.Time // time of the last attempt
 }
 
 const (
@@ -39,8 +39,8 @@ func (c *Change) target() target {
 	return t
 }
 
-// due returns the changes of a plan that are not waiting, and after how long the next one is due. It forgets what the
-// plan no longer has.
+// due returns the changes of a plan that are not backing off, and the time until the next one is due. It forgets
+// changes that are no longer planned.
 func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Duration) {
 	next = lastRepeat
 	kept := make(attempts, min(len(plan), len(*a)))
@@ -62,7 +62,7 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 	return out, next
 }
 
-// note records that changes were sent.
+// record notes that changes were sent.
 func (a attempts) note(sent []Change, now time.Time) {
 	for _, c := range sent {
 		of := c.target()
@@ -72,7 +72,7 @@ func (a attempts) note(sent []Change, now time.Time) {
 
 func same(a, b *Change) bool {
 	if a.Remove != nil {
-		return true // of the same row
+		return true // the caller matched the target
 	}
 	return reflect.DeepEqual(a.Register, b.Register)
 }

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/state"
 )
 
-// tenThousand returns a Consul with 10,000 instances on 500 nodes, and a muster that has copies of them all.
+// tenThousand returns a Consul catalog with 10,000 instances on 500 nodes, and a muster catalog with copies of them.
 func tenThousand(b *testing.B) (from, to []Host) {
 	consul, muster := state.New(), state.New()
 	index := uint64(0)
@@ -39,7 +39,7 @@ func tenThousand(b *testing.B) (from, to []Host) {
 	return from, HostsOf(muster.Snapshot())
 }
 
-// BenchmarkPlan compares catalogs that are in line.
+// BenchmarkPlan compares catalogs that are in sync.
 func BenchmarkPlan(b *testing.B) {
 	from, to := tenThousand(b)
 	d := ToMuster("dc1")
@@ -50,7 +50,7 @@ func BenchmarkPlan(b *testing.B) {
 	}
 }
 
-// BenchmarkRead reads an answer in which one node is new.
+// BenchmarkRead decodes a response in which one node has changed.
 func BenchmarkRead(b *testing.B) {
 	from, _ := tenThousand(b)
 	hosts := make([]wireHost, len(from))

@@ -2,24 +2,24 @@ package consul
 
 import "time"
 
-// caution holds removals back when a side may have lost its rows rather than given them up: after a restore, with a new
-// data directory, or with a token that may read less than before. Then agents register again, each when its turn comes.
+// lossGuard delays removals when a side may have lost rows by accident: after a restore, with a new data directory, or
+// with a token that can read less than before. The delay gives agents time to register again.
 type caution struct {
-	settle time.Duration // for how long
-	until  time.Time     // zero: nothing is held back
-	resets int           // that are known
+	settle time.Duration // how long removals are delayed
+	until  time.Time     // zero if nothing is delayed
+	resets int           // index resets seen so far
 }
 
 const (
-	// SettleTime is how long instances are kept that are missing after a loss. Consul's agents compare what they have with their servers
-	// every minute, in clusters of thousands every few minutes.
+	// SettleTime is how long copies are kept after a suspected data loss. Consul agents sync with their servers every
+	// minute, or every few minutes in clusters of thousands.
 	SettleTime = 10 * time.Minute
-	// fewRows may go at once without a doubt.
+	// fewRows is how many rows may vanish at once without suspicion.
 	fewRows = 10
 )
 
-// holds reports whether removals wait. lost of copies instances are gone without a successor; resets is how often the
-// side began to count anew.
+// holds reports whether removals must wait. Of copies rows, lost have vanished without a replacement. resets counts how
+// often the side's index went backwards.
 func (c *caution) holds(lost, copies, resets int, now time.Time) bool {
 	switch {
 	case resets != c.resets, c.until.IsZero() && lost > fewRows && 2*lost > copies:

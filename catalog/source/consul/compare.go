@@ -10,15 +10,15 @@ import (
 	"muster/catalog"
 )
 
-// Difference is something that clients of the two sides do not see alike. An empty side does not have it.
+// Difference is something that clients see differently on the two sides. A side that lacks it has "-".
 type Difference struct{ What, Consul, Muster string }
 
-// CompareServices returns where services differ, whoever registered them.
+// CompareServices returns the differences in services, wherever they were registered.
 func CompareServices(consul, muster []Host) []Difference {
 	return Compare("service ", offers(consul), offers(muster))
 }
 
-// offers says of each endpoint what health and tags it has.
+// describeEndpoints returns the health and tags of each endpoint.
 func offers(side []Host) map[string]string {
 	out := map[string]string{}
 	for n := range side {
@@ -43,7 +43,7 @@ func joinedOnce(have, more string) string {
 	return have + " and " + more
 }
 
-// Compare returns where two sides have other values, in order.
+// Compare returns the entries whose values differ, sorted by name.
 func Compare(what string, consul, muster map[string]string) []Difference {
 	var out []Difference
 	names := maps.Clone(consul)
@@ -56,7 +56,8 @@ func Compare(what string, consul, muster map[string]string) []Difference {
 	return out
 }
 
-// Names returns the DNS names of all services and of Consul's nodes, up to the domain. muster's nodes have other names in Consul.
+// Names returns the DNS names, without the domain, of all services and of Consul's nodes. It omits muster's nodes,
+// which have other names in Consul.
 func Names(consul, muster []Host) []string {
 	names := map[string]bool{}
 	for _, h := range consul {

@@ -11,20 +11,20 @@ import (
 	"muster/catalog/client"
 )
 
-// MaxConns is how many connections to Consul are open at most, half of what its agents allow a client.
+// MaxConns bounds the connections to Consul. It is half of Consul's default limit per client.
 const MaxConns = 100
 
-// consul is the side of Consul, seen through one of its agents.
+// consulSide is Consul's catalog, accessed through one of its agents.
 type consul struct {
 	api        *client.Client
-	datacenter string // empty: the agent's own
+	datacenter string // empty means the agent's own
 
 	mu      sync.Mutex
 	seen    view
-	index   uint64        // of what is seen
-	round   int           // counts the catalogs that have come
-	err     error         // of the last answer
-	changed chan struct{} // closed with the next answer
+	index   uint64        // index of seen
+	round   int           // counts full reads
+	err     error         // error of the last read
+	changed chan struct{} // notified after each read or patch
 }
 
 func newConsul(api *client.Client, datacenter string) *consul {
@@ -37,14 +37,15 @@ func (c *consul) look() (view, <-chan struct{}) {
 	return c.seen, c.changed
 }
 
-// problem returns why the catalog that look returns is not that of now, or nil.
+// lastError returns why the current view is stale, or nil.
 func (c *consul) problem() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// set takes in a catalog, or an error in place of one. A catalog that is older than what is known of its checks is left out: a newer one follows.
+// set stores the result of a full read. It ignores a catalog that is older than the patched checks, because a newer one
+// follows.
 func (c *consul) set(hosts []Host, index uint64, reset bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,20 +71,20 @@ func (c *consul) tell() {
 	c.changed = make(chan struct{})
 }
 
-// nodesRoute has the whole catalog at one index, in one answer. Consul's own UI reads it. One blocking query so does for
-// what would take one for each service, and services never appear without their checks.
+// nodesRoute returns the whole catalog at one index; Consul's UI uses it. One blocking query thus replaces one per
+// service, and services never appear without their checks.
 const nodesRoute = "/v1/internal/ui/nodes"
 
-// longestRest bounds how long changes wait so that comparing them all leaves processors to others.
+// maxCooldown bounds the pause that limits the CPU use of reading and comparing.
 const longestRest = 200 * time.Millisecond
 
-// Pauses after a failure double from the first to the last.
+// Bounds of the backoff after a failure.
 const (
 	firstRetry = 100 * time.Millisecond
 	lastRetry  = 5 * time.Second
 )
 
-// follow reads Consul's catalog whenever it changes, until ctx ends, and reports each attempt.
+// follow reads Consul's catalog whenever it changes, until ctx ends. It reports the outcome of each attempt.
 func (c *consul) follow(ctx context.Context, report func(error)) {
 	r, index, past, retry := newReader(), uint64(0), uint64(0), firstRetry
 	for ctx.Err() == nil {
@@ -93,7 +94,7 @@ func (c *consul) follow(ctx context.Context, report func(error)) {
 		}
 		report(err)
 		if err != nil {
-			past = 0 // ask for an answer at once: there may be no change for long
+			past = 0 // do not block on the retry: the next change may be far off
 			c.set(nil, 0, false, err)
 			wait(ctx, nil, retry)
 			retry = min(2*retry, lastRetry)
@@ -103,11 +104,11 @@ func (c *consul) follow(ctx context.Context, report func(error)) {
 			c.set(hosts, at, at < index, nil)
 		}
 		index, past, retry = at, at, firstRetry
-		wait(ctx, nil, min(2*cost, longestRest)) // to answer costs Consul about as much as it costs us: both have other work to do
+		wait(ctx, nil, min(2*cost, longestRest)) // encoding costs Consul about as much as decoding costs us
 	}
 }
 
-// read returns the catalog when it is newer than an index, and what it cost to decode.
+// read blocks until the catalog is newer than index. It returns the catalog, its index and the decoding time.
 func (c *consul) read(ctx context.Context, r *reader, index uint64) ([]Host, uint64, time.Duration, error) {
 	body, at, err := c.api.Blocking(ctx, client.Read{Path: nodesRoute, Whole: true}, index)
 	if err != nil {
@@ -124,7 +125,7 @@ func (c *consul) read(ctx context.Context, r *reader, index uint64) ([]Host, uin
 	return hosts, at, time.Since(began), nil
 }
 
-// change makes changes side by side, in about their order, and removals when all else is there.
+// apply sends changes concurrently, roughly in order. Removals start after all registrations have finished.
 func (c *consul) change(ctx context.Context, changes []Change) error {
 	removals := slices.IndexFunc(changes, func(c Change) bool { return c.Remove != nil })
 	if removals < 0 {

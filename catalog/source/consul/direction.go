@@ -9,17 +9,17 @@ import (
 	"muster/catalog"
 )
 
-// Direction is one of the two ways in which rows are copied.
+// Direction holds the rules for copying rows from one side to the other.
 type Direction struct {
-	// From is the side that the rows come from, "consul" or "muster". It is their [catalog.MetaSource], and part of names.
+	// From is the source side, "consul" or "muster". Copies have it as their [catalog.MetaSource], and in some names.
 	From string
-	// Origin is the value of [catalog.MetaCopy] in new copies. Mine tells it in old ones.
+	// Origin is the [catalog.MetaCopy] value of new copies. Mine recognizes the values of our existing copies.
 	Origin string
 	Mine   func(origin string) bool
-	// Datacenter is that of the side that gets the copies.
+	// Datacenter is the datacenter of the destination.
 	Datacenter string
-	// Aside keeps copies off the names of their nodes. Consul's agents remove from their own nodes what they have not registered. In muster a
-	// copy has the name of its node until an agent of muster has that name.
+	// AlwaysRename gives every copied node a suffix, because Consul agents remove unknown rows from their own nodes. In
+	// muster a copy keeps the node's name until a muster agent takes it.
 	Aside bool
 }
 
@@ -28,7 +28,7 @@ func ToMuster(datacenter string) Direction {
 	return Direction{From: "consul", Origin: "consul", Mine: func(o string) bool { return o == "consul" }, Datacenter: datacenter}
 }
 
-// ToConsul returns the direction from a cluster with a history to Consul.
+// ToConsul returns the direction from the cluster with history h to Consul.
 func ToConsul(h catalog.History) Direction {
 	return Direction{
 		From: "muster", Origin: h.Lineage.String(), Aside: true,
@@ -36,23 +36,24 @@ func ToConsul(h catalog.History) Direction {
 	}
 }
 
-// nodeID is that of the copy of a node, which keeps it when it changes its name. Copies in Consul have none.
+// nodeID returns the ID of a copied node, which survives a rename of the copy. Copies in Consul have no ID. The hashed
+// text determines stored IDs and must not change.
 func (d *Direction) nodeID(name string) string {
 	if d.Aside {
 		return ""
 	}
 	sum := sha256.Sum256([]byte("muster copy of a node from " + d.From + ": " + catalog.Fold(name)))
 	id := uuid.UUID(sum[:16])
-	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // version 8, as of RFC 9562: our own
+	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // UUID version 8 (custom), RFC 9562
 	return id.String()
 }
 
-// place returns the name and ID that the copy of a node gets among the nodes of the other side, by folded name: the first name
-// that is free or its own already.
+// place returns the name and ID for the copy of a node: the first candidate name that is free or already belongs to the
+// copy. there holds the destination's nodes by folded name.
 func (d *Direction) place(n *catalog.Node, there map[string]*Host) (name, id string) {
 	id = d.nodeID(n.Name)
 	if h := there[catalog.Fold(n.Name)]; id != "" && h != nil && !d.mine(h.Node) && catalog.EqualFold(h.Node.ID, id) {
-		id = d.nodeID(n.Name + " aside") // somebody registered a node without an ID over the copy, and so got that of the copy
+		id = d.nodeID(n.Name + " aside") // a node without an ID was registered over the copy and inherited its ID
 	}
 	aside := n.Name + "-" + d.From
 	names := []string{n.Name, aside, aside + "-" + d.Origin[:min(4, len(d.Origin))]}
@@ -82,7 +83,7 @@ func (d *Direction) node(n *catalog.Node, name, id string) catalog.Node {
 	}
 }
 
-// instance copies what both APIs know of an instance.
+// instance copies the fields of an instance that both APIs support.
 func (d *Direction) instance(i *catalog.Instance, node string) *catalog.Instance {
 	return &catalog.Instance{
 		Node: node, ID: i.ID, Name: i.Name, Tags: i.Tags, Address: i.Address, Port: i.Port, TaggedAddresses: i.TaggedAddresses,
@@ -90,8 +91,8 @@ func (d *Direction) instance(i *catalog.Instance, node string) *catalog.Instance
 	}
 }
 
-// check copies a check. Whoever has a check serfHealth is a member of gossip to either side, and is removed as
-// a lost one where gossip does not know it. So the copy has another ID.
+// check copies a check. It renames serfHealth, because both sides treat a node with that check as a gossip member, and
+// remove the node if gossip does not know it.
 func (d *Direction) check(c *catalog.Check, node string) *catalog.Check {
 	id := c.ID
 	if id == catalog.SerfHealth {

@@ -1,7 +1,10 @@
-// Package consul keeps the catalogs of muster and of a running Consul in line, so that each has the services of
-// the other. What to do is planned by pure functions of both catalogs ([Direction.Plan], [planKeys]); [Mirror]
-// carries it out while its server leads.
+// Package consul syncs muster's catalog with a Consul cluster, so that each has the other's services and selected keys.
 //
-// A copy is marked in its meta. Marked rows are never copied, so nothing comes back to where it is from,
-// and copies of copies cannot arise, however many clusters share one Consul.
+// Pure functions of both catalogs plan the changes ([Direction.Plan], [planKeys]). A [Mirror] applies them while its
+// server is the leader.
+//
+// Every copied node and instance is marked in its meta, and marked rows are never copied. So rows never loop back, and
+// there are no copies of copies, however many clusters share one Consul. The marks are the only persistent state.
+//
+// When many rows vanish at once, or Consul's index goes backwards, removals wait for [SettleTime].
 package consul

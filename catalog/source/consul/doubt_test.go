@@ -23,7 +23,7 @@ func someKeys(n int) map[string]value {
 	return out
 }
 
-// TestLostKeys has Consul lose some of 20 keys, and looks how many muster still has.
+// Consul loses some of 20 keys. The test counts how many muster keeps.
 func TestLostKeys(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -62,7 +62,7 @@ func TestLostKeys(t *testing.T) {
 	}
 }
 
-// After a failure the next request does not wait for a change. An answer that ACLs have cut short is a failure.
+// After a failure the next request does not block. A response filtered by ACLs counts as a failure.
 func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 	asked, n := make(chan string, 10), 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -102,7 +102,7 @@ func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 	}
 }
 
-// The first failure of any part is told, also before the catalog was asked for.
+// The first failure of any task is reported, even before the first catalog read.
 func TestFirstFailureIsTold(t *testing.T) {
 	var s status
 	m := New(Config{Source: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})

@@ -18,17 +18,17 @@ import (
 	"muster/catalog/state"
 )
 
-// fakeConsul answers as a Consul agent does, with its faults. Its rows are in a table.
+// fakeConsul imitates a Consul agent, with fault injection.
 type fakeConsul struct {
 	*httptest.Server
 	mu    sync.Mutex
 	rows  *table
-	shift uint64 // indexes are told less this
-	lost  bool   // it answers with an empty catalog
-	// ill is what becomes of the next requests: a status, or 0 for an answer that is late.
+	shift uint64 // subtracted from reported indexes
+	lost  bool   // serve an empty catalog
+	// faults lists the outcomes of the next requests: an HTTP status, or 0 for a slow response.
 	ill   []int
 	conns atomic.Int64
-	most  atomic.Int64 // connections at once
+	most  atomic.Int64 // peak number of connections
 }
 
 // maxClientConns is how many connections Consul allows a client.
@@ -54,7 +54,7 @@ func newFakeConsul(t *testing.T) *fakeConsul {
 	return f
 }
 
-// do changes rows as Consul's own agents do. These remove from their nodes what they have not registered.
+// do changes rows. Like Consul's agents, it then removes unknown rows from the agents' nodes.
 func (f *fakeConsul) do(change func(*table)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,11 +69,11 @@ func (f *fakeConsul) do(change func(*table)) {
 	}
 }
 
-// recount begins the indexes anew, as a restore of a snapshot does.
+// resetIndex restarts the indexes, as a snapshot restore does.
 func (f *fakeConsul) recount() {
 	f.do(func(b *table) {
 		f.shift = b.index - 1
-		b.set("consul1 10.1.0." + strconv.FormatUint(b.index%200+1, 10)) // who waits is told
+		b.set("consul1 10.1.0." + strconv.FormatUint(b.index%200+1, 10)) // wakes blocking queries
 	})
 }
 
@@ -166,7 +166,7 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 	io.WriteString(w, "true")
 }
 
-// block answers when there is something newer than an index, or the client has waited for long enough.
+// block responds when the result is newer than the requested index, or the wait time has passed.
 func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*state.Snapshot) (any, state.QueryIndex)) {
 	past, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
 	longest, _ := time.ParseDuration(r.URL.Query().Get("wait"))

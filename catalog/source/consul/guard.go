@@ -7,7 +7,7 @@ import (
 	"muster/catalog/command"
 )
 
-// Writes returns the prefix among some that a command writes to, if there is one.
+// Writes returns the first of prefixes that a command writes to, if any.
 func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
 	if len(prefixes) == 0 {
 		return "", false

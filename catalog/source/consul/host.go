@@ -5,14 +5,14 @@ import (
 	"muster/catalog/state"
 )
 
-// Host is a node with all that is on it. Its rows are shared and must not be modified.
+// Host is a node with its instances and checks. The rows are shared and must not be modified.
 type Host struct {
 	Node      *catalog.Node
 	Instances []*catalog.Instance
 	Checks    []*catalog.Check
 }
 
-// HostsOf returns all that a snapshot has.
+// HostsOf returns all hosts of a snapshot.
 func HostsOf(snap *state.Snapshot) []Host {
 	nodes, _ := snap.Nodes()
 	out := make([]Host, len(nodes))
@@ -22,20 +22,20 @@ func HostsOf(snap *state.Snapshot) []Host {
 	return out
 }
 
-// copied reports whether a host, or an instance on it, is itself a copy.
+// copied reports whether the host is a copy, or i is one. i may be nil.
 func (h *Host) copied(i *catalog.Instance) bool {
 	return h.Node.Copied() || i != nil && i.Copied()
 }
 
-// own reports whether an instance was registered on its side, and is no part of the machinery there: each
-// side's servers are its own affair.
+// own reports whether an instance was registered on this side and may be copied. The servers' own service is never
+// copied.
 func (h *Host) own(i *catalog.Instance) bool {
 	return !h.copied(i) && !catalog.EqualFold(i.Name, catalog.ServersService)
 }
 
-// endpoint is what makes instances of two sides the same one.
+// endpoint identifies the same instance on both sides.
 type endpoint struct {
-	service, address string // folded
+	service, address string // case-folded
 	port             int
 }
 
@@ -47,7 +47,7 @@ func (h *Host) endpoint(i *catalog.Instance) endpoint {
 	return endpoint{catalog.Fold(i.Name), catalog.Fold(address), i.Port}
 }
 
-// ownEndpoints returns what a side has registered itself, and whether it is in use: not critical.
+// ownEndpoints returns the endpoints registered on a side. The value is false if the endpoint is critical.
 func ownEndpoints(side []Host) map[endpoint]bool {
 	out := map[endpoint]bool{}
 	for n := range side {
@@ -61,7 +61,7 @@ func ownEndpoints(side []Host) map[endpoint]bool {
 	return out
 }
 
-// health is the worst status that a check gives an instance.
+// health returns the worst status of the checks that affect an instance.
 func (h *Host) health(i *catalog.Instance) catalog.Status {
 	worst := catalog.Passing
 	for _, c := range h.Checks {

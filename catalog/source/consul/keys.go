@@ -20,17 +20,17 @@ const (
 	OwnerMuster = "muster"
 )
 
-// KeyPrefix is a part of the keys that is copied from its owner to the other side. Locks stay behind: a
-// lock that both sides have could be held twice.
+// KeyPrefix is a key prefix that is copied from its owner to the other side. Locks are not copied, because a lock on
+// both sides could be held twice.
 type KeyPrefix struct{ Prefix, Owner string }
 
-// value is what is copied of a key.
+// value is the copied part of a key.
 type value struct {
 	Value []byte
 	Flags uint64
 }
 
-// planKeys returns the keys to write and those to delete, in order, so that is becomes want.
+// planKeys returns the sorted keys to write and to delete so that have matches want.
 func planKeys(want, is map[string]value) (write, remove []string) {
 	for key, v := range want {
 		if old, there := is[key]; !there || old.Flags != v.Flags || !bytes.Equal(old.Value, v.Value) {
@@ -54,11 +54,11 @@ type keyCopier struct {
 	api    *client.Client
 	report func(error)
 
-	caution caution // of run alone
+	caution caution // used only by run
 
 	mu      sync.Mutex
-	theirs  map[string]value // nil: Consul has not answered
-	resets  int              // how often Consul began to count anew
+	theirs  map[string]value // nil until Consul has answered
+	resets  int              // how often Consul's index went backwards
 	changed chan struct{}
 }
 
@@ -109,7 +109,7 @@ func ourKeys(pairs []*catalog.Pair) map[string]value {
 	return out
 }
 
-// follow reads the keys in Consul whenever they change.
+// follow reads Consul's keys whenever they change.
 func (k *keyCopier) follow(ctx context.Context) {
 	index, past, retry := uint64(0), uint64(0), firstRetry
 	for ctx.Err() == nil {
@@ -118,7 +118,7 @@ func (k *keyCopier) follow(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			past = 0 // ask for an answer at once: there may be no change for long
+			past = 0 // do not block on the retry: the next change may be far off
 			k.report(err)
 			wait(ctx, nil, retry)
 			retry = min(2*retry, lastRetry)
@@ -136,7 +136,7 @@ func (k *keyCopier) follow(ctx context.Context) {
 	}
 }
 
-// readKeys returns the keys below a prefix when they are newer than an index.
+// readKeys blocks until the keys under prefix are newer than index, and returns them.
 func readKeys(ctx context.Context, api *client.Client, prefix string, index uint64) (map[string]value, uint64, error) {
 	body, at, err := api.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: prefix, Query: map[string][]string{"recurse": {""}}, Whole: true}, index)
 	if err != nil {

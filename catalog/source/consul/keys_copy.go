@@ -9,7 +9,7 @@ import (
 	"muster/catalog/command"
 )
 
-// copy makes the side that does not own the keys have what the owner has. held tells why some are not deleted there.
+// copy makes the other side's keys match the owner's. held explains why deletions were withheld.
 func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, resets int, now time.Time) (held, err error) {
 	want, is := theirs, ours
 	if k.Owner == OwnerMuster {
@@ -25,8 +25,8 @@ func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, res
 	return held, k.writeTheirs(ctx, want, write, remove)
 }
 
-// holds returns why keys are not deleted that their owner does not have. Nobody writes keys again by himself, as agents
-// register their services. So copies stay when the owner has none at all: it may be new, or have lost its data.
+// holds returns why deletions must wait, or nil. Unlike services, lost keys are not rewritten automatically. So if the
+// owner has no keys at all, more than fewRows copies stay indefinitely: the owner may be new or may have lost its data.
 func (k *keyCopier) holds(owned, copies, lost, resets int, now time.Time) error {
 	doubt := k.caution.holds(lost, copies, resets, now)
 	switch {
@@ -53,7 +53,7 @@ func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, wr
 	}))
 }
 
-// maxKeyBatch bounds the values in one log entry, in bytes.
+// maxKeyBatch bounds the bytes of values in one log entry.
 const maxKeyBatch = 256 << 10
 
 func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, write, remove []string) error {

@@ -14,26 +14,26 @@ import (
 	"muster/catalog/state"
 )
 
-// Source is told how Consul stands as a source of services; both methods report whether that is news.
+// Source receives the sync status. Both methods report whether the state changed.
 type Source interface {
 	Current(services int) bool
 	Behind(why error) bool
 }
 
-// Config is what a Mirror needs.
+// Config configures a Mirror.
 type Config struct {
-	Consul           *client.Client // a Consul agent, with [MaxConns]
-	ConsulDatacenter string         // empty: that of the agent
+	Consul           *client.Client // client for a Consul agent, limited to [MaxConns]
+	ConsulDatacenter string         // empty means the agent's own
 	Datacenter       string         // of this cluster
 	Raft             applier
 	Snapshot         func() *state.Snapshot
-	// Keep is how long copies of Consul's services stay while it does not answer.
+	// Keep is how long copies of Consul's services stay while Consul is unreachable.
 	Keep   time.Duration
 	Keys   []KeyPrefix
 	Source Source
 	Logger *slog.Logger
 
-	settle time.Duration // in place of [SettleTime], for tests
+	settle time.Duration // overrides [SettleTime] in tests
 }
 
 // Mirror copies services and keys between the catalog and Consul.
@@ -41,17 +41,17 @@ type Mirror struct {
 	cfg Config
 
 	mu       sync.Mutex
-	problems map[string]error // by part of the work
-	copies   int              // of services from Consul
+	problems map[string]error // current error of each task
+	copies   int              // number of instances copied from Consul
 }
 
-// New returns a mirror that does nothing yet.
+// New returns a Mirror. Call Run to start it.
 func New(cfg Config) *Mirror {
 	cfg.settle = cmp.Or(cfg.settle, SettleTime)
 	return &Mirror{cfg: cfg}
 }
 
-// Run copies until ctx ends, on the leader alone. What is copied already is told by its marks, so the next leader goes on.
+// Run copies until ctx ends. Only the leader may run it. The next leader recognizes existing copies by their marks.
 func (m *Mirror) Run(ctx context.Context) {
 	m.mu.Lock()
 	m.problems = map[string]error{"": errSilent}
@@ -88,10 +88,10 @@ func (m *Mirror) Run(ctx context.Context) {
 	work.Wait()
 }
 
-// errSilent is how it stands before the first answer.
+// errNoAnswer is the status before Consul's first response.
 var errSilent = errors.New("no answer from Consul yet")
 
-// note tells the source how one part of the work stands, and the log if that is news.
+// setStatus records the outcome of one task, updates the source's status and logs any change.
 func (m *Mirror) note(part string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,7 +103,7 @@ func (m *Mirror) note(part string, err error) {
 	for _, part := range slices.Sorted(maps.Keys(m.problems)) {
 		err := m.problems[part]
 		if errors.Is(err, errSilent) {
-			continue // no news: only the first failure is, and that must be a real one
+			continue // only the first failure is logged, so it must be a real one
 		}
 		if m.cfg.Source.Behind(err) {
 			m.cfg.Logger.Warn("the catalogs of muster and Consul are not in sync; existing copies stay", "consul", m.cfg.Consul.Addr(), "error", err, "kept_for", m.cfg.Keep)

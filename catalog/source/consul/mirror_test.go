@@ -18,7 +18,7 @@ import (
 	"muster/catalog/command"
 )
 
-// rig is a cluster of muster in line with a Consul.
+// rig is a muster cluster that syncs with a fake Consul.
 type rig struct {
 	t      *testing.T
 	mu     sync.Mutex // guards muster's rows
@@ -65,7 +65,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// lead begins the term of a new leader, which knows nothing of the last one.
+// lead starts a new leader, which shares no state with the previous one.
 func (r *rig) lead() {
 	api, err := client.New(client.Config{Addr: r.consul.URL, MaxConns: MaxConns, Timeout: 10 * time.Second})
 	if err != nil {
@@ -99,8 +99,8 @@ func (r *rig) eventually(what string, holds func() bool) {
 	}
 }
 
-// services lists what clients of a side can use: each endpoint with its health. Where the other side has registered the
-// same, each goes by its own checks.
+// services lists each endpoint of a side with its health. It omits the health of endpoints that both sides registered,
+// because each side then uses its own checks.
 func services(b, other *table) string {
 	var out []string
 	own, theirs := ownEndpoints(HostsOf(b.state.Snapshot())), ownEndpoints(HostsOf(other.state.Snapshot()))
@@ -139,7 +139,7 @@ func keysOf(b *table) string {
 	return strings.Join(out, "\n")
 }
 
-// duration is how long random changes go on: MUSTER_MIRROR, or a moment.
+// duration returns how long to make random changes: MUSTER_MIRROR, or zero.
 func duration(t *testing.T) time.Duration {
 	text := os.Getenv("MUSTER_MIRROR")
 	if text == "" {
@@ -152,8 +152,8 @@ func duration(t *testing.T) time.Duration {
 	return d
 }
 
-// TestRandomChanges changes services and keys on both sides at random, while Consul answers late, wrongly and not at all, counts
-// anew, and muster's leader changes. In the end both sides have the same.
+// TestRandomChanges changes services and keys on both sides at random. Meanwhile Consul is slow, fails, loses its
+// catalog and resets its index, and muster's leader changes. Both sides must converge.
 func TestRandomChanges(t *testing.T) {
 	r := newRig(t)
 	rng := rand.New(rand.NewPCG(1, 2))

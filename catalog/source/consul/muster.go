@@ -11,24 +11,24 @@ import (
 	"muster/catalog/state"
 )
 
-// applier hands commands to the leader.
+// applier submits commands to the raft log.
 type applier interface {
 	Apply(context.Context, command.Command) (command.Result, error)
 }
 
-// cluster is the side of muster.
+// musterSide is muster's own catalog.
 type cluster struct {
 	raft     applier
 	snapshot func() *state.Snapshot
 }
 
-// look knows nothing until the cluster has its lineage, by which it tells its copies from those of others.
+// current returns an unknown view until the cluster has a lineage, which distinguishes its copies from other clusters'.
 func (c *cluster) look() (view, <-chan struct{}) {
 	snap := c.snapshot()
 	return view{hosts: HostsOf(snap), known: snap.Lineage() != catalog.Lineage{}}, snap.RowsMark().Changed
 }
 
-// batchSize bounds how many commands go into one log entry.
+// batchSize bounds the commands in one log entry.
 const batchSize = 256
 
 func (c *cluster) change(ctx context.Context, changes []Change) error {
@@ -49,8 +49,8 @@ func (c *cluster) change(ctx context.Context, changes []Change) error {
 	return first(errs)
 }
 
-// command returns a change as a command. An agent of muster may have taken the name of a copy's node a moment
-// ago. So only the very row that was seen is removed, and a registration brings the node's ID, which must be the one that is there.
+// command converts a change to a raft command. A muster agent may just have taken the name of a copied node. So
+// removals compare the row's index, and registrations carry the node ID, which must match.
 func (c *Change) command() command.Command {
 	r := c.Remove
 	switch {
@@ -67,7 +67,7 @@ func (c *Change) command() command.Command {
 	return &command.Txn{Ops: []command.TxnOp{{Node: &command.TxnNode{Verb: "delete-cas", Node: n}}}}
 }
 
-// first returns the first error of several, and how many more there are.
+// summarize returns the first non-nil error, with a count of the others.
 func first(errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	switch len(errs) {

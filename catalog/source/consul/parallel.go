@@ -2,10 +2,10 @@ package consul
 
 import "sync"
 
-// writers is how many connections to Consul change rows at once. Consul commits each change by itself.
+// writers is the number of concurrent writes to Consul, which commits each change separately.
 const writers = 32
 
-// parallel calls a function for each index, in about their order, and returns the errors.
+// parallel calls do for each index below n, roughly in order, and returns the errors.
 func parallel(n int, do func(int) error) []error {
 	errs, next := make([]error, n), make(chan int)
 	var work sync.WaitGroup

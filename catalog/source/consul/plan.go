@@ -8,21 +8,22 @@ import (
 	"muster/catalog/command"
 )
 
-// Change is one step that brings copies in line: one of its fields is set.
+// Change is one write to the destination. Exactly one field is set.
 type Change struct {
 	Register *command.Register
 	Remove   *Removal
 }
 
-// Removal takes back an instance or a check, or with neither a node with all that is on it.
+// Removal removes an instance or a check. If both IDs are empty, it removes the node and all its rows.
 type Removal struct {
 	Node, ServiceID, CheckID string
-	Index                    uint64 // ModifyIndex of the row that is meant
-	lost                     int    // instances that go with it and that nobody has any more
+	Index                    uint64 // expected ModifyIndex of the row
+	lost                     int    // removed instances whose endpoint then exists nowhere
 }
 
-// Plan returns what has to change on one side, so that it has copies of all that the other side has registered itself. What both
-// have registered is not copied. Bad news comes first, removals last. lost is how many of the copies there are have no successor.
+// Plan returns the changes that give the destination a copy of everything registered on the source side. Endpoints
+// registered on both sides are not copied. Failures come first and removals last. copies counts the existing copies,
+// and lost those that would be removed without a replacement.
 func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 	there := make(map[string]*Host, len(to))
 	for n := range to {
@@ -30,8 +31,8 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 	}
 	taken := ownEndpoints(to)
 	offered := maps.Clone(taken)
-	// What has just come may be critical until its first check. A healthy copy stays as long, or the service would be gone for a moment. It
-	// does not come back when the other side's own fails later.
+	// A new registration may be critical until its first check. A healthy copy stays until then, or the service would
+	// briefly disappear. The copy does not return if the registration fails later.
 	spare := map[endpoint]bool{}
 	for n := range to {
 		for _, i := range to[n].Instances {
@@ -71,7 +72,7 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 	return slices.Concat(p.worse, p.changed, p.removed), lost, copies
 }
 
-// clear removes copies from a node in muster that somebody else has registered meanwhile.
+// clear removes copies from a muster node that someone else has since registered.
 func (p *plan) clear(d *Direction, is *Host) {
 	if d.Aside {
 		return
@@ -88,7 +89,7 @@ func (p *plan) clear(d *Direction, is *Host) {
 	}
 }
 
-// count finds out which removals leave an endpoint to nobody.
+// countLost counts the removed instances whose endpoint is no longer offered, per removal and in total.
 func (p *plan) count(there map[string]*Host, offered map[endpoint]bool) (lost int) {
 	for _, c := range p.removed {
 		r := c.Remove
@@ -103,7 +104,7 @@ func (p *plan) count(there map[string]*Host, offered map[endpoint]bool) (lost in
 	return lost
 }
 
-// copyOf returns a host as the other side is to have it.
+// copyOf returns a host as the destination should have it.
 func (d *Direction) copyOf(h *Host, name, id string, taken, spare map[endpoint]bool) *Host {
 	node := d.node(h.Node, name, id)
 	out := &Host{Node: &node}
@@ -123,14 +124,14 @@ func (d *Direction) copyOf(h *Host, name, id string, taken, spare map[endpoint]b
 	return out
 }
 
-// plan has changes by their urgency.
+// plan groups changes by urgency.
 type plan struct{ worse, changed, removed []Change }
 
-// compare plans what makes a host as it should be. is may be nil.
+// compare plans the changes that turn is into want. is may be nil.
 func (p *plan) compare(want, is *Host) {
 	have := index(is)
 	instances := make(map[string]bool, len(want.Instances))
-	checks := make(map[string][]*catalog.Check, len(want.Instances)+1) // those to write, by instance
+	checks := make(map[string][]*catalog.Check, len(want.Instances)+1) // checks to write, by instance ID
 	known := make(map[string]bool, len(want.Checks))
 	worse := map[string]bool{}
 	for _, c := range want.Checks {
@@ -170,13 +171,13 @@ func (p *plan) compare(want, is *Host) {
 		}
 	}
 	for _, c := range is.Checks {
-		if !known[c.ID] && (c.ServiceID == "" || instances[c.ServiceID]) { // others go with their instance
+		if !known[c.ID] && (c.ServiceID == "" || instances[c.ServiceID]) { // other checks are removed with their instance
 			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, CheckID: c.ID, Index: c.ModifyIndex}})
 		}
 	}
 }
 
-// rows are those of a host by ID.
+// rows indexes a host's rows by ID.
 type rows struct {
 	instances map[string]*catalog.Instance
 	checks    map[string]*catalog.Check

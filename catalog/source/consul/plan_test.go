@@ -14,7 +14,7 @@ import (
 	"muster/catalog/state"
 )
 
-// table is one side in a test: a state that changes are applied to.
+// table is the catalog of one side in a test.
 type table struct {
 	t     *testing.T
 	state *state.State
@@ -38,7 +38,7 @@ func (b *table) apply(c command.Command) command.Result {
 	return res
 }
 
-// set makes an agent's node with services: "web1 10.0.0.1 api:80 db:5432!" has a db that is critical.
+// set registers an agent's node and services. In "web1 10.0.0.1 api:80 db:5432!", db is critical.
 func (b *table) set(line string) {
 	words := strings.Fields(line)
 	id := uuid.NewSHA1(uuid.UUID(b.state.Snapshot().Lineage()), []byte(words[0])).String()
@@ -68,7 +68,7 @@ func (b *table) drop(words string) {
 	b.apply(&command.Deregister{Node: node, ServiceID: service})
 }
 
-// String lists the nodes as set takes them; copies have a ~.
+// String lists the nodes in the syntax of set. Copies are marked with ~.
 func (b *table) String() string {
 	var lines []string
 	for _, h := range HostsOf(b.state.Snapshot()) {
@@ -89,7 +89,7 @@ func (b *table) String() string {
 	return strings.Join(lines, "; ")
 }
 
-// settle copies both ways until nothing is left to do, and returns how many rounds that took.
+// converge copies in both directions until nothing changes, and returns the number of rounds.
 func settle(t *testing.T, muster, consul *table) int {
 	t.Helper()
 	for round := range 10 {
@@ -113,7 +113,7 @@ func settle(t *testing.T, muster, consul *table) int {
 func TestPlan(t *testing.T) {
 	for _, c := range []struct {
 		name           string
-		muster, consul []string // "web1 10.0.0.1 api:80": registered; "-web1 api": removed; "=": the catalogs are brought in line
+		muster, consul []string // "web1 10.0.0.1 api:80" registers, "-web1 api" removes, "=" syncs
 		musterHas      string
 		consulHas      string
 	}{

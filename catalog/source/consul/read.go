@@ -10,7 +10,7 @@ import (
 	"muster/catalog/client"
 )
 
-// Read returns all that an agent's side has.
+// Read returns the whole catalog from an agent of either side.
 func Read(ctx context.Context, api *client.Client) ([]Host, error) {
 	body, _, err := api.Blocking(ctx, client.Read{Path: nodesRoute, Whole: true}, 0)
 	if err != nil {
@@ -19,7 +19,8 @@ func Read(ctx context.Context, api *client.Client) ([]Host, error) {
 	return newReader().read(body)
 }
 
-// ReadKeys returns the keys of an agent's side below a prefix, as text that tells their values and flags apart.
+// ReadKeys returns the keys under prefix from an agent of either side. Each is rendered as text that differs whenever
+// value or flags differ.
 func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[string]string, error) {
 	keys, _, err := readKeys(ctx, api, prefix, 0)
 	if err != nil {
@@ -38,13 +39,14 @@ func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[strin
 	return out, nil
 }
 
-// returnTime is how long copies are looked for that come back after they were removed.
+// reappearWindow is how long RemoveCopies watches for copies to reappear.
 const returnTime = 3 * time.Second
 
-// ErrReturned is the error of RemoveCopies when somebody makes the copies again.
+// ErrReturned is returned by RemoveCopies if the copies are recreated.
 var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
 
-// RemoveCopies removes all nodes that are copies from the side of an agent, and returns their names. It needs nothing but the marks.
+// RemoveCopies removes all copied nodes from an agent's catalog, and returns their names. It relies only on their
+// marks.
 func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (names []string, err error) {
 	hosts, err := Read(ctx, api)
 	if err != nil {

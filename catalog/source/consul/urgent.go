@@ -9,10 +9,10 @@ import (
 	"muster/catalog/client"
 )
 
-// The whole catalog takes Consul half a second and more to send when it has 10,000 instances and little time. What is critical is a
-// short list. So failures and recoveries are read first, and put into the catalog that was read last.
+// A busy Consul needs half a second or more to send a catalog of 10,000 instances, but the list of critical checks is
+// short. So failures and recoveries are read separately and patched into the last full catalog.
 
-// nodeCheck is a check with the node that it is on.
+// nodeCheck is a check with the name of its node.
 type nodeCheck struct {
 	Node string
 	wireCheck
@@ -20,10 +20,11 @@ type nodeCheck struct {
 
 type checkKey struct{ node, id string }
 
-// maxRecovered is how many nodes are asked one by one for checks that are not critical any more.
+// maxRecovered bounds how many nodes one patch queries for checks that are no longer critical.
 const maxRecovered = 32
 
-// watchCritical reads the critical checks whenever checks change. Its failures are those of follow, which reports them.
+// watchCritical reads the critical checks whenever checks change. It does not report errors, because follow sees and
+// reports the same ones.
 func (c *consul) watchCritical(ctx context.Context) {
 	for index := uint64(0); ctx.Err() == nil; {
 		checks, at, err := c.checks(ctx, client.Read{Path: "/v1/health/state/", Name: "critical"}, index)
@@ -45,13 +46,14 @@ func (c *consul) checks(ctx context.Context, read client.Read, index uint64) (ou
 	return out, at, err
 }
 
-// patch puts what is critical at an index into the catalog. It reports false if another catalog has come meanwhile.
+// patch applies the checks that are critical at index at to the view. It returns false if a full read replaced the view
+// meanwhile.
 func (c *consul) patch(ctx context.Context, critical []nodeCheck, at uint64) (done bool) {
 	c.mu.Lock()
 	seen, round, index := c.seen, c.round, c.index
 	c.mu.Unlock()
 	if !seen.known || at <= index {
-		return true // the catalog has it already, or will
+		return true // the full read has the change, or will
 	}
 	now := make(map[checkKey]nodeCheck, len(critical))
 	for _, k := range critical {

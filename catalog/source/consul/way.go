@@ -9,37 +9,36 @@ import (
 
 // side is one of the two catalogs.
 type side interface {
-	// look returns all rows, and a channel that is closed when there may be others.
+	// current returns all rows, and a channel that is closed when they may have changed.
 	look() (view, <-chan struct{})
-	// change carries out changes in their order, or several at once, and returns the errors of those that failed.
+	// apply makes changes, in order or concurrently, and returns an error if any failed.
 	change(ctx context.Context, changes []Change) error
 }
 
-// view is what is known of a side.
+// view is the last known content of a side.
 type view struct {
 	hosts  []Host
-	known  bool // there is an answer, and none since has failed
-	resets int  // how often the side began to count anew
+	known  bool // the last read succeeded
+	resets int  // how often the side's index went backwards
 }
 
-// way copies from one side to the other, as long as it runs.
+// serviceCopier copies services from one side to the other.
 type way struct {
 	from, to  side
 	direction func() Direction
-	// keep is how long copies stay while the side that they are from does not answer. 0: for ever.
+	// keep is how long copies stay while their source is unreachable. Zero means forever.
 	keep   time.Duration
-	report func(copies int, err error) // how it stands, after each round
+	report func(copies int, err error) // receives the status after each round
 
 	caution  caution
 	attempts attempts
-	silent   time.Time // since when from has not answered
+	silent   time.Time // zero while from is reachable
 }
 
 const (
-	// roundSize is how many changes are made before the catalogs are compared again, so that news need not wait for
-	// the rest of a long list.
+	// roundSize bounds the changes per round, so that a new failure does not wait behind a long list.
 	roundSize = 512
-	// idleRound is between comparisons when nothing changes.
+	// idleInterval is the time between rounds when nothing changes.
 	idleRound = time.Minute
 )
 
@@ -52,7 +51,7 @@ func (w *way) run(ctx context.Context) {
 		if more {
 			continue
 		}
-		wait(ctx, nil, min(time.Since(began), longestRest)) // at most half a processor goes into comparing, however often something changes
+		wait(ctx, nil, min(time.Since(began), longestRest)) // comparing uses about half a core at most, however often rows change
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -64,7 +63,8 @@ func (w *way) run(ctx context.Context) {
 	}
 }
 
-// round compares and changes once. It returns after how long to do so again if nothing changes, or that there is more to do at once.
+// round compares the sides and applies changes once. It returns the delay before the next round, or more if work
+// remains.
 func (w *way) round(ctx context.Context, from, to view, now time.Time) (pause time.Duration, more bool) {
 	if !to.known {
 		return time.Second, false

@@ -11,12 +11,12 @@ import (
 	"muster/catalog/command"
 )
 
-// TestLosses has Consul lose services in several ways, and looks how many of 20 copies muster has after some time.
+// Consul loses services in several ways. The test counts how many of 20 copies muster keeps over time.
 func TestLosses(t *testing.T) {
 	type look struct {
 		after time.Duration
 		want  int
-		says  string // of the status
+		says  string // expected in the status
 	}
 	for _, c := range []struct {
 		name   string

@@ -9,7 +9,7 @@ import (
 	"muster/catalog"
 )
 
-// The types of this file are rows as the HTTP APIs of both sides show and take them, without what is not copied.
+// The wire types are rows in the JSON form of both sides' HTTP APIs. They omit fields that are not copied.
 
 type wireService struct {
 	ID, Service       string
@@ -37,8 +37,8 @@ type wireHost struct {
 	ModifyIndex       uint64
 }
 
-// reader decodes answers of internal/ui/nodes, which have the whole catalog at one index. Most hosts are the same each time, so it keeps
-// them by a hash of their text.
+// reader decodes responses of nodesRoute. Most hosts are unchanged between responses, so it caches them by a hash of
+// their JSON.
 type reader struct {
 	seed maphash.Seed
 	last map[uint64]Host
@@ -74,7 +74,7 @@ func (w *wireHost) host() Host {
 	}}
 	for _, s := range w.Services {
 		if s.Weights == (catalog.Weights{}) {
-			s.Weights = catalog.DefaultWeights // registered by an old version
+			s.Weights = catalog.DefaultWeights // registered by an old Consul version
 		}
 		h.Instances = append(h.Instances, &catalog.Instance{
 			Node: w.Node, ID: s.ID, Name: s.Service, Tags: s.Tags, Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses,
@@ -98,7 +98,7 @@ func (c *wireCheck) check(node string) *catalog.Check {
 	}
 }
 
-// clip keeps as much of an output as the catalog holds.
+// clip truncates an output to the catalog's limit.
 func clip(output string) string {
 	if len(output) <= catalog.MaxCheckOutput {
 		return output
@@ -121,7 +121,7 @@ type wireDeregister struct {
 	ServiceID, CheckID string `json:",omitempty"`
 }
 
-// wired returns the route and the body that carry out a change at Consul.
+// request returns the route and body of the Consul request for a change.
 func (c *Change) wired(datacenter string) (route string, body any) {
 	if r := c.Remove; r != nil {
 		return "/v1/catalog/deregister", wireDeregister{datacenter, r.Node, r.ServiceID, r.CheckID}

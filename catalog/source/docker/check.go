@@ -12,10 +12,10 @@ import (
 	"muster/catalog"
 )
 
-// interval is how often checks look unless a label says otherwise.
+// defaultInterval is the check interval unless a label sets one.
 const interval = 10 * time.Second
 
-// check returns the check that labels ask for, nil if they ask for none. An error tells of labels without effect.
+// check returns the check that the labels define, or nil. The error describes labels that were ignored.
 func (r *Rules) check(w words, p port) (*catalog.CheckDefinition, error) {
 	v := w.values
 	var problems []error
@@ -68,7 +68,8 @@ func rooted(path string) string {
 	return "/" + path
 }
 
-// duration reads a time, such as "10s". 0: none is given, or it is none, which problems then tell.
+// duration parses a duration such as "10s". It returns 0 if the value is missing or invalid, and adds an invalid one to
+// problems.
 func duration(v map[string]string, key string, problems *[]error) time.Duration {
 	if v[key] == "" {
 		return 0
@@ -81,15 +82,15 @@ func duration(v map[string]string, key string, problems *[]error) time.Duration 
 	return d
 }
 
-// Verdict is what a container's health check says of a service.
+// CheckResult is the result of a container's own health check, for one service.
 type Verdict struct {
 	CheckID string
 	Status  catalog.Status
 	Output  string
 }
 
-// verdict returns nil if the container has no health check. Until that has run, the service is critical, or what
-// SERVICE_CHECK_INITIAL_STATUS says.
+// result returns nil if the container has no health check. While the container is starting, the status is
+// SERVICE_CHECK_INITIAL_STATUS, or else critical.
 func (h *Health) verdict(w words) *Verdict {
 	if h == nil || h.Status == "" || h.Status == "none" {
 		return nil

@@ -5,27 +5,26 @@ import (
 	"time"
 )
 
-// Container is what the engine tells of a container when it is inspected: the part of Docker's answer that
-// services are made of. A [Door] passes nothing else on.
+// Container is the part of Docker's inspect response that services are derived from. The [Proxy] forwards nothing else.
 type Container struct {
 	ID              string `json:"Id"`
-	Name            string // with a slash before it
+	Name            string // with a leading slash
 	State           State
 	Config          Config
 	HostConfig      HostConfig
 	NetworkSettings NetworkSettings
 }
 
-// State is whether a container runs.
+// State is the run state of a container.
 type State struct {
 	Running   bool
 	Paused    bool
 	Pid       int // of the main process, as the engine sees it
 	StartedAt time.Time
-	Health    *Health `json:",omitempty"` // nil: it has no health check
+	Health    *Health `json:",omitempty"` // nil without a health check
 }
 
-// Health is what the container's own HEALTHCHECK says.
+// Health is the state of the container's own HEALTHCHECK.
 type Health struct {
 	Status string // "starting", "healthy", "unhealthy", or "none" or "" without a health check
 	Log    []HealthLog
@@ -37,47 +36,47 @@ type HealthLog struct {
 	Output   string
 }
 
-// Config is what a container was made with.
+// Config is the configuration that a container was created with.
 type Config struct {
 	Image        string
 	Env          []string
 	Labels       map[string]string
 	ExposedPorts map[string]struct{} // such as "80/tcp"
-	StopSignal   string              // a name or a number; empty: SIGTERM
-	StopTimeout  *int                // seconds; nil: ten
+	StopSignal   string              // a name or a number; empty means SIGTERM
+	StopTimeout  *int                // seconds; nil means ten
 }
 
-// HostConfig is how a container stands on its host.
+// HostConfig is the host-specific configuration of a container.
 type HostConfig struct {
 	NetworkMode string // "host", "container:ID", or else the name of a network
 }
 
-// NetworkSettings is where a container is reached.
+// NetworkSettings holds the addresses and ports of a container.
 type NetworkSettings struct {
 	IPAddress string
-	Ports     map[string][]Binding // by port of the container; without a binding: exposed, not published
+	Ports     map[string][]Binding // by container port; a port without bindings is exposed but not published
 	Networks  map[string]Network
 }
 
-// Network is a container's place in a network.
+// Network is a container's attachment to one network.
 type Network struct{ IPAddress string }
 
-// Binding is a port of the host that leads to one of a container.
+// Binding is a host port that forwards to a container port.
 type Binding struct {
-	HostIP   string `json:"HostIp"` // empty, 0.0.0.0 or ::, all addresses
+	HostIP   string `json:"HostIp"` // empty, 0.0.0.0 and :: mean all addresses
 	HostPort string
 }
 
-// name is the container's name without its slash.
+// name returns the container's name without the leading slash.
 func (c *Container) name() string { return strings.TrimPrefix(c.Name, "/") }
 
-// serves reports whether the container can answer.
+// serves reports whether the container can answer requests.
 func (c *Container) serves() bool { return c.State.Running && !c.State.Paused }
 
-// variable is the beginning of labels and environment variables that are meant for service discovery.
+// labelPrefix starts the labels and environment variables that configure service discovery.
 const variable = "SERVICE_"
 
-// trim leaves out the environment variables and labels that say nothing of services, because they may hold secrets.
+// redact removes all other environment variables and labels, because they may hold secrets.
 func (c *Container) trim() {
 	var env []string
 	for _, v := range c.Config.Env {

@@ -1,7 +1,9 @@
-// Package docker makes services of the containers of a host.
+// Package docker derives services from the containers of a host.
 //
-// [Rules] turn what a container engine tells of its containers into definitions of services, by the labels
-// and environment variables that registrator knows. A [Watcher] follows the engine through Docker's API, which
-// Docker and Podman serve, and has the definitions registered. A [Door] lets an ordinary user watch an engine
-// whose socket only root may open.
+// [Rules] turn containers into service definitions, using registrator's labels and environment variables. A [Watcher]
+// tracks running containers through the Docker API, which Podman also serves. A [Proxy] lets an unprivileged user watch
+// an engine whose socket only root may open.
+//
+// The package sends only GET requests to the engine, and treats labels as untrusted input. While the engine is
+// unreachable, known containers stay until their main process exits.
 package docker

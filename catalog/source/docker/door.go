@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Door returns a handler that shows an engine to those who may not open its socket, which would make them root. It answers
-// GET requests for the list of containers, for one of them, and for events. Of each answer it passes on
-// what services are made of, so neither environment variables nor labels but those of service discovery.
+// Proxy returns a read-only handler for clients that may not open the engine's socket, which grants root access. It
+// serves GET requests for the container list, for one container and for events. Responses contain only what services
+// are derived from: all environment variables and labels without the SERVICE_ prefix are removed.
 func Door(e *Engine, log *slog.Logger) http.Handler {
 	d := door{e, log}
 	mux := http.NewServeMux()
@@ -39,7 +39,7 @@ func (d door) list(w http.ResponseWriter, r *http.Request) {
 	if name == "podman" {
 		name = "libpod"
 	}
-	w.Header().Set("Server", name) // by which the engine is known
+	w.Header().Set("Server", name) // clients identify the engine by this header
 	d.answer(w, r, list)
 }
 
@@ -64,7 +64,7 @@ func (d door) events(w http.ResponseWriter, r *http.Request) {
 	err := d.engine.Events(r.Context(), since, func(e Event) {
 		begun = true
 		e.trim()
-		if out.Encode(e) == nil { // else the request's context ends
+		if out.Encode(e) == nil { // after a write error the request's context ends
 			_ = flush.Flush()
 		}
 	})

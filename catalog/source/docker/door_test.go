@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// door opens one before an engine and returns its socket.
+// startProxy starts a proxy for an engine and returns its socket.
 func openDoor(t *testing.T, e *engine) string {
 	t.Helper()
 	inner := NewEngine(e.socket)

@@ -15,22 +15,22 @@ import (
 	"time"
 )
 
-// Engine asks a container engine through its socket, by GET requests alone.
+// Engine is a client for a container engine's unix socket. It sends only GET requests.
 type Engine struct {
-	socket  string // for people
+	socket  string // for error messages
 	sockets []string
-	chosen  atomic.Pointer[string] // of the sockets; nil: none has taken a connection yet
+	chosen  atomic.Pointer[string] // one of sockets; nil until the first connection
 	http    *http.Client
 }
 
-// askFor is how long the engine may take to answer anything but the stream of events.
+// requestTimeout bounds every request except the event stream.
 const askFor = 30 * time.Second
 
-// maxAnswer is the most that is read of an answer: thousands of containers.
+// maxResponseBytes bounds a response. It is enough for thousands of containers.
 const maxAnswer = 64 << 20
 
-// NewEngine returns the engine behind the first of some unix sockets that takes connections, and stays with that one: the
-// containers of another engine do not replace those of one that restarts. Close it.
+// NewEngine returns a client for the first socket that accepts a connection. It then stays with that socket, so that
+// another engine's containers never replace those of an engine that restarts. The caller must call Close.
 func NewEngine(sockets ...string) *Engine {
 	e := &Engine{socket: strings.Join(sockets, " or "), sockets: sockets}
 	e.http = &http.Client{
@@ -44,7 +44,8 @@ func NewEngine(sockets ...string) *Engine {
 	return e
 }
 
-// dial connects to the chosen socket, or chooses the first that takes a connection. The error is that of the first one that is there.
+// dial connects to the chosen socket, or chooses the first that accepts. If all fail, it prefers the error of the first
+// socket that exists.
 func (e *Engine) dial(ctx context.Context) (net.Conn, error) {
 	var d net.Dialer
 	if socket := e.chosen.Load(); socket != nil {
@@ -54,7 +55,7 @@ func (e *Engine) dial(ctx context.Context) (net.Conn, error) {
 	for _, socket := range e.sockets {
 		conn, err := d.DialContext(ctx, "unix", socket)
 		if err == nil {
-			if !e.chosen.CompareAndSwap(nil, &socket) && *e.chosen.Load() != socket { // another request chose at the same time
+			if !e.chosen.CompareAndSwap(nil, &socket) && *e.chosen.Load() != socket { // a concurrent request chose another socket
 				conn.Close()
 				return e.dial(ctx)
 			}
@@ -67,10 +68,10 @@ func (e *Engine) dial(ctx context.Context) (net.Conn, error) {
 	return nil, first
 }
 
-// Close lets go of the connections that are not in use.
+// Close closes idle connections.
 func (e *Engine) Close() { e.http.CloseIdleConnections() }
 
-// List returns the IDs of the containers that run, and the name of the engine: "docker" or "podman".
+// List returns the IDs of the running containers, and the engine's name: "docker" or "podman".
 func (e *Engine) List(ctx context.Context) (ids []string, name string, err error) {
 	var list []struct{ ID string }
 	name, err = e.ask(ctx, "/containers/json", &list)
@@ -80,13 +81,13 @@ func (e *Engine) List(ctx context.Context) (ids []string, name string, err error
 	return ids, name, err
 }
 
-// errNoContainer is the error of a container that is gone.
+// notFoundError reports that a container does not exist.
 type errNoContainer struct{ error }
 
-// named are the IDs and names of containers. Anything else could lead to other paths of the engine's API.
+// validID matches container IDs and names. Other strings could reach other paths of the engine's API.
 var named = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
 
-// Inspect returns the container with an ID.
+// Inspect returns the container with the given ID.
 func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 	if !named.MatchString(id) {
 		return nil, errNoContainer{fmt.Errorf("%.64q is not the ID of a container", id)}
@@ -126,13 +127,13 @@ func (e *Engine) get(ctx context.Context, path string) (*http.Response, error) {
 	}
 	r, err := e.http.Do(request)
 	if err != nil {
-		return nil, err // it names the socket
+		return nil, err // the error names the socket
 	}
 	if r.StatusCode == http.StatusOK {
 		return r, nil
 	}
 	defer r.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(r.Body, 300)) // the status says enough
+	text, _ := io.ReadAll(io.LimitReader(r.Body, 300)) // the status is enough if the read fails
 	err = fmt.Errorf("%s: GET %s: %s: %s", e.socket, path, r.Status, strings.TrimSpace(string(text)))
 	if r.StatusCode == http.StatusNotFound {
 		err = errNoContainer{err}

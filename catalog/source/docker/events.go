@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Event is something that happened to a container: the part of Docker's event that is looked at.
+// Event is the part of a Docker container event that the watcher uses.
 type Event struct {
 	Type     string
 	Action   string
@@ -25,7 +25,7 @@ type Actor struct {
 	Attributes map[string]string
 }
 
-// trim leaves out what may hold secrets: labels, and the commands in actions such as "exec_start: sh -c ...".
+// redact removes what may hold secrets: labels, and the command in actions such as "exec_start: sh -c ...".
 func (e *Event) trim() {
 	e.Action = e.action()
 	kept := map[string]string{}
@@ -35,7 +35,7 @@ func (e *Event) trim() {
 	e.Actor.Attributes = kept
 }
 
-// action is the first word of what happened.
+// action returns the action without its arguments.
 func (e *Event) action() string {
 	action, _, _ := strings.Cut(e.Action, ":")
 	return action
@@ -43,8 +43,7 @@ func (e *Event) action() string {
 
 func (e *Event) at() time.Time { return time.Unix(0, e.TimeNano) }
 
-// Events calls take with everything that happens to containers from a moment on, past events included, until ctx or the
-// connection ends.
+// Events calls handle for every container event from since on, including past ones, until ctx or the connection ends.
 func (e *Engine) Events(ctx context.Context, since time.Time, take func(Event)) error {
 	query := url.Values{
 		"since":   {fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond())},
@@ -70,10 +69,10 @@ func (e *Engine) Events(ctx context.Context, since time.Time, take func(Event)) 
 	}
 }
 
-// signals are the numbers of signals that stop containers.
+// signals maps the names of common stop signals to their Linux numbers.
 var signals = map[string]int{"HUP": 1, "INT": 2, "QUIT": 3, "ABRT": 6, "KILL": 9, "USR1": 10, "USR2": 12, "TERM": 15, "WINCH": 28, "PWR": 30}
 
-// signalNumber reads a signal as people and engines write it: "15", "TERM", "SIGRTMIN+3". 0: it is none that is known.
+// signalNumber parses a signal such as "15", "TERM" or "SIGRTMIN+3". It returns 0 for an unknown one.
 func signalNumber(s string) int {
 	if n, err := strconv.Atoi(s); err == nil {
 		return n
@@ -97,7 +96,7 @@ func (c *Container) stops(signal string) bool {
 	return n != 0 && (n == stop || n == signals["KILL"])
 }
 
-// stopTime is how long the container has to end after its stop signal.
+// stopTimeout returns how long the container may take to exit after its stop signal.
 func (c *Container) stopTime() time.Duration {
 	if t := c.Config.StopTimeout; t != nil && *t >= 0 {
 		return time.Duration(*t) * time.Second

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// follower is a watcher of an engine, and what it has told.
+// follower runs a watcher and records its reports.
 type follower struct {
 	t     *testing.T
-	told  chan string // names of what runs
+	told  chan string // the engine's name and the running containers
 	last  string
-	exits map[string]chan struct{} // by container: its process ends when closed
+	exits map[string]chan struct{} // by container; closing one ends its process
 }
 
 func follow(t *testing.T, socket string, exits map[string]chan struct{}, others ...string) *follower {
@@ -52,7 +52,7 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 	return f
 }
 
-// want waits until something was told.
+// want waits for a report.
 func (f *follower) want(what string) {
 	f.t.Helper()
 	deadline := time.After(20 * time.Second)

@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// words are what labels and environment variables say of the service at one port, by the name in lower case and
-// without SERVICE_.
+// labels holds the labels and environment variables that apply to one port. Keys are lower case, without SERVICE_.
 type words struct {
 	values map[string]string
-	ofPort map[string]bool // said of this port alone
+	ofPort map[string]bool // keys that were set for this port specifically
 }
 
-// wordsFor reads what is said of a port of the container. Labels win over environment variables, and what is said of the
-// port wins over what is said of all.
+// labelsFor collects the settings for a container port. Labels override environment variables, and port-specific
+// settings override general ones.
 func wordsFor(c *Container, port string) words {
 	w := words{values: map[string]string{}, ofPort: map[string]bool{}}
 	for _, ofPort := range []bool{false, true} {
@@ -47,7 +46,8 @@ func (w words) take(name, value, port string, ofPort bool) {
 	w.values[key], w.ofPort[key] = value, ofPort
 }
 
-// flag reports whether something is said. As with registrator every value counts as yes; "false" and "0" do not here.
+// flag reports whether a setting is on. As in registrator, any value enables it, except that "0", "false" and "no" do
+// not.
 func (w words) flag(key string) bool {
 	switch strings.ToLower(w.values[key]) {
 	case "", "0", "false", "no":
@@ -56,7 +56,7 @@ func (w words) flag(key string) bool {
 	return true
 }
 
-// splitTags parts a list by its commas. A backslash before a comma makes it part of a tag.
+// splitTags splits a list at commas. A backslash escapes a comma.
 func splitTags(list string) []string {
 	var out []string
 	var tag strings.Builder

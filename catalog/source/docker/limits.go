@@ -7,13 +7,14 @@ import (
 	"unicode"
 )
 
-// Anybody who can start a container writes its labels, and every agent of the cluster holds what they say.
+// These limits exist because anyone who can start a container controls its labels, and every agent stores the result.
 const (
-	maxPorts = 100      // of a container without a name for each
+	maxPorts = 100      // above this, only ports with their own name label become services
 	maxText  = 16 << 10 // bytes of a service's tags and meta
 )
 
-// plain refuses tags and meta that are too long for the catalog, or that would break lines in logs and on terminals.
+// validateText rejects tags and meta that are too long, or that contain control characters, which would corrupt logs
+// and terminals.
 func (s *Service) plain() error {
 	size := 0
 	for _, tag := range s.Tags {

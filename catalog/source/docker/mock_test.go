@@ -19,22 +19,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// engine replays answers in the form of Docker's API over a unix socket.
+// engine is a fake Docker API on a unix socket.
 type engine struct {
 	t      *testing.T
 	socket string
 
 	mu         sync.Mutex
-	server     *http.Server // nil: it is down
+	server     *http.Server // nil while down
 	containers map[string]*Container
 	events     []told
-	news       chan struct{} // closed at the next event
+	news       chan struct{} // notified at each event
 	asked      map[string]int
-	ill        int           // so many inspections fail
+	ill        int           // number of inspections that will fail
 	gate       chan struct{} // inspections of "slow" wait until it is closed
 }
 
-// told is an event.
+// sentEvent is an encoded event with its time.
 type told struct {
 	at   time.Time
 	text string
@@ -69,7 +69,7 @@ func (e *engine) down() {
 	}
 }
 
-// run starts a container anew; it has the port 80 published.
+// run starts or restarts a container, with port 80 published.
 func (e *engine) run(id string, change func(*Container)) {
 	c := &Container{ID: id, Name: "/" + id, State: State{Running: true, StartedAt: time.Now()}, Config: Config{Image: id}}
 	c.NetworkSettings.Ports = map[string][]Binding{"80/tcp": {{HostPort: "8080"}}}
@@ -87,7 +87,7 @@ func (e *engine) remove(id string) {
 	delete(e.containers, id)
 }
 
-// tell sends an event, with attributes as JSON.
+// emit sends an event. attributes is JSON.
 func (e *engine) tell(action, id, attributes string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

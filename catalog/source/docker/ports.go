@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// port is one port of a container that a service is made of.
+// port is a container port that becomes a service.
 type port struct {
-	inner   int    // the container's
+	inner   int    // the port inside the container
 	udp     bool   //
-	address string // where others reach it; empty: the node's address
-	outer   int    // and at which port
+	address string // the advertised address; empty means the node's
+	outer   int    // the advertised port
 }
 
-// ports returns the ports that count: those published on the host or, with internal, the exposed ones at the address
-// of the container. all has the other containers by ID, for one that shares another's network.
+// ports returns the ports published on the host or, if internal is set, the exposed ports at the container's address.
+// all holds the containers by ID, to resolve a shared network.
 func (c *Container) ports(internal bool, all map[string]*Container) []port {
 	var out []port
 	add := func(spec string, bindings []Binding) {
@@ -27,7 +27,7 @@ func (c *Container) ports(internal bool, all map[string]*Container) []port {
 			return
 		}
 		p := port{inner: inner, udp: protocol == "udp", outer: inner}
-		if len(bindings) == 0 && c.HostConfig.NetworkMode == "host" { // what it listens on is a port of the host
+		if len(bindings) == 0 && c.HostConfig.NetworkMode == "host" { // with host networking, container ports are host ports
 			bindings = []Binding{{HostPort: number}}
 		}
 		if internal {
@@ -54,8 +54,8 @@ func (c *Container) ports(internal bool, all map[string]*Container) []port {
 	return out
 }
 
-// bind takes the address and port of the host: of all addresses rather than of one, since that is published twice on
-// hosts with both families.
+// bind sets the host address and port, and reports whether there is a binding. It prefers a wildcard binding, which
+// dual-stack hosts list twice, to a specific address.
 func (p *port) bind(bindings []Binding) bool {
 	bound := false
 	for _, b := range bindings {
@@ -75,8 +75,9 @@ func (p *port) bind(bindings []Binding) bool {
 	return bound
 }
 
-// address is that of the container in its network, or in that of the container whose network it shares. Empty: it is the host's.
-// A container without a network is not reached at all: what listens at its ports on the host is something else.
+// address returns the container's address, or that of the container whose network it shares. An empty address means the
+// host's. A container without a network is unreachable: whatever listens on its port numbers on the host is something
+// else.
 func (c *Container) address(all map[string]*Container) (address string, reached bool) {
 	if id, shares := strings.CutPrefix(c.HostConfig.NetworkMode, "container:"); shares {
 		if other := all[id]; other != nil {

@@ -12,36 +12,37 @@ import (
 	"muster/catalog"
 )
 
-// Rules say which services containers have.
+// Rules derive services from containers.
 type Rules struct {
-	Host    string // in the IDs of services
-	Address string // of the host, for checks
-	Source  string // the engine, for the meta of services
-	// Internal takes exposed ports at the containers' own addresses, in place of published ones.
+	Host    string // the prefix of service IDs
+	Address string // the host's address, for checks
+	Source  string // the engine's name, for service meta
+	// Internal registers exposed ports at the container's address, instead of published ports.
 	Internal bool
-	// Explicit leaves out containers that name no service by a label or environment variable.
+	// Explicit skips containers that do not name a service in a label or environment variable.
 	Explicit bool
-	// Names are the services that containers may have, as patterns of [path.Match]. Empty: all.
+	// Names lists the allowed service names, as [path.Match] patterns. Empty allows all.
 	Names []string
 }
 
-// known are the words that are no meta of the service. The last one would make it a copy that the sync with Consul removes.
+// reservedKeys are not copied into service meta. MetaCopy would mark the service as a copy, which the Consul sync
+// removes.
 var known = map[string]bool{"name": true, "id": true, "tags": true, "ignore": true, catalog.MetaCopy: true}
 
-// Service is a service of a container, with what its health check says.
+// Service is a service of a container, with the result of the container's health check.
 type Service struct {
 	catalog.ServiceDefinition
 	Container string // ID
 	Health    *Verdict
 }
 
-// Services returns the services of all containers that run, in the order of their IDs, and what is wrong with labels.
+// Services returns the services of all running containers, sorted by ID, and the problems found in their labels.
 func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 	var out []Service
 	var problems []error
 	var running []*Container
 	ports := map[string][]port{}
-	taken := map[string]string{} // by ID of the service, the container. The usual IDs are their containers' own
+	taken := map[string]string{} // container name by service ID; default IDs are reserved first
 	for _, c := range all {
 		if !c.serves() {
 			continue
@@ -72,7 +73,7 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 	return out, problems
 }
 
-// service returns the service at a port, nil if it is none. An error tells of labels without effect, or why it is none.
+// service returns the service at a port, or nil. The error describes ignored labels, or why the service was rejected.
 func (r *Rules) service(c *Container, p port, several bool, taken map[string]string) (*Service, error) {
 	w := wordsFor(c, strconv.Itoa(p.inner))
 	if w.flag("ignore") {
@@ -131,7 +132,7 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 	return s, err
 }
 
-// id is the ID that a service has unless a label says otherwise.
+// id returns the default service ID.
 func (r *Rules) id(c *Container, p port) string {
 	id := fmt.Sprintf("%s:%s:%d", r.Host, c.name(), p.inner)
 	if p.udp {
@@ -147,8 +148,8 @@ func (r *Rules) allows(name string) bool {
 	})
 }
 
-// baseName is the last part of the image's name, without tag and digest. An image that was named by its ID has none: the
-// container's name stands in.
+// baseName returns the last element of the image name, without tag and digest. If the image was given by ID, it returns
+// the container's name.
 func (c *Container) baseName() string {
 	image, _, _ := strings.Cut(c.Config.Image, "@")
 	name, _, _ := strings.Cut(path.Base(image), ":")

@@ -9,7 +9,7 @@ import (
 	"muster/catalog"
 )
 
-// What shares the network of another container or of the host, does not run, or has only an ID for an image.
+// The cases are containers that share a network, use the host's, are stopped, or name their image by ID.
 func TestServicesOfOthers(t *testing.T) {
 	all := containersOf(t, fmt.Sprintf(web, "", "", published),
 		`{"Id": "c2", "Name": "/side", "State": {"Running": true}, "Config": {"Image": "side", "ExposedPorts": {"90/tcp": {}}}, "HostConfig": {"NetworkMode": "container:c1"}}`,
@@ -38,7 +38,7 @@ func TestServicesOfOthers(t *testing.T) {
 func TestHealth(t *testing.T) {
 	for _, tc := range []struct {
 		health, label string
-		status        catalog.Status // empty: no check
+		status        catalog.Status // empty if there is no check
 		output        string
 	}{
 		{"null", "", "", ""},

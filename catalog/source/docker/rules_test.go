@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 )
 
-// web is a container with one published port, in the form of Docker's API. Its parts are: labels, environment, ports.
+// web is a container with one published port, in Docker's JSON. Its placeholders are labels, environment and ports.
 const web = `{"Id": "c1", "Name": "/web.1", "State": {"Running": true, "Pid": 7, "StartedAt": "2026-11-23T10:00:00.5Z"},
 	"Config": {"Image": "registry.local:5000/team/web:1.2@sha256:00", "Labels": {%s}, "Env": [%s], "ExposedPorts": {"80/tcp": {}}},
 	"HostConfig": {"NetworkMode": "default"},
@@ -31,7 +31,7 @@ func containersOf(t *testing.T, texts ...string) map[string]*Container {
 	return all
 }
 
-// shown is a service in a line, as far as it says something.
+// describe renders the non-empty fields of a service in one line.
 func shown(s Service) string {
 	out := fmt.Sprintf("%s %s %s:%d", s.ID, s.Name, s.Address, s.Port)
 	if len(s.Tags) > 0 {
@@ -82,7 +82,7 @@ func TestServices(t *testing.T) {
 		name               string
 		labels, env, ports string
 		rules              Rules
-		network            string // empty: one with an address
+		network            string // empty means a network with an address
 		services, problems string // lines
 	}{
 		{name: "nothing said", ports: published, services: "h:web.1:80 web :8080"},

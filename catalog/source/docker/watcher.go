@@ -7,60 +7,62 @@ import (
 	"time"
 )
 
-// Watching is what a [Watcher] needs.
+// WatcherConfig configures a [Watcher].
 type Watching struct {
 	Engine *Engine
-	// Tell takes all containers that run, by ID, whenever that has changed, and the engine's name. It must not keep the map.
-	// current is false while the engine cannot be followed.
+	// OnChange receives all running containers by ID, and the engine's name, after each change. It must not retain the
+	// map. current is false while the engine is unreachable.
 	Tell func(all map[string]*Container, engine string, current bool)
-	// Behind is told why the engine cannot be followed. What was told last still stands, but for containers that die.
+	// OnError receives the reason why the engine cannot be watched. The last reported containers stay valid until they
+	// exit.
 	Behind func(error)
-	// Exited returns when the main process of a container has ended. An error tells that the process cannot be watched.
+	// WaitExit blocks until a container's main process exits. An error means that the process cannot be watched.
 	Exited func(ctx context.Context, container string, pid int) error
 	Logger *slog.Logger
 }
 
 const (
-	// inspections is how many containers are looked at at once.
+	// maxInspections bounds concurrent inspect requests.
 	inspections = 8
-	// Pauses between tries to reach the engine.
+	// Bounds of the backoff between connection attempts.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Second
-	// late is how long after its last moment a container that should have stopped is looked at again.
+	// stopGrace is how long after its stop timeout a container that still runs is reported again.
 	late = 2 * time.Second
 )
 
-// Watcher follows the containers of one engine. It compares all of them when it has connected, and goes by events after that.
+// Watcher tracks the containers of one engine. It lists them after each connect, and then follows events. Only the
+// goroutine of Run changes its state.
 type Watcher struct {
 	Watching
 	containers map[string]*entry
 	engine     string
-	current    bool        // all containers are compared, and the connection stands
-	happened   chan func() // what happened elsewhere, for Run to take in
+	current    bool        // connected, and the full listing is applied
+	happened   chan func() // state changes for Run to apply
 	looking    chan struct{}
 	changed    bool
-	life       context.Context // of Run
-	tasks      sync.WaitGroup  // ends after life
+	life       context.Context // ends with Run
+	tasks      sync.WaitGroup  // goroutines that end with runCtx
 }
 
-// entry is what is known of a container.
+// entry is the watcher's state for one container.
 type entry struct {
-	container *Container // as last inspected; nil: not yet, or it does not run
-	looked    time.Time  // when the inspection began that this is from: answers may overtake each other
-	failed    int        // inspections in a row
-	ended     time.Time  // nothing that started up to then runs any more
-	heard     time.Time  // when that was last news
-	stopping  bool       // it got its stop signal
-	pid       int        // the process watched
+	container *Container // from the last inspection; nil if unknown or not running
+	looked    time.Time  // when that inspection began; responses can arrive out of order
+	failed    int        // consecutive failed inspections
+	ended     time.Time  // every run that started up to this time has ended
+	heard     time.Time  // when the entry was created or last ended, for expiry
+	stopping  bool       // the container got its stop signal
+	pid       int        // the watched process
 	unwatch   context.CancelFunc
 }
 
-// NewWatcher returns a Watcher that does nothing yet.
+// NewWatcher returns a Watcher. Call Run to start it.
 func NewWatcher(w Watching) *Watcher {
 	return &Watcher{Watching: w, containers: map[string]*entry{}, happened: make(chan func(), 64), looking: make(chan struct{}, inspections)}
 }
 
-// Run follows the engine until ctx ends.
+// Run watches the engine until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	var end context.CancelFunc
 	w.life, end = context.WithCancel(ctx)
@@ -84,7 +86,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// wait goes on taking in what happens, such as the end of processes, for a time.
+// applyFor keeps applying updates, such as process exits, for the given time.
 func (w *Watcher) wait(ctx context.Context, pause time.Duration) {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -100,8 +102,8 @@ func (w *Watcher) wait(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// follow compares all containers, then goes by events until the connection ends. Events are asked for from a moment before
-// the comparison, so that none is missed; those that it already knows change nothing.
+// follow lists all containers and then follows events until the connection ends. It requests events from before the
+// listing, so that none is missed. Events that the listing already reflects change nothing.
 func (w *Watcher) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -129,7 +131,7 @@ func (w *Watcher) follow(ctx context.Context) error {
 	}
 }
 
-// take takes in what happened, with what has happened meanwhile, and tells the result.
+// apply runs f and all queued updates, and then reports any change.
 func (w *Watcher) take(f func()) {
 	f()
 	for range len(w.happened) {
@@ -148,7 +150,7 @@ func (w *Watcher) take(f func()) {
 	w.Tell(all, w.engine, w.current)
 }
 
-// send has Run call f.
+// send queues f for the goroutine of Run.
 func (w *Watcher) send(ctx context.Context, f func()) {
 	select {
 	case w.happened <- f:
@@ -156,7 +158,7 @@ func (w *Watcher) send(ctx context.Context, f func()) {
 	}
 }
 
-// compare looks at every container that the engine lists, and drops the others. It returns once all are known.
+// resync inspects every listed container and drops the others. It returns when the result is applied.
 func (w *Watcher) compare(ctx context.Context) error {
 	began := time.Now()
 	ids, engine, err := w.Engine.List(ctx)
@@ -176,10 +178,10 @@ func (w *Watcher) compare(ctx context.Context) error {
 	done := make(chan struct{})
 	w.send(ctx, func() {
 		defer close(done)
-		w.engine, w.changed = engine, true // the comparison is told, also when it brought nothing new
+		w.engine, w.changed = engine, true // report a resync even if nothing changed
 		w.current = ctx.Err() == nil
 		for id, e := range w.containers {
-			if !listed[id] && e.looked.Before(began) { // else it started after the list was made
+			if !listed[id] && e.looked.Before(began) { // otherwise it started after the listing
 				w.drop(e)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// heard takes in an event. The engine tells of ends by several, of which the first counts.
+// handleEvent applies an event. The engine sends several events for one exit, and the first takes effect.
 func (w *Watcher) heard(ctx context.Context, event Event) {
 	id := event.Actor.ID
 	switch event.action() {
@@ -19,7 +19,7 @@ func (w *Watcher) heard(ctx context.Context, event Event) {
 		}
 		e.stopping, w.changed = true, true
 		life := e.container.State.StartedAt
-		// A program may ignore its stop signal and go on.
+		// A program may ignore its stop signal and keep running.
 		wait := e.container.stopTime() + late
 		w.tasks.Go(func() {
 			select {
@@ -38,7 +38,7 @@ func (w *Watcher) heard(ctx context.Context, event Event) {
 	}
 }
 
-// entry returns what is known of a container.
+// entry returns a container's entry, and creates it if needed.
 func (w *Watcher) entry(id string) *entry {
 	e := w.containers[id]
 	if e == nil {
@@ -48,7 +48,8 @@ func (w *Watcher) entry(id string) *entry {
 	return e
 }
 
-// seen takes in a container that was inspected from a moment on, unless it has ended since or a later inspection is known.
+// applyInspection records an inspection that started at began, unless that run has ended or a later inspection is
+// known.
 func (w *Watcher) seen(c *Container, began time.Time) {
 	e := w.entry(c.ID)
 	if began.Before(e.looked) {
@@ -68,7 +69,7 @@ func (w *Watcher) seen(c *Container, began time.Time) {
 	w.watch(c, e)
 }
 
-// end takes in that whatever of a container started up to a moment has ended. If it was started again since, it goes on.
+// end records that every run of a container that started up to at has ended. A later run is unaffected.
 func (w *Watcher) end(id string, at time.Time) {
 	e := w.entry(id)
 	if e.container != nil && at.Before(e.container.State.StartedAt) {
@@ -86,7 +87,7 @@ func (w *Watcher) end(id string, at time.Time) {
 	}
 }
 
-// drop forgets what ran of a container.
+// drop marks a container as not running and stops watching its process.
 func (w *Watcher) drop(e *entry) {
 	if e.unwatch != nil {
 		e.unwatch()
@@ -98,10 +99,10 @@ func (w *Watcher) drop(e *entry) {
 	e.stopping = false
 }
 
-// forgetAfter is how long the end of a container is remembered, against answers of the engine that are older.
+// forgetAfter is how long a container's exit is remembered, so that stale responses cannot revive it.
 const forgetAfter = 2 * askFor
 
-// watch follows the main process of a container, whatever becomes of the engine.
+// watch waits for a container's main process to exit, independently of the engine.
 func (w *Watcher) watch(c *Container, e *entry) {
 	id, pid, started := c.ID, c.State.Pid, c.State.StartedAt
 	if pid == e.pid || pid <= 0 {
@@ -123,8 +124,8 @@ func (w *Watcher) watch(c *Container, e *entry) {
 			return
 		}
 		w.send(ctx, func() {
-			if e := w.containers[id]; e != nil && e.pid == pid { // else it runs again
-				w.end(id, started) // not now: the engine may have started it again already
+			if e := w.containers[id]; e != nil && e.pid == pid { // otherwise it was restarted
+				w.end(id, started) // not time.Now: the engine may have restarted it already
 			}
 		})
 	})

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// again inspects a container without holding up others.
+// inspectAsync inspects a container in the background.
 func (w *Watcher) again(ctx context.Context, id string) {
 	w.tasks.Go(func() { w.send(ctx, w.look(ctx, id)) })
 }
 
-// look inspects a container and returns what is to be made of it.
+// inspect inspects a container and returns the update to apply.
 func (w *Watcher) look(ctx context.Context, id string) func() {
 	select {
 	case w.looking <- struct{}{}:
@@ -37,7 +37,7 @@ func (w *Watcher) look(ctx context.Context, id string) func() {
 // retry inspects a container again after a pause, which doubles with each failure.
 func (w *Watcher) retry(ctx context.Context, id string, why error) {
 	if ctx.Err() != nil {
-		return // all are compared at the next connection
+		return // the next connection resyncs all containers
 	}
 	e := w.entry(id)
 	if e.failed++; e.failed == 1 {
@@ -53,5 +53,5 @@ func (w *Watcher) retry(ctx context.Context, id string, why error) {
 	})
 }
 
-// maxRetry is the longest pause before a container is inspected again that could not be.
+// maxRetry is the longest pause before a failed inspection is retried.
 const maxRetry = time.Minute

@@ -12,7 +12,7 @@ func TestWatcherRetriesInspections(t *testing.T) {
 	follow(t, e.socket, nil).want("docker: a")
 }
 
-// While containers are compared, one starts that the list does not have.
+// A container starts during a resync, after the listing.
 func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
 	e := newEngine(t)
 	e.gate = make(chan struct{})
@@ -39,7 +39,7 @@ func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
 	f.want("docker: new slow")
 }
 
-// The news that a process has ended may come after the engine has started the container again.
+// A process exit may be noticed after the engine has restarted the container.
 func TestWatcherTellsLivesApart(t *testing.T) {
 	e := newEngine(t)
 	exits := map[string]chan struct{}{"a": make(chan struct{})}

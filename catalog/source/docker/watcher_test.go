@@ -34,7 +34,7 @@ func TestWatcherGoesByEvents(t *testing.T) {
 	}
 }
 
-// A container that ignores its stop signal goes on, and comes back.
+// A container that ignores its stop signal is reported again.
 func TestWatcherTakesBackWhatDidNotStop(t *testing.T) {
 	t.Parallel()
 	e := newEngine(t)
@@ -47,7 +47,7 @@ func TestWatcherTakesBackWhatDidNotStop(t *testing.T) {
 	f.want("docker: a")
 }
 
-// The engine's list is compared when it is back, and processes are watched while it is away.
+// The watcher sees process exits while the engine is down, and resyncs when it returns.
 func TestWatcherWithoutEngine(t *testing.T) {
 	e := newEngine(t)
 	exits := map[string]chan struct{}{}
@@ -68,7 +68,7 @@ func TestWatcherWithoutEngine(t *testing.T) {
 	f.want("docker: c d")
 }
 
-// An engine that is not there when the agent starts is found later.
+// An engine that is down at startup is found later.
 func TestWatcherFindsEngineLate(t *testing.T) {
 	e := newEngine(t)
 	e.down()
