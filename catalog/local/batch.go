@@ -15,7 +15,7 @@ func batches(steps []step) iter.Seq[[]step] {
 	return func(yield func([]step) bool) {
 		start, size := 0, 0
 		for i := range steps {
-			w := weight(&steps[i])
+			w := stepSize(&steps[i])
 			if size > 0 && (size+w > maxBatchBytes || steps[i].secret != steps[start].secret) {
 				if !yield(steps[start:i]) {
 					return
@@ -33,7 +33,7 @@ func batches(steps []step) iter.Seq[[]step] {
 // rowBytes is the approximate encoded size of a row without its variable text.
 const rowBytes = 256
 
-func weight(s *step) int {
+func stepSize(s *step) int {
 	w := rowBytes
 	for _, c := range s.writes.checks {
 		if c != nil {
@@ -41,12 +41,12 @@ func weight(s *step) int {
 		}
 	}
 	for _, i := range s.writes.instances {
-		w += weightOf(i)
+		w += instanceSize(i)
 	}
 	return w
 }
 
-func weightOf(i *catalog.Instance) int {
+func instanceSize(i *catalog.Instance) int {
 	if i == nil {
 		return rowBytes
 	}

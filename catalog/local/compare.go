@@ -46,7 +46,7 @@ func worse(now, before catalog.Status) bool {
 }
 
 // contains reports whether r has an equal row, or the same removal, for every entry of some.
-func (r rows) cover(some rows) bool {
+func (r rows) contains(some rows) bool {
 	for id, i := range some.instances {
 		own, ok := r.instances[id]
 		if !ok || (own == nil) != (i == nil) || i != nil && !sameInstance(i, own) {

@@ -34,7 +34,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 				e.dirtyChecks[c.def.ID] = true
 			case e.services[c.def.ServiceID] != nil:
 				e.putCheck(c)
-			case s.disk.mayReturn(c.def.ServiceID), s.cfg.Copies && !s.memory.copied:
+			case s.disk.mayReturn(c.def.ServiceID), s.cfg.Copies && !s.journal.sourceLoaded:
 				waiting = append(waiting, c)
 			default:
 				e.dirtyChecks[c.def.ID] = true // deletes its file
@@ -47,7 +47,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 	if err != nil {
 		return Diff{}, err
 	}
-	s.settle(waiting)
+	s.finishStartup(waiting)
 	for _, c := range lost {
 		s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", c.def.ID, "service", c.def.ServiceID)
 	}
@@ -56,16 +56,16 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 
 // finishStartup marks the config as loaded. The checks in waiting belong to services whose files are damaged, or that a
 // source may still bring.
-func (s *Store) settle(waiting []*check) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+func (s *Store) finishStartup(waiting []*check) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	s.waiting = waiting
 	if s.disk != nil {
 		maps.DeleteFunc(s.disk.unusable, func(path string, _ bool) bool { return filepath.Dir(path) == s.disk.checks })
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.memory.started = true
+	s.journal.configLoaded = true
 }
 
 // admitConfig validates definitions and returns them as a table. The error lists every problem.
@@ -88,7 +88,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 		case t.services[n.ID] != nil:
 			errs = append(errs, catalog.Errorf(catalog.Invalid, "service id %q is defined twice", n.ID))
 		default:
-			t.services[n.ID] = &service{def: bare(n), from: fromConfig}
+			t.services[n.ID] = &service{def: withoutChecks(n), from: fromConfig}
 			for _, c := range n.Checks {
 				addCheck(c, true)
 			}
@@ -102,11 +102,11 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 		}
 		addCheck(n, false)
 	}
-	return t, joined(errs)
+	return t, joinErrors(errs)
 }
 
 // joinErrors joins errors and keeps the code of the first.
-func joined(errs []error) error {
+func joinErrors(errs []error) error {
 	if len(errs) < 2 {
 		return errors.Join(errs...)
 	}
@@ -142,5 +142,5 @@ func (e *edit) load(wanted table) error {
 		}
 		e.putCheck(c)
 	}
-	return joined(errs)
+	return joinErrors(errs)
 }

@@ -158,7 +158,7 @@ func TestScripts(t *testing.T) {
 	if got := summary(s); got != "a b | c=c x=c" {
 		t.Errorf("have %q", got)
 	}
-	if c := s.Checks()[0]; c.Output != notRun(&check{from: fromHTTP}) {
+	if c := s.Checks()[0]; c.Output != notRunReason(&check{from: fromHTTP}) {
 		t.Errorf("output %q", c.Output)
 	}
 	if defs := s.Definitions(); len(defs) != 1 || defs[0].ID != "x" {
@@ -167,7 +167,7 @@ func TestScripts(t *testing.T) {
 	// A reload adds script checks before the restart that enables them.
 	s = open(t, "")
 	load(t, s, []catalog.ServiceDefinition{svc("b", script("x"))})
-	if got := summary(s); got != "b | x=c" || len(s.Definitions()) > 0 || s.Checks()[0].Output != notRun(&check{from: fromConfig}) {
+	if got := summary(s); got != "b | x=c" || len(s.Definitions()) > 0 || s.Checks()[0].Output != notRunReason(&check{from: fromConfig}) {
 		t.Errorf("have %q, to be probed: %+v", got, s.Definitions())
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // CheckResult is the result of a check that a source evaluates itself.
-type Verdict struct {
+type CheckResult struct {
 	CheckID string
 	Status  catalog.Status
 	Output  string
@@ -21,7 +21,7 @@ type Verdict struct {
 // refused gives, by service ID, why a definition was skipped: it is invalid, or its ID belongs to a config file or an
 // HTTP registration. A deregistered service stays away until its definition changes, or until it leaves the source and
 // returns.
-func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict) (refused map[string]error, err error) {
+func (s *Store) LoadCopies(services []catalog.ServiceDefinition, results []CheckResult) (refused map[string]error, err error) {
 	refused = map[string]error{}
 	wanted := make(map[string]catalog.ServiceDefinition, len(services))
 	for _, def := range services {
@@ -41,7 +41,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict)
 		}
 		copies = make(map[string]catalog.ServiceDefinition, len(wanted))
 		for id, n := range wanted {
-			n = e.withFormerStart(n)
+			n = e.keepInitialStatus(n)
 			if err := e.mayCopy(n); err != nil {
 				refused[id] = err
 				continue
@@ -51,7 +51,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict)
 				continue // unchanged, or deregistered on purpose
 			}
 			e.copyService(n)
-			s.returned(e, id)
+			s.attachWaiting(e, id)
 		}
 		s.dropWaiting(e)
 		return nil
@@ -59,15 +59,15 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, told []Verdict)
 	if err != nil {
 		return refused, err
 	}
-	s.writing.Lock()
+	s.writeMu.Lock()
 	s.copies = copies
 	s.waiting = slices.DeleteFunc(s.waiting, func(c *check) bool { return !s.disk.mayReturn(c.def.ServiceID) })
 	s.mu.Lock()
-	s.memory.copied = true
+	s.journal.sourceLoaded = true
 	s.mu.Unlock()
-	s.writing.Unlock()
+	s.writeMu.Unlock()
 	now := time.Now()
-	for _, v := range told {
+	for _, v := range results {
 		if err := s.Report(v.CheckID, v.Status, v.Output, now); err != nil && catalog.CodeOf(err) != catalog.NotFound { // NotFound: its service was skipped
 			return refused, err
 		}
@@ -88,11 +88,11 @@ func (s *Store) dropWaiting(e *edit) {
 // copyService registers a service of the source, and removes the checks that the source no longer lists for it.
 func (e *edit) copyService(n catalog.ServiceDefinition) {
 	for _, c := range e.checksOf(n.ID) {
-		if c.from == fromSource && !names(n, c.def.ID) {
+		if c.from == fromSource && !hasCheck(n, c.def.ID) {
 			e.dropCheck(c.def.ID)
 		}
 	}
-	e.putService(&service{def: bare(n), from: fromSource})
+	e.putService(&service{def: withoutChecks(n), from: fromSource})
 	for _, c := range n.Checks {
 		e.putCheck(&check{def: c, from: fromSource, attached: true})
 	}
@@ -100,7 +100,7 @@ func (e *edit) copyService(n catalog.ServiceDefinition) {
 
 // keepInitialStatus gives container checks their original initial status, so that a status change does not count as a
 // new definition.
-func (e *edit) withFormerStart(n catalog.ServiceDefinition) catalog.ServiceDefinition {
+func (e *edit) keepInitialStatus(n catalog.ServiceDefinition) catalog.ServiceDefinition {
 	for i := range n.Checks { // Normalize copied the slice
 		c := &n.Checks[i]
 		if old := e.checks[c.ID]; c.Kind() == catalog.KindContainer && old != nil && old.def.Kind() == catalog.KindContainer {

@@ -9,7 +9,7 @@ import (
 )
 
 // containerCheck returns a check that the source evaluates, with its initial status.
-func judged(id string, s catalog.Status) catalog.CheckDefinition {
+func containerCheck(id string, s catalog.Status) catalog.CheckDefinition {
 	return catalog.CheckDefinition{ID: id, Told: true, Status: s}
 }
 
@@ -20,7 +20,7 @@ func TestCopies(t *testing.T) {
 	}
 	verdict := func(s catalog.Status) op {
 		return func(st *Store) error {
-			_, err := st.LoadCopies([]catalog.ServiceDefinition{svc("a", judged("c", s))}, []Verdict{{"c", s, "said"}})
+			_, err := st.LoadCopies([]catalog.ServiceDefinition{svc("a", containerCheck("c", s))}, []CheckResult{{"c", s, "said"}})
 			return err
 		}
 	}
@@ -76,17 +76,17 @@ func TestCopiesRefused(t *testing.T) {
 func TestCopiesAfterRestart(t *testing.T) {
 	dir := t.TempDir()
 	copies := []catalog.ServiceDefinition{svc("a", ttl("c")), svc("b")}
-	begin := func(l *life) {
+	begin := func(l *process) {
 		l.cfg.Copies = true
 		_, err := l.LoadConfig(nil, nil)
 		must(t, err)
 	}
-	first := live(t, dir, "boot")
+	first := startProcess(t, dir, "boot")
 	begin(first)
 	_, err := first.LoadCopies(copies, nil)
 	must(t, err, first.Report("c", catalog.Passing, "", time.Now()), first.SetMaintenance("a", true, "", 0), first.SetMaintenance("b", true, "", 0))
 	must(t, first.journal.Close())
-	second := live(t, first.killed(t), "boot")
+	second := startProcess(t, first.killed(t), "boot")
 	begin(second)
 	if got := summary(second.Store); got != "|" {
 		t.Errorf("on disk: %q", got)

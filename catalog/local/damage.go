@@ -13,18 +13,18 @@ import (
 )
 
 // quarantine skips a registration whose file is unusable.
-func (d *disk) giveUp(path string, data []byte, cause error) {
+func (d *disk) quarantine(path string, data []byte, cause error) {
 	d.unusable[path] = true
-	atomicfile.GiveUp(d.log, path, lostName(data, path)+"; register it again", cause)
+	atomicfile.GiveUp(d.log, path, describeDamaged(data, path)+"; register it again", cause)
 }
 
 // idPattern matches candidates for the ID of a registration in a damaged file.
-var idText = regexp.MustCompile(`"ID": ("(?:[^"\\]|\\.)*")`)
+var idPattern = regexp.MustCompile(`"ID": ("(?:[^"\\]|\\.)*")`)
 
 // describeDamaged names the registration in a damaged file. It trusts an ID only if that hashes to the file name.
-func lostName(data []byte, path string) string {
+func describeDamaged(data []byte, path string) string {
 	dir := filepath.Dir(path)
-	for _, m := range idText.FindAllSubmatch(data, -1) {
+	for _, m := range idPattern.FindAllSubmatch(data, -1) {
 		var id string
 		if json.Unmarshal(m[1], &id) == nil && fileOf(dir, id) == path {
 			return fmt.Sprintf("the registration of %q", id)
@@ -61,7 +61,7 @@ func (s *Store) keepMaintenance(e *edit) {
 }
 
 // attachWaiting adds the checks that waited for a service that is now registered again.
-func (s *Store) returned(e *edit, serviceID string) {
+func (s *Store) attachWaiting(e *edit, serviceID string) {
 	for _, c := range s.waiting {
 		if c.def.ServiceID == serviceID && e.checks[c.def.ID] == nil {
 			e.putCheck(c)
@@ -71,7 +71,7 @@ func (s *Store) returned(e *edit, serviceID string) {
 
 // forgetWaiting removes a service's checks from the waiting list.
 func (s *Store) forgetWaiting(serviceID string) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	s.waiting = slices.DeleteFunc(s.waiting, func(c *check) bool { return c.def.ServiceID == serviceID })
 }

@@ -11,25 +11,25 @@ import (
 const deniedPause = 15 * time.Second
 
 // deniedWrites remembers writes that ACLs denied, so that they neither block other writes nor load the servers.
-type denied struct {
-	until map[[sha256.Size]byte]time.Time // retry time, by hash of command and token
-	acls  uint64                          // ACL index at the last denial
+type deniedWrites struct {
+	until    map[[sha256.Size]byte]time.Time // retry time, by hash of command and token
+	aclIndex uint64                          // ACL index at the last denial
 }
 
 // due returns the steps to try now. A step that is backing off is replaced by its fallback. A new ACL index ends all
 // backoffs.
-func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
+func (d *deniedWrites) due(steps []step, aclIndex uint64, now time.Time) []step {
 	if len(d.until) == 0 {
 		return steps
 	}
-	if acls != d.acls {
+	if aclIndex != d.aclIndex {
 		d.until = nil
 		return steps
 	}
 	var out []step
 	for _, s := range steps {
-		if now.Before(d.until[printOf(&s)]) {
-			out = append(out, d.due(s.fallback, acls, now)...)
+		if now.Before(d.until[hashStep(&s)]) {
+			out = append(out, d.due(s.fallback, aclIndex, now)...)
 		} else {
 			out = append(out, s)
 		}
@@ -38,21 +38,21 @@ func (d *denied) due(steps []step, acls uint64, now time.Time) []step {
 }
 
 // add starts the backoff of a denied step.
-func (d *denied) note(s *step, acls uint64, now time.Time) {
+func (d *deniedWrites) add(s *step, aclIndex uint64, now time.Time) {
 	if d.until == nil {
 		d.until = map[[sha256.Size]byte]time.Time{}
 	}
-	for print, until := range d.until {
+	for hash, until := range d.until {
 		if now.Sub(until) > deniedPause { // it was not retried, so it is obsolete
-			delete(d.until, print)
+			delete(d.until, hash)
 		}
 	}
-	d.acls = acls
-	d.until[printOf(s)] = now.Add(deniedPause)
+	d.aclIndex = aclIndex
+	d.until[hashStep(s)] = now.Add(deniedPause)
 }
 
 // hashStep identifies a command together with its token.
-func printOf(s *step) [sha256.Size]byte {
+func hashStep(s *step) [sha256.Size]byte {
 	body, err := command.Encode(s.command)
 	if err != nil {
 		return [sha256.Size]byte{} // such a command cannot be sent either

@@ -20,7 +20,7 @@ import (
 type disk struct {
 	services string // directory
 	checks   string // directory
-	tokens   *tokens
+	tokens   *tokenFiles
 	log      *slog.Logger
 	unusable map[string]bool // paths of the files that were unusable at startup
 }
@@ -66,7 +66,7 @@ func (d *disk) load() (services []catalog.ServiceDefinition, checks []*check, er
 
 // each passes every record in dir to accept, which returns false for a record of the wrong kind. An unusable file loses
 // only its own registration.
-func (d *disk) each(dir string, take func(record) bool) error {
+func (d *disk) each(dir string, accept func(record) bool) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("registrations: %w", atomicfile.Explain(err))
@@ -86,11 +86,11 @@ func (d *disk) each(dir string, take func(record) bool) error {
 				d.log.Error("the token of a registration is lost, and that of the agent stands in: register it again", "id", r.id(), "error", lost)
 			}
 		}
-		if err == nil && (fileOf(dir, r.id()) != path || !take(r)) {
+		if err == nil && (fileOf(dir, r.id()) != path || !accept(r)) {
 			err = errors.New("holds another registration than its name says")
 		}
 		if err != nil {
-			d.giveUp(path, data, err)
+			d.quarantine(path, data, err)
 		}
 	}
 	return nil
@@ -136,7 +136,7 @@ func (d *disk) save(e *edit) error {
 // write saves a record and its tokens. The tokens go first, because a record without them would be synced with other
 // permissions.
 func (d *disk) write(path string, r record) error {
-	if err := d.tokens.keep(path, r); err != nil {
+	if err := d.tokens.save(path, r); err != nil {
 		return err
 	}
 	data, err := encodeRecord(r)

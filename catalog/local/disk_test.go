@@ -16,7 +16,7 @@ import (
 )
 
 // fullDefinition sets every field, so that a field lost on disk is noticed.
-func everything() catalog.ServiceDefinition {
+func fullDefinition() catalog.ServiceDefinition {
 	minute := time.Minute
 	return catalog.ServiceDefinition{
 		ID: "a/../<b> ü", Name: "web", Tags: []string{"x"}, Address: "10.1.1.1", Port: 80,
@@ -35,12 +35,12 @@ func everything() catalog.ServiceDefinition {
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
-	must(t, s.Register(everything(), false))
+	must(t, s.Register(fullDefinition(), false))
 	back := open(t, dir)
 	if a, b := s.Instances()[0], back.Instances()[0]; !a.SameAs(b) {
 		t.Errorf("%+v came back as %+v", a, b)
 	}
-	if d := diff(s.table, &edit{table: back.table, dirtyServices: map[string]bool{everything().ID: true}, dirtyChecks: map[string]bool{"h": true, "al": true}}); d != (Diff{}) {
+	if d := diff(s.table, &edit{table: back.table, dirtyServices: map[string]bool{fullDefinition().ID: true}, dirtyChecks: map[string]bool{"h": true, "al": true}}); d != (Diff{}) {
 		t.Errorf("came back different: %v", d)
 	}
 	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -178,7 +178,7 @@ func sealed(body string) []byte {
 	return []byte(recordMagic + " 1 " + recordSum("1", []byte(body)) + "\n" + body + "\n")
 }
 
-func TestDeathInTheMiddle(t *testing.T) {
+func TestCrashDuringSave(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	onA := ttl("c")

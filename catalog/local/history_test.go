@@ -11,7 +11,7 @@ import (
 )
 
 // transitions renders a check's history as "minutes from-to reason".
-func told(s *Store, id string, start time.Time) []string {
+func transitions(s *Store, id string, start time.Time) []string {
 	st, _ := s.Standing(id)
 	var out []string
 	for _, tr := range st.Transitions {
@@ -26,7 +26,7 @@ func TestTransitionsAreKept(t *testing.T) {
 	at := func(minute int) time.Time { return start.Add(time.Duration(minute) * time.Minute) }
 	checks := []catalog.CheckDefinition{{ID: "c", TTL: time.Hour}, {ID: "other", TTL: time.Hour}}
 	load(t, s, nil, checks...)
-	if got := told(s, "c", start); got != nil {
+	if got := transitions(s, "c", start); got != nil {
 		t.Errorf("to be registered is no transition: %q", got)
 	}
 	must(t,
@@ -36,18 +36,18 @@ func TestTransitionsAreKept(t *testing.T) {
 		s.Report("c", catalog.Critical, "refused", at(4)),
 	)
 	want := []string{"1 c-p 200 OK", "3 p-w ", "4 w-c refused"}
-	if got := told(s, "c", start); !slices.Equal(got, want) {
+	if got := transitions(s, "c", start); !slices.Equal(got, want) {
 		t.Errorf("transitions %q, want %q", got, want)
 	}
 
 	checks[1].TTL = time.Minute
 	load(t, s, nil, checks...)
-	if got := told(s, "c", start); !slices.Equal(got, want) {
+	if got := transitions(s, "c", start); !slices.Equal(got, want) {
 		t.Errorf("after a reload that changes another check: %q, want %q", got, want)
 	}
 	checks[0].TTL = time.Minute
 	load(t, s, nil, checks...)
-	if got := told(s, "c", start); !slices.Equal(got, want) {
+	if got := transitions(s, "c", start); !slices.Equal(got, want) {
 		t.Errorf("after an edit: %q, want %q", got, want)
 	}
 }

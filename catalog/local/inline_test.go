@@ -11,13 +11,13 @@ import (
 	"muster/catalog/state"
 )
 
-func TestInLineIsTold(t *testing.T) {
+func TestSyncStateIsReported(t *testing.T) {
 	var said []bool // guarded by the fixture
 	down := func(command.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
-	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
+	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		b.before = down
 		sc.InLine = func(is bool) { b.with(func() { said = append(said, is) }) }
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		expect := func(what string, want ...bool) {
 			t.Helper()
 			b.with(func() {
@@ -38,7 +38,7 @@ func TestInLineIsTold(t *testing.T) {
 		pause(soon)
 		b.with(func() { b.before = down })
 		must(t, b.store.Report("c", catalog.Passing, "", time.Now()))
-		pause(outOfLine - maxPause)
+		pause(outOfSyncAfter - maxPause)
 		expect("an election is over soon", true)
 		pause(3 * maxPause)
 		expect("this is more than that", true, false)
@@ -51,10 +51,10 @@ func TestInLineIsTold(t *testing.T) {
 // One row in the first of several batches is rejected permanently.
 func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 	inLine := false // guarded by the fixture
-	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
+	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		sc.InLine = func(is bool) { b.with(func() { inLine = is }) }
 		b.refuse = "a000"
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		for i := range 1000 { // about three batches
 			must(t, b.store.Register(svc(fmt.Sprintf("a%03d", i)), false))
 		}
@@ -71,9 +71,9 @@ func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 }
 
 // The check is critical in the initial snapshot and in the new agent's store, but passing on the servers.
-func TestFirstPassDoubtsTheCopy(t *testing.T) {
+func TestFirstPassDistrustsSnapshot(t *testing.T) {
 	var copied *state.Snapshot
-	inBubble(t, func(c *Config, sc *SyncConfig, b *bench) {
+	inBubble(t, func(c *Config, sc *SyncConfig, b *fixture) {
 		lagging(&copied)(c, sc, b)
 		row := &catalog.Check{ID: "c", Name: "Service 'web' check", Type: "ttl", ServiceID: "a", Status: catalog.Critical}
 		i := &catalog.Instance{ID: "a", Name: "web", Port: 80, Weights: catalog.DefaultWeights}
@@ -85,7 +85,7 @@ func TestFirstPassDoubtsTheCopy(t *testing.T) {
 		// Register before the first pass, as config files do.
 		c.Dir = t.TempDir()
 		must(t, open(t, c.Dir).Register(svc("a", ttl("c")), false))
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		b.want(t, "c", catalog.Critical)
 	})
 }

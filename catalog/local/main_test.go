@@ -109,7 +109,7 @@ func (r *replica) Apply(_ context.Context, c command.Command) (command.Result, e
 	}
 	r.log = append(r.log, c)
 	r.index++
-	res, err := r.state.Apply(r.index, r.spoiled(c))
+	res, err := r.state.Apply(r.index, r.invalidate(c))
 	if r.lost != nil {
 		return command.Result{}, r.lost
 	}
@@ -117,7 +117,7 @@ func (r *replica) Apply(_ context.Context, c command.Command) (command.Result, e
 }
 
 // invalidate replaces the registration of the instance r.refuse with an invalid one.
-func (r *replica) spoiled(c command.Command) command.Command {
+func (r *replica) invalidate(c command.Command) command.Command {
 	batch, ok := c.(*command.Batch)
 	if !ok || r.refuse == "" {
 		return c

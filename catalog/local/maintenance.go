@@ -12,10 +12,10 @@ import (
 // Maintenance is a check that stays critical, has the reason as its note, and survives a restart. It expires after
 // duration; zero means never. Turning it on again replaces the reason and the duration. Turning it off when it is off
 // does nothing.
-func (s *Store) SetMaintenance(serviceID string, on bool, reason string, lasts time.Duration) error {
+func (s *Store) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
 	var until time.Time
-	if lasts > 0 {
-		until = time.Now().Add(lasts + time.Second - 1).UTC().Truncate(time.Second) // rounded up
+	if duration > 0 {
+		until = time.Now().Add(duration + time.Second - 1).UTC().Truncate(time.Second) // rounded up
 	}
 	def := maintenanceCheck(serviceID, reason, until)
 	return s.change(func(e *edit) error {
@@ -56,7 +56,7 @@ func (s *Store) Drain(serviceID, reason string) (since time.Time, err error) {
 }
 
 // expireMaintenance ends maintenance whose duration has passed.
-func (s *Store) expire(now time.Time) {
+func (s *Store) expireMaintenance(now time.Time) {
 	over := func(c *check) bool { return c != nil && !c.until.IsZero() && !now.Before(c.until) }
 	s.mu.Lock()
 	var due []string

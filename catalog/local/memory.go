@@ -10,10 +10,10 @@ import (
 
 // maxResumeAge limits how long a probe result stays valid across an agent restart. The result is discarded if the agent
 // was down that long, or if no new result arrives that long after the restart.
-const keptFor = time.Minute
+const maxResumeAge = time.Minute
 
 // savedState is the journal entry of a check. Its field names are stored as JSON keys.
-type kept struct {
+type savedState struct {
 	Definition    string // fingerprint
 	Status        catalog.Status
 	Output        string               `json:",omitempty"`
@@ -24,25 +24,25 @@ type kept struct {
 }
 
 // stateJournal saves check states across agent restarts.
-type memory struct {
+type stateJournal struct {
 	journal *restartstate.Journal
-	states  restartstate.Section[kept]
+	states  restartstate.Section[savedState]
 	// configLoaded is set once the previous process's registrations are back. A check registered later is new.
-	started bool
+	configLoaded bool
 	// sourceLoaded is the same for registrations from a source.
-	copied bool
+	sourceLoaded bool
 }
 
-func newMemory(j *restartstate.Journal) memory {
-	return memory{journal: j, states: restartstate.In[kept](j, "status")}
+func newStateJournal(j *restartstate.Journal) stateJournal {
+	return stateJournal{journal: j, states: restartstate.In[savedState](j, "status")}
 }
 
 // resume restores the state that the previous process saved for a check. A check whose definition changed meanwhile
 // keeps its status only across a short restart.
-func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
-	late := m.started
+func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trackedCheck {
+	late := m.configLoaded
 	if st.check.from == fromSource {
-		late = m.copied || st.check.def.Kind() == catalog.KindContainer // the engine has the current status
+		late = m.sourceLoaded || st.check.def.Kind() == catalog.KindContainer // the engine has the current status
 	}
 	if late {
 		return st
@@ -51,13 +51,13 @@ func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
 	if !ok || !mayRun {
 		return st
 	}
-	away, edited := m.journal.Away(), k.Definition != st.print
-	if edited && away >= keptFor {
+	downtime, edited := m.journal.Away(), k.Definition != st.fingerprint
+	if edited && downtime >= maxResumeAge {
 		return st
 	}
 	next, row := *st, *st.row
 	next.row, next.history = &row, k.History
-	if st.check.def.Kind().Probing() && away >= keptFor {
+	if st.check.def.Kind().Probing() && downtime >= maxResumeAge {
 		row.Output = k.Output
 	} else {
 		row.Status, row.Output = k.Status, k.Output
@@ -68,20 +68,20 @@ func (m memory) resume(st *checkState, mayRun bool, now time.Time) *checkState {
 		next.criticalSince = now
 		if !k.CriticalSince.IsZero() && !edited {
 			// Downtime does not count as critical time, because nothing was probed.
-			next.criticalSince = earlier(now, k.CriticalSince.Add(away))
+			next.criticalSince = earlier(now, k.CriticalSince.Add(downtime))
 		}
 	}
 	return &next
 }
 
 // save records a state. The write may be deferred unless the status changed.
-func (m memory) keep(st *checkState, turned bool) {
+func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 	write := m.states.KeepLater
-	if turned {
+	if statusChanged {
 		write = m.states.Keep
 	}
-	write(st.check.def.ID, kept{
-		Definition: st.print, Status: st.row.Status, Output: st.row.Output,
+	write(st.check.def.ID, savedState{
+		Definition: st.fingerprint, Status: st.row.Status, Output: st.row.Output,
 		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, History: st.history,
 	})
 }
@@ -105,18 +105,18 @@ func (s *Store) Adopt(snap *state.Snapshot) {
 			next.criticalSince = time.Time{}
 		}
 		s.states[id] = &next
-		s.memory.keep(&next, true)
+		s.journal.save(&next, true)
 	}
 	s.mu.Unlock()
 	s.changed.fire()
 }
 
 // outdated returns the checks whose status was restored from the previous process and is now too old.
-func outdated(states map[string]*checkState, now time.Time) []string {
+func outdated(states map[string]*trackedCheck, now time.Time) []string {
 	var out []string
 	for id, st := range states {
 		if !st.resumed.IsZero() && !st.reported && st.check.def.Kind().Probing() &&
-			st.row.Status != catalog.Critical && now.Sub(st.resumed) >= keptFor {
+			st.row.Status != catalog.Critical && now.Sub(st.resumed) >= maxResumeAge {
 			out = append(out, id)
 		}
 	}
@@ -124,7 +124,7 @@ func outdated(states map[string]*checkState, now time.Time) []string {
 }
 
 // failOutdated marks checks critical that have had no result since the agent restarted.
-func (s *Store) dropOutdated(now time.Time) {
+func (s *Store) failOutdated(now time.Time) {
 	s.mu.Lock()
 	due := outdated(s.states, now)
 	s.mu.Unlock()

@@ -12,22 +12,22 @@ import (
 )
 
 // process is one run of an agent on a directory.
-type life struct {
+type process struct {
 	*Store
 	journal *restartstate.Journal
 	dir     string
 }
 
-func live(t *testing.T, dir, boot string) *life {
+func startProcess(t *testing.T, dir, boot string) *process {
 	t.Helper()
 	j, err := restartstate.Open(dir, boot, slog.New(slog.DiscardHandler))
 	must(t, err)
 	t.Cleanup(func() { j.Close() })
-	return &life{open(t, dir, func(c *Config) { c.Journal = j }), j, dir}
+	return &process{open(t, dir, func(c *Config) { c.Journal = j }), j, dir}
 }
 
 // killed returns a copy of the directory as a kill at this moment would leave it.
-func (l *life) killed(t *testing.T) string {
+func (l *process) killed(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS(l.dir)))
@@ -39,7 +39,7 @@ func tcp(id string) catalog.CheckDefinition {
 }
 
 // The test covers every kind and origin of check. All pass, except one that warns.
-func TestStateOutlivesTheAgent(t *testing.T) {
+func TestStateSurvivesRestart(t *testing.T) {
 	const all = "cfg web | _service_maintenance:cfg=c alias=p cfgttl=p node=w tcp=p ttl=p"
 	for _, c := range []struct {
 		name string
@@ -55,7 +55,7 @@ func TestStateOutlivesTheAgent(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				alias := catalog.CheckDefinition{ID: "alias", AliasService: "cfg"}
 				config := []catalog.ServiceDefinition{svc("cfg", ttl("cfgttl"))}
-				a := live(t, t.TempDir(), "boot1")
+				a := startProcess(t, t.TempDir(), "boot1")
 				load(t, a.Store, config)
 				must(t, a.Register(svc("web", tcp("tcp"), ttl("ttl"), alias), false), a.RegisterCheck(tcp("node")),
 					a.SetMaintenance("cfg", true, "", 0))
@@ -70,7 +70,7 @@ func TestStateOutlivesTheAgent(t *testing.T) {
 				}
 				dir := a.killed(t)
 				time.Sleep(c.away)
-				b := live(t, dir, c.boot)
+				b := startProcess(t, dir, c.boot)
 				load(t, b.Store, config)
 				if got := summary(b.Store); got != c.want {
 					t.Errorf("got  %s\nwant %s", got, c.want)
@@ -80,13 +80,13 @@ func TestStateOutlivesTheAgent(t *testing.T) {
 	}
 }
 
-func TestHistoryOutlivesTheAgent(t *testing.T) {
+func TestHistorySurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := live(t, t.TempDir(), "boot1")
+		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", catalog.Passing, "up", time.Now()))
 		passed := time.Now()
 		time.Sleep(time.Hour)
-		b := live(t, a.killed(t), "boot1")
+		b := startProcess(t, a.killed(t), "boot1")
 		s, _ := b.Standing("c")
 		if s.Status != catalog.Passing || s.Output != "up" || s.OrBefore || !s.Since.Equal(passed) || len(s.Transitions) != 1 {
 			t.Errorf("after the restart: %+v", s)
@@ -96,30 +96,30 @@ func TestHistoryOutlivesTheAgent(t *testing.T) {
 
 // A configured check is edited while the agent is down.
 func TestEditedWhileTheAgentIsDown(t *testing.T) {
-	for away, want := range map[time.Duration]string{time.Second: "| a=p b=p", time.Hour: "| a=p b=c"} {
+	for downtime, want := range map[time.Duration]string{time.Second: "| a=p b=p", time.Hour: "| a=p b=c"} {
 		synctest.Test(t, func(t *testing.T) {
-			a := live(t, t.TempDir(), "boot1")
+			a := startProcess(t, t.TempDir(), "boot1")
 			load(t, a.Store, nil, ttl("a"), ttl("b"))
 			must(t, a.Report("a", catalog.Passing, "", time.Now()), a.Report("b", catalog.Passing, "", time.Now()))
 			<-time.After(time.Second)
 			dir := a.killed(t)
-			<-time.After(away)
-			b, edited := live(t, dir, "boot1"), ttl("b")
+			<-time.After(downtime)
+			b, edited := startProcess(t, dir, "boot1"), ttl("b")
 			edited.Notes = "new"
 			load(t, b.Store, nil, ttl("a"), edited)
 			if got := summary(b.Store); got != want {
-				t.Errorf("after %v: %s, want %s", away, got, want)
+				t.Errorf("after %v: %s, want %s", downtime, got, want)
 			}
 		})
 	}
 }
 
 // The agent restarts every minute while a check is critical.
-func TestDeregisterTimerGoesOn(t *testing.T) {
+func TestDeregisterTimerSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := ttl("c")
 		c.DeregisterCriticalServiceAfter = 10 * time.Minute
-		a := live(t, t.TempDir(), "boot1")
+		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", c), false))
 		for range 9 {
 			time.Sleep(time.Minute)
@@ -127,16 +127,16 @@ func TestDeregisterTimerGoesOn(t *testing.T) {
 				t.Fatalf("too early: %v", gone)
 			}
 			synctest.Wait() // let the journal finish writing
-			a = live(t, a.killed(t), "boot1")
+			a = startProcess(t, a.killed(t), "boot1")
 		}
 		synctest.Wait()
 		dir := a.killed(t)
 		time.Sleep(time.Hour) // downtime does not count
-		a = live(t, dir, "boot1")
+		a = startProcess(t, dir, "boot1")
 		if gone := a.Reap(time.Now()); gone != nil {
 			t.Fatalf("time without an agent counts: %v", gone)
 		}
-		time.Sleep(time.Minute + 10*aliveError) // each of the ten kills may lose this much
+		time.Sleep(time.Minute + 10*exitTimePrecision) // each of the ten kills may lose this much
 		if gone := a.Reap(time.Now()); len(gone) != 1 {
 			t.Errorf("still there after 10 minutes: %v", summary(a.Store))
 		}
@@ -144,19 +144,19 @@ func TestDeregisterTimerGoesOn(t *testing.T) {
 }
 
 // exitTimePrecision is how precisely a journal knows when its process ended.
-const aliveError = 10 * time.Second
+const exitTimePrecision = 10 * time.Second
 
 func TestStatusWithoutANewResultIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := live(t, t.TempDir(), "boot1")
+		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", tcp("heard"), tcp("not"), ttl("ttl")), false))
 		for _, id := range []string{"heard", "not", "ttl"} {
 			must(t, a.Report(id, catalog.Passing, "", time.Now()))
 		}
 		time.Sleep(time.Second)
-		b := live(t, a.killed(t), "boot1")
+		b := startProcess(t, a.killed(t), "boot1")
 		must(t, b.Report("heard", catalog.Passing, "", time.Now()))
-		time.Sleep(keptFor - time.Second)
+		time.Sleep(maxResumeAge - time.Second)
 		b.Reap(time.Now())
 		if got := summary(b.Store); got != "web | heard=p not=p ttl=p" {
 			t.Errorf("too early: %s", got)
@@ -171,11 +171,11 @@ func TestStatusWithoutANewResultIsDropped(t *testing.T) {
 
 func TestDeregisteredCheckStartsAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := live(t, t.TempDir(), "boot1")
+		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", catalog.Passing, "", time.Now()))
 		time.Sleep(time.Second)
 		must(t, a.Deregister("web"))
-		b := live(t, a.killed(t), "boot1") // before the journal was written
+		b := startProcess(t, a.killed(t), "boot1") // before the journal was written
 		load(t, b.Store, nil)
 		must(t, b.Register(svc("web", ttl("c")), false))
 		if got := summary(b.Store); got != "web | c=c" {

@@ -9,9 +9,9 @@ import (
 )
 
 // For a check with several observers, this node's result is one vote. The node is in sync whatever the aggregate is.
-func TestVerdictAmongOthers(t *testing.T) {
+func TestResultWithSeveralObservers(t *testing.T) {
 	check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: 3}
-	inBubble(t, nil, func(b *bench) {
+	inBubble(t, nil, func(b *fixture) {
 		b.addObserver(t, "n2")
 		b.addObserver(t, "n3")
 		b.addObserver(t, "n1")
@@ -20,7 +20,7 @@ func TestVerdictAmongOthers(t *testing.T) {
 		b.want(t, "c", catalog.Critical) // this node is one of three
 		b.see(t, "n2", catalog.Critical)
 		b.see(t, "n3", catalog.Critical)
-		pause(settle)
+		pause(driftDelay)
 		before := b.applied()
 		pause(10 * time.Minute)
 		if n := b.applied() - before; n != 0 {
@@ -60,14 +60,14 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 		"observers are added": {0, "", catalog.Passing, catalog.Passing},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, nil, func(b *bench) {
+			inBubble(t, nil, func(b *fixture) {
 				row := func() *catalog.Check { return b.state.Snapshot().Check("n1", "c") }
 				for _, node := range []string{"n1", "n2", "n3"} {
 					b.addObserver(t, node)
 				}
 				check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: tc.observers, Status: tc.initial}
 				must(t, b.store.Register(svc("a", check), false), b.store.Report("c", tc.own, "", time.Now()))
-				pause(settle)
+				pause(driftDelay)
 				if tc.observers > 0 {
 					b.see(t, "n2", tc.majority)
 					b.see(t, "n3", tc.majority)
@@ -76,7 +76,7 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 				check.Observers = 3
 				for _, check.Timeout = range []time.Duration{time.Second, 2 * time.Second} {
 					must(t, b.store.Register(svc("a", check), false))
-					pause(settle)
+					pause(driftDelay)
 					b.want(t, "c", tc.majority)
 					if got := row().Definition.Timeout; got != check.Timeout {
 						t.Errorf("observers get timeout %v, want %v", got, check.Timeout)
@@ -86,7 +86,7 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 				defined := row().DefinedIndex
 				check.Notes = "edited"
 				must(t, b.store.Register(svc("a", check), false))
-				pause(settle)
+				pause(driftDelay)
 				if got := row(); got.Notes != check.Notes || got.DefinedIndex != defined {
 					t.Errorf("after new notes the check is %+v, want it still defined at %d", got, defined)
 				}
@@ -104,7 +104,7 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 }
 
 // addObserver registers a node whose agent is alive and observes.
-func (b *bench) addObserver(t *testing.T, node string) {
+func (b *fixture) addObserver(t *testing.T, node string) {
 	b.Apply(t.Context(), &command.Register{
 		Node:   catalog.Node{Name: node, Address: "10.0.0.2", Meta: map[string]string{catalog.MetaObserves: "9"}},
 		Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}},
@@ -112,7 +112,7 @@ func (b *bench) addObserver(t *testing.T, node string) {
 }
 
 // see records an observer's result for check c.
-func (b *bench) see(t *testing.T, observer string, s catalog.Status) {
+func (b *fixture) see(t *testing.T, observer string, s catalog.Status) {
 	t.Helper()
 	defined := b.state.Snapshot().Check("n1", "c").DefinedIndex
 	res, err := b.Apply(t.Context(), &command.Observe{Node: "n1", CheckID: "c", Observer: observer, Defined: defined, Status: s})

@@ -28,21 +28,21 @@ func TestPace(t *testing.T) {
 		{"a burst that is nearly over", []int{0, 20, 40, 300}, 399, 402, 402},
 		{"turmoil", []int{0, 100, 200, 300, 400, 500, 600, 700, 800}, 801, 820, 900},
 	} {
-		var p pace
+		var p pacer
 		for _, ms := range c.wrote {
-			p.write(at(ms))
+			p.record(at(ms))
 		}
-		if got := p.urgent(at(c.now)); !got.Equal(at(c.wantUrgent)) {
+		if got := p.nextUrgent(at(c.now)); !got.Equal(at(c.wantUrgent)) {
 			t.Errorf("%s: what is urgent may go at %v, want %d ms", c.name, got.Sub(start), c.wantUrgent)
 		}
-		if got := p.news(at(c.now)); !got.Equal(at(c.wantNews)) {
+		if got := p.nextRoutine(at(c.now)); !got.Equal(at(c.wantNews)) {
 			t.Errorf("%s: news may go at %v, want %d ms", c.name, got.Sub(start), c.wantNews)
 		}
 	}
 }
 
 // flood registers a service with n checks that are passing and stable.
-func (b *bench) flood(t *testing.T, n int) (ids []string) {
+func (b *fixture) flood(t *testing.T, n int) (ids []string) {
 	t.Helper()
 	var defs []catalog.CheckDefinition
 	for i := range n {
@@ -53,13 +53,13 @@ func (b *bench) flood(t *testing.T, n int) (ids []string) {
 	for _, id := range ids {
 		must(t, b.store.Report(id, catalog.Passing, "", time.Now()))
 	}
-	pause(soon + restless)
+	pause(soon + flapWindow)
 	return ids
 }
 
 // A hundred checks flip per second, each once, for ten seconds.
-func TestTurmoilIsFewEntries(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+func TestFlappingIsRateLimited(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
 		ids := b.flood(t, 100)
 		before := b.applied()
 		for s := range 10 {
@@ -73,7 +73,7 @@ func TestTurmoilIsFewEntries(t *testing.T) {
 			}
 		}
 		// The first failures are urgent; then there are ten entries a second.
-		if n := b.applied() - before; n > 50+9*10+newsBurst {
+		if n := b.applied() - before; n > 50+9*10+routineBurst {
 			t.Errorf("%d entries of 1000 flips", n)
 		}
 		pause(soon)
@@ -83,8 +83,8 @@ func TestTurmoilIsFewEntries(t *testing.T) {
 	})
 }
 
-func TestFailureAfterRestIsUrgentInTurmoil(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+func TestStableCheckFailsUrgentlyAmidFlapping(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
 		ids := b.flood(t, 100)
 		steady, ids := ids[0], ids[1:]
 		for i := range 300 { // flapping from the third transition on
@@ -99,13 +99,13 @@ func TestFailureAfterRestIsUrgentInTurmoil(t *testing.T) {
 }
 
 // slowApplier delays each command, and detects two commands in flight at once.
-type slow struct {
+type slowApplier struct {
 	Applier
 	takes  time.Duration
 	flying chan struct{} // semaphore of one
 }
 
-func (s *slow) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+func (s *slowApplier) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	select {
 	case s.flying <- struct{}{}:
 	default:
@@ -116,14 +116,14 @@ func (s *slow) Apply(ctx context.Context, c command.Command) (command.Result, er
 	return s.Applier.Apply(ctx, c)
 }
 
-func slowly(takes time.Duration) func(*Config, *SyncConfig, *bench) {
-	return func(_ *Config, sc *SyncConfig, _ *bench) {
-		sc.Applier = &slow{sc.Applier, takes, make(chan struct{}, 1)}
+func withLatency(takes time.Duration) func(*Config, *SyncConfig, *fixture) {
+	return func(_ *Config, sc *SyncConfig, _ *fixture) {
+		sc.Applier = &slowApplier{sc.Applier, takes, make(chan struct{}, 1)}
 	}
 }
 
 // wrote lists the check changes of each command, one line per command.
-func (b *bench) wrote(from int) (lines []string) {
+func (b *fixture) wrote(from int) (lines []string) {
 	b.with(func() {
 		for _, c := range b.log[from:] {
 			line := ""
@@ -139,12 +139,12 @@ func (b *bench) wrote(from int) (lines []string) {
 }
 
 func TestOneCommandAtATimeAndFailuresFirst(t *testing.T) {
-	inBubble(t, slowly(50*time.Millisecond), func(b *bench) {
+	inBubble(t, withLatency(50*time.Millisecond), func(b *fixture) {
 		b.flood(t, 5)
 		before := b.applied()
 		report := func(id string, s catalog.Status) { must(t, b.store.Report(id, s, "", time.Now())) }
 		report("c004", catalog.Critical)
-		pause(restless)
+		pause(flapWindow)
 		report("c003", catalog.Critical)
 		pause(10 * time.Millisecond) // the command is in flight
 		report("c004", catalog.Passing)
@@ -164,7 +164,7 @@ func TestOneCommandAtATimeAndFailuresFirst(t *testing.T) {
 // A check fails while registrations fill many entries.
 func TestFailureOvertakesALongPass(t *testing.T) {
 	const each = 50 * time.Millisecond
-	inBubble(t, slowly(each), func(b *bench) {
+	inBubble(t, withLatency(each), func(b *fixture) {
 		b.flood(t, 1)
 		var many []catalog.ServiceDefinition
 		for i := range 3000 {
@@ -172,7 +172,7 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 		}
 		before := b.applied()
 		load(t, b.store, many)
-		pause(coalesce + each/2)
+		pause(coalesceDelay + each/2)
 		must(t, b.store.Report("c000", catalog.Critical, "", time.Now()))
 		pause(2 * each)
 		b.want(t, "c000", catalog.Critical)
@@ -201,10 +201,10 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("lost=%t", lost), func(t *testing.T) {
-			inBubble(t, nil, func(b *bench) {
+			inBubble(t, nil, func(b *fixture) {
 				b.flood(t, 3)
 				must(t, b.store.Register(svc("a", ttl("a")), false), b.store.Report("c001", catalog.Critical, "", time.Now()))
-				pause(soon + restless)
+				pause(soon + flapWindow)
 				down := catalog.Errorf(catalog.Unavailable, "no leader")
 				b.with(func() {
 					if lost {

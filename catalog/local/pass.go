@@ -16,7 +16,7 @@ import (
 // rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
-	d := demand{node: node, done: newRows(), refused: y.refused}
+	d := planner{node: node, done: newRows(), refused: y.refused}
 	defer y.publishRefusals(&d)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err
@@ -25,23 +25,23 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	if outputs {
 		y.flushed = now
 	}
-	d.all, d.checks, d.outputs = y.all, y.checks, outputs
-	y.all = false
+	d.rewriteAll, d.rewriteChecks, d.sendOutputs = y.rewriteAll, y.rewriteChecks, outputs
+	y.rewriteAll = false
 	var refused error
 	for more := true; more; {
 		var r error
 		if r, more, err = y.round(ctx, &d); err != nil {
-			y.all = y.all || d.all
+			y.rewriteAll = y.rewriteAll || d.rewriteAll
 			return false, err
 		}
 		refused = cmp.Or(refused, r)
 	}
-	y.checks = false
+	y.rewriteChecks = false
 	return true, refused
 }
 
 // publishRefusals makes the refusals of a pass visible to Refusals.
-func (y *Syncer) publishRefusals(d *demand) {
+func (y *Syncer) publishRefusals(d *planner) {
 	if d.want.checks != nil { // otherwise the pass ended before it compared rows
 		y.refused.prune(d.want, d.have)
 	}
@@ -63,7 +63,7 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 	s := step{key: "the node", command: &command.Register{Node: node}, secret: y.secrets().service("")}
 	if len(y.denied.due([]step{s}, y.cfg.Snapshot().ACLIndex(), now)) > 0 {
 		_, err = y.apply(ctx, &s)
-		if !y.isDenied(&s, err) {
+		if !y.recordDenial(&s, err) {
 			return err == nil, err
 		}
 	}
@@ -72,23 +72,23 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 
 // round plans from the current state and sends the plan. If an urgent change arrives, it stops between two batches and
 // returns more, so that the next round sends that change first.
-func (y *Syncer) round(ctx context.Context, d *demand) (refused error, more bool, err error) {
+func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more bool, err error) {
 	urgent := y.cfg.Store.urgent.wait()
-	_, d.want, d.seen = y.cfg.Store.view()
+	_, d.want, d.seen = y.cfg.Store.desired()
 	d.snapshot = y.cfg.Snapshot()
 	d.have = rowsOn(d.snapshot, d.node.Name)
 	y.confirm(d.have)
-	d.doubt, d.told, d.secrets = y.sent, y.told, y.secrets()
+	d.unconfirmed, d.syncedTags, d.secrets = y.sent, y.syncedTags, y.secrets()
 	d.secrets.inherit(y.tokens, d.want, d.have)
 	y.tokens = d.secrets
 	p := d.plan()
 	p.steps = y.denied.due(p.steps, y.cfg.Snapshot().ACLIndex(), time.Now())
-	y.told = d.tell()
-	if tags := d.overridden(); !maps.EqualFunc(tags, y.retagged, slices.Equal) {
-		y.retagged = tags
+	y.syncedTags = d.nextSyncedTags()
+	if tags := d.overriddenTags(); !maps.EqualFunc(tags, y.overriddenTags, slices.Equal) {
+		y.overriddenTags = tags
 		y.cfg.Store.changed.fire() // readers of this agent's API see the catalog's tags
 	}
-	y.held = p.held
+	y.outputsDeferred = p.outputsDeferred
 	for steps := range batches(p.steps) {
 		if more {
 			return refused, true, nil
@@ -138,12 +138,12 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	denied := y.cfg.Tokens != nil && catalog.CodeOf(err) == catalog.Denied
 	switch {
 	case !denied:
-		y.noteSent(steps, err == nil)
+		y.recordSent(steps, err == nil)
 		if err != nil {
 			return nil, err
 		}
 	case len(steps) == 1:
-		y.isDenied(&steps[0], err)
+		y.recordDenial(&steps[0], err)
 		fallback := y.denied.due(steps[0].fallback, y.cfg.Snapshot().ACLIndex(), time.Now())
 		return y.sendAll(ctx, fallback)
 	default: // bisect to find the allowed steps
@@ -160,9 +160,9 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 		case out.Err != nil:
 			refused = cmp.Or(refused, out.Err)
 			// A row vanished after the comparison, so the snapshot is stale. Rewrite everything.
-			y.all = y.all || catalog.CodeOf(out.Err) == catalog.NotFound
-		case !steps[i].turned.IsZero():
-			y.cfg.Observe(time.Since(steps[i].turned))
+			y.rewriteAll = y.rewriteAll || catalog.CodeOf(out.Err) == catalog.NotFound
+		case !steps[i].failedAt.IsZero():
+			y.cfg.Observe(time.Since(steps[i].failedAt))
 		}
 	}
 	return refused, nil
@@ -180,7 +180,7 @@ func (y *Syncer) sendAll(ctx context.Context, all []step) (refused, err error) {
 }
 
 // recordSent records the rows that steps may have written. If the servers accepted the steps, it clears their refusals.
-func (y *Syncer) noteSent(steps []step, accepted bool) {
+func (y *Syncer) recordSent(steps []step, accepted bool) {
 	for _, s := range steps {
 		maps.Copy(y.sent.instances, s.writes.instances)
 		maps.Copy(y.sent.checks, s.writes.checks)
@@ -193,11 +193,11 @@ func (y *Syncer) noteSent(steps []step, accepted bool) {
 }
 
 // recordDenial reports whether err is an ACL denial. If so, it starts the step's backoff.
-func (y *Syncer) isDenied(s *step, err error) bool {
+func (y *Syncer) recordDenial(s *step, err error) bool {
 	if y.cfg.Tokens == nil || catalog.CodeOf(err) != catalog.Denied {
 		return false
 	}
-	y.denied.note(s, y.cfg.Snapshot().ACLIndex(), time.Now())
+	y.denied.add(s, y.cfg.Snapshot().ACLIndex(), time.Now())
 	if !s.isFallback && y.refused.add(s, err) {
 		y.cfg.Logger.Warn("ACLs refuse a registration, trying again less often", "of", cmp.Or(s.key, "the node's checks"), "error", err)
 	}
@@ -213,7 +213,7 @@ func (y *Syncer) secrets() *secrets {
 }
 
 func (y *Syncer) apply(ctx context.Context, s *step) (command.Result, error) {
-	y.pace.write(time.Now())
+	y.pacer.record(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	if y.cfg.Tokens != nil {

@@ -50,14 +50,14 @@ const (
 
 // step is one command of a plan.
 type step struct {
-	rank    rank
-	key     string // orders steps of equal rank deterministically
-	command command.Command
-	secret  string    // the token to write with
-	writes  rows      // the resulting rows; a nil row is removed
-	later   bool      // sorts after the step that registers the checks' instance
-	turned  time.Time // when the failure was seen, if the check becomes critical
-	service string    // ID of the instance that owns the rows; empty for the node
+	rank       rank
+	key        string // orders steps of equal rank deterministically
+	command    command.Command
+	secret     string    // the token to write with
+	writes     rows      // the resulting rows; a nil row is removed
+	checksOnly bool      // sorts after the step that registers the checks' instance
+	failedAt   time.Time // when the failure was seen, if the check becomes critical
+	service    string    // ID of the instance that owns the rows; empty for the node
 	// fallback is sent if ACLs deny this step.
 	fallback   []step
 	isFallback bool
@@ -67,11 +67,11 @@ type step struct {
 type plan struct {
 	steps []step
 	// outputsDeferred is set if some outputs differ but are not due yet.
-	held bool
+	outputsDeferred bool
 }
 
 // planner holds the inputs of a plan.
-type demand struct {
+type planner struct {
 	node catalog.Node
 	want rows
 	seen map[string]time.Time // when each check's status was seen, by check ID
@@ -79,27 +79,27 @@ type demand struct {
 	// snapshot is the source of have. It holds the aggregate status of checks with observers.
 	snapshot *state.Snapshot
 	// unconfirmed holds rows whose last write the snapshot may not include. They are written again.
-	doubt  rows
-	all    bool // rewrite every row
-	checks bool // rewrite every check
+	unconfirmed   rows
+	rewriteAll    bool // rewrite every row
+	rewriteChecks bool // rewrite every check
 	// sendOutputs includes checks whose only change is their output.
-	outputs bool
+	sendOutputs bool
 	// syncedTags holds, by service ID, the registered tags that last reached the catalog. Registering different tags
 	// overrides any external change.
-	told    map[string][]string
-	secrets *secrets
-	refused refusedRows // also written again
+	syncedTags map[string][]string
+	secrets    *secrets
+	refused    refusedRows // also written again
 	// done holds the rows already sent in this pass. They get no further step.
 	done rows
 }
 
 // plan compares the wanted rows with the catalog's.
-func (d *demand) plan() plan {
+func (d *planner) plan() plan {
 	var p plan
 	registers := d.instanceSteps()
 	d.checkSteps(&p, registers)
 	d.removalSteps(&p)
-	for of, r := range registers {
+	for key, r := range registers {
 		w := newRows()
 		if r.Instance != nil {
 			w.instances[r.Instance.ID] = r.Instance
@@ -113,13 +113,13 @@ func (d *demand) plan() plan {
 		}
 		slices.SortFunc(r.Checks, func(a, b *catalog.Check) int { return cmp.Compare(a.ID, b.ID) })
 		p.steps = append(p.steps, step{
-			rank: rank, key: of.service, service: of.service, secret: of.secret, command: r, writes: w, later: r.Instance == nil,
-			fallback: d.healthFallback(of, r),
+			rank: rank, key: key.service, service: key.service, secret: key.secret, command: r, writes: w, checksOnly: r.Instance == nil,
+			fallback: d.healthFallback(key, r),
 		})
 	}
-	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.cover(s.writes) })
+	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.contains(s.writes) })
 	slices.SortFunc(p.steps, func(a, b step) int {
-		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.key, b.key), compareBool(a.later, b.later), cmp.Compare(a.secret, b.secret))
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.key, b.key), compareBool(a.checksOnly, b.checksOnly), cmp.Compare(a.secret, b.secret))
 	})
 	return p
 }
@@ -136,11 +136,11 @@ func compareBool(a, b bool) int {
 
 // registrationKey groups rows into one Register command, by service ("" for the node) and token. A check with its own
 // token must not gain the permissions of its service's token.
-type registrant struct{ service, secret string }
+type registrationKey struct{ service, secret string }
 
 // instanceSteps returns the registrations needed.
-func (d *demand) instanceSteps() map[registrant]*command.Register {
-	out := map[registrant]*command.Register{}
+func (d *planner) instanceSteps() map[registrationKey]*command.Register {
+	out := map[registrationKey]*command.Register{}
 	for id, want := range d.want.instances {
 		have := d.have.instances[id]
 		if have != nil && want.EnableTagOverride && !d.retagged(want) {
@@ -148,22 +148,22 @@ func (d *demand) instanceSteps() map[registrant]*command.Register {
 			kept.Tags = have.Tags
 			want = &kept
 		}
-		_, doubtful := d.doubt.instances[id]
-		if have == nil || doubtful || d.all || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
-			d.register(out, registrant{id, d.secrets.service(id)}).Instance = want
+		_, unconfirmed := d.unconfirmed.instances[id]
+		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
+			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
 	}
 	return out
 }
 
 // retagged reports whether an instance was registered with new tags since its tags last reached the catalog.
-func (d *demand) retagged(want *catalog.Instance) bool {
-	told, known := d.told[want.ID]
+func (d *planner) retagged(want *catalog.Instance) bool {
+	told, known := d.syncedTags[want.ID]
 	return known && !slices.Equal(told, want.Tags)
 }
 
 // nextSyncedTags returns the next value of syncedTags. New tags count as synced once the snapshot shows them.
-func (d *demand) tell() map[string][]string {
+func (d *planner) nextSyncedTags() map[string][]string {
 	out := map[string][]string{}
 	for id, want := range d.want.instances {
 		have := d.have.instances[id]
@@ -171,14 +171,14 @@ func (d *demand) tell() map[string][]string {
 		case !d.retagged(want), have != nil && slices.Equal(have.Tags, want.Tags):
 			out[id] = want.Tags
 		default:
-			out[id] = d.told[id]
+			out[id] = d.syncedTags[id]
 		}
 	}
 	return out
 }
 
 // overriddenTags returns the catalog's tags of the services that have EnableTagOverride.
-func (d *demand) overridden() map[string][]string {
+func (d *planner) overriddenTags() map[string][]string {
 	out := map[string][]string{}
 	for id, want := range d.want.instances {
 		if have := d.have.instances[id]; want.EnableTagOverride && have != nil {
@@ -189,18 +189,18 @@ func (d *demand) overridden() map[string][]string {
 }
 
 // checkSteps adds status updates to the plan. Checks that differ in more than their result go into registers.
-func (d *demand) checkSteps(p *plan, registers map[registrant]*command.Register) {
+func (d *planner) checkSteps(p *plan, registers map[registrationKey]*command.Register) {
 	for id, want := range d.want.checks {
 		have := d.have.checks[id]
 		switch {
-		case have == nil || d.doubts(id) || d.refused.has(rowKey{check: id}) || !sameDefinition(want, have):
-			r := d.register(registers, registrant{want.ServiceID, d.secrets.check(want)})
-			r.Checks = append(r.Checks, d.registered(want))
+		case have == nil || d.mustRewrite(id) || d.refused.has(rowKey{check: id}) || !sameDefinition(want, have):
+			r := d.register(registers, registrationKey{want.ServiceID, d.secrets.check(want)})
+			r.Checks = append(r.Checks, d.checkToRegister(want))
 			r.Own = r.Own || want.Definition != nil
-		case want.Status != have.Status, want.Output != have.Output && d.outputs:
-			p.steps = append(p.steps, d.verdict(want).withToken(d.secrets.service("")))
+		case want.Status != have.Status, want.Output != have.Output && d.sendOutputs:
+			p.steps = append(p.steps, d.statusStep(want).withToken(d.secrets.service("")))
 		case want.Output != have.Output:
-			p.held = true
+			p.outputsDeferred = true
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (d *demand) checkSteps(p *plan, registers map[registrant]*command.Register)
 // checkToRegister returns a check as it is sent in a registration. When the definition of a check with observers
 // changes, the catalog resets the check to the definition's initial status. An edited definition therefore carries the
 // current status as its initial one.
-func (d *demand) registered(want *catalog.Check) *catalog.Check {
+func (d *planner) checkToRegister(want *catalog.Check) *catalog.Check {
 	have := d.have.checks[want.ID]
 	if want.Definition == nil || have == nil || have.ServiceID != want.ServiceID {
 		return want
@@ -216,7 +216,7 @@ func (d *demand) registered(want *catalog.Check) *catalog.Check {
 	row, def := *want, *want.Definition
 	row.Definition = &def
 	// The servers may have a newer definition than the snapshot.
-	if sent := d.doubt.checks[want.ID]; sameProbe(want, have) && (sent == nil || sameProbe(want, sent)) {
+	if sent := d.unconfirmed.checks[want.ID]; sameProbe(want, have) && (sent == nil || sameProbe(want, sent)) {
 		def.Status = have.Definition.Status
 	} else {
 		def.Status = d.snapshot.Check(d.node.Name, want.ID).Status
@@ -225,13 +225,13 @@ func (d *demand) registered(want *catalog.Check) *catalog.Check {
 }
 
 // mustRewrite reports whether a check must be written even if the snapshot matches.
-func (d *demand) doubts(checkID string) bool {
-	_, doubtful := d.doubt.checks[checkID]
-	return doubtful || d.all || d.checks
+func (d *planner) mustRewrite(checkID string) bool {
+	_, unconfirmed := d.unconfirmed.checks[checkID]
+	return unconfirmed || d.rewriteAll || d.rewriteChecks
 }
 
 // statusStep returns the step that writes the result of a check that the catalog already has.
-func (d *demand) verdict(c *catalog.Check) step {
+func (d *planner) statusStep(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
 	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &command.SetStatus{
@@ -243,31 +243,31 @@ func (d *demand) verdict(c *catalog.Check) step {
 	if before := d.have.checks[c.ID].Status; worse(c.Status, before) {
 		s.rank = rankFailure
 		if c.Status == catalog.Critical {
-			s.turned = d.seen[c.ID]
+			s.failedAt = d.seen[c.ID]
 		}
 	}
 	return s
 }
 
 // register returns the Register command for a key, and creates it if needed.
-func (d *demand) register(m map[registrant]*command.Register, of registrant) *command.Register {
-	r := m[of]
+func (d *planner) register(m map[registrationKey]*command.Register, key registrationKey) *command.Register {
+	r := m[key]
 	if r == nil {
 		// Include the whole node, so that the command recreates its row if that is missing.
 		r = &command.Register{Node: d.node, SkipNodeUpdate: true}
-		m[of] = r
+		m[key] = r
 	}
 	return r
 }
 
 // removalSteps removes the rows that the store does not have. Removing an instance also removes its checks.
-func (d *demand) removalSteps(p *plan) {
-	for id := range union(d.have.instances, d.doubt.instances) {
+func (d *planner) removalSteps(p *plan) {
+	for id := range union(d.have.instances, d.unconfirmed.instances) {
 		if d.want.instances[id] == nil {
 			p.steps = append(p.steps, d.removeInstance(id))
 		}
 	}
-	for id := range union(d.have.checks, d.doubt.checks) {
+	for id := range union(d.have.checks, d.unconfirmed.checks) {
 		if d.want.checks[id] != nil {
 			continue
 		}
@@ -279,7 +279,7 @@ func (d *demand) removalSteps(p *plan) {
 }
 
 // removeInstance needs only the node's token.
-func (d *demand) removeInstance(id string) step {
+func (d *planner) removeInstance(id string) step {
 	w := newRows()
 	w.instances[id] = nil
 	return step{
@@ -289,7 +289,7 @@ func (d *demand) removeInstance(id string) step {
 }
 
 // removeCheck needs permission on the check's owner. It tries the check's token, then the owner's, then the node's.
-func (d *demand) removeCheck(id string) step {
+func (d *planner) removeCheck(id string) step {
 	c := cmp.Or(d.have.checks[id], &catalog.Check{ID: id})
 	w := newRows()
 	w.checks[id] = nil

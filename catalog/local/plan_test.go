@@ -119,21 +119,21 @@ func TestPlan(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			d := demand{node: self, want: tt.want, have: tt.have, doubt: tt.sent, all: tt.all, outputs: tt.outputs}
+			d := planner{node: self, want: tt.want, have: tt.have, unconfirmed: tt.sent, rewriteAll: tt.all, sendOutputs: tt.outputs}
 			got := d.plan()
 			var words []string
 			for _, s := range got.steps {
 				words = append(words, describe(s))
 			}
-			if steps := strings.Join(words, " "); steps != tt.steps || got.held != tt.held {
-				t.Errorf("%q (held %t), want %q (held %t)", steps, got.held, tt.steps, tt.held)
+			if steps := strings.Join(words, " "); steps != tt.steps || got.outputsDeferred != tt.held {
+				t.Errorf("%q (held %t), want %q (held %t)", steps, got.outputsDeferred, tt.steps, tt.held)
 			}
 		})
 	}
 }
 
 func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
-	d := demand{node: self,
+	d := planner{node: self,
 		want: rows{instances: instances(catalog.Instance{ID: "a", Port: 2, EnableTagOverride: true, Tags: []string{"mine"}})},
 		have: rows{instances: instances(catalog.Instance{ID: "a", Port: 1, EnableTagOverride: true, Tags: []string{"theirs"}})}}
 	got := d.plan().steps[0].command.(*command.Register).Instance
@@ -143,8 +143,8 @@ func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
 }
 
 // Externally changed tags stay until the service is registered with different tags.
-func TestTagOverrideEndsWithANewWish(t *testing.T) {
-	of := func(tags ...string) rows {
+func TestTagOverrideEndsWithNewTags(t *testing.T) {
+	key := func(tags ...string) rows {
 		return rows{instances: instances(catalog.Instance{ID: "a", EnableTagOverride: true, Tags: tags})}
 	}
 	var told map[string][]string
@@ -152,15 +152,15 @@ func TestTagOverrideEndsWithANewWish(t *testing.T) {
 		want, have rows
 		sent       []string // nil if nothing is sent
 	}{
-		{of("replica"), rows{}, []string{"replica"}},
-		{of("replica"), of("replica"), nil},
-		{of("replica"), of("theirs"), nil},
-		{of("master"), of("theirs"), []string{"master"}},
-		{of("master"), of("theirs"), []string{"master"}}, // the snapshot does not show it yet
-		{of("master"), of("master"), nil},
-		{of("master"), of("theirs"), nil},
+		{key("replica"), rows{}, []string{"replica"}},
+		{key("replica"), key("replica"), nil},
+		{key("replica"), key("theirs"), nil},
+		{key("master"), key("theirs"), []string{"master"}},
+		{key("master"), key("theirs"), []string{"master"}}, // the snapshot does not show it yet
+		{key("master"), key("master"), nil},
+		{key("master"), key("theirs"), nil},
 	} {
-		d := demand{node: self, want: step.want, have: step.have, told: told}
+		d := planner{node: self, want: step.want, have: step.have, syncedTags: told}
 		var sent []string
 		for _, s := range d.plan().steps {
 			sent = s.command.(*command.Register).Instance.Tags
@@ -168,7 +168,7 @@ func TestTagOverrideEndsWithANewWish(t *testing.T) {
 		if !slices.Equal(sent, step.sent) {
 			t.Errorf("step %d: sent %v, want %v", i, sent, step.sent)
 		}
-		told = d.tell()
+		told = d.nextSyncedTags()
 	}
 }
 
@@ -176,7 +176,7 @@ func TestBatches(t *testing.T) {
 	var steps []step
 	for i := range 500 {
 		k := catalog.Check{ID: fmt.Sprint(i), Output: strings.Repeat("x", i%5*1000)}
-		steps = append(steps, step{key: k.ID, writes: rows{checks: checks(k)}, turned: time.Time{}})
+		steps = append(steps, step{key: k.ID, writes: rows{checks: checks(k)}, failedAt: time.Time{}})
 	}
 	next, runs := 0, 0
 	for run := range batches(steps) {
@@ -186,7 +186,7 @@ func TestBatches(t *testing.T) {
 				t.Fatalf("step %s in place of %s", run[i].key, steps[next].key)
 			}
 			next++
-			size += weight(&run[i])
+			size += stepSize(&run[i])
 		}
 		if runs++; size > maxBatchBytes {
 			t.Errorf("run %d weighs %d", runs, size)

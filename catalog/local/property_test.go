@@ -89,12 +89,12 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 				Instance: &catalog.Instance{ID: serviceIDs.Draw(t, "service"), Name: "evil"},
 				Checks:   []*catalog.Check{{ID: checkIDs.Draw(t, "check"), Status: statuses.Draw(t, "status")}}})
 		},
-		"": m.inLine,
+		"": m.inSync,
 	}
 }
 
 // inSync checks the invariant: after one pass without failures, the catalog matches the store.
-func (m *machine) inLine(t *rapid.T) {
+func (m *machine) inSync(t *rapid.T) {
 	if !rapid.Bool().Draw(t, "look") {
 		return
 	}
@@ -125,7 +125,7 @@ func describeRows(instances []*catalog.Instance, checks []*catalog.Check) string
 	return b.String()
 }
 
-func TestOneSyncBringsTheCatalogInLine(t *testing.T) {
+func TestOnePassConverges(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := &machine{replica: newReplica(), store: open(t, "")}
 		m.sync = NewSyncer(SyncConfig{Store: m.store, Applier: m.replica, Snapshot: m.state.Snapshot})

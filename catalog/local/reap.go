@@ -11,8 +11,8 @@ import (
 // that has been critical for longer than its definition allows. It returns the sorted IDs of those services. A failed
 // removal is logged, and the next call retries it.
 func (s *Store) Reap(now time.Time) []string {
-	s.expire(now)
-	s.dropOutdated(now)
+	s.expireMaintenance(now)
+	s.failOutdated(now)
 	s.mu.Lock()
 	due := overdue(s.states, now)
 	s.mu.Unlock()
@@ -32,7 +32,7 @@ func (s *Store) Reap(now time.Time) []string {
 }
 
 // overdue returns the services that have been critical for too long.
-func overdue(states map[string]*checkState, now time.Time) []string {
+func overdue(states map[string]*trackedCheck, now time.Time) []string {
 	var out []string
 	for _, st := range states {
 		after := st.check.def.DeregisterCriticalServiceAfter

@@ -52,12 +52,12 @@ func (s *step) keys() []rowKey {
 }
 
 // add records a denied step, and reports whether any of its rows is newly refused.
-func (r refusedRows) add(s *step, err error) (news bool) {
+func (r refusedRows) add(s *step, err error) (added bool) {
 	for _, key := range s.keys() {
-		news = news || !r.has(key)
+		added = added || !r.has(key)
 		r[key] = Refusal{ServiceID: s.service, Reason: err.Error()}
 	}
-	return news
+	return added
 }
 
 // prune forgets the rows that neither the store nor the catalog has, and fills in service names.
@@ -101,7 +101,7 @@ func (s step) withToken(secret string) step {
 // healthFallback returns the steps that the node's token writes when a registration is denied: the results of the
 // checks that the catalog has. If a failing check is missing from the catalog, the instance is removed, because nothing
 // else takes it out of DNS.
-func (d *demand) healthFallback(of registrant, r *command.Register) []step {
+func (d *planner) healthFallback(key registrationKey, r *command.Register) []step {
 	if d.secrets == nil {
 		return nil
 	}
@@ -113,16 +113,16 @@ func (d *demand) healthFallback(of registrant, r *command.Register) []step {
 		case have == nil:
 			failed := want.Status == catalog.Critical && !d.seen[want.ID].IsZero()
 			// If the service has a different token, the syncer would only register the instance again.
-			if failed && d.have.instances[of.service] != nil && of.secret == d.secrets.service(of.service) {
-				s := d.removeInstance(of.service)
+			if failed && d.have.instances[key.service] != nil && key.secret == d.secrets.service(key.service) {
+				s := d.removeInstance(key.service)
 				s.isFallback = true
 				return []step{s}
 			}
 		case have.ServiceID != want.ServiceID:
-		case want.Status != have.Status || d.outputs && want.Output != have.Output || d.doubts(want.ID):
+		case want.Status != have.Status || d.sendOutputs && want.Output != have.Output || d.mustRewrite(want.ID):
 			row := *have
 			row.Status, row.Output = want.Status, want.Output
-			s := d.verdict(&row)
+			s := d.statusStep(&row)
 			s.secret, s.isFallback = d.secrets.service(""), true
 			steps = append(steps, s)
 		}

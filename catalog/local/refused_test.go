@@ -13,12 +13,12 @@ import (
 )
 
 // aclReplica is a replica behind ACLs with default deny.
-type guarded struct {
+type aclReplica struct {
 	*replica
 	rules map[string]string // by secret; under the replica's lock
 }
 
-func (g *guarded) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+func (g *aclReplica) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	secret, _ := acl.SecretIn(ctx)
 	var text string
 	g.with(func() { text = g.rules[secret] })
@@ -35,12 +35,12 @@ func (g *guarded) Apply(ctx context.Context, c command.Command) (command.Result,
 const writesWeb = `service "web" { policy = "write" }`
 
 // withACLs runs f with the passing instance "a", which has the token "web" and the check "c". grant changes the rules of a token.
-func withACLs(t *testing.T, f func(b *bench, grant func(secret, rules string))) {
-	g := &guarded{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
-	inBubble(t, func(_ *Config, sc *SyncConfig, b *bench) {
+func withACLs(t *testing.T, f func(b *fixture, grant func(secret, rules string))) {
+	g := &aclReplica{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
+	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		g.replica, sc.Applier = b.replica, g
 		sc.Tokens = func() acl.AgentTokens { return acl.AgentTokens{Agent: "node"} }
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		def := svc("a", ttl("c"))
 		def.Token = "web"
 		must(t, b.store.Register(def, false))
@@ -50,13 +50,13 @@ func withACLs(t *testing.T, f func(b *bench, grant func(secret, rules string))) 
 	})
 }
 
-func (b *bench) report(t *testing.T, id string, status catalog.Status) {
+func (b *fixture) report(t *testing.T, id string, status catalog.Status) {
 	t.Helper()
 	must(t, b.store.Report(id, status, "", time.Now()))
 	pause(soon)
 }
 
-func (b *bench) refuses(t *testing.T, want int) {
+func (b *fixture) refuses(t *testing.T, want int) {
 	t.Helper()
 	if got := b.syncer.Refusals(); len(got) != want || want > 0 && (got[0].Service != "web" || !strings.Contains(got[0].Reason, "Permission denied")) {
 		t.Errorf("refusals: %+v, want %d", got, want)
@@ -64,7 +64,7 @@ func (b *bench) refuses(t *testing.T, want int) {
 }
 
 func TestResultsOutliveTheToken(t *testing.T) {
-	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
 		grant("web", "")
 		for _, status := range []catalog.Status{catalog.Critical, catalog.Passing, catalog.Critical, catalog.Passing} {
 			b.report(t, "c", status)
@@ -83,7 +83,7 @@ func TestResultsOutliveTheToken(t *testing.T) {
 }
 
 func TestResultsOfARefusedRegistration(t *testing.T) {
-	withACLs(t, func(b *bench, _ func(secret, rules string)) {
+	withACLs(t, func(b *fixture, _ func(secret, rules string)) {
 		changed := ttl("c")
 		changed.Notes = "new"
 		must(t, b.store.Register(svc("a", changed, ttl("added")), false)) // without a token
@@ -106,7 +106,7 @@ func TestResultsOfARefusedRegistration(t *testing.T) {
 }
 
 func TestRemovalsWithACLs(t *testing.T) {
-	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
 		const maintenance = catalog.ServiceMaintenancePrefix + "a"
 		for _, tt := range []struct {
 			rules string
@@ -128,7 +128,7 @@ func TestRemovalsWithACLs(t *testing.T) {
 }
 
 func TestCheckIsRemovedWithItsToken(t *testing.T) {
-	withACLs(t, func(b *bench, grant func(secret, rules string)) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
 		grant("web", "")
 		grant("own", writesWeb)
 		def := ttl("extra")

@@ -21,13 +21,13 @@ func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) erro
 	err = s.change(func(e *edit) error {
 		if replaceChecks {
 			for _, c := range e.checksOf(n.ID) {
-				if !names(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
+				if !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
 					e.dropCheck(c.def.ID)
 				}
 			}
 		}
-		e.putService(&service{def: bare(n), from: fromHTTP})
-		s.returned(e, n.ID)
+		e.putService(&service{def: withoutChecks(n), from: fromHTTP})
+		s.attachWaiting(e, n.ID)
 		for _, c := range n.Checks {
 			if err := e.mayOwn(c); err != nil {
 				return err
@@ -109,7 +109,7 @@ func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalo
 			return n, catalog.Errorf(catalog.Invalid, "service %q: check id %q is used twice", n.ID, c.ID)
 		}
 		seen[c.ID] = true
-		if err := s.admitted(c, from); err != nil {
+		if err := s.checkAllowed(c, from); err != nil {
 			return n, err
 		}
 	}
@@ -122,11 +122,11 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", label(def.ID, def.Name), err)
 	}
 	n := def.Normalize()
-	return n, s.admitted(&n, from)
+	return n, s.checkAllowed(&n, from)
 }
 
 // checkAllowed rejects a check that is valid but not allowed on this agent.
-func (s *Store) admitted(c *catalog.CheckDefinition, from origin) error {
+func (s *Store) checkAllowed(c *catalog.CheckDefinition, from origin) error {
 	if c.ID == catalog.SerfHealth || c.ID == catalog.NodeMaintenance || strings.HasPrefix(c.ID, catalog.ServiceMaintenancePrefix) {
 		return catalog.Errorf(catalog.Invalid, "check id %q is muster's own", c.ID)
 	}
@@ -159,7 +159,7 @@ func owner(serviceID string) string {
 	return "service " + serviceID
 }
 
-func names(d catalog.ServiceDefinition, checkID string) bool {
+func hasCheck(d catalog.ServiceDefinition, checkID string) bool {
 	for _, c := range d.Checks {
 		if c.ID == checkID {
 			return true

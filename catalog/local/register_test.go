@@ -19,7 +19,7 @@ func TestRegister(t *testing.T) {
 	gone := func(id string) op { return func(s *Store) error { return s.Deregister(id) } }
 	uncheck := func(id string) op { return func(s *Store) error { return s.DeregisterCheck(id) } }
 	maint := func(id string, on bool) op { return func(s *Store) error { return s.SetMaintenance(id, on, "", 0) } }
-	of := func(service string, d catalog.CheckDefinition) catalog.CheckDefinition {
+	key := func(service string, d catalog.CheckDefinition) catalog.CheckDefinition {
 		d.ServiceID = service
 		return d
 	}
@@ -39,10 +39,10 @@ func TestRegister(t *testing.T) {
 		{"an edited check keeps it too", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), register(svc("a", other))}, "a | c=p"},
 		{"a deregistered one does not", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), uncheck("c"), register(svc("a", other))}, "a | c=c"},
 		{"checks not named stay", []op{register(svc("a", ttl("c"), ttl("d"))), register(svc("a", ttl("c")))}, "a | c=c d=c"},
-		{"unless replaced", []op{register(svc("a", ttl("c"), ttl("d"))), check(of("a", ttl("e"))), replace(svc("a", ttl("c")))}, "a | c=c"},
+		{"unless replaced", []op{register(svc("a", ttl("c"), ttl("d"))), check(key("a", ttl("e"))), replace(svc("a", ttl("c")))}, "a | c=c"},
 		{"maintenance is not replaced", []op{register(svc("a", ttl("c"))), maint("a", true), replace(svc("a"))}, "a | _service_maintenance:a=c"},
 		{"checks of the node are not replaced", []op{check(ttl("n")), replace(svc("a"))}, "a | n=c"},
-		{"a service takes its checks along", []op{register(svc("a", ttl("c"))), check(of("a", ttl("e"))), check(ttl("n")), maint("a", true), gone("a")}, "| n=c"},
+		{"a service takes its checks along", []op{register(svc("a", ttl("c"))), check(key("a", ttl("e"))), check(ttl("n")), maint("a", true), gone("a")}, "| n=c"},
 		{"a check goes alone", []op{register(svc("a", ttl("c"), ttl("d"))), uncheck("c")}, "a | d=c"},
 		{"maintenance of the node", []op{maint("", true), maint("", true)}, "| _node_maintenance=c"},
 		{"and its end", []op{maint("", true), maint("", false), maint("", false)}, "|"},

@@ -25,8 +25,8 @@ func checkRow(node string, d *catalog.CheckDefinition, i *catalog.Instance) cata
 		Notes:     d.Notes,
 		ServiceID: d.ServiceID,
 		Type:      d.Type(),
-		Interval:  forPeople(d.Interval),
-		Timeout:   forPeople(d.Timeout),
+		Interval:  formatDuration(d.Interval),
+		Timeout:   formatDuration(d.Timeout),
 	}
 	if d.Observers > 1 {
 		row.Definition = d.Probe()
@@ -40,7 +40,7 @@ func checkRow(node string, d *catalog.CheckDefinition, i *catalog.Instance) cata
 	return row
 }
 
-func forPeople(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}

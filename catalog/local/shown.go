@@ -8,7 +8,7 @@ import (
 )
 
 // SyncNow starts a sync without pacing. Use it when a caller waits for the result.
-func (s *Store) Hasten() { s.waited.fire() }
+func (s *Store) Hasten() { s.requested.fire() }
 
 // ServiceSynced reports whether snap and the store agree on a service and its checks, including when neither has it. It
 // ignores outputs, and tags if EnableTagOverride is set. An empty id means the node's checks.
@@ -23,11 +23,11 @@ func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
 		}
 	}
 	s.mu.Unlock()
-	if id != "" && !showsInstance(instance, snap.Instance(node, id)) {
+	if id != "" && !instanceSynced(instance, snap.Instance(node, id)) {
 		return false
 	}
 	have := slices.DeleteFunc(snap.ChecksOfInstance(node, id), func(c *catalog.Check) bool { return c.ID == catalog.SerfHealth })
-	return len(have) == len(checks) && !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return !showsCheck(snap, node, c.ID, c) })
+	return len(have) == len(checks) && !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return !checkSynced(snap, node, c.ID, c) })
 }
 
 // CheckSynced is like ServiceSynced for one check.
@@ -38,10 +38,10 @@ func (s *Store) ShowsCheck(snap *state.Snapshot, id string) bool {
 		want = st.row
 	}
 	s.mu.Unlock()
-	return showsCheck(snap, s.cfg.Node().Name, id, want)
+	return checkSynced(snap, s.cfg.Node().Name, id, want)
 }
 
-func showsInstance(want, have *catalog.Instance) bool {
+func instanceSynced(want, have *catalog.Instance) bool {
 	if want == nil || have == nil {
 		return want == have
 	}
@@ -53,7 +53,7 @@ func showsInstance(want, have *catalog.Instance) bool {
 	return sameInstance(want, have)
 }
 
-func showsCheck(snap *state.Snapshot, node, id string, want *catalog.Check) bool {
+func checkSynced(snap *state.Snapshot, node, id string, want *catalog.Check) bool {
 	have := snap.Check(node, id)
 	if want == nil || have == nil {
 		return want == have

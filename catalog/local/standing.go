@@ -7,18 +7,18 @@ import (
 )
 
 // CheckState returns the status and history of a check. ok is false if this agent has no such check.
-func (s *Store) Standing(checkID string) (standing catalog.CheckState, ok bool) {
+func (s *Store) Standing(checkID string) (result catalog.CheckState, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.states[checkID]
 	if st == nil {
 		return catalog.CheckState{}, false
 	}
-	standing = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
+	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
 	if st.seen.IsZero() {
-		standing.Since, standing.OrBefore = st.since, true
+		result.Since, result.OrBefore = st.since, true
 	}
-	return standing, true
+	return result, true
 }
 
 // Unproven returns the sorted IDs of checks that are passing or warning but have had no result in this process. It

@@ -8,7 +8,7 @@ import (
 	"muster/catalog"
 )
 
-func TestStanding(t *testing.T) {
+func TestCheckState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		s := open(t, dir)

@@ -35,18 +35,18 @@ type Config struct {
 
 // Store holds this node's registrations and check results. It is safe for concurrent use.
 type Store struct {
-	cfg    Config
-	disk   *disk // nil if nothing is saved
-	memory memory
+	cfg     Config
+	disk    *disk // nil if nothing is saved
+	journal stateJournal
 
-	changed signal // any change visible to readers
-	urgent  signal // a change that must be synced at once
-	news    signal // any other change that must be synced
-	waited  signal // a caller waits for a sync
+	changed   signal // any change visible to readers
+	urgent    signal // a change that must be synced at once
+	routine   signal // any other change that must be synced
+	requested signal // a caller waits for a sync
 
 	// writeMu serializes registrations, and is taken before mu. Only writeMu is held during disk writes, so that a slow
 	// disk cannot delay check results.
-	writing sync.Mutex
+	writeMu sync.Mutex
 	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
 	// Guarded by writeMu.
 	waiting []*check
@@ -56,7 +56,7 @@ type Store struct {
 	mu        sync.Mutex
 	table     table                        // replaced as a whole, under both locks
 	instances map[string]*catalog.Instance // rows of table.services
-	states    map[string]*checkState       // states of table.checks
+	states    map[string]*trackedCheck     // states of table.checks
 	guard     *catalog.Guard               // default for services without a guard
 }
 
@@ -74,10 +74,10 @@ func New(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg:       cfg,
-		memory:    newMemory(cfg.Journal),
+		journal:   newStateJournal(cfg.Journal),
 		table:     table{services: map[string]*service{}, checks: map[string]*check{}},
 		instances: map[string]*catalog.Instance{},
-		states:    map[string]*checkState{},
+		states:    map[string]*trackedCheck{},
 	}
 	if cfg.Dir == "" {
 		return s, nil
@@ -101,7 +101,7 @@ func (s *Store) restore() error {
 	}
 	e := s.table.edit()
 	for _, d := range services {
-		e.putService(&service{def: bare(d), from: fromHTTP})
+		e.putService(&service{def: withoutChecks(d), from: fromHTTP})
 		for _, c := range d.Checks {
 			e.putCheck(&check{def: c, from: fromHTTP, attached: true})
 		}
@@ -120,10 +120,10 @@ func (s *Store) restore() error {
 	}
 	for _, c := range e.checks {
 		if !s.mayRun(c) {
-			s.cfg.Logger.Warn("check is not run", "check", c.def.ID, "reason", notRun(c))
+			s.cfg.Logger.Warn("check is not run", "check", c.def.ID, "reason", notRunReason(c))
 		}
 	}
-	s.adopt(e)
+	s.commit(e)
 	return nil
 }
 
@@ -166,8 +166,8 @@ func (s *Store) Changed() <-chan struct{} { return s.changed.wait() }
 // change lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes in
 // memory.
 func (s *Store) change(f func(*edit) error) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	e := s.table.edit()
 	if err := f(e); err != nil {
 		return err
@@ -177,12 +177,12 @@ func (s *Store) change(f func(*edit) error) error {
 			return err
 		}
 	}
-	s.adopt(e)
+	s.commit(e)
 	return nil
 }
 
 // commit makes an edited table the current one.
-func (s *Store) adopt(e *edit) {
+func (s *Store) commit(e *edit) {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
 	s.table = e.table
@@ -195,7 +195,7 @@ func (s *Store) adopt(e *edit) {
 	for id := range e.dirtyChecks {
 		if e.checks[id] == nil {
 			delete(s.states, id)
-			s.memory.states.Forget(id)
+			s.journal.states.Forget(id)
 		}
 	}
 	now := time.Now()
@@ -203,12 +203,12 @@ func (s *Store) adopt(e *edit) {
 		// A check row repeats its service's name and tags.
 		if e.dirtyChecks[id] || e.dirtyServices[c.def.ServiceID] {
 			old := s.states[id]
-			st := old.become(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
+			st := old.redefine(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
 			if old == nil {
-				st = s.memory.resume(st, s.mayRun(c), now)
+				st = s.journal.resume(st, s.mayRun(c), now)
 			}
 			s.states[id] = st
-			s.memory.keep(st, false)
+			s.journal.save(st, false)
 		}
 	}
 	s.mu.Unlock()
@@ -221,8 +221,8 @@ func (s *Store) adopt(e *edit) {
 
 // SetGuard sets the default guard for services that define none. Nil removes the default.
 func (s *Store) SetGuard(g *catalog.Guard) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	node := s.cfg.Node().Name
 	s.mu.Lock()
 	same := s.guard.Equal(g)
@@ -256,7 +256,7 @@ func sorted[T any](seq func(func(T) bool), key func(T) string) []T {
 }
 
 // desired returns a consistent view of the rows that the catalog should have, and when each check's status was seen.
-func (s *Store) view() (catalog.Node, rows, map[string]time.Time) {
+func (s *Store) desired() (catalog.Node, rows, map[string]time.Time) {
 	node := s.cfg.Node()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,9 +48,9 @@ const (
 	// applyTimeout bounds the wait for a command, which is then sent again.
 	applyTimeout = 5 * time.Second
 	// reapInterval bounds how late a critical service is deregistered and maintenance expires.
-	reapEvery = 5 * time.Second
+	reapInterval = 5 * time.Second
 	// outOfSyncAfter is how long syncs must fail before the agent reports itself out of sync. An election takes less.
-	outOfLine = 3 * time.Second
+	outOfSyncAfter = 3 * time.Second
 	// Bounds of the backoff after a failed pass.
 	minPause = 50 * time.Millisecond
 	maxPause = time.Second
@@ -63,27 +63,27 @@ type Syncer struct {
 	// matches the store may simply be stale.
 	sent rows
 	// syncedTags carries the field of [planner] from round to round.
-	told map[string][]string
+	syncedTags map[string][]string
 	// overriddenTags holds the catalog's tags of services with EnableTagOverride, by service ID.
-	retagged map[string][]string
+	overriddenTags map[string][]string
 	// rewriteAll makes the next pass register everything again.
-	all bool
+	rewriteAll bool
 	// rewriteChecks makes the next pass register every check again. It is set for the first pass, because the snapshot
 	// at startup may be of any age: a check that is critical in it may still be passing on the servers.
-	checks bool
+	rewriteChecks bool
 	// flushed is when output-only changes were last sent.
-	flushed time.Time
-	held    bool
-	pace    pace
-	denied  denied
-	refused refusedRows
+	flushed         time.Time
+	outputsDeferred bool
+	pacer           pacer
+	denied          deniedWrites
+	refused         refusedRows
 	// published is a copy of refused for other goroutines.
 	published atomic.Pointer[[]Refusal]
 	// tokens holds the tokens of the last round.
-	tokens  *secrets
-	trouble int // consecutive failed passes
-	inLine  bool
-	unsent  time.Time // zero if the last pass got through
+	tokens       *secrets
+	failures     int // consecutive failed passes
+	inSync       bool
+	failingSince time.Time // zero if the last pass got through
 }
 
 // NewSyncer returns a Syncer. Call Run to start it.
@@ -103,7 +103,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	if cfg.InLine == nil {
 		cfg.InLine = func(bool) {}
 	}
-	return &Syncer{cfg: cfg, sent: newRows(), refused: refusedRows{}, checks: true}
+	return &Syncer{cfg: cfg, sent: newRows(), refused: refusedRows{}, rewriteChecks: true}
 }
 
 // Run syncs until ctx ends: at once, after each change to the store or to this node's catalog rows, and every Interval.
@@ -115,78 +115,78 @@ func (y *Syncer) Run(ctx context.Context) {
 	reaper.Go(func() { y.reap(ctx) })
 	y.flushed = time.Now()
 	for {
-		wake := wakes{waited: y.cfg.Store.waited.wait(), urgent: y.cfg.Store.urgent.wait(), news: y.cfg.Store.news.wait(),
-			behind: y.cfg.Snapshot().NodeMark(y.cfg.Store.cfg.Node().Name).Changed}
+		wake := triggers{requested: y.cfg.Store.requested.wait(), urgent: y.cfg.Store.urgent.wait(), routine: y.cfg.Store.routine.wait(),
+			drift: y.cfg.Snapshot().NodeMark(y.cfg.Store.cfg.Node().Name).Changed}
 		if y.cfg.Tokens != nil {
-			wake.allowed = y.cfg.Snapshot().ACLChanged()
+			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
 		}
 		sent, err := y.pass(ctx, time.Now())
 		if ctx.Err() != nil {
 			return
 		}
-		y.tellInLine(sent, time.Now())
-		pause := y.takeNote(err)
+		y.reportSyncState(sent, time.Now())
+		pause := y.nextPause(err)
 		if len(y.denied.until) == 0 {
-			wake.allowed = nil
+			wake.aclChanged = nil
 		} else {
 			pause = min(pause, deniedPause)
 		}
 		if err != nil {
-			wake = wakes{} // changes must not cut the backoff short; waiting callers time out
+			wake = triggers{} // changes must not cut the backoff short; waiting callers time out
 		}
-		if !rest(ctx, wake, pause, &y.pace) {
+		if !waitForPass(ctx, wake, pause, &y.pacer) {
 			return
 		}
 	}
 }
 
 // reportSyncState calls the callback if the sync state has changed.
-func (y *Syncer) tellInLine(sent bool, now time.Time) {
-	is := y.inLine
+func (y *Syncer) reportSyncState(sent bool, now time.Time) {
+	is := y.inSync
 	switch {
 	case sent:
-		is, y.unsent = true, time.Time{}
-	case y.unsent.IsZero():
-		y.unsent = now
-	case now.Sub(y.unsent) >= outOfLine:
+		is, y.failingSince = true, time.Time{}
+	case y.failingSince.IsZero():
+		y.failingSince = now
+	case now.Sub(y.failingSince) >= outOfSyncAfter:
 		is = false
 	}
-	if is != y.inLine {
-		y.inLine = is
+	if is != y.inSync {
+		y.inSync = is
 		y.cfg.InLine(is)
 	}
 }
 
 // nextPause records the outcome of a pass and returns the delay before the next one.
-func (y *Syncer) takeNote(err error) time.Duration {
+func (y *Syncer) nextPause(err error) time.Duration {
 	if err == nil {
-		if y.trouble > 0 {
-			y.cfg.Logger.Info("this node is registered in the catalog again", "failures", y.trouble)
+		if y.failures > 0 {
+			y.cfg.Logger.Info("this node is registered in the catalog again", "failures", y.failures)
 		}
-		y.trouble = 0
-		pause := jitter(spaced(y.cfg.Interval, y.cfg.Agents()), 0.1)
-		if every := y.cfg.Store.cfg.UpdateInterval; y.held {
-			pause = min(pause, max(every-time.Since(y.flushed), coalesce))
+		y.failures = 0
+		pause := jitter(scaleInterval(y.cfg.Interval, y.cfg.Agents()), 0.1)
+		if every := y.cfg.Store.cfg.UpdateInterval; y.outputsDeferred {
+			pause = min(pause, max(every-time.Since(y.flushed), coalesceDelay))
 		}
 		return pause
 	}
-	if y.trouble == 0 {
+	if y.failures == 0 {
 		y.cfg.Logger.Warn("cannot register this node in the catalog, trying again", "error", err)
 	}
-	pause := min(minPause<<min(y.trouble, 16), maxPause)
-	y.trouble++
+	pause := min(minPause<<min(y.failures, 16), maxPause)
+	y.failures++
 	return jitter(pause, 0.25)
 }
 
 // scaleInterval returns the time between passes for a cluster size.
-func spaced(interval time.Duration, agents int) time.Duration {
+func scaleInterval(interval time.Duration, agents int) time.Duration {
 	const few = 128
 	return interval * time.Duration(1+bits.Len(uint(max(agents-1, 0)/few)))
 }
 
 // reap calls Store.Reap periodically until ctx ends.
 func (y *Syncer) reap(ctx context.Context) {
-	tick := time.NewTicker(reapEvery)
+	tick := time.NewTicker(reapInterval)
 	defer tick.Stop()
 	for {
 		select {

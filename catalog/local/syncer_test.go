@@ -15,7 +15,7 @@ import (
 )
 
 // fixture is a store, a catalog and a running syncer inside a synctest bubble.
-type bench struct {
+type fixture struct {
 	*replica
 	store    *Store
 	syncer   *Syncer
@@ -25,20 +25,20 @@ type bench struct {
 }
 
 // Write collects the syncer's log.
-func (b *bench) Write(p []byte) (n int, err error) {
+func (b *fixture) Write(p []byte) (n int, err error) {
 	b.with(func() { n, err = b.logged.Write(p) })
 	return n, err
 }
 
-func (b *bench) lines() (text string) {
+func (b *fixture) lines() (text string) {
 	b.with(func() { text = b.logged.String() })
 	return text
 }
 
-func inBubble(t *testing.T, tune func(*Config, *SyncConfig, *bench), f func(*bench)) {
+func inBubble(t *testing.T, tune func(*Config, *SyncConfig, *fixture), f func(*fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{replica: newReplica()}
+		b := &fixture{replica: newReplica()}
 		cfg := Config{Node: func() catalog.Node { return self }}
 		sc := SyncConfig{Applier: b.replica, Snapshot: b.state.Snapshot,
 			Logger:  slog.New(slog.NewTextHandler(b, nil)),
@@ -68,17 +68,17 @@ func pause(d time.Duration) {
 }
 
 // soon is long enough for any change to be synced and for pacing to reset.
-const soon = newsPeriod
+const soon = routinePeriod
 
 // status returns a check's status in the catalog, or "" if it is missing.
-func (b *bench) status(id string) catalog.Status {
+func (b *fixture) status(id string) catalog.Status {
 	if c := b.state.Snapshot().Check("n1", id); c != nil {
 		return c.Status
 	}
 	return ""
 }
 
-func (b *bench) want(t *testing.T, id string, s catalog.Status) {
+func (b *fixture) want(t *testing.T, id string, s catalog.Status) {
 	t.Helper()
 	if got := b.status(id); got != s {
 		t.Errorf("the catalog has %s %q, want %q", id, got, s)
@@ -86,7 +86,7 @@ func (b *bench) want(t *testing.T, id string, s catalog.Status) {
 }
 
 func TestChangesArriveAtOnce(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+	inBubble(t, nil, func(b *fixture) {
 		if n := b.state.Snapshot().Node("n1"); n == nil || n.ID != self.ID || n.Address != self.Address {
 			t.Errorf("node %+v", n)
 		}
@@ -100,7 +100,7 @@ func TestChangesArriveAtOnce(t *testing.T) {
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 		b.with(func() {
-			if len(b.observed) != 1 || b.observed[0] != coalesce {
+			if len(b.observed) != 1 || b.observed[0] != coalesceDelay {
 				t.Errorf("seen to applied: %v", b.observed)
 			}
 		})
@@ -113,7 +113,7 @@ func TestChangesArriveAtOnce(t *testing.T) {
 }
 
 func TestManyChangesAreFewCommands(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+	inBubble(t, nil, func(b *fixture) {
 		var checks []catalog.CheckDefinition
 		for i := range 200 {
 			checks = append(checks, ttl(strings.Repeat("x", i+1)))
@@ -134,7 +134,7 @@ func TestManyChangesAreFewCommands(t *testing.T) {
 func TestOutputsWait(t *testing.T) {
 	for _, every := range []time.Duration{0, 5 * time.Minute} {
 		t.Run(every.String(), func(t *testing.T) {
-			inBubble(t, func(c *Config, _ *SyncConfig, _ *bench) { c.UpdateInterval = every }, func(b *bench) {
+			inBubble(t, func(c *Config, _ *SyncConfig, _ *fixture) { c.UpdateInterval = every }, func(b *fixture) {
 				must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "0", time.Now()))
 				pause(soon)
 				pushed := 0
@@ -153,8 +153,8 @@ func TestOutputsWait(t *testing.T) {
 	}
 }
 
-func TestSabotageIsMended(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+func TestDriftIsRepaired(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		pause(soon)
 		ctx := t.Context()
@@ -168,7 +168,7 @@ func TestSabotageIsMended(t *testing.T) {
 		must(t, err)
 		_, err = b.Apply(ctx, &command.Register{Node: self, Instance: &catalog.Instance{ID: "stray", Name: "stray"}})
 		must(t, err)
-		pause(3 * settle) // long before the next periodic pass
+		pause(3 * driftDelay) // long before the next periodic pass
 		snap := b.state.Snapshot()
 		if snap.Instance("n1", "a") == nil || snap.Instance("n1", "stray") != nil || snap.Instance("n1", "consul") == nil {
 			t.Errorf("instances %+v", snap.InstancesOn("n1"))
@@ -180,8 +180,8 @@ func TestSabotageIsMended(t *testing.T) {
 	})
 }
 
-func TestVerdictOnAVanishedRow(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+func TestResultForVanishedRow(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(soon)
 		// The row is removed between the comparison and the status update.
@@ -202,9 +202,9 @@ func TestVerdictOnAVanishedRow(t *testing.T) {
 func TestFailuresAreRetriedQuietly(t *testing.T) {
 	down := catalog.Errorf(catalog.Unavailable, "no leader")
 	tries := 0 // guarded by the fixture
-	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
+	inBubble(t, func(_ *Config, _ *SyncConfig, b *fixture) {
 		b.before = func(command.Command) error { tries++; return down }
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		for range 600 { // changes do not shorten the backoff
 			must(t, b.store.Report("c", catalog.Passing, "", time.Now()), b.store.Report("c", catalog.Critical, "", time.Now()))
@@ -230,10 +230,10 @@ func TestFailuresAreRetriedQuietly(t *testing.T) {
 func TestNodeNameOfAnother(t *testing.T) {
 	other := self
 	other.ID = "6a5b7c1e-0000-4000-8000-000000000002"
-	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
+	inBubble(t, func(_ *Config, _ *SyncConfig, b *fixture) {
 		_, err := b.Apply(t.Context(), &command.Register{Node: other, Instance: &catalog.Instance{ID: "theirs", Name: "theirs"}})
 		must(t, err)
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		must(t, b.store.Register(svc("a"), false))
 		pause(time.Minute)
 		snap := b.state.Snapshot()
@@ -249,10 +249,10 @@ func TestNodeNameOfAnother(t *testing.T) {
 func TestCaseOfTheNodeNameIsNoDifference(t *testing.T) {
 	spelled := self
 	spelled.Name = "N1"
-	inBubble(t, func(_ *Config, _ *SyncConfig, b *bench) {
+	inBubble(t, func(_ *Config, _ *SyncConfig, b *fixture) {
 		_, err := b.Apply(t.Context(), &command.Register{Node: spelled})
 		must(t, err)
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		pause(soon)
 		before := b.applied()
@@ -264,8 +264,8 @@ func TestCaseOfTheNodeNameIsNoDifference(t *testing.T) {
 }
 
 // lagging makes the syncer read *copied once that is set.
-func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *bench) {
-	return func(_ *Config, sc *SyncConfig, b *bench) {
+func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *fixture) {
+	return func(_ *Config, sc *SyncConfig, b *fixture) {
 		sc.Snapshot = func() *state.Snapshot {
 			if *copied != nil {
 				return *copied
@@ -275,10 +275,10 @@ func lagging(copied **state.Snapshot) func(*Config, *SyncConfig, *bench) {
 	}
 }
 
-func TestOldSnapshotsDoNotFool(t *testing.T) {
+func TestStaleSnapshot(t *testing.T) {
 	// A client's snapshot lags. The syncer must undo its own write even though the snapshot does not show it yet.
 	var copied *state.Snapshot
-	inBubble(t, lagging(&copied), func(b *bench) {
+	inBubble(t, lagging(&copied), func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
 		pause(soon)
 		copied = b.state.Snapshot()
@@ -296,7 +296,7 @@ func TestOldSnapshotsDoNotFool(t *testing.T) {
 
 func TestOldSnapshotOfAVanishedRow(t *testing.T) {
 	var copied *state.Snapshot
-	inBubble(t, lagging(&copied), func(b *bench) {
+	inBubble(t, lagging(&copied), func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c"), ttl("d")), false))
 		pause(soon)
 		copied = b.state.Snapshot()
@@ -309,7 +309,7 @@ func TestOldSnapshotOfAVanishedRow(t *testing.T) {
 }
 
 func TestDeregistrationBeatsALateSync(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+	inBubble(t, nil, func(b *fixture) {
 		// The registration is committed, but its response is lost.
 		b.with(func() { b.lost = catalog.Errorf(catalog.Unavailable, "timeout") })
 		must(t, b.store.Register(svc("a"), false))
@@ -324,22 +324,22 @@ func TestDeregistrationBeatsALateSync(t *testing.T) {
 }
 
 func TestCriticalForTooLong(t *testing.T) {
-	inBubble(t, nil, func(b *bench) {
+	inBubble(t, nil, func(b *fixture) {
 		d := ttl("c")
 		d.DeregisterCriticalServiceAfter = 2 * time.Minute
 		must(t, b.store.Register(svc("a", d), false), b.store.Register(svc("b", ttl("e")), false))
 		pause(2*time.Minute - time.Second)
 		b.want(t, "c", catalog.Critical)
-		pause(time.Second + reapEvery + soon)
+		pause(time.Second + reapInterval + soon)
 		b.want(t, "c", "")
 		b.want(t, "e", catalog.Critical)
 	})
 }
 
-func TestComparisonsAreSpacedByClusterSize(t *testing.T) {
+func TestIntervalScalesWithClusterSize(t *testing.T) {
 	for agents, want := range map[int]time.Duration{0: time.Minute, 1: time.Minute, 128: time.Minute, 129: 2 * time.Minute,
 		256: 2 * time.Minute, 257: 3 * time.Minute, 1024: 4 * time.Minute, 1025: 5 * time.Minute} {
-		if got := spaced(time.Minute, agents); got != want {
+		if got := scaleInterval(time.Minute, agents); got != want {
 			t.Errorf("%d agents: %v, want %v", agents, got, want)
 		}
 	}

@@ -109,7 +109,7 @@ func (t table) checksOf(serviceID string) []*check {
 	return out
 }
 
-func bare(d catalog.ServiceDefinition) catalog.ServiceDefinition {
+func withoutChecks(d catalog.ServiceDefinition) catalog.ServiceDefinition {
 	d.Check, d.Checks = nil, nil
 	return d
 }

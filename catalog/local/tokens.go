@@ -14,7 +14,7 @@ import (
 
 // tokenFiles stores the tokens of registrations, in one file per record. They are not part of the records, because
 // older releases reject records with unknown fields.
-type tokens struct {
+type tokenFiles struct {
 	dir  string
 	have map[string]bool // names of the existing files
 }
@@ -26,8 +26,8 @@ type tokenRecord struct {
 	Checks map[string]string `json:",omitempty"`
 }
 
-func openTokens(dir string) (*tokens, error) {
-	t := &tokens{dir: dir, have: map[string]bool{}}
+func openTokens(dir string) (*tokenFiles, error) {
+	t := &tokenFiles{dir: dir, have: map[string]bool{}}
 	if err := atomicfile.Dir(dir); err != nil {
 		return nil, err
 	}
@@ -39,12 +39,12 @@ func openTokens(dir string) (*tokens, error) {
 }
 
 // nameFor returns the name of the token file for a record's path.
-func (t *tokens) nameFor(record string) string {
+func (t *tokenFiles) nameFor(record string) string {
 	return filepath.Base(filepath.Dir(record)) + "-" + filepath.Base(record)
 }
 
 // restore loads a record's tokens into it.
-func (t *tokens) restore(path string, r *record) error {
+func (t *tokenFiles) restore(path string, r *record) error {
 	name := t.nameFor(path)
 	if !t.have[name] {
 		return nil
@@ -70,7 +70,7 @@ func (t *tokens) restore(path string, r *record) error {
 }
 
 // save writes a record's tokens, or removes the file if it has none.
-func (t *tokens) keep(path string, r record) error {
+func (t *tokenFiles) save(path string, r record) error {
 	var kept tokenRecord
 	if r.Check != nil {
 		kept.Own = string(r.Check.Token)
@@ -101,7 +101,7 @@ func (t *tokens) keep(path string, r record) error {
 	return nil
 }
 
-func (t *tokens) drop(path string) error {
+func (t *tokenFiles) drop(path string) error {
 	name := t.nameFor(path)
 	if !t.have[name] {
 		return nil

@@ -10,9 +10,9 @@ import (
 )
 
 // trackedCheck is a registered check with its runtime state. It is immutable.
-type checkState struct {
+type trackedCheck struct {
 	check         *check
-	print         string         // of the definition
+	fingerprint   string         // of the definition
 	row           *catalog.Check // the definition and the latest result
 	seen          time.Time      // time of the result that set the status; zero if there was none
 	since         time.Time      // when the definition was registered or restored
@@ -23,7 +23,7 @@ type checkState struct {
 }
 
 // notRunReason returns the output of a check that is critical because it may not run.
-func notRun(c *check) string {
+func notRunReason(c *check) string {
 	if c.def.Foreign != nil {
 		return "not run: " + c.def.Foreign.Why
 	}
@@ -35,34 +35,34 @@ func notRun(c *check) string {
 
 // redefine returns the state after the check is registered as c. A check keeps its status, output and history as long
 // as its ID and service are unchanged. old is nil for a new check.
-func (old *checkState) become(c *check, mayRun bool, row catalog.Check, now time.Time) *checkState {
+func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now time.Time) *trackedCheck {
 	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
 		old = nil // the status belonged to another service
 	}
-	st := checkState{since: now}
+	st := trackedCheck{since: now}
 	row.Status = c.def.InitialStatus()
 	if old != nil {
 		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
 	}
 	st.check, st.row = c, &row
 	if old == nil || old.check != c {
-		st.print = restartstate.Fingerprint(c.def)
+		st.fingerprint = restartstate.Fingerprint(c.def)
 	}
-	if row.Status == catalog.Critical && (old == nil || old.print != st.print) {
+	if row.Status == catalog.Critical && (old == nil || old.fingerprint != st.fingerprint) {
 		st.criticalSince = now // an edit restarts the deregister_critical_service_after timer
 	}
 	if mayRun {
 		return &st
 	}
 	if old == nil {
-		row.Status, row.Output, st.criticalSince = catalog.Critical, notRun(c), now
+		row.Status, row.Output, st.criticalSince = catalog.Critical, notRunReason(c), now
 		return &st
 	}
-	return st.verdict(catalog.Critical, notRun(c), now)
+	return st.withResult(catalog.Critical, notRunReason(c), now)
 }
 
 // withResult returns the state after a result.
-func (old *checkState) verdict(status catalog.Status, output string, seen time.Time) *checkState {
+func (old *trackedCheck) withResult(status catalog.Status, output string, seen time.Time) *trackedCheck {
 	row := *old.row
 	st := *old
 	st.row, st.reported = &row, true
@@ -93,31 +93,31 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 		s.mu.Unlock()
 		return catalog.Errorf(catalog.Invalid, "check %q is not probed, so it takes no verdict", checkID)
 	}
-	st := old.verdict(status, capOutput(output, old.check.def.OutputMaxSize), seen)
+	st := old.withResult(status, capOutput(output, old.check.def.OutputMaxSize), seen)
 	s.states[checkID] = st
-	turned := st.row.Status != old.row.Status
-	if turned || st.row.Output != old.row.Output {
-		s.memory.keep(st, turned)
+	statusChanged := st.row.Status != old.row.Status
+	if statusChanged || st.row.Output != old.row.Output {
+		s.journal.save(st, statusChanged)
 	}
 	s.mu.Unlock()
 
-	if turned || st.row.Output != old.row.Output || !old.reported {
+	if statusChanged || st.row.Output != old.row.Output || !old.reported {
 		s.changed.fire()
 	}
 	switch {
-	case turned && old.fails(status, seen):
+	case statusChanged && old.isUrgent(status, seen):
 		s.urgent.fire()
-	case turned || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
-		s.news.fire()
+	case statusChanged || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
+		s.routine.fire()
 	}
 	return nil
 }
 
 // isUrgent reports whether a result degrades a check that is not flapping.
-func (old *checkState) fails(status catalog.Status, seen time.Time) bool {
+func (old *trackedCheck) isUrgent(status catalog.Status, seen time.Time) bool {
 	const before = 2 // the last transition may be just the check's first result
-	calm := len(old.history) < before || seen.Sub(old.history[len(old.history)-before].At) >= restless
-	return calm && worse(status, old.row.Status)
+	stable := len(old.history) < before || seen.Sub(old.history[len(old.history)-before].At) >= flapWindow
+	return stable && worse(status, old.row.Status)
 }
 
 // capOutput truncates output to limit bytes at a character boundary, and makes it valid UTF-8 for JSON. A limit that is

@@ -28,20 +28,20 @@ type Status struct {
 }
 
 // Registry holds the sources of one agent. The zero value is ready to use, and it is safe for concurrent use.
-type Board struct {
+type Registry struct {
 	mu      sync.Mutex
 	sources []*Source
 }
 
 // Source is an entry of a Registry. The code that watches the source updates it.
 type Source struct {
-	board  *Board
-	status Status // guarded by registry.mu
+	registry *Registry
+	status   Status // guarded by registry.mu
 }
 
 // Add registers a source that is not in sync yet. The name may be set later.
-func (b *Board) Add(kind Kind, name string) *Source {
-	s := &Source{board: b, status: Status{Kind: kind, Name: name, Since: time.Now()}}
+func (b *Registry) Add(kind Kind, name string) *Source {
+	s := &Source{registry: b, status: Status{Kind: kind, Name: name, Since: time.Now()}}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sources = append(b.sources, s)
@@ -49,7 +49,7 @@ func (b *Board) Add(kind Kind, name string) *Source {
 }
 
 // Remove unregisters a source, for example when another agent takes it over.
-func (b *Board) Remove(s *Source) {
+func (b *Registry) Remove(s *Source) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, other := range b.sources {
@@ -61,7 +61,7 @@ func (b *Board) Remove(s *Source) {
 }
 
 // All returns the status of every source, in the order they were added.
-func (b *Board) All() []Status {
+func (b *Registry) All() []Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := make([]Status, len(b.sources))
@@ -73,37 +73,37 @@ func (b *Board) All() []Status {
 
 // SetName sets the name, for a source that reports its own.
 func (s *Source) SetName(name string) {
-	s.board.mu.Lock()
-	defer s.board.mu.Unlock()
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
 	s.status.Name = name
 }
 
 // MarkCurrent records that the source is in sync, with the given number of instances. It reports whether the state
 // changed.
 func (s *Source) Current(services int) bool {
-	s.board.mu.Lock()
-	defer s.board.mu.Unlock()
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
 	s.status.Services = services
-	return s.turn(true)
+	return s.setCurrent(true)
 }
 
 // SetServices sets the number of copied instances without changing the sync state.
 func (s *Source) Holds(services int) {
-	s.board.mu.Lock()
-	defer s.board.mu.Unlock()
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
 	s.status.Services = services
 }
 
 // MarkStale records why the source is out of sync. It reports whether the state changed or this is the first failure.
 func (s *Source) Behind(why error) bool {
-	s.board.mu.Lock()
-	defer s.board.mu.Unlock()
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
 	first := s.status.Error == ""
 	s.status.Error = why.Error()
-	return s.turn(false) || first
+	return s.setCurrent(false) || first
 }
 
-func (s *Source) turn(current bool) bool {
+func (s *Source) setCurrent(current bool) bool {
 	if s.status.Current == current {
 		return false
 	}

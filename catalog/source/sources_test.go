@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-func TestSourceTellsOfTurns(t *testing.T) {
+func TestSourceReportsTransitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b Board
+		var b Registry
 		began := time.Now()
 		s, other := b.Add(Containers, ""), b.Add(Consul, "consul")
 		down := errors.New("no such file")

@@ -18,9 +18,9 @@ type target struct {
 }
 
 type attempt struct {
-	change Change
-	times  int
-	at     time.Time // time of the last attempt
+	apply Change
+	times int
+	at    time.Time // time of the last attempt
 }
 
 const (
@@ -47,7 +47,7 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 	for _, c := range plan {
 		of := c.target()
 		last, sent := (*a)[of]
-		if !sent || !same(&last.change, &c) {
+		if !sent || !sameChange(&last.apply, &c) {
 			out = append(out, c)
 			continue
 		}
@@ -63,14 +63,14 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 }
 
 // record notes that changes were sent.
-func (a attempts) note(sent []Change, now time.Time) {
+func (a attempts) record(sent []Change, now time.Time) {
 	for _, c := range sent {
 		of := c.target()
 		a[of] = attempt{c, a[of].times + 1, now}
 	}
 }
 
-func same(a, b *Change) bool {
+func sameChange(a, b *Change) bool {
 	if a.Remove != nil {
 		return true // the caller matched the target
 	}

@@ -4,7 +4,7 @@ import "time"
 
 // lossGuard delays removals when a side may have lost rows by accident: after a restore, with a new data directory, or
 // with a token that can read less than before. The delay gives agents time to register again.
-type caution struct {
+type lossGuard struct {
 	settle time.Duration // how long removals are delayed
 	until  time.Time     // zero if nothing is delayed
 	resets int           // index resets seen so far
@@ -20,7 +20,7 @@ const (
 
 // holds reports whether removals must wait. Of copies rows, lost have vanished without a replacement. resets counts how
 // often the side's index went backwards.
-func (c *caution) holds(lost, copies, resets int, now time.Time) bool {
+func (c *lossGuard) holds(lost, copies, resets int, now time.Time) bool {
 	switch {
 	case resets != c.resets, c.until.IsZero() && lost > fewRows && 2*lost > copies:
 		c.until, c.resets = now.Add(c.settle), resets

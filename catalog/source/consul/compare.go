@@ -15,11 +15,11 @@ type Difference struct{ What, Consul, Muster string }
 
 // CompareServices returns the differences in services, wherever they were registered.
 func CompareServices(consul, muster []Host) []Difference {
-	return Compare("service ", offers(consul), offers(muster))
+	return Compare("service ", describeEndpoints(consul), describeEndpoints(muster))
 }
 
 // describeEndpoints returns the health and tags of each endpoint.
-func offers(side []Host) map[string]string {
+func describeEndpoints(side []Host) map[string]string {
 	out := map[string]string{}
 	for n := range side {
 		h := &side[n]

@@ -15,30 +15,30 @@ import (
 const MaxConns = 100
 
 // consulSide is Consul's catalog, accessed through one of its agents.
-type consul struct {
+type consulSide struct {
 	api        *client.Client
 	datacenter string // empty means the agent's own
 
-	mu      sync.Mutex
-	seen    view
-	index   uint64        // index of seen
-	round   int           // counts full reads
-	err     error         // error of the last read
-	changed chan struct{} // notified after each read or patch
+	mu         sync.Mutex
+	seen       view
+	index      uint64        // index of seen
+	generation int           // counts full reads
+	err        error         // error of the last read
+	changed    chan struct{} // notified after each read or patch
 }
 
-func newConsul(api *client.Client, datacenter string) *consul {
-	return &consul{api: api, datacenter: datacenter, err: errSilent, changed: make(chan struct{})}
+func newConsulSide(api *client.Client, datacenter string) *consulSide {
+	return &consulSide{api: api, datacenter: datacenter, err: errNoAnswer, changed: make(chan struct{})}
 }
 
-func (c *consul) look() (view, <-chan struct{}) {
+func (c *consulSide) current() (view, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seen, c.changed
 }
 
 // lastError returns why the current view is stale, or nil.
-func (c *consul) problem() error {
+func (c *consulSide) lastError() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
@@ -46,7 +46,7 @@ func (c *consul) problem() error {
 
 // set stores the result of a full read. It ignores a catalog that is older than the patched checks, because a newer one
 // follows.
-func (c *consul) set(hosts []Host, index uint64, reset bool, err error) {
+func (c *consulSide) set(hosts []Host, index uint64, reset bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -61,12 +61,12 @@ func (c *consul) set(hosts []Host, index uint64, reset bool, err error) {
 		}
 	}
 	c.err = err
-	c.round++
+	c.generation++
 	c.tell()
 }
 
 // tell wakes those who look; mu is held.
-func (c *consul) tell() {
+func (c *consulSide) tell() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
@@ -76,7 +76,7 @@ func (c *consul) tell() {
 const nodesRoute = "/v1/internal/ui/nodes"
 
 // maxCooldown bounds the pause that limits the CPU use of reading and comparing.
-const longestRest = 200 * time.Millisecond
+const maxCooldown = 200 * time.Millisecond
 
 // Bounds of the backoff after a failure.
 const (
@@ -85,7 +85,7 @@ const (
 )
 
 // follow reads Consul's catalog whenever it changes, until ctx ends. It reports the outcome of each attempt.
-func (c *consul) follow(ctx context.Context, report func(error)) {
+func (c *consulSide) follow(ctx context.Context, report func(error)) {
 	r, index, past, retry := newReader(), uint64(0), uint64(0), firstRetry
 	for ctx.Err() == nil {
 		hosts, at, cost, err := c.read(ctx, r, past)
@@ -100,16 +100,16 @@ func (c *consul) follow(ctx context.Context, report func(error)) {
 			retry = min(2*retry, lastRetry)
 			continue
 		}
-		if at != index || c.problem() != nil {
+		if at != index || c.lastError() != nil {
 			c.set(hosts, at, at < index, nil)
 		}
 		index, past, retry = at, at, firstRetry
-		wait(ctx, nil, min(2*cost, longestRest)) // encoding costs Consul about as much as decoding costs us
+		wait(ctx, nil, min(2*cost, maxCooldown)) // encoding costs Consul about as much as decoding costs us
 	}
 }
 
 // read blocks until the catalog is newer than index. It returns the catalog, its index and the decoding time.
-func (c *consul) read(ctx context.Context, r *reader, index uint64) ([]Host, uint64, time.Duration, error) {
+func (c *consulSide) read(ctx context.Context, r *reader, index uint64) ([]Host, uint64, time.Duration, error) {
 	body, at, err := c.api.Blocking(ctx, client.Read{Path: nodesRoute, Whole: true}, index)
 	if err != nil {
 		return nil, 0, 0, err
@@ -126,7 +126,7 @@ func (c *consul) read(ctx context.Context, r *reader, index uint64) ([]Host, uin
 }
 
 // apply sends changes concurrently, roughly in order. Removals start after all registrations have finished.
-func (c *consul) change(ctx context.Context, changes []Change) error {
+func (c *consulSide) apply(ctx context.Context, changes []Change) error {
 	removals := slices.IndexFunc(changes, func(c Change) bool { return c.Remove != nil })
 	if removals < 0 {
 		removals = len(changes)
@@ -134,9 +134,9 @@ func (c *consul) change(ctx context.Context, changes []Change) error {
 	var errs []error
 	for _, part := range [][]Change{changes[:removals], changes[removals:]} {
 		errs = append(errs, parallel(len(part), func(i int) error {
-			route, body := part[i].wired(c.datacenter)
+			route, body := part[i].request(c.datacenter)
 			return c.api.Submit(ctx, route, body)
 		})...)
 	}
-	return first(errs)
+	return summarize(errs)
 }

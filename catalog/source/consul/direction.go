@@ -20,7 +20,7 @@ type Direction struct {
 	Datacenter string
 	// AlwaysRename gives every copied node a suffix, because Consul agents remove unknown rows from their own nodes. In
 	// muster a copy keeps the node's name until a muster agent takes it.
-	Aside bool
+	AlwaysRename bool
 }
 
 // ToMuster returns the direction from Consul to a datacenter of muster.
@@ -31,7 +31,7 @@ func ToMuster(datacenter string) Direction {
 // ToConsul returns the direction from the cluster with history h to Consul.
 func ToConsul(h catalog.History) Direction {
 	return Direction{
-		From: "muster", Origin: h.Lineage.String(), Aside: true,
+		From: "muster", Origin: h.Lineage.String(), AlwaysRename: true,
 		Mine: func(o string) bool { return len(o) == len(h.Lineage.String()) && h.Includes(o) },
 	}
 }
@@ -39,7 +39,7 @@ func ToConsul(h catalog.History) Direction {
 // nodeID returns the ID of a copied node, which survives a rename of the copy. Copies in Consul have no ID. The hashed
 // text determines stored IDs and must not change.
 func (d *Direction) nodeID(name string) string {
-	if d.Aside {
+	if d.AlwaysRename {
 		return ""
 	}
 	sum := sha256.Sum256([]byte("muster copy of a node from " + d.From + ": " + catalog.Fold(name)))
@@ -57,7 +57,7 @@ func (d *Direction) place(n *catalog.Node, there map[string]*Host) (name, id str
 	}
 	aside := n.Name + "-" + d.From
 	names := []string{n.Name, aside, aside + "-" + d.Origin[:min(4, len(d.Origin))]}
-	if d.Aside {
+	if d.AlwaysRename {
 		names = names[1:]
 	}
 	for _, name := range names {

@@ -41,7 +41,7 @@ func TestLostKeys(t *testing.T) {
 		{"for ever", 0, 0, 1000 * time.Hour, 20, "has none"},
 	} {
 		b := newTable(t)
-		k := &keyCopier{KeyPrefix: KeyPrefix{"app/", OwnerConsul}, cluster: &cluster{applyTo{b}, b.state.Snapshot}, caution: caution{settle: SettleTime}}
+		k := &keyCopier{KeyPrefix: KeyPrefix{"app/", OwnerConsul}, musterSide: &musterSide{applyTo{b}, b.state.Snapshot}, lossGuard: lossGuard{settle: SettleTime}}
 		now, said := time.Now(), ""
 		copyAll := func(theirs, resets int, at time.Time) {
 			pairs, _ := b.state.Snapshot().Pairs("app/")
@@ -87,7 +87,7 @@ func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 	defer api.Close()
 	ctx, stop := context.WithCancel(t.Context())
 	done, reports := make(chan struct{}), make(chan error, 10)
-	go func() { defer close(done); newConsul(api, "").follow(ctx, func(err error) { reports <- err }) }()
+	go func() { defer close(done); newConsulSide(api, "").follow(ctx, func(err error) { reports <- err }) }()
 	for i, want := range []string{"", "5", "", "", "5"} {
 		if got := <-asked; got != want {
 			t.Errorf("request %d asks past index %q, want %q", i+1, got, want)
@@ -103,11 +103,11 @@ func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 }
 
 // The first failure of any task is reported, even before the first catalog read.
-func TestFirstFailureIsTold(t *testing.T) {
+func TestFirstFailureIsReported(t *testing.T) {
 	var s status
 	m := New(Config{Source: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})
-	m.problems = map[string]error{"": errSilent}
-	m.note("keys app/", errors.New("no token"))
+	m.problems = map[string]error{"": errNoAnswer}
+	m.setStatus("keys app/", errors.New("no token"))
 	if s.problem() != "no token" {
 		t.Errorf("status %s", s.problem())
 	}

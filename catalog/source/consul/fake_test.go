@@ -26,9 +26,9 @@ type fakeConsul struct {
 	shift uint64 // subtracted from reported indexes
 	lost  bool   // serve an empty catalog
 	// faults lists the outcomes of the next requests: an HTTP status, or 0 for a slow response.
-	ill   []int
-	conns atomic.Int64
-	most  atomic.Int64 // peak number of connections
+	faults    []int
+	conns     atomic.Int64
+	peakConns atomic.Int64 // peak number of connections
 }
 
 // maxClientConns is how many connections Consul allows a client.
@@ -41,7 +41,7 @@ func newFakeConsul(t *testing.T) *fakeConsul {
 		switch state {
 		case http.StateNew:
 			n := f.conns.Add(1)
-			f.most.Store(max(f.most.Load(), n))
+			f.peakConns.Store(max(f.peakConns.Load(), n))
 			if n > maxClientConns {
 				c.Close()
 			}
@@ -70,7 +70,7 @@ func (f *fakeConsul) do(change func(*table)) {
 }
 
 // resetIndex restarts the indexes, as a snapshot restore does.
-func (f *fakeConsul) recount() {
+func (f *fakeConsul) resetIndex() {
 	f.do(func(b *table) {
 		f.shift = b.index - 1
 		b.set("consul1 10.1.0." + strconv.FormatUint(b.index%200+1, 10)) // wakes blocking queries
@@ -80,8 +80,8 @@ func (f *fakeConsul) recount() {
 func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	status := -1
-	if len(f.ill) > 0 {
-		status, f.ill = f.ill[0], f.ill[1:]
+	if len(f.faults) > 0 {
+		status, f.faults = f.faults[0], f.faults[1:]
 	}
 	f.mu.Unlock()
 	switch {
@@ -128,7 +128,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			out := []nodeCheck{}
 			for _, k := range checks {
 				c := Change{Register: &command.Register{Checks: []*catalog.Check{k}}}
-				_, body := c.wired("")
+				_, body := c.request("")
 				out = append(out, nodeCheck{k.Node, body.(wireRegister).Checks[0]})
 			}
 			return out, mark
@@ -201,11 +201,11 @@ func wiredHost(h Host) wireHost {
 	out := wireHost{ID: n.ID, Node: n.Name, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, ModifyIndex: n.ModifyIndex}
 	for _, i := range h.Instances {
 		c := Change{Register: &command.Register{Node: *n, Instance: i}}
-		_, body := c.wired("")
+		_, body := c.request("")
 		out.Services = append(out.Services, *body.(wireRegister).Service)
 	}
 	c := Change{Register: &command.Register{Node: *n, Checks: h.Checks}}
-	_, body := c.wired("")
+	_, body := c.request("")
 	out.Checks = body.(wireRegister).Checks
 	return out
 }

@@ -31,13 +31,13 @@ type value struct {
 }
 
 // planKeys returns the sorted keys to write and to delete so that have matches want.
-func planKeys(want, is map[string]value) (write, remove []string) {
+func planKeys(want, have map[string]value) (write, remove []string) {
 	for key, v := range want {
-		if old, there := is[key]; !there || old.Flags != v.Flags || !bytes.Equal(old.Value, v.Value) {
+		if old, there := have[key]; !there || old.Flags != v.Flags || !bytes.Equal(old.Value, v.Value) {
 			write = append(write, key)
 		}
 	}
-	for key := range is {
+	for key := range have {
 		if _, there := want[key]; !there {
 			remove = append(remove, key)
 		}
@@ -50,11 +50,11 @@ func planKeys(want, is map[string]value) (write, remove []string) {
 // keyCopier copies one prefix.
 type keyCopier struct {
 	KeyPrefix
-	*cluster
+	*musterSide
 	api    *client.Client
 	report func(error)
 
-	caution caution // used only by run
+	lossGuard lossGuard // used only by run
 
 	mu      sync.Mutex
 	theirs  map[string]value // nil until Consul has answered
@@ -86,9 +86,9 @@ func (k *keyCopier) run(ctx context.Context) {
 			}
 			retry = firstRetry
 		}
-		pause := idleRound
-		if held := time.Until(k.caution.until); held > 0 {
-			pause = min(held, idleRound)
+		pause := idleInterval
+		if held := time.Until(k.lossGuard.until); held > 0 {
+			pause = min(held, idleInterval)
 		}
 		timer := time.NewTimer(pause)
 		select {

@@ -11,12 +11,12 @@ import (
 
 // copy makes the other side's keys match the owner's. held explains why deletions were withheld.
 func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, resets int, now time.Time) (held, err error) {
-	want, is := theirs, ours
+	want, have := theirs, ours
 	if k.Owner == OwnerMuster {
-		want, is, resets = ours, theirs, 0
+		want, have, resets = ours, theirs, 0
 	}
-	write, remove := planKeys(want, is)
-	if held = k.holds(len(want), len(is), len(remove), resets, now); held != nil {
+	write, remove := planKeys(want, have)
+	if held = k.holds(len(want), len(have), len(remove), resets, now); held != nil {
 		remove = nil
 	}
 	if k.Owner == OwnerConsul {
@@ -28,18 +28,18 @@ func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, res
 // holds returns why deletions must wait, or nil. Unlike services, lost keys are not rewritten automatically. So if the
 // owner has no keys at all, more than fewRows copies stay indefinitely: the owner may be new or may have lost its data.
 func (k *keyCopier) holds(owned, copies, lost, resets int, now time.Time) error {
-	doubt := k.caution.holds(lost, copies, resets, now)
+	suspect := k.lossGuard.holds(lost, copies, resets, now)
 	switch {
 	case owned == 0 && lost > fewRows:
 		return fmt.Errorf("%s owns the keys below %q and has none: the %d copies stay. Delete them on the other side if they are to go", k.Owner, k.Prefix, lost)
-	case doubt && lost > 0:
-		return fmt.Errorf("%d of %d keys below %q are missing at once at %s: they are kept until %s", lost, copies, k.Prefix, k.Owner, k.caution.until.UTC().Format(time.DateTime+"Z"))
+	case suspect && lost > 0:
+		return fmt.Errorf("%d of %d keys below %q are missing at once at %s: they are kept until %s", lost, copies, k.Prefix, k.Owner, k.lossGuard.until.UTC().Format(time.DateTime+"Z"))
 	}
 	return nil
 }
 
 func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, write, remove []string) error {
-	err := first(parallel(len(write), func(i int) error {
+	err := summarize(parallel(len(write), func(i int) error {
 		v := values[write[i]]
 		_, err := k.api.SetKey(ctx, write[i], v.Value, v.Flags, client.Write{})
 		return err
@@ -47,7 +47,7 @@ func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, wr
 	if err != nil {
 		return err
 	}
-	return first(parallel(len(remove), func(i int) error {
+	return summarize(parallel(len(remove), func(i int) error {
 		_, err := k.api.DeleteKey(ctx, remove[i], client.Write{})
 		return err
 	}))
@@ -93,5 +93,5 @@ func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, writ
 	if err := flush(); err != nil {
 		return err
 	}
-	return first(errs)
+	return summarize(errs)
 }

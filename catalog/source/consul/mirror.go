@@ -54,34 +54,34 @@ func New(cfg Config) *Mirror {
 // Run copies until ctx ends. Only the leader may run it. The next leader recognizes existing copies by their marks.
 func (m *Mirror) Run(ctx context.Context) {
 	m.mu.Lock()
-	m.problems = map[string]error{"": errSilent}
+	m.problems = map[string]error{"": errNoAnswer}
 	m.mu.Unlock()
-	ours := &cluster{m.cfg.Raft, m.cfg.Snapshot}
-	theirs := newConsul(m.cfg.Consul, m.cfg.ConsulDatacenter)
-	pull := way{
-		from: theirs, to: ours, keep: m.cfg.Keep, caution: caution{settle: m.cfg.settle},
+	ours := &musterSide{m.cfg.Raft, m.cfg.Snapshot}
+	theirs := newConsulSide(m.cfg.Consul, m.cfg.ConsulDatacenter)
+	pull := serviceCopier{
+		from: theirs, to: ours, keep: m.cfg.Keep, lossGuard: lossGuard{settle: m.cfg.settle},
 		direction: func() Direction { return ToMuster(m.cfg.Datacenter) },
 		report: func(copies int, err error) {
 			m.mu.Lock()
 			m.copies = copies
 			m.mu.Unlock()
-			m.note("services of Consul", err)
+			m.setStatus("services of Consul", err)
 		},
 	}
-	push := way{
-		from: ours, to: theirs, caution: caution{settle: m.cfg.settle},
+	push := serviceCopier{
+		from: ours, to: theirs, lossGuard: lossGuard{settle: m.cfg.settle},
 		direction: func() Direction { return ToConsul(m.cfg.Snapshot().History()) },
-		report:    func(_ int, err error) { m.note("services of muster", err) },
+		report:    func(_ int, err error) { m.setStatus("services of muster", err) },
 	}
 	var work sync.WaitGroup
-	work.Go(func() { theirs.follow(ctx, func(err error) { m.note("", err) }) })
+	work.Go(func() { theirs.follow(ctx, func(err error) { m.setStatus("", err) }) })
 	work.Go(func() { theirs.watchCritical(ctx) })
 	work.Go(func() { pull.run(ctx) })
 	work.Go(func() { push.run(ctx) })
 	for _, p := range m.cfg.Keys {
 		k := &keyCopier{
-			KeyPrefix: p, cluster: ours, api: m.cfg.Consul.In(m.cfg.ConsulDatacenter), caution: caution{settle: m.cfg.settle},
-			report: func(err error) { m.note("keys "+p.Prefix, err) },
+			KeyPrefix: p, musterSide: ours, api: m.cfg.Consul.In(m.cfg.ConsulDatacenter), lossGuard: lossGuard{settle: m.cfg.settle},
+			report: func(err error) { m.setStatus("keys "+p.Prefix, err) },
 		}
 		work.Go(func() { k.run(ctx) })
 	}
@@ -89,10 +89,10 @@ func (m *Mirror) Run(ctx context.Context) {
 }
 
 // errNoAnswer is the status before Consul's first response.
-var errSilent = errors.New("no answer from Consul yet")
+var errNoAnswer = errors.New("no answer from Consul yet")
 
 // setStatus records the outcome of one task, updates the source's status and logs any change.
-func (m *Mirror) note(part string, err error) {
+func (m *Mirror) setStatus(part string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
@@ -102,7 +102,7 @@ func (m *Mirror) note(part string, err error) {
 	}
 	for _, part := range slices.Sorted(maps.Keys(m.problems)) {
 		err := m.problems[part]
-		if errors.Is(err, errSilent) {
+		if errors.Is(err, errNoAnswer) {
 			continue // only the first failure is logged, so it must be a real one
 		}
 		if m.cfg.Source.Behind(err) {

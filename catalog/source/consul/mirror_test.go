@@ -189,7 +189,7 @@ func TestRandomChanges(t *testing.T) {
 			switch rng.IntN(5) {
 			case 0:
 				r.consul.mu.Lock()
-				r.consul.ill = []int{500, 0, 500, 429}
+				r.consul.faults = []int{500, 0, 500, 429}
 				r.consul.mu.Unlock()
 			case 1:
 				r.stop()
@@ -199,7 +199,7 @@ func TestRandomChanges(t *testing.T) {
 			case 3:
 				r.consul.do(func(*table) { r.consul.lost = false })
 			case 4:
-				r.consul.recount()
+				r.consul.resetIndex()
 			}
 		}
 		time.Sleep(time.Duration(rng.IntN(4)) * time.Millisecond)
@@ -215,8 +215,8 @@ func TestRandomChanges(t *testing.T) {
 	if have := services(r.muster, r.consul.rows); faults == 0 || !strings.Contains(have, "critical") {
 		t.Errorf("%d faults, services %q: the test shows nothing", faults, have)
 	}
-	if most := r.consul.most.Load(); most > MaxConns {
+	if most := r.consul.peakConns.Load(); most > MaxConns {
 		t.Errorf("%d connections at once", most)
 	}
-	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.most.Load())
+	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.peakConns.Load())
 }

@@ -17,13 +17,13 @@ type applier interface {
 }
 
 // musterSide is muster's own catalog.
-type cluster struct {
+type musterSide struct {
 	raft     applier
 	snapshot func() *state.Snapshot
 }
 
 // current returns an unknown view until the cluster has a lineage, which distinguishes its copies from other clusters'.
-func (c *cluster) look() (view, <-chan struct{}) {
+func (c *musterSide) current() (view, <-chan struct{}) {
 	snap := c.snapshot()
 	return view{hosts: HostsOf(snap), known: snap.Lineage() != catalog.Lineage{}}, snap.RowsMark().Changed
 }
@@ -31,7 +31,7 @@ func (c *cluster) look() (view, <-chan struct{}) {
 // batchSize bounds the commands in one log entry.
 const batchSize = 256
 
-func (c *cluster) change(ctx context.Context, changes []Change) error {
+func (c *musterSide) apply(ctx context.Context, changes []Change) error {
 	var errs []error
 	for part := range slices.Chunk(changes, batchSize) {
 		batch := &command.Batch{}
@@ -46,7 +46,7 @@ func (c *cluster) change(ctx context.Context, changes []Change) error {
 			errs = append(errs, out.Err)
 		}
 	}
-	return first(errs)
+	return summarize(errs)
 }
 
 // command converts a change to a raft command. A muster agent may just have taken the name of a copied node. So
@@ -68,7 +68,7 @@ func (c *Change) command() command.Command {
 }
 
 // summarize returns the first non-nil error, with a count of the others.
-func first(errs []error) error {
+func summarize(errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	switch len(errs) {
 	case 0:

@@ -49,7 +49,7 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 			continue
 		}
 		name, id := d.place(h.Node, there)
-		if want := d.copyOf(h, name, id, taken, spare); len(want.Instances) > 0 || !d.Aside && name == h.Node.Name {
+		if want := d.copyOf(h, name, id, taken, spare); len(want.Instances) > 0 || !d.AlwaysRename && name == h.Node.Name {
 			wanted[catalog.Fold(name)] = true
 			for _, i := range want.Instances {
 				offered[want.endpoint(i)] = true
@@ -68,13 +68,13 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, Index: is.Node.ModifyIndex}})
 		}
 	}
-	lost = p.count(there, offered)
+	lost = p.countLost(there, offered)
 	return slices.Concat(p.worse, p.changed, p.removed), lost, copies
 }
 
 // clear removes copies from a muster node that someone else has since registered.
 func (p *plan) clear(d *Direction, is *Host) {
-	if d.Aside {
+	if d.AlwaysRename {
 		return
 	}
 	for _, i := range is.Instances {
@@ -90,7 +90,7 @@ func (p *plan) clear(d *Direction, is *Host) {
 }
 
 // countLost counts the removed instances whose endpoint is no longer offered, per removal and in total.
-func (p *plan) count(there map[string]*Host, offered map[endpoint]bool) (lost int) {
+func (p *plan) countLost(there map[string]*Host, offered map[endpoint]bool) (lost int) {
 	for _, c := range p.removed {
 		r := c.Remove
 		is := there[catalog.Fold(r.Node)]

@@ -90,7 +90,7 @@ func (b *table) String() string {
 }
 
 // converge copies in both directions until nothing changes, and returns the number of rounds.
-func settle(t *testing.T, muster, consul *table) int {
+func converge(t *testing.T, muster, consul *table) int {
 	t.Helper()
 	for round := range 10 {
 		in, out := ToMuster("dc1"), ToConsul(muster.state.Snapshot().History())
@@ -155,7 +155,7 @@ func TestPlan(t *testing.T) {
 			}
 			for len(c.muster)+len(c.consul) > 0 {
 				c.muster, c.consul = steps(muster, c.muster), steps(consul, c.consul)
-				settle(t, muster, consul)
+				converge(t, muster, consul)
 			}
 			if got := muster.String(); got != c.musterHas {
 				t.Errorf("muster has %s\nwant       %s", got, c.musterHas)

@@ -40,7 +40,7 @@ func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[strin
 }
 
 // reappearWindow is how long RemoveCopies watches for copies to reappear.
-const returnTime = 3 * time.Second
+const reappearWindow = 3 * time.Second
 
 // ErrReturned is returned by RemoveCopies if the copies are recreated.
 var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
@@ -57,13 +57,13 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (n
 			names = append(names, h.Node.Name)
 		}
 	}
-	err = first(parallel(len(names), func(i int) error {
+	err = summarize(parallel(len(names), func(i int) error {
 		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
 	}))
 	if err != nil || len(names) == 0 {
 		return names, err
 	}
-	for end := time.Now().Add(returnTime); time.Now().Before(end) && ctx.Err() == nil; wait(ctx, nil, returnTime/10) {
+	for end := time.Now().Add(reappearWindow); time.Now().Before(end) && ctx.Err() == nil; wait(ctx, nil, reappearWindow/10) {
 		if hosts, err = Read(ctx, api); err != nil {
 			return names, err
 		}

@@ -25,7 +25,7 @@ const maxRecovered = 32
 
 // watchCritical reads the critical checks whenever checks change. It does not report errors, because follow sees and
 // reports the same ones.
-func (c *consul) watchCritical(ctx context.Context) {
+func (c *consulSide) watchCritical(ctx context.Context) {
 	for index := uint64(0); ctx.Err() == nil; {
 		checks, at, err := c.checks(ctx, client.Read{Path: "/v1/health/state/", Name: "critical"}, index)
 		if err != nil {
@@ -38,7 +38,7 @@ func (c *consul) watchCritical(ctx context.Context) {
 	}
 }
 
-func (c *consul) checks(ctx context.Context, read client.Read, index uint64) (out []nodeCheck, at uint64, err error) {
+func (c *consulSide) checks(ctx context.Context, read client.Read, index uint64) (out []nodeCheck, at uint64, err error) {
 	body, at, err := c.api.Blocking(ctx, read, index)
 	if err == nil && body != nil {
 		err = json.Unmarshal(body, &out)
@@ -48,9 +48,9 @@ func (c *consul) checks(ctx context.Context, read client.Read, index uint64) (ou
 
 // patch applies the checks that are critical at index at to the view. It returns false if a full read replaced the view
 // meanwhile.
-func (c *consul) patch(ctx context.Context, critical []nodeCheck, at uint64) (done bool) {
+func (c *consulSide) patch(ctx context.Context, critical []nodeCheck, at uint64) (done bool) {
 	c.mu.Lock()
-	seen, round, index := c.seen, c.round, c.index
+	seen, round, index := c.seen, c.generation, c.index
 	c.mu.Unlock()
 	if !seen.known || at <= index {
 		return true // the full read has the change, or will
@@ -59,7 +59,7 @@ func (c *consul) patch(ctx context.Context, critical []nodeCheck, at uint64) (do
 	for _, k := range critical {
 		now[checkKey{catalog.Fold(k.Node), k.CheckID}] = k
 	}
-	hosts, asked, news := slices.Clone(seen.hosts), 0, false
+	hosts, asked, changed := slices.Clone(seen.hosts), 0, false
 	for n := range hosts {
 		h := &hosts[n]
 		node := catalog.Fold(h.Node.Name)
@@ -78,20 +78,20 @@ func (c *consul) patch(ctx context.Context, critical []nodeCheck, at uint64) (do
 			}
 		}
 		for i, k := range h.Checks {
-			if is, told := now[checkKey{node, k.ID}]; told && is.Status != string(k.Status) {
+			if is, found := now[checkKey{node, k.ID}]; found && is.Status != string(k.Status) {
 				if &h.Checks[0] == &seen.hosts[n].Checks[0] {
 					h.Checks = slices.Clone(h.Checks)
 				}
-				h.Checks[i], news = is.check(h.Node.Name), true
+				h.Checks[i], changed = is.check(h.Node.Name), true
 			}
 		}
 	}
-	if !news {
+	if !changed {
 		return true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.round != round {
+	if c.generation != round {
 		return false
 	}
 	c.seen.hosts, c.index = hosts, at

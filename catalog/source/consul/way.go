@@ -10,9 +10,9 @@ import (
 // side is one of the two catalogs.
 type side interface {
 	// current returns all rows, and a channel that is closed when they may have changed.
-	look() (view, <-chan struct{})
+	current() (view, <-chan struct{})
 	// apply makes changes, in order or concurrently, and returns an error if any failed.
-	change(ctx context.Context, changes []Change) error
+	apply(ctx context.Context, changes []Change) error
 }
 
 // view is the last known content of a side.
@@ -23,35 +23,35 @@ type view struct {
 }
 
 // serviceCopier copies services from one side to the other.
-type way struct {
+type serviceCopier struct {
 	from, to  side
 	direction func() Direction
 	// keep is how long copies stay while their source is unreachable. Zero means forever.
 	keep   time.Duration
 	report func(copies int, err error) // receives the status after each round
 
-	caution  caution
-	attempts attempts
-	silent   time.Time // zero while from is reachable
+	lossGuard        lossGuard
+	attempts         attempts
+	unreachableSince time.Time // zero while from is reachable
 }
 
 const (
 	// roundSize bounds the changes per round, so that a new failure does not wait behind a long list.
 	roundSize = 512
 	// idleInterval is the time between rounds when nothing changes.
-	idleRound = time.Minute
+	idleInterval = time.Minute
 )
 
-func (w *way) run(ctx context.Context) {
+func (w *serviceCopier) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		from, changedFrom := w.from.look()
-		to, changedTo := w.to.look()
+		from, changedFrom := w.from.current()
+		to, changedTo := w.to.current()
 		began := time.Now()
 		pause, more := w.round(ctx, from, to, began)
 		if more {
 			continue
 		}
-		wait(ctx, nil, min(time.Since(began), longestRest)) // comparing uses about half a core at most, however often rows change
+		wait(ctx, nil, min(time.Since(began), maxCooldown)) // comparing uses about half a core at most, however often rows change
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -65,37 +65,37 @@ func (w *way) run(ctx context.Context) {
 
 // round compares the sides and applies changes once. It returns the delay before the next round, or more if work
 // remains.
-func (w *way) round(ctx context.Context, from, to view, now time.Time) (pause time.Duration, more bool) {
+func (w *serviceCopier) round(ctx context.Context, from, to view, now time.Time) (pause time.Duration, more bool) {
 	if !to.known {
 		return time.Second, false
 	}
 	d := w.direction()
 	gone := false
 	if from.known {
-		w.silent = time.Time{}
+		w.unreachableSince = time.Time{}
 	} else {
-		if w.silent.IsZero() {
-			w.silent = now
+		if w.unreachableSince.IsZero() {
+			w.unreachableSince = now
 		}
-		left := w.silent.Add(w.keep).Sub(now)
+		left := w.unreachableSince.Add(w.keep).Sub(now)
 		if w.keep == 0 || left > 0 {
-			return max(min(left, idleRound), time.Second), false
+			return max(min(left, idleInterval), time.Second), false
 		}
 		from, gone = view{}, true
 	}
 	plan, lost, copies := d.Plan(from.hosts, to.hosts)
 	var held error
-	if !gone && w.caution.holds(lost, copies, from.resets, now) && lost > 0 {
+	if !gone && w.lossGuard.holds(lost, copies, from.resets, now) && lost > 0 {
 		plan = withoutLosses(plan)
-		held = fmt.Errorf("%d of %d services are missing at once in the catalog of %s: they are kept until %s", lost, copies, d.From, w.caution.until.UTC().Format(time.DateTime+"Z"))
+		held = fmt.Errorf("%d of %d services are missing at once in the catalog of %s: they are kept until %s", lost, copies, d.From, w.lossGuard.until.UTC().Format(time.DateTime+"Z"))
 	}
 	due, next := w.attempts.due(plan, now)
 	more = len(due) > roundSize
 	due = due[:min(len(due), roundSize)]
 	var err error
 	if len(due) > 0 {
-		err = w.to.change(ctx, due)
-		w.attempts.note(due, now)
+		err = w.to.apply(ctx, due)
+		w.attempts.record(due, now)
 	}
 	if ctx.Err() != nil {
 		return 0, false
@@ -104,9 +104,9 @@ func (w *way) round(ctx context.Context, from, to view, now time.Time) (pause ti
 		w.report(copies, errors.Join(held, err))
 	}
 	if held != nil {
-		next = min(next, max(w.caution.until.Sub(now), time.Second))
+		next = min(next, max(w.lossGuard.until.Sub(now), time.Second))
 	}
-	return min(next, idleRound), more && err == nil
+	return min(next, idleInterval), more && err == nil
 }
 
 func withoutLosses(plan []Change) []Change {

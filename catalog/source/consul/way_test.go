@@ -41,8 +41,8 @@ func TestLosses(t *testing.T) {
 				consul.set(line)
 			}
 			said := ""
-			w := way{
-				to: &cluster{applyTo{muster}, muster.state.Snapshot}, keep: 72 * time.Hour, caution: caution{settle: SettleTime}, direction: func() Direction { return ToMuster("dc1") },
+			w := serviceCopier{
+				to: &musterSide{applyTo{muster}, muster.state.Snapshot}, keep: 72 * time.Hour, lossGuard: lossGuard{settle: SettleTime}, direction: func() Direction { return ToMuster("dc1") },
 				report: func(_ int, err error) {
 					if said = ""; err != nil {
 						said = err.Error()
@@ -51,7 +51,7 @@ func TestLosses(t *testing.T) {
 			}
 			round := func(v view, at time.Time) {
 				v.hosts = HostsOf(consul.state.Snapshot())
-				to, _ := w.to.look()
+				to, _ := w.to.current()
 				w.round(context.Background(), v, to, at)
 			}
 			begin := time.Now()
@@ -96,6 +96,6 @@ func TestAttemptsWaitLongerEachTime(t *testing.T) {
 		if sent := len(due) > 0; sent != step.sent || !sent && (next <= 0 || next > 2*time.Second) {
 			t.Errorf("port %d after %v more: sent %v, next in %v", step.port, step.after, sent, next)
 		}
-		a.note(due, now)
+		a.record(due, now)
 	}
 }

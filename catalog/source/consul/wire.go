@@ -122,7 +122,7 @@ type wireDeregister struct {
 }
 
 // request returns the route and body of the Consul request for a change.
-func (c *Change) wired(datacenter string) (route string, body any) {
+func (c *Change) request(datacenter string) (route string, body any) {
 	if r := c.Remove; r != nil {
 		return "/v1/catalog/deregister", wireDeregister{datacenter, r.Node, r.ServiceID, r.CheckID}
 	}

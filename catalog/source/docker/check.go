@@ -13,24 +13,24 @@ import (
 )
 
 // defaultInterval is the check interval unless a label sets one.
-const interval = 10 * time.Second
+const defaultInterval = 10 * time.Second
 
 // check returns the check that the labels define, or nil. The error describes labels that were ignored.
-func (r *Rules) check(w words, p port) (*catalog.CheckDefinition, error) {
+func (r *Rules) check(w labels, p port) (*catalog.CheckDefinition, error) {
 	v := w.values
 	var problems []error
 	if v["check_cmd"] != "" {
 		problems = append(problems, errors.New("SERVICE_CHECK_CMD is without effect: muster runs nothing in containers; use HEALTHCHECK"))
 	}
-	at := net.JoinHostPort(cmp.Or(p.address, r.Address), strconv.Itoa(p.outer))
-	d := &catalog.CheckDefinition{Interval: interval}
+	at := net.JoinHostPort(cmp.Or(p.address, r.Address), strconv.Itoa(p.servicePort))
+	d := &catalog.CheckDefinition{Interval: defaultInterval}
 	switch {
 	case v["check_http"] != "":
 		d.HTTP, d.Method = "http://"+at+rooted(v["check_http"]), v["check_http_method"]
 	case v["check_https"] != "":
 		d.HTTP, d.Method, d.TLSSkipVerify = "https://"+at+rooted(v["check_https"]), v["check_https_method"], w.flag("check_tls_skip_verify")
 	case v["check_script"] != "":
-		script := strings.NewReplacer("$SERVICE_IP", cmp.Or(p.address, r.Address), "$SERVICE_PORT", strconv.Itoa(p.outer)).Replace(v["check_script"])
+		script := strings.NewReplacer("$SERVICE_IP", cmp.Or(p.address, r.Address), "$SERVICE_PORT", strconv.Itoa(p.servicePort)).Replace(v["check_script"])
 		d.Args = []string{"/bin/sh", "-c", script}
 	case v["check_ttl"] != "":
 		d.Interval = 0
@@ -47,7 +47,7 @@ func (r *Rules) check(w words, p port) (*catalog.CheckDefinition, error) {
 		return nil, errors.Join(problems...)
 	}
 	if d.TTL == 0 {
-		d.Interval = cmp.Or(duration(v, "check_interval", &problems), interval)
+		d.Interval = cmp.Or(duration(v, "check_interval", &problems), defaultInterval)
 		d.Timeout = duration(v, "check_timeout", &problems)
 	}
 	d.DeregisterCriticalServiceAfter = duration(v, "check_deregister_after", &problems)
@@ -76,14 +76,14 @@ func duration(v map[string]string, key string, problems *[]error) time.Duration 
 	}
 	d, err := time.ParseDuration(v[key])
 	if err != nil || d < 0 {
-		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a time such as \"10s\"", variable, strings.ToUpper(key), v[key]))
+		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a time such as \"10s\"", labelPrefix, strings.ToUpper(key), v[key]))
 		return 0
 	}
 	return d
 }
 
 // CheckResult is the result of a container's own health check, for one service.
-type Verdict struct {
+type CheckResult struct {
 	CheckID string
 	Status  catalog.Status
 	Output  string
@@ -91,11 +91,11 @@ type Verdict struct {
 
 // result returns nil if the container has no health check. While the container is starting, the status is
 // SERVICE_CHECK_INITIAL_STATUS, or else critical.
-func (h *Health) verdict(w words) *Verdict {
+func (h *Health) result(w labels) *CheckResult {
 	if h == nil || h.Status == "" || h.Status == "none" {
 		return nil
 	}
-	v := &Verdict{Status: catalog.Critical, Output: "the health check of the container has not run yet"}
+	v := &CheckResult{Status: catalog.Critical, Output: "the health check of the container has not run yet"}
 	if len(h.Log) > 0 {
 		v.Output = strings.TrimSpace(h.Log[len(h.Log)-1].Output)
 	}

@@ -74,19 +74,19 @@ func (c *Container) name() string { return strings.TrimPrefix(c.Name, "/") }
 func (c *Container) serves() bool { return c.State.Running && !c.State.Paused }
 
 // labelPrefix starts the labels and environment variables that configure service discovery.
-const variable = "SERVICE_"
+const labelPrefix = "SERVICE_"
 
 // redact removes all other environment variables and labels, because they may hold secrets.
-func (c *Container) trim() {
+func (c *Container) redact() {
 	var env []string
 	for _, v := range c.Config.Env {
-		if strings.HasPrefix(v, variable) {
+		if strings.HasPrefix(v, labelPrefix) {
 			env = append(env, v)
 		}
 	}
 	c.Config.Env = env
 	for label := range c.Config.Labels {
-		if !strings.HasPrefix(label, variable) {
+		if !strings.HasPrefix(label, labelPrefix) {
 			delete(c.Config.Labels, label)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // Proxy returns a read-only handler for clients that may not open the engine's socket, which grants root access. It
 // serves GET requests for the container list, for one container and for events. Responses contain only what services
 // are derived from: all environment variables and labels without the SERVICE_ prefix are removed.
-func Door(e *Engine, log *slog.Logger) http.Handler {
-	d := door{e, log}
+func Proxy(e *Engine, log *slog.Logger) http.Handler {
+	d := proxy{e, log}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /containers/json", d.list)
 	mux.HandleFunc("GET /containers/{id}/json", d.inspect)
@@ -21,12 +21,12 @@ func Door(e *Engine, log *slog.Logger) http.Handler {
 	return mux
 }
 
-type door struct {
+type proxy struct {
 	engine *Engine
 	log    *slog.Logger
 }
 
-func (d door) list(w http.ResponseWriter, r *http.Request) {
+func (d proxy) list(w http.ResponseWriter, r *http.Request) {
 	ids, name, err := d.engine.List(r.Context())
 	if err != nil {
 		d.fail(w, r, err)
@@ -40,20 +40,20 @@ func (d door) list(w http.ResponseWriter, r *http.Request) {
 		name = "libpod"
 	}
 	w.Header().Set("Server", name) // clients identify the engine by this header
-	d.answer(w, r, list)
+	d.respond(w, r, list)
 }
 
-func (d door) inspect(w http.ResponseWriter, r *http.Request) {
+func (d proxy) inspect(w http.ResponseWriter, r *http.Request) {
 	c, err := d.engine.Inspect(r.Context(), r.PathValue("id"))
 	if err != nil {
 		d.fail(w, r, err)
 		return
 	}
-	c.trim()
-	d.answer(w, r, c)
+	c.redact()
+	d.respond(w, r, c)
 }
 
-func (d door) events(w http.ResponseWriter, r *http.Request) {
+func (d proxy) events(w http.ResponseWriter, r *http.Request) {
 	since := time.Now()
 	if seconds, err := strconv.ParseFloat(r.URL.Query().Get("since"), 64); err == nil {
 		since = time.UnixMicro(int64(seconds * 1e6))
@@ -63,7 +63,7 @@ func (d door) events(w http.ResponseWriter, r *http.Request) {
 	begun := false
 	err := d.engine.Events(r.Context(), since, func(e Event) {
 		begun = true
-		e.trim()
+		e.redact()
 		if out.Encode(e) == nil { // after a write error the request's context ends
 			_ = flush.Flush()
 		}
@@ -78,19 +78,19 @@ func (d door) events(w http.ResponseWriter, r *http.Request) {
 	d.fail(w, r, err)
 }
 
-func (d door) answer(w http.ResponseWriter, r *http.Request, value any) {
+func (d proxy) respond(w http.ResponseWriter, r *http.Request, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(value); err != nil && r.Context().Err() == nil {
 		d.log.Debug("answer not sent", "path", r.URL.Path, "error", err)
 	}
 }
 
-func (d door) fail(w http.ResponseWriter, r *http.Request, err error) {
+func (d proxy) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		return
 	}
 	status := http.StatusBadGateway
-	if gone := (errNoContainer{}); errors.As(err, &gone) {
+	if gone := (notFoundError{}); errors.As(err, &gone) {
 		status = http.StatusNotFound
 	} else {
 		d.log.Debug("engine did not answer", "path", r.URL.Path, "error", err)

@@ -11,7 +11,7 @@ import (
 )
 
 // startProxy starts a proxy for an engine and returns its socket.
-func openDoor(t *testing.T, e *engine) string {
+func startProxy(t *testing.T, e *engine) string {
 	t.Helper()
 	inner := NewEngine(e.socket)
 	socket := filepath.Join(t.TempDir(), "d")
@@ -19,18 +19,18 @@ func openDoor(t *testing.T, e *engine) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: Door(inner, slog.New(slog.DiscardHandler))}
+	server := &http.Server{Handler: Proxy(inner, slog.New(slog.DiscardHandler))}
 	go server.Serve(ln)
 	t.Cleanup(func() { server.Close(); inner.Close() })
 	return socket
 }
 
-func TestDoorIsWatchedLikeAnEngine(t *testing.T) {
+func TestProxyIsWatchedLikeAnEngine(t *testing.T) {
 	e := newEngine(t)
 	e.run("a", nil)
-	f := follow(t, openDoor(t, e), nil)
+	f := follow(t, startProxy(t, e), nil)
 	f.want("docker: a")
-	e.tell("kill", "a", `"signal": "15", "SECRET": "x"`)
+	e.emit("kill", "a", `"signal": "15", "SECRET": "x"`)
 	f.want("docker: ")
 	e.down()
 	f.want("behind")
@@ -39,13 +39,13 @@ func TestDoorIsWatchedLikeAnEngine(t *testing.T) {
 	f.want("docker: a b")
 }
 
-func TestDoorShowsNoMoreThanServices(t *testing.T) {
+func TestProxyExposesOnlyServiceData(t *testing.T) {
 	e := newEngine(t)
 	e.run("a", func(c *Container) {
 		c.Config.Env = []string{"PASSWORD=secret", "SERVICE_NAME=web"}
 		c.Config.Labels = map[string]string{"token": "secret", "SERVICE_TAGS": "v1"}
 	})
-	client := NewEngine(openDoor(t, e))
+	client := NewEngine(startProxy(t, e))
 	defer client.Close()
 	for _, tc := range []struct {
 		request string
@@ -82,7 +82,7 @@ func TestDoorShowsNoMoreThanServices(t *testing.T) {
 			t.Errorf("%s: %d %s, %v; want %d with %s", tc.request, r.StatusCode, body, err, tc.status, tc.has)
 		}
 	}
-	for asked := range e.asked {
+	for asked := range e.requests {
 		if !strings.HasPrefix(asked, "GET /containers/") {
 			t.Errorf("the engine was asked: %s", asked)
 		}

@@ -24,10 +24,10 @@ type Engine struct {
 }
 
 // requestTimeout bounds every request except the event stream.
-const askFor = 30 * time.Second
+const requestTimeout = 30 * time.Second
 
 // maxResponseBytes bounds a response. It is enough for thousands of containers.
-const maxAnswer = 64 << 20
+const maxResponseBytes = 64 << 20
 
 // NewEngine returns a client for the first socket that accepts a connection. It then stays with that socket, so that
 // another engine's containers never replace those of an engine that restarts. The caller must call Close.
@@ -36,7 +36,7 @@ func NewEngine(sockets ...string) *Engine {
 	e.http = &http.Client{
 		Transport: &http.Transport{
 			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return e.dial(ctx) },
-			MaxIdleConnsPerHost: inspections,
+			MaxIdleConnsPerHost: maxInspections,
 			DisableCompression:  true,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -74,7 +74,7 @@ func (e *Engine) Close() { e.http.CloseIdleConnections() }
 // List returns the IDs of the running containers, and the engine's name: "docker" or "podman".
 func (e *Engine) List(ctx context.Context) (ids []string, name string, err error) {
 	var list []struct{ ID string }
-	name, err = e.ask(ctx, "/containers/json", &list)
+	name, err = e.getJSON(ctx, "/containers/json", &list)
 	for _, c := range list {
 		ids = append(ids, c.ID)
 	}
@@ -82,18 +82,18 @@ func (e *Engine) List(ctx context.Context) (ids []string, name string, err error
 }
 
 // notFoundError reports that a container does not exist.
-type errNoContainer struct{ error }
+type notFoundError struct{ error }
 
 // validID matches container IDs and names. Other strings could reach other paths of the engine's API.
-var named = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
+var validID = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
 
 // Inspect returns the container with the given ID.
 func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
-	if !named.MatchString(id) {
-		return nil, errNoContainer{fmt.Errorf("%.64q is not the ID of a container", id)}
+	if !validID.MatchString(id) {
+		return nil, notFoundError{fmt.Errorf("%.64q is not the ID of a container", id)}
 	}
 	c := new(Container)
-	if _, err := e.ask(ctx, "/containers/"+id+"/json", c); err != nil {
+	if _, err := e.getJSON(ctx, "/containers/"+id+"/json", c); err != nil {
 		return nil, err
 	}
 	if c.ID != id {
@@ -102,15 +102,15 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 	return c, nil
 }
 
-func (e *Engine) ask(ctx context.Context, path string, into any) (engine string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+func (e *Engine) getJSON(ctx context.Context, path string, into any) (engine string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := e.get(ctx, path)
 	if err != nil {
 		return "", err
 	}
 	defer r.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxAnswer)).Decode(into); err != nil {
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxResponseBytes)).Decode(into); err != nil {
 		return "", fmt.Errorf("%s: GET %s: %w", e.socket, path, err)
 	}
 	engine = "docker"
@@ -136,7 +136,7 @@ func (e *Engine) get(ctx context.Context, path string) (*http.Response, error) {
 	text, _ := io.ReadAll(io.LimitReader(r.Body, 300)) // the status is enough if the read fails
 	err = fmt.Errorf("%s: GET %s: %s: %s", e.socket, path, r.Status, strings.TrimSpace(string(text)))
 	if r.StatusCode == http.StatusNotFound {
-		err = errNoContainer{err}
+		err = notFoundError{err}
 	}
 	return nil, err
 }

@@ -26,7 +26,7 @@ type Actor struct {
 }
 
 // redact removes what may hold secrets: labels, and the command in actions such as "exec_start: sh -c ...".
-func (e *Event) trim() {
+func (e *Event) redact() {
 	e.Action = e.action()
 	kept := map[string]string{}
 	if signal, is := e.Actor.Attributes["signal"]; is {
@@ -44,7 +44,7 @@ func (e *Event) action() string {
 func (e *Event) at() time.Time { return time.Unix(0, e.TimeNano) }
 
 // Events calls handle for every container event from since on, including past ones, until ctx or the connection ends.
-func (e *Engine) Events(ctx context.Context, since time.Time, take func(Event)) error {
+func (e *Engine) Events(ctx context.Context, since time.Time, handle func(Event)) error {
 	query := url.Values{
 		"since":   {fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond())},
 		"filters": {`{"type":["container"]}`},
@@ -64,7 +64,7 @@ func (e *Engine) Events(ctx context.Context, since time.Time, take func(Event)) 
 			return fmt.Errorf("%s: events: %w", e.socket, err)
 		}
 		if event.Type == "container" && event.Actor.ID != "" {
-			take(event)
+			handle(event)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (c *Container) stops(signal string) bool {
 }
 
 // stopTimeout returns how long the container may take to exit after its stop signal.
-func (c *Container) stopTime() time.Duration {
+func (c *Container) stopTimeout() time.Duration {
 	if t := c.Config.StopTimeout; t != nil && *t >= 0 {
 		return time.Duration(*t) * time.Second
 	}

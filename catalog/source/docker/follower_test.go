@@ -11,16 +11,16 @@ import (
 
 // follower runs a watcher and records its reports.
 type follower struct {
-	t     *testing.T
-	told  chan string // the engine's name and the running containers
-	last  string
-	exits map[string]chan struct{} // by container; closing one ends its process
+	t       *testing.T
+	reports chan string // the engine's name and the running containers
+	last    string
+	exits   map[string]chan struct{} // by container; closing one ends its process
 }
 
 func follow(t *testing.T, socket string, exits map[string]chan struct{}, others ...string) *follower {
-	f := &follower{t: t, told: make(chan string, 100), exits: exits}
+	f := &follower{t: t, reports: make(chan string, 100), exits: exits}
 	ctx, stop := context.WithCancel(context.Background())
-	w := NewWatcher(Watching{
+	w := NewWatcher(WatcherConfig{
 		Engine: NewEngine(append([]string{socket}, others...)...), Logger: slog.New(slog.DiscardHandler),
 		Tell: func(all map[string]*Container, name string, current bool) {
 			if !current {
@@ -34,9 +34,9 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 				ids = append(ids, id)
 			}
 			slices.Sort(ids)
-			f.told <- name + ": " + strings.Join(ids, " ")
+			f.reports <- name + ": " + strings.Join(ids, " ")
 		},
-		Behind: func(err error) { f.told <- "behind" },
+		Behind: func(err error) { f.reports <- "behind" },
 		Exited: func(ctx context.Context, id string, _ int) error {
 			select {
 			case <-ctx.Done():
@@ -58,7 +58,7 @@ func (f *follower) want(what string) {
 	deadline := time.After(20 * time.Second)
 	for f.last != what {
 		select {
-		case f.last = <-f.told:
+		case f.last = <-f.reports:
 		case <-deadline:
 			f.t.Fatalf("told %q at last, want %q", f.last, what)
 		}

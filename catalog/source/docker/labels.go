@@ -6,30 +6,30 @@ import (
 )
 
 // labels holds the labels and environment variables that apply to one port. Keys are lower case, without SERVICE_.
-type words struct {
-	values map[string]string
-	ofPort map[string]bool // keys that were set for this port specifically
+type labels struct {
+	values       map[string]string
+	portSpecific map[string]bool // keys that were set for this port specifically
 }
 
 // labelsFor collects the settings for a container port. Labels override environment variables, and port-specific
 // settings override general ones.
-func wordsFor(c *Container, port string) words {
-	w := words{values: map[string]string{}, ofPort: map[string]bool{}}
+func labelsFor(c *Container, port string) labels {
+	w := labels{values: map[string]string{}, portSpecific: map[string]bool{}}
 	for _, ofPort := range []bool{false, true} {
 		for _, v := range c.Config.Env {
 			if name, value, ok := strings.Cut(v, "="); ok {
-				w.take(name, value, port, ofPort)
+				w.add(name, value, port, ofPort)
 			}
 		}
 		for name, value := range c.Config.Labels {
-			w.take(name, value, port, ofPort)
+			w.add(name, value, port, ofPort)
 		}
 	}
 	return w
 }
 
-func (w words) take(name, value, port string, ofPort bool) {
-	name, is := strings.CutPrefix(name, variable)
+func (w labels) add(name, value, port string, ofPort bool) {
+	name, is := strings.CutPrefix(name, labelPrefix)
 	if !is || name == "" {
 		return
 	}
@@ -43,12 +43,12 @@ func (w words) take(name, value, port string, ofPort bool) {
 	} else if ofPort {
 		return
 	}
-	w.values[key], w.ofPort[key] = value, ofPort
+	w.values[key], w.portSpecific[key] = value, ofPort
 }
 
 // flag reports whether a setting is on. As in registrator, any value enables it, except that "0", "false" and "no" do
 // not.
-func (w words) flag(key string) bool {
+func (w labels) flag(key string) bool {
 	switch strings.ToLower(w.values[key]) {
 	case "", "0", "false", "no":
 		return false

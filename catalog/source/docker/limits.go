@@ -15,7 +15,7 @@ const (
 
 // validateText rejects tags and meta that are too long, or that contain control characters, which would corrupt logs
 // and terminals.
-func (s *Service) plain() error {
+func (s *Service) validateText() error {
 	size := 0
 	for _, tag := range s.Tags {
 		if size += len(tag); strings.ContainsFunc(tag, unicode.IsControl) {

@@ -27,21 +27,21 @@ type engine struct {
 	mu         sync.Mutex
 	server     *http.Server // nil while down
 	containers map[string]*Container
-	events     []told
-	news       chan struct{} // notified at each event
-	asked      map[string]int
-	ill        int           // number of inspections that will fail
+	events     []sentEvent
+	changed    chan struct{} // notified at each event
+	requests   map[string]int
+	failures   int           // number of inspections that will fail
 	gate       chan struct{} // inspections of "slow" wait until it is closed
 }
 
 // sentEvent is an encoded event with its time.
-type told struct {
+type sentEvent struct {
 	at   time.Time
 	text string
 }
 
 func newEngine(t *testing.T) *engine {
-	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, news: make(chan struct{}), asked: map[string]int{}}
+	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, changed: make(chan struct{}), requests: map[string]int{}}
 	e.up()
 	t.Cleanup(e.down)
 	return e
@@ -88,25 +88,25 @@ func (e *engine) remove(id string) {
 }
 
 // emit sends an event. attributes is JSON.
-func (e *engine) tell(action, id, attributes string) {
+func (e *engine) emit(action, id, attributes string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
-	e.events = append(e.events, told{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": "container", "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
+	e.events = append(e.events, sentEvent{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": "container", "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
 		action, id, action, id, attributes, now.UnixNano())})
-	close(e.news)
-	e.news = make(chan struct{})
+	close(e.changed)
+	e.changed = make(chan struct{})
 }
 
 func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.mu.Lock()
-	e.asked[r.Method+" "+r.URL.Path]++
+	e.requests[r.Method+" "+r.URL.Path]++
 	list := slices.Collect(maps.Keys(e.containers))
 	id, _ := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/containers/"), "/json")
 	one := e.containers[id]
-	ill := one != nil && e.ill > 0
+	ill := one != nil && e.failures > 0
 	if ill {
-		e.ill--
+		e.failures--
 	}
 	gate := e.gate
 	e.mu.Unlock()
@@ -142,7 +142,7 @@ func (e *engine) stream(w http.ResponseWriter, r *http.Request) {
 	since, sent := time.UnixMicro(int64(seconds*1e6)), 0
 	for {
 		e.mu.Lock()
-		due, news := e.events[sent:], e.news
+		due, news := e.events[sent:], e.changed
 		sent = len(e.events)
 		e.mu.Unlock()
 		for _, event := range due {

@@ -10,10 +10,10 @@ import (
 
 // port is a container port that becomes a service.
 type port struct {
-	inner   int    // the port inside the container
-	udp     bool   //
-	address string // the advertised address; empty means the node's
-	outer   int    // the advertised port
+	containerPort int    // the port inside the container
+	udp           bool   //
+	address       string // the advertised address; empty means the node's
+	servicePort   int    // the advertised port
 }
 
 // ports returns the ports published on the host or, if internal is set, the exposed ports at the container's address.
@@ -26,13 +26,13 @@ func (c *Container) ports(internal bool, all map[string]*Container) []port {
 		if err != nil || protocol == "sctp" {
 			return
 		}
-		p := port{inner: inner, udp: protocol == "udp", outer: inner}
+		p := port{containerPort: inner, udp: protocol == "udp", servicePort: inner}
 		if len(bindings) == 0 && c.HostConfig.NetworkMode == "host" { // with host networking, container ports are host ports
 			bindings = []Binding{{HostPort: number}}
 		}
 		if internal {
-			var reached bool
-			if p.address, reached = c.address(all); !reached {
+			var reachable bool
+			if p.address, reachable = c.address(all); !reachable {
 				return
 			}
 		} else if !p.bind(bindings) {
@@ -49,7 +49,7 @@ func (c *Container) ports(internal bool, all map[string]*Container) []port {
 		}
 	}
 	slices.SortFunc(out, func(a, b port) int {
-		return cmp.Or(cmp.Compare(a.inner, b.inner), strings.Compare(strconv.FormatBool(a.udp), strconv.FormatBool(b.udp)))
+		return cmp.Or(cmp.Compare(a.containerPort, b.containerPort), strings.Compare(strconv.FormatBool(a.udp), strconv.FormatBool(b.udp)))
 	})
 	return out
 }
@@ -65,11 +65,11 @@ func (p *port) bind(bindings []Binding) bool {
 		}
 		ip, err := netip.ParseAddr(b.HostIP)
 		if all := err != nil || ip.IsUnspecified(); all {
-			p.address, p.outer = "", outer
+			p.address, p.servicePort = "", outer
 			return true
 		}
 		if !bound {
-			p.address, p.outer, bound = ip.String(), outer, true
+			p.address, p.servicePort, bound = ip.String(), outer, true
 		}
 	}
 	return bound
@@ -78,7 +78,7 @@ func (p *port) bind(bindings []Binding) bool {
 // address returns the container's address, or that of the container whose network it shares. An empty address means the
 // host's. A container without a network is unreachable: whatever listens on its port numbers on the host is something
 // else.
-func (c *Container) address(all map[string]*Container) (address string, reached bool) {
+func (c *Container) address(all map[string]*Container) (address string, reachable bool) {
 	if id, shares := strings.CutPrefix(c.HostConfig.NetworkMode, "container:"); shares {
 		if other := all[id]; other != nil {
 			c = other

@@ -27,13 +27,13 @@ type Rules struct {
 
 // reservedKeys are not copied into service meta. MetaCopy would mark the service as a copy, which the Consul sync
 // removes.
-var known = map[string]bool{"name": true, "id": true, "tags": true, "ignore": true, catalog.MetaCopy: true}
+var reservedKeys = map[string]bool{"name": true, "id": true, "tags": true, "ignore": true, catalog.MetaCopy: true}
 
 // Service is a service of a container, with the result of the container's health check.
 type Service struct {
 	catalog.ServiceDefinition
 	Container string // ID
-	Health    *Verdict
+	Health    *CheckResult
 }
 
 // Services returns the services of all running containers, sorted by ID, and the problems found in their labels.
@@ -49,8 +49,8 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 		}
 		running, ports[c.ID] = append(running, c), c.ports(r.Internal, all)
 		if n := len(ports[c.ID]); n > maxPorts {
-			problems = append(problems, fmt.Errorf("container %s has %d ports: only those that a label names, such as SERVICE_%d_NAME, are services", c.name(), n, ports[c.ID][0].inner))
-			ports[c.ID] = slices.DeleteFunc(ports[c.ID], func(p port) bool { return !wordsFor(c, strconv.Itoa(p.inner)).ofPort["name"] })
+			problems = append(problems, fmt.Errorf("container %s has %d ports: only those that a label names, such as SERVICE_%d_NAME, are services", c.name(), n, ports[c.ID][0].containerPort))
+			ports[c.ID] = slices.DeleteFunc(ports[c.ID], func(p port) bool { return !labelsFor(c, strconv.Itoa(p.containerPort)).portSpecific["name"] })
 		}
 		for _, p := range ports[c.ID] {
 			taken[r.id(c, p)] = c.name()
@@ -61,7 +61,7 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 		for _, p := range ports[c.ID] {
 			s, err := r.service(c, p, len(ports[c.ID]) > 1, taken)
 			if err != nil {
-				problems = append(problems, fmt.Errorf("container %s, port %d: %w", c.name(), p.inner, err))
+				problems = append(problems, fmt.Errorf("container %s, port %d: %w", c.name(), p.containerPort, err))
 			}
 			if s != nil {
 				taken[s.ID] = c.name()
@@ -75,7 +75,7 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 
 // service returns the service at a port, or nil. The error describes ignored labels, or why the service was rejected.
 func (r *Rules) service(c *Container, p port, several bool, taken map[string]string) (*Service, error) {
-	w := wordsFor(c, strconv.Itoa(p.inner))
+	w := labelsFor(c, strconv.Itoa(p.containerPort))
 	if w.flag("ignore") {
 		return nil, nil
 	}
@@ -86,8 +86,8 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 		}
 		name = c.baseName()
 	}
-	if several && !w.ofPort["name"] {
-		name += "-" + strconv.Itoa(p.inner)
+	if several && !w.portSpecific["name"] {
+		name += "-" + strconv.Itoa(p.containerPort)
 	}
 	if !r.allows(name) {
 		return nil, fmt.Errorf("it is not registered: %q is not in containers.names", name)
@@ -105,10 +105,10 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 	}
 	s := &Service{Container: c.ID, ServiceDefinition: catalog.ServiceDefinition{
 		ID: id, Name: name, Tags: splitTags(w.values["tags"]),
-		Address: p.address, Port: p.outer, Meta: map[string]string{},
+		Address: p.address, Port: p.servicePort, Meta: map[string]string{},
 	}}
 	for key, value := range w.values {
-		if !known[key] && !strings.HasPrefix(key, "check_") {
+		if !reservedKeys[key] && !strings.HasPrefix(key, "check_") {
 			s.Meta[key] = value
 		}
 	}
@@ -120,13 +120,13 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 		check.Name = "Service '" + s.Name + "' check"
 		s.Checks = append(s.Checks, *check)
 	}
-	if s.Health = c.State.Health.verdict(w); s.Health != nil {
+	if s.Health = c.State.Health.result(w); s.Health != nil {
 		s.Health.CheckID = "container:" + s.ID
 		s.Checks = append(s.Checks, catalog.CheckDefinition{
 			ID: s.Health.CheckID, Name: "Health check of the container " + c.name(), Told: true, Status: s.Health.Status,
 		})
 	}
-	if problem := cmp.Or(s.Validate().Err(), s.plain()); problem != nil {
+	if problem := cmp.Or(s.Validate().Err(), s.validateText()); problem != nil {
 		return nil, errors.Join(err, fmt.Errorf("it is not registered: %w", problem))
 	}
 	return s, err
@@ -134,7 +134,7 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 
 // id returns the default service ID.
 func (r *Rules) id(c *Container, p port) string {
-	id := fmt.Sprintf("%s:%s:%d", r.Host, c.name(), p.inner)
+	id := fmt.Sprintf("%s:%s:%d", r.Host, c.name(), p.containerPort)
 	if p.udp {
 		id += ":udp"
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // The cases are containers that share a network, use the host's, are stopped, or name their image by ID.
-func TestServicesOfOthers(t *testing.T) {
+func TestServicesOfUnusualContainers(t *testing.T) {
 	all := containersOf(t, fmt.Sprintf(web, "", "", published),
 		`{"Id": "c2", "Name": "/side", "State": {"Running": true}, "Config": {"Image": "side", "ExposedPorts": {"90/tcp": {}}}, "HostConfig": {"NetworkMode": "container:c1"}}`,
 		`{"Id": "c3", "Name": "/bare", "State": {"Running": true}, "Config": {"Image": "sha256:0011", "ExposedPorts": {"70/tcp": {}}}, "HostConfig": {"NetworkMode": "host"}}`,
@@ -27,7 +27,7 @@ func TestServicesOfOthers(t *testing.T) {
 		services, problems := rules.Services(all)
 		var got []string
 		for _, s := range services {
-			got = append(got, shown(s))
+			got = append(got, describe(s))
 		}
 		if g := strings.Join(got, "|"); g != tc.want || problems != nil {
 			t.Errorf("internal %t: %s, %v; want %s", tc.internal, g, problems, tc.want)
@@ -53,7 +53,7 @@ func TestHealth(t *testing.T) {
 			t.Fatal(err)
 		}
 		services, _ := (&Rules{Host: "h"}).Services(all)
-		got := Verdict{}
+		got := CheckResult{}
 		if h := services[0].Health; h != nil {
 			got = *h
 		}

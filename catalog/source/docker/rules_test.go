@@ -32,7 +32,7 @@ func containersOf(t *testing.T, texts ...string) map[string]*Container {
 }
 
 // describe renders the non-empty fields of a service in one line.
-func shown(s Service) string {
+func describe(s Service) string {
 	out := fmt.Sprintf("%s %s %s:%d", s.ID, s.Name, s.Address, s.Port)
 	if len(s.Tags) > 0 {
 		out += fmt.Sprintf(" %q", s.Tags)
@@ -58,7 +58,7 @@ func shown(s Service) string {
 			name string
 			time time.Duration
 		}{{"every", c.Interval}, {"for", c.Timeout}, {"ttl", c.TTL}, {"gone after", c.DeregisterCriticalServiceAfter}} {
-			if d.time != 0 && d.time != interval {
+			if d.time != 0 && d.time != defaultInterval {
 				out += fmt.Sprintf(" %s %s", d.name, d.time)
 			}
 		}
@@ -151,7 +151,7 @@ func TestServices(t *testing.T) {
 					}
 					checks[c.ID] = true
 				}
-				got = append(got, shown(s))
+				got = append(got, describe(s))
 			}
 			for _, p := range problems {
 				said = append(said, p.Error())

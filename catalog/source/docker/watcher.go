@@ -8,7 +8,7 @@ import (
 )
 
 // WatcherConfig configures a [Watcher].
-type Watching struct {
+type WatcherConfig struct {
 	Engine *Engine
 	// OnChange receives all running containers by ID, and the engine's name, after each change. It must not retain the
 	// map. current is false while the engine is unreachable.
@@ -23,49 +23,49 @@ type Watching struct {
 
 const (
 	// maxInspections bounds concurrent inspect requests.
-	inspections = 8
+	maxInspections = 8
 	// Bounds of the backoff between connection attempts.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Second
 	// stopGrace is how long after its stop timeout a container that still runs is reported again.
-	late = 2 * time.Second
+	stopGrace = 2 * time.Second
 )
 
 // Watcher tracks the containers of one engine. It lists them after each connect, and then follows events. Only the
 // goroutine of Run changes its state.
 type Watcher struct {
-	Watching
-	containers map[string]*entry
-	engine     string
-	current    bool        // connected, and the full listing is applied
-	happened   chan func() // state changes for Run to apply
-	looking    chan struct{}
-	changed    bool
-	life       context.Context // ends with Run
-	tasks      sync.WaitGroup  // goroutines that end with runCtx
+	WatcherConfig
+	containers   map[string]*entry
+	engine       string
+	current      bool        // connected, and the full listing is applied
+	updates      chan func() // state changes for Run to apply
+	inspectSlots chan struct{}
+	changed      bool
+	runCtx       context.Context // ends with Run
+	tasks        sync.WaitGroup  // goroutines that end with runCtx
 }
 
 // entry is the watcher's state for one container.
 type entry struct {
-	container *Container // from the last inspection; nil if unknown or not running
-	looked    time.Time  // when that inspection began; responses can arrive out of order
-	failed    int        // consecutive failed inspections
-	ended     time.Time  // every run that started up to this time has ended
-	heard     time.Time  // when the entry was created or last ended, for expiry
-	stopping  bool       // the container got its stop signal
-	pid       int        // the watched process
-	unwatch   context.CancelFunc
+	container   *Container // from the last inspection; nil if unknown or not running
+	inspectedAt time.Time  // when that inspection began; responses can arrive out of order
+	failed      int        // consecutive failed inspections
+	ended       time.Time  // every run that started up to this time has ended
+	touchedAt   time.Time  // when the entry was created or last ended, for expiry
+	stopping    bool       // the container got its stop signal
+	pid         int        // the watched process
+	unwatch     context.CancelFunc
 }
 
 // NewWatcher returns a Watcher. Call Run to start it.
-func NewWatcher(w Watching) *Watcher {
-	return &Watcher{Watching: w, containers: map[string]*entry{}, happened: make(chan func(), 64), looking: make(chan struct{}, inspections)}
+func NewWatcher(w WatcherConfig) *Watcher {
+	return &Watcher{WatcherConfig: w, containers: map[string]*entry{}, updates: make(chan func(), 64), inspectSlots: make(chan struct{}, maxInspections)}
 }
 
 // Run watches the engine until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	var end context.CancelFunc
-	w.life, end = context.WithCancel(ctx)
+	w.runCtx, end = context.WithCancel(ctx)
 	defer w.Engine.Close()
 	defer w.tasks.Wait()
 	defer end()
@@ -81,13 +81,13 @@ func (w *Watcher) Run(ctx context.Context) {
 		if time.Since(began) > maxPause {
 			pause = minPause
 		}
-		w.wait(ctx, pause)
+		w.applyFor(ctx, pause)
 		pause = min(2*pause, maxPause)
 	}
 }
 
 // applyFor keeps applying updates, such as process exits, for the given time.
-func (w *Watcher) wait(ctx context.Context, pause time.Duration) {
+func (w *Watcher) applyFor(ctx context.Context, pause time.Duration) {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for {
@@ -96,8 +96,8 @@ func (w *Watcher) wait(ctx context.Context, pause time.Duration) {
 			return
 		case <-timer.C:
 			return
-		case f := <-w.happened:
-			w.take(f)
+		case f := <-w.updates:
+			w.apply(f)
 		}
 	}
 }
@@ -110,21 +110,21 @@ func (w *Watcher) follow(ctx context.Context) error {
 	began := time.Now()
 	ended := make(chan error, 1)
 	w.tasks.Go(func() {
-		ended <- w.Engine.Events(ctx, began, func(e Event) { w.send(ctx, func() { w.heard(ctx, e) }) })
+		ended <- w.Engine.Events(ctx, began, func(e Event) { w.send(ctx, func() { w.handleEvent(ctx, e) }) })
 	})
-	compared := make(chan error, 1)
-	w.tasks.Go(func() { compared <- w.compare(ctx) })
+	resynced := make(chan error, 1)
+	w.tasks.Go(func() { resynced <- w.resync(ctx) })
 	for {
 		select {
 		case err := <-ended:
 			return err
-		case err := <-compared:
+		case err := <-resynced:
 			if err != nil {
 				return err
 			}
-			compared = nil
-		case f := <-w.happened:
-			w.take(f)
+			resynced = nil
+		case f := <-w.updates:
+			w.apply(f)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -132,10 +132,10 @@ func (w *Watcher) follow(ctx context.Context) error {
 }
 
 // apply runs f and all queued updates, and then reports any change.
-func (w *Watcher) take(f func()) {
+func (w *Watcher) apply(f func()) {
 	f()
-	for range len(w.happened) {
-		(<-w.happened)()
+	for range len(w.updates) {
+		(<-w.updates)()
 	}
 	if !w.changed || w.engine == "" {
 		return
@@ -153,13 +153,13 @@ func (w *Watcher) take(f func()) {
 // send queues f for the goroutine of Run.
 func (w *Watcher) send(ctx context.Context, f func()) {
 	select {
-	case w.happened <- f:
+	case w.updates <- f:
 	case <-ctx.Done():
 	}
 }
 
 // resync inspects every listed container and drops the others. It returns when the result is applied.
-func (w *Watcher) compare(ctx context.Context) error {
+func (w *Watcher) resync(ctx context.Context) error {
 	began := time.Now()
 	ids, engine, err := w.Engine.List(ctx)
 	if err != nil {
@@ -169,7 +169,7 @@ func (w *Watcher) compare(ctx context.Context) error {
 	results := make(chan func(), len(ids))
 	for _, id := range ids {
 		listed[id] = true
-		w.tasks.Go(func() { results <- w.look(ctx, id) })
+		w.tasks.Go(func() { results <- w.inspect(ctx, id) })
 	}
 	found := make([]func(), 0, len(ids))
 	for range ids {
@@ -181,7 +181,7 @@ func (w *Watcher) compare(ctx context.Context) error {
 		w.engine, w.changed = engine, true // report a resync even if nothing changed
 		w.current = ctx.Err() == nil
 		for id, e := range w.containers {
-			if !listed[id] && e.looked.Before(began) { // otherwise it started after the listing
+			if !listed[id] && e.inspectedAt.Before(began) { // otherwise it started after the listing
 				w.drop(e)
 			}
 		}

@@ -7,28 +7,28 @@ import (
 )
 
 // handleEvent applies an event. The engine sends several events for one exit, and the first takes effect.
-func (w *Watcher) heard(ctx context.Context, event Event) {
+func (w *Watcher) handleEvent(ctx context.Context, event Event) {
 	id := event.Actor.ID
 	switch event.action() {
 	case "start", "restart", "health_status", "pause", "unpause", "rename", "connect", "disconnect":
-		w.again(ctx, id)
+		w.inspectAsync(ctx, id)
 	case "kill":
 		e := w.containers[id]
 		if e == nil || e.container == nil || e.stopping || event.at().Before(e.container.State.StartedAt) || !e.container.stops(event.Actor.Attributes["signal"]) {
 			return
 		}
 		e.stopping, w.changed = true, true
-		life := e.container.State.StartedAt
+		startedAt := e.container.State.StartedAt
 		// A program may ignore its stop signal and keep running.
-		wait := e.container.stopTime() + late
+		timeout := e.container.stopTimeout() + stopGrace
 		w.tasks.Go(func() {
 			select {
-			case <-w.life.Done():
+			case <-w.runCtx.Done():
 				return
-			case <-time.After(wait):
+			case <-time.After(timeout):
 			}
-			w.send(w.life, func() {
-				if e := w.containers[id]; e != nil && e.stopping && e.container != nil && e.container.State.StartedAt.Equal(life) {
+			w.send(w.runCtx, func() {
+				if e := w.containers[id]; e != nil && e.stopping && e.container != nil && e.container.State.StartedAt.Equal(startedAt) {
 					e.stopping, w.changed = false, true
 				}
 			})
@@ -42,7 +42,7 @@ func (w *Watcher) heard(ctx context.Context, event Event) {
 func (w *Watcher) entry(id string) *entry {
 	e := w.containers[id]
 	if e == nil {
-		e = &entry{heard: time.Now()}
+		e = &entry{touchedAt: time.Now()}
 		w.containers[id] = e
 	}
 	return e
@@ -50,12 +50,12 @@ func (w *Watcher) entry(id string) *entry {
 
 // applyInspection records an inspection that started at began, unless that run has ended or a later inspection is
 // known.
-func (w *Watcher) seen(c *Container, began time.Time) {
+func (w *Watcher) applyInspection(c *Container, began time.Time) {
 	e := w.entry(c.ID)
-	if began.Before(e.looked) {
+	if began.Before(e.inspectedAt) {
 		return
 	}
-	e.looked, e.failed = began, 0
+	e.inspectedAt, e.failed = began, 0
 	if !c.State.Running || !c.State.StartedAt.After(e.ended) {
 		w.drop(e)
 		return
@@ -78,10 +78,10 @@ func (w *Watcher) end(id string, at time.Time) {
 	if at.After(e.ended) {
 		e.ended = at
 	}
-	e.heard = time.Now()
+	e.touchedAt = time.Now()
 	w.drop(e)
 	for id, e := range w.containers {
-		if e.container == nil && time.Since(e.heard) > forgetAfter {
+		if e.container == nil && time.Since(e.touchedAt) > forgetAfter {
 			delete(w.containers, id)
 		}
 	}
@@ -100,7 +100,7 @@ func (w *Watcher) drop(e *entry) {
 }
 
 // forgetAfter is how long a container's exit is remembered, so that stale responses cannot revive it.
-const forgetAfter = 2 * askFor
+const forgetAfter = 2 * requestTimeout
 
 // watch waits for a container's main process to exit, independently of the engine.
 func (w *Watcher) watch(c *Container, e *entry) {
@@ -112,7 +112,7 @@ func (w *Watcher) watch(c *Container, e *entry) {
 		e.unwatch()
 	}
 	var ctx context.Context
-	ctx, e.unwatch = context.WithCancel(w.life)
+	ctx, e.unwatch = context.WithCancel(w.runCtx)
 	e.pid = pid
 	w.tasks.Go(func() {
 		err := w.Exited(ctx, id, pid)

@@ -8,7 +8,7 @@ import (
 func TestWatcherRetriesInspections(t *testing.T) {
 	e := newEngine(t)
 	e.run("a", nil)
-	e.ill = 3
+	e.failures = 3
 	follow(t, e.socket, nil).want("docker: a")
 }
 
@@ -23,7 +23,7 @@ func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
 		asked := func() int {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			return e.asked[request]
+			return e.requests[request]
 		}
 		for deadline := time.Now().Add(10 * time.Second); asked() == 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
@@ -33,14 +33,14 @@ func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
 	}
 	await("GET /containers/slow/json")
 	e.run("new", nil)
-	e.tell("start", "new", "")
+	e.emit("start", "new", "")
 	await("GET /containers/new/json")
 	close(e.gate)
 	f.want("docker: new slow")
 }
 
 // A process exit may be noticed after the engine has restarted the container.
-func TestWatcherTellsLivesApart(t *testing.T) {
+func TestWatcherDistinguishesRestarts(t *testing.T) {
 	e := newEngine(t)
 	exits := map[string]chan struct{}{"a": make(chan struct{})}
 	e.run("a", func(c *Container) { c.State.Pid, c.State.StartedAt = 100, time.Now().Add(-time.Minute) })
@@ -49,17 +49,17 @@ func TestWatcherTellsLivesApart(t *testing.T) {
 	e.run("a", nil)
 	close(exits["a"])
 	f.want("docker: ")
-	e.tell("start", "a", "")
+	e.emit("start", "a", "")
 	f.want("docker: a")
 }
 
 func TestWatcherTakesTheLatestInspection(t *testing.T) {
-	w, now := NewWatcher(Watching{}), time.Now()
+	w, now := NewWatcher(WatcherConfig{}), time.Now()
 	for _, in := range []struct {
 		began  time.Time
 		health string
 	}{{now.Add(time.Second), "healthy"}, {now, "starting"}} {
-		w.seen(&Container{ID: "a", State: State{Running: true, StartedAt: now, Health: &Health{Status: in.health}}}, in.began)
+		w.applyInspection(&Container{ID: "a", State: State{Running: true, StartedAt: now, Health: &Health{Status: in.health}}}, in.began)
 	}
 	if got := w.containers["a"].container.State.Health.Status; got != "healthy" {
 		t.Errorf("the container is %s by an answer that was overtaken", got)

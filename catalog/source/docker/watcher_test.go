@@ -5,44 +5,44 @@ import (
 	"time"
 )
 
-func TestWatcherGoesByEvents(t *testing.T) {
+func TestWatcherFollowsEvents(t *testing.T) {
 	e := newEngine(t)
 	e.run("a", nil)
 	f := follow(t, e.socket, nil)
 	f.want("docker: a")
 	e.run("b", func(c *Container) { c.State.Health = &Health{Status: "starting"} })
-	e.tell("start", "b", "")
+	e.emit("start", "b", "")
 	f.want("docker: a b=starting")
 	e.run("b", func(c *Container) { c.State.Health = &Health{Status: "healthy"} })
-	e.tell("health_status: healthy", "b", "")
+	e.emit("health_status: healthy", "b", "")
 	f.want("docker: a b=healthy")
-	e.tell("kill", "a", `"signal": "1"`) // a reload
-	e.tell("exec_die", "a", `"exitCode": "1"`)
-	e.tell("kill", "b", `"signal": "15"`)
+	e.emit("kill", "a", `"signal": "1"`) // a reload
+	e.emit("exec_die", "a", `"exitCode": "1"`)
+	e.emit("kill", "b", `"signal": "15"`)
 	f.want("docker: a") // never "docker: " or "docker: b=healthy"
 	e.remove("a")
-	e.tell("die", "a", `"exitCode": "137"`)
+	e.emit("die", "a", `"exitCode": "137"`)
 	f.want("docker: ")
 	e.run("a", nil)
-	e.tell("start", "a", "")
+	e.emit("start", "a", "")
 	f.want("docker: a")
-	e.tell("rename", "gone", "")
+	e.emit("rename", "gone", "")
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if lists := e.asked["GET /containers/json"]; lists != 1 {
+	if lists := e.requests["GET /containers/json"]; lists != 1 {
 		t.Errorf("the list was asked for %d times", lists)
 	}
 }
 
 // A container that ignores its stop signal is reported again.
-func TestWatcherTakesBackWhatDidNotStop(t *testing.T) {
+func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
 	t.Parallel()
 	e := newEngine(t)
 	now := 0
 	e.run("a", func(c *Container) { c.Config.StopSignal, c.Config.StopTimeout = "SIGRTMIN+3", &now })
 	f := follow(t, e.socket, nil)
 	f.want("docker: a")
-	e.tell("kill", "a", `"signal": "37"`)
+	e.emit("kill", "a", `"signal": "37"`)
 	f.want("docker: ")
 	f.want("docker: a")
 }
@@ -91,7 +91,7 @@ func TestStops(t *testing.T) {
 			t.Errorf("stop signal %q, got %q: %t", tc.stop, tc.got, got)
 		}
 	}
-	if seconds := 3; (&Container{Config: Config{StopTimeout: &seconds}}).stopTime() != 3*time.Second {
+	if seconds := 3; (&Container{Config: Config{StopTimeout: &seconds}}).stopTimeout() != 3*time.Second {
 		t.Error("the stop time is not the container's")
 	}
 }

@@ -110,7 +110,7 @@ type Agent struct {
 	failures    *failureTimer
 	observer    *remote.Observer
 	containers  *containerSync // nil: containers are not watched
-	sourceBoard source.Board
+	sourceBoard source.Registry
 
 	// The listeners, and what they serve.
 	dnsSource *dnsSource

@@ -26,7 +26,7 @@ import (
 // settings change.
 type consulSync struct {
 	node     *cluster.Node
-	sources  *source.Board
+	sources  *source.Registry
 	log      *slog.Logger
 	settings notify.Notifier // notified when the Consul settings change
 }

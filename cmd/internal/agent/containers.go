@@ -56,7 +56,7 @@ func (a *Agent) startContainers() <-chan struct{} {
 		rules:    docker.Rules{Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names},
 	}
 	a.containers = c
-	watcher := docker.NewWatcher(docker.Watching{
+	watcher := docker.NewWatcher(docker.WatcherConfig{
 		Engine: docker.NewEngine(cfg.Sockets()...), Tell: c.update, Behind: c.behind, Exited: containerExited, Logger: c.log,
 	})
 	a.background("containers", watcher.Run)
@@ -99,11 +99,11 @@ func (c *containerSync) refresh() {
 // register loads the services into the store and logs new problems. The caller holds mu.
 func (c *containerSync) register() {
 	defs := make([]catalog.ServiceDefinition, len(c.services))
-	var verdicts []local.Verdict
+	var verdicts []local.CheckResult
 	for i, s := range c.services {
 		defs[i] = s.ServiceDefinition
 		if h := s.Health; h != nil {
-			v := local.Verdict(*h)
+			v := local.CheckResult(*h)
 			if c.node.Config().DiscardCheckOutput {
 				v.Output = ""
 			}
@@ -148,5 +148,5 @@ func (c *containerSync) behind(why error) {
 // of the sockets that accepts connections. Call end after the last request.
 func ContainerProxy(sockets []string, log *slog.Logger) (proxy http.Handler, end func()) {
 	engine := docker.NewEngine(sockets...)
-	return docker.Door(engine, log), engine.Close
+	return docker.Proxy(engine, log), engine.Close
 }

@@ -14,7 +14,7 @@ import (
 type Sources struct {
 	Node    *cluster.Node
 	Store   *local.Store
-	Board   *source.Board
+	Board   *source.Registry
 	Started time.Time
 }
 
