@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/internal/agent"
+	"muster/catalog/source/docker"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 )
@@ -48,8 +48,9 @@ func (s *commandSet) containerProxy(c *cli.Context) error {
 	ctx, stop := s.Interruptible(c)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(s.Stderr, nil))
-	proxy, end := agent.ContainerProxy(sockets, log)
-	defer end()
+	engine := docker.NewEngine(sockets...)
+	proxy := docker.Proxy(engine, log)
+	defer engine.Close()
 	server := &http.Server{
 		Handler: proxy, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx }, // ends event streams when the command ends

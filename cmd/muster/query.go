@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/internal/agent"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
+	"muster/dns/client"
 )
 
 func (s *commandSet) queryCommand() *cli.Command {
@@ -44,7 +44,7 @@ func (s *commandSet) query(c *cli.Context) error {
 	if qtype == "" {
 		qtype = "A"
 	}
-	o := agent.DNSOptions{TCP: c.Bool("tcp"), HTTPS: c.Bool("https"), QUIC: c.Bool("quic"), Timeout: c.Duration("timeout")}
+	o := client.Options{TCP: c.Bool("tcp"), HTTPS: c.Bool("https"), QUIC: c.Bool("quic"), Timeout: c.Duration("timeout")}
 	port := c.Uint("port")
 	if c.Bool("tls") || o.HTTPS || o.QUIC {
 		if c.Bool("tls") && o.HTTPS || o.QUIC && (c.Bool("tls") || o.HTTPS) {
@@ -65,7 +65,7 @@ func (s *commandSet) query(c *cli.Context) error {
 		return console.Usagef(c, "-timeout %v must be more than 0", o.Timeout)
 	}
 	server := net.JoinHostPort(strings.Trim(c.String("server"), "[]"), strconv.FormatUint(uint64(port), 10))
-	r, err := agent.QueryDNS(c.Context, server, name, qtype, o)
+	r, err := client.Query(c.Context, server, name, qtype, o)
 	if err != nil {
 		if hint := console.UntrustedHint(err); hint != "" {
 			return fmt.Errorf("%w%s", err, hint)
@@ -76,7 +76,7 @@ func (s *commandSet) query(c *cli.Context) error {
 }
 
 // printReply prints a DNS reply as text: header, EDNS, sections and server.
-func printReply(w io.Writer, r *agent.DNSReply) {
+func printReply(w io.Writer, r *client.Reply) {
 	fmt.Fprintf(w, "%s, %s, id %d\n", r.Rcode, r.Opcode, r.ID)
 	fmt.Fprintf(w, "flags: %s; answer: %d, authority: %d, additional: %d\n",
 		strings.Join(r.Flags, " "), len(r.Answer), len(r.Authority), len(r.Additional))

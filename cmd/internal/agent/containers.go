@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -142,11 +141,4 @@ func (c *containerSync) behind(why error) {
 	if c.source.Behind(why) {
 		c.log.Warn("cannot watch the container engine: running containers stay registered until their processes end", "error", why)
 	}
-}
-
-// ContainerProxy returns a socket proxy that lets an unprivileged agent watch the container engine. It uses the first
-// of the sockets that accepts connections. Call end after the last request.
-func ContainerProxy(sockets []string, log *slog.Logger) (proxy http.Handler, end func()) {
-	engine := docker.NewEngine(sockets...)
-	return docker.Proxy(engine, log), engine.Close
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/internal/agent"
 	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
+	"muster/dns/client"
 )
 
 func (s *commandSet) check(c *cli.Context) error {
@@ -63,24 +63,24 @@ const hopTimeout = 2 * time.Second
 
 func newChecker(h *hostdns.Host, port53 []hostdns.Listener, t *hostdns.Target) *hostdns.Checker {
 	ask := func(ctx context.Context, server netip.AddrPort, name string) (hostdns.Reply, error) {
-		o := agent.DNSOptions{Timeout: hopTimeout}
+		o := client.Options{Timeout: hopTimeout}
 		if t.TLSName != "" && server == t.Server {
 			o.TLS = &tls.Config{ServerName: t.TLSName} // uses the system's CAs, as the resolver does
 		}
 		return queryAddresses(ctx, server, name, o)
 	}
 	failsValidation := func(ctx context.Context, server netip.AddrPort, name string) bool {
-		r, err := queryAddresses(ctx, server, name, agent.DNSOptions{Timeout: hopTimeout, Unvalidated: true})
+		r, err := queryAddresses(ctx, server, name, client.Options{Timeout: hopTimeout, Unvalidated: true})
 		return err == nil && len(r.Addrs) > 0
 	}
 	return &hostdns.Checker{Host: h, Port53: port53, Query: ask, FailsValidation: failsValidation, Lookup: hostdns.Lookup}
 }
 
 // queryAddresses asks a server for the A and AAAA records of a name.
-func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o agent.DNSOptions) (hostdns.Reply, error) {
+func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o client.Options) (hostdns.Reply, error) {
 	var out hostdns.Reply
 	for _, qtype := range []string{"A", "AAAA"} {
-		r, err := agent.QueryDNS(ctx, server.String(), name, qtype, o)
+		r, err := client.Query(ctx, server.String(), name, qtype, o)
 		if err != nil {
 			return hostdns.Reply{}, err
 		}
