@@ -108,7 +108,7 @@ func (s *Store) Adopt(snap *state.Snapshot) {
 		s.journal.save(&next, true)
 	}
 	s.mu.Unlock()
-	s.changed.fire()
+	s.changed.Notify()
 }
 
 // outdated returns the checks whose status was restored from the previous process and is now too old.

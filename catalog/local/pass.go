@@ -73,7 +73,7 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 // round plans from the current state and sends the plan. If an urgent change arrives, it stops between two batches and
 // returns more, so that the next round sends that change first.
 func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more bool, err error) {
-	urgent := y.cfg.Store.urgent.wait()
+	urgent := y.cfg.Store.urgent.Changed()
 	_, d.want, d.seen = y.cfg.Store.desired()
 	d.snapshot = y.cfg.Snapshot()
 	d.have = rowsOn(d.snapshot, d.node.Name)
@@ -86,7 +86,7 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 	y.syncedTags = d.nextSyncedTags()
 	if tags := d.overriddenTags(); !maps.EqualFunc(tags, y.overriddenTags, slices.Equal) {
 		y.overriddenTags = tags
-		y.cfg.Store.changed.fire() // readers of this agent's API see the catalog's tags
+		y.cfg.Store.changed.Notify() // readers of this agent's API see the catalog's tags
 	}
 	y.outputsDeferred = p.outputsDeferred
 	for steps := range batches(p.steps) {

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	_ "muster/catalog/pkg/testseed"
 )
 
 // machine applies random operations to a store, and directly to the catalog.
@@ -126,6 +127,7 @@ func describeRows(instances []*catalog.Instance, checks []*catalog.Check) string
 }
 
 func TestOnePassConverges(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
 		m := &machine{replica: newReplica(), store: open(t, "")}
 		m.sync = NewSyncer(SyncConfig{Store: m.store, Applier: m.replica, Snapshot: m.state.Snapshot})
@@ -135,6 +137,10 @@ func TestOnePassConverges(t *testing.T) {
 
 // HTTP registrations are the same after a restart, whatever happened before.
 func TestRestartLosesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("syncs thousands of files to disk")
+	}
+	t.Parallel()
 	root := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp(root, "")

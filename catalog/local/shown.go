@@ -8,7 +8,7 @@ import (
 )
 
 // SyncNow starts a sync without pacing. Use it when a caller waits for the result.
-func (s *Store) Hasten() { s.requested.fire() }
+func (s *Store) Hasten() { s.requested.Notify() }
 
 // ServiceSynced reports whether snap and the store agree on a service and its checks, including when neither has it. It
 // ignores outputs, and tags if EnableTagOverride is set. An empty id means the node's checks.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -39,10 +40,10 @@ type Store struct {
 	disk    *disk // nil if nothing is saved
 	journal stateJournal
 
-	changed   signal // any change visible to readers
-	urgent    signal // a change that must be synced at once
-	routine   signal // any other change that must be synced
-	requested signal // a caller waits for a sync
+	changed   notify.Notifier // any change visible to readers
+	urgent    notify.Notifier // a change that must be synced at once
+	routine   notify.Notifier // any other change that must be synced
+	requested notify.Notifier // a caller waits for a sync
 
 	// writeMu serializes registrations, and is taken before mu. Only writeMu is held during disk writes, so that a slow
 	// disk cannot delay check results.
@@ -161,7 +162,7 @@ func (s *Store) Definitions() []catalog.CheckDefinition {
 
 // Changed returns a channel that is closed when the result of Instances, Checks, Definitions or Unproven changes. Call
 // it before you read them.
-func (s *Store) Changed() <-chan struct{} { return s.changed.wait() }
+func (s *Store) Changed() <-chan struct{} { return s.changed.Changed() }
 
 // change lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes in
 // memory.
@@ -213,10 +214,10 @@ func (s *Store) commit(e *edit) {
 	}
 	s.mu.Unlock()
 	if len(e.dirtyServices)+len(e.dirtyChecks) > 0 {
-		s.changed.fire()
+		s.changed.Notify()
 	}
 	// Sync even if nothing changed: a client may register again because its row is missing from the catalog.
-	s.urgent.fire()
+	s.urgent.Notify()
 }
 
 // SetGuard sets the default guard for services that define none. Nil removes the default.
@@ -234,8 +235,8 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 	}
 	s.mu.Unlock()
 	if !same {
-		s.changed.fire()
-		s.urgent.fire()
+		s.changed.Notify()
+		s.urgent.Notify()
 	}
 }
 

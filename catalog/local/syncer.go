@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -82,6 +83,7 @@ type Syncer struct {
 	// tokens holds the tokens of the last round.
 	tokens       *secrets
 	failures     int // consecutive failed passes
+	backoff      wait.Backoff
 	inSync       bool
 	failingSince time.Time // zero if the last pass got through
 }
@@ -103,7 +105,10 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	if cfg.InLine == nil {
 		cfg.InLine = func(bool) {}
 	}
-	return &Syncer{cfg: cfg, sent: newRows(), refused: refusedRows{}, rewriteChecks: true}
+	return &Syncer{
+		cfg: cfg, sent: newRows(), refused: refusedRows{}, rewriteChecks: true,
+		backoff: wait.Backoff{Min: minPause, Max: maxPause},
+	}
 }
 
 // Run syncs until ctx ends: at once, after each change to the store or to this node's catalog rows, and every Interval.
@@ -115,7 +120,7 @@ func (y *Syncer) Run(ctx context.Context) {
 	reaper.Go(func() { y.reap(ctx) })
 	y.flushed = time.Now()
 	for {
-		wake := triggers{requested: y.cfg.Store.requested.wait(), urgent: y.cfg.Store.urgent.wait(), routine: y.cfg.Store.routine.wait(),
+		wake := triggers{requested: y.cfg.Store.requested.Changed(), urgent: y.cfg.Store.urgent.Changed(), routine: y.cfg.Store.routine.Changed(),
 			drift: y.cfg.Snapshot().NodeMark(y.cfg.Store.cfg.Node().Name).Changed}
 		if y.cfg.Tokens != nil {
 			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
@@ -164,7 +169,9 @@ func (y *Syncer) nextPause(err error) time.Duration {
 			y.cfg.Logger.Info("this node is registered in the catalog again", "failures", y.failures)
 		}
 		y.failures = 0
-		pause := jitter(scaleInterval(y.cfg.Interval, y.cfg.Agents()), 0.1)
+		y.backoff.Reset()
+		interval := scaleInterval(y.cfg.Interval, y.cfg.Agents())
+		pause := interval - interval/10 + rand.N(interval/5+1)
 		if every := y.cfg.Store.cfg.UpdateInterval; y.outputsDeferred {
 			pause = min(pause, max(every-time.Since(y.flushed), coalesceDelay))
 		}
@@ -173,9 +180,9 @@ func (y *Syncer) nextPause(err error) time.Duration {
 	if y.failures == 0 {
 		y.cfg.Logger.Warn("cannot register this node in the catalog, trying again", "error", err)
 	}
-	pause := min(minPause<<min(y.failures, 16), maxPause)
+	pause := y.backoff.Next()
 	y.failures++
-	return jitter(pause, 0.25)
+	return pause/4 + wait.Jitter(pause) // pause, give or take a quarter
 }
 
 // scaleInterval returns the time between passes for a cluster size.
@@ -196,9 +203,4 @@ func (y *Syncer) reap(ctx context.Context) {
 			y.cfg.Store.Reap(now)
 		}
 	}
-}
-
-// jitter varies d by up to the given share either way.
-func jitter(d time.Duration, share float64) time.Duration {
-	return time.Duration(float64(d) * (1 + share*(2*rand.Float64()-1)))
 }

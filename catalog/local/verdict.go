@@ -102,13 +102,13 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 	s.mu.Unlock()
 
 	if statusChanged || st.row.Output != old.row.Output || !old.reported {
-		s.changed.fire()
+		s.changed.Notify()
 	}
 	switch {
 	case statusChanged && old.isUrgent(status, seen):
-		s.urgent.fire()
+		s.urgent.Notify()
 	case statusChanged || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
-		s.routine.fire()
+		s.routine.Notify()
 	}
 	return nil
 }

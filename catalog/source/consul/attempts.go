@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 )
 
 // attempts remembers changes that were sent but are not visible yet. The destination's view may be stale, or it may
@@ -18,9 +19,9 @@ type target struct {
 }
 
 type attempt struct {
-	apply Change
-	times int
-	at    time.Time // time of the last attempt
+	change  Change
+	backoff wait.Backoff
+	retryAt time.Time
 }
 
 const (
@@ -47,13 +48,13 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 	for _, c := range plan {
 		of := c.target()
 		last, sent := (*a)[of]
-		if !sent || !sameChange(&last.apply, &c) {
+		if !sent || !sameChange(&last.change, &c) {
 			out = append(out, c)
 			continue
 		}
 		kept[of] = last
-		if wait := last.at.Add(min(firstRepeat<<min(last.times-1, 10), lastRepeat)).Sub(now); wait > 0 {
-			next = min(next, wait)
+		if left := last.retryAt.Sub(now); left > 0 {
+			next = min(next, left)
 		} else {
 			out = append(out, c)
 		}
@@ -66,7 +67,12 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 func (a attempts) record(sent []Change, now time.Time) {
 	for _, c := range sent {
 		of := c.target()
-		a[of] = attempt{c, a[of].times + 1, now}
+		last, sent := a[of]
+		if !sent {
+			last.backoff = wait.Backoff{Min: firstRepeat, Max: lastRepeat}
+		}
+		last.change, last.retryAt = c, now.Add(last.backoff.Next())
+		a[of] = last
 	}
 }
 

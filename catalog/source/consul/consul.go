@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/wait"
 )
 
 // MaxConns bounds the connections to Consul. It is half of Consul's default limit per client.
@@ -21,20 +23,20 @@ type consulSide struct {
 
 	mu         sync.Mutex
 	seen       view
-	index      uint64        // index of seen
-	generation int           // counts full reads
-	err        error         // error of the last read
-	changed    chan struct{} // notified after each read or patch
+	index      uint64          // index of seen
+	generation int             // counts full reads
+	err        error           // error of the last read
+	changed    notify.Notifier // notified after each read or patch
 }
 
 func newConsulSide(api *client.Client, datacenter string) *consulSide {
-	return &consulSide{api: api, datacenter: datacenter, err: errNoAnswer, changed: make(chan struct{})}
+	return &consulSide{api: api, datacenter: datacenter, err: errNoAnswer}
 }
 
 func (c *consulSide) current() (view, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.seen, c.changed
+	return c.seen, c.changed.Changed()
 }
 
 // lastError returns why the current view is stale, or nil.
@@ -62,13 +64,7 @@ func (c *consulSide) set(hosts []Host, index uint64, reset bool, err error) {
 	}
 	c.err = err
 	c.generation++
-	c.tell()
-}
-
-// tell wakes those who look; mu is held.
-func (c *consulSide) tell() {
-	close(c.changed)
-	c.changed = make(chan struct{})
+	c.changed.Notify()
 }
 
 // nodesRoute returns the whole catalog at one index; Consul's UI uses it. One blocking query thus replaces one per
@@ -86,7 +82,8 @@ const (
 
 // follow reads Consul's catalog whenever it changes, until ctx ends. It reports the outcome of each attempt.
 func (c *consulSide) follow(ctx context.Context, report func(error)) {
-	r, index, past, retry := newReader(), uint64(0), uint64(0), firstRetry
+	r, index, past := newReader(), uint64(0), uint64(0)
+	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	for ctx.Err() == nil {
 		hosts, at, cost, err := c.read(ctx, r, past)
 		if ctx.Err() != nil {
@@ -96,15 +93,20 @@ func (c *consulSide) follow(ctx context.Context, report func(error)) {
 		if err != nil {
 			past = 0 // do not block on the retry: the next change may be far off
 			c.set(nil, 0, false, err)
-			wait(ctx, nil, retry)
-			retry = min(2*retry, lastRetry)
+			if wait.Sleep(ctx, retry.Next()) != nil {
+				return
+			}
 			continue
 		}
 		if at != index || c.lastError() != nil {
 			c.set(hosts, at, at < index, nil)
 		}
-		index, past, retry = at, at, firstRetry
-		wait(ctx, nil, min(2*cost, maxCooldown)) // encoding costs Consul about as much as decoding costs us
+		index, past = at, at
+		retry.Reset()
+		// Pause for both sides: encoding costs Consul about as much as decoding costs us.
+		if wait.Sleep(ctx, min(2*cost, maxCooldown)) != nil {
+			return
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/testwait"
 )
 
 func someKeys(n int) map[string]value {
@@ -64,6 +65,7 @@ func TestLostKeys(t *testing.T) {
 
 // After a failure the next request does not block. A response filtered by ACLs counts as a failure.
 func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
+	t.Parallel()
 	asked, n := make(chan string, 10), 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n++
@@ -89,7 +91,7 @@ func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 	done, reports := make(chan struct{}), make(chan error, 10)
 	go func() { defer close(done); newConsulSide(api, "").follow(ctx, func(err error) { reports <- err }) }()
 	for i, want := range []string{"", "5", "", "", "5"} {
-		if got := <-asked; got != want {
+		if got := testwait.Receive(t, "a request", asked); got != want {
 			t.Errorf("request %d asks past index %q, want %q", i+1, got, want)
 		}
 	}

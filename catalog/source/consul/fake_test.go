@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -89,7 +90,9 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "rpc error making call: No cluster leader", status)
 		return
 	case status == 0:
-		wait(r.Context(), nil, 50*time.Millisecond)
+		if wait.Sleep(r.Context(), 50*time.Millisecond) != nil {
+			return
+		}
 	}
 	body, _ := io.ReadAll(r.Body)
 	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {

@@ -12,6 +12,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/wait"
 )
 
 // Owners of keys.
@@ -59,18 +61,17 @@ type keyCopier struct {
 	mu      sync.Mutex
 	theirs  map[string]value // nil until Consul has answered
 	resets  int              // how often Consul's index went backwards
-	changed chan struct{}
+	changed notify.Notifier
 }
 
 func (k *keyCopier) run(ctx context.Context) {
-	k.changed = make(chan struct{})
 	var work sync.WaitGroup
 	work.Go(func() { k.follow(ctx) })
 	defer work.Wait()
-	retry := firstRetry
+	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	for ctx.Err() == nil {
 		k.mu.Lock()
-		theirs, resets, news := k.theirs, k.resets, k.changed
+		theirs, resets, changed := k.theirs, k.resets, k.changed.Changed()
 		k.mu.Unlock()
 		pairs, mark := k.snapshot().Pairs(k.Prefix)
 		if theirs != nil {
@@ -80,11 +81,12 @@ func (k *keyCopier) run(ctx context.Context) {
 			}
 			k.report(errors.Join(held, err))
 			if err != nil {
-				wait(ctx, news, retry)
-				retry = min(2*retry, lastRetry)
+				if wait.SleepOrWake(ctx, retry.Next(), changed) != nil {
+					return
+				}
 				continue
 			}
-			retry = firstRetry
+			retry.Reset()
 		}
 		pause := idleInterval
 		if held := time.Until(k.lossGuard.until); held > 0 {
@@ -94,7 +96,7 @@ func (k *keyCopier) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-mark.Changed:
-		case <-news:
+		case <-changed:
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -111,7 +113,8 @@ func ourKeys(pairs []*catalog.Pair) map[string]value {
 
 // follow reads Consul's keys whenever they change.
 func (k *keyCopier) follow(ctx context.Context) {
-	index, past, retry := uint64(0), uint64(0), firstRetry
+	index, past := uint64(0), uint64(0)
+	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	for ctx.Err() == nil {
 		keys, at, err := readKeys(ctx, k.api, k.Prefix, past)
 		if ctx.Err() != nil {
@@ -120,8 +123,9 @@ func (k *keyCopier) follow(ctx context.Context) {
 		if err != nil {
 			past = 0 // do not block on the retry: the next change may be far off
 			k.report(err)
-			wait(ctx, nil, retry)
-			retry = min(2*retry, lastRetry)
+			if wait.Sleep(ctx, retry.Next()) != nil {
+				return
+			}
 			continue
 		}
 		k.mu.Lock()
@@ -129,10 +133,10 @@ func (k *keyCopier) follow(ctx context.Context) {
 			k.resets++
 		}
 		k.theirs = keys
-		close(k.changed)
-		k.changed = make(chan struct{})
+		k.changed.Notify()
 		k.mu.Unlock()
-		index, past, retry = at, at, firstRetry
+		index, past = at, at
+		retry.Reset()
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/client"
 	"muster/catalog/command"
+	"muster/catalog/pkg/testwait"
 )
 
 // rig is a muster cluster that syncs with a fake Consul.
@@ -82,21 +83,19 @@ func (r *rig) lead() {
 	r.stop = sync.OnceFunc(func() { cancel(); <-done; api.Close() })
 }
 
-// eventually waits until a condition holds.
-func (r *rig) eventually(what string, holds func() bool) {
-	r.t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); {
-		if time.Now().After(end) {
-			differ := slices.Concat(
-				Compare("", lines(services(r.consul.rows, r.muster)), lines(services(r.muster, r.consul.rows))), Compare("key ", lines(keysOf(r.consul.rows)), lines(keysOf(r.muster))))
-			r.t.Fatalf("%s: not in time; status %s\ndifferent: %v\nmuster: %v\nconsul: %v", what, r.status.problem(), differ, r.muster, r.consul.rows)
-		}
-		select { // a change on either side may make it hold
-		case <-r.muster.state.Snapshot().RowsMark().Changed:
-		case <-r.consul.rows.state.Snapshot().RowsMark().Changed:
-		case <-time.After(20 * time.Millisecond):
-		}
+// differences returns an error unless both sides have the same services and keys.
+func (r *rig) differences() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.consul.mu.Lock()
+	defer r.consul.mu.Unlock()
+	theirs, ours := services(r.consul.rows, r.muster), services(r.muster, r.consul.rows)
+	theirKeys, ourKeys := keysOf(r.consul.rows), keysOf(r.muster)
+	if theirs == ours && theirKeys == ourKeys {
+		return nil
 	}
+	differ := slices.Concat(Compare("", lines(theirs), lines(ours)), Compare("key ", lines(theirKeys), lines(ourKeys)))
+	return fmt.Errorf("status %s\ndifferent: %v\nmuster: %v\nconsul: %v", r.status.problem(), differ, r.muster, r.consul.rows)
 }
 
 // services lists each endpoint of a side with its health. It omits the health of endpoints that both sides registered,
@@ -139,11 +138,11 @@ func keysOf(b *table) string {
 	return strings.Join(out, "\n")
 }
 
-// duration returns how long to make random changes: MUSTER_MIRROR, or zero.
+// duration returns the minimum time to make random changes: MUSTER_MIRROR, or zero.
 func duration(t *testing.T) time.Duration {
 	text := os.Getenv("MUSTER_MIRROR")
 	if text == "" {
-		return 2 * time.Second
+		return 0
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
@@ -155,10 +154,14 @@ func duration(t *testing.T) time.Duration {
 // TestRandomChanges changes services and keys on both sides at random. Meanwhile Consul is slow, fails, loses its
 // catalog and resets its index, and muster's leader changes. Both sides must converge.
 func TestRandomChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes two seconds")
+	}
+	t.Parallel()
 	r := newRig(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	changes, faults := 0, 0
-	for end := time.Now().Add(duration(t)); time.Now().Before(end) || faults == 0; changes++ {
+	for end := time.Now().Add(duration(t)); changes < 1000 || time.Now().Before(end); changes++ {
 		host, service, port := rng.IntN(8), rng.IntN(6), 8000+rng.IntN(2)
 		line := fmt.Sprintf("h%d 10.0.0.%d s%d:%d", host, host, service, port)
 		if rng.IntN(4) == 0 {
@@ -205,18 +208,12 @@ func TestRandomChanges(t *testing.T) {
 		time.Sleep(time.Duration(rng.IntN(4)) * time.Millisecond)
 	}
 	r.consul.do(func(*table) { r.consul.lost = false })
-	r.eventually("both have the same", func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.consul.mu.Lock()
-		defer r.consul.mu.Unlock()
-		return services(r.muster, r.consul.rows) == services(r.consul.rows, r.muster) && keysOf(r.muster) == keysOf(r.consul.rows)
-	})
+	testwait.NoError(t, "both sides to converge", r.differences)
 	if have := services(r.muster, r.consul.rows); faults == 0 || !strings.Contains(have, "critical") {
 		t.Errorf("%d faults, services %q: the test shows nothing", faults, have)
 	}
-	if most := r.consul.peakConns.Load(); most > MaxConns {
-		t.Errorf("%d connections at once", most)
+	if peak := r.consul.peakConns.Load(); peak > MaxConns {
+		t.Errorf("%d connections at once", peak)
 	}
 	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.peakConns.Load())
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 )
 
 // Read returns the whole catalog from an agent of either side.
@@ -63,7 +64,7 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (n
 	if err != nil || len(names) == 0 {
 		return names, err
 	}
-	for end := time.Now().Add(reappearWindow); time.Now().Before(end) && ctx.Err() == nil; wait(ctx, nil, reappearWindow/10) {
+	for end := time.Now().Add(reappearWindow); time.Now().Before(end); {
 		if hosts, err = Read(ctx, api); err != nil {
 			return names, err
 		}
@@ -71,6 +72,9 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (n
 			if h.Node.Copied() {
 				return names, fmt.Errorf("%s: %w", h.Node.Name, ErrReturned)
 			}
+		}
+		if err := wait.Sleep(ctx, reappearWindow/10); err != nil {
+			return names, err
 		}
 	}
 	return names, ctx.Err()

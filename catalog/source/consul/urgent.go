@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
 )
 
 // A busy Consul needs half a second or more to send a catalog of 10,000 instances, but the list of critical checks is
@@ -29,7 +30,9 @@ func (c *consulSide) watchCritical(ctx context.Context) {
 	for index := uint64(0); ctx.Err() == nil; {
 		checks, at, err := c.checks(ctx, client.Read{Path: "/v1/health/state/", Name: "critical"}, index)
 		if err != nil {
-			wait(ctx, nil, lastRetry)
+			if wait.Sleep(ctx, lastRetry) != nil {
+				return
+			}
 			continue
 		}
 		for ctx.Err() == nil && !c.patch(ctx, checks, at) {
@@ -95,6 +98,6 @@ func (c *consulSide) patch(ctx context.Context, critical []nodeCheck, at uint64)
 		return false
 	}
 	c.seen.hosts, c.index = hosts, at
-	c.tell()
+	c.changed.Notify()
 	return true
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // side is one of the two catalogs.
@@ -51,7 +53,10 @@ func (w *serviceCopier) run(ctx context.Context) {
 		if more {
 			continue
 		}
-		wait(ctx, nil, min(time.Since(began), maxCooldown)) // comparing uses about half a core at most, however often rows change
+		// Comparing uses about half a core at most, however often rows change.
+		if wait.Sleep(ctx, min(time.Since(began), maxCooldown)) != nil {
+			return
+		}
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -117,15 +122,4 @@ func withoutLosses(plan []Change) []Change {
 		}
 	}
 	return out
-}
-
-// wait returns after a time, or when something happens or ctx ends.
-func wait(ctx context.Context, happens <-chan struct{}, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-happens:
-	case <-timer.C:
-	}
 }

@@ -34,6 +34,7 @@ func TestProxyIsWatchedLikeAnEngine(t *testing.T) {
 	f.want("docker: ")
 	e.down()
 	f.want("behind")
+	e.run("a", nil) // a restart ends the wait for the stop signal
 	e.run("b", nil)
 	e.up()
 	f.want("docker: a b")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // follower runs a watcher and records its reports.
@@ -55,12 +57,12 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 // want waits for a report.
 func (f *follower) want(what string) {
 	f.t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(testwait.Timeout)
 	for f.last != what {
 		select {
 		case f.last = <-f.reports:
 		case <-deadline:
-			f.t.Fatalf("told %q at last, want %q", f.last, what)
+			f.t.Fatalf("last report %q, want %q", f.last, what)
 		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"muster/catalog/pkg/notify"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,7 +30,7 @@ type engine struct {
 	server     *http.Server // nil while down
 	containers map[string]*Container
 	events     []sentEvent
-	changed    chan struct{} // notified at each event
+	changed    notify.Notifier // notified at each event
 	requests   map[string]int
 	failures   int           // number of inspections that will fail
 	gate       chan struct{} // inspections of "slow" wait until it is closed
@@ -41,7 +43,7 @@ type sentEvent struct {
 }
 
 func newEngine(t *testing.T) *engine {
-	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, changed: make(chan struct{}), requests: map[string]int{}}
+	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, requests: map[string]int{}}
 	e.up()
 	t.Cleanup(e.down)
 	return e
@@ -69,9 +71,13 @@ func (e *engine) down() {
 	}
 }
 
+// neverStops is a stop timeout, in seconds, that no test reaches.
+var neverStops = 3600
+
 // run starts or restarts a container, with port 80 published.
 func (e *engine) run(id string, change func(*Container)) {
 	c := &Container{ID: id, Name: "/" + id, State: State{Running: true, StartedAt: time.Now()}, Config: Config{Image: id}}
+	c.Config.StopTimeout = &neverStops
 	c.NetworkSettings.Ports = map[string][]Binding{"80/tcp": {{HostPort: "8080"}}}
 	if change != nil {
 		change(c)
@@ -94,8 +100,7 @@ func (e *engine) emit(action, id, attributes string) {
 	now := time.Now()
 	e.events = append(e.events, sentEvent{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": "container", "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
 		action, id, action, id, attributes, now.UnixNano())})
-	close(e.changed)
-	e.changed = make(chan struct{})
+	e.changed.Notify()
 }
 
 func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -104,8 +109,8 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	list := slices.Collect(maps.Keys(e.containers))
 	id, _ := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/containers/"), "/json")
 	one := e.containers[id]
-	ill := one != nil && e.failures > 0
-	if ill {
+	fail := one != nil && e.failures > 0
+	if fail {
 		e.failures--
 	}
 	gate := e.gate
@@ -120,7 +125,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			out = append(out, map[string]any{"Id": id, "Names": []string{"/" + id}, "State": "running"})
 		}
 		json.NewEncoder(w).Encode(out)
-	case ill:
+	case fail:
 		http.Error(w, `{"message":"context deadline exceeded"}`, http.StatusInternalServerError)
 	case one != nil:
 		if id == "slow" {
@@ -142,7 +147,7 @@ func (e *engine) stream(w http.ResponseWriter, r *http.Request) {
 	since, sent := time.UnixMicro(int64(seconds*1e6)), 0
 	for {
 		e.mu.Lock()
-		due, news := e.events[sent:], e.changed
+		due, changed := e.events[sent:], e.changed.Changed()
 		sent = len(e.events)
 		e.mu.Unlock()
 		for _, event := range due {
@@ -152,7 +157,7 @@ func (e *engine) stream(w http.ResponseWriter, r *http.Request) {
 		}
 		http.NewResponseController(w).Flush()
 		select {
-		case <-news:
+		case <-changed:
 		case <-r.Context().Done():
 			return
 		}

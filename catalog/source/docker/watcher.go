@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // WatcherConfig configures a [Watcher].
@@ -47,13 +49,13 @@ type Watcher struct {
 
 // entry is the watcher's state for one container.
 type entry struct {
-	container   *Container // from the last inspection; nil if unknown or not running
-	inspectedAt time.Time  // when that inspection began; responses can arrive out of order
-	failed      int        // consecutive failed inspections
-	ended       time.Time  // every run that started up to this time has ended
-	touchedAt   time.Time  // when the entry was created or last ended, for expiry
-	stopping    bool       // the container got its stop signal
-	pid         int        // the watched process
+	container   *Container    // from the last inspection; nil if unknown or not running
+	inspectedAt time.Time     // when that inspection began; responses can arrive out of order
+	backoff     *wait.Backoff // nil unless the last inspection failed
+	ended       time.Time     // every run that started up to this time has ended
+	touchedAt   time.Time     // when the entry was created or last ended, for expiry
+	stopping    bool          // the container got its stop signal
+	pid         int           // the watched process
 	unwatch     context.CancelFunc
 }
 
@@ -69,7 +71,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer w.Engine.Close()
 	defer w.tasks.Wait()
 	defer end()
-	pause := minPause
+	backoff := wait.Backoff{Min: minPause, Max: maxPause}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := w.follow(ctx)
@@ -79,10 +81,9 @@ func (w *Watcher) Run(ctx context.Context) {
 		}
 		w.Behind(err)
 		if time.Since(began) > maxPause {
-			pause = minPause
+			backoff.Reset()
 		}
-		w.applyFor(ctx, pause)
-		pause = min(2*pause, maxPause)
+		w.applyFor(ctx, backoff.Next())
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"reflect"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // handleEvent applies an event. The engine sends several events for one exit, and the first takes effect.
@@ -22,10 +24,8 @@ func (w *Watcher) handleEvent(ctx context.Context, event Event) {
 		// A program may ignore its stop signal and keep running.
 		timeout := e.container.stopTimeout() + stopGrace
 		w.tasks.Go(func() {
-			select {
-			case <-w.runCtx.Done():
+			if wait.Sleep(w.runCtx, timeout) != nil {
 				return
-			case <-time.After(timeout):
 			}
 			w.send(w.runCtx, func() {
 				if e := w.containers[id]; e != nil && e.stopping && e.container != nil && e.container.State.StartedAt.Equal(startedAt) {
@@ -55,7 +55,7 @@ func (w *Watcher) applyInspection(c *Container, began time.Time) {
 	if began.Before(e.inspectedAt) {
 		return
 	}
-	e.inspectedAt, e.failed = began, 0
+	e.inspectedAt, e.backoff = began, nil
 	if !c.State.Running || !c.State.StartedAt.After(e.ended) {
 		w.drop(e)
 		return

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // inspectAsync inspects a container in the background.
@@ -40,14 +42,13 @@ func (w *Watcher) retry(ctx context.Context, id string, cause error) {
 		return // the next connection resyncs all containers
 	}
 	e := w.entry(id)
-	if e.failed++; e.failed == 1 {
+	if e.backoff == nil {
+		e.backoff = &wait.Backoff{Min: 2 * minPause, Max: maxRetry}
 		w.Logger.Warn("container could not be inspected: its services stay as they are until a retry succeeds", "container", id, "error", cause)
 	}
-	pause := min(minPause<<min(e.failed, 16), maxRetry)
+	pause := e.backoff.Next()
 	w.tasks.Go(func() {
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
+		if wait.Sleep(ctx, pause) == nil {
 			w.send(ctx, w.inspect(ctx, id))
 		}
 	})

@@ -3,9 +3,15 @@ package docker
 import (
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestWatcherRetriesInspections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits 1.4 s for the backoff")
+	}
+	t.Parallel()
 	e := newEngine(t)
 	e.run("a", nil)
 	e.failures = 3
@@ -14,22 +20,18 @@ func TestWatcherRetriesInspections(t *testing.T) {
 
 // A container starts during a resync, after the listing.
 func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
+	t.Parallel()
 	e := newEngine(t)
 	e.gate = make(chan struct{})
 	e.run("slow", nil)
 	f := follow(t, e.socket, nil)
 	await := func(request string) {
 		t.Helper()
-		asked := func() int {
+		testwait.Until(t, request, func() bool {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			return e.requests[request]
-		}
-		for deadline := time.Now().Add(10 * time.Second); asked() == 0; time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("nobody asked for %s", request)
-			}
-		}
+			return e.requests[request] > 0
+		})
 	}
 	await("GET /containers/slow/json")
 	e.run("new", nil)
@@ -41,6 +43,7 @@ func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
 
 // A process exit may be noticed after the engine has restarted the container.
 func TestWatcherDistinguishesRestarts(t *testing.T) {
+	t.Parallel()
 	e := newEngine(t)
 	exits := map[string]chan struct{}{"a": make(chan struct{})}
 	e.run("a", func(c *Container) { c.State.Pid, c.State.StartedAt = 100, time.Now().Add(-time.Minute) })
@@ -62,12 +65,13 @@ func TestWatcherTakesTheLatestInspection(t *testing.T) {
 		w.applyInspection(&Container{ID: "a", State: State{Running: true, StartedAt: now, Health: &Health{Status: in.health}}}, in.began)
 	}
 	if got := w.containers["a"].container.State.Health.Status; got != "healthy" {
-		t.Errorf("the container is %s by an answer that was overtaken", got)
+		t.Errorf("health is %s, from the older inspection", got)
 	}
 }
 
 // Another engine's containers do not replace those of an engine that restarts.
 func TestWatcherStaysWithItsEngine(t *testing.T) {
+	t.Parallel()
 	e, other := newEngine(t), newEngine(t)
 	e.run("a", nil)
 	f := follow(t, e.socket, nil, other.socket)

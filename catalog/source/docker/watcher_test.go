@@ -3,6 +3,8 @@ package docker
 import (
 	"testing"
 	"time"
+
+	"testing/synctest"
 )
 
 func TestWatcherFollowsEvents(t *testing.T) {
@@ -36,15 +38,28 @@ func TestWatcherFollowsEvents(t *testing.T) {
 
 // A container that ignores its stop signal is reported again.
 func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
-	t.Parallel()
-	e := newEngine(t)
-	now := 0
-	e.run("a", func(c *Container) { c.Config.StopSignal, c.Config.StopTimeout = "SIGRTMIN+3", &now })
-	f := follow(t, e.socket, nil)
-	f.want("docker: a")
-	e.emit("kill", "a", `"signal": "37"`)
-	f.want("docker: ")
-	f.want("docker: a")
+	synctest.Test(t, func(t *testing.T) {
+		running := false
+		w := NewWatcher(WatcherConfig{Tell: func(all map[string]*Container, _ string, _ bool) { running = all["a"] != nil }})
+		w.runCtx, w.engine = t.Context(), "docker"
+		want := func(when string, want bool) {
+			t.Helper()
+			if running != want {
+				t.Fatalf("%s: running is %t, want %t", when, running, want)
+			}
+		}
+		seconds := 5
+		c := &Container{ID: "a", State: State{Running: true, StartedAt: time.Now()}, Config: Config{StopSignal: "SIGRTMIN+3", StopTimeout: &seconds}}
+		w.apply(func() { w.applyInspection(c, time.Now()) })
+		want("at the start", true)
+		kill := Event{Action: "kill", Actor: Actor{ID: "a", Attributes: map[string]string{"signal": "37"}}, TimeNano: time.Now().UnixNano()}
+		w.apply(func() { w.handleEvent(t.Context(), kill) })
+		want("after the signal", false)
+		w.applyFor(t.Context(), c.stopTimeout()+stopGrace-time.Millisecond)
+		want("before the grace period ends", false)
+		w.applyFor(t.Context(), 2*time.Millisecond)
+		want("after the grace period", true)
+	})
 }
 
 // The watcher sees process exits while the engine is down, and resyncs when it returns.
