@@ -83,11 +83,11 @@ func (d *disk) each(dir string, accept func(record) bool) error {
 		}
 		if err == nil {
 			if lost := d.tokens.restore(path, &r); lost != nil {
-				d.log.Error("the token of a registration is lost, and that of the agent stands in: register it again", "id", r.id(), "error", lost)
+				d.log.Error("cannot read the token of a registration, using the agent's token: register it again", "id", r.id(), "error", lost)
 			}
 		}
 		if err == nil && (fileOf(dir, r.id()) != path || !accept(r)) {
-			err = errors.New("holds another registration than its name says")
+			err = errors.New("the registration does not match the file name")
 		}
 		if err != nil {
 			d.quarantine(path, data, err)
@@ -144,17 +144,17 @@ func (d *disk) write(path string, r record) error {
 		return err
 	}
 	if err := atomicfile.Replace(path, data); err != nil {
-		return catalog.Errorf(catalog.Unavailable, "keep registration: %w", err) // this code shows the cause to the client
+		return catalog.Errorf(catalog.Unavailable, "save registration: %w", err) // this code shows the cause to the client
 	}
 	return nil
 }
 
 func (d *disk) remove(path string) error {
 	if err := atomicfile.Remove(path); err != nil {
-		return fmt.Errorf("drop registration: %w", err)
+		return fmt.Errorf("delete registration: %w", err)
 	}
 	if err := d.tokens.drop(path); err != nil {
-		return fmt.Errorf("drop the token of a registration: %w", err)
+		return fmt.Errorf("delete the token of a registration: %w", err)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func TestDefaultGuard(t *testing.T) {
 		case <-changed:
 		default:
 			if !was.Equal(g) {
-				t.Error("nobody was told")
+				t.Error("no change was notified")
 			}
 		}
 	}

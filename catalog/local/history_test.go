@@ -105,7 +105,7 @@ func TestUnproven(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("nobody was told that a check is proven")
+		t.Error("the first result did not notify")
 	}
 	must(t, s.Report("script", catalog.Critical, "", time.Now()))
 	expect()

@@ -22,7 +22,7 @@ func TestSyncStateIsReported(t *testing.T) {
 			t.Helper()
 			b.with(func() {
 				if !slices.Equal(said, want) {
-					t.Errorf("%s: said %v, want %v", what, said, want)
+					t.Errorf("%s: reported %v, want %v", what, said, want)
 				}
 			})
 		}
@@ -64,7 +64,7 @@ func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 		}
 		b.with(func() {
 			if !inLine {
-				t.Error("the catalog has answered to everything, and yet is not in line")
+				t.Error("not in sync, although the catalog answered every command")
 			}
 		})
 	})

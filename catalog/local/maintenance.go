@@ -74,10 +74,10 @@ func (s *Store) expireMaintenance(now time.Time) {
 			return nil
 		})
 		if err != nil {
-			s.cfg.Logger.Error("maintenance whose time is over could not be ended", "check", id, "error", err)
+			s.cfg.Logger.Error("cannot end expired maintenance", "check", id, "error", err)
 			continue
 		}
-		s.cfg.Logger.Info("maintenance ended: its time is over", "check", id)
+		s.cfg.Logger.Info("maintenance expired", "check", id)
 	}
 }
 

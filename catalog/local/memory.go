@@ -131,7 +131,7 @@ func (s *Store) failOutdated(now time.Time) {
 	for _, id := range due {
 		err := s.Report(id, catalog.Critical, "no result since the agent was restarted", now)
 		if err != nil && catalog.CodeOf(err) != catalog.NotFound {
-			s.cfg.Logger.Error("outdated status of a check could not be dropped", "check", id, "error", err)
+			s.cfg.Logger.Error("cannot mark an outdated check critical", "check", id, "error", err)
 		}
 	}
 }

@@ -199,7 +199,7 @@ func (y *Syncer) recordDenial(s *step, err error) bool {
 	}
 	y.denied.add(s, y.cfg.Snapshot().ACLIndex(), time.Now())
 	if !s.isFallback && y.refused.add(s, err) {
-		y.cfg.Logger.Warn("ACLs refuse a registration, trying again less often", "of", cmp.Or(s.key, "the node's checks"), "error", err)
+		y.cfg.Logger.Warn("registration denied by ACLs, retrying less often", "of", cmp.Or(s.key, "the node's checks"), "error", err)
 	}
 	return true
 }

@@ -54,7 +54,7 @@ func decodeRecord(data []byte) (record, error) {
 	header, body, found := bytes.Cut(data, []byte("\n"))
 	fields := strings.Fields(string(header))
 	if !found || len(fields) != 3 || fields[0] != recordMagic {
-		return record{}, errors.New("damaged: the first line is not that of a registration")
+		return record{}, errors.New("damaged: invalid header line")
 	}
 	if fields[1] != recordVersion {
 		return record{}, fmt.Errorf("has version %s, this build knows %s", fields[1], recordVersion)

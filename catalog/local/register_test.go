@@ -154,11 +154,11 @@ func TestChanged(t *testing.T) {
 		select {
 		case <-ch:
 			if !want {
-				t.Errorf("%s: told of a change", name)
+				t.Errorf("%s: unexpected change notification", name)
 			}
 		default:
 			if want {
-				t.Errorf("%s: told of no change", name)
+				t.Errorf("%s: no change notification", name)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ func TestCheckState(t *testing.T) {
 			t.Helper()
 			got, ok := s.Standing(id)
 			if !ok || got.Status != want.Status || got.Output != want.Output || !got.Since.Equal(want.Since) || got.OrBefore != want.OrBefore {
-				t.Errorf("%s stands at %+v (%t), want %+v", id, got, ok, want)
+				t.Errorf("%s has state %+v (%t), want %+v", id, got, ok, want)
 			}
 		}
 		good := ttl("good")
@@ -41,7 +41,7 @@ func TestCheckState(t *testing.T) {
 		s = open(t, dir)
 		stands(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: time.Now(), OrBefore: true})
 		if got, ok := s.Standing("none"); ok {
-			t.Errorf("an unknown check stands at %+v", got)
+			t.Errorf("an unknown check has state %+v", got)
 		}
 	})
 }

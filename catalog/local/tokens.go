@@ -95,7 +95,7 @@ func (t *tokenFiles) save(path string, r record) error {
 	}
 	name := t.nameFor(path)
 	if err := atomicfile.Replace(filepath.Join(t.dir, name), data); err != nil {
-		return catalog.Errorf(catalog.Unavailable, "keep the token of a registration: %w", err)
+		return catalog.Errorf(catalog.Unavailable, "save the token of a registration: %w", err)
 	}
 	t.have[name] = true
 	return nil

@@ -91,7 +91,7 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 	}
 	if old.check.def.Kind() == catalog.KindNone {
 		s.mu.Unlock()
-		return catalog.Errorf(catalog.Invalid, "check %q is not probed, so it takes no verdict", checkID)
+		return catalog.Errorf(catalog.Invalid, "check %q is not probed, so it accepts no result", checkID)
 	}
 	st := old.withResult(status, capOutput(output, old.check.def.OutputMaxSize), seen)
 	s.states[checkID] = st

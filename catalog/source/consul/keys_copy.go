@@ -31,7 +31,7 @@ func (k *keyCopier) holds(owned, copies, lost, resets int, now time.Time) error 
 	suspect := k.lossGuard.holds(lost, copies, resets, now)
 	switch {
 	case owned == 0 && lost > fewRows:
-		return fmt.Errorf("%s owns the keys below %q and has none: the %d copies stay. Delete them on the other side if they are to go", k.Owner, k.Prefix, lost)
+		return fmt.Errorf("%s owns the keys below %q and has none: the %d copies stay. To remove them, delete them on the other side", k.Owner, k.Prefix, lost)
 	case suspect && lost > 0:
 		return fmt.Errorf("%d of %d keys below %q are missing at once at %s: they are kept until %s", lost, copies, k.Prefix, k.Owner, k.lossGuard.until.UTC().Format(time.DateTime+"Z"))
 	}

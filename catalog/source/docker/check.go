@@ -20,7 +20,7 @@ func (r *Rules) check(w labels, p port) (*catalog.CheckDefinition, error) {
 	v := w.values
 	var problems []error
 	if v["check_cmd"] != "" {
-		problems = append(problems, errors.New("SERVICE_CHECK_CMD is without effect: muster runs nothing in containers; use HEALTHCHECK"))
+		problems = append(problems, errors.New("SERVICE_CHECK_CMD is ignored: muster runs nothing in containers; use HEALTHCHECK"))
 	}
 	at := net.JoinHostPort(cmp.Or(p.address, r.Address), strconv.Itoa(p.servicePort))
 	d := &catalog.CheckDefinition{Interval: defaultInterval}
@@ -76,7 +76,7 @@ func duration(v map[string]string, key string, problems *[]error) time.Duration 
 	}
 	d, err := time.ParseDuration(v[key])
 	if err != nil || d < 0 {
-		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a time such as \"10s\"", labelPrefix, strings.ToUpper(key), v[key]))
+		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a duration such as \"10s\"", labelPrefix, strings.ToUpper(key), v[key]))
 		return 0
 	}
 	return d

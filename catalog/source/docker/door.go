@@ -81,7 +81,7 @@ func (d proxy) events(w http.ResponseWriter, r *http.Request) {
 func (d proxy) respond(w http.ResponseWriter, r *http.Request, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(value); err != nil && r.Context().Err() == nil {
-		d.log.Debug("answer not sent", "path", r.URL.Path, "error", err)
+		d.log.Debug("cannot send response", "path", r.URL.Path, "error", err)
 	}
 }
 

@@ -97,7 +97,7 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 		return nil, err
 	}
 	if c.ID != id {
-		return nil, fmt.Errorf("%s: the engine told of container %.64q when asked for %.64q", e.socket, c.ID, id)
+		return nil, fmt.Errorf("%s: the engine returned container %.64q when asked for %.64q", e.socket, c.ID, id)
 	}
 	return c, nil
 }

@@ -121,9 +121,9 @@ func TestServices(t *testing.T) {
 		{name: "ttl", labels: `"SERVICE_CHECK_TTL": "30s"`, ports: published, services: "h:web.1:80 web :8080 {ttl ttl 30s}"},
 		{name: "script", labels: `"SERVICE_CHECK_SCRIPT": "curl $SERVICE_IP:$SERVICE_PORT"`, ports: published, services: "h:web.1:80 web :8080 {script /bin/sh -c curl 10.0.0.1:8080}"},
 		{name: "command", labels: `"SERVICE_CHECK_CMD": "/check.sh"`, ports: published, services: "h:web.1:80 web :8080",
-			problems: "container web.1, port 80: SERVICE_CHECK_CMD is without effect: muster runs nothing in containers; use HEALTHCHECK"},
+			problems: "container web.1, port 80: SERVICE_CHECK_CMD is ignored: muster runs nothing in containers; use HEALTHCHECK"},
 		{name: "bad time", labels: `"SERVICE_CHECK_TCP": "true", "SERVICE_CHECK_TIMEOUT": "5"`, ports: published, services: "h:web.1:80 web :8080 {tcp 10.0.0.1:8080}",
-			problems: `container web.1, port 80: SERVICE_CHECK_TIMEOUT: "5" is not a time such as "10s"`},
+			problems: `container web.1, port 80: SERVICE_CHECK_TIMEOUT: "5" is not a duration such as "10s"`},
 		{name: "internal", rules: Rules{Internal: true}, ports: `"80/tcp": null`, services: "h:web.1:80 web 172.17.0.2:80"},
 		{name: "explicit, silent", rules: Rules{Explicit: true}, ports: published},
 		{name: "explicit, named", rules: Rules{Explicit: true}, env: `"SERVICE_80_NAME=db"`, ports: published, services: "h:web.1:80 db :8080"},
@@ -143,7 +143,7 @@ func TestServices(t *testing.T) {
 			var got, said []string
 			for _, s := range services {
 				if s.Meta[catalog.MetaSource] != "docker" {
-					t.Errorf("%s does not tell its source: %v", s.ID, s.Meta)
+					t.Errorf("%s does not name its source: %v", s.ID, s.Meta)
 				}
 				for _, c := range s.Checks {
 					if checks[c.ID] {

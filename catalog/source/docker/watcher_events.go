@@ -120,7 +120,7 @@ func (w *Watcher) watch(c *Container, e *entry) {
 			return
 		}
 		if err != nil {
-			w.Logger.Info("only events show when this container ends: its main process cannot be watched", "container", c.name(), "error", err)
+			w.Logger.Info("cannot watch the container's main process, relying on engine events to detect its exit", "container", c.name(), "error", err)
 			return
 		}
 		w.send(ctx, func() {
