@@ -1,15 +1,19 @@
 package local
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
@@ -157,4 +161,133 @@ func (d *disk) remove(path string) error {
 		return fmt.Errorf("delete the token of a registration: %w", err)
 	}
 	return nil
+}
+
+// A record file has the header line "muster-local VERSION SHA256", followed by a JSON body. The hash covers the magic,
+// the version and the body.
+const (
+	recordMagic   = "muster-local"
+	recordVersion = "1"
+)
+
+// record is the body of a file: either a service with its attached checks, or a standalone check. Its field names are
+// stored as JSON keys.
+type record struct {
+	Service *catalog.ServiceDefinition `json:",omitempty"`
+	Check   *catalog.CheckDefinition   `json:",omitempty"`
+	Until   time.Time                  `json:",omitzero"` // when maintenance expires; zero means never
+}
+
+func (r record) id() string {
+	if r.Service != nil {
+		return r.Service.ID
+	}
+	return r.Check.ID
+}
+
+func encodeRecord(r record) ([]byte, error) {
+	body, err := json.MarshalIndent(r, "", "\t")
+	if err != nil {
+		return nil, fmt.Errorf("encode registration: %w", err)
+	}
+	return fmt.Appendf(nil, "%s %s %s\n%s\n", recordMagic, recordVersion, recordSum(recordVersion, body), body), nil
+}
+
+func recordSum(version string, body []byte) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%s %s\n", recordMagic, version)
+	h.Write(body)
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+func decodeRecord(data []byte) (record, error) {
+	header, body, found := bytes.Cut(data, []byte("\n"))
+	fields := strings.Fields(string(header))
+	if !found || len(fields) != 3 || fields[0] != recordMagic {
+		return record{}, errors.New("damaged: invalid header line")
+	}
+	if fields[1] != recordVersion {
+		return record{}, fmt.Errorf("has version %s, this build knows %s", fields[1], recordVersion)
+	}
+	body = bytes.TrimSuffix(body, []byte("\n"))
+	if recordSum(fields[1], body) != fields[2] {
+		return record{}, errors.New("damaged: the checksum does not match")
+	}
+	dec := json.NewDecoder(bytes.NewReader(body))
+	dec.DisallowUnknownFields() // unknown fields would be lost at the next write
+	var r record
+	if err := dec.Decode(&r); err != nil {
+		return record{}, fmt.Errorf("written by another build: %w", err)
+	}
+	if (r.Service == nil) == (r.Check == nil) {
+		return record{}, errors.New("holds neither one service nor one check")
+	}
+	if r.Service != nil && r.Service.Weights == nil {
+		return record{}, errors.New("holds a service without weights")
+	}
+	return r, nil
+}
+
+// quarantine skips a registration whose file is unusable.
+func (d *disk) quarantine(path string, data []byte, cause error) {
+	d.unusable[path] = true
+	atomicfile.GiveUp(d.log, path, describeDamaged(data, path)+"; register it again", cause)
+}
+
+// idPattern matches candidates for the ID of a registration in a damaged file.
+var idPattern = regexp.MustCompile(`"ID": ("(?:[^"\\]|\\.)*")`)
+
+// describeDamaged names the registration in a damaged file. It trusts an ID only if that hashes to the file name.
+func describeDamaged(data []byte, path string) string {
+	dir := filepath.Dir(path)
+	for _, m := range idPattern.FindAllSubmatch(data, -1) {
+		var id string
+		if json.Unmarshal(m[1], &id) == nil && fileOf(dir, id) == path {
+			return fmt.Sprintf("the registration of %q", id)
+		}
+	}
+	return "a registration of " + filepath.Base(dir) + " whose id cannot be read"
+}
+
+// mayReturn reports whether a service is missing only because its file is damaged. Until the operator deletes that
+// file, the service's checks and maintenance wait for it to be registered again.
+func (d *disk) mayReturn(serviceID string) bool {
+	path := fileOf(d.services, serviceID)
+	_, err := os.Lstat(path + atomicfile.DamagedSuffix)
+	return err == nil || d.unusable[path]
+}
+
+// keepMaintenance puts the node or a service back into maintenance if its maintenance file is unusable. Otherwise
+// instances that an operator took out would reappear in answers.
+func (s *Store) keepMaintenance(e *edit) {
+	if s.disk == nil || len(s.disk.unusable) == 0 {
+		return
+	}
+	ids := []string{""}
+	for id := range e.services {
+		ids = append(ids, id)
+	}
+	for _, id := range ids {
+		def := maintenanceCheck(id, "The file of this maintenance was damaged. It lasts until you turn it off.", time.Time{})
+		if e.checks[def.ID] == nil && s.disk.unusable[fileOf(s.disk.checks, def.ID)] {
+			e.putCheck(&check{def: def, from: fromHTTP})
+			s.cfg.Logger.Warn("maintenance has no end time: its file was damaged", "check", def.ID)
+		}
+	}
+}
+
+// attachWaiting adds the checks that waited for a service that is now registered again.
+func (s *Store) attachWaiting(e *edit, serviceID string) {
+	for _, c := range s.waiting {
+		if c.def.ServiceID == serviceID && e.checks[c.def.ID] == nil {
+			e.putCheck(c)
+		}
+	}
+}
+
+// forgetWaiting removes a service's checks from the waiting list.
+func (s *Store) forgetWaiting(serviceID string) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	s.waiting = slices.DeleteFunc(s.waiting, func(c *check) bool { return c.def.ServiceID == serviceID })
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -96,4 +97,51 @@ func TestDrain(t *testing.T) {
 			t.Errorf("after a restart: %q", got)
 		}
 	})
+}
+
+func TestReap(t *testing.T) {
+	after := func(id string, d time.Duration) catalog.CheckDefinition {
+		return catalog.CheckDefinition{ID: id, TTL: time.Minute, DeregisterCriticalServiceAfter: d}
+	}
+	tests := []struct {
+		name    string
+		check   catalog.CheckDefinition
+		reports map[time.Duration]catalog.Status // by time since the start
+		at      time.Duration
+		gone    bool
+	}{
+		{"never", ttl("c"), nil, 1000 * time.Hour, false},
+		{"not yet", after("c", 2*time.Minute), nil, 2*time.Minute - 1, false},
+		{"critical from the start", after("c", 2*time.Minute), nil, 2 * time.Minute, true},
+		{"a minute is the least", after("c", time.Second), nil, time.Minute - 1, false},
+		{"and enough", after("c", time.Second), nil, time.Minute, true},
+		{"passing", after("c", time.Minute), map[time.Duration]catalog.Status{0: catalog.Passing}, time.Hour, false},
+		{"warning", after("c", time.Minute), map[time.Duration]catalog.Status{0: catalog.Warning}, time.Hour, false},
+		{"a recovery starts the clock anew", after("c", time.Minute), map[time.Duration]catalog.Status{
+			0: catalog.Critical, 30 * time.Second: catalog.Passing, 40 * time.Second: catalog.Critical}, 99 * time.Second, false},
+		{"a repeated verdict does not", after("c", time.Minute), map[time.Duration]catalog.Status{
+			0: catalog.Passing, time.Second: catalog.Critical, 40 * time.Second: catalog.Critical}, 61 * time.Second, true},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, start := open(t, ""), time.Now()
+				node := tt.check
+				node.ID = "node's" // never reaped: there is no service to deregister
+				must(t, s.Register(svc("a", tt.check, ttl("d")), false), s.Register(svc("b"), false), s.RegisterCheck(node))
+				var times []time.Duration
+				for at := range tt.reports {
+					times = append(times, at)
+				}
+				slices.Sort(times)
+				for _, at := range times {
+					must(t, s.Report("c", tt.reports[at], "", start.Add(at)))
+				}
+				got := s.Reap(start.Add(tt.at))
+				if want := map[bool]int{true: 1}[tt.gone]; len(got) != want || len(s.Instances()) != 2-want {
+					t.Errorf("reaped %v", got)
+				}
+			})
+		})
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 )
 
 // Config configures a Store.
@@ -268,4 +269,110 @@ func (s *Store) desired() (catalog.Node, rows, map[string]time.Time) {
 		seen[id] = st.seen
 	}
 	return node, want, seen
+}
+
+// Origins of a service, as the API reports them.
+const (
+	SourceFile = "file"
+	SourceHTTP = "http"
+)
+
+// Source returns SourceFile or SourceHTTP. It returns "" for an unknown service, and for a copy whose meta names its
+// source.
+func (s *Store) Source(serviceID string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.table.services[serviceID]
+	switch {
+	case v == nil, s.instances[serviceID].Source() != "":
+		return ""
+	case v.from == fromConfig:
+		return SourceFile
+	}
+	return SourceHTTP
+}
+
+// CheckState returns the status and history of a check. ok is false if this agent has no such check.
+func (s *Store) Standing(checkID string) (result catalog.CheckState, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.states[checkID]
+	if st == nil {
+		return catalog.CheckState{}, false
+	}
+	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
+	if st.seen.IsZero() {
+		result.Since, result.OrBefore = st.since, true
+	}
+	return result, true
+}
+
+// Unproven returns the sorted IDs of checks that are passing or warning but have had no result in this process. It
+// omits TTL checks, because the agent cannot run them.
+func (s *Store) Unproven() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var out []string
+	for id, st := range s.states {
+		if st.row.Status != catalog.Critical && !st.reported && st.check.def.Kind() != catalog.KindTTL {
+			out = append(out, id)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// SyncNow starts a sync without pacing. Use it when a caller waits for the result.
+func (s *Store) Hasten() { s.requested.Notify() }
+
+// ServiceSynced reports whether snap and the store agree on a service and its checks, including when neither has it. It
+// ignores outputs, and tags if EnableTagOverride is set. An empty id means the node's checks.
+func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
+	node := s.cfg.Node().Name
+	s.mu.Lock()
+	instance := s.instances[id]
+	var checks []*catalog.Check
+	for _, st := range s.states {
+		if st.row.ServiceID == id {
+			checks = append(checks, st.row)
+		}
+	}
+	s.mu.Unlock()
+	if id != "" && !instanceSynced(instance, snap.Instance(node, id)) {
+		return false
+	}
+	have := slices.DeleteFunc(snap.ChecksOfInstance(node, id), func(c *catalog.Check) bool { return c.ID == catalog.SerfHealth })
+	return len(have) == len(checks) && !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return !checkSynced(snap, node, c.ID, c) })
+}
+
+// CheckSynced is like ServiceSynced for one check.
+func (s *Store) ShowsCheck(snap *state.Snapshot, id string) bool {
+	var want *catalog.Check
+	s.mu.Lock()
+	if st := s.states[id]; st != nil {
+		want = st.row
+	}
+	s.mu.Unlock()
+	return checkSynced(snap, s.cfg.Node().Name, id, want)
+}
+
+func instanceSynced(want, have *catalog.Instance) bool {
+	if want == nil || have == nil {
+		return want == have
+	}
+	if want.EnableTagOverride {
+		w := *want
+		w.Tags = have.Tags
+		want = &w
+	}
+	return sameInstance(want, have)
+}
+
+func checkSynced(snap *state.Snapshot, node, id string, want *catalog.Check) bool {
+	have := snap.Check(node, id)
+	if want == nil || have == nil {
+		return want == have
+	}
+	have = snap.AsSeenBy(node, have)
+	return want.Status == have.Status && sameDefinition(want, have)
 }

@@ -2,10 +2,13 @@ package consul
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -216,4 +219,56 @@ func TestRandomChanges(t *testing.T) {
 		t.Errorf("%d connections at once", peak)
 	}
 	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.peakConns.Load())
+}
+
+// After a failure the next request does not block. A response filtered by ACLs counts as a failure.
+func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
+	t.Parallel()
+	asked, n := make(chan string, 10), 0
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n++
+		asked <- r.URL.Query().Get("index")
+		w.Header().Set("X-Consul-Index", "5")
+		switch n {
+		case 2:
+			w.WriteHeader(http.StatusInternalServerError)
+		case 3:
+			w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
+		case 5:
+			<-r.Context().Done()
+		}
+		io.WriteString(w, `[{"Node": "consul1", "Address": "10.1.0.1"}]`)
+	}))
+	defer server.Close()
+	api, err := client.New(client.Config{Addr: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer api.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	done, reports := make(chan struct{}), make(chan error, 10)
+	go func() { defer close(done); newConsulSide(api, "").follow(ctx, func(err error) { reports <- err }) }()
+	for i, want := range []string{"", "5", "", "", "5"} {
+		if got := testwait.Receive(t, "a request", asked); got != want {
+			t.Errorf("request %d asks past index %q, want %q", i+1, got, want)
+		}
+	}
+	stop()
+	<-done
+	for i, fails := range []bool{false, true, true, false} {
+		if err := <-reports; (err != nil) != fails {
+			t.Errorf("answer %d: %v", i+1, err)
+		}
+	}
+}
+
+// The first failure of any task is reported, even before the first catalog read.
+func TestFirstFailureIsReported(t *testing.T) {
+	var s status
+	m := New(Config{Source: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})
+	m.problems = map[string]error{"": errNoAnswer}
+	m.setStatus("keys app/", errors.New("no token"))
+	if s.problem() != "no token" {
+		t.Errorf("status %s", s.problem())
+	}
 }

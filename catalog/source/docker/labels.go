@@ -1,8 +1,15 @@
 package docker
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
 	"strconv"
 	"strings"
+	"time"
+
+	"muster/catalog"
 )
 
 // labels holds the labels and environment variables that apply to one port. Keys are lower case, without SERVICE_.
@@ -79,4 +86,102 @@ func splitTags(list string) []string {
 	}
 	end()
 	return out
+}
+
+// defaultInterval is the check interval unless a label sets one.
+const defaultInterval = 10 * time.Second
+
+// check returns the check that the labels define, or nil. The error describes labels that were ignored.
+func (r *Rules) check(w labels, p port) (*catalog.CheckDefinition, error) {
+	v := w.values
+	var problems []error
+	if v["check_cmd"] != "" {
+		problems = append(problems, errors.New("SERVICE_CHECK_CMD is ignored: muster runs nothing in containers; use HEALTHCHECK"))
+	}
+	at := net.JoinHostPort(cmp.Or(p.address, r.Address), strconv.Itoa(p.servicePort))
+	d := &catalog.CheckDefinition{Interval: defaultInterval}
+	switch {
+	case v["check_http"] != "":
+		d.HTTP, d.Method = "http://"+at+rooted(v["check_http"]), v["check_http_method"]
+	case v["check_https"] != "":
+		d.HTTP, d.Method, d.TLSSkipVerify = "https://"+at+rooted(v["check_https"]), v["check_https_method"], w.flag("check_tls_skip_verify")
+	case v["check_script"] != "":
+		script := strings.NewReplacer("$SERVICE_IP", cmp.Or(p.address, r.Address), "$SERVICE_PORT", strconv.Itoa(p.servicePort)).Replace(v["check_script"])
+		d.Args = []string{"/bin/sh", "-c", script}
+	case v["check_ttl"] != "":
+		d.Interval = 0
+		d.TTL = duration(v, "check_ttl", &problems)
+		if d.TTL == 0 {
+			return nil, errors.Join(problems...)
+		}
+	case w.flag("check_tcp"):
+		d.TCP = at
+	case w.flag("check_grpc"):
+		d.GRPC, d.GRPCUseTLS = at, w.flag("check_grpc_use_tls")
+		d.TLSSkipVerify = d.GRPCUseTLS && w.flag("check_tls_skip_verify")
+	default:
+		return nil, errors.Join(problems...)
+	}
+	if d.TTL == 0 {
+		d.Interval = cmp.Or(duration(v, "check_interval", &problems), defaultInterval)
+		d.Timeout = duration(v, "check_timeout", &problems)
+	}
+	d.DeregisterCriticalServiceAfter = duration(v, "check_deregister_after", &problems)
+	if s := catalog.Status(strings.ToLower(v["check_initial_status"])); s != "" {
+		if s.Valid() {
+			d.Status = s
+		} else {
+			problems = append(problems, fmt.Errorf("SERVICE_CHECK_INITIAL_STATUS: %q is not one of passing, warning, critical", string(s)))
+		}
+	}
+	return d, errors.Join(problems...)
+}
+
+func rooted(path string) string {
+	if strings.HasPrefix(path, "/") {
+		return path
+	}
+	return "/" + path
+}
+
+// duration parses a duration such as "10s". It returns 0 if the value is missing or invalid, and adds an invalid one to
+// problems.
+func duration(v map[string]string, key string, problems *[]error) time.Duration {
+	if v[key] == "" {
+		return 0
+	}
+	d, err := time.ParseDuration(v[key])
+	if err != nil || d < 0 {
+		*problems = append(*problems, fmt.Errorf("%s%s: %q is not a duration such as \"10s\"", labelPrefix, strings.ToUpper(key), v[key]))
+		return 0
+	}
+	return d
+}
+
+// CheckResult is the result of a container's own health check, for one service.
+type CheckResult struct {
+	CheckID string
+	Status  catalog.Status
+	Output  string
+}
+
+// result returns nil if the container has no health check. While the container is starting, the status is
+// SERVICE_CHECK_INITIAL_STATUS, or else critical.
+func (h *Health) result(w labels) *CheckResult {
+	if h == nil || h.Status == "" || h.Status == "none" {
+		return nil
+	}
+	v := &CheckResult{Status: catalog.Critical, Output: "the health check of the container has not run yet"}
+	if len(h.Log) > 0 {
+		v.Output = strings.TrimSpace(h.Log[len(h.Log)-1].Output)
+	}
+	switch h.Status {
+	case "healthy":
+		v.Status = catalog.Passing
+	case "starting":
+		if s := catalog.Status(strings.ToLower(w.values["check_initial_status"])); s.Valid() {
+			v.Status = s
+		}
+	}
+	return v
 }

@@ -1,11 +1,72 @@
 package docker
 
 import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"testing/synctest"
+	"muster/catalog/pkg/testwait"
 )
+
+// follower runs a watcher and records its reports.
+type follower struct {
+	t       *testing.T
+	reports chan string // the engine's name and the running containers
+	last    string
+	exits   map[string]chan struct{} // by container; closing one ends its process
+}
+
+func follow(t *testing.T, socket string, exits map[string]chan struct{}, others ...string) *follower {
+	f := &follower{t: t, reports: make(chan string, 100), exits: exits}
+	ctx, stop := context.WithCancel(context.Background())
+	w := NewWatcher(WatcherConfig{
+		Engine: NewEngine(append([]string{socket}, others...)...), Logger: slog.New(slog.DiscardHandler),
+		Tell: func(all map[string]*Container, name string, current bool) {
+			if !current {
+				name += " left"
+			}
+			var ids []string
+			for id, c := range all {
+				if h := c.State.Health; h != nil {
+					id += "=" + h.Status
+				}
+				ids = append(ids, id)
+			}
+			slices.Sort(ids)
+			f.reports <- name + ": " + strings.Join(ids, " ")
+		},
+		Behind: func(err error) { f.reports <- "behind" },
+		Exited: func(ctx context.Context, id string, _ int) error {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-f.exits[id]:
+				return nil
+			}
+		},
+	})
+	done := make(chan struct{})
+	go func() { defer close(done); w.Run(ctx) }()
+	t.Cleanup(func() { stop(); <-done })
+	return f
+}
+
+// want waits for a report.
+func (f *follower) want(what string) {
+	f.t.Helper()
+	deadline := time.After(testwait.Timeout)
+	for f.last != what {
+		select {
+		case f.last = <-f.reports:
+		case <-deadline:
+			f.t.Fatalf("last report %q, want %q", f.last, what)
+		}
+	}
+}
 
 func TestWatcherFollowsEvents(t *testing.T) {
 	e := newEngine(t)
@@ -109,4 +170,82 @@ func TestStops(t *testing.T) {
 	if seconds := 3; (&Container{Config: Config{StopTimeout: &seconds}}).stopTimeout() != 3*time.Second {
 		t.Error("the stop time is not the container's")
 	}
+}
+
+func TestWatcherRetriesInspections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits 1.4 s for the backoff")
+	}
+	t.Parallel()
+	e := newEngine(t)
+	e.run("a", nil)
+	e.failures = 3
+	follow(t, e.socket, nil).want("docker: a")
+}
+
+// A container starts during a resync, after the listing.
+func TestWatcherKeepsWhatStartsMeanwhile(t *testing.T) {
+	t.Parallel()
+	e := newEngine(t)
+	e.gate = make(chan struct{})
+	e.run("slow", nil)
+	f := follow(t, e.socket, nil)
+	await := func(request string) {
+		t.Helper()
+		testwait.Until(t, request, func() bool {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			return e.requests[request] > 0
+		})
+	}
+	await("GET /containers/slow/json")
+	e.run("new", nil)
+	e.emit("start", "new", "")
+	await("GET /containers/new/json")
+	close(e.gate)
+	f.want("docker: new slow")
+}
+
+// A process exit may be noticed after the engine has restarted the container.
+func TestWatcherDistinguishesRestarts(t *testing.T) {
+	t.Parallel()
+	e := newEngine(t)
+	exits := map[string]chan struct{}{"a": make(chan struct{})}
+	e.run("a", func(c *Container) { c.State.Pid, c.State.StartedAt = 100, time.Now().Add(-time.Minute) })
+	f := follow(t, e.socket, exits)
+	f.want("docker: a")
+	e.run("a", nil)
+	close(exits["a"])
+	f.want("docker: ")
+	e.emit("start", "a", "")
+	f.want("docker: a")
+}
+
+func TestWatcherTakesTheLatestInspection(t *testing.T) {
+	w, now := NewWatcher(WatcherConfig{}), time.Now()
+	for _, in := range []struct {
+		began  time.Time
+		health string
+	}{{now.Add(time.Second), "healthy"}, {now, "starting"}} {
+		w.applyInspection(&Container{ID: "a", State: State{Running: true, StartedAt: now, Health: &Health{Status: in.health}}}, in.began)
+	}
+	if got := w.containers["a"].container.State.Health.Status; got != "healthy" {
+		t.Errorf("health is %s, from the older inspection", got)
+	}
+}
+
+// Another engine's containers do not replace those of an engine that restarts.
+func TestWatcherStaysWithItsEngine(t *testing.T) {
+	t.Parallel()
+	e, other := newEngine(t), newEngine(t)
+	e.run("a", nil)
+	f := follow(t, e.socket, nil, other.socket)
+	f.want("docker: a")
+	e.down()
+	f.want("behind")
+	f.last = ""
+	f.want("behind")
+	e.run("b", nil)
+	e.up()
+	f.want("docker: a b")
 }

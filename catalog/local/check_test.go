@@ -5,10 +5,40 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
 	"muster/catalog"
 )
+
+func TestOutputIsCapped(t *testing.T) {
+	tests := []struct {
+		name, in string
+		limit    int
+		want     string
+	}{
+		{"short", "ok", 0, "ok"},
+		{"at the limit", "abcd", 4, "abcd"},
+		{"over it", "abcde", 4, "abcd"},
+		{"over the most there is", strings.Repeat("x", 5000), 1 << 20, strings.Repeat("x", catalog.MaxCheckOutput)},
+		{"no limit given", strings.Repeat("x", 5000), 0, strings.Repeat("x", catalog.MaxCheckOutput)},
+		{"a character at the edge", "abcü", 4, "abc"},
+		{"bytes that are no text", "a\xffb", 9, "a\uFFFDb"},
+		{"that grow beyond the limit", "\xff\xff\xff", 4, "\uFFFD"},
+		{"a character bigger than the limit", "\U0001F600", 2, ""},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			s := open(t, "")
+			must(t, s.RegisterCheck(catalog.CheckDefinition{ID: "c", TTL: time.Minute, OutputMaxSize: tt.limit}))
+			must(t, s.Report("c", catalog.Passing, tt.in, time.Now()))
+			if got := s.Checks()[0].Output; got != tt.want || !utf8.ValidString(got) {
+				t.Errorf("%.20q, want %.20q", got, tt.want)
+			}
+		})
+	}
+}
 
 // transitions renders a check's history as "minutes from-to reason".
 func transitions(s *Store, id string, start time.Time) []string {
@@ -109,4 +139,42 @@ func TestUnproven(t *testing.T) {
 	}
 	must(t, s.Report("script", catalog.Critical, "", time.Now()))
 	expect()
+}
+
+func TestCheckState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := open(t, dir)
+		start := time.Now()
+		stands := func(id string, want catalog.CheckState) {
+			t.Helper()
+			got, ok := s.Standing(id)
+			if !ok || got.Status != want.Status || got.Output != want.Output || !got.Since.Equal(want.Since) || got.OrBefore != want.OrBefore {
+				t.Errorf("%s has state %+v (%t), want %+v", id, got, ok, want)
+			}
+		}
+		good := ttl("good")
+		good.Status = catalog.Passing
+		must(t, s.RegisterCheck(good), s.RegisterCheck(ttl("c")), s.SetMaintenance("", true, "disk", 0))
+		stands("good", catalog.CheckState{Status: catalog.Passing, Since: start, OrBefore: true})
+		stands("c", catalog.CheckState{Status: catalog.Critical, Since: start, OrBefore: true})
+		stands(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: start, OrBefore: true})
+
+		time.Sleep(time.Minute) // virtual time
+		passed := time.Now()
+		must(t, s.Report("c", catalog.Passing, "up", passed))
+		time.Sleep(time.Minute)
+		must(t, s.Report("c", catalog.Passing, "still up", time.Now()))
+		stands("c", catalog.CheckState{Status: catalog.Passing, Output: "still up", Since: passed})
+		must(t, s.Report("c", catalog.Critical, "down", time.Now()))
+		stands("c", catalog.CheckState{Status: catalog.Critical, Output: "down", Since: time.Now()})
+
+		// After a restart the time of the transition is unknown, and the state says that it may be earlier.
+		time.Sleep(time.Minute)
+		s = open(t, dir)
+		stands(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: time.Now(), OrBefore: true})
+		if got, ok := s.Standing("none"); ok {
+			t.Errorf("an unknown check has state %+v", got)
+		}
+	})
 }
