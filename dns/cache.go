@@ -224,11 +224,11 @@ func (c *Cache) raiseLimit(to *replyParams, client netip.Addr) bool {
 	if !c.udp || c.query.edns.Size <= wire.UDPSize {
 		return false
 	}
-	most := c.h.paths.Limit(client, c.set.udpSize(c.query.edns, client), c.now)
-	if most <= wire.UDPSize {
+	maxSize := c.h.paths.Limit(client, c.set.udpSize(c.query.edns, client), c.now)
+	if maxSize <= wire.UDPSize {
 		return false
 	}
-	to.limit = most
+	to.limit = maxSize
 	return true
 }
 

@@ -54,33 +54,33 @@ func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packed
 	if question.Signed {
 		rng = c.h.rng // randomness only affects the order
 	}
-	a, seen := c.set.resolver.ResolveTracked(question, c.view, rng, only)
-	if seen.Uncacheable || !c.cacheable(&a) {
+	a, deps := c.set.resolver.ResolveTracked(question, c.view, rng, only)
+	if deps.Uncacheable || !c.cacheable(&a) {
 		return nil
 	}
 	var renew time.Time
 	if question.Signed {
 		var ok bool
-		if renew, ok = c.addSignatures(question, &a, seen); !ok {
+		if renew, ok = c.addSignatures(question, &a, deps); !ok {
 			return nil
 		}
 	}
-	patchable := !question.Signed && (only.Entries != nil || a.Instances >= c.h.large.minInstances) && c.patchable(q, &a, seen)
+	patchable := !question.Signed && (only.Entries != nil || a.Instances >= c.h.large.minInstances) && c.patchable(q, &a, deps)
 	if only.Entries != nil {
 		a.Extra = nil
 	}
-	if !c.source.used && len(seen.Watches) <= maxWatches {
-		resp = c.pack(q, query, &a, seen.Draws, patchable)
+	if !c.source.used && len(deps.Watches) <= maxWatches {
+		resp = c.pack(q, query, &a, deps.Draws, patchable)
 	}
 	if resp != nil && patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
-		resp.patch.service, resp.patch.sample = seen.Service, seen.Sample
+		resp.patch.service, resp.patch.sample = deps.Service, deps.Sample
 	} else if resp != nil {
 		resp.patch = patchInfo{}
 	}
 	if resp == nil {
 		resp = &packedResponse{data: append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.name+2), q.wireKey()...), slow: true}
 	}
-	resp.watches, resp.name, resp.reason, resp.renew = seen.Watches, uint8(q.name), a.Reason, renew
+	resp.watches, resp.name, resp.reason, resp.renew = deps.Watches, uint8(q.name), a.Reason, renew
 	resp.cell, resp.instances = c.cellOf(resp, q.qtype), a.Instances
 	resp.computeSize()
 	return resp

@@ -148,8 +148,8 @@ func drawName(t *rapid.T) []byte {
 	name := wireName(labels)
 	if rapid.IntRange(0, 9).Draw(t, "longest") == 0 {
 		fill := rapid.SampledFrom([]string{"f", "\x00", "\\"}).Draw(t, "filled with")
-		for room := 255 - len(name); room > 1; room = 255 - len(name) {
-			labels = slices.Insert(labels, 0, strings.Repeat(fill, min(63, room-1)))
+		for space := 255 - len(name); space > 1; space = 255 - len(name) {
+			labels = slices.Insert(labels, 0, strings.Repeat(fill, min(63, space-1)))
 			name = wireName(labels)
 		}
 	}

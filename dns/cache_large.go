@@ -55,7 +55,7 @@ type largeAnswer struct {
 }
 
 // largeKey appends the question's key in largeAnswers to buf. For limited, see [Cache.limited].
-func (q *simpleQuery) largeKey(room []byte, udp, limited bool) []byte {
+func (q *simpleQuery) largeKey(space []byte, udp, limited bool) []byte {
 	kind := byte(0)
 	if limited {
 		kind |= 1
@@ -63,7 +63,7 @@ func (q *simpleQuery) largeKey(room []byte, udp, limited bool) []byte {
 	if udp && q.qtype == dns.TypeANY { // ANY gets fewer records over UDP
 		kind |= 2
 	}
-	return append(append(room, q.wireKey()...), kind)
+	return append(append(space, q.wireKey()...), kind)
 }
 
 // find returns the entry for a key, or nil.
@@ -127,8 +127,8 @@ func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
 	if c.wantsSignatures() {
 		return c.compile(q)
 	}
-	var room [wire.MaxName + 3]byte
-	key := q.largeKey(room[:0], c.udp, c.limited())
+	var space [wire.MaxName + 3]byte
+	key := q.largeKey(space[:0], c.udp, c.limited())
 	if l := c.h.large.find(key); l != nil {
 		if !l.mu.TryLock() {
 			return nil
@@ -218,8 +218,8 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 		return reply{}, false
 	}
 	c.query.edns.Present = q.edns.Present // UDPAnswerLimit depends on it
-	var room [wire.MaxName + 3]byte
-	key := c.query.largeKey(room[:0], q.udp, c.limited())
+	var space [wire.MaxName + 3]byte
+	key := c.query.largeKey(space[:0], q.udp, c.limited())
 	l := h.large.find(key)
 	if l == nil && want {
 		l = h.large.add(key)
@@ -275,16 +275,16 @@ func (a ringPosition) compare(b ringPosition) int {
 
 // patchable reports whether an answer has one record per instance, or no records, and no limit other than the message
 // size.
-func (c *Cache) patchable(q *simpleQuery, a *resolve.Answer, seen *resolve.Dependencies) bool {
+func (c *Cache) patchable(q *simpleQuery, a *resolve.Answer, deps *resolve.Dependencies) bool {
 	switch {
-	case seen.Sample == nil, seen.Coupled, c.set.cfg.ARecordLimit > 0, c.limited():
+	case deps.Sample == nil, deps.Coupled, c.set.cfg.ARecordLimit > 0, c.limited():
 		return false
 	case q.qtype != dns.TypeA && q.qtype != dns.TypeAAAA && q.qtype != dns.TypeSRV:
 		return false
-	case len(seen.Draws) == 0:
+	case len(deps.Draws) == 0:
 		return len(a.Answer) == 0
 	}
-	return len(seen.Draws) == 1
+	return len(deps.Draws) == 1
 }
 
 // patch updates a large response after a few instances have changed. It returns nil if the response must be rebuilt.
@@ -301,7 +301,7 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	var entries []catalog.Entry
-	look := func(n state.RowRef) bool {
+	include := func(n state.RowRef) bool {
 		i := snap.Instance(n.Node, n.ServiceID)
 		if i == nil || !catalog.EqualFold(i.Name, old.patch.service) {
 			return false
@@ -312,11 +312,11 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 	changed := make(map[uint64]bool, len(names))
 	for _, n := range names {
 		changed[balance.Position(n.Node, n.ServiceID)] = true
-		look(n)
+		include(n)
 	}
 	witness := uint64(0)
 	for _, n := range old.patch.sample {
-		if at := balance.Position(n.Node, n.ServiceID); witness == 0 && !changed[at] && look(n) {
+		if at := balance.Position(n.Node, n.ServiceID); witness == 0 && !changed[at] && include(n) {
 			witness = at
 		}
 	}
@@ -355,7 +355,7 @@ func (resp *packedResponse) merge(part *packedResponse, changed map[uint64]bool,
 		next.maxRecord, c.smallest = max(next.maxRecord, uint16(len(record))), min(c.smallest, len(record))
 	}
 	reached := part.endpoints(witness)
-	var room [wire.MaxName + 2]byte
+	var space [wire.MaxName + 2]byte
 	k, known := 0, false
 	for i, at := range resp.patch.order {
 		for ; k < len(part.patch.order) && part.patch.order[k].compare(at) < 0; k++ {
@@ -372,7 +372,7 @@ func (resp *packedResponse) merge(part *packedResponse, changed map[uint64]bool,
 				return nil
 			}
 		}
-		if reached[string(endpointIn(record, room[:]))] {
+		if reached[string(endpointIn(record, space[:]))] {
 			return nil // two instances share a record
 		}
 		add(record, at)
@@ -406,10 +406,10 @@ func (resp *packedResponse) recordAt(i int) []byte {
 // endpoints returns the endpoints of all selectable records except the witness's.
 func (resp *packedResponse) endpoints(witness uint64) map[string]bool {
 	out := map[string]bool{}
-	var room [wire.MaxName + 2]byte
+	var space [wire.MaxName + 2]byte
 	for i, at := range resp.patch.order {
 		if at.position != witness {
-			out[string(endpointIn(resp.recordAt(i), room[:]))] = true
+			out[string(endpointIn(resp.recordAt(i), space[:]))] = true
 		}
 	}
 	return out
@@ -417,12 +417,12 @@ func (resp *packedResponse) endpoints(witness uint64) map[string]bool {
 
 // endpointIn returns what identifies an A, AAAA or SRV record within its set: the address, or the port and the
 // lower-case target.
-func endpointIn(record, room []byte) []byte {
+func endpointIn(record, space []byte) []byte {
 	data, _, _ := wire.SkipName(record, 0)
 	isSRV := record[data+1] == byte(dns.TypeSRV)
 	if data += wire.RecordFixed; isSRV {
 		data += 4
 	}
-	foldInto(room, record[data:])
-	return room[:len(record)-data]
+	foldInto(space, record[data:])
+	return space[:len(record)-data]
 }

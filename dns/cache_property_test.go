@@ -302,8 +302,8 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	}
 	w := &dnstest.Writer{From: client, OverUDP: udp}
 	want := exchange(w, p.slow, query) // asking a recursor would give an error, and so a mismatch
-	if most := udpLimit(unpack(t, query), client); udp && len(got) > most {
-		t.Fatalf("%d octets over UDP for a client that takes %d", len(got), most)
+	if maxSize := udpLimit(unpack(t, query), client); udp && len(got) > maxSize {
+		t.Fatalf("%d octets over UDP for a client that takes %d", len(got), maxSize)
 	}
 	if !bytes.Equal(got[:2], query[:2]) || !bytes.Equal(questionIn(got), questionIn(query)) {
 		t.Fatalf("reply %x to %x", got, query)

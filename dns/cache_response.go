@@ -81,8 +81,8 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 			opt = resp.data[resp.opt:resp.text]
 		}
 	}
-	room := to.limit - int(resp.fixed) - len(opt)
-	if room < int(resp.maxRecord) {
+	space := to.limit - int(resp.fixed) - len(opt)
+	if space < int(resp.maxRecord) {
 		return 0
 	}
 	writeHeader(msg, resp.data, to.recursion)
@@ -92,9 +92,9 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
 	}
 	if resp.selection != nil {
-		n = resp.writeSelection(msg, n, n+room, to, p)
+		n = resp.writeSelection(msg, n, n+space, to, p)
 	} else if resp.maxRecord > 0 {
-		n = resp.writeShuffled(msg, n, room, to, p)
+		n = resp.writeShuffled(msg, n, space, to, p)
 	}
 	if opt != nil {
 		copy(msg[n:], opt)
@@ -118,9 +118,9 @@ func writeHeader(msg, like []byte, recursion bool) {
 }
 
 // writeShuffled appends selectable records of equal size and priority in random order.
-func (resp *packedResponse) writeShuffled(msg []byte, n, room int, to *replyParams, p *balance.Picker) int {
+func (resp *packedResponse) writeShuffled(msg []byte, n, space int, to *replyParams, p *balance.Picker) int {
 	records, each := resp.data[resp.text:], int(resp.maxRecord)
-	m := min(int(resp.keep), room/each)
+	m := min(int(resp.keep), space/each)
 	addCount(msg[6:], m)
 	if m < int(resp.keep) && to.markTC {
 		msg[2] |= wire.BitTC
@@ -175,13 +175,13 @@ func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyPa
 }
 
 // picks selects as many records as fit in space bytes.
-func (resp *packedResponse) picks(room int, to *replyParams, p *balance.Picker) []uint32 {
+func (resp *packedResponse) picks(space int, to *replyParams, p *balance.Picker) []uint32 {
 	c := resp.selection
 	sizes := c.at
 	if c.smallest == int(resp.maxRecord) {
 		sizes = nil // all have the same size
 	}
-	return p.Pick(&c.Plan, min(c.Keep, room/c.smallest), to.seed, sizes, room)
+	return p.Pick(&c.Plan, min(c.Keep, space/c.smallest), to.seed, sizes, space)
 }
 
 // glueRecord locates one additional record in a packed response. Its owner is a pointer to the target name, which is
@@ -237,9 +237,9 @@ func (resp *packedResponse) putGlue(msg []byte, n int, g glueRecord, at int) (en
 
 // putFarGlue is putGlue for an answer record beyond maxPointer. It spells out the target name up to the common suffix,
 // and points to that suffix in the first answer record.
-func (resp *packedResponse) putFarGlue(msg []byte, n int, g glueRecord, record []byte, first int, firstUnit []byte) (end int) {
+func (resp *packedResponse) putFarGlue(msg []byte, n int, g glueRecord, record []byte, first int, firstRecord []byte) (end int) {
 	from, to := targetIn(record)
-	_, firstEnd := targetIn(firstUnit)
+	_, firstEnd := targetIn(firstRecord)
 	name, rest := record[from:to-resp.selection.tail], resp.data[g.from+2:g.to]
 	if n+len(name)+2+len(rest) > len(msg) {
 		return 0

@@ -154,8 +154,8 @@ const neverRenew = 100 * 365 * 24 * time.Hour
 
 // addSignatures adds cached signatures to an answer. ok is false if one is missing or due for renewal; only the slow
 // path signs.
-func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, seen *resolve.Dependencies) (renew time.Time, ok bool) {
-	s := resolve.Signer{Resolver: c.set.resolver, View: c.view, Rand: c.h.rng, Deps: seen, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
+func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resolve.Dependencies) (renew time.Time, ok bool) {
+	s := resolve.Signer{Resolver: c.set.resolver, View: c.view, Rand: c.h.rng, Deps: deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
 		signed := c.h.signatures.Lookup(c.signing.Keys, set, c.now)
 		if signed == nil || !c.now.Before(signed.Renew) {
 			return nil, errNoSignature
@@ -179,7 +179,7 @@ func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, seen *resol
 	}
 	if n := trailingAddresses(a); n > 1 {
 		shares := make([]balance.Share, n)
-		seen.Draws = []resolve.Draw{{a.Answer[len(a.Answer)-1].Header().Name, shares, n}}
+		deps.Draws = []resolve.Draw{{a.Answer[len(a.Answer)-1].Header().Name, shares, n}}
 	}
 	return s.Renew, true
 }

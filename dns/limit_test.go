@@ -353,7 +353,7 @@ func amplification(t *testing.T) string {
 			a.edns = edns
 			query := a.message(t)
 			reply := forge(h, query)
-			if most := 1232; len(reply) > most || !edns && len(reply) > 512 {
+			if maxSize := 1232; len(reply) > maxSize || !edns && len(reply) > 512 {
 				t.Errorf("%s: %d octets", a.ask, len(reply))
 			}
 			r := worstCase{a, len(query), len(reply)}

@@ -286,14 +286,14 @@ type setKey [sha256.Size]byte
 
 func keyOf(s Set) (setKey, error) {
 	packed := make([]string, len(s.Records))
-	var room [512]byte
+	var scratch [512]byte
 	for i, rr := range s.Records {
 		if soa, ok := rr.(*dns.SOA); ok && s.AnySerial {
 			withoutSerial := *soa
 			withoutSerial.Serial = 0
 			rr = &withoutSerial
 		}
-		buf := room[:]
+		buf := scratch[:]
 		if need := dns.Len(rr) + 1; need > len(buf) {
 			buf = make([]byte, need)
 		}

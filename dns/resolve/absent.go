@@ -90,7 +90,7 @@ func (r *Resolver) splitZone(name []byte, into []string) (*zone, []string) {
 
 // absentInCatalog reports whether the catalog certainly does not have a name, and why. It must agree with fromCatalog.
 // It reads only names and tags, so it allocates nothing and needs no watch.
-func (r *Resolver) absentInCatalog(q request, v View, made *NameIndex) (why Reason, ok bool) {
+func (r *Resolver) absentInCatalog(q request, v View, index *NameIndex) (why Reason, ok bool) {
 	if q.dc != "" && !catalog.EqualFold(q.dc, r.cfg.Datacenter) {
 		return Reason{Kind: UnknownDatacenter, Subject: q.dc}, !v.knows(q.dc)
 	}
@@ -104,7 +104,7 @@ func (r *Resolver) absentInCatalog(q request, v View, made *NameIndex) (why Reas
 	switch q.form {
 	case formService:
 		if s.HasService(q.service) {
-			return Reason{Kind: UnknownTag, Subject: q.tag}, q.tag != "" && !made.tags.mightExist(s, q.service, q.tag) && v.Access.Unrestricted()
+			return Reason{Kind: UnknownTag, Subject: q.tag}, q.tag != "" && !index.tags.mightExist(s, q.service, q.tag) && v.Access.Unrestricted()
 		}
 		return Reason{Kind: UnknownService, Subject: q.service}, !q.isSRVAncestor()
 	case formInstance:
@@ -113,7 +113,7 @@ func (r *Resolver) absentInCatalog(q request, v View, made *NameIndex) (why Reas
 		return Reason{Kind: NoPreparedQuery}, !q.isSRVAncestor() && !s.HasPreparedQuery(q.query) && !s.HasPreparedQueryBelow(q.label) &&
 			(q.stem == "" || !s.HasPreparedQueryBelow(q.stem))
 	case formNode:
-		return Reason{Kind: UnknownNode, Subject: q.node}, s.Node(q.node) == nil && !made.below.has(s, q.node)
+		return Reason{Kind: UnknownNode, Subject: q.node}, s.Node(q.node) == nil && !index.below.has(s, q.node)
 	}
 	return Reason{}, false
 }
@@ -150,8 +150,8 @@ func (n *nodeSuffixes) has(s *state.Snapshot, name string) bool {
 }
 
 func (n *nodeSuffixes) collect(s *state.Snapshot) {
-	nodes, selector := s.Nodes()
-	n.changed, n.suffixes = selector.Changed, map[string]struct{}{}
+	nodes, mark := s.Nodes()
+	n.changed, n.suffixes = mark.Changed, map[string]struct{}{}
 	for _, node := range nodes {
 		addSuffixes(n.suffixes, catalog.Fold(node.Name))
 	}

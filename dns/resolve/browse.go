@@ -46,11 +46,11 @@ func (l *lookup) browse(label string, qtype uint16) Answer {
 	targets := []string{domain}
 	if label == "_services" {
 		targets = nil
-		most := maxBrowsed
+		maxAllowed := maxBrowsed
 		if l.udp {
-			most = maxBrowsedUDP
+			maxAllowed = maxBrowsedUDP
 		}
-		for _, name := range l.snap.ServiceNames(most) {
+		for _, name := range l.snap.ServiceNames(maxAllowed) {
 			if service := "_" + name; len(service) <= wire.MaxLabel && catalog.ValidServiceName(name) == nil {
 				targets = append(targets, under(service+"._tcp", domain))
 			}
@@ -192,12 +192,12 @@ func escapeLabel(text string) string {
 
 // ServiceNames returns up to limit distinct service names.
 func (r reader) ServiceNames(limit int) []string {
-	most := limit
+	maxAllowed := limit
 	if !r.Unrestricted() {
-		most = math.MaxInt // the limit applies after ACL filtering
+		maxAllowed = math.MaxInt // the limit applies after ACL filtering
 	}
-	names, selector := r.snap.ServiceNames(most)
-	r.watch(selector.Changed)
+	names, mark := r.snap.ServiceNames(maxAllowed)
+	r.watch(mark.Changed)
 	names = r.services(names)
 	return names[:min(len(names), limit)]
 }

@@ -42,8 +42,8 @@ func (z *ExportedZone) Diff(from, to *state.Snapshot, parts state.ZoneDelta) (go
 type recordSet map[string]struct{}
 
 func (r recordSet) add(rr dns.RR) bool {
-	var room [1024]byte
-	msg := room[:]
+	var buf [1024]byte
+	msg := buf[:]
 	if n := dns.Len(rr); n > len(msg) {
 		msg = make([]byte, n+1)
 	}

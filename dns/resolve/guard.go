@@ -57,8 +57,8 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 	if !g.on || i.Guard == nil || !g.braked && !g.none {
 		return NotKept
 	}
-	turn := g.snap.Turn(i)
-	fell := turn != nil && turn.Fell
+	transition := g.snap.Turn(i)
+	fell := transition != nil && transition.Fell
 	switch {
 	case g.braked && fell:
 		return ByBrake
@@ -75,8 +75,8 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 // rampOf returns the fraction of its weight that a healthy instance has, in steps of 1/catalog.RampSteps.
 func (g *guards) rampOf(i *catalog.Instance) int {
 	if g.on && i.Guard != nil {
-		if turn := g.snap.Turn(i); turn != nil && !turn.Fell {
-			return min(turn.Step+1, catalog.RampSteps)
+		if transition := g.snap.Turn(i); transition != nil && !transition.Fell {
+			return min(transition.Step+1, catalog.RampSteps)
 		}
 	}
 	return catalog.RampSteps

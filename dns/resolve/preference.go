@@ -73,16 +73,16 @@ func (l *lookup) nearby(set []candidate) (kept []candidate, far []distance) {
 	}
 	widest := catalog.SameZone
 	for i, c := range set {
-		g, most := groups[c.priority()], catalog.SameZone
-		for enough := g.passing[most]; enough < l.cfg.PreferLocalMin && most < catalog.Elsewhere; {
-			most++
-			enough += g.passing[most]
+		g, maxAllowed := groups[c.priority()], catalog.SameZone
+		for enough := g.passing[maxAllowed]; enough < l.cfg.PreferLocalMin && maxAllowed < catalog.Elsewhere; {
+			maxAllowed++
+			enough += g.passing[maxAllowed]
 		}
-		if tiers[i] > most {
+		if tiers[i] > maxAllowed {
 			c.seen.setVerdict(NotLocal)
 			continue
 		}
-		widest = max(widest, most)
+		widest = max(widest, maxAllowed)
 		kept, far = append(kept, c), append(far, distance{tier: tiers[i]})
 	}
 	l.step.keptNear(l.cfg.Locality, widest, len(kept), len(set))

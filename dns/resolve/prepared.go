@@ -29,9 +29,9 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	q = q.Render(name)
 	l = l.runAs(q)
 	l.step.query(q)
-	places := &queryPlaces{lookup: l}
-	defer func() { a.Stale = a.Stale || places.stale }() // also for negative answers
-	got := q.Run(l.dc, places)
+	source := &querySource{lookup: l}
+	defer func() { a.Stale = a.Stale || source.stale }() // also for negative answers
+	got := q.Run(l.dc, source)
 	there := l
 	if got.Datacenter != "" {
 		there, _ = l.inDatacenter(got.Datacenter, l.maxAge) // Run has just read it
@@ -42,7 +42,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	}), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:
-		return Failed(places.why)
+		return Failed(source.why)
 	case len(live) == 0 && len(got.Seen) == 0:
 		return l.noQuery(r, Reason{Kind: UnknownService, Subject: got.Service})
 	case len(live) == 0 && tally.Total() == 0:
@@ -130,15 +130,15 @@ func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w insta
 	return w
 }
 
-// queryPlaces gives a prepared query access to the datacenters that a lookup knows.
-type queryPlaces struct {
+// querySource gives a prepared query access to the datacenters that a lookup knows.
+type querySource struct {
 	*lookup
 	stale bool
 	why   Kind // why the last unavailable datacenter could not be read
 }
 
-// Entries implements catalog.QueryPlaces.
-func (p *queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
+// Entries implements catalog.QuerySource.
+func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 	if dc == "" {
 		return p.snap.Entries(service), nil
 	}
@@ -155,8 +155,8 @@ func (p *queryPlaces) Entries(dc, service string) ([]catalog.Entry, error) {
 	return entries, nil
 }
 
-// Datacenters implements catalog.QueryPlaces.
-func (p *queryPlaces) Datacenters() []string {
+// Datacenters implements catalog.QuerySource.
+func (p *querySource) Datacenters() []string {
 	if p.view.Datacenters == nil {
 		return nil
 	}
@@ -164,8 +164,8 @@ func (p *queryPlaces) Datacenters() []string {
 	return p.view.Datacenters()
 }
 
-// Fitness implements catalog.QueryPlaces.
-func (p *queryPlaces) Fitness(dc string) catalog.FailoverStatus {
+// Fitness implements catalog.QuerySource.
+func (p *querySource) Fitness(dc string) catalog.FailoverStatus {
 	if p.view.Remote == nil {
 		return catalog.FailoverOK
 	}

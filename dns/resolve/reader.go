@@ -48,8 +48,8 @@ func (w *Dependencies) addService(name string, live []candidate) {
 
 // markCoupled records that instances affect each other's records, so the answer cannot be patched one instance at a
 // time. Every feature that couples instances must call it.
-func (w *Dependencies) markCoupled(are bool) {
-	if w != nil && are {
+func (w *Dependencies) markCoupled(coupled bool) {
+	if w != nil && coupled {
 		w.Coupled = true
 	}
 }

@@ -359,7 +359,7 @@ func (l *lookup) alias(target string, ttl uint32, qtype uint16) Answer {
 
 // follower reports whether a name is in our zones, and returns a function that looks it up. The function is nil if the
 // CNAME chain loops or is too long.
-func (l *lookup) follower(name string) (look func(qtype uint16) Answer, ours bool) {
+func (l *lookup) follower(name string) (lookupTarget func(qtype uint16) Answer, ours bool) {
 	labels := splitName(name)
 	z := l.zoneOf(labels)
 	if z == nil {

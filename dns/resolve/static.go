@@ -285,9 +285,9 @@ func texts(labels []label) []string {
 
 // quoted quotes and shortens a record's text for an error message.
 func quoted(text string) string {
-	const most = 80
-	if len(text) > most {
-		text = text[:most] + "..."
+	const maxAllowed = 80
+	if len(text) > maxAllowed {
+		text = text[:maxAllowed] + "..."
 	}
 	return fmt.Sprintf("%q", text)
 }

@@ -28,9 +28,9 @@ type batch struct {
 func (c *batchSocket) serve(w *udpWorker) {
 	b := &batch{udpWorker: w, batchSocket: c, packets: newPackets(c.wildcard), used: batchSize}
 	raw, err := c.epoll.SyscallConn()
-	turn := b.poll // allocate the closure once
+	poll := b.poll // allocate the closure once
 	for err == nil || w.s.retryRead("udp", err) {
-		if err = raw.Read(turn); err == nil {
+		if err = raw.Read(poll); err == nil {
 			err, b.err = b.err, nil
 		}
 	}

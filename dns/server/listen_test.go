@@ -132,7 +132,7 @@ func TestPassedSocketsRefused(t *testing.T) {
 		"UDP is missing":     {files: files[:1], err: "only a socket for TCP was passed"},
 		"TCP is missing":     {files: files[1:], err: "only a socket for UDP was passed"},
 		"TCP is there twice": {files: []*os.File{files[0], files[1], files[0]}, err: "has two TCP sockets"},
-		"no socket":          {files: []*os.File{os.Stdin}, err: `socket "/dev/stdin" that was passed`},
+		"no socket":          {files: []*os.File{os.Stdin}, err: `inherited socket "/dev/stdin"`},
 		"not asked for":      {files: twin, logged: "ignoring an inherited socket"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -202,8 +202,8 @@ func subnetWellFormed(data []byte) bool {
 		return false
 	}
 	bits, addr := int(data[2]), data[4:]
-	most := map[uint16]int{1: 32, 2: 128}[binary.BigEndian.Uint16(data)] // family 0 has no address
-	if bits > most || binary.BigEndian.Uint16(data) > 2 || len(addr) != (bits+7)/8 {
+	maxAllowed := map[uint16]int{1: 32, 2: 128}[binary.BigEndian.Uint16(data)] // family 0 has no address
+	if bits > maxAllowed || binary.BigEndian.Uint16(data) > 2 || len(addr) != (bits+7)/8 {
 		return false
 	}
 	return bits%8 == 0 || addr[len(addr)-1]<<(bits%8) == 0

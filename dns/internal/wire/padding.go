@@ -22,11 +22,11 @@ type HopOptions struct {
 
 // StripHopOptions returns a copy of the query in buf without its hop options, so that the cache can answer it. It
 // returns the query itself if it has no hop options, has other options too, or does not fit buf.
-func StripHopOptions(query, room []byte) ([]byte, HopOptions) {
+func StripHopOptions(query, buf []byte) ([]byte, HopOptions) {
 	var w HopOptions
 	end, _, ok := SkipName(query, HeaderSize)
 	opt := end + 4
-	if !ok || len(query) <= opt+EmptyOPTSize || len(query) > len(room) || query[11] != 1 || query[opt] != 0 ||
+	if !ok || len(query) <= opt+EmptyOPTSize || len(query) > len(buf) || query[11] != 1 || query[opt] != 0 ||
 		binary.BigEndian.Uint16(query[opt+1:]) != dns.TypeOPT {
 		return query, HopOptions{}
 	}
@@ -51,9 +51,9 @@ func StripHopOptions(query, room []byte) ([]byte, HopOptions) {
 		}
 		options = options[optionHeader+size:]
 	}
-	n := copy(room, query[:opt+EmptyOPTSize])
-	room[n-2], room[n-1] = 0, 0
-	return room[:n], w
+	n := copy(buf, query[:opt+EmptyOPTSize])
+	buf[n-2], buf[n-1] = 0, 0
+	return buf[:n], w
 }
 
 // Apply adds the options to the reply in msg[:n] and returns its new size. It does not change a reply that does not end

@@ -14,9 +14,9 @@ const minRecordSize = 2 + 10 + 1
 // a positive answer, then answers, each from the end. OPT stays. It reports whether it dropped an answer or the SOA
 // record of a negative answer.
 func Fit(m *dns.Msg, limit int) (cut bool) {
-	if most := limit / minRecordSize; len(m.Answer) > most {
+	if maxAllowed := limit / minRecordSize; len(m.Answer) > maxAllowed {
 		// Avoid measuring records that cannot fit; a service may have ten thousand instances.
-		m.Answer, cut = m.Answer[:most], true
+		m.Answer, cut = m.Answer[:maxAllowed], true
 	}
 	if m.Len() <= limit || stripText(m) && m.Len() <= limit {
 		return cut
@@ -50,11 +50,11 @@ func shrink(n int, m *dns.Msg, limit int, keep func(int)) {
 		return
 	}
 	// Find the first count that is too large.
-	most := sort.Search(n+1, func(k int) bool {
+	maxAllowed := sort.Search(n+1, func(k int) bool {
 		keep(k)
 		return m.Len() > limit
 	}) - 1
-	keep(max(most, 0))
+	keep(max(maxAllowed, 0))
 }
 
 // Pack trims a message with [Fit] and packs it. cut reports whether an answer was dropped.

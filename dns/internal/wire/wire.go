@@ -169,11 +169,11 @@ func PackWithoutOwner(rr dns.RR, buf []byte, off int) (end int, ok bool) {
 // TXTStrings splits text into the strings of a TXT record, of at most 255 bytes each (RFC 1035 section 3.3). It escapes
 // backslashes for miekg/dns.
 func TXTStrings(text string) []string {
-	const most = 255
+	const maxAllowed = 255
 	var out []string
-	for len(text) > most {
-		out = append(out, text[:most])
-		text = text[most:]
+	for len(text) > maxAllowed {
+		out = append(out, text[:maxAllowed])
+		text = text[maxAllowed:]
 	}
 	out = append(out, text)
 	for i, s := range out {
