@@ -53,7 +53,7 @@ func TestLoadConfigIsAllOrNothing(t *testing.T) {
 		{"service id twice", []catalog.ServiceDefinition{svc("b"), svc("b")}, nil, []string{`service id "b" is defined twice`}},
 		{"check id twice", []catalog.ServiceDefinition{svc("b", ttl("x"))}, []catalog.CheckDefinition{ttl("x")}, []string{"already used by a check of service b"}},
 		{"check of no service", nil, []catalog.CheckDefinition{{ID: "x", ServiceID: "nope", TTL: time.Second}}, []string{"nope"}},
-		{"every reason is told", []catalog.ServiceDefinition{{Name: "a\x01b"}, {Name: "c\x01d"}}, []catalog.CheckDefinition{{ID: "e"}}, []string{`a\x01b`, `c\x01d`, `"e"`}},
+		{"every reason is reported", []catalog.ServiceDefinition{{Name: "a\x01b"}, {Name: "c\x01d"}}, []catalog.CheckDefinition{{ID: "e"}}, []string{`a\x01b`, `c\x01d`, `"e"`}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -18,7 +18,7 @@ func TestCopies(t *testing.T) {
 	copies := func(services ...catalog.ServiceDefinition) op {
 		return func(s *Store) error { _, err := s.LoadCopies(services, nil); return err }
 	}
-	verdict := func(s catalog.Status) op {
+	result := func(s catalog.Status) op {
 		return func(st *Store) error {
 			_, err := st.LoadCopies([]catalog.ServiceDefinition{svc("a", containerCheck("c", s))}, []CheckResult{{"c", s, "said"}})
 			return err
@@ -39,10 +39,10 @@ func TestCopies(t *testing.T) {
 	}{
 		{"they come and go", []op{copies(svc("a"), svc("b")), copies(svc("b"), svc("c"))}, "b c |"},
 		{"others stay", []op{register("h"), files(svc("f")), copies(svc("a")), copies()}, "f h |"},
-		{"a check that stays keeps its verdict", []op{copies(svc("a", ttl("c"))), report("c", catalog.Passing), copies(svc("a", ttl("c")), svc("b"))}, "a b | c=p"},
+		{"a check that stays keeps its result", []op{copies(svc("a", ttl("c"))), report("c", catalog.Passing), copies(svc("a", ttl("c")), svc("b"))}, "a b | c=p"},
 		{"a check that is gone goes", []op{copies(svc("a", ttl("c"), ttl("d"))), copies(svc("a", ttl("d")))}, "a | d=c"},
-		{"a verdict of the source", []op{verdict(catalog.Passing), verdict(catalog.Critical)}, "a | c=c"},
-		{"and the next", []op{verdict(catalog.Critical), verdict(catalog.Passing)}, "a | c=p"},
+		{"a result of the source", []op{result(catalog.Passing), result(catalog.Critical)}, "a | c=c"},
+		{"and the next", []op{result(catalog.Critical), result(catalog.Passing)}, "a | c=p"},
 		{"what was deregistered stays away", []op{copies(svc("a"), svc("b")), gone("a"), copies(svc("a"), svc("b"))}, "b |"},
 		{"until it was gone", []op{copies(svc("a"), svc("b")), gone("a"), copies(svc("b")), copies(svc("a"), svc("b"))}, "a b |"},
 		{"a file's ID is not taken, and free after it", []op{files(svc("a", ttl("f"))), copies(svc("a", ttl("c"))), files(), copies(svc("a", ttl("c")))}, "a | c=c"},

@@ -78,15 +78,15 @@ func TestDamage(t *testing.T) {
 		says  string
 		named bool // the ID is still readable
 	}{
-		{"empty", func([]byte) []byte { return nil }, "first line", false},
+		{"empty", func([]byte) []byte { return nil }, "invalid header line", false},
 		{"cut short", func(b []byte) []byte { return b[:len(b)-9] }, "checksum", true},
 		{"a bit flipped", func(b []byte) []byte { b[len(b)/2+40] ^= 1; return b }, "checksum", true},
-		{"zeros", func(b []byte) []byte { return make([]byte, len(b)) }, "first line", false},
+		{"zeros", func(b []byte) []byte { return make([]byte, len(b)) }, "invalid header line", false},
 		{"another version", func(b []byte) []byte { return bytes.Replace(b, []byte("local 1 "), []byte("local 2 "), 1) }, "version 2", true},
 		{"another id's name", func([]byte) []byte {
 			return encoded(record{Service: &catalog.ServiceDefinition{ID: "z", Weights: &catalog.Weights{}}})
-		}, "another registration", false},
-		{"another kind", func([]byte) []byte { return encoded(record{Check: &catalog.CheckDefinition{ID: "a"}}) }, "another registration", true},
+		}, "does not match the file name", false},
+		{"another kind", func([]byte) []byte { return encoded(record{Check: &catalog.CheckDefinition{ID: "a"}}) }, "does not match the file name", true},
 		{"no kind", func([]byte) []byte { return encoded(record{}) }, "neither", false},
 		{"no weights", func([]byte) []byte { return encoded(record{Service: &catalog.ServiceDefinition{ID: "a"}}) }, "weights", true},
 		{"a key of tomorrow", func([]byte) []byte { return sealed(`{"Mesh":{}}`) }, "another build", false},

@@ -28,25 +28,25 @@ func TestMaintenanceExpires(t *testing.T) {
 		load(t, s, nil)
 		must(t, s.Register(svc("web"), false), s.SetMaintenance("web", true, "new disk", 10*time.Minute), s.SetMaintenance("", true, "", 0))
 		const node, until = "_node_maintenance: Taken out of service manually; no reason was given.", "_service_maintenance:web: new disk (until 2000-01-01T00:10:00Z)"
-		looks := func(after time.Duration, want string) {
+		wantAfter := func(after time.Duration, want string) {
 			t.Helper()
 			s.Reap(time.Now().Add(after))
 			if got := inMaintenance(s); got != want {
 				t.Errorf("after %v: %q, want %q", after, got, want)
 			}
 		}
-		looks(10*time.Minute-time.Second, node+"; "+until)
+		wantAfter(10*time.Minute-time.Second, node+"; "+until)
 		s = open(t, dir) // the agent restarts
 		load(t, s, nil)
-		looks(10*time.Minute-time.Second, node+"; "+until)
+		wantAfter(10*time.Minute-time.Second, node+"; "+until)
 		must(t, s.SetMaintenance("web", true, "new disk", 20*time.Minute)) // extended
-		looks(10*time.Minute, node+"; "+strings.Replace(until, "00:10", "00:20", 1))
-		looks(20*time.Minute, node)
+		wantAfter(10*time.Minute, node+"; "+strings.Replace(until, "00:10", "00:20", 1))
+		wantAfter(20*time.Minute, node)
 		s = open(t, dir)
 		load(t, s, nil)
-		looks(0, node)
+		wantAfter(0, node)
 		must(t, s.SetMaintenance("web", true, "x", time.Minute), s.SetMaintenance("web", true, "x", 0)) // made permanent
-		looks(time.Hour, node+"; _service_maintenance:web: x")
+		wantAfter(time.Hour, node+"; _service_maintenance:web: x")
 	})
 }
 
@@ -119,7 +119,7 @@ func TestReap(t *testing.T) {
 		{"warning", after("c", time.Minute), map[time.Duration]catalog.Status{0: catalog.Warning}, time.Hour, false},
 		{"a recovery starts the clock anew", after("c", time.Minute), map[time.Duration]catalog.Status{
 			0: catalog.Critical, 30 * time.Second: catalog.Passing, 40 * time.Second: catalog.Critical}, 99 * time.Second, false},
-		{"a repeated verdict does not", after("c", time.Minute), map[time.Duration]catalog.Status{
+		{"a repeated result does not", after("c", time.Minute), map[time.Duration]catalog.Status{
 			0: catalog.Passing, time.Second: catalog.Critical, 40 * time.Second: catalog.Critical}, 61 * time.Second, true},
 	}
 	for _, tt := range tests {

@@ -16,10 +16,10 @@ func TestPace(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
 	for _, c := range []struct {
-		name                 string
-		wrote                []int // milliseconds
-		now                  int
-		wantUrgent, wantNews int
+		name                    string
+		wrote                   []int // milliseconds
+		now                     int
+		wantUrgent, wantRoutine int
 	}{
 		{"never wrote", nil, 0, 3, 3},
 		{"wrote long ago", []int{0}, 500, 503, 503},
@@ -36,8 +36,8 @@ func TestPace(t *testing.T) {
 		if got := p.nextUrgent(at(c.now)); !got.Equal(at(c.wantUrgent)) {
 			t.Errorf("%s: what is urgent may go at %v, want %d ms", c.name, got.Sub(start), c.wantUrgent)
 		}
-		if got := p.nextRoutine(at(c.now)); !got.Equal(at(c.wantNews)) {
-			t.Errorf("%s: news may go at %v, want %d ms", c.name, got.Sub(start), c.wantNews)
+		if got := p.nextRoutine(at(c.now)); !got.Equal(at(c.wantRoutine)) {
+			t.Errorf("%s: a routine change may go at %v, want %d ms", c.name, got.Sub(start), c.wantRoutine)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 		pause(2 * each)
 		b.want(t, "c000", catalog.Critical)
 		if n := len(b.state.Snapshot().InstancesOn("n1")); n >= len(many) {
-			t.Fatalf("all %d instances had arrived: this test tells nothing", n)
+			t.Fatalf("all %d instances had arrived: the test proves nothing", n)
 		}
 		pause(time.Minute)
 		if n := len(b.state.Snapshot().InstancesOn("n1")); n != len(many)+1 {
@@ -237,17 +237,17 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 }
 
 func TestSyncStateIsReported(t *testing.T) {
-	var said []bool // guarded by the fixture
+	var reported []bool // guarded by the fixture
 	down := func(command.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		b.before = down
-		sc.InLine = func(is bool) { b.with(func() { said = append(said, is) }) }
+		sc.InLine = func(is bool) { b.with(func() { reported = append(reported, is) }) }
 	}, func(b *fixture) {
 		expect := func(what string, want ...bool) {
 			t.Helper()
 			b.with(func() {
-				if !slices.Equal(said, want) {
-					t.Errorf("%s: reported %v, want %v", what, said, want)
+				if !slices.Equal(reported, want) {
+					t.Errorf("%s: reported %v, want %v", what, reported, want)
 				}
 			})
 		}

@@ -158,8 +158,8 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 
 // retagged reports whether an instance was registered with new tags since its tags last reached the catalog.
 func (d *planner) retagged(want *catalog.Instance) bool {
-	told, known := d.syncedTags[want.ID]
-	return known && !slices.Equal(told, want.Tags)
+	synced, known := d.syncedTags[want.ID]
+	return known && !slices.Equal(synced, want.Tags)
 }
 
 // nextSyncedTags returns the next value of syncedTags. New tags count as synced once the snapshot shows them.

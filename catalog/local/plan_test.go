@@ -70,7 +70,7 @@ func TestPlan(t *testing.T) {
 		{name: "an instance takes its checks along",
 			have:  rows{instances(catalog.Instance{ID: "a"}), checks(catalog.Check{ID: "k", ServiceID: "a"}, catalog.Check{ID: "n"})},
 			steps: "-a -n"},
-		{name: "bad news first, good news last",
+		{name: "failures first, recoveries last",
 			want: rows{instances(catalog.Instance{ID: "a"}), checks(
 				catalog.Check{ID: "1", Status: p}, catalog.Check{ID: "2", Status: c}, catalog.Check{ID: "3", Status: w},
 				catalog.Check{ID: "4", Status: w}, catalog.Check{ID: "5", Status: p})},
@@ -100,7 +100,7 @@ func TestPlan(t *testing.T) {
 			want:  rows{instances: instances(catalog.Instance{ID: "a", Tags: []string{"mine"}})},
 			have:  rows{instances: instances(catalog.Instance{ID: "a", Tags: []string{"theirs"}})},
 			steps: "+a"},
-		{name: "another wish of DNS",
+		{name: "changed DNS settings",
 			want:  rows{instances: instances(catalog.Instance{ID: "a", DNS: &catalog.InstanceDNS{Priority: 2}})},
 			have:  rows{instances: instances(catalog.Instance{ID: "a", DNS: &catalog.InstanceDNS{Priority: 1}})},
 			steps: "+a"},
@@ -147,7 +147,7 @@ func TestTagOverrideEndsWithNewTags(t *testing.T) {
 	key := func(tags ...string) rows {
 		return rows{instances: instances(catalog.Instance{ID: "a", EnableTagOverride: true, Tags: tags})}
 	}
-	var told map[string][]string
+	var synced map[string][]string
 	for i, step := range []struct {
 		want, have rows
 		sent       []string // nil if nothing is sent
@@ -160,7 +160,7 @@ func TestTagOverrideEndsWithNewTags(t *testing.T) {
 		{key("master"), key("master"), nil},
 		{key("master"), key("theirs"), nil},
 	} {
-		d := planner{node: self, want: step.want, have: step.have, syncedTags: told}
+		d := planner{node: self, want: step.want, have: step.have, syncedTags: synced}
 		var sent []string
 		for _, s := range d.plan().steps {
 			sent = s.command.(*command.Register).Instance.Tags
@@ -168,7 +168,7 @@ func TestTagOverrideEndsWithNewTags(t *testing.T) {
 		if !slices.Equal(sent, step.sent) {
 			t.Errorf("step %d: sent %v, want %v", i, sent, step.sent)
 		}
-		told = d.nextSyncedTags()
+		synced = d.nextSyncedTags()
 	}
 }
 

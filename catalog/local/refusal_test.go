@@ -73,7 +73,7 @@ func TestResultsOutliveTheToken(t *testing.T) {
 		}
 		before := b.applied()
 		pause(10 * time.Minute)
-		if b.refuses(t, 1); b.applied() != before || strings.Count(b.lines(), "ACLs refuse") != 1 {
+		if b.refuses(t, 1); b.applied() != before || strings.Count(b.lines(), "denied by ACLs") != 1 {
 			t.Errorf("%d writes while nothing changed; log:\n%s", b.applied()-before, b.lines())
 		}
 		grant("web", writesWeb)

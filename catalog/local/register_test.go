@@ -34,7 +34,7 @@ func TestRegister(t *testing.T) {
 		{"a check starts critical", []op{register(svc("a", ttl("c")))}, "a | c=c"},
 		{"or as stated", []op{register(svc("a", stated))}, "a | c=w"},
 		{"ids are made up", []op{register(catalog.ServiceDefinition{Name: "web", Check: &catalog.CheckDefinition{TTL: time.Second}})}, "web | service:web=c"},
-		{"the same again keeps the verdict", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), register(svc("a", ttl("c")))}, "a | c=p"},
+		{"the same again keeps the result", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), register(svc("a", ttl("c")))}, "a | c=p"},
 		{"also when the service changed", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), register(catalog.ServiceDefinition{ID: "a", Name: "web", Port: 81, Checks: []catalog.CheckDefinition{ttl("c")}})}, "a | c=p"},
 		{"an edited check keeps it too", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), register(svc("a", other))}, "a | c=p"},
 		{"a deregistered one does not", []op{register(svc("a", ttl("c"))), report("c", catalog.Passing), uncheck("c"), register(svc("a", other))}, "a | c=c"},
@@ -99,9 +99,9 @@ func TestRefused(t *testing.T) {
 		{"unknown service", func(s *Store) error { return s.Deregister("nope") }, catalog.NotFound, "nope"},
 		{"unknown check", func(s *Store) error { return s.DeregisterCheck("nope") }, catalog.NotFound, "nope"},
 		{"maintenance of an unknown service", func(s *Store) error { return s.SetMaintenance("nope", true, "", 0) }, catalog.NotFound, "nope"},
-		{"verdict on an unknown check", func(s *Store) error { return s.Report("nope", catalog.Passing, "", time.Now()) }, catalog.NotFound, "nope"},
-		{"verdict of an unknown kind", func(s *Store) error { return s.Report("c", "fine", "", time.Now()) }, catalog.Invalid, "fine"},
-		{"verdict on maintenance", func(s *Store) error { return s.Report(catalog.NodeMaintenance, catalog.Passing, "", time.Now()) }, catalog.Invalid, "not probed"},
+		{"result on an unknown check", func(s *Store) error { return s.Report("nope", catalog.Passing, "", time.Now()) }, catalog.NotFound, "nope"},
+		{"result of an unknown kind", func(s *Store) error { return s.Report("c", "fine", "", time.Now()) }, catalog.Invalid, "fine"},
+		{"result on maintenance", func(s *Store) error { return s.Report(catalog.NodeMaintenance, catalog.Passing, "", time.Now()) }, catalog.Invalid, "not probed"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -166,8 +166,8 @@ func TestChanged(t *testing.T) {
 	pass := func() error { return s.Report("c", catalog.Passing, "ok", time.Now()) }
 	fires("register", true, register)
 	fires("the same again", false, register)
-	fires("verdict", true, pass)
-	fires("the same verdict", false, pass)
+	fires("result", true, pass)
+	fires("the same result", false, pass)
 	fires("other output", true, func() error { return s.Report("c", catalog.Passing, "still ok", time.Now()) })
 	fires("deregister", true, func() error { return s.Deregister("a") })
 }

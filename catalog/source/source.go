@@ -95,11 +95,11 @@ func (s *Source) Holds(services int) {
 }
 
 // MarkStale records why the source is out of sync. It reports whether the state changed or this is the first failure.
-func (s *Source) Behind(why error) bool {
+func (s *Source) Behind(cause error) bool {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	first := s.status.Error == ""
-	s.status.Error = why.Error()
+	s.status.Error = cause.Error()
 	return s.setCurrent(false) || first
 }
 

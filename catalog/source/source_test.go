@@ -14,9 +14,9 @@ func TestSourceReportsTransitions(t *testing.T) {
 		s, other := b.Add(Containers, ""), b.Add(Consul, "consul")
 		down := errors.New("no such file")
 		for _, step := range []struct {
-			do    func() bool
-			news  bool
-			wants Status
+			do      func() bool
+			changed bool
+			wants   Status
 		}{
 			{func() bool { return s.Behind(down) }, true, Status{Kind: Containers, Since: began, Error: "no such file"}},
 			{func() bool { return s.Behind(down) }, false, Status{Kind: Containers, Since: began, Error: "no such file"}},
@@ -28,8 +28,8 @@ func TestSourceReportsTransitions(t *testing.T) {
 				Status{Name: "podman", Kind: Containers, Since: began.Add(5 * time.Second), Error: "reset", Services: 4}},
 		} {
 			time.Sleep(time.Second)
-			if news := step.do(); news != step.news {
-				t.Errorf("news %t, want %t at %+v", news, step.news, step.wants)
+			if changed := step.do(); changed != step.changed {
+				t.Errorf("changed %t, want %t at %+v", changed, step.changed, step.wants)
 			}
 			if got := b.All()[0]; got != step.wants {
 				t.Errorf("got %+v\nwant %+v", got, step.wants)

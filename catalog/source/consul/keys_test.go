@@ -37,22 +37,22 @@ func TestLostKeys(t *testing.T) {
 	} {
 		b := newTable(t)
 		k := &keyCopier{KeyPrefix: KeyPrefix{"app/", OwnerConsul}, musterSide: &musterSide{applyTo{b}, b.state.Snapshot}, lossGuard: lossGuard{settle: SettleTime}}
-		now, said := time.Now(), ""
+		now, reported := time.Now(), ""
 		copyAll := func(theirs, resets int, at time.Time) {
 			pairs, _ := b.state.Snapshot().Pairs("app/")
 			held, err := k.copy(t.Context(), someKeys(theirs), ourKeys(pairs), resets, at)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if said = ""; held != nil {
-				said = held.Error()
+			if reported = ""; held != nil {
+				reported = held.Error()
 			}
 		}
 		copyAll(20, 0, now)
 		copyAll(tc.left, tc.resets, now)
 		copyAll(tc.left, tc.resets, now.Add(tc.after))
-		if pairs, _ := b.state.Snapshot().Pairs("app/"); len(pairs) != tc.want || !strings.Contains(said, tc.says) || tc.says == "" && said != "" {
-			t.Errorf("%s: %d keys, status %q; want %d, %q", tc.name, len(pairs), said, tc.want, tc.says)
+		if pairs, _ := b.state.Snapshot().Pairs("app/"); len(pairs) != tc.want || !strings.Contains(reported, tc.says) || tc.says == "" && reported != "" {
+			t.Errorf("%s: %d keys, status %q; want %d, %q", tc.name, len(pairs), reported, tc.want, tc.says)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 // Source receives the sync status. Both methods report whether the state changed.
 type Source interface {
 	Current(services int) bool
-	Behind(why error) bool
+	Behind(cause error) bool
 }
 
 // Config configures a Mirror.

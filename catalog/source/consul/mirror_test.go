@@ -40,7 +40,7 @@ type status struct {
 
 func (s *status) Current(int) bool { return s.set(nil) }
 
-func (s *status) Behind(why error) bool { return s.set(why) }
+func (s *status) Behind(cause error) bool { return s.set(cause) }
 
 func (s *status) set(err error) bool {
 	s.mu.Lock()
@@ -158,7 +158,7 @@ func duration(t *testing.T) time.Duration {
 // catalog and resets its index, and muster's leader changes. Both sides must converge.
 func TestRandomChanges(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes two seconds")
+		t.Skip("takes several seconds")
 	}
 	t.Parallel()
 	r := newRig(t)

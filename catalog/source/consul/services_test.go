@@ -13,22 +13,22 @@ import (
 
 // Consul loses services in several ways. The test counts how many of 20 copies muster keeps over time.
 func TestLosses(t *testing.T) {
-	type look struct {
+	type checkpoint struct {
 		after time.Duration
 		want  int
 		says  string // expected in the status
 	}
 	for _, c := range []struct {
-		name   string
-		left   int // services that Consul still has
-		mute   bool
-		resets int
-		looks  []look
+		name        string
+		left        int // services that Consul still has
+		mute        bool
+		resets      int
+		checkpoints []checkpoint
 	}{
-		{"a few are deregistered", 15, false, 0, []look{{0, 15, ""}}},
-		{"most are missing at once", 2, false, 0, []look{{0, 20, "18 of 20 services are missing at once"}, {9 * time.Minute, 20, "kept until"}, {11 * time.Minute, 2, ""}}},
-		{"one is missing after a restore", 19, false, 1, []look{{0, 20, "kept until"}, {11 * time.Minute, 19, ""}}},
-		{"Consul is silent", 20, true, 0, []look{{0, 20, ""}, {71 * time.Hour, 20, ""}, {73 * time.Hour, 0, ""}}},
+		{"a few are deregistered", 15, false, 0, []checkpoint{{0, 15, ""}}},
+		{"most are missing at once", 2, false, 0, []checkpoint{{0, 20, "18 of 20 services are missing at once"}, {9 * time.Minute, 20, "kept until"}, {11 * time.Minute, 2, ""}}},
+		{"one is missing after a restore", 19, false, 1, []checkpoint{{0, 20, "kept until"}, {11 * time.Minute, 19, ""}}},
+		{"Consul is silent", 20, true, 0, []checkpoint{{0, 20, ""}, {71 * time.Hour, 20, ""}, {73 * time.Hour, 0, ""}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			muster, consul := newTable(t), newTable(t)
@@ -40,12 +40,12 @@ func TestLosses(t *testing.T) {
 				consul.drop("h ")
 				consul.set(line)
 			}
-			said := ""
+			reported := ""
 			w := serviceCopier{
 				to: &musterSide{applyTo{muster}, muster.state.Snapshot}, keep: 72 * time.Hour, lossGuard: lossGuard{settle: SettleTime}, direction: func() Direction { return ToMuster("dc1") },
 				report: func(_ int, err error) {
-					if said = ""; err != nil {
-						said = err.Error()
+					if reported = ""; err != nil {
+						reported = err.Error()
 					}
 				},
 			}
@@ -60,13 +60,13 @@ func TestLosses(t *testing.T) {
 			services(c.left)
 			v := view{known: !c.mute, resets: c.resets}
 			round(v, begin)
-			for _, l := range c.looks {
+			for _, l := range c.checkpoints {
 				round(v, begin.Add(l.after))
 				if got := len(muster.state.Snapshot().InstancesOn("h")); got != l.want {
 					t.Errorf("after %v: %d copies, want %d", l.after, got, l.want)
 				}
-				if !strings.Contains(said, l.says) || l.says == "" && said != "" {
-					t.Errorf("after %v: status %q, want %q", l.after, said, l.says)
+				if !strings.Contains(reported, l.says) || l.says == "" && reported != "" {
+					t.Errorf("after %v: status %q, want %q", l.after, reported, l.says)
 				}
 			}
 		})
