@@ -25,12 +25,12 @@ func (p *Pool) pushLoop() {
 			return
 		case <-p.push:
 		}
-		// With twice the usual fanout, one round misses about one member in 400.
-		targets, _ := p.members.sample(2 * p.cfg.Timing.GossipNodes)
+		// With three times the usual fanout, one round misses about one member in 8,000.
+		targets, _ := p.members.sample(3 * p.cfg.Timing.GossipNodes)
 		for _, m := range targets {
 			p.launch(func() { p.ping(m) })
 		}
-		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval) != nil {
+		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval/4) != nil { // limits the rate during a burst of changes
 			return
 		}
 	}
