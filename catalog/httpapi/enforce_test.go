@@ -140,14 +140,14 @@ func TestReportOnly(t *testing.T) {
 		has               string
 		counts            Refusal
 	}{
-		{"", "GET", "/v1/kv/app/a", 200, `"app/a"`, Refusal{"/v1/kv/{key}", "key", "read", true}},
-		{"nobody", "GET", "/v1/kv/app/a?raw", 200, "v", Refusal{"/v1/kv/{key}", "token", "", true}},
-		{"service", "GET", "/v1/health/service/db", 200, "10.0.0.2", Refusal{"/v1/health/service/{service}", "results", "read", true}},
-		{"service", "GET", "/v1/agent/services", 200, `"db"`, Refusal{"/v1/agent/services", "results", "read", true}},
-		{"keys", "PUT", "/v1/kv/other", 200, "true", Refusal{"/v1/kv/{key}", "key", "write", true}},
-		{"keys", "PUT", "/v1/agent/reload", 200, "", Refusal{"/v1/agent/reload", "agent", "write", true}},
-		{"writes", "GET", "/v1/acl/tokens", 403, "Permission denied", Refusal{"/v1/acl/tokens", "acl", "read", false}},
-		{"writes", "GET", "/v1/snapshot", 403, "Permission denied", Refusal{"/v1/snapshot", "acl", "write", false}},
+		{"", "GET", "/v1/kv/app/a", 200, `"app/a"`, Refusal{Route: "/v1/kv/{key}", What: "key", Level: "read", Reported: true}},
+		{"nobody", "GET", "/v1/kv/app/a?raw", 200, "v", Refusal{Route: "/v1/kv/{key}", What: "token", Level: "", Reported: true}},
+		{"service", "GET", "/v1/health/service/db", 200, "10.0.0.2", Refusal{Route: "/v1/health/service/{service}", What: "results", Level: "read", Reported: true}},
+		{"service", "GET", "/v1/agent/services", 200, `"db"`, Refusal{Route: "/v1/agent/services", What: "results", Level: "read", Reported: true}},
+		{"keys", "PUT", "/v1/kv/other", 200, "true", Refusal{Route: "/v1/kv/{key}", What: "key", Level: "write", Reported: true}},
+		{"keys", "PUT", "/v1/agent/reload", 200, "", Refusal{Route: "/v1/agent/reload", What: "agent", Level: "write", Reported: true}},
+		{"writes", "GET", "/v1/acl/tokens", 403, "Permission denied", Refusal{Route: "/v1/acl/tokens", What: "acl", Level: "read", Reported: false}},
+		{"writes", "GET", "/v1/snapshot", 403, "Permission denied", Refusal{Route: "/v1/snapshot", What: "acl", Level: "write", Reported: false}},
 	} {
 		r := g.as(tt.who, tt.method, tt.path, "")
 		mu.Lock()
