@@ -19,7 +19,7 @@ var families = [...]string{"ipv4", "ipv6"}
 
 // ForWAN returns the node as remote datacenters reach it (translate_wan_addrs). It returns n itself if n has no WAN
 // address.
-func (n *Node) FromAfar() *Node {
+func (n *Node) ForWAN() *Node {
 	if n.TaggedAddresses[taggedWAN] == "" {
 		return n
 	}
@@ -29,7 +29,7 @@ func (n *Node) FromAfar() *Node {
 }
 
 // ForWAN returns the instance as remote datacenters reach it. An instance without an address still uses its node's.
-func (i *Instance) FromAfar() *Instance {
+func (i *Instance) ForWAN() *Instance {
 	wan := i.TaggedAddresses[taggedWAN]
 	if wan.Address == "" && wan.Port == 0 {
 		return i

@@ -58,7 +58,7 @@ func (e *Event) Compile() {
 }
 
 // Matches reports whether the event is for the agent of a node with the given instances.
-func (e *Event) Concerns(node string, on []*Instance) bool {
+func (e *Event) Matches(node string, on []*Instance) bool {
 	f := e.filters
 	switch {
 	case f.broken, f.node != nil && !f.node.MatchString(node):

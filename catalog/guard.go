@@ -81,7 +81,7 @@ type HealthTransition struct {
 	Service string
 	Index   uint64 // raft index of the transition
 	// Failed is true if the instance went from healthy to critical. Otherwise it recovered and is in slow start.
-	Fell bool `json:"Fell,omitempty"`
+	Failed bool `json:"Fell,omitempty"`
 	// Step is the progress of a slow start, from 0 to RampSteps-1. The instance has (Step+1)/RampSteps of its weight.
 	Step int `json:",omitempty"`
 }

@@ -14,7 +14,7 @@ type QuerySource interface {
 	// Datacenters returns the known datacenters, nearest first. The list may include the local one.
 	Datacenters() []string
 	// FailoverStatus reports whether to fail over to a remote datacenter.
-	Fitness(dc string) FailoverStatus
+	FailoverStatus(dc string) FailoverStatus
 }
 
 // FailoverStatus says whether prepared queries fail over to a datacenter.
@@ -61,7 +61,7 @@ func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 		}
 		a.Datacenter, a.Service, a.Seen = target.Datacenter, target.Service, entries
 		for _, e := range entries {
-			if q.Service.Wants(&e) && q.Service.Takes(q.Service.Status(&e)) {
+			if q.Service.Matches(&e) && q.Service.Accepts(q.Service.Status(&e)) {
 				a.Found = append(a.Found, e)
 			}
 		}
@@ -90,7 +90,7 @@ func (s *ServiceQuery) targets(home string, source QuerySource) (fit, lost []Que
 			dc = ""
 		}
 		if dc != "" {
-			switch source.Fitness(dc) {
+			switch source.FailoverStatus(dc) {
 			case FailoverStopped:
 				return nil
 			case FailoverLost:
@@ -123,7 +123,7 @@ func (s *ServiceQuery) targets(home string, source QuerySource) (fit, lost []Que
 }
 
 // Matches reports whether an instance has the query's tags and meta, regardless of its health.
-func (s *ServiceQuery) Wants(e *Entry) bool {
+func (s *ServiceQuery) Matches(e *Entry) bool {
 	for _, tag := range s.Tags {
 		unwanted, not := strings.CutPrefix(tag, "!")
 		if not && e.Instance.HasTag(unwanted) || !not && !e.Instance.HasTag(tag) {
@@ -151,7 +151,7 @@ func (s *ServiceQuery) Status(e *Entry) Status {
 }
 
 // Accepts reports whether a status is healthy enough for the query.
-func (s *ServiceQuery) Takes(status Status) bool {
+func (s *ServiceQuery) Accepts(status Status) bool {
 	return status == Passing || status == Warning && !s.OnlyPassing
 }
 

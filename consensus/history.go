@@ -80,7 +80,7 @@ const ConflictRemedy = "on the server whose data you can do without: save what y
 	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
 
 // HistoryConflicts returns the peers that this server exchanges no raft RPCs with, and why.
-func (r *Replica) Separations() []HistoryConflict {
+func (r *Replica) HistoryConflicts() []HistoryConflict {
 	r.conflictsMu.Lock()
 	defer r.conflictsMu.Unlock()
 	var all []HistoryConflict
@@ -93,7 +93,7 @@ func (r *Replica) Separations() []HistoryConflict {
 // Fence makes this replica refuse writes and non-stale reads with the given error. Fence(nil) lifts that. Raft keeps
 // running, and stale reads still work so that the data can be exported. The agent calls it while most servers have
 // another history.
-func (r *Replica) SetAside(reason error) {
+func (r *Replica) Fence(reason error) {
 	if reason == nil {
 		r.fence.Store(nil)
 		return

@@ -86,7 +86,7 @@ func TestServerOfAnotherCluster(t *testing.T) {
 		}
 		for _, m := range []*member{leader, foreign} {
 			testwait.Until(t, "the history conflict", func() bool {
-				s := m.Separations()
+				s := m.HistoryConflicts()
 				return len(s) == 1 && strings.Contains(s[0].Reason, "data of another cluster")
 			})
 			if !strings.Contains(m.log.String(), "move the directory raft") {

@@ -263,7 +263,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 		for _, m := range lost {
 			c.start(m)
 			testwait.Until(t, "the exclusion", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
-			if !m.Superseded() {
+			if !m.ExcludedByRecovery() {
 				t.Error("the exclusion is not reported")
 			}
 		}

@@ -135,7 +135,7 @@ func (r *Replica) ServersIndex() uint64 {
 
 // PeerContacts returns the time of the last contact with other servers, by ID. The leader reports its followers, and a
 // follower reports the leader.
-func (r *Replica) Heard() (leads bool, heard map[string]time.Time) {
+func (r *Replica) PeerContacts() (leads bool, heard map[string]time.Time) {
 	node := r.raft.Load()
 	if node == nil {
 		return false, nil

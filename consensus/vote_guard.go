@@ -131,7 +131,7 @@ var errExcluded = errors.New("this server does not stand for election: the clust
 
 // ExcludedByRecovery reports whether this server has no leader and starts no election because the cluster was recovered
 // or restored without it.
-func (r *Replica) Superseded() bool { return r.votes.excluded.Load() && r.Leader() == "" }
+func (r *Replica) ExcludedByRecovery() bool { return r.votes.excluded.Load() && r.Leader() == "" }
 
 // checkCandidacy returns why a server whose log ends at last must not become leader, or nil.
 func (g *voteGuard) checkCandidacy(last logstore.Position) error {

@@ -89,7 +89,7 @@ func (c *Cache) Begin() {
 	if !c.usable {
 		return
 	}
-	now := view.Snapshot.Moment()
+	now := view.Snapshot.Generation()
 	if set != c.set || view.Access != c.access || view.Signing != c.signing || !now.SameState(c.moment) || c.signing != nil && clockSetBack(before, c.now) {
 		c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
 		c.denier.reset()

@@ -44,7 +44,7 @@ func TestHitAllocatesNothing(t *testing.T) {
 }
 
 func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
-	h := dnstest.NewHandler(t, &aclSource{dnstest.LiveSource{catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
+	h := dnstest.NewHandler(t, &aclSource{dnstest.LiveSource{State: catalogOf(t, 2, 50)}, access}, func(c *resolve.Config) { c.UDPAnswerLimit = 20 })
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, q := range []struct {
 		name  string
@@ -69,7 +69,7 @@ func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
 
 // benchmarkHits queries the services in turn, as one batch.
 func benchmarkHits(b *testing.B, services, instances int, qtype uint16, change func(*resolve.Config)) {
-	benchmarkHitsOf(b, dnstest.LiveSource{catalogOf(b, services, instances)}, services, qtype, change)
+	benchmarkHitsOf(b, dnstest.LiveSource{State: catalogOf(b, services, instances)}, services, qtype, change)
 }
 
 func benchmarkHitsOf(b *testing.B, src resolve.Source, services int, qtype uint16, change func(*resolve.Config)) {
@@ -103,7 +103,7 @@ func BenchmarkHit100kNames(b *testing.B) { benchmarkHits(b, 100000, 1, mdns.Type
 // BenchmarkHitByToken is BenchmarkHit without and with ACLs. Permissions are checked when a response is built, so all
 // variants should cost the same.
 func BenchmarkHitByToken(b *testing.B) {
-	state := dnstest.LiveSource{catalogOf(b, 1000, 3)}
+	state := dnstest.LiveSource{State: catalogOf(b, 1000, 3)}
 	for _, c := range []struct {
 		name   string
 		access *resolve.Access
@@ -127,7 +127,7 @@ func BenchmarkHitOfMany(b *testing.B) {
 
 // benchmarkOnce queries distinct names, made by varying the leading run of 'a'.
 func benchmarkOnce(b *testing.B, name string, services, instances int) {
-	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, services, instances)}, nil)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{State: catalogOf(b, services, instances)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	query := dnstest.PackQuery(b, name, mdns.TypeA, 1232)
 	first := bytes.IndexByte(query, 'a')
@@ -159,7 +159,7 @@ func BenchmarkNXDomain(b *testing.B) {
 
 // BenchmarkSlowPath measures what a cache hit saves.
 func BenchmarkSlowPath(b *testing.B) {
-	h := dnstest.NewHandler(b, dnstest.LiveSource{catalogOf(b, 1000, 3)}, nil)
+	h := dnstest.NewHandler(b, dnstest.LiveSource{State: catalogOf(b, 1000, 3)}, nil)
 	query := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
 	b.ReportAllocs()
 	for b.Loop() {

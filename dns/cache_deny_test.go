@@ -18,7 +18,7 @@ import (
 
 // TestDenyAllocatesNothing queries names that were never seen before.
 func TestDenyAllocatesNothing(t *testing.T) {
-	cache, out := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 20, 2)}, nil).NewCacheDriver(true, 1), make([]byte, 1232)
+	cache, out := dnstest.NewHandler(t, dnstest.LiveSource{State: catalogOf(t, 20, 2)}, nil).NewCacheDriver(true, 1), make([]byte, 1232)
 	for _, form := range []string{
 		"x%d.service.consul.", "tag.x%d.service.consul.", "x%d.service.dc1.consul.", "_x%d._tcp.service.consul.", "_x%d._tag.service.consul.",
 		"x%d.s1.service.consul.", "_s1._x%d.service.consul.", "_s1._x%d.consul.", "_x%d._tcp.consul.", "i._x%d._tcp.consul.", "x%d.node.consul.", "x%d.query.consul.", "x%d.consul.", "x%d.example.consul.",
@@ -180,7 +180,7 @@ func wireName(labels []string) []byte {
 // uses more services than the tag index holds.
 func TestTagsComeAndGo(t *testing.T) {
 	s := dnstest.Catalog(t, "node n1 10.0.0.1")
-	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: s}, nil)
 	instance := func(service int, tags ...string) command.Command {
 		return &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 			ID: fmt.Sprint("i", service), Name: fmt.Sprint("s", service), Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
@@ -231,7 +231,7 @@ func TestManyTags(t *testing.T) {
 	dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &catalog.Instance{
 		ID: "i", Name: "web", Address: "10.1.0.1", Weights: catalog.DefaultWeights, Tags: tags,
 	}})
-	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: s}, nil)
 	for ask, want := range map[string]string{"t7.web.service.consul. A": "10.1.0.1", "none.web.service.consul. A": "NXDOMAIN"} {
 		if got, path := d.ask(ask); got != want || path != "miss" {
 			t.Errorf("%s: %q by %q", ask, got, path)

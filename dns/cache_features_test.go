@@ -55,7 +55,7 @@ func (g *aclSource) View() resolve.View {
 
 // TestAccessChangeAppliesAtOnce checks that cached answers follow a change of permissions in both directions.
 func TestAccessChangeAppliesAtOnce(t *testing.T) {
-	src := &aclSource{LiveSource: dnstest.LiveSource{dnstest.Catalog(t, dnstest.ACLWorld)}}
+	src := &aclSource{LiveSource: dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.ACLWorld)}}
 	d, _ := newMeteredCache(t, src, nil)
 	for _, step := range []struct{ may, ask, answer, path string }{
 		{readsAll, "db.service.consul. A", "10.2.0.1", "miss"},
@@ -88,7 +88,7 @@ func TestAccessChangeAppliesAtOnce(t *testing.T) {
 func TestCapturedAccess(t *testing.T) {
 	state := dnstest.Catalog(t, dnstest.ACLWorld)
 	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "own", Service: dnstest.QueryFor("db")}, catalog.PreparedQuery{Name: "plain", Service: dnstest.QueryFor("db")})
-	src := &aclSource{dnstest.LiveSource{state}, dnstest.ReadToken(t, "service:web node:*")}
+	src := &aclSource{dnstest.LiveSource{State: state}, dnstest.ReadToken(t, "service:web node:*")}
 	own := dnstest.ReadToken(t, readsAll)
 	src.access.Captured = func(q *catalog.PreparedQuery) *resolve.Access {
 		if q.Name == "own" {
@@ -129,7 +129,7 @@ func TestCacheWithGuards(t *testing.T) {
 		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)}
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			c := drawChange(t)
-			turns, _ := p.state.Snapshot().Turns()
+			turns, _ := p.state.Snapshot().Transitions()
 			brakes, _ := p.state.Snapshot().Brakes()
 			braked += len(brakes)
 			switch r, isRegister := c.(*command.Register); {
@@ -141,7 +141,7 @@ func TestCacheWithGuards(t *testing.T) {
 				c = &command.LiftBrake{Service: brakes[0].Service}
 			case len(turns) > 0 && rapid.Bool().Draw(t, "tend"):
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
+				c = &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			_, _ = p.state.Apply(p.state.Applied()+1, c) // some commands are invalid, which is fine
 			if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {

@@ -35,7 +35,7 @@ func testLargeOverTCP(t *testing.T) {
 	state := dnstest.LargeCatalogOf(t, 300, 450, 800, 2500)
 	for _, size := range []int{300, 450, 800, 2500} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h, alone := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil), dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
+			h, alone := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, nil), dnstest.NewHandler(t, dnstest.LiveSource{State: state}, nil)
 			dns.LargeFrom(alone, math.MaxInt)
 			query := dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", size), qtype, 1232)
 			client := netip.MustParseAddr("10.0.0.7")
@@ -73,7 +73,7 @@ func testLargeOverTCP(t *testing.T) {
 // after a change.
 func TestLargeOnce(t *testing.T) {
 	state := largeCatalog(t, 600)
-	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, nil)
 	caches := []dns.CacheDriver{h.NewCacheDriver(false, 2), h.NewCacheDriver(false, 2), h.NewCacheDriver(true, 1)}
 	query, out := dnstest.PackQuery(t, "large.service.consul.", mdns.TypeA, 1232), make([]byte, mdns.MaxMsgSize)
 	cookie := new(mdns.Msg).SetQuestion("large.service.consul.", mdns.TypeA)
@@ -114,7 +114,7 @@ func TestLargePatched(t *testing.T) {
 	dnstest.Slow(t)
 	const instances = 3600
 	state := largeCatalog(t, instances)
-	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, nil)
 	patched := dns.CheckPatches(h, func(what string) { t.Fatalf("%.2000s", what) })
 	rng := rand.New(rand.NewPCG(1, 2))
 	const rounds = 60
@@ -157,7 +157,7 @@ func TestLargePatched(t *testing.T) {
 func TestLargeWhileChanging(t *testing.T) {
 	dnstest.Slow(t)
 	state := largeCatalog(t, 600)
-	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, nil)
 	query := dnstest.PackQuery(t, "large.service.consul.", mdns.TypeA, 1232)
 	first := netip.MustParseAddr("10.1.0.0").AsSlice()
 	var begun, applied, checked atomic.Int64 // count changes; after an odd number the first instance is down
@@ -226,7 +226,7 @@ func BenchmarkLarge(b *testing.B) {
 	state := largeCatalog(b, 20000)
 	for _, udp := range []bool{false, true} {
 		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA, mdns.TypeAAAA} {
-			h := dnstest.NewHandler(b, dnstest.LiveSource{state}, nil)
+			h := dnstest.NewHandler(b, dnstest.LiveSource{State: state}, nil)
 			cache, out := h.NewCacheDriver(udp, 1), make([]byte, mdns.MaxMsgSize)
 			query := dnstest.PackQuery(b, "large.service.consul.", qtype, 1232)
 			ask := func() {

@@ -91,19 +91,19 @@ n7 eu/b -40 warning  -`
 func TestSortByRTT(t *testing.T) {
 	s := spread(t, places)
 	for limit, want := range map[int]string{0: "1 3 4 2 7 5", 2: "1 3"} {
-		h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.SortByRTT, c.Node, c.UDPAnswerLimit = true, "me", limit })
+		h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(c *resolve.Config) { c.SortByRTT, c.Node, c.UDPAnswerLimit = true, "me", limit })
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
 			if got := lastOctets(t, h, qtype); got != want {
 				t.Errorf("limit %d, %s: %s, want %s", limit, mdns.TypeToString[qtype], got, want)
 			}
 		}
 	}
-	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "n7" })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "n7" })
 	if got := lastOctets(t, h, mdns.TypeA); got != "7 1 3 4 2 5" {
 		t.Errorf("from n7: %s", got)
 	}
 	ranked := spread(t, "me eu/a 0 passing 2\nn2 eu/a 30 passing 1\nn3 eu/a 20 passing 2\nn4 eu/a 40 passing 1")
-	h = dnstest.NewHandler(t, dnstest.LiveSource{ranked}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "me" })
+	h = dnstest.NewHandler(t, dnstest.LiveSource{State: ranked}, func(c *resolve.Config) { c.SortByRTT, c.Node = true, "me" })
 	if got := lastOctets(t, h, mdns.TypeSRV); got != "2 4 1 3" {
 		t.Errorf("priorities come first: %s", got)
 	}
@@ -125,7 +125,7 @@ func TestPreferLocal(t *testing.T) {
 		{"a warning does not count", "me - 0 passing -\nn2 eu/a 9 warning -\nn3 eu/b 5 passing -", "eu/a", 1, "2 3"},
 		{"each priority by itself", "me us/a 0 passing 1\nn2 us/a 1 passing 1\nn3 eu/a 2 passing 2\nn4 us/a 3 passing 2", "eu/a", 1, "1 2 3"},
 	} {
-		h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, c.world)}, func(cfg *resolve.Config) {
+		h := dnstest.NewHandler(t, dnstest.LiveSource{State: spread(t, c.world)}, func(cfg *resolve.Config) {
 			cfg.SortByRTT, cfg.Node, cfg.PreferLocal, cfg.PreferLocalMin = true, "me", true, c.min
 			cfg.Locality.Region, cfg.Locality.Zone, _ = strings.Cut(c.zone, "/")
 		})
@@ -142,13 +142,13 @@ func TestPreferLocalByFamily(t *testing.T) {
 	s := spread(t, places)
 	do(t, s, &command.Register{Node: catalog.Node{Name: "n3"}, SkipNodeUpdate: true,
 		Instance: &catalog.Instance{ID: "six", Name: "web", Address: "2001:db8::1", Weights: catalog.DefaultWeights}})
-	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) { c.PreferLocal, c.Locality = true, catalog.Locality{Region: "eu", Zone: "a"} })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(c *resolve.Config) { c.PreferLocal, c.Locality = true, catalog.Locality{Region: "eu", Zone: "a"} })
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "web.service.consul. AAAA", Answer: "web.service.consul. AAAA 2001:db8::1"}})
 }
 
 // Distances have no effect while both settings are off.
 func TestPreferenceIsOff(t *testing.T) {
-	h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, places)}, func(c *resolve.Config) { c.Node, c.Locality = "me", catalog.Locality{Region: "eu", Zone: "a"} })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: spread(t, places)}, func(c *resolve.Config) { c.Node, c.Locality = "me", catalog.Locality{Region: "eu", Zone: "a"} })
 	orders := map[string]bool{}
 	for range 100 {
 		got := lastOctets(t, h, mdns.TypeA)
@@ -176,7 +176,7 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 		cfg := resolve.DefaultConfig()
 		cfg.SortByRTT, cfg.Node = true, "n0"
 		cfg.ARecordLimit, cfg.UDPAnswerLimit = rapid.SampledFrom([]int{0, 0, 1, 7}).Draw(t, "a_record_limit"), rapid.SampledFrom([]int{0, 0, 3, 25}).Draw(t, "udp_answer_limit")
-		h, err := dns.NewHandler(cfg, dnstest.LiveSource{s}, dnstest.NewDeps())
+		h, err := dns.NewHandler(cfg, dnstest.LiveSource{State: s}, dnstest.NewDeps())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +206,7 @@ func TestCacheKeepsTheOrder(t *testing.T) {
 func TestPreferredHits(t *testing.T) {
 	s := spread(t, places)
 	for _, sorts := range []bool{true, false} {
-		h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(c *resolve.Config) {
+		h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(c *resolve.Config) {
 			c.SortByRTT, c.Node, c.PreferLocal, c.Locality = sorts, "me", true, catalog.Locality{Region: "eu", Zone: "a"}
 		})
 		cache, out, query := h.NewCacheDriver(true, 1), make([]byte, 1232), dnstest.PackQuery(t, "web.service.consul.", mdns.TypeSRV, 1232)
@@ -229,7 +229,7 @@ func TestPreferredHits(t *testing.T) {
 }
 
 func TestPreferenceExplained(t *testing.T) {
-	h := dnstest.NewHandler(t, dnstest.LiveSource{spread(t, places)}, func(c *resolve.Config) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: spread(t, places)}, func(c *resolve.Config) {
 		c.SortByRTT, c.Node, c.PreferLocal, c.Locality = true, "me", true, catalog.Locality{Region: "eu", Zone: "a"}
 	})
 	step := h.Explain(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}).Steps[0]

@@ -61,10 +61,10 @@ func newPair(t *rapid.T) *pair {
 	p := &pair{state: state.New()}
 	p.cfg = drawConfig(t)
 	var err error
-	if p.h, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
+	if p.h, err = dns.NewHandler(p.cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
-	if p.slow, err = dns.NewHandler(p.cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps()); err != nil {
+	if p.slow, err = dns.NewHandler(p.cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
@@ -372,7 +372,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
-	h, err := dns.NewHandler(cfg, dnstest.LiveSource{p.state}, dnstest.NewDeps())
+	h, err := dns.NewHandler(cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps())
 	if err != nil {
 		t.Fatal(err)
 	}

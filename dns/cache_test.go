@@ -141,7 +141,7 @@ func TestVisibleAtOnce(t *testing.T) {
 		{"web.service.consul. A", "10.1.0.1", &command.SetKey{Key: []byte("k")}, "10.1.0.1", []string{"web.service.consul. A", "none.service.consul. A"}},
 	} {
 		s := dnstest.Catalog(t, dnstest.SmallWorld)
-		d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+		d, _ := newMeteredCache(t, dnstest.LiveSource{State: s}, nil)
 		got, path := d.ask(c.ask)
 		first, again := "miss", "hit"
 		if c.before == "NXDOMAIN" && !strings.Contains(c.ask, "PTR") {
@@ -171,7 +171,7 @@ func TestVisibleAtOnce(t *testing.T) {
 // A service without healthy instances is cached as NXDOMAIN until an update writes a record below it.
 func TestDenialEndsWithRecordBelow(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
-	d, _ := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: s}, nil)
 	const ask = "down.service.consul. A"
 	if got := []string{d.answer(ask), d.answer(ask)}; got[0] != "NXDOMAIN" || got[1] != "NXDOMAIN" {
 		t.Errorf("before the update: %q", got)
@@ -189,7 +189,7 @@ func TestDenialEndsWithRecordBelow(t *testing.T) {
 // must not get an older address.
 func TestNoOldAnswerAfterApply(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
-	_, h := newMeteredCache(t, dnstest.LiveSource{s}, nil)
+	_, h := newMeteredCache(t, dnstest.LiveSource{State: s}, nil)
 	var mu sync.RWMutex // guards applied
 	applied := uint32(0)
 	done := make(chan struct{})
@@ -265,7 +265,7 @@ func (a *adjustable) View() resolve.View { return a.view }
 
 // TestNameServersAreReshuffled checks that answers whose randomness the cache cannot replay are not cached.
 func TestNameServersAreReshuffled(t *testing.T) {
-	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.World+"\nnode srv2 10.0.0.2\nservice srv2 consul port=8300\n")}, nil)
 	if got, path := d.ask("consul. NS"); path != "" {
 		t.Errorf("%q by %s", got, path)
 	}
@@ -281,7 +281,7 @@ func TestNameServersAreReshuffled(t *testing.T) {
 // must hold.
 func TestInventedNamesEvictNothing(t *testing.T) {
 	dnstest.Slow(t)
-	d, h := newMeteredCache(t, dnstest.LiveSource{catalogOf(t, 3000, 2)}, nil)
+	d, h := newMeteredCache(t, dnstest.LiveSource{State: catalogOf(t, 3000, 2)}, nil)
 	for i := range 3000 {
 		d.cache.Answer(make([]byte, 1232), dnstest.PackQuery(t, fmt.Sprintf("s%d.service.consul.", i), mdns.TypeA, 0), dnstest.Localhost)
 	}
@@ -339,7 +339,7 @@ func TestHitsAreFair(t *testing.T) {
 		{10000, 0, 5000, 33.7, 10}, // as many as fit into the message
 		{10000, 3, 20000, 33.7, 10},
 	} {
-		h := dnstest.NewHandler(t, dnstest.LiveSource{catalogOf(t, 1, c.instances)}, func(cfg *resolve.Config) { cfg.ARecordLimit = c.limit })
+		h := dnstest.NewHandler(t, dnstest.LiveSource{State: catalogOf(t, 1, c.instances)}, func(cfg *resolve.Config) { cfg.ARecordLimit = c.limit })
 		cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 		first, found, total := make([]int, c.classes), make([]int, c.classes), 0
 		for client := range c.draws {
@@ -383,7 +383,7 @@ func TestHitsAreDrawnByWeight(t *testing.T) {
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})
 	}
-	h := dnstest.NewHandler(t, dnstest.LiveSource{s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
 	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}

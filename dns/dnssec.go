@@ -179,7 +179,7 @@ func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resol
 	}
 	if n := trailingAddresses(a); n > 1 {
 		shares := make([]balance.Share, n)
-		deps.Draws = []resolve.Draw{{a.Answer[len(a.Answer)-1].Header().Name, shares, n}}
+		deps.Draws = []resolve.Draw{{Owner: a.Answer[len(a.Answer)-1].Header().Name, Shares: shares, Keep: n}}
 	}
 	return s.Renew, true
 }

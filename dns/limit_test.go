@@ -201,7 +201,7 @@ func TestRateLimitOfHits(t *testing.T) {
 
 // testRateLimitOfHits runs in virtual time, so that no budget is refilled.
 func testRateLimitOfHits(t *testing.T) {
-	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimit, c.RateLimitSlip = 4, 2 })
 	stranger, query := netip.MustParseAddr("192.0.2.1"), dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 1232)
 	var sizes []int
 	for range 8 {
@@ -230,7 +230,7 @@ func TestHitsAreLogged(t *testing.T) {
 	var text bytes.Buffer
 	cfg := resolve.DefaultConfig()
 	cfg.QueryLog = 1
-	h, err := dns.NewHandler(cfg, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, dns.Deps{
+	h, err := dns.NewHandler(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, dns.Deps{
 		Metrics: metrics.New(metrics.Build{}).DNS, Logger: slog.New(slog.NewTextHandler(&text, nil)),
 	})
 	if err != nil {
@@ -258,7 +258,7 @@ func TestDenialsAreLimited(t *testing.T) {
 
 // testDenialsAreLimited runs in virtual time, so that no budget is refilled.
 func testDenialsAreLimited(t *testing.T) {
-	d, _ := newMeteredCache(t, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
+	d, _ := newMeteredCache(t, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, func(c *resolve.Config) { c.RateLimitErrors, c.RateLimitSlip = 4, 2 })
 	stranger := netip.MustParseAddr("192.0.2.1")
 	var rcodes []int
 	for i := range 8 {

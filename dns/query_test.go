@@ -65,7 +65,7 @@ func TestSimpleQuery(t *testing.T) {
 // FuzzSimpleQuery checks that the slow path accepts every simple query, and gives the same reply as the cache.
 func FuzzSimpleQuery(f *testing.F) {
 	state := dnstest.Catalog(f, "node n1 10.0.0.1\nservice n1 web addr=10.1.0.1 port=80\n")
-	h := dnstest.NewHandler(f, dnstest.LiveSource{state}, nil)
+	h := dnstest.NewHandler(f, dnstest.LiveSource{State: state}, nil)
 	cache := h.NewCacheDriver(true, 1)
 	for _, ask := range []string{"web.service.consul. A", "WEB.service.consul. SRV", "consul. SOA", "none.node.consul. A"} {
 		f.Add(dnstest.PackQueryWith(f, ask, nil))

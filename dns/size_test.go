@@ -125,7 +125,7 @@ func TestLongMeta(t *testing.T) {
 // TestUnfragmentedNetworks checks that clients in those networks get the size that they ask for, on both paths. Others
 // get at most 1232 bytes.
 func TestUnfragmentedNetworks(t *testing.T) {
-	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	src := dnstest.LiveSource{State: dnstest.LargeCatalogOf(t, 60)}
 	jumbo := func(c *resolve.Config) { c.UnfragmentedNetworks = []netip.Prefix{netip.MustParsePrefix("10.7.0.0/16")} }
 	for _, c := range []struct {
 		from   string
@@ -163,7 +163,7 @@ func TestUnfragmentedNetworks(t *testing.T) {
 
 // TestLargeHits checks that an oversized reply allocates nothing and does not affect other clients' replies.
 func TestLargeHits(t *testing.T) {
-	h := dnstest.NewHandler(t, dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}, nil)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: dnstest.LargeCatalogOf(t, 60)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, mdns.MaxMsgSize)
 	for _, size := range []uint16{8192, 1232} {
 		query := dnstest.PackQuery(t, "s60.service.consul.", mdns.TypeSRV, size)
@@ -182,7 +182,7 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 
 // testClientsKeepTheirRecords runs in virtual time, so that the clients' seeds do not change.
 func testClientsKeepTheirRecords(t *testing.T) {
-	src := dnstest.LiveSource{dnstest.LargeCatalogOf(t, 60)}
+	src := dnstest.LiveSource{State: dnstest.LargeCatalogOf(t, 60)}
 	for _, c := range []struct {
 		ask           string
 		size          uint16

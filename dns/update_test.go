@@ -40,7 +40,7 @@ func (u *zoneUpdater) apply(c command.Command) {
 }
 
 func newZoneUpdater(t *testing.T, state *state.State, adjust func(*resolve.Config)) (*zoneUpdater, *dns.Handler) {
-	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, adjust)
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, adjust)
 	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
 	u.Commit = func(_ context.Context, c command.Command) (command.Result, error) {
 		return state.Apply(state.Applied()+1, c)

@@ -169,7 +169,7 @@ func TestExportMatchesAnswers(t *testing.T) {
 		for range rapid.IntRange(1, 12).Draw(rt, "later changes") {
 			change()
 		}
-		h, err := dns.NewHandler(cfg, dnstest.LiveSource{state}, dnstest.NewDeps())
+		h, err := dns.NewHandler(cfg, dnstest.LiveSource{State: state}, dnstest.NewDeps())
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -266,7 +266,7 @@ func TestDifferenceKeepsASharedAddress(t *testing.T) {
 func compareWithDifference(t testing.TB, rt *rapid.T, z *resolve.ExportedZone, steps []state.ZoneVersion, now *state.Snapshot) {
 	var parts state.ZoneDelta
 	for _, s := range steps[1:] {
-		parts.Add(s.Parts)
+		parts.Add(s.Delta)
 	}
 	was, is := zoneOf(t, z, steps[0].Snapshot), zoneOf(t, z, now)
 	gone, added, ok := z.Diff(steps[0].Snapshot, steps[len(steps)-1].Snapshot, parts)

@@ -101,7 +101,7 @@ func (g *GossipPool) Refused(why Refusal) {
 }
 
 // SetHealthScore records how far this agent lags in gossip. 0 means that it keeps up.
-func (g *GossipPool) Strain(score int) {
+func (g *GossipPool) SetHealthScore(score int) {
 	if g != nil {
 		g.healthScore.Set(float64(score))
 	}

@@ -9,7 +9,7 @@ func TestGossip(t *testing.T) {
 	none.Joined()
 	none.Failed()
 	none.Refused(RefusedKey)
-	none.Strain(1)
+	none.SetHealthScore(1)
 
 	r := New(Build{Version: "v"})
 	r.Gossip.LAN.Set(map[string]int{"alive": 3, "failed": 1})
@@ -17,7 +17,7 @@ func TestGossip(t *testing.T) {
 	r.Gossip.WAN.Joined()
 	r.Gossip.WAN.Failed()
 	r.Gossip.LAN.Refused(RefusedKey)
-	r.Gossip.LAN.Strain(2)
+	r.Gossip.LAN.SetHealthScore(2)
 	got, err := r.Read()
 	if err != nil {
 		t.Fatal(err)

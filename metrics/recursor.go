@@ -76,7 +76,7 @@ func (r *Recursor) Hedged() {
 }
 
 // LookedUp counts one query by the source of its answer: "hit", "shared" or "miss".
-func (r *Recursor) Looked(result string) {
+func (r *Recursor) LookedUp(result string) {
 	if r == nil {
 		return
 	}

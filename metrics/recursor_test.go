@@ -12,8 +12,8 @@ func TestRecursor(t *testing.T) {
 		c.Tried("ok")
 		c.Tried("timeout")
 		c.Tried("192.0.2.1 says no") // must not become a label
-		c.Looked("hit")
-		c.Looked("elsewhere")
+		c.LookedUp("hit")
+		c.LookedUp("elsewhere")
 		c.Hedged()
 		c.Replied(time.Second)
 		c.Cached(77)

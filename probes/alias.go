@@ -29,7 +29,7 @@ func runAlias(ctx context.Context, c *check) {
 	for {
 		start := time.Now()
 		snap := c.runner.cfg.Snapshot()
-		changed, rules := snap.NodeMark(node).Changed, snap.ACLChanged()
+		changed, rules := snap.NodeIndex(node).Changed, snap.ACLChanged()
 		res := c.recoverPanic(func() Result { return c.aliasResult(snap, node) })
 		var retry <-chan time.Time
 		if reported == nil || *reported != res {

@@ -167,11 +167,11 @@ func (c *check) handleInconclusive(res Result) bool {
 		c.log.Error("agent cannot probe", "error", res.Output)
 	}
 	c.inconclusive = inconclusive
-	if inconclusive && c.runner.cfg.Blind != nil {
+	if inconclusive && c.runner.cfg.ReportInconclusive != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !c.stopped {
-			c.runner.cfg.Blind(c.def.ID, truncate(res.Output, outputLimit(&c.def)))
+			c.runner.cfg.ReportInconclusive(c.def.ID, truncate(res.Output, outputLimit(&c.def)))
 		}
 	}
 	return inconclusive

@@ -56,8 +56,8 @@ type Config struct {
 	WatchListeners bool
 	// Allow returns an error for addresses that probes must not contact. Such a probe is inconclusive. Nil allows all.
 	Allow func(netip.Addr) error
-	// Blind receives the reason for each inconclusive probe. The rules of Report apply. It may be nil.
-	Blind func(checkID, reason string)
+	// ReportInconclusive receives the reason for each inconclusive probe. The rules of Report apply. It may be nil.
+	ReportInconclusive func(checkID, reason string)
 	// Journal keeps counters and deadlines across agent restarts. With nil, checks start from scratch.
 	Journal *restartstate.Journal
 	Logger  *slog.Logger

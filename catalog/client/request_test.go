@@ -76,7 +76,7 @@ func TestBlocking(t *testing.T) {
 
 // A client can call a handler in its own process, also with blocking reads.
 func TestVia(t *testing.T) {
-	c := clientOf(t, Config{Via: newAgent(t, nil).Passed()})
+	c := clientOf(t, Config{Via: newAgent(t, nil).ForwardedHandler()})
 	if ok, err := c.SetKey(t.Context(), "a", []byte("1"), 0, Write{}); err != nil || !ok {
 		t.Fatal(ok, err)
 	}

@@ -65,7 +65,7 @@ type UpdateCoordinates struct {
 
 // AdvanceTransitions expires recorded failures and advances slow starts.
 type AdvanceTransitions struct {
-	Turns []TransitionRef `json:"Turns"`
+	Transitions []TransitionRef `json:"Turns"`
 }
 
 // TransitionRef names a health transition. For a slow start, Step is the next step, and RampSteps ends it.

@@ -326,7 +326,7 @@ func TestACLThroughClient(t *testing.T) {
 	manager := a.tokens["manager"]
 	a.config.Tokens.Default = acl.Secret(manager.SecretID) // the server's default token must not apply to forwarded requests
 	client := &aclFixture{config: acl.DefaultConfig(), tokens: a.tokens, set: map[string]string{}}
-	client.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL, d.Elsewhere = client.aclDeps(), proxyTo(a.fixture) })
+	client.fixture = newFixture(t, func(_ *Config, d *Deps) { d.ACL, d.ToServer = client.aclDeps(), proxyTo(a.fixture) })
 	for _, tt := range []struct {
 		own, who, path string
 		status         int

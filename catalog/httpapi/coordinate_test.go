@@ -111,7 +111,7 @@ func TestNear(t *testing.T) {
 
 // A forwarded request names the node that ?near resolves to.
 func TestNearIsForwarded(t *testing.T) {
-	f := newFixture(t, func(c *Config, d *Deps) { d.Elsewhere = http.HandlerFunc(echoRequest) })
+	f := newFixture(t, func(c *Config, d *Deps) { d.ToServer = http.HandlerFunc(echoRequest) })
 	f.put("/v1/catalog/register", `{"Node": "here", "Address": "127.0.0.1"}`)
 	for sent, want := range map[string]string{
 		"near=_agent":        "near=n1",

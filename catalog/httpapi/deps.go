@@ -30,14 +30,14 @@ type Deps struct {
 	Operator       Operator                                   // nil on client agents
 	Places                                                    // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
-	Abroad         RemoteCatalog                              // nil: there are no other datacenters
+	RemoteCatalog  RemoteCatalog                              // nil: there are no other datacenters
 	ACL            *ACL                                       // nil: ACLs are disabled
 	Snapshots      Snapshotter                                // nil: snapshots are not served
 	DNS            Explainer                                  // nil: DNS is disabled
 	Zones          ZoneSigner                                 // nil on client agents
 	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
 	Ready          func() bool                                // whether the catalog is loaded
-	Unfit          func() error                               // why the agent is not ready even with a catalog; may be nil
+	NotReady       func() error                               // why the agent is not ready even with a catalog; may be nil
 	Paused         func() error                               // why the agent cannot write for now; may be nil
 	Metrics        *metrics.HTTP
 	MetricsHandler http.Handler // serves /metrics
@@ -104,13 +104,13 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		agent.Routes(agent.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
 			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, SourceOf: d.SourceOf,
-			Ready: d.Ready, Unfit: d.Unfit, Paused: d.Paused,
+			Ready: d.Ready, NotReady: d.NotReady, Paused: d.Paused,
 			Series: d.Series, MetricsHandler: d.MetricsHandler, Logs: d.Logs, UI: d.UI,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		discovery.Routes(discovery.Deps{
-			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.Elsewhere != nil, TranslateWAN: cfg.TranslateWAN,
-			Changes: d.State.Changes, RemoteCatalog: d.Abroad, Datacenters: d.Datacenters, ReplicaStatus: d.Copy, Coordinates: d.Coordinates,
+			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.ToServer != nil, TranslateWAN: cfg.TranslateWAN,
+			Changes: d.State.Changes, RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, Coordinates: d.Coordinates,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),
@@ -118,7 +118,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		operator.Routes(operator.Deps{
 			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,
 			Operator: d.Operator, Raft: d.Consensus, Snapshots: d.Snapshots,
-			RemoteCatalog: d.Abroad, Datacenters: d.Datacenters, ReplicaStatus: d.Copy, RemoveDatacenter: d.Remove,
+			RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, RemoveDatacenter: d.RemoveDatacenter,
 			Log: d.Logger,
 		}),
 	)

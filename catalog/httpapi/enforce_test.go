@@ -228,7 +228,7 @@ func TestForwardedTokens(t *testing.T) {
 	g := newACLAgent(t, nil)
 	client := g.newClient()
 	var got *http.Request
-	client.dispatcher.Cluster.Elsewhere = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r })
+	client.dispatcher.Cluster.ToServer = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r })
 	client.config.Tokens.Default = "own"
 	for _, tt := range []struct{ path, header, want string }{
 		{"/v1/kv/a?token=t&raw", "X-Consul-Token: u", "t"},

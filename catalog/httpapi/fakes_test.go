@@ -58,7 +58,7 @@ func (a *fakeAgent) Checks() []*catalog.Check {
 
 func (a *fakeAgent) Changed() <-chan struct{} { return a.changed.Changed() }
 
-func (a *fakeAgent) Standing(id string) (catalog.CheckState, bool) {
+func (a *fakeAgent) CheckState(id string) (catalog.CheckState, bool) {
 	s, ok := a.states[id]
 	return s, ok
 }

@@ -35,7 +35,7 @@ func echoRequest(w http.ResponseWriter, r *http.Request) {
 
 // newClientAgent returns a client agent that forwards to the handler.
 func newClientAgent(t *testing.T, there http.Handler) *fixture {
-	return newFixture(t, func(_ *Config, d *Deps) { d.Elsewhere = there })
+	return newFixture(t, func(_ *Config, d *Deps) { d.ToServer = there })
 }
 
 func TestForwardsWholeRequest(t *testing.T) {
@@ -123,10 +123,10 @@ func TestHops(t *testing.T) {
 		step   string // the request's hop header
 		want   string // prefix of status and body
 	}{
-		{Places{Elsewhere: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
-		{Places{Elsewhere: here}, "/v1/kv/a", "1", misrouted},
-		{Places{Elsewhere: here}, "/v1/kv/a", "3", misrouted},
-		{Places{Elsewhere: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
+		{Places{ToServer: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
+		{Places{ToServer: here}, "/v1/kv/a", "1", misrouted},
+		{Places{ToServer: here}, "/v1/kv/a", "3", misrouted},
+		{Places{ToServer: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
 		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
 		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", misrouted},
 		{Places{Remote: func(string) (http.Handler, bool) { return nil, false }}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
@@ -134,9 +134,9 @@ func TestHops(t *testing.T) {
 		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
 		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
 		{Places{Leader: func(context.Context) (http.Handler, bool) { return nobody, false }}, leader, "", noLeader},
-		{Places{Elsewhere: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
-		{Places{Elsewhere: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
-		{Places{Elsewhere: here}, "/v1/kv/a", "x", `400 X-Muster-Passed: "x" is not one of 1, 2, 3`},
+		{Places{ToServer: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
+		{Places{ToServer: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
+		{Places{ToServer: here}, "/v1/kv/a", "x", `400 X-Muster-Passed: "x" is not one of 1, 2, 3`},
 	} {
 		f := newFixture(t, func(_ *Config, d *Deps) { d.Places = c.places })
 		var headers []string
@@ -153,7 +153,7 @@ func TestHops(t *testing.T) {
 // Forwarded requests skip the Host and Origin checks, which the first agent has made.
 func TestForwardedSkipsBrowserRules(t *testing.T) {
 	f := newFixture(t, nil)
-	for want, handler := range map[int]http.Handler{421: f.Server, 200: f.Passed()} {
+	for want, handler := range map[int]http.Handler{421: f.Server, 200: f.ForwardedHandler()} {
 		out := httptest.NewRecorder()
 		w := &deadlines{ResponseWriter: out}
 		r, err := http.NewRequest("PUT", "http://consul.example/v1/kv/a", nil)
@@ -233,7 +233,7 @@ func TestWANTranslation(t *testing.T) {
 	there := newFixture(t, func(c *Config, _ *Deps) { c.Datacenter = "dc2" })
 	there.put("/v1/catalog/register", `{"Node": "far", "Address": "10.9.0.1", "TaggedAddresses": {"wan": "192.0.2.1"},
 		"Service": {"Service": "web", "Address": "10.9.0.2", "Port": 80, "TaggedAddresses": {"wan": {"Address": "192.0.2.2", "Port": 8080}}}}`)
-	passed := httptest.NewServer(there.Passed())
+	passed := httptest.NewServer(there.ForwardedHandler())
 	defer passed.Close()
 	at, err := url.Parse(passed.URL)
 	if err != nil {
@@ -268,7 +268,7 @@ var errBehind = catalog.Errorf(catalog.Unavailable, "%w", catalog.ErrBehind)
 
 // A server whose state is behind forwards whole reads to another server.
 func TestReadsGoToACurrentServer(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(echoRequest) })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.ToCurrentServer = http.HandlerFunc(echoRequest) })
 	f.put("/v1/kv/a", "old")
 	f.consensus.fail(errBehind)
 	for _, c := range []struct{ method, path, body, want string }{
@@ -292,7 +292,7 @@ func TestReadsGoToACurrentServer(t *testing.T) {
 // A server that is behind does not deny a token that may be new. It forwards the request or, for a local route, asks
 // the client to retry.
 func TestUnknownTokenAtLaggingServer(t *testing.T) {
-	g := newACLAgent(t, func(_ *Config, d *Deps) { d.Current = http.HandlerFunc(echoRequest) })
+	g := newACLAgent(t, func(_ *Config, d *Deps) { d.ToCurrentServer = http.HandlerFunc(echoRequest) })
 	header := "X-Consul-Token: 10000000-0000-4000-8000-000000000001"
 	for _, c := range []struct {
 		late         error
@@ -320,7 +320,7 @@ func TestUnknownTokenAtLaggingServer(t *testing.T) {
 // A blocking query that is forwarded midway does not wait longer than it asked for.
 func TestBlockingReadFallsBehind(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		d.Current = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		d.ToCurrentServer = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = w.Write([]byte(r.URL.Query().Get("wait")))
 		})
 	})

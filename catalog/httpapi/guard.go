@@ -57,9 +57,9 @@ func (l *hostList) permits(host string) bool {
 	return err == nil
 }
 
-// Passed returns the handler for requests that other agents forward to the server port, which browsers cannot reach.
+// ForwardedHandler returns the handler for requests that other agents forward to the server port, which browsers cannot reach.
 // The first agent has already checked Host and Origin by its own rules.
-func (s *Server) Passed() http.Handler {
+func (s *Server) ForwardedHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.ServeHTTP(w, endpoint.MarkFromAgent(r))
 	})

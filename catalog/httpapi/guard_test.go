@@ -130,7 +130,7 @@ func TestBlockedPaths(t *testing.T) {
 		}
 	}
 	r := httptest.NewRecorder()
-	f.Passed().ServeHTTP(r, httptest.NewRequest("GET", "/v1/kv/secret", nil))
+	f.ForwardedHandler().ServeHTTP(r, httptest.NewRequest("GET", "/v1/kv/secret", nil))
 	if r.Code != http.StatusNotFound {
 		t.Errorf("what another agent passes on: %d %s", r.Code, r.Body)
 	}
@@ -196,7 +196,7 @@ func TestResponseHeaders(t *testing.T) {
 		}
 	}
 	r := httptest.NewRecorder()
-	f.Passed().ServeHTTP(r, httptest.NewRequest("GET", "/v1/status/leader", nil))
+	f.ForwardedHandler().ServeHTTP(r, httptest.NewRequest("GET", "/v1/status/leader", nil))
 	if r.Header().Get("X-Frame-Options") != "" {
 		t.Error("what another agent passes on gets the header twice")
 	}

@@ -166,7 +166,7 @@ func (g *aclAgent) newClient() *aclAgent {
 		cfg.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
 		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplainer{}, c.aclDeps()
-		d.Elsewhere, d.Consensus = g.Passed(), serverPort{g}
+		d.ToServer, d.Consensus = g.ForwardedHandler(), serverPort{g}
 	})
 	c.follow(g)
 	return c

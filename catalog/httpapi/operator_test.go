@@ -174,7 +174,7 @@ func TestGlobalUsage(t *testing.T) {
 	twoWebs(remote)
 	holding := func(known []string, held RemoteCatalog) *fixture {
 		return newFixture(t, func(_ *Config, d *Deps) {
-			d.Datacenters, d.Abroad = func() []string { return known }, held
+			d.Datacenters, d.RemoteCatalog = func() []string { return known }, held
 		})
 	}
 	held := func(dc string) (*state.Snapshot, error) {
@@ -246,13 +246,13 @@ func TestDatacenters(t *testing.T) {
 	removed := ""
 	f := newFixture(t, func(_ *Config, d *Deps) {
 		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
-		d.Copy = func(dc string) ReplicaStatus {
+		d.ReplicaStatus = func(dc string) ReplicaStatus {
 			return map[string]ReplicaStatus{
-				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, Fitness: catalog.FailoverLost},
-				"new": {Missing: true, Fitness: catalog.FailoverStopped, Reason: "by itself"},
+				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, FailoverStatus: catalog.FailoverLost},
+				"new": {Missing: true, FailoverStatus: catalog.FailoverStopped, Reason: "by itself"},
 			}[dc]
 		}
-		d.Remove = func(_ context.Context, dc string) error { removed = dc; return nil }
+		d.RemoveDatacenter = func(_ context.Context, dc string) error { removed = dc; return nil }
 	})
 	const list, maintenance = "/v1/operator/datacenters", "/v1/operator/datacenter/maintenance"
 	if r := f.do("PUT", maintenance+"?name=us&enable=true", ""); r.status != 409 {

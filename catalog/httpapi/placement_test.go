@@ -152,7 +152,7 @@ func roles(t *testing.T) map[string]*fixture {
 	for role, places := range map[string]Places{
 		"leader":   {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return nil, true }},
 		"follower": {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return named("leader", "3"), false }},
-		"client":   {Elsewhere: named("server", "1")},
+		"client":   {ToServer: named("server", "1")},
 	} {
 		out[role] = newFixture(t, func(_ *Config, d *Deps) { d.Places = places })
 	}

@@ -85,7 +85,7 @@ func TestExecute(t *testing.T) {
 		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "cache", Name: "cache"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.Abroad = func(dc string) (*state.Snapshot, error) {
+		d.RemoteCatalog = func(dc string) (*state.Snapshot, error) {
 			switch dc {
 			case "dc2":
 				return far.Snapshot(), nil
@@ -163,7 +163,7 @@ func TestExecute(t *testing.T) {
 
 // A client agent runs queries itself, on its own view.
 func TestExecuteOnAClient(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Elsewhere = http.NotFoundHandler() })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.ToServer = http.NotFoundHandler() })
 	for i, c := range []command.Command{
 		&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}},
 		&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: "8f246b77-f3e1-4f88-9b48-8ec93abf3e05", Name: "q", Service: catalog.ServiceQuery{Service: "web"}}},
@@ -247,11 +247,11 @@ func TestExecuteReportsReplicaAge(t *testing.T) {
 		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.Abroad = func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }
-		d.Copy = func(dc string) ReplicaStatus { return copies[dc] }
+		d.RemoteCatalog = func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }
+		d.ReplicaStatus = func(dc string) ReplicaStatus { return copies[dc] }
 	})
 	prepare(t, f, `{"Name": "web", "Service": {"Service": "web", "Failover": {"Datacenters": ["us", "ap"]}}}`)
-	well, lost := ReplicaStatus{Age: 40 * time.Millisecond, KnownLeader: true}, ReplicaStatus{Age: time.Minute, Fitness: catalog.FailoverLost}
+	well, lost := ReplicaStatus{Age: 40 * time.Millisecond, KnownLeader: true}, ReplicaStatus{Age: time.Minute, FailoverStatus: catalog.FailoverLost}
 	for _, tt := range []struct {
 		us, ap ReplicaStatus
 		want   string // datacenter, age, leader
@@ -259,8 +259,8 @@ func TestExecuteReportsReplicaAge(t *testing.T) {
 		{well, well, "us/web 1: far, 40 true"},
 		{lost, well, "ap/web 1: far, 40 true"},
 		{lost, lost, "us/web 1: far, 60000 false"},
-		{ReplicaStatus{Fitness: catalog.FailoverStopped}, lost, "ap/web 1: far, 60000 false"},
-		{ReplicaStatus{Fitness: catalog.FailoverStopped}, ReplicaStatus{Fitness: catalog.FailoverStopped}, "dc1/web 0: , 0 true"},
+		{ReplicaStatus{FailoverStatus: catalog.FailoverStopped}, lost, "ap/web 1: far, 60000 false"},
+		{ReplicaStatus{FailoverStatus: catalog.FailoverStopped}, ReplicaStatus{FailoverStatus: catalog.FailoverStopped}, "dc1/web 0: , 0 true"},
 	} {
 		copies["us"], copies["ap"] = tt.us, tt.ap
 		r := f.do("GET", "/v1/query/web/execute", "")

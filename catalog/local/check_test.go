@@ -42,7 +42,7 @@ func TestOutputIsCapped(t *testing.T) {
 
 // transitions renders a check's history as "minutes from-to reason".
 func transitions(s *Store, id string, start time.Time) []string {
-	st, _ := s.Standing(id)
+	st, _ := s.CheckState(id)
 	var out []string
 	for _, tr := range st.Transitions {
 		out = append(out, fmt.Sprintf("%d %.1s-%.1s %s", int(tr.At.Sub(start).Minutes()), tr.From, tr.To, tr.Reason))
@@ -90,13 +90,13 @@ func TestTransitionsAreBounded(t *testing.T) {
 	var before []catalog.Transition
 	for i := range 2*catalog.MaxTransitions + 1 {
 		if i == catalog.MaxTransitions {
-			st, _ := s.Standing("c")
+			st, _ := s.CheckState("c")
 			before = st.Transitions
 		}
 		status := []catalog.Status{catalog.Passing, catalog.Critical}[i%2]
 		must(t, s.Report("c", status, strings.Repeat("ü", reasonBytes), start.Add(time.Duration(i)*time.Minute)))
 	}
-	st, _ := s.Standing("c")
+	st, _ := s.CheckState("c")
 	if n := len(st.Transitions); n != catalog.MaxTransitions {
 		t.Errorf("%d transitions", n)
 	}
@@ -148,7 +148,7 @@ func TestCheckState(t *testing.T) {
 		start := time.Now()
 		wantState := func(id string, want catalog.CheckState) {
 			t.Helper()
-			got, ok := s.Standing(id)
+			got, ok := s.CheckState(id)
 			if !ok || got.Status != want.Status || got.Output != want.Output || !got.Since.Equal(want.Since) || got.OrBefore != want.OrBefore {
 				t.Errorf("%s has state %+v (%t), want %+v", id, got, ok, want)
 			}
@@ -173,7 +173,7 @@ func TestCheckState(t *testing.T) {
 		time.Sleep(time.Minute)
 		s = open(t, dir)
 		wantState(catalog.NodeMaintenance, catalog.CheckState{Status: catalog.Critical, Since: time.Now(), OrBefore: true})
-		if got, ok := s.Standing("none"); ok {
+		if got, ok := s.CheckState("none"); ok {
 			t.Errorf("an unknown check has state %+v", got)
 		}
 	})

@@ -87,7 +87,7 @@ func TestHistorySurvivesRestart(t *testing.T) {
 		passed := time.Now()
 		time.Sleep(time.Hour)
 		b := startProcess(t, a.killed(t), "boot1")
-		s, _ := b.Standing("c")
+		s, _ := b.CheckState("c")
 		if s.Status != catalog.Passing || s.Output != "up" || s.OrBefore || !s.Since.Equal(passed) || len(s.Transitions) != 1 {
 			t.Errorf("after the restart: %+v", s)
 		}

@@ -241,7 +241,7 @@ func TestSyncStateIsReported(t *testing.T) {
 	down := func(command.Command) error { return catalog.Errorf(catalog.Unavailable, "no leader") }
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		b.before = down
-		sc.InLine = func(is bool) { b.with(func() { reported = append(reported, is) }) }
+		sc.OnSyncState = func(is bool) { b.with(func() { reported = append(reported, is) }) }
 	}, func(b *fixture) {
 		expect := func(what string, want ...bool) {
 			t.Helper()
@@ -277,7 +277,7 @@ func TestSyncStateIsReported(t *testing.T) {
 func TestOneRefusalDoesNotHoldUpTheRest(t *testing.T) {
 	inLine := false // guarded by the fixture
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
-		sc.InLine = func(is bool) { b.with(func() { inLine = is }) }
+		sc.OnSyncState = func(is bool) { b.with(func() { inLine = is }) }
 		b.refuse = "a000"
 	}, func(b *fixture) {
 		for i := range 1000 { // about three batches

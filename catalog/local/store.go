@@ -293,7 +293,7 @@ func (s *Store) Source(serviceID string) string {
 }
 
 // CheckState returns the status and history of a check. ok is false if this agent has no such check.
-func (s *Store) Standing(checkID string) (result catalog.CheckState, ok bool) {
+func (s *Store) CheckState(checkID string) (result catalog.CheckState, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.states[checkID]
@@ -323,11 +323,11 @@ func (s *Store) Unproven() []string {
 }
 
 // SyncNow starts a sync without pacing. Use it when a caller waits for the result.
-func (s *Store) Hasten() { s.requested.Notify() }
+func (s *Store) SyncNow() { s.requested.Notify() }
 
 // ServiceSynced reports whether snap and the store agree on a service and its checks, including when neither has it. It
 // ignores outputs, and tags if EnableTagOverride is set. An empty id means the node's checks.
-func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
+func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
 	instance := s.instances[id]
@@ -346,7 +346,7 @@ func (s *Store) ShowsService(snap *state.Snapshot, id string) bool {
 }
 
 // CheckSynced is like ServiceSynced for one check.
-func (s *Store) ShowsCheck(snap *state.Snapshot, id string) bool {
+func (s *Store) CheckSynced(snap *state.Snapshot, id string) bool {
 	var want *catalog.Check
 	s.mu.Lock()
 	if st := s.states[id]; st != nil {

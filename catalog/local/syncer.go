@@ -41,7 +41,7 @@ type SyncConfig struct {
 	Observe func(seenToApplied time.Duration)
 	// OnSyncState is called with true after the first complete sync, with false when syncs have failed for
 	// outOfSyncAfter, and with true again on recovery. It must not block. It may be nil.
-	InLine func(bool)
+	OnSyncState func(bool)
 }
 
 const (
@@ -102,8 +102,8 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	if cfg.Observe == nil {
 		cfg.Observe = func(time.Duration) {}
 	}
-	if cfg.InLine == nil {
-		cfg.InLine = func(bool) {}
+	if cfg.OnSyncState == nil {
+		cfg.OnSyncState = func(bool) {}
 	}
 	return &Syncer{
 		cfg: cfg, sent: newRows(), refused: refusedRows{}, rewriteChecks: true,
@@ -121,7 +121,7 @@ func (y *Syncer) Run(ctx context.Context) {
 	y.flushed = time.Now()
 	for {
 		wake := triggers{requested: y.cfg.Store.requested.Changed(), urgent: y.cfg.Store.urgent.Changed(), routine: y.cfg.Store.routine.Changed(),
-			drift: y.cfg.Snapshot().NodeMark(y.cfg.Store.cfg.Node().Name).Changed}
+			drift: y.cfg.Snapshot().NodeIndex(y.cfg.Store.cfg.Node().Name).Changed}
 		if y.cfg.Tokens != nil {
 			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
 		}
@@ -158,7 +158,7 @@ func (y *Syncer) reportSyncState(sent bool, now time.Time) {
 	}
 	if is != y.inSync {
 		y.inSync = is
-		y.cfg.InLine(is)
+		y.cfg.OnSyncState(is)
 	}
 }
 

@@ -80,7 +80,7 @@ func (s *Source) SetName(name string) {
 
 // MarkCurrent records that the source is in sync, with the given number of instances. It reports whether the state
 // changed.
-func (s *Source) Current(services int) bool {
+func (s *Source) MarkCurrent(services int) bool {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	s.status.Services = services
@@ -88,14 +88,14 @@ func (s *Source) Current(services int) bool {
 }
 
 // SetServices sets the number of copied instances without changing the sync state.
-func (s *Source) Holds(services int) {
+func (s *Source) SetServices(services int) {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	s.status.Services = services
 }
 
 // MarkStale records why the source is out of sync. It reports whether the state changed or this is the first failure.
-func (s *Source) Behind(cause error) bool {
+func (s *Source) MarkStale(cause error) bool {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	first := s.status.Error == ""

@@ -18,13 +18,13 @@ func TestSourceReportsTransitions(t *testing.T) {
 			changed bool
 			wants   Status
 		}{
-			{func() bool { return s.Behind(down) }, true, Status{Kind: Containers, Since: began, Error: "no such file"}},
-			{func() bool { return s.Behind(down) }, false, Status{Kind: Containers, Since: began, Error: "no such file"}},
-			{func() bool { s.SetName("podman"); return s.Current(3) }, true,
+			{func() bool { return s.MarkStale(down) }, true, Status{Kind: Containers, Since: began, Error: "no such file"}},
+			{func() bool { return s.MarkStale(down) }, false, Status{Kind: Containers, Since: began, Error: "no such file"}},
+			{func() bool { s.SetName("podman"); return s.MarkCurrent(3) }, true,
 				Status{Name: "podman", Kind: Containers, Current: true, Since: began.Add(3 * time.Second), Error: "no such file", Services: 3}},
-			{func() bool { return s.Current(4) }, false,
+			{func() bool { return s.MarkCurrent(4) }, false,
 				Status{Name: "podman", Kind: Containers, Current: true, Since: began.Add(3 * time.Second), Error: "no such file", Services: 4}},
-			{func() bool { return s.Behind(errors.New("reset")) }, true,
+			{func() bool { return s.MarkStale(errors.New("reset")) }, true,
 				Status{Name: "podman", Kind: Containers, Since: began.Add(5 * time.Second), Error: "reset", Services: 4}},
 		} {
 			time.Sleep(time.Second)

@@ -76,22 +76,22 @@ func (t *tables) requireACLLevel() error {
 
 // RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
 // a server stops at a command that it does not know.
-func (s *Snapshot) TakesACL() error { return s.requireACLLevel() }
+func (s *Snapshot) RequireACLLevel() error { return s.requireACLLevel() }
 
 // ACL returns tokens, policies and roles. Client agents hold hashes instead of secrets.
 func (s *Snapshot) ACL() acl.Tables { return s.acl }
 
 // TokensIndex returns the query index of all tokens. Tokens show the names of their policies and roles, so those move
 // it too.
-func (s *Snapshot) TokensMark() QueryIndex { return s.queryIndex(resACL, resRestored) }
+func (s *Snapshot) TokensIndex() QueryIndex { return s.queryIndex(resACL, resRestored) }
 
 // PoliciesIndex returns the query index of all policies.
-func (s *Snapshot) PoliciesMark() QueryIndex { return s.queryIndex(resPolicies, resRestored) }
+func (s *Snapshot) PoliciesIndex() QueryIndex { return s.queryIndex(resPolicies, resRestored) }
 
 // RolesIndex returns the query index of all roles. Roles show the names of their policies, so those move it too.
-func (s *Snapshot) RolesMark() QueryIndex {
+func (s *Snapshot) RolesIndex() QueryIndex {
 	m := s.queryIndex(resRoles, resRestored)
-	return QueryIndex{Index: max(m.Index, s.PoliciesMark().Index), Changed: s.ACLChanged()}
+	return QueryIndex{Index: max(m.Index, s.PoliciesIndex().Index), Changed: s.ACLChanged()}
 }
 
 // ACLIndex returns the raft index of the last change to a token, policy or role, or 0.

@@ -54,7 +54,7 @@ func TestACLLevel(t *testing.T) {
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL - 1, Lineage: catalog.Lineage{1}})
 	before := persistedBytes(t, s)
 	_, err := s.Apply(s.Applied()+1, aclToken(3))
-	if catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().TakesACL() == nil || s.Snapshot().ACLIndex() != 0 {
+	if catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().RequireACLLevel() == nil || s.Snapshot().ACLIndex() != 0 {
 		t.Errorf("at level %d: %v", catalog.LevelACL-1, err)
 	}
 	if steps, _, _ := s.Changes().Since(1); len(steps) > 0 {
@@ -65,7 +65,7 @@ func TestACLLevel(t *testing.T) {
 	}
 	apply(t, s, &command.SetLevel{Level: catalog.LevelACL, Lineage: catalog.Lineage{1}})
 	apply(t, s, aclToken(3))
-	if s.Snapshot().TakesACL() != nil || s.Snapshot().ACLIndex() != s.Applied() {
+	if s.Snapshot().RequireACLLevel() != nil || s.Snapshot().ACLIndex() != s.Applied() {
 		t.Errorf("at level %d nothing changes", catalog.LevelACL)
 	}
 }
@@ -109,11 +109,11 @@ func TestACLQueryIndexes(t *testing.T) {
 		{&command.ChangeACL{Change: acl.Change{DeleteRole: aclID(2)}}, "tokens roles"},
 	} {
 		now := s.Snapshot()
-		marks := []QueryIndex{now.TokensMark(), now.PoliciesMark(), now.RolesMark()}
+		marks := []QueryIndex{now.TokensIndex(), now.PoliciesIndex(), now.RolesIndex()}
 		apply(t, s, tt.command)
 		now = s.Snapshot()
 		var moved []string
-		for i, m := range []QueryIndex{now.TokensMark(), now.PoliciesMark(), now.RolesMark()} {
+		for i, m := range []QueryIndex{now.TokensIndex(), now.PoliciesIndex(), now.RolesIndex()} {
 			if m.Index == s.Applied() {
 				moved = append(moved, []string{"tokens", "policies", "roles"}[i])
 				if !fired(marks[i].Changed) {
@@ -133,7 +133,7 @@ func TestRestoreACL(t *testing.T) {
 	saved := persistedBytes(t, s)
 	apply(t, s, &command.ChangeACL{Change: acl.Change{DeleteToken: aclID(3)}})
 	apply(t, s, aclToken(4))
-	mark := s.Snapshot().TokensMark()
+	mark := s.Snapshot().TokensIndex()
 	index := s.Applied() + 10
 	if err := s.RestoreAt(bytes.NewReader(saved), index); err != nil {
 		t.Fatal(err)
@@ -143,15 +143,15 @@ func TestRestoreACL(t *testing.T) {
 	if _, later := now.ACL().Token(aclID(4)); !has || later || token.SecretID != aclSecret(3) || token.ModifyIndex != 4 || len(token.Policies) != 1 {
 		t.Errorf("restored %#v, %v, and a later one: %v", token, has, later)
 	}
-	if !fired(mark.Changed) || now.TokensMark().Index != index || now.ACLIndex() != index {
-		t.Errorf("the list is at %d, the restore at %d", now.TokensMark().Index, index)
+	if !fired(mark.Changed) || now.TokensIndex().Index != index || now.ACLIndex() != index {
+		t.Errorf("the list is at %d, the restore at %d", now.TokensIndex().Index, index)
 	}
 	if err := s.RestoreAt(bytes.NewReader(persistedBytes(t, New())), index+1); err != nil {
 		t.Fatal(err)
 	}
 	now = s.Snapshot()
-	if _, has := now.ACL().Token(acl.AnonymousID); !has || now.ACLIndex() != 0 || now.TokensMark().Index != index+1 {
-		t.Errorf("a snapshot without ACLs leaves index %d, the anonymous token: %v", now.TokensMark().Index, has)
+	if _, has := now.ACL().Token(acl.AnonymousID); !has || now.ACLIndex() != 0 || now.TokensIndex().Index != index+1 {
+		t.Errorf("a snapshot without ACLs leaves index %d, the anonymous token: %v", now.TokensIndex().Index, has)
 	}
 }
 

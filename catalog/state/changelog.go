@@ -180,7 +180,7 @@ func sizeOf(c command.Command) int {
 	case *command.Observe:
 		return row/2 + len(c.Output)
 	case *command.AdvanceTransitions:
-		return row/2 + row/4*len(c.Turns)
+		return row/2 + row/4*len(c.Transitions)
 	case *command.FireEvent:
 		return row + len(c.Payload)
 	case *command.SetPreparedQuery:

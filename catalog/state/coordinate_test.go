@@ -146,8 +146,8 @@ func TestMovesWakeNobodyElse(t *testing.T) {
 		t.Error("a move was not told")
 	}
 	for what, c := range map[string]<-chan struct{}{
-		"coordinate of another": other.Changed, "service": entries, "service mark": snap.ServiceMark("web").Changed,
-		"node": snap.NodeMark("n1").Changed, "row": row, "nodes": nodes.Changed,
+		"coordinate of another": other.Changed, "service": entries, "service mark": snap.ServiceIndex("web").Changed,
+		"node": snap.NodeIndex("n1").Changed, "row": row, "nodes": nodes.Changed,
 	} {
 		if fired(c) {
 			t.Errorf("%s was told of a move", what)

@@ -190,7 +190,7 @@ func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
 // Records returns the dynamic records of one TSIG key, or all of them for an empty name. Each name comes before the
 // names below it.
 func (s *Snapshot) Records(key string) ([]*dynamic.Record, QueryIndex) {
-	m := s.RecordsMark()
+	m := s.RecordsQueryIndex()
 	if key != "" {
 		return collect(s.records.rows(recordsByKey, recordsOfKey(key))), m
 	}
@@ -198,11 +198,11 @@ func (s *Snapshot) Records(key string) ([]*dynamic.Record, QueryIndex) {
 }
 
 // RecordsQueryIndex returns the query index of all dynamic records.
-func (s *Snapshot) RecordsMark() QueryIndex { return s.queryIndex(resRecords, resRestored) }
+func (s *Snapshot) RecordsQueryIndex() QueryIndex { return s.queryIndex(resRecords, resRestored) }
 
 // ExpiredRecords returns a command that deletes expired records, or nil. It also returns when to call again. ok is
 // false if no other record expires.
-func (s *Snapshot) EndedRecords(now time.Time) (c *command.DropRecords, next time.Time, ok bool) {
+func (s *Snapshot) ExpiredRecords(now time.Time) (c *command.DropRecords, next time.Time, ok bool) {
 	for r := range s.records.rows(recordsByExpiry, nil) {
 		if r.Ends().After(now) {
 			return c, r.Ends(), true
@@ -296,7 +296,7 @@ func (t *tables) requireDNSLevel() error {
 
 // RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log. Senders call
 // it first, because a server stops at a command that it does not know.
-func (s *Snapshot) TakesDNS() error { return s.requireDNSLevel() }
+func (s *Snapshot) RequireDNSLevel() error { return s.requireDNSLevel() }
 
 // TSIGKey returns the key with the given name, ignoring case, or nil. Client agents hold no keys.
 func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
@@ -342,7 +342,7 @@ func (t *tables) requireDNSSECLevel() error {
 
 // RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log. A server stops at a
 // command that it does not know.
-func (s *Snapshot) TakesZoneKeys() error { return s.requireDNSSECLevel() }
+func (s *Snapshot) RequireDNSSECLevel() error { return s.requireDNSSECLevel() }
 
 // ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
 func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return s.zoneKeys }

@@ -81,7 +81,7 @@ func TestTSIGKeysStayWithServers(t *testing.T) {
 func TestTSIGKeysNeedTheLevel(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetLevel{Level: catalog.LevelDNS - 1, Lineage: catalog.Lineage{1}})
-	if _, err := s.Apply(2, &command.SetTSIGKey{Key: tsigKey("dhcp", "*")}); catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().TakesDNS() == nil {
+	if _, err := s.Apply(2, &command.SetTSIGKey{Key: tsigKey("dhcp", "*")}); catalog.CodeOf(err) != catalog.Unavailable || s.Snapshot().RequireDNSLevel() == nil {
 		t.Errorf("below the level: %v", err)
 	}
 }
@@ -125,7 +125,7 @@ func TestChangeRecords(t *testing.T) {
 	if _, below, _ := s.Snapshot().WatchRecords(a); below || s.Snapshot().RecordUsage("").Records != 1 {
 		t.Error("the record is still there")
 	}
-	drop, _, _ := s.Snapshot().EndedRecords(noon.Add(2 * time.Hour))
+	drop, _, _ := s.Snapshot().ExpiredRecords(noon.Add(2 * time.Hour))
 	drop.Records[0].ModifyIndex--
 	apply(t, s, drop)
 	if s.Snapshot().RecordUsage("").Records != 1 {
@@ -159,7 +159,7 @@ func TestFollowRecords(t *testing.T) {
 	changes := s.Changes()
 	apply(t, s, &command.SetTSIGKey{Key: tsigKey("dhcp", "*.dhcp")}, agent("n1", "1"))
 	apply(t, s, &command.ChangeRecords{Key: "dhcp", KeyIndex: s.Snapshot().TSIGKey("dhcp").ModifyIndex, Put: []dynamic.Record{dnsRecord(t, "a.dhcp", 1), dnsRecord(t, "b.dhcp", 2)}})
-	drop, _, _ := s.Snapshot().EndedRecords(noon.Add(2 * time.Hour))
+	drop, _, _ := s.Snapshot().ExpiredRecords(noon.Add(2 * time.Hour))
 	drop.Records = drop.Records[:1]
 	apply(t, s, drop)
 	for level, records := range map[int]int{catalog.LevelDNS: 1, catalog.LevelDNS - 1: 0} {

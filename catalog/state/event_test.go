@@ -88,7 +88,7 @@ func TestEventMatches(t *testing.T) {
 	} {
 		e := &catalog.Event{NodeFilter: tt.node, ServiceFilter: tt.service, TagFilter: tt.tag}
 		e.Compile()
-		if got := e.Concerns("n1", on); got != tt.want {
+		if got := e.Matches("n1", on); got != tt.want {
 			t.Errorf("node %q service %q tag %q: %t", tt.node, tt.service, tt.tag, got)
 		}
 	}

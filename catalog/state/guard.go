@@ -8,11 +8,11 @@ import (
 )
 
 func applyAdvanceTransitions(t *tx, c *command.AdvanceTransitions) (command.Result, error) {
-	for _, of := range c.Turns {
+	for _, of := range c.Transitions {
 		old := t.transition(of.Node, of.ID)
 		switch {
 		case old == nil || old.Index != of.Index:
-		case old.Fell:
+		case old.Failed:
 			if !t.failurePinned(old) {
 				t.removeTransition(old)
 			}
@@ -86,12 +86,12 @@ func (t *tx) recordTransition(i *catalog.Instance, from, to catalog.Status, newC
 	old := t.transition(i.Node, i.ID)
 	switch {
 	case from.Healthy() && to == catalog.Critical && !newCheck && i.Guard.TracksFailures():
-		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Fell: true})
+		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Failed: true})
 		t.maybeEngageBrake(i)
 		return
 	case from.Healthy() == to.Healthy() && to != catalog.Maintenance:
 		return
-	case to.Healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Fell && t.braked(i.Name)):
+	case to.Healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Failed && t.braked(i.Name)):
 		// An instance that a brake kept in the answers never lost its traffic, so it needs no slow start.
 		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
 	case old != nil:
@@ -148,7 +148,7 @@ func (t *tx) removeTransitionOf(i *catalog.Instance) {
 func (t *tables) countFailed(service string) int {
 	n := 0
 	for transition := range t.transitions.rows(transitionsByService, transitionsOf(service)) {
-		if transition.Fell {
+		if transition.Failed {
 			n++
 		}
 	}
@@ -192,18 +192,20 @@ func (t *tables) failurePinned(failure *catalog.HealthTransition) bool {
 }
 
 // Transition returns an instance's health transition, or nil.
-func (s *Snapshot) Turn(node, id string) *catalog.HealthTransition {
+func (s *Snapshot) Transition(node, id string) *catalog.HealthTransition {
 	return ifVisible(s, s.transition(node, id))
 }
 
 // Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
 // changes.
-func (s *Snapshot) Turns() ([]*catalog.HealthTransition, <-chan struct{}) {
+func (s *Snapshot) Transitions() ([]*catalog.HealthTransition, <-chan struct{}) {
 	return visible(s, collect(s.transitions.rows(byID, nil))), s.watch(watchAnyGuard())
 }
 
 // FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
-func (s *Snapshot) Held(failure *catalog.HealthTransition) bool { return s.failurePinned(failure) }
+func (s *Snapshot) FailurePinned(failure *catalog.HealthTransition) bool {
+	return s.failurePinned(failure)
+}
 
 // Brakes returns all brakes, sorted by service.
 func (s *Snapshot) Brakes() ([]*catalog.Brake, QueryIndex) {

@@ -29,11 +29,11 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 				return &command.SetStatus{Node: n, CheckID: id, Status: to}
 			}
 			tend := func(step int) command.Command {
-				turn := s.Snapshot().Turn(n, "web")
+				turn := s.Snapshot().Transition(n, "web")
 				if turn == nil {
 					t.Fatalf("%q: %s has not turned", line, n)
 				}
-				return &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: n, ID: "web", Index: turn.Index, Step: step}}}
+				return &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: n, ID: "web", Index: turn.Index, Step: step}}}
 			}
 			var c command.Command
 			switch words[0] {
@@ -82,9 +82,9 @@ func guardsOf(s *Snapshot) string {
 		}
 		out = append(out, text)
 	}
-	turns, _ := s.Turns()
+	turns, _ := s.Transitions()
 	for _, r := range turns {
-		if r.Fell {
+		if r.Failed {
 			out = append(out, r.Node+" fell")
 		} else {
 			out = append(out, fmt.Sprintf("%s ramp %d", r.Node, r.Step))
@@ -163,7 +163,7 @@ func TestGuardIsWatched(t *testing.T) {
 	s := New()
 	guardScript(t, s, &catalog.Guard{BrakePercent: 50}, "new a b c; pass a b c; fail a")
 	b, changed := s.Snapshot().WatchBrake("Web")
-	_, any := s.Snapshot().Turns()
+	_, any := s.Snapshot().Transitions()
 	if b != nil || fired(changed) || fired(any) {
 		t.Fatalf("before: %+v, %t, %t", b, fired(changed), fired(any))
 	}
@@ -194,9 +194,9 @@ func TestGuardsAreReplicated(t *testing.T) {
 			case *command.SetKey, *command.DeleteKey:
 				continue
 			}
-			if turns, _ := s.Snapshot().Turns(); len(turns) > 0 && rapid.IntRange(0, 4).Draw(t, "tend") == 0 {
+			if turns, _ := s.Snapshot().Transitions(); len(turns) > 0 && rapid.IntRange(0, 4).Draw(t, "tend") == 0 {
 				r := rapid.SampledFrom(turns).Draw(t, "turn")
-				c = &command.AdvanceTransitions{Turns: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
+				c = &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			if brakes, _ := s.Snapshot().Brakes(); len(brakes) > 0 && rapid.IntRange(0, 4).Draw(t, "lift") == 0 {
 				c = &command.LiftBrake{Service: brakes[0].Service}
@@ -225,7 +225,7 @@ func TestGuardsAreReplicated(t *testing.T) {
 
 // checkGuards checks that transitions and brakes agree with the instances.
 func checkGuards(t *rapid.T, s *Snapshot) {
-	turns, _ := s.Turns()
+	turns, _ := s.Transitions()
 	failed := map[string]int{}
 	for _, r := range turns {
 		i := s.Instance(r.Node, r.ID)
@@ -233,10 +233,10 @@ func checkGuards(t *rapid.T, s *Snapshot) {
 			t.Fatalf("%+v is of %+v", r, i)
 		}
 		e := s.EntryOf(i)
-		if r.Fell != (e.Status() == catalog.Critical) || !r.Fell && !e.Status().Healthy() {
+		if r.Failed != (e.Status() == catalog.Critical) || !r.Failed && !e.Status().Healthy() {
 			t.Fatalf("%+v is %s", r, e.Status())
 		}
-		if r.Fell {
+		if r.Failed {
 			failed[catalog.Fold(r.Service)]++
 		}
 	}

@@ -284,4 +284,4 @@ func (s *Snapshot) Delays() ([]*catalog.LockDelay, <-chan struct{}) {
 }
 
 // ChecksIndex returns the query index of all checks.
-func (s *Snapshot) ChecksMark() QueryIndex { return s.queryIndex(resChecks) }
+func (s *Snapshot) ChecksIndex() QueryIndex { return s.queryIndex(resChecks) }

@@ -287,14 +287,14 @@ func queryIndexes(s *Snapshot) map[string]QueryIndex {
 	_, out["nodes"] = s.Nodes()
 	_, out["services"] = s.Services()
 	_, out["checks"] = s.ChecksIn("any")
-	out["rows"] = s.RowsMark()
+	out["rows"] = s.RowsIndex()
 	_, out["kv"] = s.Pairs("")
 	_, out["kv k"] = s.Pairs("k")
 	for _, n := range modelNodes {
-		out["node "+n] = s.NodeMark(n)
+		out["node "+n] = s.NodeIndex(n)
 	}
 	for _, n := range modelServices {
-		out["service "+n] = s.ServiceMark(n)
+		out["service "+n] = s.ServiceIndex(n)
 	}
 	for _, k := range modelKeys {
 		_, out["key "+k] = s.Pair(k)

@@ -294,7 +294,7 @@ func (s *Snapshot) ObservationsBy(observer string) []*catalog.Observation {
 
 // NeedsAggregation reports whether a check's stored status differs from what its observations call for. That happens
 // when an expected observer leaves without having reported.
-func (s *Snapshot) Unsettled(c *catalog.Check) bool {
+func (s *Snapshot) NeedsAggregation(c *catalog.Check) bool {
 	status, _ := s.aggregatedStatus(c)
 	return status != c.Status
 }

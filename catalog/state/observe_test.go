@@ -122,7 +122,7 @@ func TestObserve(t *testing.T) {
 			if k.Status != run.status || strings.Join(rows, " ") != run.rows || !strings.HasPrefix(k.Output, run.output) {
 				t.Errorf("%s %q by %v", k.Status, k.Output, rows)
 			}
-			if snap.Unsettled(k) {
+			if snap.NeedsAggregation(k) {
 				t.Error("is unsettled")
 			}
 		})
@@ -184,8 +184,8 @@ func TestNeedsAggregation(t *testing.T) {
 		}
 	}
 	snap := s.Snapshot()
-	if k := snap.Check("ext", "up"); k.Status != catalog.Critical || !snap.Unsettled(k) {
-		t.Errorf("%s, unsettled %v", k.Status, snap.Unsettled(k))
+	if k := snap.Check("ext", "up"); k.Status != catalog.Critical || !snap.NeedsAggregation(k) {
+		t.Errorf("%s, unsettled %v", k.Status, snap.NeedsAggregation(k))
 	}
 	apply(13, sees("a1", catalog.Passing))
 	if k := s.Snapshot().Check("ext", "up"); k.Status != catalog.Passing {

@@ -127,7 +127,7 @@ func TestLocalityOfEntries(t *testing.T) {
 			t.Errorf("instance %d: %+v, want %+v", i, got, want)
 		}
 	}
-	before := s.state.Snapshot().ServiceMark("web")
+	before := s.state.Snapshot().ServiceIndex("web")
 	s.do(&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1", Locality: &catalog.Locality{Region: "eu", Zone: "b"}}})
 	if !fired(before.Changed) || s.state.Snapshot().Entries("web")[0].Locality().Zone != "b" {
 		t.Error("a node moved to another zone without a word")

@@ -94,7 +94,7 @@ func TestRestoreWakesWatchers(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, key := s.Snapshot().Pair("k\xff\x00")
-	watched := map[string]QueryIndex{"service": s.Snapshot().ServiceMark("web"), "node": s.Snapshot().NodeMark("n1"), "key": key}
+	watched := map[string]QueryIndex{"service": s.Snapshot().ServiceIndex("web"), "node": s.Snapshot().NodeIndex("n1"), "key": key}
 	if err := s.Restore(bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
 	}

@@ -264,7 +264,7 @@ func (t *tables) queryNamed(name string, template bool) *catalog.PreparedQuery {
 }
 
 // NearNode resolves a near parameter to a node name. It returns "" if there is none.
-func (s *Snapshot) OrderFrom(near string, o catalog.QueryOrigin) string {
+func (s *Snapshot) NearNode(near string, o catalog.QueryOrigin) string {
 	switch near {
 	case "_agent":
 		return o.Agent

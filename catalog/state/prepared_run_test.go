@@ -34,7 +34,9 @@ func (p *mapSource) Entries(dc, service string) ([]catalog.Entry, error) {
 
 func (p *mapSource) Datacenters() []string { return p.nearest }
 
-func (p *mapSource) Fitness(dc string) catalog.FailoverStatus { return p.status[catalog.Fold(dc)] }
+func (p *mapSource) FailoverStatus(dc string) catalog.FailoverStatus {
+	return p.status[catalog.Fold(dc)]
+}
 
 // entry returns an instance with a check. Each word is a tag, or key=value for its meta.
 func entry(node string, status catalog.Status, words ...string) catalog.Entry {
@@ -190,11 +192,11 @@ func TestArrange(t *testing.T) {
 	}
 	origin := catalog.QueryOrigin{Agent: "n1", Client: netip.MustParseAddr("10.0.0.3")}
 	for near, want := range map[string]string{"": "", "_agent": "n1", "_ip": "n3", "n9": "n9"} {
-		if got := snap.OrderFrom(near, origin); got != want {
+		if got := snap.NearNode(near, origin); got != want {
 			t.Errorf("near %q is %q, want %q", near, got, want)
 		}
 	}
-	if got := fmt.Sprint(snap.OrderFrom("_ip", catalog.QueryOrigin{}), snap.OrderFrom("_ip", catalog.QueryOrigin{Client: netip.MustParseAddr("192.0.2.1")})); got != "" {
+	if got := fmt.Sprint(snap.NearNode("_ip", catalog.QueryOrigin{}), snap.NearNode("_ip", catalog.QueryOrigin{Client: netip.MustParseAddr("192.0.2.1")})); got != "" {
 		t.Errorf("an address of nobody is %q", got)
 	}
 }

@@ -187,10 +187,10 @@ func TestRestoreAtRaisesEveryIndex(t *testing.T) {
 		_, m["unknown key"] = v.Pair("unknown")
 		_, m["keys"] = v.Pairs("")
 		for _, name := range []string{"web", "later", "unknown"} {
-			m["service "+name] = v.ServiceMark(name)
+			m["service "+name] = v.ServiceIndex(name)
 		}
 		for _, name := range []string{"n", "later", "unknown"} {
-			m["node "+name] = v.NodeMark(name)
+			m["node "+name] = v.NodeIndex(name)
 		}
 		return m
 	}

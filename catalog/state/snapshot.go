@@ -43,12 +43,12 @@ func (s *Snapshot) queryIndex(resource string, fallback ...string) QueryIndex {
 }
 
 // ServiceIndex returns the query index of a service: its instances, their checks, their nodes and those nodes' checks.
-func (s *Snapshot) ServiceMark(service string) QueryIndex {
+func (s *Snapshot) ServiceIndex(service string) QueryIndex {
 	return s.queryIndex(resService(service), resServiceGone)
 }
 
 // NodeIndex returns the query index of a node and everything on it.
-func (s *Snapshot) NodeMark(node string) QueryIndex { return s.queryIndex(resNode(node), resNodeGone) }
+func (s *Snapshot) NodeIndex(node string) QueryIndex { return s.queryIndex(resNode(node), resNodeGone) }
 
 // Node returns a node by name, ignoring case, or nil.
 func (s *Snapshot) Node(name string) *catalog.Node {
@@ -217,14 +217,14 @@ func (s *Snapshot) Counts() catalog.Counts {
 }
 
 // RowsIndex returns the query index of all nodes, instances and checks. It scans the instances.
-func (s *Snapshot) RowsMark() QueryIndex {
-	index := max(s.queryIndex(resNodes).Index, s.queryIndex(resChecks).Index, s.InstancesMark().Index)
+func (s *Snapshot) RowsIndex() QueryIndex {
+	index := max(s.queryIndex(resNodes).Index, s.queryIndex(resChecks).Index, s.InstancesIndex().Index)
 	return QueryIndex{Index: index, Changed: s.watch(watchAnyRow())}
 }
 
 // InstancesIndex returns the query index of all instances. It scans them. For names and tags alone use
 // [Snapshot.Services], whose index moves less often.
-func (s *Snapshot) InstancesMark() QueryIndex {
+func (s *Snapshot) InstancesIndex() QueryIndex {
 	m := s.queryIndex(resServiceList) // covers removed instances, which leave no row
 	m.Changed = s.watch(watchAnyInstance())
 	for i := range s.instances.packed.all() {
@@ -297,7 +297,7 @@ func (s *Snapshot) WatchEntries(service string) ([]catalog.Entry, <-chan struct{
 	if len(entries) == 0 && s.instances.packed.first(instancesByService, instancesOf(service)) == nil {
 		return nil, s.queryIndex(resServiceList).Changed
 	}
-	return entries, s.ServiceMark(service).Changed
+	return entries, s.ServiceIndex(service).Changed
 }
 
 // WatchNode is [Snapshot.Node] with a channel that covers the node's own row.

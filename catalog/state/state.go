@@ -119,7 +119,7 @@ type Generation struct {
 }
 
 // Generation returns the generation at which the snapshot was taken.
-func (s *Snapshot) Moment() Generation { return s.generation }
+func (s *Snapshot) Generation() Generation { return s.generation }
 
 // SameState reports whether two generations belong to the same State.
 func (m Generation) SameState(o Generation) bool { return m.state == o.state }

@@ -77,9 +77,9 @@ func TestWatchesAreExact(t *testing.T) {
 func queryIndexOf(s *State, what string) QueryIndex {
 	kind, name, _ := strings.Cut(what, " ")
 	if kind == "node" {
-		return s.Snapshot().NodeMark(name)
+		return s.Snapshot().NodeIndex(name)
 	}
-	return s.Snapshot().ServiceMark(name)
+	return s.Snapshot().ServiceIndex(name)
 }
 
 func TestRegisterRefuses(t *testing.T) {
@@ -101,12 +101,12 @@ func TestRegisterRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := New()
 			apply(t, s, &command.Register{Node: catalog.Node{Name: "n1", ID: "a", Address: "10.0.0.1"}})
-			before := s.Snapshot().NodeMark("n1").Index
+			before := s.Snapshot().NodeIndex("n1").Index
 			_, err := s.Apply(2, &tt.c)
 			if catalog.CodeOf(err) != tt.code || !strings.Contains(err.Error(), tt.text) {
 				t.Fatalf("error %q (%s), want %q (%s)", err, catalog.CodeOf(err), tt.text, tt.code)
 			}
-			if s.Snapshot().NodeMark("n1").Index != before {
+			if s.Snapshot().NodeIndex("n1").Index != before {
 				t.Fatal("a refused command changed the state")
 			}
 		})
@@ -289,7 +289,7 @@ func TestApplyAllNotifiesForEveryEntry(t *testing.T) {
 	if after.Index != 13 || len(after.InstancesOf("web")) != 2 || after.HasService("db") {
 		t.Errorf("state at %d", after.Index)
 	}
-	if len(before.InstancesOf("web")) != 1 || !before.HasService("db") || after.Moment() == before.Moment() {
+	if len(before.InstancesOf("web")) != 1 || !before.HasService("db") || after.Generation() == before.Generation() {
 		t.Error("the snapshot from before moved, or passes for the present one")
 	}
 	if s.ApplyAll(nil) != nil || s.Applied() != 13 {

@@ -194,7 +194,7 @@ const (
 
 // Chunks calls do with the output of PersistDiscovery, until do returns an error. A chunk is valid only during the
 // call.
-func (s *Snapshot) Pieces(do func(Chunk) error) error { return s.chunks(catalog.Level, do) }
+func (s *Snapshot) Chunks(do func(Chunk) error) error { return s.chunks(catalog.Level, do) }
 
 func (s *Snapshot) chunks(level int, do func(Chunk) error) error {
 	return s.persistDiscovery(&chunkSummer{do: do}, level)
@@ -249,7 +249,7 @@ type lazyPositions struct {
 }
 
 // Positions returns the positions of all rows. It waits until the stream is complete.
-func (r *RowStream) Places() (*RowPositions, error) {
+func (r *RowStream) Positions() (*RowPositions, error) {
 	r.positions.once.Do(func() {
 		var all []Chunk
 		p := &r.positions.all

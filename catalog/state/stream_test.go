@@ -93,7 +93,7 @@ func TestSums(t *testing.T) {
 		rows, ranges = map[uint64]int{}, map[uint64]int{}
 		var all []byte
 		inRanges := 0
-		if err := s.Snapshot().Pieces(func(p Chunk) error {
+		if err := s.Snapshot().Chunks(func(p Chunk) error {
 			size := p.Head
 			for _, r := range p.Rows {
 				size += int(r.Size)

@@ -48,8 +48,8 @@ var queries = map[string]func(*Snapshot) []any{
 	"Observation":           func(s *Snapshot) []any { return all(s.Observation("n1", "up", "n2")) },
 	"Observations":          func(s *Snapshot) []any { return all(s.Observations("n1", "up")) },
 	"ObservationsBy":        func(s *Snapshot) []any { return all(s.ObservationsBy("n2")) },
-	"Turn":                  func(s *Snapshot) []any { return all(s.Turn("n1", "a")) },
-	"Turns":                 func(s *Snapshot) []any { return all(s.Turns()) },
+	"Transition":            func(s *Snapshot) []any { return all(s.Transition("n1", "a")) },
+	"Transitions":           func(s *Snapshot) []any { return all(s.Transitions()) },
 	"Brakes":                func(s *Snapshot) []any { return all(s.Brakes()) },
 	"WatchBrake":            func(s *Snapshot) []any { return all(s.WatchBrake("web")) },
 	"Session":               func(s *Snapshot) []any { return all(s.Session("s1")) },
@@ -85,14 +85,14 @@ var queries = map[string]func(*Snapshot) []any{
 var unfiltered = map[string][]string{
 	"sets the caller": {"As", "Omitted"},
 	"is a query index, which is not filtered": {
-		"ServiceMark", "NodeMark", "RecordsMark", "InstancesMark", "RowsMark", "ChecksMark", "TokensMark", "PoliciesMark", "RolesMark", "ACLChanged", "HistoryChanged", "Version",
+		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "HistoryChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"ACL", "ACLIndex", "TakesACL", "TakesDNS", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "EndedRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "TakesZoneKeys", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Moment", "Persist", "PersistDiscovery", "Pieces",
+		"ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks",
 	},
 	"refuses a filtered snapshot":               {"ChangedInstances"},
-	"orders rows that the caller has":           {"Arrange", "Near", "OrderFrom", "WatchNear"},
-	"adds to a row that the caller already has": {"AsSeenBy", "EntryOf", "Held", "Unsettled"},
+	"orders rows that the caller has":           {"Arrange", "Near", "NearNode", "WatchNear"},
+	"adds to a row that the caller already has": {"AsSeenBy", "EntryOf", "FailurePinned", "NeedsAggregation"},
 	"is for those who execute a query, which needs permissions on what it finds": {
 		"FindPreparedQuery", "HasPreparedQuery", "HasPreparedQueryBelow", "WatchPreparedQueryBelow",
 	},

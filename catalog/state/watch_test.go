@@ -124,7 +124,7 @@ func TestRestoreEndsEveryWatch(t *testing.T) {
 			t.Fatalf("watch %d of %d goes on", i, len(channels))
 		}
 	}
-	if s.Snapshot().Moment() == snap.Moment() {
+	if s.Snapshot().Generation() == snap.Generation() {
 		t.Error("the moment is the same as before, and so is the index")
 	}
 }
@@ -141,14 +141,14 @@ func TestSnapshotsAreShared(t *testing.T) {
 	}
 	mustApply(t, s, &command.SetKey{Key: []byte("k")})
 	b := s.Snapshot()
-	if b == a || b.Index != a.Index+1 || b.Moment() == a.Moment() || !b.Moment().SameState(a.Moment()) {
-		t.Errorf("after a change: index %d after %d, moment %v after %v", b.Index, a.Index, b.Moment(), a.Moment())
+	if b == a || b.Index != a.Index+1 || b.Generation() == a.Generation() || !b.Generation().SameState(a.Generation()) {
+		t.Errorf("after a change: index %d after %d, moment %v after %v", b.Index, a.Index, b.Generation(), a.Generation())
 	}
 	s.Advance(b.Index + 1)
 	if c := s.Snapshot(); c.Index != b.Index+1 {
 		t.Errorf("after an entry without command the index is %d", c.Index)
 	}
-	if New().Snapshot().Moment().SameState(a.Moment()) {
+	if New().Snapshot().Generation().SameState(a.Generation()) {
 		t.Error("two states are one")
 	}
 }
@@ -184,7 +184,7 @@ func watchQueries(s *Snapshot) (reports map[string]string, channels map[string]<
 	}
 	below, c := s.WatchNodeBelow("n1")
 	saw("below", below, c)
-	saw("any instance", render(collect(s.Instances)), s.InstancesMark().Changed)
+	saw("any instance", render(collect(s.Instances)), s.InstancesIndex().Changed)
 	blocking := answers(s)
 	for what, m := range queryIndexes(s) {
 		saw("mark "+what, blocking[what], m.Changed)
@@ -281,11 +281,11 @@ func TestDuringACommit(t *testing.T) {
 		if p, _ := now.Pair("k"); p.ModifyIndex != 2 {
 			t.Error("whoever is woken finds the old row")
 		}
-		if now.Moment() != before.Moment() || now.Index != 1 || s.Applied() != 1 {
+		if now.Generation() != before.Generation() || now.Index != 1 || s.Applied() != 1 {
 			t.Error("moment or index moved before the watches were told")
 		}
 	})
-	if now := s.Snapshot(); !told || now.Moment() == before.Moment() || now.Index != 2 || s.Applied() != 2 {
+	if now := s.Snapshot(); !told || now.Generation() == before.Generation() || now.Index != 2 || s.Applied() != 2 {
 		t.Errorf("told %t, at %d", told, now.Index)
 	}
 }

@@ -77,9 +77,9 @@ type ZoneVersion struct {
 	*Snapshot
 	Serial uint32
 	// Delta names what may differ from the previous version. It is empty in the first version.
-	Parts ZoneDelta
+	Delta ZoneDelta
 	// SettingsChanged means that any record may differ from the previous version.
-	Reshaped bool
+	SettingsChanged bool
 }
 
 // ZoneJournal returns the state's journal. It stays empty until Keep is called.
@@ -101,7 +101,7 @@ func (j *ZoneJournal) Since(serial uint32) (steps []ZoneVersion, ok bool) {
 		if j.versions[i].Serial == serial {
 			return append(steps, j.versions[i:]...), true
 		}
-		if j.versions[i].Reshaped {
+		if j.versions[i].SettingsChanged {
 			break
 		}
 	}
@@ -163,7 +163,7 @@ func (z *zoneRecorder) afterEntry(t *tx) {
 	}
 	rows := *t.tables
 	z.versions = append(z.versions, ZoneVersion{
-		Snapshot: &Snapshot{tables: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Parts: parts, Reshaped: reshaped,
+		Snapshot: &Snapshot{tables: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Delta: parts, SettingsChanged: reshaped,
 	})
 	*t.batches++
 	t.batch = *t.batches

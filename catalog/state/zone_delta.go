@@ -82,7 +82,7 @@ func beforeCheckWrite(t *tx, c *catalog.Check, gone bool) {
 // beforeTransitionWrite runs before a health transition is written or removed. The effect of a plain failure already
 // shows in the instance's dnsView.
 func beforeTransitionWrite(t *tx, r *catalog.HealthTransition, _ bool) {
-	if old := t.transition(r.Node, r.ID); !r.Fell || old != nil && !old.Fell || t.braked(r.Service) {
+	if old := t.transition(r.Node, r.ID); !r.Failed || old != nil && !old.Failed || t.braked(r.Service) {
 		t.noteService(r.Service)
 	}
 }

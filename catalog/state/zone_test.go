@@ -160,7 +160,7 @@ func TestZoneJournal(t *testing.T) {
 	}
 	for i, want := range []int{0, 1, 2, 1, 1, 1} { // instances of the new service
 		if a[i].Serial != b[i].Serial || len(a[i].InstancesOf("new")) != want || len(b[i].InstancesOf("new")) != want ||
-			a[i].Parts.empty() != (i == 0) || len(a[i].Parts.Instances) != len(b[i].Parts.Instances) {
+			a[i].Delta.empty() != (i == 0) || len(a[i].Delta.Instances) != len(b[i].Delta.Instances) {
 			t.Errorf("version %d: %d and %d with %d and %d instances, want %d", i, a[i].Serial, b[i].Serial, len(a[i].InstancesOf("new")), len(b[i].InstancesOf("new")), want)
 		}
 	}

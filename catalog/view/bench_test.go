@@ -346,7 +346,7 @@ func BenchmarkCompare(b *testing.B) {
 	}
 	rows := source.Changes().Rows()
 	defer rows.Close()
-	if _, err := rows.Places(); err != nil {
+	if _, err := rows.Positions(); err != nil {
 		b.Fatal(err)
 	}
 	sent := 0
@@ -392,7 +392,7 @@ func BenchmarkReturn(b *testing.B) {
 	}
 	rows := source.Changes().Rows()
 	defer rows.Close()
-	if _, err := rows.Places(); err != nil {
+	if _, err := rows.Positions(); err != nil {
 		b.Fatal(err)
 	}
 	for b.Loop() {

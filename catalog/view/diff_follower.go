@@ -27,7 +27,7 @@ type localCopy struct {
 
 func newLocalCopy(rows *state.Snapshot) (*localCopy, error) {
 	c := &localCopy{rows: rows}
-	err := rows.Pieces(func(p state.Chunk) error {
+	err := rows.Chunks(func(p state.Chunk) error {
 		for _, r := range p.Rows {
 			c.sums = binary.BigEndian.AppendUint64(c.sums, r.Sum)
 		}
@@ -67,7 +67,7 @@ func (c *localCopy) answer(question []byte) ([]byte, error) {
 // open starts reading the rows. The caller must call stop.
 func (c *localCopy) open() {
 	c.nextChunk, c.stop = iter.Pull(func(yield func(state.Chunk) bool) {
-		err := c.rows.Pieces(func(p state.Chunk) error {
+		err := c.rows.Chunks(func(p state.Chunk) error {
 			if !yield(p) {
 				return errStopped
 			}

@@ -81,7 +81,7 @@ func (f *feed) compare(theirs *ranges, rows *state.RowStream) (rowMap, error) {
 	}); err != nil {
 		return nil, err
 	}
-	positions, err := rows.Places()
+	positions, err := rows.Positions()
 	if err != nil {
 		return nil, err
 	}

@@ -109,7 +109,7 @@ const foreignAgentTTL = time.Minute
 
 // ForeignAgent returns the last agent of another datacenter that recently gossiped with this one, or nil. It prefers a
 // server to a client. One of the two agents has the wrong datacenter in its configuration.
-func (p *Pool) Away() *ForeignAgent {
+func (p *Pool) ForeignAgent() *ForeignAgent {
 	if a := p.foreign.Load(); a != nil && time.Since(a.seen) < foreignAgentTTL {
 		return a
 	}
@@ -118,7 +118,7 @@ func (p *Pool) Away() *ForeignAgent {
 
 func (p *Pool) refuse(r *refusal) error {
 	p.cfg.Metrics.Refused(r.reason)
-	if known := p.Away(); r.foreign != nil && (known == nil || !known.Server || r.foreign.meta.Server) {
+	if known := p.ForeignAgent(); r.foreign != nil && (known == nil || !known.Server || r.foreign.meta.Server) {
 		p.foreign.Store(&ForeignAgent{Reason: r.text, Server: r.foreign.meta.Server, name: r.foreign.name, seen: time.Now()})
 	}
 	p.log.throttled(string(r.reason), slog.LevelError, "gossip member refused", "reason", r.text)

@@ -57,7 +57,7 @@ type Config struct {
 	Timing           Timing
 
 	// RaftContact returns when raft last heard from the other servers. It may be nil.
-	Contact func() RaftContact
+	RaftContact func() RaftContact
 	// Resolve looks up a host name. Nil means the system's resolver.
 	Resolve   func(ctx context.Context, host string) ([]netip.Addr, error)
 	Transport Transport           // nil means sockets on Bind; the pool owns it once New succeeds

@@ -55,7 +55,7 @@ type suspicion struct {
 // Suspect checks immediately whether a member is alive. Call it when something other than gossip suggests a failure,
 // such as a lost connection. silent is how long the member has not answered there. memberlist's probes would notice
 // much later.
-func (p *Pool) Doubt(name string, silent time.Duration) {
+func (p *Pool) Suspect(name string, silent time.Duration) {
 	p.detector.suspect(name, silent, suspectWatchTime)
 }
 
@@ -251,7 +251,7 @@ func (d *detector) watchLoop() {
 }
 
 // Probe pings a member in the background, and suspects it if it does not answer.
-func (p *Pool) Visit(name string) {
+func (p *Pool) Probe(name string) {
 	if m, _, known := p.members.find(name); known && m.Status == Alive && !m.Remembered {
 		p.detector.probe(m, 0)
 	}
@@ -327,8 +327,8 @@ func (t *memberTable) witnesses(suspect string) []Member {
 
 // RaftContact is what raft knows about the liveness of the other servers.
 type RaftContact struct {
-	Leads bool                 // the leader hears from all other servers; they hear only from the leader
-	Heard map[string]time.Time // by server ID
+	IsLeader bool                 // the leader hears from all other servers; they hear only from the leader
+	Heard    map[string]time.Time // by server ID
 }
 
 // contactFresh is how long after a raft heartbeat a server needs no ping. All releases send at least four heartbeats a
@@ -350,10 +350,10 @@ func (t *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingT
 	supported := func(m Member) bool { return m.Server && m.Level >= pingRequestLevel }
 	fresh := func(m Member) bool { return now.Sub(c.Heard[m.ID]) < contactFresh }
 	list, servers := t.watchList(), slices.DeleteFunc(t.alivePeers(), func(m Member) bool { return !supported(m) })
-	if c.Leads || slices.ContainsFunc(servers, fresh) {
+	if c.IsLeader || slices.ContainsFunc(servers, fresh) {
 		list = slices.DeleteFunc(list, supported)
 	}
-	if c.Leads {
+	if c.IsLeader {
 		list = append(list, servers...)
 	}
 	for _, m := range list {
@@ -371,10 +371,10 @@ func (t *memberTable) pingTargets(c RaftContact, now time.Time) (targets []pingT
 // raftContact returns raft's current contacts, plus recent ones from before. Raft soon forgets a leader that it has
 // lost.
 func (d *detector) raftContact(before RaftContact, now time.Time) RaftContact {
-	if d.cfg.Contact == nil {
+	if d.cfg.RaftContact == nil {
 		return RaftContact{}
 	}
-	c := d.cfg.Contact()
+	c := d.cfg.RaftContact()
 	heard := maps.Clone(before.Heard)
 	maps.DeleteFunc(heard, func(_ string, at time.Time) bool { return now.Sub(at) > contactMemory })
 	if heard == nil {

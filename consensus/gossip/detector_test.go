@@ -16,7 +16,7 @@ func TestSuspectDeadMember(t *testing.T) {
 		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming), network.agent("c2", defaultTiming))
 		began := time.Now()
 		stop(t, pools[3])
-		pools[0].Doubt("c2", 0)
+		pools[0].Suspect("c2", 0)
 		for _, p := range pools[:3] {
 			awaitStatus(t, p, "c2", Failed)
 		}
@@ -38,7 +38,7 @@ func TestSuspectMemberThatDiesAgain(t *testing.T) {
 		pools[0].detector.suspectsMu.Unlock()
 		began := time.Now()
 		stop(t, pools[2])
-		pools[0].Doubt("c1", 0)
+		pools[0].Suspect("c1", 0)
 		for _, p := range pools[:2] {
 			awaitStatus(t, p, "c1", Failed)
 		}
@@ -53,10 +53,10 @@ func TestSuspectLiveMember(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		pools := form(t, network.agent("s1", server, defaultTiming), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming))
 		failures := recordFailures(pools)
-		pools[0].Doubt("c1", 0)
-		pools[0].Doubt("c1", 0) // a duplicate
-		pools[0].Doubt("s1", 0) // itself
-		pools[0].Doubt("nobody", 0)
+		pools[0].Suspect("c1", 0)
+		pools[0].Suspect("c1", 0) // a duplicate
+		pools[0].Suspect("s1", 0) // itself
+		pools[0].Suspect("nobody", 0)
 		testwait.Until(t, "the doubt to end", func() bool {
 			pools[0].detector.suspectsMu.Lock()
 			defer pools[0].detector.suspectsMu.Unlock()
@@ -143,9 +143,9 @@ func TestRaftHeartbeatsReplacePings(t *testing.T) {
 		want []string
 	}{
 		{"nothing is known", "a", RaftContact{}, []string{"b"}},
-		{"the leader hears from all", "a", RaftContact{Leads: true, Heard: map[string]time.Time{"id-b": ago(0), "id-c": ago(contactFresh / 2)}}, nil},
-		{"but from one", "a", RaftContact{Leads: true, Heard: map[string]time.Time{"id-b": ago(0), "id-c": ago(late)}}, []string{"c"}},
-		{"and from one never", "a", RaftContact{Leads: true, Heard: map[string]time.Time{"id-c": ago(0)}}, []string{"b"}},
+		{"the leader hears from all", "a", RaftContact{IsLeader: true, Heard: map[string]time.Time{"id-b": ago(0), "id-c": ago(contactFresh / 2)}}, nil},
+		{"but from one", "a", RaftContact{IsLeader: true, Heard: map[string]time.Time{"id-b": ago(0), "id-c": ago(late)}}, []string{"c"}},
+		{"and from one never", "a", RaftContact{IsLeader: true, Heard: map[string]time.Time{"id-c": ago(0)}}, []string{"b"}},
 		{"a follower hears from the leader", "b", RaftContact{Heard: map[string]time.Time{"id-a": ago(0)}}, nil},
 		{"and no longer", "b", RaftContact{Heard: map[string]time.Time{"id-a": ago(late)}}, []string{"c"}},
 		{"which it looks after", "c", RaftContact{Heard: map[string]time.Time{"id-a": ago(late)}}, []string{"a"}},
@@ -176,7 +176,7 @@ func TestRaftHeartbeatsReplacePings(t *testing.T) {
 func TestRaftContactIsRemembered(t *testing.T) {
 	now := time.Now()
 	var raft RaftContact
-	p := &detector{core: &core{cfg: Config{Contact: func() RaftContact { return raft }}}}
+	p := &detector{core: &core{cfg: Config{RaftContact: func() RaftContact { return raft }}}}
 	raft.Heard = map[string]time.Time{"a": now}
 	c := p.raftContact(RaftContact{}, now)
 	raft.Heard = nil

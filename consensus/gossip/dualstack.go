@@ -63,7 +63,7 @@ func (b *addressBook) index() *addressIndex {
 }
 
 // AltAddr returns the address of the other IP family for the agent at a. The result is invalid if there is none.
-func (p *Pool) Further(a netip.Addr) netip.Addr { return p.addrBook.altAddr(a) }
+func (p *Pool) AltAddr(a netip.Addr) netip.Addr { return p.addrBook.altAddr(a) }
 
 func (b *addressBook) altAddr(a netip.Addr) netip.Addr { return b.index().alternate[a.Unmap()] }
 

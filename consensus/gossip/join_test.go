@@ -183,7 +183,7 @@ func TestWrongPoolIsRefused(t *testing.T) {
 		if len(p.Members()) != 1 || len(tc.to.Members()) != 1 {
 			t.Errorf("%s: both know one another", tc.want)
 		}
-		if away := p.Away(); (away != nil && strings.Contains(away.Reason, tc.want)) != strings.Contains(tc.want, "this agent is of") {
+		if away := p.ForeignAgent(); (away != nil && strings.Contains(away.Reason, tc.want)) != strings.Contains(tc.want, "this agent is of") {
 			t.Errorf("%s: it tells of %+v", tc.want, away)
 		}
 	}

@@ -206,7 +206,7 @@ func (p *Pool) MembersAndPruned() []Member { return p.members.list(true) }
 
 // MemberByID returns the member that was last seen with an ID. It finds only members that were alive since this agent
 // started; those known from disk or from tombstones are only in Members.
-func (p *Pool) Holder(id string) (Member, bool) { return p.members.findByID(id) }
+func (p *Pool) MemberByID(id string) (Member, bool) { return p.members.findByID(id) }
 
 // Met reports whether this agent has seen another one since it started. waiting is true while saved members may still
 // answer.

@@ -35,7 +35,7 @@ func (p *Pool) maintainLoop() {
 		}
 		p.members.reap(now)
 		p.cfg.Metrics.Set(p.members.count())
-		p.cfg.Metrics.Strain(p.HealthScore())
+		p.cfg.Metrics.SetHealthScore(p.HealthScore())
 		if v := p.members.currentVersion(); v != saved && now.Sub(last) >= saveInterval {
 			if err := p.save(); err != nil {
 				p.log.throttled("save", slog.LevelError, "cannot save the member list", "error", err)

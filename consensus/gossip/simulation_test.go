@@ -184,7 +184,7 @@ func (s *simulation) feeds(server int, stop <-chan struct{}) {
 		}
 		for i := simulatedServers + server; i < len(s.pools); i += simulatedServers {
 			if silent[i] {
-				s.pools[server].Doubt(s.pools[i].cfg.Name, feedInterval)
+				s.pools[server].Suspect(s.pools[i].cfg.Name, feedInterval)
 			}
 			silent[i] = s.ports[i].state.Load() != running
 		}
@@ -202,7 +202,7 @@ func (s *simulation) kill(i int, how int32) time.Duration {
 	s.mu.Unlock()
 	s.ports[i].state.Store(how)
 	if how == killed {
-		s.pools[i%simulatedServers].Doubt(name, 0)
+		s.pools[i%simulatedServers].Suspect(name, 0)
 	}
 	_ = victim.Close() // sends nothing, and waits for its last pings to time out
 	for found := 0; found < others; time.Sleep(10 * time.Millisecond) {

@@ -34,7 +34,7 @@ func (c *tokenClock) run(ctx context.Context) {
 		snap := c.snapshot()
 		changed, history := snap.ACLChanged(), snap.HistoryChanged()
 		next := time.Now().Add(idleInterval) // a reload may change the secret
-		if snap.TakesACL() == nil {
+		if snap.RequireACLLevel() == nil {
 			secret := c.initial()
 			err := c.maintain(ctx, snap.ACL(), secret, secret != made)
 			if ctx.Err() != nil {

@@ -22,9 +22,9 @@ type recordClock struct {
 func (c *recordClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
-		mark := snap.RecordsMark()
+		mark := snap.RecordsQueryIndex()
 		history := snap.HistoryChanged()
-		over, at, ok := snap.EndedRecords(time.Now())
+		over, at, ok := snap.ExpiredRecords(time.Now())
 		next := time.Now().Add(idleInterval)
 		if ok {
 			next = earlier(next, at)

@@ -34,7 +34,7 @@ func (c *guardClock) run(ctx context.Context) {
 	due := map[transitionID]transitionTimer{}
 	for failing := false; ; {
 		snap := c.snapshot()
-		_, changed := snap.Turns()
+		_, changed := snap.Transitions()
 		todo, next := dueTransitions(snap, due, time.Now())
 		err := c.apply(ctx, todo)
 		if ctx.Err() != nil {
@@ -69,7 +69,7 @@ type transitionTimer struct {
 // if nothing changes.
 func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, now time.Time) (todo []command.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
-	turns, _ := snap.Turns()
+	turns, _ := snap.Transitions()
 	seen := make(map[transitionID]bool, len(turns))
 	for _, r := range turns {
 		id := transitionID{r.Node, r.ID}
@@ -77,7 +77,7 @@ func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, 
 		if i == nil || i.Guard == nil { // cannot happen
 			continue
 		}
-		if r.Fell && snap.Held(r) {
+		if r.Failed && snap.FailurePinned(r) {
 			delete(due, id) // the timer starts when the hold ends
 			next = earlier(next, now.Add(heldRecheck))
 			continue
@@ -104,7 +104,7 @@ func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, 
 
 // stepDuration is how long a failure is remembered, or a slow start stays at one step.
 func stepDuration(r *catalog.HealthTransition, g *catalog.Guard) time.Duration {
-	if r.Fell {
+	if r.Failed {
 		return g.Window()
 	}
 	return g.SlowStart / catalog.RampSteps
@@ -116,7 +116,7 @@ func (c *guardClock) apply(ctx context.Context, todo []command.TransitionRef) er
 	defer cancel()
 	var errs []error
 	for part := range slices.Chunk(todo, maxBatch) {
-		if _, err := c.applier.Apply(ctx, &command.AdvanceTransitions{Turns: part}); err != nil {
+		if _, err := c.applier.Apply(ctx, &command.AdvanceTransitions{Transitions: part}); err != nil {
 			errs = append(errs, fmt.Errorf("tend guards: %w", err))
 		}
 	}

@@ -88,9 +88,9 @@ func (r *guardRig) remembered() string {
 	for _, b := range brakes {
 		out = append(out, fmt.Sprintf("brake %d/%d", b.Failed, b.Of))
 	}
-	turns, _ := snap.Turns()
+	turns, _ := snap.Transitions()
 	for _, t := range turns {
-		if t.Fell {
+		if t.Failed {
 			out = append(out, t.Node)
 		} else {
 			out = append(out, fmt.Sprintf("%s:%d", t.Node, t.Step))

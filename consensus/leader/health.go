@@ -34,8 +34,8 @@ type ServerHealth struct {
 	Healthy bool
 	Since   time.Time // when Healthy last changed
 	// ClockOffset is at least how far its clock is ahead of the leader's. It is 0 if they agree or it does not say.
-	ClockOff time.Duration
-	hasClock bool // it answered and reported its time
+	ClockOffset time.Duration
+	hasClock    bool // it answered and reported its time
 }
 
 // clockOffset returns at least how far a server's clock is ahead, given a time that it read between asked and answered.
@@ -101,7 +101,7 @@ func (c *healthMonitor) round(ctx context.Context) map[string]ServerHealth {
 			came := time.Now()
 			reported[i] = c.evaluate(s.ID, now, answered, leader, settings)
 			if answered && s.ID != c.self {
-				reported[i].ClockOff, reported[i].hasClock = clockOffset(now.Clock, asked, came), now.Clock != 0
+				reported[i].ClockOffset, reported[i].hasClock = clockOffset(now.Clock, asked, came), now.Clock != 0
 			}
 		})
 	}
@@ -169,7 +169,7 @@ func (c *healthMonitor) commonTime() (now time.Time, known bool) {
 	ahead := []time.Duration{0} // this server
 	for _, s := range servers {
 		if k, _ := c.get(s.ID); k.hasClock && s.ID != c.self {
-			ahead = append(ahead, k.ClockOff)
+			ahead = append(ahead, k.ClockOffset)
 		}
 	}
 	slices.Sort(ahead)

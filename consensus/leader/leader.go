@@ -32,11 +32,11 @@ type Config struct {
 	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
 	Expel func(name string) error
 	// Status returns this server's status, and Ask that of the server at an address.
-	Standing    func() rpc.ServerStatus
+	Status      func() rpc.ServerStatus
 	Ask         func(ctx context.Context, address string) (rpc.ServerStatus, error)
 	Coordinates func() map[string]gossip.Coordinate // by member name
 	Sessions    *SessionClock
-	Abroad      *WAN // nil if this server has no WAN pool
+	WAN         *WAN // nil if this server has no WAN pool
 	// SessionGrace is how long sessions outlive the agent of their node.
 	SessionGrace func() time.Duration
 	Autopilot    catalog.Autopilot // used until an operator sets other values
@@ -59,7 +59,7 @@ func New(c Config) *Leader {
 	return &Leader{
 		cfg: c,
 		health: &healthMonitor{
-			self: c.Node, servers: c.Raft.Servers, own: c.Standing, ask: c.Ask,
+			self: c.Node, servers: c.Raft.Servers, own: c.Status, ask: c.Ask,
 			autopilot: func() catalog.Autopilot { s, _ := c.Snapshot().Autopilot(); return s },
 		},
 		coordinates: &coordinateSync{applier: c.Raft, snapshot: c.Snapshot, coordinates: c.Coordinates, log: c.Logger},
@@ -96,7 +96,7 @@ type Leader struct {
 }
 
 // ServerHealth returns the last known health of a server, if it was polled.
-func (d *Leader) Checkup(id string) (ServerHealth, bool) { return d.health.get(id) }
+func (d *Leader) ServerHealth(id string) (ServerHealth, bool) { return d.health.get(id) }
 
 // Run runs the duties during each term that leading announces, until ctx ends.
 func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
@@ -133,8 +133,8 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	work.Go(func() { zoneKeys.run(ctx) })
 	records := &recordClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { records.run(ctx) })
-	if d.cfg.Abroad != nil {
-		datacenters := &datacenterSync{WAN: d.cfg.Abroad, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
+	if d.cfg.WAN != nil {
+		datacenters := &datacenterSync{WAN: d.cfg.WAN, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 		work.Go(func() { datacenters.run(ctx) })
 	}
 	if d.cfg.InitialManagement != nil {
@@ -167,7 +167,7 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 		members, membersChanged := d.cfg.Members()
 		snap := d.cfg.Snapshot()
 		_, nodes := snap.Nodes()
-		servers := snap.ServiceMark(catalog.ServersService)
+		servers := snap.ServiceIndex(catalog.ServersService)
 		s := d.observe(members, snap, time.Now())
 		todo := s.decide()
 		pause := idleInterval

@@ -104,7 +104,7 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 			Members: func() ([]gossip.Member, <-chan struct{}) {
 				return []gossip.Member{member(t, "n1 server", time.Now())}, nil
 			},
-			Standing:     func() rpc.ServerStatus { return rpc.ServerStatus{} },
+			Status:       func() rpc.ServerStatus { return rpc.ServerStatus{} },
 			Coordinates:  func() map[string]gossip.Coordinate { return nil },
 			Sessions:     NewSessionClock(raft, state.Snapshot, log),
 			SessionGrace: func() time.Duration { return 0 },

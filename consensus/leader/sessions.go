@@ -171,7 +171,7 @@ func (c *graceClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
 		_, sessions := snap.Sessions()
-		checks := snap.ChecksMark()
+		checks := snap.ChecksIndex()
 		over, next := c.due(snap, time.Now())
 		err := applyAll(ctx, c.applier, over)
 		if ctx.Err() != nil {

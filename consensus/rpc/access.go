@@ -18,7 +18,7 @@ type Access struct {
 	Mode acl.Mode
 	// Authorize resolves the token and returns the error of may. It logs and counts refusals under the name of the
 	// request.
-	Judge func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
+	Authorize func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
 	// Permit authorizes a command.
 	Permit func(ctx context.Context, c command.Command) error
 	// NodeName returns the name of the member with a node ID, or "".
@@ -80,7 +80,7 @@ func (s *Server) admit(r *http.Request, c callers) error {
 	case a == nil:
 		return nil
 	}
-	return a.Judge(withCallerToken(r), r.URL.Path, func(_ *state.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
+	return a.Authorize(withCallerToken(r), r.URL.Path, func(_ *state.Snapshot, who acl.Caller) error { return c.token(a, r, who) })
 }
 
 // admitStream is admit for a long-lived request. It calls end as soon as the caller loses the permission, and stops
@@ -122,7 +122,7 @@ func (a *Access) mode() acl.Mode {
 
 // caller resolves the token of a context.
 func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, err error) {
-	err = a.Judge(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
+	err = a.Authorize(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
 		who = c
 		return nil
 	})

@@ -145,7 +145,7 @@ func (p *port) access(mode acl.Mode) *Access {
 		return nil
 	}
 	a := &Access{Mode: mode, NodeName: func(string) string { return "n1" }}
-	a.Judge = func(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
+	a.Authorize = func(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
 		secret, _ := acl.SecretIn(ctx)
 		text, known := matrixTokens[secret]
 		rules, err := acl.ParseRules(text)
@@ -164,7 +164,7 @@ func (p *port) access(mode acl.Mode) *Access {
 		return err
 	}
 	a.Permit = func(ctx context.Context, c command.Command) error {
-		return a.Judge(ctx, "write", func(s *state.Snapshot, who acl.Caller) error { return state.Authorize(c, s, who) })
+		return a.Authorize(ctx, "write", func(s *state.Snapshot, who acl.Caller) error { return state.Authorize(c, s, who) })
 	}
 	return a
 }

@@ -50,10 +50,10 @@ func (s *Server) promise(q *request) reply {
 }
 
 func (s *Server) status(q *request) reply {
-	if s.cfg.Standing == nil {
+	if s.cfg.Status == nil {
 		return reply{}
 	}
-	now := s.cfg.Standing()
+	now := s.cfg.Status()
 	if index, err := strconv.ParseUint(q.URL.Query().Get(digestAtParam), 10, 64); err == nil {
 		ctx, cancel := context.WithTimeout(q.ctx, digestWait)
 		defer cancel()
@@ -72,7 +72,7 @@ func (f *Forwarder) Promise(ctx context.Context, addr, founder string) (bool, er
 }
 
 // Status returns the status of the server at addr.
-func (f *Forwarder) Standing(ctx context.Context, addr string) (ServerStatus, error) {
+func (f *Forwarder) Status(ctx context.Context, addr string) (ServerStatus, error) {
 	r, _, err := f.call(ctx, addr, query{path: pathStatus})
 	if err != nil || r.Standing == nil {
 		return ServerStatus{LastContact: -1}, cmp.Or(err, r.outcome.err())

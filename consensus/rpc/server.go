@@ -53,8 +53,8 @@ type ServerConfig struct {
 	// instead. It runs twice a second, or less often with many followers. It must not block. It may be nil.
 	Beat func(member string)
 	// Promise and Status answer other servers; see the Forwarder methods with these names.
-	Promise  func(founder string) bool
-	Standing func() ServerStatus
+	Promise func(founder string) bool
+	Status  func() ServerStatus
 	// Leave runs a step for a leaving server while this one leads; see [Forwarder.Leave].
 	Leave func(ctx context.Context, id string, step LeaveStep) error
 	// Relay returns the forwarder for agents that cannot reach the leader. If it is nil, they are only told who leads.

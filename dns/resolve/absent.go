@@ -132,7 +132,7 @@ const maxScans = 16
 
 // has is HasNodeBelow for a lower-case name.
 func (n *nodeSuffixes) has(s *state.Snapshot, name string) bool {
-	if now := s.Moment(); now != n.moment {
+	if now := s.Generation(); now != n.moment {
 		n.moment = now
 		select {
 		case <-n.changed:
@@ -211,7 +211,7 @@ func (t *serviceTags) of(s *state.Snapshot, service string) *tagSet {
 
 // valid reports whether the service is unchanged.
 func (t *tagSet) valid(s *state.Snapshot) bool {
-	if now := s.Moment(); now != t.moment {
+	if now := s.Generation(); now != t.moment {
 		select {
 		case <-t.changed:
 			return false
@@ -223,7 +223,7 @@ func (t *tagSet) valid(s *state.Snapshot) bool {
 }
 
 func newTagSet(s *state.Snapshot, service string) *tagSet {
-	t := &tagSet{service: service, moment: s.Moment(), changed: s.ServiceMark(service).Changed, tags: map[string]struct{}{}, suffixes: map[string]struct{}{}}
+	t := &tagSet{service: service, moment: s.Generation(), changed: s.ServiceIndex(service).Changed, tags: map[string]struct{}{}, suffixes: map[string]struct{}{}}
 	for _, i := range s.InstancesOf(service) {
 		for tag := range selectors(i) {
 			tag = catalog.Fold(tag)

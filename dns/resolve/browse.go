@@ -208,7 +208,7 @@ func (r reader) EntriesNamed(service, label string) []catalog.Entry {
 	if !r.require(acl.Service, service) {
 		return nil
 	}
-	r.watch(r.snap.ServiceMark(service).Changed)
+	r.watch(r.snap.ServiceIndex(service).Changed)
 	var out []catalog.Entry
 	for _, i := range r.snap.InstancesOf(service) {
 		if catalog.EqualFold(instanceLabel(i), label) {

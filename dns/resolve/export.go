@@ -78,7 +78,7 @@ type ExportedZone struct {
 
 // SOA returns the zone's SOA record with the given serial.
 func (z *ExportedZone) SOA(serial uint32) *dns.SOA {
-	return z.lookup(nil, &View{Serial: serial, Told: true}).soa()
+	return z.lookup(nil, &View{Serial: serial, HasSerial: true}).soa()
 }
 
 // lookup returns a lookup in the zone that yields all records in catalog order.

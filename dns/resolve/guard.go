@@ -58,7 +58,7 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 		return NotKept
 	}
 	transition := g.snap.Turn(i)
-	fell := transition != nil && transition.Fell
+	fell := transition != nil && transition.Failed
 	switch {
 	case g.braked && fell:
 		return ByBrake
@@ -75,7 +75,7 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 // rampOf returns the fraction of its weight that a healthy instance has, in steps of 1/catalog.RampSteps.
 func (g *guards) rampOf(i *catalog.Instance) int {
 	if g.on && i.Guard != nil {
-		if transition := g.snap.Turn(i); transition != nil && !transition.Fell {
+		if transition := g.snap.Turn(i); transition != nil && !transition.Failed {
 			return min(transition.Step+1, catalog.RampSteps)
 		}
 	}

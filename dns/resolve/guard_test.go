@@ -131,9 +131,9 @@ func TestLastPassing(t *testing.T) {
 func advanceTransitions(t *testing.T, s *state.State, step int) {
 	t.Helper()
 	c := &command.AdvanceTransitions{}
-	turns, _ := s.Snapshot().Turns()
+	turns, _ := s.Snapshot().Transitions()
 	for _, r := range turns {
-		c.Turns = append(c.Turns, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
+		c.Transitions = append(c.Transitions, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
 	}
 	dnstest.Apply(t, s, c)
 }

@@ -38,7 +38,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	}
 	var tally Tally
 	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
-		matches: q.Service.Wants, mismatch: Unwanted, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
+		matches: q.Service.Matches, mismatch: Unwanted, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
 	}), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:
@@ -164,8 +164,8 @@ func (p *querySource) Datacenters() []string {
 	return p.view.Datacenters()
 }
 
-// Fitness implements catalog.QuerySource.
-func (p *querySource) Fitness(dc string) catalog.FailoverStatus {
+// FailoverStatus implements catalog.QuerySource.
+func (p *querySource) FailoverStatus(dc string) catalog.FailoverStatus {
 	if p.view.Remote == nil {
 		return catalog.FailoverOK
 	}

@@ -38,7 +38,7 @@ service n1 sick id=sick status=critical`)
 		catalog.PreparedQuery{Name: "none", Service: dnstest.QueryFor("none")}, catalog.PreparedQuery{Name: "a.dotted", Service: dnstest.QueryFor("six")},
 		catalog.PreparedQuery{Name: "tag-", Template: &catalog.QueryTemplate{Regexp: "^tag-(.*)$"}, Service: tagged},
 	)
-	h := dnstest.NewHandler(t, dnstest.LiveSource{state}, func(c *resolve.Config) { c.ServiceTTL = map[string]time.Duration{"web": 5 * time.Second} })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, func(c *resolve.Config) { c.ServiceTTL = map[string]time.Duration{"web": 5 * time.Second} })
 	consul := dnstest.SOA("consul.", "consul.", state)
 	const both = "web.query.consul. 30 A 10.1.0.1\nweb.query.consul. 30 A 10.0.0.12"
 	dnstest.Run(t, h, []dnstest.Case{
@@ -120,7 +120,7 @@ func TestExplainsPreparedQueries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := r.Explain(question, dnstest.LiveSource{state}.View(), rand.New(rand.NewPCG(1, 2)))
+	e := r.Explain(question, dnstest.LiveSource{State: state}.View(), rand.New(rand.NewPCG(1, 2)))
 	if got := e.Steps[0].String(); got != `prepared query "not-web" for service "web"` {
 		t.Errorf("read as %s", got)
 	}

@@ -78,7 +78,7 @@ func (r reader) Entries(service string) []catalog.Entry {
 		return nil
 	}
 	if r.Dependencies != nil && r.only != nil && catalog.EqualFold(service, r.Service) {
-		r.watch(r.snap.ServiceMark(service).Changed)
+		r.watch(r.snap.ServiceIndex(service).Changed)
 		return r.only
 	}
 	e, changed := r.snap.WatchEntries(service)
@@ -87,7 +87,7 @@ func (r reader) Entries(service string) []catalog.Entry {
 	if r.translateWAN {
 		e = slices.Clone(e)
 		for i := range e {
-			e[i].Node, e[i].Instance = e[i].Node.FromAfar(), e[i].Instance.FromAfar()
+			e[i].Node, e[i].Instance = e[i].Node.ForWAN(), e[i].Instance.ForWAN()
 		}
 	}
 	return e
@@ -107,7 +107,7 @@ func (r reader) Node(name string) *catalog.Node {
 	n, changed := r.snap.WatchNode(name)
 	r.watch(changed)
 	if r.translateWAN && n != nil {
-		n = n.FromAfar()
+		n = n.ForWAN()
 	}
 	return n
 }
@@ -147,7 +147,7 @@ func (r reader) OrderFrom(near string, o catalog.QueryOrigin) string {
 	if near == "_ip" {
 		r.markUncacheable()
 	}
-	return r.snap.OrderFrom(near, o)
+	return r.snap.NearNode(near, o)
 }
 
 func (r reader) ChecksOfInstance(node, id string) []*catalog.Check {
@@ -164,7 +164,9 @@ func (r reader) Brake(service string) *catalog.Brake {
 }
 
 // Turn returns an instance's last health transition. Call Brake first, which adds the watch.
-func (r reader) Turn(i *catalog.Instance) *catalog.HealthTransition { return r.snap.Turn(i.Node, i.ID) }
+func (r reader) Turn(i *catalog.Instance) *catalog.HealthTransition {
+	return r.snap.Transition(i.Node, i.ID)
+}
 
 func (r reader) Near(node string) state.Near {
 	n, changed := r.snap.WatchNear(node)

@@ -40,14 +40,14 @@ type View struct {
 	// Node is the name of this agent's node.
 	Node string
 	// Serial overrides the snapshot's zone serial if HasSerial is set.
-	Serial uint32
-	Told   bool
+	Serial    uint32
+	HasSerial bool
 }
 
 // ZoneSerial returns the SOA serial. Until all servers track zone changes, it is the catalog index, which moves with
 // every write.
 func (v *View) ZoneSerial() uint32 {
-	if v.Told {
+	if v.HasSerial {
 		return v.Serial
 	}
 	if serial, ok := v.Snapshot.ZoneSerial(); ok {

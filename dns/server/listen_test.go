@@ -58,7 +58,7 @@ func serverOn(t *testing.T, listen []string, files []*os.File) (*server.Server, 
 	cfg, d := resolve.DefaultConfig(), server.Deps{Deps: dnstest.NewDeps()}
 	cfg.Addrs, cfg.NSID = listen, "me"
 	d.Sockets, d.Logger = files, slog.New(slog.NewTextHandler(&log, nil))
-	s, err := server.New(cfg, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, d)
+	s, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, d)
 	if err == nil {
 		t.Cleanup(func() { _ = s.Close() })
 	}

@@ -198,7 +198,7 @@ func TestUnreadCachedReplies(t *testing.T) {
 func TestCacheOverTCPSeesChanges(t *testing.T) {
 	state := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 only status=passing")
 	check := state.Snapshot().ChecksOfService("only")[0]
-	s, _ := dnstest.StartServer(t, dnstest.LiveSource{state}, nil)
+	s, _ := dnstest.StartServer(t, dnstest.LiveSource{State: state}, nil)
 	conn := dial(t, s)
 	for i := range 20 {
 		status := []catalog.Status{catalog.Critical, catalog.Passing}[i%2]

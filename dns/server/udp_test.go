@@ -71,7 +71,7 @@ func serverOf(t *testing.T, state *state.State, listen string) *server.Server {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := server.New(cfg, dnstest.LiveSource{state}, server.Deps{Deps: dnstest.NewDeps()})
+	s, err := server.New(cfg, dnstest.LiveSource{State: state}, server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func newServer(t *testing.T, listen string) *server.Server {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
-	s, err := server.New(cfg, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()})
+	s, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func TestAddressIsNotShared(t *testing.T) {
 	s := newServer(t, "127.0.0.1:0")
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{s.Addrs()[0].String()}
-	if other, err := server.New(cfg, dnstest.LiveSource{dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()}); err == nil {
+	if other, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()}); err == nil {
 		_ = other.Close()
 		t.Error("a second server has the address")
 	}

@@ -68,7 +68,7 @@ func serialOf(q *mdns.Msg) (serial uint32, ok bool) {
 func sendIncremental(out *stream, zone *resolve.ExportedZone, steps []state.ZoneVersion) bool {
 	var parts state.ZoneDelta
 	for _, s := range steps[1:] {
-		parts.Add(s.Parts)
+		parts.Add(s.Delta)
 	}
 	from, to := steps[0], steps[len(steps)-1]
 	gone, added, ok := zone.Diff(from.Snapshot, to.Snapshot, parts)

@@ -224,10 +224,10 @@ func TestWriteAgain(t *testing.T) {
 	if now, _ := s.Snapshot().ZoneSerial(); now != serial {
 		t.Errorf("the serial moves from %d to %d", serial, now)
 	}
-	if c, _, _ := s.Snapshot().EndedRecords(noon.Add(80 * time.Minute)); c != nil {
+	if c, _, _ := s.Snapshot().ExpiredRecords(noon.Add(80 * time.Minute)); c != nil {
 		t.Errorf("it ends too early: %v", c)
 	}
-	if c, _, _ := s.Snapshot().EndedRecords(noon.Add(91 * time.Minute)); c == nil || len(c.Records) != 1 {
+	if c, _, _ := s.Snapshot().ExpiredRecords(noon.Add(91 * time.Minute)); c == nil || len(c.Records) != 1 {
 		t.Errorf("it does not end: %v", c)
 	}
 }

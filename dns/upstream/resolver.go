@@ -67,7 +67,7 @@ func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recurso
 func (r *Resolver) Cached(q Question) (Reply, bool) {
 	f, ok := r.cache.get(q.key(), time.Now())
 	if ok {
-		r.metrics.Looked("hit")
+		r.metrics.LookedUp("hit")
 	}
 	return f, ok
 }
@@ -85,9 +85,9 @@ func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 		return f
 	})
 	if shared {
-		r.metrics.Looked("shared")
+		r.metrics.LookedUp("shared")
 	} else {
-		r.metrics.Looked("miss")
+		r.metrics.LookedUp("miss")
 	}
 	return f
 }

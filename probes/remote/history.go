@@ -46,9 +46,9 @@ func (o *Observer) reconcileHistories(last map[string]catalog.Status) {
 	}
 }
 
-// Standing returns the state of a check as this agent sees it. ok is false if the check is not one of its targets.
+// CheckState returns the state of a check as this agent sees it. ok is false if the check is not one of its targets.
 // While the agent abstains, the status is empty and the output gives the reason.
-func (o *Observer) Standing(c *catalog.Check) (standing catalog.CheckState, ok bool) {
+func (o *Observer) CheckState(c *catalog.Check) (standing catalog.CheckState, ok bool) {
 	id := targetOf(c).id
 	o.mu.Lock()
 	defer o.mu.Unlock()

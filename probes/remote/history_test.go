@@ -18,7 +18,7 @@ func TestHistory(t *testing.T) {
 		b.wait()
 		row := func() *catalog.Check { return b.state.Snapshot().Check("ext", "up") }
 		began := time.Now()
-		s, ok := o.Standing(row())
+		s, ok := o.CheckState(row())
 		if !ok || s.Status != catalog.Critical || !s.OrBefore || s.Transitions != nil {
 			t.Errorf("before the first probe: %+v, %v", s, ok)
 		}
@@ -31,12 +31,12 @@ func TestHistory(t *testing.T) {
 		report(catalog.Passing, "connected")
 		report(catalog.Passing, "connected again")
 		report(catalog.Critical, "refused\nby all")
-		o.Blind(b.probers["a1"].watched()[0], "not allowed")
-		if s, _ = o.Standing(row()); s.Status != "" || s.Output != "not allowed" || len(s.Transitions) != 2 {
+		o.ReportInconclusive(b.probers["a1"].watched()[0], "not allowed")
+		if s, _ = o.CheckState(row()); s.Status != "" || s.Output != "not allowed" || len(s.Transitions) != 2 {
 			t.Errorf("while it abstains: %+v", s)
 		}
 		report(catalog.Critical, "refused")
-		s, ok = o.Standing(row())
+		s, ok = o.CheckState(row())
 		want := []catalog.Transition{
 			{At: began.Add(time.Minute), From: catalog.Critical, To: catalog.Passing, Reason: "connected"},
 			{At: began.Add(3 * time.Minute), From: catalog.Passing, To: catalog.Critical, Reason: "refused"},
@@ -53,14 +53,14 @@ func TestHistory(t *testing.T) {
 			report(catalog.Passing, "")
 			report(catalog.Critical, "")
 		}
-		if s, _ = o.Standing(row()); len(s.Transitions) != catalog.MaxTransitions {
+		if s, _ = o.CheckState(row()); len(s.Transitions) != catalog.MaxTransitions {
 			t.Errorf("%d transitions are kept", len(s.Transitions))
 		}
 
 		old := row()
 		b.do(t, &command.Deregister{Node: "ext"})
 		b.wait()
-		if s, ok := o.Standing(old); ok || len(o.histories) != 0 {
+		if s, ok := o.CheckState(old); ok || len(o.histories) != 0 {
 			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.histories))
 		}
 	})
@@ -97,7 +97,7 @@ func TestHistorySurvivesRestart(t *testing.T) {
 		if row == nil {
 			t.Fatal("removed too early")
 		}
-		if s, _ := b.by["a1"].Standing(row); len(s.Transitions) != 2 || s.OrBefore || failed.Sub(s.Since) > time.Second {
+		if s, _ := b.by["a1"].CheckState(row); len(s.Transitions) != 2 || s.OrBefore || failed.Sub(s.Since) > time.Second {
 			t.Errorf("after the restarts: %+v", s)
 		}
 		b.advance(time.Minute + 2*time.Second)

@@ -104,8 +104,10 @@ func (o *Observer) Report(id string, status catalog.Status, output string, seen 
 	return nil
 }
 
-// Blind receives the reason for an inconclusive probe. This agent then abstains for that target.
-func (o *Observer) Blind(id, reason string) { o.record(id, result{"", reason}, time.Time{}) }
+// ReportInconclusive receives the reason for an inconclusive probe. This agent then abstains for that target.
+func (o *Observer) ReportInconclusive(id, reason string) {
+	o.record(id, result{"", reason}, time.Time{})
+}
 
 func (o *Observer) record(id string, v result, seen time.Time) {
 	o.mu.Lock()

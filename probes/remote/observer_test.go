@@ -394,7 +394,7 @@ func TestAbstains(t *testing.T) {
 		b.do(t, externalRow("ext", catalog.CheckDefinition{Observers: 3}))
 		b.wait()
 		for _, name := range []string{"a1", "a2"} {
-			b.by[name].Blind(b.probers[name].watched()[0], "not allowed")
+			b.by[name].ReportInconclusive(b.probers[name].watched()[0], "not allowed")
 		}
 		b.report("a3", "ext", catalog.Passing)
 		b.wait()

@@ -143,7 +143,7 @@ func (o *Observer) due(snap *state.Snapshot, t *target, v result, outputs bool, 
 	switch {
 	case has != nil && has.Status == v.status && has.Output == v.output:
 		delete(o.sent, t.id)
-		return snap.Unsettled(snap.Check(t.check.Node, t.check.ID))
+		return snap.NeedsAggregation(snap.Check(t.check.Node, t.check.ID))
 	case was && now.Sub(sent.at) < busyInterval && (sent.result == v || sent.status == v.status && !outputs):
 		return false
 	}
@@ -158,7 +158,7 @@ func (o *Observer) cleanupCommands(snap *state.Snapshot, assignedHere map[[2]str
 		observe := &command.Observe{Node: seen.Node, CheckID: seen.CheckID, Observer: o.cfg.Node}
 		switch own := catalog.EqualFold(seen.Node, o.cfg.Node); {
 		case own:
-			if c := snap.Check(seen.Node, seen.CheckID); c != nil && snap.Unsettled(c) {
+			if c := snap.Check(seen.Node, seen.CheckID); c != nil && snap.NeedsAggregation(c) {
 				observe.Status, observe.Output = seen.Status, seen.Output
 				out = append(out, observe)
 			}

@@ -268,7 +268,7 @@ func translateService(i *api.NodeService) {
 }
 
 func wanAddress(address string, port int, tagged map[string]api.ServiceAddress) (string, int) {
-	wan := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).FromAfar()
+	wan := (&catalog.Instance{Address: address, Port: port, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": catalog.ServiceAddress(tagged["wan"])}}).ForWAN()
 	return wan.Address, wan.Port
 }
 

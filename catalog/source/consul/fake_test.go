@@ -119,7 +119,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 					out = append(out, wiredHost(h))
 				}
 			}
-			return out, s.RowsMark()
+			return out, s.RowsIndex()
 		})
 	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
 		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")

@@ -19,8 +19,8 @@ import (
 
 // Source receives the sync status. Both methods report whether the state changed.
 type Source interface {
-	Current(services int) bool
-	Behind(cause error) bool
+	MarkCurrent(services int) bool
+	MarkStale(cause error) bool
 }
 
 // Config configures a Mirror.
@@ -108,7 +108,7 @@ func (m *Mirror) setStatus(part string, err error) {
 		if errors.Is(err, errNoAnswer) {
 			continue // only the first failure is logged, so it must be a real one
 		}
-		if m.cfg.Source.Behind(err) {
+		if m.cfg.Source.MarkStale(err) {
 			m.cfg.Logger.Warn("the catalogs of muster and Consul are not in sync; existing copies stay", "consul", m.cfg.Consul.Addr(), "error", err, "kept_for", m.cfg.Keep)
 		}
 		return
@@ -116,7 +116,7 @@ func (m *Mirror) setStatus(part string, err error) {
 	if len(m.problems) > 0 {
 		return
 	}
-	if m.cfg.Source.Current(m.copies) {
+	if m.cfg.Source.MarkCurrent(m.copies) {
 		m.cfg.Logger.Info("the catalogs of muster and Consul are in sync", "consul", m.cfg.Consul.Addr(), "services", m.copies)
 	}
 }
@@ -135,7 +135,7 @@ type musterSide struct {
 // current returns an unknown view until the cluster has a lineage, which distinguishes its copies from other clusters'.
 func (c *musterSide) current() (view, <-chan struct{}) {
 	snap := c.snapshot()
-	return view{hosts: HostsOf(snap), known: snap.Lineage() != catalog.Lineage{}}, snap.RowsMark().Changed
+	return view{hosts: HostsOf(snap), known: snap.Lineage() != catalog.Lineage{}}, snap.RowsIndex().Changed
 }
 
 // batchSize bounds the commands in one log entry.

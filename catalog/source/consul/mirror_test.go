@@ -38,9 +38,9 @@ type status struct {
 	err error
 }
 
-func (s *status) Current(int) bool { return s.set(nil) }
+func (s *status) MarkCurrent(int) bool { return s.set(nil) }
 
-func (s *status) Behind(cause error) bool { return s.set(cause) }
+func (s *status) MarkStale(cause error) bool { return s.set(cause) }
 
 func (s *status) set(err error) bool {
 	s.mu.Lock()

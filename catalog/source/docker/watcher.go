@@ -16,13 +16,13 @@ type WatcherConfig struct {
 	Engine *Engine
 	// OnChange receives all running containers by ID, and the engine's name, after each change. It must not retain the
 	// map. current is false while the engine is unreachable.
-	Tell func(all map[string]*Container, engine string, current bool)
+	OnChange func(all map[string]*Container, engine string, current bool)
 	// OnError receives the reason why the engine cannot be watched. The last reported containers stay valid until they
 	// exit.
-	Behind func(error)
+	OnError func(error)
 	// WaitExit blocks until a container's main process exits. An error means that the process cannot be watched.
-	Exited func(ctx context.Context, container string, pid int) error
-	Logger *slog.Logger
+	WaitExit func(ctx context.Context, container string, pid int) error
+	Logger   *slog.Logger
 }
 
 const (
@@ -81,7 +81,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		w.Behind(err)
+		w.OnError(err)
 		if time.Since(began) > maxPause {
 			backoff.Reset()
 		}
@@ -150,7 +150,7 @@ func (w *Watcher) apply(f func()) {
 			all[id] = e.container
 		}
 	}
-	w.Tell(all, w.engine, w.current)
+	w.OnChange(all, w.engine, w.current)
 }
 
 // send queues f for the goroutine of Run.
@@ -307,7 +307,7 @@ func (w *Watcher) watch(c *Container, e *entry) {
 	ctx, e.unwatch = context.WithCancel(w.runCtx)
 	e.pid = pid
 	w.tasks.Go(func() {
-		err := w.Exited(ctx, id, pid)
+		err := w.WaitExit(ctx, id, pid)
 		if ctx.Err() != nil {
 			return
 		}

@@ -25,7 +25,7 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 	ctx, stop := context.WithCancel(context.Background())
 	w := NewWatcher(WatcherConfig{
 		Engine: NewEngine(append([]string{socket}, others...)...), Logger: slog.New(slog.DiscardHandler),
-		Tell: func(all map[string]*Container, name string, current bool) {
+		OnChange: func(all map[string]*Container, name string, current bool) {
 			if !current {
 				name += " left"
 			}
@@ -39,8 +39,8 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 			slices.Sort(ids)
 			f.reports <- name + ": " + strings.Join(ids, " ")
 		},
-		Behind: func(err error) { f.reports <- "behind" },
-		Exited: func(ctx context.Context, id string, _ int) error {
+		OnError: func(err error) { f.reports <- "behind" },
+		WaitExit: func(ctx context.Context, id string, _ int) error {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -101,7 +101,7 @@ func TestWatcherFollowsEvents(t *testing.T) {
 func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := false
-		w := NewWatcher(WatcherConfig{Tell: func(all map[string]*Container, _ string, _ bool) { running = all["a"] != nil }})
+		w := NewWatcher(WatcherConfig{OnChange: func(all map[string]*Container, _ string, _ bool) { running = all["a"] != nil }})
 		w.runCtx, w.engine = t.Context(), "docker"
 		want := func(when string, want bool) {
 			t.Helper()

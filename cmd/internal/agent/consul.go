@@ -64,7 +64,7 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 	defer s.sources.Remove(src)
 	api, err := consulClient(&cfg.Consul)
 	if err != nil {
-		src.Behind(err)
+		src.MarkStale(err)
 		s.log.Error("cannot sync services and keys with Consul", "error", err)
 		<-ctx.Done()
 		return

@@ -56,7 +56,7 @@ func (a *Agent) startContainers() <-chan struct{} {
 	}
 	a.containers = c
 	watcher := docker.NewWatcher(docker.WatcherConfig{
-		Engine: docker.NewEngine(cfg.Sockets()...), Tell: c.update, Behind: c.behind, Exited: containerExited, Logger: c.log,
+		Engine: docker.NewEngine(cfg.Sockets()...), OnChange: c.update, OnError: c.behind, WaitExit: containerExited, Logger: c.log,
 	})
 	a.background("containers", watcher.Run)
 	return known
@@ -127,8 +127,8 @@ func (c *containerSync) register() {
 	}
 	c.problems = now
 	c.registrar.syncProbes()
-	c.source.Holds(len(defs) - len(refused))
-	if c.current && c.source.Current(len(defs)-len(refused)) {
+	c.source.SetServices(len(defs) - len(refused))
+	if c.current && c.source.MarkCurrent(len(defs)-len(refused)) {
 		c.log.Info("watching containers", "services", len(defs)-len(refused))
 	}
 }
@@ -138,7 +138,7 @@ func (c *containerSync) behind(why error) {
 	c.current = false
 	c.mu.Unlock()
 	c.answered()
-	if c.source.Behind(why) {
+	if c.source.MarkStale(why) {
 		c.log.Warn("cannot watch the container engine: running containers stay registered until their processes end", "error", why)
 	}
 }

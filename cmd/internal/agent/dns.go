@@ -40,7 +40,7 @@ func (s *dnsSource) View() resolve.View {
 		Datacenters: s.nearest, Node: s.node.Config().NodeName,
 	}
 	if s.node.View != nil {
-		v.Serial, v.Told = s.node.View.Serial()
+		v.Serial, v.HasSerial = s.node.View.Serial()
 	}
 	if s.enforcer != nil && v.Ready { // before that, the tokens may be missing
 		v.Access = s.enforcer.DNSAccess(v.Snapshot, v.Age)

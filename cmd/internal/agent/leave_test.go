@@ -90,7 +90,7 @@ func presence(ctx context.Context, a *testAgent, node string) []string {
 	var seen []string
 	for {
 		snap := a.node.State.Snapshot()
-		changed := snap.NodeMark(node).Changed
+		changed := snap.NodeIndex(node).Changed
 		now := fmt.Sprintf("node %t, %d services", snap.Node(node) != nil, len(snap.InstancesOn(node)))
 		if len(seen) == 0 || seen[len(seen)-1] != now {
 			seen = append(seen, now)

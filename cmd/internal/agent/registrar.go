@@ -126,9 +126,9 @@ func (r *registrar) Drain(serviceID, reason string) (time.Duration, error) {
 	return r.drainTime(serviceID), nil
 }
 
-// Standing implements httpapi.Registrations.
-func (r *registrar) Standing(checkID string) (catalog.CheckState, bool) {
-	s, ok := r.store.Standing(checkID)
+// CheckState implements httpapi.Registrations.
+func (r *registrar) CheckState(checkID string) (catalog.CheckState, bool) {
+	s, ok := r.store.CheckState(checkID)
 	s.Listener = r.runner.Listener(checkID)
 	return s, ok
 }
@@ -139,7 +139,7 @@ func (r *registrar) Observed(node, checkID string) (catalog.CheckState, bool) {
 	if c == nil {
 		return catalog.CheckState{}, false
 	}
-	return r.observer.Standing(c)
+	return r.observer.CheckState(c)
 }
 
 // Next implements httpapi.Registrations.
@@ -193,11 +193,11 @@ const ownWriteTimeout = 2 * time.Second
 // awaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
 // id means the node and its checks. Programs often query right after they register.
 func (r *registrar) awaitService(id string) {
-	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ShowsService(snap, id) })
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ServiceSynced(snap, id) })
 }
 
 func (r *registrar) awaitCheck(id string) {
-	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ShowsCheck(snap, id) })
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.CheckSynced(snap, id) })
 }
 
 func (r *registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
@@ -206,11 +206,11 @@ func (r *registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 	defer over.Stop()
 	for r.node.Forwarder.Leader() != "" {
 		snap := r.node.State.Snapshot()
-		changed := snap.NodeMark(node).Changed
+		changed := snap.NodeIndex(node).Changed
 		if shown(snap) {
 			return
 		}
-		r.store.Hasten()
+		r.store.SyncNow()
 		select {
 		case <-changed:
 		case <-over.C:
@@ -318,7 +318,7 @@ func (f *failureTimer) run(ctx context.Context) {
 		snap := f.snapshot()
 		var changed <-chan struct{}
 		if f.collect(snap) > 0 {
-			changed = snap.NodeMark(f.node).Changed
+			changed = snap.NodeIndex(f.node).Changed
 		}
 		select {
 		case <-ctx.Done():

@@ -28,7 +28,7 @@ func (a *Agent) Reload() (string, error) {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
 	old, asWritten := a.config(), next
-	next.Waiting = config.KeepFixed(old, &next)
+	next.PendingRestart = config.KeepFixed(old, &next)
 	if !next.Server && next.TLS.RPC.VerifyServerHostname && !catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
 		return "", catalog.Errorf(catalog.Invalid, "reload: domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
 			"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
@@ -38,7 +38,7 @@ func (a *Agent) Reload() (string, error) {
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	if _, err := loadCerts(&asWritten); err != nil && len(next.Waiting) > 0 {
+	if _, err := loadCerts(&asWritten); err != nil && len(next.PendingRestart) > 0 {
 		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
@@ -70,7 +70,7 @@ func (a *Agent) Reload() (string, error) {
 	a.cfg.Store(&next)
 	if a.enforcer != nil && old.ACL.Tokens != next.ACL.Tokens {
 		a.enforcer.ConfigureTokens(next.ACL.Tokens)
-		a.store.Hasten() // refused registrations may be allowed now
+		a.store.SyncNow() // refused registrations may be allowed now
 	}
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.SetLevel(next.LogLevel)
@@ -123,10 +123,10 @@ func (a *Agent) Reload() (string, error) {
 		changed = append(changed, diff.String()) // "nothing changed"
 	}
 	line := strings.Join(changed, ", ")
-	if len(next.Waiting) == 0 {
+	if len(next.PendingRestart) == 0 {
 		a.logs.Info("configuration reloaded", "changed", line)
 	} else {
-		waiting := strings.Join(next.Waiting, ", ")
+		waiting := strings.Join(next.PendingRestart, ", ")
 		a.logs.Warn("configuration reloaded, but some keys need a restart of the agent", "changed", line, "restart_for", waiting)
 		line += "; a restart of the agent is needed for " + waiting
 	}

@@ -137,8 +137,8 @@ func (a *Agent) leaderConfig() leader.Config {
 		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.node.Members, Expel: a.node.Expel,
-		Standing: a.integrity.LogPosition, Ask: a.node.Forwarder.Standing, Coordinates: a.node.LAN.Coordinates,
-		Abroad: a.remoteViews.LeaderConfig(), Sessions: a.sessions, SessionGrace: func() time.Duration { return a.config().SessionNodeGrace },
+		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,
+		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions, SessionGrace: func() time.Duration { return a.config().SessionNodeGrace },
 		Autopilot: cfg.Autopilot, Started: a.started, DrainTime: cfg.LeaveDrainTime, Logger: a.logs.With("component", "leader"),
 	}
 }

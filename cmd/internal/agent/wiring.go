@@ -109,10 +109,10 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.store.SetGuard(cfg.DefaultGuard())
 	a.syncer = local.NewSyncer(local.SyncConfig{
 		Store: a.store, Applier: agentApplier{a.node, a.enforcer}, Snapshot: a.node.State.Snapshot, Tokens: a.ownTokens(),
-		Agents:  func() int { return len(a.node.LAN.Members()) },
-		Logger:  a.logs.With("component", "sync"),
-		Observe: a.metrics.Checks.Applied,
-		InLine:  a.syncState.Set,
+		Agents:      func() int { return len(a.node.LAN.Members()) },
+		Logger:      a.logs.With("component", "sync"),
+		Observe:     a.metrics.Checks.Applied,
+		OnSyncState: a.syncState.Set,
 	})
 
 	// Probes report to the store through the registrar.
@@ -163,8 +163,8 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 			}
 			return a.observer.Report(id, s, output, seen)
 		},
-		Blind: func(id, reason string) { a.observer.Blind(id, reason) },
-		Allow: policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
+		ReportInconclusive: func(id, reason string) { a.observer.ReportInconclusive(id, reason) },
+		Allow:              policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
 		Current: a.current, Journal: seen,
 		Logger: a.logs.With("component", "external probes"), Metrics: a.metrics.Checks,
 	})
@@ -219,5 +219,5 @@ func (a *Agent) buildWatches(cfg *config.Config) error {
 
 // selfClient returns an in-process client of this agent's HTTP API.
 func (a *Agent) selfClient(token string) (*client.Client, error) {
-	return client.New(client.Config{Via: a.http.Passed(), Token: token})
+	return client.New(client.Config{Via: a.http.ForwardedHandler(), Token: token})
 }

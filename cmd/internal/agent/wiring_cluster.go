@@ -58,10 +58,10 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	a.rpc = rpc.NewServer(rpc.ServerConfig{
 		Listener: layer, Address: a.node.RaftAddr.String(), Member: consulKeyFilter{a.node.Replica, a.config},
 		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
-		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.Passed().ServeHTTP(w, r) }),
-		Lost:    func(member string, silent time.Duration) { a.node.LAN.Doubt(member, silent) },
-		Beat:    func(member string) { a.node.LAN.Visit(member) },
-		Promise: a.promises.Give, Standing: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
+		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
+		Lost:    func(member string, silent time.Duration) { a.node.LAN.Suspect(member, silent) },
+		Beat:    func(member string) { a.node.LAN.Probe(member) },
+		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
 		DNS:    a.answerMessage,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	})
@@ -194,9 +194,9 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	}
 	c.AcceptPlain, c.SendPlain = !cfg.Gossip.VerifyIncoming, !cfg.Gossip.VerifyOutgoing
 	if a.node.Replica != nil && !wan {
-		c.Contact = func() gossip.RaftContact {
-			leads, heard := a.node.Replica.Heard()
-			return gossip.RaftContact{Leads: leads, Heard: heard}
+		c.RaftContact = func() gossip.RaftContact {
+			leads, heard := a.node.Replica.PeerContacts()
+			return gossip.RaftContact{IsLeader: leads, Heard: heard}
 		}
 	}
 	pool := cfg.Gossip.LAN
@@ -242,7 +242,7 @@ func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if notIP != nil {
 		return nil, err
 	}
-	further := a.node.LAN.Further(at.Addr())
+	further := a.node.LAN.AltAddr(at.Addr())
 	if !further.IsValid() {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type Addresses struct {
 
 	// OtherFamilyAddr is the address in the IP family that AdvertiseAddr is not in. It lets agents that lack the family
 	// of AdvertiseAddr reach an agent that listens on "::". Zero means none.
-	Further netip.Addr
+	OtherFamilyAddr netip.Addr
 
 	HTTPAddrs  Listeners    `key:"addresses.http"`  // IP addresses or "unix:///path"; empty means ClientAddrs
 	HTTPSAddrs []netip.Addr `key:"addresses.https"` // empty means ClientAddrs

@@ -108,7 +108,7 @@ type Config struct {
 	RemoteExecAllow []string `key:"remote_exec_allow"`
 
 	// PendingRestart lists the keys whose new values take effect only after a restart. A reload sets it.
-	Waiting []string
+	PendingRestart []string
 	// Warnings are one-line messages for the operator that do not prevent a start.
 	Warnings []string
 	// Skipped lists the files in config directories that were not read because of their names, each with the reason.

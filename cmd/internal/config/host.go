@@ -30,7 +30,7 @@ func (b *builder) hostAddrs(find func() ([]netip.Addr, error)) {
 		c.AdvertiseAddrWAN = c.AdvertiseAddr
 	}
 	if c.BindAddr == netip.IPv6Unspecified() && !c.AdvertiseAddr.IsLoopback() {
-		c.Further = otherFamilyAddr(c, find)
+		c.OtherFamilyAddr = otherFamilyAddr(c, find)
 	}
 }
 

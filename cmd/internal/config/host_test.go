@@ -55,8 +55,8 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.Further) != c.further {
-				t.Errorf("bind %v, advertise %v and %v, %v; want %s and %s", cfg.BindAddr, cfg.AdvertiseAddr, cfg.Further, err, c.want, c.further)
+			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.OtherFamilyAddr) != c.further {
+				t.Errorf("bind %v, advertise %v and %v, %v; want %s and %s", cfg.BindAddr, cfg.AdvertiseAddr, cfg.OtherFamilyAddr, err, c.want, c.further)
 			}
 		})
 	}

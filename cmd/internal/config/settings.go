@@ -41,8 +41,8 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		"Logging":     map[string]any{"LogLevel": levelName(c.LogLevel), "LogJSON": c.LogJSON},
 		"UIConfig":    map[string]any{"Enabled": c.UI, "Dir": c.UIDir},
 		"ACLsEnabled": c.ACL.Enabled, "ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy,
-		"ACLReportOnly":    c.ACL.ReportOnly,  // not in Consul
-		"RestartNeededFor": nonNil(c.Waiting), // not in Consul; used by `muster doctor`
+		"ACLReportOnly":    c.ACL.ReportOnly,         // not in Consul
+		"RestartNeededFor": nonNil(c.PendingRestart), // not in Consul; used by `muster doctor`
 		// Features that muster lacks. Clients check these before they use them.
 		"ConnectEnabled": false, "PeeringEnabled": false,
 	}

@@ -130,7 +130,7 @@ func (h *handlers) commit(r *endpoint.Request, c acl.Change) (*state.Snapshot, e
 
 // requireLevel fails until all servers support ACLs. The error names the servers to upgrade.
 func (h *handlers) requireLevel(r *endpoint.Request) error {
-	err := r.UnfilteredSnapshot().TakesACL()
+	err := r.UnfilteredSnapshot().RequireACLLevel()
 	if err == nil {
 		return nil
 	}

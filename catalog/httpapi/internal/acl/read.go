@@ -32,7 +32,7 @@ func listTokens(r *endpoint.Request, snap *state.Snapshot, caller acl.Caller) (e
 			}
 		}
 	}
-	return endpoint.Result{Value: list, Index: snap.TokensMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.TokensIndex()}, nil
 }
 
 func (h *handlers) readToken(r *endpoint.Request, snap *state.Snapshot, caller acl.Caller) (endpoint.Result, error) {
@@ -59,12 +59,12 @@ func (h *handlers) tokenResult(r *endpoint.Request, snap *state.Snapshot, caller
 	}
 	t = redactToken(caller, t)
 	if !r.Has("expanded") {
-		return endpoint.Result{Value: t, Index: snap.TokensMark()}, nil
+		return endpoint.Result{Value: t, Index: snap.TokensIndex()}, nil
 	}
 	expanded, err := snap.ACL().Expand(t)
 	cfg := h.ACL.Config()
 	expanded.AgentACLDefaultPolicy, expanded.AgentACLDownPolicy, expanded.ResolvedByAgent = cfg.DefaultPolicy, cfg.DownPolicy, h.Node
-	return endpoint.Result{Value: expanded, Index: snap.TokensMark()}, err
+	return endpoint.Result{Value: expanded, Index: snap.TokensIndex()}, err
 }
 
 func listPolicies(_ *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
@@ -74,15 +74,15 @@ func listPolicies(_ *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endp
 		p.Rules = "" // lists omit the rules
 		list = append(list, p)
 	}
-	return endpoint.Result{Value: list, Index: snap.PoliciesMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.PoliciesIndex()}, nil
 }
 
 func readPolicy(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
-	return lookupByPath(r, "id", snap.ACL().Policy, snap.PoliciesMark(), acl.ErrNoPolicy)
+	return lookupByPath(r, "id", snap.ACL().Policy, snap.PoliciesIndex(), acl.ErrNoPolicy)
 }
 
 func readPolicyNamed(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
-	return lookupByPath(r, "name", snap.ACL().PolicyNamed, snap.PoliciesMark(), acl.ErrNoPolicy)
+	return lookupByPath(r, "name", snap.ACL().PolicyNamed, snap.PoliciesIndex(), acl.ErrNoPolicy)
 }
 
 // lookupByPath returns the row that a path parameter names.
@@ -103,15 +103,15 @@ func listRoles(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoin
 	for role := range snap.ACL().Roles(r.Query.Get("policy")) {
 		list = append(list, role)
 	}
-	return endpoint.Result{Value: list, Index: snap.RolesMark()}, nil
+	return endpoint.Result{Value: list, Index: snap.RolesIndex()}, nil
 }
 
 func readRole(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
-	return lookupByPath(r, "id", snap.ACL().Role, snap.RolesMark(), acl.ErrNoRole)
+	return lookupByPath(r, "id", snap.ACL().Role, snap.RolesIndex(), acl.ErrNoRole)
 }
 
 func readRoleNamed(r *endpoint.Request, snap *state.Snapshot, _ acl.Caller) (endpoint.Result, error) {
-	return lookupByPath(r, "name", snap.ACL().RoleNamed, snap.RolesMark(), acl.ErrNoRole)
+	return lookupByPath(r, "name", snap.ACL().RoleNamed, snap.RolesIndex(), acl.ErrNoRole)
 }
 
 // listTemplates responds with a map of templates by name.

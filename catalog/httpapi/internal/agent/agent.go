@@ -28,7 +28,7 @@ type Deps struct {
 	Sources       func() []api.AgentSource       // may be nil
 	SourceOf      func(*catalog.Instance) string // may be nil
 	Ready         func() bool                    // whether the catalog is loaded
-	Unfit         func() error                   // why the agent is not ready even with a catalog; may be nil
+	NotReady      func() error                   // why the agent is not ready even with a catalog; may be nil
 	Paused        func() error                   // why the agent cannot write for now; may be nil
 
 	Series         Series
@@ -100,7 +100,7 @@ type Registrations interface {
 	// Changed returns a channel that is closed when Instances or Checks change.
 	Changed() <-chan struct{}
 	// CheckState returns the agent's own state of a check. ok is false for an unknown ID.
-	Standing(checkID string) (s catalog.CheckState, ok bool)
+	CheckState(checkID string) (s catalog.CheckState, ok bool)
 	// Observed is like CheckState, for a check on another node. ok is false if this agent does not observe it.
 	Observed(node, checkID string) (s catalog.CheckState, ok bool)
 	// Next returns when a check runs next or, for a TTL check, expires. It is zero if unknown.

@@ -55,8 +55,8 @@ func (h *handlers) live(*endpoint.Request) (endpoint.Response, error) {
 // ready returns 200 once the agent has a state to answer from, and 503 before that, as load balancers and Kubernetes
 // expect. An agent with a full disk stays ready and mentions it in the body.
 func (h *handlers) ready(*endpoint.Request) (endpoint.Response, error) {
-	if h.Unfit != nil {
-		if err := h.Unfit(); err != nil {
+	if h.NotReady != nil {
+		if err := h.NotReady(); err != nil {
 			return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
 		}
 	}

@@ -286,7 +286,7 @@ func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, err
 	all := []api.CheckStanding{}
 	now := time.Now()
 	for _, c := range readableChecks(r, h.Registrations.Checks()) {
-		if checkState, ok := h.Registrations.Standing(c.ID); ok { // otherwise it has just been removed
+		if checkState, ok := h.Registrations.CheckState(c.ID); ok { // otherwise it has just been removed
 			all = append(all, convertCheckState(c, &checkState, h.Registrations.Next(c.ID), now))
 		}
 	}
@@ -301,7 +301,7 @@ func (h *handlers) agentCheckHistory(r *endpoint.Request) (endpoint.Response, er
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	checkState, ok := h.Registrations.Standing(id)
+	checkState, ok := h.Registrations.CheckState(id)
 	node := r.Query.Get("node")
 	remote := node != "" && !catalog.EqualFold(node, h.Node)
 	check := h.registeredCheck(id)

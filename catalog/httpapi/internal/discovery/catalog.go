@@ -73,7 +73,7 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		_, nodes := snap.Nodes()
-		result := endpoint.Result{Index: snap.InstancesMark(), AlsoIndex: nodes}
+		result := endpoint.Result{Index: snap.InstancesIndex(), AlsoIndex: nodes}
 		rows := []*api.CatalogService{}
 		for i := range snap.Instances {
 			if n := snap.Node(i.Node); hasMeta(n, meta) {
@@ -117,7 +117,7 @@ func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error
 		}
 		rows, err := rowFilter.Only(rows)
 		sortNear(snap, near, rows, func(c *api.CatalogService) string { return c.Node })
-		return endpoint.Result{Value: rows, Index: snap.ServiceMark(service)}, err
+		return endpoint.Result{Value: rows, Index: snap.ServiceIndex(service)}, err
 	})
 }
 
@@ -158,7 +158,7 @@ func (h *handlers) readNode(r *endpoint.Request, format func(*api.Node, []*api.N
 			node = convert.Node(n)
 		}
 		services, err := rowFilter.Only(convert.Each(snap.InstancesOn(name), convert.Service))
-		return endpoint.Result{Value: format(node, services), Index: snap.NodeMark(name)}, err
+		return endpoint.Result{Value: format(node, services), Index: snap.NodeIndex(name)}, err
 	})
 }
 
@@ -224,7 +224,7 @@ func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, erro
 		}
 		nodes, err := rowFilter.Only(nodes)
 		sortNear(snap, near, nodes, func(n *api.NodeInfo) string { return n.Node })
-		return endpoint.Result{Value: nodes, Index: snap.RowsMark()}, err
+		return endpoint.Result{Value: nodes, Index: snap.RowsIndex()}, err
 	})
 }
 
@@ -257,6 +257,6 @@ func (h *handlers) catalogObservers(r *endpoint.Request) (endpoint.Response, err
 				Asked: max(c.Definition.Observers, 1), Observers: convert.Observers(snap, c),
 			})
 		}
-		return endpoint.Result{Value: checks, Index: snap.NodeMark(name)}, nil
+		return endpoint.Result{Value: checks, Index: snap.NodeIndex(name)}, nil
 	})
 }

@@ -68,7 +68,7 @@ func (h *handlers) listEvents(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		on := r.UnfilteredSnapshot().InstancesOn(h.Node) // including those that the caller may not read
-		events, index := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Concerns(h.Node, on) })
+		events, index := snap.Events(func(e *catalog.Event) bool { return wanted(e) && e.Matches(h.Node, on) })
 		return endpoint.Result{Value: convert.Each(events, convertEvent), Index: index}, nil
 	})
 }

@@ -26,7 +26,7 @@ func (h *handlers) healthNode(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
-		return snap.ChecksOn(node), snap.NodeMark(node)
+		return snap.ChecksOn(node), snap.NodeIndex(node)
 	})
 }
 
@@ -37,7 +37,7 @@ func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {
-		return snap.ChecksOfService(service), snap.ServiceMark(service)
+		return snap.ChecksOfService(service), snap.ServiceIndex(service)
 	})
 }
 
@@ -103,7 +103,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 		}
 		entries, err := rowFilter.Only(entries)
 		sortNear(snap, near, entries, func(e *api.ServiceEntry) string { return e.Node.Node })
-		return endpoint.Result{Value: entries, Index: snap.ServiceMark(service)}, err
+		return endpoint.Result{Value: entries, Index: snap.ServiceIndex(service)}, err
 	})
 }
 

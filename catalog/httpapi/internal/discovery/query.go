@@ -264,11 +264,11 @@ func (p querySource) Datacenters() []string {
 	return p.Deps.Datacenters()
 }
 
-func (p querySource) Fitness(dc string) catalog.FailoverStatus {
+func (p querySource) FailoverStatus(dc string) catalog.FailoverStatus {
 	if p.ReplicaStatus == nil {
 		return catalog.FailoverOK
 	}
-	return p.ReplicaStatus(dc).Fitness
+	return p.ReplicaStatus(dc).FailoverStatus
 }
 
 // forwardIfRemote forwards only requests for another datacenter. The agent that was asked runs all other queries
@@ -326,7 +326,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		if near == "" {
 			near = r.Query.Get("near")
 		}
-		first := snap.OrderFrom(near, catalog.QueryOrigin{Agent: h.Node, Client: clientAddr(r)})
+		first := snap.NearNode(near, catalog.QueryOrigin{Agent: h.Node, Client: clientAddr(r)})
 		snap.Arrange(got.Found, first, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 		if limit > 0 && limit < uint64(len(got.Found)) {
 			got.Found = got.Found[:limit]

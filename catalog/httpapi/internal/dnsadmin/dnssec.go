@@ -75,7 +75,7 @@ func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Action: %.40q is not one of enable, roll, confirm and disable", body.Action)
 	}
 	snap := r.UnfilteredSnapshot()
-	if err := snap.TakesZoneKeys(); err != nil {
+	if err := snap.RequireDNSSECLevel(); err != nil {
 		return endpoint.Response{}, err
 	}
 	old := snap.ZoneKeySet()
@@ -157,7 +157,7 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 	}
 	snap := r.UnfilteredSnapshot()
-	if err := snap.TakesZoneKeys(); err != nil {
+	if err := snap.RequireDNSSECLevel(); err != nil {
 		return endpoint.Response{}, err
 	}
 	return h.setZoneKeys(r, snap.ZoneKeySet(), next)

@@ -30,7 +30,7 @@ func (h *handlers) updateRoutes() []endpoint.Route {
 
 // changeDNS commits a command. It fails until all servers support dynamic DNS.
 func (h *handlers) changeDNS(r *endpoint.Request, c command.Command) error {
-	if err := r.UnfilteredSnapshot().TakesDNS(); err != nil {
+	if err := r.UnfilteredSnapshot().RequireDNSLevel(); err != nil {
 		return err
 	}
 	_, err := r.Apply(c)
@@ -55,7 +55,7 @@ func (h *handlers) listDNSKeys(r *endpoint.Request) (endpoint.Response, error) {
 		for i, k := range keys {
 			out[i] = convertKey(snap, k)
 		}
-		return endpoint.Result{Value: out, Index: index, AlsoIndex: snap.RecordsMark()}, nil
+		return endpoint.Result{Value: out, Index: index, AlsoIndex: snap.RecordsQueryIndex()}, nil
 	})
 }
 

@@ -47,11 +47,11 @@ const (
 // Cluster provides access to the other agents. Each handler serves a whole request at another agent. The zero value
 // describes a single server that is the leader.
 type Cluster struct {
-	// Elsewhere forwards to a server of this datacenter. It is set on client agents and nil on servers.
-	Elsewhere http.Handler
-	// Current forwards to another server of this datacenter whose state is current. A server uses it for reads while its
+	// ToServer forwards to a server of this datacenter. It is set on client agents and nil on servers.
+	ToServer http.Handler
+	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it for reads while its
 	// own state is behind. It may be nil.
-	Current http.Handler
+	ToCurrentServer http.Handler
 	// Leader reports whether this server is the leader, and otherwise returns a handler that forwards to the leader. It
 	// may wait for an election until ctx ends, and then returns a nil handler. If Leader is nil, this server is the leader.
 	Leader func(ctx context.Context) (leader http.Handler, isLeader bool)
@@ -61,11 +61,11 @@ type Cluster struct {
 	// Datacenters returns the names of all known datacenters, including this one, nearest first. If it is nil, there is
 	// only this one.
 	Datacenters func() []string
-	// Copy describes this agent's replica of another datacenter's catalog. If it is nil, replicas count as current.
-	Copy func(dc string) ReplicaStatus
-	// Remove forgets another datacenter. It is called only on servers. The error is Conflict if one of that datacenter's
+	// ReplicaStatus describes this agent's replica of another datacenter's catalog. If it is nil, replicas count as current.
+	ReplicaStatus func(dc string) ReplicaStatus
+	// RemoveDatacenter forgets another datacenter. It is called only on servers. The error is Conflict if one of that datacenter's
 	// servers is alive.
-	Remove func(ctx context.Context, dc string) error
+	RemoveDatacenter func(ctx context.Context, dc string) error
 	// Coordinates returns the WAN coordinates of all servers, sorted by datacenter and node. It is called only on
 	// servers, and it may be nil.
 	Coordinates func() []api.CoordinateDatacenter
@@ -73,12 +73,12 @@ type Cluster struct {
 
 // ReplicaStatus describes an agent's replica of another datacenter's catalog.
 type ReplicaStatus struct {
-	Age         time.Duration // since it was last known to be current
-	KnownLeader bool          // that datacenter is believed to have a leader
-	Missing     bool          // nothing has been received yet
-	Old         bool          // Age exceeds failover_max_age
-	Fitness     catalog.FailoverStatus
-	Reason      string // why that datacenter took itself out of failover
+	Age            time.Duration // since it was last known to be current
+	KnownLeader    bool          // that datacenter is believed to have a leader
+	Missing        bool          // nothing has been received yet
+	Old            bool          // Age exceeds failover_max_age
+	FailoverStatus catalog.FailoverStatus
+	Reason         string // why that datacenter took itself out of failover
 }
 
 // hop is where a request is served. A request is only ever forwarded to a greater hop, so it cannot loop even if agents
@@ -146,18 +146,18 @@ func (r *Request) ForwardByBody(p Placement, dc string) (res Response, forwarded
 func (d *Dispatcher) nextHop(r *Request, p Placement, dc string) (hop, http.Handler) {
 	read := r.isRead()
 	stale := read && r.Has("stale") || r.wantsCached(p)
-	client := d.Cluster.Elsewhere != nil
+	client := d.Cluster.ToServer != nil
 	switch {
 	case p == Local:
 		return thisAgent, nil
 	case client && !r.IsLocalDatacenter(dc):
-		return anyServer, d.Cluster.Elsewhere
+		return anyServer, d.Cluster.ToServer
 	case !r.IsLocalDatacenter(dc):
 		return remoteDatacenter, d.remote(dc)
 	case client && (p == ViewData && stale || !read && p <= ServerData):
 		return thisAgent, nil
 	case client:
-		return anyServer, d.Cluster.Elsewhere
+		return anyServer, d.Cluster.ToServer
 	case p == OnLeader || p == OnLeaderUnlessStale && !stale:
 		return d.leader(r.Context())
 	}
@@ -281,9 +281,9 @@ func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Respo
 	if !errors.Is(err, catalog.ErrBehind) {
 		return res, err
 	}
-	to, next := theLeader, d.Cluster.Current
-	if d.Cluster.Elsewhere != nil {
-		to, next = anyServer, d.Cluster.Elsewhere
+	to, next := theLeader, d.Cluster.ToCurrentServer
+	if d.Cluster.ToServer != nil {
+		to, next = anyServer, d.Cluster.ToServer
 	}
 	if next == nil || checkHop(r, to, next) != nil {
 		res = Text(err.Error() + "; try again")

@@ -154,7 +154,7 @@ func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 
 func convertServerHealth(h ServerHealth) api.AutopilotServerHealth {
 	return api.AutopilotServerHealth{
-		ClockOffset: convert.OptionalDuration(h.ClockOff), SlowDisk: convert.OptionalDuration(h.SlowDisk),
+		ClockOffset: convert.OptionalDuration(h.ClockOffset), SlowDisk: convert.OptionalDuration(h.SlowDisk),
 		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.reportedVersion, MusterVersion: h.Version, Leader: h.Leader,
 		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
 		Healthy: h.Healthy, Problem: h.Problem, Voter: h.Voter, StableSince: h.StableSince.UTC(),

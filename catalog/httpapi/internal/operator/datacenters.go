@@ -43,7 +43,7 @@ func (h *handlers) datacenter(r *endpoint.Request, name string, known *catalog.D
 	}
 	if h.ReplicaStatus != nil {
 		replica := h.ReplicaStatus(name)
-		if replica.Fitness == catalog.FailoverStopped && !d.Maintenance { // that datacenter has taken itself out of failover
+		if replica.FailoverStatus == catalog.FailoverStopped && !d.Maintenance { // that datacenter has taken itself out of failover
 			d.Maintenance, d.MaintenanceReason = true, replica.Reason
 		}
 		if d.Lost = replica.Missing || replica.Old; !replica.Missing {
@@ -133,7 +133,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 			}
 		}
 		_, nodes := snap.Nodes()
-		return endpoint.Result{Value: api.Usage{Usage: all}, Index: snap.InstancesMark(), AlsoIndex: nodes}, nil
+		return endpoint.Result{Value: api.Usage{Usage: all}, Index: snap.InstancesIndex(), AlsoIndex: nodes}, nil
 	})
 }
 

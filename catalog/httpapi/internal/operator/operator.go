@@ -124,7 +124,7 @@ type ServerHealth struct {
 	LastTerm        uint64        // of its log
 	LastIndex       uint64        // of its log
 	StableSince     time.Time     // when Healthy last changed
-	ClockOff        time.Duration // how far its clock is ahead of the leader's
+	ClockOffset     time.Duration // how far its clock is ahead of the leader's
 	SlowDisk        time.Duration // duration of a disk write; 0 unless that is slow
 	Meta            map[string]string
 }

@@ -29,7 +29,7 @@ func ACL(x *auth.Enforcer, node *cluster.Node, store *local.Store, m *metrics.AC
 		SetToken: func(kind, secret string) error {
 			err := x.SetToken(kind, secret)
 			if err == nil {
-				store.Hasten() // refused registrations may be allowed now
+				store.SyncNow() // refused registrations may be allowed now
 			}
 			return err
 		},

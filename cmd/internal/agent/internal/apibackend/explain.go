@@ -141,9 +141,9 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 		Observers: convert.Observers(x.Node.State.Snapshot(), c),
 	}
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
-	now, ok := x.Observer.Standing(c)
+	now, ok := x.Observer.CheckState(c)
 	if own {
-		now, ok = x.Registrations.Standing(c.ID)
+		now, ok = x.Registrations.CheckState(c.ID)
 	}
 	if !ok {
 		return out

@@ -54,9 +54,9 @@ func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {
 			on++
 		}
 	}
-	turns, _ := snap.Turns()
+	turns, _ := snap.Transitions()
 	for _, r := range turns {
-		if r.Fell {
+		if r.Failed {
 			fallen++
 		} else {
 			starting++

@@ -32,7 +32,7 @@ func (o *Operator) RaftServers() ([]httpapi.RaftServer, uint64, error) {
 		shown := httpapi.RaftServer{ID: s.ID, Name: o.Node.NameOf(s.ID), Address: s.Address, Leader: s.Leader, Voter: s.Voter}
 		if s.ID == o.Node.ID {
 			shown.LastIndex = o.Node.Replica.LastIndex()
-		} else if k, known := o.Leader().Checkup(s.ID); known {
+		} else if k, known := o.Leader().ServerHealth(s.ID); known {
 			shown.LastIndex = k.LastIndex
 		}
 		out = append(out, shown)
@@ -75,9 +75,9 @@ func (o *Operator) Health() ([]httpapi.ServerHealth, error) {
 		if m := o.Node.MemberByID(s.ID); m != nil {
 			h.Name, h.Version, h.Status = m.Name, m.Build, memberStatus[m.Status]
 		}
-		if k, known := o.Leader().Checkup(s.ID); known {
+		if k, known := o.Leader().ServerHealth(s.ID); known {
 			h.Healthy, h.Problem, h.StableSince = k.Healthy, k.Problem, k.Since
-			h.LastContact, h.LastTerm, h.LastIndex, h.ClockOff, h.SlowDisk = k.LastContact, k.Term, k.LastIndex, k.ClockOff, k.SlowDisk
+			h.LastContact, h.LastTerm, h.LastIndex, h.ClockOffset, h.SlowDisk = k.LastContact, k.Term, k.LastIndex, k.ClockOffset, k.SlowDisk
 		}
 		out = append(out, h)
 	}

@@ -12,17 +12,17 @@ import (
 
 // Places returns how the HTTP API forwards requests to other agents.
 func Places(node *cluster.Node, dir *federation.Directory, views *federation.Views) httpapi.Places {
-	p := httpapi.Places{Datacenters: dir.Nearest, Copy: views.Freshness}
+	p := httpapi.Places{Datacenters: dir.Nearest, ReplicaStatus: views.Freshness}
 	if node.Replica == nil {
-		p.Elsewhere = node.Forwarder.Proxy()
+		p.ToServer = node.Forwarder.Proxy()
 		return p
 	}
-	p.Current, p.Coordinates = node.Forwarder.ProxyRead(), dir.Coordinates
+	p.ToCurrentServer, p.Coordinates = node.Forwarder.ProxyRead(), dir.Coordinates
 	p.Leader = leaderRouter{
 		own: node.RaftAddr.String(), leads: node.Replica.IsLeader, watch: node.Replica.LeaderWatch,
 		proxy: node.Forwarder.ProxyToLeader(),
 	}.find
-	p.Remote, p.Remove = views.Proxy, dir.Remove
+	p.Remote, p.RemoveDatacenter = views.Proxy, dir.Remove
 	return p
 }
 

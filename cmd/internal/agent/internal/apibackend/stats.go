@@ -211,7 +211,7 @@ func memberStats(p *gossip.Pool) map[string]string {
 	if err := p.JoinError(); err != nil {
 		out["join_error"] = err.Error()
 	}
-	if a := p.Away(); a != nil {
+	if a := p.ForeignAgent(); a != nil {
 		kind := "refused_client"
 		if a.Server {
 			kind = "refused_server"

@@ -151,7 +151,7 @@ func (x *Enforcer) RPCAccess() *rpc.Access {
 	if x == nil {
 		return nil
 	}
-	return &rpc.Access{Mode: x.settings.Mode(), Judge: x.authorize, Permit: x.Permit, NodeName: x.nodeName}
+	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, NodeName: x.nodeName}
 }
 
 // ResolveExpanded returns the caller for a token that a server has resolved.

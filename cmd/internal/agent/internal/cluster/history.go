@@ -101,7 +101,7 @@ const (
 // would differ from those of all other agents. DNS then fails, consistent reads and writes are refused, and stale reads
 // still work. It returns when ctx ends.
 func (in *Integrity) WatchHistories(ctx context.Context) {
-	defer in.Node.Replica.SetAside(nil)
+	defer in.Node.Replica.Fence(nil)
 	since := time.Time{}
 	for ctx.Err() == nil {
 		changed := in.Node.LAN.Changed() // before the read, so that no change is missed
@@ -110,7 +110,7 @@ func (in *Integrity) WatchHistories(ctx context.Context) {
 		switch {
 		case others == "":
 			if in.outsider.Swap(false) {
-				in.Node.Replica.SetAside(nil)
+				in.Node.Replica.Fence(nil)
 				in.Logger.Info("this server has the data of the cluster again")
 			}
 			since = time.Time{}
@@ -118,7 +118,7 @@ func (in *Integrity) WatchHistories(ctx context.Context) {
 			since = time.Now()
 		case time.Since(since) >= outsiderDelay && !in.outsider.Load():
 			err := fmt.Errorf("this server has the data of another cluster (history %.8s) than %s: `muster doctor` says what to do", snap.Lineage(), others)
-			in.Node.Replica.SetAside(err)
+			in.Node.Replica.Fence(err)
 			in.outsider.Store(true)
 			in.Logger.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.ConflictRemedy)
 		}

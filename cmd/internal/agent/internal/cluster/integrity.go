@@ -113,7 +113,7 @@ func (in *Integrity) Withdrawn() bool {
 
 // sidelined reports whether this server has withdrawn, or was superseded by a recovery. Other agents must not use it.
 func (in *Integrity) sidelined() bool {
-	return in.Withdrawn() || in.Node.Replica != nil && in.Node.Replica.Superseded()
+	return in.Withdrawn() || in.Node.Replica != nil && in.Node.Replica.ExcludedByRecovery()
 }
 
 // Unfit returns why this agent should get no traffic even though it has a catalog, or nil.

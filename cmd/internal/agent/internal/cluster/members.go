@@ -47,7 +47,7 @@ func isAlive(m gossip.Member) bool { return m.Status == gossip.Alive }
 
 // LevelOf returns the newest catalog level that a server supports, or 0 if gossip does not know the server.
 func (n *Node) LevelOf(id string) int {
-	m, _ := n.LAN.Holder(id)
+	m, _ := n.LAN.MemberByID(id)
 	return m.Level
 }
 
@@ -66,7 +66,7 @@ func (n *Node) MemberByID(id string) *gossip.Member {
 
 // ServerAddr returns the RPC address of a server, or "" if gossip does not consider it alive.
 func (n *Node) ServerAddr(id string) string {
-	m, known := n.LAN.Holder(id)
+	m, known := n.LAN.MemberByID(id)
 	if !known || !m.Server || m.Status != gossip.Alive {
 		return ""
 	}

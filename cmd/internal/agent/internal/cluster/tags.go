@@ -108,7 +108,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
 		t[TagTLS] = "1"
 	}
-	if further := tg.Node.Config().Further; further.IsValid() {
+	if further := tg.Node.Config().OtherFamilyAddr; further.IsValid() {
 		t[gossip.TagAltAddr] = further.String()
 	}
 	if tg.Node.WAN != nil {
@@ -190,7 +190,7 @@ func (p *probeGate) open(inSync bool, now time.Time) (bool, <-chan struct{}) {
 // channel that is closed when it may have them.
 func resultsArrived(n *Node, store *local.Store) (bool, <-chan struct{}) {
 	snap, node := n.State.Snapshot(), n.Config().NodeName
-	changed := snap.NodeMark(node).Changed
+	changed := snap.NodeIndex(node).Changed
 	for _, c := range store.Checks() {
 		if row := snap.Check(node, c.ID); row == nil || snap.AsSeenBy(node, row).Status != c.Status {
 			return false, changed

@@ -248,9 +248,9 @@ func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
 	case vs.outOfFailover(dc, v):
-		c.Fitness = catalog.FailoverStopped
+		c.FailoverStatus = catalog.FailoverStopped
 	case c.Old:
-		c.Fitness = catalog.FailoverLost
+		c.FailoverStatus = catalog.FailoverLost
 	}
 	return c
 }

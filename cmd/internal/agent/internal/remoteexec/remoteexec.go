@@ -62,7 +62,7 @@ func Run(ctx context.Context, cfg Config) {
 		present := make(map[string]bool, len(events))
 		for _, e := range events {
 			present[e.ID] = true
-			if known[e.ID] || first || !e.Concerns(node, on) {
+			if known[e.ID] || first || !e.Matches(node, on) {
 				continue
 			}
 			if cfg.Policy().Disabled {
