@@ -130,7 +130,8 @@ func benchmarkOnce(b *testing.B, name string, services, instances int) {
 	h := dnstest.NewHandler(b, dnstest.LiveSource{State: catalogOf(b, services, instances)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
 	query := dnstest.PackQuery(b, name, mdns.TypeA, 1232)
-	first := bytes.IndexByte(query, 'a')
+	const header = 12 // its random ID may contain an 'a'
+	first := header + bytes.IndexByte(query[header:], 'a')
 	cache.Begin()
 	b.ReportAllocs()
 	for b.Loop() {
