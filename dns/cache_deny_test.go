@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	_ "muster/catalog/pkg/testseed"
 	"muster/dns/dnstest"
 )
 

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"flag"
 	"io"
 	"log/slog"
 	"net"
@@ -28,12 +27,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Property tests use a fixed seed, unless RAPID_SEED or -rapid.seed sets another.
-	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" {
-		if err := seed.Set("1"); err != nil {
-			panic(err)
-		}
-	}
 	goleak.VerifyTestMain(m)
 }
 

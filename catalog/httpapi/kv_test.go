@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	_ "muster/catalog/pkg/testseed"
 )
 
 func TestKeys(t *testing.T) {

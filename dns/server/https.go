@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -27,6 +28,8 @@ const (
 	dnsMessageType = "application/dns-message"
 	// maxHTTPSHeader limits a request's header. It fits the longest query in base64 and the headers of a browser.
 	maxHTTPSHeader = 16 << 10
+	// maxUnsentBytes limits the replies of one connection that wait for the client to read them.
+	maxUnsentBytes = 256 << 10
 	// goAwayTime is how long an idle connection stays open so that net/http can send GOAWAY and close it itself.
 	goAwayTime = 2 * time.Second
 )
@@ -59,6 +62,7 @@ func (s *Server) newHTTPServer() *http.Server {
 type httpsConn struct {
 	*clientConn
 	pipeline chan struct{} // one token per query that is being resolved
+	unsent   atomic.Int64  // bytes of the replies that are being written
 }
 
 type httpsConnKey struct{}
@@ -156,6 +160,12 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	body, failure := s.answerRequest(c, r)
+	size := int64(len(body))
+	defer func() { c.unsent.Add(-size) }()
+	if c.unsent.Add(size) > maxUnsentBytes {
+		c.unsent.Add(-size)
+		body, size, failure = nil, 0, &httpError{http.StatusServiceUnavailable, "too many replies are unread"}
+	}
 	_ = control.SetWriteDeadline(time.Now().Add(writeTime))
 
 	header, status := w.Header(), http.StatusOK

@@ -231,3 +231,19 @@ func TestHTTPSIdle(t *testing.T) {
 		return client.request(stream, "GET", "/")
 	})
 }
+
+// Four replies of 56 KB fit the limit of unread replies, and the fifth does not.
+func TestHTTP2UnreadReplies(t *testing.T) {
+	t.Parallel()
+	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.LargeCatalogOf(t, 2000)), func(c *resolve.Config) { c.Limits.Write = testwait.Timeout })
+	target := "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(dnstest.PackQuery(t, "s2000.service.consul.", mdns.TypeAAAA, 0))
+	client := dialH2(t, s, cfg, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
+	for i, want := range []string{"1: 200", "3: 200", "5: 200", "7: 200", "9: 503"} {
+		if err := client.request(uint32(2*i+1), "GET", target); err != nil {
+			t.Fatal(err)
+		}
+		if got := client.next(); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}

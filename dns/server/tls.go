@@ -94,7 +94,7 @@ func (s *Server) serveSecure(b secureBinding) {
 		c := newClientConn(t, s.cfg.Limits)
 		c.secure = true
 		if b.http {
-			t.records.https = &httpsConn{c, make(chan struct{}, c.limits.Pipeline)}
+			t.records.https = &httpsConn{clientConn: c, pipeline: make(chan struct{}, c.limits.Pipeline)}
 		}
 		s.admit(c, func() {
 			if err := t.handshake(c.limits.Read); err != nil {
