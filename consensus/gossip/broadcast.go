@@ -36,6 +36,18 @@ func (p *Pool) pushLoop() {
 	}
 }
 
+// keepPushing sends the queued broadcasts again and again until stop is called. It is for callers that wait until a
+// broadcast has had all its transmissions, which takes seconds of plain gossip in a small pool.
+func (p *Pool) keepPushing() (stop func()) {
+	ctx, stop := context.WithCancel(p.ctx)
+	p.launch(func() {
+		for wait.Sleep(ctx, p.cfg.Timing.GossipInterval/4) == nil {
+			p.pushSoon()
+		}
+	})
+	return stop
+}
+
 // publishTimeout limits how long publish waits for its broadcast.
 const publishTimeout = 2 * time.Second
 
@@ -69,6 +81,7 @@ func (p *Pool) publish(change func(*meta)) error {
 	if list == nil {
 		return nil
 	}
+	defer p.keepPushing()()
 	// memberlist silently drops an update that races with one of its refutations, so check that it was applied.
 	for tries := 0; tries < 5 && p.ctx.Err() == nil && !p.leaving.Load(); tries++ {
 		if err := list.UpdateNode(publishTimeout); err != nil {
@@ -134,6 +147,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	if p.leaving.Swap(true) {
 		return nil
 	}
+	defer p.keepPushing()()
 	me := p.selfMeta()
 	d := departure{Name: p.cfg.Name, ID: me.ID, Run: me.Run}
 	p.members.applyDeparture(d)

@@ -105,6 +105,21 @@ func TestLeaveAndFailure(t *testing.T) {
 	})
 }
 
+// An agent that leaves on a signal has 3 s for all steps. A pool of two needs the most rounds of gossip.
+func TestSmallPoolBroadcastsQuickly(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		p := form(t, network.agent("a", defaultTiming), network.agent("b", defaultTiming))[0]
+		timed := func(what string, limit time.Duration, do func() error) {
+			began := time.Now()
+			if err := do(); err != nil || time.Since(began) > limit {
+				t.Errorf("%s took %v, want at most %v: %v", what, time.Since(began), limit, err)
+			}
+		}
+		timed("SetTags", 600*time.Millisecond, func() error { return p.SetTags(map[string]string{"k": "v"}) })
+		timed("Leave", 1200*time.Millisecond, func() error { return p.Leave(t.Context()) })
+	})
+}
+
 // Leave does not wait if the agent is alone or its context has ended.
 func TestLeaveAlone(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
