@@ -211,6 +211,7 @@ func validAddress(p *Problems, field, address string) {
 	}
 }
 
+// HasControl reports whether s contains an ASCII control character.
 func HasControl(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] == 0x7f {

@@ -150,6 +150,7 @@ func (q *PreparedQuery) checkTexts() error {
 	}, new(ServiceQuery))
 }
 
+// ValidText returns an Invalid error if text is too long for a field of a prepared query, or has a control character.
 func ValidText(text string) error {
 	switch {
 	case len(text) > maxQueryText:
@@ -210,6 +211,7 @@ func IsUUID(text string) bool {
 	return true
 }
 
+// Compile compiles the template's regular expression for [PreparedQuery.Render]. Call it before the query is shared.
 func (q *PreparedQuery) Compile() {
 	if q.Template != nil && q.Template.Regexp != "" {
 		q.re, _ = CompilePattern("", q.Template.Regexp) // Validate reports the error; a pattern that only another release accepts never matches

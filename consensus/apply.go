@@ -15,7 +15,7 @@ import (
 // Apply commits a command and returns its result once it is on disk and applied.
 //
 // Errors of the command itself carry the catalog's codes. All other errors are Unavailable: this replica is not the
-// leader, it has stopped, or ctx ended first. They wrap [catalog.ErrNothingWritten] or [catalog.ErrOutcomeUnknown].
+// leader, it has stopped, or ctx ended first. They wrap [command.ErrNothingWritten] or [command.ErrOutcomeUnknown].
 func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	data, err := command.EncodeEntry(c)
 	if err != nil {

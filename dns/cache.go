@@ -32,7 +32,7 @@ const (
 // Begin, then Answer for each query, then End.
 //
 // A response never outlives the rows it was made from. It is checked before each use, unless the catalog's
-// [catalog.Moment] is unchanged since the last check.
+// [state.Generation] is unchanged since the last check.
 type Cache struct {
 	h   *Handler
 	udp bool

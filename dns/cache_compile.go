@@ -26,7 +26,7 @@ const (
 	maxWeighted = 256
 )
 
-// compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved anew.
+// compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved again.
 // It is nil if nothing may be cached; the slow path then reports any error.
 func (c *Cache) compile(q *simpleQuery) (resp *packedResponse) {
 	return c.compileSubset(q, resolve.Subset{})

@@ -102,6 +102,7 @@ type HistoryGroup struct {
 	Servers []string
 }
 
+// String lists the group's servers, followed by the history ID in parentheses.
 func (g HistoryGroup) String() string {
 	return fmt.Sprintf("%s (%s)", strings.Join(g.Servers, ", "), g.ID)
 }

@@ -25,7 +25,7 @@ type Pool struct {
 	coords     *coordinates // nil if coordinates are disabled
 
 	transport Transport
-	bound     netip.AddrPort // the transport's address, or the advertised one if it does not tell
+	bound     netip.AddrPort // the transport's address, or the advertised one if the transport reports none
 	saved     membersFile    // from the last run; not used after Start
 
 	queue    *memberlist.TransmitLimitedQueue // departures to broadcast

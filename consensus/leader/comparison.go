@@ -29,7 +29,7 @@ const (
 // DifferenceRemedy is the advice that a server logs if its data differs from that of the others.
 const DifferenceRemedy = "it may hold acknowledged writes that the others lack: run `muster doctor` here before you remove any data"
 
-// Comparison compares this server's data with that of the voters. Every server runs it and judges only itself, so the
+// Comparison compares this server's data with that of the voters. Every server runs it and evaluates only itself, so the
 // leader is checked like any other.
 type Comparison struct {
 	Node    string // this server's ID

@@ -73,8 +73,8 @@ type hello struct {
 
 // helloReply answers a version 2 hello. The field names are JSON keys on the wire.
 type helloReply struct {
-	Refused string `json:",omitempty"` // why RPCs are refused; empty if they are accepted
-	Card    Handshake
+	Refused string    `json:",omitempty"` // why RPCs are refused; empty if they are accepted
+	Card    Handshake // the replying server's handshake; the name is fixed by the protocol
 }
 
 // helloBody is the JSON part of a version 2 hello.

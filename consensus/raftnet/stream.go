@@ -28,7 +28,7 @@ type StreamConfig struct {
 	// Locate returns the current host:port of a server, or "" to use raft's address for it. It must not block.
 	Locate     func(id string) string
 	Handshaker Handshaker
-	// OnRefused is told of inbound connections that are not raft or are meant for another server.
+	// OnRefused is called for inbound connections that are not raft or are meant for another server.
 	OnRefused func(remote net.Addr, reason string)
 }
 

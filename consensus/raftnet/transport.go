@@ -28,7 +28,7 @@ type Config struct {
 
 	// OnAppendEntries sees each inbound request other than a heartbeat, before the filter and raft do.
 	OnAppendEntries func(*raft.AppendEntriesRequest)
-	// OnVoteGranted is told how long a peer took to grant its vote.
+	// OnVoteGranted is called with the time that a peer took to grant its vote.
 	OnVoteGranted func(took time.Duration)
 	// ReplicatesTo reports whether this server is the leader in term and follower is in its configuration.
 	ReplicatesTo func(term uint64, follower raft.ServerID) bool

@@ -27,8 +27,8 @@ type write struct {
 // retries when that is safe, until ctx ends, or for 10 s if ctx has no deadline. It then waits up to a second for the
 // local state to show the write.
 //
-// An error that is not the command's own is Unavailable, and wraps catalog.ErrNothingWritten or
-// catalog.ErrOutcomeUnknown.
+// An error that is not the command's own is Unavailable, and wraps command.ErrNothingWritten or
+// command.ErrOutcomeUnknown.
 func (f *Forwarder) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()

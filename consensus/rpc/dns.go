@@ -88,7 +88,7 @@ func (s *Server) answerDNS(ctx context.Context, m Message) reply {
 // retried only if no server can have applied it. Other messages go to each server in turn.
 //
 // An error is Unavailable. It wraps [ErrOldServer] if the server does not support DNS messages, and
-// catalog.ErrOutcomeUnknown if an update may have been applied.
+// command.ErrOutcomeUnknown if an update may have been applied.
 func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	if len(m.Wire) > maxMessage {
 		return nil, catalog.Errorf(catalog.TooLarge, "the DNS message has %d octets, the limit is %d", len(m.Wire), maxMessage)

@@ -243,7 +243,7 @@ func (f *Forwarder) sleep(ctx context.Context, changed <-chan struct{}, longest 
 // Member is this server's raft member.
 type Member interface {
 	// Apply commits a command if this member leads. An error that is not the command's own wraps
-	// catalog.ErrNothingWritten or catalog.ErrOutcomeUnknown.
+	// command.ErrNothingWritten or command.ErrOutcomeUnknown.
 	Apply(ctx context.Context, c command.Command) (command.Result, error)
 	// Read returns once the local state is fresh enough for the mode. All modes but Stale need this member to lead.
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)

@@ -123,7 +123,7 @@ func (s *Server) notLeader() (bool, string) {
 	return leader != s.cfg.Address && !s.cfg.Member.IsLeader(), leader
 }
 
-// readCommand reads a body of at most catalog.MaxCommandBytes.
+// readCommand reads a body of at most command.MaxCommandBytes.
 func readCommand(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, command.MaxCommandBytes))
 	if _, over := errors.AsType[*http.MaxBytesError](err); over {

@@ -61,10 +61,10 @@ type reply struct {
 	Message  []byte          `json:",omitempty"` // a DNS response
 	outcome
 	Batch []outcome       `json:",omitempty"`
-	Data  json.RawMessage `json:",omitempty"` // catalog.Result.Data
+	Data  json.RawMessage `json:",omitempty"` // command.Result.Data
 }
 
-// outcome is the wire form of a catalog.Outcome.
+// outcome is the wire form of a command.Outcome.
 type outcome struct {
 	OK   bool         `json:",omitempty"`
 	Code catalog.Code `json:",omitempty"` // empty on success

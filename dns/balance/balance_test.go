@@ -97,7 +97,7 @@ func TestSelectionSurvivesChange(t *testing.T) {
 	}
 }
 
-// TestOneOfMany checks that a limit of one record selects anew each time.
+// TestOneOfMany checks that a limit of one record makes a new selection each time.
 func TestOneOfMany(t *testing.T) {
 	rng, seen := rand.New(rand.NewPCG(9, 9)), map[int]bool{}
 	for range 200 {

@@ -65,6 +65,7 @@ func Choose(rng *rand.Rand, shares []Share, k int, seed Seed, stable bool) []int
 // safe for concurrent use.
 type GlobalSource struct{}
 
+// Uint64 implements rand.Source.
 func (GlobalSource) Uint64() uint64 { return rand.Uint64() }
 
 const (

@@ -22,6 +22,7 @@ import (
 // FixedSource is a source whose view never changes.
 type FixedSource resolve.View
 
+// View implements [resolve.Source].
 func (f FixedSource) View() resolve.View { return resolve.View(f) }
 
 // SourceOf returns a source with the state's current snapshot.
@@ -100,6 +101,7 @@ service n1 _under addr=10.9.0.1
 // LiveSource is a source that follows a state.
 type LiveSource struct{ *state.State }
 
+// View implements [resolve.Source].
 func (s LiveSource) View() resolve.View {
 	return resolve.View{Snapshot: s.Snapshot(), Ready: true, Node: "n0"}
 }

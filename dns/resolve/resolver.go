@@ -155,6 +155,7 @@ func notInZone() Answer {
 	return Answer{Rcode: dns.RcodeRefused, Reason: Reason{Kind: NotInZone}}
 }
 
+// Failed returns a SERVFAIL answer with the given reason.
 func Failed(k Kind) Answer {
 	return Answer{Rcode: dns.RcodeServerFailure, Reason: Reason{Kind: k}}
 }

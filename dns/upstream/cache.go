@@ -122,7 +122,7 @@ const (
 	maxPositive, maxNegative = 24 * time.Hour, time.Hour
 	// failureTTL is how long a failure of all upstreams is cached. RFC 9520 section 3.2 requires at least one second.
 	failureTTL = 2 * time.Second
-	// MaxTTL is the largest valid TTL (RFC 2181 section 8).
+	// maxTTL is the largest valid TTL (RFC 2181 section 8).
 	maxTTL = 1<<31 - 1
 )
 

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// HeaderSize is the size of a message header (RFC 1035 section 4.1.1).
+	// headerSize is the size of a message header (RFC 1035 section 4.1.1).
 	headerSize = 12
 	// payloadSize is the announced UDP payload size. It crosses every common path without fragmentation.
 	payloadSize = 1232

@@ -75,8 +75,8 @@ func nodeChecks(snap *state.Snapshot, assignedHere func(*catalog.Check) bool) []
 	return out
 }
 
-// Policy restricts where an agent sends external probes. It denies the addresses that [catalog.Guarded] lists, such as
-// loopback and link-local ones, unless they are in Networks.
+// Policy restricts where an agent sends external probes. It denies the addresses that [catalog.RestrictedAddress]
+// reports, such as loopback and link-local ones, unless they are in Networks.
 type Policy struct{ Networks []netip.Prefix }
 
 // Allow returns an error if the address must not be probed.

@@ -121,7 +121,6 @@ func ReadCheck(r *Reader, c *catalog.Check) {
 }
 
 // WriteNode writes a node's fields as encoding/json would.
-
 func WriteNode(w *Writer, n *catalog.Node) {
 	w.OptionalText("ID", n.ID)
 	w.Text("Name", n.Name)

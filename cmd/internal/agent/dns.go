@@ -33,7 +33,7 @@ type dnsSource struct {
 	keys atomic.Pointer[loadedKeys] // caches the parsed zone keys
 }
 
-// View implements dns.Source. It is on the hot path and must not allocate.
+// View implements resolve.Source. It is on the hot path and must not allocate.
 func (s *dnsSource) View() resolve.View {
 	v := resolve.View{
 		Snapshot: s.node.State.Snapshot(), Ready: s.integrity.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,

@@ -15,7 +15,7 @@ import (
 type reply struct {
 	rcode   string // as dnsperf spells it
 	answers int
-	size    int // octets
+	size    int // bytes
 }
 
 // pack returns a query as dnsperf -e sends it.

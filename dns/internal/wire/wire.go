@@ -75,6 +75,7 @@ func NextRecord(msg []byte, off int) (r Record, end int, ok bool) {
 	return r, end, true
 }
 
+// RcodeName returns the mnemonic of a response code, or its number if it has none.
 func RcodeName(code int) string {
 	if code == dns.RcodeBadVers {
 		return "BADVERS" // miekg/dns calls 16 BADSIG
@@ -108,6 +109,7 @@ func (h Header) ErrorReply(msg []byte, rcode int) *dns.Msg {
 	return m
 }
 
+// ReadHeader parses the header of a message. ok is false if b is shorter than a header.
 func ReadHeader(b []byte) (h Header, ok bool) {
 	if len(b) < HeaderSize {
 		return h, false

@@ -20,7 +20,7 @@ const (
 	defaultWait = 5 * time.Minute
 	// maxWait caps ?wait, as in Consul.
 	maxWait = 10 * time.Minute
-	// jitterFraction: up to wait/jitterFraction is added, so that many waiters do not return at once.
+	// jitterFraction limits the added jitter to wait/jitterFraction. Jitter keeps waiters from returning together.
 	jitterFraction = 16
 )
 

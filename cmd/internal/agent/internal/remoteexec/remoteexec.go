@@ -212,6 +212,6 @@ func (e *execution) caller(ctx context.Context) string {
 
 // refuse reports why the job does not run, with the shell's exit code for "cannot execute".
 func (e *execution) refuse(ctx context.Context, why error) {
-	_ = e.put(ctx, "out/00000", []byte(why.Error()+"\n")) // if this fails, the exit code still tells
+	_ = e.put(ctx, "out/00000", []byte(why.Error()+"\n")) // if this fails, the exit code still reports the outcome
 	_ = e.put(ctx, "exit", []byte("126"))                 // if this fails too, the caller times out
 }
