@@ -150,7 +150,7 @@ func (q *PreparedQuery) checkTexts() error {
 	}, new(ServiceQuery))
 }
 
-// ValidText returns an Invalid error if text is too long for a field of a prepared query, or has a control character.
+// ValidText returns an Invalid error if a free-form text is too long or has a control character.
 func ValidText(text string) error {
 	switch {
 	case len(text) > maxQueryText:

@@ -226,7 +226,7 @@ func TestFullDisk(t *testing.T) {
 			awaitLead(t, r, true)
 			put(t, r, "after")
 			if n := strings.Count(log.String(), "this server leaves"); n != 1 {
-				t.Errorf("said %d times that there is no room", n)
+				t.Errorf("the full disk was logged %d times, want once", n)
 			}
 			if r.Paused() != nil || st.Applied() < applied {
 				t.Errorf("paused: %v; the state went from %d to %d", r.Paused(), applied, st.Applied())

@@ -36,7 +36,7 @@ func TestElectionRank(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if got := electionRank(tc.id, tc.leader, tc.servers); got != tc.want {
-				t.Errorf("turn %d, want %d", got, tc.want)
+				t.Errorf("rank %d, want %d", got, tc.want)
 			}
 		})
 	}

@@ -58,7 +58,7 @@ func TestHaltedFSM(t *testing.T) {
 		}
 	}
 	if len(told) != 1 || f.state.Applied() != 2 {
-		t.Errorf("told %v, state at %d", told, f.state.Applied())
+		t.Errorf("failures %v, state at %d", told, f.state.Applied())
 	}
 	if _, err := f.Snapshot(); err == nil {
 		t.Error("a halted fsm gave a snapshot")

@@ -33,7 +33,7 @@ func TestLeaderNotifier(t *testing.T) {
 	} {
 		show(tc.to)
 		if got := isClosed(changed); got != tc.tells {
-			t.Errorf("shown %+v: told %v", tc.to, got)
+			t.Errorf("observed %+v: notified %v", tc.to, got)
 		}
 		var now leaderStatus
 		if now, changed = b.watch(); now != tc.to {

@@ -74,7 +74,7 @@ func TestReadSkipsNoopsAndBarriers(t *testing.T) {
 			}
 		}
 		if r.appliedMark.Load() < commit {
-			t.Errorf("settled at %d of %d", r.appliedMark.Load(), commit)
+			t.Errorf("applied through %d of %d", r.appliedMark.Load(), commit)
 		}
 		expectKeys(t, st, "k")
 	}

@@ -91,7 +91,7 @@ func TestLargeOnce(t *testing.T) {
 			}
 			change(t, state, round-1)
 			if _, ok := caches[0].Answer(out, query, dnstest.Localhost); ok {
-				t.Errorf("round %d: a worker makes a large answer anew", round)
+				t.Errorf("round %d: a worker rebuilt a large answer itself", round)
 			}
 		}
 		m := new(mdns.Msg)

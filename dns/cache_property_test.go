@@ -358,7 +358,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 	}
 	for i, section := range g {
 		if len(slices.Compact(slices.Clone(section))) != len(section) {
-			t.Fatalf("something stands there twice\n%s", got)
+			t.Fatalf("duplicate record\n%s", got)
 		}
 		for _, rr := range section {
 			if !slices.Contains(whole[i], rr) {

@@ -213,7 +213,7 @@ func TestNoOldAnswerAfterApply(t *testing.T) {
 					return
 				}
 				if got := binary.BigEndian.Uint32(out[n-4:]); got < 11<<24+lowest && lowest > 0 {
-					t.Errorf("told %d after %d was applied", got-11<<24, lowest)
+					t.Errorf("answered %d after %d was applied", got-11<<24, lowest)
 					return
 				}
 			}
@@ -308,7 +308,7 @@ func TestInventedNamesEvictNothing(t *testing.T) {
 		}
 	}
 	if n, _ := small.Stored(); n < 50 || !small.Has(dnstest.PackQuery(t, "s1.service.consul.", mdns.TypeA, 0)) {
-		t.Errorf("of %d answers kept none is that to the question asked all the time", n)
+		t.Errorf("%d answers are cached, but not the one to the most frequent question", n)
 	}
 }
 

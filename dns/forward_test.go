@@ -430,7 +430,7 @@ func TestTruncatedReplies(t *testing.T) {
 			cut := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "tc rd ra", Answer: "example.com. 300 A 192.0.2.1"}
 			dnstest.Run(t, h, []dnstest.Case{cut, cut}) // it is not cached
 			if u.tcp.Load() != 2 {
-				t.Errorf("asked %d times over TCP, want anew for each question", u.tcp.Load())
+				t.Errorf("asked %d times over TCP, want once for each question", u.tcp.Load())
 			}
 			whole := newUpstream(t, func(_ string, m *mdns.Msg) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1"), rr(t, m.Question[0].Name+" 300 A 192.0.2.2")}

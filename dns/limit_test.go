@@ -339,7 +339,7 @@ func TestAmplification(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if old != table {
-		t.Errorf("%s does not say what is so; MUSTER_UPDATE=1 writes it anew. The table is now\n%s", amplificationPage, table)
+		t.Errorf("%s is out of date; MUSTER_UPDATE=1 rewrites it. The table is now\n%s", amplificationPage, table)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestRead(t *testing.T) {
 		}
 	}
 	if _, ok := values["odd"]; ok {
-		t.Error("a value that is no number was not left out")
+		t.Error("a value that is not a number was not left out")
 	}
 }
 
@@ -101,7 +101,7 @@ func TestSince(t *testing.T) {
 		t.Errorf("since the start %v and %v", hits, slow)
 	}
 	if s := spread(read().Since(after)); s.Count != 0 {
-		t.Errorf("of nothing: %+v", s)
+		t.Errorf("empty interval: %+v", s)
 	}
 }
 

@@ -221,7 +221,7 @@ func TestBudget(t *testing.T) {
 	}
 	b.release()
 	if !b.tryAcquire() || b.tryAcquire() {
-		t.Error("what was given back is not there, or twice")
+		t.Error("a release did not free exactly one slot")
 	}
 	if n := defaultMaxHeld(); n < 16 || n > 50_000 {
 		t.Errorf("%d connections may be kept by default", n)

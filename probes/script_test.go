@@ -65,7 +65,7 @@ func TestScript(t *testing.T) {
 				t.Errorf("got %s %q, want %s %q", res.Status, res.Output, c.status, c.want)
 			}
 			if len(res.Output) > catalog.MaxCheckOutput || !utf8.ValidString(res.Output) {
-				t.Errorf("output has %d bytes, or is no UTF-8", len(res.Output))
+				t.Errorf("output has %d bytes, or is not UTF-8", len(res.Output))
 			}
 		})
 	}
@@ -167,7 +167,7 @@ func waitGone(t *testing.T, text string) {
 	t.Helper()
 	pid, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil {
-		t.Fatalf("%q is no pid", text)
+		t.Fatalf("%q is not a pid", text)
 	}
 	testwait.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool {
 		if syscall.Kill(pid, 0) == syscall.ESRCH {

@@ -40,7 +40,7 @@ func TestFormerKeys(t *testing.T) {
 	}
 	for former, now := range FormerKeys() {
 		if !slices.Contains(keys, now) {
-			t.Errorf("%s belongs to %s, which is no key", former, now)
+			t.Errorf("%s belongs to %s, which is not a key", former, now)
 		}
 	}
 }

@@ -182,7 +182,7 @@ func TestExpired(t *testing.T) {
 func TestBootstrap(t *testing.T) {
 	l := newFixture(t)
 	if _, err := l.BootstrapToken("root", 0, fresh(1)); err == nil {
-		t.Error("a secret that is no UUID is accepted")
+		t.Error("a secret that is not a UUID is accepted")
 	}
 	late, _ := l.BootstrapToken("", 0, fresh(2)) // drafted before the first bootstrap
 	l.index = 6

@@ -289,7 +289,7 @@ func TestInterruptedWritesFail(t *testing.T) {
 func TestNewest(t *testing.T) {
 	dir := t.TempDir()
 	if index, made, err := Newest(dir); err != nil || index != 0 || !made.IsZero() {
-		t.Errorf("of an empty directory: %d, %v, %v", index, made, err)
+		t.Errorf("empty directory: %d, %v, %v", index, made, err)
 	}
 	for _, name := range []string{"muster-9-20260101T000000Z.snap", "muster-12-20260102T000000Z.snap", "muster-10-20260101T120000Z.snap", "mine.snap"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {

@@ -81,7 +81,7 @@ func TestWriteReportsFullDisk(t *testing.T) {
 	s := sample(t)
 	for room := range len(archived(t, s)) {
 		if _, err := Write(&full{room}, s.Snapshot(), about); !errors.Is(err, errNoSpace) {
-			t.Fatalf("room for %d bytes: %v", room, err)
+			t.Fatalf("space for %d bytes: %v", room, err)
 		}
 	}
 	if _, err := Write(io.Discard, s.Snapshot(), about); err != nil {
@@ -146,7 +146,7 @@ func TestSaveKeepsWhatTheNewOneLacks(t *testing.T) {
 			}
 			_, kept, err := Save(path, bytes.NewReader(fresh))
 			if err != nil || (kept != nil) != tc.kept {
-				t.Fatalf("%s, turn %d: kept %+v, %v", what, turn, kept, err)
+				t.Fatalf("%s, attempt %d: kept %+v, %v", what, turn, kept, err)
 			}
 			if got, _ := os.ReadFile(path); !bytes.Equal(got, fresh) {
 				t.Errorf("%s: the new snapshot is not in its file", what)

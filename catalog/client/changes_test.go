@@ -58,7 +58,7 @@ func TestFollowsChanges(t *testing.T) {
 		t.Errorf("%q, %v; want %q", messages, err, want)
 	}
 	if messages, _ := followUntil(t, a.client(), Place{Index: 40}, func(m Change) bool { return m.Event != "" }); !slices.Contains(messages, "reset 3") {
-		t.Errorf("of an index to come: %q", messages)
+		t.Errorf("future index: %q", messages)
 	}
 	nodes, err := a.client().NodeInfos(t.Context(), Query{Filter: `Node == "n9"`})
 	if err != nil || len(nodes) != 1 || len(nodes[0].Services) != 1 || len(nodes[0].Checks) != 1 {

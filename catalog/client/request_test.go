@@ -27,7 +27,7 @@ func TestRaw(t *testing.T) {
 		}
 	}
 	if _, err := c.Raw(t.Context(), "/v1/y", nil, 10); !IsNotFound(err) {
-		t.Errorf("what is not there: %v", err)
+		t.Errorf("missing path: %v", err)
 	}
 }
 

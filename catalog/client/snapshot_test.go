@@ -56,7 +56,7 @@ func TestSnapshots(t *testing.T) {
 		t.Errorf("restored to %+v, %v", p, err)
 	}
 	if _, err := c.RestoreSnapshot(ctx, strings.NewReader("hello"), 5, ""); err == nil || !strings.Contains(err.Error(), "400: snapshot refused") {
-		t.Errorf("what is no snapshot: %v", err)
+		t.Errorf("invalid snapshot: %v", err)
 	}
 	if _, err := c.RestoreSnapshot(ctx, bytes.NewReader(data), int64(len(data)), "dc2"); err == nil || !strings.Contains(err.Error(), "No path to datacenter") {
 		t.Errorf("another datacenter: %v", err)

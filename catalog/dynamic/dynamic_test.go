@@ -118,7 +118,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	} {
 		for _, secret := range []string{"0123", "MDEy", "3031", "48 49", "0x30"} {
 			if strings.Contains(text, secret) {
-				t.Errorf("%s tells the secret", text)
+				t.Errorf("%s reveals the secret", text)
 			}
 		}
 	}

@@ -168,6 +168,6 @@ func TestMistypedAddressIsLogged(t *testing.T) {
 		}
 	}
 	if n := strings.Count(f.log.String(), "its address is mistyped"); n != 1 {
-		t.Errorf("%d lines of the log tell of it:\n%s", n, f.log)
+		t.Errorf("logged %d times, want once:\n%s", n, f.log)
 	}
 }

@@ -50,7 +50,7 @@ func TestConsulVersion(t *testing.T) {
 		}
 	}
 	if o.health[0].Version != "0.4.0" {
-		t.Errorf("what was handed out was changed: %+v", o.health[0])
+		t.Errorf("the backend's data was modified: %+v", o.health[0])
 	}
 }
 

@@ -299,6 +299,6 @@ func TestScopedRowsAreRejected(t *testing.T) {
 	idle := `{` + node + `, "Partition": "", "Service": {"Kind": "", "Service": "web", "PeerName": "", "Namespace": "", "SocketPath": "",
 		"Proxy": {"Mode": "", "MeshGateway": {}, "Expose": {}}, "Connect": {}}, "Check": {"Name": "c", "Status": "passing", "Namespace": "", "ExposedPort": 0}}`
 	if r := f.do("PUT", "/v1/catalog/register", idle); r.status != http.StatusOK {
-		t.Errorf("what asks for nothing: %d %s", r.status, r.body)
+		t.Errorf("registration with only unused options: %d %s", r.status, r.body)
 	}
 }

@@ -60,7 +60,7 @@ func expectNoEffect(t *testing.T, f *fixture, o *fakeOperator, requests func()) 
 		t.Errorf("%d bad requests reached the log", got-before)
 	}
 	if calls := o.lastCall(); calls != "" {
-		t.Errorf("the agent was told %q", calls)
+		t.Errorf("the backend was called: %q", calls)
 	}
 	testwait.Until(t, "end of all goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
 }

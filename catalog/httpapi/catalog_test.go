@@ -208,7 +208,7 @@ func (f *fixture) dump(query string) string {
 func TestInternalUINodes(t *testing.T) {
 	f := newFixture(t, nil)
 	if got := strings.TrimSpace(f.get("/v1/internal/ui/nodes")); got != "[]" {
-		t.Errorf("of an empty catalog: %s", got)
+		t.Errorf("empty catalog: %s", got)
 	}
 	twoWebs(f)
 	f.put("/v1/catalog/register", `{"Node": "n9", "Address": "10.0.0.9", "NodeMeta": {"rack": "r9"}, "Check": {"CheckID": "alive", "Status": "passing"}}`)
@@ -428,7 +428,7 @@ func TestNoMesh(t *testing.T) {
 func TestPrometheusSD(t *testing.T) {
 	f := newFixture(t, nil)
 	if got := f.get("/v1/prometheus/sd"); strings.TrimSpace(got) != "[]" {
-		t.Errorf("of nothing: %s", got)
+		t.Errorf("empty catalog: %s", got)
 	}
 	twoWebs(f)
 	const web1 = `{"targets":["10.0.0.1:80"],"labels":{"__meta_consul_address":"10.0.0.1","__meta_consul_dc":"dc1",

@@ -126,7 +126,7 @@ func TestDNSKeysAndRecords(t *testing.T) {
 			t.Errorf("%s %s: %d %s, want %d %s", tt.method, tt.path, r.status, r.body, tt.status, tt.want)
 		}
 		if strings.Contains(r.body, "Secret") {
-			t.Errorf("%s %s tells a secret: %s", tt.method, tt.path, r.body)
+			t.Errorf("%s %s reveals a secret: %s", tt.method, tt.path, r.body)
 		}
 	}
 }

@@ -234,12 +234,12 @@ func TestEventStream(t *testing.T) {
 			continue
 		}
 		if got := live.change(); got != step.want {
-			t.Errorf("%s: told %q, want %q", step.body, got, step.want)
+			t.Errorf("%s: streamed %q, want %q", step.body, got, step.want)
 		}
 	}
 	// A client that resumes gets each changed row once, with its current value.
 	if got, want := follow(t, f, "3").change(), "node n9, gone n2/web-2, gone n3, gone n3/db, gone n3/up, gone n1"; !sameItems(got, want) {
-		t.Errorf("told %q, want %q", got, want)
+		t.Errorf("streamed %q, want %q", got, want)
 	}
 }
 
@@ -265,10 +265,10 @@ func TestEventStreamResets(t *testing.T) {
 	twoWebs(f)
 	live := follow(t, f, "2")
 	if got := live.change(); got != "service n2/db" {
-		t.Errorf("told %q", got)
+		t.Errorf("streamed %q", got)
 	}
 	if event, data := follow(t, f, "4").next(); event != "reset" || data != `{"Index":3}` {
-		t.Errorf("of an index to come: %s %s", event, data)
+		t.Errorf("future index: %s %s", event, data)
 	}
 	var saved strings.Builder
 	if err := f.state.Snapshot().Persist(&saved); err != nil {

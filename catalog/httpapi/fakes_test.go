@@ -247,7 +247,7 @@ func expectNoKeys(t *testing.T, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if strings.Contains(text, key16[:8]) || strings.Contains(text, key32[:8]) {
-			t.Errorf("tells a key: %s", text)
+			t.Errorf("reveals a key: %s", text)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func TestBlockedPaths(t *testing.T) {
 	r := httptest.NewRecorder()
 	f.ForwardedHandler().ServeHTTP(r, httptest.NewRequest("GET", "/v1/kv/secret", nil))
 	if r.Code != http.StatusNotFound {
-		t.Errorf("what another agent passes on: %d %s", r.Code, r.Body)
+		t.Errorf("forwarded request: %d %s", r.Code, r.Body)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestResponseHeaders(t *testing.T) {
 	r := httptest.NewRecorder()
 	f.ForwardedHandler().ServeHTTP(r, httptest.NewRequest("GET", "/v1/status/leader", nil))
 	if r.Header().Get("X-Frame-Options") != "" {
-		t.Error("what another agent passes on gets the header twice")
+		t.Error("a forwarded request gets the header twice")
 	}
 }
 

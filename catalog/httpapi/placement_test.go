@@ -212,7 +212,7 @@ func TestPlacement(t *testing.T) {
 		at, _ := servers["leader"].router.Match(path)
 		for method := range rt.Methods {
 			if !placed[at][method] {
-				t.Errorf("%s %s stands in no line of the table", method, rt.Template)
+				t.Errorf("%s %s is missing from the table", method, rt.Template)
 			}
 		}
 	}

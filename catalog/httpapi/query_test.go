@@ -176,7 +176,7 @@ func TestExecuteOnAClient(t *testing.T) {
 		t.Error(got)
 	}
 	if r := f.do("GET", "/v1/query/q/execute?dc=dc2", ""); r.status != 404 {
-		t.Errorf("of another datacenter: %d %s", r.status, r.body)
+		t.Errorf("other datacenter: %d %s", r.status, r.body)
 	}
 }
 

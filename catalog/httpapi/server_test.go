@@ -282,7 +282,7 @@ func TestMetricsNameRoutes(t *testing.T) {
 		}
 	}
 	if strings.Contains(got, "private") || strings.Contains(got, "s3cret") || strings.Contains(got, "BREW") {
-		t.Error("what was sent became a label")
+		t.Error("request data became a metric label")
 	}
 }
 

@@ -57,7 +57,7 @@ func TestTransitionsAreKept(t *testing.T) {
 	checks := []catalog.CheckDefinition{{ID: "c", TTL: time.Hour}, {ID: "other", TTL: time.Hour}}
 	load(t, s, nil, checks...)
 	if got := transitions(s, "c", start); got != nil {
-		t.Errorf("to be registered is no transition: %q", got)
+		t.Errorf("registration counted as a transition: %q", got)
 	}
 	must(t,
 		s.Report("c", catalog.Passing, "\n 200 OK \nbody", at(1)),
@@ -107,7 +107,7 @@ func TestTransitionsAreBounded(t *testing.T) {
 		t.Errorf("reason of %d bytes: %q", len(r), r)
 	}
 	if len(before) != catalog.MaxTransitions || !before[0].At.Equal(start) {
-		t.Error("what was handed out has changed since")
+		t.Error("transitions that were returned earlier have changed")
 	}
 }
 

@@ -350,7 +350,7 @@ func TestResultWithSeveralObservers(t *testing.T) {
 		pause(soon)
 		b.want(t, "c", catalog.Passing)
 		if strays := b.state.Snapshot().ObservationsBy("n2"); len(strays) != 0 {
-			t.Errorf("one who is gone still has a say: %v", strays)
+			t.Errorf("observations of a removed node remain: %v", strays)
 		}
 	})
 }

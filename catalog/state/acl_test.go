@@ -58,7 +58,7 @@ func TestACLLevel(t *testing.T) {
 		t.Errorf("at level %d: %v", catalog.LevelACL-1, err)
 	}
 	if steps, _, _ := s.Changes().Since(1); len(steps) > 0 {
-		t.Error("followers are told of a change that was refused")
+		t.Error("a refused change is in the change log")
 	}
 	if after := persistedBytes(t, s); len(after) != len(before) {
 		t.Error("the snapshot has rows that older servers cannot read")
@@ -117,7 +117,7 @@ func TestACLQueryIndexes(t *testing.T) {
 			if m.Index == s.Applied() {
 				moved = append(moved, []string{"tokens", "policies", "roles"}[i])
 				if !fired(marks[i].Changed) {
-					t.Errorf("%T wakes nobody who waits for %s", tt.command, moved[len(moved)-1])
+					t.Errorf("%T does not fire the watch on %s", tt.command, moved[len(moved)-1])
 				}
 			}
 		}

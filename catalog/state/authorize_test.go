@@ -297,6 +297,6 @@ func TestAuthorizeDuringWrites(t *testing.T) {
 	}
 	readers.Wait()
 	if snap := s.Snapshot(); snap.Node("tried") != nil || snap.Node("n1") == nil {
-		t.Error("what was tried out has come into the state")
+		t.Error("the dry run changed the state")
 	}
 }

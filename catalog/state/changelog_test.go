@@ -50,7 +50,7 @@ func (f *follower) catchUp(t rapid.TB) {
 	}
 	for _, a := range f.follower.ApplyAll(append(steps, LogEntry{Index: head})) {
 		if a.Err != nil {
-			t.Fatalf("what the source applied fails on the copy: %v", a.Err)
+			t.Fatalf("a command that succeeded on the source fails on the copy: %v", a.Err)
 		}
 	}
 }
@@ -240,7 +240,7 @@ func TestChangesAreBounded(t *testing.T) {
 		t.Error("a step larger than all that may be kept is kept")
 	}
 	if _, _, ok := c.Since(32); !ok {
-		t.Error("who has everything must begin anew")
+		t.Error("a follower that is up to date cannot resume")
 	}
 }
 
@@ -250,18 +250,18 @@ func TestChangeLogNotifies(t *testing.T) {
 	first := c.Changed()
 	apply(t, s, &command.SetKey{Key: []byte("k")})
 	if fired(first) {
-		t.Error("a key was told of")
+		t.Error("a KV write notified the followers")
 	}
 	apply(t, s, instance("n1", "10.0.0.1", "web1", "web"))
 	if !fired(first) || fired(c.Changed()) {
-		t.Error("a step was not told of, or twice")
+		t.Error("a step did not notify exactly once")
 	}
 	data, second := persistedBytes(t, s), c.Changed()
 	if err := s.Restore(bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
 	}
 	if !fired(second) || !fired(c.Changed()) {
-		t.Error("a restore was not told of")
+		t.Error("a restore did not notify the followers")
 	}
 	if _, _, ok := c.Since(s.Applied()); ok {
 		t.Error("steps go on past a restore")

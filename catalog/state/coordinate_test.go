@@ -139,18 +139,18 @@ func TestMovesWakeNobodyElse(t *testing.T) {
 	_, nodes := snap.Nodes()
 	s.do(&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1", Coord: place(1)}, {Node: "gone", Coord: place(1)}}})
 	if fired(all.Changed) {
-		t.Error("nothing moved, and somebody was told")
+		t.Error("a watch fired although no coordinate moved")
 	}
 	s.do(&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1", Coord: place(5)}}})
 	if !fired(all.Changed) || !fired(one.Changed) {
-		t.Error("a move was not told")
+		t.Error("a move did not fire the watches")
 	}
 	for what, c := range map[string]<-chan struct{}{
 		"coordinate of another": other.Changed, "service": entries, "service mark": snap.ServiceIndex("web").Changed,
 		"node": snap.NodeIndex("n1").Changed, "row": row, "nodes": nodes.Changed,
 	} {
 		if fired(c) {
-			t.Errorf("%s was told of a move", what)
+			t.Errorf("a move fired the watch on %s", what)
 		}
 	}
 }

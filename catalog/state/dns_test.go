@@ -117,7 +117,7 @@ func TestChangeRecords(t *testing.T) {
 	}
 	select {
 	case <-changed:
-		t.Error("woken for nothing")
+		t.Error("the watch fired without a change")
 	default:
 	}
 	apply(t, s, &command.ChangeRecords{Key: "dhcp", KeyIndex: keyIndex, Basis: s.Snapshot().RecordsIndex(), Remove: []dynamic.ID{dnsRecord(t, "b.a.dhcp", 2).ID}})
@@ -149,7 +149,7 @@ func TestTooManyRecords(t *testing.T) {
 		t.Errorf("%v, and %d records", err, s.Snapshot().RecordUsage("").Records)
 	}
 	if after, _ := s.Snapshot().ZoneSerial(); after != serial {
-		t.Errorf("what was refused moves the serial from %d to %d", serial, after)
+		t.Errorf("a refused update moves the serial from %d to %d", serial, after)
 	}
 }
 

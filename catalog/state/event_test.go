@@ -32,7 +32,7 @@ func TestEventsAreKeptInOrder(t *testing.T) {
 		t.Error("they are out of order")
 	}
 	if none, mark := s.Snapshot().Events(func(*catalog.Event) bool { return false }); len(none) != 0 || mark.Index != 12 {
-		t.Errorf("of none the index is %d, want that of the newest which is gone", mark.Index)
+		t.Errorf("an empty result has index %d, want that of the newest dropped event", mark.Index)
 	}
 	if again := restoredState(t, s); !bytes.Equal(persistedBytes(t, again), persistedBytes(t, s)) {
 		t.Error("events do not outlive a snapshot")
@@ -117,6 +117,6 @@ func TestBadEvents(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	if _, err := New().Apply(1, bad); err != nil {
-		t.Errorf("what compiles decides about the state: %v", err)
+		t.Errorf("applying an event depends on whether its pattern compiles: %v", err)
 	}
 }

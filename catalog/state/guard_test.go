@@ -64,7 +64,7 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 			case "ramp10":
 				c = tend(catalog.RampSteps)
 			default:
-				t.Fatalf("%q is no verb", words[0])
+				t.Fatalf("unknown verb %q", words[0])
 			}
 			apply(t, s, c)
 		}

@@ -163,7 +163,7 @@ func TestWhatEndsASession(t *testing.T) {
 			t.Errorf("%s: the key is %+v", name, p)
 		}
 		if !fired(key.Changed) || !fired(of.Changed) || !fired(on.Changed) {
-			t.Errorf("%s: somebody was not woken", name)
+			t.Errorf("%s: a watch did not fire", name)
 		}
 		if d, _ := s.state.Snapshot().Delays(); len(d) != 1 || d[0].Index != s.index || d[0].Delay != time.Second {
 			t.Errorf("%s: delays %v", name, d)

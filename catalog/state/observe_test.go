@@ -160,7 +160,7 @@ func TestOwnerObserves(t *testing.T) {
 		t.Errorf("as seen by its owner it is %q", k.Status)
 	}
 	if k := snap.AsSeenBy("a2", snap.Check("a1", "up")); k.Status != "" {
-		t.Errorf("as seen by one who is dead it is %q", k.Status)
+		t.Errorf("status seen by a dead observer is %q", k.Status)
 	}
 }
 

@@ -202,7 +202,7 @@ func TestQueryToken(t *testing.T) {
 			told = append(told, data...)
 		}
 		if bytes.Contains(told, []byte(aclSecret(1))) || bytes.Count(told, []byte("TokenHash")) != 2*min(len(kept), 1) {
-			t.Errorf("level %d: followers are told %s", level, told)
+			t.Errorf("level %d: followers receive %s", level, told)
 		}
 	}
 }

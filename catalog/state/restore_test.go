@@ -205,13 +205,13 @@ func TestRestoreAtRaisesEveryIndex(t *testing.T) {
 		select {
 		case <-before[name].Changed:
 		default:
-			t.Errorf("%s: nobody was told", name)
+			t.Errorf("%s: the watch did not fire", name)
 		}
 	}
 	select {
 	case <-reached:
 	default:
-		t.Error("who waits for the index was not told")
+		t.Error("the waiter for the index was not woken")
 	}
 	v := s.Snapshot()
 	p, _ := v.Pair("kept")
@@ -291,7 +291,7 @@ func TestInspect(t *testing.T) {
 		t.Errorf("%+v, %v, want %+v", content, err, want)
 	}
 	if size != len(data) {
-		t.Errorf("rows and what stands round them take %d bytes, the stream has %d", size, len(data))
+		t.Errorf("rows and their framing take %d bytes, the stream has %d", size, len(data))
 	}
 	if want := []string{"held", "k\xff\x00", "late\xff"}; !slices.Equal(keys, want) {
 		t.Errorf("keys %q, want %q", keys, want)

@@ -200,7 +200,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 		t.Errorf("index of k/ is %d, want that of the last deletion, %d", m.Index, s.Applied())
 	}
 	if n := s.Snapshot().tombstones.len(); n != maxTombstones {
-		t.Errorf("%d graves, want %d", n, maxTombstones)
+		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
 }
 
@@ -280,7 +280,7 @@ func TestApplyAllNotifiesForEveryEntry(t *testing.T) {
 		{Index: 13},
 	})
 	if !fired(web.Changed) || !fired(db.Changed) || fired(cache.Changed) {
-		t.Errorf("told web %t, db %t, cache %t", fired(web.Changed), fired(db.Changed), fired(cache.Changed))
+		t.Errorf("watches fired: web %t, db %t, cache %t", fired(web.Changed), fired(db.Changed), fired(cache.Changed))
 	}
 	if got := queryIndexOf(s, "service web").Index; got != 10 {
 		t.Errorf("web changed at %d, want its own step's 10", got)

@@ -84,12 +84,12 @@ func TestWatches(t *testing.T) {
 		mustApply(t, s, c.change)
 		for _, name := range c.tells {
 			if !moved(channels[name]) {
-				t.Errorf("%+v: %s does not tell", c.change, name)
+				t.Errorf("%+v: watch %s did not fire", c.change, name)
 			}
 		}
 		for _, name := range c.quietly {
 			if moved(channels[name]) {
-				t.Errorf("%+v: %s tells of nothing of its own", c.change, name)
+				t.Errorf("%+v: watch %s fired for an unrelated change", c.change, name)
 			}
 		}
 	}
@@ -121,11 +121,11 @@ func TestRestoreEndsEveryWatch(t *testing.T) {
 	}
 	for i, c := range channels {
 		if !moved(c) {
-			t.Fatalf("watch %d of %d goes on", i, len(channels))
+			t.Fatalf("watch %d of %d did not fire", i, len(channels))
 		}
 	}
 	if s.Snapshot().Generation() == snap.Generation() {
-		t.Error("the moment is the same as before, and so is the index")
+		t.Error("the generation did not change")
 	}
 }
 
@@ -142,7 +142,7 @@ func TestSnapshotsAreShared(t *testing.T) {
 	mustApply(t, s, &command.SetKey{Key: []byte("k")})
 	b := s.Snapshot()
 	if b == a || b.Index != a.Index+1 || b.Generation() == a.Generation() || !b.Generation().SameState(a.Generation()) {
-		t.Errorf("after a change: index %d after %d, moment %v after %v", b.Index, a.Index, b.Generation(), a.Generation())
+		t.Errorf("after a change: index %d after %d, generation %v after %v", b.Index, a.Index, b.Generation(), a.Generation())
 	}
 	s.Advance(b.Index + 1)
 	if c := s.Snapshot(); c.Index != b.Index+1 {
@@ -216,7 +216,7 @@ func TestNoWatchMissesAChange(t *testing.T) {
 					t.Fatalf("%s: the snapshot said %s and now says %s", what, reports[what], again[what])
 				}
 				if says[what] != reports[what] && (!fired(early[what]) || !fired(late[what])) {
-					t.Fatalf("%s changed from %s to %s; told %t, when asked later %t", what, reports[what], says[what], fired(early[what]), fired(late[what]))
+					t.Fatalf("%s changed from %s to %s; early watch fired %t, late watch fired %t", what, reports[what], says[what], fired(early[what]), fired(late[what]))
 				}
 			}
 		}
@@ -279,14 +279,14 @@ func TestDuringACommit(t *testing.T) {
 		told = true
 		now := s.Snapshot()
 		if p, _ := now.Pair("k"); p.ModifyIndex != 2 {
-			t.Error("whoever is woken finds the old row")
+			t.Error("a woken watcher reads the old row")
 		}
 		if now.Generation() != before.Generation() || now.Index != 1 || s.Applied() != 1 {
-			t.Error("moment or index moved before the watches were told")
+			t.Error("the generation or index changed before the watches fired")
 		}
 	})
 	if now := s.Snapshot(); !told || now.Generation() == before.Generation() || now.Index != 2 || s.Applied() != 2 {
-		t.Errorf("told %t, at %d", told, now.Index)
+		t.Errorf("notified %t, at index %d", told, now.Index)
 	}
 }
 

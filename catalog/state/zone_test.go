@@ -80,7 +80,7 @@ func TestSerial(t *testing.T) {
 			apply(t, s, tt.change)
 			after, _ := s.Snapshot().Zone()
 			if (after.Index == s.Applied()) != tt.moves || (after.Index != before.Index) != tt.moves || fired(changed) != tt.moves {
-				t.Errorf("index of the zone %d, then %d of %d; told: %v", before.Index, after.Index, s.Applied(), fired(changed))
+				t.Errorf("index of the zone %d, then %d of %d; watch fired: %v", before.Index, after.Index, s.Applied(), fired(changed))
 			}
 		})
 	}

@@ -256,7 +256,7 @@ func TestFileThatCannotBe(t *testing.T) {
 		}
 		stop()
 		if n := strings.Count(logged.String(), "catalog cannot be saved"); n != 1 {
-			t.Errorf("told %d times that it cannot be saved", n)
+			t.Errorf("the failure to save was logged %d times, want once", n)
 		}
 	})
 }

@@ -29,7 +29,7 @@ func TestLoadsAreLimited(t *testing.T) {
 				}
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("%v had their turn, want %v", got, want)
+				t.Errorf("%v were served, want %v", got, want)
 			}
 		}
 		turns(0, 1)

@@ -61,7 +61,7 @@ func startInProcess(t *testing.T, args ...string) (addr string, ended <-chan int
 		t.Fatalf("the agent ended at once with exit code %d", <-code)
 	}
 	if addr == "" { // otherwise the commands would reach whatever listens on the default address
-		t.Fatal("the log does not tell where the agent listens")
+		t.Fatal("the log does not show where the agent listens")
 	}
 	return addr, code
 }

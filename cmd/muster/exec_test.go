@@ -93,7 +93,7 @@ func TestExec(t *testing.T) {
 	log := server.log.String()
 	server.mu.Unlock()
 	if !regexp.MustCompile(`"msg":"remote execution begins".*"from":"n2".*"user":"[^"]+@[^"]+".*echo x`).MatchString(log) {
-		t.Error("the log does not tell who ran what")
+		t.Error("the log does not show who ran which command")
 	}
 	code, keys := server.get("/v1/kv/_rexec/?keys")
 	if code != 404 {

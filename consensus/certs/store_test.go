@@ -44,7 +44,7 @@ func TestReload(t *testing.T) {
 	}
 	b.write("server-key.pem", b.read("next-key.pem"))
 	if change, err = s.Prepare(cfg); err != nil || !change.Any() {
-		t.Errorf("new files are no change: %v", err)
+		t.Errorf("new files were not detected as a change: %v", err)
 	}
 	if !s.Expiry().Equal(before) {
 		t.Error("the change is in use before Commit")
@@ -58,7 +58,7 @@ func TestReload(t *testing.T) {
 	b.issue("other", "stranger", RoleClient, day)
 	cfg.VerifyIncoming = false
 	if change, err = s.Prepare(cfg); err != nil || !change.Any() {
-		t.Fatalf("other files are no change: %v", err)
+		t.Fatalf("other files were not detected as a change: %v", err)
 	}
 	if len(change.Warnings()) != 0 {
 		t.Errorf("warnings %q", change.Warnings())

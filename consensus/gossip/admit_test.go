@@ -63,7 +63,7 @@ func TestCheckHolder(t *testing.T) {
 			t.Errorf("%s: %v", tc.name, r)
 		}
 		if r != nil && (!strings.Contains(r.Error(), ErrNameTaken.Error()) || !strings.Contains(r.Error(), "one") || !strings.Contains(r.Error(), tc.id)) {
-			t.Errorf("%s: %v does not tell both ids", tc.name, r)
+			t.Errorf("%s: %v does not name both IDs", tc.name, r)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func TestSuspectLiveMember(t *testing.T) {
 		pools[0].Suspect("c1", 0) // a duplicate
 		pools[0].Suspect("s1", 0) // itself
 		pools[0].Suspect("nobody", 0)
-		testwait.Until(t, "the doubt to end", func() bool {
+		testwait.Until(t, "the suspicion to end", func() bool {
 			pools[0].detector.suspectsMu.Lock()
 			defer pools[0].detector.suspectsMu.Unlock()
 			return len(pools[0].detector.suspectRuns)+len(pools[0].detector.suspicions) == 0
@@ -105,7 +105,7 @@ func TestWatchList(t *testing.T) {
 			got = append(got, m.Name)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%s looks after %v, want %v", self, got, want)
+			t.Errorf("%s monitors %v, want %v", self, got, want)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestWatchersOfServers(t *testing.T) {
 		}
 		for i := range size {
 			if name := fmt.Sprint("s", i); watchers[name] != want {
-				t.Errorf("%d look after %s of %d servers, want %d", watchers[name], name, size, want)
+				t.Errorf("%d monitor %s of %d servers, want %d", watchers[name], name, size, want)
 			}
 		}
 	}

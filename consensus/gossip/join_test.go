@@ -91,7 +91,7 @@ func TestJoinForever(t *testing.T) {
 		}
 		awaitStatus(t, b, "a", Alive)
 		if n := len(j.lines("cannot join yet")); n == 0 || n > 2 {
-			t.Errorf("%d lines tell of 19 failures", n)
+			t.Errorf("%d log lines for 19 failures", n)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		never := func() []string { cancel(); return []string{"127.0.0.1:1"} }
@@ -184,7 +184,7 @@ func TestWrongPoolIsRefused(t *testing.T) {
 			t.Errorf("%s: both know one another", tc.want)
 		}
 		if away := p.ForeignAgent(); (away != nil && strings.Contains(away.Reason, tc.want)) != strings.Contains(tc.want, "this agent is of") {
-			t.Errorf("%s: it tells of %+v", tc.want, away)
+			t.Errorf("%s: ForeignAgent returned %+v", tc.want, away)
 		}
 	}
 	join(t, one, two)

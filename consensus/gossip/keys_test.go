@@ -66,7 +66,7 @@ func TestRotation(t *testing.T) {
 		again := start(t, network.agent("a", withKeys(key1), withDir(dir), withLog(&j)))
 		await(t, again, "the others, by the kept key", func(m map[string]Member) bool { return len(m) == 3 && all(m, Alive) })
 		if len(j.lines("keyring.json takes precedence")) != 1 {
-			t.Errorf("the differing key is not told of: %v", j.lines())
+			t.Errorf("the differing key was not logged once: %v", j.lines())
 		}
 		stop(t, again)
 		if err := os.WriteFile(path, []byte("{}"), 0o600); err != nil {

@@ -56,7 +56,7 @@ func TestMeta(t *testing.T) {
 				t.Errorf("with more behind it: %+v, %v", later, err)
 			}
 			if old, err := decodeMeta(data[:len(data)-1]); err != nil || old.Level != 0 {
-				t.Errorf("of a build without levels: %+v, %v", old, err)
+				t.Errorf("release without levels: %+v, %v", old, err)
 			}
 			for n := range len(data) - 1 {
 				if _, err := decodeMeta(data[:n]); err == nil {
@@ -168,7 +168,7 @@ func FuzzDelegate(f *testing.F) {
 		}
 		d.MergeRemoteState(data, false)
 		if got := d.LocalState(false); got == nil {
-			t.Error("cannot tell what was merged")
+			t.Error("LocalState returned nil after a merge")
 		}
 		select {
 		case <-p.toRefute:

@@ -55,12 +55,12 @@ func TestEarlierSelfIsRefused(t *testing.T) {
 		t.Errorf("its introduction: %v", err)
 	}
 	if news(run-1, p.Addr()) == nil || news(run-1, earlier) == nil {
-		t.Error("news of an earlier run was taken")
+		t.Error("a message of an earlier run was accepted")
 	}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
 	if err := news(run-1, earlier); err != nil {
-		t.Errorf("after the start it is memberlist's to judge: %v", err)
+		t.Errorf("after startup the decision is left to memberlist: %v", err)
 	}
 }

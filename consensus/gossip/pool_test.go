@@ -252,10 +252,10 @@ func TestForceLeave(t *testing.T) {
 			awaitStatus(t, p, "y", Failed)
 		}
 		if err := pools[0].ForceLeave("nobody", false); !errors.Is(err, ErrUnknownMember) {
-			t.Errorf("of a member that nobody knows: %v", err)
+			t.Errorf("unknown member: %v", err)
 		}
 		if err := pools[0].ForceLeave("a", false); err != nil {
-			t.Errorf("of itself: %v", err)
+			t.Errorf("own name: %v", err)
 		}
 		if err := errors.Join(pools[0].ForceLeave("x", false), pools[1].ForceLeave("y", true)); err != nil {
 			t.Fatal(err)

@@ -107,7 +107,7 @@ func TestCoordinateSyncTakesTurns(t *testing.T) {
 		}
 		moved := s.moved(raft.state.Snapshot(), at.all())
 		if len(moved) != maxCoordinates {
-			t.Fatalf("look %d: %d rows", look, len(moved))
+			t.Fatalf("pass %d: %d rows", look, len(moved))
 		}
 		if err := s.commit(t.Context(), moved); err != nil {
 			t.Fatal(err)
@@ -115,6 +115,6 @@ func TestCoordinateSyncTakesTurns(t *testing.T) {
 	}
 	all, _ := raft.state.Snapshot().Coordinates()
 	if len(all) != nodes {
-		t.Errorf("%d nodes had a turn, want %d", len(all), nodes)
+		t.Errorf("%d nodes were updated, want %d", len(all), nodes)
 	}
 }

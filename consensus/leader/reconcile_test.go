@@ -57,7 +57,7 @@ func member(t *testing.T, words string, now time.Time) gossip.Member {
 			m.Datacenter = w
 		case w == "alive":
 		default:
-			t.Fatalf("what is %q in %q", w, words)
+			t.Fatalf("cannot parse %q in %q", w, words)
 		}
 	}
 	m.Addr = netip.MustParseAddr("10.0.0." + address)

@@ -29,7 +29,7 @@ func TestWatchdog(t *testing.T) {
 				var w *Watchdog
 				w = newWatchdog(100, func(stalled bool) {
 					if stalled != (len(turns)%2 == 0) || w.Stalled() != stalled {
-						t.Errorf("turn %d is %v", len(turns), stalled)
+						t.Errorf("transition %d is %v", len(turns), stalled)
 					}
 					turns = append(turns, time.Since(began))
 				})
@@ -45,7 +45,7 @@ func TestWatchdog(t *testing.T) {
 				<-time.After(time.Second)
 				synctest.Wait()
 				if !slices.Equal(turns, tc.want) || int(w.stalls.Load()) != len(tc.want)/2 {
-					t.Errorf("turned at %d, want %d", turns, tc.want)
+					t.Errorf("transitions at %d, want %d", turns, tc.want)
 				}
 			})
 		})

@@ -33,7 +33,7 @@ func TestWriter(t *testing.T) {
 				t.Errorf("last entry that is not on disk: %d, want %d", got, last)
 			}
 			if got := w.clampCommit(9); got != safe {
-				t.Errorf("of commit 9, %d is safe, want %d", got, safe)
+				t.Errorf("commit 9 was clamped to %d, want %d", got, safe)
 			}
 		}
 		expect(0, 9)

@@ -112,7 +112,7 @@ func TestWriteWaitsForLocalState(t *testing.T) {
 		}
 		c.nodes[1].lags.Store(true)
 		if _, err := f.Apply(testwait.Context(t), set("b")); err != nil {
-			t.Fatalf("a lag is no error: %v", err)
+			t.Fatalf("lag caused an error: %v", err)
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestLostReply(t *testing.T) {
 					t.Fatalf("%+v, %v", res, err)
 				}
 				if n := len(c.written()); n != 2 {
-					t.Errorf("the command stands in the log %d times: the fault did not happen", n)
+					t.Errorf("the command is in the log %d times: the fault did not happen", n)
 				}
 				p, _ := f.cfg.State().Snapshot().Pair("k")
 				if p == nil || p.ModifyIndex != 1 {
@@ -246,7 +246,7 @@ func TestTooLate(t *testing.T) {
 		}})
 		_, err := f.Apply(testwait.Context(t), set("k"))
 		if !errors.Is(err, command.ErrOutcomeUnknown) || catalog.CodeOf(err) != catalog.Unavailable || attempts.Load() != 2 {
-			t.Errorf("%s, in doubt: %v after %d attempts", name, err, attempts.Load())
+			t.Errorf("%s, unknown outcome: %v after %d attempts", name, err, attempts.Load())
 		}
 	}
 }

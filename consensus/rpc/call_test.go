@@ -178,7 +178,7 @@ func TestTarget(t *testing.T) {
 	expect(server, "", 7, "", false)
 	expect(server, "", 9, "", false)
 	if addr, relay := server.target("", 8); addr == "" || addr == c.nodes[1].addr || !relay {
-		t.Errorf("a server without a leader turns to %q, relay %t", addr, relay)
+		t.Errorf("a server without a leader targets %q, relay %t", addr, relay)
 	}
 	alone := c.agent(nil, func(cfg *ForwarderConfig) { cfg.Servers = func() []string { return nil } })
 	expect(alone, leader, 1, leader, false)
@@ -198,7 +198,7 @@ func TestBreaker(t *testing.T) {
 		}
 		time.Sleep(avoidFor)
 		if !d.allow("a") || d.allow("a") {
-			t.Error("one request goes and sees, and one only")
+			t.Error("want exactly one trial request")
 		}
 		time.Sleep(connectTimeout)
 		if !d.allow("a") {

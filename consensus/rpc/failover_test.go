@@ -271,7 +271,7 @@ func TestFeedViaPeer(t *testing.T) {
 	}
 	one.Refollow("us")
 	if _, err := io.Copy(io.Discard, back); err == nil || !back.moved.Load() {
-		t.Errorf("goes on at the same server: %v", err)
+		t.Errorf("the stream continues on the same server: %v", err)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestFeedReturnsToPreferredServer(t *testing.T) {
 		t.Fatal("did not go home")
 	}
 	if _, err := io.Copy(io.Discard, follower); err == nil {
-		t.Error("the feed goes on")
+		t.Error("the feed did not end")
 	}
 	preferred := open(t, f, "")
 	defer preferred.Close()

@@ -125,7 +125,7 @@ func TestClientSeed(t *testing.T) {
 		}
 	}
 	if len(ends) < 40 {
-		t.Errorf("turns of 50 clients end at %d moments", len(ends))
+		t.Errorf("the selections of 50 clients expire at only %d distinct times", len(ends))
 	}
 }
 

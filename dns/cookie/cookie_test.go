@@ -120,7 +120,7 @@ func TestCookieSecrets(t *testing.T) {
 	before := checker.at(now)
 	now = now.Add(2 * time.Minute)
 	if checker.at(now) == before || checker.at(now) != checker.at(now.Add(time.Hour)) {
-		t.Error("secrets did not turn once")
+		t.Error("the secrets did not rotate exactly once")
 	}
 	if state, reply := checker.Answer(made, from, now); state != Good || slices.Equal(reply, made) {
 		t.Errorf("a cookie of the previous secret: state %d, renewed %t", state, !slices.Equal(reply, made))

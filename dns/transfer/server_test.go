@@ -193,11 +193,11 @@ func TestDifferences(t *testing.T) {
 	}
 	now := r.serial()
 	if all, err = r.copy("consul.", &now, "copy"); err != nil || len(all) != 1 {
-		t.Errorf("who is up to date gets %d records, %v", len(all), err)
+		t.Errorf("a secondary that is up to date gets %d records, %v", len(all), err)
 	}
 	long := before - 100
 	if all, err = r.copy("consul.", &long, "copy"); err != nil || len(all) < 20 || all[1].Header().Rrtype == mdns.TypeSOA {
-		t.Errorf("who is far behind gets %d records, %v", len(all), err)
+		t.Errorf("a secondary that is far behind gets %d records, %v", len(all), err)
 	}
 }
 

@@ -89,7 +89,7 @@ func message(t testing.TB, lines string) *dns.Msg {
 				m.Ns = append(m.Ns, typed(dns.ClassANY))
 			}
 		default:
-			t.Fatalf("what is %q?", line)
+			t.Fatalf("cannot parse %q", line)
 		}
 	}
 	wire, err := m.Pack()

@@ -61,7 +61,7 @@ func TestHistory(t *testing.T) {
 		b.do(t, &command.Deregister{Node: "ext"})
 		b.wait()
 		if s, ok := o.CheckState(old); ok || len(o.histories) != 0 {
-			t.Errorf("of what is no target any more: %+v, %d pasts", s, len(o.histories))
+			t.Errorf("removed target: %+v, %d histories", s, len(o.histories))
 		}
 	})
 }

@@ -66,7 +66,7 @@ func TestPageKeepsItsPolicy(t *testing.T) {
 	for _, name := range scripts(t) {
 		script := request(h, "/ui/"+name).Body.String()
 		if found := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacent|document\.write|eval\(|new Function|cssText|"style"|https?://`).FindString(script); found != "" {
-			t.Errorf("%s uses %s on what others wrote, or goes elsewhere", name, found)
+			t.Errorf("%s uses %s, which can inject markup or contact another origin", name, found)
 		}
 		for _, path := range regexp.MustCompile(`/v1/[a-z/-]+`).FindAllString(script, -1) {
 			if !strings.Contains(string(documented), "`"+path) {

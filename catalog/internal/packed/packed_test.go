@@ -37,7 +37,7 @@ func TestRow(t *testing.T) {
 				t.Fatal(list, none, m, empty)
 			}
 			if r.at != len(w.body) {
-				t.Errorf("%d octets were read of %d", r.at, len(w.body))
+				t.Errorf("read %d of %d bytes", r.at, len(w.body))
 			}
 		}
 	}
@@ -67,7 +67,7 @@ func TestProse(t *testing.T) {
 			t.Errorf("%q became %q, then %q", s, got, next)
 		}
 		if n := len(w.body) - len("next") - 1; n > most {
-			t.Errorf("%q takes %d octets", s, n)
+			t.Errorf("%q takes %d bytes", s, n)
 		}
 	}
 	if phrases[0] != "Service '" || phrases[len(phrases)-1] != ": Success" {
@@ -84,6 +84,6 @@ func TestRepetition(t *testing.T) {
 		w.Text(s)
 	}
 	if n := len(w.body) - before; n > 6 {
-		t.Errorf("three repetitions take %d octets", n)
+		t.Errorf("three repetitions take %d bytes", n)
 	}
 }

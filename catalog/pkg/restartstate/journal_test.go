@@ -215,7 +215,7 @@ func TestFailedWriteIsRetried(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if n := strings.Count(log.String(), "cannot be saved"); n != 1 {
-			t.Errorf("the log tells %d times: %s", n, log)
+			t.Errorf("logged %d times, want once: %s", n, log)
 		}
 		if err := os.Rename(dir+"x", dir); err != nil {
 			t.Fatal(err)

@@ -121,7 +121,7 @@ func TestClientFollowsAnnouncedMode(t *testing.T) {
 	turn(aclFile(denyWithRoot), "deny")
 	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "late", "Address": "192.0.2.9"}`)
 	if rest, _ := io.ReadAll(events); strings.Contains(string(rest), "192.0.2.9") {
-		t.Errorf("a stream from before tells of a node: %s", rest)
+		t.Errorf("a stream that was opened earlier reveals a node: %s", rest)
 	}
 	const tree = `[{"KV": {"Verb": "get-tree", "Key": ""}}]`
 	client.want("PUT", "/v1/txn", tree, 200, `{"Results":[],"Errors":null}`)

@@ -175,7 +175,7 @@ func TestLongExpiredCertificate(t *testing.T) {
 		client.resolves("after the expiry", "web.service.consul", "192.0.2.1")
 	}
 	lockedOut()
-	testwait.Equal(t, "the catalog tells", catalog.NoServerOutput, func() string { return server.node.State.Snapshot().Check("c1", catalog.SerfHealth).Output })
+	testwait.Equal(t, "the catalog reports it", catalog.NoServerOutput, func() string { return server.node.State.Snapshot().Check("c1", catalog.SerfHealth).Output })
 
 	if err := client.Close(); err != nil {
 		t.Fatal(err)

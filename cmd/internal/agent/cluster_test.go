@@ -167,7 +167,7 @@ func TestDuplicateName(t *testing.T) {
 	s.dataDir, s.join = t.TempDir(), c.addresses()
 	s.files = map[string]string{"web.json": `{"service": {"name": "web", "address": "192.0.2.66"}}`}
 	duplicate := s.start(t)
-	testwait.Equal(t, "the thief is told", "true", func() string {
+	testwait.Equal(t, "the duplicate is refused", "true", func() string {
 		return strconv.FormatBool(strings.Contains(duplicate.log.String(), "name or id is taken") && strings.Contains(duplicate.log.String(), owner.node.ID))
 	})
 	c.everywhere("while its owner lives", "web.service.consul", "192.0.2.1")

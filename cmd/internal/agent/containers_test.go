@@ -101,7 +101,7 @@ func TestContainerIsAService(t *testing.T) {
 		t.Errorf("source %q", got)
 	}
 	if _, body := a.call("GET", "/v1/agent/service/w", ""); !strings.Contains(body, `"Source":"docker"`) || !strings.Contains(body, `"external-source":"docker"`) {
-		t.Errorf("it does not tell where it came from: %s", body)
+		t.Errorf("the service does not name its source: %s", body)
 	}
 
 	// The engine is slow to answer the restarted agent.

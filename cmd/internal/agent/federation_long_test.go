@@ -120,7 +120,7 @@ func TestLongDatacenterIsRemoved(t *testing.T) {
 	began := time.Now()
 	s2.want("PUT", "/v1/agent/force-leave/s1.us?wan&prune", "", 200, "")
 	if _, names := s2.call("GET", "/v1/catalog/datacenters", ""); strings.Contains(names, "us") {
-		t.Errorf("the server that was told still lists %s", names)
+		t.Errorf("the server that got the request still lists %s", names)
 	}
 	dc1.everywhere("given up", "web.service.us.consul", "")
 	t.Logf("gone everywhere after %v", time.Since(began))
@@ -152,7 +152,7 @@ func TestLongDuplicateDatacenterName(t *testing.T) {
 	second.external("web", "192.0.2.66")
 	dc1.by["s1"].want("PUT", "/v1/agent/join/"+second.by["s9"].node.WAN.Addr().String()+"?wan", "", 200, "")
 	for _, a := range dc1.servers() {
-		testwait.NoError(t, a.name+" tells of it", func() error {
+		testwait.NoError(t, a.name+" reports it", func() error {
 			_, body := a.call("GET", "/v1/operator/datacenters", "")
 			var all []api.Datacenter
 			if err := json.Unmarshal([]byte(body), &all); err != nil {

@@ -72,7 +72,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 		cancel()
 		t.Logf("the slowest write through %s took %v", a.name, <-slowest)
 		if got := <-writes; len(got) != 2 {
-			t.Errorf("the node of %s was there and gone by turns: %q", a.name, got)
+			t.Errorf("the node of %s was added and removed repeatedly: %q", a.name, got)
 		}
 		if servers := leader.node.Replica.Servers(); a == follower && len(servers) != 2 {
 			t.Errorf("raft still has %+v", servers)
@@ -127,6 +127,6 @@ func TestRetryMax(t *testing.T) {
 	case <-back.Done():
 		t.Error("a member ended")
 	case <-time.After(testwait.Timeout):
-		t.Error("an agent without any other goes on")
+		t.Error("an agent that found no peer keeps running")
 	}
 }

@@ -212,7 +212,7 @@ func TestProbingForOthersIsOptIn(t *testing.T) {
 	off.put("/v1/catalog/register", register)
 	away := startAgent(t, "", probing(""))
 	away.put("/v1/catalog/register", register)
-	testwait.NoError(t, "the agent says why it does not look", func() error {
+	testwait.NoError(t, "the agent explains why it does not probe", func() error {
 		if o := away.node.State.Snapshot().Observation("ext", "up", "n1"); o == nil || o.Status != "" || o.Output == "" {
 			return fmt.Errorf("it says %+v", o)
 		}

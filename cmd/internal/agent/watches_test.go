@@ -59,7 +59,7 @@ func TestWatchScript(t *testing.T) {
 		t.Fatal(line, err)
 	}
 	if _, err := os.Stat(kept[0]); !os.IsNotExist(err) {
-		t.Errorf("what was kept of a watch that is no more is still there: %v", err)
+		t.Errorf("the saved state of a removed watch still exists: %v", err)
 	}
 }
 

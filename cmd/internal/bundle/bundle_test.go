@@ -138,7 +138,7 @@ func TestCollect(t *testing.T) {
 		t.Errorf("errors %s", got)
 	}
 	if _, has := files["raft.json"]; has {
-		t.Error("what could not be had is there")
+		t.Error("the bundle has a file that could not be fetched")
 	}
 }
 
@@ -234,7 +234,7 @@ func TestCollectOnFullDisk(t *testing.T) {
 	}
 	var out bytes.Buffer
 	if _, err := Collect(t.Context(), &out, Config{Agent: fakeAgent(t, nil, nil), Name: "b"}); err == nil || out.Len() != 0 {
-		t.Errorf("of an agent that does not tell of itself: %v, %d bytes", err, out.Len())
+		t.Errorf("agent that does not describe itself: %v, %d bytes", err, out.Len())
 	}
 }
 

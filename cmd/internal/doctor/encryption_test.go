@@ -119,6 +119,6 @@ func TestTLSPortLoad(t *testing.T) {
 	}
 	var broken tlsPort
 	if broken.load(certs.Config{CertFile: cert, KeyFile: filepath.Join(dir, "none")}); broken.loadErr == nil {
-		t.Error("a key that is not there is no trouble")
+		t.Error("a missing key file is not reported")
 	}
 }

@@ -66,7 +66,7 @@ func TestApplyAndUndo(t *testing.T) {
 		for turn, wantChange := range []bool{true, false} {
 			changed, _, err := planFor(t, h, kind).Apply(t.Context(), h, fakeRunner(&ran, "", 0, nil))
 			if err != nil || changed != wantChange {
-				t.Fatalf("%s, turn %d: changed %v, %v", kind, turn, changed, err)
+				t.Fatalf("%s, attempt %d: changed %v, %v", kind, turn, changed, err)
 			}
 		}
 		if wantRuns := map[Kind]int{Unbound: 1, Dnsmasq: 1, NetworkManager: 1}[kind]; len(ran) != wantRuns {
@@ -211,7 +211,7 @@ func TestApplyRemovesOutdated(t *testing.T) {
 	h := newHost(t, map[string]string{unboundMain: debianUnbound, outdated: withHeader("old")})
 	before := etcFiles(t, h)
 	if _, _, err := planFor(t, h, Unbound).Apply(t.Context(), h, fakeRunner(new([]string), "bad", 1, nil)); err == nil {
-		t.Error("what the checker refuses is applied")
+		t.Error("a configuration that the checker refuses was applied")
 	}
 	if after := etcFiles(t, h); fmt.Sprint(after) != fmt.Sprint(before) {
 		t.Errorf("%v was %v", after, before)

@@ -69,7 +69,7 @@ func TestFilterIsBounded(t *testing.T) {
 		m.Update(Key{Name: "paste", Text: "0123456789"})
 	}
 	if got := len(*m.filter()); got > maxFilter {
-		t.Errorf("%d octets", got)
+		t.Errorf("the filter has %d bytes", got)
 	}
 }
 

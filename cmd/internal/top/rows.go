@@ -49,7 +49,7 @@ func (t *changeTime) advance(to changeTime) {
 // node is a node with its instances and checks.
 type node struct {
 	name, address string
-	created       uint64               // create index; tells it from an earlier node of the same name
+	created       uint64               // create index; distinguishes it from an earlier node of the same name
 	instances     map[string]*instance // by ID
 	checks        map[string]*check    // by ID, including those of instances
 	own           map[string]*check    // of the node itself

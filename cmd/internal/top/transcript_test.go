@@ -153,7 +153,7 @@ func (p *player) change(command string, words []string, line string) {
 		}
 		change.Gone = append(change.Gone, gone)
 	default:
-		p.t.Fatalf("what is %q?", line)
+		p.t.Fatalf("cannot parse %q", line)
 	}
 	if !p.silent {
 		p.model.Update(Changed{p.now, change})

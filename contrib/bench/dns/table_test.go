@@ -76,7 +76,7 @@ func TestTableHasARowForEachServer(t *testing.T) {
 
 func TestWorkloads(t *testing.T) {
 	if _, err := findWorkloads("a1k,a2k"); err == nil {
-		t.Error("a2k is no workload")
+		t.Error("the unknown workload a2k was accepted")
 	}
 	set := names.Set{Services: 50, Each: 2, Nodes: 5}
 	for _, w := range workloads() {

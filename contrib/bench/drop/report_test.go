@@ -47,7 +47,7 @@ func TestValidate(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 		if err := r.validate(false); c.strict && err != nil {
-			t.Errorf("slow is not wrong, but judged: %v", err)
+			t.Errorf("a slow but correct run fails validation: %v", err)
 		}
 	}
 }

@@ -36,6 +36,6 @@ func TestReport(t *testing.T) {
 		}
 	}
 	if strings.Contains(out.String(), "write keys") || strings.Contains(out.String(), "followers") {
-		t.Error("a figure is shown that was not taken")
+		t.Error("the report shows a figure that was not measured")
 	}
 }

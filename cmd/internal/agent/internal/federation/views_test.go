@@ -44,7 +44,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 		}
 	}
 	if _, known := views.find("dc5"); !known {
-		t.Error("a datacenter does not exist before anybody could tell")
+		t.Error("a datacenter is reported as unknown before discovery has finished")
 	}
 	for range 3 {
 		for i := range 2 * maxViews {
@@ -55,7 +55,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 		t.Error("a datacenter that is not followed is known")
 	}
 	if *logged != maxViews || len(views.failed) != maxViews || len(views.followers) > 0 {
-		t.Errorf("told %d times of %d, at most %d are to be followed", *logged, len(views.failed), maxViews)
+		t.Errorf("logged %d times with %d failed views, limit %d", *logged, len(views.failed), maxViews)
 	}
 	broken = false
 	follow("dc1", "DC2", "dc2", "../dc3")

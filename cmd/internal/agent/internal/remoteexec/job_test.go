@@ -28,7 +28,7 @@ func TestExecAllowed(t *testing.T) {
 		}
 	}
 	if allowed([]string{"systemctl reload nginx"}, []string{"systemctl", "reload nginx"}) {
-		t.Error("words are told apart by where they end")
+		t.Error("matching ignores the boundaries between arguments")
 	}
 }
 
