@@ -98,9 +98,9 @@ func (i *Instance) Copied() bool { return i.Meta[MetaCopy] != "" }
 
 // Aside returns a copied node under the name that it gets when an agent with its name joins.
 func (n *Node) Aside() Node {
-	aside := *n
-	aside.Name += "-" + cmp.Or(n.Meta[MetaSource], "copy")
-	return aside
+	renamed := *n
+	renamed.Name += "-" + cmp.Or(n.Meta[MetaSource], "copy")
+	return renamed
 }
 
 // MetaSource is the instance meta key that names the source it was copied from, such as "docker" or "consul". Consul's

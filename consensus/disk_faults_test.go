@@ -95,8 +95,8 @@ func expectStopped(t *testing.T, r *Replica, cause error) {
 func TestFirstFailureIsTheLastWrite(t *testing.T) {
 	broken := error(syscall.EIO)
 	for _, tc := range []struct {
-		name string
-		hurt func(t *testing.T, r *Replica, f *flakyStore)
+		name   string
+		inject func(t *testing.T, r *Replica, f *flakyStore)
 	}{
 		{"log", func(t *testing.T, r *Replica, f *flakyStore) {
 			f.logErr.Store(&broken)
@@ -123,7 +123,7 @@ func TestFirstFailureIsTheLastWrite(t *testing.T) {
 			}
 			awaitLead(t, r, true)
 			put(t, r, "a")
-			tc.hurt(t, r, f)
+			tc.inject(t, r, f)
 			expectStopped(t, r, broken)
 			awaitLead(t, r, false)
 			expectKeys(t, st, "a")

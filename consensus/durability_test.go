@@ -30,17 +30,17 @@ const crashDir = "MUSTER_TEST_CRASH_DIR"
 
 // writeUntilKilled opens a replica in dir and prints each key it has written, once acknowledged.
 func writeUntilKilled(dir string) int {
-	complain := func(err error) int { fmt.Fprintln(os.Stderr, err); return 1 }
+	fail := func(err error) int { fmt.Fprintln(os.Stderr, err); return 1 }
 	ln := listen()
 	r, err := New(Config{
 		Dir: dir, ID: nodeID, Address: ln.Addr().String(), Transport: ln, Bootstrap: true, DiskTimeout: testwait.Timeout,
 		SnapshotInterval: 20 * time.Millisecond, SnapshotThreshold: 100, TrailingLogs: 50, // so that kills hit snapshots too
 	}, state.New())
 	if err != nil {
-		return complain(err)
+		return fail(err)
 	}
 	if err := r.Start(); err != nil {
-		return complain(err)
+		return fail(err)
 	}
 	<-r.Leading()
 	var work sync.WaitGroup
@@ -49,7 +49,7 @@ func writeUntilKilled(dir string) int {
 			for i := 0; ; i++ {
 				k := fmt.Sprintf("%d/%d/%d", os.Getpid(), w, i)
 				if _, err := r.Apply(context.Background(), set(k)); err != nil {
-					complain(err)
+					fail(err)
 					return
 				}
 				fmt.Println(k)

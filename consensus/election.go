@@ -18,11 +18,11 @@ func (r *Replica) checkLeaderTimeout(node *raft.Raft) time.Duration {
 	if node.State() == raft.Leader {
 		return time.Minute // losing leadership resets the timer
 	}
-	turn := electionRank(r.cfg.ID, string(leader), r.Servers())
-	if turn < 0 || node.State() != raft.Follower {
+	rank := electionRank(r.cfg.ID, string(leader), r.Servers())
+	if rank < 0 || node.State() != raft.Follower {
 		return limit
 	}
-	limit += time.Duration(turn) * r.cfg.HeartbeatTimeout / 5
+	limit += time.Duration(rank) * r.cfg.HeartbeatTimeout / 5
 	last := node.LastContact()
 	if last.Before(r.raftStarted) {
 		last = r.raftStarted
@@ -39,20 +39,20 @@ func (r *Replica) checkLeaderTimeout(node *raft.Raft) time.Duration {
 // electionRank returns the position of id, in ID order, among the voters other than the leader. It returns -1 if id is
 // not one of them.
 func electionRank(id, leader string, servers []Server) int {
-	turn, found := 0, false
+	rank, found := 0, false
 	for _, s := range servers {
 		if !s.Voter || s.ID == leader {
 			continue
 		}
 		found = found || s.ID == id
 		if s.ID < id {
-			turn++
+			rank++
 		}
 	}
 	if !found {
 		return -1
 	}
-	return turn
+	return rank
 }
 
 // timeoutBump is what forceTimeoutCheck briefly adds to the heartbeat timeout.

@@ -111,7 +111,7 @@ func (c *freshnessTracker) observeCommit(commit, held uint64) bool {
 }
 
 // pending returns the commit index that the state has yet to reach, or 0, and when the leader reported it.
-func (c *freshnessTracker) pending() (commit uint64, said time.Time) {
+func (c *freshnessTracker) pending() (commit uint64, reportedAt time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.pendingCommit, c.pendingAt
@@ -188,8 +188,8 @@ const resolveDelay = 20 * time.Millisecond
 // resolvePendingCommit marks the state as current if the only committed entries that it lacks are no-ops and barriers,
 // which raft never passes to the FSM.
 func (r *Replica) resolvePendingCommit(node *raft.Raft) {
-	commit, said := r.freshness.pending()
-	if commit == 0 || time.Since(said) < resolveDelay || max(r.commitIndex(node), node.AppliedIndex()) < commit {
+	commit, reportedAt := r.freshness.pending()
+	if commit == 0 || time.Since(reportedAt) < resolveDelay || max(r.commitIndex(node), node.AppliedIndex()) < commit {
 		return
 	}
 	if last, err := r.lastFSMIndex(commit); err == nil && r.state.Applied() >= last {

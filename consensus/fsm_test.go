@@ -40,8 +40,8 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 }
 
 func TestHaltedFSM(t *testing.T) {
-	var told []error
-	f := &fsm{state: state.New(), fail: func(err error) { told = append(told, err) }}
+	var failures []error
+	f := &fsm{state: state.New(), fail: func(err error) { failures = append(failures, err) }}
 	good, err := command.Encode(set("k"))
 	if err != nil {
 		t.Fatal(err)
@@ -57,8 +57,8 @@ func TestHaltedFSM(t *testing.T) {
 			t.Errorf("response %d is %#v", i, got[i])
 		}
 	}
-	if len(told) != 1 || f.state.Applied() != 2 {
-		t.Errorf("failures %v, state at %d", told, f.state.Applied())
+	if len(failures) != 1 || f.state.Applied() != 2 {
+		t.Errorf("failures %v, state at %d", failures, f.state.Applied())
 	}
 	if _, err := f.Snapshot(); err == nil {
 		t.Error("a halted fsm gave a snapshot")

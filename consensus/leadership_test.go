@@ -21,8 +21,8 @@ func TestLeaderNotifier(t *testing.T) {
 		t.Errorf("a new beacon shows %+v", before)
 	}
 	for _, tc := range []struct {
-		to    leaderStatus
-		tells bool
+		to       leaderStatus
+		notifies bool
 	}{
 		{leaderStatus{}, false},
 		{leaderStatus{"a:1", false}, true},
@@ -32,7 +32,7 @@ func TestLeaderNotifier(t *testing.T) {
 		{leaderStatus{"", false}, true},
 	} {
 		show(tc.to)
-		if got := isClosed(changed); got != tc.tells {
+		if got := isClosed(changed); got != tc.notifies {
 			t.Errorf("observed %+v: notified %v", tc.to, got)
 		}
 		var now leaderStatus

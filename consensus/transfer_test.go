@@ -36,10 +36,10 @@ func keepWriting(t *testing.T, m *member) (stop func() time.Duration) {
 
 func TestTransferToAServerThatCannotLead(t *testing.T) {
 	for _, tc := range []struct {
-		name string
-		hurt func(c *cluster, m *member, disk *freezableStore) (heal func())
-		want string
-		slow bool // the target responds, so it gets a heartbeat timeout to catch up
+		name   string
+		inject func(c *cluster, m *member, disk *freezableStore) (heal func())
+		want   string
+		slow   bool // the target responds, so it gets a heartbeat timeout to catch up
 	}{
 		{"dead", func(c *cluster, m *member, _ *freezableStore) func() { c.kill(m); return func() { c.revive(m) } }, "does not answer", false},
 		{"frozen", func(c *cluster, m *member, _ *freezableStore) func() { return c.freeze(m) }, "does not answer", false},
@@ -51,7 +51,7 @@ func TestTransferToAServerThatCannotLead(t *testing.T) {
 			c.expect(c.members, "before")
 			l := c.leader()
 			m := c.others(l)[0]
-			heal := tc.hurt(c, m, disks[m.cfg.ID])
+			heal := tc.inject(c, m, disks[m.cfg.ID])
 			if !tc.slow {
 				testwait.Until(t, "the target to count as unresponsive", func() bool { return !l.isResponsive(raft.ServerID(m.cfg.ID), l.leaderTerm.Load()) })
 			}
@@ -140,10 +140,10 @@ func TestWritesDuringTransfer(t *testing.T) {
 func TestTransferLeadership(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := form(t, 3, stableLeader)
-		for _, toWhom := range []bool{true, false} {
+		for _, named := range []bool{true, false} {
 			l := c.leader()
 			want := ""
-			if toWhom {
+			if named {
 				want = c.others(l)[0].cfg.ID
 			}
 			if err := l.TransferLeadership(testwait.Context(t), want); err != nil {
@@ -153,7 +153,7 @@ func TestTransferLeadership(t *testing.T) {
 				t.Error("it is still the leader")
 			}
 			next := c.leader(l)
-			if toWhom && next.cfg.ID != want {
+			if named && next.cfg.ID != want {
 				t.Errorf("%s leads, not %s", next.cfg.ID, want)
 			}
 			put(t, next.Replica, "after", "after "+want)

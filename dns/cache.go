@@ -53,8 +53,8 @@ type Cache struct {
 	now        time.Time
 	usable     bool   // the view is ready and fresh, so cached responses may be used
 	batch      uint64 // counts calls of Begin
-	validSince uint64 // batch in which moment was first seen; responses used since then are valid
-	moment     state.Generation
+	validSince uint64 // batch in which generation was first seen; responses used since then are valid
+	generation state.Generation
 	pathLimits bool // some networks have a path MTU below the usual reply size
 	query      simpleQuery
 
@@ -90,14 +90,14 @@ func (c *Cache) Begin() {
 		return
 	}
 	now := view.Snapshot.Generation()
-	if set != c.set || view.Access != c.access || view.Signing != c.signing || !now.SameState(c.moment) || c.signing != nil && clockSetBack(before, c.now) {
+	if set != c.set || view.Access != c.access || view.Signing != c.signing || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
 		c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
 		c.denier.reset()
 	}
-	if now != c.moment {
+	if now != c.generation {
 		c.validSince = c.batch
 	}
-	c.set, c.view, c.serial, c.access, c.signing, c.moment = set, view, view.ZoneSerial(), view.Access, view.Signing, now
+	c.set, c.view, c.serial, c.access, c.signing, c.generation = set, view, view.ZoneSerial(), view.Access, view.Signing, now
 }
 
 // End finishes a batch and releases the catalog snapshot.

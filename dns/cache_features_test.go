@@ -129,7 +129,7 @@ func TestCacheWithGuards(t *testing.T) {
 		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)}
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			c := drawChange(t)
-			turns, _ := p.state.Snapshot().Transitions()
+			transitions, _ := p.state.Snapshot().Transitions()
 			brakes, _ := p.state.Snapshot().Brakes()
 			braked += len(brakes)
 			switch r, isRegister := c.(*command.Register); {
@@ -139,8 +139,8 @@ func TestCacheWithGuards(t *testing.T) {
 				c = allTo(p.state.Snapshot(), drawStatus(t))
 			case len(brakes) > 0 && rapid.IntRange(0, 3).Draw(t, "lift") == 0:
 				c = &command.LiftBrake{Service: brakes[0].Service}
-			case len(turns) > 0 && rapid.Bool().Draw(t, "tend"):
-				r := rapid.SampledFrom(turns).Draw(t, "turn")
+			case len(transitions) > 0 && rapid.Bool().Draw(t, "tend"):
+				r := rapid.SampledFrom(transitions).Draw(t, "turn")
 				c = &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			_, _ = p.state.Apply(p.state.Applied()+1, c) // some commands are invalid, which is fine

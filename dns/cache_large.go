@@ -45,11 +45,11 @@ type largeAnswer struct {
 	size int    // guarded by largeAnswers.mu
 	used uint64 // likewise
 
-	mu     sync.Mutex      // held while the response is built
-	resp   *packedResponse // nil if it cannot be cached
-	set    *settings
-	access *resolve.Access
-	moment state.Generation // when the response was built, or failed to build
+	mu         sync.Mutex      // held while the response is built
+	resp       *packedResponse // nil if it cannot be cached
+	set        *settings
+	access     *resolve.Access
+	generation state.Generation // when the response was built, or failed to build
 	// version is the version of the snapshot that the response was built from.
 	version uint64
 }
@@ -161,7 +161,7 @@ func (l *largeAnswer) get(c *Cache, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	var resp *packedResponse
-	if l.set == c.set && l.access == c.access && l.moment.SameState(c.moment) {
+	if l.set == c.set && l.access == c.access && l.generation.SameState(c.generation) {
 		resp = c.patch(l, q)
 		if resp != nil && c.h.large.patched != nil {
 			c.h.large.patched(resp, c.compile(q))
@@ -176,10 +176,10 @@ func (l *largeAnswer) get(c *Cache, q *simpleQuery) *packedResponse {
 
 // valid reports whether building the response again would give the same result.
 func (l *largeAnswer) valid(c *Cache) bool {
-	if l.set != c.set || l.access != c.access || !l.moment.SameState(c.moment) {
+	if l.set != c.set || l.access != c.access || !l.generation.SameState(c.generation) {
 		return false
 	}
-	return l.resp == nil && l.moment == c.moment || l.resp != nil && l.resp.valid()
+	return l.resp == nil && l.generation == c.generation || l.resp != nil && l.resp.valid()
 }
 
 // copyFor returns a shallow copy of the response with the worker's own metrics cell.
@@ -193,7 +193,7 @@ func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
 }
 
 func (l *largeAnswer) put(c *Cache, resp *packedResponse) {
-	l.resp, l.set, l.access, l.moment, l.version = resp, c.set, c.access, c.moment, c.view.Snapshot.Version()
+	l.resp, l.set, l.access, l.generation, l.version = resp, c.set, c.access, c.generation, c.view.Snapshot.Version()
 	size := slotBytes
 	if resp != nil {
 		size = resp.size

@@ -49,8 +49,8 @@ func TestLyingUpstreams(t *testing.T) {
 			_ = w.WriteMsg(m)
 		})
 		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(first.addr)), []dnstest.Case{answered})
-		if doubted := first.tcp.Load() > 0; doubted != (name == "case") {
-			t.Errorf("%s: asked over TCP for one lie: %t", name, doubted)
+		if retriedOverTCP := first.tcp.Load() > 0; retriedOverTCP != (name == "case") {
+			t.Errorf("%s: asked over TCP for one lie: %t", name, retriedOverTCP)
 		}
 
 		answered.Name = name + " only, but over TCP"

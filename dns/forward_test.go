@@ -138,10 +138,10 @@ func TestRecursorsFail(t *testing.T) {
 		EDE: "23 recursor " + broken.addr + ": says SERVFAIL; recursor " + refuses.addr + ": says REFUSED"}
 	viaAlias := fails
 	viaAlias.Ask, viaAlias.Flags = "far.service.consul. A", "rd ra"
-	afar := fails
-	afar.From, afar.EDE = "10.9.9.9", "23"
+	remote := fails
+	remote.From, remote.EDE = "10.9.9.9", "23"
 	h := forwarder(t, src, dnstest.WithRecursors(broken.addr, refuses.addr))
-	dnstest.Run(t, h, []dnstest.Case{fails, viaAlias, afar, fails})
+	dnstest.Run(t, h, []dnstest.Case{fails, viaAlias, remote, fails})
 	if n := broken.asked.Load(); n != 3 { // the last two came from the failure cache
 		t.Errorf("asked %d times for what failed just now", n)
 	}

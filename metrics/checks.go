@@ -125,10 +125,10 @@ func newGuards(reg prometheus.Registerer) *Guards {
 }
 
 // Set records the numbers of active and lifted brakes, and of recently failed and slow-starting instances.
-func (g *Guards) Set(on, lifted, fallen, starting int) {
+func (g *Guards) Set(on, lifted, failed, starting int) {
 	g.brakes["on"].Set(float64(on))
 	g.brakes["lifted"].Set(float64(lifted))
-	g.instances["fallen"].Set(float64(fallen))
+	g.instances["fallen"].Set(float64(failed))
 	g.instances["starting"].Set(float64(starting))
 }
 

@@ -47,7 +47,7 @@ type savedHeartbeat struct {
 // restore loads the state that the previous process saved for the same probe. Counters are restored only if the status
 // is still the one they led to.
 func (c *check) restore(status catalog.Status) {
-	p, ok := c.runner.saved.checks.Recall(c.def.ID)
+	p, ok := c.runner.saved.checks.Previous(c.def.ID)
 	if !ok || p.Probe != c.fingerprint {
 		return
 	}

@@ -302,7 +302,7 @@ func TestLoadOfManyChecksIsSpread(t *testing.T) {
 		r.Reconcile(defs, nil)
 		advance(20 * time.Second)
 		r.Close()
-		if most := slices.Max(seconds[11:20]); most > 200 {
+		if peak := slices.Max(seconds[11:20]); peak > 200 {
 			t.Errorf("probes by second: %v, want about 100 in each", seconds)
 		}
 	})
@@ -314,7 +314,7 @@ func TestWakeProbesAtOnce(t *testing.T) {
 		every time.Duration // between wakes
 		n     int
 		least int // probes within ten seconds, not counting the first
-		most  int
+		limit int
 	}{
 		{"none", time.Second, 0, 0, 0},
 		{"one", time.Second, 1, 1, 1},
@@ -343,8 +343,8 @@ func TestWakeProbesAtOnce(t *testing.T) {
 					<-time.After(c.every)
 				}
 				advance(time.Until(end))
-				if n := len(s.starts) - 1; n < c.least || n > c.most {
-					t.Errorf("%d probes, want %d to %d", n, c.least, c.most)
+				if n := len(s.starts) - 1; n < c.least || n > c.limit {
+					t.Errorf("%d probes, want %d to %d", n, c.least, c.limit)
 				}
 				if s.peak > 1 {
 					t.Errorf("%d probes overlapped", s.peak)

@@ -40,7 +40,7 @@ func (c *check) startTTL(now time.Time) time.Duration {
 	defer c.mu.Unlock()
 	if c.ttl.deadline.IsZero() { // a heartbeat may arrive before this goroutine runs
 		c.ttl.deadline = now.Add(c.def.TTL)
-		if h, ok := c.runner.saved.heartbeats.Recall(c.def.ID); ok && c.saved.Probe == c.fingerprint {
+		if h, ok := c.runner.saved.heartbeats.Previous(c.def.ID); ok && c.saved.Probe == c.fingerprint {
 			c.ttl.deadline, c.ttl.every = h.resumedDeadline(now, c.def.TTL, c.runner.saved.downtime), h.Every
 		}
 		c.save()

@@ -110,7 +110,7 @@ func (c Config) Fallback() Level {
 
 // CutOff says how an agent authorizes after some time without a server: by its copy of the tables, or by one level for
 // every caller. loaded is false if it never had a copy.
-func (c Config) CutOff(since time.Duration, loaded bool) (everybody Level, byCopy bool) {
+func (c Config) CutOff(since time.Duration, loaded bool) (forAll Level, byCopy bool) {
 	keeps := c.DownPolicy == policyExtendCache || c.DownPolicy == policyAsyncCache
 	switch {
 	case loaded && (keeps || since <= c.TokenTTL):

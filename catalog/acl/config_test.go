@@ -123,7 +123,7 @@ func TestCutOff(t *testing.T) {
 		down, fallback string
 		since          time.Duration
 		loaded         bool
-		everybody      Level
+		forAll         Level
 		byCopy         bool
 	}{
 		{"extend-cache", "deny", time.Hour, true, Deny, true},
@@ -136,8 +136,8 @@ func TestCutOff(t *testing.T) {
 	} {
 		config := DefaultConfig()
 		config.DownPolicy, config.DefaultPolicy = c.down, c.fallback
-		if everybody, byCopy := config.CutOff(c.since, c.loaded); everybody != c.everybody || byCopy != c.byCopy {
-			t.Errorf("%+v: got %v, %v", c, everybody, byCopy)
+		if forAll, byCopy := config.CutOff(c.since, c.loaded); forAll != c.forAll || byCopy != c.byCopy {
+			t.Errorf("%+v: got %v, %v", c, forAll, byCopy)
 		}
 	}
 }

@@ -79,9 +79,9 @@ var errNoSpace = errors.New("no space left")
 
 func TestWriteReportsFullDisk(t *testing.T) {
 	s := sample(t)
-	for room := range len(archived(t, s)) {
-		if _, err := Write(&full{room}, s.Snapshot(), about); !errors.Is(err, errNoSpace) {
-			t.Fatalf("space for %d bytes: %v", room, err)
+	for space := range len(archived(t, s)) {
+		if _, err := Write(&full{space}, s.Snapshot(), about); !errors.Is(err, errNoSpace) {
+			t.Fatalf("space for %d bytes: %v", space, err)
 		}
 	}
 	if _, err := Write(io.Discard, s.Snapshot(), about); err != nil {
@@ -140,13 +140,13 @@ func TestSaveKeepsWhatTheNewOneLacks(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "a.snap")
 		old, fresh := archived(t, tc.old), archived(t, tc.fresh)
-		for turn := range 2 { // the second time, the same snapshot already has the name
+		for attempt := range 2 { // the second time, the same snapshot already has the name
 			if err := os.WriteFile(path, old, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			_, kept, err := Save(path, bytes.NewReader(fresh))
 			if err != nil || (kept != nil) != tc.kept {
-				t.Fatalf("%s, attempt %d: kept %+v, %v", what, turn, kept, err)
+				t.Fatalf("%s, attempt %d: kept %+v, %v", what, attempt, kept, err)
 			}
 			if got, _ := os.ReadFile(path); !bytes.Equal(got, fresh) {
 				t.Errorf("%s: the new snapshot is not in its file", what)

@@ -73,15 +73,15 @@ func (u Usage) Add(r *Record, by int) Usage {
 
 // Over returns an error if the usage exceeds a limit.
 func (u Usage) Over() error {
-	records, bytes, whose := MaxRecords, MaxBytes, "there are"
+	records, bytes, subject := MaxRecords, MaxBytes, "there are"
 	if u.Key != "" {
-		records, bytes, whose = MaxRecordsOfKey, MaxBytesOfKey, fmt.Sprintf("key %s has", u.Key)
+		records, bytes, subject = MaxRecordsOfKey, MaxBytesOfKey, fmt.Sprintf("key %s has", u.Key)
 	}
 	switch {
 	case u.Records > records:
-		return fmt.Errorf("%s %d records, which is the limit", whose, records)
+		return fmt.Errorf("%s %d records, which is the limit", subject, records)
 	case u.Bytes > bytes:
-		return fmt.Errorf("%s records of %d octets, which is the limit", whose, bytes)
+		return fmt.Errorf("%s records of %d octets, which is the limit", subject, bytes)
 	}
 	return nil
 }

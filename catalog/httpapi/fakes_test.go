@@ -71,16 +71,16 @@ func (a *fakeAgent) Observed(node, id string) (catalog.CheckState, bool) {
 func (a *fakeAgent) Next(id string) time.Time { return a.next[id] }
 
 func (a *fakeAgent) Register(def catalog.ServiceDefinition, replace bool) error {
-	said := ""
+	mesh := ""
 	if m := def.Mesh; m != nil {
-		said = fmt.Sprintf(" mesh {%s %s %s %s}", m.Kind, m.SocketPath, m.Proxy, m.Connect)
+		mesh = fmt.Sprintf(" mesh {%s %s %s %s}", m.Kind, m.SocketPath, m.Proxy, m.Connect)
 	}
 	for _, c := range def.Checks {
 		if c.Foreign != nil {
-			said += " foreign " + c.Foreign.Type
+			mesh += " foreign " + c.Foreign.Type
 		}
 	}
-	return a.record("service %+v %t%s", def.Normalize(), replace, said)
+	return a.record("service %+v %t%s", def.Normalize(), replace, mesh)
 }
 func (a *fakeAgent) RegisterCheck(def catalog.CheckDefinition) error {
 	if def.Foreign != nil {

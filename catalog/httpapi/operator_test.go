@@ -232,8 +232,8 @@ func TestBrakes(t *testing.T) {
 	if got := f.get(list); !strings.Contains(got, `"Lifted":true`) {
 		t.Error(got)
 	}
-	if b, mark := f.state.Snapshot().Brakes(); len(b) != 1 || mark.Index <= index {
-		t.Errorf("%d brakes, index %d after %d", len(b), mark.Index, index)
+	if b, queryIndex := f.state.Snapshot().Brakes(); len(b) != 1 || queryIndex.Index <= index {
+		t.Errorf("%d brakes, index %d after %d", len(b), queryIndex.Index, index)
 	}
 	f.put("/v1/catalog/deregister", `{"Node":"n1"}`)
 	f.put("/v1/catalog/deregister", `{"Node":"n2"}`)

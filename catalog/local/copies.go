@@ -35,7 +35,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, results []Check
 	var copies map[string]catalog.ServiceDefinition
 	err = s.change(func(e *edit) error {
 		for id, v := range e.services {
-			if _, stays := wanted[id]; v.from == fromSource && !stays {
+			if _, keep := wanted[id]; v.from == fromSource && !keep {
 				e.dropService(id)
 			}
 		}

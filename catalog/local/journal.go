@@ -47,7 +47,7 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 	if late {
 		return st
 	}
-	k, ok := m.states.Recall(st.check.def.ID)
+	k, ok := m.states.Previous(st.check.def.ID)
 	if !ok || !mayRun {
 		return st
 	}

@@ -109,14 +109,14 @@ func TestACLQueryIndexes(t *testing.T) {
 		{&command.ChangeACL{Change: acl.Change{DeleteRole: aclID(2)}}, "tokens roles"},
 	} {
 		now := s.Snapshot()
-		marks := []QueryIndex{now.TokensIndex(), now.PoliciesIndex(), now.RolesIndex()}
+		queryIndexes := []QueryIndex{now.TokensIndex(), now.PoliciesIndex(), now.RolesIndex()}
 		apply(t, s, tt.command)
 		now = s.Snapshot()
 		var moved []string
 		for i, m := range []QueryIndex{now.TokensIndex(), now.PoliciesIndex(), now.RolesIndex()} {
 			if m.Index == s.Applied() {
 				moved = append(moved, []string{"tokens", "policies", "roles"}[i])
-				if !fired(marks[i].Changed) {
+				if !fired(queryIndexes[i].Changed) {
 					t.Errorf("%T does not fire the watch on %s", tt.command, moved[len(moved)-1])
 				}
 			}
@@ -133,7 +133,7 @@ func TestRestoreACL(t *testing.T) {
 	saved := persistedBytes(t, s)
 	apply(t, s, &command.ChangeACL{Change: acl.Change{DeleteToken: aclID(3)}})
 	apply(t, s, aclToken(4))
-	mark := s.Snapshot().TokensIndex()
+	queryIndex := s.Snapshot().TokensIndex()
 	index := s.Applied() + 10
 	if err := s.RestoreAt(bytes.NewReader(saved), index); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func TestRestoreACL(t *testing.T) {
 	if _, later := now.ACL().Token(aclID(4)); !has || later || token.SecretID != aclSecret(3) || token.ModifyIndex != 4 || len(token.Policies) != 1 {
 		t.Errorf("restored %#v, %v, and a later one: %v", token, has, later)
 	}
-	if !fired(mark.Changed) || now.TokensIndex().Index != index || now.ACLIndex() != index {
+	if !fired(queryIndex.Changed) || now.TokensIndex().Index != index || now.ACLIndex() != index {
 		t.Errorf("the list is at %d, the restore at %d", now.TokensIndex().Index, index)
 	}
 	if err := s.RestoreAt(bytes.NewReader(persistedBytes(t, New())), index+1); err != nil {

@@ -63,18 +63,18 @@ func TestDatacenters(t *testing.T) {
 	} {
 		_, before := s.Snapshot().Datacenters()
 		res, err := s.Apply(uint64(i+1), tt.command)
-		now, mark := s.Snapshot().Datacenters()
+		now, queryIndex := s.Snapshot().Datacenters()
 		if res.OK != tt.ok || catalog.CodeOf(err) != tt.fails || describeDatacenters(now) != tt.want {
 			t.Errorf("%d: %+v: %v %v, %q, want %q", i+1, tt.command, res.OK, err, describeDatacenters(now), tt.want)
 		}
-		told := false
+		notified := false
 		select {
 		case <-before.Changed:
-			told = true
+			notified = true
 		default:
 		}
-		if told != tt.ok || tt.ok && mark.Index != uint64(i+1) {
-			t.Errorf("%d: woken %v, index %d", i+1, told, mark.Index)
+		if notified != tt.ok || tt.ok && queryIndex.Index != uint64(i+1) {
+			t.Errorf("%d: woken %v, index %d", i+1, notified, queryIndex.Index)
 		}
 		copied := New()
 		if err := copied.Restore(bytes.NewReader(persistedBytes(t, s))); err != nil {
@@ -108,9 +108,9 @@ func TestDatacentersAreNotInTheFeed(t *testing.T) {
 
 func TestAutopilot(t *testing.T) {
 	s := New()
-	was, mark := s.Snapshot().Autopilot()
-	if was != catalog.DefaultAutopilot() || mark.Index != 1 {
-		t.Errorf("at first: %+v at %d", was, mark.Index)
+	was, queryIndex := s.Snapshot().Autopilot()
+	if was != catalog.DefaultAutopilot() || queryIndex.Index != 1 {
+		t.Errorf("at first: %+v at %d", was, queryIndex.Index)
 	}
 	changed := was
 	changed.MinQuorum, changed.CleanupDeadServers = 3, false
@@ -131,11 +131,11 @@ func TestAutopilot(t *testing.T) {
 		if got := outcomeText(s.Apply(uint64(i+1), step.c)); got != step.want {
 			t.Errorf("step %d: %s, want %s", i+1, got, step.want)
 		}
-		now, mark := s.Snapshot().Autopilot()
-		if now.MinQuorum != step.quorum || now.ModifyIndex != step.index || mark.Index != max(1, step.index) {
+		now, queryIndex := s.Snapshot().Autopilot()
+		if now.MinQuorum != step.quorum || now.ModifyIndex != step.index || queryIndex.Index != max(1, step.index) {
 			t.Errorf("step %d: quorum %d at %d, want %d at %d", i+1, now.MinQuorum, now.ModifyIndex, step.quorum, step.index)
 		}
-		if moved := mark.Index != before.Index; fired(before.Changed) != moved {
+		if moved := queryIndex.Index != before.Index; fired(before.Changed) != moved {
 			t.Errorf("step %d: watch fired %v, want %v", i+1, !moved, moved)
 		}
 	}

@@ -90,20 +90,20 @@ func (n Near) RTT(node string) (rtt time.Duration, ok bool) {
 // SortNear stably sorts rows by the estimated round-trip time from a node to their nodes. The node's own rows come
 // first, and rows without an estimate last. If from does not exist, the order stays.
 func SortNear[T any](s *Snapshot, from string, rows []T, nodeOf func(T) string) {
-	type distant struct {
+	type rowWithRTT struct {
 		row T
 		rtt time.Duration
 	}
 	near := s.Near(from)
-	sorted := make([]distant, len(rows))
+	sorted := make([]rowWithRTT, len(rows))
 	for i, row := range rows {
 		rtt, known := near.RTT(nodeOf(row))
 		if !known {
 			rtt = math.MaxInt64
 		}
-		sorted[i] = distant{row, rtt}
+		sorted[i] = rowWithRTT{row, rtt}
 	}
-	slices.SortStableFunc(sorted, func(a, b distant) int { return cmp.Compare(a.rtt, b.rtt) })
+	slices.SortStableFunc(sorted, func(a, b rowWithRTT) int { return cmp.Compare(a.rtt, b.rtt) })
 	for i := range sorted {
 		rows[i] = sorted[i].row
 	}

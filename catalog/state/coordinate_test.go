@@ -183,10 +183,10 @@ func TestCoordinatesAreFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want, wantMark := s.state.Snapshot().Coordinates()
-	got, mark := follower.Snapshot().Coordinates()
-	if len(got) != 1 || render(got) != render(want) || mark.Index != wantMark.Index {
-		t.Errorf("%s at %d, want %s at %d", render(got), mark.Index, render(want), wantMark.Index)
+	want, wantQueryIndex := s.state.Snapshot().Coordinates()
+	got, queryIndex := follower.Snapshot().Coordinates()
+	if len(got) != 1 || render(got) != render(want) || queryIndex.Index != wantQueryIndex.Index {
+		t.Errorf("%s at %d, want %s at %d", render(got), queryIndex.Index, render(want), wantQueryIndex.Index)
 	}
 }
 

@@ -311,13 +311,13 @@ func (l *digestLog) at(index uint64) (Digest, bool) {
 		return Digest{}, false
 	}
 	d := l.newest
-	d.Index, d.Sum = index, conceal(l.changes[after-1].sum)
+	d.Index, d.Sum = index, blindSum(l.changes[after-1].sum)
 	return d, true
 }
 
-// conceal hashes a sum before it leaves the server. The difference between two raw sums is the hash of the write
+// blindSum hashes a sum before it leaves the server. The difference between two raw sums is the hash of the write
 // between them, which would let an observer test guesses of a secret value.
-func conceal(sum uint64) uint64 {
+func blindSum(sum uint64) uint64 {
 	hash := sha256.Sum256(binary.BigEndian.AppendUint64(nil, sum))
 	return binary.BigEndian.Uint64(hash[:])
 }

@@ -58,9 +58,9 @@ func TestTSIGKeys(t *testing.T) {
 	if err := restored.Restore(bytes.NewReader(persistedBytes(t, s))); err != nil {
 		t.Fatal(err)
 	}
-	keys, mark := restored.Snapshot().TSIGKeys()
-	if _, was := s.Snapshot().TSIGKeys(); len(keys) != 1 || string(keys[0].Secret) != tsigSecret || mark.Index != was.Index {
-		t.Errorf("restored: %v at %d", keys, mark.Index)
+	keys, queryIndex := restored.Snapshot().TSIGKeys()
+	if _, was := s.Snapshot().TSIGKeys(); len(keys) != 1 || string(keys[0].Secret) != tsigSecret || queryIndex.Index != was.Index {
+		t.Errorf("restored: %v at %d", keys, queryIndex.Index)
 	}
 }
 

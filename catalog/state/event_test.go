@@ -24,15 +24,15 @@ func TestEventsAreKeptInOrder(t *testing.T) {
 			t.Fatalf("event %d: %+v, %v", i, res, err)
 		}
 	}
-	rows, mark := s.Snapshot().Events(every)
-	if len(rows) != catalog.MaxEvents || rows[0].Index != 13 || mark.Index != rows[catalog.MaxEvents-1].Index {
-		t.Errorf("%d events from %d, marked %d", len(rows), rows[0].Index, mark.Index)
+	rows, queryIndex := s.Snapshot().Events(every)
+	if len(rows) != catalog.MaxEvents || rows[0].Index != 13 || queryIndex.Index != rows[catalog.MaxEvents-1].Index {
+		t.Errorf("%d events from %d, marked %d", len(rows), rows[0].Index, queryIndex.Index)
 	}
 	if !slices.IsSortedFunc(rows, func(a, b *catalog.Event) int { return int(a.Index) - int(b.Index) }) {
 		t.Error("they are out of order")
 	}
-	if none, mark := s.Snapshot().Events(func(*catalog.Event) bool { return false }); len(none) != 0 || mark.Index != 12 {
-		t.Errorf("an empty result has index %d, want that of the newest dropped event", mark.Index)
+	if none, queryIndex := s.Snapshot().Events(func(*catalog.Event) bool { return false }); len(none) != 0 || queryIndex.Index != 12 {
+		t.Errorf("an empty result has index %d, want that of the newest dropped event", queryIndex.Index)
 	}
 	if again := restoredState(t, s); !bytes.Equal(persistedBytes(t, again), persistedBytes(t, s)) {
 		t.Error("events do not outlive a snapshot")

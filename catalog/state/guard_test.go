@@ -28,12 +28,12 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 			status := func(id string, to catalog.Status) command.Command {
 				return &command.SetStatus{Node: n, CheckID: id, Status: to}
 			}
-			tend := func(step int) command.Command {
-				turn := s.Snapshot().Transition(n, "web")
-				if turn == nil {
+			maintain := func(step int) command.Command {
+				transition := s.Snapshot().Transition(n, "web")
+				if transition == nil {
 					t.Fatalf("%q: %s has not turned", line, n)
 				}
-				return &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: n, ID: "web", Index: turn.Index, Step: step}}}
+				return &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: n, ID: "web", Index: transition.Index, Step: step}}}
 			}
 			var c command.Command
 			switch words[0] {
@@ -58,11 +58,11 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 			case "gone":
 				c = &command.Deregister{Node: n, ServiceID: "web"}
 			case "forget":
-				c = tend(0)
+				c = maintain(0)
 			case "ramp1":
-				c = tend(1)
+				c = maintain(1)
 			case "ramp10":
-				c = tend(catalog.RampSteps)
+				c = maintain(catalog.RampSteps)
 			default:
 				t.Fatalf("unknown verb %q", words[0])
 			}
@@ -82,8 +82,8 @@ func guardsOf(s *Snapshot) string {
 		}
 		out = append(out, text)
 	}
-	turns, _ := s.Transitions()
-	for _, r := range turns {
+	transitions, _ := s.Transitions()
+	for _, r := range transitions {
 		if r.Failed {
 			out = append(out, r.Node+" fell")
 		} else {
@@ -194,8 +194,8 @@ func TestGuardsAreReplicated(t *testing.T) {
 			case *command.SetKey, *command.DeleteKey:
 				continue
 			}
-			if turns, _ := s.Snapshot().Transitions(); len(turns) > 0 && rapid.IntRange(0, 4).Draw(t, "tend") == 0 {
-				r := rapid.SampledFrom(turns).Draw(t, "turn")
+			if transitions, _ := s.Snapshot().Transitions(); len(transitions) > 0 && rapid.IntRange(0, 4).Draw(t, "tend") == 0 {
+				r := rapid.SampledFrom(transitions).Draw(t, "turn")
 				c = &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1}}}
 			}
 			if brakes, _ := s.Snapshot().Brakes(); len(brakes) > 0 && rapid.IntRange(0, 4).Draw(t, "lift") == 0 {
@@ -225,9 +225,9 @@ func TestGuardsAreReplicated(t *testing.T) {
 
 // checkGuards checks that transitions and brakes agree with the instances.
 func checkGuards(t *rapid.T, s *Snapshot) {
-	turns, _ := s.Transitions()
+	transitions, _ := s.Transitions()
 	failed := map[string]int{}
-	for _, r := range turns {
+	for _, r := range transitions {
 		i := s.Instance(r.Node, r.ID)
 		if i == nil || i.Guard == nil || !catalog.EqualFold(i.Name, r.Service) {
 			t.Fatalf("%+v is of %+v", r, i)

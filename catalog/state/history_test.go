@@ -24,15 +24,15 @@ func TestContinue(t *testing.T) {
 	}
 	for _, now := range []*Snapshot{s.Snapshot(), copied.Snapshot()} {
 		_, nodes := now.Nodes()
-		if p, mark := now.Pair("held"); now.Index != 1000 || nodes.Index != 1000 || mark.Index != 1000 || p == nil {
-			t.Errorf("at %d: nodes %d, key %d, pair %v", now.Index, nodes.Index, mark.Index, p)
+		if p, queryIndex := now.Pair("held"); now.Index != 1000 || nodes.Index != 1000 || queryIndex.Index != 1000 || p == nil {
+			t.Errorf("at %d: nodes %d, key %d, pair %v", now.Index, nodes.Index, queryIndex.Index, p)
 		}
 		if got := now.History(); !reflect.DeepEqual(got, h) || now.MixTag() != was.MixTag() {
 			t.Errorf("history %+v, want %+v", got, h)
 		}
 	}
-	if _, mark := was.Nodes(); mark.Index >= 1000 {
-		t.Errorf("the snapshot taken before changed: %d", mark.Index)
+	if _, queryIndex := was.Nodes(); queryIndex.Index >= 1000 {
+		t.Errorf("the snapshot taken before changed: %d", queryIndex.Index)
 	}
 	if err := s.Continue(999, h); err == nil {
 		t.Error("the index went back")

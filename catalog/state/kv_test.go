@@ -238,9 +238,9 @@ func TestDelayedKeys(t *testing.T) {
 func TestDeletingSession(t *testing.T) {
 	s := newScript(t, nodeWithChecks("n1"), session("a", func(s *catalog.Session) { s.Behavior = catalog.DeleteKeys }), lock("k", "a"), lock("l", "a"), unlock("l", "a"))
 	s.do(&command.DestroySession{ID: "a"})
-	p, mark := s.state.Snapshot().Pair("k")
-	if p != nil || mark.Index != s.index {
-		t.Errorf("key %+v at %d", p, mark.Index)
+	p, queryIndex := s.state.Snapshot().Pair("k")
+	if p != nil || queryIndex.Index != s.index {
+		t.Errorf("key %+v at %d", p, queryIndex.Index)
 	}
 	s.pair("l")
 }
@@ -292,7 +292,7 @@ func TestWritingTheSameIsNoChange(t *testing.T) {
 				if level > 0 {
 					s.do(&command.SetLevel{Level: level})
 				}
-				was, mark := s.state.Snapshot().Pair("k")
+				was, queryIndex := s.state.Snapshot().Pair("k")
 				_, all := s.state.Snapshot().Pairs("")
 				if !s.do(tc.write(was.ModifyIndex)) {
 					t.Error("refused")
@@ -300,8 +300,8 @@ func TestWritingTheSameIsNoChange(t *testing.T) {
 				if is := s.pair("k"); (is.ModifyIndex != was.ModifyIndex) != tc.changes || is.LockIndex != 1 {
 					t.Errorf("was %+v, is %+v", *was, is)
 				}
-				if fired(mark.Changed) != tc.changes || fired(all.Changed) != tc.changes {
-					t.Errorf("woken: %v, %v, want %v", fired(mark.Changed), fired(all.Changed), tc.changes)
+				if fired(queryIndex.Changed) != tc.changes || fired(all.Changed) != tc.changes {
+					t.Errorf("woken: %v, %v, want %v", fired(queryIndex.Changed), fired(all.Changed), tc.changes)
 				}
 				if _, now := s.state.Snapshot().Pairs(""); (now.Index != all.Index) != tc.changes {
 					t.Errorf("the index went from %d to %d", all.Index, now.Index)

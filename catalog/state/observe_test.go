@@ -29,9 +29,9 @@ func statusesOf(letters string) []catalog.Status {
 
 func TestMedianStatus(t *testing.T) {
 	for _, c := range []struct {
-		now, said string
-		expected  int
-		want      string
+		now, observed string
+		expected      int
+		want          string
 	}{
 		{"c", "", 0, "c"}, {"p", "", 1, "p"}, {"p", "", 3, "p"}, // no reports
 		{"c", "p", 1, "p"}, {"p", "c", 1, "c"}, {"c", "w", 1, "w"}, // one of one
@@ -46,9 +46,9 @@ func TestMedianStatus(t *testing.T) {
 		{"p", "ppccc", 5, "c"}, {"c", "pppcc", 5, "p"}, // five
 		{"p", "cc", 1, "c"}, // more than expected: one has not withdrawn yet
 	} {
-		got := medianStatus(statusesOf(c.now)[0], statusesOf(c.said), c.expected)
+		got := medianStatus(statusesOf(c.now)[0], statusesOf(c.observed), c.expected)
 		if got != statusesOf(c.want)[0] {
-			t.Errorf("now %s, said %q of %d: %s", c.now, c.said, c.expected, got)
+			t.Errorf("now %s, said %q of %d: %s", c.now, c.observed, c.expected, got)
 		}
 	}
 }

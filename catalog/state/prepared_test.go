@@ -102,10 +102,10 @@ func TestQueryGoesWithItsSession(t *testing.T) {
 	apply(t, s, instance("n1", "10.0.0.1", "a", "web"),
 		&command.CreateSession{Session: catalog.Session{ID: "s1", Node: "n1", Behavior: catalog.ReleaseKeys}},
 		&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID(1), Name: "q", Session: "s1", Service: catalog.ServiceQuery{Service: "web"}}})
-	_, mark := s.Snapshot().PreparedQueries()
+	_, queryIndex := s.Snapshot().PreparedQueries()
 	apply(t, s, &command.Deregister{Node: "n1"})
-	if all, now := s.Snapshot().PreparedQueries(); len(all) != 0 || now.Index <= mark.Index || !fired(mark.Changed) {
-		t.Errorf("%d queries are left, index %d after %d", len(all), now.Index, mark.Index)
+	if all, now := s.Snapshot().PreparedQueries(); len(all) != 0 || now.Index <= queryIndex.Index || !fired(queryIndex.Changed) {
+		t.Errorf("%d queries are left, index %d after %d", len(all), now.Index, queryIndex.Index)
 	}
 	if _, err := s.Apply(99, &command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID(1), Session: "s1", Service: catalog.ServiceQuery{Service: "web"}}}); catalog.CodeOf(err) != catalog.NotFound {
 		t.Errorf("a session that is gone: %v", err)
@@ -192,17 +192,17 @@ func TestQueryToken(t *testing.T) {
 		if q.Token != kept || q.TokenHash != nil {
 			t.Errorf("level %d keeps %q and the hash %v", level, q.Token, q.TokenHash)
 		}
-		told := discovery(t, s.Snapshot())
+		sent := discovery(t, s.Snapshot())
 		steps, _, _ := s.Changes().Since(0)
 		for _, step := range steps {
 			data, err := step.Encode()
 			if err != nil {
 				t.Fatal(err)
 			}
-			told = append(told, data...)
+			sent = append(sent, data...)
 		}
-		if bytes.Contains(told, []byte(aclSecret(1))) || bytes.Count(told, []byte("TokenHash")) != 2*min(len(kept), 1) {
-			t.Errorf("level %d: followers receive %s", level, told)
+		if bytes.Contains(sent, []byte(aclSecret(1))) || bytes.Count(sent, []byte("TokenHash")) != 2*min(len(kept), 1) {
+			t.Errorf("level %d: followers receive %s", level, sent)
 		}
 	}
 }

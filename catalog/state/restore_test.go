@@ -13,8 +13,8 @@ import (
 	"muster/catalog/command"
 )
 
-// populous returns a state that decodes in many chunks, with values larger than a chunk.
-func populous(t testing.TB) *State {
+// largeState returns a state that decodes in many chunks, with values larger than a chunk.
+func largeState(t testing.TB) *State {
 	t.Helper()
 	s := New()
 	apply := func(c command.Command) {
@@ -38,9 +38,9 @@ func populous(t testing.TB) *State {
 
 // A parallel restore gives the same rows, sorted indexes, and the same outcome for the next write.
 func TestRestoreOfManyChunks(t *testing.T) {
-	t.Run("names in one case", func(t *testing.T) { restoreMany(t, populous(t)) })
+	t.Run("names in one case", func(t *testing.T) { restoreMany(t, largeState(t)) })
 	t.Run("names in two cases", func(t *testing.T) {
-		s := populous(t)
+		s := largeState(t)
 		if _, err := s.Apply(s.Applied()+1, register("Node-9", "loud")); err != nil { // of svc-1, while the others are of Svc-1
 			t.Fatal(err)
 		}
@@ -177,7 +177,7 @@ func TestRestoreAtRaisesEveryIndex(t *testing.T) {
 	if _, err := s.Apply(900, &command.Register{Node: catalog.Node{Name: "later", Address: "10.0.0.2"}, Instance: &catalog.Instance{ID: "l", Name: "later"}}); err != nil {
 		t.Fatal(err)
 	}
-	marks := func() map[string]QueryIndex {
+	queryIndexes := func() map[string]QueryIndex {
 		v := s.Snapshot()
 		m := map[string]QueryIndex{}
 		_, m["nodes"] = v.Nodes()
@@ -194,11 +194,11 @@ func TestRestoreAtRaisesEveryIndex(t *testing.T) {
 		}
 		return m
 	}
-	before, reached := marks(), s.Reached(1000)
+	before, reached := queryIndexes(), s.Reached(1000)
 	if err := s.RestoreAt(bytes.NewReader(saved.Bytes()), 1000); err != nil {
 		t.Fatal(err)
 	}
-	for name, now := range marks() {
+	for name, now := range queryIndexes() {
 		if now.Index != 1000 {
 			t.Errorf("%s is at %d, want 1000", name, now.Index)
 		}

@@ -186,11 +186,11 @@ func observationsLayout() *layout[catalog.Observation] {
 	ofCheck := func(a, b *catalog.Observation) int {
 		return cmp.Or(catalog.CompareFold(a.Node, b.Node), strings.Compare(a.CheckID, b.CheckID))
 	}
-	byWhom := func(a, b *catalog.Observation) int { return catalog.CompareFold(a.Observer, b.Observer) }
+	byObserver := func(a, b *catalog.Observation) int { return catalog.CompareFold(a.Observer, b.Observer) }
 	return &layout[catalog.Observation]{
 		indexes: []index[catalog.Observation]{
-			{order: func(a, b *catalog.Observation) int { return cmp.Or(ofCheck(a, b), byWhom(a, b)) }},
-			{order: func(a, b *catalog.Observation) int { return cmp.Or(byWhom(a, b), ofCheck(a, b)) }},
+			{order: func(a, b *catalog.Observation) int { return cmp.Or(ofCheck(a, b), byObserver(a, b)) }},
+			{order: func(a, b *catalog.Observation) int { return cmp.Or(byObserver(a, b), ofCheck(a, b)) }},
 		},
 		watches: func(*catalog.Observation, func(watchKey)) {}, // watched through the node's resource
 	}

@@ -27,7 +27,7 @@ func TestServiceNames(t *testing.T) {
 		register("n2", name, name)
 	}
 	want := []string{"A", "we", "Web", "web-1", "web1", "web_x", "zz"}
-	names, mark := s.Snapshot().ServiceNames(100)
+	names, queryIndex := s.Snapshot().ServiceNames(100)
 	if !slices.Equal(names, want) {
 		t.Errorf("names are %q, want %q", names, want)
 	}
@@ -36,7 +36,7 @@ func TestServiceNames(t *testing.T) {
 	}
 	register("n1", "late", "late")
 	select {
-	case <-mark.Changed:
+	case <-queryIndex.Changed:
 	default:
 		t.Error("a new service did not move the mark")
 	}

@@ -87,7 +87,7 @@ func TestRowsAreShared(t *testing.T) {
 
 // The chunks add up to the persisted state, and changing one row leaves most checksums unchanged.
 func TestSums(t *testing.T) {
-	s := populous(t)
+	s := largeState(t)
 	sums := func() (rows, ranges map[uint64]int) {
 		t.Helper()
 		rows, ranges = map[uint64]int{}, map[uint64]int{}

@@ -63,7 +63,7 @@ func TestWatches(t *testing.T) {
 	all := []string{"service a", "service unknown", "node n", "node unknown", "below", "nodes at", "instances at", "checks"}
 	for _, c := range []struct {
 		change  command.Command
-		tells   []string
+		fires   []string
 		quietly []string
 	}{
 		{&command.SetStatus{Node: "n", CheckID: "c-a", Status: catalog.Critical}, []string{"service a", "checks"}, []string{"service unknown", "node n", "below", "nodes at", "instances at"}},
@@ -82,7 +82,7 @@ func TestWatches(t *testing.T) {
 			channels[name] = w(snap)
 		}
 		mustApply(t, s, c.change)
-		for _, name := range c.tells {
+		for _, name := range c.fires {
 			if !moved(channels[name]) {
 				t.Errorf("%+v: watch %s did not fire", c.change, name)
 			}
@@ -273,10 +273,10 @@ func TestWatchesOfPrefixes(t *testing.T) {
 func TestDuringACommit(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetKey{Key: []byte("k")})
-	before, next, told := s.Snapshot(), s.begin(), false
+	before, next, notified := s.Snapshot(), s.begin(), false
 	put(next, &next.keys, &catalog.Pair{Key: "k", ModifyIndex: 2})
 	s.replace(next.tables, 2, func() {
-		told = true
+		notified = true
 		now := s.Snapshot()
 		if p, _ := now.Pair("k"); p.ModifyIndex != 2 {
 			t.Error("a woken watcher reads the old row")
@@ -285,8 +285,8 @@ func TestDuringACommit(t *testing.T) {
 			t.Error("the generation or index changed before the watches fired")
 		}
 	})
-	if now := s.Snapshot(); !told || now.Generation() == before.Generation() || now.Index != 2 || s.Applied() != 2 {
-		t.Errorf("notified %t, at index %d", told, now.Index)
+	if now := s.Snapshot(); !notified || now.Generation() == before.Generation() || now.Index != 2 || s.Applied() != 2 {
+		t.Errorf("notified %t, at index %d", notified, now.Index)
 	}
 }
 

@@ -184,7 +184,7 @@ func (f *feed) follow(due bool) error {
 			return f.ctx.Err()
 		case <-tick.C:
 			due = true
-			f.beat(tick)
+			f.onTick(tick)
 		case <-changed:
 		case <-moved:
 		case <-indexDelay:
@@ -193,8 +193,8 @@ func (f *feed) follow(due bool) error {
 	}
 }
 
-// beat runs at each heartbeat.
-func (f *feed) beat(tick *time.Ticker) {
+// onTick runs at each heartbeat.
+func (f *feed) onTick(tick *time.Ticker) {
 	tick.Reset(heartbeat) // after a late tick, the follower still gets a whole interval to acknowledge
 	if f.src.Beat != nil {
 		f.src.Beat()

@@ -19,7 +19,7 @@ import (
 )
 
 // transcript reads a feed and records each message with its time.
-func transcript(r io.Reader, began time.Time, tell func(string)) error {
+func transcript(r io.Reader, began time.Time, record func(string)) error {
 	in := newFrames(r)
 	if err := in.begin(); err != nil {
 		return err
@@ -51,7 +51,7 @@ func transcript(r io.Reader, began time.Time, tell func(string)) error {
 		default:
 			text = []string{kindSnapshotBegin: "begin", kindSnapshotChunk: "chunk", kindSnapshotEnd: "end"}[k]
 		}
-		tell(fmt.Sprintf("%gms %s", float64(time.Since(began).Microseconds())/1000, text))
+		record(fmt.Sprintf("%gms %s", float64(time.Since(began).Microseconds())/1000, text))
 	}
 }
 

@@ -69,7 +69,7 @@ func (f *feed) await(slot *load) error {
 		case <-f.ctx.Done():
 			return f.ctx.Err()
 		case <-tick.C:
-			f.beat(tick)
+			f.onTick(tick)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestLoadsAreLimited(t *testing.T) {
 		for i := range 6 {
 			all = append(all, l.enter(i != 4))
 		}
-		turns := func(want ...int) {
+		wantServed := func(want ...int) {
 			t.Helper()
 			var got []int
 			for i, one := range all {
@@ -32,15 +32,15 @@ func TestLoadsAreLimited(t *testing.T) {
 				t.Errorf("%v were served, want %v", got, want)
 			}
 		}
-		turns(0, 1)
+		wantServed(0, 1)
 		all[2].end() // disconnected
-		turns(0, 1)
+		wantServed(0, 1)
 		all[1].end()
 		all[1].end()
-		turns(0, 1, 4) // has no copy
+		wantServed(0, 1, 4) // has no copy
 		time.Sleep(slotTimeout)
 		synctest.Wait()
-		turns(0, 1, 3, 4, 5)
+		wantServed(0, 1, 3, 4, 5)
 		for _, one := range all {
 			one.end()
 		}

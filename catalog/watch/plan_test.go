@@ -32,11 +32,11 @@ func TestPlans(t *testing.T) {
 		{Plan{Type: "checks", Service: "web", State: "any"}, "", "state: and service cannot be combined"},
 		{Plan{Type: "checks", State: "ill"}, "", `state: "ill" is not one of any, passing, warning, critical`},
 	} {
-		var said []string
+		var messages []string
 		for _, p := range tc.plan.Validate() {
-			said = append(said, p.Field+": "+p.Message)
+			messages = append(messages, p.Field+": "+p.Message)
 		}
-		if got := strings.Join(said, "; "); got != tc.says {
+		if got := strings.Join(messages, "; "); got != tc.says {
 			t.Errorf("%+v: %s, want %s", tc.plan, got, tc.says)
 		}
 		if tc.says != "" {

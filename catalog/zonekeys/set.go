@@ -41,11 +41,11 @@ func (k *Key) Tag() uint16 {
 	if k.State == Revoked {
 		tag += 128
 	}
-	for i, octet := range k.Public {
+	for i, b := range k.Public {
 		if i%2 == 0 {
-			tag += uint32(octet) << 8
+			tag += uint32(b) << 8
 		} else {
-			tag += uint32(octet)
+			tag += uint32(b)
 		}
 	}
 	return uint16(tag + tag>>16&0xffff)

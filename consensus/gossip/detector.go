@@ -200,8 +200,8 @@ func (d *detector) servePingRequest(q pingRequest) {
 	if list == nil {
 		return
 	}
-	asker := Member{Name: q.From, Addr: q.At.Addr(), Port: q.At.Port()}
-	if err := list.SendBestEffort(toNode(asker), pingResult{ID: q.ID, Reached: reached}.encode()); err != nil {
+	requester := Member{Name: q.From, Addr: q.At.Addr(), Port: q.At.Port()}
+	if err := list.SendBestEffort(toNode(requester), pingResult{ID: q.ID, Reached: reached}.encode()); err != nil {
 		d.log.throttled("ping result", slog.LevelDebug, "cannot send the result of a ping", "member", q.From, "error", err)
 	}
 }

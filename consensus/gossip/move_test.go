@@ -40,7 +40,7 @@ func TestAdvertisedAddressChanges(t *testing.T) {
 // Until memberlist knows this agent, messages about its earlier runs are refused.
 func TestEarlierSelfIsRefused(t *testing.T) {
 	p := newPool(t, agent("a"))
-	news := func(run uint64, at netip.AddrPort) error {
+	alive := func(run uint64, at netip.AddrPort) error {
 		m := p.selfMeta()
 		m.Run = run
 		data, err := m.encode()
@@ -51,16 +51,16 @@ func TestEarlierSelfIsRefused(t *testing.T) {
 	}
 	earlier := netip.MustParseAddrPort("127.0.0.9:8301")
 	run := p.selfMeta().Run
-	if err := news(run, p.Addr()); err != nil {
+	if err := alive(run, p.Addr()); err != nil {
 		t.Errorf("its introduction: %v", err)
 	}
-	if news(run-1, p.Addr()) == nil || news(run-1, earlier) == nil {
+	if alive(run-1, p.Addr()) == nil || alive(run-1, earlier) == nil {
 		t.Error("a message of an earlier run was accepted")
 	}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := news(run-1, earlier); err != nil {
+	if err := alive(run-1, earlier); err != nil {
 		t.Errorf("after startup the decision is left to memberlist: %v", err)
 	}
 }

@@ -101,13 +101,13 @@ func TestCoordinateSync(t *testing.T) {
 func TestCoordinateSyncTakesTurns(t *testing.T) {
 	const nodes = 2*maxCoordinates + 100
 	s, raft, at := newCoordinateSync(t, nodes)
-	for look := range 3 {
+	for pass := range 3 {
 		for name, c := range at.all() { // all move between two passes
 			at.move(name, distant(c.Vec[0]*1000+100))
 		}
 		moved := s.moved(raft.state.Snapshot(), at.all())
 		if len(moved) != maxCoordinates {
-			t.Fatalf("pass %d: %d rows", look, len(moved))
+			t.Fatalf("pass %d: %d rows", pass, len(moved))
 		}
 		if err := s.commit(t.Context(), moved); err != nil {
 			t.Fatal(err)

@@ -63,14 +63,14 @@ func (n *datacenterSync) run(ctx context.Context) {
 		members, membersChanged := n.Members()
 		snap := n.snapshot()
 		historyChanged := snap.HistoryChanged()
-		now, mark := snap.Datacenters()
+		now, queryIndex := snap.Datacenters()
 		pause := datacenterInterval
 		if snap.Level() >= datacentersLevel {
 			if err := n.commit(ctx, now, n.desired(now, members, time.Now())); err != nil {
 				if !failing && ctx.Err() == nil {
 					n.log.Warn("cannot bring the list of datacenters up to date, trying again", "error", err)
 				}
-				failing, pause, membersChanged, mark.Changed = true, retryInterval, nil, nil
+				failing, pause, membersChanged, queryIndex.Changed = true, retryInterval, nil, nil
 			} else {
 				failing = false
 			}
@@ -85,7 +85,7 @@ func (n *datacenterSync) run(ctx context.Context) {
 		case <-ctx.Done():
 		case <-membersChanged:
 		case <-historyChanged:
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		case n.histories.greetings = <-heard:
 		case <-time.After(pause):
 		}

@@ -227,10 +227,10 @@ func TestTwoClustersOfOneName(t *testing.T) {
 		w.setGreeting("s2.us", 1, "a")
 		const reported = "two clusters use the name of one datacenter"
 		for _, step := range []struct {
-			name string
-			do   func()
-			want string
-			told int // total number of reports
+			name    string
+			do      func()
+			want    string
+			reports int // total number of reports
 		}{
 			{"one cluster", func() {}, "us [s1.us s2.us] 1", 0},
 			{"a restore", func() { w.setGreeting("s1.us", 2, "a"); w.setGreeting("s2.us", 2, "a") }, "us [s1.us s2.us] 2", 0},

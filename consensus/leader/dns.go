@@ -22,7 +22,7 @@ type recordClock struct {
 func (c *recordClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
-		mark := snap.RecordsQueryIndex()
+		queryIndex := snap.RecordsQueryIndex()
 		history := snap.HistoryChanged()
 		over, at, ok := snap.ExpiredRecords(time.Now())
 		next := time.Now().Add(idleInterval)
@@ -47,7 +47,7 @@ func (c *recordClock) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		case <-history:
 		case <-time.After(time.Until(next)):
 		}
@@ -76,7 +76,7 @@ type zoneKeyClock struct {
 func (c *zoneKeyClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
-		set, mark := snap.ZoneKeys()
+		set, queryIndex := snap.ZoneKeys()
 		now, known := c.now()
 		pause := time.Hour
 		if set != nil {
@@ -97,7 +97,7 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 				pause = retryInterval
 			}
 		}
-		if wait.SleepOrWake(ctx, pause, mark.Changed) != nil {
+		if wait.SleepOrWake(ctx, pause, queryIndex.Changed) != nil {
 			return
 		}
 	}

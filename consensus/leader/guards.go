@@ -69,9 +69,9 @@ type transitionTimer struct {
 // if nothing changes.
 func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, now time.Time) (todo []command.TransitionRef, next time.Time) {
 	next = now.Add(time.Hour)
-	turns, _ := snap.Transitions()
-	seen := make(map[transitionID]bool, len(turns))
-	for _, r := range turns {
+	transitions, _ := snap.Transitions()
+	seen := make(map[transitionID]bool, len(transitions))
+	for _, r := range transitions {
 		id := transitionID{r.Node, r.ID}
 		i := snap.Instance(r.Node, r.ID)
 		if i == nil || i.Guard == nil { // cannot happen

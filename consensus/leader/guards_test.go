@@ -88,8 +88,8 @@ func (r *guardRig) remembered() string {
 	for _, b := range brakes {
 		out = append(out, fmt.Sprintf("brake %d/%d", b.Failed, b.Of))
 	}
-	turns, _ := snap.Transitions()
-	for _, t := range turns {
+	transitions, _ := snap.Transitions()
+	for _, t := range transitions {
 		if t.Failed {
 			out = append(out, t.Node)
 		} else {

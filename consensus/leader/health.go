@@ -98,10 +98,10 @@ func (c *healthMonitor) round(ctx context.Context) map[string]ServerHealth {
 				now, err = c.ask(ctx, s.Address)
 				answered = err == nil
 			}
-			came := time.Now()
+			received := time.Now()
 			reported[i] = c.evaluate(s.ID, now, answered, leader, settings)
 			if answered && s.ID != c.self {
-				reported[i].ClockOffset, reported[i].hasClock = clockOffset(now.Clock, asked, came), now.Clock != 0
+				reported[i].ClockOffset, reported[i].hasClock = clockOffset(now.Clock, asked, received), now.Clock != 0
 			}
 		})
 	}

@@ -136,8 +136,8 @@ func (s *clusterState) rows(m *gossip.Member) []command.Command {
 // freeName frees a node's name for a member with another ID. Gossip allows that only when the former owner is dead. A
 // node copied from Consul is kept under another name.
 func (s *clusterState) freeName(node *catalog.Node) command.Command {
-	if aside := node.Aside(); node.Copied() && s.catalog.Node(aside.Name) == nil {
-		return &command.Register{Node: aside}
+	if renamed := node.Aside(); node.Copied() && s.catalog.Node(renamed.Name) == nil {
+		return &command.Register{Node: renamed}
 	}
 	return &command.Deregister{Node: node.Name}
 }

@@ -21,8 +21,8 @@ func (damagedLog) GetLog(uint64, *raft.Log) error { return &disk.Damage{File: "f
 
 // Reading a damaged entry ends the goroutine of a running raft, which would otherwise panic.
 func TestDamagedEntryEndsRaft(t *testing.T) {
-	told := make(chan error, 1)
-	s := &Store{cfg: Config{OnError: func(err error) { told <- err }}, writer: newAsyncWriter(nil, nil)}
+	notified := make(chan error, 1)
+	s := &Store{cfg: Config{OnError: func(err error) { notified <- err }}, writer: newAsyncWriter(nil, nil)}
 	s.backend.Store(&Backend{Log: damagedLog{}})
 	var l raft.Log
 	if err := s.GetLog(7, &l); err == nil {
@@ -38,7 +38,7 @@ func TestDamagedEntryEndsRaft(t *testing.T) {
 	if <-ended {
 		t.Error("the goroutine was not ended")
 	}
-	if err := <-told; !strings.Contains(err.Error(), "f is damaged, log entry 7") {
+	if err := <-notified; !strings.Contains(err.Error(), "f is damaged, log entry 7") {
 		t.Errorf("OnError got %v", err)
 	}
 }

@@ -25,13 +25,13 @@ func TestWatchdog(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				var turns []time.Duration
+				var transitions []time.Duration
 				var w *Watchdog
 				w = newWatchdog(100, func(stalled bool) {
-					if stalled != (len(turns)%2 == 0) || w.Stalled() != stalled {
-						t.Errorf("transition %d is %v", len(turns), stalled)
+					if stalled != (len(transitions)%2 == 0) || w.Stalled() != stalled {
+						t.Errorf("transition %d is %v", len(transitions), stalled)
 					}
-					turns = append(turns, time.Since(began))
+					transitions = append(transitions, time.Since(began))
 				})
 				failed := errors.New("disk")
 				for _, write := range tc.writes {
@@ -44,8 +44,8 @@ func TestWatchdog(t *testing.T) {
 				}
 				<-time.After(time.Second)
 				synctest.Wait()
-				if !slices.Equal(turns, tc.want) || int(w.stalls.Load()) != len(tc.want)/2 {
-					t.Errorf("transitions at %d, want %d", turns, tc.want)
+				if !slices.Equal(transitions, tc.want) || int(w.stalls.Load()) != len(tc.want)/2 {
+					t.Errorf("transitions at %d, want %d", transitions, tc.want)
 				}
 			})
 		})
@@ -55,7 +55,7 @@ func TestWatchdog(t *testing.T) {
 func TestStallSignal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatchdog(100, func(bool) {})
-		told := func() bool {
+		notified := func() bool {
 			select {
 			case <-w.StallSignal():
 				return true
@@ -66,11 +66,11 @@ func TestStallSignal(t *testing.T) {
 		early := w.StallSignal()
 		go w.watch(func() error { <-time.After(200); return nil })
 		<-early
-		if !told() {
+		if !notified() {
 			t.Error("the signal is not closed during a stall")
 		}
 		<-time.After(150)
-		if told() {
+		if notified() {
 			t.Error("the signal is still closed after the stall")
 		}
 	})

@@ -13,11 +13,11 @@ import (
 
 func TestNudgeRequest(t *testing.T) {
 	for _, tc := range []struct {
-		name        string
-		term        uint64 // of the pipeline
-		told, sent  uint64 // the commit index and the last entry the follower was sent
-		commit      logstore.Position
-		wantMessage bool
+		name             string
+		term             uint64 // of the pipeline
+		commitSent, sent uint64 // the commit index and the last entry the follower was sent
+		commit           logstore.Position
+		wantMessage      bool
 	}{
 		{"news", 3, 10, 12, logstore.Position{Index: 12, Term: 3}, true},
 		{"news of an entry before the last", 3, 10, 12, logstore.Position{Index: 11, Term: 3}, true},
@@ -29,12 +29,12 @@ func TestNudgeRequest(t *testing.T) {
 		{"nothing is committed or sent", 0, 0, 0, logstore.Position{}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			next := &raft.AppendEntriesRequest{Term: tc.term, LeaderCommitIndex: tc.told, PrevLogEntry: tc.sent, PrevLogTerm: tc.term}
+			next := &raft.AppendEntriesRequest{Term: tc.term, LeaderCommitIndex: tc.commitSent, PrevLogEntry: tc.sent, PrevLogTerm: tc.term}
 			req, ok := nudgeRequest(next, tc.commit)
 			if ok != tc.wantMessage {
 				t.Fatalf("message: %v", ok)
 			}
-			if ok && (req.LeaderCommitIndex != tc.commit.Index || req.PrevLogEntry != tc.sent || req.Term != tc.term || next.LeaderCommitIndex != tc.told) {
+			if ok && (req.LeaderCommitIndex != tc.commit.Index || req.PrevLogEntry != tc.sent || req.Term != tc.term || next.LeaderCommitIndex != tc.commitSent) {
 				t.Errorf("message %+v after %+v", req, next)
 			}
 		})

@@ -301,8 +301,8 @@ func exchangeHello(c net.Conn, g hello, timeout time.Duration) (helloReply, erro
 	if _, err := c.Write(sent); err != nil {
 		return helloReply{}, err
 	}
-	var mark [1]byte
-	if _, err := io.ReadFull(c, mark[:]); err != nil {
+	var marker [1]byte
+	if _, err := io.ReadFull(c, marker[:]); err != nil {
 		return helloReply{}, fmt.Errorf("no reply to the hello: %w", err)
 	}
 	var reply helloReply

@@ -41,15 +41,15 @@ func TestSelectionIsStable(t *testing.T) {
 		for _, k := range []int{2, 5, 30} {
 			choices := map[string]bool{}
 			for client := range 20 {
-				turn := Seed(scramble(uint64(client + 1)))
-				want := Choose(rng, set, k, turn, true)
-				if whole := Choose(rng, set, 60, turn, true)[:k]; even && k >= minArc && !slices.Equal(whole, want) {
+				seed := Seed(scramble(uint64(client + 1)))
+				want := Choose(rng, set, k, seed, true)
+				if whole := Choose(rng, set, 60, seed, true)[:k]; even && k >= minArc && !slices.Equal(whole, want) {
 					t.Errorf("%d of 60: %v, cut later %v", k, want, whole)
 				}
 				slices.Sort(want)
 				orders := map[string]bool{}
 				for range 20 {
-					got := Choose(rng, set, k, turn, false)
+					got := Choose(rng, set, k, seed, false)
 					orders[fmt.Sprint(got)] = true
 					if slices.Sort(got); !slices.Equal(got, want) {
 						t.Fatalf("%d of 60, weights even %t: %v, then %v", k, even, want, got)
@@ -73,10 +73,10 @@ func TestSelectionSurvivesChange(t *testing.T) {
 	for _, n := range []int{40, 60, 200} {
 		for _, k := range []int{2, 5, 30} {
 			for client := range 50 {
-				turn, set := Seed(scramble(uint64(client+1))), makeShares(n, true)
+				seed, set := Seed(scramble(uint64(client+1))), makeShares(n, true)
 				ids := func(set []Share) map[string]bool {
 					out := map[string]bool{}
-					for _, i := range Choose(rng, set, k, turn, false) {
+					for _, i := range Choose(rng, set, k, seed, false) {
 						out[set[i].Instance.ID] = true
 					}
 					return out

@@ -51,8 +51,8 @@ func TestSignatureCache(t *testing.T) {
 			return signed
 		}
 		first := sign(Set{Records: two, Zone: "consul."})
-		turned := []dns.RR{two[1], two[0]}
-		if again := sign(Set{Records: turned, Zone: "consul."}); again.Signatures[0] != first.Signatures[0] {
+		reordered := []dns.RR{two[1], two[0]}
+		if again := sign(Set{Records: reordered, Zone: "consul."}); again.Signatures[0] != first.Signatures[0] {
 			t.Error("the same records in another order are signed again")
 		}
 		if other := sign(Set{Records: two[:1], Zone: "consul."}); other.Signatures[0] == first.Signatures[0] {

@@ -69,8 +69,8 @@ func Ask(t testing.TB, h *dns.Handler, c Case) (*mdns.Msg, int) {
 	if reply.Id != query.Id || len(reply.Question) != 1 || reply.Question[0] != query.Question[0] {
 		t.Errorf("%s: reply has id %d and question %v", c.Ask, reply.Id, reply.Question)
 	}
-	if most := c.limit(); len(out) > most {
-		t.Errorf("%s: reply has %d octets, %d are allowed", c.Ask, len(out), most)
+	if limit := c.limit(); len(out) > limit {
+		t.Errorf("%s: reply has %d octets, %d are allowed", c.Ask, len(out), limit)
 	}
 	return reply, len(out)
 }

@@ -150,8 +150,8 @@ func (n *nodeSuffixes) has(s *state.Snapshot, name string) bool {
 }
 
 func (n *nodeSuffixes) collect(s *state.Snapshot) {
-	nodes, mark := s.Nodes()
-	n.changed, n.suffixes = mark.Changed, map[string]struct{}{}
+	nodes, queryIndex := s.Nodes()
+	n.changed, n.suffixes = queryIndex.Changed, map[string]struct{}{}
 	for _, node := range nodes {
 		addSuffixes(n.suffixes, catalog.Fold(node.Name))
 	}

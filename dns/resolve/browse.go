@@ -196,8 +196,8 @@ func (r reader) ServiceNames(limit int) []string {
 	if !r.Unrestricted() {
 		maxAllowed = math.MaxInt // the limit applies after ACL filtering
 	}
-	names, mark := r.snap.ServiceNames(maxAllowed)
-	r.watch(mark.Changed)
+	names, queryIndex := r.snap.ServiceNames(maxAllowed)
+	r.watch(queryIndex.Changed)
 	names = r.services(names)
 	return names[:min(len(names), limit)]
 }

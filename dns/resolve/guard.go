@@ -57,14 +57,14 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 	if !g.on || i.Guard == nil || !g.braked && !g.none {
 		return NotKept
 	}
-	transition := g.snap.Turn(i)
-	fell := transition != nil && transition.Failed
+	transition := g.snap.Transition(i)
+	failed := transition != nil && transition.Failed
 	switch {
-	case g.braked && fell:
+	case g.braked && failed:
 		return ByBrake
 	case !g.none:
 		return NotKept
-	case i.Guard.WhenAllCritical == catalog.AnswerLastPassing && fell:
+	case i.Guard.WhenAllCritical == catalog.AnswerLastPassing && failed:
 		return LastPassing
 	case i.Guard.WhenAllCritical == catalog.AnswerAll:
 		return AllCritical
@@ -75,7 +75,7 @@ func (g *guards) keeps(i *catalog.Instance) KeepReason {
 // rampOf returns the fraction of its weight that a healthy instance has, in steps of 1/catalog.RampSteps.
 func (g *guards) rampOf(i *catalog.Instance) int {
 	if g.on && i.Guard != nil {
-		if transition := g.snap.Turn(i); transition != nil && !transition.Failed {
+		if transition := g.snap.Transition(i); transition != nil && !transition.Failed {
 			return min(transition.Step+1, catalog.RampSteps)
 		}
 	}

@@ -131,8 +131,8 @@ func TestLastPassing(t *testing.T) {
 func advanceTransitions(t *testing.T, s *state.State, step int) {
 	t.Helper()
 	c := &command.AdvanceTransitions{}
-	turns, _ := s.Snapshot().Transitions()
-	for _, r := range turns {
+	transitions, _ := s.Snapshot().Transitions()
+	for _, r := range transitions {
 		c.Transitions = append(c.Transitions, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: step})
 	}
 	dnstest.Apply(t, s, c)

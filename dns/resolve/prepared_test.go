@@ -124,11 +124,11 @@ func TestExplainsPreparedQueries(t *testing.T) {
 	if got := e.Steps[0].String(); got != `prepared query "not-web" for service "web"` {
 		t.Errorf("read as %s", got)
 	}
-	var said []string
+	var verdicts []string
 	for _, c := range e.Steps[0].Considered {
-		said = append(said, c.Instance.ID+" "+c.Verdict.Code())
+		verdicts = append(verdicts, c.Instance.ID+" "+c.Verdict.Code())
 	}
-	if got := strings.Join(said, ", "); got != "w1 not-wanted, w2 answered" {
+	if got := strings.Join(verdicts, ", "); got != "w1 not-wanted, w2 answered" {
 		t.Error(got)
 	}
 }

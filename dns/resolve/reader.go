@@ -163,8 +163,8 @@ func (r reader) Brake(service string) *catalog.Brake {
 	return b
 }
 
-// Turn returns an instance's last health transition. Call Brake first, which adds the watch.
-func (r reader) Turn(i *catalog.Instance) *catalog.HealthTransition {
+// Transition returns an instance's last health transition. Call Brake first, which adds the watch.
+func (r reader) Transition(i *catalog.Instance) *catalog.HealthTransition {
 	return r.snap.Transition(i.Node, i.ID)
 }
 

@@ -56,8 +56,8 @@ func TestSmallMTU(t *testing.T) {
 					t.Fatalf("%s, size %d: %v", way, size, err)
 				}
 				reply.Compress = true
-				most := min(int(size), mtu-28)
-				if n := reply.Len(); !reply.Truncated || n > most || n < most-30 || reply.IsEdns0() == nil {
+				limit := min(int(size), mtu-28)
+				if n := reply.Len(); !reply.Truncated || n > limit || n < limit-30 || reply.IsEdns0() == nil {
 					t.Errorf("%s, size %d: %d octets, TC %t", way, size, n, reply.Truncated)
 				}
 			}

@@ -307,8 +307,8 @@ func newTCPCaches(h *dns.Handler, idle time.Duration) []*tcpCache {
 // appends the length-prefixed replies to out and discards the answered queries from r. ok is false if the first query
 // needs the slow path. r may be nil.
 func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, ok bool) {
-	var room [maxStrippedQuery]byte
-	query, hop := wire.StripHopOptions(query, room[:])
+	var scratch [maxStrippedQuery]byte
+	query, hop := wire.StripHopOptions(query, scratch[:])
 	if !dns.IsSimpleQuery(query) {
 		return nil, false // without taking the lock
 	}
@@ -331,7 +331,7 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 			return out, true
 		}
 		framed := 2 + len(next)
-		next, hop = wire.StripHopOptions(next, room[:])
+		next, hop = wire.StripHopOptions(next, scratch[:])
 		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], next), c.client); !ok {
 			return out, true
 		}

@@ -36,11 +36,11 @@ func FuzzTLSRecords(f *testing.F) {
 	f.Add(slices.Concat(record(30), record(0), record(2), record(9)[:3]), uint16(3), uint8(200))
 	f.Add(slices.Concat(record(recordBuffer-7), record(40), record(2*recordBuffer)), uint16(6000), uint8(255))
 	f.Add(slices.Concat(record(1), record(1), record(50)[:20]), uint16(100), uint8(0))
-	f.Fuzz(func(t *testing.T, stream []byte, piece uint16, room uint8) {
+	f.Fuzz(func(t *testing.T, stream []byte, piece uint16, bufSize uint8) {
 		if err := server.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
-		r, buf := &tlsRecords{TCPConn: server}, make([]byte, int(room)+1)
+		r, buf := &tlsRecords{TCPConn: server}, make([]byte, int(bufSize)+1)
 		var sent, read, recordEnd int
 		for part := range slices.Chunk(stream, int(piece)%(2*recordBuffer)+1) {
 			if _, err := client.Write(part); err != nil {

@@ -261,8 +261,8 @@ func TestForgedSerial(t *testing.T) {
 // TestRefusalIsLoggedOnce checks that each reason is logged once, however many clients ask.
 func TestRefusalIsLoggedOnce(t *testing.T) {
 	r := start(t, nil)
-	var said strings.Builder
-	r.server.Logger = slog.New(slog.NewTextHandler(&said, nil))
+	var logged strings.Builder
+	r.server.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	wire, err := new(mdns.Msg).SetAxfr("consul.").Pack()
 	if err != nil {
 		t.Fatal(err)
@@ -276,8 +276,8 @@ func TestRefusalIsLoggedOnce(t *testing.T) {
 			r.server.Transfer(t.Context(), &dnstest.Writer{}, wire, key)
 		}
 	}
-	if n := strings.Count(said.String(), "no zone transfers"); n != 2 {
-		t.Errorf("said %d times:\n%s", n, &said)
+	if n := strings.Count(logged.String(), "no zone transfers"); n != 2 {
+		t.Errorf("said %d times:\n%s", n, &logged)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 // TestEDNSState applies sequences of events and checks the resulting mode.
 func TestEDNSState(t *testing.T) {
-	for story, want := range map[string]ednsMode{
+	for script, want := range map[string]ednsMode{
 		"":                                  ednsUnknown,
 		"answered":                          ednsOn,
 		"silent":                            ednsUnknown, // a packet may have been lost
@@ -26,7 +26,7 @@ func TestEDNSState(t *testing.T) {
 	} {
 		var m ednsState
 		now := at(0)
-		for event := range strings.SplitSeq(story, ", ") {
+		for event := range strings.SplitSeq(script, ", ") {
 			now = now.Add(time.Second)
 			switch event {
 			case "answered":
@@ -42,7 +42,7 @@ func TestEDNSState(t *testing.T) {
 			}
 		}
 		if got := m.mode(now); got != want {
-			t.Errorf("%s: %d, want %d", story, got, want)
+			t.Errorf("%s: %d, want %d", script, got, want)
 		}
 	}
 }

@@ -115,10 +115,10 @@ func withoutOPT(query []byte) []byte {
 
 // mixCase randomizes the case of a name in wire format. Label lengths are below 64, so they are never letters.
 func mixCase(name []byte) {
-	coins := make([]byte, len(name))
-	_, _ = rand.Read(coins) // never fails
+	random := make([]byte, len(name))
+	_, _ = rand.Read(random) // never fails
 	for i, c := range name {
-		if isLower(c) && coins[i]&1 == 1 {
+		if isLower(c) && random[i]&1 == 1 {
 			name[i] = c - 'a' + 'A'
 		}
 	}

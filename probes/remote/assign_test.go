@@ -102,7 +102,7 @@ func TestAssignMovesLittle(t *testing.T) {
 }
 
 func TestAssignLimits(t *testing.T) {
-	type total struct{ assigned, short, most int }
+	type total struct{ assigned, short, peak int }
 	for name, c := range map[string]struct {
 		checks    []*catalog.Check
 		observers []*catalog.Node
@@ -122,10 +122,10 @@ func TestAssignLimits(t *testing.T) {
 		by, short := assigned(t, c.checks, c.observers, c.owned...)
 		got := total{short: short}
 		for _, n := range load(by) {
-			got.assigned, got.most = got.assigned+n, max(got.most, n)
+			got.assigned, got.peak = got.assigned+n, max(got.peak, n)
 		}
 		if name == "one is full" {
-			got.most = 4 // the hash decides which of them b gets
+			got.peak = 4 // the hash decides which of them b gets
 		}
 		if got != c.want {
 			t.Errorf("%s: %+v, want %+v: %v", name, got, c.want, by)

@@ -48,7 +48,7 @@ func (o *Observer) reconcileHistories(last map[string]catalog.Status) {
 
 // CheckState returns the state of a check as this agent sees it. ok is false if the check is not one of its targets.
 // While the agent abstains, the status is empty and the output gives the reason.
-func (o *Observer) CheckState(c *catalog.Check) (standing catalog.CheckState, ok bool) {
+func (o *Observer) CheckState(c *catalog.Check) (current catalog.CheckState, ok bool) {
 	id := targetOf(c).id
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -56,11 +56,11 @@ func (o *Observer) CheckState(c *catalog.Check) (standing catalog.CheckState, ok
 	if !ok {
 		return catalog.CheckState{}, false
 	}
-	standing = catalog.CheckState{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.transitions}
+	current = catalog.CheckState{Status: p.status, Since: p.since, OrBefore: p.orBefore, Transitions: p.transitions}
 	if v, probed := o.results[id]; probed {
-		standing.Status, standing.Output = v.status, v.output
+		current.Status, current.Output = v.status, v.output
 	}
-	return standing, true
+	return current, true
 }
 
 // savedState keeps the history of targets across agent restarts. Their status is not needed, because the catalog has
@@ -84,7 +84,7 @@ type savedHistory struct {
 
 // restore returns the history that the previous process saved for a target, if the status is the same.
 func (m savedState) restore(id string, status catalog.Status) (history, bool) {
-	k, ok := m.histories.Recall(id)
+	k, ok := m.histories.Previous(id)
 	if !ok || k.Status != status {
 		return history{}, false
 	}
@@ -98,7 +98,7 @@ func (m savedState) save(id string, p history) {
 // criticalSince returns since when a critical target has been critical. The agent's downtime does not count.
 func (m savedState) criticalSince(id string, now time.Time) time.Time {
 	since := now
-	if kept, ok := m.critical.Recall(id); ok && kept.Add(m.downtime).Before(now) {
+	if kept, ok := m.critical.Previous(id); ok && kept.Add(m.downtime).Before(now) {
 		since = kept.Add(m.downtime)
 	}
 	m.critical.KeepLater(id, since)

@@ -62,7 +62,7 @@ func TestGzipAndETag(t *testing.T) {
 
 // The compressed UI must stay small.
 func TestSize(t *testing.T) {
-	const most = 100_000
+	const maxSize = 100_000
 	sum := 0
 	for name, a := range builtIn().(handler).assets {
 		if a.mediaType == "" || a.tag == "" {
@@ -74,8 +74,8 @@ func TestSize(t *testing.T) {
 		}
 		sum += size
 	}
-	if sum == 0 || sum > most {
-		t.Errorf("%d bytes packed, the limit is %d", sum, most)
+	if sum == 0 || sum > maxSize {
+		t.Errorf("%d bytes packed, the limit is %d", sum, maxSize)
 	}
 	t.Logf("%d bytes packed", sum)
 }

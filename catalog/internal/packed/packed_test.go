@@ -55,7 +55,7 @@ func TestExtra(t *testing.T) {
 }
 
 func TestProse(t *testing.T) {
-	for s, most := range map[string]int{
+	for s, maxSize := range map[string]int{
 		"": 2, "anything": 10, "Service 'web' check": 12, "HTTP GET http://10.0.0.1:80/: 200 OK Output: ok": 30,
 		"HTTP GET http://a: 200 OK: 200 OK: 200 OK: 200 OK: 200 OK: 200 OK: 200 OK": 60, ": 200 OK": 4, "' check' check": 8,
 	} {
@@ -66,7 +66,7 @@ func TestProse(t *testing.T) {
 		if got, next := r.Prose(), r.Text(); got != s || next != "next" {
 			t.Errorf("%q became %q, then %q", s, got, next)
 		}
-		if n := len(w.body) - len("next") - 1; n > most {
+		if n := len(w.body) - len("next") - 1; n > maxSize {
 			t.Errorf("%q takes %d bytes", s, n)
 		}
 	}

@@ -53,8 +53,8 @@ func (d *decoder) notePosition(v *hujson.Value, at path) {
 	}
 }
 
-// structure decodes an object with the keys of shape into a struct.
-func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at path) {
+// structure decodes an object with the keys of schema into a struct.
+func (d *decoder) structure(to reflect.Value, schema *objectSchema, v *hujson.Value, at path) {
 	object, ok := v.Value.(*hujson.Object)
 	if !ok {
 		d.wants(v, at, "an object")
@@ -62,7 +62,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 	}
 	members := object.Members
 	if d.hcl {
-		members = shape.blocks(members)
+		members = schema.blocks(members)
 	}
 	seen := map[string]*hujson.ObjectMember{} // by canonical name
 	for i := range members {
@@ -71,20 +71,20 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 			return
 		}
 		name := text(m.Name.Value)
-		f, ok := shape.fields[Fold(name)]
+		f, ok := schema.fields[Fold(name)]
 		if now, former := d.former(m, at.key(name), ok); former {
 			if m = now; m == nil {
 				continue
 			}
 			if strings.Contains(text(m.Name.Value), ".") {
-				d.nested(to, shape, m, at)
+				d.nested(to, schema, m, at)
 				continue
 			}
 			name = text(m.Name.Value)
-			f, ok = shape.fields[Fold(name)]
+			f, ok = schema.fields[Fold(name)]
 		}
 		if !ok {
-			d.unknown(m, at.key(name), Suggest(name, shape.names))
+			d.unknown(m, at.key(name), Suggest(name, schema.names))
 			continue
 		}
 		here := at.key(f.name)
@@ -93,7 +93,7 @@ func (d *decoder) structure(to reflect.Value, shape *shape, v *hujson.Value, at 
 			continue
 		}
 		seen[f.name] = m
-		many, several := shape.plural(f, &m.Value)
+		many, several := schema.plural(f, &m.Value)
 		before := len(d.problems)
 		switch {
 		case m.Value.Value.Kind() == 'n':

@@ -57,7 +57,7 @@ func listsObjects(t reflect.Type) bool {
 }
 
 // plural returns the plural key of f and the number of objects in v. The number is 0 if there is no such key.
-func (s *shape) plural(f field, v *hujson.Value) (name string, several int) {
+func (s *objectSchema) plural(f field, v *hujson.Value) (name string, several int) {
 	many := s.fields[Fold(f.name)+"s"]
 	array, ok := v.Value.(*hujson.Array)
 	if f.list || !many.list || !ok || len(array.Elements) == 0 || array.Elements[0].Value.Kind() != '{' {
@@ -68,7 +68,7 @@ func (s *shape) plural(f field, v *hujson.Value) (name string, several int) {
 
 // blocks merges repeated HCL blocks into the struct's list under their name or its plural. Two service {} blocks become
 // services.
-func (s *shape) blocks(members []hujson.ObjectMember) []hujson.ObjectMember {
+func (s *objectSchema) blocks(members []hujson.ObjectMember) []hujson.ObjectMember {
 	count := map[string]int{}
 	for i := range members {
 		count[s.fields[Fold(text(members[i].Name.Value))].name]++
@@ -133,15 +133,15 @@ func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujs
 }
 
 // nested decodes a member whose name is a path, such as "telemetry.statsd_address", as if it were inside its table.
-func (d *decoder) nested(to reflect.Value, shape *shape, m *hujson.ObjectMember, at path) {
+func (d *decoder) nested(to reflect.Value, schema *objectSchema, m *hujson.ObjectMember, at path) {
 	table, rest, nested := strings.Cut(text(m.Name.Value), ".")
 	inner := *m
 	if !nested {
-		d.structure(to, shape, &hujson.Value{StartOffset: m.Name.StartOffset, Value: &hujson.Object{Members: []hujson.ObjectMember{inner}}}, at)
+		d.structure(to, schema, &hujson.Value{StartOffset: m.Name.StartOffset, Value: &hujson.Object{Members: []hujson.ObjectMember{inner}}}, at)
 		return
 	}
 	inner.Name.Value = hujson.String(rest)
-	f := shape.fields[Fold(table)]
+	f := schema.fields[Fold(table)]
 	if f.table == nil {
 		to = to.FieldByIndex(f.index)
 		f.table = d.opts.Shapes.of(to.Type())

@@ -17,7 +17,7 @@ import (
 
 // parseHCL parses HCL 1, which Consul uses, into a JSON syntax tree, so that one decoder handles both. text must not
 // contain "\r" before line feeds. Repeated blocks stay separate members, because only the decoder knows where a list is
-// wanted; see [shape.blocks].
+// wanted; see [objectSchema.blocks].
 func parseHCL(text []byte) (root *hujson.Value, problem *syntaxError) {
 	c := &converter{}
 	defer func() {

@@ -11,29 +11,29 @@ import (
 
 // field is the target of a key: a struct field, or a nested table of more keys.
 type field struct {
-	name  string // canonical
-	index []int  // as reflect.Value.FieldByIndex takes it
-	table *shape // nil for a field
-	list  bool   // holds a list of objects
+	name  string        // canonical
+	index []int         // as reflect.Value.FieldByIndex takes it
+	table *objectSchema // nil for a field
+	list  bool          // holds a list of objects
 }
 
-// shape holds the keys of an object that decodes into a struct.
-type shape struct {
+// objectSchema holds the keys of an object that decodes into a struct.
+type objectSchema struct {
 	fields map[string]field // by folded key, aliases included
 	names  []string         // every key as tagged, for suggestions
 }
 
-func newShape() *shape { return &shape{fields: map[string]field{}} }
+func newObjectSchema() *objectSchema { return &objectSchema{fields: map[string]field{}} }
 
 // Shapes caches the keys of struct types across calls of Decode, which helps with many small documents. The zero value
 // is ready to use and safe for concurrent use. It grows only with the number of types.
-type Shapes struct{ byType sync.Map } // reflect.Type -> *shape
+type Shapes struct{ byType sync.Map } // reflect.Type -> *objectSchema
 
-func (k *Shapes) of(t reflect.Type) *shape {
+func (k *Shapes) of(t reflect.Type) *objectSchema {
 	if s, known := k.byType.Load(t); known {
-		return s.(*shape)
+		return s.(*objectSchema)
 	}
-	s := newShape()
+	s := newObjectSchema()
 	for _, key := range Keys(t) {
 		s.add(t, key)
 	}
@@ -42,13 +42,13 @@ func (k *Shapes) of(t reflect.Type) *shape {
 }
 
 // add registers a key of t, and the tables along its path.
-func (s *shape) add(t reflect.Type, key Key) {
+func (s *objectSchema) add(t reflect.Type, key Key) {
 	path := strings.Split(key.Name, ".")
 	name := path[len(path)-1]
 	for _, table := range path[:len(path)-1] {
 		f, known := s.fields[Fold(table)]
 		if !known {
-			f = field{name: table, table: newShape()}
+			f = field{name: table, table: newObjectSchema()}
 			s.fields[Fold(table)] = f
 			s.names = append(s.names, table)
 		}
@@ -125,8 +125,8 @@ type Key struct {
 	Aliases []string // other names for the last element
 	Type    reflect.Type
 
-	field  reflect.StructField
-	around []reflect.StructField // the enclosing fields, outermost first
+	field   reflect.StructField
+	parents []reflect.StructField // the enclosing fields, outermost first
 }
 
 // Keys returns a struct's keys in field order. It does not descend into structs that are values of their own; see
@@ -135,9 +135,9 @@ func Keys(t reflect.Type) []Key {
 	return keysOf(nil, t, nil, "*", false)
 }
 
-// keysOf appends the keys of t, which is nested in the fields around. Each key replaces the star in pattern. In a
+// keysOf appends the keys of t, which is nested in parents. Each key replaces the star in pattern. In a
 // flattened struct only tagged fields have keys.
-func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern string, flattened bool) []Key {
+func keysOf(to []Key, t reflect.Type, parents []reflect.StructField, pattern string, flattened bool) []Key {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		tag := f.Tag.Get("key")
@@ -147,16 +147,16 @@ func keysOf(to []Key, t reflect.Type, around []reflect.StructField, pattern stri
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()
 			}
-			to = keysOf(to, inner, append(slices.Clone(around), f), strings.Replace(pattern, "*", tag, 1), true)
+			to = keysOf(to, inner, append(slices.Clone(parents), f), strings.Replace(pattern, "*", tag, 1), true)
 		case f.Anonymous && f.Type.Kind() == reflect.Struct && tag == "":
-			to = keysOf(to, f.Type, append(slices.Clone(around), f), pattern, flattened)
+			to = keysOf(to, f.Type, append(slices.Clone(parents), f), pattern, flattened)
 		case !f.IsExported() || tag == "-" || tag == "" && flattened:
 		default:
 			if tag == "" {
 				tag = f.Name
 			}
 			name, aliases, _ := strings.Cut(tag, ",")
-			k := Key{Name: strings.Replace(pattern, "*", name, 1), Type: f.Type, field: f, around: around}
+			k := Key{Name: strings.Replace(pattern, "*", name, 1), Type: f.Type, field: f, parents: parents}
 			for _, alias := range strings.FieldsFunc(aliases, func(r rune) bool { return r == ',' }) {
 				path := strings.Replace(pattern, "*", alias, 1)
 				k.Aliases = append(k.Aliases, path[strings.LastIndexByte(path, '.')+1:])
@@ -174,7 +174,7 @@ func (k Key) Tag(name string) string {
 	if text, ok := k.field.Tag.Lookup(name); ok {
 		return text
 	}
-	for _, f := range slices.Backward(k.around) {
+	for _, f := range slices.Backward(k.parents) {
 		if text, ok := f.Tag.Lookup(name); ok {
 			return text
 		}
@@ -187,7 +187,7 @@ func (k Key) In(v reflect.Value) reflect.Value { return v.FieldByIndex(k.index()
 
 func (k Key) index() []int {
 	var out []int
-	for _, f := range k.around {
+	for _, f := range k.parents {
 		out = append(out, f.Index...)
 	}
 	return append(out, k.field.Index...)

@@ -111,8 +111,8 @@ func (j *Journal) Away() time.Duration {
 // First reports whether the directory never held a journal, as after an upgrade from a release without one.
 func (j *Journal) First() bool { return j != nil && j.first }
 
-// recall returns the previous process's value for a key.
-func (j *Journal) recall(key string) json.RawMessage {
+// previousValue returns the previous process's value for a key.
+func (j *Journal) previousValue(key string) json.RawMessage {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	raw, ok := j.previous[key]
@@ -237,12 +237,12 @@ type Section[T any] struct {
 // In returns the section with a name. Each name must be used with only one type. j may be nil.
 func In[T any](j *Journal, name string) Section[T] { return Section[T]{j, name + "/"} }
 
-// Recall returns the previous process's last value for a key. A value that this build cannot decode counts as missing.
-func (s Section[T]) Recall(key string) (value T, ok bool) {
+// Previous returns the previous process's last value for a key. A value that this build cannot decode counts as missing.
+func (s Section[T]) Previous(key string) (value T, ok bool) {
 	if s.journal == nil {
 		return value, false
 	}
-	raw := s.journal.recall(s.name + key)
+	raw := s.journal.previousValue(s.name + key)
 	if raw == nil || json.Unmarshal(raw, &value) != nil {
 		return *new(T), false
 	}

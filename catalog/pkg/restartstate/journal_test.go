@@ -29,11 +29,11 @@ func open(t *testing.T, dir, epoch string) (*Journal, *bytes.Buffer) {
 	return j, log
 }
 
-// recalled returns the previous process's notes by key, with "-" for none.
-func recalled(j *Journal, keys ...string) string {
+// previousNotes returns the previous process's notes by key, with "-" for none.
+func previousNotes(j *Journal, keys ...string) string {
 	var out []string
 	for _, key := range keys {
-		n, ok := In[note](j, "notes").Recall(key)
+		n, ok := In[note](j, "notes").Previous(key)
 		if !ok {
 			n.Text = "-"
 		}
@@ -71,17 +71,17 @@ func TestValuesOutliveTheProcess(t *testing.T) {
 		synctest.Wait()
 
 		again, log := open(t, killed(t, dir), "boot1")
-		if got := recalled(again, "a", "b", "gone", "beat"); got != "new 2 - 4" || log.Len() > 0 || again.First() {
+		if got := previousNotes(again, "a", "b", "gone", "beat"); got != "new 2 - 4" || log.Len() > 0 || again.First() {
 			t.Errorf("the next process recalls %q; log %s", got, log)
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
 		third, _ := open(t, killed(t, again.dir()), "boot1")
-		if got := recalled(third, "a", "b", "gone", "beat"); got != "new 2 - 4" {
+		if got := previousNotes(third, "a", "b", "gone", "beat"); got != "new 2 - 4" {
 			t.Errorf("the one after it recalls %q", got)
 		}
 		other, log := open(t, killed(t, dir), "boot2")
-		if got := recalled(other, "a", "b"); got != "- -" || log.Len() > 0 || other.First() {
+		if got := previousNotes(other, "a", "b"); got != "- -" || log.Len() > 0 || other.First() {
 			t.Errorf("after a reboot it recalls %q; log %s", got, log)
 		}
 		if files, _ := os.ReadDir(other.dir()); len(files) != 0 {
@@ -101,11 +101,11 @@ func TestUnclaimedValuesAreDropped(t *testing.T) {
 		time.Sleep(time.Second)
 		j.Close()
 		j, _ = open(t, dir, "boot1")
-		recalled(j, "a")
+		previousNotes(j, "a")
 		time.Sleep(claimTimeout + 2*aliveInterval)
 		j.Close()
 		j, _ = open(t, dir, "boot1")
-		if got := recalled(j, "a", "b"); got != "1 -" {
+		if got := previousNotes(j, "a", "b"); got != "1 -" {
 			t.Errorf("recalls %q", got)
 		}
 	})
@@ -187,7 +187,7 @@ func TestDamagedFileCostsOnlyItsValues(t *testing.T) {
 				t.Fatal(err)
 			}
 			j, log := open(t, dir, "boot1")
-			if got := recalled(j, "a", "b"); got != c.want || strings.Contains(log.String(), damagedName) != c.aside {
+			if got := previousNotes(j, "a", "b"); got != c.want || strings.Contains(log.String(), damagedName) != c.aside {
 				t.Errorf("recalls %q, want %q; log %s", got, c.want, log)
 			}
 			if _, err := os.Stat(filepath.Join(dir, damagedName)); (err == nil) != c.aside {
@@ -195,7 +195,7 @@ func TestDamagedFileCostsOnlyItsValues(t *testing.T) {
 			}
 			In[note](j, "notes").Keep("a", note{"3"})
 			j.Close()
-			if j, _ = open(t, dir, "boot1"); recalled(j, "a") != "3" {
+			if j, _ = open(t, dir, "boot1"); previousNotes(j, "a") != "3" {
 				t.Error("nothing is kept afterwards")
 			}
 		})
@@ -222,7 +222,7 @@ func TestFailedWriteIsRetried(t *testing.T) {
 		}
 		time.Sleep(aliveInterval)
 		j.Close()
-		if j, _ = open(t, dir, "boot1"); recalled(j, "a") != "1" {
+		if j, _ = open(t, dir, "boot1"); previousNotes(j, "a") != "1" {
 			t.Error("the value was lost")
 		}
 	})
@@ -235,7 +235,7 @@ func TestNoJournal(t *testing.T) {
 		notes.Keep("a", note{"1"})
 		notes.KeepLater("a", note{"1"})
 		notes.Forget("a")
-		if _, ok := notes.Recall("a"); ok || j.Away() != 0 || j.First() {
+		if _, ok := notes.Previous("a"); ok || j.Away() != 0 || j.First() {
 			t.Error("a missing journal recalls something")
 		}
 	}

@@ -56,8 +56,8 @@ func (d *Direction) place(n *catalog.Node, there map[string]*Host) (name, id str
 	if h := there[catalog.Fold(n.Name)]; id != "" && h != nil && !d.mine(h.Node) && catalog.EqualFold(h.Node.ID, id) {
 		id = d.nodeID(n.Name + " aside") // a node without an ID was registered over the copy and inherited its ID
 	}
-	aside := n.Name + "-" + d.From
-	names := []string{n.Name, aside, aside + "-" + d.Origin[:min(4, len(d.Origin))]}
+	renamed := n.Name + "-" + d.From
+	names := []string{n.Name, renamed, renamed + "-" + d.Origin[:min(4, len(d.Origin))]}
 	if d.AlwaysRename {
 		names = names[1:]
 	}
@@ -71,7 +71,7 @@ func (d *Direction) place(n *catalog.Node, there map[string]*Host) (name, id str
 
 func (d *Direction) mine(n *catalog.Node) bool { return d.Mine(n.Meta[catalog.MetaCopy]) }
 
-func (d *Direction) marked(meta map[string]string) map[string]string {
+func (d *Direction) withOriginMeta(meta map[string]string) map[string]string {
 	out := make(map[string]string, len(meta)+2)
 	maps.Copy(out, meta)
 	out[catalog.MetaSource], out[catalog.MetaCopy] = d.From, d.Origin
@@ -80,7 +80,7 @@ func (d *Direction) marked(meta map[string]string) map[string]string {
 
 func (d *Direction) node(n *catalog.Node, name, id string) catalog.Node {
 	return catalog.Node{
-		ID: id, Name: name, Address: n.Address, Datacenter: d.Datacenter, TaggedAddresses: n.TaggedAddresses, Meta: d.marked(n.Meta),
+		ID: id, Name: name, Address: n.Address, Datacenter: d.Datacenter, TaggedAddresses: n.TaggedAddresses, Meta: d.withOriginMeta(n.Meta),
 	}
 }
 
@@ -88,7 +88,7 @@ func (d *Direction) node(n *catalog.Node, name, id string) catalog.Node {
 func (d *Direction) instance(i *catalog.Instance, node string) *catalog.Instance {
 	return &catalog.Instance{
 		Node: node, ID: i.ID, Name: i.Name, Tags: i.Tags, Address: i.Address, Port: i.Port, TaggedAddresses: i.TaggedAddresses,
-		Meta: d.marked(i.Meta), Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
+		Meta: d.withOriginMeta(i.Meta), Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
 	}
 }
 

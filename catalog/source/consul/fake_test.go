@@ -98,12 +98,12 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {
 	case isKey && r.Method == http.MethodGet:
 		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
-			pairs, mark := s.Pairs(key)
+			pairs, queryIndex := s.Pairs(key)
 			out := []map[string]any{}
 			for _, p := range pairs {
 				out = append(out, map[string]any{"Key": p.Key, "Value": p.Value, "Flags": p.Flags})
 			}
-			return out, mark
+			return out, queryIndex
 		})
 	case isKey && r.Method == http.MethodPut:
 		f.do(func(b *table) { b.apply(&command.SetKey{Key: []byte(key), Value: body}) })
@@ -124,7 +124,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
 		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")
 		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
-			checks, mark := s.ChecksIn(catalog.Critical)
+			checks, queryIndex := s.ChecksIn(catalog.Critical)
 			if ofNode {
 				checks = s.ChecksOn(node)
 			}
@@ -134,7 +134,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				_, body := c.request("")
 				out = append(out, nodeCheck{k.Node, body.(wireRegister).Checks[0]})
 			}
-			return out, mark
+			return out, queryIndex
 		})
 	default:
 		f.write(w, r.URL.Path, body)
@@ -180,16 +180,16 @@ func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*st
 	for {
 		f.mu.Lock()
 		snap, shift := f.rows.state.Snapshot(), f.shift
-		found, mark := find(snap)
+		found, queryIndex := find(snap)
 		f.mu.Unlock()
-		index := max(mark.Index, shift+1) - shift
+		index := max(queryIndex.Index, shift+1) - shift
 		if past == 0 || index > past || shift != began {
 			w.Header().Set("X-Consul-Index", strconv.FormatUint(index, 10))
 			_ = json.NewEncoder(w).Encode(found)
 			return
 		}
 		select {
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		case <-over:
 			past = 0
 		case <-r.Context().Done():

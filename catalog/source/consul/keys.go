@@ -75,7 +75,7 @@ func (k *keyCopier) run(ctx context.Context) {
 		k.mu.Lock()
 		theirs, resets, changed := k.theirs, k.resets, k.changed.Changed()
 		k.mu.Unlock()
-		pairs, mark := k.snapshot().Pairs(k.Prefix)
+		pairs, queryIndex := k.snapshot().Pairs(k.Prefix)
 		if theirs != nil {
 			held, err := k.copy(ctx, theirs, ourKeys(pairs), resets, time.Now())
 			if ctx.Err() != nil {
@@ -97,7 +97,7 @@ func (k *keyCopier) run(ctx context.Context) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		case <-changed:
 		case <-timer.C:
 		}

@@ -140,7 +140,7 @@ func TestServices(t *testing.T) {
 			}
 			services, problems := rules.Services(containersOf(t, text))
 			checks := map[string]bool{}
-			var got, said []string
+			var got, messages []string
 			for _, s := range services {
 				if s.Meta[catalog.MetaSource] != "docker" {
 					t.Errorf("%s does not name its source: %v", s.ID, s.Meta)
@@ -154,12 +154,12 @@ func TestServices(t *testing.T) {
 				got = append(got, describe(s))
 			}
 			for _, p := range problems {
-				said = append(said, p.Error())
+				messages = append(messages, p.Error())
 			}
 			if g := strings.Join(got, "\n"); g != tc.services {
 				t.Errorf("services\n%s\nwant\n%s", g, tc.services)
 			}
-			if g := strings.Join(said, "\n"); g != tc.problems {
+			if g := strings.Join(messages, "\n"); g != tc.problems {
 				t.Errorf("problems\n%s\nwant\n%s", g, tc.problems)
 			}
 		})

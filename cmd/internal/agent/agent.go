@@ -100,17 +100,17 @@ type Agent struct {
 	promises leader.Promises
 
 	// This node's services and checks.
-	journal     *restartstate.Journal // saves the state of checks for the next start
-	store       *local.Store
-	registrar   *registrar
-	syncer      *local.Syncer
-	sync        pausable // runs the syncer
-	syncState   cluster.SyncState
-	runner      *probes.Runner
-	failures    *failureTimer
-	observer    *remote.Observer
-	containers  *containerSync // nil: containers are not watched
-	sourceBoard source.Registry
+	journal        *restartstate.Journal // saves the state of checks for the next start
+	store          *local.Store
+	registrar      *registrar
+	syncer         *local.Syncer
+	sync           pausable // runs the syncer
+	syncState      cluster.SyncState
+	runner         *probes.Runner
+	failures       *failureTimer
+	observer       *remote.Observer
+	containers     *containerSync // nil: containers are not watched
+	sourceRegistry source.Registry
 
 	// The listeners, and what they serve.
 	dnsSource *dnsSource

@@ -146,9 +146,9 @@ func TestClientsAnswerWhatServersDo(t *testing.T) {
 			}
 			for _, path := range []string{fill.Replace(m[1]), fill.Replace(m[1]) + "?wan=1"} {
 				tried++
-				want, told := server.call("GET", path, "")
+				want, wantBody := server.call("GET", path, "")
 				if got, body := client.call("GET", path, ""); got != want {
-					t.Errorf("GET %s: %d %s, and by the server %d %s", path, got, body, want, told)
+					t.Errorf("GET %s: %d %s, and by the server %d %s", path, got, body, want, wantBody)
 				}
 			}
 		}

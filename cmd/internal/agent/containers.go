@@ -50,7 +50,7 @@ func (a *Agent) startContainers() <-chan struct{} {
 	}
 	c := &containerSync{
 		node: a.node, store: a.store, registrar: a.registrar,
-		log: a.logs.With("component", "containers"), source: a.sourceBoard.Add(source.Containers, ""),
+		log: a.logs.With("component", "containers"), source: a.sourceRegistry.Add(source.Containers, ""),
 		answered: sync.OnceFunc(func() { close(known) }),
 		rules:    docker.Rules{Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names},
 	}

@@ -142,12 +142,12 @@ func (w *forwardedMessage) Write(reply []byte) error {
 func watchBrakes(ctx context.Context, snapshot func() *state.Snapshot, log *slog.Logger, engaged func()) {
 	known := map[string]catalog.Brake{}
 	for {
-		brakes, mark := snapshot().Brakes()
+		brakes, queryIndex := snapshot().Brakes()
 		known = logBrakes(known, brakes, log, engaged)
 		select {
 		case <-ctx.Done():
 			return
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		}
 	}
 }

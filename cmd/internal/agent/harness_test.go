@@ -463,8 +463,8 @@ func (q *queryLoad) requireNoFailures() {
 	if total == 0 {
 		q.t.Error("nobody was asked")
 	}
-	const told = 20
-	for _, f := range q.failed[:min(told, len(q.failed))] {
+	const maxReported = 20
+	for _, f := range q.failed[:min(maxReported, len(q.failed))] {
 		q.t.Error(f)
 	}
 }

@@ -341,17 +341,17 @@ func TestHistoryChecker(t *testing.T) {
 		"index that stays":               {ops: []*operation{at(0, 1, wrote("a")), at(2, 3, saw("a", 5)), at(4, 5, saw("a", 6))}, bad: "facts"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var objections []string
+			var violations []string
 			if verdict, _ := linearize(c.ops, c.lease, time.Minute); verdict != porcupine.Ok {
-				objections = append(objections, "order")
+				violations = append(violations, "order")
 			}
 			if len(contradictions(c.ops)) > 0 {
-				objections = append(objections, "facts")
+				violations = append(violations, "facts")
 			}
 			if _, broken := brokenChains(c.ops, isChain); len(broken) > 0 {
-				objections = append(objections, "chain")
+				violations = append(violations, "chain")
 			}
-			if got := strings.Join(objections, " "); got != c.bad {
+			if got := strings.Join(violations, " "); got != c.bad {
 				t.Errorf("objections: %q, want %q", got, c.bad)
 			}
 		})

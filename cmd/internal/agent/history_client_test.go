@@ -86,12 +86,12 @@ func (c *historyClient) act(gen int) {
 	}
 	key := keyOf(gen, n)
 	o := &operation{act: readConsistent, key: key}
-	dice := c.rng.IntN(100)
+	roll := c.rng.IntN(100)
 	switch {
-	case dice < 22 || c.reads && dice%2 == 0:
-	case dice < 45 || c.reads:
+	case roll < 22 || c.reads && roll%2 == 0:
+	case roll < 45 || c.reads:
 		o.act = readDefault
-	case isChain(key) || dice < 65:
+	case isChain(key) || roll < 65:
 		// Usually read the current version first; sometimes use an outdated one.
 		if _, ok := c.knows[key]; !ok || c.rng.IntN(4) > 0 {
 			c.do(&operation{act: []act{readConsistent, readDefault}[c.rng.IntN(2)], key: key})
@@ -104,7 +104,7 @@ func (c *historyClient) act(gen int) {
 		if base.value != "" && c.rng.IntN(6) == 0 {
 			o.act, o.value = sameKey, base.value
 		}
-	case dice < 96:
+	case roll < 96:
 		o.act, o.value = setKey, c.unique()
 	default:
 		o.act = removeKey

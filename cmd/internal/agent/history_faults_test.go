@@ -346,15 +346,15 @@ func (v *nemesis) foreignServer() bool {
 	return len(joined.node.LAN.Members()) > 1
 }
 
-func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
+func historySettings(t *testing.T) (duration time.Duration, seed uint64) {
 	t.Helper()
-	lasting, seed = 15*time.Second, 1
+	duration, seed = 15*time.Second, 1
 	if os.Getenv("MUSTER_HISTORY") != "" || os.Getenv("MUSTER_LOCKS") != "" {
 		seed = rand.Uint64() // long runs explore; the report prints the seed
 	}
 	var err error
 	if text := os.Getenv("MUSTER_HISTORY"); text != "" {
-		if lasting, err = time.ParseDuration(text); err != nil {
+		if duration, err = time.ParseDuration(text); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -363,7 +363,7 @@ func historySettings(t *testing.T) (lasting time.Duration, seed uint64) {
 			t.Fatal(err)
 		}
 	}
-	return lasting, seed
+	return duration, seed
 }
 
 // reportFirst reports the first ten errors.

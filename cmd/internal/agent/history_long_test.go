@@ -27,7 +27,7 @@ const clientsPerAgent = 3
 // TestHistory has clients of all agents read and write the same keys while servers and the network fail, and checks
 // that the history is linearizable. MUSTER_HISTORY sets the duration, and MUSTER_HISTORY_SEED the random seed.
 func TestHistory(t *testing.T) {
-	lasting, seed := historySettings(t)
+	duration, seed := historySettings(t)
 	report := historyReport{Seed: seed, Operations: map[string]int{}, Verdict: "failed"}
 	defer func() { report.print(t) }()
 	// Take snapshots often, so that restarted servers load one.
@@ -50,9 +50,9 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	v.breakReplies()
-	faulty, over := context.WithTimeout(ctx, lasting)
+	faulty, over := context.WithTimeout(ctx, duration)
 	defer over()
-	v.run(faulty, lasting+time.Minute)
+	v.run(faulty, duration+time.Minute)
 	c.net.lose(nil)
 	finish()
 	c.awaitStable()

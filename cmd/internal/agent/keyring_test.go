@@ -232,15 +232,15 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 			return out
 		})
 		testwait.Equal(t, when+", keys", "dc1 of 5: old:5, old:5; wan of 3: old:3, old:3", c.by["s1"].rings)
-		code, told := 409, 1
+		code, warnings := 409, 1
 		if step.is == "required" {
-			code, told = 200, 0
+			code, warnings = 200, 0
 		}
 		if got, text := c.by["s1"].call("POST", "/v1/operator/keyring", fmt.Sprintf(`{"Key":%q}`, newKey)); got != code {
 			t.Errorf("%s: a new key: %d %s, want %d", when, got, text, code)
 		}
-		if log := c.by["c2"].log.String(); strings.Count(log, "gossip is not fully encrypted") != told {
-			t.Errorf("%s: want %d warnings at the start in %s", when, told, log)
+		if log := c.by["c2"].log.String(); strings.Count(log, "gossip is not fully encrypted") != warnings {
+			t.Errorf("%s: want %d warnings at the start in %s", when, warnings, log)
 		}
 	}
 	for _, q := range loads {

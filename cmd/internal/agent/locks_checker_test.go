@@ -96,7 +96,7 @@ type lockHistory struct {
 // violations returns the violations by checker: index, overlap, sight, early.
 func (h *lockHistory) violations(lease time.Duration) map[string][]string {
 	out := map[string][]string{"index": h.sharedIndexes(), "early": h.early}
-	out["index"] = append(out["index"], h.fallenIndexes()...)
+	out["index"] = append(out["index"], h.regressedIndexes()...)
 	byKey := map[string][]*hold{}
 	for _, o := range h.holds {
 		byKey[o.key] = append(byKey[o.key], o)
@@ -139,8 +139,8 @@ func (h *lockHistory) sharedIndexes() (out []string) {
 	return out
 }
 
-// fallenIndexes finds reads that return a lower lock index than a read that completed earlier.
-func (h *lockHistory) fallenIndexes() (out []string) {
+// regressedIndexes finds reads that return a lower lock index than a read that completed earlier.
+func (h *lockHistory) regressedIndexes() (out []string) {
 	byCall := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.call, b.call) })
 	byRet := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.ret, b.ret) })
 	highest := map[string]lockIndex{}

@@ -223,14 +223,14 @@ func (c *contender) keep(ctx context.Context, h *hold) {
 
 // giveUp ends a hold.
 func (c *contender) giveUp(h *hold) {
-	dice := c.rng.IntN(100)
+	roll := c.rng.IntN(100)
 	h.endedAt = c.since()
 	switch {
 	case c.session == nil:
 		h.end = ended
-	case h.key == "locks/0" && dice < 30 && c.abandon.Load():
+	case h.key == "locks/0" && roll < 30 && c.abandon.Load():
 		h.end, c.session = silent, nil
-	case dice < 25:
+	case roll < 25:
 		h.end = destroyed
 		c.destroy()
 	default:

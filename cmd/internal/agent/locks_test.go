@@ -82,9 +82,9 @@ func TestLocks(t *testing.T) {
 	finish()
 	c.awaitStable()
 	report.Seconds = int(time.Since(began).Seconds())
-	lasting := mergeHistories(all)
+	duration := mergeHistories(all)
 	everyLockIsFree(t, c)
-	report.check(t, v, lasting, want, long)
+	report.check(t, v, duration, want, long)
 }
 
 // lockFaults returns the faults of TestHistory, plus a client that stays down until it is detected. A short run uses a

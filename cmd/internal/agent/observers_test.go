@@ -151,11 +151,11 @@ func TestOneObserverLies(t *testing.T) {
 		if res, err := liar.node.Forwarder.Apply(t.Context(), say); err != nil || !res.OK {
 			t.Fatalf("%+v %v", res, err)
 		}
-		told := c.leader().node.State.Applied()
+		applied := c.leader().node.State.Applied()
 		c.await("everybody has heard it", func() error {
 			for _, a := range c.running() {
-				if at := a.node.State.Applied(); at < told {
-					return fmt.Errorf("%s is at %d of %d", a.name, at, told)
+				if at := a.node.State.Applied(); at < applied {
+					return fmt.Errorf("%s is at %d of %d", a.name, at, applied)
 				}
 			}
 			return nil

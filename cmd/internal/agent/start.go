@@ -115,7 +115,7 @@ func (a *Agent) startServer() error {
 		case <-ctx.Done():
 		}
 	})
-	a.consul = &consulSync{node: a.node, sources: &a.sourceBoard, log: a.logs.With("component", "consul")}
+	a.consul = &consulSync{node: a.node, sources: &a.sourceRegistry, log: a.logs.With("component", "consul")}
 	a.leader = leader.New(a.leaderConfig())
 	a.rpc.Start()
 	a.background("zone transfers", a.transfer.Run)

@@ -242,9 +242,9 @@ func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if notIP != nil {
 		return nil, err
 	}
-	further := a.node.LAN.AltAddr(at.Addr())
-	if !further.IsValid() {
+	altAddr := a.node.LAN.AltAddr(at.Addr())
+	if !altAddr.IsValid() {
 		return nil, err
 	}
-	return dial(ctx, network, netip.AddrPortFrom(further, at.Port()).String())
+	return dial(ctx, network, netip.AddrPortFrom(altAddr, at.Port()).String())
 }

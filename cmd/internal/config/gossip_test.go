@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	testKey    = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=" // 32 bytes
-	tellNobody = "retry_join is not set: this agent waits until another one joins it"
+	testKey         = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=" // 32 bytes
+	noRetryJoinNote = "retry_join is not set: this agent waits until another one joins it"
 )
 
 // templates is a fake go-sockaddr evaluator.
@@ -51,7 +51,7 @@ func TestClusterSettings(t *testing.T) {
 		text string
 		want func(c *Config, dir string) // differences from a client's defaults
 	}{
-		{"a client", `{"data_dir": "d"}`, func(c *Config, _ string) { c.Warnings = []string{tellNobody} }},
+		{"a client", `{"data_dir": "d"}`, func(c *Config, _ string) { c.Warnings = []string{noRetryJoinNote} }},
 		{"one of three servers", `{"data_dir": "d", "server": true, "bootstrap_expect": 3, "retry_join": ["10.0.0.1", "10.0.0.2:7301", "[::1]:8301", "::1", "m.example."],
 			"start_join": ["{{ GetPrivateIPs }}", "{{ GetInterfaceIP \"eth9\" }}"], "retry_interval": "1s", "retry_max": 4, "rejoin_after_leave": true,
 			"start_join_wan": ["m.dc2.example"]}`, func(c *Config, _ string) {

@@ -17,25 +17,25 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 		join    []string
 		also    string // more keys
 		want    string
-		further string
+		altAddr string
 		problem string
 	}{
 		{name: "only public IPv6", host: []string{"2001:db8::5"}, want: "2001:db8::5"},
 		{name: "private before public", host: []string{"2001:db8::5", "fd00::5"}, want: "fd00::5"},
 		{name: "only IPv4", host: []string{"10.0.0.5"}, want: "10.0.0.5"},
 		{name: "only public IPv4", host: []string{"8.8.8.8"}, want: "8.8.8.8"},
-		{name: "public IPv4 beside IPv6", host: []string{"8.8.8.8", "fd00::5"}, want: "fd00::5", further: "8.8.8.8"},
+		{name: "public IPv4 beside IPv6", host: []string{"8.8.8.8", "fd00::5"}, want: "fd00::5", altAddr: "8.8.8.8"},
 		{name: "none", want: "127.0.0.1"},
-		{name: "both, and no join address", host: []string{"10.0.0.5", "fd00::5"}, want: "10.0.0.5", further: "fd00::5"},
-		{name: "both, and names", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"m.example"}, want: "10.0.0.5", further: "2001:db8::5"},
-		{name: "both, and both to join", host: []string{"10.0.0.5", "fd00::5"}, join: []string{"10.0.0.1", "fd00::1"}, want: "10.0.0.5", further: "fd00::5"},
+		{name: "both, and no join address", host: []string{"10.0.0.5", "fd00::5"}, want: "10.0.0.5", altAddr: "fd00::5"},
+		{name: "both, and names", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"m.example"}, want: "10.0.0.5", altAddr: "2001:db8::5"},
+		{name: "both, and both to join", host: []string{"10.0.0.5", "fd00::5"}, join: []string{"10.0.0.1", "fd00::1"}, want: "10.0.0.5", altAddr: "fd00::5"},
 		{name: "IPv6 to join", host: []string{"10.0.0.5", "172.17.0.1", "fd00::5"}, join: []string{"[fd00::1]:8301", "m.example"}, want: "fd00::5"},
-		{name: "IPv4 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"10.0.0.1:8301", "10.0.0.2"}, want: "10.0.0.5", further: "2001:db8::5"},
-		{name: "a cloud to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws tag_key=a tag_value=b"}, want: "10.0.0.5", further: "2001:db8::5"},
-		{name: "a cloud's IPv6 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws addr_type=public_v6"}, want: "2001:db8::5", further: "10.0.0.5"},
+		{name: "IPv4 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"10.0.0.1:8301", "10.0.0.2"}, want: "10.0.0.5", altAddr: "2001:db8::5"},
+		{name: "a cloud to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws tag_key=a tag_value=b"}, want: "10.0.0.5", altAddr: "2001:db8::5"},
+		{name: "a cloud's IPv6 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws addr_type=public_v6"}, want: "2001:db8::5", altAddr: "10.0.0.5"},
 		{name: "IPv6 to join, several to advertise", host: []string{"10.0.0.5", "fd00::5", "fd00::6"}, join: []string{"fd00::1"}, problem: several + "fd00::5, fd00::6"},
-		{name: "IPv6 to join, one of several stated", host: []string{"10.0.0.5", "fd00::5", "fd00::6"}, join: []string{"fd00::1"}, also: `, "advertise_addr_ipv6": "fd00::6"`, want: "fd00::6", further: "10.0.0.5"},
-		{name: "stated", host: []string{"10.0.0.5", "10.0.0.6", "fd00::5"}, also: `, "advertise_addr": "fd00::5", "advertise_addr_ipv4": "10.0.0.6"`, want: "fd00::5", further: "10.0.0.6"},
+		{name: "IPv6 to join, one of several stated", host: []string{"10.0.0.5", "fd00::5", "fd00::6"}, join: []string{"fd00::1"}, also: `, "advertise_addr_ipv6": "fd00::6"`, want: "fd00::6", altAddr: "10.0.0.5"},
+		{name: "stated", host: []string{"10.0.0.5", "10.0.0.6", "fd00::5"}, also: `, "advertise_addr": "fd00::5", "advertise_addr_ipv4": "10.0.0.6"`, want: "fd00::5", altAddr: "10.0.0.6"},
 		{name: "IPv6 to join without any", host: []string{"10.0.0.5"}, join: []string{"fd00::1"},
 			problem: "advertise_addr: is missing: the agents to join have IPv6 addresses, and this host has no IPv6 address (-advertise)"},
 		{name: "all of IPv4", bind: "0.0.0.0", host: []string{"10.0.0.5", "fd00::5"}, join: []string{"fd00::1"}, want: "10.0.0.5"},
@@ -55,8 +55,8 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.OtherFamilyAddr) != c.further {
-				t.Errorf("bind %v, advertise %v and %v, %v; want %s and %s", cfg.BindAddr, cfg.AdvertiseAddr, cfg.OtherFamilyAddr, err, c.want, c.further)
+			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.OtherFamilyAddr) != c.altAddr {
+				t.Errorf("bind %v, advertise %v and %v, %v; want %s and %s", cfg.BindAddr, cfg.AdvertiseAddr, cfg.OtherFamilyAddr, err, c.want, c.altAddr)
 			}
 		})
 	}

@@ -255,19 +255,19 @@ func (f clockFacts) evaluate() []Finding {
 	const remedy = "synchronize all clocks with chrony or systemd-timesyncd"
 	var seen []string
 	for _, d := range []struct {
-		whose string
+		machine string
 		*offsetRange
 	}{{"the agent's machine", f.agent}, {"the leader's machine", f.leader}} {
 		switch {
 		case d.offsetRange == nil:
 		case d.minOffset() >= clockFailOffset:
-			return fail(remedy, "the clock of %s is %s", d.whose, d)
+			return fail(remedy, "the clock of %s is %s", d.machine, d)
 		case d.minOffset() >= clockWarnOffset:
-			return warn(remedy, "the clock of %s is %s", d.whose, d)
+			return warn(remedy, "the clock of %s is %s", d.machine, d)
 		case d.minOffset() > 0:
-			seen = append(seen, fmt.Sprintf("%s is %s", d.whose, d))
+			seen = append(seen, fmt.Sprintf("%s is %s", d.machine, d))
 		default:
-			seen = append(seen, d.whose+" agrees")
+			seen = append(seen, d.machine+" agrees")
 		}
 	}
 	switch f.synced {

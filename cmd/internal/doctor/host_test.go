@@ -58,7 +58,7 @@ func TestListenerBlocks(t *testing.T) {
 }
 
 func TestEvaluateClock(t *testing.T) {
-	at := func(least, most time.Duration) *offsetRange { return &offsetRange{least, most} }
+	at := func(lo, hi time.Duration) *offsetRange { return &offsetRange{lo, hi} }
 	near := at(-500*time.Millisecond, 500*time.Millisecond)
 	for _, v := range []findingsCase{
 		{"well", clockFacts{agent: near, leader: near, synced: syncOn, maxError: 3 * time.Millisecond}.evaluate(),

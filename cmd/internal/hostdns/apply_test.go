@@ -63,10 +63,10 @@ func TestApplyAndUndo(t *testing.T) {
 		}
 		before := etcFiles(t, h)
 		var ran []string
-		for turn, wantChange := range []bool{true, false} {
+		for attempt, wantChange := range []bool{true, false} {
 			changed, _, err := planFor(t, h, kind).Apply(t.Context(), h, fakeRunner(&ran, "", 0, nil))
 			if err != nil || changed != wantChange {
-				t.Fatalf("%s, attempt %d: changed %v, %v", kind, turn, changed, err)
+				t.Fatalf("%s, attempt %d: changed %v, %v", kind, attempt, changed, err)
 			}
 		}
 		if wantRuns := map[Kind]int{Unbound: 1, Dnsmasq: 1, NetworkManager: 1}[kind]; len(ran) != wantRuns {
@@ -131,10 +131,10 @@ func TestApplyRollsBack(t *testing.T) {
 		h := newHost(t, tc.files)
 		before := etcFiles(t, h)
 		var ran []string
-		changed, said, err := planFor(t, h, tc.kind).Apply(t.Context(), h, fakeRunner(&ran, tc.output, tc.code, tc.err))
+		changed, output, err := planFor(t, h, tc.kind).Apply(t.Context(), h, fakeRunner(&ran, tc.output, tc.code, tc.err))
 		if tc.want == "" {
-			if err != nil || !changed || len(said) != 1 || !strings.Contains(said[0], "were not checked") {
-				t.Errorf("%s: changed %v, said %q, %v", name, changed, said, err)
+			if err != nil || !changed || len(output) != 1 || !strings.Contains(output[0], "were not checked") {
+				t.Errorf("%s: changed %v, said %q, %v", name, changed, output, err)
 			}
 			continue
 		}

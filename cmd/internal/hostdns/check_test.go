@@ -68,16 +68,16 @@ func TestCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var got, said []string
+		var got, output []string
 		for _, hop := range r.Hops {
 			verdict := "ok "
 			if !hop.OK {
 				verdict = "FAIL "
 			}
-			got, said = append(got, verdict+hop.Hop), append(said, hop.Text)
+			got, output = append(got, verdict+hop.Hop), append(output, hop.Text)
 		}
-		if strings.Join(got, ", ") != tc.want || !strings.Contains(strings.Join(said, "\n"), tc.says) {
-			t.Errorf("%s: %q, %q; want %q, %q", name, got, said, tc.want, tc.says)
+		if strings.Join(got, ", ") != tc.want || !strings.Contains(strings.Join(output, "\n"), tc.says) {
+			t.Errorf("%s: %q, %q; want %q, %q", name, got, output, tc.want, tc.says)
 		}
 		if r.OK == strings.Contains(tc.want, "FAIL") {
 			t.Errorf("%s: OK is %v", name, r.OK)

@@ -78,14 +78,14 @@ func TestPlan(t *testing.T) {
 		for _, f := range p.Files {
 			files = append(files, string(f.Action)+" "+f.Path)
 		}
-		said := strings.Join(append(p.Notes, p.Steps...), "\n")
+		output := strings.Join(append(p.Notes, p.Steps...), "\n")
 		switch {
 		case strings.Join(files, ", ") != tc.want:
 			t.Errorf("%s: files %q, want %q", name, files, tc.want)
 		case (p.Refused == "") != (tc.refused == "") || !strings.Contains(p.Refused, tc.refused):
 			t.Errorf("%s: refused %q, want %q", name, p.Refused, tc.refused)
-		case !strings.Contains(said, tc.says):
-			t.Errorf("%s: says %q, want %q", name, said, tc.says)
+		case !strings.Contains(output, tc.says):
+			t.Errorf("%s: says %q, want %q", name, output, tc.says)
 		}
 	}
 }

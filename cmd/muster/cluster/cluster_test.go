@@ -11,11 +11,11 @@ var program = console.Program{Commands: Commands}
 
 func TestEvent(t *testing.T) {
 	const fired = `200 {"ID":"b54fe110-7af5-4afc-91fb-afc8ba432b1c","Name":"deploy"}`
-	said := "Event ID: b54fe110-7af5-4afc-91fb-afc8ba432b1c\n"
+	output := "Event ID: b54fe110-7af5-4afc-91fb-afc8ba432b1c\n"
 	for _, e := range []consoletest.Example{
-		{Args: "event -name deploy", Responses: map[string]string{"PUT /v1/event/fire/deploy": fired}, Requests: "PUT /v1/event/fire/deploy", Stdout: said},
+		{Args: "event -name deploy", Responses: map[string]string{"PUT /v1/event/fire/deploy": fired}, Requests: "PUT /v1/event/fire/deploy", Stdout: output},
 		{Args: "event -name=deploy -node ^n -service web -tag v1 1.2.3", Responses: map[string]string{"PUT /v1/event/fire/deploy?node=%5En&service=web&tag=v1": fired},
-			Requests: "PUT /v1/event/fire/deploy?node=%5En&service=web&tag=v1 <- 1.2.3", Stdout: said},
+			Requests: "PUT /v1/event/fire/deploy?node=%5En&service=web&tag=v1 <- 1.2.3", Stdout: output},
 		{Args: "event 1.2.3 -name deploy -datacenter dc2", Responses: map[string]string{"PUT /v1/event/fire/deploy?dc=dc2": "500 No path to datacenter"},
 			Requests: "PUT /v1/event/fire/deploy?dc=dc2 <- 1.2.3", Code: 1, Stderr: "No path to datacenter"},
 		{Args: "event", Code: 2, Stderr: "-name is missing"},

@@ -13,14 +13,14 @@ func TestMembers(t *testing.T) {
 	both := map[string]string{"GET /v1/agent/members": members, "GET /v1/agent/members?wan=1": members, "GET /v1/agent/self": `200 {"Datacenters": {
 		"us": {"Servers": 1, "CopyIndex": 7, "CopyAge": "1m5s", "LostSince": "2026-12-23T16:00:00Z"}, "ap": {"Servers": 1, "Alive": 1, "CopyAge": "2ms"},
 		"eu": {"LostSince": "2026-12-23T15:00:00Z"}}}`}
-	const abroad = "GET /v1/agent/members?wan=1\nGET /v1/agent/self"
+	const wanRequests = "GET /v1/agent/members?wan=1\nGET /v1/agent/self"
 	for _, e := range []consoletest.Example{
 		{Args: "members", Responses: both, Requests: "GET /v1/agent/members", Stdout: `
 Node   Address         Status  Type    Build  Protocol  DC
 alpha  [fd00::1]:8301  alive   server  0.1.0  2         dc1
 zed    10.0.0.9:8301   failed  client  0.1.0  2         dc1
 `},
-		{Args: "members --status=fail.*|left -wan", Responses: both, Requests: abroad, Stdout: `
+		{Args: "members --status=fail.*|left -wan", Responses: both, Requests: wanRequests, Stdout: `
 Node  Address        Status  Type    Build  Protocol  DC
 zed   10.0.0.9:8301  failed  client  0.1.0  2         dc1
 

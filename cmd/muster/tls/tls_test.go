@@ -51,12 +51,12 @@ func TestTLSFiles(t *testing.T) {
 		{"ca", "", "a command is missing", 2},
 	} {
 		stdout, stderr, code := consoletest.Run(t, program, "", nil, consoletest.SplitArgs("tls "+tc.args)...)
-		var said strings.Builder
+		var output strings.Builder
 		for line := range strings.Lines(stdout) {
 			line, _, _ = strings.Cut(strings.TrimSuffix(line, "\n"), " (until ")
-			fmt.Fprintln(&said, line)
+			fmt.Fprintln(&output, line)
 		}
-		if code != tc.code || said.String() != tc.stdout || !strings.Contains(stderr, tc.stderr) || tc.stderr == "" && stderr != "" {
+		if code != tc.code || output.String() != tc.stdout || !strings.Contains(stderr, tc.stderr) || tc.stderr == "" && stderr != "" {
 			t.Errorf("tls %s: exit code %d, stdout %q, stderr %q", tc.args, code, stdout, stderr)
 		}
 	}

@@ -36,8 +36,8 @@ func (s *observation) record(now set, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked++
-	for turned := now ^ s.shown; turned != 0; turned &= turned - 1 {
-		s.since[bits.TrailingZeros32(uint32(turned))] = at
+	for changed := now ^ s.shown; changed != 0; changed &= changed - 1 {
+		s.since[bits.TrailingZeros32(uint32(changed))] = at
 	}
 	s.shown = now
 }

@@ -112,12 +112,12 @@ func (r *report) print(out io.Writer) {
 	}
 	fmt.Fprintln(out)
 	for _, w := range r.Rows {
-		whose := ""
+		scope := ""
 		if w.Phase == "flips" {
-			whose = " of all checks"
+			scope = " of all checks"
 		}
 		fmt.Fprintf(out, "%s, %s: agents say %.1f to commit, %.1f to their own answer (means%s); load average of the machine %.1f\n",
-			w.Phase, w.Kind, w.Applied, w.Answer, whose, w.Machine)
+			w.Phase, w.Kind, w.Applied, w.Answer, scope, w.Machine)
 		if w.Asked > 0 {
 			fmt.Fprintf(out, "load during %s: %.0f queries per second, %.0f answered\n", w.Kind, w.Asked, w.Answered)
 		}

@@ -45,7 +45,7 @@ func (rp *Reporter) UpdateGauges() {
 }
 
 func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {
-	on, lifted, fallen, starting := 0, 0, 0, 0
+	on, lifted, failed, starting := 0, 0, 0, 0
 	brakes, _ := snap.Brakes()
 	for _, b := range brakes {
 		if b.Lifted {
@@ -54,15 +54,15 @@ func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {
 			on++
 		}
 	}
-	turns, _ := snap.Transitions()
-	for _, r := range turns {
+	transitions, _ := snap.Transitions()
+	for _, r := range transitions {
 		if r.Failed {
-			fallen++
+			failed++
 		} else {
 			starting++
 		}
 	}
-	rp.Metrics.Guards.Set(on, lifted, fallen, starting)
+	rp.Metrics.Guards.Set(on, lifted, failed, starting)
 }
 
 func (rp *Reporter) updateSourceGauges() {

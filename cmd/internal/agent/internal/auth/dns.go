@@ -33,7 +33,7 @@ type dnsAccess struct {
 
 // downRule says whether the local ACL tables decide, or down_policy gives everybody the same level.
 type downRule struct {
-	everybody acl.Level
+	forAll    acl.Level
 	useTables bool
 }
 
@@ -42,7 +42,7 @@ type downRule struct {
 func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *resolve.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
 	if x.viewAge != nil {
-		rule.everybody, rule.useTables = x.settings.CutOff(age, true)
+		rule.forAll, rule.useTables = x.settings.CutOff(age, true)
 	}
 	if last := x.dns.last.Load(); last.valid(tables, secret, rule) {
 		return last.access
@@ -94,10 +94,10 @@ var errNoServer = errors.New("no contact with a server for longer than acl.token
 // dnsCaller returns the identity that DNS answers with.
 func (x *Enforcer) dnsCaller(t acl.Tables, secret string, rule downRule) (acl.Caller, error) {
 	switch {
-	case !rule.useTables && rule.everybody == acl.Deny:
+	case !rule.useTables && rule.forAll == acl.Deny:
 		return acl.Caller{}, errNoServer
 	case !rule.useTables:
-		return acl.Caller{AccessorID: acl.AnonymousID, Authorizer: x.everyone[rule.everybody]}, nil
+		return acl.Caller{AccessorID: acl.AnonymousID, Authorizer: x.everyone[rule.forAll]}, nil
 	}
 	who, err := x.resolver.ResolveDNS(t, secret, time.Now())
 	if errors.Is(err, acl.ErrNotBootstrapped) {

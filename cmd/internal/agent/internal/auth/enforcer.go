@@ -98,11 +98,11 @@ func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
 	if x.viewAge == nil {
 		return acl.Caller{}, false
 	}
-	everybody, useTables := x.settings.CutOff(x.viewAge())
+	forAll, useTables := x.settings.CutOff(x.viewAge())
 	if useTables {
 		return acl.Caller{}, false
 	}
-	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[everybody]}, true
+	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[forAll]}, true
 }
 
 // authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and

@@ -108,8 +108,8 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
 		t[TagTLS] = "1"
 	}
-	if further := tg.Node.Config().OtherFamilyAddr; further.IsValid() {
-		t[gossip.TagAltAddr] = further.String()
+	if altAddr := tg.Node.Config().OtherFamilyAddr; altAddr.IsValid() {
+		t[gossip.TagAltAddr] = altAddr.String()
 	}
 	if tg.Node.WAN != nil {
 		t[TagWAN] = tg.Node.WAN.Addr().String()

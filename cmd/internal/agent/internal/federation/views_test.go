@@ -44,7 +44,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 		}
 	}
 	if _, known := views.find("dc5"); !known {
-		t.Error("a datacenter is reported as unknown before discovery has finished")
+		t.Error("a datacenter is reported as unknown before the first attempt to follow it")
 	}
 	for range 3 {
 		for i := range 2 * maxViews {

@@ -58,7 +58,7 @@ func Run(ctx context.Context, cfg Config) {
 	for first := true; ctx.Err() == nil; first = false {
 		snap, node := cfg.Snapshot(), cfg.Node
 		on := snap.InstancesOn(node)
-		events, mark := snap.Events(func(e *catalog.Event) bool { return e.Name == catalog.ExecEvent })
+		events, queryIndex := snap.Events(func(e *catalog.Event) bool { return e.Name == catalog.ExecEvent })
 		present := make(map[string]bool, len(events))
 		for _, e := range events {
 			present[e.ID] = true
@@ -81,7 +81,7 @@ func Run(ctx context.Context, cfg Config) {
 		}
 		known = present
 		select {
-		case <-mark.Changed:
+		case <-queryIndex.Changed:
 		case <-ctx.Done():
 		}
 	}

@@ -62,7 +62,7 @@ func (m *Manager) Set(wanted []config.Watch) {
 		next[def.Name()] = def
 	}
 	for name, r := range m.running {
-		if def, stays := next[name]; !stays || def.Token != r.token {
+		if def, keep := next[name]; !keep || def.Token != r.token {
 			r.cancel()
 			<-r.done
 			delete(m.running, name)
@@ -128,7 +128,7 @@ func (m *Manager) removeStale(wanted map[string]config.Watch) {
 		return
 	}
 	for _, e := range entries {
-		if _, stays := wanted[e.Name()]; stays || strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), atomicfile.DamagedSuffix) {
+		if _, keep := wanted[e.Name()]; keep || strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), atomicfile.DamagedSuffix) {
 			continue
 		}
 		if err := atomicfile.Remove(filepath.Join(m.dir, e.Name())); err != nil {
