@@ -164,7 +164,7 @@ func TestBootstrapRequiresEmptyState(t *testing.T) {
 		t.Fatal("an empty directory has state")
 	}
 	if err := r.Bootstrap(nil); catalog.CodeOf(err) != catalog.Invalid || r.HasState() {
-		t.Fatalf("Bootstrap with nobody: %v", err)
+		t.Fatalf("Bootstrap without servers: %v", err)
 	}
 	if err := r.Bootstrap(alone); err != nil {
 		t.Fatal(err)

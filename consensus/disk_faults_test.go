@@ -55,7 +55,7 @@ func TestFailedSyncStopsTheReplica(t *testing.T) {
 	expectStopped(t, r, syscall.EIO)
 	awaitLead(t, r, false)
 	if n := strings.Count(log.String(), "replica has stopped"); n != 1 {
-		t.Errorf("said %d times that it has stopped", n)
+		t.Errorf("the stop was logged %d times, want once", n)
 	}
 	expectKeys(t, st, acked...)
 	r.Close()

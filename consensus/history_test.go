@@ -96,7 +96,7 @@ func TestServerOfAnotherCluster(t *testing.T) {
 		put(t, foreign.Replica, "still")
 		c.put([]*member{foreign}, "ours")
 		if p, _ := foreign.state.Snapshot().Pair("ours"); p != nil {
-			t.Error("the stranger took an entry of the cluster")
+			t.Error("the server of another cluster accepted an entry")
 		}
 	})
 }

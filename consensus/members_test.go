@@ -52,7 +52,7 @@ func TestSingleServerMembershipErrors(t *testing.T) {
 		t.Errorf("remove the last: %v", err)
 	}
 	if err := r.TransferLeadership(testwait.Context(t), ""); catalog.CodeOf(err) != catalog.Conflict {
-		t.Errorf("hand over to nobody: %v", err)
+		t.Errorf("transfer without a target: %v", err)
 	}
 	if s := unstartedReplica(t).Servers(); s != nil {
 		t.Errorf("servers before Start: %+v", s)

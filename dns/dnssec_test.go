@@ -473,6 +473,6 @@ func TestFloodOfSignatures(t *testing.T) {
 		same++
 	}
 	if reply := dnstest.Exchange(h, signedQuery(t, "s1.service.consul.", mdns.TypeA), true); refused(reply) {
-		t.Error("a service is refused for the sake of names that nobody has")
+		t.Error("queries for nonexistent names cause an existing service to be refused")
 	}
 }

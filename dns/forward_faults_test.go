@@ -50,7 +50,7 @@ func TestLyingUpstreams(t *testing.T) {
 		})
 		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(first.addr)), []dnstest.Case{answered})
 		if retriedOverTCP := first.tcp.Load() > 0; retriedOverTCP != (name == "case") {
-			t.Errorf("%s: asked over TCP for one lie: %t", name, retriedOverTCP)
+			t.Errorf("%s: retried over TCP after one forged reply: %t", name, retriedOverTCP)
 		}
 
 		answered.Name = name + " only, but over TCP"

@@ -74,7 +74,7 @@ func TestDamagedArchivesAreRefused(t *testing.T) {
 		}
 	}
 	if tests := 4 * len(good); taken > tests/20 {
-		t.Errorf("%d of %d damages went unnoticed, if without consequence", taken, tests)
+		t.Errorf("%d of %d corruptions went undetected, though they were harmless", taken, tests)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestInspect(t *testing.T) {
 			out[rows.Name] = rows.Count
 			total += rows.Bytes
 			if rows.Bytes <= 0 || i > 0 && rows.Bytes > list[i-1].Bytes {
-				t.Errorf("%+v does not stand where its size belongs", rows)
+				t.Errorf("%+v is not sorted by size", rows)
 			}
 		}
 		return out, total

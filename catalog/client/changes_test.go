@@ -107,7 +107,7 @@ func TestBrokenStreams(t *testing.T) {
 	_ = gone.Close()
 	_, err := followUntil(t, gone.client(), Place{}, func(Change) bool { return false })
 	if _, unreachable := errors.AsType[*UnreachableError](err); !unreachable {
-		t.Errorf("nobody there: %v", err)
+		t.Errorf("unreachable agent: %v", err)
 	}
 }
 

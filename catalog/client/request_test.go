@@ -88,7 +88,7 @@ func TestVia(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, _, err := c.Blocking(ctx, read, index); err == nil {
-		t.Error("a read of a client that has gone was answered")
+		t.Error("a canceled read succeeded")
 	}
 	if body, _, err := c.Blocking(t.Context(), Read{Path: "/v1/kv/", Key: "none"}, 0); err != nil || body != nil {
 		t.Errorf("%s, %v", body, err)

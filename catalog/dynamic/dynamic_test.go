@@ -32,7 +32,7 @@ func TestNames(t *testing.T) {
 	}
 	for _, bad := range []string{"", ".", "a..b", ".a", strings.Repeat("a", 64), strings.Repeat("a.", 128), `\999`} {
 		if n, err := ParseName(bad); err == nil {
-			t.Errorf("%.20q is taken for %q", bad, string(n))
+			t.Errorf("%.20q was accepted as %q", bad, string(n))
 		}
 	}
 }

@@ -234,7 +234,7 @@ func TestBadPreparedRequests(t *testing.T) {
 	}
 	for _, method := range []string{"PUT", "DELETE"} {
 		if r := f.do(method, "/v1/query/"+id, `{"Service": {"Service": "web"}}`); r.status != 500 || r.body != "Cannot modify non-existent prepared query: '"+id+"'" {
-			t.Errorf("%s of none: %d %s", method, r.status, r.body)
+			t.Errorf("%s of a missing query: %d %s", method, r.status, r.body)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestPace(t *testing.T) {
 			p.record(at(ms))
 		}
 		if got := p.nextUrgent(at(c.now)); !got.Equal(at(c.wantUrgent)) {
-			t.Errorf("%s: what is urgent may go at %v, want %d ms", c.name, got.Sub(start), c.wantUrgent)
+			t.Errorf("%s: urgent changes are due at %v, want %d ms", c.name, got.Sub(start), c.wantUrgent)
 		}
 		if got := p.nextRoutine(at(c.now)); !got.Equal(at(c.wantRoutine)) {
 			t.Errorf("%s: a routine change may go at %v, want %d ms", c.name, got.Sub(start), c.wantRoutine)

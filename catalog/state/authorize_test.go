@@ -162,7 +162,7 @@ func TestAuthorize(t *testing.T) {
 			t.Errorf("%s: %v, want it to lack %s", tt.name, err, tt.lacks)
 		}
 		if err := Authorize(tt.command, snap, callerWith(t, shorthand(everything))); err != nil {
-			t.Errorf("%s, by who may do everything: %v", tt.name, err)
+			t.Errorf("%s, with all permissions: %v", tt.name, err)
 		}
 	}
 }

@@ -282,7 +282,7 @@ func TestKeepChanges(t *testing.T) {
 			t.Errorf("%d steps, ok is %t", len(steps), ok)
 		}
 		if _, _, ok := s.Changes().Since(s.Applied() - 4); ok {
-			t.Error("more is kept than there is room for")
+			t.Error("the change log exceeds its size limit")
 		}
 		var rows bytes.Buffer
 		if err := s.Snapshot().Persist(&rows); err != nil {

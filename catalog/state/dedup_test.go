@@ -118,7 +118,7 @@ func TestOnceExpires(t *testing.T) {
 		at(11+DedupWindow, 100, "100")
 		at(11+2*DedupWindow, 0, "100") // it was retried in between
 		if n := s.Snapshot().dedup.len(); n != 21 {
-			t.Errorf("%d are remembered; a repetition makes no room", n)
+			t.Errorf("%d entries; a retry must not evict any", n)
 		}
 		at(20+2*DedupWindow, 101, "101")
 		if n := s.Snapshot().dedup.len(); n != 22-maxDedupEvictions {
@@ -208,7 +208,7 @@ func TestOnceComesTooLate(t *testing.T) {
 		t.Errorf("it was applied again: %+v", p)
 	}
 	if p, _ := s.Snapshot().Pair("k\x05"); p != nil {
-		t.Errorf("applied, and said not to be: %+v", p)
+		t.Errorf("the command was applied, but reported as not applied: %+v", p)
 	}
 	// A command sent before a restore must not apply after it.
 	file := persistedBytes(t, s)

@@ -164,7 +164,7 @@ func TestFollowersHoldWhatWasStored(t *testing.T) {
 				}
 				c, _ := step.decoded()
 				if _, err := copied.Apply(step.Index, logged(t, c)); err != nil {
-					t.Fatalf("%s: what the source applied fails: %v", of.name, err)
+					t.Fatalf("%s: a command that succeeded on the source fails: %v", of.name, err)
 				}
 			}
 			copied.Advance(head.Index)

@@ -217,7 +217,7 @@ func TestDelayedKeys(t *testing.T) {
 		t.Error("acquired within the delay")
 	}
 	if !s.do(&command.SetKey{Key: []byte("k")}) || !s.do(&command.DeleteKey{Key: []byte("k")}) || s.do(lock("k", "b")) {
-		t.Error("a delay binds those who acquire, also after the key was deleted, and nobody else")
+		t.Error("a lock delay must block only acquisitions, also after the key was deleted")
 	}
 	// A restored state keeps the delay.
 	s.state = restoredFrom(t, s.state)

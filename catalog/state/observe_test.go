@@ -48,7 +48,7 @@ func TestMedianStatus(t *testing.T) {
 	} {
 		got := medianStatus(statusesOf(c.now)[0], statusesOf(c.observed), c.expected)
 		if got != statusesOf(c.want)[0] {
-			t.Errorf("now %s, said %q of %d: %s", c.now, c.observed, c.expected, got)
+			t.Errorf("now %s, observed %q of %d: %s", c.now, c.observed, c.expected, got)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func TestNeedsAggregation(t *testing.T) {
 		select {
 		case <-changed:
 		default:
-			t.Error("the death of an observer wakes nobody")
+			t.Error("the death of an observer fires no watch")
 		}
 	}
 	snap := s.Snapshot()

@@ -197,6 +197,6 @@ func TestArrange(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(snap.NearNode("_ip", catalog.QueryOrigin{}), snap.NearNode("_ip", catalog.QueryOrigin{Client: netip.MustParseAddr("192.0.2.1")})); got != "" {
-		t.Errorf("an address of nobody is %q", got)
+		t.Errorf("an unknown address resolves to %q", got)
 	}
 }

@@ -68,7 +68,7 @@ func restoreMany(t *testing.T, a *State) {
 		}
 	}
 	if !bytes.Equal(persistedBytes(t, a), persistedBytes(t, b)) {
-		t.Error("the restored state went another way")
+		t.Error("the restored state diverged")
 	}
 	checkIndexes(t, "instances", &b.current.Load().instances.packed)
 }

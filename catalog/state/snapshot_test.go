@@ -112,7 +112,7 @@ func TestChangedInstances(t *testing.T) {
 	}
 	apply(t, s, instance("n1", "a", "web"), instance("n1", "b", "web"), instance("n2", "c", "web"), instance("n2", "d", "db"))
 	if _, ok := s.Snapshot().ChangedInstances("web", s.Snapshot().Version(), 100); ok {
-		t.Error("changes are known that nobody wanted to know")
+		t.Error("changes were tracked without a request")
 	}
 	apply(t, s, &command.SetStatus{Node: "n1", CheckID: "c-a", Status: catalog.Warning})
 	for _, tt := range []struct {

@@ -140,11 +140,11 @@ func TestEveryQueryFiltersOrSaysWhyNot(t *testing.T) {
 		}
 		free := snap.As(callerWith(t, shorthand(everything)))
 		if got := query(free); !reflect.DeepEqual(got, want) || free.Omitted() {
-			t.Errorf("%s: who may read everything gets %v, want %v; omitted %t", m.Name, got, want, free.Omitted())
+			t.Errorf("%s: a caller with full access gets %v, want %v; omitted %t", m.Name, got, want, free.Omitted())
 		}
 		denied := snap.As(callerWith(t, ""))
 		if got := query(denied); !none(got[0]) || !reflect.DeepEqual(got[1:], want[1:]) || !denied.Omitted() {
-			t.Errorf("%s: who may read nothing gets %v, want nothing and marks %v; omitted %t", m.Name, got, want[1:], denied.Omitted())
+			t.Errorf("%s: a caller without access gets %v, want nothing and indexes %v; omitted %t", m.Name, got, want[1:], denied.Omitted())
 		}
 	}
 	if snap.Omitted() {

@@ -271,7 +271,7 @@ func FuzzFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		state := state.New()
 		if l, err := readCopy(bytes.NewReader(data), "dc1", state); err == nil && (state.Applied() != l.Index || l.Datacenter != "dc1") {
-			t.Fatalf("%+v was taken for the label of a state at %d", l, state.Applied())
+			t.Fatalf("%+v was accepted as the label of a state at %d", l, state.Applied())
 		}
 	})
 }

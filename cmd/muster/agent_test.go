@@ -295,7 +295,7 @@ func TestPIDFile(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Errorf("another's file went: %v", err)
+		t.Errorf("another process's file was removed: %v", err)
 	}
 	if err := pidFile(filepath.Join(path, "below")).write(); err == nil {
 		t.Error("writing below a file succeeded")

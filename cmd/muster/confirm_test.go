@@ -71,7 +71,7 @@ func TestDestructiveCommandsConfirm(t *testing.T) {
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, &stderr
 			err := cmd.Run()
 			if (err == nil) != tc.does || (len(agent.Requests) > 0) != tc.does {
-				t.Errorf("%v, asked the agent for %q, said %s", err, agent.Requests, &stderr)
+				t.Errorf("%v, asked the agent for %q, printed %s", err, agent.Requests, &stderr)
 			}
 			program.Close()
 			seen, _ := io.ReadAll(user) // fails once the other end is closed

@@ -252,7 +252,7 @@ func TestBrokenPipe(t *testing.T) {
 			b := startBackground(t, l.env["CONSUL_HTTP_ADDR"], w, args...)
 			_, _ = w.Close(), r.Close()
 			if code := b.wait(); code != console.ExitBrokenPipe || b.stderr.Len() > 0 {
-				t.Errorf("exit code %d, said %q", code, &b.stderr)
+				t.Errorf("exit code %d, printed %q", code, &b.stderr)
 			}
 		})
 	}
@@ -282,7 +282,7 @@ func TestLockNohup(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := cmd.Wait(); err != nil || out.String() != "done\n" {
-		t.Errorf("%v, said %q", err, &out)
+		t.Errorf("%v, printed %q", err, &out)
 	}
 }
 

@@ -138,7 +138,7 @@ func TestRelay(t *testing.T) {
 	pass := func(b []byte, from string) {
 		t.Helper()
 		if !pools[1].transport.(*Sockets).forward(b, netip.MustParseAddr(from)) {
-			t.Fatal("it was taken for a packet of memberlist")
+			t.Fatal("it was treated as a memberlist packet")
 		}
 	}
 	const odd, even = 200, 201 // not message types of memberlist
@@ -155,7 +155,7 @@ func TestRelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, _, err := refuse.ReadFrom(make([]byte, 99)); err == nil {
-		t.Errorf("a stranger got %d bytes", n)
+		t.Errorf("a non-member got %d bytes", n)
 	}
 }
 

@@ -201,7 +201,7 @@ func TestJoinLogsRemedy(t *testing.T) {
 		nobody := func() []string { return []string{"127.0.0.1:1"} }
 		_ = a.JoinForever(t.Context(), nobody, time.Millisecond, 3)
 		if len(j.lines("remedy")) > 0 {
-			t.Error("a remedy for an agent that has never met anybody")
+			t.Error("a remedy was logged for an agent that never had peers")
 		}
 		if _, err := a.Join(t.Context(), []string{b.Addr().String()}); err != nil {
 			t.Fatal(err)

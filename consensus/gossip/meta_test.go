@@ -163,7 +163,7 @@ func FuzzDelegate(f *testing.F) {
 			_ = p.handleMessage(msg, slots) // must not panic
 		default:
 			if len(data) > 0 && len(data) <= maxMessage {
-				t.Error("a message was not taken in")
+				t.Error("a message was not accepted")
 			}
 		}
 		d.MergeRemoteState(data, false)

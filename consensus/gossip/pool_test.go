@@ -89,7 +89,7 @@ func TestLeaveAndFailure(t *testing.T) {
 		for _, p := range pools[:2] {
 			awaitStatus(t, p, "dies", Failed)
 			if s := byName(p)["leaves"].Status; s != Left {
-				t.Errorf("%s takes the one that left for %s", p.cfg.Name, s)
+				t.Errorf("%s sees the member that left as %s", p.cfg.Name, s)
 			}
 		}
 		if got := failures(); len(got) != 2 || strings.Contains(fmt.Sprint(got), "leaves by") {

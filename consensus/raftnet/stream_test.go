@@ -163,7 +163,7 @@ func TestStreamFindsMembers(t *testing.T) {
 		}
 		c.Close()
 		if got := <-heard; got != tc.says {
-			t.Errorf("%s: said %q, want %q", tc.name, got, tc.says)
+			t.Errorf("%s: reported %q, want %q", tc.name, got, tc.says)
 		}
 	}
 }

@@ -202,7 +202,7 @@ func TestBreaker(t *testing.T) {
 		}
 		time.Sleep(connectTimeout)
 		if !d.allow("a") {
-			t.Error("the one that went never came back")
+			t.Error("no new trial after a trial request that never returned")
 		}
 		d.record("a", true)
 		if !d.allow("a") || d.failing("a") {

@@ -95,10 +95,10 @@ func TestProxyHoldEnds(t *testing.T) {
 		select {
 		case code := <-ended:
 			if code != http.StatusInternalServerError {
-				t.Errorf("the %s went: %d", c.who, code)
+				t.Errorf("the %s stopped: %d", c.who, code)
 			}
 		case <-time.After(testwait.Timeout):
-			t.Fatalf("the %s went, the request did not", c.who)
+			t.Fatalf("the %s stopped, but the request did not end", c.who)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func TestFeedViaPeer(t *testing.T) {
 		t.Error("fed by a neighbour that is fed by another")
 	}
 	if around.moveToDirect(t.Context(), one, "us") {
-		t.Error("went back, though the way is lost")
+		t.Error("moved to the direct path although it is down")
 	}
 	cut[0].Store(false)
 	testwait.Until(t, "the switch to a direct feed", func() bool { return around.moveToDirect(t.Context(), one, "us") })

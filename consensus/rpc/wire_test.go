@@ -49,7 +49,7 @@ func TestReplyCarriesResults(t *testing.T) {
 				t.Errorf("text %q, want %q", err, tc.err)
 			}
 			if tc.effect != effectFinal && strings.Count(err.Error(), "written") > 1 {
-				t.Errorf("said twice: %v", err)
+				t.Errorf("the error repeats itself: %v", err)
 			}
 			for i, o := range res.Batch {
 				if o.OK != tc.res.Batch[i].OK || catalog.CodeOf(o.Err) != catalog.CodeOf(tc.res.Batch[i].Err) {

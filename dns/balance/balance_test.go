@@ -208,7 +208,7 @@ func TestPickAllocatesNothing(t *testing.T) {
 			whole := slices.Clone(p.Pick(&plan, keep, 7, nil, 0))
 			n := testing.AllocsPerRun(100, func() {
 				if got := p.Pick(&plan, keep, 7, sizes, 25); len(got) != 2 || !slices.Contains(whole, got[0]) || !slices.Contains(whole, got[1]) {
-					t.Errorf("%d of 60, weights even %t: %v with room for two of %v", keep, even, got, whole)
+					t.Errorf("%d of 60, weights even %t: %v with space for two of %v", keep, even, got, whole)
 				}
 			})
 			if n != 0 {

@@ -277,7 +277,7 @@ func TestRefusalIsLoggedOnce(t *testing.T) {
 		}
 	}
 	if n := strings.Count(logged.String(), "no zone transfers"); n != 2 {
-		t.Errorf("said %d times:\n%s", n, &logged)
+		t.Errorf("logged %d times:\n%s", n, &logged)
 	}
 }
 

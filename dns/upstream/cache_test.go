@@ -196,7 +196,7 @@ func TestCacheIsBounded(t *testing.T) {
 	for i := range 3000 {
 		positive(i)
 		if _, ok := c.get(used.key(), at(2)); !ok {
-			t.Fatalf("the one in use went after %d", i)
+			t.Fatalf("the entry in use was evicted after %d", i)
 		}
 		if c.positive.size+c.negative.size > size {
 			t.Fatalf("%d bytes after %d", c.positive.size+c.negative.size, i)
@@ -212,7 +212,7 @@ func TestCacheIsBounded(t *testing.T) {
 	big.qtype = dns.TypeTXT
 	c.put(big.key(), Reply{msg: make([]byte, size/8), ttl: time.Hour}, at(2))
 	if _, ok := c.get(big.key(), at(2)); ok {
-		t.Error("a reply that takes the room of many was kept")
+		t.Error("an oversized reply was cached")
 	}
 	off := newReplyCache(0)
 	off.put(used.key(), keep(t, used, replyText(t, 0, "used.example.", "used.example. 3600 A 192.0.2.1")), at(0))

@@ -97,7 +97,7 @@ func TestLoopDetector(t *testing.T) {
 	other := bytes.Clone(spelled)
 	other[1] ^= 0x20
 	if k.find(other, dns.TypeA) != nil || k.find(spelled, dns.TypeAAAA) != nil || k.find(long.name, dns.TypeA) != nil {
-		t.Error("another question is taken for ours")
+		t.Error("another question matches ours")
 	}
 	release()
 	if k.find(spelled, dns.TypeA) != nil {
@@ -108,6 +108,6 @@ func TestLoopDetector(t *testing.T) {
 	noEDNS := long.query(false, true)
 	defer k.add(noEDNS, u)()
 	if k.find(query[headerSize:headerSize+len(short.name)], dns.TypeA) != nil || k.find(long.name, dns.TypeA) != nil {
-		t.Error("a spelling that others may choose is taken for ours")
+		t.Error("a spelling that others may choose matches ours")
 	}
 }

@@ -96,7 +96,7 @@ func TestAssignMovesLittle(t *testing.T) {
 			moved += len(was) - len(stayed)
 		}
 		if moved == 0 {
-			t.Error("the agent that went had nothing")
+			t.Error("the removed agent had no assignments")
 		}
 	}
 }

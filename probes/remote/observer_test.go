@@ -379,7 +379,7 @@ func TestDeregisteredWhenCriticalForLong(t *testing.T) {
 		b.wait()
 		b.advance(time.Minute)
 		if b.state.Snapshot().Instance("ext", "db") == nil {
-			t.Fatal("went too soon")
+			t.Fatal("the instance was removed too soon")
 		}
 		b.advance(2 * time.Minute)
 		if b.state.Snapshot().Instance("ext", "db") != nil {

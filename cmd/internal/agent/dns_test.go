@@ -30,7 +30,7 @@ func TestQueriesWaitForTheCatalog(t *testing.T) {
 	// Without any catalog the agent answers SERVFAIL instead of letting the query time out.
 	alone := setup{name: "c9", client: true, dataDir: t.TempDir(), join: []string{"127.0.0.1:1"}}.start(t)
 	if got := alone.lookup("web.service.consul"); !strings.Contains(got, "server misbehaving") {
-		t.Errorf("a client that has met nobody says %q", got)
+		t.Errorf("a client without peers answers %q", got)
 	}
 }
 

@@ -461,7 +461,7 @@ func (q *queryLoad) requireNoFailures() {
 	}
 	q.t.Logf("%d questions, %d failed", total, len(q.failed))
 	if total == 0 {
-		q.t.Error("nobody was asked")
+		q.t.Error("no query was sent")
 	}
 	const maxReported = 20
 	for _, f := range q.failed[:min(maxReported, len(q.failed))] {

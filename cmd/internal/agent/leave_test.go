@@ -117,7 +117,7 @@ func TestRetryMax(t *testing.T) {
 	again := s.setup
 	again.tweak, again.join = nobody, nil
 	back := again.start(t)
-	testwait.Equal(t, "it says that it goes on", "true", func() string {
+	testwait.Equal(t, "it logs that it keeps running", "true", func() string {
 		return fmt.Sprint(strings.Contains(back.log.String(), "no address to join answers"))
 	})
 	lonely := setup{name: "lonely", client: true, dataDir: t.TempDir(), tweak: nobody}.start(t)

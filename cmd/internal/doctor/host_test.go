@@ -91,6 +91,6 @@ func TestEvaluateDescriptors(t *testing.T) {
 		}
 	}
 	if _, known := metricValue(text, "process_max"); known {
-		t.Error("a part of a name was taken for it")
+		t.Error("a prefix of a metric name matched")
 	}
 }

@@ -134,7 +134,7 @@ func TestApplyRollsBack(t *testing.T) {
 		changed, output, err := planFor(t, h, tc.kind).Apply(t.Context(), h, fakeRunner(&ran, tc.output, tc.code, tc.err))
 		if tc.want == "" {
 			if err != nil || !changed || len(output) != 1 || !strings.Contains(output[0], "were not checked") {
-				t.Errorf("%s: changed %v, said %q, %v", name, changed, output, err)
+				t.Errorf("%s: changed %v, output %q, %v", name, changed, output, err)
 			}
 			continue
 		}

@@ -120,6 +120,6 @@ func TestPlanOverTLS(t *testing.T) {
 	}
 	target.TLSName = "a\nDNS=192.0.2.9"
 	if target.Validate() == nil {
-		t.Error("a name with a line break may stand in a configuration")
+		t.Error("a name with a line break passes validation")
 	}
 }

@@ -84,7 +84,7 @@ func TestTLSFilesAsJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := time.Until(got.Expires); !store.Expiry().Equal(got.Expires) || left > 48*time.Hour || left < 47*time.Hour {
-		t.Errorf("said to expire at %v, does at %v", got.Expires, store.Expiry())
+		t.Errorf("reported expiry %v, actual expiry %v", got.Expires, store.Expiry())
 	}
 }
 

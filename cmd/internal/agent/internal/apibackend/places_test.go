@@ -87,6 +87,6 @@ func TestLeaderRouter(t *testing.T) {
 	cancel()
 	d := leaderRouter{leads: func() bool { return false }, watch: func() (string, <-chan struct{}) { return "", nil }}
 	if there, leads := d.find(ctx); there != nil || leads {
-		t.Error("a leader for nobody")
+		t.Error("found a leader although there is none")
 	}
 }
