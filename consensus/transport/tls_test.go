@@ -373,6 +373,7 @@ func TestHungHandshakes(t *testing.T) {
 				t.Fatal("a hung handshake was not cut off")
 			}
 		}
+		synctest.Wait() // the timeout closes the connection before the refusal is logged
 		if !strings.Contains(log.String(), "TLS handshake") {
 			t.Errorf("log: %s", log)
 		}
