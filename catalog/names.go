@@ -42,7 +42,7 @@ func ValidServiceName(name string) error {
 // ".node.DC.DOMAIN".
 func ValidNodeName(name string) error {
 	if len(name) > maxName-64 {
-		return Errorf(Invalid, "node name %.20q... has %d octets, DNS leaves it %d", name, len(name), maxName-64)
+		return Errorf(Invalid, "node name %.20q... has %d octets, the limit for DNS is %d", name, len(name), maxName-64)
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if err := validLabel("node name", label); err != nil {

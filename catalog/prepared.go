@@ -97,7 +97,7 @@ func (q *PreparedQuery) ValidateFields() error {
 	case IsUUID(q.Name):
 		return Errorf(Invalid, "Name: %q has the form of an id", q.Name)
 	case q.Token == acl.Hidden:
-		return Errorf(Invalid, "Token: %s stands for a token that was not shown; send the token itself", acl.Hidden)
+		return Errorf(Invalid, "Token: %s is the placeholder for a hidden token; send the token itself", acl.Hidden)
 	case len(q.Token) > maxQueryText: // the error must not contain the token
 		return Errorf(Invalid, "Token: has %d bytes, the limit is %d", len(q.Token), maxQueryText)
 	case s.Service == "":

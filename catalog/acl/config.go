@@ -242,7 +242,7 @@ func (t AgentTokens) validate() error {
 		case strings.ContainsFunc(string(token.secret), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
 			return errorf(Invalid, "acl.tokens.%s: has a blank or a control character, which no request can send", token.key)
 		case token.secret == Hidden:
-			return errorf(Invalid, "acl.tokens.%s: is %q, which stands for a secret that was not shown", token.key, Hidden)
+			return errorf(Invalid, "acl.tokens.%s: is %q, which is the placeholder for a hidden secret", token.key, Hidden)
 		}
 	}
 	if t.InitialManagement == anonymousSecret || t.AgentRecovery == anonymousSecret {

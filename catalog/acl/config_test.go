@@ -55,7 +55,7 @@ func TestConfigValidate(t *testing.T) {
 		{func(c *Config) { c.DownPolicy = "" }, `acl.down_policy: is "", write one of allow, deny, extend-cache, async-cache`},
 		{func(c *Config) { c.RoleTTL = -time.Second }, `acl.role_ttl: -1s is negative`},
 		{func(c *Config) { c.Tokens.Agent = "secret\n" }, `acl.tokens.agent: has a blank or a control character, which no request can send`},
-		{func(c *Config) { c.Tokens.DNS = Hidden }, `acl.tokens.dns: is "<hidden>", which stands for a secret that was not shown`},
+		{func(c *Config) { c.Tokens.DNS = Hidden }, `acl.tokens.dns: is "<hidden>", which is the placeholder for a hidden secret`},
 		{func(c *Config) { c.Tokens.InitialManagement = "anonymous" }, `acl.tokens: "anonymous" is the token of everybody, so it must not be that of an operator`},
 	} {
 		config := DefaultConfig()

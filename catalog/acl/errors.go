@@ -104,7 +104,7 @@ func RefusalOf(err error, reportOnly bool) (r Refusal, ok bool) {
 	case isDenial:
 		return Refusal{denial.Resource.String(), denial.Level.String(), denial.Reason.String(), reportOnly && denial.Resource != ACL}, true
 	case CodeOf(err) == Denied:
-		return Refusal{What: "token", Reason: "nobody has this token", Reported: reportOnly}, true
+		return Refusal{What: "token", Reason: "unknown token", Reported: reportOnly}, true
 	}
 	return Refusal{}, false
 }

@@ -123,7 +123,7 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 		return err
 	}
 	if protected != nil {
-		k.cfg.Logger.Warn("periodic snapshot has less than an older one, which is not deleted: was the cluster built anew, or restored?",
+		k.cfg.Logger.Warn("periodic snapshot has less data than an older one, which is kept; the cluster may have been rebuilt or restored",
 			"file", file.name(), "index", m.Index, "older", protected.name())
 	}
 	k.cfg.Logger.Info("periodic snapshot written", "file", file.name(), "index", m.Index, "state_bytes", m.StateBytes)

@@ -148,7 +148,7 @@ func TestKeeperOfAnEmptyCluster(t *testing.T) {
 			synctest.Wait()
 		}
 		k.expect("the new cluster's", 0, "muster-8-20000101T020000Z.snap", "muster-2-20000101T040000Z.snap", "muster-3-20000101T050000Z.snap")
-		if !strings.Contains(k.log.String(), "has less than an older one") {
+		if !strings.Contains(k.log.String(), "has less data than an older one") {
 			k.Errorf("nothing is said of it:\n%s", &k.log)
 		}
 	})

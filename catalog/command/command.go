@@ -47,7 +47,7 @@ var (
 	ErrOutcomeUnknown = errors.New("the write may or may not have been applied")
 	// ErrTooLate is an ErrOutcomeUnknown: this attempt of a [Once] was not applied and never will be, but earlier
 	// attempts may have been. A sender that made no other attempt knows that nothing was written.
-	ErrTooLate = fmt.Errorf("%w: it comes too late to tell", ErrOutcomeUnknown)
+	ErrTooLate = fmt.Errorf("%w: the retry arrived after its first result was dropped", ErrOutcomeUnknown)
 )
 
 // Once makes a command idempotent. A sender that lost the reply sends the same ID again and gets the first outcome. The

@@ -268,7 +268,7 @@ func (s *Store) keepMaintenance(e *edit) {
 		ids = append(ids, id)
 	}
 	for _, id := range ids {
-		def := maintenanceCheck(id, "The file of this maintenance was damaged. It lasts until you turn it off.", time.Time{})
+		def := maintenanceCheck(id, "The saved maintenance file was damaged. Maintenance lasts until you turn it off.", time.Time{})
 		if e.checks[def.ID] == nil && s.disk.unusable[fileOf(s.disk.checks, def.ID)] {
 			e.putCheck(&check{def: def, from: fromHTTP})
 			s.cfg.Logger.Warn("maintenance has no end time: its file was damaged", "check", def.ID)

@@ -32,7 +32,7 @@ type RowStream struct {
 }
 
 // errNoReaders stops a stream that all readers have closed.
-var errNoReaders = errors.New("nobody reads the rows")
+var errNoReaders = errors.New("all readers have closed the stream")
 
 // Rows returns the rows that a new follower starts with. A shared stream may be slightly older than the state, but the
 // changes after it stay available for a while. The caller must call Close.

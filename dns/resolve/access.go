@@ -92,7 +92,7 @@ func (g *aclFilter) recordDenial(permission string, args ...any) {
 // denyAddress records a denial unless everything may be read. Only such a token may learn that an address is unused.
 func (g *aclFilter) denyAddress() {
 	if !g.Unrestricted() {
-		g.recordDenial("node:read and service:read on all names, so it is not told whether something has the address")
+		g.recordDenial("node:read and service:read on all names, so the answer does not reveal whether the address is in use")
 	}
 }
 

@@ -13,7 +13,7 @@ func TestAccess(t *testing.T) {
 	view := dnstest.SourceOf(state)
 	view.Access = dnstest.ReadToken(t, "service:web service:safe service:sick service:far service:none node:n1 node:a.rack node:rack node:gone")
 	h := dnstest.NewHandler(t, view, func(c *resolve.Config) { c.Records = []string{"x.conf.service 0 TXT configured"} })
-	const address = "node:read and service:read on all names, so it is not told whether something has the address"
+	const address = "node:read and service:read on all names, so the answer does not reveal whether the address is in use"
 	refused := func(ask, lacks string) dnstest.Case {
 		return dnstest.Case{Ask: ask, Rcode: "REFUSED", Flags: "-", EDNS: "1232", EDE: "18 token a1 lacks " + lacks}
 	}

@@ -299,7 +299,7 @@ func (c *Config) reserved(labels []string, rrtype uint16) string {
 		case l == "*":
 			return "wildcards are not served"
 		case strings.IndexByte(l, '.') >= 0:
-			return "a label with a dot in it cannot be told from two"
+			return "a label must not contain a dot"
 		}
 	}
 	r := parseName(labels)

@@ -143,7 +143,7 @@ func TestStaticProblems(t *testing.T) {
 		{"TTL", []string{"www 2147483648 A 192.0.2.1"}, "over what a TTL holds"},
 		{"outside", []string{"www.example.com. A 192.0.2.1"}, `"www.example.com." is not in a domain of this server; without its last dot it would be relative to consul.`},
 		{"wildcard", []string{"*.x A 192.0.2.1"}, "wildcards"},
-		{"dot within", []string{`a\.b A 192.0.2.1`}, "a label with a dot"},
+		{"dot within", []string{`a\.b A 192.0.2.1`}, "must not contain a dot"},
 		{"apex alias", []string{"@ CNAME www"}, "no other record beside a CNAME"},
 		{"ns", []string{"ns A 192.0.2.1"}, "the name of this domain's servers"},
 		{"servers", []string{"Consul.service.dc1 TXT x"}, "that of this domain's servers"},

@@ -216,7 +216,7 @@ func (s *Server) Run(ctx context.Context) {
 			case err != nil:
 				s.Logger.Warn("cannot raise the serial of the zones above that of a secondary", "serial", above, "error", err)
 			case res.OK:
-				s.Logger.Warn("serial of the zones raised: a secondary had a newer one, from before the cluster was restored or built anew", "above", above)
+				s.Logger.Warn("serial of the zones raised: a secondary had a newer one, from before the cluster was restored or rebuilt", "above", above)
 			}
 		}
 	}

@@ -228,7 +228,7 @@ func packName(name string) []byte {
 	b := make([]byte, 256)
 	end, err := dns.PackDomainName(strings.ToLower(name), b, 0, nil, false)
 	if err != nil {
-		panic("tsig: a name that was unpacked does not pack: " + err.Error())
+		panic("tsig: cannot pack a parsed name: " + err.Error())
 	}
 	return b[:end]
 }
@@ -237,7 +237,7 @@ func packName(name string) []byte {
 func unhex(text string) []byte {
 	b, err := hex.DecodeString(text)
 	if err != nil {
-		panic("tsig: octets that were unpacked are no hexadecimal digits: " + err.Error())
+		panic("tsig: a parsed field is not hexadecimal: " + err.Error())
 	}
 	return b
 }

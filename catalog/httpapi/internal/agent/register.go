@@ -230,7 +230,7 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 		case duration < time.Second || duration > maxMaintenance:
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: %v is outside %v..%v", duration, time.Second, maxMaintenance)
 		case !on:
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: goes with enable=true only")
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: requires enable=true")
 		}
 	}
 	return endpoint.Response{}, h.Registrations.SetMaintenance(serviceID, on, r.Query.Get("reason"), duration)

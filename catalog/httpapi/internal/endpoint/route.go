@@ -144,7 +144,7 @@ func (p Permission) Declared() bool {
 }
 
 // errUndeclared indicates a bug in a route table.
-var errUndeclared = catalog.Errorf(catalog.Denied, "this route declares no permission, so nobody has it")
+var errUndeclared = catalog.Errorf(catalog.Denied, "this route declares no permission, so it is closed")
 
 // check returns an error if the caller may not use the route.
 func (p Permission) check(caller acl.Caller, args map[string]string, node string) error {
