@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
@@ -113,6 +114,7 @@ func TestAddPromoteMoveAndRemoveServer(t *testing.T) {
 		// Move it to another address. With two voters, the change commits only because the leader uses the new address
 		// immediately.
 		m.Close()
+		time.Sleep(5 * commitTimeout) // raft reads the address without its lock when a pipeline fails, so let that happen first
 		m.cfg.Address = ""
 		c.start(m)
 		server.Address = m.cfg.Address
