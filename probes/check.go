@@ -147,9 +147,9 @@ func (c *check) report(output string, seen time.Time) error {
 	switch {
 	case s == c.reported:
 	case s == catalog.Passing:
-		c.log.Info("check passes", "was", c.reported)
+		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
 	default:
-		c.log.Warn("check does not pass", "status", s, "was", c.reported, "output", truncate(output, loggedOutput))
+		c.log.Warn("check does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
 	}
 	c.reported = s
 	return nil

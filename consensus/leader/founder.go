@@ -47,7 +47,7 @@ func (f *Founder) Run(ctx context.Context) {
 		members, changed := f.Members()
 		chosen, waiting := f.choose(members)
 		if n := len(waiting); n != reported && chosen == nil {
-			f.Logger.Info("waiting for servers to form a cluster", "met", strings.Join(waiting, " "), "expected", f.Expect)
+			f.Logger.Info("waiting for servers to form a cluster", "found", strings.Join(waiting, " "), "expected", f.Expect)
 			reported = n
 		}
 		if chosen != nil && chosen[0].ID == f.ID {

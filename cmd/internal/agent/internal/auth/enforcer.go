@@ -132,7 +132,7 @@ func (x *Enforcer) refused(what string, err error) error {
 		return err
 	}
 	x.metrics.Refused(r.What, r.Level, r.Reported)
-	x.log.Info("request of an agent lacks a permission", "request", what, "let_through", r.Reported, "error", err, "reason", r.Reason)
+	x.log.Info("request of an agent lacks a permission", "request", what, "report_only", r.Reported, "error", err, "reason", r.Reason)
 	if r.Reported {
 		return nil
 	}

@@ -120,7 +120,10 @@ func handle(ctx context.Context, cfg Config, payload []byte) {
 	defer cleanup()
 	log.Info("remote execution begins")
 	code, err := e.run(ctx, argv, job.timeout())
-	log.Info("remote execution ended", "exit_code", code, "error", err)
+	if err != nil {
+		log = log.With("error", err)
+	}
+	log.Info("remote execution ended", "exit_code", code)
 }
 
 var (
