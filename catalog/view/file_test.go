@@ -101,7 +101,7 @@ func TestSaving(t *testing.T) {
 		cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
 		_, _, stop := following(t, cfg, a)
 		defer stop()
-		time.Sleep(2 * saveInterval)
+		time.Sleep(2*saveInterval + time.Millisecond) // from now on the test never wakes at the same instant as the saver
 		first := headerOf(t, cfg.File)
 		saves := map[int64]bool{}
 		for i := range 100 { // constant changes
@@ -139,8 +139,6 @@ func TestSaving(t *testing.T) {
 		if rows(t, v.State()) != rows(t, a.state) {
 			t.Error("rows differ")
 		}
-		// mangled returns a file's content with one byte changed.
-		add(t, a.state, registration(1))
 		if err := os.WriteFile(cfg.File+".seen", mangled(t, cfg.File+".seen", 3), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -150,6 +148,7 @@ func TestSaving(t *testing.T) {
 	})
 }
 
+// mangled returns a file's content with one byte changed.
 func mangled(t *testing.T, path string, at int) []byte {
 	t.Helper()
 	data, err := os.ReadFile(path)
