@@ -75,11 +75,7 @@ func (c *Comparison) Run(ctx context.Context) {
 		if wait.Sleep(ctx, compareRetry) != nil || !t.confirmed() {
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(compareInterval - compareRetry):
-		}
+		_ = wait.SleepOrWake(ctx, compareInterval-compareRetry, changed) // the loop checks ctx
 	}
 }
 

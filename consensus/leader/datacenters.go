@@ -101,11 +101,7 @@ func (n *datacenterSync) poll(ctx context.Context, heard chan<- map[string]Greet
 		case <-ctx.Done():
 		}
 		_ = wait.Sleep(ctx, greetInterval) // the loop checks ctx
-		select {
-		case <-ctx.Done():
-		case <-membersChanged:
-		case <-time.After(datacenterInterval - greetInterval):
-		}
+		_ = wait.SleepOrWake(ctx, datacenterInterval-greetInterval, membersChanged)
 	}
 }
 
