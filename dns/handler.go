@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"runtime/debug"
 	"sync/atomic"
@@ -48,6 +49,8 @@ type Deps struct {
 	Metrics *metrics.DNS
 
 	Recursor *metrics.Recursor
+	// Dial connects to a recursor over "udp" or "tcp". If it is nil, the system's network is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// Updates forwards dynamic updates to the leader. If it is nil, they get NOTIMP.
 	Updates UpdateForwarder
@@ -70,7 +73,7 @@ type Handler struct {
 	src                resolve.Source
 	log                *slog.Logger
 	metrics            *metrics.DNS
-	upstream           *metrics.Recursor
+	upstream           upstream.Deps
 	rng                *rand.Rand
 	current            atomic.Pointer[settings]
 	forwards           chan struct{} // one token per query that waits for a recursor or a signing server
@@ -96,7 +99,7 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: deps.Recursor, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
+	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial}, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
 	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
@@ -118,7 +121,7 @@ func (h *Handler) Reload(cfg resolve.Config) error {
 		before = set.recursor
 	}
 	h.current.Store(&settings{
-		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.log, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
+		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
 		rate: ratelimit.New(ratelimit.Settings{
 			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: wire.UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),

@@ -10,6 +10,7 @@ import (
 type Recursor struct {
 	tries    map[string]prometheus.Counter
 	lookups  map[string]prometheus.Counter
+	hits     prometheus.Counter
 	kinds    labelSet
 	hedges   prometheus.Counter
 	duration prometheus.Observer
@@ -50,6 +51,7 @@ func newRecursor(reg prometheus.Registerer) *Recursor {
 	for _, k := range []string{"hit", "shared", "miss"} {
 		r.lookups[k] = lookups.WithLabelValues(k)
 	}
+	r.hits = r.lookups["hit"]
 	return r
 }
 
@@ -82,6 +84,13 @@ func (r *Recursor) LookedUp(result string) {
 	}
 	if n, ok := r.lookups[result]; ok {
 		n.Inc()
+	}
+}
+
+// Hit is LookedUp("hit") for the fast path.
+func (r *Recursor) Hit() {
+	if r != nil {
+		r.hits.Inc()
 	}
 }
 

@@ -1,260 +1,231 @@
 package upstream
 
 import (
-	"bytes"
-	"cmp"
 	"container/list"
-	"errors"
-	"fmt"
-	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/miekg/dns"
-
-	"muster/catalog"
+	"muster/dns/internal/wire"
 )
 
-// entryOverhead is an entry's memory beyond its key and reply: structs, map slot and allocator slack.
-const entryOverhead = 320
+const (
+	// entryOverhead is an entry's memory beyond its key and reply: structs, map slot and allocator slack.
+	entryOverhead = 320
+	// refreshShare is the last part of an entry's life, one in refreshShare, in which a hit starts a refresh.
+	refreshShare = 10
+	// flushBatch is how many entries a flush examines before it lets lookups in.
+	flushBatch = 512
+)
 
-// replyCache caches upstream replies for their TTL, within a size limit. Negative replies and failures have a separate
-// quarter, so that random names evict only each other. Callers pass the time. It is safe for concurrent use.
-type replyCache struct {
-	mu       sync.Mutex
-	positive partition
-	negative partition
-}
-
-// newReplyCache returns a cache with a limit in bytes. With 0 it stores nothing.
-func newReplyCache(bytes int) *replyCache {
-	return &replyCache{positive: newPartition(bytes - bytes/4), negative: newPartition(bytes / 4)}
-}
-
-// get returns the cached reply with its age.
-func (c *replyCache) get(key string, now time.Time) (Reply, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if f, ok := c.positive.get(key, now); ok {
-		return f, true
-	}
-	return c.negative.get(key, now)
-}
-
-// put replaces the cached reply, and returns the cache's new size in bytes.
-func (c *replyCache) put(key string, f Reply, now time.Time) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.positive.remove(key)
-	c.negative.remove(key)
-	if f.negative {
-		c.negative.put(key, f, now)
-	} else {
-		c.positive.put(key, f, now)
-	}
-	return c.positive.size + c.negative.size
-}
-
-// partition is an LRU cache with its own size limit.
-type partition struct {
-	max, size int // bytes
-	entries   map[string]*list.Element
-	order     *list.List // of *cacheEntry, most recently used first
-}
-
-type cacheEntry struct {
+// entry is a cached reply. It stays after it has expired, until it is replaced or evicted. Readers use it without the
+// cache's lock, so only its atomic fields change.
+type entry struct {
 	key   string
 	reply Reply
 	put   time.Time
+	place *list.Element // in its partition; guarded by the cache's lock
+
+	used       atomic.Bool  // it was looked up since eviction last passed it
+	refreshing atomic.Bool  // its one early refresh has been started
+	failed     atomic.Int64 // its age when the upstreams last failed to renew it, as a time.Duration; 0 if never
 }
 
-func newPartition(bytes int) partition {
-	return partition{max: bytes, entries: map[string]*list.Element{}, order: list.New()}
+// fresh reports whether the entry is within its TTL. After the clock was set back, the age is negative and means
+// nothing.
+func (e *entry) fresh(age time.Duration) bool { return age >= 0 && age < e.reply.ttl }
+
+// due reports whether a fresh entry is about to expire and nobody has started to refresh it.
+func (e *entry) due(age time.Duration) bool {
+	return age >= e.reply.ttl-e.reply.ttl/refreshShare && e.reply.err == nil && !e.refreshing.Load()
 }
 
-func (s *partition) get(key string, now time.Time) (Reply, bool) {
-	e, ok := s.entries[key]
-	if !ok {
-		return Reply{}, false
-	}
-	kept := e.Value.(*cacheEntry)
-	age := now.Sub(kept.put)
-	if age < 0 || age >= kept.reply.ttl { // after the clock was set back, the age is unknown
-		s.remove(key)
-		return Reply{}, false
-	}
-	s.order.MoveToFront(e)
-	f := kept.reply
-	f.age = uint32((age + time.Second - 1) / time.Second)
-	return f, true
+// usableStale reports whether an expired entry may stand in for an answer. A denial by an upstream of second choice may
+// not.
+func (e *entry) usableStale(age, maxStale time.Duration) bool {
+	f := &e.reply
+	return f.err == nil && !(f.failover && f.negative) && age >= f.ttl && age-f.ttl < maxStale
 }
 
-func (s *partition) put(key string, f Reply, now time.Time) {
-	e := &cacheEntry{key: key, reply: f, put: now}
-	if f.ttl <= 0 || e.bytes() > s.max/8 { // one entry must not evict many
-		return
-	}
-	s.entries[key] = s.order.PushFront(e)
-	s.size += e.bytes()
-	for s.size > s.max {
-		s.remove(s.order.Back().Value.(*cacheEntry).key)
-	}
+// failedLately reports whether the upstreams have just failed to renew the entry.
+func (e *entry) failedLately(age time.Duration) bool {
+	at := time.Duration(e.failed.Load())
+	return at > 0 && age-at < failureTTL
 }
 
-func (s *partition) remove(key string) {
-	if e, ok := s.entries[key]; ok {
-		s.size -= s.order.Remove(e).(*cacheEntry).bytes()
-		delete(s.entries, key)
-	}
+// aged returns the reply at an age.
+func (e *entry) aged(age time.Duration) Reply {
+	f := e.reply
+	f.age, f.stale = wholeSeconds(age), age >= f.ttl
+	return f
 }
 
-func (e *cacheEntry) bytes() int {
-	n := entryOverhead + len(e.key) + cap(e.reply.msg)
+// wholeSeconds rounds an age up.
+func wholeSeconds(age time.Duration) uint32 { return uint32((age + time.Second - 1) / time.Second) }
+
+func (e *entry) bytes() int {
+	n := entryOverhead + len(e.key) + cap(e.reply.msg) + 2*cap(e.reply.ttls)
 	if e.reply.err != nil {
 		n += len(e.reply.err.Error())
 	}
 	return n
 }
 
-const (
-	// maxPositive and maxNegative cap how long a reply is cached (RFC 8767 section 4, RFC 2308 section 5).
-	maxPositive, maxNegative = 24 * time.Hour, time.Hour
-	// failureTTL is how long a failure of all upstreams is cached. RFC 9520 section 3.2 requires at least one second.
-	failureTTL = 2 * time.Second
-	// maxTTL is the largest valid TTL (RFC 2181 section 8).
-	maxTTL = 1<<31 - 1
-)
+// replyCache holds upstream replies within a size limit. Negative replies and failures have a separate quarter, so that
+// random names evict only each other. Callers pass the time. It is safe for concurrent use.
+type replyCache struct {
+	// epoch counts flushes. A reply to a query that began before a flush is not stored.
+	epoch atomic.Uint64
 
-// Reply is the upstreams' reply to a question, or the error. It is immutable, because clients share it.
-type Reply struct {
-	msg       []byte        // the reply, with its question in lower case
-	err       error         // see Err
-	ttl       time.Duration // how long it may be cached
-	negative  bool          // NXDOMAIN, NODATA or a failure
-	truncated bool          // TC is set
-	age       uint32        // seconds in the cache, rounded up so that no record outlives its TTL
+	mu                 sync.RWMutex
+	entries            map[string]*entry
+	positive, negative partition
 }
 
-// readReply parses a reply that matches a question. It takes ownership of msg.
-func readReply(msg []byte, q Question) (Reply, error) {
-	m := new(dns.Msg)
-	if err := m.Unpack(msg); err != nil {
-		return Reply{}, fmt.Errorf("reply cannot be read: %w", err)
-	}
-	if m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError {
-		return Reply{}, refusal(m.Rcode)
-	}
-	copy(msg[headerSize:], q.name)
-	f := Reply{msg: msg}
-	f.ttl, f.negative = cacheTTL(m, q.qtype)
-	return f, nil
+// partition is a part of the cache with its own size limit.
+type partition struct {
+	max, size int       // bytes
+	queue     list.List // of *entry; eviction begins at the front
 }
 
-// readTruncated parses a truncated reply after TCP has failed. It is not cached, because the next attempt may get the
-// whole reply.
-func readTruncated(msg []byte, q Question) (Reply, error) {
-	f, err := readReply(msg, q)
-	if _, refused := errors.AsType[refusal](err); err != nil && !refused { // cut in the middle of a record
-		msg = bytes.Clone(msg[:headerSize+len(q.name)+4])
-		clear(msg[6:headerSize])
-		f, err = readReply(msg, q)
-	}
-	if err != nil {
-		return Reply{}, err
-	}
-	f.ttl, f.truncated = 0, true
-	return f, nil
+// newReplyCache returns a cache with a limit in bytes. With 0 it stores nothing.
+func newReplyCache(bytes int) *replyCache {
+	return &replyCache{entries: map[string]*entry{}, positive: partition{max: bytes - bytes/4}, negative: partition{max: bytes / 4}}
 }
 
-// refusal is an rcode other than NOERROR and NXDOMAIN.
-type refusal int
-
-func (r refusal) Error() string {
-	if r == dns.RcodeBadVers {
-		return "says BADVERS" // miekg/dns calls 16 BADSIG
-	}
-	return "says " + cmp.Or(dns.RcodeToString[int(r)], strconv.Itoa(int(r)))
+// peek returns the entry for a key, which may have expired, or nil.
+func (c *replyCache) peek(key []byte) *entry {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.entries[string(key)]
 }
 
-// cacheTTL returns how long a reply may be cached: its lowest TTL. A negative reply is cached only if it has an SOA
-// record (RFC 2308 section 5).
-func cacheTTL(m *dns.Msg, qtype uint16) (life time.Duration, negative bool) {
-	negative = isNegative(m, qtype)
-	least, signed := uint32(maxTTL), !negative
-	for _, section := range [][]dns.RR{m.Answer, m.Ns, withoutHop(m.Extra)} {
-		for _, rr := range section {
-			least = min(least, ttlOf(rr, negative))
+// get is peek for a client's query, which protects the entry from the next eviction.
+func (c *replyCache) get(key []byte) *entry {
+	e := c.peek(key)
+	if e != nil && !e.used.Load() { // a store on each hit would pass the cache line between processors
+		e.used.Store(true)
+	}
+	return e
+}
+
+// put stores the result of a query that began in an epoch. A failure does not replace an answer that is fresh, or
+// expired for less than maxStale. A reply from a failover does not replace a fresh one from the preferred upstream.
+func (c *replyCache) put(key string, f Reply, epoch uint64, now time.Time, maxStale time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if epoch != c.epoch.Load() {
+		return
+	}
+	if old := c.entries[key]; old != nil {
+		age := now.Sub(old.put)
+		if f.err != nil && (old.fresh(age) || old.usableStale(age, maxStale)) {
+			old.failed.Store(int64(age))
+			return
+		}
+		if f.failover && !old.reply.failover && old.reply.err == nil && old.fresh(age) {
+			return
+		}
+		c.remove(old)
+	}
+	e := &entry{key: key, reply: f, put: now}
+	p := c.partitionOf(e)
+	if f.ttl <= 0 || e.bytes() > p.max/8 { // one entry must not evict many
+		return
+	}
+	for p.size+e.bytes() > p.max {
+		c.evict(p)
+	}
+	c.entries[key], e.place = e, p.queue.PushBack(e)
+	p.size += e.bytes()
+}
+
+// evict removes the oldest entry that was not used since its last turn (the clock algorithm). Unlike LRU, this needs no
+// write lock for a hit.
+func (c *replyCache) evict(p *partition) {
+	for range flushBatch {
+		first := p.queue.Front()
+		if !first.Value.(*entry).used.Swap(false) {
+			break
+		}
+		p.queue.MoveToBack(first)
+	}
+	c.remove(p.queue.Front().Value.(*entry))
+}
+
+func (c *replyCache) partitionOf(e *entry) *partition {
+	if e.reply.negative {
+		return &c.negative
+	}
+	return &c.positive
+}
+
+func (c *replyCache) remove(e *entry) {
+	p := c.partitionOf(e)
+	p.queue.Remove(e.place)
+	p.size -= e.bytes()
+	delete(c.entries, e.key)
+}
+
+// flush removes the entries that match, and returns their number.
+func (c *replyCache) flush(match func(*entry) bool) (removed int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.epoch.Add(1)
+	seen := 0
+	for _, e := range c.entries {
+		if match(e) {
+			c.remove(e)
+			removed++
+		}
+		if seen++; seen%flushBatch == 0 { // a map may change between the steps of a loop over it
+			c.mu.Unlock()
+			c.mu.Lock()
 		}
 	}
-	for _, rr := range m.Ns {
-		signed = signed || rr.Header().Rrtype == dns.TypeSOA
-	}
-	if !signed {
-		return 0, negative
-	}
-	limit := maxPositive
-	if negative {
-		limit = maxNegative
-	}
-	return min(time.Duration(least)*time.Second, limit), negative
+	return removed
 }
 
-// isNegative reports whether a reply has no record of the type asked.
-func isNegative(m *dns.Msg, qtype uint16) bool {
-	if m.Rcode == dns.RcodeNameError || len(m.Answer) == 0 {
-		return true
-	}
-	return qtype != dns.TypeANY && !slices.ContainsFunc(m.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == qtype })
+// size returns the memory in use, in bytes.
+func (c *replyCache) size() int {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.positive.size + c.negative.size
 }
 
-// ttlOf returns a record's TTL, or 0 if it is out of range (RFC 2181 section 8). The SOA record of a negative reply is
-// capped by its MINIMUM (RFC 2308 section 3).
-func ttlOf(rr dns.RR, negative bool) uint32 {
-	ttl := rr.Header().Ttl
-	if ttl > maxTTL {
-		return 0
+// AnswerCached turns a query into its reply in place, if the cache has a fresh one, and returns the reply's size. It is
+// for the fast path: it allocates nothing and asks no upstream.
+//
+// msg begins with the query's header and its one question, of class IN, and len(msg) limits the reply. key is that
+// question's name in lower-case wire format, followed by its type. do is the query's DO bit.
+//
+// The reply is compressed and has no OPT record: the caller appends its own and counts it. It keeps the query's ID, RD,
+// CD and letter case, and has RA. It has AD if the upstream set it and the query has AD or DO.
+//
+// If ok is false, msg is unchanged and the slow path must answer. That is so for a reply that does not fit, has expired
+// or is due for a refresh, and for a cached failure.
+//
+// The caller checks first that the query has RD, that its client may recurse, and that the name is not ours. A reverse
+// name becomes ours when its address enters the catalog.
+func (r *Resolver) AnswerCached(msg, key []byte, do bool, now time.Time) (size int, ok bool) {
+	const bitQR, bitAD, rcodeMask = 1 << 7, 1 << 5, 0xf
+	var buf [wire.MaxName + 3]byte
+	e := r.cache.get(append(append(buf[:0], key...), keyFlags(do, msg[3]&wire.BitCD != 0)))
+	if e == nil {
+		return 0, false
 	}
-	if soa, ok := rr.(*dns.SOA); ok && negative {
-		ttl = min(ttl, soa.Minttl)
+	// A worker reads the clock once for a batch, so an entry can be a moment younger than now.
+	f, age := &e.reply, max(now.Sub(e.put), 0)
+	if f.err != nil || !e.fresh(age) || e.due(age) || len(f.msg) > len(msg) {
+		return 0, false
 	}
-	return ttl
-}
-
-// Err returns why there is no reply.
-func (f Reply) Err() error { return f.err }
-
-// Message returns the reply for one client: in the question's letter case, with TTLs reduced by the age, and without
-// hop-by-hop records. The caller owns it.
-func (f Reply) Message(q Question) (*dns.Msg, error) {
-	// Compressed names point into the question, so they take its case too.
-	msg := bytes.Clone(f.msg)
-	copy(msg[headerSize:], q.spelled)
-	m := new(dns.Msg)
-	if err := m.Unpack(msg); err != nil {
-		return nil, fmt.Errorf("cached reply cannot be read: %w", err)
+	passed := byte(rcodeMask)
+	if do || msg[3]&bitAD != 0 {
+		passed |= bitAD
 	}
-	m.Extra = withoutHop(m.Extra)
-	for _, section := range [][]dns.RR{m.Answer, m.Ns, m.Extra} {
-		for _, rr := range section {
-			h := rr.Header()
-			ttl := ttlOf(rr, f.negative)
-			h.Ttl = ttl - min(f.age, ttl)
-			if catalog.EqualFold(h.Name, q.text) {
-				h.Name = q.text
-			}
-		}
-	}
-	return m, nil
-}
-
-// withoutHop drops the hop-by-hop records OPT, TSIG and SIG.
-func withoutHop(extra []dns.RR) []dns.RR {
-	var out []dns.RR
-	for _, rr := range extra {
-		if t := rr.Header().Rrtype; t != dns.TypeOPT && t != dns.TypeTSIG && t != dns.TypeSIG {
-			out = append(out, rr)
-		}
-	}
-	return out
+	msg[2] = bitQR | msg[2]&wire.BitRD
+	msg[3] = wire.BitRA | msg[3]&wire.BitCD | f.msg[3]&passed
+	f.writeRecords(msg, headerSize+len(key)+2, wholeSeconds(age))
+	r.metrics.Hit()
+	return len(f.msg), true
 }

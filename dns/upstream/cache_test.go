@@ -1,13 +1,17 @@
 package upstream
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"muster/dns/internal/wire"
 )
 
 // replyText builds a reply from zone text, with "--" between the sections.
@@ -89,19 +93,88 @@ func question(t testing.TB, name string) Question {
 	return q
 }
 
+// store caches a reply and returns the size of the cache.
+func store(c *replyCache, key []byte, f Reply, now time.Time) int {
+	c.put(string(key), f, c.epoch.Load(), now, 0)
+	return c.size()
+}
+
+// lookup returns a fresh reply from the cache.
+func lookup(c *replyCache, key []byte, now time.Time) (Reply, bool) {
+	e := c.get(key)
+	if e == nil {
+		return Reply{}, false
+	}
+	return e.aged(now.Sub(e.put)), e.fresh(now.Sub(e.put))
+}
+
+// TestAnswerCached compares the fast path's reply with the slow path's, and checks that a miss leaves the query alone.
+func TestAnswerCached(t *testing.T) {
+	r := New(Config{Addrs: []netip.AddrPort{{}}, CacheBytes: 1 << 20}, nil, Deps{})
+	q := question(t, "WWW.Example.")
+	m := replyText(t, 0, "www.example.", "wWw.example. 100 CNAME host.example.\nhost.example. 120 A 192.0.2.1 -- -- other. 150 A 192.0.2.9")
+	m.Authoritative, m.AuthenticatedData, m.Compress = true, true, false
+	m.Extra = append([]dns.RR{wire.NewOPT(false)}, m.Extra...)
+	store(r.cache, q.key(), keep(t, q, m), at(0))
+	key := q.key()[:len(q.name)+2]
+	for name, c := range map[string]struct {
+		now        float64
+		room       int
+		ad, cd, do bool
+		hit        bool
+	}{
+		"new":             {room: 512, hit: true},
+		"aged":            {now: 41.5, room: 512, hit: true},
+		"asks for AD":     {room: 512, ad: true, hit: true},
+		"other CD":        {room: 512, cd: true},
+		"other DO":        {room: 512, do: true},
+		"does not fit":    {room: 60},
+		"due for refresh": {now: 90, room: 512},
+		"expired":         {now: 100, room: 512},
+	} {
+		query := new(dns.Msg).SetQuestion("WWW.Example.", dns.TypeA)
+		query.AuthenticatedData, query.CheckingDisabled = c.ad, c.cd
+		packed, err := query.Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		msg, size, hit := make([]byte, c.room), 0, false
+		allocs := testing.AllocsPerRun(10, func() {
+			copy(msg, packed)
+			size, hit = r.AnswerCached(msg, key, c.do, at(c.now))
+		})
+		if hit != c.hit || allocs > 0 || !hit && !bytes.HasPrefix(msg, packed) {
+			t.Errorf("%s: hit %t with %g allocations, message %x", name, hit, allocs, msg)
+		}
+		if !hit {
+			continue
+		}
+		f, _ := lookup(r.cache, q.key(), at(c.now))
+		want, err := f.Message(q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want.MsgHdr = dns.MsgHdr{Id: query.Id, Response: true, RecursionDesired: true, RecursionAvailable: true, AuthenticatedData: c.ad}
+		got := new(dns.Msg)
+		if err := got.Unpack(msg[:size]); err != nil || got.String() != want.String() || len(got.Extra) != 1 || got.Answer[0].Header().Name != "WWW.Example." {
+			t.Errorf("%s: %v\n%s\nwant\n%s", name, err, got, want)
+		}
+	}
+}
+
 // TestCachedReply checks that a reply is never served past its TTL, and that the remaining TTL is never too long.
 func TestCachedReply(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "www.example.")
 	f := keep(t, q, replyText(t, 0, "wWw.eXample.", "wWw.eXample. 10 CNAME host.eXample.\nhost.eXample. 12 A 192.0.2.1 -- -- other. 15 A 192.0.2.9"))
-	if size := c.put(q.key(), f, at(100)); size < len(f.msg) {
+	if size := store(c, q.key(), f, at(100)); size < len(f.msg) {
 		t.Errorf("%d bytes for a reply of %d", size, len(f.msg))
 	}
 	for _, c2 := range []struct {
 		now  float64
 		ttls string
-	}{{100, "10 12 15"}, {100.001, "9 11 14"}, {101, "9 11 14"}, {109, "1 3 6"}, {109.999, "0 2 5"}, {110, ""}, {109, ""}} {
-		f, ok := c.get(q.key(), at(c2.now))
+	}{{100, "10 12 15"}, {100.001, "9 11 14"}, {101, "9 11 14"}, {109, "1 3 6"}, {109.999, "0 2 5"}, {110, ""}} {
+		f, ok := lookup(c, q.key(), at(c2.now))
 		if !ok {
 			if c2.ttls != "" {
 				t.Errorf("at %g: nothing", c2.now)
@@ -118,24 +191,21 @@ func TestCachedReply(t *testing.T) {
 			t.Errorf("at %g: TTLs %s, want %s, in %v", c2.now, ttls, c2.ttls, m.Answer)
 		}
 	}
-	if c.positive.size != 0 {
-		t.Errorf("%d bytes are left of nothing", c.positive.size)
-	}
 }
 
 // TestNegativeTTL checks that a cached negative reply counts down from the SOA's MINIMUM.
 func TestNegativeTTL(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	q := question(t, "no.example.")
-	c.put(q.key(), keep(t, q, replyText(t, 3, "no.example.", "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(0))
-	f, ok := c.get(q.key(), at(45))
+	store(c, q.key(), keep(t, q, replyText(t, 3, "no.example.", "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(0))
+	f, ok := lookup(c, q.key(), at(45))
 	if !ok {
 		t.Fatal("gone")
 	}
 	if m, err := f.Message(q); err != nil || m.Rcode != dns.RcodeNameError || m.Ns[0].Header().Ttl != 15 {
 		t.Errorf("%v %v", m, err)
 	}
-	if _, ok := c.get(q.key(), at(60)); ok {
+	if _, ok := lookup(c, q.key(), at(60)); ok {
 		t.Error("served past the minimum")
 	}
 }
@@ -144,22 +214,22 @@ func TestCacheTellsQuestionsApart(t *testing.T) {
 	c := newReplyCache(1 << 20)
 	base := question(t, "a.example.")
 	f := keep(t, base, replyText(t, 0, "a.example.", "a.example. 30 A 192.0.2.1"))
-	c.put(base.key(), f, at(0))
+	store(c, base.key(), f, at(0))
 	for name, change := range map[string]func(*Question){
 		"type": func(q *Question) { q.qtype = dns.TypeAAAA }, "do": func(q *Question) { q.do = true },
 		"cd": func(q *Question) { q.cd = true }, "name": func(q *Question) { q.name = question(t, "b.example.").name },
 	} {
 		q := base
 		change(&q)
-		if _, ok := c.get(q.key(), at(1)); ok {
+		if _, ok := lookup(c, q.key(), at(1)); ok {
 			t.Errorf("%s makes no difference", name)
 		}
 	}
 	again := question(t, "A.EXAMPLE.")
-	if _, ok := c.get(again.key(), at(1)); !ok {
+	if _, ok := lookup(c, again.key(), at(1)); !ok {
 		t.Error("letter case makes a difference")
 	}
-	if _, ok := c.get(base.key(), at(-1)); ok {
+	if _, ok := lookup(c, base.key(), at(-1)); ok {
 		t.Error("served with a clock set back")
 	}
 }
@@ -170,18 +240,18 @@ func TestCacheIsBounded(t *testing.T) {
 	const size = 64 << 10
 	c := newReplyCache(size)
 	used := question(t, "used.example.")
-	c.put(used.key(), keep(t, used, replyText(t, 0, "used.example.", "used.example. 3600 A 192.0.2.1")), at(0))
+	store(c, used.key(), keep(t, used, replyText(t, 0, "used.example.", "used.example. 3600 A 192.0.2.1")), at(0))
 	negative := func(i int) {
 		q := question(t, fmt.Sprintf("n%d.example.", i))
-		c.put(q.key(), keep(t, q, replyText(t, 3, fmt.Sprintf("n%d.example.", i), "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(1))
+		store(c, q.key(), keep(t, q, replyText(t, 3, fmt.Sprintf("n%d.example.", i), "-- example. 300 SOA ns.example. h.example. 1 2 3 4 60")), at(1))
 	}
 	failure := func(i int) {
-		c.put(fmt.Sprintf("f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, ttl: failureTTL}, at(1))
+		store(c, fmt.Appendf(nil, "f%d", i), Reply{err: errors.New(strings.Repeat("x", 100)), negative: true, ttl: failureTTL}, at(1))
 	}
 	positive := func(i int) {
 		name := fmt.Sprintf("p%d.example.", i)
 		q := question(t, name)
-		c.put(q.key(), keep(t, q, replyText(t, 0, name, name+" 3600 TXT "+strings.Repeat("y", 200)+"\n"+name+" 3600 A 192.0.2.1")), at(1))
+		store(c, q.key(), keep(t, q, replyText(t, 0, name, name+" 3600 TXT "+strings.Repeat("y", 200)+"\n"+name+" 3600 A 192.0.2.1")), at(1))
 	}
 	for i := range 3000 {
 		negative(i)
@@ -190,33 +260,33 @@ func TestCacheIsBounded(t *testing.T) {
 			t.Fatalf("%d bytes and %d negative ones after %d", c.positive.size, c.negative.size, i)
 		}
 	}
-	if _, ok := c.get(used.key(), at(2)); !ok {
+	if _, ok := lookup(c, used.key(), at(2)); !ok {
 		t.Fatal("negative answers drove out a positive one")
 	}
 	for i := range 3000 {
 		positive(i)
-		if _, ok := c.get(used.key(), at(2)); !ok {
+		if _, ok := lookup(c, used.key(), at(2)); !ok {
 			t.Fatalf("the entry in use was evicted after %d", i)
 		}
 		if c.positive.size+c.negative.size > size {
 			t.Fatalf("%d bytes after %d", c.positive.size+c.negative.size, i)
 		}
 	}
-	if _, ok := c.get(question(t, "p2999.example.").key(), at(2)); !ok {
+	if _, ok := lookup(c, question(t, "p2999.example.").key(), at(2)); !ok {
 		t.Error("the last one was not kept")
 	}
-	if _, ok := c.get(question(t, "p0.example.").key(), at(2)); ok {
+	if _, ok := lookup(c, question(t, "p0.example.").key(), at(2)); ok {
 		t.Error("the first one was kept")
 	}
 	big := used
 	big.qtype = dns.TypeTXT
-	c.put(big.key(), Reply{msg: make([]byte, size/8), ttl: time.Hour}, at(2))
-	if _, ok := c.get(big.key(), at(2)); ok {
+	store(c, big.key(), Reply{msg: make([]byte, size/8), ttl: time.Hour}, at(2))
+	if _, ok := lookup(c, big.key(), at(2)); ok {
 		t.Error("an oversized reply was cached")
 	}
 	off := newReplyCache(0)
-	off.put(used.key(), keep(t, used, replyText(t, 0, "used.example.", "used.example. 3600 A 192.0.2.1")), at(0))
-	if _, ok := off.get(used.key(), at(0)); ok {
+	store(off, used.key(), keep(t, used, replyText(t, 0, "used.example.", "used.example. 3600 A 192.0.2.1")), at(0))
+	if _, ok := lookup(off, used.key(), at(0)); ok {
 		t.Error("a cache of no bytes kept something")
 	}
 }
@@ -229,29 +299,29 @@ func TestReplacing(t *testing.T) {
 		{msg: make([]byte, 30), ttl: time.Hour}, {msg: make([]byte, 30), ttl: time.Minute},
 		{msg: make([]byte, 30), ttl: time.Minute, negative: true}, {msg: make([]byte, 30), ttl: time.Minute},
 	} {
-		n := c.put("k", f, at(float64(i)))
-		if got, ok := c.get("k", at(float64(i))); !ok || got.negative != f.negative || got.ttl != f.ttl || size > 0 && n != size {
+		n := store(c, []byte("k"), f, at(float64(i)))
+		if got, ok := lookup(c, []byte("k"), at(float64(i))); !ok || got.negative != f.negative || got.ttl != f.ttl || size > 0 && n != size {
 			t.Errorf("%d: %+v, %d bytes", i, got, n)
 		}
 		size = n
 	}
-	if n := c.put("k", Reply{msg: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
+	if n := store(c, []byte("k"), Reply{msg: make([]byte, 30)}, at(9)); n != 0 { // TTL 0
 		t.Errorf("%d bytes for a reply that may not be kept", n)
 	}
 }
 
 func TestFailuresAreCachedBriefly(t *testing.T) {
 	c := newReplyCache(1 << 20)
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(0))
-	if f, ok := c.get("k", at(1.9)); !ok || f.err == nil {
+	store(c, []byte("k"), Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(0))
+	if f, ok := lookup(c, []byte("k"), at(1.9)); !ok || f.err == nil {
 		t.Error("forgotten at once")
 	}
-	if _, ok := c.get("k", at(2)); ok {
+	if _, ok := lookup(c, []byte("k"), at(2)); ok {
 		t.Error("kept for too long")
 	}
-	c.put("k", Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(3))
-	c.put("k", Reply{msg: make([]byte, 30), ttl: time.Minute}, at(4))
-	if f, ok := c.get("k", at(4)); !ok || f.err != nil {
+	store(c, []byte("k"), Reply{err: errors.New("all dead"), negative: true, ttl: failureTTL}, at(3))
+	store(c, []byte("k"), Reply{msg: make([]byte, 30), ttl: time.Minute}, at(4))
+	if f, ok := lookup(c, []byte("k"), at(4)); !ok || f.err != nil {
 		t.Error("a failure hid what was found after it")
 	}
 }

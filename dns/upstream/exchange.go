@@ -34,6 +34,7 @@ var (
 
 // exchanger sends one query to one upstream.
 type exchanger struct {
+	connect func(ctx context.Context, network, address string) (net.Conn, error)
 	timeout time.Duration // per transport
 	loops   *loopDetector
 	log     *slog.Logger
@@ -102,7 +103,9 @@ func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, noEDNS
 // dial connects to an upstream. The socket works until the timeout, the end of ctx or the call of closeConn.
 func (x *exchanger) dial(ctx context.Context, network string, u *upstream) (conn net.Conn, closeConn func(), err error) {
 	deadline := time.Now().Add(x.timeout)
-	conn, err = (&net.Dialer{Deadline: deadline}).DialContext(ctx, network, u.addr.String())
+	dialing, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	conn, err = x.connect(dialing, network, u.addr.String())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -19,8 +19,7 @@ const (
 
 // Question is a question of class IN for the upstreams. It is immutable.
 type Question struct {
-	text    string // the name in the client's letter case
-	spelled []byte // the same in wire format
+	spelled []byte // the name in wire format, in the client's letter case
 	name    []byte // the same in lower case
 	qtype   uint16
 	do, cd  bool
@@ -34,7 +33,7 @@ func NewQuestion(q dns.Question, do, cd bool) (Question, error) {
 	}
 	name := bytes.Clone(spelled)
 	lowerName(name)
-	return Question{text: q.Name, spelled: spelled, name: name, qtype: q.Qtype, do: do, cd: cd}, nil
+	return Question{spelled: spelled, name: name, qtype: q.Qtype, do: do, cd: cd}, nil
 }
 
 // wireName packs a name without changing its case.
@@ -47,19 +46,21 @@ func wireName(name string) ([]byte, error) {
 	return buf[:n:n], nil
 }
 
-// key returns the cache key.
-func (q Question) key() string {
-	b := make([]byte, 0, len(q.name)+3)
-	b = append(b, q.name...)
-	b = binary.BigEndian.AppendUint16(b, q.qtype)
-	var flags byte
-	if q.do {
+// key returns the cache key: the name, the type and the flags.
+func (q Question) key() []byte {
+	b := append(make([]byte, 0, len(q.name)+3), q.name...)
+	return append(binary.BigEndian.AppendUint16(b, q.qtype), keyFlags(q.do, q.cd))
+}
+
+// keyFlags returns the last byte of a cache key.
+func keyFlags(do, cd bool) (flags byte) {
+	if do {
 		flags |= 1
 	}
-	if q.cd {
+	if cd {
 		flags |= 2
 	}
-	return string(append(b, flags))
+	return flags
 }
 
 // optSize is the size of the OPT record at the end of a query.

@@ -24,6 +24,14 @@ type Config struct {
 	CacheBytes int              // 0 turns the cache off
 }
 
+// Deps are the dependencies of a Resolver.
+type Deps struct {
+	Logger  *slog.Logger
+	Metrics *metrics.Recursor
+	// Dial connects to an upstream over "udp" or "tcp". If it is nil, the system's network is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // Resolver forwards questions to upstreams. A reload creates a new Resolver, which keeps the cache and the health data
 // if the upstreams and the cache size are the same.
 type Resolver struct {
@@ -47,7 +55,11 @@ type sharedState struct {
 }
 
 // New returns a resolver, or nil if there is no upstream. before is the resolver that it replaces, or nil.
-func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recursor) *Resolver {
+func New(cfg Config, before *Resolver, deps Deps) *Resolver {
+	log, counts := deps.Logger, deps.Metrics
+	if deps.Dial == nil {
+		deps.Dial = new(net.Dialer).DialContext
+	}
 	if len(cfg.Addrs) == 0 {
 		counts.Cached(0)
 		return nil
@@ -59,29 +71,40 @@ func New(cfg Config, before *Resolver, log *slog.Logger, counts *metrics.Recurso
 		r.sharedState = &sharedState{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
 		counts.Cached(0)
 	}
-	r.ask = (&exchanger{timeout: r.timeout, loops: &r.loops, log: log, metrics: counts}).ask
+	r.ask = (&exchanger{connect: deps.Dial, timeout: r.timeout, loops: &r.loops, log: log, metrics: counts}).ask
 	return r
 }
 
 // Cached returns the cached reply, if there is one.
 func (r *Resolver) Cached(q Question) (Reply, bool) {
-	f, ok := r.cache.get(q.key(), time.Now())
+	f, ok := r.fresh(q.key())
 	if ok {
-		r.metrics.LookedUp("hit")
+		r.metrics.Hit()
 	}
 	return f, ok
+}
+
+// fresh returns the cached reply if it is within its TTL.
+func (r *Resolver) fresh(key []byte) (Reply, bool) {
+	e := r.cache.get(key)
+	if e == nil {
+		return Reply{}, false
+	}
+	age := time.Since(e.put)
+	return e.aged(age), e.fresh(age)
 }
 
 // Resolve asks the upstreams. Concurrent calls with the same question share one query.
 func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
 	key := q.key()
-	f, shared := r.flights.do(ctx, key, func() Reply {
+	f, shared := r.flights.do(ctx, string(key), func() Reply {
 		// Another flight may have filled the cache since the caller checked it.
-		if f, ok := r.cache.get(key, time.Now()); ok {
+		if f, ok := r.fresh(key); ok {
 			return f
 		}
 		f := r.race(ctx, q)
-		r.metrics.Cached(r.cache.put(key, f, time.Now()))
+		r.cache.put(string(key), f, 0, time.Now(), 0)
+		r.metrics.Cached(r.cache.size())
 		return f
 	})
 	if shared {
