@@ -211,3 +211,9 @@ func fullCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*flak
 	c.bootstrap()
 	return c, disks
 }
+
+// open is New with another backend.
+func open(cfg Config, st *state.State, backend logstore.OpenBackend) (*Replica, error) {
+	cfg.OpenBackend = backend
+	return New(cfg, st)
+}

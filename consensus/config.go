@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/consensus/logstore"
 	"muster/consensus/raftnet"
 	"muster/metrics"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	// Level returns the highest feature level that the server with the given ID supports, or 0 for an older release or
 	// an unknown server. It must not block. If it is nil, all servers are assumed to run this build.
 	Level func(id string) int
+	// OpenBackend opens the log and the snapshots. Nil means the files in Dir.
+	OpenBackend logstore.OpenBackend
 	// Bootstrap makes this replica the first member of a new cluster. It is ignored if Dir already holds state.
 	Bootstrap bool
 	// Logger may be nil, which discards the log.

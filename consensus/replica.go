@@ -88,10 +88,7 @@ type Replica struct {
 
 // New opens the data directory, and bootstraps or recovers the cluster if that is requested. The state must be empty,
 // and from now on only the replica may change it.
-func New(cfg Config, st *state.State) (*Replica, error) { return open(cfg, st, nil) }
-
-// open is New with a replaceable backend, for tests.
-func open(cfg Config, st *state.State, openBackend func(hclog.Logger) (*logstore.Backend, error)) (*Replica, error) {
+func New(cfg Config, st *state.State) (*Replica, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -119,7 +116,7 @@ func open(cfg Config, st *state.State, openBackend func(hclog.Logger) (*logstore
 		RaftLogger:  r.raftLog,
 		DiskTimeout: cfg.DiskTimeout,
 		GrowthBytes: cfg.LogBytes,
-		OpenBackend: openBackend,
+		OpenBackend: cfg.OpenBackend,
 		Prepare: func(b *logstore.Backend) error {
 			if err := bootstrap(cfg, b); err != nil {
 				return fmt.Errorf("bootstrap: %w", err)

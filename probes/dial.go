@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 )
 
 // dial connects to a check's target. If secure is set, it uses TLS and offers protos by ALPN. It tries all addresses of
 // a host name, both IP families in parallel (RFC 8305).
-func dial(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy, address string, secure bool, protos ...string) (net.Conn, error) {
+func dial(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, secure bool, protos ...string) (net.Conn, error) {
 	dialer := policy.dialer()
 	if watch := watchOf(ctx); watch != nil {
 		allow := dialer.Control
@@ -29,17 +30,29 @@ func dial(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy
 		}
 	}
 	if !secure {
-		return dialer.DialContext(ctx, "tcp", address)
+		return policy.connect(ctx, dialer, "tcp", address)
 	}
-	return dialTLS(ctx, dialer, def, address, protos...)
+	return dialTLS(ctx, policy, dialer, def, address, protos...)
 }
 
-func dialTLS(ctx context.Context, dialer *net.Dialer, def *catalog.CheckDefinition, address string, protos ...string) (net.Conn, error) {
+func dialTLS(ctx context.Context, policy *egress, dialer *net.Dialer, def *catalog.CheckDefinition, address string, protos ...string) (net.Conn, error) {
 	cfg, err := tlsConfig(def, protos...)
 	if err != nil {
 		return nil, err
 	}
-	return (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext(ctx, "tcp", address)
+	raw, err := policy.connect(ctx, dialer, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.ServerName == "" {
+		cfg.ServerName, _, _ = net.SplitHostPort(address) // the dial has parsed it
+	}
+	conn := tls.Client(raw, cfg)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close() // the handshake's error is the one that matters
+		return nil, err
+	}
+	return conn, nil
 }
 
 // tlsConfig returns the TLS settings of a probe. An empty server name means the target's host. The files are read on
@@ -79,19 +92,33 @@ func interruptOnCancel(ctx context.Context, conn net.Conn) (release func() bool)
 	})
 }
 
-// egressPolicy returns an error for addresses that probes must not contact; see [Config.Allow]. Nil allows all.
-type egressPolicy func(netip.Addr) error
+// egress is where probes may connect. Nil allows all addresses of the host's network.
+type egress struct {
+	network sockets.Network
+	rule    func(netip.Addr) error // see [Config.Allow]
+}
+
+// restricted reports whether some addresses are denied.
+func (policy *egress) restricted() bool { return policy != nil && policy.rule != nil }
+
+// connect dials with a dialer that derives from policy.dialer.
+func (policy *egress) connect(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
+	if policy == nil {
+		return d.DialContext(ctx, network, address)
+	}
+	return sockets.OrSystem(policy.network).Dial(ctx, d, network, address)
+}
 
 // deniedError marks an address that the agent may not contact. It makes the probe inconclusive, not critical.
 type deniedError struct{ error }
 
 func (r *deniedError) Unwrap() error { return r.error }
 
-func (policy egressPolicy) allow(a netip.Addr) error {
-	if policy == nil {
+func (policy *egress) allow(a netip.Addr) error {
+	if !policy.restricted() {
 		return nil
 	}
-	if err := policy(a.Unmap().WithZone("")); err != nil {
+	if err := policy.rule(a.Unmap().WithZone("")); err != nil {
 		return &deniedError{err}
 	}
 	return nil
@@ -99,8 +126,8 @@ func (policy egressPolicy) allow(a netip.Addr) error {
 
 // dialer returns a dialer that checks each resolved address just before it connects. Host names, redirects and DNS
 // rebinding therefore cannot bypass the policy.
-func (policy egressPolicy) dialer() *net.Dialer {
-	if policy == nil {
+func (policy *egress) dialer() *net.Dialer {
+	if !policy.restricted() {
 		return &net.Dialer{}
 	}
 	return &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {

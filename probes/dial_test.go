@@ -43,7 +43,7 @@ func TestEgressPolicy(t *testing.T) {
 				catalog.KindHTTP: openHTTP, catalog.KindTCP: openTCP, catalog.KindUDP: openUDP,
 				catalog.KindGRPC: openGRPC, catalog.KindDNS: openDNS, catalog.KindICMP: openICMP,
 			}[def.Kind()]
-			run, done := open(&def, no)
+			run, done := open(&def, &egress{rule: no})
 			defer done()
 			if res := run(t.Context(), &def); res.Status != "" || !strings.Contains(res.Output, "not allowed here") {
 				t.Errorf("%+v", res)

@@ -19,14 +19,14 @@ import (
 const maxUDPReply = 4096
 
 // openDNS prepares a DNS check. It keeps no state between probes.
-func openDNS(_ *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openDNS(_ *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		return probeDNS(ctx, def, policy)
 	}, func() {}
 }
 
 // probeDNS sends one query over UDP, repeats it over TCP if the reply is truncated, and evaluates the reply.
-func probeDNS(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy) Result {
+func probeDNS(ctx context.Context, def *catalog.CheckDefinition, policy *egress) Result {
 	name, typeName := strings.TrimSuffix(def.DNSName, ".")+".", strings.ToUpper(cmp.Or(def.DNSType, "A"))
 	qtype := catalog.DNSTypes()[typeName]
 	what := fmt.Sprintf("DNS %s %s at %s", name, typeName, def.DNS)
@@ -43,8 +43,8 @@ func probeDNS(ctx context.Context, def *catalog.CheckDefinition, policy egressPo
 }
 
 // exchange sends a query and returns its reply. It skips replies to other queries.
-func exchange(ctx context.Context, policy egressPolicy, network, address string, query *dns.Msg) (*dns.Msg, error) {
-	raw, err := policy.dialer().DialContext(ctx, network, address)
+func exchange(ctx context.Context, policy *egress, network, address string, query *dns.Msg) (*dns.Msg, error) {
+	raw, err := policy.connect(ctx, policy.dialer(), network, address)
 	if err != nil {
 		return nil, err
 	}

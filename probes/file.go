@@ -11,7 +11,7 @@ import (
 
 // openFile prepares a check that a file exists and is not too old. A hung file system blocks at most one goroutine,
 // because the next probe waits for the same call.
-func openFile(*catalog.CheckDefinition, egressPolicy) (probe, func()) {
+func openFile(*catalog.CheckDefinition, *egress) (probe, func()) {
 	var pending chan Result // set while a stat call is in progress
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		if pending == nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // openGRPC prepares a check that uses the gRPC health protocol.
-func openGRPC(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openGRPC(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	address, service, _ := strings.Cut(def.GRPC, "/")
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		var denied atomic.Pointer[deniedError]
@@ -37,7 +37,7 @@ func openGRPC(def *catalog.CheckDefinition, policy egressPolicy) (probe, func())
 
 // newGRPC returns a client for one probe. It ignores proxy variables and service configs. gRPC flattens dial errors to
 // text, so an egress denial is also stored in denied.
-func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy, address string, denied *atomic.Pointer[deniedError]) (*grpc.ClientConn, error) {
+func newGRPC(ctx context.Context, def *catalog.CheckDefinition, policy *egress, address string, denied *atomic.Pointer[deniedError]) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if def.GRPCUseTLS {
 		cfg, err := tlsConfig(def)

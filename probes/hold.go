@@ -109,7 +109,7 @@ func (c *check) dialHeld(ctx context.Context) (net.Conn, error) {
 	timeoutCtx, cancel := context.WithTimeoutCause(ctx, holdDialTimeout, errors.New("no connection in time"))
 	defer cancel()
 	address, secure, protos := holdTarget(&c.def)
-	conn, err := dial(timeoutCtx, &c.def, c.runner.cfg.Allow, address, secure, protos...)
+	conn, err := dial(timeoutCtx, &c.def, c.runner.egress, address, secure, protos...)
 	if err != nil {
 		// Do not wrap: a dial timeout must not look like the renewal deadline.
 		return nil, errors.New(err.Error())

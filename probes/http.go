@@ -28,7 +28,7 @@ const (
 )
 
 // openHTTP prepares a check that sends one request over a new connection.
-func openHTTP(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openHTTP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	wanted, follow, note := expectationOf(def), followsRedirects(def), proxyNote(def)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		t := newTransport(def, policy)
@@ -62,7 +62,7 @@ func proxyNote(def *catalog.CheckDefinition) string {
 
 // newTransport returns the transport of one probe. It uses no proxy and requests no compression, so the body is
 // readable as it arrives.
-func newTransport(def *catalog.CheckDefinition, policy egressPolicy) *http.Transport {
+func newTransport(def *catalog.CheckDefinition, policy *egress) *http.Transport {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			return dial(ctx, def, policy, address, false)

@@ -33,7 +33,7 @@ func familyOf(ip netip.Addr) icmpFamily {
 }
 
 // openICMP prepares a ping check. It keeps no state between probes.
-func openICMP(_ *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openICMP(_ *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		return probeICMP(ctx, def, policy)
 	}, func() {}
@@ -41,7 +41,7 @@ func openICMP(_ *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
 
 // probeICMP sends one echo request over a datagram socket. That needs no privileges, but the system must allow it. The
 // kernel delivers each reply to the right socket.
-func probeICMP(ctx context.Context, def *catalog.CheckDefinition, policy egressPolicy) Result {
+func probeICMP(ctx context.Context, def *catalog.CheckDefinition, policy *egress) Result {
 	what := "ICMP echo " + def.ICMP
 	addrs, err := net.DefaultResolver.LookupIPAddr(ctx, def.ICMP) // LookupNetIP loses the zone
 	if err != nil {
@@ -56,7 +56,7 @@ func probeICMP(ctx context.Context, def *catalog.CheckDefinition, policy egressP
 	conn, err := icmp.ListenPacket(f.network, f.wildcard)
 	if errors.Is(err, os.ErrPermission) {
 		err = fmt.Errorf("this system does not let the agent ping (on Linux, net.ipv4.ping_group_range must include its group): %w", err)
-		if policy != nil { // an external probe: abstain, since another agent may be allowed to ping
+		if policy.restricted() { // an external probe: abstain, since another agent may be allowed to ping
 			err = &deniedError{err}
 		}
 	}

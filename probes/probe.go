@@ -24,7 +24,7 @@ type probe func(ctx context.Context, def *catalog.CheckDefinition) Result
 // An opener prepares what the probes of one check share, such as compiled patterns. It is called once per check with a
 // valid definition, and close is called after the last probe. Probes never share a connection, because an old one does
 // not show that the target accepts new ones.
-type opener func(def *catalog.CheckDefinition, policy egressPolicy) (p probe, close func())
+type opener func(def *catalog.CheckDefinition, policy *egress) (p probe, close func())
 
 // succeeded reports whether a result is passing or warning.
 func succeeded(result catalog.Status) bool {
@@ -53,7 +53,7 @@ func kinds() map[catalog.Kind]runFunc {
 
 // stateless returns an opener for a probe that keeps no state.
 func stateless(p probe) opener {
-	return func(*catalog.CheckDefinition, egressPolicy) (probe, func()) { return p, func() {} }
+	return func(*catalog.CheckDefinition, *egress) (probe, func()) { return p, func() {} }
 }
 
 // errorResult turns a probe's error into a result. After a timeout it reports the context's cause, which is clearer

@@ -40,7 +40,7 @@ func (a httpExpectation) expectsRedirect() bool {
 // [hop.allowRedirect] permits.
 type redirectTransport struct {
 	def    *catalog.CheckDefinition
-	policy egressPolicy
+	policy *egress
 	first  *http.Transport
 	later  *http.Transport    // created at the first redirect
 	peer   func(net.Conn) hop // returns the peer of a connection
@@ -52,7 +52,9 @@ func (h *redirectTransport) redirected() *http.Transport {
 		return h.later
 	}
 	h.later = newTransport(h.def, h.policy)
-	h.later.DialContext = h.dialer().DialContext
+	h.later.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return h.policy.connect(ctx, h.dialer(), network, address)
+	}
 	target, err := url.Parse(h.def.HTTP)
 	if err != nil {
 		panic(err) // the definition was validated
@@ -62,7 +64,7 @@ func (h *redirectTransport) redirected() *http.Transport {
 		if host, _, err := net.SplitHostPort(address); err != nil || !strings.EqualFold(host, target.Hostname()) {
 			def.TLSServerName, def.TLSCertFile, def.TLSKeyFile = "", "", "" // they apply only to the check's own host
 		}
-		return dialTLS(ctx, h.dialer(), &def, address, protocols(&def)...)
+		return dialTLS(ctx, h.policy, h.dialer(), &def, address, protocols(&def)...)
 	}
 	return h.later
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
 	"muster/metrics"
 )
@@ -56,6 +57,8 @@ type Config struct {
 	WatchListeners bool
 	// Allow returns an error for addresses that probes must not contact. Such a probe is inconclusive. Nil allows all.
 	Allow func(netip.Addr) error
+	// Network carries the TCP and UDP connections of probes. Nil means the host's network.
+	Network sockets.Network
 	// ReportInconclusive receives the reason for each inconclusive probe. The rules of Report apply. It may be nil.
 	ReportInconclusive func(checkID, reason string)
 	// Journal keeps counters and deadlines across agent restarts. With nil, checks start from scratch.
@@ -67,6 +70,7 @@ type Config struct {
 // Runner runs a set of checks. Its methods are safe for concurrent use.
 type Runner struct {
 	cfg        Config
+	egress     *egress
 	kinds      map[catalog.Kind]runFunc
 	slots      chan struct{} // one token per running probe
 	extraSlots chan struct{} // additional tokens for extra probes
@@ -89,7 +93,7 @@ func New(cfg Config) *Runner {
 		cfg.MaxHeld = defaultMaxHeld()
 	}
 	r := &Runner{
-		cfg: cfg, kinds: kinds(), held: newConnBudget(cfg.MaxHeld), checks: map[string]*check{},
+		cfg: cfg, egress: &egress{cfg.Network, cfg.Allow}, kinds: kinds(), held: newConnBudget(cfg.MaxHeld), checks: map[string]*check{},
 		saved: newSavedState(cfg.Journal),
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}

@@ -23,7 +23,7 @@ const (
 // periodic returns the runFunc of a kind that probes its target at an interval. fallback is the default timeout.
 func periodic(fallback time.Duration, open opener) runFunc {
 	return func(ctx context.Context, c *check) {
-		run, done := open(&c.def, c.runner.cfg.Allow)
+		run, done := open(&c.def, c.runner.egress)
 		defer done()
 		defer c.startWakers(ctx)()
 		defer c.listener.close()

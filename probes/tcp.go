@@ -10,7 +10,7 @@ import (
 )
 
 // openTCP prepares a check that connects, with TLS if configured, sends def.Send, waits for def.Expect, and closes.
-func openTCP(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openTCP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	expect := compilePattern(def.Expect)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		what := "TCP connect " + def.TCP

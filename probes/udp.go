@@ -13,11 +13,11 @@ import (
 
 // openUDP prepares a check that sends one datagram. With def.Expect, only a matching reply passes. Without it, any
 // reply passes, and so does silence until the timeout, because no ICMP port unreachable arrived.
-func openUDP(def *catalog.CheckDefinition, policy egressPolicy) (probe, func()) {
+func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 	expect := compilePattern(def.Expect)
 	return func(ctx context.Context, def *catalog.CheckDefinition) Result {
 		what := "UDP " + def.UDP
-		conn, err := policy.dialer().DialContext(ctx, "udp", def.UDP)
+		conn, err := policy.connect(ctx, policy.dialer(), "udp", def.UDP)
 		if err != nil {
 			return errorResult(ctx, what, err)
 		}

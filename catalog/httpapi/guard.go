@@ -147,7 +147,7 @@ func (s *Server) listenControl() {
 	if s.cfg.ControlSocket == "" {
 		return
 	}
-	ln, err := listen("unix", unixScheme+s.cfg.ControlSocket, SocketFile{})
+	ln, err := listen(nil, "unix", unixScheme+s.cfg.ControlSocket, SocketFile{})
 	if err != nil {
 		s.log.Warn("no control socket: reloads and health checks that use it fail", "error", err)
 		return

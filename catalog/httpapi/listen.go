@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/sockets"
 )
 
 const (
@@ -28,10 +30,10 @@ type SocketFile struct {
 }
 
 // listenAll binds every address, or none.
-func listenAll(addresses []string, file SocketFile, limit *connLimit) ([]net.Listener, error) {
+func listenAll(on sockets.Network, addresses []string, file SocketFile, limit *connLimit) ([]net.Listener, error) {
 	var bound []net.Listener
 	for _, addr := range addresses {
-		ln, err := listen(networkOf(addr, addresses), addr, file)
+		ln, err := listen(on, networkOf(addr, addresses), addr, file)
 		if err != nil {
 			return nil, errors.Join(err, closeAll(bound))
 		}
@@ -69,10 +71,10 @@ func networkOf(addr string, all []string) string {
 }
 
 // listen binds "host:port" or "unix:///path".
-func listen(network, addr string, file SocketFile) (net.Listener, error) {
+func listen(on sockets.Network, network, addr string, file SocketFile) (net.Listener, error) {
 	path, isUnix := strings.CutPrefix(addr, unixScheme)
 	if !isUnix {
-		return net.Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host, it listens on all families that the system has
+		return sockets.OrSystem(on).Listen(network, strings.TrimPrefix(addr, "[::]")) // without a host, it listens on all families that the system has
 	}
 	if err := removeDeadSocket(path); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func TestListenOnFamilies(t *testing.T) {
 		for _, host := range c.listen {
 			addresses = append(addresses, host+port)
 		}
-		bound, err := listenAll(addresses, SocketFile{}, newConnLimit(10))
+		bound, err := listenAll(nil, addresses, SocketFile{}, newConnLimit(10))
 		if err != nil {
 			t.Errorf("%v: %v", addresses, err)
 			continue
@@ -72,7 +72,7 @@ func TestSocketFile(t *testing.T) {
 			continue // root may chown to any user
 		}
 		path := filepath.Join(t.TempDir(), "s")
-		ln, err := listen("tcp", "unix://"+path, c.file)
+		ln, err := listen(nil, "tcp", "unix://"+path, c.file)
 		if c.mode == 0 {
 			if _, left := os.Stat(path); err == nil || left == nil {
 				t.Errorf("%+v: %v, and it is there: %v", c.file, err, left == nil)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/sockets"
 	"muster/metrics"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	// Addresses and TLSAddresses are "host:port" (port 0 picks one) or "unix:///path". TLSAddresses requires TLS.
 	// Without any address, the API serves only the requests that other agents forward.
 	Addresses, TLSAddresses []string
+	// Network is where TCP addresses are bound. Nil means the host's network.
+	Network sockets.Network
 	// SocketFile applies to the addresses that are unix sockets.
 	SocketFile SocketFile
 	// ControlSocket is the path of a unix socket for the service manager and local health checks. It serves only
@@ -120,10 +123,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.http = s.newHTTPServer()
 	limit := newConnLimit(cfg.MaxConnsPerClient)
 	var err error
-	if s.plain, err = listenAll(cfg.Addresses, cfg.SocketFile, limit); err != nil {
+	if s.plain, err = listenAll(cfg.Network, cfg.Addresses, cfg.SocketFile, limit); err != nil {
 		return nil, fmt.Errorf("http: %w", err)
 	}
-	if s.secure, err = listenAll(cfg.TLSAddresses, cfg.SocketFile, limit); err != nil {
+	if s.secure, err = listenAll(cfg.Network, cfg.TLSAddresses, cfg.SocketFile, limit); err != nil {
 		return nil, errors.Join(fmt.Errorf("https: %w", err), closeAll(s.plain))
 	}
 	s.listenControl()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"muster/catalog/pkg/sockets"
 	"muster/metrics"
 )
 
@@ -60,6 +61,7 @@ type Config struct {
 	RaftContact func() RaftContact
 	// Resolve looks up a host name. Nil means the system's resolver.
 	Resolve   func(ctx context.Context, host string) ([]netip.Addr, error)
+	Network   sockets.Network     // nil means the host's
 	Transport Transport           // nil means sockets on Bind; the pool owns it once New succeeds
 	Logger    *slog.Logger        // may be nil
 	Metrics   *metrics.GossipPool // may be nil

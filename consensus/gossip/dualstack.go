@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"syscall"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // TagAltAddr is the tag that holds an agent's address of the other IP family. Members use it when they have no route to
@@ -97,7 +99,7 @@ func (s *Sockets) fallbackAddr(to netip.AddrPort, err error) netip.AddrPort {
 // socketFor returns the socket that sends packets to an address. A socket bound to one IP family cannot send to the
 // other. During a migration hosts have both families but advertise one, so such packets leave from a second socket. It
 // receives nothing, because a probe names its reply address.
-func (s *Sockets) socketFor(to netip.Addr) *net.UDPConn {
+func (s *Sockets) socketFor(to netip.Addr) sockets.UDPConn {
 	bound := s.Addr().Addr()
 	if bound.IsUnspecified() || bound.Is4() == to.Unmap().Is4() {
 		return s.udp
@@ -109,7 +111,7 @@ func (s *Sockets) socketFor(to netip.Addr) *net.UDPConn {
 		if to.Unmap().Is4() {
 			network = "udp4"
 		}
-		if c, err := net.ListenUDP(network, nil); err == nil {
+		if c, err := s.network.ListenUDP(network, nil); err == nil {
 			s.otherUDP = c
 		}
 	}

@@ -122,7 +122,7 @@ func New(cfg Config) (*Pool, error) {
 
 func (p *Pool) bind() error {
 	if p.transport == nil {
-		s, err := Listen(p.cfg.Bind, p.cfg.Logger)
+		s, err := Listen(p.cfg.Network, p.cfg.Bind, p.cfg.Logger)
 		if err != nil {
 			return err
 		}

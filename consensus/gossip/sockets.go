@@ -12,15 +12,17 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 )
 
-// Sockets is the Transport for real networks: a UDP socket and a TCP listener on the same port. Unlike memberlist's own
+// Sockets is the default Transport: a UDP socket and a TCP listener on the same port. Unlike memberlist's own
 // transport, it closes its connections and cancels its dials on shutdown, and does not allocate 64 KiB per packet.
 type Sockets struct {
 	log     *slog.Logger
-	tcp     *net.TCPListener
-	udp     *net.UDPConn
+	network sockets.Network
+	tcp     net.Listener
+	udp     sockets.UDPConn
 	packets chan *Packet
 	streams chan net.Conn
 
@@ -34,7 +36,7 @@ type Sockets struct {
 	conns    map[*trackedConn]struct{}
 	inbound  int                   // number of inbound connections in conns
 	zones    map[netip.Addr]string // of link-local addresses
-	otherUDP *net.UDPConn          // for the other IP family, opened on demand; see socketFor
+	otherUDP sockets.UDPConn       // for the other IP family, opened on demand; see socketFor
 	blocked  map[netip.AddrPort]time.Time
 }
 
@@ -45,15 +47,15 @@ const (
 	bindAttempts = 20 // to find a port that is free for both TCP and UDP
 )
 
-// Listen binds both sockets. Port 0 picks a port that is free for both. log may be nil.
-func Listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
+// Listen binds both sockets. Port 0 picks a port that is free for both. network and log may be nil.
+func Listen(network sockets.Network, bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	var err error
 	for range bindAttempts {
 		var s *Sockets
-		if s, err = listen(bind, log); err == nil {
+		if s, err = listen(sockets.OrSystem(network), bind, log); err == nil {
 			s.work.Go(s.acceptLoop)
 			s.work.Go(s.readLoop)
 			return s, nil
@@ -65,16 +67,16 @@ func Listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	return nil, err
 }
 
-func listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
+func listen(network sockets.Network, bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 	host := net.IP(bind.Addr().AsSlice())
 	if bind.Addr() == netip.IPv6Unspecified() {
 		host = nil // all families that the system has
 	}
-	tcp, err := net.ListenTCP("tcp", &net.TCPAddr{IP: host, Port: int(bind.Port()), Zone: bind.Addr().Zone()})
+	tcp, err := network.Listen("tcp", (&net.TCPAddr{IP: host, Port: int(bind.Port()), Zone: bind.Addr().Zone()}).String())
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: host, Port: tcp.Addr().(*net.TCPAddr).Port, Zone: bind.Addr().Zone()})
+	udp, err := network.ListenUDP("udp", &net.UDPAddr{IP: host, Port: tcp.Addr().(*net.TCPAddr).Port, Zone: bind.Addr().Zone()})
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", errors.Join(err, tcp.Close()))
 	}
@@ -82,7 +84,7 @@ func listen(bind netip.AddrPort, log *slog.Logger) (*Sockets, error) {
 		size /= 2
 	}
 	s := &Sockets{
-		log: log, tcp: tcp, udp: udp,
+		log: log, network: network, tcp: tcp, udp: udp,
 		packets: make(chan *Packet), streams: make(chan net.Conn), conns: map[*trackedConn]struct{}{}, zones: map[netip.Addr]string{}, blocked: map[netip.AddrPort]time.Time{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -149,11 +151,11 @@ func (s *Sockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 	if notIP == nil && s.isBlocked(at) {
 		return nil, errMoved
 	}
-	dialer := net.Dialer{Deadline: time.Now().Add(timeout)}
-	c, err := dialer.DialContext(s.ctx, "tcp", s.withZone(addr))
+	dialer := &net.Dialer{Deadline: time.Now().Add(timeout)}
+	c, err := s.network.Dial(s.ctx, dialer, "tcp", s.withZone(addr))
 	if notIP == nil {
 		if alt := s.fallbackAddr(at, err); alt.IsValid() {
-			c, err = dialer.DialContext(s.ctx, "tcp", alt.String())
+			c, err = s.network.Dial(s.ctx, dialer, "tcp", alt.String())
 		}
 	}
 	if err != nil {

@@ -36,6 +36,9 @@ type Backend struct {
 	Close     func() error
 }
 
+// OpenBackend opens a backend. The logger is for the libraries.
+type OpenBackend func(hclog.Logger) (*Backend, error)
+
 // NewMemoryBackend returns an empty backend that persists nothing.
 func NewMemoryBackend() *Backend {
 	m := disk.NewMemory()

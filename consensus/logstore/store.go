@@ -36,7 +36,7 @@ type Config struct {
 	GrowthBytes int64
 
 	// OpenBackend, if set, replaces the default backend. Tests use it to inject faults.
-	OpenBackend func(hclog.Logger) (*Backend, error)
+	OpenBackend OpenBackend
 	// Prepare, if set, runs during Open and may write to the backend, for example to bootstrap it.
 	Prepare func(*Backend) error
 

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // The first byte of a connection selects one of these protocols. The values are not letters, so that stray HTTP and TLS
@@ -53,7 +55,9 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// MaxPerSource limits the open connections from one IP address. The default is 200.
 	MaxPerSource int
-	// Dial makes outbound TCP connections. Tests replace it to inject faults. The default is a net.Dialer.
+	// Network is where Addr is bound. Nil means the host's network.
+	Network sockets.Network
+	// Dial makes outbound TCP connections. The default is a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 

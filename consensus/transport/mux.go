@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
 )
@@ -35,7 +36,7 @@ type Mux struct {
 
 // Listen binds the port. No connection is served before Start.
 func Listen(cfg Config) (*Mux, error) {
-	ln, err := net.Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // an empty host binds all available address families
+	ln, err := sockets.OrSystem(cfg.Network).Listen("tcp", strings.TrimPrefix(cfg.Addr, "[::]")) // an empty host binds all available address families
 	if err != nil {
 		return nil, fmt.Errorf("server port: %w", err)
 	}

@@ -10,21 +10,22 @@ import (
 	"syscall"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 )
 
 // bindAttempts limits the search for a port that is free for both UDP and TCP.
 const bindAttempts = 10
 
 // bind opens the sockets of an address. Port 0 picks one port for all of them.
-func bind(addr netip.AddrPort) (binding, error) {
+func bind(on sockets.Network, addr netip.AddrPort) (binding, error) {
 	for attempt := 1; ; attempt++ {
-		b, err := bindOnce(addr, addr.Addr() == netip.IPv6Unspecified())
+		b, err := bindOnce(on, addr, addr.Addr() == netip.IPv6Unspecified())
 		if err == nil {
 			return b, nil
 		}
 		if errors.Is(err, syscall.EADDRINUSE) && addr.Port() != 0 {
 			if addr.Addr() == netip.IPv6Unspecified() { // IPv6 alone is better than no DNS
-				if b, failed := bindOnce(addr, false); failed == nil {
+				if b, failed := bindOnce(on, addr, false); failed == nil {
 					b.ipv4Err = err
 					return b, nil
 				}
@@ -39,7 +40,7 @@ func bind(addr netip.AddrPort) (binding, error) {
 
 // bindOnce opens one TCP socket and the UDP sockets. Each UDP socket has one family, even for "::". Otherwise clients
 // would have IPv4-mapped addresses, which match no configured network.
-func bindOnce(addr netip.AddrPort, both bool) (b binding, err error) {
+func bindOnce(on sockets.Network, addr netip.AddrPort, both bool) (b binding, err error) {
 	defer func() {
 		if err != nil {
 			b.close()
@@ -54,23 +55,38 @@ func bindOnce(addr netip.AddrPort, both bool) (b binding, err error) {
 		family, hosts["4"] = "", netip.IPv4Unspecified()
 		tcp.IP = nil // all families that the system has
 	}
-	if b.tcp, err = net.ListenTCP("tcp"+family, tcp); err != nil {
+	if b.tcp, err = on.Listen("tcp"+family, tcp.String()); err != nil {
 		return b, err
 	}
 	b.addr = netip.AddrPortFrom(addr.Addr(), b.tcp.Addr().(*net.TCPAddr).AddrPort().Port())
 	for family, host := range hosts {
-		for range socketsPerAddress() {
-			udp, err := listenUDP("udp"+family, netip.AddrPortFrom(host, b.addr.Port()))
-			if len(hosts) > 1 && errors.Is(err, syscall.EAFNOSUPPORT) {
-				break // the system has no IPv6
-			}
-			if err != nil {
-				return b, err
-			}
-			b.udp = append(b.udp, udp)
+		udp, err := bindUDP(on, "udp"+family, netip.AddrPortFrom(host, b.addr.Port()))
+		b.udp = append(b.udp, udp...)
+		if err != nil && (len(hosts) == 1 || !errors.Is(err, syscall.EAFNOSUPPORT)) { // the system may have no IPv6
+			return b, err
 		}
 	}
 	return b, nil
+}
+
+// bindUDP opens the UDP sockets of one address and family. On error it also returns those that are open. Several sockets
+// per address need the kernel's socket options.
+func bindUDP(on sockets.Network, network string, addr netip.AddrPort) (all []udpSocket, err error) {
+	if _, kernel := on.(sockets.System); !kernel {
+		c, err := on.ListenUDP(network, net.UDPAddrFromAddrPort(addr))
+		if err != nil {
+			return nil, err
+		}
+		return []udpSocket{singleSocket{UDPConn: c}}, nil
+	}
+	for range socketsPerAddress() {
+		c, err := listenUDP(network, addr)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, c)
+	}
+	return all, nil
 }
 
 // SocketName marks inherited sockets that the server uses whatever their address. It is the FileDescriptorName= of a
@@ -165,7 +181,7 @@ func addrPortOf(l *net.TCPListener, c *net.UDPConn) netip.AddrPort {
 
 // listen binds the server's addresses. It uses an inherited socket instead if one has the address, and adds those named
 // SocketName. Other inherited sockets are ignored with a warning.
-func (s *Server) listen(files []*os.File) error {
+func (s *Server) listen(on sockets.Network, files []*os.File) error {
 	given, err := adoptAll(files)
 	if err != nil {
 		return err
@@ -194,7 +210,7 @@ func (s *Server) listen(files []*os.File) error {
 			}
 			continue
 		}
-		b, err := bind(addr)
+		b, err := bind(on, addr)
 		if err != nil {
 			return err
 		}

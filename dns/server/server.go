@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 	"muster/dns"
 	"muster/dns/resolve"
@@ -58,13 +59,15 @@ type Deps struct {
 	// TLS, HTTPS and QUIC configure the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Each may
 	// be nil if it has no addresses.
 	TLS, HTTPS, QUIC *tls.Config
+	// Network is where all addresses but those of QUIC are bound. Nil means the host's network.
+	Network sockets.Network
 }
 
 // binding holds the UDP and TCP sockets of one address.
 type binding struct {
 	addr netip.AddrPort
 	udp  []udpSocket // the kernel spreads clients over them
-	tcp  *net.TCPListener
+	tcp  net.Listener
 	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
 	ipv4Err error
 }
@@ -84,6 +87,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
+	deps.Network = sockets.OrSystem(deps.Network)
 	h, err := dns.NewHandler(cfg, src, deps.Deps)
 	if err != nil {
 		return nil, err
@@ -95,7 +99,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s.caches = newTCPCaches(h, cfg.Limits.Idle)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if err = s.listen(deps.Sockets); err == nil {
+	if err = s.listen(deps.Network, deps.Sockets); err == nil {
 		err = s.checkLoop(cfg)
 	}
 	if err == nil {
@@ -123,13 +127,13 @@ func (s *Server) Addrs() []netip.AddrPort {
 // Start starts serving.
 func (s *Server) Start() {
 	s.start.Do(func() {
-		sockets := 0
+		workers := 0
 		for _, b := range s.binds {
-			sockets += len(b.udp)
+			workers += len(b.udp)
 		}
 		for _, b := range s.binds {
 			for _, c := range b.udp {
-				w := &udpWorker{s: s, cache: s.NewCache(true, sockets)}
+				w := &udpWorker{s: s, cache: s.NewCache(true, workers)}
 				s.running.Go(func() { c.serve(w) })
 			}
 			s.running.Go(func() { s.serveTCP(b.tcp) })

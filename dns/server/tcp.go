@@ -24,16 +24,16 @@ import (
 )
 
 // serveTCP accepts connections until the server closes.
-func (s *Server) serveTCP(l *net.TCPListener) {
+func (s *Server) serveTCP(l net.Listener) {
 	for {
-		conn, err := l.AcceptTCP()
+		conn, err := l.Accept()
 		if err != nil {
 			if !s.retryRead("tcp", err) {
 				return
 			}
 			continue
 		}
-		s.serveStreamConn(conn)
+		s.serveStreamConn(conn.(stream))
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 // secureBinding is the listener of one address for DNS over TLS or HTTPS.
 type secureBinding struct {
 	addr netip.AddrPort
-	tcp  *net.TCPListener
+	tcp  net.Listener
 	tls  *tls.Config
 	http bool
 }
@@ -43,7 +43,8 @@ func (s *Server) listenSecure(deps Deps) error {
 			s.https, s.queue = s.newHTTPServer(), httpsQueue{make(chan net.Conn), s.closing}
 		}
 		for _, a := range kind.addrs {
-			l, err := net.ListenTCP(networkOf(a))
+			network, at := networkOf(a)
+			l, err := deps.Network.Listen(network, at.String())
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.name, err)
 			}
@@ -83,14 +84,14 @@ func (s *Server) SecureAddrs() (tls, https []netip.AddrPort) {
 // serveSecure accepts connections until the server closes.
 func (s *Server) serveSecure(b secureBinding) {
 	for {
-		conn, err := b.tcp.AcceptTCP()
+		conn, err := b.tcp.Accept()
 		if err != nil {
 			if !s.retryRead("tls", err) {
 				return
 			}
 			continue
 		}
-		t := newTLSStream(conn, b.tls, s.handshakes)
+		t := newTLSStream(conn.(stream), b.tls, s.handshakes)
 		c := newClientConn(t, s.cfg.Limits)
 		c.secure = true
 		if b.http {
@@ -122,8 +123,8 @@ type tlsStream struct {
 	records *tlsRecords
 }
 
-func newTLSStream(conn *net.TCPConn, cfg *tls.Config, handshakes chan struct{}) *tlsStream {
-	r := &tlsRecords{TCPConn: conn, handshakes: handshakes, closed: make(chan struct{})}
+func newTLSStream(conn stream, cfg *tls.Config, handshakes chan struct{}) *tlsStream {
+	r := &tlsRecords{stream: conn, handshakes: handshakes, closed: make(chan struct{})}
 	return &tlsStream{Conn: tls.Server(r, cfg), records: r}
 }
 
@@ -185,7 +186,7 @@ const (
 // tlsRecords passes a client's bytes to crypto/tls one record at a time. It buffers the rest, so it knows whether
 // another complete record has arrived.
 type tlsRecords struct {
-	*net.TCPConn
+	stream
 	buf         []byte
 	at, end     int  // bounds of the buffered data
 	left        int  // bytes of the current record not yet returned
@@ -243,7 +244,7 @@ func (r *tlsRecords) fill() error {
 		r.setComputing(false)
 		defer r.setComputing(true)
 	}
-	n, err := r.TCPConn.Read(r.buf[r.end:])
+	n, err := r.stream.Read(r.buf[r.end:])
 	r.end += n
 	if n > 0 {
 		return nil // an error recurs on the next read
@@ -266,12 +267,12 @@ func (r *tlsRecords) setComputing(on bool) {
 // Close implements net.Conn.
 func (r *tlsRecords) Close() error {
 	r.once.Do(func() { close(r.closed) })
-	return r.TCPConn.Close()
+	return r.stream.Close()
 }
 
 // Write implements net.Conn.
 func (r *tlsRecords) Write(p []byte) (int, error) {
-	n, err := r.TCPConn.Write(p)
+	n, err := r.stream.Write(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		r.writeTimedOut.Store(true)
 	}

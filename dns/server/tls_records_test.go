@@ -40,7 +40,7 @@ func FuzzTLSRecords(f *testing.F) {
 		if err := server.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
-		r, buf := &tlsRecords{TCPConn: server}, make([]byte, int(bufSize)+1)
+		r, buf := &tlsRecords{stream: server}, make([]byte, int(bufSize)+1)
 		var sent, read, recordEnd int
 		for part := range slices.Chunk(stream, int(piece)%(2*recordBuffer)+1) {
 			if _, err := client.Write(part); err != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
+	"muster/catalog/pkg/sockets"
 	"muster/dns"
 	"muster/dns/internal/wire"
 )
@@ -66,15 +67,7 @@ func listenSingle(network string, addr netip.AddrPort) (udpSocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := singleSocket{c.(*net.UDPConn)}
-	if addr.Addr().IsUnspecified() {
-		if err := enablePacketInfo(s.UDPConn, addr.Addr()); err != nil {
-			s.close()
-			return nil, err
-		}
-	}
-	_ = s.SetReadBuffer(receiveBuffer) // the kernel may grant less
-	return s, nil
+	return adoptSingle(c.(*net.UDPConn))
 }
 
 // enablePacketInfo makes the kernel report each packet's destination address. On a host with several addresses, the
@@ -87,22 +80,35 @@ func enablePacketInfo(c *net.UDPConn, a netip.Addr) error {
 }
 
 // singleSocket is a socket that is read one packet at a time.
-type singleSocket struct{ *net.UDPConn }
+type singleSocket struct {
+	sockets.UDPConn
+	wildcard *net.UDPConn // the same socket if it is bound to all addresses; see enablePacketInfo
+}
 
 func (c singleSocket) wake()  { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 func (c singleSocket) close() { _ = c.Close() }
 
+// read receives a packet, and returns the writer for its reply.
+func (c singleSocket) read(msg []byte, h *dns.Handler) (n int, reply *udpReply, err error) {
+	reply = &udpReply{h: h, socket: c}
+	if c.wildcard == nil {
+		n, reply.to, err = c.ReadFromUDPAddrPort(msg)
+	} else if n, reply.session, err = mdns.ReadFromSessionUDP(c.wildcard, msg); err == nil {
+		reply.to = reply.session.RemoteAddr().(*net.UDPAddr).AddrPort()
+	}
+	return n, reply, err
+}
+
 func (c singleSocket) serve(w *udpWorker) {
 	msg := make([]byte, maxQuery)
 	for {
-		n, session, err := mdns.ReadFromSessionUDP(c.UDPConn, msg)
+		n, reply, err := c.read(msg, w.s.Handler)
 		if err != nil {
 			if !w.s.retryRead("udp", err) {
 				return
 			}
 			continue
 		}
-		reply := &udpReply{h: w.s.Handler, conn: c.UDPConn, session: session}
 		w.cache.Begin()
 		size, ok := w.cache.Answer(msg, n, reply.Client())
 		w.cache.End()
@@ -122,20 +128,30 @@ func (c singleSocket) serve(w *udpWorker) {
 // udpReply is the ResponseWriter for one packet of a singleSocket.
 type udpReply struct {
 	h       *dns.Handler
-	conn    *net.UDPConn
-	session *mdns.SessionUDP
+	socket  singleSocket
+	to      netip.AddrPort
+	session *mdns.SessionUDP // only for a wildcard socket
 }
 
 func (w *udpReply) UDP() bool { return true }
 
-func (w *udpReply) Client() netip.Addr { return addrOf(w.session.RemoteAddr()) }
+func (w *udpReply) Client() netip.Addr { return w.to.Addr().Unmap() }
 
 func (w *udpReply) Write(reply []byte) error {
-	_, err := mdns.WriteToSessionUDP(w.conn, reply, w.session)
+	err := w.send(reply)
 	if errors.Is(err, syscall.EMSGSIZE) {
 		if size := w.h.Truncate(reply, w.Client()); size > 0 {
-			_, err = mdns.WriteToSessionUDP(w.conn, reply[:size], w.session)
+			err = w.send(reply[:size])
 		}
+	}
+	return err
+}
+
+func (w *udpReply) send(reply []byte) (err error) {
+	if w.session != nil {
+		_, err = mdns.WriteToSessionUDP(w.socket.wildcard, reply, w.session)
+	} else {
+		_, err = w.socket.WriteToUDPAddrPort(reply, w.to)
 	}
 	return err
 }
@@ -153,12 +169,14 @@ func addrOf(a net.Addr) netip.Addr {
 
 // adoptSingle is listenSingle for a socket that is already bound.
 func adoptSingle(c *net.UDPConn) (udpSocket, error) {
+	s := singleSocket{UDPConn: c}
 	if addr := addrOf(c.LocalAddr()); addr.IsUnspecified() {
+		s.wildcard = c
 		if err := enablePacketInfo(c, addr); err != nil {
 			_ = c.Close()
 			return nil, err
 		}
 	}
 	_ = c.SetReadBuffer(receiveBuffer) // the kernel may grant less
-	return singleSocket{c}, nil
+	return s, nil
 }

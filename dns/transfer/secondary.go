@@ -15,6 +15,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -185,7 +186,7 @@ func (f *secondary) serial(ctx context.Context) (uint32, error) {
 var errNoCopy = errors.New("it has no copy of the zone")
 
 func (f *secondary) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error) {
-	c := &mdns.Client{Timeout: replyTimeout, Dialer: &net.Dialer{Timeout: replyTimeout, LocalAddr: f.set.sourceFor(f.addr.Addr())}}
+	c := &mdns.Client{Timeout: replyTimeout}
 	if name := f.set.cfg.Key; name != "" {
 		key := f.State.Snapshot().TSIGKey(name)
 		if key == nil {
@@ -195,7 +196,13 @@ func (f *secondary) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error
 		c.TsigSecret = map[string]string{owner: base64.StdEncoding.EncodeToString(key.Secret)}
 		m.SetTsig(owner, mdns.Fqdn(key.Algorithm), 300, time.Now().Unix())
 	}
-	reply, _, err := c.ExchangeContext(ctx, m, f.addr.String())
+	dialer := &net.Dialer{Timeout: replyTimeout, LocalAddr: f.set.sourceFor(f.addr.Addr())}
+	conn, err := sockets.OrSystem(f.Network).Dial(ctx, dialer, "udp", f.addr.String())
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	reply, _, err := c.ExchangeWithConnContext(ctx, m, &mdns.Conn{Conn: conn})
 	if err == nil && f.set.cfg.Key != "" && reply.IsTsig() == nil { // miekg/dns accepts an unsigned reply
 		return nil, fmt.Errorf("its reply (%s) is not signed: does it know key %q (dns_config.transfer.key)?", mdns.RcodeToString[reply.Rcode], f.set.cfg.Key)
 	}

@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/state"
 	"muster/dns"
@@ -28,11 +29,12 @@ type applier interface {
 	Apply(context.Context, command.Command) (command.Result, error)
 }
 
-// Deps are the dependencies of a Server. All but Metrics are required.
+// Deps are the dependencies of a Server. All but Metrics and Network are required.
 type Deps struct {
 	State   *state.State
 	Ready   func() bool // reports whether the state is loaded
 	Raft    applier
+	Network sockets.Network // carries NOTIFY messages; nil means the host's
 	Logger  *slog.Logger
 	Metrics *metrics.Secondaries
 }

@@ -20,6 +20,7 @@ import (
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/source"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/auth"
@@ -29,8 +30,8 @@ import (
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
-	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/logstore"
 	"muster/consensus/rpc"
 	"muster/dns"
 	"muster/dns/resolve"
@@ -60,13 +61,10 @@ type Options struct {
 	// ControlSocket is [httpapi.Config.ControlSocket]. Empty means none.
 	ControlSocket string
 
-	network network
-}
-
-// network lets tests replace the connections to other agents. The zero value uses the host's network.
-type network struct {
-	dial   func(ctx context.Context, network, addr string) (net.Conn, error) // to server ports
-	gossip func(bind netip.AddrPort, log *slog.Logger) gossip.Transport
+	// Network carries all traffic of DNS, HTTP, probes and the cluster. Nil means the host's network.
+	Network sockets.Network
+	// OpenRaftBackend opens a server's log and snapshots. Nil means the files in the data directory.
+	OpenRaftBackend logstore.OpenBackend
 }
 
 // Agent is the daemon. New binds its ports, Start starts its goroutines, and Close stops it.
@@ -132,6 +130,7 @@ type Agent struct {
 // New builds an agent from a valid configuration and binds all its ports. On failure it releases everything it has
 // opened.
 func New(cfg config.Config, opts Options) (*Agent, error) {
+	opts.Network = sockets.OrSystem(opts.Network)
 	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{})}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"time"
 
 	"muster/catalog/pkg/notify"
-	"muster/consensus/gossip"
+	"muster/catalog/pkg/sockets"
 )
 
 // testNetwork connects the agents of a test. A cut link behaves like a failed switch: packets are lost and connections
@@ -96,56 +95,50 @@ func (n *testNetwork) lost() bool {
 }
 
 // of returns the network as one agent sees it. It is enough to block the dialing end of each connection.
-func (n *testNetwork) of(name string) network {
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		for {
-			cut, moved := n.blocked(name, addr)
-			if !cut {
-				break
-			}
-			select {
-			case <-moved:
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
-		}
-		c, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return newLinkConn(c, n, name, addr), nil
-	}
-	return network{
-		dial: dial,
-		gossip: func(bind netip.AddrPort, log *slog.Logger) gossip.Transport {
-			s, err := gossip.Listen(bind, log)
-			if err != nil {
-				panic(err) // the host has no loopback
-			}
-			return &testSockets{s, n, name}
-		},
-	}
-}
+func (n *testNetwork) of(name string) sockets.Network { return testHost{net: n, name: name} }
 
-// testSockets are an agent's gossip sockets on a testNetwork.
-type testSockets struct {
-	*gossip.Sockets
+type testHost struct {
+	sockets.System
 	net  *testNetwork
-	from string
+	name string
 }
 
-func (s *testSockets) WriteTo(b []byte, addr string) (time.Time, error) {
-	if cut, _ := s.net.blocked(s.from, addr); cut {
-		return time.Now(), nil // lost
+func (h testHost) Dial(ctx context.Context, d *net.Dialer, network, addr string) (net.Conn, error) {
+	if !d.Deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, d.Deadline)
+		defer cancel()
 	}
-	return s.Sockets.WriteTo(b, addr)
+	for cut, moved := h.net.blocked(h.name, addr); cut; cut, moved = h.net.blocked(h.name, addr) {
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	c, err := d.DialContext(ctx, network, addr)
+	if err != nil || network != "tcp" {
+		return c, err
+	}
+	return newLinkConn(c, h.net, h.name, addr), nil
 }
 
-func (s *testSockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	if cut, _ := s.net.blocked(s.from, addr); cut {
-		return nil, errors.New("the wire is cut")
+func (h testHost) ListenUDP(network string, addr *net.UDPAddr) (sockets.UDPConn, error) {
+	c, err := h.System.ListenUDP(network, addr)
+	return testUDP{c, h}, err
+}
+
+// testUDP loses the packets for cut links.
+type testUDP struct {
+	sockets.UDPConn
+	host testHost
+}
+
+func (c testUDP) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
+	if cut, _ := c.host.net.blocked(c.host.name, to.String()); cut {
+		return len(b), nil
 	}
-	return s.Sockets.DialTimeout(addr, timeout)
+	return c.UDPConn.WriteToUDPAddrPort(b, to)
 }
 
 // linkConn is a connection that hangs while its link is cut.

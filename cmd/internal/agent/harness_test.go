@@ -24,6 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
@@ -119,7 +120,7 @@ type setup struct {
 	join    []string // retry_join
 	files   map[string]string
 	tweak   func(*config.Config)
-	network network
+	network sockets.Network
 	after   *testAgent // take over this agent's server and gossip ports; nil: new ports
 }
 
@@ -190,7 +191,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 	}
 	log := &logBuffer{}
 	a.log = log
-	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, network: s.network})
+	a.Agent, err = New(cfg, Options{Version: "0.0.0-test", LogOutput: log, LoadConfig: load, Network: s.network})
 	if err != nil {
 		return nil, err
 	}

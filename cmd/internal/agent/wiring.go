@@ -121,8 +121,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.runner = probes.New(probes.Config{
 		Report:   a.registrar.report,
 		Snapshot: a.node.State.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
-		WatchListeners: !cfg.DisableListenerWatch,
-		Logger:         a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
+		WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
+		Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 	})
 
 	if err := a.buildObserver(cfg); err != nil {
@@ -165,7 +165,7 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 		},
 		ReportInconclusive: func(id, reason string) { a.observer.ReportInconclusive(id, reason) },
 		Allow:              policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
-		Current: a.current, Journal: seen,
+		Current: a.current, Journal: seen, Network: a.opts.Network,
 		Logger: a.logs.With("component", "external probes"), Metrics: a.metrics.Checks,
 	})
 	a.closers.add("external probes", func() error { prober.Close(); return nil })

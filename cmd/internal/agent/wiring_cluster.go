@@ -37,6 +37,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		ID:                a.node.ID,
 		Address:           a.node.RaftAddr.String(),
 		Transport:         mux.Layer(transport.ProtoRaft),
+		OpenBackend:       a.opts.OpenRaftBackend,
 		Locate:            a.node.ServerAddr,
 		Level:             a.node.LevelOf,
 		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg),
@@ -186,6 +187,7 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 		Bind: cfg.SerfLANListen(), Advertise: netip.AddrPortFrom(cfg.AdvertiseAddr, 0),
 		Dev: cfg.DevMode, Dir: datadir.Path(cfg.DataDir, "gossip"),
 		KeepKeys: !cfg.Gossip.DisableKeyringFile, RejoinAfterLeave: cfg.Gossip.RejoinAfterLeave,
+		Network:       a.opts.Network,
 		NoCoordinates: cfg.Gossip.DisableCoordinates,
 		Logger:        a.logs.With("component", "gossip"), Metrics: a.metrics.Gossip.LAN,
 	}
@@ -209,15 +211,12 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 		c.Dir, c.Metrics, c.Logger = datadir.Path(cfg.DataDir, "gossip-wan"), a.metrics.Gossip.WAN, a.logs.With("component", "gossip-wan")
 	}
 	c.ReconnectTimeout, c.Timing = pool.ReconnectTimeout, pool.Timing
-	if a.opts.network.gossip != nil {
-		c.Transport = a.opts.network.gossip(c.Bind, c.Logger)
-	}
 	return c
 }
 
 func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Config {
 	c := transport.Config{
-		Addr: addr, Logger: a.logs.With("component", "transport"),
+		Addr: addr, Network: a.opts.Network, Logger: a.logs.With("component", "transport"),
 		FirstByteTimeout: cfg.Limits.RPCHandshakeTimeout, HandshakeTimeout: cfg.Limits.RPCHandshakeTimeout,
 		MaxPerSource: cfg.Limits.RPCMaxConnsPerClient, Dial: a.dial,
 	}
@@ -230,11 +229,7 @@ func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Confi
 // dial connects to another agent's server port. If the host has no route to the address's family, it tries the agent's
 // address of the other family, if that agent advertises one.
 func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	dial := a.opts.network.dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	c, err := dial(ctx, network, addr)
+	c, err := a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)
 	if err == nil || !gossip.IsNoRoute(err) {
 		return c, err
 	}
@@ -246,5 +241,5 @@ func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if !altAddr.IsValid() {
 		return nil, err
 	}
-	return dial(ctx, network, netip.AddrPortFrom(altAddr, at.Port()).String())
+	return a.opts.Network.Dial(ctx, new(net.Dialer), network, netip.AddrPortFrom(altAddr, at.Port()).String())
 }

@@ -28,7 +28,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 		node: a.node, integrity: a.integrity, enforcer: a.enforcer, log: a.logs.With("component", "dns"),
 		remote: a.remoteViews.DNSView, nearest: a.directory.Nearest,
 	}
-	deps := server.Deps{Sockets: a.opts.Sockets}
+	deps := server.Deps{Sockets: a.opts.Sockets, Network: a.opts.Network}
 	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.dnsSource.forwardUpdate}
 	if a.node.Replica != nil {
 		if err := a.buildTransfer(cfg); err != nil {
@@ -67,7 +67,7 @@ func (a *Agent) dnsConfig(cfg *config.Config) resolve.Config {
 // maintains the zone settings.
 func (a *Agent) buildTransfer(cfg *config.Config) (err error) {
 	a.transfer, err = transfer.New(a.dnsConfig(cfg), transfer.Deps{
-		State: a.node.State, Ready: a.integrity.CanAnswerDNS, Raft: a.node.Forwarder,
+		State: a.node.State, Ready: a.integrity.CanAnswerDNS, Raft: a.node.Forwarder, Network: a.opts.Network,
 		Logger: a.logs.With("component", "dns"), Metrics: a.metrics.Secondaries,
 	})
 	return err
@@ -152,7 +152,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		return err
 	}
 	a.http, err = httpapi.New(httpapi.Config{
-		SocketFile: sockets, ControlSocket: a.opts.ControlSocket,
+		SocketFile: sockets, ControlSocket: a.opts.ControlSocket, Network: a.opts.Network,
 		Addresses: cfg.HTTPListen(), TLSAddresses: cfg.HTTPSListen(), TLS: secure, HoldTimeout: cfg.RPCHoldTimeout, EnableDebug: cfg.EnableDebug,
 		Datacenter: cfg.Datacenter, Node: cfg.NodeName,
 		AllowedHosts: allowedHosts(cfg), BlockedPaths: cfg.HTTP.BlockEndpoints, WritesFrom: cfg.HTTP.AllowWriteFrom,
