@@ -20,37 +20,32 @@ func (s *settings) recurses(q *query) bool {
 
 // forward answers a query outside our zones from the recursors. It returns refusal if the client may not use them.
 func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal resolve.Answer) resolve.Answer {
-	if !set.recurses(q) {
-		if set.recursor != nil && q.msg.RecursionDesired {
-			refusal.Reason.Kind = resolve.Prohibited
-		}
+	if set.recursor == nil || !q.msg.RecursionDesired {
 		return refusal
 	}
-	if asked, err := upstream.NewQuestion(q.question, false, false); err == nil && set.recursor.IsLoop(asked) {
-		refusal.Reason = resolve.Reason{Kind: resolve.ForwardLoop}
+	if !set.offersRecursion(q.client) {
+		refusal.Reason.Kind = resolve.Prohibited
 		return refusal
 	}
-	m, why := h.askRecursors(ctx, set, q, q.question)
-	if m == nil {
-		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why}
-	}
-	return resolve.Answer{
-		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
-		Truncated: m.Truncated, Validated: m.AuthenticatedData && (q.ad || q.edns.DO),
-	}
+	a := h.askRecursors(ctx, set, q, q.question)
+	a.Validated = a.Validated && (q.ad || q.edns.DO)
+	return a
 }
 
 // follow completes an answer whose last CNAME leaves our zones. The added records keep the recursor's TTLs.
 func (h *Handler) follow(ctx context.Context, set *settings, q *query, a resolve.Answer) resolve.Answer {
-	m, why := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
-	if m == nil {
-		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why}
+	rest := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
+	switch rest.Rcode {
+	case dns.RcodeRefused: // the target has no recursors, so the client follows the alias itself
+		return a
+	case dns.RcodeServerFailure:
+		return rest
 	}
-	chain := chainFrom(a.Outside, q.question.Qtype, m.Answer)
-	a.Rcode, a.Truncated = m.Rcode, m.Truncated
+	chain := chainFrom(a.Outside, q.question.Qtype, rest.Answer)
+	a.Rcode, a.Truncated, a.Stale = rest.Rcode, rest.Truncated, a.Stale || rest.Stale
 	a.Answer = append(a.Answer, chain...)
 	if !hasType(chain, q.question.Qtype) {
-		a.Ns = m.Ns // has the TTL for negative caching
+		a.Ns = rest.Ns // has the TTL for negative caching
 	}
 	return a
 }
@@ -99,13 +94,18 @@ func hasType(records []dns.RR, t uint16) bool {
 	return false
 }
 
-// askRecursors returns the recursors' reply, from their cache if possible. If it fails, or too many queries are
-// waiting, it returns nil and the reason.
-func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) (*dns.Msg, resolve.Reason) {
+// askRecursors returns the recursors' answer, from their cache if possible. It is SERVFAIL if they fail or too many
+// queries are waiting, and REFUSED if the name has no recursors.
+func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) resolve.Answer {
 	asked, err := upstream.NewQuestion(question, q.edns.DO, q.msg.CheckingDisabled)
-	if err != nil {
+	switch {
+	case err != nil:
 		h.log.Error("cannot encode the query for the recursors", "error", err)
-		return nil, resolve.Reason{Kind: resolve.InternalError}
+		return resolve.Failed(resolve.InternalError)
+	case !set.recursor.Forwards(asked):
+		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.NotInZone}}
+	case set.recursor.IsLoop(asked):
+		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.ForwardLoop}}
 	}
 	reply, ok := set.recursor.Cached(asked)
 	if !ok {
@@ -113,30 +113,52 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 		case h.forwards <- struct{}{}:
 			defer func() { <-h.forwards }()
 		default:
-			return nil, resolve.Reason{Kind: resolve.Overloaded}
+			return resolve.Failed(resolve.Overloaded)
 		}
-		reply = set.recursor.Resolve(ctx, asked)
+		reply = set.recursor.Resolve(ctx, asked, q.client)
 	}
 	if err := reply.Err(); err != nil {
-		return nil, resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}
+		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}}
 	}
 	m, err := reply.Message(asked)
 	if err != nil {
 		h.log.Error("cannot decode a recursor's reply", "error", err)
-		return nil, resolve.Reason{Kind: resolve.InternalError}
+		return resolve.Failed(resolve.InternalError)
 	}
-	return m, resolve.Reason{}
+	return resolve.Answer{
+		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
+		Truncated: m.Truncated, Validated: m.AuthenticatedData, Stale: reply.Stale(),
+	}
 }
 
-// upstreamConfig returns the settings for the recursors, without duplicate addresses.
-func upstreamConfig(c *resolve.Config) upstream.Config {
-	u := upstream.Config{Random: c.RecursorStrategy == resolve.Random, Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache}
-	for _, r := range c.Recursors {
-		if a, err := resolve.ParseRecursor(r); err == nil && !slices.Contains(u.Addrs, a) { // the configuration is validated
-			u.Addrs = append(u.Addrs, a)
-		}
+// reloadRecursors passes a configuration on to the recursors. It returns nil if no name is forwarded.
+func (h *Handler) reloadRecursors(c *resolve.Config) *upstream.Resolver {
+	h.upstream.Reload(upstream.Config{
+		Rules: c.RecursorRules(), File: c.RecursorFile, Random: c.RecursorStrategy == resolve.Random,
+		Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache, MaxStale: c.RecursorMaxStale,
+	})
+	if !c.Forwards() {
+		return nil
 	}
-	return u
+	return h.upstream
+}
+
+// Recursors returns the resolver for names outside our zones. It is the same after a reload. Whoever sends queries to
+// the handler starts and closes it.
+func (h *Handler) Recursors() *upstream.Resolver { return h.upstream }
+
+// ExplainForwarding says where the rest of an explained answer would come from. It returns nil if no recursor would be
+// asked.
+func (h *Handler) ExplainForwarding(e *resolve.Explanation) *upstream.Explanation {
+	name := e.Answer.Outside
+	if e.Answer.Reason.Kind == resolve.NotInZone {
+		name = e.Question.Name
+	}
+	q, err := upstream.NewQuestion(dns.Question{Name: name, Qtype: e.Question.Type}, false, false)
+	if err != nil { // there is no such name
+		return nil
+	}
+	return h.upstream.Explain(q)
 }
 
 // targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
@@ -153,9 +175,8 @@ func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a res
 	for i, target := range targets {
 		for k, qtype := range types {
 			asking.Go(func() {
-				if m, _ := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}); m != nil {
-					found[i*len(types)+k] = chainFrom(target, qtype, m.Answer)
-				}
+				rest := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET})
+				found[i*len(types)+k] = chainFrom(target, qtype, rest.Answer)
 			})
 		}
 	}

@@ -36,7 +36,6 @@ func TestLyingUpstreams(t *testing.T) {
 		"class":    func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS },
 		"question": func(m *mdns.Msg) { m.Question = nil },
 		"query":    func(m *mdns.Msg) { m.Response = false },
-		"case":     func(m *mdns.Msg) { m.Question[0].Name = swapCase(m.Question[0].Name) },
 	}
 	src := dnstest.SourceOf(state.New())
 	for name, change := range lies {
@@ -49,8 +48,8 @@ func TestLyingUpstreams(t *testing.T) {
 			_ = w.WriteMsg(m)
 		})
 		dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(first.addr)), []dnstest.Case{answered})
-		if retriedOverTCP := first.tcp.Load() > 0; retriedOverTCP != (name == "case") {
-			t.Errorf("%s: retried over TCP after one forged reply: %t", name, retriedOverTCP)
+		if first.tcp.Load() > 0 {
+			t.Errorf("%s: retried over TCP after one forged reply", name)
 		}
 
 		answered.Name = name + " only, but over TCP"
@@ -68,9 +67,6 @@ func TestLyingUpstreams(t *testing.T) {
 		if flood.tcp.Load() != 1 {
 			t.Errorf("%s: asked %d times over TCP", name, flood.tcp.Load())
 		}
-		if name == "case" {
-			continue // over TCP, changed case is not a forgery
-		}
 		always := newScripted(t, func(_ string, w mdns.ResponseWriter, _, m *mdns.Msg) {
 			for range 5 {
 				lie(w, m, change)
@@ -84,25 +80,23 @@ func TestLyingUpstreams(t *testing.T) {
 	}
 }
 
-func swapCase(s string) string {
-	if up := strings.ToUpper(s); up != s {
-		return up
-	}
-	return strings.ToLower(s)
-}
-
-// TestFoldingUpstream checks that an upstream that changes letter case causes only one retry over TCP.
-func TestFoldingUpstream(t *testing.T) {
-	u := newUpstream(t, func(_ string, m *mdns.Msg) {
-		m.Question[0].Name = strings.ToLower(m.Question[0].Name)
-		m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
-	})
-	h := forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr))
-	for range 5 {
-		dnstest.Run(t, h, []dnstest.Case{{Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"}})
-	}
-	if u.tcp.Load() != 1 || u.asked.Load() != 6 {
-		t.Errorf("asked %d times, %d of them over TCP", u.asked.Load(), u.tcp.Load())
+// TestLetterCase uses simple upstreams that know a name only in lower case, or change the case of the question.
+func TestLetterCase(t *testing.T) {
+	for name, change := range map[string]func(string) string{"keeps": strings.Clone, "lowers": strings.ToLower, "raises": strings.ToUpper} {
+		u := newUpstream(t, func(_ string, m *mdns.Msg) {
+			if m.Question[0].Name != "www.example.com." {
+				m.Rcode = mdns.RcodeNameError
+				return
+			}
+			m.Question[0].Name = change(m.Question[0].Name)
+			m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 0 A 192.0.2.1")}
+		})
+		dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(u.addr)), []dnstest.Case{
+			{Name: name, Ask: "wwW.exaMple.coM. A", With: "rd", Flags: "rd ra", Answer: "wwW.exaMple.coM. A 192.0.2.1"},
+		})
+		if u.asked.Load() != 1 {
+			t.Errorf("%s: asked %d times", name, u.asked.Load())
+		}
 	}
 }
 
@@ -192,42 +186,27 @@ func TestForwardLoop(t *testing.T) {
 			_, _ = w.Write(reply)
 		}
 	})
-	h.Store(forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(back.addr)))
-	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "www.long-enough.example.com. A", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
-		EDE: "23 recursor " + back.addr + ": says REFUSED"}})
-	if n := back.asked.Load(); n != 1 {
-		t.Errorf("the question went round %d times", n)
-	}
-	// A short name is not tracked. It joins its own flight, so it loops only once.
-	h.Store(forwarder(t, dnstest.SourceOf(state.New()), func(c *resolve.Config) {
-		dnstest.WithRecursors(back.addr)(c)
-		c.RecursorTimeout = 300 * time.Millisecond
-	}))
-	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "a.b. A", With: "rd", Rcode: "SERVFAIL", Flags: "rd ra"}})
-	if n := back.asked.Load(); n > 2 {
-		t.Errorf("the short question went round %d times", n-1)
-	}
+	h.Store(dnstest.NewHandler(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(back.addr)))
+	dnstest.Run(t, h.Load(), []dnstest.Case{{Ask: "1.0.0.10.in-addr.arpa. PTR", With: "rd", EDNS: "1232", Rcode: "SERVFAIL", Flags: "rd ra",
+		EDE: "23 recursor " + back.addr + ": forwarding loop: it sends this name back to muster"}})
 }
 
-// TestDeadUpstreamIsAskedLast checks that a dead upstream delays only a few queries.
+// TestDeadUpstreamIsAskedLast checks that only the first query tries a dead upstream, and what the metrics say.
 func TestDeadUpstreamIsAskedLast(t *testing.T) {
-	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
 	good := newUpstream(t, always(t, "0"))
 	m := metrics.New(metrics.Build{})
 	cfg := resolve.DefaultConfig()
-	cfg.Recursors, cfg.RecursorTimeout = []string{silent.addr, good.addr}, time.Minute
+	cfg.Recursors, cfg.RecursorTimeout = []string{dnstest.DeadAddr(t), good.addr}, time.Minute
 	h, err := dns.NewHandler(cfg, dnstest.SourceOf(state.New()), dns.Deps{Metrics: m.DNS, Recursor: m.Recursor})
 	if err != nil {
 		t.Fatal(err)
 	}
-	const questions = 200
+	defer h.Recursors().Close()
+	const questions = 20
 	for range questions {
 		if reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "www.example.com. A", With: "rd"}); len(reply.Answer) != 1 {
 			t.Fatalf("no answer: %s", reply)
 		}
-	}
-	if n := silent.asked.Load(); n > questions/4 { // 3 until it is marked down, then an occasional probe
-		t.Errorf("the silent one was asked %d times of %d", n, questions)
 	}
 	counts := map[string]float64{}
 	read, err := m.Read()
@@ -237,10 +216,38 @@ func TestDeadUpstreamIsAskedLast(t *testing.T) {
 	for _, v := range read.Counters {
 		counts[v.Name+" "+v.Labels["result"]] = v.Value
 	}
-	if counts["muster_recursor_tries_total ok"] < questions || counts["muster_recursor_tries_total lost"] < 3 ||
-		counts["muster_recursor_hedges_total "] < 3 || counts["muster_recursor_cache_total miss"] != questions {
+	if counts["muster_recursor_tries_total ok"] != questions || counts["muster_recursor_tries_total other"] != 1 || counts["muster_recursor_cache_total miss"] != questions {
 		t.Errorf("counted %v", counts)
 	}
+}
+
+// TestStaleAnswer checks the extended errors of expired answers, also at the end of an alias.
+func TestStaleAnswer(t *testing.T) {
+	dnstest.Slow(t)
+	var broken atomic.Bool
+	u := newUpstream(t, func(network string, m *mdns.Msg) {
+		switch {
+		case broken.Load():
+			m.Rcode = mdns.RcodeServerFailure
+		case m.Question[0].Name == "none.example.com.":
+			m.Rcode, m.Ns = mdns.RcodeNameError, []mdns.RR{rr(t, "example.com. 1 SOA ns.example.com. h.example.com. 1 2 3 4 5")}
+		default:
+			always(t, "1")(network, m)
+		}
+	})
+	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dnstest.WithRecursors(u.addr))
+	cases := []dnstest.Case{
+		{Ask: "www.example.com. A", With: "rd", EDNS: "1232", Flags: "rd ra", Answer: "www.example.com. 30 A 192.0.2.1", EDE: "3"},
+		{Ask: "none.example.com. A", With: "rd", EDNS: "1232", Rcode: "NXDOMAIN", Flags: "rd ra", Ns: "example.com. 30 SOA ns.example.com. h.example.com. 1 2 3 4 5", EDE: "19"},
+		{Ask: "far.service.consul. A", With: "rd", EDNS: "1232", Flags: "aa rd ra", Answer: "far.service.consul. CNAME www.example.com.\nwww.example.com. 30 A 192.0.2.1", EDE: "3"},
+		{Ask: "www.example.com. A", From: dnstest.PublicClient, With: "rd", EDNS: "1232", Rcode: "REFUSED", Flags: "rd", EDE: "18"},
+	}
+	for _, c := range cases {
+		dnstest.Ask(t, h, c)
+	}
+	broken.Store(true)
+	time.Sleep(time.Second) // the TTL
+	dnstest.Run(t, h, cases)
 }
 
 // TestCloseEndsWaits checks that Close cancels queries that wait for recursors.

@@ -104,6 +104,7 @@ func TestForward(t *testing.T) {
 			Ns: "example.com. 5 SOA ns.example.com. h.example.com. 1 2 3 4 5"},
 		{Name: "no recursion desired", Ask: "example.com. A", Rcode: "REFUSED", Flags: "ra"},
 		{Name: "a stranger", Ask: "example.com. A", From: "203.0.113.9", With: "rd", EDNS: "1232", Rcode: "REFUSED", Flags: "rd", EDE: "18"},
+		{Name: "a client of an overlay network", Ask: "overlay.example.com. A", From: "100.100.1.1", With: "rd", Flags: "rd ra", Answer: "overlay.example.com. 300 A 192.0.2.1"},
 		{Name: "a reverse name not ours", Ask: "9.9.9.9.in-addr.arpa. PTR", With: "rd", Flags: "rd ra", Answer: "9.9.9.9.in-addr.arpa. 300 A 192.0.2.1"},
 		{Name: "own names stay own", Ask: "nope.service.consul. A", With: "rd", Rcode: "NXDOMAIN", Flags: "aa rd ra", Ns: consul},
 
@@ -127,7 +128,7 @@ func TestRecursorsFail(t *testing.T) {
 	good := newUpstream(t, always(t, "300"))
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
 	src := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
-	ask := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1"}
+	ask := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 30 A 192.0.2.1"} // short, because it is not the first one's
 
 	dead := dnstest.DeadAddr(t)
 	dnstest.Run(t, forwarder(t, src, dnstest.WithRecursors(broken.addr, dead, refuses.addr, good.addr)), []dnstest.Case{ask})
@@ -276,6 +277,27 @@ func TestRecursorReload(t *testing.T) {
 	}
 	if reply, _ := dnstest.Ask(t, s.Handler, dnstest.Case{Ask: "example.com. A", With: "rd"}); reply.Rcode != mdns.RcodeRefused {
 		t.Errorf("answered without recursors: %s", reply)
+	}
+}
+
+// TestDomainsAlone has recursors for some domains and none for the rest.
+func TestDomainsAlone(t *testing.T) {
+	u := newUpstream(t, always(t, "0"))
+	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
+		c.RecursorTimeout, c.RecursorDomains = time.Minute, map[string][]string{"corp.example": {u.addr}, "10.0.0.0/9": {u.addr}}
+	})
+	for name, want := range map[string]string{
+		"db.corp.example. A": "NOERROR A", "example.com. A": "REFUSED", "far.service.consul. A": "NOERROR CNAME",
+		"9.9.127.10.in-addr.arpa. PTR": "NOERROR A", "9.9.128.10.in-addr.arpa. PTR": "NXDOMAIN", "12.0.0.10.in-addr.arpa. PTR": "NOERROR PTR",
+	} {
+		reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: name, With: "rd"})
+		got := mdns.RcodeToString[reply.Rcode]
+		if n := len(reply.Answer); n > 0 {
+			got += " " + mdns.TypeToString[reply.Answer[n-1].Header().Rrtype]
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
 	}
 }
 
@@ -436,7 +458,7 @@ func TestTruncatedReplies(t *testing.T) {
 				m.Answer = []mdns.RR{rr(t, m.Question[0].Name+" 300 A 192.0.2.1"), rr(t, m.Question[0].Name+" 300 A 192.0.2.2")}
 			})
 			h = forwarder(t, src, func(c *resolve.Config) { dnstest.WithRecursors(u.addr, whole.addr)(c); short(c) })
-			dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 300 A 192.0.2.1\nexample.com. 300 A 192.0.2.2"}})
+			dnstest.Run(t, h, []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 30 A 192.0.2.1\nexample.com. 30 A 192.0.2.2"}})
 		})
 	}
 }

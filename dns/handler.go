@@ -73,7 +73,7 @@ type Handler struct {
 	src                resolve.Source
 	log                *slog.Logger
 	metrics            *metrics.DNS
-	upstream           upstream.Deps
+	upstream           *upstream.Resolver
 	rng                *rand.Rand
 	current            atomic.Pointer[settings]
 	forwards           chan struct{} // one token per query that waits for a recursor or a signing server
@@ -99,8 +99,9 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
-	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, upstream: upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial}, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
+	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
 	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
+	h.upstream = upstream.New(upstream.Config{}, upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial})
 	now := time.Now()
 	h.cookies, h.rates = cookie.New(now), ratelimit.NewTable(now)
 	if err := h.Reload(cfg); err != nil {
@@ -116,12 +117,8 @@ func (h *Handler) Reload(cfg resolve.Config) error {
 	if err != nil {
 		return err
 	}
-	var before *upstream.Resolver
-	if set := h.current.Load(); set != nil {
-		before = set.recursor
-	}
 	h.current.Store(&settings{
-		cfg: cfg, resolver: resolver, recursor: upstream.New(upstreamConfig(&cfg), before, h.upstream), nsid: hex.EncodeToString([]byte(cfg.NSID)),
+		cfg: cfg, resolver: resolver, recursor: h.reloadRecursors(&cfg), nsid: hex.EncodeToString([]byte(cfg.NSID)),
 		rate: ratelimit.New(ratelimit.Settings{
 			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: wire.UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),
@@ -383,9 +380,6 @@ func (h *Handler) Explain(question resolve.Question) resolve.Explanation {
 	}
 	if early, done := set.earlyAnswer(q); done {
 		e.Answer, e.Steps = early, nil
-	}
-	if set.recursor != nil && (e.Answer.Reason.Kind == resolve.NotInZone || e.Answer.Outside != "") {
-		e.Recursors = set.cfg.Recursors
 	}
 	m := set.compose(q, e.Answer)
 	msg, _, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)

@@ -18,14 +18,14 @@ type Recursor struct {
 }
 
 func newRecursor(reg prometheus.Registerer) *Recursor {
-	kinds := newLabelSet("ok", "timeout", "refused", "mismatch", "lost")
+	kinds := newLabelSet("ok", "timeout", "refused", "mismatch", "lost", "loop")
 	tries := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_recursor_tries_total",
-		Help: "Queries to upstream resolvers, by result: ok, timeout, refused (SERVFAIL too), lost (another was faster), other; mismatch counts replies that match no query.",
+		Help: "Queries to upstream resolvers, by result: ok, timeout, refused (SERVFAIL too), lost (another was faster), loop (it came back), other; mismatch counts replies that match no query.",
 	}, []string{"result"})
 	lookups := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_recursor_cache_total",
-		Help: "Queries outside the zones, by the source of the answer: hit (cache), shared (an equal query in progress), miss (upstream).",
+		Help: "Queries outside the zones, by the source of the answer: hit (cache), shared (an equal query in progress), miss (upstream), stale (expired, because the upstreams fail).",
 	}, []string{"result"})
 	r := &Recursor{
 		tries: map[string]prometheus.Counter{}, lookups: map[string]prometheus.Counter{}, kinds: kinds,
@@ -48,14 +48,14 @@ func newRecursor(reg prometheus.Registerer) *Recursor {
 	for k := range kinds {
 		r.tries[k] = tries.WithLabelValues(k)
 	}
-	for _, k := range []string{"hit", "shared", "miss"} {
+	for _, k := range []string{"hit", "shared", "miss", "stale"} {
 		r.lookups[k] = lookups.WithLabelValues(k)
 	}
 	r.hits = r.lookups["hit"]
 	return r
 }
 
-// Tried counts one attempt: "ok", "timeout", "refused" or "lost". Network errors count as "other". "mismatch" counts
+// Tried counts one attempt: "ok", "timeout", "refused", "lost" or "loop". Network errors count as "other". "mismatch" counts
 // each ignored reply.
 func (r *Recursor) Tried(result string) {
 	if r != nil {
@@ -77,7 +77,7 @@ func (r *Recursor) Hedged() {
 	}
 }
 
-// LookedUp counts one query by the source of its answer: "hit", "shared" or "miss".
+// LookedUp counts one query by the source of its answer: "hit", "shared", "miss" or "stale".
 func (r *Recursor) LookedUp(result string) {
 	if r == nil {
 		return

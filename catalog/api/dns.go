@@ -18,8 +18,47 @@ type Explanation struct {
 
 	Names     []ExplainedName // in lookup order: the question's name, then alias targets
 	Recursors []string        // would resolve the rest; the explanation does not query them
-	Message   ExplainedMessage
-	Agent     ExplainedAgent
+	// Forwarding is set if recursors would resolve the rest. If Names is empty, that is the question's own name, and Rcode
+	// and Reason are what a client gets that does not ask for recursion.
+	Forwarding *ExplainedForwarding `json:",omitempty"`
+	Message    ExplainedMessage
+	Agent      ExplainedAgent
+}
+
+// ExplainedForwarding says where a name outside the zones is forwarded, and what is cached for it.
+type ExplainedForwarding struct {
+	Name      string // the question's name, or the target of its last alias
+	Domain    string // of the rule that applies; "." for the rule for all other names
+	Strategy  string // "sequential" or "random"
+	Recursors []ExplainedRecursor
+	Missing   []string // why a file or a host name of the rule has no address
+	Cached    []CachedAnswer
+	Withheld  string `json:",omitempty"` // why Cached is left empty for this token
+}
+
+// ExplainedRecursor is an upstream resolver.
+type ExplainedRecursor struct {
+	Address   string
+	Source    string     `json:",omitempty"` // the file or the host name that gave the address
+	DownSince *time.Time // null while it replies
+	RTT       string     `json:",omitempty"` // smoothed, as a Go duration; empty before its first answer
+}
+
+// CachedAnswer is a recursor's answer in an agent's cache.
+type CachedAnswer struct {
+	DO, CD   bool // flags of the queries that get it
+	Rcode    string
+	Answer   []string // records in zone file format
+	Error    string   `json:",omitempty"` // for SERVFAIL, how each recursor failed
+	From     string   `json:",omitempty"` // address of the recursor that sent it
+	Failover bool     // the first recursor gave no answer
+	Left     string   // time until it expires, as a Go duration; negative after that
+	Expired  bool     // it is used only while the recursors fail
+}
+
+// DNSFlush is the result of flushing an agent's cache of forwarded answers.
+type DNSFlush struct {
+	Flushed int // number of answers removed
 }
 
 // ExplainedName is one name looked up in one zone.

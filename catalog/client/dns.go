@@ -130,3 +130,15 @@ func (c *Client) Explain(ctx context.Context, name, qtype string, tcp bool) (*ap
 	}
 	return get[*api.Explanation](ctx, c, "/v1/dns/explain", "", query)
 }
+
+// FlushDNS makes the agent forget its recursors' answers for a name and all names below it, or for all names if name is
+// empty. It returns the number of answers removed.
+func (c *Client) FlushDNS(ctx context.Context, name string) (int, error) {
+	query := url.Values{}
+	if name != "" {
+		query.Set("name", name)
+	}
+	var result api.DNSFlush
+	err := c.decode(ctx, apiCall{method: http.MethodPut, path: "/v1/dns/flush", query: query}, &result)
+	return result.Flushed, err
+}

@@ -352,6 +352,7 @@ GET /v1/operator/dnssec/keys => 404 the DNS zones are not signed
 PUT /v1/operator/dnssec/keys < {} => 400 0 keys are active, and not one
 GET /v1/operator/usage?global=x => 400 global: "x" is neither true nor false
 GET /v1/dns/explain => 400 name: say which name, such as name=web.service.consul
+PUT /v1/dns/flush?name= => 400 name: is empty; leave it out to flush all names
 GET /v1/dns/keys?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/dns/key/x?update=maybe < {} => 400 update: "maybe" is neither true nor false
 PUT /v1/dns/key/x < {"Names": ["*"], "Lifetime": "soon"} => 400 Lifetime: "soon" is not a duration such as 24h

@@ -22,6 +22,46 @@ func (f *fakeExplainer) Explain(name, qtype string, tcp bool) (api.Explanation, 
 	return api.Explanation{Name: name, Type: qtype, TCP: tcp, Rcode: "NOERROR"}, f.failure
 }
 
+// Flush returns the length of the name.
+func (f *fakeExplainer) Flush(name string) (int, error) { return len(name), f.failure }
+
+func TestFlush(t *testing.T) {
+	f, _ := explainFixture(t)
+	for query, want := range map[string]string{
+		"":                  `200 {"Flushed":1}`,
+		"name=corp.example": `200 {"Flushed":12}`,
+		"name=":             "400 name: is empty; leave it out to flush all names",
+		"name=a%00b":        "400 name: contains a control character",
+		"dc=dc2":            "400 dc: an agent flushes its own cache only; ask one of that datacenter",
+	} {
+		if r := f.do("PUT", "/v1/dns/flush?"+query, ""); fmt.Sprint(r.status, " ", r.body) != want {
+			t.Errorf("%s: %d %s, want %s", query, r.status, r.body, want)
+		}
+	}
+	if r := newFixture(t, nil).do("PUT", "/v1/dns/flush", ""); r.status != 404 || r.body != "DNS is off on this agent" {
+		t.Errorf("with DNS off: %d %s", r.status, r.body)
+	}
+}
+
+// cachingExplainer explains every name as forwarded and cached.
+type cachingExplainer struct{ webExplainer }
+
+func (cachingExplainer) Explain(string, string, bool) (api.Explanation, error) {
+	cached := []api.CachedAnswer{{Answer: []string{"192.0.2.1"}}}
+	return api.Explanation{Forwarding: &api.ExplainedForwarding{Cached: cached}, Agent: api.ExplainedAgent{Node: "n1"}}, nil
+}
+
+// TestCachedNamesNeedPermission checks that only readers of the agent learn what its clients have looked up.
+func TestCachedNamesNeedPermission(t *testing.T) {
+	g := newACLAgent(t, func(_ *Config, d *Deps) { d.DNS = cachingExplainer{} })
+	for who, sees := range map[string]bool{"": false, "service": false, "node": true, "reads": true} {
+		r := g.as(who, "GET", "/v1/dns/explain?name=example.com", "")
+		if r.status != 200 || strings.Contains(r.body, "192.0.2.1") != sees || strings.Contains(r.body, "lacks agent:read") == sees {
+			t.Errorf("%q: %d %s", who, r.status, r.body)
+		}
+	}
+}
+
 func explainFixture(t *testing.T) (*fixture, *fakeExplainer) {
 	e := &fakeExplainer{}
 	return newFixture(t, func(_ *Config, d *Deps) { d.DNS = e }), e

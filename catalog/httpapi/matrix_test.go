@@ -102,6 +102,8 @@ type aclAgent struct {
 // webExplainer explains every name as the service "web".
 type webExplainer struct{}
 
+func (webExplainer) Flush(string) (int, error) { return 0, nil }
+
 func (webExplainer) Explain(name, qtype string, _ bool) (api.Explanation, error) {
 	return api.Explanation{Name: name, Type: qtype, Answer: []string{"10.0.0.1"}, Names: []api.ExplainedName{{Service: "web", Considered: []api.ExplainedInstance{{Node: "n1", Service: "web"}}}}}, nil
 }
@@ -414,6 +416,7 @@ const matrix = `
 ----.---. GET /v1/operator/dnssec/keys
 ----.---. PUT /v1/operator/dnssec/keys < {}
 ---...--. GET /v1/dns/explain?name=web.service.consul
+----.-.-. PUT /v1/dns/flush
 ---..---. GET /v1/dns/keys
 ----.---. PUT /v1/dns/key/dhcp < {"Names": ["*.dhcp"]}
 ----.---. DELETE /v1/dns/key/dhcp

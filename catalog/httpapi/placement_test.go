@@ -224,7 +224,7 @@ func TestLocalRoutes(t *testing.T) {
 	for _, rt := range servers["client"].routes {
 		own := !strings.HasPrefix(rt.Template, "/v1/") || strings.HasPrefix(rt.Template, "/v1/agent/") ||
 			strings.HasPrefix(rt.Template, "/v1/acl/") ||
-			slices.Contains([]string{"/v1/dns/explain", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.Template)
+			slices.Contains([]string{"/v1/dns/explain", "/v1/dns/flush", "/v1/health/live", "/v1/health/ready", "/v1/events/stream", "/v1/event/list", "/v1/query/{id}/execute", "/v1/query/{id}/explain"}, rt.Template)
 		if own != (rt.Placement == endpoint.Local) {
 			t.Errorf("%s: is of place %d", rt.Template, rt.Placement)
 		}

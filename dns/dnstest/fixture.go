@@ -42,6 +42,7 @@ func NewHandler(t testing.TB, src resolve.Source, change func(*resolve.Config)) 
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(h.Recursors().Close)
 	return h
 }
 

@@ -98,9 +98,17 @@ type Config struct {
 	// bytes, which cross every common path without fragmentation.
 	UnfragmentedNetworks []netip.Prefix `key:"dns_config.unfragmented_networks"`
 
-	// Recursors are upstream resolvers, "ip" or "ip:port", for names outside our zones. Without any, such queries are
-	// REFUSED.
+	// Recursors are upstream resolvers for names outside our zones: addresses or host names, each with an optional port.
+	// A name for which there is none is REFUSED.
 	Recursors []string `key:"recursors"`
+	// RecursorFile has the format of resolv.conf. Its name servers follow Recursors. It is read again when it changes.
+	RecursorFile string `key:"dns_config.recursor_file"`
+	// RecursorDomains maps domains to the recursors that alone get the names at and below them. The longest domain
+	// applies. A network stands for its reverse names.
+	RecursorDomains map[string][]string `key:"dns_config.recursor_domains"`
+	// RecursorMaxStale is how long past its TTL a cached reply is used while the recursors fail (RFC 8767). 0 means
+	// never.
+	RecursorMaxStale time.Duration `key:"dns_config.recursor_max_stale"`
 	// RecursorNetworks are the clients that may use the recursors. Others are REFUSED.
 	RecursorNetworks []netip.Prefix `key:"dns_config.recursor_networks"`
 	// RecursorStrategy is the order in which recursors are tried: Sequential or Random.
@@ -173,8 +181,8 @@ func DefaultConfig() Config {
 		MaxServiceTTL:   time.Hour,
 		EnableTruncate:  true,
 		PreferLocalMin:  1,
-		ExplainNetworks: loopback(), UnfragmentedNetworks: loopback(), RecursorNetworks: append(loopback(), private()...),
-		RecursorStrategy: Sequential, RecursorTimeout: 2 * time.Second, RecursorCache: 4 << 20,
+		ExplainNetworks: loopback(), UnfragmentedNetworks: loopback(), RecursorNetworks: slices.Concat(loopback(), private(), shared()),
+		RecursorStrategy: Sequential, RecursorTimeout: 2 * time.Second, RecursorCache: 4 << 20, RecursorMaxStale: 24 * time.Hour,
 		RateLimit: 500, RateLimitErrors: 200, RateLimitSlip: 2,
 		RateLimitExempt: slices.Concat(loopback(), private(), shared()),
 		Limits: Limits{

@@ -119,7 +119,7 @@ func (r *Resolver) anyZoneOf(labels []label) *zone {
 	if z := r.zoneOf(labels); z != nil {
 		return z
 	}
-	return zoneAmong(r.private, labels)
+	return r.privateZoneOf(labels)
 }
 
 // Place implements update.Zone.

@@ -25,9 +25,6 @@ type Explanation struct {
 	Index uint64
 	Age   time.Duration
 	Ready bool
-	// Recursors would be asked for the rest of the answer, if the client may use them. An explanation does not ask
-	// them.
-	Recursors []string
 	// Message describes the packed reply. Only the handler sets it.
 	Message Message
 }

@@ -363,7 +363,7 @@ func TestExplainMessage(t *testing.T) {
 		{ask: "s1.service.consul. A", want: "NOERROR 1 of 1 fit 1232"},
 		{ask: "s60.service.consul. SRV", want: "NOERROR some of 60 fit 1232 tc"},
 		{ask: "s60.service.consul. SRV", tcp: true, want: "NOERROR 60 of 60 fit 65535"},
-		{ask: "example.com. A", want: "REFUSED 0 of 0 fit 1232 [192.0.2.53]"},
+		{ask: "example.com. A", want: "REFUSED 0 of 0 fit 1232 192.0.2.53:53"},
 		{ask: "consul. AXFR", want: "REFUSED 0 of 0 fit 1232"},
 		{ask: "consul. OPT", want: "FORMERR 0 of 0 fit 1232"},
 	} {
@@ -378,8 +378,8 @@ func TestExplainMessage(t *testing.T) {
 		if e.Message.Truncated {
 			got += " tc"
 		}
-		if len(e.Recursors) > 0 {
-			got += fmt.Sprint(" ", e.Recursors)
+		if f := h.ExplainForwarding(&e); f != nil {
+			got += fmt.Sprint(" ", f.Upstreams[0].Addr)
 		}
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", c.ask, got, c.want)

@@ -55,14 +55,15 @@ type Answer struct {
 // Resolver answers questions from views of the catalog. It is immutable, reads no clock and does no I/O. The same
 // question, view and random numbers give the same answer.
 type Resolver struct {
-	cfg      Config
-	zones    []*zone
-	private  []*zone // zones that are never forwarded; see [privateZones] and [designatedZone]
-	ttls     ttls
-	nodeTTL  uint32
-	maxAge   time.Duration
-	maxAgeOf map[string]time.Duration // overrides maxAge for other datacenters, by lower-case name
-	metaKeys []string
+	cfg       Config
+	zones     []*zone
+	private   []*zone // zones that are never forwarded; see [privateZones] and [designatedZone]
+	forwarded []*zone // domains with their own recursors, which take names from the private zones
+	ttls      ttls
+	nodeTTL   uint32
+	maxAge    time.Duration
+	maxAgeOf  map[string]time.Duration // overrides maxAge for other datacenters, by lower-case name
+	metaKeys  []string
 }
 
 // NewResolver validates a configuration and returns its resolver. The caller must not modify the configuration's slices
@@ -93,8 +94,11 @@ func NewResolver(cfg Config) (*Resolver, error) {
 	for _, n := range cfg.ReverseNetworks {
 		r.zones = append(r.zones, newZone(reverseOrigin(n), true))
 	}
-	if len(cfg.Recursors) == 0 {
+	if !cfg.ForwardsAll() {
 		r.private = privateZones()
+		for domain := range cfg.RecursorRules() {
+			r.forwarded = append(r.forwarded, newZone(domain, false))
+		}
 	}
 	r.private = append(r.private, designatedZone())
 	return r, nil
@@ -125,7 +129,7 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Depe
 	addr, reverse := reverseAddr(labels)
 	var private *zone
 	if z == nil {
-		if private = zoneAmong(r.private, labels); private == nil && !reverse {
+		if private = r.privateZoneOf(labels); private == nil && !reverse {
 			return notInZone()
 		}
 	}

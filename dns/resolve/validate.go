@@ -30,6 +30,7 @@ func (c *Config) Validate() catalog.Problems {
 		p.list = append(p.list, records.list...)
 	}
 	c.validateTimes(&p)
+	c.validateRecursors(&p)
 	c.validateLists(&p)
 	if c.ARecordLimit < 0 {
 		p.add("dns_config.a_record_limit", "%d is negative", c.ARecordLimit)
@@ -98,6 +99,7 @@ func (c *Config) validateTimes(p *problems) {
 	}{
 		{"dns_config.max_stale", c.MaxStale, false},
 		{"dns_config.stale_after", c.StaleAfter, false},
+		{"dns_config.recursor_max_stale", c.RecursorMaxStale, false},
 		{"failover_max_age", c.FailoverMaxAge, false},
 		{"dns_config.node_ttl", c.NodeTTL, true},
 		{"dns_config.min_service_ttl", c.MinServiceTTL, true},
@@ -135,11 +137,6 @@ func (c *Config) validateTimes(p *problems) {
 }
 
 func (c *Config) validateLists(p *problems) {
-	for i, r := range c.Recursors {
-		if _, err := ParseRecursor(r); err != nil {
-			p.add(fmt.Sprintf("recursors[%d]", i), "%v", err)
-		}
-	}
 	for _, l := range []struct {
 		field string
 		list  []netip.Prefix
@@ -196,18 +193,6 @@ func (l *Limits) validate(p *problems) {
 	if l.Forwards >= l.InFlight {
 		p.add("limits.forwards", "%d leaves nothing of in_flight (%d) for local answers", l.Forwards, l.InFlight)
 	}
-}
-
-// ParseRecursor parses "ip" or "ip:port". The default port is 53.
-func ParseRecursor(s string) (netip.AddrPort, error) {
-	a, err := netip.ParseAddrPort(s) // try this first: "[fe80::1%eth0]:53" would also parse as an address with the zone "eth0]:53"
-	if err == nil && a.Port() > 0 {
-		return a, nil
-	}
-	if a, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil {
-		return netip.AddrPortFrom(a, 53), nil
-	}
-	return netip.AddrPort{}, fmt.Errorf("%q is neither ip nor ip:port", s)
 }
 
 // Transfer says who may transfer the zones and who gets NOTIFY messages. A TSIG key that allows transfers works from

@@ -19,6 +19,7 @@ import (
 	"muster/catalog/pkg/wait"
 	"muster/dns"
 	"muster/dns/resolve"
+	"muster/dns/upstream"
 	"muster/metrics"
 )
 
@@ -127,6 +128,7 @@ func (s *Server) Addrs() []netip.AddrPort {
 // Start starts serving.
 func (s *Server) Start() {
 	s.start.Do(func() {
+		s.Recursors().Start(s.Addrs())
 		workers := 0
 		for _, b := range s.binds {
 			workers += len(b.udp)
@@ -167,14 +169,10 @@ func (s *Server) Reload(cfg resolve.Config) error {
 
 // checkLoop returns an error if a recursor is this server itself.
 func (s *Server) checkLoop(cfg resolve.Config) error {
-	for _, r := range cfg.Recursors {
-		to, err := resolve.ParseRecursor(r)
-		if err != nil {
-			continue // Validate reports it
-		}
-		for _, b := range s.binds {
-			if pointsAt(net.UDPAddrFromAddrPort(b.addr), to) {
-				return catalog.Errorf(catalog.Invalid, "recursor %s is this server itself", r)
+	for _, servers := range cfg.RecursorRules() {
+		for _, server := range servers {
+			if to, err := netip.ParseAddrPort(server); err == nil && upstream.Reaches(to, s.Addrs()) {
+				return catalog.Errorf(catalog.Invalid, "recursor %s is this server itself", server)
 			}
 		}
 	}
@@ -207,6 +205,7 @@ func (s *Server) Close() error {
 		s.running.Wait()
 		forceClose.Stop()
 		s.cancel()
+		s.Recursors().Close()
 		for _, b := range s.binds {
 			b.close()
 		}
@@ -231,13 +230,4 @@ func (s *Server) retryRead(what string, err error) bool {
 	}
 	s.log.Warn("dns socket failed", "socket", what, "error", err)
 	return wait.SleepOrWake(s.ctx, 50*time.Millisecond, s.closing) == nil
-}
-
-// pointsAt reports whether a recursor's address reaches this listener, which would be a loop.
-func pointsAt(listener net.Addr, recursor netip.AddrPort) bool {
-	l, err := netip.ParseAddrPort(listener.String())
-	if err != nil || l.Port() != recursor.Port() {
-		return false
-	}
-	return l.Addr().Unmap() == recursor.Addr().Unmap() || l.Addr().IsUnspecified() && recursor.Addr().IsLoopback()
 }

@@ -209,8 +209,8 @@ func (c *replyCache) size() int {
 // name becomes ours when its address enters the catalog.
 func (r *Resolver) AnswerCached(msg, key []byte, do bool, now time.Time) (size int, ok bool) {
 	const bitQR, bitAD, rcodeMask = 1 << 7, 1 << 5, 0xf
-	var buf [wire.MaxName + 3]byte
-	e := r.cache.get(append(append(buf[:0], key...), keyFlags(do, msg[3]&wire.BitCD != 0)))
+	var buf [wire.MaxName + keySuffix]byte
+	e := r.routes.Load().cache.get(append(append(buf[:0], key...), keyFlags(do, msg[3]&wire.BitCD != 0)))
 	if e == nil {
 		return 0, false
 	}

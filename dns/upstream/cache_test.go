@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -110,12 +109,13 @@ func lookup(c *replyCache, key []byte, now time.Time) (Reply, bool) {
 
 // TestAnswerCached compares the fast path's reply with the slow path's, and checks that a miss leaves the query alone.
 func TestAnswerCached(t *testing.T) {
-	r := New(Config{Addrs: []netip.AddrPort{{}}, CacheBytes: 1 << 20}, nil, Deps{})
+	r := New(defaults(1), Deps{})
+	cache := r.routes.Load().cache
 	q := question(t, "WWW.Example.")
 	m := replyText(t, 0, "www.example.", "wWw.example. 100 CNAME host.example.\nhost.example. 120 A 192.0.2.1 -- -- other. 150 A 192.0.2.9")
 	m.Authoritative, m.AuthenticatedData, m.Compress = true, true, false
 	m.Extra = append([]dns.RR{wire.NewOPT(false)}, m.Extra...)
-	store(r.cache, q.key(), keep(t, q, m), at(0))
+	store(cache, q.key(), keep(t, q, m), at(0))
 	key := q.key()[:len(q.name)+2]
 	for name, c := range map[string]struct {
 		now        float64
@@ -149,7 +149,7 @@ func TestAnswerCached(t *testing.T) {
 		if !hit {
 			continue
 		}
-		f, _ := lookup(r.cache, q.key(), at(c.now))
+		f, _ := lookup(cache, q.key(), at(c.now))
 		want, err := f.Message(q)
 		if err != nil {
 			t.Fatal(err)

@@ -7,15 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"os"
-	"sync"
 	"time"
-
-	"github.com/miekg/dns"
-
-	"muster/metrics"
 )
 
 const (
@@ -32,50 +26,53 @@ var (
 	errTruncatedTCP = errors.New("reply over TCP is cut short")
 )
 
-// exchanger sends one query to one upstream.
-type exchanger struct {
-	connect func(ctx context.Context, network, address string) (net.Conn, error)
+// exchange is one query to one upstream.
+type exchange struct {
+	*Resolver
+	to      *upstream
 	timeout time.Duration // per transport
-	loops   *loopDetector
-	log     *slog.Logger
-	metrics *metrics.Recursor
+	// late is called when the reply is late, and with urgent set when half of the timeout has passed. It may be nil.
+	late func(urgent bool)
+
+	rtt     time.Duration // of the reply over UDP
+	misses  int           // packets that were no reply to the query
+	noEDNS  []byte        // the query without EDNS, once it has been sent as a retry
+	refused bool          // the upstream has rejected the query with EDNS
 }
 
 // ask queries over UDP, and again over TCP if the reply is truncated or may be forged. If TCP fails, it returns a
-// truncated reply rather than none. rtt is the duration of the UDP exchange.
-func (x *exchanger) ask(ctx context.Context, u *upstream, q Question) (f Reply, rtt time.Duration, err error) {
-	begun := time.Now()
-	msg, noEDNS, err := x.overUDP(ctx, u, q)
-	rtt = time.Since(begun)
+// truncated reply rather than none.
+func (x *exchange) ask(ctx context.Context, q Question) (Reply, error) {
+	edns := x.to.edns.mode(time.Now()) != ednsOff
+	msg, err := x.overUDP(ctx, q.query(true, edns))
 	if err == nil && !isTruncated(msg) {
-		f, err = readReply(msg, q)
-		return f, rtt, err
+		return readReply(msg, q)
 	}
 	if err != nil && !errors.Is(err, errMaybeForged) {
-		return Reply{}, rtt, err
+		return Reply{}, err
 	}
-	whole, failed := x.overTCP(ctx, u, q, noEDNS)
+	if x.noEDNS != nil && (err != nil || matches(x.noEDNS, msg)) {
+		edns = false
+	}
+	whole, failed := x.overTCP(ctx, q.query(true, edns))
 	switch {
 	case failed == nil:
-		f, err = readReply(whole, q)
+		return readReply(whole, q)
 	case err == nil && ctx.Err() == nil:
-		f, err = readTruncated(msg, q)
-	default:
-		err = failed
+		return readTruncated(msg, q)
 	}
-	return f, rtt, err
+	return Reply{}, failed
 }
 
-// overTCP queries on a new connection. If the reply changes the letter case, the upstream gets lower-case names from
-// then on.
-func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, noEDNS bool) ([]byte, error) {
-	query := q.query(!u.folds.Load(), !noEDNS && u.edns.mode(time.Now()) != ednsOff)
-	conn, closeConn, err := x.dial(ctx, "tcp", u)
+// overTCP queries on a new connection.
+func (x *exchange) overTCP(ctx context.Context, query []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.timeout)
+	defer cancel()
+	conn, closeConn, err := x.connect(ctx, "tcp")
 	if err != nil {
 		return nil, err
 	}
 	defer closeConn()
-	defer x.loops.add(query, u)()
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)); err != nil {
 		return nil, err
 	}
@@ -87,233 +84,153 @@ func (x *exchanger) overTCP(ctx context.Context, u *upstream, q Question, noEDNS
 	if _, err := io.ReadFull(conn, reply); err != nil {
 		return nil, err
 	}
-	switch matchReply(query, reply) {
-	case mismatch:
+	if !matches(query, reply) {
 		x.metrics.Tried("mismatch")
 		return nil, errMismatch
-	case otherCase:
-		u.folds.Store(true)
 	}
+	x.heard(x.to)
 	if isTruncated(reply) {
 		return nil, errTruncatedTCP
 	}
 	return reply, nil
 }
 
-// dial connects to an upstream. The socket works until the timeout, the end of ctx or the call of closeConn.
-func (x *exchanger) dial(ctx context.Context, network string, u *upstream) (conn net.Conn, closeConn func(), err error) {
-	deadline := time.Now().Add(x.timeout)
-	dialing, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	conn, err = x.connect(dialing, network, u.addr.String())
+// connect opens a socket to the upstream. It works until the end of ctx or the call of closeConn.
+func (x *exchange) connect(ctx context.Context, network string) (conn net.Conn, closeConn func(), err error) {
+	switch {
+	case x.dial != nil:
+		conn, err = x.dial(ctx, network, x.to.addr.String())
+	case network == "udp": // it never waits, and a Dialer would parse the address again
+		conn, err = net.DialUDP(network, nil, net.UDPAddrFromAddrPort(x.to.addr))
+	default:
+		conn, err = new(net.Dialer).DialContext(ctx, network, x.to.addr.String())
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := conn.SetDeadline(deadline); err != nil {
-		_ = conn.Close()
-		return nil, nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	return conn, func() {
 		stop()
 		_ = conn.Close()
 	}, nil
 }
 
-// overUDP sends a query and waits for the matching reply. noEDNS reports that the reply is to the query without EDNS.
+// overUDP sends a query and waits for the matching reply. Packets get lost, so it sends the query again when the reply
+// is late, and when half of the timeout has passed.
 //
 // Each query gets a new connected socket, so the kernel picks a random port and drops packets from other sources. A
-// socket pool would save two system calls per cache miss, but give forgers fixed ports.
-func (x *exchanger) overUDP(ctx context.Context, u *upstream, q Question) (reply []byte, noEDNS bool, err error) {
-	mode := u.edns.mode(time.Now())
-	query := q.query(!u.folds.Load(), mode != ednsOff)
-	conn, closeConn, err := x.dial(ctx, "udp", u)
+// socket pool would save system calls, but give forgers fixed ports.
+func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
+	conn, closeConn, err := x.connect(ctx, "udp")
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	defer closeConn()
-	defer x.loops.add(query, u)()
+	begun := time.Now()
+	delay, untested := x.delay(x.to, x.timeout), hasOPT(query) && x.to.edns.mode(begun) == ednsUnknown
+	if untested {
+		delay = min(max(delay, ednsTimeout), x.timeout/2)
+	}
 	if _, err := conn.Write(query); err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	t := &udpExchange{exchanger: x, conn: conn, upstream: u, query: query, mode: mode, until: time.Now().Add(x.timeout)}
-	return t.receive()
-}
-
-// udpExchange is a UDP query that is waiting for its reply.
-type udpExchange struct {
-	*exchanger
-	conn     net.Conn
-	upstream *upstream
-	mode     ednsMode
-	until    time.Time
-	query    []byte
-	retry    []byte // the retry without EDNS, once it has been sent
-	refused  bool   // the upstream rejected the query with EDNS
-}
-
-// receive waits for a matching reply.
-func (t *udpExchange) receive() (reply []byte, noEDNS bool, err error) {
-	if t.mode == ednsUnknown {
-		if err := t.conn.SetReadDeadline(time.Now().Add(min(ednsTimeout, t.timeout/2))); err != nil {
-			return nil, false, err
+	for wait := delay; ; {
+		reply, err := x.receive(ctx, conn, query, begun.Add(wait))
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			x.rtt = time.Since(begun)
+			return reply, err
 		}
-	}
-	buf := make([]byte, maxReply)
-	for misses := 0; misses < maxMisses; {
-		n, err := t.conn.Read(buf)
-		late := errors.Is(err, os.ErrDeadlineExceeded)
-		if late && t.mode == ednsUnknown && t.retry == nil {
-			err = t.retryWithoutEDNS()
-		} else if late {
-			t.upstream.edns.timedOut()
+		if wait == x.timeout {
+			x.to.edns.timedOut()
+			return nil, err
 		}
-		if err != nil {
-			return nil, false, err
+		urgent := wait >= x.timeout/2
+		if x.late != nil {
+			x.late(urgent)
 		}
-		if n == 0 {
-			continue
+		if err := x.resend(conn, query, untested, urgent); err != nil {
+			return nil, err
 		}
-		got := buf[:n]
-		if t.retry != nil && matchReply(t.retry, got) == exactMatch {
-			t.recordNoEDNS()
-			return bytes.Clone(got), true, nil
+		if wait = x.timeout / 2; urgent {
+			wait = x.timeout
 		}
-		if t.mode != ednsOff && t.retry == nil && refusesEDNS(t.query, got) {
-			t.refused = true
-			if err := t.retryWithoutEDNS(); err != nil {
-				return nil, false, err
-			}
-			continue
-		}
-		b := matchReply(t.query, got)
-		if b == exactMatch {
-			if t.mode != ednsOff {
-				t.upstream.edns.answered()
-			}
-			return bytes.Clone(got), t.mode == ednsOff, nil
-		}
-		t.metrics.Tried("mismatch")
-		if misses++; b == otherCase {
-			break
-		}
-	}
-	return nil, false, errMaybeForged
-}
-
-// recordNoEDNS records a reply to the retry without EDNS.
-func (t *udpExchange) recordNoEDNS() {
-	now, news := time.Now(), false
-	if t.refused {
-		news = t.upstream.edns.refused(now)
-	} else {
-		news = t.upstream.edns.silent(now)
-	}
-	if news {
-		t.log.Info("recursor does not support EDNS, querying it without", "recursor", t.upstream.addr)
 	}
 }
 
-// retryWithoutEDNS sends the query again without OPT. It has a new ID, which tells the two replies apart.
-func (t *udpExchange) retryWithoutEDNS() error {
-	t.retry = withoutOPT(t.query)
-	for bytes.Equal(t.retry[:2], t.query[:2]) {
-		_, _ = rand.Read(t.retry[:2]) // never fails
+// resend sends a query again whose reply is late. An upstream that has never answered with EDNS gets it without.
+func (x *exchange) resend(conn net.Conn, query []byte, untested, urgent bool) error {
+	if untested || x.refused {
+		return x.sendWithoutEDNS(conn, query)
 	}
-	if err := t.conn.SetReadDeadline(t.until); err != nil {
-		return err
+	if !urgent && !x.hedges.spend() {
+		return nil
 	}
-	_, err := t.conn.Write(t.retry)
+	x.metrics.Hedged()
+	_, err := conn.Write(query)
 	return err
 }
 
-// refusesEDNS reports whether a reply rejects the query's OPT record. A FORMERR that has its own OPT record means
-// something else. Some upstreams send only a header.
-func refusesEDNS(query, reply []byte) bool {
-	if len(reply) < headerSize || !bytes.Equal(reply[:2], query[:2]) || reply[2]&0xf8 != 0x80 {
-		return false
+// receive waits until a deadline for the reply to a query, or to its retry without EDNS.
+func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, deadline time.Time) ([]byte, error) {
+	if err := conn.SetReadDeadline(deadline); err != nil {
+		return nil, err
 	}
-	if code := reply[3] & 0xf; code != dns.RcodeFormatError && code != dns.RcodeNotImplemented {
-		return false
+	buf := x.buffers.Get().(*[maxReply]byte)
+	defer x.buffers.Put(buf)
+	for ctx.Err() == nil { // the end of ctx sets a deadline too, which the one above may have replaced
+		n, err := conn.Read(buf[:])
+		got := buf[:n]
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			return nil, err
+		case x.noEDNS != nil && matches(x.noEDNS, got):
+			x.heard(x.to)
+			x.recordNoEDNS()
+			return bytes.Clone(got), nil
+		case !matches(query, got):
+			x.metrics.Tried("mismatch")
+			if x.misses++; x.misses == maxMisses {
+				return nil, errMaybeForged
+			}
+		case hasOPT(query) && refusesEDNS(got):
+			x.heard(x.to)
+			if !x.refused {
+				x.refused = true
+				if err := x.sendWithoutEDNS(conn, query); err != nil {
+					return nil, err
+				}
+			}
+		default:
+			x.heard(x.to)
+			if hasOPT(query) {
+				x.to.edns.answered()
+			}
+			return bytes.Clone(got), nil
+		}
 	}
-	if reply[4]|reply[5] != 0 && matchReply(query, reply) != exactMatch {
-		return false
+	return nil, ctx.Err()
+}
+
+// recordNoEDNS records a reply to the retry without EDNS.
+func (x *exchange) recordNoEDNS() {
+	record := x.to.edns.silent
+	if x.refused {
+		record = x.to.edns.refused
 	}
-	m := new(dns.Msg)
-	return m.Unpack(reply) != nil || m.IsEdns0() == nil
-}
-
-const (
-	// ednsTimeout is how long to wait for an upstream of unknown ability before the query is also sent without EDNS.
-	// Some drop queries that they do not understand (RFC 6891 section 7).
-	ednsTimeout = 200 * time.Millisecond
-	// ednsSilences is how many queries in a row must be answered only without EDNS before EDNS is turned off. One could
-	// be a lost packet.
-	ednsSilences = 2
-	// noEDNSLifetime is how long EDNS stays off for an upstream. It may have been upgraded by then.
-	noEDNSLifetime = 15 * time.Minute
-)
-
-// ednsMode says how to query an upstream.
-type ednsMode int
-
-const (
-	ednsUnknown ednsMode = iota // with EDNS, and without if there is no reply
-	ednsOn                      // with EDNS
-	ednsOff                     // without
-)
-
-// ednsState tracks whether an upstream supports EDNS. The zero value means unknown. Callers pass the time.
-type ednsState struct {
-	mu        sync.Mutex
-	supported bool
-	silences  int
-	offUntil  time.Time // EDNS is off until then
-}
-
-// mode returns how to query the upstream now.
-func (m *ednsState) mode(now time.Time) ednsMode {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch {
-	case now.Before(m.offUntil):
-		return ednsOff
-	case m.supported:
-		return ednsOn
+	if record(time.Now()) {
+		x.log.Info("recursor does not support EDNS, querying it without", "recursor", x.to.addr)
 	}
-	return ednsUnknown
 }
 
-// answered records a reply to a query with EDNS.
-func (m *ednsState) answered() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.supported, m.silences = true, 0
-}
-
-// silent records that only the query without EDNS was answered. It reports whether that turned EDNS off.
-func (m *ednsState) silent(now time.Time) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.silences++; m.silences < ednsSilences || now.Before(m.offUntil) {
-		return false
+// sendWithoutEDNS sends the query again without OPT. It has a new ID, which tells the two replies apart.
+func (x *exchange) sendWithoutEDNS(conn net.Conn, query []byte) error {
+	if x.noEDNS == nil {
+		x.noEDNS = withoutOPT(query)
+		for bytes.Equal(x.noEDNS[:2], query[:2]) {
+			_, _ = rand.Read(x.noEDNS[:2]) // never fails
+		}
 	}
-	m.offUntil = now.Add(noEDNSLifetime)
-	return true
-}
-
-// refused records that the upstream rejected EDNS. It reports whether that turned EDNS off.
-func (m *ednsState) refused(now time.Time) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	news := !now.Before(m.offUntil)
-	m.supported, m.offUntil = false, now.Add(noEDNSLifetime)
-	return news
-}
-
-// timedOut records a query without any reply, after which EDNS support is unknown again.
-func (m *ednsState) timedOut() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.supported = false
+	_, err := conn.Write(x.noEDNS)
+	return err
 }

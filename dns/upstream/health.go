@@ -1,148 +1,147 @@
 package upstream
 
 import (
-	"math/rand/v2"
+	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/time/rate"
+
+	"muster/catalog/pkg/wait"
 )
 
 const (
-	// maxStrikes is how many late or unusable replies in a row mark an upstream as down.
-	maxStrikes = 3
-	// minBackoff and maxBackoff bound how long an upstream that is down is tried last. The time doubles with each
-	// failure.
-	minBackoff, maxBackoff = time.Second, time.Minute
-	// minDelay is the shortest wait before a second upstream is asked. A healthy resolver needs tens of milliseconds to
+	// pingInterval is the pause between two pings of an upstream that is down.
+	pingInterval = time.Second
+	// minDelay is the shortest time after which a reply is late. A healthy resolver needs tens of milliseconds to
 	// recurse.
 	minDelay = 50 * time.Millisecond
-	// firstDelay is that wait for an upstream without RTT samples.
+	// firstDelay is that time for an upstream without RTT samples.
 	firstDelay = 200 * time.Millisecond
 )
 
-// health tracks one upstream. The zero value counts as up. Callers pass the time.
-type health struct {
-	srtt, rttvar time.Duration // of UDP replies, smoothed as in RFC 6298 section 2; 0 before the first
+// upstream is one recursor. All rules with its address share it.
+type upstream struct {
+	addr    netip.AddrPort
+	edns    ednsState
+	pinging atomic.Bool               // a ping is outstanding
+	probes  *rate.Limiter             // of loop probes
+	looped  atomic.Pointer[time.Time] // when it last sent a loop probe back
 
-	strikes  int  // late or unusable replies since the last good one
-	down     bool // tried last until retry
-	failures int  // exponent of the backoff; a good reply only halves it, which penalizes flapping
-	since    time.Time
-	retry    time.Time // time of the next probe, while down
+	mu     sync.Mutex
+	health health
 }
 
-// answered records a good reply.
-func (h *health) answered(rtt time.Duration) {
-	rtt = max(rtt, time.Microsecond)
+// health tracks whether an upstream replies. It is down only when it is silent altogether. Slow answers, refusals and
+// timeouts for some names say nothing about the names that it alone knows.
+type health struct {
+	srtt, rttvar time.Duration // of answers over UDP, smoothed as in RFC 6298 section 2; 0 before the first
+	replies      uint64        // counts its replies of any kind
+	downSince    time.Time     // zero while it is up
+	ping         Question      // the last one that it answered
+}
+
+func newUpstream(addr netip.AddrPort) *upstream {
+	return &upstream{
+		addr: addr, probes: rate.NewLimiter(rate.Every(probeInterval), probeBurst),
+		health: health{ping: Question{name: []byte{0}, qtype: dns.TypeNS}},
+	}
+}
+
+// state returns a copy of the upstream's health.
+func (u *upstream) state() health {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.health
+}
+
+func (u *upstream) isDown() bool { return !u.state().downSince.IsZero() }
+
+// answered records an answer.
+func (u *upstream) answered(q Question, rtt time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	h := &u.health
+	h.ping, rtt = q, max(rtt, time.Microsecond)
 	if h.srtt == 0 {
 		h.srtt, h.rttvar = rtt, rtt/2
-	} else {
-		h.rttvar += ((h.srtt - rtt).Abs() - h.rttvar) / 4
-		h.srtt += (rtt - h.srtt) / 8
-	}
-	h.strikes, h.down, h.failures = 0, false, h.failures/2
-}
-
-// failed records an attempt without a reply. It ignores attempts that began before the last failure, so that many
-// queries to a dead upstream count as one failure.
-func (h *health) failed(begun, now time.Time) {
-	if h.down && begun.Before(h.since) {
 		return
 	}
-	backoff := min(minBackoff<<min(h.failures, 16), maxBackoff)
-	h.failures = min(h.failures+1, 16)
-	h.strikes, h.down, h.since, h.retry = 0, true, now, now.Add(backoff)
+	h.rttvar += ((h.srtt - rtt).Abs() - h.rttvar) / 4
+	h.srtt += (rtt - h.srtt) / 8
 }
 
-// strike records a late or unusable reply. Several in a row count as a failure, and so does one while the upstream is
-// down.
-func (h *health) strike(begun, now time.Time) {
-	h.strikes++
-	if h.down || h.strikes >= maxStrikes {
-		h.failed(begun, now)
-	}
-}
-
-// due reports whether an upstream that is down should be probed.
-func (h *health) due(now time.Time) bool { return h.down && !now.Before(h.retry) }
-
-// delay returns the time after which a reply counts as late. limit is the timeout of one attempt.
-func (h *health) delay(limit time.Duration) time.Duration {
+// delay returns the time after which an upstream's reply is late.
+func (r *Resolver) delay(u *upstream, timeout time.Duration) time.Duration {
 	d := firstDelay
-	if h.srtt > 0 {
+	if h := u.state(); r.patient.Load() {
+		d = timeout
+	} else if h.srtt > 0 {
 		d = max(h.srtt+4*h.rttvar, minDelay)
 	}
-	return min(d, limit/2)
+	return min(d, timeout/2)
 }
 
-// upstream is one recursor.
-type upstream struct {
-	addr   netip.AddrPort
-	folds  atomic.Bool // it does not preserve letter case, so 0x20 is off
-	loops  atomic.Bool // it has sent our own queries back
-	edns   ednsState
-	health health // guarded by the pool's lock
-}
-
-// upstreamPool holds the configured upstreams and guards their health.
-type upstreamPool struct {
-	list []*upstream // as configured
-	mu   sync.Mutex
-}
-
-func newPool(addrs []netip.AddrPort) *upstreamPool {
-	p := &upstreamPool{}
-	for _, a := range addrs {
-		p.list = append(p.list, &upstream{addr: a})
+// heard records a reply of any kind. If the upstream was down, what others answered in its place is flushed.
+func (r *Resolver) heard(u *upstream) {
+	u.mu.Lock()
+	back := !u.health.downSince.IsZero()
+	u.health.replies, u.health.downSince = u.health.replies+1, time.Time{}
+	u.mu.Unlock()
+	if back {
+		flushed := r.flush(func(e *entry) bool { return e.reply.failover || e.reply.err != nil })
+		r.log.Info("recursor answers again", "recursor", u.addr, "flushed", flushed)
 	}
-	return p
 }
 
-// order returns the upstreams in the order to try for one query: those that are up, as configured or shuffled, then
-// those that are down. One that is due for a probe counts as up for this query. It is then last again for lease, so
-// that a dead upstream delays only one query.
-func (p *upstreamPool) order(now time.Time, random bool, lease time.Duration) []*upstream {
-	list := p.list
-	if random {
-		list = slices.Clone(list)
-		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+// unanswered records a question without a reply. replies is the upstream's count from before it was sent. If nothing has
+// come since, the upstream is down, and is pinged until it replies.
+func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error) {
+	now := time.Now()
+	u.mu.Lock()
+	goesDown := u.health.downSince.IsZero() && u.health.replies == replies
+	if goesDown {
+		u.health.downSince = now
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	out, probing := make([]*upstream, 0, len(list)), false
-	var down []*upstream
-	for _, u := range list {
-		switch h := &u.health; {
-		case !h.down:
-			out = append(out, u)
-		case !probing && h.due(now):
-			probing = true
-			h.retry = now.Add(lease)
-			out = append(out, u)
-		default:
-			down = append(down, u)
+	u.mu.Unlock()
+	if !goesDown {
+		return
+	}
+	r.log.Warn("recursor is failing and will be tried last", "recursor", u.addr, "error", why)
+	r.spawn(func() {
+		for turn := 0; wait.SleepOrWake(r.ctx, pingInterval, nil) == nil; turn++ {
+			rt, h := r.routes.Load(), u.state()
+			if h.replies != replies || rt.upstreams[u.addr] != u {
+				return
+			}
+			// A simple server may ignore names that it does not have, so two names take turns.
+			_ = r.ping(r.ctx, u, [2]Question{h.ping, q}[turn%2], rt.Timeout) // a reply is recorded where it arrives
 		}
+	})
+}
+
+// check pings an upstream whose reply is overdue, to tell a slow name from a silent server.
+func (r *Resolver) check(u *upstream, timeout time.Duration) {
+	h := u.state()
+	if !h.downSince.IsZero() || u.pinging.Swap(true) {
+		return
 	}
-	slices.SortStableFunc(down, func(a, b *upstream) int { return a.health.retry.Compare(b.health.retry) })
-	return append(out, down...)
+	r.spawn(func() {
+		defer u.pinging.Store(false)
+		if err := r.ping(r.ctx, u, h.ping, timeout); err != nil && r.ctx.Err() == nil {
+			r.unanswered(u, h.ping, h.replies, err)
+		}
+	})
 }
 
-// delay returns how long to wait for u before another upstream is asked.
-func (p *upstreamPool) delay(u *upstream, limit time.Duration) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return u.health.delay(limit)
-}
-
-// update changes the health of u, and reports whether it went down or came back.
-func (p *upstreamPool) update(u *upstream, change func(*health)) (down, back bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	was := u.health.down
-	change(&u.health)
-	return !was && u.health.down, was && !u.health.down
+// ping asks without RD, so that a resolver replies at once: from its cache, or with a refusal.
+func (r *Resolver) ping(ctx context.Context, u *upstream, q Question, timeout time.Duration) error {
+	x := exchange{Resolver: r, to: u, timeout: timeout}
+	_, err := x.overUDP(ctx, q.query(false, false))
+	return err
 }
 
 const (
@@ -175,13 +174,11 @@ func (h *hedgeBudget) spend() bool {
 	return true
 }
 
-// DisableHedging turns off hedged requests and assumes that all upstreams support EDNS. It is for tests that count
-// queries.
+// DisableHedging sends nothing but the query itself for half of the timeout, and assumes that all upstreams support EDNS.
+// It is for tests that count queries.
 func (r *Resolver) DisableHedging() {
-	for _, u := range r.pool.list {
+	for _, u := range r.routes.Load().upstreams {
 		u.edns.answered()
 	}
-	r.hedges.mu.Lock()
-	defer r.hedges.mu.Unlock()
-	r.hedges.spent = 1 << 30
+	r.patient.Store(true)
 }

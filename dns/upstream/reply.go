@@ -44,12 +44,15 @@ type Reply struct {
 // readReply parses a reply that matches a question, and packs it in the form that is cached. It modifies msg and does
 // not keep it.
 func readReply(msg []byte, q Question) (Reply, error) {
+	if !isFinal(rcodeOf(msg)) {
+		return Reply{}, refusal(rcodeOf(msg))
+	}
 	copy(msg[headerSize:], q.name)
 	m := new(dns.Msg)
 	if err := m.Unpack(msg); err != nil {
 		return Reply{}, fmt.Errorf("reply cannot be read: %w", err)
 	}
-	if m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError {
+	if !isFinal(m.Rcode) { // the OPT record extends it
 		return Reply{}, refusal(m.Rcode)
 	}
 	m.Extra = slices.DeleteFunc(m.Extra, isHopByHop)

@@ -3,324 +3,236 @@ package upstream
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/throttle"
 	"muster/metrics"
+)
+
+const (
+	// staleWait is how long a client waits for a new answer before it gets an expired one (RFC 8767 section 5).
+	staleWait = 1800 * time.Millisecond
+	// maxRenewals limits the queries that renew cached replies in the background.
+	maxRenewals = 256
 )
 
 // Config configures a Resolver.
 type Config struct {
-	Addrs      []netip.AddrPort // without duplicates
-	Random     bool             // try them in random order
-	Timeout    time.Duration    // per attempt and transport
-	CacheBytes int              // 0 turns the cache off
+	// Rules maps domains, in lower case with the final dot, to their upstreams: "ip:port" or "host:port". The longest
+	// domain that contains a name applies.
+	Rules map[string][]string
+	// File has the format of resolv.conf. Its name servers follow those of the rule for ".". It may be empty.
+	File       string
+	Random     bool          // the upstreams of a rule are equals; otherwise an earlier one is preferred
+	Timeout    time.Duration // per attempt and transport
+	CacheBytes int           // 0 turns the cache off
+	MaxStale   time.Duration // how long past its TTL a reply may stand in for an answer; 0 means never
 }
 
-// Deps are the dependencies of a Resolver.
+// Deps are the dependencies of a Resolver. All are optional.
 type Deps struct {
 	Logger  *slog.Logger
 	Metrics *metrics.Recursor
 	// Dial connects to an upstream over "udp" or "tcp". If it is nil, the system's network is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Lookup finds the addresses of a host name. If it is nil, the system's resolver does.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
-// Resolver forwards questions to upstreams. A reload creates a new Resolver, which keeps the cache and the health data
-// if the upstreams and the cache size are the same.
+// Resolver forwards questions to upstreams and caches their replies. It is safe for concurrent use.
 type Resolver struct {
-	*sharedState
-	random  bool
-	timeout time.Duration
-	ask     func(ctx context.Context, u *upstream, q Question) (f Reply, rtt time.Duration, err error)
 	log     *slog.Logger
 	metrics *metrics.Recursor
+	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+	routes   atomic.Pointer[routes]
+	flights  flights
+	hedges   hedgeBudget
+	patient  atomic.Bool // see DisableHedging
+	probes   *loopProbes
+	loopLog  throttle.Log
+	renewals chan struct{} // one token per renewal in the background
+	buffers  sync.Pool     // of *[maxReply]byte
+
+	// Only Start and Reload set these.
+	started       bool
+	own           []netip.AddrPort
+	stopFollowing context.CancelFunc
+
+	mu      sync.Mutex      // orders changes of routes, and the start of goroutines with Close
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 }
 
-// sharedState is the part of a Resolver that survives reloads.
-type sharedState struct {
-	addrs   []netip.AddrPort
-	bytes   int
-	pool    *upstreamPool
-	hedges  hedgeBudget
-	cache   *replyCache
-	flights flights
-	loops   loopDetector
-}
-
-// New returns a resolver, or nil if there is no upstream. before is the resolver that it replaces, or nil.
-func New(cfg Config, before *Resolver, deps Deps) *Resolver {
-	log, counts := deps.Logger, deps.Metrics
-	if deps.Dial == nil {
-		deps.Dial = new(net.Dialer).DialContext
+// New returns a resolver. Until Start, it knows only the upstreams that are given as addresses. Queries can start
+// goroutines, which run until Close.
+func New(cfg Config, deps Deps) *Resolver {
+	r := &Resolver{
+		log: deps.Logger, metrics: deps.Metrics, dial: deps.Dial, lookup: deps.Lookup,
+		probes: newLoopProbes(), loopLog: throttle.Log{Interval: time.Minute, MaxInterval: time.Hour},
+		renewals: make(chan struct{}, maxRenewals), buffers: sync.Pool{New: func() any { return new([maxReply]byte) }},
+		stopFollowing: func() {},
 	}
-	if len(cfg.Addrs) == 0 {
-		counts.Cached(0)
-		return nil
+	if r.log == nil {
+		r.log = slog.New(slog.DiscardHandler)
 	}
-	r := &Resolver{random: cfg.Random, timeout: cfg.Timeout, log: log, metrics: counts}
-	if before != nil && slices.Equal(before.addrs, cfg.Addrs) && before.bytes == cfg.CacheBytes {
-		r.sharedState = before.sharedState
-	} else {
-		r.sharedState = &sharedState{addrs: cfg.Addrs, bytes: cfg.CacheBytes, pool: newPool(cfg.Addrs), cache: newReplyCache(cfg.CacheBytes)}
-		counts.Cached(0)
+	if r.lookup == nil {
+		r.lookup = new(net.Resolver).LookupNetIP
 	}
-	r.ask = (&exchanger{connect: deps.Dial, timeout: r.timeout, loops: &r.loops, log: log, metrics: counts}).ask
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.routes.Store(newRoutes(cfg, nil, &routes{}))
 	return r
 }
 
-// Cached returns the cached reply, if there is one.
-func (r *Resolver) Cached(q Question) (Reply, bool) {
-	f, ok := r.fresh(q.key())
-	if ok {
-		r.metrics.Hit()
-	}
-	return f, ok
+// Close ends the work in the background and waits for it. It is idempotent.
+func (r *Resolver) Close() {
+	r.mu.Lock()
+	r.cancel()
+	r.mu.Unlock()
+	r.running.Wait()
 }
 
-// fresh returns the cached reply if it is within its TTL.
-func (r *Resolver) fresh(key []byte) (Reply, bool) {
-	e := r.cache.get(key)
+// spawn runs work in the background, unless the resolver is closed.
+func (r *Resolver) spawn(work func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ctx.Err() == nil {
+		r.running.Go(work)
+	}
+}
+
+// Forwards reports whether a rule applies to a question.
+func (r *Resolver) Forwards(q Question) bool { return r.routes.Load().ruleFor(q.name) != nil }
+
+// Cached returns a reply that needs no wait: a fresh one, or an expired one while the upstreams are known to fail. A
+// fresh one that is about to expire is renewed in the background.
+func (r *Resolver) Cached(q Question) (Reply, bool) {
+	rt := r.routes.Load()
+	e := rt.cache.get(q.key())
 	if e == nil {
 		return Reply{}, false
 	}
 	age := time.Since(e.put)
-	return e.aged(age), e.fresh(age)
+	switch {
+	case e.fresh(age):
+		if e.due(age) && !e.refreshing.Swap(true) {
+			r.renew(rt.newFlight(q, netip.Addr{}))
+		}
+		r.metrics.Hit()
+	case e.usableStale(age, rt.MaxStale) && (e.failedLately(age) || rt.ruleFor(q.name).allDown()):
+		r.metrics.LookedUp("stale")
+	default:
+		return Reply{}, false
+	}
+	return e.aged(age), true
 }
 
-// Resolve asks the upstreams. Concurrent calls with the same question share one query.
-func (r *Resolver) Resolve(ctx context.Context, q Question) Reply {
-	key := q.key()
-	f, shared := r.flights.do(ctx, string(key), func() Reply {
-		// Another flight may have filled the cache since the caller checked it.
-		if f, ok := r.fresh(key); ok {
-			return f
-		}
-		f := r.race(ctx, q)
-		r.cache.put(string(key), f, 0, time.Now(), 0)
-		r.metrics.Cached(r.cache.size())
-		return f
-	})
+func (to *rule) allDown() bool {
+	return !slices.ContainsFunc(to.members, func(m member) bool { return !m.isDown() })
+}
+
+// Resolve asks the upstreams for a client. Concurrent calls with the same question share one query. If the upstreams fail
+// or take long, an expired reply stands in.
+func (r *Resolver) Resolve(ctx context.Context, q Question, client netip.Addr) Reply {
+	f := r.routes.Load().newFlight(q, client)
+	if f.rule == nil { // a reload has removed it
+		return Reply{err: errors.New("no recursor is set for this name")}
+	}
+	e := f.routes.cache.peek([]byte(f.key.question))
+	if e != nil && e.fresh(time.Since(e.put)) { // another flight has ended since the caller looked
+		r.metrics.LookedUp("shared")
+		return e.aged(time.Since(e.put))
+	}
+	if e != nil && e.usableStale(time.Since(e.put), f.routes.MaxStale) {
+		return r.resolveExpired(ctx, f, e)
+	}
+	reply, shared := r.fly(ctx, f)
 	if shared {
 		r.metrics.LookedUp("shared")
 	} else {
 		r.metrics.LookedUp("miss")
 	}
-	return f
+	return reply
 }
 
-// try asks one upstream and updates its health. A panic becomes an error, so that a bug does not stop the agent.
-func (r *Resolver) try(ctx context.Context, u *upstream, q Question) (reply Reply) {
-	defer func() {
-		if p := recover(); p != nil {
-			r.log.Error("panic while querying a recursor", "recursor", u.addr, "panic", p, "stack", string(debug.Stack()))
-			reply = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
+// resolveExpired is Resolve for a question with an expired reply. The query goes on after the client has stopped waiting,
+// so that a slow answer still reaches the cache.
+func (r *Resolver) resolveExpired(ctx context.Context, f *flight, expired *entry) Reply {
+	waiting, cancel := context.WithTimeout(ctx, staleWait)
+	defer cancel()
+	var reply Reply
+	if renewed := r.renew(f); renewed == nil {
+		reply, _ = r.fly(waiting, f)
+	} else {
+		select {
+		case reply = <-renewed:
+		case <-waiting.Done():
+			reply.err = errCanceled
 		}
-	}()
-	begun := time.Now()
-	f, rtt, err := r.ask(ctx, u, q)
-	result := r.classify(ctx, err)
-	if result == "" {
-		return Reply{err: errCanceled}
 	}
-	r.metrics.Tried(result)
-	r.record(u, result, begun, rtt)
-	switch {
-	case result == "ok":
-		r.metrics.Replied(time.Since(begun))
-		return f
-	case result == "timeout":
-		err = fmt.Errorf("no reply in %s", r.timeout)
+	if reply.err == nil {
+		r.metrics.LookedUp("miss")
+		return reply
 	}
-	return Reply{err: fmt.Errorf("recursor %s: %w", u.addr, err)}
+	r.metrics.LookedUp("stale")
+	return expired.aged(time.Since(expired.put))
 }
 
-// classify returns the metric label for an attempt's result. It is empty if the caller gave up, which says nothing
-// about the upstream.
-func (r *Resolver) classify(ctx context.Context, err error) string {
-	_, refused := errors.AsType[refusal](err)
-	network, _ := errors.AsType[net.Error](err)
-	switch {
-	case err == nil:
-		return "ok"
-	case refused:
-		return "refused"
-	case errors.Is(context.Cause(ctx), errLost):
-		return "lost"
-	case ctx.Err() != nil:
-		return ""
-	case network != nil && network.Timeout():
-		return "timeout"
+// renew asks the upstreams in the background. It returns nil if too many renewals are running.
+func (r *Resolver) renew(f *flight) <-chan Reply {
+	select {
+	case r.renewals <- struct{}{}:
+	default:
+		return nil
 	}
-	return "other"
-}
-
-// record updates an upstream's health, and logs when it goes down or comes back.
-func (r *Resolver) record(u *upstream, result string, begun time.Time, rtt time.Duration) {
-	now := time.Now()
-	down, back := r.pool.update(u, func(h *health) {
-		switch result {
-		case "ok":
-			h.answered(rtt)
-		case "refused":
-			h.strike(begun, now)
-		case "lost":
-			// An attempt that has only just started was not slow.
-			if now.Sub(begun) >= h.delay(r.timeout) {
-				h.strike(begun, now)
-			}
-		default:
-			h.failed(begun, now)
-		}
+	renewed := make(chan Reply, 1)
+	r.spawn(func() {
+		defer func() { <-r.renewals }()
+		reply, _ := r.fly(r.ctx, f)
+		renewed <- reply
 	})
-	if down {
-		r.log.Warn("recursor is failing and will be tried last", "recursor", u.addr, "last", result)
-	}
-	if back {
-		r.log.Info("recursor answers again", "recursor", u.addr)
-	}
+	return renewed
 }
 
-// IsLoop reports whether an incoming question is our own, sent back by an upstream.
-func (r *Resolver) IsLoop(q Question) bool {
-	u := r.loops.find(q.spelled, q.qtype)
-	if u == nil {
-		return false
-	}
-	if !u.loops.Swap(true) {
-		r.log.Warn("forwarding loop: recursor sends our queries back to us", "recursor", u.addr)
-	}
-	return true
-}
-
-// errLost cancels the remaining attempts when one has succeeded.
-var errLost = errors.New("another upstream was faster")
-
-// race asks the upstreams in order until one replies NOERROR or NXDOMAIN. The next is asked as soon as an attempt
-// fails, and once per query also when a reply is late. The first good reply wins. A single upstream is asked again
-// instead, because packets get lost.
-//
-// At most two attempts run at once, and race waits for all of them to end. It returns a truncated reply only if no
-// upstream gave a complete one.
-func (r *Resolver) race(ctx context.Context, q Question) Reply {
-	order := r.pool.order(time.Now(), r.random, r.timeout)
-	if len(order) == 1 {
-		order = append(order, order[0])
-	}
-	r.hedges.earn()
-	ctx, cancel := context.WithCancelCause(ctx)
-	var running sync.WaitGroup
-	defer func() {
-		cancel(errLost)
-		running.Wait()
-	}()
-
-	tries := make(chan Reply, len(order))
-	late := time.NewTimer(0)
-	defer late.Stop()
-	waiting, next, hedged := 0, 0, false
-	begin := func() {
-		u := order[next]
-		waiting, next = waiting+1, next+1
-		late.Reset(r.pool.delay(u, r.timeout))
-		running.Go(func() { tries <- r.try(ctx, u, q) })
-	}
-	begin()
-	var failures []string
-	var cut Reply
-	for waiting > 0 {
-		select {
-		case f := <-tries:
-			if f.err == nil && !f.truncated {
-				return f
-			}
-			waiting--
-			if f.truncated {
-				cut = f
-			} else {
-				failures = append(failures, f.err.Error())
-			}
-			if next < len(order) && order[next] != order[next-1] && ctx.Err() == nil {
-				begin()
-			}
-		case <-late.C:
-			if hedged || next == len(order) || !r.hedges.spend() {
-				continue
-			}
-			hedged = true
-			r.metrics.Hedged()
-			begin()
+// fly asks the upstreams and caches the result, or waits for an equal flight that does.
+func (r *Resolver) fly(ctx context.Context, f *flight) (reply Reply, shared bool) {
+	return r.flights.do(ctx, f, func() Reply {
+		reply := r.ask(ctx, f)
+		if cache := f.routes.cache; !errors.Is(reply.err, errCanceled) {
+			cache.put(f.key.question, reply, f.key.epoch, time.Now(), f.routes.MaxStale)
+			r.metrics.Cached(r.routes.Load().cache.size())
 		}
-	}
-	if ctx.Err() != nil {
-		return Reply{err: errCanceled}
-	}
-	if cut.truncated {
-		return cut
-	}
-	return Reply{err: errors.New(strings.Join(failures, "; ")), negative: true, ttl: failureTTL}
+		return reply
+	})
 }
 
-// errCanceled means that the caller gave up before there was an answer.
-var errCanceled = errors.New("given up")
-
-// flights lets concurrent equal questions share one upstream query. The zero value is ready to use.
-type flights struct {
-	mu    sync.Mutex
-	byKey map[string]*flight
-}
-
-type flight struct {
-	done  chan struct{} // closed when reply is set
-	reply Reply
-}
-
-// do calls work, or waits for the result of a running call with the same key. work runs under its caller's context. If
-// that ends first, one of the waiters takes over.
-func (f *flights) do(ctx context.Context, key string, work func() Reply) (reply Reply, shared bool) {
-	for {
-		running, mine := f.join(key)
-		if mine {
-			defer f.finish(key, running)
-			running.reply = work()
-			return running.reply, false
+// Flush removes the cached replies for a fully qualified name and for all names below it, and returns their number.
+func (r *Resolver) Flush(name string) (int, error) {
+	domain, err := wireName(name)
+	if err != nil {
+		return 0, err
+	}
+	lowerName(domain)
+	return r.flush(func(e *entry) bool {
+		name := e.key[:len(e.key)-keySuffix]
+		for len(name) > len(domain) {
+			name = name[1+name[0]:]
 		}
-		select {
-		case <-ctx.Done():
-			return Reply{err: errCanceled}, true
-		case <-running.done:
-			if !errors.Is(running.reply.err, errCanceled) {
-				return running.reply, true
-			}
-		}
-	}
+		return name == string(domain)
+	}), nil
 }
 
-// join returns the flight for a key, and whether the caller must run it.
-func (f *flights) join(key string) (running *flight, mine bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if running, ok := f.byKey[key]; ok {
-		return running, false
-	}
-	if f.byKey == nil {
-		f.byKey = map[string]*flight{}
-	}
-	// Waiters see errCanceled if work panics.
-	running = &flight{done: make(chan struct{}), reply: Reply{err: errCanceled}}
-	f.byKey[key] = running
-	return running, true
-}
-
-func (f *flights) finish(key string, running *flight) {
-	f.mu.Lock()
-	delete(f.byKey, key)
-	f.mu.Unlock()
-	close(running.done)
+func (r *Resolver) flush(match func(*entry) bool) int {
+	cache := r.routes.Load().cache
+	removed := cache.flush(match)
+	r.metrics.Cached(cache.size())
+	return removed
 }

@@ -2,272 +2,196 @@ package upstream
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
-	"os"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/miekg/dns"
 )
 
-// script gives a fake upstream's delay and result: "ok", "refused", "dead" (silent until the timeout) or "gone" (port
-// unreachable).
-type script struct {
-	after time.Duration
-	says  string
-}
-
-// stage is a Resolver with scripted upstreams, in virtual time.
-type stage struct {
-	*Resolver
-	begun time.Time
-	mu    sync.Mutex
-	log   []string // "port@milliseconds" of each attempt
-}
-
-func newStage(timeout time.Duration, scripts ...script) *stage {
-	s := &stage{begun: time.Now()}
-	var addrs []netip.AddrPort
-	for i := range scripts {
-		addrs = append(addrs, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(i+1)))
-	}
-	s.Resolver = &Resolver{
-		sharedState: &sharedState{pool: newPool(addrs), cache: newReplyCache(1 << 20)}, timeout: timeout,
-		log: slog.New(slog.DiscardHandler),
-	}
-	s.ask = func(ctx context.Context, u *upstream, q Question) (Reply, time.Duration, error) {
-		port := u.addr.Port()
-		s.mu.Lock()
-		s.log = append(s.log, fmt.Sprintf("%d@%d", port, time.Since(s.begun).Milliseconds()))
-		do := scripts[port-1]
-		s.mu.Unlock()
-		if do.says == "dead" {
-			do.after = timeout
-		}
-		select {
-		case <-ctx.Done():
-			return Reply{}, 0, ctx.Err()
-		case <-time.After(do.after):
-		}
-		switch do.says {
-		case "ok":
-			return Reply{msg: []byte{byte(port)}, ttl: time.Minute}, do.after, nil
-		case "refused":
-			return Reply{}, 0, refusal(dns.RcodeServerFailure)
-		case "gone":
-			return Reply{}, 0, errors.New("connection refused")
-		}
-		return Reply{}, 0, os.ErrDeadlineExceeded
-	}
-	return s
-}
-
-// set changes an upstream's script.
-func (s *stage) set(scripts []script, i int, to script) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	scripts[i] = to
-}
-
-// asks resolves one question and returns the attempts and the winner, with their times.
-func (s *stage) asks(ctx context.Context) string {
-	s.log = nil
-	f := s.race(ctx, Question{})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	end := "fails"
-	if f.err == nil {
-		end = fmt.Sprint(f.msg[0])
-	}
-	return fmt.Sprintf("%s: %s@%d", strings.Join(s.log, " "), end, time.Since(s.begun).Milliseconds())
-}
-
-const ms = time.Millisecond
-
-var dead = script{says: "dead"}
-
-func TestRace(t *testing.T) {
+// TestStale lets an answer expire, and then changes the upstream.
+func TestStale(t *testing.T) {
+	const refused = "recursor 192.0.2.1:53: connection refused in 0s"
 	for name, c := range map[string]struct {
-		scripts []script
-		want    string // "asked@ms ...: winner@ms"
+		name          string
+		age, maxStale time.Duration
+		then          server
+		first, second string
 	}{
-		"the first answers":           {[]script{{10 * ms, "ok"}, {ms, "ok"}}, "1@0: 1@10"},
-		"refusal goes on at once":     {[]script{{10 * ms, "refused"}, {0, "gone"}, {5 * ms, "ok"}}, "1@0 2@10 3@10: 3@15"},
-		"late: the second wins":       {[]script{{900 * ms, "ok"}, {10 * ms, "ok"}}, "1@0 2@200: 2@210"},
-		"late: the first wins still":  {[]script{{250 * ms, "ok"}, {100 * ms, "ok"}}, "1@0 2@200: 1@250"},
-		"late, then both fail":        {[]script{dead, {10 * ms, "refused"}}, "1@0 2@200: fails@2000"},
-		"one second try, not more":    {[]script{dead, dead, {10 * ms, "ok"}}, "1@0 2@200 3@2000: 3@2010"},
-		"a hedge after a failure":     {[]script{{50 * ms, "refused"}, dead, {10 * ms, "ok"}}, "1@0 2@50 3@250: 3@260"},
-		"alone and dead":              {[]script{dead}, "1@0 1@200: fails@2200"},
-		"alone and refusing":          {[]script{{10 * ms, "refused"}}, "1@0: fails@10"},
-		"all fail":                    {[]script{{10 * ms, "refused"}, {20 * ms, "gone"}}, "1@0 2@10: fails@30"},
-		"the hedge fails, first wins": {[]script{{300 * ms, "ok"}, {10 * ms, "refused"}}, "1@0 2@200: 1@300"},
+		"it answers":    {"www.", time.Hour, 2 * time.Hour, company, "10.1.1.1 ttl 100 in 10ms", "10.1.1.1 ttl 99 in 0s"},
+		"it denies":     {"www.", time.Hour, 2 * time.Hour, says(ms, "NXDOMAIN"), "NXDOMAIN ttl 100 in 1ms", "NXDOMAIN ttl 99 in 0s"},
+		"it is closed":  {"www.", time.Hour, 2 * time.Hour, nil, "198.51.100.1 ttl 30 stale in 0s", "198.51.100.1 ttl 30 stale in 0s"},
+		"it is silent":  {"www.", time.Hour, 2 * time.Hour, silent, "198.51.100.1 ttl 30 stale in 1.8s", "198.51.100.1 ttl 30 stale in 0s"},
+		"it fails":      {"www.", time.Hour, 2 * time.Hour, says(ms, "SERVFAIL"), "198.51.100.1 ttl 30 stale in 1ms", "198.51.100.1 ttl 30 stale in 0s"},
+		"it is slow":    {"www.", time.Hour, 2 * time.Hour, says(1900*ms, "10.1.1.1"), "198.51.100.1 ttl 30 stale in 1.8s", "10.1.1.1 ttl 99 in 0s"},
+		"a denial":      {"db.", time.Hour, 2 * time.Hour, nil, "NXDOMAIN ttl 30 stale in 0s", "NXDOMAIN ttl 30 stale in 0s"},
+		"too old":       {"www.", 3 * time.Hour, 2 * time.Hour, nil, refused, refused},
+		"it is not set": {"www.", 100 * time.Second, 0, nil, refused, refused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				if got := newStage(2*time.Second, c.scripts...).asks(t.Context()); got != c.want {
-					t.Errorf("%s, want %s", got, c.want)
-				}
+			cfg := defaults(1)
+			cfg.MaxStale = c.maxStale
+			play(t, cfg, []server{public}, func(s *stage) {
+				s.answer(s.t.Context(), c.name, netip.Addr{})
+				time.Sleep(c.age)
+				s.set(1, c.then)
+				s.want(c.name, c.first)
+				time.Sleep(500 * ms)
+				s.want(c.name, c.second)
 			})
 		})
 	}
 }
 
-// TestRaceRemembers sends a series of queries while the upstreams change.
-func TestRaceRemembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		scripts := []script{{10 * ms, "ok"}, {20 * ms, "ok"}}
-		s := newStage(2*time.Second, scripts...)
-		ask := func(want string) {
-			t.Helper()
-			s.begun = time.Now()
-			if got := s.asks(t.Context()); got != want {
-				t.Errorf("%s, want %s", got, want)
+// TestStaleEnds checks that expired answers end when the upstream is back, and that a denial from a failover is never
+// used past its TTL.
+func TestStaleEnds(t *testing.T) {
+	play(t, defaults(2), []server{nil, public}, func(s *stage) {
+		s.want("www.", "198.51.100.1 ttl 30 in 1ms")
+		s.want("db.", "NXDOMAIN ttl 5 in 1ms")
+		s.set(2, nil)
+		time.Sleep(time.Minute)
+		s.want("www.", "198.51.100.1 ttl 30 stale in 0s")
+		s.want("db.", "recursor 192.0.2.1:53: connection refused; recursor 192.0.2.2:53: connection refused in 0s")
+		s.set(1, company)
+		time.Sleep(1100 * ms)
+		s.want("www.", "10.1.1.1 ttl 100 in 10ms")
+		s.want("db.", "10.1.1.1 ttl 100 in 10ms")
+	})
+}
+
+// TestRefresh checks that a name in use never waits for the upstream again, and that others are left to expire.
+func TestRefresh(t *testing.T) {
+	play(t, defaults(2), []server{company, public}, func(s *stage) {
+		s.want("db.", "10.1.1.1 ttl 100 in 10ms")
+		s.want("unused.", "10.1.1.1 ttl 100 in 10ms")
+		s.queries()
+		time.Sleep(89 * time.Second)
+		s.want("db.", "10.1.1.1 ttl 10 in 0s")
+		s.wantQueries("none")
+		time.Sleep(time.Second)
+		s.want("db.", "10.1.1.1 ttl 9 in 0s")
+		s.want("db.", "10.1.1.1 ttl 9 in 0s")
+		time.Sleep(20 * time.Second)
+		s.want("db.", "10.1.1.1 ttl 80 in 0s")
+		s.wantQueries("1 db.")
+
+		s.set(1, nil) // the second upstream's denial must not cut the answer's life short
+		time.Sleep(75 * time.Second)
+		s.want("db.", "10.1.1.1 ttl 5 in 0s")
+		time.Sleep(time.Second)
+		s.want("db.", "10.1.1.1 ttl 4 in 0s")
+		s.wantQueries("2 db.")
+	})
+}
+
+func TestFlush(t *testing.T) {
+	names := []string{"corp.example.", "db.corp.example.", "a.b.corp.example.", "xcorp.example.", `a\004corp.example.`, "example."}
+	for name, want := range map[string]int{".": 6, "Corp.Example.": 3, "db.corp.example.": 1, "x.db.corp.example.": 0, "corp.": 0} {
+		play(t, defaults(1), []server{company}, func(s *stage) {
+			askAll := func() int {
+				for _, name := range names {
+					s.answer(s.t.Context(), name, netip.Addr{})
+				}
+				return len(s.queries())
 			}
-		}
-		ask("1@0: 1@10")
-		s.set(scripts, 0, script{0, "gone"})
-		ask("1@0 2@0: 2@20")
-		ask("2@0: 2@20") // the first one is known to be gone
-		time.Sleep(time.Second)
-		ask("1@0 2@0: 2@20") // and probed again
-		time.Sleep(1500 * ms)
-		ask("2@0: 2@20") // after twice the time
-		time.Sleep(time.Second)
-		s.set(scripts, 0, script{10 * ms, "ok"})
-		ask("1@0: 1@10") // it is back
-		ask("1@0: 1@10")
-
-		s.set(scripts, 0, dead) // hedged requests hide the silence
-		ask("1@0 2@50: 2@70")
-		ask("1@0 2@50: 2@70")
-		ask("1@0 2@50: 2@70")
-		ask("2@0: 2@20")
-	})
+			askAll()
+			if flushed, err := s.Flush(name); err != nil || flushed != want || askAll() != want {
+				t.Errorf("%s: flushed %d, %v; want %d", name, flushed, err, want)
+			}
+		})
+	}
 }
 
-// TestOverloadedUpstreams checks that hedged requests stay rare when all upstreams are slow.
-func TestOverloadedUpstreams(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStage(10*time.Second, script{time.Second, "ok"}, script{time.Second, "ok"})
-		const questions = 1000
-		var wg sync.WaitGroup
-		for range questions {
-			wg.Go(func() { s.race(t.Context(), Question{}) })
-		}
-		wg.Wait()
-		if extra := len(s.log) - questions; extra > hedgeBurst+questions/hedgeShare || extra < hedgeBurst {
-			t.Errorf("%d second tries for %d questions", extra, questions)
-		}
-	})
+// TestFlushInFlight checks that the reply to a query from before a flush or a reload reaches neither the cache nor a later
+// client.
+func TestFlushInFlight(t *testing.T) {
+	for name, flush := range map[string]func(*stage){
+		"flush":  func(s *stage) { _, _ = s.Flush(".") },
+		"reload": func(s *stage) { s.Reload(defaults(2)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, defaults(1), []server{says(100*ms, "10.0.0.9")}, func(s *stage) {
+				var wg sync.WaitGroup
+				wg.Go(func() { s.want("db.", "10.0.0.9 ttl 100 in 100ms") })
+				synctest.Wait()
+				s.set(1, company)
+				flush(s)
+				s.want("db.", "10.1.1.1 ttl 100 in 10ms")
+				wg.Wait()
+				s.want("db.", "10.1.1.1 ttl 99 in 0s")
+			})
+		})
+	}
 }
 
-// TestCanceled checks that a canceled query is neither cached nor held against the upstreams.
+// TestCanceled checks that a canceled query is neither cached nor held against the upstream.
 func TestCanceled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStage(2*time.Second, dead)
+	play(t, defaults(1), []server{silent}, func(s *stage) {
 		for range 5 {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if f := s.Resolve(ctx, Question{}); !errors.Is(f.err, errCanceled) || f.ttl != 0 {
-				t.Errorf("found %+v", f)
+			ctx, cancel := context.WithTimeout(s.t.Context(), 500*ms)
+			if got := s.answer(ctx, "db.", netip.Addr{}); got != "given up in 500ms" {
+				t.Error(got)
 			}
 			cancel()
 		}
-		if h := s.pool.list[0].health; h.down || h.strikes > 0 {
-			t.Errorf("the upstream got %+v", h)
+		if e := s.Explain(question(t, "db.")); !e.Upstreams[0].DownSince.IsZero() || len(e.Cached) > 0 {
+			t.Errorf("%+v", e)
 		}
 	})
 }
 
-// TestStorm sends many equal queries at once.
+// TestStorm sends many equal queries at once, and then repeats one that fails.
 func TestStorm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		scripts := []script{{30 * ms, "ok"}}
-		s := newStage(2*time.Second, scripts...)
+	play(t, defaults(1), []server{company.except("bad.", 0, "SERVFAIL")}, func(s *stage) {
 		var wg sync.WaitGroup
-		storm := func() {
-			for range 500 {
-				wg.Go(func() {
-					if f := s.Resolve(t.Context(), Question{}); f.err != nil || f.age != 0 {
-						t.Errorf("found %+v", f)
-					}
-				})
-			}
-			wg.Wait()
+		for range 500 {
+			wg.Go(func() { s.want("db.", "10.1.1.1 ttl 100 in 10ms") })
 		}
-		storm()
-		if len(s.log) != 1 {
-			t.Errorf("upstream was asked %d times", len(s.log))
+		wg.Wait()
+		s.wantQueries("1 db.")
+		for range 4 {
+			s.want("bad.", "recursor 192.0.2.1:53: says SERVFAIL in 0s")
+			time.Sleep(failureTTL / 2)
 		}
-		if _, ok := s.Cached(Question{}); !ok {
-			t.Error("nothing was kept")
-		}
-		s.set(scripts, 0, script{0, "gone"})
-		for range 10 {
-			if f := s.Resolve(t.Context(), Question{cd: true}); f.err == nil || !f.negative {
-				t.Errorf("found %+v", f)
-			}
-		}
-		if len(s.log) != 2 {
-			t.Errorf("upstream was asked %d times, its failure was not remembered", len(s.log))
-		}
-		time.Sleep(failureTTL)
-		s.Resolve(t.Context(), Question{cd: true})
-		if len(s.log) != 3 {
-			t.Error("failure was remembered for too long")
-		}
+		s.wantQueries("1 bad., 1 bad.")
 	})
 }
 
 // TestFlightTakeover checks that a waiter takes over when the first caller gives up.
 func TestFlightTakeover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStage(2*time.Second, script{150 * ms, "ok"})
-		first, leave := context.WithCancel(t.Context())
+	play(t, defaults(1), []server{says(150*ms, "10.1.1.1")}, func(s *stage) {
 		var wg sync.WaitGroup
-		wg.Go(func() {
-			if f := s.Resolve(first, Question{}); !errors.Is(f.err, errCanceled) {
-				t.Errorf("the one that left got %+v", f)
-			}
-		})
-		synctest.Wait()
-		impatient, cancel := context.WithTimeout(t.Context(), 10*ms)
-		defer cancel()
-		wg.Go(func() {
-			if f := s.Resolve(impatient, Question{}); !errors.Is(f.err, errCanceled) {
-				t.Errorf("the impatient one got %+v", f)
-			}
-		})
-		for range 20 {
+		for _, patience := range []time.Duration{50 * ms, 10 * ms} {
+			ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+			defer cancel()
 			wg.Go(func() {
-				if f := s.Resolve(t.Context(), Question{}); f.err != nil {
-					t.Errorf("one that waited got %+v", f)
+				if got := s.answer(ctx, "db.", netip.Addr{}); got != fmt.Sprint("given up in ", patience) {
+					t.Error(got)
 				}
 			})
+			synctest.Wait()
 		}
-		time.Sleep(50 * ms)
-		leave()
+		for range 20 {
+			wg.Go(func() { s.want("db.", "10.1.1.1 ttl 100 in 200ms") })
+		}
 		wg.Wait()
-		if len(s.log) != 2 {
-			t.Errorf("upstream was asked at %v", s.log)
-		}
+		s.wantQueries("1 db., 1 db.")
 	})
 }
 
 // TestFlightPanic checks that a panic in work does not block the waiters.
 func TestFlightPanic(t *testing.T) {
-	var f flights
+	r := New(defaults(1), Deps{})
+	do := func(work func() Reply) (Reply, bool) {
+		return r.flights.do(t.Context(), r.routes.Load().newFlight(question(t, "db."), netip.Addr{}), work)
+	}
 	func() {
 		defer func() { _ = recover() }()
-		f.do(t.Context(), "k", func() Reply { panic("bug") })
+		do(func() Reply { panic("bug") })
 	}()
-	if reply, shared := f.do(t.Context(), "k", func() Reply { return Reply{ttl: 1} }); shared || reply.ttl != 1 {
+	if reply, shared := do(func() Reply { return Reply{ttl: 1} }); shared || reply.ttl != 1 {
 		t.Errorf("found %+v, shared %t", reply, shared)
 	}
 }

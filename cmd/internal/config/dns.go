@@ -2,17 +2,29 @@ package config
 
 import (
 	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"muster/catalog/pkg/decode"
+	"muster/dns/resolve"
 )
 
 // dns validates the DNS server's settings. It leaves out the listen addresses, which are validated under their own
 // keys.
 func (b *builder) dns() {
-	for i, r := range b.cfg.DNS.Recursors {
-		key := fmt.Sprintf("recursors[%d]", i)
-		b.cfg.DNS.Recursors[i] = b.unbracket(key, r)
-		b.hintPort(key, r, "5353", "8600")
+	d := &b.cfg.DNS
+	d.Recursors, _ = b.recursors("recursors", d.Recursors)
+	for _, domain := range slices.Sorted(maps.Keys(d.RecursorDomains)) {
+		list, complete := b.recursors("dns_config.recursor_domains."+domain, d.RecursorDomains[domain])
+		d.RecursorDomains[domain] = list
+		if len(list) == 0 && !complete { // avoid a follow-up report of the empty list
+			delete(d.RecursorDomains, domain)
+		}
+	}
+	if d.RecursorFile != "" && !filepath.IsAbs(d.RecursorFile) {
+		b.problem("dns_config.recursor_file", "%q is not an absolute path, such as /run/systemd/resolve/resolv.conf", d.RecursorFile)
 	}
 	c := b.cfg.DNSConfig()
 	if c.PreferLocal && c.Locality.Region == "" {
@@ -22,6 +34,36 @@ func (b *builder) dns() {
 	for _, p := range c.Validate() {
 		b.problem(p.Field, "%s", p.Message)
 	}
+}
+
+// recursors evaluates the templates in a list of recursors. complete is false if it has left out an entry that is
+// invalid, or a template that is only parsed.
+func (b *builder) recursors(key string, list []string) (out []string, complete bool) {
+	out, complete = list[:0:0], true
+	for i, text := range list {
+		at := fmt.Sprintf("%s[%d]", key, i)
+		expanded, known := b.expand(at, text)
+		servers := strings.Fields(expanded)
+		switch {
+		case expanded == text && known:
+			servers = []string{text}
+		case !known:
+			complete = false
+		case len(servers) == 0:
+			b.warn(b.problemAt(at, "%q gives no address on this host", text).Error())
+		}
+		for _, server := range servers {
+			server = b.unbracket(at, server)
+			if _, err := resolve.ParseRecursor(server); err != nil {
+				b.problem(at, "%v", err)
+				complete = false
+				continue
+			}
+			b.hintPort(at, server, "5353", "8600")
+			out = append(out, server)
+		}
+	}
+	return out, complete
 }
 
 // recordClashes refuses static DNS records whose names belong to configured services or to this node. Services

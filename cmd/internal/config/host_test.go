@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,6 +111,9 @@ func TestWrittenIPv6(t *testing.T) {
 		`{"client_addr": "fe80::1%eth0"}`:                                                  "",
 		`{"retry_join": ["fd00:99::2:8301"]}`:                                              `warning: retry_join[0]: fd00:99::2:8301 is an address without a port; if 8301 is its port, write "[fd00:99::2]:8301"`,
 		`{"retry_join_wan": ["fd00:99::2:8301"]}`:                                          `warning: retry_join_wan[0]: fd00:99::2:8301 is an address without a port; if 8301 is its port, write "[fd00:99::2]:8301"`,
+		`{"recursors": ["ns.corp.example", "ns2:5353"]}`:                                   "",
+		`{"dns_config": {"recursor_file": "resolv.conf"}}`:                                 `dns_config.recursor_file: "resolv.conf" is not an absolute path, such as /run/systemd/resolve/resolv.conf`,
+		`{"dns_config": {"recursor_domains": {"a.b": ["x y"]}}}`:                           `dns_config.recursor_domains.a.b[0]: "x y" is neither an address nor a host name, with or without a port`,
 		`{"recursors": ["fd00::5:5353"]}`:                                                  `warning: recursors[0]: fd00::5:5353 is an address without a port; if 5353 is its port, write "[fd00::5]:5353"`,
 		`{"recursors": ["fd00::53", "[fd00::5]:5353"]}`:                                    "",
 		`{"retry_join": ["fd00:99::2"], "ports": {"serf_lan": 2}}`:                         "",
@@ -159,5 +163,14 @@ func TestOneBracketStillStarts(t *testing.T) {
 	cfg, _, err := loadText(t, true, `{"retry_join": ["[fd00::1"], "client_addr": "::1]", "recursors": ["[fd00::53"]}`)
 	if err != nil || !slices.Equal(cfg.Gossip.LAN.Join, []string{"fd00::1"}) || cfg.HTTPListen()[0] != "[::1]:8500" || len(cfg.Warnings) != 3 {
 		t.Errorf("%v, %v, %v, %v", cfg.Gossip.LAN.Join, cfg.HTTPListen(), cfg.Warnings, err)
+	}
+}
+
+func TestRecursorTemplates(t *testing.T) {
+	cfg, _, err := loadText(t, true, `{"recursors": ["{{ GetPrivateIPs }}", "{{ GetInterfaceIP \"eth9\" }}", "ns.corp"],
+		"dns_config": {"recursor_domains": {"corp": ["{{ GetPrivateIP }}:5353"]}}}`)
+	const want = "[10.0.0.5 10.0.0.6 ns.corp] map[corp:[10.0.0.5:5353]]"
+	if got := fmt.Sprint(cfg.DNS.Recursors, cfg.DNS.RecursorDomains); err != nil || got != want {
+		t.Errorf("%s, %v; want %s", got, err, want)
 	}
 }

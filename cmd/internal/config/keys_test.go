@@ -58,6 +58,8 @@ var samples = map[string]any{
 	"dns_config.transfer.signers":      []string{"10.0.0.0/8"},
 	"dns_config.transfer.secondaries":  []string{"10.0.0.9"},
 	"dns_config.transfer.name_servers": []string{"ns1.example.org"},
+	"dns_config.recursor_file":         "/etc/resolv.conf",
+	"dns_config.recursor_domains":      map[string]any{"corp.example": []string{"10.0.0.9"}},
 	"dns_config.recursor_networks":     []string{"10.0.0.0/8"},
 	"dns_config.unfragmented_networks": []string{"10.0.0.0/8"},
 	"guard.when_all_critical":          "all",

@@ -193,10 +193,10 @@ func TestLoadProblems(t *testing.T) {
 			"a.json:1:48: ports.server: port -1 is outside 0..65535", "a.json:1:64: ports.serf_lan: port 99999 is outside 0..65535"}},
 		{"port clashes", true, `{"ports": {"dns": 8500, "server": 8500}}`, []string{
 			"a.json:1:19: ports.dns: port 8500 is also ports.server", "ports.http: port 8500 is also ports.server", "ports.http: port 8500 is also ports.dns"}},
-		{"dns", true, `{"domain": "a_b..c", "recursors": ["10.0.0.1", "dns.example"], "dns_config": {"node_ttl": "1x", "service_ttl": {"a*b": "1s", "c": "-1s"},
+		{"dns", true, `{"domain": "a_b..c", "recursors": ["10.0.0.1", "dns example"], "dns_config": {"node_ttl": "1x", "service_ttl": {"a*b": "1s", "c": "-1s"},
 			"a_record_limit": -1, "recursor_strategy": "best", "soa": {"refresh": -1}, "explain_networks": ["10.0.0.0/99"]}}`, []string{
 			`a.json:1:12: domain: host name is missing or has an empty label`,
-			`a.json:1:48: recursors[1]: "dns.example" is neither ip nor ip:port`,
+			`a.json:1:48: recursors[1]: "dns example" is neither an address nor a host name, with or without a port`,
 			`a.json:1:91: dns_config.node_ttl: invalid duration "1x", write it as "10s" or "1h30m"`,
 			`a.json:1:120: dns_config.service_ttl.a*b: '*' is allowed only at the end`,
 			`a.json:1:131: dns_config.service_ttl.c: -1s is not a TTL (RFC 2181 section 8)`,

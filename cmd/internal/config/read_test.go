@@ -260,25 +260,25 @@ func TestEmptyListReplacesDefault(t *testing.T) {
 // A problem of the merged settings is reported at the value that won.
 func TestProblemPositions(t *testing.T) {
 	dir := write(t,
-		file{"1.json", `{"bind_addr": "x", "recursors": ["10.0.0.2", "a"], "ports": {"dns": 99999}}`},
-		file{"2.json", "{\"bind_addr\": \"y\",\n \"recursors\": [\"b\"]}"},
+		file{"1.json", `{"bind_addr": "x", "recursors": ["10.0.0.2", "1"], "ports": {"dns": 99999}}`},
+		file{"2.json", "{\"bind_addr\": \"y\",\n \"recursors\": [\"2\"]}"},
 	)
 	opts := onHost("10.0.0.5")
 	opts.Dev, opts.Paths = true, []string{dir, filepath.Join(dir, "3.json")}
-	opts.Flags = map[string]any{"recursors": []string{"c"}, "ports.dns": -5, "node_meta": map[string]string{"k": strings.Repeat("v", 513)}, "pid_file": "\xff"}
+	opts.Flags = map[string]any{"recursors": []string{"3"}, "ports.dns": -5, "node_meta": map[string]string{"k": strings.Repeat("v", 513)}, "pid_file": "\xff"}
 	_, err := Load(opts)
 	if err == nil {
 		t.Fatal("no error")
 	}
 	want := []string{
-		`1.json:1:46: recursors[1]: "a" is neither ip nor ip:port`,
+		`1.json:1:46: recursors[1]: "1" is neither an address nor a host name, with or without a port`,
 		`2.json:1:15: bind_addr: "y" is not an IP address`,
-		`2.json:2:16: recursors[0]: "b" is neither ip nor ip:port`,
+		`2.json:2:16: recursors[0]: "2" is neither an address nor a host name, with or without a port`,
 		`3.json: cannot be read: no such file or directory`,
 		`-pid-file: is not UTF-8 text`,
 		`-node-meta k: has 513 bytes, the limit is 512`,
 		`-dns-port: port -5 is outside -1..65535`,
-		`-recursor: "c" is neither ip nor ip:port`,
+		`-recursor: "3" is neither an address nor a host name, with or without a port`,
 	}
 	if got := lines(dir, err.Error()); !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

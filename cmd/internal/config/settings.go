@@ -3,8 +3,10 @@ package config
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -28,6 +30,7 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		"SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN, "GRPCPort": -1, "GRPCTLSPort": -1,
 		"DNSDomain": strings.TrimSuffix(c.DNS.Domain, ".") + ".", "DNSAltDomain": c.DNS.AltDomain, "DNSOnlyPassing": c.DNS.OnlyPassing,
 		"DNSNodeTTL": c.DNS.NodeTTL.String(), "DNSRecursors": nonNil(c.DNS.Recursors),
+		"DNSRecursorFile": c.DNS.RecursorFile, "DNSRecursorDomains": nonNil(slices.Sorted(maps.Keys(c.DNS.RecursorDomains))), // not in Consul
 		"DNSReverseNetworks": nonNil(toStrings(c.DNS.ReverseNetworks)), // not in Consul; used to set up the host's resolver
 		"RaftProtocol":       raftProtocol, "RaftSnapshotThreshold": c.RaftSnapshotThreshold, "RaftSnapshotInterval": c.RaftSnapshotInterval.String(),
 		"SnapshotAgent": map[string]any{"Interval": c.SnapshotAgent.Interval.String(), "Directory": c.SnapshotAgent.Directory}, // not in Consul

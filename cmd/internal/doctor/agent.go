@@ -55,7 +55,9 @@ type settings struct {
 	DNSAddrs, HTTPAddrs, HTTPSAddrs               []string // "tcp://127.0.0.1:8600"
 	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs      []string // same form; empty when off
 	DNSRecursors                                  []string // "10.0.0.2" or "10.0.0.2:53"
-	RPCBindAddr, SerfBindAddrLAN, SerfBindAddrWAN string   // same form as DNSAddrs; empty if not listening
+	DNSRecursorFile                               string
+	DNSRecursorDomains                            []string
+	RPCBindAddr, SerfBindAddrLAN, SerfBindAddrWAN string // same form as DNSAddrs; empty if not listening
 
 	RestartNeededFor []string // config keys
 

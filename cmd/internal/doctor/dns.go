@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
@@ -96,15 +98,30 @@ func evaluateLookups(name, at string, direct, system lookup) []Finding {
 	return ok("%s is %s, from the machine's resolver and from the agent", name, shortList(direct.addresses))
 }
 
-// checkRecursors asks each recursor for the NS records of the root, which every resolver knows.
+// checkRecursors asks each recursor for the NS records of the root, which every resolver knows. It leaves out those of
+// single domains, which may know nothing else.
 func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
-	results := make([]lookup, len(c.settings.DNSRecursors))
+	all := c.settings.DNSRecursors
+	if path := c.settings.DNSRecursorFile; path != "" {
+		file, err := dns.ClientConfigFromFile(path)
+		if err == nil && len(file.Servers) == 0 {
+			err = fmt.Errorf("%s has no nameserver line", path)
+		}
+		if err != nil {
+			return warn("correct dns_config.recursor_file, or check the network", "the file of recursors is unusable: %v", err)
+		}
+		all = slices.Concat(all, file.Servers)
+	}
+	if domains := c.settings.DNSRecursorDomains; len(all) == 0 && len(domains) > 0 {
+		return ok("are set only for %s: other names outside the zones are refused", shortList(domains))
+	}
+	results := make([]lookup, len(all))
 	var wg sync.WaitGroup
-	for i, at := range c.settings.DNSRecursors {
+	for i, at := range all {
 		wg.Go(func() { results[i] = queryRecursor(ctx, at) })
 	}
 	wg.Wait()
-	return evaluateRecursors(c.settings.DNSRecursors, results)
+	return evaluateRecursors(all, results)
 }
 
 func queryRecursor(ctx context.Context, at string) lookup {

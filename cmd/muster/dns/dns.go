@@ -1,4 +1,4 @@
-// Package dns implements "muster dns" and "muster dnssec", which manage dynamic updates and signed zones.
+// Package dns implements "muster dns" and "muster dnssec", which manage dynamic updates, cached answers and signed zones.
 package dns
 
 import (
@@ -26,7 +26,7 @@ func Command(c *console.Console) *cli.Command {
 	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "dns",
-		Usage: "keys and records of dynamic DNS updates",
+		Usage: "keys and records of dynamic DNS updates, and the cache of forwarded answers",
 		Subcommands: []*cli.Command{
 			{
 				Name: "keys", Usage: "keys for programs that write records or copy the zone",
@@ -36,6 +36,7 @@ func Command(c *console.Console) *cli.Command {
 				Name: "records", Usage: "records that other programs wrote",
 				Subcommands: []*cli.Command{s.recordListCommand(), s.recordDeleteCommand()},
 			},
+			s.flushCommand(),
 		},
 	}
 }

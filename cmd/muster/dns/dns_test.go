@@ -17,6 +17,9 @@ func TestDNS(t *testing.T) {
 		{Args: "dns keys create", Code: 2, Stderr: "the name of the key is missing"},
 		{Args: "dns records delete -key acme -type TXT", Responses: map[string]string{"DELETE /v1/dns/records?key=acme&type=TXT": `200 {"Records":2}`},
 			Requests: "DELETE /v1/dns/records?key=acme&type=TXT", Stdout: "Deleted 2 records\n"},
+		{Args: "dns flush", Responses: map[string]string{"PUT /v1/dns/flush": `200 {"Flushed":2}`}, Requests: "PUT /v1/dns/flush", Stdout: "Flushed 2 cached answers\n"},
+		{Args: "dns flush corp.example", Responses: map[string]string{"PUT /v1/dns/flush?name=corp.example": `200 {"Flushed":1}`},
+			Requests: "PUT /v1/dns/flush?name=corp.example", Stdout: "Flushed 1 cached answer\n"},
 		{Args: "dns records delete", Code: 2, Stderr: "choose the records: a name, -key, or both"},
 	} {
 		e.Check(t, program)

@@ -21,6 +21,7 @@ func (s *commandSet) whyCommand() *cli.Command {
 		Usage:     "explain what DNS answers for a name, and why",
 		UsageText: s.Name + " why [options] NAME [TYPE]",
 		Description: "NAME without a dot is short for a service: \"web\" is \"web.service.consul\". TYPE is A unless given.\n" +
+			"For a name outside the zones, it shows the recursors that get it, and what is cached.\n" +
 			"The exit code is 0 if there is an answer, and 1 if not.",
 		Flags: console.AgentFlags(
 			console.SwitchFlag("tcp", "explain the answer over TCP"),
@@ -46,7 +47,7 @@ func (s *commandSet) why(c *cli.Context) error {
 	if err := s.Show(c, e, func(w io.Writer) { printExplanation(w, e, c.Bool("verbose")) }); err != nil {
 		return err
 	}
-	if len(e.Answer) == 0 {
+	if !hasAnswer(e) {
 		return console.ErrReported
 	}
 	return nil
@@ -69,6 +70,9 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 
 // answerSummary returns the rcode, the number of records and the reason.
 func answerSummary(e *api.Explanation) string {
+	if forwarded(e) {
+		return "forwarded, because it is not in a zone of this server"
+	}
 	text := e.Rcode
 	switch n := len(e.Answer); {
 	case n == 1:
@@ -111,7 +115,9 @@ func answeredBy(e *api.Explanation) string {
 // deliveryRows describes what happens after the lookup: forwarding to recursors, and truncation.
 func deliveryRows(e *api.Explanation) [][]string {
 	var rows [][]string
-	if len(e.Recursors) > 0 {
+	if e.Forwarding != nil {
+		rows = forwardingRows(e.Forwarding)
+	} else if len(e.Recursors) > 0 { // from an older agent
 		rows = append(rows, []string{"Recursors:", strings.Join(e.Recursors, ", ") + " get all other queries; muster why does not ask them"})
 	}
 	if sent := e.Message.Sent; sent < len(e.Answer) {

@@ -55,6 +55,12 @@ func TestWhy(t *testing.T) {
 	withheld := `200 {"Name": "web.", "Type": "A", "Rcode": "NOERROR", "Answer": ["x"], "Message": {"Sent": 1}, "Names": [{"Zone": "consul.", "ReadAs": "service \"web\"",
 		"Withheld": "token a1 lacks node:read on nodes of service \"web\""}], ` + whyAgent + `}`
 	unready := `200 {"Name": "a.", "Type": "A", "Rcode": "SERVFAIL", "Reason": "the catalog is not loaded yet", "Agent": {"Node": "n1", "Datacenter": "dc1", "Age": "0s"}}`
+	outside := `200 {"Name": "db.corp.", "Type": "A", "Rcode": "REFUSED", "Recursors": ["10.0.0.2", "10.0.0.3"],
+		"Forwarding": {"Name": "db.corp.", "Domain": "corp.", "Strategy": "sequential",
+			"Recursors": [{"Address": "10.0.0.2:53", "Source": "ns.corp:53", "DownSince": "2026-01-02T03:04:05Z"}, {"Address": "10.0.0.3:53", "RTT": "2ms"}],
+			"Cached": [{"Rcode": "NOERROR", "Answer": ["db.corp. 28 IN A 10.1.1.1"], "From": "10.0.0.3:53", "Failover": true, "Left": "28s"},
+				{"DO": true, "Rcode": "NXDOMAIN", "From": "10.0.0.2:53", "Left": "-5m0s", "Expired": true}]},
+		"Agent": {"Node": "n1", "Datacenter": "dc1", "Ready": true, "Index": 9, "Age": "0s"}}`
 	const asksA = "GET /v1/dns/explain?name=a"
 	for _, e := range []consoletest.Example{
 		{Args: "why web", Responses: map[string]string{"GET /v1/dns/explain?name=web": healthy}, Requests: "GET /v1/dns/explain?name=web", Stdout: `
@@ -89,6 +95,18 @@ w6 on n3: the node is in maintenance since 2026-11-23T10:00:00Z or before, last 
     new disk
 
 Agent:  n1 in dc1, from index 42 of the catalog, current
+`},
+		{Args: "why db.corp", Responses: map[string]string{"GET /v1/dns/explain?name=db.corp": outside}, Requests: "GET /v1/dns/explain?name=db.corp", Stdout: `
+db.corp. A: forwarded, because it is not in a zone of this server
+
+Forwarded:  db.corp.
+Rule:       names in corp. (dns_config.recursor_domains); the order is sequential
+Recursor:   10.0.0.2:53 (from ns.corp:53), down since 2026-01-02T03:04:05Z
+Recursor:   10.0.0.3:53, answers in 2ms
+Cached:     NOERROR from 10.0.0.3:53 in place of the first recursor, expires in 28s
+            db.corp. 28 IN A 10.1.1.1
+Cached:     NXDOMAIN for queries with DO from 10.0.0.2:53, expired 5m0s ago; used only while the recursors fail
+Agent:      n1 in dc1, from index 9 of the catalog, current
 `},
 		{Args: "why near", Responses: map[string]string{"GET /v1/dns/explain?name=near": near}, Requests: "GET /v1/dns/explain?name=near", Stdout: `
 near.service.consul. A: NOERROR, 1 record

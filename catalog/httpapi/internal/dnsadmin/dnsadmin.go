@@ -1,4 +1,5 @@
-// Package dnsadmin serves the administration of DNS: explanations of answers, TSIG keys, dynamic records and DNSSEC keys.
+// Package dnsadmin serves the administration of DNS: explanations of answers, the cache of forwarded answers, TSIG
+// keys, dynamic records and DNSSEC keys.
 package dnsadmin
 
 import (
@@ -22,5 +23,6 @@ func Routes(d Deps) []endpoint.Route {
 	h := &handlers{d}
 	return slices.Concat(h.updateRoutes(), h.dnssecRoutes(), []endpoint.Route{
 		endpoint.NewRoute("/v1/dns/explain", endpoint.Local, endpoint.Get(endpoint.PerObject, h.explain)),
+		endpoint.NewRoute("/v1/dns/flush", endpoint.Local, endpoint.Put(endpoint.AgentWrite, h.flush)),
 	})
 }

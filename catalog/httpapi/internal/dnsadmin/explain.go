@@ -17,6 +17,9 @@ type Explainer interface {
 	// Explain takes a question of class IN in presentation format. The error is Invalid for a name or type that DNS
 	// cannot represent.
 	Explain(name, qtype string, tcp bool) (api.Explanation, error)
+	// Flush removes the recursors' cached answers for a name and all names below it, and returns their number. The error
+	// is Invalid for a name that DNS cannot represent.
+	Flush(name string) (int, error)
 }
 
 // explain accepts ?name, ?type (default A) and ?tcp.
@@ -47,6 +50,10 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	if err := h.authorizeExplanation(r, &e); err != nil {
 		return endpoint.Response{}, err
+	}
+	// The cache shows which names the agent's clients have looked up.
+	if f := e.Forwarding; f != nil && !r.ReportOnly() && r.Check(acl.Agent, acl.Read, e.Agent.Node) != nil {
+		f.Cached, f.Withheld = []api.CachedAnswer{}, fmt.Sprintf("the token lacks agent:read on %q", e.Agent.Node)
 	}
 	if len(e.Answer) == 0 {
 		if why := h.invalidNameReason(r, name); why != "" {

@@ -51,12 +51,13 @@ export function queryPage(app, route) {
 
 function explanation(app, e) {
   const sections = [["Answer", e.Answer], ["Authority", e.Authority], ["Additional", e.Additional]].filter(([, records]) => records.length);
+  const forwarded = e.Forwarding && e.Names.length === 0;
   return [
-    h("p", { class: "line" }, badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, `${e.Name} ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
-    e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
+    h("p", { class: "line" }, forwarded ? badge("passing", "forwarded") : badge(e.Rcode === "NOERROR" && !e.Reason ? "passing" : "warning", e.Rcode), h("strong", null, `${e.Name} ${e.Type}`), e.Stale && badge("warning", "outdated catalog")),
+    !forwarded && e.Reason && h("p", { class: "reason" }, e.Reason, h("span", { class: "dim" }, ` (extended DNS error ${e.ErrorCode})`)),
     sections.map(([title, records]) => [h("h3", null, title), h("pre", { class: "records" }, records.join("\n"))]),
     e.Names.map((n) => lookupDetails(app, n)),
-    e.Recursors.length > 0 && h("p", null, `Other names are forwarded to ${e.Recursors.join(", ")}.`),
+    e.Recursors.length > 0 && h("p", null, `${e.Forwarding?.Name ?? "The rest"} is forwarded to ${e.Recursors.join(", ")}.`),
     h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by ${e.Agent.Node} from its catalog at index ${e.Agent.Index}, last current ${e.Agent.Age} ago.`),
   ];
 }

@@ -45,13 +45,13 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 		Answer: resolve.ZoneText(ans.Answer), Authority: resolve.ZoneText(ans.Ns), Additional: resolve.ZoneText(ans.Extra),
 		Reason: ans.Reason.String(), ErrorCode: int(ans.Reason.Code()), Stale: ans.Stale,
 		Names:     make([]api.ExplainedName, len(e.Steps)),
-		Recursors: append([]string{}, e.Recursors...),
 		Message:   api.ExplainedMessage(e.Message),
 		Agent: api.ExplainedAgent{
 			Node: cfg.NodeName, Datacenter: cfg.Datacenter, Version: x.Version,
 			CopyOf: ans.Copy.Datacenter, Ready: e.Ready, Index: e.Index, Age: e.Age.String(),
 		},
 	}
+	out.Forwarding, out.Recursors = forwarding(x.DNS.ExplainForwarding(&e))
 	for i, s := range e.Steps {
 		out.Names[i] = x.name(s)
 	}

@@ -1,0 +1,86 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog/api"
+)
+
+// forwarded reports whether the question's own name goes to the recursors.
+func forwarded(e *api.Explanation) bool { return e.Forwarding != nil && len(e.Names) == 0 }
+
+// hasAnswer reports whether the agent has a record for the question, of its own or from a recursor.
+func hasAnswer(e *api.Explanation) bool {
+	return len(e.Answer) > 0 || forwarded(e) && slices.ContainsFunc(e.Forwarding.Cached, func(c api.CachedAnswer) bool { return len(c.Answer) > 0 })
+}
+
+// forwardingRows says which rule applies to a name outside the zones, how its recursors are, and what is cached.
+func forwardingRows(f *api.ExplainedForwarding) [][]string {
+	rule := "all other names"
+	if f.Domain != "." {
+		rule = "names in " + f.Domain + " (dns_config.recursor_domains)"
+	}
+	if len(f.Recursors) > 1 {
+		rule += "; the order is " + f.Strategy
+	}
+	rows := [][]string{{"Forwarded:", f.Name}, {"Rule:", rule}}
+	for _, r := range f.Recursors {
+		rows = append(rows, []string{"Recursor:", recursorText(r)})
+	}
+	for _, why := range f.Missing {
+		rows = append(rows, []string{"Missing:", why})
+	}
+	switch {
+	case f.Withheld != "":
+		rows = append(rows, []string{"Cached:", "not shown: " + f.Withheld})
+	case len(f.Cached) == 0:
+		rows = append(rows, []string{"Cached:", "nothing; muster why does not ask the recursors"})
+	}
+	for _, c := range f.Cached {
+		rows = append(rows, []string{"Cached:", cachedText(c)})
+		for _, record := range c.Answer {
+			rows = append(rows, []string{"", record})
+		}
+	}
+	return rows
+}
+
+func recursorText(r api.ExplainedRecursor) string {
+	text := r.Address
+	if r.Source != "" {
+		text += " (from " + r.Source + ")"
+	}
+	switch {
+	case r.DownSince != nil:
+		return text + ", down since " + r.DownSince.UTC().Format(time.RFC3339)
+	case r.RTT != "":
+		return text + ", answers in " + r.RTT
+	}
+	return text + ", no answer yet"
+}
+
+func cachedText(c api.CachedAnswer) string {
+	text := c.Rcode
+	switch {
+	case c.DO && c.CD:
+		text += " for queries with DO and CD"
+	case c.DO:
+		text += " for queries with DO"
+	case c.CD:
+		text += " for queries with CD"
+	}
+	if c.Error != "" {
+		return text + ": " + c.Error
+	}
+	text += " from " + c.From
+	if c.Failover {
+		text += " in place of the first recursor"
+	}
+	if c.Expired {
+		return fmt.Sprintf("%s, expired %s ago; used only while the recursors fail", text, strings.TrimPrefix(c.Left, "-"))
+	}
+	return text + ", expires in " + c.Left
+}
