@@ -187,7 +187,15 @@ func (h *Host) nmMode(rc *resolvConf) (mode, from string) {
 }
 
 // keyFileValue returns the last value of a key in a section of an INI-style file.
-func keyFileValue(text, section, key string) (value string) {
+func keyFileValue(text, section, key string) string {
+	if values := keyFileValues(text, section, key); len(values) > 0 {
+		return values[len(values)-1]
+	}
+	return ""
+}
+
+// keyFileValues returns all values of a key, in order.
+func keyFileValues(text, section, key string) (values []string) {
 	in := ""
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -197,10 +205,10 @@ func keyFileValue(text, section, key string) (value string) {
 		}
 		k, v, ok := strings.Cut(line, "=")
 		if ok && in == section && strings.TrimSpace(k) == key {
-			value = strings.TrimSpace(v)
+			values = append(values, strings.TrimSpace(v))
 		}
 	}
-	return value
+	return values
 }
 
 const (

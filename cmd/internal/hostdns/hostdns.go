@@ -46,6 +46,8 @@ type Target struct {
 	Zones     []string       // at least one; without the trailing dot
 	Reverse   []netip.Prefix // networks whose reverse zones muster serves; each ends on a label boundary
 	Recursors []string       `json:",omitempty"` // muster's recursors; nil if it has none, or if they are unknown
+	// RecursorFile is the file from which muster takes further recursors, if any.
+	RecursorFile string `json:",omitempty"`
 	// TLSName is the name in the server's certificate. If it is set, queries use TLS.
 	TLSName string `json:",omitempty"`
 	// Anchors is set by [Target.Trust]. It is empty if the zones are not signed, or if that is unknown.
@@ -76,6 +78,9 @@ func (t *Target) Validate() error {
 	}
 	return nil
 }
+
+// forwards reports whether muster is known to forward all other names.
+func (t *Target) forwards() bool { return len(t.Recursors) > 0 || t.RecursorFile != "" }
 
 // isZone reports whether name is a domain name of letters, digits, hyphens and underscores.
 func isZone(name string) bool {

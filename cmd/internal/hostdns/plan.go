@@ -139,24 +139,22 @@ func (p *Plan) resolved(h *Host, rc *resolvConf) error {
 		}
 		return p.addFile(h, delegatePath, resolvedText(&p.Target, "Delegate"))
 	}
-	if len(p.Recursors) == 0 {
-		p.note("systemd-resolved will also ask muster for names that no link has a server for. muster refuses them unless it has recursors")
-	}
-	return p.addFile(h, resolvedPath, resolvedText(&p.Target, "Resolve"))
+	return p.resolvedGlobal(h)
 }
 
 const (
-	resolvedPath  = "/etc/systemd/resolved.conf.d/" + dropIn
-	delegatePath  = "/etc/systemd/dns-delegate.d/muster.dns-delegate"
-	nmPath        = "/etc/NetworkManager/conf.d/" + dropIn
-	nmDnsmasqPath = "/etc/NetworkManager/dnsmasq.d/" + dropIn
+	resolvedPath     = "/etc/systemd/resolved.conf.d/" + dropIn
+	resolvedLastPath = "/etc/systemd/resolved.conf.d/zz-" + dropIn // for a host with DNS= in a file after resolvedPath
+	delegatePath     = "/etc/systemd/dns-delegate.d/muster.dns-delegate"
+	nmPath           = "/etc/NetworkManager/conf.d/" + dropIn
+	nmDnsmasqPath    = "/etc/NetworkManager/dnsmasq.d/" + dropIn
 )
 
 // paths returns every file that muster may have written for a kind of resolver.
 func (h *Host) paths(kind Kind) []string {
 	switch kind {
 	case Resolved:
-		return []string{resolvedPath, delegatePath, anchorsPath}
+		return []string{resolvedPath, resolvedLastPath, delegatePath, anchorsPath}
 	case NetworkManager:
 		return []string{nmPath, nmDnsmasqPath}
 	case Dnsmasq:
@@ -269,7 +267,7 @@ func (p *Plan) networkManager(h *Host) error {
 func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 	p.Refused = "resolv.conf cannot select a server for one zone, has no ports, and belongs to another program: muster does not write to it"
 	server := p.Server.Addr()
-	if p.Server.Port() != 53 || len(p.Recursors) == 0 {
+	if p.Server.Port() != 53 || !p.forwards() {
 		p.Steps = append(p.Steps, "let muster answer on port 53, and forward all other names: "+p.portAndRecursors(rc))
 	}
 	for _, l := range p.Port53 {
@@ -297,6 +295,9 @@ func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 
 // portAndRecursors returns the configuration that muster needs to replace a resolver.
 func (p *Plan) portAndRecursors(rc *resolvConf) string {
+	if p.RecursorFile != "" {
+		return `{"ports": {"dns": 53}}`
+	}
 	recursors := p.Recursors
 	if len(recursors) == 0 {
 		for _, a := range rc.servers {

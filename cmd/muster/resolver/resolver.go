@@ -74,6 +74,7 @@ func targetFlags() []cli.Flag {
 		&cli.StringFlag{Name: "dns-addr", Usage: "`ADDRESS:PORT` of muster's DNS", DefaultText: "the agent's"},
 		&cli.StringFlag{Name: "dns-tls-name", Usage: "ask muster over TLS, with a certificate for `NAME`", DefaultText: "in plain text"},
 		&cli.StringSliceFlag{Name: "reverse", Usage: "`NETWORK` whose reverse zone to ask muster for (repeatable)", DefaultText: "dns_config.reverse_networks of the agent"},
+		&cli.StringSliceFlag{Name: "recursor", Usage: "`ADDRESS` to which the agent forwards other names (repeatable)", DefaultText: "recursors of the agent"},
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 
 // dnsSettings holds an agent's DNS settings. Exported fields are keys of DebugConfig in /v1/agent/self.
 type dnsSettings struct {
-	DNSDomain, DNSAltDomain                    string
+	DNSDomain, DNSAltDomain, DNSRecursorFile   string
 	DNSAddrs, DNSRecursors, DNSReverseNetworks []string
 	DNSTLSAddrs                                []string
 	from                                       string // origin of the settings, for messages
@@ -39,7 +39,10 @@ func (s *commandSet) target(c *cli.Context) (t hostdns.Target, d *dnsSettings, e
 			return t, nil, err
 		}
 	}
-	t.Recursors = d.DNSRecursors
+	t.Recursors, t.RecursorFile = d.DNSRecursors, d.DNSRecursorFile
+	if c.IsSet("recursor") {
+		t.Recursors = c.StringSlice("recursor")
+	}
 	if t.Zones = c.StringSlice("domain"); !c.IsSet("domain") {
 		t.Zones = []string{d.DNSDomain, d.DNSAltDomain}
 	}

@@ -178,4 +178,13 @@ SH
   expect 'undo' 0 exit_code "$MUSTER" resolver undo
   poll 30 1 exit_code "$MUSTER" resolver check api.service.consul || true
   expect_undone
+
+  who='muster resolver, systemd-resolved with DNS='
+  printf '[Resolve]\nDNS=127.0.0.1:%s\n' "$closed_port" >/etc/systemd/resolved.conf
+  expect 'apply, if muster does not forward to that server' 1 exit_code "$MUSTER" resolver apply
+  printf '[Resolve]\nDNS=127.0.0.1:%s\n' "$upstream_port" >/etc/systemd/resolved.conf
+  expect 'apply' 0 exit_code "$MUSTER" resolver apply
+  expect_applied
+  expect 'other names' 198.51.100.7 lookup ahosts db.example.net
+  expect 'undo' 0 exit_code "$MUSTER" resolver undo
 }
