@@ -28,7 +28,7 @@ func (r *Resolver) ask(ctx context.Context, f *flight) Reply {
 	}
 	var down []member
 	order = slices.DeleteFunc(order, func(m member) bool {
-		isDown := m.isDown()
+		isDown := m.passOver(f.question)
 		if isDown {
 			down = append(down, m)
 		}

@@ -101,11 +101,11 @@ func TestFailoverAndBack(t *testing.T) {
 	}
 }
 
-// TestReturnOfSimpleServer uses an upstream that was down from the start, and ignores all names but its own.
+// TestReturnOfSimpleServer uses an upstream that ignores all names but its own, and so seems down after another.
 func TestReturnOfSimpleServer(t *testing.T) {
-	play(t, defaults(2), []server{nil, public}, func(s *stage) {
+	play(t, defaults(2), []server{silent.except("db.", ms, "10.1.1.1"), public}, func(s *stage) {
+		s.want("www.example.", "198.51.100.1 ttl 30 in 2.001s")
 		s.want("db.corp.", "NXDOMAIN ttl 5 in 1ms")
-		s.set(1, silent.except("db.", ms, "10.1.1.1"))
 		time.Sleep(4500 * ms)
 		s.want("db.corp.", "10.1.1.1 ttl 100 in 1ms")
 	})

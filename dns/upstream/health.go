@@ -42,6 +42,7 @@ type health struct {
 	replies      uint64        // counts its replies of any kind
 	downSince    time.Time     // zero while it is up
 	ping         Question      // the last one that it answered
+	missed       Question      // the last one that came while it was down
 }
 
 func newUpstream(addr netip.AddrPort) *upstream {
@@ -59,6 +60,17 @@ func (u *upstream) state() health {
 }
 
 func (u *upstream) isDown() bool { return !u.state().downSince.IsZero() }
+
+// passOver reports whether the upstream is down, and then notes the question for a later ping.
+func (u *upstream) passOver(q Question) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.health.downSince.IsZero() {
+		return false
+	}
+	u.health.missed = q
+	return true
+}
 
 // answered records an answer.
 func (u *upstream) answered(q Question, rtt time.Duration) {
@@ -104,7 +116,7 @@ func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error
 	u.mu.Lock()
 	goesDown := u.health.downSince.IsZero() && u.health.replies == replies
 	if goesDown {
-		u.health.downSince = now
+		u.health.downSince, u.health.missed = now, q
 	}
 	u.mu.Unlock()
 	if !goesDown {
@@ -117,8 +129,11 @@ func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error
 			if h.replies != replies || rt.upstreams[u.addr] != u {
 				return
 			}
-			// A simple server may ignore names that it does not have, so two names take turns.
-			_ = r.ping(r.ctx, u, [2]Question{h.ping, q}[turn%2], rt.Timeout) // a reply is recorded where it arrives
+			query := h.pingQuery()
+			if turn%2 == 1 { // a simple server may ignore all but ordinary queries for its own names
+				query = h.missed.query(true, false)
+			}
+			_ = r.send(r.ctx, u, query, rt.Timeout) // a reply is recorded where it arrives
 		}
 	})
 }
@@ -131,16 +146,19 @@ func (r *Resolver) check(u *upstream, timeout time.Duration) {
 	}
 	r.spawn(func() {
 		defer u.pinging.Store(false)
-		if err := r.ping(r.ctx, u, h.ping, timeout); err != nil && r.ctx.Err() == nil {
+		if err := r.send(r.ctx, u, h.pingQuery(), timeout); err != nil && r.ctx.Err() == nil {
 			r.unanswered(u, h.ping, h.replies, err)
 		}
 	})
 }
 
-// ping asks without RD, so that a resolver replies at once: from its cache, or with a refusal.
-func (r *Resolver) ping(ctx context.Context, u *upstream, q Question, timeout time.Duration) error {
+// pingQuery returns a query without RD, to which a resolver replies at once: from its cache, or with a refusal.
+func (h *health) pingQuery() []byte { return h.ping.query(false, false) }
+
+// send sends a query over UDP and waits for any reply to it.
+func (r *Resolver) send(ctx context.Context, u *upstream, query []byte, timeout time.Duration) error {
 	x := exchange{Resolver: r, to: u, timeout: timeout}
-	_, err := x.overUDP(ctx, q.query(false, false))
+	_, err := x.overUDP(ctx, query)
 	return err
 }
 

@@ -104,6 +104,5 @@ func (r *Resolver) probeLoop(ctx context.Context, abort context.CancelCauseFunc,
 	if len(probe.name) > wire.MaxName {
 		return
 	}
-	x := exchange{Resolver: r, to: u, timeout: timeout}
-	_, _ = x.overUDP(ctx, probe.query(true, false)) // only the probe's return matters, not its reply
+	_ = r.send(ctx, u, probe.query(true, false), timeout) // only the probe's return matters, not its reply
 }

@@ -139,6 +139,27 @@ func TestExplainNames(t *testing.T) {
 	}
 }
 
+// TestExplainForwarding uses a second agent as the recursor for its domain.
+func TestExplainForwarding(t *testing.T) {
+	corp := startAgent(t, "", map[string]string{"a.json": `{"domain": "corp.example", "dns_records": ["db 600 A 192.0.2.1"]}`})
+	corp.resolves("up", "db.corp.example", "192.0.2.1")
+	at := corp.dns.Addrs()[0].String()
+	a := startAgent(t, "", map[string]string{"a.json": fmt.Sprintf(`{"dns_config": {"recursor_domains": {"corp.example": [%q]}}}`, at)})
+	a.resolves("forwarded", "db.corp.example", "192.0.2.1")
+	f := a.explain("name=DB.corp.example").Forwarding
+	if f == nil || f.Domain != "corp.example." || f.Recursors[0].Address != at || len(f.Cached) != 1 || f.Cached[0].From != at || len(f.Cached[0].Answer) != 1 {
+		t.Fatalf("got %+v", f)
+	}
+	a.want("PUT", "/v1/dns/flush?name=other.example", "", 200, `{"Flushed":0}`)
+	a.want("PUT", "/v1/dns/flush?name=corp.example", "", 200, `{"Flushed":1}`)
+	if f := a.explain("name=db.corp.example").Forwarding; len(f.Cached) > 0 {
+		t.Errorf("after a flush: %+v", f)
+	}
+	if f := a.explain("name=example.org").Forwarding; f != nil {
+		t.Errorf("a name without a recursor: %+v", f)
+	}
+}
+
 func TestURLsAreStoredAndLeftOutOfDNS(t *testing.T) {
 	const url = "grpc://192.0.2.5:9000"
 	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"id": "a", "name": "rpc", "address": "` + url + `"}}`})

@@ -52,7 +52,7 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	// The cache shows which names the agent's clients have looked up.
-	if f := e.Forwarding; f != nil && !r.ReportOnly() && r.Check(acl.Agent, acl.Read, e.Agent.Node) != nil {
+	if f := e.Forwarding; f != nil && r.Check(acl.Agent, acl.Read, e.Agent.Node) != nil && !r.ReportOnly() {
 		f.Cached, f.Withheld = []api.CachedAnswer{}, fmt.Sprintf("the token lacks agent:read on %q", e.Agent.Node)
 	}
 	if len(e.Answer) == 0 {
