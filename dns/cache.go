@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog/state"
 	"muster/dns/balance"
+	"muster/dns/cookie"
 	"muster/dns/internal/wire"
 	"muster/dns/ratelimit"
 	"muster/dns/resolve"
@@ -40,9 +41,7 @@ type Cache struct {
 	table     answerTable // answers from catalog rows
 	synthetic fixedTable  // answers to names that clients can invent
 	denier    denier
-	// busy is built on first use.
-	busy *busyTemplate
-	seed maphash.Seed
+	seed      maphash.Seed
 
 	// State of the current batch.
 	set        *settings
@@ -60,13 +59,17 @@ type Cache struct {
 
 	picker  balance.Picker
 	source  trackedSource
-	rng     *rand.Rand // reads from source
-	packBuf [1024]byte // buffer for packing most responses
-	scratch []byte     // buffer for packing single records
-	large   []byte     // buffer for oversized UDP replies; see answerLarge
+	rng     *rand.Rand                  // reads from source
+	packBuf [1024]byte                  // buffer for packing most responses
+	scratch []byte                      // buffer for packing single records
+	large   []byte                      // buffer for oversized UDP replies; see answerLarge
+	text    [2 * wire.MaxErrorText]byte // buffers of extendedError
+	errors  [wire.ErrorSize + wire.MaxErrorText]byte
 	tally   *metrics.Tally
 	flushed time.Time
 	took    time.Duration // duration of the last batch
+
+	cookieCells [len(cookieNames)]int // metrics cells by cookie state
 }
 
 // NewCache returns a cache for one worker, for UDP or for TCP. The memory limit is divided by the number of workers.
@@ -77,6 +80,9 @@ func (h *Handler) NewCache(udp bool, workers int) *Cache {
 		picker: balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
 	}
 	c.rng = rand.New(&c.source)
+	for state, name := range cookieNames {
+		c.cookieCells[state] = c.tally.CookieCell(name)
+	}
 	return c
 }
 
@@ -124,7 +130,24 @@ func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	if !c.usable || !q.read(msg[:n]) {
 		return 0, false
 	}
-	path := metrics.Hit
+	c.answerOptions(client)
+	size, ok = c.answer(msg, n, client)
+	if ok && q.cookie.state != cookie.None { // otherwise the slow path counts it
+		c.tally.Count(c.cookieCells[q.cookie.state])
+	}
+	return size, ok
+}
+
+// answerOptions prepares the reply to the EDNS options of the current query. No cached response depends on them.
+func (c *Cache) answerOptions(client netip.Addr) {
+	q := &c.query
+	q.cookie.check(c.h.cookies, q.edns.Cookie, client, c.now)
+	q.options = c.set.appendOptions(q.options[:0], &q.edns, &q.cookie, c.udp, false)
+}
+
+// answer is Answer for the current query.
+func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
+	q, path := &c.query, metrics.Hit
 	hash := maphash.Bytes(c.seed, q.wireKey())
 	if c.limited() {
 		hash = ^hash // a different answer needs a different slot
@@ -153,9 +176,9 @@ func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	}
 	var to replyParams
 	c.fillParams(&to, client)
-	to.text = q.edns.Present && resp.opt < resp.text && contains(c.set.cfg.ExplainNetworks, client)
-	if int(resp.maxSize) >= to.limit {
-		to.seed = balance.ClientSeed(client, c.now.Unix())
+	to.text = q.edns.Present && resp.errors < resp.text && contains(c.set.cfg.ExplainNetworks, client)
+	if int(resp.maxSize)+q.optSize(nil) >= to.limit {
+		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
 		if c.raiseLimit(&to, client) {
 			return c.answerLarge(msg, n, resp, path, &to, client)
 		}
@@ -163,10 +186,7 @@ func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	if size = resp.write(msg, q, &to, &c.picker); size == 0 {
 		return 0, false
 	}
-	if c.udp {
-		size = c.rateLimit(msg, size, resp.rcode(), client)
-	}
-	if size > 0 {
+	if size = c.rateLimit(msg, size, resp.rcode(), client); size > 0 {
 		c.count(path, msg, resp, client)
 	}
 	return size, true
@@ -261,6 +281,9 @@ func (c *Cache) Reply(msg []byte, size int) []byte {
 
 // rateLimit applies the rate limit to the reply in msg[:n], and returns the size of what is to be sent.
 func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
+	if !c.udp || c.query.cookie.state == cookie.Good {
+		return n
+	}
 	class := ratelimit.ClassOf(rcode)
 	switch c.set.rate.Allow(client, class, n, c.now) {
 	case ratelimit.Drop:
@@ -271,7 +294,7 @@ func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
 		e := &c.query.edns
 		// The reply has the query's ID, flags and question at the same offsets, so it can stand in for the query.
 		return len(appendSlip(msg[:0], msg, c.query.end(), slip{
-			rcode: rcode, ra: c.set.offersRecursion(client), edns: e.Present, do: e.DO,
+			rcode: rcode, ra: c.set.offersRecursion(client), edns: e.Present, do: e.DO, cookie: c.query.cookie.reply(),
 		}))
 	}
 	return n

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"bytes"
-	"encoding/binary"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -132,7 +131,7 @@ func (c *Cache) pack(q *simpleQuery, query *query, a *resolve.Answer, draws []re
 		return nil
 	}
 	resp := &packedResponse{data: msg, fixed: uint32(len(msg))}
-	if !resp.findSerial() || !resp.addOPT(a) {
+	if !resp.findSerial() || !resp.addErrors(a) {
 		return nil
 	}
 	if a.Signed {
@@ -161,46 +160,23 @@ func drawnFrom(d resolve.Draw, records []dns.RR) bool {
 	})
 }
 
-// addOPT appends the OPT record with DO clear, without and with EDE texts. It fails if the answer needs any other
-// option.
-func (resp *packedResponse) addOPT(a *resolve.Answer) bool {
-	errors := a.ExtendedErrors(true)
-	texts := false
-	for _, o := range errors {
+// addErrors appends the extended errors, without and with their texts. It fails if the answer needs any other option.
+func (resp *packedResponse) addErrors(a *resolve.Answer) bool {
+	var withTexts []byte
+	for _, o := range a.ExtendedErrors(true) {
 		e, ok := o.(*dns.EDNS0_EDE)
 		if !ok {
 			return false
 		}
-		texts = texts || e.ExtraText != ""
+		resp.data = wire.AppendError(resp.data, e.InfoCode, nil)
+		withTexts = wire.AppendError(withTexts, e.InfoCode, []byte(e.ExtraText))
 	}
-	resp.data = appendErrors(resp.data, errors, false)
-	resp.opt = uint32(len(resp.data))
-	if texts {
-		resp.data = appendErrors(resp.data, errors, true)
+	resp.errors = uint32(len(resp.data))
+	if len(withTexts) > int(resp.errors-resp.fixed) {
+		resp.data = append(resp.data, withTexts...)
 	}
 	resp.text = uint32(len(resp.data))
 	return true
-}
-
-// appendErrors appends an OPT record with extended errors. It is the packed form of [wire.NewOPT].
-func appendErrors(b []byte, errors []dns.EDNS0, texts bool) []byte {
-	b = append(b, 0)
-	b = binary.BigEndian.AppendUint16(b, dns.TypeOPT)
-	b = binary.BigEndian.AppendUint16(b, wire.UDPSize)
-	b = append(b, 0, 0, 0, 0, 0, 0) // extended rcode, version, flags, RDLENGTH
-	data := len(b)
-	for _, o := range errors {
-		e, text := o.(*dns.EDNS0_EDE), ""
-		if texts {
-			text = e.ExtraText
-		}
-		b = binary.BigEndian.AppendUint16(b, dns.EDNS0EDE)
-		b = binary.BigEndian.AppendUint16(b, uint16(2+len(text)))
-		b = binary.BigEndian.AppendUint16(b, e.InfoCode)
-		b = append(b, text...)
-	}
-	binary.BigEndian.PutUint16(b[data-2:], uint16(len(b)-data))
-	return b
 }
 
 // findSerial locates the SOA serial. It fails if there is more than one SOA record.

@@ -24,7 +24,6 @@ type denier struct {
 	templates []nxdomainTemplate // by zone and kind, built on first use
 	index     *resolve.NameIndex
 	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
-	text      [2 * wire.MaxErrorText]byte
 }
 
 // reset drops the state that depends on the configuration or the catalog's history.
@@ -48,23 +47,31 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 			return 0, false
 		}
 	}
-	var text []byte
-	if q.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
-		text = wire.Printable(why.Append(d.text[:0]))
-	}
 	var to replyParams
 	c.fillParams(&to, client)
-	if size = form.write(msg, q, &to, text); size == 0 {
+	errors := c.extendedError(form.code, &why, q.end()+len(form.soa), &to, client)
+	if size = form.write(msg, q, &to, errors); size == 0 {
 		return 0, false
 	}
-	if c.udp {
-		size = c.rateLimit(msg, size, dns.RcodeNameError, client)
-	}
-	if size > 0 {
+	if size = c.rateLimit(msg, size, dns.RcodeNameError, client); size > 0 {
 		c.tally.Count(cell)
 		c.log(metrics.Negative, msg, client, dns.RcodeNameError, &why)
 	}
 	return size, true
+}
+
+// extendedError packs the extended error for a reply that has n bytes before its OPT record. The text is included if
+// the client may see it and it fits. The result is valid until the next call.
+func (c *Cache) extendedError(code uint16, why *resolve.Reason, n int, to *replyParams, client netip.Addr) []byte {
+	var text []byte
+	if c.query.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
+		text = wire.Printable(why.Append(c.text[:0]))
+	}
+	errors := wire.AppendError(c.errors[:0], code, text)
+	if n+c.query.optSize(errors) > to.limit {
+		return wire.AppendError(c.errors[:0], code, nil)
+	}
+	return errors
 }
 
 // absent calls [resolve.Resolver.Absent] for the current query. The reason is valid until the next query is read.
@@ -105,15 +112,8 @@ type nxdomainTemplate struct {
 	soa      []byte   // the authority section
 	pointers []uint16 // offsets in soa of compression pointers to the origin in the question
 	serial   int      // offset in soa of the serial
-	opt      []byte   // OPT record with DO clear and an extended error without text
+	code     uint16   // of the extended error
 }
-
-// The layout of an OPT record with one extended error: its size, and the offsets of RDLENGTH and of the option length.
-const (
-	denialOPT  = 1 + wire.RecordFixed + 4 + 2
-	optData    = 1 + wire.RecordFixed - 2
-	optErrSize = 1 + wire.RecordFixed + 2
-)
 
 // find returns the template for a zone and a kind of reason, or nil.
 func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
@@ -130,14 +130,14 @@ func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
 func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
 	q := &c.query
 	resp := c.compile(q)
-	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.opt-resp.fixed != denialOPT ||
+	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.errors-resp.fixed != wire.ErrorSize ||
 		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
 		return nil
 	}
 	n := q.end()
 	d := nxdomainTemplate{
 		zone: origin, kind: kind, head: [wire.HeaderSize]byte(resp.data), soa: resp.data[n:resp.fixed], serial: int(resp.serial) - n,
-		opt: resp.data[resp.fixed:resp.opt],
+		code: resp.reason.Code(),
 	}
 	if !d.findPointers(q) {
 		return nil
@@ -171,19 +171,12 @@ func (d *nxdomainTemplate) findPointers(q *simpleQuery) bool {
 	return at == d.serial
 }
 
-// write replaces the query in msg by its reply and returns the size. The EDE text is included if it fits. If the reply
-// does not fit, write returns 0 and leaves msg unchanged.
-func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, text []byte) int {
+// write replaces the query in msg by its reply and returns the size. If the reply does not fit, write returns 0 and
+// leaves msg unchanged.
+func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, errors []byte) int {
 	n := q.end()
-	size := n + len(d.soa)
-	if q.edns.Present {
-		size += len(d.opt)
-	}
-	if size > to.limit {
+	if n+len(d.soa)+q.optSize(errors) > to.limit {
 		return 0
-	}
-	if size+len(text) > to.limit {
-		text = nil
 	}
 	writeHeader(msg, d.head[:], to.recursion)
 	soa := msg[n:]
@@ -192,16 +185,5 @@ func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, te
 		binary.BigEndian.PutUint16(soa[at:], d.origin(q))
 	}
 	binary.BigEndian.PutUint32(soa[d.serial:], to.serial)
-	if !q.edns.Present {
-		return n
-	}
-	opt := msg[n:]
-	n += copy(opt, d.opt)
-	if q.edns.DO {
-		opt[7] |= 1 << 7
-	}
-	addCount(opt[optData:], len(text))
-	addCount(opt[optErrSize:], len(text))
-	addCount(msg[10:], 1)
-	return n + copy(msg[n:], text)
+	return q.putOPT(msg, n, errors)
 }

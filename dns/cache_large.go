@@ -26,7 +26,7 @@ const (
 )
 
 // largeAnswers caches the responses for services with many instances. They are slow to build, so all workers share
-// them. The slow path also uses them for queries with EDNS options.
+// them. The slow path builds them, and answers from them.
 type largeAnswers struct {
 	minInstances int // minimum number of instances
 	// patched is a test hook. It gets each patched response and a freshly built one.
@@ -217,7 +217,7 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 	if !c.usable || c.set != set || c.signing != nil && q.edns.DO || !c.query.read(buf) {
 		return reply{}, false
 	}
-	c.query.edns.Present = q.edns.Present // UDPAnswerLimit depends on it
+	c.query.edns, c.query.options = q.edns, set.appendOptions(nil, &q.edns, &q.cookie, q.udp, false)
 	var space [wire.MaxName + 3]byte
 	key := c.query.largeKey(space[:0], q.udp, c.limited())
 	l := h.large.find(key)
@@ -231,24 +231,14 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 	if resp == nil || resp.slow || c.set != set {
 		return reply{}, false
 	}
-	opt, err := set.compose(q, resolve.Answer{Reason: resp.reason}).Pack()
-	if err != nil || len(opt) < q.end {
-		return reply{}, false // the ordinary path reports the error
-	}
-	opt = opt[q.end:]
 	to := replyParams{
-		limit: q.limit() - len(opt), serial: c.serial, recursion: set.offersRecursion(q.client),
-		markTC: q.udp && set.cfg.EnableTruncate, seed: balance.ClientSeed(q.origin(), time.Now().Unix()),
+		limit: q.limit(), serial: c.serial, recursion: set.offersRecursion(q.client), text: contains(set.cfg.ExplainNetworks, q.client),
+		markTC: q.udp && set.cfg.EnableTruncate, seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
-	c.query.edns.Present = false
 	buf = append(buf, make([]byte, max(0, min(q.limit(), math.MaxUint16)-len(buf)))...)
 	n := resp.write(buf, &c.query, &to, &c.picker)
 	if n == 0 {
 		return reply{}, false
-	}
-	if len(opt) > 0 {
-		n += copy(buf[n:], opt)
-		addCount(buf[10:], 1)
 	}
 	return reply{msg: buf[:n], rcode: resp.rcode(), qtype: dns.TypeToString[q.question.Qtype], reason: resp.reason}, true
 }
@@ -324,7 +314,7 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	part := c.compileSubset(q, resolve.Subset{Service: old.patch.service, Entries: entries})
-	if part == nil || part.patch.service == "" || part.fixed != old.fixed || part.opt != old.opt || part.serial != old.serial ||
+	if part == nil || part.patch.service == "" || part.fixed != old.fixed || part.errors != old.errors || part.serial != old.serial ||
 		!bytes.Equal(part.data[:part.text], old.data[:old.text]) {
 		return nil
 	}

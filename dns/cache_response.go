@@ -15,21 +15,21 @@ import (
 type packedResponse struct {
 	// data holds four parts in a row:
 	//  1. The header, the lower-case question and the records that every reply has.
-	//  2. The OPT record.
-	//  3. The OPT record with EDE texts, if there are any.
+	//  2. The extended errors, as options of the OPT record.
+	//  3. The same with their texts, if there are any.
 	//  4. The selectable records, of which a reply has some or all.
-	data             []byte
-	fixed, opt, text uint32 // ends of the first three parts
-	keep             uint32 // selectable records per reply, if they fit
-	maxRecord        uint16 // size of the largest selectable record; 0 if there are none
-	maxSize          uint16 // size of the longest reply; 65535 if it is longer or a limit always drops records
-	name             uint8  // length of the query name
-	slow             bool   // only the slow path can answer; data has just the question
-	serial           uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
-	selection        *selection
-	cell             int // metrics cell
-	instances        int // as in resolve.Answer
-	patch            patchInfo
+	data                []byte
+	fixed, errors, text uint32 // ends of the first three parts
+	keep                uint32 // selectable records per reply, if they fit
+	maxRecord           uint16 // size of the largest selectable record; 0 if there are none
+	maxSize             uint16 // size of the longest reply without OPT; 65535 if it is longer or a limit always drops records
+	name                uint8  // length of the query name
+	slow                bool   // only the slow path can answer; data has just the question
+	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
+	selection           *selection
+	cell                int // metrics cell
+	instances           int // as in resolve.Answer
+	patch               patchInfo
 
 	watches []<-chan struct{} // the response is valid until one of them is closed
 	reason  resolve.Reason
@@ -74,14 +74,11 @@ type replyParams struct {
 // write replaces the query in msg by its reply and returns the size. msg must hold to.limit bytes. If the fixed part
 // and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
 func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
-	var opt []byte
-	if q.edns.Present {
-		opt = resp.data[resp.fixed:resp.opt]
-		if to.text && resp.opt < resp.text && int(resp.fixed+resp.text-resp.opt) <= to.limit {
-			opt = resp.data[resp.opt:resp.text]
-		}
+	errors := resp.data[resp.fixed:resp.errors]
+	if texts := resp.data[resp.errors:resp.text]; to.text && len(texts) > 0 && int(resp.fixed)+q.optSize(texts) <= to.limit {
+		errors = texts
 	}
-	space := to.limit - int(resp.fixed) - len(opt)
+	space := to.limit - int(resp.fixed) - q.optSize(errors)
 	if space < int(resp.maxRecord) {
 		return 0
 	}
@@ -96,15 +93,7 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 	} else if resp.maxRecord > 0 {
 		n = resp.writeShuffled(msg, n, space, to, p)
 	}
-	if opt != nil {
-		copy(msg[n:], opt)
-		if q.edns.DO {
-			msg[n+7] |= 1 << 7
-		}
-		n += len(opt)
-		addCount(msg[10:], 1)
-	}
-	return n
+	return q.putOPT(msg, n, errors)
 }
 
 // writeHeader turns the query's header in msg into a reply header like the template. It keeps the ID, RD and CD.

@@ -14,6 +14,7 @@ import (
 
 	"muster/catalog"
 	"muster/dns/balance"
+	"muster/dns/cookie"
 	"muster/dns/dnssec"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
@@ -152,6 +153,10 @@ func withoutOPT(records []dns.RR) []dns.RR {
 // neverRenew is the renewal delay for answers that have no signature although the client set DO.
 const neverRenew = 100 * 365 * 24 * time.Hour
 
+// usualOPT is the room that a signed response leaves for OPT: enough for a cookie, which most validators send, and an
+// extended error.
+const usualOPT = wire.EmptyOPTSize + 4 + cookie.ReplySize + wire.ErrorSize
+
 // addSignatures adds cached signatures to an answer. ok is false if one is missing or due for renewal; only the slow
 // path signs.
 func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resolve.Dependencies) (renew time.Time, ok bool) {
@@ -173,7 +178,7 @@ func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resol
 	}
 	if c.udp {
 		m := &dns.Msg{Compress: true, Question: []dns.Question{{Name: q.Name, Qtype: q.Type, Qclass: dns.ClassINET}}, Answer: a.Answer, Ns: a.Ns, Extra: a.Extra}
-		if !wire.FitSigned(m, wire.UDPSize-denialOPT) {
+		if !wire.FitSigned(m, wire.UDPSize-usualOPT) {
 			a.Extra = m.Extra // with more glue, every query would take the slow path
 		}
 	}
@@ -237,12 +242,6 @@ func (s *signedQuestions) add(q resolve.Question) {
 // clockSetBack reports whether the clock jumped back so far that cached signatures may not be valid yet.
 func clockSetBack(before, now time.Time) bool { return now.Unix() < before.Unix()-60 }
 
-// busyTemplate is the SERVFAIL reply to a signed denial when the signing budget is exhausted.
-type busyTemplate struct {
-	head      [wire.HeaderSize]byte
-	opt, text []byte // OPT records with DO set, without and with the EDE text
-}
-
 // rejectIfBusy replaces the query in msg by SERVFAIL if it needs a signed denial and the signing budget is exhausted.
 // The slow path would give the same reply, at the cost of about a hundred cache hits. If ok is false, the query is
 // unchanged.
@@ -256,36 +255,20 @@ func (c *Cache) rejectIfBusy(msg []byte, client netip.Addr) (size int, ok bool) 
 	if _, refused := refuseType(c.query.qtype); refused {
 		return 0, false
 	}
-	form := c.busy
-	if form == nil {
-		form = newBusyTemplate()
-		c.busy = form
-	}
 	var to replyParams
 	c.fillParams(&to, client)
-	n, opt := c.query.end(), form.opt
-	if contains(c.set.cfg.ExplainNetworks, client) && n+len(form.text) <= to.limit {
-		opt = form.text
+	q, why := &c.query, resolve.Reason{Kind: resolve.SigningBusy}
+	errors := c.extendedError(why.Code(), &why, q.end(), &to, client)
+	if q.end()+q.optSize(errors) > to.limit {
+		return 0, false
 	}
-	writeHeader(msg, form.head[:], to.recursion)
-	size = n + copy(msg[n:], opt)
-	if c.udp {
-		size = c.rateLimit(msg, size, dns.RcodeServerFailure, client)
-	}
+	head := [wire.HeaderSize]byte{2: 1 << 7, 3: dns.RcodeServerFailure, 5: 1} // a response with one question
+	writeHeader(msg, head[:], to.recursion)
+	size = c.rateLimit(msg, q.putOPT(msg, q.end(), errors), dns.RcodeServerFailure, client)
 	c.h.metrics.Unsigned(metrics.UnsignedBusy)
 	if size > 0 {
-		c.h.metrics.Query(metrics.Miss, dns.TypeToString[c.query.qtype], wire.RcodeName(dns.RcodeServerFailure), time.Since(c.now))
-		c.log(metrics.Miss, msg, client, dns.RcodeServerFailure, &resolve.Reason{Kind: resolve.SigningBusy})
+		c.h.metrics.Query(metrics.Miss, dns.TypeToString[q.qtype], wire.RcodeName(dns.RcodeServerFailure), time.Since(c.now))
+		c.log(metrics.Miss, msg, client, dns.RcodeServerFailure, &why)
 	}
 	return size, true
-}
-
-func newBusyTemplate() *busyTemplate {
-	a := resolve.Failed(resolve.SigningBusy)
-	f := &busyTemplate{opt: appendErrors(nil, a.ExtendedErrors(false), false), text: appendErrors(nil, a.ExtendedErrors(true), true)}
-	f.head[2], f.head[3] = 1<<7, dns.RcodeServerFailure
-	f.head[5], f.head[11] = 1, 1 // one question, one OPT record
-	f.opt[7] |= 1 << 7
-	f.text[7] |= 1 << 7
-	return f
 }

@@ -46,11 +46,15 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 		return 0, false
 	}
 	copy(out, query)
+	c.c.answerOptions(client)
 	return c.c.deny(out, client)
 }
 
 // Stored returns the number of responses in the main table, and their size in bytes.
 func (c CacheDriver) Stored() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
+
+// IsSimpleQuery reports whether a message has the form that a Cache can answer.
+func IsSimpleQuery(msg []byte) bool { return new(simpleQuery).read(msg) }
 
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(msg []byte) bool {

@@ -64,7 +64,6 @@ type settings struct {
 	cfg      resolve.Config
 	resolver *resolve.Resolver
 	recursor *upstream.Resolver // nil if there is none
-	nsid     string             // hexadecimal
 	rate     *ratelimit.Limit
 }
 
@@ -118,7 +117,7 @@ func (h *Handler) Reload(cfg resolve.Config) error {
 		return err
 	}
 	h.current.Store(&settings{
-		cfg: cfg, resolver: resolver, recursor: h.reloadRecursors(&cfg), nsid: hex.EncodeToString([]byte(cfg.NSID)),
+		cfg: cfg, resolver: resolver, recursor: h.reloadRecursors(&cfg),
 		rate: ratelimit.New(ratelimit.Settings{
 			Answers: cfg.RateLimit, Errors: cfg.RateLimitErrors, Size: wire.UDPSize, Slip: cfg.RateLimitSlip, Exempt: cfg.RateLimitExempt,
 		}, h.rates),
@@ -247,8 +246,8 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 		return early
 	}
 	view, question := h.src.View(), resolve.Question{
-		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.origin(),
-		Seed: balance.ClientSeed(q.origin(), time.Now().Unix()), StableOrder: q.stableOrder,
+		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
+		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), StableOrder: q.stableOrder,
 	}
 	if view.Signing != nil && q.edns.DO {
 		a = h.resolveSigned(ctx, set, question, view)
@@ -276,7 +275,7 @@ func (s *settings) earlyAnswer(q *query) (resolve.Answer, bool) {
 		return resolve.Answer{Rcode: dns.RcodeBadVers}, true
 	case q.edns.Malformed:
 		return resolve.Answer{Rcode: dns.RcodeFormatError}, true
-	case q.empty() && q.cookie == cookie.Bad:
+	case q.empty() && q.cookie.state == cookie.Bad:
 		return resolve.Answer{Rcode: dns.RcodeBadCookie}, true
 	case q.empty():
 		return resolve.Answer{}, true
@@ -324,14 +323,20 @@ func (s *settings) compose(q *query, a resolve.Answer) *dns.Msg {
 		Question: q.msg.Question,
 		Answer:   a.Answer, Ns: a.Ns, Extra: a.Extra,
 	}
-	own := wire.ReplyOptions{NSID: s.nsid, Cookie: q.cookies, Personal: a.Personal, Errors: a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))}
-	if !q.udp {
-		own.Idle = s.cfg.Limits.Idle
-	}
-	if o := q.edns.ReplyOPT(own); o != nil {
-		m.Extra = append(m.Extra, o)
+	if q.edns.Present {
+		options := s.appendOptions(nil, &q.edns, &q.cookie, q.udp, a.Personal)
+		m.Extra = append(m.Extra, wire.ReplyOPT(q.edns.DO, options, a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))))
 	}
 	return m
+}
+
+// appendOptions appends the packed options that answer those of a query. For personal, see [resolve.Answer].
+func (s *settings) appendOptions(b []byte, e *wire.EDNS, c *checkedCookie, udp, personal bool) []byte {
+	own := wire.ReplyOptions{NSID: s.cfg.NSID, Cookie: c.reply(), Personal: personal}
+	if !udp {
+		own.Idle = s.cfg.Limits.Idle
+	}
+	return e.AppendOptions(b, own)
 }
 
 // contains reports whether any of networks holds a.

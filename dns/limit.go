@@ -13,22 +13,39 @@ import (
 	"muster/metrics"
 )
 
-// checkCookie verifies a query's COOKIE option and prepares the option for the reply.
-func (h *Handler) checkCookie(q *query, now time.Time) {
-	switch {
-	case q.edns.Cookie == nil:
-		return
-	case !q.edns.Cookie.WellFormed():
-		h.metrics.Cookie(metrics.CookieMalformed)
-		return
-	}
-	q.cookie, q.cookies = h.cookies.Answer(q.edns.Cookie, q.client, now)
-	h.metrics.Cookie(cookieNames[q.cookie])
+// checkedCookie is the result of verifying a query's COOKIE option.
+type checkedCookie struct {
+	state cookie.State
+	space [cookie.ReplySize]byte
 }
 
-// cookieNames maps cookie states to metric labels.
-var cookieNames = map[cookie.State]metrics.Cookie{
-	cookie.ClientOnly: metrics.CookieClient, cookie.Bad: metrics.CookieBad, cookie.Good: metrics.CookieGood,
+// check verifies the option, which may be missing. A malformed option counts as missing.
+func (c *checkedCookie) check(by *cookie.Checker, o cookie.Option, client netip.Addr, now time.Time) {
+	c.state = cookie.None
+	if o != nil && o.WellFormed() {
+		c.state, _ = by.Answer(c.space[:0], o, client, now)
+	}
+}
+
+// reply returns the COOKIE option for the reply, or nil.
+func (c *checkedCookie) reply() []byte {
+	if c.state == cookie.None {
+		return nil
+	}
+	return c.space[:]
+}
+
+// checkCookie verifies and counts the COOKIE option of a query on the slow path.
+func (h *Handler) checkCookie(q *query, now time.Time) {
+	if q.edns.Cookie != nil {
+		q.cookie.check(h.cookies, q.edns.Cookie, q.client, now)
+		h.metrics.Cookie(cookieNames[q.cookie.state])
+	}
+}
+
+// cookieNames maps the states of an option that is present to metric labels.
+var cookieNames = [...]metrics.Cookie{
+	cookie.None: metrics.CookieMalformed, cookie.ClientOnly: metrics.CookieClient, cookie.Bad: metrics.CookieBad, cookie.Good: metrics.CookieGood,
 }
 
 // rateNames maps reply classes to metric labels.
@@ -40,7 +57,7 @@ var rateNames = [...]metrics.ReplyClass{
 // result is the same reply, a truncated one, or one without a message if nothing is to be sent. q is nil for a
 // malformed query.
 func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *query, r reply, now time.Time) reply {
-	if q != nil && q.cookie == cookie.Good {
+	if q != nil && q.cookie.state == cookie.Good {
 		return r
 	}
 	class := ratelimit.ClassOf(r.rcode)
@@ -54,7 +71,7 @@ func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *que
 			return r // only a header, which is no longer than the query
 		}
 		r.msg = appendSlip(make([]byte, 0, wire.MinUDPSize), msg, q.end, slip{
-			rcode: r.rcode, ra: set.offersRecursion(client), edns: q.edns.Present, do: q.edns.DO, cookie: q.cookies,
+			rcode: r.rcode, ra: set.offersRecursion(client), edns: q.edns.Present, do: q.edns.DO, cookie: q.cookie.reply(),
 		})
 		if class != ratelimit.Error {
 			r.rcode = dns.RcodeSuccess
@@ -105,19 +122,12 @@ func appendSlip(dst, query []byte, end int, s slip) []byte {
 	if !s.edns {
 		return dst
 	}
-	ttl := uint32(rcode>>4) << 24
-	if s.do {
-		ttl |= 1 << 15
+	var space [2 * cookie.ReplySize]byte
+	options, opt := space[:0], len(dst)
+	if s.cookie != nil {
+		options = wire.AppendOption(options, dns.EDNS0COOKIE, s.cookie)
 	}
-	dst = append(dst, 0)
-	dst = binary.BigEndian.AppendUint16(dst, dns.TypeOPT)
-	dst = binary.BigEndian.AppendUint16(dst, wire.UDPSize)
-	dst = binary.BigEndian.AppendUint32(dst, ttl)
-	if s.cookie == nil {
-		return append(dst, 0, 0)
-	}
-	dst = binary.BigEndian.AppendUint16(dst, uint16(4+len(s.cookie)))
-	dst = binary.BigEndian.AppendUint16(dst, dns.EDNS0COOKIE)
-	dst = binary.BigEndian.AppendUint16(dst, uint16(len(s.cookie)))
-	return append(dst, s.cookie...)
+	dst = wire.AppendOPT(dst, s.do, options, nil)
+	dst[opt+5] = byte(rcode >> 4)
+	return dst
 }

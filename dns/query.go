@@ -6,7 +6,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"muster/dns/cookie"
 	"muster/dns/internal/wire"
 )
 
@@ -21,8 +20,7 @@ type query struct {
 	udp         bool
 	size        int  // size limit of a UDP reply
 	stableOrder bool // see resolve.Question
-	cookie      cookie.State
-	cookies     []byte // COOKIE option for the reply, or nil
+	cookie      checkedCookie
 }
 
 // readQuery parses a message that is not a response. A code other than NOERROR means that it gets only an error reply.
@@ -66,14 +64,6 @@ func (q *query) readQuestion(msg []byte) bool {
 // empty reports whether the query has no question and asks for a cookie only (RFC 7873 section 5.4).
 func (q *query) empty() bool { return len(q.msg.Question) == 0 }
 
-// origin returns the address of the client subnet option if there is one, or else the client's.
-func (q *query) origin() netip.Addr {
-	if a := wire.SubnetAddr(q.edns.Subnet); a.IsValid() && !q.edns.Malformed {
-		return a.Unmap()
-	}
-	return q.client
-}
-
 // limit returns the size limit of the reply.
 func (q *query) limit() int {
 	if q.udp {
@@ -82,13 +72,34 @@ func (q *query) limit() int {
 	return dns.MaxMsgSize
 }
 
-// simpleQuery is a query in the form that nearly every client sends: one question of class IN, and at most an OPT
-// record without options. All others take the slow path.
+// simpleQuery is a query in the form that nearly every client sends: one question of class IN, and at most a valid
+// OPT record. All others take the slow path.
 type simpleQuery struct {
 	key   [wire.MaxName + 2]byte // lower-case name in wire format, then the type
 	name  int                    // length of the name
 	qtype uint16
-	edns  wire.EDNS
+	edns  wire.EDNS // its options share the query's memory, which the reply overwrites
+
+	cookie  checkedCookie
+	options []byte // the reply's options, except for extended errors
+}
+
+// optSize returns the size of the reply's OPT record with the packed extended errors, or 0 if there is none.
+func (q *simpleQuery) optSize(errors []byte) int {
+	if !q.edns.Present {
+		return 0
+	}
+	return wire.EmptyOPTSize + len(q.options) + len(errors)
+}
+
+// putOPT ends the reply in msg[:n] with its OPT record, if the query had one, and returns the reply's size. msg must
+// have room for it.
+func (q *simpleQuery) putOPT(msg []byte, n int, errors []byte) int {
+	if !q.edns.Present {
+		return n
+	}
+	addCount(msg[10:], 1)
+	return len(wire.AppendOPT(msg[:n], q.edns.DO, q.options, errors))
 }
 
 // wireKey returns the cache key: query name and type.
@@ -132,13 +143,16 @@ func (q *simpleQuery) readOPT(rest []byte, expected bool) bool {
 	if !expected {
 		return len(rest) == 0
 	}
-	if len(rest) != wire.EmptyOPTSize || rest[0] != 0 || rest[1] != 0 || rest[2] != 41 ||
+	if len(rest) < wire.EmptyOPTSize || rest[0] != 0 || rest[1] != 0 || rest[2] != 41 ||
 		rest[5] != 0 || rest[6] != 0 || // extended code, version
-		rest[9] != 0 || rest[10] != 0 { // options
+		int(binary.BigEndian.Uint16(rest[9:])) != len(rest)-wire.EmptyOPTSize {
 		return false
 	}
 	q.edns.Present, q.edns.Size, q.edns.DO = true, binary.BigEndian.Uint16(rest[3:]), rest[7]&0x80 != 0
-	return true
+	if len(rest) > wire.EmptyOPTSize {
+		q.edns.ReadOptions(rest[wire.EmptyOPTSize:])
+	}
+	return !q.edns.Malformed
 }
 
 // foldInto copies a name in wire format and lower-cases it. Label lengths are below 'A', so they are unchanged.
@@ -160,7 +174,3 @@ func foldInto(dst, name []byte) {
 		dst[i] = c
 	}
 }
-
-// IsSimpleQuery reports whether a message has the form that a [Cache] can answer: one question of class IN, and no EDNS
-// options.
-func IsSimpleQuery(msg []byte) bool { return new(simpleQuery).read(msg) }

@@ -49,7 +49,7 @@ func TestSimpleQuery(t *testing.T) {
 		"cut":             {base[:len(base)-1], false},
 		"header alone":    {base[:12], false},
 		"behind the end":  {append(with(0, 1), 0), false},
-		"nsid":            {pack("web.service.consul. A", dnstest.WithNSID), false},
+		"nsid":            {pack("web.service.consul. A", dnstest.WithNSID), true},
 		"edns version":    {pack("web.service.consul. A", func(m *mdns.Msg) { m.SetEdns0(4096, true).IsEdns0().SetVersion(1) }), false},
 		"owner of OPT":    {pack("web.service.consul. A", func(m *mdns.Msg) { m.SetEdns0(4096, true).Extra[0].Header().Name = "x." }), false},
 		"other additional": {pack("web.service.consul. A", func(m *mdns.Msg) {

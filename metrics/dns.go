@@ -14,7 +14,7 @@ const (
 	Hit      Path = "hit"      // from the answer cache
 	Negative Path = "negative" // NXDOMAIN from a prepared reply, for a name that the catalog lacks; nothing is cached
 	Miss     Path = "miss"     // eligible for the cache but not in it; resolved, and cached if allowed
-	Slow     Path = "slow"     // bypasses the cache, for example because of EDNS options or forwarding
+	Slow     Path = "slow"     // bypasses the cache, for example because it waits for a recursor
 )
 
 // DNS counts queries and their outcomes.
@@ -92,7 +92,13 @@ func (d *DNS) NewTally() *Tally { return &Tally{d: d} }
 
 // Cell returns the index to pass to Count for a path, query type and rcode.
 func (t *Tally) Cell(path Path, qtype, rcode string) int {
-	c := t.d.counter(path, qtype, rcode)
+	return t.cellOf(t.d.counter(path, qtype, rcode))
+}
+
+// CookieCell is Cell for [DNS.Cookie].
+func (t *Tally) CookieCell(c Cookie) int { return t.cellOf(t.d.limits.cookies[c]) }
+
+func (t *Tally) cellOf(c prometheus.Counter) int {
 	for i := range t.cells {
 		if t.cells[i].counter == c {
 			return i

@@ -141,13 +141,16 @@ func newSecret() (s [16]byte) {
 	return s
 }
 
-// Answer verifies a query's option and returns the option for the reply, which has a valid server cookie.
-func (c *Checker) Answer(o Option, from netip.Addr, now time.Time) (State, []byte) {
+// ReplySize is the size of the option in a reply.
+const ReplySize = clientCookieSize + serverCookieSize
+
+// Answer verifies a query's option and appends the option for the reply, which has a valid server cookie.
+func (c *Checker) Answer(b []byte, o Option, from netip.Addr, now time.Time) (State, []byte) {
 	secrets := c.at(now)
 	state, renew := secrets.verify(o, from, now)
 	if !renew {
-		return state, o
+		return state, append(b, o...)
 	}
 	fresh := secrets.make(o[:clientCookieSize], from, now)
-	return state, append(append(make([]byte, 0, clientCookieSize+serverCookieSize), o[:clientCookieSize]...), fresh[:]...)
+	return state, append(append(b, o[:clientCookieSize]...), fresh[:]...)
 }

@@ -60,7 +60,7 @@ func TestCookieVectors(t *testing.T) {
 			now, from := time.Unix(c.now, 0), netip.MustParseAddr(c.from)
 			checker := New(now)
 			checker.secrets.Store(&secretPair{current: secret(t, c.current), previous: secret(t, c.previous), since: now})
-			state, reply := checker.Answer(unhex(t, c.query), from, now)
+			state, reply := checker.Answer(nil, unhex(t, c.query), from, now)
 			if state != c.state || hex.EncodeToString(reply) != c.reply {
 				t.Errorf("state %d, reply %x; want %d, %s", state, reply, c.state, c.reply)
 			}
@@ -78,7 +78,7 @@ func TestCookieLife(t *testing.T) {
 	born := time.Unix(1<<32-100, 0) // the timestamp wraps soon after
 	from := netip.MustParseAddr("192.0.2.1")
 	checker := New(born)
-	_, made := checker.Answer(unhex(t, "0102030405060708"), from, born)
+	_, made := checker.Answer(nil, unhex(t, "0102030405060708"), from, born)
 	damaged := slices.Clone(made)
 	damaged[20] ^= 1
 	for name, c := range map[string]struct {
@@ -101,11 +101,11 @@ func TestCookieLife(t *testing.T) {
 		"another length":  {made[:20], from, time.Second, Bad, false},
 		"another version": {append(slices.Clone(made[:8]), append([]byte{2}, made[9:]...)...), from, 0, Bad, false},
 	} {
-		state, reply := checker.Answer(c.cookie, c.from, born.Add(c.after))
+		state, reply := checker.Answer(nil, c.cookie, c.from, born.Add(c.after))
 		if same := slices.Equal(reply, c.cookie); state != c.state || same != c.same {
 			t.Errorf("%s: state %d, repeated %t; want %d, %t", name, state, same, c.state, c.same)
 		}
-		if again, _ := checker.Answer(reply, c.from, born.Add(c.after)); again != Good {
+		if again, _ := checker.Answer(nil, reply, c.from, born.Add(c.after)); again != Good {
 			t.Errorf("%s: the reply's own cookie is in state %d", name, again)
 		}
 	}
@@ -116,13 +116,13 @@ func TestCookieSecrets(t *testing.T) {
 	now, from := time.Unix(1_700_000_000, 0), netip.MustParseAddr("2001:db8::1")
 	checker := New(now)
 	now = now.Add(secretAge - time.Minute)
-	_, made := checker.Answer(unhex(t, "0102030405060708"), from, now)
+	_, made := checker.Answer(nil, unhex(t, "0102030405060708"), from, now)
 	before := checker.at(now)
 	now = now.Add(2 * time.Minute)
 	if checker.at(now) == before || checker.at(now) != checker.at(now.Add(time.Hour)) {
 		t.Error("the secrets did not rotate exactly once")
 	}
-	if state, reply := checker.Answer(made, from, now); state != Good || slices.Equal(reply, made) {
+	if state, reply := checker.Answer(nil, made, from, now); state != Good || slices.Equal(reply, made) {
 		t.Errorf("a cookie of the previous secret: state %d, renewed %t", state, !slices.Equal(reply, made))
 	}
 	if other := New(now); other.at(now).current == checker.at(now).current {

@@ -154,7 +154,7 @@ func (s *Server) exchange(c *clientConn, query []byte) ([]byte, error) {
 	if w.reply == nil {
 		return nil, errNoReply
 	}
-	return wire.Pad(w.reply, query), nil
+	return wire.AppendPadded(nil, w.reply, query), nil
 }
 
 // bufferedReply is a ResponseWriter that stores the reply.

@@ -98,7 +98,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 		slots: make(chan struct{}, cfg.Limits.InFlight), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, maxHandshakes()),
 	}
-	s.caches = newTCPCaches(h, cfg.Limits.Idle)
+	s.caches = newTCPCaches(h)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if err = s.listen(deps.Network, deps.Sockets); err == nil {
 		err = s.checkLoop(cfg)

@@ -249,15 +249,22 @@ func (w *tcpReply) Client() netip.Addr { return w.client }
 // Write sends the reply in one write. It releases the slot first, so that a slow client holds up no other.
 func (w *tcpReply) Write(reply []byte) error {
 	w.free()
-	if w.secure {
-		reply = wire.Pad(reply, w.query)
-	}
-	framed := make([]byte, 2+len(reply))
-	binary.BigEndian.PutUint16(framed, uint16(len(reply)))
-	copy(framed[2:], reply)
 	var err error
-	w.late, err = w.send(framed)
+	w.late, err = w.send(w.appendFramed(make([]byte, 0, 2+len(reply)), reply, w.query))
 	return err
+}
+
+// appendFramed appends the reply to a query, after its length. On an encrypted connection it pads the reply if the
+// query asks for that.
+func (c *clientConn) appendFramed(out, reply, query []byte) []byte {
+	start := len(out)
+	if out = append(out, 0, 0); c.secure {
+		out = wire.AppendPadded(out, reply, query)
+	} else {
+		out = append(out, reply...)
+	}
+	binary.BigEndian.PutUint16(out[start:], uint16(len(out)-start-2))
+	return out
 }
 
 // send writes length-prefixed replies. If the write fails it closes the connection; late reports a timeout.
@@ -283,22 +290,17 @@ func (c *clientConn) write(framed []byte) (late bool, err error) {
 type tcpCache struct {
 	mu    sync.Mutex
 	cache *dns.Cache
-	idle  time.Duration // announced in the keepalive option
 	msg   [mdns.MaxMsgSize]byte
 }
-
-// maxStrippedQuery is the longest query with hop options that the cache answers. Padded queries have 128 bytes (RFC
-// 8467 section 4.1).
-const maxStrippedQuery = 512
 
 // maxBatchedReplies is how many bytes of replies a connection collects before it sends them.
 const maxBatchedReplies = 64 << 10
 
 // newTCPCaches returns one cache per processor.
-func newTCPCaches(h *dns.Handler, idle time.Duration) []*tcpCache {
+func newTCPCaches(h *dns.Handler) []*tcpCache {
 	caches := make([]*tcpCache, runtime.GOMAXPROCS(0))
 	for i := range caches {
-		caches[i] = &tcpCache{cache: h.NewCache(false, len(caches)), idle: idle}
+		caches[i] = &tcpCache{cache: h.NewCache(false, len(caches))}
 	}
 	return caches
 }
@@ -307,11 +309,6 @@ func newTCPCaches(h *dns.Handler, idle time.Duration) []*tcpCache {
 // appends the length-prefixed replies to out and discards the answered queries from r. ok is false if the first query
 // needs the slow path. r may be nil.
 func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, ok bool) {
-	var scratch [maxStrippedQuery]byte
-	query, hop := wire.StripHopOptions(query, scratch[:])
-	if !dns.IsSimpleQuery(query) {
-		return nil, false // without taking the lock
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cache.Begin()
@@ -322,20 +319,14 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 		return nil, false
 	}
 	for {
-		hop.Padding = hop.Padding && c.secure
-		size = hop.Apply(d.msg[:], size, d.idle)
-		out = binary.BigEndian.AppendUint16(out, uint16(size))
-		out = append(out, d.msg[:size]...)
-		next := peekQuery(r)
-		if next == nil || len(out) > maxBatchedReplies {
+		out = c.appendFramed(out, d.msg[:size], query)
+		if query = peekQuery(r); query == nil || len(out) > maxBatchedReplies {
 			return out, true
 		}
-		framed := 2 + len(next)
-		next, hop = wire.StripHopOptions(next, scratch[:])
-		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], next), c.client); !ok {
+		if size, ok = d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client); !ok {
 			return out, true
 		}
-		_, _ = r.Discard(framed) // cannot fail: the bytes are buffered
+		_, _ = r.Discard(2 + len(query)) // cannot fail: the bytes are buffered
 	}
 }
 

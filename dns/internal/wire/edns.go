@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/miekg/dns"
@@ -36,7 +35,7 @@ type EDNS struct {
 }
 
 // UDPLimit returns the size limit of a UDP reply that may cross any network.
-func (e EDNS) UDPLimit() int {
+func (e *EDNS) UDPLimit() int {
 	if !e.Present {
 		return MinUDPSize
 	}
@@ -53,42 +52,91 @@ func NewOPT(do bool) *dns.OPT {
 	return o
 }
 
-// ReplyOptions are the options that a reply can carry. Most are sent only if the query asks for them.
+// ReplyOptions is what the server has to say in reply to a query's options.
 type ReplyOptions struct {
-	NSID     string        // hexadecimal; empty if there is none
+	NSID     string        // empty if there is none
 	Cookie   []byte        // nil if there is none
 	Idle     time.Duration // idle timeout of the connection; 0 for UDP
-	Errors   []dns.EDNS0
-	Personal bool // the answer depends on the client subnet
+	Personal bool          // the answer depends on the client subnet
 }
 
-// ReplyOPT returns the OPT record for the reply, or nil if the query had none.
-func (e EDNS) ReplyOPT(own ReplyOptions) *dns.OPT {
-	if !e.Present {
-		return nil
-	}
-	o := NewOPT(e.DO)
+// AppendOptions appends the packed options that answer those of the query. Every reply gets them from here. Padding is
+// left to the transport; see [AppendPadded].
+func (e *EDNS) AppendOptions(b []byte, own ReplyOptions) []byte {
 	if e.nsid && own.NSID != "" {
-		o.Option = append(o.Option, &dns.EDNS0_NSID{Code: dns.EDNS0NSID, Nsid: own.NSID})
+		b = append(appendOptionHeader(b, dns.EDNS0NSID, len(own.NSID)), own.NSID...)
 	}
 	if e.Subnet != nil && !e.Malformed {
-		// Scope 0 says that the answer is valid for every client (RFC 7871 section 7.2.1).
-		subnet := e.Subnet
-		if own.Personal && len(subnet) > 3 {
-			subnet = slices.Clone(subnet)
+		// The query's scope is 0, which says that the answer is valid for every client (RFC 7871 section 7.2.1).
+		b = AppendOption(b, dns.EDNS0SUBNET, e.Subnet)
+		if own.Personal {
+			subnet := b[len(b)-len(e.Subnet):]
 			subnet[3] = subnet[2] // the answer is valid only for this subnet
 		}
-		o.Option = append(o.Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0SUBNET, Data: subnet})
 	}
 	if own.Cookie != nil {
-		o.Option = append(o.Option, &dns.EDNS0_LOCAL{Code: dns.EDNS0COOKIE, Data: own.Cookie})
+		b = AppendOption(b, dns.EDNS0COOKIE, own.Cookie)
 	}
-	if e.Keepalive && own.Idle > 0 {
-		// Over UDP the option must not be sent (RFC 7828 section 3.3.2).
-		o.Option = append(o.Option, &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE, Timeout: keepaliveUnits(own.Idle)})
+	if e.Keepalive && own.Idle > 0 { // over UDP the option must not be sent (RFC 7828 section 3.3.2)
+		b = binary.BigEndian.AppendUint16(appendOptionHeader(b, dns.EDNS0TCPKEEPALIVE, 2), keepaliveUnits(own.Idle))
 	}
-	o.Option = append(o.Option, own.Errors...)
+	return b
+}
+
+// optionHeader is the size of an option's code and length.
+const optionHeader = 4
+
+func appendOptionHeader(b []byte, code uint16, size int) []byte {
+	return binary.BigEndian.AppendUint32(b, uint32(code)<<16|uint32(size))
+}
+
+// AppendOption appends one option.
+func AppendOption(b []byte, code uint16, data []byte) []byte {
+	return append(appendOptionHeader(b, code, len(data)), data...)
+}
+
+// ErrorSize is the size of an extended error without text.
+const ErrorSize = optionHeader + 2
+
+// AppendError appends an extended error (RFC 8914).
+func AppendError(b []byte, code uint16, text []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(appendOptionHeader(b, dns.EDNS0EDE, 2+len(text)), code), text...)
+}
+
+// AppendOPT appends the packed form of [NewOPT], with packed options and extended errors.
+func AppendOPT(b []byte, do bool, options, errors []byte) []byte {
+	flags, size := byte(0), len(options)+len(errors)
+	if do {
+		flags = 1 << 7
+	}
+	b = append(b, 0, 0, byte(dns.TypeOPT), UDPSize>>8, UDPSize&0xff, 0, 0, flags, 0, byte(size>>8), byte(size))
+	if size == 0 {
+		return b
+	}
+	return append(append(b, options...), errors...)
+}
+
+// ReplyOPT is [AppendOPT] for a message that is not packed yet.
+func ReplyOPT(do bool, options []byte, errors []dns.EDNS0) *dns.OPT {
+	o := NewOPT(do)
+	for len(options) > 0 {
+		code, data, rest, _ := cutOption(options) // they are our own
+		o.Option, options = append(o.Option, &dns.EDNS0_LOCAL{Code: code, Data: data}), rest
+	}
+	o.Option = append(o.Option, errors...)
 	return o
+}
+
+// cutOption splits off the first option. It fails if the option is incomplete.
+func cutOption(options []byte) (code uint16, data, rest []byte, ok bool) {
+	if len(options) < optionHeader {
+		return 0, nil, nil, false
+	}
+	end := optionHeader + int(binary.BigEndian.Uint16(options[2:]))
+	if end > len(options) {
+		return 0, nil, nil, false
+	}
+	return binary.BigEndian.Uint16(options), options[optionHeader:end], options[end:], true
 }
 
 // keepaliveUnits converts a duration to the option's unit of 100 ms.
@@ -162,19 +210,23 @@ func FindEDNS(h Header, msg []byte) EDNS {
 // parseOPT parses an OPT record. It skips the options of unknown EDNS versions.
 func parseOPT(r Record) EDNS {
 	e := EDNS{Present: true, Version: uint8(r.TTL >> 16), Size: r.Class, DO: r.TTL&0x8000 != 0}
-	if e.Version > 0 {
-		return e
-	}
-	for data := r.Data; len(data) > 0; {
-		if len(data) < 4 || len(data)-4 < int(binary.BigEndian.Uint16(data[2:])) {
-			e.Malformed = true
-			return e
-		}
-		code, end := binary.BigEndian.Uint16(data), 4+int(binary.BigEndian.Uint16(data[2:]))
-		e.option(code, data[4:end])
-		data = data[end:]
+	if e.Version == 0 {
+		e.ReadOptions(r.Data)
 	}
 	return e
+}
+
+// ReadOptions parses the data of an OPT record. Subnet and Cookie share its memory.
+func (e *EDNS) ReadOptions(options []byte) {
+	for len(options) > 0 {
+		code, data, rest, ok := cutOption(options)
+		if !ok {
+			e.Malformed = true
+			return
+		}
+		e.option(code, data)
+		options = rest
+	}
 }
 
 // option parses one option. It ignores unknown options (RFC 6891 section 6.1.2) and repeated ones.
@@ -202,23 +254,22 @@ func subnetWellFormed(data []byte) bool {
 		return false
 	}
 	bits, addr := int(data[2]), data[4:]
-	maxAllowed := map[uint16]int{1: 32, 2: 128}[binary.BigEndian.Uint16(data)] // family 0 has no address
-	if bits > maxAllowed || binary.BigEndian.Uint16(data) > 2 || len(addr) != (bits+7)/8 {
+	family, maxBits := int(binary.BigEndian.Uint16(data)), [...]int{0, 32, 128} // family 0 has no address
+	if family >= len(maxBits) || bits > maxBits[family] || len(addr) != (bits+7)/8 {
 		return false
 	}
 	return bits%8 == 0 || addr[len(addr)-1]<<(bits%8) == 0
 }
 
-// SubnetAddr returns the address in a client subnet option (RFC 7871 section 6). It is invalid if there is none.
-func SubnetAddr(data []byte) netip.Addr {
-	if len(data) < 4 {
-		return netip.Addr{}
+// Origin returns the address in the client subnet option (RFC 7871 section 6), or client if there is none.
+func (e *EDNS) Origin(client netip.Addr) netip.Addr {
+	if e.Subnet == nil || e.Malformed {
+		return client
 	}
-	full := make([]byte, 4)
-	if data[1] == 2 { // family 2 is IPv6
-		full = make([]byte, 16)
+	var full [16]byte
+	copy(full[:], e.Subnet[4:])
+	if e.Subnet[1] == 2 { // family 2 is IPv6
+		return netip.AddrFrom16(full).Unmap()
 	}
-	copy(full, data[4:])
-	a, _ := netip.AddrFromSlice(full)
-	return a
+	return netip.AddrFrom4([4]byte(full[:]))
 }

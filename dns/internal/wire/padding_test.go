@@ -3,7 +3,6 @@ package wire
 import (
 	"bytes"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 )
@@ -22,37 +21,7 @@ func asking(t *testing.T, options ...dns.EDNS0) []byte {
 	return msg
 }
 
-func TestStripHopOptions(t *testing.T) {
-	bare := asking(t)
-	padding := &dns.EDNS0_PADDING{Padding: make([]byte, 60)}
-	keepalive := &dns.EDNS0_TCP_KEEPALIVE{Code: dns.EDNS0TCPKEEPALIVE}
-	nsid := &dns.EDNS0_NSID{Code: dns.EDNS0NSID}
-	long := &dns.EDNS0_PADDING{Padding: make([]byte, 512)}
-	for name, tc := range map[string]struct {
-		query []byte
-		want  HopOptions
-		bare  bool
-	}{
-		"none":      {bare, HopOptions{}, true},
-		"padding":   {asking(t, padding), HopOptions{Padding: true}, true},
-		"both":      {asking(t, keepalive, padding), HopOptions{Padding: true, Keepalive: true}, true},
-		"another":   {asking(t, padding, nsid), HopOptions{}, false},
-		"too long":  {asking(t, long), HopOptions{}, false},
-		"cut":       {asking(t, padding)[:80], HopOptions{}, false},
-		"left over": {append(asking(t, padding), 0), HopOptions{}, false},
-	} {
-		before := bytes.Clone(tc.query)
-		got, w := StripHopOptions(tc.query, make([]byte, 512))
-		if w != tc.want || bytes.Equal(got, bare) != tc.bare || !bytes.Equal(tc.query, before) {
-			t.Errorf("%s: %+v, %x", name, w, got)
-		}
-		if !tc.bare && !bytes.Equal(got, tc.query) {
-			t.Errorf("%s: the query came back changed", name)
-		}
-	}
-}
-
-func TestApplyHopOptions(t *testing.T) {
+func TestAppendPadded(t *testing.T) {
 	reply := func(size int, opt bool) []byte {
 		m := new(dns.Msg)
 		m.SetQuestion("web.service.consul.", dns.TypeTXT)
@@ -71,42 +40,20 @@ func TestApplyHopOptions(t *testing.T) {
 		}
 		return msg
 	}
+	padded := asking(t, &dns.EDNS0_NSID{Code: dns.EDNS0NSID}, &dns.EDNS0_PADDING{Padding: make([]byte, 60)})
 	for name, tc := range map[string]struct {
-		reply []byte
-		w     HopOptions
-		want  int // bytes; 0 for unchanged
+		reply, query []byte
+		want         int // bytes
 	}{
-		"small":          {reply(10, true), HopOptions{Padding: true}, 468},
-		"large":          {reply(600, true), HopOptions{Padding: true}, 936},
-		"at the end":     {reply(61475, true), HopOptions{Padding: true}, 0},
-		"keepalive":      {reply(10, true), HopOptions{Keepalive: true}, len(reply(10, true)) + 6},
-		"no EDNS":        {reply(10, false), HopOptions{Padding: true, Keepalive: true}, 0},
-		"nothing wished": {reply(10, true), HopOptions{}, 0},
+		"small":      {reply(10, true), padded, 468},
+		"large":      {reply(600, true), padded, 936},
+		"at the end": {reply(61475, true), padded, dns.MaxMsgSize},
+		"no OPT":     {reply(10, false), padded, len(reply(10, false))},
+		"not asked":  {reply(10, true), asking(t), len(reply(10, true))},
 	} {
-		msg := make([]byte, dns.MaxMsgSize)
-		n := tc.w.Apply(msg, copy(msg, tc.reply), 10*time.Second)
-		if tc.want == 0 {
-			tc.want = len(tc.reply)
-		}
-		if name == "at the end" {
-			tc.want = dns.MaxMsgSize
-		}
-		m := new(dns.Msg)
-		if err := m.Unpack(msg[:n]); err != nil || n != tc.want {
-			t.Errorf("%s: %d octets, want %d; %v", name, n, tc.want, err)
-			continue
-		}
-		for _, o := range optionsIn(m) {
-			if k, ok := o.(*dns.EDNS0_TCP_KEEPALIVE); ok && k.Timeout != 100 {
-				t.Errorf("%s: keepalive of %d", name, k.Timeout)
-			}
+		msg := AppendPadded([]byte("before"), tc.reply, tc.query)[len("before"):]
+		if err := new(dns.Msg).Unpack(msg); err != nil || len(msg) != tc.want || lastOPT(msg) != lastOPT(tc.reply) {
+			t.Errorf("%s: %d octets, want %d; %v", name, len(msg), tc.want, err)
 		}
 	}
-}
-
-func optionsIn(m *dns.Msg) []dns.EDNS0 {
-	if o := m.IsEdns0(); o != nil {
-		return o.Option
-	}
-	return nil
 }
