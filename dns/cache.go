@@ -25,6 +25,8 @@ const (
 	slotBytes = 400
 	// flushInterval is the longest time that a busy worker holds back its metrics.
 	flushInterval = 100 * time.Millisecond
+	// maxNamedType stands for itself and all higher query types, which the metrics count as "other".
+	maxNamedType = dns.TypeANY + 1
 )
 
 // Cache answers simple queries from packed responses. This is the fast path: a hit allocates nothing.
@@ -69,13 +71,14 @@ type Cache struct {
 	flushed time.Time
 	took    time.Duration // duration of the last batch
 
+	hitCells    map[uint32]int        // see hitCell
 	cookieCells [len(cookieNames)]int // metrics cells by cookie state
 }
 
 // NewCache returns a cache for one worker, for UDP or for TCP. The memory limit is divided by the number of workers.
 func (h *Handler) NewCache(udp bool, workers int) *Cache {
 	c := &Cache{
-		h: h, udp: udp, seed: maphash.MakeSeed(), tally: h.metrics.NewTally(),
+		h: h, udp: udp, seed: maphash.MakeSeed(), tally: h.metrics.NewTally(), hitCells: map[uint32]int{},
 		table:  answerTable{maxBytes: max(cacheBytes/workers, minCacheBytes)},
 		picker: balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
 	}
@@ -92,18 +95,27 @@ func (c *Cache) Begin() {
 	set, view, before := c.h.current.Load(), c.h.src.View(), c.now
 	c.now, c.batch, c.pathLimits = time.Now(), c.batch+1, c.h.paths.Any()
 	c.usable = view.Ready && view.Age <= set.cfg.StaleAfter
+	if set != c.set {
+		c.set = set
+		c.clear()
+	}
 	if !c.usable {
 		return
 	}
 	now := view.Snapshot.Generation()
-	if set != c.set || view.Access != c.access || view.Signing != c.signing || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
-		c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
-		c.denier.reset()
+	if view.Access != c.access || view.Signing != c.signing || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
+		c.clear()
 	}
 	if now != c.generation {
 		c.validSince = c.batch
 	}
-	c.set, c.view, c.serial, c.access, c.signing, c.generation = set, view, view.ZoneSerial(), view.Access, view.Signing, now
+	c.view, c.serial, c.access, c.signing, c.generation = view, view.ZoneSerial(), view.Access, view.Signing, now
+}
+
+// clear drops all responses.
+func (c *Cache) clear() {
+	c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
+	c.denier.reset()
 }
 
 // End finishes a batch and releases the catalog snapshot.
@@ -127,7 +139,7 @@ func (c *Cache) Idle() {
 // If ok is false, the query is unchanged and the caller must pass it to [Handler.ServeWire].
 func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
 	q := &c.query
-	if !c.usable || !q.read(msg[:n]) {
+	if !q.read(msg[:n]) {
 		return 0, false
 	}
 	c.answerOptions(client)
@@ -148,6 +160,12 @@ func (c *Cache) answerOptions(client netip.Addr) {
 // answer is Answer for the current query.
 func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
 	q, path := &c.query, metrics.Hit
+	if c.set.recursor != nil && c.set.resolver.Outside(q.key[:q.name]) {
+		return c.forward(msg, client) // needs no catalog
+	}
+	if !c.usable {
+		return 0, false
+	}
 	hash := maphash.Bytes(c.seed, q.wireKey())
 	if c.limited() {
 		hash = ^hash // a different answer needs a different slot
@@ -172,6 +190,9 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 		c.store(hash, resp)
 	}
 	if resp.slow {
+		if resp.reason.Kind == resolve.NotInZone {
+			return c.forward(msg, client)
+		}
 		return 0, false
 	}
 	var to replyParams
@@ -190,6 +211,38 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 		c.count(path, msg, resp, client)
 	}
 	return size, true
+}
+
+// forward answers a query outside our zones from the recursors' cache. Workers keep no copies, which a flush would have
+// to find. Refusals are left to the slow path.
+func (c *Cache) forward(msg []byte, client netip.Addr) (size int, ok bool) {
+	q := &c.query
+	var to replyParams
+	c.fillParams(&to, client)
+	room := to.limit - q.optSize(nil)
+	if !to.recursion || msg[2]&wire.BitRD == 0 || c.set.cfg.DisableCompression || room < q.end() {
+		return 0, false
+	}
+	if size, ok = c.set.recursor.AnswerCached(msg[:room], q.wireKey(), q.edns.DO, c.now); !ok {
+		return 0, false
+	}
+	rcode := int(msg[3] & 0xf)
+	if size = c.rateLimit(msg, q.putOPT(msg, size, nil), rcode, client); size > 0 {
+		c.tally.Count(c.hitCell(q.qtype, rcode))
+		c.log(metrics.Hit, msg, client, rcode, &resolve.Reason{})
+	}
+	return size, true
+}
+
+// hitCell returns the metrics cell that counts hits for a query type and an rcode.
+func (c *Cache) hitCell(qtype uint16, rcode int) int {
+	key := uint32(min(qtype, maxNamedType))<<16 | uint32(rcode)
+	cell, ok := c.hitCells[key]
+	if !ok {
+		cell = c.tally.Cell(metrics.Hit, dns.TypeToString[qtype], wire.RcodeName(rcode))
+		c.hitCells[key] = cell
+	}
+	return cell
 }
 
 // wantsSignatures reports whether the reply to the current query is signed.

@@ -54,15 +54,46 @@ func hitAllocatesNothing(t *testing.T, access *resolve.Access) {
 		{"s0.service.consul.", mdns.TypeA, 1232}, {"s1.service.consul.", mdns.TypeSRV, 1232}, {"S1.service.consul.", mdns.TypeSRV, 0},
 		{"none.service.consul.", mdns.TypeA, 1232}, {"n1.node.consul.", mdns.TypeA, 0}, {"0a000001.addr.consul.", mdns.TypeA, 0},
 	} {
-		query := dnstest.PackQuery(t, q.name, q.qtype, q.size)
-		cache.Answer(out, query, dnstest.Localhost)
-		hit := func() {
-			if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
-				t.Fatalf("%s: not from the cache", q.name)
+		for _, query := range [][]byte{dnstest.PackQuery(t, q.name, q.qtype, q.size), withOptions(t, q.name, q.qtype, usualOptions...)} {
+			cache.Answer(out, query, dnstest.Localhost)
+			hit := func() {
+				if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
+					t.Fatalf("%x: not from the cache", query)
+				}
+			}
+			if n := testing.AllocsPerRun(200, hit); n > 0 {
+				t.Errorf("%x: %v allocations", query, n)
 			}
 		}
-		if n := testing.AllocsPerRun(200, hit); n > 0 {
-			t.Errorf("%+v: %v allocations", q, n)
+	}
+}
+
+// usualOptions are a cookie and a client subnet.
+var usualOptions = []mdns.EDNS0{queryOptions[0], queryOptions[2]}
+
+// withOptions returns a query with RD and EDNS options.
+func withOptions(t testing.TB, name string, qtype uint16, options ...mdns.EDNS0) []byte {
+	return dnstest.PackQueryWith(t, name+" "+mdns.TypeToString[qtype], func(m *mdns.Msg) {
+		m.RecursionDesired, m.SetEdns0(1232, false).IsEdns0().Option = true, options
+	})
+}
+
+// BenchmarkHitWithOptions asks for one name, without and with options.
+func BenchmarkHitWithOptions(b *testing.B) {
+	h := dnstest.NewHandler(b, dnstest.LiveSource{State: catalogOf(b, 1, 3)}, nil)
+	for name, options := range map[string][]mdns.EDNS0{"none": nil, "cookie": usualOptions[:1], "subnet": usualOptions[1:]} {
+		b.Run(name, func(b *testing.B) { benchmarkQuery(b, h, withOptions(b, "s0.service.consul.", mdns.TypeA, options...)) })
+	}
+}
+
+// benchmarkQuery repeats one query, as one batch.
+func benchmarkQuery(b *testing.B, h *dns.Handler, query []byte) {
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
+	cache.Begin()
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, ok := cache.Again(out, query, dnstest.Localhost); !ok {
+			b.Fatal("not from the cache")
 		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
-	"muster/metrics"
 )
 
 const (
@@ -25,8 +24,8 @@ const (
 	maxWeighted = 256
 )
 
-// compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved again.
-// It is nil if nothing may be cached; the slow path then reports any error.
+// compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved again,
+// or comes from the recursors. It is nil if nothing may be cached; the slow path then reports any error.
 func (c *Cache) compile(q *simpleQuery) (resp *packedResponse) {
 	return c.compileSubset(q, resolve.Subset{})
 }
@@ -68,7 +67,8 @@ func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packed
 	if only.Entries != nil {
 		a.Extra = nil
 	}
-	if !c.source.used && len(deps.Watches) <= maxWatches {
+	forwarded := a.Reason.Kind == resolve.NotInZone && c.set.recursor != nil
+	if !forwarded && !c.source.used && len(deps.Watches) <= maxWatches {
 		resp = c.pack(q, query, &a, deps.Draws, patchable)
 	}
 	if resp != nil && patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
@@ -80,7 +80,7 @@ func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packed
 		resp = &packedResponse{data: append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.name+2), q.wireKey()...), slow: true}
 	}
 	resp.watches, resp.name, resp.reason, resp.renew = deps.Watches, uint8(q.name), a.Reason, renew
-	resp.cell, resp.instances = c.cellOf(resp, q.qtype), a.Instances
+	resp.cell, resp.instances = c.hitCell(q.qtype, resp.rcode()), a.Instances
 	resp.computeSize()
 	return resp
 }
@@ -93,17 +93,14 @@ func (resp *packedResponse) computeSize() {
 	}
 }
 
-// cellOf returns the metrics cell that counts hits of a response.
-func (c *Cache) cellOf(resp *packedResponse, qtype uint16) int {
-	return c.tally.Cell(metrics.Hit, dns.TypeToString[qtype], wire.RcodeName(resp.rcode()))
-}
-
 // cacheable reports whether an answer depends only on the catalog and the question.
 func (c *Cache) cacheable(a *resolve.Answer) bool {
 	switch {
 	case a.Stale, a.Rcode == dns.RcodeServerFailure:
 		return false
-	case a.Reason.Kind == resolve.NotInZone, a.Outside != "":
+	case a.Reason.Kind == resolve.NotInZone:
+		return true // with recursors, the response only says that the name is theirs
+	case a.Outside != "":
 		return c.set.recursor == nil // a recursor's answer has its own TTL
 	}
 	return c.set.recursor == nil || len(c.set.resolver.ExternalTargets(a)) == 0

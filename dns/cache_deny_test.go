@@ -88,7 +88,7 @@ func (p *pair) deny(t *rapid.T, query []byte) (why string, ok bool) {
 		return "", false
 	}
 	got, want := out[:n], exchange(&dnstest.Writer{From: client, OverUDP: udp}, p.h, query)
-	if !bytes.Equal(inLower(got), inLower(want)) {
+	if !bytes.Equal(inLower(blankCookie(got)), inLower(blankCookie(want))) {
 		t.Fatalf("denied\n%x\nslow path\n%x\n%s", got, want, unpack(t, want))
 	}
 	if !bytes.Equal(questionIn(got), questionIn(query)) {
@@ -97,7 +97,7 @@ func (p *pair) deny(t *rapid.T, query []byte) (why string, ok bool) {
 	if m := unpack(t, got); m.Rcode != mdns.RcodeNameError {
 		t.Fatalf("denied by %s", m)
 	} else if o := m.IsEdns0(); o != nil {
-		why, _, _ = strings.Cut(o.Option[0].(*mdns.EDNS0_EDE).ExtraText, ` "`)
+		why, _, _ = strings.Cut(o.Option[len(o.Option)-1].(*mdns.EDNS0_EDE).ExtraText, ` "`)
 		why, _, _ = strings.Cut(why, ":")
 	}
 	return why, true

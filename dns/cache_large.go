@@ -188,7 +188,7 @@ func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	own := *l.resp
-	own.cell = c.cellOf(&own, q.qtype)
+	own.cell = c.hitCell(q.qtype, own.rcode())
 	return &own
 }
 

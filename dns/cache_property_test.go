@@ -107,6 +107,7 @@ func drawConfig(t *rapid.T) resolve.Config {
 	cfg.OnlyPassing, cfg.EnableTruncate = rapid.Bool().Draw(t, "only_passing"), rapid.Bool().Draw(t, "truncate")
 	cfg.DisableCompression = some("compression", 0, 0, 1) == 1
 	cfg.EnableAdditionalNodeMetaTXT = rapid.Bool().Draw(t, "meta")
+	cfg.NSID = rapid.SampledFrom([]string{"", "agent-1"}).Draw(t, "nsid")
 	cfg.ServiceMetaTXT = []string{"m*"}
 	cfg.NodeTTL = time.Duration(some("node_ttl", 0, 7)) * time.Second
 	if some("static", 0, 1) == 1 {
@@ -266,6 +267,7 @@ func drawMessage(t *rapid.T, name []byte) []byte {
 	m.AuthenticatedData, m.Truncated = rapid.Bool().Draw(t, "ad"), rapid.Bool().Draw(t, "tc")
 	if size := rapid.SampledFrom([]int{-1, 0, 511, 512, 540, 600, 1000, 1232, 4096}).Draw(t, "edns"); size >= 0 {
 		m.SetEdns0(uint16(size), rapid.Bool().Draw(t, "do"))
+		m.IsEdns0().Option = rapid.SliceOfN(rapid.SampledFrom(queryOptions), 0, 3).Draw(t, "options")
 	}
 	msg, err := m.Pack()
 	if err != nil {
@@ -273,6 +275,29 @@ func drawMessage(t *rapid.T, name []byte) []byte {
 	}
 	const at = 12 // offset of the root label
 	return slices.Concat(msg[:at], name, msg[at+1:])
+}
+
+// clientCookie appears nowhere else in a message.
+const clientCookie = "\xf1\xf2\xf3\xf4\xf5\xf6\xf7\xf8"
+
+func option(code uint16, data string) mdns.EDNS0 {
+	return &mdns.EDNS0_LOCAL{Code: code, Data: []byte(data)}
+}
+
+// queryOptions has every option that gets a reply, an unknown one and a malformed one.
+var queryOptions = []mdns.EDNS0{
+	option(mdns.EDNS0COOKIE, clientCookie), option(mdns.EDNS0COOKIE, clientCookie+"of another server"),
+	option(mdns.EDNS0SUBNET, "\x00\x01\x18\x00\x0a\x00\x01"), option(mdns.EDNS0SUBNET, "\x00\x02\x20\x00\x20\x01\x0d\xb8"),
+	option(mdns.EDNS0SUBNET, "\x00\x01\x00\x00"), option(mdns.EDNS0NSID, ""), option(mdns.EDNS0TCPKEEPALIVE, ""),
+	option(mdns.EDNS0PADDING, "\x00\x00\x00"), option(65001, "unknown"), option(mdns.EDNS0COOKIE, "short"),
+}
+
+// blankCookie clears the time and the hash of a reply's server cookie, which differ from call to call.
+func blankCookie(reply []byte) []byte {
+	if at := bytes.LastIndex(reply, []byte(clientCookie+"\x01\x00\x00\x00")); at >= 0 {
+		clear(reply[at+12 : at+24])
+	}
+	return reply
 }
 
 func mixCase(name string, bits uint64) string {
@@ -295,7 +320,7 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	out := make([]byte, mdns.MaxMsgSize)
 	n, ok := p.cache[udp].Answer(out, query, client)
 	got := out[:n]
-	if !ok || rapid.IntRange(0, 3).Draw(t, "with options") == 0 { // workers do not answer queries with options
+	if !ok || rapid.IntRange(0, 3).Draw(t, "shared cache") == 0 {
 		if got, ok = dns.AnswerLarge(p.h, query, client, udp); !ok {
 			return false
 		}
@@ -308,7 +333,7 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	if !bytes.Equal(got[:2], query[:2]) || !bytes.Equal(questionIn(got), questionIn(query)) {
 		t.Fatalf("reply %x to %x", got, query)
 	}
-	p.compare(t, unpack(t, got), unpack(t, want), query, udp)
+	p.compare(t, unpack(t, blankCookie(got)), unpack(t, blankCookie(want)), query, udp)
 	return true
 }
 
@@ -352,6 +377,9 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 	if len(whole[0]) <= len(g[0]) && len(whole[2]) <= len(g[2]) {
 		t.Fatalf("cache says\n%s\nslow path\n%s", got, want)
 	}
+	if fmt.Sprint(got.IsEdns0()) != fmt.Sprint(want.IsEdns0()) {
+		t.Fatalf("the OPT records differ: cache says\n%s\nslow path\n%s", got, want)
+	}
 	got.Truncated, want.Truncated = got.Truncated && sameSize(all), want.Truncated && sameSize(all)
 	if got.MsgHdr != want.MsgHdr || !slices.Equal(g[1], w[1]) || sameSize(all) && len(g[0]) != len(w[0]) {
 		t.Fatalf("cache says\n%s\nslow path\n%s", got, want)
@@ -361,7 +389,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 			t.Fatalf("duplicate record\n%s", got)
 		}
 		for _, rr := range section {
-			if !slices.Contains(whole[i], rr) {
+			if !slices.Contains(whole[i], rr) && !strings.Contains(rr, "opt pseudosection") {
 				t.Fatalf("%s is not in\n%s", rr, all)
 			}
 		}

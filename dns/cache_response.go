@@ -24,7 +24,7 @@ type packedResponse struct {
 	maxRecord           uint16 // size of the largest selectable record; 0 if there are none
 	maxSize             uint16 // size of the longest reply without OPT; 65535 if it is longer or a limit always drops records
 	name                uint8  // length of the query name
-	slow                bool   // only the slow path can answer; data has just the question
+	slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
 	selection           *selection
 	cell                int // metrics cell

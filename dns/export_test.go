@@ -53,9 +53,6 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 // Stored returns the number of responses in the main table, and their size in bytes.
 func (c CacheDriver) Stored() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
 
-// IsSimpleQuery reports whether a message has the form that a Cache can answer.
-func IsSimpleQuery(msg []byte) bool { return new(simpleQuery).read(msg) }
-
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(msg []byte) bool {
 	head, ok := wire.ReadHeader(msg)
@@ -141,6 +138,7 @@ func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []b
 	}
 	set := h.current.Load()
 	q.client, q.udp = client.Unmap(), udp
+	h.checkCookie(q, time.Now())
 	q.size = h.paths.Limit(q.client, set.udpSize(q.edns, q.client), time.Now())
 	r, ok := h.answerLarge(set, msg, q, true)
 	return r.msg, ok

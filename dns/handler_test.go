@@ -336,8 +336,7 @@ func TestQueryLogPath(t *testing.T) {
 		m := new(mdns.Msg)
 		m.SetQuestion("down.service.consul.", mdns.TypeA)
 		if i == 2 {
-			m.SetEdns0(1232, false)
-			m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_NSID{Code: mdns.EDNS0NSID}}
+			dnstest.ForSlowPath(m)
 		}
 		if _, _, err := (&mdns.Client{Timeout: testwait.Timeout}).ExchangeWithConn(m, conn); err != nil {
 			t.Fatal(err)

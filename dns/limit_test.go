@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -105,6 +106,59 @@ func TestCookies(t *testing.T) {
 	if _, reply := send(t, h, "web.service.consul. A", "", false); reply.IsEdns0() != nil {
 		t.Errorf("no EDNS: %s", reply)
 	}
+}
+
+// TestCookiesOnTheFastPath checks that the cache verifies, counts and renews cookies, and exempts only a valid one from
+// the rate limit.
+func TestCookiesOnTheFastPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, reg := resolve.DefaultConfig(), metrics.New(metrics.Build{})
+		cfg.RateLimit, cfg.RateLimitSlip = 1, 1
+		h, err := dns.NewHandler(cfg, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dns.Deps{Metrics: reg.DNS})
+		if err != nil {
+			t.Fatal(err)
+		}
+		cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
+		ask := func(cookie, from string) *mdns.Msg {
+			query, reply := withOptions(t, "web.service.consul.", mdns.TypeA, &mdns.EDNS0_COOKIE{Code: mdns.EDNS0COOKIE, Cookie: cookie}), new(mdns.Msg)
+			if n, ok := cache.Answer(out, query, netip.MustParseAddr(from)); !ok || reply.Unpack(out[:n]) != nil {
+				t.Fatalf("cookie %s: no reply from the cache", cookie)
+			}
+			return reply
+		}
+		const client = "0102030405060708"
+		good := cookieOf(ask(client, "203.0.113.1")) // spends the network's budget
+		for _, c := range []struct {
+			name, cookie, from string
+			slips, same        bool
+		}{
+			{"the client's own", client, "203.0.113.1", true, true},
+			{"ours", good, "203.0.113.1", false, true},
+			{"ours, from a neighbor", good, "203.0.113.2", true, false},
+		} {
+			if reply := ask(c.cookie, c.from); reply.Truncated != c.slips || len(cookieOf(reply)) != len(good) || (cookieOf(reply) == good) != c.same {
+				t.Errorf("%s: %s", c.name, reply)
+			}
+		}
+		time.Sleep(31 * time.Minute)
+		if renewed := cookieOf(ask(good, "203.0.113.1")); renewed == good {
+			t.Error("an old cookie is not renewed")
+		}
+		cache.Idle()
+		reading, err := reg.Read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		counted := map[string]float64{}
+		for _, v := range reading.Counters {
+			if v.Name == "muster_dns_cookies_total" {
+				counted[v.Labels["cookie"]] = v.Value
+			}
+		}
+		if got := fmt.Sprint(counted); got != "map[bad:1 client:2 good:2 malformed:0]" {
+			t.Errorf("cookies counted: %s", got)
+		}
+	})
 }
 
 // TestReplyRateLimit checks what limited clients get for each kind of query, and who is exempt.

@@ -174,3 +174,6 @@ func foldInto(dst, name []byte) {
 		dst[i] = c
 	}
 }
+
+// IsSimpleQuery reports whether a message has the form that a [Cache] can answer.
+func IsSimpleQuery(msg []byte) bool { return new(simpleQuery).read(msg) }

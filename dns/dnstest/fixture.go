@@ -139,7 +139,10 @@ func PackQueryWith(t testing.TB, ask string, change func(*mdns.Msg)) []byte {
 	return msg
 }
 
-// WithNSID adds the NSID option, which forces the slow path.
+// ForSlowPath gives a query an rcode, which the slow path ignores and the fast path does not accept.
+func ForSlowPath(m *mdns.Msg) { m.Rcode = mdns.RcodeFormatError }
+
+// WithNSID adds the NSID option.
 func WithNSID(m *mdns.Msg) {
 	o := m.SetEdns0(4096, false).IsEdns0()
 	o.Option = append(o.Option, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -67,6 +68,17 @@ func (r *Resolver) Absent(name []byte, v View, index *NameIndex) (origin string,
 	}
 	why, ok = r.absentInCatalog(parseName(labels), v, index)
 	return z.wire, why, ok
+}
+
+// Outside reports whether a name is outside our zones whatever the catalog holds. It is false for names in arpa, where
+// that takes a lookup. The name is lower case and in wire format. Outside allocates nothing.
+func (r *Resolver) Outside(name []byte) bool {
+	for ; name[0] != 0; name = name[1+name[0]:] {
+		if string(name) == "\x04arpa\x00" || slices.ContainsFunc(r.zones, func(z *zone) bool { return string(name) == z.wire }) {
+			return false
+		}
+	}
+	return true
 }
 
 // splitZone returns the zone of a lower-case name in wire format, and appends the labels below the origin to into. The

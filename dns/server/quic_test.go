@@ -71,7 +71,6 @@ func framed(query []byte) []byte {
 func TestOverQUIC(t *testing.T) {
 	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
 	conn := dialQUIC(t, s, cfg)
-	nsid := &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID} // only the slow path answers that
 	cases := []struct {
 		name    string
 		query   []byte
@@ -80,8 +79,8 @@ func TestOverQUIC(t *testing.T) {
 	}{
 		{"plain", padded(t, 0, "n1.node.consul.", mdns.TypeA, false), false, 1},
 		{"padded", padded(t, 0, "n1.node.consul.", mdns.TypeA, true), true, 1},
-		{"slow", padded(t, 0, "n2.node.consul.", mdns.TypeA, false, nsid), false, 1},
-		{"slow and padded", padded(t, 0, "n2.node.consul.", mdns.TypeA, true, nsid), true, 1},
+		{"slow", padded(t, 0, "n2.node.consul.", mdns.TypeA, false, dnstest.ForSlowPath), false, 1},
+		{"slow and padded", padded(t, 0, "n2.node.consul.", mdns.TypeA, true, dnstest.ForSlowPath), true, 1},
 		{"no such name", padded(t, 0, "nope.node.consul.", mdns.TypeA, true), true, 0},
 	}
 	done := make(chan struct{})
@@ -123,7 +122,9 @@ func TestQUICRules(t *testing.T) {
 		{"nothing", nil, "one DNS message"},
 		{"too long", framed(make([]byte, 5000)), "more than 4096 octets"},
 		{"a response", framed(response), "a response"},
-		{"keepalive", framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false, &mdns.EDNS0_TCP_KEEPALIVE{Code: mdns.EDNS0TCPKEEPALIVE})), "is for TCP"},
+		{"keepalive", framed(padded(t, 0, "n1.node.consul.", mdns.TypeA, false, func(m *mdns.Msg) {
+			m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_TCP_KEEPALIVE{Code: mdns.EDNS0TCPKEEPALIVE}}
+		})), "is for TCP"},
 	} {
 		reply, err := roundTrip(t, dialQUIC(t, s, cfg), tc.octets)
 		if e, ok := errors.AsType[*quic.ApplicationError](err); !ok || !e.Remote || e.ErrorCode != 2 || !strings.Contains(e.ErrorMessage, tc.want) {

@@ -309,6 +309,9 @@ func newTCPCaches(h *dns.Handler) []*tcpCache {
 // appends the length-prefixed replies to out and discards the answered queries from r. ok is false if the first query
 // needs the slow path. r may be nil.
 func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byte) (replies []byte, ok bool) {
+	if !dns.IsSimpleQuery(query) {
+		return nil, false // without taking the lock
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cache.Begin()

@@ -74,14 +74,17 @@ func overTLS(s *server.Server) string   { a, _ := s.SecureAddrs(); return a[0].S
 func overHTTPS(s *server.Server) string { _, a := s.SecureAddrs(); return a[0].String() }
 
 // padded returns a query with or without padding.
-func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, more ...mdns.EDNS0) []byte {
+func padded(t testing.TB, id uint16, name string, qtype uint16, pad bool, changes ...func(*mdns.Msg)) []byte {
 	t.Helper()
 	m := new(mdns.Msg)
 	m.SetQuestion(name, qtype)
 	m.Id = id
 	m.SetEdns0(1232, false)
-	if m.IsEdns0().Option = more; pad {
-		m.IsEdns0().Option = append(more, &mdns.EDNS0_PADDING{Padding: make([]byte, 30)})
+	if pad {
+		m.IsEdns0().Option = []mdns.EDNS0{&mdns.EDNS0_PADDING{Padding: make([]byte, 30)}}
+	}
+	for _, change := range changes {
+		change(m)
 	}
 	msg, err := m.Pack()
 	if err != nil {
@@ -103,10 +106,9 @@ func TestOverTLS(t *testing.T) {
 	if p := conn.ConnectionState().NegotiatedProtocol; p != "dot" {
 		t.Errorf("speaks %q", p)
 	}
-	nsid := &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID} // only the slow path answers that
 	queries := [][]byte{
 		padded(t, 0, "n1.node.consul.", mdns.TypeA, false), padded(t, 1, "n1.node.consul.", mdns.TypeA, true),
-		padded(t, 2, "n2.node.consul.", mdns.TypeA, false, nsid), padded(t, 3, "n2.node.consul.", mdns.TypeA, true, nsid),
+		padded(t, 2, "n2.node.consul.", mdns.TypeA, false, dnstest.ForSlowPath), padded(t, 3, "n2.node.consul.", mdns.TypeA, true, dnstest.ForSlowPath),
 		padded(t, 4, "nope.node.consul.", mdns.TypeA, true),
 	}
 	for round := range 3 {
@@ -219,7 +221,7 @@ func TestOverHTTPS(t *testing.T) {
 		c.NodeTTL, c.ServiceTTL, c.SOA.MinTTL = 30*time.Second, map[string]time.Duration{"web": 7 * time.Second}, 5
 	})
 	web, missing := padded(t, 0, "web.service.consul.", mdns.TypeA, false), padded(t, 0, "nope.service.consul.", mdns.TypeA, true)
-	slow := padded(t, 0, "n1.node.consul.", mdns.TypeA, false, &mdns.EDNS0_NSID{Code: mdns.EDNS0NSID})
+	slow := padded(t, 0, "n1.node.consul.", mdns.TypeA, false, dnstest.ForSlowPath)
 	get := func(query []byte) string { return "/dns-query?dns=" + base64.RawURLEncoding.EncodeToString(query) }
 	const kind = "application/dns-message"
 	for _, http2 := range []bool{true, false} {

@@ -138,7 +138,7 @@ func burst(t *testing.T, to netip.AddrPort) {
 		case 2:
 			query = dnstest.PackQuery(t, fmt.Sprintf("none%d.service.consul.", id), mdns.TypeSRV, 0)
 		case 3:
-			query = dnstest.PackQueryWith(t, "db.service.consul. SRV", dnstest.WithNSID)
+			query = dnstest.PackQueryWith(t, "db.service.consul. SRV", dnstest.ForSlowPath)
 		case 4:
 			query = dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
 			query[2] |= 0x80 // a response
