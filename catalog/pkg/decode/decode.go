@@ -36,6 +36,10 @@ func (d *decoder) value(to reflect.Value, v *hujson.Value, at path) {
 	case reflect.Map:
 		d.mapping(to, v, at)
 	case reflect.Slice:
+		if to.Type().Elem().Kind() == reflect.Uint8 && v.Value.Kind() == '"' {
+			d.base64(to, v, at)
+			return
+		}
 		d.list(to, v, at)
 	case reflect.Interface:
 		if free := d.untyped(v, at); free != nil { // it stays nil for null

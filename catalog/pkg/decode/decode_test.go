@@ -37,6 +37,7 @@ type outer struct {
 	ByName   map[string]inner  `key:"by_name"`
 	Opt      *inner            `key:"opt"`
 	Free     any               `key:"free"`
+	Secret   []byte            `key:"secret"`
 	Untagged int
 	hidden   int
 	Skipped  int `key:"-"`
@@ -69,6 +70,7 @@ func TestDecodeValues(t *testing.T) {
 		{"empty is not absent", `{"tags":[],"meta":{},"opt":{}}`, outer{Tags: []string{}, Meta: map[string]string{}, Opt: &inner{}}},
 		{"durations", `{"inner":{"interval":"1m30s"},"inners":[{"interval":1000},{"interval":"-1s"}]}`,
 			outer{Inner: inner{Interval: 90 * time.Second}, Inners: []inner{{Interval: time.Microsecond}, {Interval: -time.Second}}}},
+		{"bytes", `{"secret":"c2VjcmV0"}`, outer{Secret: []byte("secret")}},
 		{"embedded", `{"below":"b"}`, outer{base: base{Below: "b"}}},
 		{"alias", `{"inner":{"HowMany":-128}}`, outer{Inner: inner{Count: -128}}},
 		{"keys of maps stay as they are", `{"meta":{"A_b":"1","a_B":"2","x":null},"by_name":{"":{"count":1}}}`,

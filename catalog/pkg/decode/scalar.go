@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,6 +55,16 @@ func (d *decoder) scalar(to reflect.Value, v *hujson.Value, at path) {
 	default:
 		d.number(to, v, at)
 	}
+}
+
+// base64 decodes bytes as encoding/json writes them. They may be a secret, so the problem does not quote them.
+func (d *decoder) base64(to reflect.Value, v *hujson.Value, at path) {
+	data, err := base64.StdEncoding.DecodeString(text(v.Value))
+	if err != nil {
+		d.report(v.StartOffset, at, "is not base64")
+		return
+	}
+	to.SetBytes(data)
 }
 
 func (d *decoder) number(to reflect.Value, v *hujson.Value, at path) {
