@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -30,6 +31,9 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	}
 	deps := server.Deps{Sockets: a.opts.Sockets, Network: a.opts.Network}
 	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.dnsSource.forwardUpdate}
+	deps.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return a.opts.Network.Dial(ctx, new(net.Dialer), network, address)
+	}
 	if a.node.Replica != nil {
 		if err := a.buildTransfer(cfg); err != nil {
 			return err
