@@ -109,7 +109,7 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	defer func() {
 		if err != nil {
 			fd.end()
-			err = fmt.Errorf("feed of %s: %src", addr, err)
+			err = fmt.Errorf("feed of %s: %w", addr, err)
 		}
 	}()
 	params := url.Values{"dc": {dc}, "since": {strconv.FormatUint(since, 10)}}
@@ -334,11 +334,11 @@ func (f *Forwarder) Peek(ctx context.Context, dc, addr string) (Greeting, error)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return Greeting{}, fmt.Errorf("ask %s: %src", addr, responseError(resp))
+		return Greeting{}, fmt.Errorf("ask %s: %w", addr, responseError(resp))
 	}
 	g, err := view.Greet(resp.Body)
 	if err != nil {
-		return g, fmt.Errorf("ask %s: %src", addr, err)
+		return g, fmt.Errorf("ask %s: %w", addr, err)
 	}
 	return g, nil
 }
@@ -362,7 +362,7 @@ func (f *Forwarder) roundTrip(ctx context.Context, dc, addr string, q query) (*h
 	}
 	resp, err := f.conns.forRequests(dc).RoundTrip(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %src", addr, err)
+		return nil, fmt.Errorf("ask %s: %w", addr, err)
 	}
 	return resp, nil
 }
