@@ -26,8 +26,6 @@ func EncodeEntry(c Command) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case len(data) > MaxCommandBytes:
-		return nil, catalog.Errorf(catalog.TooLarge, "command is too large: it has %d bytes, the limit is %d", len(data), MaxCommandBytes)
 	case len(data) > maxRowBytes:
 		for _, part := range Parts(c) {
 			for _, r := range rowsIn(part) {
@@ -36,6 +34,9 @@ func EncodeEntry(c Command) ([]byte, error) {
 				}
 			}
 		}
+	}
+	if len(data) > MaxCommandBytes {
+		return nil, catalog.Errorf(catalog.TooLarge, "command is too large: it has %d bytes, the limit is %d", len(data), MaxCommandBytes)
 	}
 	return data, nil
 }

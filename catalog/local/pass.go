@@ -137,8 +137,12 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	}
 	res, err := y.apply(ctx, &step{command: batch, secret: steps[0].secret})
 	denied := y.cfg.Tokens != nil && catalog.CodeOf(err) == catalog.Denied
+	tooLarge := catalog.CodeOf(err) == catalog.TooLarge // the agent started with it; see Store.checkSize
 	switch {
-	case !denied:
+	case tooLarge && len(steps) == 1:
+		_, failed := y.sendAll(ctx, steps[0].fallback)
+		return err, failed
+	case !denied && !tooLarge:
 		y.recordSent(steps, err == nil)
 		if err != nil {
 			return nil, err

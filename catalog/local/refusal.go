@@ -100,13 +100,10 @@ func (s step) withToken(secret string) step {
 	return s
 }
 
-// healthFallback returns the steps that the node's token writes when a registration is denied: the results of the
+// healthFallback returns the steps that the node's token writes when a registration is refused: the results of the
 // checks that the catalog has. If a failing check is missing from the catalog, the instance is removed, because nothing
 // else takes it out of DNS.
 func (d *planner) healthFallback(key registrationKey, r *command.Register) []step {
-	if d.secrets == nil {
-		return nil
-	}
 	var steps []step
 	for _, want := range r.Checks {
 		have := d.have.checks[want.ID]

@@ -141,3 +141,41 @@ func TestCheckIsRemovedWithItsToken(t *testing.T) {
 		b.want(t, "extra", "")
 	})
 }
+
+// limitedReplica refuses what does not fit a raft entry, as servers do.
+type limitedReplica struct{ *replica }
+
+func (l limitedReplica) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	if _, err := command.EncodeEntry(c); err != nil {
+		return command.Result{}, err
+	}
+	return l.replica.Apply(ctx, c)
+}
+
+func TestOversizedRegistrations(t *testing.T) {
+	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) { sc.Applier = limitedReplica{b.replica} }, func(b *fixture) {
+		must(t, b.store.Register(svc("a", ttl("c")), false))
+		b.report(t, "c", catalog.Passing)
+		huge, hugeCheck := svc("a", ttl("c")), ttl("d")
+		huge.Tags, hugeCheck.Notes = []string{strings.Repeat("<", 200_000)}, strings.Repeat("<", 200_000)
+
+		// The agent starts with such a file. The instance keeps its old row, and nothing else waits for it.
+		files := []catalog.ServiceDefinition{huge, svc("b", ttl("other"))}
+		_, err := b.store.LoadConfig(files, nil)
+		must(t, err)
+		b.report(t, "c", catalog.Critical)
+		b.report(t, "other", catalog.Passing)
+		b.want(t, "c", catalog.Critical)
+		b.want(t, "other", catalog.Passing)
+		if !strings.Contains(b.lines(), `service \"a\" is too large`) {
+			t.Errorf("the log does not name it:\n%s", b.lines())
+		}
+
+		_, err = b.store.LoadConfig(files, nil)
+		for what, err := range map[string]error{"reload": err, "service": b.store.Register(huge, false), "check": b.store.RegisterCheck(hugeCheck)} {
+			if catalog.CodeOf(err) != catalog.TooLarge {
+				t.Errorf("%s: %.200v, want TooLarge", what, err)
+			}
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // Register registers a service instance and its checks from the HTTP API, and saves them to disk. An existing service
@@ -12,7 +13,8 @@ import (
 // replaceChecks is set. The store retains def, so the caller must not modify its maps and slices.
 //
 // On error nothing is registered. The code is Invalid for a bad definition, Denied for a forbidden script check,
-// Conflict for a check ID that has another owner, and Unavailable or Internal for a disk failure.
+// Conflict for a check ID that has another owner, TooLarge if it does not fit a raft entry, and Unavailable or Internal
+// for a disk failure.
 func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
 	n, err := s.admitService(def, fromHTTP)
 	if err != nil {
@@ -113,7 +115,25 @@ func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalo
 			return n, err
 		}
 	}
-	return n, nil
+	return n, s.checkSize(from, n.Instance(), n.Checks...)
+}
+
+// checkSize refuses a registration that does not fit a raft entry. Config files never stop an agent from starting, so
+// they are exempt until it runs. The syncer then reports them, and sends everything else.
+func (s *Store) checkSize(from origin, i *catalog.Instance, checks ...catalog.CheckDefinition) error {
+	s.mu.Lock()
+	starting := !s.journal.configLoaded
+	s.mu.Unlock()
+	if from == fromConfig && starting {
+		return nil
+	}
+	r := &command.Register{Instance: i}
+	for _, c := range checks {
+		row := checkRow("", &c, i)
+		r.Checks = append(r.Checks, &row)
+	}
+	_, err := command.EncodeEntry(r)
+	return err
 }
 
 // admitCheck validates and normalizes a standalone check.
@@ -122,7 +142,10 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", label(def.ID, def.Name), err)
 	}
 	n := def.Normalize()
-	return n, s.checkAllowed(&n, from)
+	if err := s.checkAllowed(&n, from); err != nil {
+		return n, err
+	}
+	return n, s.checkSize(from, nil, n)
 }
 
 // checkAllowed rejects a check that is valid but not allowed on this agent.
