@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // conn is a connection that the mux tracks until it is closed.
@@ -91,7 +93,12 @@ func (c *conn) end(closeConn func() error) error {
 }
 
 // LimitSilence makes the connection fail if sent data stays unacknowledged for longer than limit.
-func (c *conn) LimitSilence(limit time.Duration) error { return setUserTimeout(c.raw, limit) }
+func (c *conn) LimitSilence(limit time.Duration) error {
+	if s, ok := c.raw.(sockets.SilenceLimiter); ok {
+		return s.LimitSilence(limit)
+	}
+	return setUserTimeout(c.raw, limit)
+}
 
 // FellSilent reports whether the connection failed because of that limit.
 func (c *conn) FellSilent() bool { return c.timedOut.Load() }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"time"
 )
 
 // Network opens sockets. Its methods are safe for concurrent use. Addresses of sockets are *net.TCPAddr or *net.UDPAddr.
@@ -23,6 +24,12 @@ type UDPConn interface {
 	ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error)
 	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
 	SetReadBuffer(bytes int) error
+}
+
+// SilenceLimiter is a connection that offers the socket option TCP_USER_TIMEOUT as a method.
+type SilenceLimiter interface {
+	// LimitSilence makes the connection fail with ETIMEDOUT if sent data stays unacknowledged for longer than limit.
+	LimitSilence(limit time.Duration) error
 }
 
 // OrSystem returns n, or the host's network if n is nil.

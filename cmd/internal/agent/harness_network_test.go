@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -20,7 +19,6 @@ type testNetwork struct {
 	owner map[string]string          // host:port to agent
 	cut   func(from, to string) bool // between two agents
 	moved notify.Notifier            // notified when cut changes
-	loses func() bool                // whether a connection breaks instead of delivering the data just read; nil: never
 }
 
 func newTestNetwork() *testNetwork {
@@ -79,19 +77,6 @@ func (n *testNetwork) blocked(from, addr string) (bool, <-chan struct{}) {
 	defer n.mu.Unlock()
 	to, known := n.owner[addr]
 	return known && n.cut(from, to), n.moved.Changed()
-}
-
-// lose makes connections break whenever loses returns true.
-func (n *testNetwork) lose(loses func() bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.loses = loses
-}
-
-func (n *testNetwork) lost() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.loses != nil && n.loses()
 }
 
 // of returns the network as one agent sees it. It is enough to block the dialing end of each connection.
@@ -186,10 +171,6 @@ func (w *linkConn) Read(b []byte) (int, error) {
 		return n, nil
 	}
 	n, err := w.Conn.Read(b)
-	if n > 0 && w.net.lost() {
-		w.Close()
-		return 0, errors.New("the wire broke")
-	}
 	if passed := w.pass(&w.read); passed != nil {
 		w.held = append(w.held, b[:n]...)
 		return 0, passed

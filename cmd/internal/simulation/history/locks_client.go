@@ -1,14 +1,11 @@
-package agent
+package history
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"math/rand/v2"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -16,63 +13,36 @@ import (
 
 const (
 	// lockKeys is the number of contended locks.
-	lockKeys = 6
+	lockKeys = 2
 	// lockTTL is the minimum session TTL.
 	lockTTL = 10 * time.Second
 )
 
 // contender is a client that acquires locks, holds them briefly, and gives them up in several ways.
 type contender struct {
-	id       int
-	began    time.Time
-	agentURL func() string // the URL of its agent's HTTP API; "" while the agent is down
-	http     *http.Client
-	rng      *rand.Rand
-	abandon  *atomic.Bool  // whether clients sometimes abandon their session
-	taken    *atomic.Int64 // counts the acquisitions of all contenders
-
+	client
 	session *lockSession // nil: none
 	lockHistory
 }
 
-func (c *contender) since() int64 { return time.Since(c.began).Nanoseconds() }
-
 // ask sends a request. Status 0 means that the outcome is unknown.
 func (c *contender) ask(method, path, body string) (status int, text string, call int64) {
 	call = c.since()
-	endpoint := c.agentURL()
-	if endpoint == "" {
+	status, text, err := c.send(requestTimeout, method, path, body)
+	refused := strings.Contains(text, "invalid session") || strings.Contains(text, "critical state") || strings.Contains(text, "internal error")
+	if err != nil || status == http.StatusInternalServerError && !refused {
 		return 0, "", call
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, endpoint+path, strings.NewReader(body))
-	if err != nil {
-		panic(err) // the arguments are valid
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return 0, "", call
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
-	refused := strings.Contains(string(data), "invalid session") || strings.Contains(string(data), "critical state") || strings.Contains(string(data), "internal error")
-	if err != nil || resp.StatusCode == http.StatusInternalServerError && !refused {
-		return 0, "", call
-	}
-	return resp.StatusCode, string(data), call
+	return status, text, call
 }
 
-// work contends for locks until ctx ends, and then destroys its session.
+// work contends for locks until ctx ends.
 func (c *contender) work(ctx context.Context) {
-	for ctx.Err() == nil {
+	for c.think(ctx) {
 		if c.fresh() {
-			c.contend(ctx, fmt.Sprintf("locks/%d", c.rng.IntN(lockKeys)))
+			c.contend(ctx, fmt.Sprintf("locks/%d/%d", c.run.number, c.rng.IntN(lockKeys)))
 		}
-		_ = wait.Sleep(ctx, time.Duration(c.rng.IntN(25))*time.Millisecond)
 	}
-	c.destroy()
-	c.http.CloseIdleConnections()
 }
 
 // fresh ensures a session with most of its TTL left.
@@ -88,14 +58,14 @@ func (c *contender) fresh() bool {
 
 func (c *contender) create() bool {
 	s := &lockSession{client: c.id, ttl: lockTTL, checked: c.rng.IntN(2) == 0, delay: []time.Duration{0, 0, 200 * time.Millisecond}[c.rng.IntN(3)]}
-	checks, behavior := `[]`, "release"
+	node, checks, behavior := c.run.lastingNode, `[]`, "release"
 	if s.checked {
-		checks = `["serfHealth"]`
+		node, checks = c.Agent, `["serfHealth"]`
 	}
 	if c.rng.IntN(3) == 0 {
 		behavior = "delete"
 	}
-	status, text, call := c.ask("PUT", "/v1/session/create", fmt.Sprintf(`{"TTL":"%s","LockDelay":"%s","NodeChecks":%s,"Behavior":"%s"}`, s.ttl, s.delay, checks, behavior))
+	status, text, call := c.ask("PUT", "/v1/session/create", fmt.Sprintf(`{"Node":%q,"TTL":"%s","LockDelay":"%s","NodeChecks":%s,"Behavior":"%s"}`, node, s.ttl, s.delay, checks, behavior))
 	var made struct{ ID string }
 	if status != http.StatusOK || json.Unmarshal([]byte(text), &made) != nil {
 		if status != 0 && !strings.Contains(text, "critical state") { // its node was marked as failed
@@ -130,7 +100,7 @@ func (c *contender) renew() bool {
 
 // destroy ends the session. If that fails repeatedly, the session is left to expire.
 func (c *contender) destroy() {
-	for try := 0; c.session != nil && try < 5; try++ {
+	for try := 0; c.session != nil && try < 2; try++ {
 		if status, text, _ := c.ask("PUT", "/v1/session/destroy/"+c.session.id, ""); status == http.StatusOK {
 			break
 		} else if status != 0 {
@@ -193,7 +163,6 @@ func (c *contender) contend(ctx context.Context, key string) {
 	}
 	s.seen = max(s.seen, seen.call)
 	h := &hold{by: s, key: key, lockIndex: seen.lockIndex, from: from}
-	c.taken.Add(1)
 	c.keep(ctx, h)
 	h.renewed, h.seen = s.renewed, s.seen
 	c.holds = append(c.holds, h)
@@ -212,7 +181,7 @@ func (c *contender) keep(ctx context.Context, h *hold) {
 			if c.since() > s.renewed+s.ttl.Nanoseconds() {
 				c.session = nil
 			}
-			_ = wait.Sleep(ctx, 20*time.Millisecond)
+			_ = wait.Sleep(ctx, 200*time.Millisecond)
 		}
 		if c.session == nil {
 			return
@@ -228,7 +197,7 @@ func (c *contender) giveUp(h *hold) {
 	switch {
 	case c.session == nil:
 		h.end = ended
-	case h.key == "locks/0" && roll < 30 && c.abandon.Load():
+	case strings.HasSuffix(h.key, "/0") && roll < 3:
 		h.end, c.session = silent, nil
 	case roll < 25:
 		h.end = destroyed

@@ -1,4 +1,4 @@
-package agent
+package history
 
 import (
 	"cmp"
@@ -172,16 +172,4 @@ func overlaps(holds []*hold, lease time.Duration) (out []string) {
 		}
 	}
 	return out
-}
-
-// handOvers counts how often a lock passed to another session, by how the previous hold ended.
-func (h *lockHistory) handOvers() map[ending]int {
-	count, last := map[ending]int{}, map[string]*hold{}
-	for _, o := range slices.SortedFunc(slices.Values(h.holds), func(a, b *hold) int { return cmp.Compare(a.from, b.from) }) {
-		if was := last[o.key]; was != nil && was.by != o.by {
-			count[was.end]++
-		}
-		last[o.key] = o
-	}
-	return count
 }

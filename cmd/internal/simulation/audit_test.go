@@ -1,0 +1,161 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"muster/cmd/internal/simulation/model"
+)
+
+// formTime is how long a healed cluster may take until all servers vote. A new one must first keep up for 10 s.
+const formTime = 60 * time.Second
+
+// heal ends all faults, starts all agents, and audits the cluster.
+func (c *cluster) heal(step) bool {
+	if c.audited {
+		return false
+	}
+	c.repairNetwork(step{})
+	c.repairDisks(step{})
+	c.resume(step{})
+	c.start(step{At: "all"})
+	c.await("a majority elects, and all servers vote", formTime, c.formed)
+	c.await("the test works", 2*model.HealTime, func() error {
+		if !c.world.Calm() || slices.ContainsFunc(c.hosts, func(h *host) bool { return !c.world.Current(h.Name) }) {
+			return errors.New("the model does not become calm")
+		}
+		return nil
+	})
+	// Autopilot removes a failed server while there are more than bootstrap_expect.
+	c.votersKnown = len(c.named("servers")) == c.Servers
+	for _, h := range c.hosts {
+		c.registered(h) // programs repeat the reports that failed
+	}
+	if last := c.stopHistory(); last != nil {
+		last.ReadAll(c.named("servers")[0].endpoint())
+	}
+	c.audit()
+	if len(c.histories) == 0 {
+		c.world.Begin()
+	}
+	c.startHistory()
+	c.audited = true
+	return true
+}
+
+// await observes the cluster until a condition holds.
+func (c *cluster) await(promise string, limit time.Duration, holds func() error) {
+	for deadline := time.Now().Add(limit); ; c.observe(500 * time.Millisecond) {
+		err := holds()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			broken(promise, "after %v: %v", limit, err)
+		}
+	}
+}
+
+// formed returns an error unless the servers are exactly the voters, and all agents are ready.
+func (c *cluster) formed() error {
+	type members struct {
+		Servers []struct {
+			Node  string
+			Voter bool
+		}
+	}
+	servers := c.named("servers")
+	raft, err := decode[members](servers[0].call("GET", "/v1/operator/raft/configuration", ""))
+	if err != nil {
+		return err
+	}
+	var got, want []string
+	for _, s := range raft.Servers {
+		got = append(got, fmt.Sprint(s.Node, " votes: ", s.Voter))
+	}
+	for _, h := range servers {
+		want = append(want, fmt.Sprint(h.Name, " votes: ", true))
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		return fmt.Errorf("raft has %q, want %q", got, want)
+	}
+	for _, h := range c.observers() {
+		if r := h.call("GET", "/v1/health/ready", ""); r.status != http.StatusOK {
+			return fmt.Errorf("%s is not ready: %v", h.Name, r)
+		}
+	}
+	return nil
+}
+
+// audit checks everything once. The cluster is healthy.
+func (c *cluster) audit() {
+	for _, h := range c.observers() {
+		for range 6 {
+			c.compareWays(h, c.someQuestion())
+		}
+		c.checkRecords(h)
+		c.checkRecursion(h)
+		if h.server() && c.Transfers {
+			c.checkTransfer(h)
+		}
+	}
+	servers := c.named("servers")
+	c.checkKeys(servers[0])
+	c.checkLocks(servers[0])
+	c.await("every copy equals the leader's", 5*time.Second, c.copiesEqual)
+}
+
+func (c *cluster) checkKeys(at *host) {
+	for key, possible := range c.world.Keys() {
+		r := at.call("GET", keyPath(key)+"?consistent&raw", "")
+		if r.status != http.StatusOK && r.status != http.StatusNotFound || !slices.Contains(possible, r.body) {
+			broken("acknowledged writes stay", "%s reads the key %q as %d %.20q, want one of %.20q", at.Name, key, r.status, r.body, possible)
+		}
+	}
+}
+
+func (c *cluster) checkLocks(at *host) {
+	for _, h := range c.hosts {
+		if !h.locked {
+			continue
+		}
+		possible := c.world.Lock(h.Name)
+		r := at.call("GET", "/v1/kv/held/"+h.Name+"?consistent", "")
+		keys, err := decode[[]struct{ Session string }](r)
+		if held := err == nil && keys[0].Session != ""; r.status/100 != 5 && r.status != 0 && !slices.Contains(possible, held) {
+			broken("a lock lasts as long as its host", "%s holds its lock: %t", h.Name, held)
+		}
+	}
+}
+
+// copiesEqual returns an error unless each agent of dc1 has the rows of the leader.
+func (c *cluster) copiesEqual() error {
+	paths := []string{"/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/kv/keys/?recurse&"}
+	for _, service := range services {
+		paths = append(paths, "/v1/catalog/service/"+service+"?")
+	}
+	for _, path := range paths {
+		want := c.named("servers")[0].call("GET", path+"consistent", "")
+		for _, h := range c.observers() {
+			own := "stale"
+			if !h.server() {
+				own = "cached"
+			}
+			if h.Datacenter != model.Home || own == "cached" && path == paths[2] {
+				continue
+			}
+			if got := h.call("GET", path+own, ""); got != want {
+				at := 0
+				for at < min(len(got.body), len(want.body)) && got.body[at] == want.body[at] {
+					at++
+				}
+				at = max(0, at-100)
+				return fmt.Errorf("%s%s at %s: %d ...%.300s, want %d ...%.300s", path, own, h.Name, got.status, got.body[at:], want.status, want.body[at:])
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package simulation
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/cmd/internal/simulation/model"
+	"muster/consensus/certs"
+)
+
+// mark starts every secret, so that one search finds all of them. It has the form of the start of a UUID.
+const mark = "5ec2e75e-c2e7"
+
+var (
+	managementToken = secret("management")
+	gossipKey       = base64.StdEncoding.EncodeToString([]byte(secret("gossip")[:32]))
+	updateKey       = base64.StdEncoding.EncodeToString([]byte(secret("updates")))
+)
+
+func secret(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s-%x-%x-%x", mark, sum[:2], sum[2:4], sum[4:10])
+}
+
+const revocableAccessor = "00000000-0000-4000-8000-00000000000a"
+
+var recursorAddr = netip.MustParseAddrPort("10.0.9.53:53")
+
+func (c *cluster) caFile() string { return filepath.Join(c.dir, "ca.pem") }
+
+func (c *cluster) createCA() {
+	if !c.TLS {
+		return
+	}
+	pem, err := certs.NewAuthority(certs.AuthorityOptions{Lifetime: 2 * certLifetime})
+	must(err)
+	key := filepath.Join(c.dir, "ca-key.pem")
+	must(pem.Save(c.caFile(), key))
+	c.ca, err = certs.ReadAuthority(c.caFile(), key)
+	must(err)
+}
+
+const certLifetime = 365 * 24 * time.Hour
+
+// writeConfig writes an agent's configuration. What it does not name has the default.
+func (c *cluster) writeConfig(h *host) {
+	must(os.MkdirAll(filepath.Join(h.dir, "config"), 0o700))
+	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
+	cfg := object{
+		"node_name": h.Name, "datacenter": h.Datacenter, "bind_addr": h.Address, "server": h.server(), "dns_config": dns,
+		"disable_listener_watch": true, // it would look at the kernel's sockets
+	}
+	if h.Zone != "" {
+		cfg["locality"] = object{"region": "eu", "zone": h.Zone}
+	}
+	if h.Record != "" {
+		cfg["dns_records"] = []string{"www A " + h.Record}
+	}
+	var join []string
+	for n := range maxServers {
+		if n < c.Servers || c.everAdded(n+1) {
+			join = append(join, addressOf("s", n+1).String())
+		}
+	}
+	switch {
+	case h.Datacenter != model.Home:
+		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join
+	case h.server() && c.Servers == 1 && h.Name != "s1":
+		cfg["retry_join"] = join // with bootstrap_expect 1 it could start a cluster of its own
+	case h.server():
+		cfg["bootstrap_expect"], cfg["retry_join"] = c.Servers, join
+	default:
+		cfg["retry_join"] = join
+	}
+	if h.homeServer() && c.Remote {
+		cfg["retry_join_wan"] = []string{addressOf("r", 1).String()}
+	}
+	if h.server() && c.ShortLog {
+		cfg["raft_snapshot_threshold"], cfg["raft_trailing_logs"], cfg["raft_snapshot_interval"] = 40, 10, "2s"
+	}
+	if h.server() && c.Transfers {
+		dns["transfer"] = object{"networks": []string{"127.0.0.0/8"}, "signers": []string{"127.0.0.0/8"}}
+	}
+	if c.Recursors {
+		cfg["recursors"] = []string{recursorAddr.String()}
+	}
+	if c.GossipKey {
+		cfg["encrypt"] = gossipKey
+	}
+	if c.ACL && !h.open() {
+		tokens := object{"agent": secret(h.Name), "config_file_service_registration": secret("services"), "replication": secret("replication")}
+		if h.server() {
+			tokens["initial_management"] = managementToken
+		}
+		cfg["acl"] = object{"enabled": true, "default_policy": "deny", "tokens": tokens}
+	}
+	if c.TLS {
+		cfg["tls"], cfg["ports"] = object{"defaults": c.issueCert(h)}, object{"dns_tls": 853}
+	}
+	must(os.WriteFile(filepath.Join(h.dir, "config", "agent.json"), []byte(jsonOf(cfg)), 0o600))
+}
+
+// everAdded reports whether the server with this number has been installed.
+func (c *cluster) everAdded(n int) bool {
+	_, err := os.Stat(filepath.Join(c.dir, fmt.Sprint("s", n)))
+	return err == nil
+}
+
+func (c *cluster) issueCert(h *host) object {
+	cert, key := filepath.Join(h.dir, "cert.pem"), filepath.Join(h.dir, "key.pem")
+	if _, err := os.Stat(cert); err != nil {
+		role := certs.RoleClient
+		if h.server() {
+			role = certs.RoleServer
+		}
+		pem, err := c.ca.Issue(certs.IssueOptions{Role: role, Datacenter: h.Datacenter, Domain: "consul", Lifetime: certLifetime})
+		must(err)
+		must(pem.Save(cert, key))
+	}
+	return object{"ca_file": c.caFile(), "cert_file": cert, "key_file": key, "verify_incoming": true, "verify_server_hostname": true}
+}
+
+// maxServers limits how many servers a run ever has.
+const maxServers = 7
+
+// createTokens creates all tokens of a datacenter, also those of servers that are added later.
+func (c *cluster) createTokens(at *host) {
+	if !c.ACL {
+		return
+	}
+	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "services", "Rules": `service_prefix "" { policy = "write" }`}))
+	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "public", "Rules": `
+		service_prefix "" { policy = "read" }
+		node_prefix "" { policy = "read" }
+		session_prefix "" { policy = "read" }
+		agent_prefix "" { policy = "read" }
+		key_prefix "keys/" { policy = "read" }`}))
+	create := func(name string, token object) {
+		token["SecretID"] = secret(name)
+		at.insist("PUT", "/v1/acl/token", jsonOf(token))
+	}
+	policy := func(name string) []object { return []object{{"Name": name}} }
+	create("services", object{"Policies": policy("services")})
+	create("revocable", object{"Policies": policy("services"), "AccessorID": revocableAccessor})
+	create("replication", object{"Policies": policy("builtin/global-read-only")})
+	at.insist("PUT", "/v1/acl/token", jsonOf(object{"SecretID": guestToken, "Policies": policy("public")}))
+	nodes := []string{"r1"}
+	if at.Datacenter == model.Home {
+		nodes = nil
+		for n := range maxServers {
+			nodes = append(nodes, fmt.Sprint("s", n+1))
+		}
+		for n := range c.Clients {
+			nodes = append(nodes, fmt.Sprint("c", n+1))
+		}
+	}
+	for _, node := range nodes {
+		create(node, object{"NodeIdentities": []object{{"NodeName": node, "Datacenter": at.Datacenter}}})
+	}
+}
+
+// anchor is an external instance that no step changes.
+const anchor = "anchor-catalog-ttl"
+
+// prepareZone creates what exists before the first step, and must therefore never be missing.
+func (c *cluster) prepareZone(at *host) {
+	at.insist("PUT", "/v1/kv/private/password", secret("password"))
+	at.insist("PUT", "/v1/dns/key/updates", jsonOf(object{"Names": []string{"*.dhcp"}, "Secret": updateKey}))
+	r := c.newRegistration(step{Instance: anchor})
+	at.insist("PUT", "/v1/catalog/register", r.forCatalog(model.Passing))
+	c.world.External(model.Done, r.ID, r.Definition, model.Passing)
+	if !c.Signing {
+		return
+	}
+	type zones struct {
+		Zones []struct{ Anchors []struct{ DNSKEY string } }
+	}
+	at.insist("PUT", "/v1/operator/dnssec", `{"Action":"enable"}`)
+	signed, err := decode[zones](at.insist("GET", "/v1/operator/dnssec", ""))
+	must(err)
+	key, err := mdns.NewRR("consul. DNSKEY " + signed.Zones[0].Anchors[0].DNSKEY)
+	must(err)
+	c.zoneKey = key.(*mdns.DNSKEY)
+}

@@ -1,0 +1,119 @@
+package simulation
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// each applies a change to the named hosts that it fits, and reports whether there was one.
+func (c *cluster) each(names string, fits func(*host) bool, change func(*host)) bool {
+	hosts := slices.DeleteFunc(c.named(names), func(h *host) bool { return !fits(h) })
+	for _, h := range hosts {
+		change(h)
+		c.disturbed()
+	}
+	return len(hosts) > 0
+}
+
+func (c *cluster) start(s step) bool {
+	return c.each(s.At, func(h *host) bool { return h.agent == nil }, c.startAgent)
+}
+
+func (c *cluster) stop(s step) bool {
+	fits := func(h *host) bool { return h.agent != nil || s.Do == "power-cut" && h.powered }
+	return c.each(s.At, fits, func(h *host) { c.stopAgent(h, s.Do) })
+}
+
+func (c *cluster) pause(s step) bool {
+	return c.each(s.At, (*host).answers, func(h *host) {
+		h.paused = true
+		h.process.Pause()
+	})
+}
+
+func (c *cluster) resume(step) bool {
+	return c.each("all", func(h *host) bool { return h.paused }, func(h *host) {
+		h.paused = false
+		h.process.Resume()
+	})
+}
+
+func (c *cluster) breakDisk(s step) bool {
+	return c.each(s.At, func(h *host) bool { return h.agent != nil && h.server() }, func(h *host) { h.disk.set(s.Value) })
+}
+
+func (c *cluster) repairDisks(step) bool {
+	return c.each("all", func(h *host) bool { return h.disk.fault() != "" }, func(h *host) { h.disk.set("") })
+}
+
+// dropRule is a firewall rule. A zero port and an empty protocol match all.
+type dropRule struct {
+	from, to []netip.Addr
+	port     uint16
+	protocol string
+}
+
+func addrsOf(hosts []*host) (out []netip.Addr) {
+	for _, h := range hosts {
+		out = append(out, h.addr)
+	}
+	return out
+}
+
+func (c *cluster) partition(s step) bool {
+	inside := addrsOf(c.named(s.At))
+	outside := slices.DeleteFunc(append(addrsOf(c.hosts), recursorAddr.Addr()), func(a netip.Addr) bool { return slices.Contains(inside, a) })
+	if s.To != "" {
+		outside = addrsOf(c.named(s.To))
+	}
+	c.drops = append(c.drops, dropRule{from: inside, to: outside}, dropRule{from: outside, to: inside})
+	return c.applyFaults()
+}
+
+func (c *cluster) drop(s step) bool {
+	c.drops = append(c.drops, dropRule{addrsOf(c.named(s.At)), addrsOf(c.named(s.To)), uint16(s.Port), s.Name})
+	return c.applyFaults()
+}
+
+func (c *cluster) degrade(s step) bool {
+	switch s.Do {
+	case "loss":
+		c.faults.Loss = float64(s.Size) / 100
+	case "resets":
+		c.faults.Resets = float64(s.Size) / 100
+	default:
+		c.faults.Delay = time.Duration(s.Time)
+	}
+	return c.applyFaults()
+}
+
+func (c *cluster) networkWorks() bool {
+	return c.drops == nil && c.faults.Loss+c.faults.Resets == 0 && c.faults.Delay == 0
+}
+
+func (c *cluster) repairNetwork(step) bool {
+	if c.networkWorks() {
+		return false
+	}
+	c.drops, c.faults.Loss, c.faults.Resets, c.faults.Delay = nil, 0, 0, 0
+	return c.applyFaults()
+}
+
+func (c *cluster) applyFaults() bool {
+	rules := slices.Clone(c.drops)
+	c.faults.Blocks = func(protocol string, from, to netip.AddrPort) bool {
+		return slices.ContainsFunc(rules, func(r dropRule) bool {
+			return (r.port == 0 || r.port == to.Port()) && (r.protocol == "" || r.protocol == protocol) &&
+				slices.Contains(r.from, from.Addr()) && slices.Contains(r.to, to.Addr())
+		})
+	}
+	c.net.SetFaults(c.faults)
+	c.disturbed()
+	return true
+}
+
+func (c *cluster) promise(s step) bool {
+	c.world.Promise(time.Duration(s.Time))
+	return true
+}

@@ -1,0 +1,236 @@
+package simulation
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	hostdisk "github.com/shirou/gopsutil/v4/disk"
+
+	"muster/cmd/internal/simulation/history"
+)
+
+var (
+	searchTime = flag.Duration("search", 0, "let TestSearch try seeds for this long")
+	firstSeed  = flag.Uint64("seed", 0, "the first seed of TestSearch, or without -search the only one; 0 draws one")
+	shrinkTime = flag.Duration("shrink", 2*time.Minute, "how long to shorten a plan that fails")
+	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
+)
+
+// Known faults of the product. The test avoids each until it is fixed and its name is removed.
+const (
+	signedAnswerOfServer    = "a client answers signed queries with the settings of a server"
+	signedAnswerNeedsServer = "a client cannot answer signed queries without a server"
+	longNameInTransfer      = "a long tag puts an invalid name into zone transfers"
+)
+
+var excluded = map[string]bool{signedAnswerOfServer: true, signedAnswerNeedsServer: true, longNameInTransfer: true}
+
+// TestMain trades memory for time, because the agents of a run are short-lived.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	os.Exit(m.Run())
+}
+
+// TestScenarios runs the plans in testdata. Every step must fit.
+func TestScenarios(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.plan")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scenarios: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".plan"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p, err := parsePlan(string(text))
+			if err != nil {
+				t.Fatalf("%s: %v", file, err)
+			}
+			switch r := execute(t, p); {
+			case r.failure != nil:
+				report(t, p, r)
+			case r.skipped > 0:
+				t.Errorf("%d steps do not fit; the log is %s", r.skipped, keep(t, p, r))
+			}
+		})
+	}
+}
+
+// TestSeeds runs a few fixed seeds.
+func TestSeeds(t *testing.T) {
+	seeds := uint64(10)
+	if testing.Short() || raceEnabled() {
+		seeds = 2
+	}
+	var total stats
+	for seed := range seeds {
+		trySeed(t, seed+1, &total)
+	}
+	if t.Log(total); total.exact == 0 || total.operations == 0 || total.holds == 0 {
+		t.Error("the runs check nothing")
+	}
+}
+
+// TestSearch tries one seed after another.
+func TestSearch(t *testing.T) {
+	seed := *firstSeed
+	switch {
+	case seed == 0 && *searchTime == 0:
+		t.Skip("needs -search or -seed")
+	case seed == 0:
+		seed = rand.Uint64N(1e12)
+	}
+	var total stats
+	for first, began := seed, time.Now(); ; seed++ {
+		trySeed(t, seed, &total)
+		if time.Since(began) >= *searchTime || t.Failed() && !*keepGoing {
+			t.Logf("seeds %d to %d in %v: %v", first, seed, time.Since(began).Round(time.Second), total)
+			return
+		}
+	}
+}
+
+func (s stats) String() string {
+	return fmt.Sprintf("%v of virtual time, %d steps (%d more skipped), %d answers (%d with one right value), %d operations on keys, %d locks held, %d histories undecided",
+		s.virtual.Round(time.Second), s.steps, s.skipped, s.answers, s.exact, s.operations, s.holds, s.undecided)
+}
+
+func trySeed(t *testing.T, seed uint64, total *stats) {
+	t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		p := draw(seed)
+		r := execute(t, p)
+		*total = stats{
+			total.steps + r.steps, total.skipped + r.skipped, total.answers + r.answers, total.exact + r.exact,
+			total.operations + r.operations, total.holds + r.holds, total.undecided + r.undecided, total.virtual + r.virtual,
+		}
+		if r.failure != nil {
+			p, r = shrink(p, r, func(p plan) result { return execute(t, p) })
+			report(t, p, r)
+		}
+	})
+}
+
+// result is how a run ended.
+type result struct {
+	stats
+	failure *violation
+	log     string
+}
+
+// hangTime is how long one run may take in real time.
+const hangTime = 10 * time.Minute
+
+// execute runs a plan in virtual time.
+func execute(t *testing.T, p plan) result {
+	dir, err := os.MkdirTemp(memoryDir(), "muster-simulation-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	log := &runLog{}
+	hang := time.AfterFunc(hangTime, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("virtual time stands still: a goroutine spins, or waits for a mutex whose holder sleeps; the log is %s", keep(t, p, result{log: log.String()})))
+	})
+	defer hang.Stop()
+	var c *cluster
+	var failure *violation
+	synctest.Test(t, func(*testing.T) {
+		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
+		c = newCluster(p.setup, dir, log)
+		failure = c.run(p.steps)
+	})
+	for _, h := range c.histories {
+		operations, holds := h.Operations()
+		c.stats.operations, c.stats.holds = c.stats.operations+operations, c.stats.holds+holds
+		if err := h.Check(); errors.Is(err, history.ErrUndecided) {
+			c.stats.undecided++
+		} else if err != nil && failure == nil {
+			failure = &violation{"keys are linearizable, and a lock has one holder", err.Error()}
+		}
+	}
+	return result{c.stats, failure, log.String()}
+}
+
+// memoryDir returns a directory in memory, where fsync takes no real time, or "" for the default.
+func memoryDir() string {
+	if usage, err := hostdisk.Usage("/dev/shm"); err == nil && usage.Free > 1<<30 {
+		return "/dev/shm"
+	}
+	return ""
+}
+
+// shrink removes steps and features while the same promise breaks. Goroutines are scheduled differently in each run, so
+// it keeps some that are not needed.
+func shrink(p plan, failed result, run func(plan) result) (plan, result) {
+	deadline := time.Now().Add(*shrinkTime)
+	try := func(smaller plan) bool {
+		if time.Now().After(deadline) || smaller.String() == p.String() {
+			return false
+		}
+		r := run(smaller)
+		if r.failure == nil || r.failure.promise != failed.failure.promise {
+			return false
+		}
+		p, failed = smaller, r
+		return true
+	}
+	if taken := failed.steps + failed.skipped + 1; taken < len(p.steps) {
+		p.steps = p.steps[:taken]
+	}
+	for chunk := max(1, len(p.steps)/2); time.Now().Before(deadline); chunk = (chunk + 1) / 2 {
+		before := len(p.steps)
+		for at := 0; at < len(p.steps); {
+			if !try(plan{p.setup, slices.Delete(slices.Clone(p.steps), at, min(at+chunk, len(p.steps)))}) {
+				at += chunk
+			}
+		}
+		if chunk == 1 && len(p.steps) == before {
+			break
+		}
+	}
+	for _, simplify := range []func(*setup){
+		func(s *setup) { s.Remote = false }, func(s *setup) { s.Open = false }, func(s *setup) { s.ACL, s.Open = false, false },
+		func(s *setup) { s.TLS = false }, func(s *setup) { s.GossipKey = false }, func(s *setup) { s.Signing = false },
+		func(s *setup) { s.Transfers = false }, func(s *setup) { s.Recursors = false }, func(s *setup) { s.ShortLog = false },
+		func(s *setup) { s.Guard = "" }, func(s *setup) { s.Settings = nil },
+	} {
+		smaller := p
+		simplify(&smaller.setup)
+		try(smaller)
+	}
+	return p, failed
+}
+
+func report(t *testing.T, p plan, r result) {
+	t.Helper()
+	const shown = 60
+	lines := strings.SplitAfter(r.log, "\n")
+	t.Errorf("seed %d: %v\n\nThe end of the log, all of which is in %s:\n%s\nTo keep this as a test, save it as testdata/NAME.plan:\n%v",
+		p.Seed, r.failure, keep(t, p, r), strings.Join(lines[max(0, len(lines)-shown):], ""), p)
+}
+
+// keep saves the plan and its log outside the test's directories, and returns the name of the log.
+func keep(t *testing.T, p plan, r result) string {
+	name := filepath.Join(os.TempDir(), "muster-"+strings.ReplaceAll(t.Name(), "/", "-"))
+	if err := errors.Join(os.WriteFile(name+".plan", []byte(p.String()), 0o600), os.WriteFile(name+".log", []byte(r.log), 0o600)); err != nil {
+		t.Error(err)
+	}
+	return name + ".log"
+}
+
+func raceEnabled() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
