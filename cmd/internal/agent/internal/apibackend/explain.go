@@ -44,8 +44,8 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 		Name: q.Name, Type: q.TypeName(), TCP: tcp, Rcode: ans.RcodeName(),
 		Answer: resolve.ZoneText(ans.Answer), Authority: resolve.ZoneText(ans.Ns), Additional: resolve.ZoneText(ans.Extra),
 		Reason: ans.Reason.String(), ErrorCode: int(ans.Reason.Code()), Stale: ans.Stale,
-		Names:     make([]api.ExplainedName, len(e.Steps)),
-		Message:   api.ExplainedMessage(e.Message),
+		Names:   make([]api.ExplainedName, len(e.Steps)),
+		Message: api.ExplainedMessage(e.Message),
 		Agent: api.ExplainedAgent{
 			Node: cfg.NodeName, Datacenter: cfg.Datacenter, Version: x.Version,
 			CopyOf: ans.Copy.Datacenter, Ready: e.Ready, Index: e.Index, Age: e.Age.String(),
