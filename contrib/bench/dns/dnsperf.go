@@ -29,9 +29,9 @@ type load struct {
 	rcodes                map[string]int // number of responses by code
 }
 
-// runDnsperf sends the queries of a file to a server for a period. rate limits the queries per second; 0 means no
-// limit.
-func runDnsperf(ctx context.Context, s *server, file string, period time.Duration, rate int, mode string) (load, error) {
+// runDnsperf sends the queries of a file to a server for a period. flags are passed to dnsperf, and override
+// the usual ones.
+func runDnsperf(ctx context.Context, s *server, file string, period time.Duration, mode string, flags ...string) (load, error) {
 	if mode == "doh" {
 		return runH2load(ctx, s, file, period)
 	}
@@ -41,9 +41,7 @@ func runDnsperf(ctx context.Context, s *server, file string, period time.Duratio
 		"-l", strconv.FormatFloat(period.Seconds(), 'f', -1, 64),
 		"-O", "suppress=timeouts,unexpected,congestion,sockready",
 	}
-	if rate > 0 {
-		args = append(args, "-Q", strconv.Itoa(rate))
-	}
+	args = append(args, flags...)
 	if mode != "" {
 		args = append(args, "-m", mode)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -19,9 +18,9 @@ import (
 // describeMachine returns one line about the hardware, the programs and the load.
 func describeMachine(o options) string {
 	model, cpus := cpuModel()
-	return fmt.Sprintf("machine: %d x %s, %s, %s; servers on CPU %s, load on CPU %s; %s, %s, %s, dnsperf %s; %d rounds of %s; load average %s",
+	return fmt.Sprintf("machine: %d x %s, %s, %s; servers on CPU %s, load on CPU %s; %s, %s, %s, Unbound %s, dnsperf %s; %d rounds of %s; load average %s",
 		cpus, model, kernel(), runtime.Version(), o.core, ownCPUs(cpus),
-		version(o.muster, "version"), version("knotd", "-V"), version("nsd", "-v"), version("dnsperf", "-H"),
+		version(o.muster, "version"), version("knotd", "-V"), version("nsd", "-v"), version("unbound", "-V"), version("dnsperf", "-H"),
 		o.rounds, o.period, loadAverage())
 }
 
@@ -87,50 +86,27 @@ func ownCPUs(n int) string {
 	return strings.Join(cpus, ",")
 }
 
-// tick is the unit of CPU times in /proc. Linux fixes it at 100 per second for user space.
-const tick = time.Second / 100
-
-// groupCPU returns the user and system CPU time of all threads of a process group's running processes.
+// groupCPU returns the user and system CPU time of all threads of a process group's running processes. It reads their
+// CPU clocks, because the 10 ms ticks in /proc are too coarse for low query rates.
 func groupCPU(pgid int) (time.Duration, error) {
-	paths, err := filepath.Glob("/proc/[0-9]*/stat")
+	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return 0, err
 	}
 	var sum time.Duration
-	found := false
-	for _, path := range paths {
-		data, err := os.ReadFile(path)
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
-			continue // the process has exited
+			continue
 		}
-		group, used, err := parseStat(string(data))
-		if err != nil {
-			return 0, fmt.Errorf("%s: %w", path, err)
-		}
-		if group == pgid {
-			sum += used
-			found = true
+		const schedClock = 2 // the clock ID is built as clock_getcpuclockid(3) does
+		var used unix.Timespec
+		if group, err := unix.Getpgid(pid); err == nil && group == pgid && unix.ClockGettime(int32(^pid<<3|schedClock), &used) == nil {
+			sum += time.Duration(used.Nano())
 		}
 	}
-	if !found {
+	if sum == 0 {
 		return 0, fmt.Errorf("process group %d has ended", pgid)
 	}
 	return sum, nil
-}
-
-// parseStat reads the process group and the CPU time from a line of /proc/PID/stat (proc(5)).
-func parseStat(line string) (pgid int, used time.Duration, err error) {
-	// The command name is in parentheses and may contain any character.
-	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-	const pgrp, utime, stime = 5 - 3, 14 - 3, 15 - 3 // proc(5) counts from 1, and the first two fields are cut off
-	if len(fields) <= stime {
-		return 0, 0, fmt.Errorf("%d fields are too few", len(fields))
-	}
-	var values [3]int
-	for i, at := range []int{pgrp, utime, stime} {
-		if values[i], err = strconv.Atoi(fields[at]); err != nil {
-			return 0, 0, err
-		}
-	}
-	return values[0], time.Duration(values[1]+values[2]) * tick, nil
 }

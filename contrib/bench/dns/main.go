@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command dns compares muster's DNS with a bare echo, Knot DNS and NSD: server CPU per query, queries per second, and
-// latency under half load. Run it through dns.sh, which builds what it needs.
+// Command dns compares muster's DNS with a bare echo, Knot DNS, NSD and Unbound: server CPU per query, queries per
+// second, and latency under half load. Run it through dns.sh, which builds what it needs.
 //
 // This program and dnsperf run on the core that it was started on. Each server runs with one worker on the core named
 // by -core. All servers serve the same names and stay up for all rounds. Only one is under load at a time.
@@ -33,7 +33,8 @@ type options struct {
 	muster    string    // paths of the binaries
 	echo      string
 	load      string
-	rate      int // changes per second under churn
+	rate      int     // changes per second under churn
+	upstream  *server // where muster and Unbound forward to; set by startAll
 }
 
 func main() {
@@ -91,7 +92,7 @@ func parse(args []string) (o options, closeJSON func() error, err error) {
 	flags.DurationVar(&o.period, "period", 10*time.Second, "length of one measurement")
 	quick := flags.Bool("quick", false, "the same as -period 3s")
 	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each figure, of which the median counts")
-	flags.IntVar(&o.rate, "rate", 200, "catalog changes a second under churn")
+	flags.IntVar(&o.rate, "rate", 100, "health changes a second under churn")
 	flags.StringVar(&o.core, "core", "0", "CPU of the servers")
 	flags.StringVar(&o.dir, "dir", "", "directory for everything that is written")
 	flags.StringVar(&o.muster, "muster", "", "the muster program")

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -79,7 +80,7 @@ func measureWorkload(ctx context.Context, o options, w *workload, servers []*ser
 		if err := w.verify(s, lines); err != nil {
 			return nil, err
 		}
-		if _, err := runDnsperf(ctx, s, file, warmUp, 0, w.mode); err != nil {
+		if _, err := runDnsperf(ctx, s, file, warmUp, w.mode, w.flags...); err != nil {
 			return nil, err
 		}
 	}
@@ -91,9 +92,9 @@ func measureWorkload(ctx context.Context, o options, w *workload, servers []*ser
 				if !w.has(v, s.name) {
 					continue
 				}
-				t := trial{o: o, w: w, v: v, s: s, file: file, lines: lines}
+				t := trial{o: o, w: w, v: v, s: s, file: file, lines: lines, flags: slices.Concat(w.flags, v.flags)}
 				if v.half {
-					t.rate = int(full[s.name] / 2)
+					t.flags = append(t.flags, "-Q", strconv.Itoa(int(full[s.name]/2)))
 				}
 				m, err := t.measure(ctx)
 				if err != nil {
@@ -127,11 +128,21 @@ type trial struct {
 	s     *server
 	file  string   // path of the queries
 	lines []string // the lines of that file
-	rate  int      // queries per second; 0: no limit
+	flags []string // of dnsperf
 }
 
 // measure runs the variant for a period and computes the server's CPU time.
 func (t *trial) measure(ctx context.Context) (measurement, error) {
+	if err := t.w.renew(t.file); err != nil {
+		return measurement{}, err
+	}
+	if t.w.cookie {
+		cookie, err := fetchCookie(t.s.addr())
+		if err != nil {
+			return measurement{}, fmt.Errorf("cookie of %s: %w", t.s.name, err)
+		}
+		t.flags = append(t.flags, "-E", "10:"+cookie)
+	}
 	before, err := groupCPU(t.s.cmd.Process.Pid)
 	if err != nil {
 		return measurement{}, fmt.Errorf("%s: %w", t.s.name, err)
@@ -205,7 +216,7 @@ func (t *trial) sample(ctx context.Context, m *measurement) error {
 
 // runQueries runs dnsperf. Any unexpected response code invalidates the measurement.
 func (t *trial) runQueries(ctx context.Context, m *measurement) error {
-	found, err := runDnsperf(ctx, t.s, t.file, t.o.period, t.rate, t.w.mode)
+	found, err := runDnsperf(ctx, t.s, t.file, t.o.period, t.w.mode, t.flags...)
 	if err != nil {
 		return err
 	}

@@ -50,19 +50,6 @@ func TestParseDnsperf(t *testing.T) {
 	}
 }
 
-func TestParseStat(t *testing.T) {
-	line := "27660 (a ) name) S 1 27000 27660 0 -1 4194560 1 2 3 4 150 25 7 8 20 0 9 0 100 1 2"
-	group, used, err := parseStat(line)
-	if err != nil || group != 27000 || used != 1750*time.Millisecond {
-		t.Errorf("group %d, used %s, %v", group, used, err)
-	}
-	for _, bad := range []string{"", "1 (x) S 1", "1 (x) S 1 2 3 4 5 6 7 8 9 10 much 12 13"} {
-		if _, _, err := parseStat(bad); err == nil {
-			t.Errorf("%q is accepted as a stat line", bad)
-		}
-	}
-}
-
 func TestGroupCPU(t *testing.T) {
 	own := syscall.Getpgrp()
 	if _, err := groupCPU(own); err != nil {

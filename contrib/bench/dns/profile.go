@@ -35,9 +35,12 @@ var categories = []struct {
 
 // profile loads muster once more and returns its CPU time by category.
 func profile(ctx context.Context, o options, w *workload, s *server, file string) (string, error) {
+	if err := w.renew(file); err != nil {
+		return "", err
+	}
 	loaded := make(chan error, 1)
 	go func() {
-		_, err := runDnsperf(ctx, s, file, profilePeriod+2*time.Second, 0, w.mode)
+		_, err := runDnsperf(ctx, s, file, profilePeriod+2*time.Second, w.mode, w.flags...)
 		loaded <- err
 	}()
 	path := filepath.Join(o.dir, w.name+".profile")

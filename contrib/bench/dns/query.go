@@ -3,12 +3,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
 
+	"github.com/miekg/dns"
 	"golang.org/x/net/dns/dnsmessage"
+
+	"muster/contrib/bench/names"
 )
 
 // reply summarizes a DNS response.
@@ -34,7 +38,7 @@ func pack(id uint16, name, qtype string) ([]byte, error) {
 		return nil, err
 	}
 	m := dnsmessage.Message{
-		Header:      dnsmessage.Header{ID: id},
+		Header:      dnsmessage.Header{ID: id, RecursionDesired: true},
 		Questions:   []dnsmessage.Question{{Name: qname, Type: t, Class: dnsmessage.ClassINET}},
 		Additionals: []dnsmessage.Resource{{Header: opt, Body: &dnsmessage.OPTResource{}}},
 	}
@@ -73,6 +77,24 @@ func queryUDP(addr, name, qtype string) (reply, error) {
 		rcode = m.RCode.String()
 	}
 	return reply{rcode: rcode, answers: len(m.Answers), size: n}, nil
+}
+
+// fetchCookie returns a COOKIE option that a server accepts, in hexadecimal.
+func fetchCookie(addr string) (string, error) {
+	query := new(dns.Msg).SetQuestion(names.Domain+".", dns.TypeSOA).SetEdns0(4096, false)
+	query.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: "0102030405060708"}}
+	reply, err := dns.Exchange(query, addr)
+	if err != nil {
+		return "", err
+	}
+	if opt := reply.IsEdns0(); opt != nil {
+		for _, option := range opt.Option {
+			if c, ok := option.(*dns.EDNS0_COOKIE); ok {
+				return c.Cookie, nil
+			}
+		}
+	}
+	return "", errors.New("the reply has none")
 }
 
 // verify sends a workload's first and last query, so that a server with wrong answers is not measured.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,10 +23,11 @@ import (
 // server is a DNS server under test. It runs in its own process group on the servers' core.
 type server struct {
 	name   string
-	port   int // DNS, on 127.0.0.1
-	dot    int // DNS over TLS; 0: it has none
-	doh    int // DNS over HTTPS
-	http   int // muster's API; 0: it has none
+	port   int    // DNS, on 127.0.0.1
+	dot    int    // DNS over TLS; 0: it has none
+	doh    int    // DNS over HTTPS
+	domain string // a zone that it answers for; empty: names.Domain
+	http   int    // muster's API; 0: it has none
 	cmd    *exec.Cmd
 	log    string        // path of its log
 	exited chan struct{} // closed when it has ended
@@ -34,7 +36,7 @@ type server struct {
 // startAll starts every server with a set's names. After an error it still returns the servers that have started.
 func startAll(ctx context.Context, o options, set names.Set) ([]*server, error) {
 	var all []*server
-	for _, start := range []func(options, string, names.Set) (*server, error){startEcho, startMuster, startKnot, startNSD} {
+	for _, start := range []func(options, string, names.Set) (*server, error){startUpstream, startEcho, startMuster, startKnot, startNSD, startUnbound} {
 		dir, err := os.MkdirTemp(o.dir, "server-")
 		if err != nil {
 			return all, err
@@ -44,6 +46,7 @@ func startAll(ctx context.Context, o options, set names.Set) ([]*server, error) 
 			return all, err
 		}
 		all = append(all, s)
+		o.upstream = all[0]
 	}
 	for _, s := range all {
 		if err := s.awaitReady(ctx); err != nil {
@@ -88,7 +91,7 @@ func startEcho(o options, dir string, _ names.Set) (*server, error) {
 // and logs them, so that registrations cannot reach another process.
 func startMuster(o options, dir string, _ names.Set) (*server, error) {
 	s := &server{name: "muster"}
-	conf, err := write(dir, "muster.json", []string{fmt.Sprintf(`{"enable_debug": true, "ports": {"dns_tls": 0, "dns_https": 0}, "tls": {"dns": {"cert_file": %q, "key_file": %q}}}`, o.cert(), o.key())})
+	conf, err := write(dir, "muster.json", []string{fmt.Sprintf(`{"enable_debug": true, "recursors": [%q], "ports": {"dns_tls": 0, "dns_https": 0}, "tls": {"dns": {"cert_file": %q, "key_file": %q}}}`, o.upstream.addr(), o.cert(), o.key())})
 	if err != nil {
 		return nil, err
 	}
@@ -130,11 +133,35 @@ func listening(log, protocol string) int {
 }
 
 func startKnot(o options, dir string, set names.Set) (*server, error) {
-	conf, port, err := configure(dir, set, knotConf)
+	return launchKnot(o, dir, &server{name: "knot", domain: names.Domain}, zoneFile(set))
+}
+
+// startUpstream starts the server that forwarded queries go to. It runs beside the load, and is not measured.
+func startUpstream(o options, dir string, _ names.Set) (*server, error) {
+	_, cpus := cpuModel()
+	o.core = ownCPUs(cpus)
+	return launchKnot(o, dir, &server{name: "upstream", domain: outsideDomain}, outsideZone())
+}
+
+func launchKnot(o options, dir string, s *server, records []string) (*server, error) {
+	conf, port, err := configure(dir, records, func(dir, zone string, port int) []string { return knotConf(dir, s.domain, zone, port) })
 	if err != nil {
 		return nil, err
 	}
-	return launch(o, dir, &server{name: "knot", port: port}, nil, "knotd", "-c", conf)
+	s.port = port
+	return launch(o, dir, s, nil, "knotd", "-c", conf)
+}
+
+func startUnbound(o options, dir string, _ names.Set) (*server, error) {
+	port, err := freePort()
+	if err != nil {
+		return nil, err
+	}
+	conf, err := write(dir, "server.conf", unboundConf(dir, port, o.upstream))
+	if err != nil {
+		return nil, err
+	}
+	return launch(o, dir, &server{name: "unbound", domain: outsideDomain, port: port}, nil, "unbound", "-d", "-c", conf)
 }
 
 func startNSD(o options, dir string, set names.Set) (*server, error) {
@@ -142,7 +169,7 @@ func startNSD(o options, dir string, set names.Set) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	conf, port, err := configure(dir, set, func(dir, zone string, port int) []string { return nsdConf(o, dir, zone, port, dot) })
+	conf, port, err := configure(dir, zoneFile(set), func(dir, zone string, port int) []string { return nsdConf(o, dir, zone, port, dot) })
 	if err != nil {
 		return nil, err
 	}
@@ -150,11 +177,11 @@ func startNSD(o options, dir string, set names.Set) (*server, error) {
 }
 
 // configure writes the zone and the configuration of a zone server.
-func configure(dir string, set names.Set, conf func(dir, zone string, port int) []string) (path string, port int, err error) {
+func configure(dir string, records []string, conf func(dir, zone string, port int) []string) (path string, port int, err error) {
 	if port, err = freePort(); err != nil {
 		return "", 0, err
 	}
-	zone, err := write(dir, names.Domain+".zone", zoneFile(set))
+	zone, err := write(dir, "zone", records)
 	if err != nil {
 		return "", 0, err
 	}
@@ -199,7 +226,7 @@ func (s *server) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
-		if got, err := queryUDP(s.addr(), names.Domain, "SOA"); err == nil && (s.name == "echo" || got.rcode == "NOERROR") {
+		if got, err := queryUDP(s.addr(), cmp.Or(s.domain, names.Domain), "SOA"); err == nil && (s.name == "echo" || got.rcode == "NOERROR") {
 			return nil
 		}
 		select {

@@ -68,7 +68,7 @@ func printTable(to io.Writer, workloads []*workload, all []measurement) error {
 			if len(baseline) == 0 {
 				baseline = pick(all, cmp.Or(w.baseline, w.name), "", "echo")
 			}
-			for _, server := range []string{"echo", "muster", "knot", "nsd"} {
+			for _, server := range []string{"echo", "muster", "knot", "nsd", "unbound"} {
 				if s := pick(all, w.name, v.label, server); len(s) > 0 {
 					s.print(out, w.name+suffix(v.label), baseline, v.idle)
 				}
@@ -129,6 +129,13 @@ var targets = []struct {
 	{"a100k", "", "echo", cpuOf, 1.3, "x CPU per query"},
 	{"a100k", "", "knot", cpuOf, 0.9, "x CPU per query"},
 	{"a100k", "", "nsd", cpuOf, 0.9, "x CPU per query"},
+	{"cookie", "", "knot", cpuOf, 1, "x CPU per query"},
+	{"subnet", "", "knot", cpuOf, 1, "x CPU per query"},
+	{"quiet", "1,000/s", "knot", cpuOf, 1, "x CPU per query"},
+	{"quiet", "one at a time", "knot", cpuOf, 1, "x CPU per query"},
+	{"churn", "churn", "knot", cpuOf, 1, "x CPU per query"},
+	{"forwarded", "", "unbound", cpuOf, 1, "x CPU per query"},
+	{"uncached", "", "unbound", cpuOf, 1, "x CPU per query"},
 	{"dot", "", "echo", cpuOf, 1.3, "x CPU per query"},
 	{"a1k", "half load", "", p99Of, 500, "us p99"},
 	{"a100k", "half load", "", p99Of, 500, "us p99"},
@@ -144,7 +151,11 @@ func verdicts(all []measurement) []string {
 		}
 		got, of := s.median(want.of), ""
 		if want.than != "" {
-			got, of = s.ratio(pick(all, want.workload, "", want.than), want.of), " of "+want.than
+			peer := pick(all, want.workload, want.variant, want.than)
+			if len(peer) == 0 { // only muster runs this variant
+				peer = pick(all, want.workload, "", want.than)
+			}
+			got, of = s.ratio(peer, want.of), " of "+want.than
 		}
 		verdict := "reached"
 		if got > want.limit {

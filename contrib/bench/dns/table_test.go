@@ -88,7 +88,7 @@ func TestWorkloads(t *testing.T) {
 		if _, err := pack(1, name, qtype); err != nil {
 			t.Errorf("%s: %v", w.name, err)
 		}
-		if w.records > 0 && w.records != w.set.Each {
+		if w.records > 0 && strings.HasSuffix(name, names.Domain) && w.records != w.set.Each {
 			t.Errorf("%s wants %d records of services with %d instances", w.name, w.records, w.set.Each)
 		}
 	}

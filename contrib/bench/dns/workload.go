@@ -20,7 +20,7 @@ var (
 	large = names.Set{Services: 10000, Each: 10, Nodes: 1000}
 )
 
-// workload is a query pattern. It runs against every server, unless only is set.
+// workload is a query pattern. It runs against the servers of zones, unless only is set.
 type workload struct {
 	name  string
 	about string
@@ -29,11 +29,14 @@ type workload struct {
 	queries func(names.Set) []string
 	// records is the number of answer records in a correct response.
 	records int
-	mode    string // of dnsperf: "tcp", "dot" or "doh"; empty: UDP
+	mode    string   // of dnsperf: "tcp", "dot" or "doh"; empty: UDP
+	flags   []string // more flags of dnsperf
+	cookie  bool     // each query has a valid cookie
+	fresh   bool     // each trial gets new queries, so that no cache knows them
 	// baseline names the workload whose echo the results are compared with; empty means this one.
 	baseline string
 	profiled bool     // report muster's CPU profile
-	only     []string // servers; nil: all
+	only     []string // servers; nil: zoneServers
 	// variants are the ways in which each server is measured; the zero variant is full load.
 	variants []variant
 }
@@ -42,10 +45,17 @@ type workload struct {
 type variant struct {
 	label string
 	only  []string // servers; nil: those of the workload
+	flags []string // more flags of dnsperf
 	churn bool     // the catalog changes meanwhile
 	idle  bool     // no queries
 	half  bool     // dnsperf sends half of the server's last throughput, and latency is sampled
 }
+
+var (
+	// zoneServers serve the catalog's names, and forwarders ask the upstream for outside names.
+	zoneServers, forwarders = []string{"echo", "muster", "knot", "nsd"}, []string{"echo", "muster", "unbound"}
+	besideKnot              = []string{"echo", "muster", "knot"}
+)
 
 // workloads is the table of everything this program measures.
 func workloads() []*workload {
@@ -56,11 +66,17 @@ func workloads() []*workload {
 		{name: "a100k", about: "10,000 names at random, 10 A each (100,000 instances)", set: large, queries: atRandom("A"), records: 10,
 			variants: []variant{{}, {label: "half load", half: true}}},
 		{name: "srv", about: "1,000 names, 3 SRV each with their A (NSD leaves those out: it adds NS to every answer or no addresses to any)", set: small, queries: roundRobin("SRV"), records: 3, variants: full},
+		{name: "cookie", about: "a1k with a valid cookie, as from dig and BIND", set: small, queries: roundRobin("A"), records: 3, cookie: true, only: besideKnot, variants: full},
+		{name: "subnet", about: "a1k with a client subnet, as from dnsdist", set: small, queries: roundRobin("A"), records: 3, flags: []string{"-E", "8:000118000a0102"}, only: besideKnot, variants: full},
+		{name: "quiet", about: "a1k at low rates, where each query wakes the server", set: small, queries: roundRobin("A"), records: 3, only: besideKnot,
+			variants: []variant{{label: "1,000/s", flags: []string{"-Q", "1000"}}, {label: "one at a time", flags: []string{"-c", "1", "-q", "1"}}}},
+		{name: "forwarded", about: "1,000 outside names, cached", set: small, queries: outsideNames(1000), records: 1, only: forwarders, variants: full},
+		{name: "uncached", about: "outside names, each new", set: small, queries: outsideNames(500_000), records: 1, fresh: true, flags: []string{"-q", "50"}, profiled: true, only: forwarders, variants: full},
 		{name: "nxdomain", about: "random unknown names", set: small, queries: unknownNames, variants: full},
 		{name: "tcp", about: "1,000 names, 3 A each, over TCP", set: small, queries: roundRobin("A"), records: 3, mode: "tcp", variants: full},
 		{name: "dot", about: "1,000 names, 3 A each, over TLS", set: small, queries: roundRobin("A"), records: 3, mode: "dot", profiled: true, only: []string{"echo", "muster", "nsd"}, variants: full},
 		{name: "doh", about: "1,000 names, 3 A each, over HTTPS (HTTP/2), beside the echo over TLS", set: small, queries: roundRobin("A"), records: 3, mode: "doh", baseline: "dot", profiled: true, only: []string{"muster"}, variants: full},
-		{name: "churn", about: "a1k while the catalog changes", set: small, queries: roundRobin("A"), records: 3, only: []string{"echo", "muster"},
+		{name: "churn", about: "a1k while the health of instances changes", set: small, queries: roundRobin("A"), records: 3, only: besideKnot,
 			variants: []variant{
 				{},
 				{label: "churn", only: []string{"muster"}, churn: true},
@@ -103,7 +119,11 @@ func setsOf(ws []*workload) []names.Set {
 
 // has reports whether a server takes part in a variant of the workload.
 func (w *workload) has(v variant, server string) bool {
-	return (w.only == nil || slices.Contains(w.only, server)) && (v.only == nil || slices.Contains(v.only, server))
+	servers := w.only
+	if servers == nil {
+		servers = zoneServers
+	}
+	return slices.Contains(servers, server) && (v.only == nil || slices.Contains(v.only, server))
 }
 
 func roundRobin(qtype string) func(names.Set) []string {
@@ -136,6 +156,29 @@ func unknownNames(names.Set) []string {
 		lines[i] = fmt.Sprintf("no-%016x.service.%s A", rng.Uint64(), names.Domain)
 	}
 	return lines
+}
+
+// outsideDomain is the zone of the upstream, in which every name has an address.
+const outsideDomain = "example.org"
+
+// outsideNames returns n names for the upstream. Each call gives other names.
+func outsideNames(n int) func(names.Set) []string {
+	return func(names.Set) []string {
+		lines := make([]string, n)
+		for i := range lines {
+			lines[i] = fmt.Sprintf("w%012x.%s A", rand.Uint64()>>16, outsideDomain)
+		}
+		return lines
+	}
+}
+
+// renew replaces the file of a workload whose queries must not repeat.
+func (w *workload) renew(file string) error {
+	if !w.fresh {
+		return nil
+	}
+	_, err := write(filepath.Dir(file), filepath.Base(file), w.queries(w.set))
+	return err
 }
 
 // write creates a file in dir and returns its path.

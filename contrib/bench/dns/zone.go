@@ -29,8 +29,8 @@ func zoneFile(set names.Set) []string {
 	return lines
 }
 
-// knotConf returns a minimal configuration for Knot, with one worker and one zone.
-func knotConf(dir, zone string, port int) []string {
+// knotConf returns a minimal configuration for Knot, with one worker, one zone and cookies.
+func knotConf(dir, domain, zone string, port int) []string {
 	return []string{
 		"server:",
 		fmt.Sprintf("  rundir: %q", dir),
@@ -46,14 +46,38 @@ func knotConf(dir, zone string, port int) []string {
 		fmt.Sprintf("  storage: %q", dir),
 		"template:",
 		"  - id: default",
+		"    global-module: mod-cookies",
 		fmt.Sprintf("    storage: %q", dir),
 		"    zonefile-sync: -1",
 		"    zonefile-load: whole",
 		"    journal-content: none",
 		"    semantic-checks: off",
 		"zone:",
-		fmt.Sprintf("  - domain: %s", names.Domain),
+		fmt.Sprintf("  - domain: %s", domain),
 		fmt.Sprintf("    file: %q", zone),
+	}
+}
+
+// outsideZone returns the zone of the upstream.
+func outsideZone() []string {
+	return []string{"$ORIGIN " + outsideDomain + ".", "$TTL 3600", "@ SOA ns hostmaster 1 3600 600 86400 600", "@ NS ns", "ns A 127.0.0.1", "* A 192.0.2.1"}
+}
+
+// unboundConf returns a configuration for Unbound with one thread and without validation. It forwards all names.
+func unboundConf(dir string, port int, upstream *server) []string {
+	return []string{
+		"server:",
+		fmt.Sprintf("  interface: 127.0.0.1@%d", port),
+		fmt.Sprintf("  directory: %q", dir),
+		`  username: ""`,
+		`  chroot: ""`,
+		`  pidfile: ""`,
+		"  use-syslog: no",
+		`  module-config: "iterator"`,
+		"  do-not-query-localhost: no",
+		"forward-zone:",
+		`  name: "."`,
+		fmt.Sprintf("  forward-addr: 127.0.0.1@%d", upstream.port),
 	}
 }
 
