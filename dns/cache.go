@@ -267,11 +267,11 @@ func (c *Cache) find(hash uint64, key []byte) *packedResponse {
 }
 
 // store caches a response and replaces any other for the same question. Positive answers from catalog rows go into the
-// main table. Clients can invent all other names without limit, so those go into the fixed table, where they evict
-// nothing important.
+// main table, and so does NODATA for the other address family, which most clients ask for too. Clients can invent all
+// other questions without limit, so those go into the fixed table, where they evict nothing important.
 func (c *Cache) store(hash uint64, resp *packedResponse) {
 	s := answerSlot{hash: hash, used: c.batch, packedResponse: resp}
-	if resp.positive() && len(resp.watches) > 0 {
+	if (resp.positive() || resp.reason.Kind == resolve.WrongFamily) && len(resp.watches) > 0 {
 		c.table.store(s, c.picker.Rand)
 		return
 	}

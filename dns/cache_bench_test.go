@@ -192,9 +192,10 @@ func BenchmarkNXDomain(b *testing.B) {
 // BenchmarkSlowPath measures what a cache hit saves.
 func BenchmarkSlowPath(b *testing.B) {
 	h := dnstest.NewHandler(b, dnstest.LiveSource{State: catalogOf(b, 1000, 3)}, nil)
-	query := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232)
+	query, w := dnstest.PackQuery(b, "s7.service.consul.", mdns.TypeA, 1232), &dnstest.Writer{From: dnstest.Localhost, OverUDP: true}
 	b.ReportAllocs()
 	for b.Loop() {
-		dns.FullReply(h, query, true)
+		w.Replies = w.Replies[:0]
+		h.ServeWire(b.Context(), w, query)
 	}
 }

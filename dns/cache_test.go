@@ -277,6 +277,18 @@ func TestNameServersAreReshuffled(t *testing.T) {
 	}
 }
 
+// TestBothFamiliesAreCached checks that NODATA for the other family is kept like an answer, unless the name is invented.
+func TestBothFamiliesAreCached(t *testing.T) {
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: catalogOf(t, 1, 1)}, nil)
+	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
+	for name, want := range map[string]bool{"s0.service.consul.": true, "n0.node.consul.": true, "0a000001.addr.consul.": false} {
+		query := dnstest.PackQuery(t, name, mdns.TypeAAAA, 1232)
+		if cache.Answer(out, query, dnstest.Localhost); cache.Has(query) != want {
+			t.Errorf("%s: NODATA is in the main table: %t", name, !want)
+		}
+	}
+}
+
 // TestInventedNamesEvictNothing floods the cache with invented names. Catalog answers must stay, and the size limit
 // must hold.
 func TestInventedNamesEvictNothing(t *testing.T) {

@@ -39,8 +39,8 @@ func (c *batchSocket) serve(w *udpWorker) {
 // busyBatch is the batch size from which it pays to remove the socket from epoll and add it again later.
 const busyBatch = 8
 
-// poll reads the waiting packets, answers them and sends the replies. It returns false if there are none. The runtime
-// then calls it again when a packet arrives.
+// poll reads the waiting packets, answers them and sends the replies. It returns false if no more are waiting. The
+// runtime then calls it again when a packet arrives.
 func (b *batch) poll(epoll uintptr) bool {
 	b.rearm(b.used)
 	b.used = 0
@@ -70,6 +70,12 @@ func (b *batch) poll(epoll uintptr) bool {
 	}
 	b.flush(n)
 	b.cache.End()
+	if n == 1 && b.watched {
+		// A lone query is rarely followed by another at once, and epoll reports it if so. That saves a futile read, and
+		// a yield that would wake another thread.
+		b.cache.Idle()
+		return false
+	}
 	runtime.Gosched() // under load this goroutine never blocks, so it has to yield
 	return true
 }

@@ -18,7 +18,7 @@ func Fit(m *dns.Msg, limit int) (cut bool) {
 		// Avoid measuring records that cannot fit; a service may have ten thousand instances.
 		m.Answer, cut = m.Answer[:maxAllowed], true
 	}
-	if m.Len() <= limit || stripText(m) && m.Len() <= limit {
+	if fits(m, limit) || stripText(m) && fits(m, limit) {
 		return cut
 	}
 	o := m.IsEdns0()
@@ -42,6 +42,13 @@ func Fit(m *dns.Msg, limit int) (cut bool) {
 		return cut || len(m.Ns) < len(ns)
 	}
 	return cut || len(m.Answer) < len(answer)
+}
+
+// fits reports whether a message has at most limit bytes. Most do even without compression, which is quick to measure.
+func fits(m *dns.Msg, limit int) bool {
+	plain := *m
+	plain.Compress = false
+	return plain.Len() <= limit || m.Len() <= limit
 }
 
 // shrink calls keep with the largest count up to n for which the message fits, or with 0.
@@ -135,7 +142,7 @@ func Truncate(msg []byte, limit int) int {
 // FitSigned is [Fit] for a message with DNSSEC signatures. A partial RRset would not validate, so it drops only EDE
 // texts and additional records. If that is not enough, it drops all records and reports true.
 func FitSigned(m *dns.Msg, limit int) (cut bool) {
-	if m.Len() <= limit || stripText(m) && m.Len() <= limit {
+	if fits(m, limit) || stripText(m) && fits(m, limit) {
 		return false
 	}
 	var opt []dns.RR
