@@ -94,10 +94,18 @@ const (
 	// NoServerOutput is that check's output for a live agent that cannot reach a server. The check passes, but the
 	// node's other checks may be stale.
 	NoServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
+	// AnnouncesNotes and LostLockNotes are that check's notes for such an agent if it announces its failures by gossip.
+	// An older release has none.
+	AnnouncesNotes = "It announces failed instances by gossip."
+	LostLockNotes  = "It announces failed instances by gossip. It has lost a lock, so its tags may be outdated."
 	// NodeMaintenance is the check that takes a whole node out of service.
 	NodeMaintenance = "_node_maintenance"
 	// ServiceMaintenancePrefix, followed by a service id, is the check that takes one instance out of service.
 	ServiceMaintenancePrefix = "_service_maintenance:"
+	// UncommittedPrefix and HostDownPrefix, followed by a service id, are checks that exist only in an agent's DNS. They
+	// carry evidence that the catalog lacks: from the instance's agent, or from gossip about its host.
+	UncommittedPrefix = "_uncommitted:"
+	HostDownPrefix    = "_host_down:"
 	// ServersService is the service that lists the servers.
 	ServersService = "consul"
 )

@@ -221,6 +221,38 @@ type Entry struct {
 func (e *Entry) Status() Status { return Worst(e.Checks) }
 
 // Outdated reports whether the entry's agent cannot reach a server, so that its status may be stale.
-func (e *Entry) Outdated() bool {
-	return slices.ContainsFunc(e.Checks, func(c *Check) bool { return c.ID == SerfHealth && c.Output == NoServerOutput })
+func (e *Entry) Outdated() bool { return e.noServer() != nil }
+
+// Unheard reports whether the entry is outdated, and its agent is too old to announce failures by gossip.
+func (e *Entry) Unheard() bool {
+	c := e.noServer()
+	return c != nil && c.Notes == ""
+}
+
+// LostLock reports whether the entry is outdated, and its node has lost a lock since.
+func (e *Entry) LostLock() bool {
+	c := e.noServer()
+	return c != nil && c.Notes == LostLockNotes
+}
+
+func (e *Entry) noServer() *Check {
+	for _, c := range e.Checks {
+		if c.ID == SerfHealth && c.Output == NoServerOutput {
+			return c
+		}
+	}
+	return nil
+}
+
+// HostDown reports whether the entry is critical only because gossip considers its host dead.
+func (e *Entry) HostDown() bool {
+	down := false
+	for _, c := range e.Checks {
+		if c.Status == Critical {
+			if down = strings.HasPrefix(c.ID, HostDownPrefix); !down {
+				return false
+			}
+		}
+	}
+	return down
 }

@@ -132,26 +132,3 @@ func (r *Replica) ServersIndex() uint64 {
 	}
 	return max(r.fsm.Load().configIndex.Load(), r.store.Backend().NewestSnapshot().ConfigurationIndex)
 }
-
-// PeerContacts returns the time of the last contact with other servers, by ID. The leader reports its followers, and a
-// follower reports the leader.
-func (r *Replica) PeerContacts() (leads bool, heard map[string]time.Time) {
-	node := r.raft.Load()
-	if node == nil {
-		return false, nil
-	}
-	if node.State() != raft.Leader {
-		if _, leader := node.LeaderWithID(); leader != "" && !node.LastContact().IsZero() {
-			heard = map[string]time.Time{string(leader): node.LastContact()}
-		}
-		return false, heard
-	}
-	heard = map[string]time.Time{}
-	term := node.CurrentTerm()
-	for _, s := range r.Servers() {
-		if at := r.transport.Contacts().LastContact(raft.ServerID(s.ID), term); !at.IsZero() {
-			heard[s.ID] = at
-		}
-	}
-	return true, heard
-}

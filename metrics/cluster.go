@@ -12,8 +12,9 @@ type Cluster struct {
 	leader prometheus.Gauge
 	backup prometheus.Gauge
 
-	healthy, tolerance prometheus.Gauge
-	differs, withdrawn prometheus.Gauge
+	healthy, tolerance  prometheus.Gauge
+	differs, withdrawn  prometheus.Gauge
+	uncommitted, paused prometheus.Gauge
 }
 
 func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
@@ -44,8 +45,16 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 		Name: "muster_server_withdrawn",
 		Help: "1 if this server has withdrawn because its data differs from that of the cluster, else 0.",
 	})
+	c.uncommitted = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_health_uncommitted_instances",
+		Help: "Instances that this agent's DNS leaves out on evidence that its catalog does not have yet.",
+	})
+	c.paused = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_health_verdicts_paused",
+		Help: "1 while this server leads and fails no node, because nearly all clients are silent, else 0.",
+	})
 	c.NotLeading()
-	reg.MustRegister(c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn)
+	reg.MustRegister(c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
 	return c
 }
 
@@ -59,6 +68,12 @@ func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(boolValue(failed)) }
 func (c *Cluster) DataDiffers(differs, withdrawn bool) {
 	c.differs.Set(boolValue(differs))
 	c.withdrawn.Set(boolValue(withdrawn))
+}
+
+// Health records how many instances DNS leaves out without a commit, and whether the leader's verdicts are paused.
+func (c *Cluster) Health(uncommitted int, paused bool) {
+	c.uncommitted.Set(float64(uncommitted))
+	c.paused.Set(boolValue(paused))
 }
 
 // Autopilot records the leader's view of the servers' health.

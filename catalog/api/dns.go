@@ -119,8 +119,8 @@ type ExplainedInstance struct {
 	In        bool   // the answer contains a record for it
 	Verdict   string // such as "answered", "critical", "lacks-tag"
 	Why       string // human-readable form of Verdict
-	// Guard is the guard that affects the instance, if any. "brake", "last-passing" and "all-critical" keep it in
-	// answers although it is critical. "slow-start" raises its weight gradually.
+	// Guard is the guard that affects the instance, if any. "brake", "last-passing", "all-critical" and "last-of-name"
+	// keep it in answers although it is critical. "slow-start" raises its weight gradually.
 	Guard    string
 	GuardWhy string // human-readable form of the field above
 	Checks   []ExplainedCheck
@@ -141,6 +141,8 @@ type ExplainedCheck struct {
 	OrBefore    bool       // the status may be older: Since is when this agent first saw it
 	// Transitions are the last status changes, oldest first. They are null if only another agent knows.
 	Transitions []CheckTransition
+	// Uncommitted is set for evidence that this agent's DNS uses, but that its catalog does not have. Output describes it.
+	Uncommitted bool            `json:",omitempty"`
 	Listener    string          `json:",omitempty"` // see [CheckStanding]; only for checks of this agent
 	ListenerWhy string          `json:",omitempty"` // human-readable form of the field above
 	Observers   []CheckObserver `json:",omitempty"` // only for checks that other agents observe

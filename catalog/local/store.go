@@ -165,6 +165,12 @@ func (s *Store) Definitions() []catalog.CheckDefinition {
 // it before you read them.
 func (s *Store) Changed() <-chan struct{} { return s.changed.Changed() }
 
+// Unsynced returns two channels. One of them is closed at the next change that the catalog needs. Unlike Changed, they
+// ignore most changes of a check's output.
+func (s *Store) Unsynced() (urgent, routine <-chan struct{}) {
+	return s.urgent.Changed(), s.routine.Changed()
+}
+
 // change lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes in
 // memory.
 func (s *Store) change(f func(*edit) error) error {

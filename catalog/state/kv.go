@@ -263,6 +263,16 @@ func (t *tx) removeCheck(c *catalog.Check) {
 	t.endSessionsWith(c)
 }
 
+// LocksOn returns the keys that the sessions of a node hold.
+func (s *Snapshot) LocksOn(node string) (keys []string) {
+	for session := range s.sessions.rows(sessionsByNode, sessionsOn(node)) {
+		for _, p := range visible(s, collect(s.keys.rows(pairsBySession, pairsHeldBy(session.ID)))) {
+			keys = append(keys, p.Key)
+		}
+	}
+	return keys
+}
+
 // Session returns a session, or nil.
 func (s *Snapshot) Session(id string) (*catalog.Session, QueryIndex) {
 	return ifVisible(s, s.session(id)), s.queryIndex(resSession(id), resSessionGone)

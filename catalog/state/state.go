@@ -116,15 +116,16 @@ var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c
 type Generation struct {
 	state   *State
 	version uint64
+	layer   *layer // of an [Overlay], or nil
 }
 
 // Generation returns the generation at which the snapshot was taken.
 func (s *Snapshot) Generation() Generation { return s.generation }
 
-// SameState reports whether two generations belong to the same State.
-func (m Generation) SameState(o Generation) bool { return m.state == o.state }
+// SameState reports whether two generations belong to the same State, with the same exclusions laid over it.
+func (m Generation) SameState(o Generation) bool { return m.state == o.state && m.layer == o.layer }
 
-func (m Generation) next() Generation { return Generation{m.state, m.version + 1} }
+func (m Generation) next() Generation { return Generation{state: m.state, version: m.version + 1} }
 
 // Snapshot returns a consistent view of all rows. It is one atomic load and needs no release.
 func (s *State) Snapshot() *Snapshot { return s.current.Load() }

@@ -28,8 +28,6 @@ type Source struct {
 	Level int
 	// Digests is the follower's [state.DigestVersion], or 0. It gets digests if that matches ours.
 	Digests int
-	// Beat, if not nil, is called at each heartbeat.
-	Beat func()
 
 	// Replies carries the follower's checksums. Close must interrupt a Read. It is nil for older releases.
 	Replies io.ReadCloser
@@ -184,20 +182,11 @@ func (f *feed) follow(due bool) error {
 			return f.ctx.Err()
 		case <-tick.C:
 			due = true
-			f.onTick(tick)
 		case <-changed:
 		case <-moved:
 		case <-indexDelay:
 			indexDelay = nil
 		}
-	}
-}
-
-// onTick runs at each heartbeat.
-func (f *feed) onTick(tick *time.Ticker) {
-	tick.Reset(heartbeat) // after a late tick, the follower still gets a whole interval to acknowledge
-	if f.src.Beat != nil {
-		f.src.Beat()
 	}
 }
 

@@ -69,7 +69,6 @@ func (f *feed) await(slot *load) error {
 		case <-f.ctx.Done():
 			return f.ctx.Err()
 		case <-tick.C:
-			f.onTick(tick)
 		}
 	}
 }

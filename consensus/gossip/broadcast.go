@@ -26,7 +26,7 @@ func (p *Pool) pushLoop() {
 		case <-p.push:
 		}
 		// With three times the usual fanout, one round misses about one member in 8,000.
-		targets, _ := p.members.sample(3 * p.cfg.Timing.GossipNodes)
+		targets, _ := p.members.sample(3*p.cfg.Timing.GossipNodes, nil)
 		for _, m := range targets {
 			p.launch(func() { p.ping(m) })
 		}
@@ -102,12 +102,12 @@ func (p *Pool) requestRefute(run uint64) {
 	}
 }
 
-// refute raises this agent's run above one that is recorded as ended.
+// refute raises this agent's run above one that is recorded as ended or failed.
 func (p *Pool) refute(run uint64) {
 	if p.leaving.Load() || run < p.selfMeta().Run {
 		return
 	}
-	p.log.throttled("refute", slog.LevelWarn, "force-leave of this agent ignored: it is running")
+	p.log.throttled("refute", slog.LevelWarn, "others count this agent as failed or gone; it tells them that it is running")
 	if err := p.publish(func(m *meta) { m.Run = max(m.Run, run) + 1 }); err != nil {
 		p.log.throttled("publish", slog.LevelError, "cannot send this agent's state to others", "error", err)
 	}
@@ -194,33 +194,48 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	return nil
 }
 
+// DeclareFailed makes all agents consider a member's run failed, seconds before memberlist's probes would. A live member
+// refutes it.
+func (p *Pool) DeclareFailed(name string, run uint64) {
+	m, _, known := p.members.find(name)
+	if !known || m.Run != run || m.Status != Alive {
+		return
+	}
+	f := departure{Name: name, ID: m.ID, Run: run, Failed: true}
+	if _, older := p.members.sample(0, func(o *Member) bool { return !o.Announces && o.Name != name }); older > 0 {
+		p.launch(func() { p.declareToOlder(m) })
+	} else if p.members.applyFailure(f) {
+		p.broadcast(f, nil)
+	}
+}
+
 // broadcast queues a departure for a limited number of transmissions. It then calls finished, which may be nil.
 func (p *Pool) broadcast(d departure, finished func()) {
-	p.queue.QueueBroadcast(&departureBroadcast{name: d.Name, data: d.encode(), finished: finished})
+	p.queue.QueueBroadcast(&memberBroadcast{name: d.Name, data: d.encode(), finished: finished})
 	p.pushSoon()
 }
 
-// departureBroadcast is a queued departure. A later one for the same member replaces it.
-type departureBroadcast struct {
+// memberBroadcast is a queued message about a member. A later one for the same member replaces it.
+type memberBroadcast struct {
 	name     string
 	data     []byte
 	finished func()
 }
 
 // Name implements memberlist.NamedBroadcast.
-func (w *departureBroadcast) Name() string { return w.name }
+func (w *memberBroadcast) Name() string { return w.name }
 
 // Invalidates implements memberlist.Broadcast.
-func (w *departureBroadcast) Invalidates(other memberlist.Broadcast) bool {
-	o, ok := other.(*departureBroadcast)
+func (w *memberBroadcast) Invalidates(other memberlist.Broadcast) bool {
+	o, ok := other.(*memberBroadcast)
 	return ok && o.name == w.name
 }
 
 // Message implements memberlist.Broadcast.
-func (w *departureBroadcast) Message() []byte { return w.data }
+func (w *memberBroadcast) Message() []byte { return w.data }
 
 // Finished implements memberlist.Broadcast.
-func (w *departureBroadcast) Finished() {
+func (w *memberBroadcast) Finished() {
 	if w.finished != nil {
 		w.finished()
 	}

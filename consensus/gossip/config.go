@@ -57,8 +57,6 @@ type Config struct {
 	LeftTimeout      time.Duration // how long a member that left is kept; 0 means 24 h
 	Timing           Timing
 
-	// RaftContact returns when raft last heard from the other servers. It may be nil.
-	RaftContact func() RaftContact
 	// Resolve looks up a host name. Nil means the system's resolver.
 	Resolve   func(ctx context.Context, host string) ([]netip.Addr, error)
 	Network   sockets.Network     // nil means the host's

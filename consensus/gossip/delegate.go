@@ -32,11 +32,33 @@ func (d *delegate) NotifyMsg(msg []byte) {
 		d.reportMalformed("message", errors.New("empty, or too large"))
 		return
 	}
+	if handled, err := d.handleAtOnce(msg); handled {
+		if err != nil {
+			d.reportMalformed("message", err)
+		}
+		return
+	}
 	select {
 	case d.inbox <- append([]byte(nil), msg...):
 	default:
 		d.log.throttled("inbox", slog.LevelWarn, "gossip message dropped: the queue is full")
 	}
+}
+
+// handleAtOnce handles the messages that come in bursts, which would overflow the inbox.
+func (d *delegate) handleAtOnce(msg []byte) (handled bool, err error) {
+	in := &decoder{rest: msg[1:]}
+	switch msg[0] {
+	case kindPingResult:
+		m, err := decodePingResult(in)
+		if err == nil {
+			d.pinger.deliver(m)
+		}
+		return true, err
+	case kindAnnouncements:
+		return true, d.board.receive(in, true)
+	}
+	return false, nil
 }
 
 // GetBroadcasts implements memberlist.Delegate.
@@ -50,12 +72,13 @@ func (d *delegate) LocalState(bool) []byte {
 	if err != nil { // cannot happen: each was decoded before, or is our own
 		d.log.throttled("records", slog.LevelError, "cannot send the list of members that left", "error", err)
 	}
-	return data
+	return d.board.appendAll(data)
 }
 
 // MergeRemoteState implements memberlist.Delegate.
 func (d *delegate) MergeRemoteState(data []byte, _ bool) {
-	records, err := decodeTombstones(data)
+	in := &decoder{rest: data}
+	records, err := decodeTombstones(in)
 	if err != nil {
 		d.reportMalformed("records", err)
 		return
@@ -64,9 +87,15 @@ func (d *delegate) MergeRemoteState(data []byte, _ bool) {
 		if n := (candidate{r.Name, r.Addr, r.Meta}); checkPool(d.cfg.WAN, d.cfg.Datacenter, n) != nil {
 			return // they come from a cluster that NotifyMerge refuses
 		}
+		if r.Meta.ID == d.cfg.ID && r.Addr != d.addr {
+			d.failedAddr.Store(&r.Addr)
+		}
 	}
 	for _, c := range d.members.merge(records) {
 		d.contest(c)
+	}
+	if err := d.board.receive(in, false); err != nil {
+		d.reportMalformed("announcements", err)
 	}
 }
 
@@ -207,7 +236,7 @@ func parseNode(n *memberlist.Node) (candidate, error) {
 	return candidate{n.Name, netip.AddrPortFrom(addr.Unmap(), n.Port), m}, nil
 }
 
-// maxHandlers limits the key requests and ping requests that are served concurrently.
+// maxHandlers limits the key requests that are served concurrently.
 const maxHandlers = 8
 
 // messageLoop handles the messages of other agents in order, until the pool is closed.
@@ -229,16 +258,16 @@ func (p *Pool) messageLoop() {
 func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 	d := &decoder{rest: msg[1:]}
 	switch msg[0] {
-	case kindDeparture:
+	case kindDeparture, kindFailure:
 		m, err := decodeDeparture(d)
 		if err != nil {
 			return err
 		}
-		if m.Name == p.cfg.Name {
+		if m.Failed = msg[0] == kindFailure; m.Name == p.cfg.Name {
 			if m.ID == p.cfg.ID {
 				p.requestRefute(m.Run)
 			}
-		} else if p.members.applyDeparture(m) {
+		} else if m.Failed && p.members.applyFailure(m) || !m.Failed && p.members.applyDeparture(m) {
 			p.broadcast(m, nil)
 		}
 	case kindKeyRequest:
@@ -263,17 +292,7 @@ func (p *Pool) handleMessage(msg []byte, slots chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		select {
-		case slots <- struct{}{}:
-			p.launch(func() { defer func() { <-slots }(); p.detector.servePingRequest(m) })
-		default: // the sender also asks other witnesses
-		}
-	case kindPingResult:
-		m, err := decodePingResult(d)
-		if err != nil {
-			return err
-		}
-		p.detector.handlePingResult(m)
+		p.pinger.serve(m)
 	default:
 		return fmt.Errorf("kind %d is unknown", msg[0])
 	}

@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"muster/metrics"
 )
@@ -47,6 +49,7 @@ type inspector struct {
 	metrics     *metrics.GossipPool
 	packets     chan *Packet
 	streams     chan net.Conn
+	heard       *atomic.Pointer[time.Time] // receives the time of each packet
 }
 
 // PacketCh implements Transport.
@@ -66,6 +69,7 @@ func (in *inspector) run(ctx context.Context) {
 			if in.refused(p.From, err); errors.Is(err, errWrongKey) {
 				continue // memberlist would only try all keys again
 			}
+			in.heard.Store(&p.Timestamp)
 			select {
 			case in.packets <- p:
 			case <-ctx.Done():

@@ -43,6 +43,11 @@ type Member struct {
 	Tags       map[string]string // read-only; may be nil
 	Encryption Encryption
 	Mismatch   Mismatch // set if it counts as failed, but runs with other encryption settings
+	// Announces is false for releases up to dd41eac. They know no announcements, no failure messages, no pings over TCP,
+	// and as servers no leases.
+	Announces bool
+	// Declared means that it counts as failed by the leader's verdict, and not only by gossip's own probes.
+	Declared bool
 	// Remembered means that the member is known only from disk. Its status is that of the last run, and is corrected
 	// within seconds of the start.
 	Remembered bool
@@ -78,10 +83,11 @@ func (k retention) duration(left bool) time.Duration {
 // has ended.
 type entry struct {
 	Member
-	meta     meta
-	alive    bool   // according to memberlist; for a remembered member, at the last shutdown
-	endedRun uint64 // runs up to this one ended with a leave
-	pruned   bool   // hidden once it has left
+	meta      meta
+	alive     bool   // according to memberlist; for a remembered member, at the last shutdown
+	endedRun  uint64 // runs up to this one ended with a leave
+	failedRun uint64 // runs up to this one were declared failed; they are not alive, whatever memberlist says
+	pruned    bool   // hidden once it has left
 
 	restarted bool // it restarted and may not know any member
 	tries     int  // reconnect attempts since it failed
@@ -117,7 +123,7 @@ func (e *entry) setMeta(at netip.AddrPort, m meta) {
 	e.Addr, e.Port = at.Addr(), at.Port()
 	e.ID, e.Run, e.Server, e.Datacenter = m.ID, m.Run, m.Server, m.Datacenter
 	e.Build, e.Protocol, e.Level, e.Expect, e.Tags = m.Build, m.Protocol, m.Level, m.Expect, m.Tags
-	e.Encryption = m.Encryption
+	e.Encryption, e.Announces = m.Encryption, m.Announces
 	e.RPC = netip.AddrPort{}
 	if m.Server {
 		e.RPC = netip.AddrPortFrom(at.Addr(), m.RPCPort)
@@ -126,6 +132,7 @@ func (e *entry) setMeta(at netip.AddrPort, m meta) {
 
 // updateStatus recomputes the status, logs a transition, and wakes watchers. since is the time of the transition.
 func (t *memberTable) updateStatus(e *entry, since time.Time) {
+	e.Declared = e.failedRun > 0 && e.failedRun >= e.meta.Run
 	if was, is := e.Status, e.status(); was != is {
 		e.Status, e.Since = is, since
 		e.tries, e.nextTry, e.Mismatch = 0, time.Time{}, ""
@@ -259,13 +266,14 @@ func (t *memberTable) metaOf(name string) (meta, bool) {
 	return e.meta, true
 }
 
-// sample returns up to n random members of alivePeers, and the number of all of them. It does not copy the whole table.
-func (t *memberTable) sample(n int) (chosen []Member, of int) {
+// sample returns up to n random members of alivePeers, and the number of all of them. If wanted is not nil, it selects
+// among them. It does not copy the whole table.
+func (t *memberTable) sample(n int, wanted func(*Member) bool) (chosen []Member, of int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	picked := make([]*entry, 0, n)
 	for _, e := range t.byName {
-		if !e.alive || e.Remembered || e.Name == t.self {
+		if !e.alive || e.Remembered || e.Name == t.self || wanted != nil && !wanted(&e.Member) {
 			continue
 		}
 		if of++; len(picked) < n {
@@ -332,10 +340,10 @@ func (t *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d depar
 		if t.nameByID[e.ID] == name { // otherwise the ID has another name by now
 			delete(t.nameByID, e.ID)
 		}
-		e.endedRun, e.pruned, e.Status = 0, false, ""
+		e.endedRun, e.failedRun, e.pruned, e.Status = 0, 0, false, ""
 	}
 	e.setMeta(at, m)
-	e.alive, e.Remembered = true, false
+	e.alive, e.Remembered = e.failedRun == 0 || m.Run > e.failedRun, false
 	if e.endedRun < m.Run {
 		e.pruned = false
 	}
@@ -373,6 +381,19 @@ func (t *memberTable) applyDeparture(d departure) bool {
 	return t.endRun(e, d.Run, d.Prune, t.now())
 }
 
+// applyFailure records that a member's run was declared failed. It reports whether that was new.
+func (t *memberTable) applyFailure(f departure) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[f.Name]
+	if e == nil || e.ID != f.ID || f.Run < e.meta.Run || f.Run <= e.failedRun {
+		return false
+	}
+	e.failedRun, e.alive, e.Remembered = f.Run, false, false
+	t.updateStatus(e, t.now())
+	return true
+}
+
 // endRun records that all runs up to run have ended. It reports whether that was new.
 func (t *memberTable) endRun(e *entry, run uint64, prune bool, since time.Time) bool {
 	if e.endedRun >= run && (e.pruned || !prune) {
@@ -407,12 +428,11 @@ func (t *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
 	switch {
 	case r.Meta.Run < e.meta.Run:
 		return false // it is about an earlier run
+	case heard && e.Name == t.self && e.ID == r.Meta.ID:
+		return true // also if it failed: after a failure message, only a new run counts as alive
 	case heard && (e.ID != r.Meta.ID || !r.Left):
 		return false // the holder of the name is alive
 	case heard:
-		if e.Name == t.self {
-			return true
-		}
 		t.endRun(e, r.Meta.Run, r.Pruned, t.now())
 		return e.Status == Leaving
 	case e.ID != r.Meta.ID, r.Meta.Run > e.meta.Run, e.Remembered:

@@ -38,7 +38,7 @@ func TestTombstones(t *testing.T) {
 		{"left, but we hear it", func() bool { return len(b.merge([]tombstone{rec(6, true, false, 0)})) > 0 }, Leaving, true},
 		{"it objects", func() bool { _, c := b.markAlive("n", at1, meta{ID: "i", Datacenter: "dc1", Run: 7}); return c }, Alive, false},
 		{"it dies", func() bool { b.markDead("n"); return false }, Failed, false},
-		{"it left", func() bool { b.applyDeparture(departure{"n", "i", 7, false}); return false }, Left, false},
+		{"it left", func() bool { b.applyDeparture(departure{Name: "n", ID: "i", Run: 7, Prune: false}); return false }, Left, false},
 		{"heard again with the run that is over", func() bool { _, c := b.markAlive("n", at1, meta{ID: "i", Datacenter: "dc1", Run: 7}); return c }, Leaving, true},
 		{"gone", func() bool { b.markDead("n"); return false }, Left, false},
 		{"pruned", func() bool { return len(b.merge([]tombstone{rec(7, true, true, 0)})) > 0 }, "", false},
@@ -146,7 +146,7 @@ func TestSample(t *testing.T) {
 	const draws = 10_000
 	times := map[string]int{}
 	for range draws {
-		chosen, of := b.sample(3)
+		chosen, of := b.sample(3, nil)
 		if of != 10 || len(chosen) != 3 || chosen[0].Name == chosen[1].Name || chosen[1].Name == chosen[2].Name || chosen[0].Name == chosen[2].Name {
 			t.Fatalf("chosen of %d: %v", of, chosen)
 		}
@@ -162,7 +162,7 @@ func TestSample(t *testing.T) {
 	if len(times) != 10 {
 		t.Errorf("chosen were %v", times)
 	}
-	if all, of := b.sample(20); len(all) != 10 || of != 10 {
+	if all, of := b.sample(20, nil); len(all) != 10 || of != 10 {
 		t.Errorf("%d of %d chosen, want all", len(all), of)
 	}
 }

@@ -18,21 +18,28 @@ const (
 	kindKeyReply    = 3
 	kindPingRequest = 4
 	kindPingResult  = 5
+	// Only members with Announces get the remaining kinds.
+	kindFailure       = 6
+	kindAnnouncements = 7
 )
 
 // maxMessage is the size limit of a message, in bytes.
 const maxMessage = 4096
 
 // departure says that a run of a member, and all earlier runs, have ended. A member sends it when it leaves. Other
-// agents send it for ForceLeave.
+// agents send it for ForceLeave. With Failed, it says that the run was declared failed instead.
 type departure struct {
 	Name, ID string
 	Run      uint64
 	Prune    bool // also hide the member
+	Failed   bool
 }
 
 func (m departure) encode() []byte {
 	e := encoder{kindDeparture}
+	if m.Failed {
+		e[0] = kindFailure
+	}
 	e.string(m.Name)
 	e.string(m.ID)
 	e.number(m.Run)
@@ -160,11 +167,11 @@ func encodeTombstones(records []tombstone) ([]byte, error) {
 	return e, nil
 }
 
-func decodeTombstones(data []byte) ([]tombstone, error) {
-	if len(data) == 0 || data[0] != tombstonesVersion {
+// decodeTombstones consumes the tombstones of a full state exchange. Announcements follow them.
+func decodeTombstones(d *decoder) ([]tombstone, error) {
+	if d.byte() != tombstonesVersion {
 		return nil, errors.New("unknown format version")
 	}
-	d := decoder{rest: data[1:]}
 	var records []tombstone
 	for range d.number(maxTombstones) {
 		r := tombstone{Name: d.string(maxMemberName)}
@@ -201,6 +208,9 @@ type pingRequest struct {
 	From string // the sender
 	At   netip.AddrPort
 	Name string
+	// Older releases ignore the remaining fields, and do not send them.
+	Direct bool // only the member itself may reply
+	Stream bool // reply by TCP
 }
 
 func (m pingRequest) encode() []byte {
@@ -209,11 +219,16 @@ func (m pingRequest) encode() []byte {
 	e.string(m.From)
 	e.address(m.At)
 	e.string(m.Name)
+	e.number(boolToNumber(m.Direct))
+	e.number(boolToNumber(m.Stream))
 	return e
 }
 
 func decodePingRequest(d *decoder) (pingRequest, error) {
 	m := pingRequest{ID: d.number(math.MaxUint64), From: d.string(maxMemberName), At: d.address(), Name: d.string(maxMemberName)}
+	if len(d.rest) > 0 {
+		m.Direct, m.Stream = d.number(1) == 1, d.number(1) == 1
+	}
 	return m, d.err
 }
 

@@ -27,6 +27,7 @@ type meta struct {
 	// Level is the newest catalog level that the member supports.
 	Level      int
 	Encryption Encryption
+	Announces  bool // see [Member]
 }
 
 const (
@@ -34,6 +35,8 @@ const (
 
 	flagServer = 1 << 0
 	flagWAN    = 1 << 1
+	// flagAnnounces is above the bits of the encryption.
+	flagAnnounces = 1 << 5
 
 	encryptionShift = 2 // three bits of the flags; older builds ignore them
 	encryptionMask  = 7
@@ -53,6 +56,9 @@ func (m meta) encode() ([]byte, error) {
 	}
 	if m.WAN {
 		flags |= flagWAN
+	}
+	if m.Announces {
+		flags |= flagAnnounces
 	}
 	e.byte(flags | byte(m.Encryption)<<encryptionShift)
 	e.byte(m.Protocol)
@@ -91,7 +97,7 @@ func decodeMeta(data []byte) (meta, error) {
 	d := decoder{rest: data[1:]}
 	flags := d.byte()
 	m := meta{
-		Server: flags&flagServer != 0, WAN: flags&flagWAN != 0,
+		Server: flags&flagServer != 0, WAN: flags&flagWAN != 0, Announces: flags&flagAnnounces != 0,
 		Protocol:   d.byte(),
 		RPCPort:    uint16(d.number(math.MaxUint16)),
 		Expect:     int(d.number(maxExpect)),

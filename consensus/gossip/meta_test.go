@@ -87,12 +87,19 @@ func TestMessages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := decodeTombstones(data); err != nil || !reflect.DeepEqual(got, sampleTombstones) {
+	if got, err := decodeTombstones(&decoder{rest: data}); err != nil || !reflect.DeepEqual(got, sampleTombstones) {
 		t.Errorf("records: %+v, %v", got, err)
 	}
 	d := departure{Name: "n", ID: "i", Run: 7, Prune: true}
 	if got, err := decodeDeparture(&decoder{rest: d.encode()[1:]}); err != nil || got != d {
 		t.Errorf("departure: %+v, %v", got, err)
+	}
+	ping := pingRequest{ID: 1, From: "n", At: netip.MustParseAddrPort("10.0.0.1:8301"), Name: "m", Direct: true, Stream: true}
+	if got, err := decodePingRequest(&decoder{rest: ping.encode()[1:]}); err != nil || got != ping {
+		t.Errorf("ping request: %+v, %v", got, err)
+	}
+	if got, err := decodePingRequest(&decoder{rest: bytes.TrimSuffix(ping.encode()[1:], []byte{1, 1})}); err != nil || got.Name != "m" || got.Direct || got.Stream {
+		t.Errorf("ping request of an older release: %+v, %v", got, err)
 	}
 	q := keyRequest{ID: 1, From: "n", Op: keyUse, Key: bytes.Repeat([]byte{7}, 32), At: netip.MustParseAddrPort("[2001:db8::1]:8301")}
 	if got, err := decodeKeyRequest(&decoder{rest: q.encode()[1:]}); err != nil || !reflect.DeepEqual(got, q) {
@@ -146,6 +153,7 @@ func FuzzDelegate(f *testing.F) {
 	for _, seed := range [][]byte{
 		records, departure{Name: "n", ID: "i", Run: 7}.encode(), departure{Name: "self", ID: "id-of-self", Run: 1 << 63}.encode(),
 		keyRequest{From: "n", Op: keyRemove}.encode(), keyReply{From: "n", Err: "e", Keys: [][]byte{{1}}}.encode(), pingRequest{ID: 1, From: "n", Name: "m"}.encode(), pingResult{ID: 1, Reached: true}.encode(), {}, {0}, {9},
+		departure{Name: "n", ID: "i", Run: 7, Failed: true}.encode(), {kindAnnouncements, 4, 's', 'e', 'l', 'f', 1, 'i', 1, 1, 0, 1, 7},
 	} {
 		f.Add(seed)
 	}
@@ -162,7 +170,7 @@ func FuzzDelegate(f *testing.F) {
 		case msg := <-p.inbox:
 			_ = p.handleMessage(msg, slots) // must not panic
 		default:
-			if len(data) > 0 && len(data) <= maxMessage {
+			if len(data) > 0 && len(data) <= maxMessage && data[0] != kindPingResult && data[0] != kindAnnouncements {
 				t.Error("a message was not accepted")
 			}
 		}

@@ -29,9 +29,16 @@ func (p *Pool) noteStaleAddr(at netip.AddrPort) {
 	}
 }
 
+// mayVacate reports whether no other agent can be at this agent's old address. In the LAN pool, one with a copy of the
+// data directory could be, unless the address has been found dead.
+func (p *Pool) mayVacate(old netip.AddrPort) bool {
+	failed := p.failedAddr.Load()
+	return p.cfg.WAN || failed != nil && *failed == old
+}
+
 // vacate makes the other members forget the address that this agent had before its restart. memberlist accepts a new
-// address only after the old one is found dead. That never happens if the old one still leads here, as behind a NAT or
-// with several interfaces. So the agent leaves from the old address, and then joins again to learn who still has it.
+// address only after its probes have found the old one dead. That takes seconds, and never happens if the old one still
+// leads here, as behind a NAT. So the agent leaves from the old address, and then joins again to learn who still has it.
 func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
 	var addresses []string
 	for _, m := range others {
@@ -103,11 +110,11 @@ func (e *sendOnlyTransport) StreamCh() <-chan net.Conn { return nil }
 // Shutdown implements Transport. It does nothing, because the pool owns the sockets.
 func (e *sendOnlyTransport) Shutdown() error { return nil }
 
-// declareDead makes all agents, including older releases, consider a member dead. memberlist accepts that only from the
-// member itself, so this agent leaves in its name. A live member refutes it, as it would a suspicion.
-func (p *Pool) declareDead(m Member) {
+// declareToOlder is DeclareFailed for a pool with older releases, which know no failure message. memberlist accepts a
+// death only from the member itself, so this agent leaves in its name.
+func (p *Pool) declareToOlder(m Member) {
 	last, known := p.members.metaOf(m.Name)
-	if !known || last.Run != m.Run || !p.detector.sameRunAlive(m) {
+	if !known || last.Run != m.Run || !p.members.isAlive(m.Name) {
 		return // it restarted, or others declared it dead first and would see it alive for a moment
 	}
 	data, err := last.encode()

@@ -19,7 +19,8 @@ import (
 // Pool is this agent's membership of a group of agents that watch each other.
 type Pool struct {
 	*core
-	detector   *detector
+	pinger     *pinger
+	board      *board
 	keyManager *keyManager
 	addrBook   *addressBook
 	coords     *coordinates // nil if coordinates are disabled
@@ -28,15 +29,17 @@ type Pool struct {
 	bound     netip.AddrPort // the transport's address, or the advertised one if the transport reports none
 	saved     membersFile    // from the last run; not used after Start
 
-	queue    *memberlist.TransmitLimitedQueue // departures to broadcast
+	queue    *memberlist.TransmitLimitedQueue // departures and failures to broadcast
 	push     chan struct{}                    // wakes pushLoop
 	inbox    chan []byte                      // messages for messageLoop
-	toRefute chan uint64                      // a run of this agent that others have recorded as ended
+	toRefute chan uint64                      // a run of this agent that others have recorded as ended or failed
 
+	heard   atomic.Pointer[time.Time]    // when the last packet arrived
 	joinErr atomic.Pointer[error]        // from the last attempt of JoinForever
 	foreign atomic.Pointer[ForeignAgent] // the last one refused
 
 	staleAddr    atomic.Pointer[netip.AddrPort] // an outdated address that others have for this agent, or nil
+	failedAddr   atomic.Pointer[netip.AddrPort] // an earlier address at which others count this agent as failed, or nil
 	staleAddrSet chan struct{}                  // wakes reconnectLoop
 
 	selfMu     sync.Mutex
@@ -92,19 +95,22 @@ func New(cfg Config) (*Pool, error) {
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.members = newMemberTable(cfg.Name, retention{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.log, cfg.Metrics)
-	p.detector = newDetector(p.core, p.declareDead)
+	p.pinger = newPinger(p.core, p.exchange)
 	p.keyManager = &keyManager{core: p.core, keys: keys, replies: map[uint64]chan keyReply{}}
 	p.addrBook = &addressBook{self: cfg.Name, members: p.members}
 	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int {
-		_, others := p.members.sample(0)
+		_, others := p.members.sample(0, nil)
 		return others + 1
 	}}
+	p.heard.Store(new(time.Now()))
 	p.saved = p.readMembers()
 	p.self = meta{
 		WAN: cfg.WAN, Server: cfg.Server, Protocol: Protocol, RPCPort: cfg.RPCPort, Expect: cfg.Expect,
 		ID: cfg.ID, Datacenter: cfg.Datacenter, Build: cfg.Build, Level: cfg.Level, Encryption: cfg.encryption(keys != nil), Tags: maps.Clone(cfg.Tags),
-		Run: max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
+		Announces: true,
+		Run:       max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
 	}
+	p.board = newBoard(p.core, p.self.Run)
 	if _, err := p.self.encode(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
@@ -160,7 +166,7 @@ func (p *Pool) Start() error {
 	p.restore(p.saved)
 	in := &inspector{
 		Transport: p.transport, keys: p.keyManager.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,
-		packets: make(chan *Packet), streams: make(chan net.Conn),
+		packets: make(chan *Packet), streams: make(chan net.Conn), heard: &p.heard,
 	}
 	list, err := memberlist.Create(p.memberlistConfig(in))
 	if err != nil {
@@ -173,8 +179,9 @@ func (p *Pool) Start() error {
 	p.work.Go(p.refuteLoop)
 	p.work.Go(p.reconnectLoop)
 	p.work.Go(p.pushLoop)
-	if p.cfg.Server && !p.cfg.WAN {
-		p.work.Go(p.detector.watchLoop)
+	p.work.Go(p.board.run)
+	if p.cfg.Server && !p.cfg.WAN && !p.cfg.NoCoordinates {
+		p.work.Go(p.coordinateLoop)
 	}
 	return nil
 }
@@ -204,6 +211,12 @@ func (p *Pool) Members() []Member { return p.members.list(false) }
 // MembersAndPruned is like Members, but includes pruned members that are not yet forgotten. Their status is Left.
 func (p *Pool) MembersAndPruned() []Member { return p.members.list(true) }
 
+// Member returns the member with a name, even if it is pruned.
+func (p *Pool) Member(name string) (Member, bool) {
+	m, _, known := p.members.find(name)
+	return m, known
+}
+
 // MemberByID returns the member that was last seen with an ID. It finds only members that were alive since this agent
 // started; those known from disk or from tombstones are only in Members.
 func (p *Pool) MemberByID(id string) (Member, bool) { return p.members.findByID(id) }
@@ -214,6 +227,9 @@ func (p *Pool) Met() (met, waiting bool) { return p.members.met() }
 
 // Changed returns a channel that is closed at the next change of Members.
 func (p *Pool) Changed() <-chan struct{} { return p.members.changes() }
+
+// Silence returns the time since the last packet from any member.
+func (p *Pool) Silence() time.Duration { return time.Since(*p.heard.Load()) }
 
 // HealthScore returns how far this agent falls behind with its probes. Zero means that it keeps up.
 func (p *Pool) HealthScore() int {

@@ -29,7 +29,7 @@ func TestFormation(t *testing.T) {
 	want := Member{
 		Name: "s2", ID: "id-of-s2", Run: got.Run, Addr: netip.MustParseAddr("127.0.0.1"), Port: pools[1].Addr().Port(), Status: Alive, Since: got.Since,
 		Server: true, Datacenter: "dc1", RPC: netip.MustParseAddrPort("127.0.0.1:8300"), Build: "1.2.3", Protocol: Protocol, Level: pingRequestLevel, Expect: 3,
-		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff,
+		Tags: map[string]string{"raft": "1"}, Encryption: EncryptionOff, Announces: true,
 	}
 	if !reflect.DeepEqual(got, want) || time.Since(got.Since) > testwait.Timeout {
 		t.Errorf("s2 is\n%+v, want\n%+v", got, want)

@@ -66,7 +66,7 @@ func (p *Pool) reconnectLoop() {
 		case old == nil:
 			retries = 0
 		case len(others) == 0:
-		case p.cfg.WAN && vacated < maxVacates:
+		case vacated < maxVacates && p.mayVacate(*old):
 			vacated++
 			if err := p.vacate(*old, others); err != nil {
 				p.log.log(slog.LevelDebug, "cannot withdraw this agent's old address", "address", old.String(), "error", err)

@@ -33,13 +33,14 @@ func TestLongSimulationWithPreviousRelease(t *testing.T) {
 func startPrevious(t *testing.T, cfg Config) *Pool {
 	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
 	p := newPool(t, cfg)
+	p.self.Announces = false
 	p.push = nil // turns the pool's own immediate pings off
 	p.launch(func() {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
 			changed = p.Changed()
-			_, size := p.members.sample(0)
+			_, size := p.members.sample(0, nil)
 			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
-				targets, _ := p.members.sample(3)
+				targets, _ := p.members.sample(3, nil)
 				for _, m := range targets {
 					p.launch(func() { p.ping(m) })
 				}

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -17,6 +18,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"muster/catalog/pkg/testwait"
+	"muster/catalog/state"
+	"muster/consensus/liveness"
 )
 
 const (
@@ -24,6 +27,8 @@ const (
 	simulatedLoss    = 0.01
 	simulatedQuiet   = 20 * time.Second
 	simulatedDeaths  = 4 // of each kind
+	// maxAnnounceRate is the most packets that an agent may send in a second while half of all members announce.
+	maxAnnounceRate = 130
 	// feedInterval is the time between two heartbeats of a feed; see package rpc.
 	feedInterval = 500 * time.Millisecond
 )
@@ -77,6 +82,9 @@ func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg C
 	if s.wrong > 0 {
 		t.Errorf("a live member was declared failed %d times", s.wrong)
 	}
+	if s.announced > limit || s.announceRate > maxAnnounceRate {
+		t.Errorf("%d agents: all had all announcements after %v, and one sent %d packets in a second", size, s.announced, s.announceRate)
+	}
 	return s
 }
 
@@ -96,20 +104,26 @@ type simulation struct {
 	spread []time.Duration // until all members knew of a new tag
 
 	packets, bytes float64 // per agent and second, while idle
+
+	// Half of the members announce a failure while no server is left.
+	announced     time.Duration // until all members had all announcements
+	announceRate  int64         // the most packets that an agent sent in a second
+	announceBytes int64         // sent by the average agent until it was quiet again
 }
 
 func (s *simulation) String() string {
-	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to all after %v; %d false alarms; %.1f packets and %.0f bytes per agent and second",
-		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes)
+	return fmt.Sprintf("found by all after %v when killed and %v when cut off; a tag known to all after %v; %d false alarms; %.1f packets and %.0f bytes per agent and second; "+
+		"announcements of half of them known to all after %v, for at most %d packets a second and %d kB per agent",
+		s.killed, s.cutOff, s.spread, s.wrong, s.packets, s.bytes, s.announced, s.announceRate, s.announceBytes/1000)
 }
 
 func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 	s.dead = map[string]int{}
 	network.loss = simulatedLoss
-	stop := make(chan struct{})
+	ctx, stopServers := context.WithCancel(t.Context())
 	var work sync.WaitGroup
 	defer work.Wait()
-	defer close(stop)
+	defer stopServers()
 	for i := range size {
 		cfg := network.agent(fmt.Sprint("n", i), defaultTiming, func(c *Config) { c.Logger = slog.New(&failureLog{s: s}) })
 		if i < simulatedServers {
@@ -119,9 +133,9 @@ func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 		s.ports, s.pools = append(s.ports, p.transport.(*port)), append(s.pools, p)
 	}
 	s.form(t, network)
-	for i := range simulatedServers {
-		work.Go(func() { s.feeds(i, stop) })
-	}
+	var leases [simulatedServers]liveness.LeaseTable
+	work.Go(func() { s.feeds(ctx, &leases) })
+	work.Go(func() { s.monitor(&leases).Run(ctx) })
 	time.Sleep(simulatedQuiet)
 	packets, bytes := s.traffic()
 	time.Sleep(simulatedQuiet)
@@ -135,6 +149,8 @@ func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 		s.killed = append(s.killed, s.kill(size-1-2*i, killed))
 		s.cutOff = append(s.cutOff, s.kill(size-2-2*i, cutOff))
 	}
+	stopServers()
+	s.announceWithoutServers(t)
 	s.end()
 }
 
@@ -171,28 +187,96 @@ func (s *simulation) form(t *testing.T, network *memoryNet) {
 	network.mute.Store(false)
 }
 
-// feeds imitates a server's feeds: at each heartbeat it suspects the clients that did not answer the previous one.
-func (s *simulation) feeds(server int, stop <-chan struct{}) {
-	tick := time.NewTicker(feedInterval)
-	defer tick.Stop()
-	silent := map[int]bool{}
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-		}
-		for i := simulatedServers + server; i < len(s.pools); i += simulatedServers {
-			if silent[i] {
-				s.pools[server].Suspect(s.pools[i].cfg.Name, feedInterval)
+// feeds imitates the servers' feeds: each running client renews its lease at each heartbeat. Every tenth client cannot
+// reach the server port, so only pings show that it is alive.
+func (s *simulation) feeds(ctx context.Context, leases *[simulatedServers]liveness.LeaseTable) {
+	for ctx.Err() == nil {
+		for i := simulatedServers; i < len(s.pools); i++ {
+			if s.ports[i].state.Load() == running && i%10 != 0 {
+				leases[i%simulatedServers].Renew(liveness.HolderOf(s.pools[i].cfg.Name, ""))
 			}
-			silent[i] = s.ports[i].state.Load() != running
 		}
+		time.Sleep(feedInterval)
 	}
 }
 
-// kill stops a client and returns how long it took until all others knew. Its server sees the connection break if it
-// was killed, but not if it was cut off.
+// monitor returns the monitor of the first server, which leads.
+func (s *simulation) monitor(leases *[simulatedServers]liveness.LeaseTable) *liveness.Monitor {
+	leader := s.pools[0]
+	return liveness.NewMonitor(liveness.Config{
+		Self: leader.cfg.ID, Gossip: leader, Snapshot: state.New().Snapshot, Logger: slog.New(slog.DiscardHandler),
+		Recorded: func(liveness.Member) liveness.State { return liveness.Unknown },
+		Limits: func() liveness.Limits {
+			return liveness.Limits{Silence: liveness.DefaultSilence, CutOff: 30 * time.Second}
+		},
+		Leases: func(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
+			i, err := strconv.Atoi(server.Reports)
+			return leases[i].Await(ctx, known), errors.Join(err, ctx.Err())
+		},
+		Members: func() (members []liveness.Member, changed <-chan struct{}) {
+			changed = leader.Changed()
+			for _, m := range leader.Members() {
+				is := liveness.Member{Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server, Witness: true, Dead: m.Status == Failed}
+				if m.Server {
+					is.Reports = m.Name[1:]
+				}
+				members = append(members, is)
+			}
+			return members, changed
+		},
+	})
+}
+
+// announceWithoutServers cuts all servers off, and lets half of the members announce a failed check at the same moment.
+func (s *simulation) announceWithoutServers(t *testing.T) {
+	var living []int
+	s.mu.Lock()
+	for i, p := range s.pools {
+		if i < simulatedServers {
+			s.dead[p.cfg.Name] = 0
+			s.ports[i].state.Store(killed)
+		} else if s.ports[i].state.Load() == running && p.self.Announces {
+			living = append(living, i)
+		}
+	}
+	s.mu.Unlock()
+	for _, p := range s.pools[:simulatedServers] {
+		_ = p.Close()
+	}
+	senders := living[:min(len(living), len(s.pools)/2)]
+	began, sent := time.Now(), make([]int64, len(s.pools))
+	_, bytesBefore := s.traffic()
+	for i := range sent {
+		sent[i] = s.ports[i].sent.packets.Load()
+	}
+	for _, i := range senders {
+		if err := s.pools[i].Announce(make([]byte, 14)); err != nil { // the size of a notice with one failure
+			t.Fatal(err)
+		}
+	}
+	lacks := func(i int) bool {
+		b := s.pools[i].board
+		b.boardMu.Lock()
+		defer b.boardMu.Unlock()
+		return len(b.byName)+int(b.own.seq) < len(senders)
+	}
+	busy := func(i int) bool { return s.pools[i].board.queue.NumQueued() > 0 }
+	for step := 1; step <= 10 || slices.ContainsFunc(living, lacks) || slices.ContainsFunc(living, busy); step++ {
+		incomplete := slices.ContainsFunc(living, lacks)
+		if time.Sleep(time.Second / 10); incomplete {
+			s.announced = time.Since(began)
+		}
+		for i := 0; i < len(sent) && step%10 == 0; i++ {
+			now := s.ports[i].sent.packets.Load()
+			s.announceRate, sent[i] = max(s.announceRate, now-sent[i]), now
+		}
+	}
+	_, bytes := s.traffic()
+	s.announceBytes = (bytes - bytesBefore) / int64(len(s.pools))
+}
+
+// kill stops a client and returns how long it took until all others knew. Its host refuses connections if it was
+// killed, and is silent if it was cut off.
 func (s *simulation) kill(i int, how int32) time.Duration {
 	victim := s.pools[i]
 	name, began := victim.cfg.Name, time.Now()
@@ -201,9 +285,6 @@ func (s *simulation) kill(i int, how int32) time.Duration {
 	others := len(s.pools) - len(s.dead)
 	s.mu.Unlock()
 	s.ports[i].state.Store(how)
-	if how == killed {
-		s.pools[i%simulatedServers].Suspect(name, 0)
-	}
 	_ = victim.Close() // sends nothing, and waits for its last pings to time out
 	for found := 0; found < others; time.Sleep(10 * time.Millisecond) {
 		s.mu.Lock()

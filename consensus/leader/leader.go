@@ -16,6 +16,7 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/liveness"
 	"muster/consensus/rpc"
 )
 
@@ -37,12 +38,17 @@ type Config struct {
 	Coordinates func() map[string]gossip.Coordinate // by member name
 	Sessions    *SessionClock
 	WAN         *WAN // nil if this server has no WAN pool
-	// SessionGrace is how long sessions outlive the agent of their node.
-	SessionGrace func() time.Duration
-	Autopilot    catalog.Autopilot // used until an operator sets other values
-	Started      time.Time         // when this agent started gossip
-	DrainTime    time.Duration     // how long agents keep serving clients after they have left
-	Logger       *slog.Logger
+	// Gossip, Leases and Limits are for the [liveness.Monitor]. Limits.Serving is also how long sessions outlive the agent
+	// of their node.
+	Gossip liveness.Gossip
+	Leases func(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error)
+	Limits func() liveness.Limits
+	// LeaderWatch returns the leader's address, and a channel that is closed when it changes.
+	LeaderWatch func() (string, <-chan struct{})
+	Autopilot   catalog.Autopilot // used until an operator sets other values
+	Started     time.Time         // when this agent started gossip
+	DrainTime   time.Duration     // how long agents keep serving clients after they have left
+	Logger      *slog.Logger
 
 	// Zones runs the leader's tasks for the DNS zones until its context ends. It may be nil.
 	Zones func(context.Context)
@@ -57,7 +63,7 @@ type Config struct {
 // New returns a Leader. It does nothing until Run.
 func New(c Config) *Leader {
 	return &Leader{
-		cfg: c,
+		cfg: c, monitor: newMonitor(c),
 		health: &healthMonitor{
 			self: c.Node, servers: c.Raft.Servers, own: c.Status, ask: c.Ask,
 			autopilot: func() catalog.Autopilot { s, _ := c.Snapshot().Autopilot(); return s },
@@ -86,13 +92,14 @@ type Leader struct {
 	cfg         Config
 	health      *healthMonitor
 	coordinates *coordinateSync
+	monitor     *liveness.Monitor
 
 	busy    sync.Mutex           // held from observing the cluster until the changes are made
 	leaving map[string]departure // by folded node ID; guarded by busy
 
 	missing map[string]time.Time // see clusterState.missing
-	since   time.Time            // when this term began
-	failing bool                 // the last pass failed
+	locks   lockWatch
+	failing bool // the last pass failed
 }
 
 // ServerHealth returns the last known health of a server, if it was polled.
@@ -100,7 +107,7 @@ func (d *Leader) ServerHealth(id string) (ServerHealth, bool) { return d.health.
 
 // Run runs the duties during each term that leading announces, until ctx ends.
 func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
-	stop := func() {}
+	stop := background(ctx, d.assistOlderLeader)
 	defer func() { stop() }()
 	for {
 		select {
@@ -108,9 +115,10 @@ func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
 			return
 		case lead := <-leading:
 			stop()
-			stop = func() {}
 			if lead {
 				stop = d.startTerm(ctx)
+			} else {
+				stop = background(ctx, d.assistOlderLeader)
 			}
 		}
 	}
@@ -120,12 +128,14 @@ func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
 func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
+	work.Go(func() { d.monitor.Run(ctx) })
 	work.Go(func() { d.health.run(ctx) })
 	work.Go(func() { d.cfg.Sessions.run(ctx) })
 	work.Go(func() { d.coordinates.run(ctx) })
 	delays := &delayClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { delays.run(ctx) })
-	grace := &graceClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, grace: d.cfg.SessionGrace, log: d.cfg.Logger}
+	grace := &graceClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, silentSince: d.monitor.SilentSince, log: d.cfg.Logger}
+	grace.grace = func() time.Duration { return d.cfg.Limits().Serving }
 	work.Go(func() { grace.run(ctx) })
 	guards := &guardClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { guards.run(ctx) })
@@ -158,20 +168,23 @@ const (
 	applyTimeout    = 5 * time.Second        // for the changes of one pass
 )
 
-// reconcileLoop reconciles immediately, whenever the members, the nodes or the servers' service change, and at
+// reconcileLoop reconciles immediately, whenever the members, the verdicts, the nodes or the servers' service change, and at
 // intervals.
 func (d *Leader) reconcileLoop(ctx context.Context) {
-	d.missing, d.since = map[string]time.Time{}, time.Now()
+	d.missing, d.locks = map[string]time.Time{}, lockWatch{}
 	for {
 		d.busy.Lock()
 		members, membersChanged := d.cfg.Members()
 		snap := d.cfg.Snapshot()
 		_, nodes := snap.Nodes()
 		servers := snap.ServiceIndex(catalog.ServersService)
+		verdicts, verdictsChanged := d.monitor.Verdicts()
+		lostLock, locksChanged := d.locks.update(snap, verdicts)
 		s := d.observe(members, snap, time.Now())
+		s.verdicts, s.lostLock = verdicts, lostLock
 		todo := s.decide()
 		pause := idleInterval
-		if todo.wait {
+		if todo.wait || locksChanged != nil { // a lock can be released or deleted while its session stays
 			pause = pendingInterval
 		}
 		err := d.execute(ctx, todo)
@@ -181,7 +194,7 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 				d.cfg.Logger.Warn("cannot update the list of servers and nodes, trying again", "error", err)
 			}
 			d.failing = true
-			pause, membersChanged, nodes.Changed, servers.Changed = retryInterval, nil, nil, nil
+			pause, membersChanged, verdictsChanged, nodes.Changed, servers.Changed = retryInterval, nil, nil, nil, nil
 		} else {
 			d.failing = false
 		}
@@ -189,6 +202,8 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-membersChanged:
+		case <-verdictsChanged:
+		case <-locksChanged:
 		case <-nodes.Changed:
 		case <-servers.Changed:
 		case <-time.After(pause):
@@ -204,7 +219,7 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 		datacenter: d.cfg.Datacenter, version: d.cfg.Version, self: d.cfg.Node, expect: d.cfg.Expect, now: now,
 		members: members, servers: d.cfg.Raft.Servers(), catalog: snap, autopilot: autopilot, initial: d.cfg.Autopilot,
 		healthy: map[string]time.Time{}, missing: d.missing, leaving: d.leavingServers(members, now),
-		gossipConverged: now.Sub(d.cfg.Started) >= missingIsFailed, clientsReconnected: now.Sub(d.since) >= NoServerTime,
+		gossipConverged: now.Sub(d.cfg.Started) >= missingIsFailed,
 	}
 	rand.Read(s.lineage[:]) // never fails
 	missing := map[string]bool{}
@@ -249,7 +264,7 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	var errs []error
-	for commands := range slices.Chunk(todo.commands, maxBatch) {
+	for _, commands := range slices.Concat(slices.Collect(slices.Chunk(todo.unmark, maxBatch)), slices.Collect(slices.Chunk(todo.commands, maxBatch))) {
 		res, err := d.cfg.Raft.Apply(ctx, &command.Batch{Commands: commands})
 		if err != nil {
 			return fmt.Errorf("register members: %w", err)
@@ -298,7 +313,7 @@ const (
 	// TagSynced is "1" if the catalog has the agent's current services. The leader waits for it before it trusts the
 	// rows of an agent that comes back.
 	TagSynced = "synced"
-	// TagNoServer is "1" if the client has reached no server for [NoServerTime]. Its services in the catalog may be
+	// TagNoServer is "1" if the client has reached no server for [liveness.NoServerTime]. Its services in the catalog may be
 	// outdated.
 	TagNoServer = "no-server"
 	// TagHistory identifies a server's data: the lineage, a dot, and the snapshot's MixTag or "withdrawn". A server
@@ -310,9 +325,6 @@ const (
 
 // UnknownHistory is the history of a server whose data predates level 1. It learns its history from its leader.
 const UnknownHistory = "?"
-
-// NoServerTime is how long a client looks for a server before it sets TagNoServer. A server's restart takes less.
-const NoServerTime = 5 * time.Second
 
 // PeerName returns the form of an ID in [TagPeers].
 func PeerName(id string) string { return fmt.Sprintf("%.8s", catalog.Fold(id)) }

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/liveness"
 	"muster/consensus/rpc"
 )
 
@@ -104,10 +105,11 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 			Members: func() ([]gossip.Member, <-chan struct{}) {
 				return []gossip.Member{member(t, "n1 server", time.Now())}, nil
 			},
-			Status:       func() rpc.ServerStatus { return rpc.ServerStatus{} },
-			Coordinates:  func() map[string]gossip.Coordinate { return nil },
-			Sessions:     NewSessionClock(raft, state.Snapshot, log),
-			SessionGrace: func() time.Duration { return 0 },
+			Status:      func() rpc.ServerStatus { return rpc.ServerStatus{} },
+			Coordinates: func() map[string]gossip.Coordinate { return nil },
+			Sessions:    NewSessionClock(raft, state.Snapshot, log),
+			Limits:      func() liveness.Limits { return liveness.Limits{} },
+			LeaderWatch: func() (string, <-chan struct{}) { return "", nil },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		leading := make(chan bool)

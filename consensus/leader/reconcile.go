@@ -9,6 +9,7 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/liveness"
 )
 
 // clusterState is everything that the leader's decisions depend on. Deciding has no side effects.
@@ -32,8 +33,9 @@ type clusterState struct {
 	// gossipConverged is set once this agent has had time to meet all members. A node that gossip does not know then
 	// comes from a restored snapshot, and counts as failed.
 	gossipConverged bool
-	// clientsReconnected is set once this term has lasted long enough for all agents to find the servers again.
-	clientsReconnected bool
+	// verdicts says which members are alive, by name. lostLock holds those that lost a lock while they had no lease.
+	verdicts map[string]liveness.Verdict
+	lostLock map[string]bool
 	// leaving holds the servers that are about to leave, by folded node ID. They are not registered again, and stay in
 	// raft as non-voters.
 	leaving map[string]bool
@@ -41,6 +43,9 @@ type clusterState struct {
 
 // plan lists the changes to make, in this order.
 type plan struct {
+	// unmark clears the marks of nodes that do not report, where commands sets another such mark. The zone serial
+	// follows only whether there is a mark, so this needs its own log entry.
+	unmark   []command.Command
 	commands []command.Command  // changes to the catalog
 	expel    []string           // members to force-leave, by name
 	remove   []string           // raft servers, by ID
@@ -59,7 +64,7 @@ const (
 	missingIsGone = 10 * time.Minute
 )
 
-// decide compares the gossip members with the catalog and with raft.
+// decide compares the members and the verdicts on them with the catalog and with raft.
 func (s *clusterState) decide() plan {
 	var d plan
 	lineage := s.catalog.Lineage()
@@ -85,8 +90,7 @@ func (s *clusterState) decide() plan {
 		switch {
 		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.leaving[catalog.Fold(m.ID)]:
 		case is.Name == m.Name || is.Status != gossip.Alive:
-			d.commands = append(d.commands, s.rows(&m)...)
-			d.wait = d.wait || m.Tags[TagNoServer] == "1" && !s.clientsReconnected
+			s.planRows(&d, &m)
 		case m.Status == gossip.Failed:
 			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
 		}
@@ -96,41 +100,42 @@ func (s *clusterState) decide() plan {
 	return d
 }
 
-// rows returns the commands that bring a member's catalog rows up to date.
-func (s *clusterState) rows(m *gossip.Member) []command.Command {
-	node := s.catalog.Node(m.Name)
+// planRows brings a member's catalog rows up to date.
+func (s *clusterState) planRows(d *plan, m *gossip.Member) {
+	node, recorded := s.catalog.Node(m.Name), s.catalog.Check(m.Name, catalog.SerfHealth)
 	otherID := node != nil && node.ID != "" && !catalog.EqualFold(node.ID, m.ID)
-	switch m.Status {
-	case gossip.Alive:
-		var out []command.Command
+	ours := node != nil && !otherID
+	switch verdict := s.verdicts[m.Name]; {
+	case m.Status == gossip.Left && ours:
+		d.commands = append(d.commands, &command.Deregister{Node: node.Name})
+	case m.Status == gossip.Left, m.Status == gossip.Leaving, verdict.State == liveness.Unknown:
+	case verdict.State == liveness.Failed:
+		if ours && (recorded == nil || !recorded.SameAs(deadCheck(node.Name))) {
+			d.commands = append(d.commands, failure(node))
+		}
+	case !ours && m.Status != gossip.Alive: // wait for gossip's current record of it
+	default:
 		if otherID {
-			out = append(out, s.freeName(node))
+			d.commands, recorded = append(d.commands, s.freeName(node)), nil
 		}
 		health := aliveCheck(m.Name)
 		switch {
-		case s.clientsReconnected && m.Tags[TagNoServer] == "1":
-			health = outdatedCheck(m.Name)
-		case !otherID && s.awaitsSync(m):
+		case verdict.State == liveness.NotReporting:
+			// A node that had failed has lost its locks too.
+			yields := s.lostLock[m.Name] || recorded != nil && (recorded.Status == catalog.Critical || recorded.Notes == catalog.LostLockNotes)
+			health = notReportingCheck(m, yields)
+		case !otherID && s.awaitsSync(m, verdict):
 			health = unsyncedCheck(m.Name)
 		}
-		if otherID || !s.registered(m, node, health) {
-			keep := node != nil && !otherID && node.ID != "" && node.Address == m.Addr.String()
-			out = append(out, registration(m, s.datacenter, s.version, health, keep))
+		if !otherID && s.registered(m, node, health) {
+			return
 		}
-		return out
-	case gossip.Failed:
-		if node == nil || otherID {
-			return nil
+		keep := ours && node.ID != "" && node.Address == m.Addr.String()
+		if recorded != nil && recorded.Output == catalog.NoServerOutput && health.Output == recorded.Output && health.Notes != recorded.Notes {
+			d.unmark = append(d.unmark, registration(m, s.datacenter, s.version, aliveCheck(m.Name), keep))
 		}
-		if health := s.catalog.Check(m.Name, catalog.SerfHealth); health == nil || !health.SameAs(deadCheck(node.Name)) {
-			return []command.Command{failure(node)}
-		}
-	case gossip.Left:
-		if node != nil && !otherID {
-			return []command.Command{&command.Deregister{Node: node.Name}}
-		}
+		d.commands = append(d.commands, registration(m, s.datacenter, s.version, health, keep))
 	}
-	return nil
 }
 
 // freeName frees a node's name for a member with another ID. Gossip allows that only when the former owner is dead. A
@@ -164,13 +169,15 @@ func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, want *ca
 // awaitsSync reports whether a member that had failed is alive again, but has not yet updated its service rows. A
 // member whose check still passes is left alone: it was back before anyone noticed, and its own report is as fast as
 // the leader's.
-func (s *clusterState) awaitsSync(m *gossip.Member) bool {
+func (s *clusterState) awaitsSync(m *gossip.Member, v liveness.Verdict) bool {
 	name := m.Name
 	if n := s.catalog.NodeByID(m.ID); n != nil {
 		name = n.Name // the agent may have been renamed before its rows were
 	}
 	health := s.catalog.Check(name, catalog.SerfHealth)
-	if m.Tags[TagSynced] == "1" || health == nil || health.Status != catalog.Critical {
+	// The tags of a member that gossip considers dead are from before its absence.
+	synced := m.Status == gossip.Alive && m.Tags[TagSynced] == "1" && (v.Leased || m.Tags[TagNoServer] != "1")
+	if synced || health == nil || health.Status != catalog.Critical {
 		return false
 	}
 	for _, i := range s.catalog.InstancesOn(name) {
@@ -218,8 +225,16 @@ func aliveCheck(node string) *catalog.Check {
 	return serfHealth(node, catalog.Passing, "Agent alive and reachable")
 }
 
-func outdatedCheck(node string) *catalog.Check {
-	return serfHealth(node, catalog.Passing, catalog.NoServerOutput)
+func notReportingCheck(m *gossip.Member, lostLock bool) *catalog.Check {
+	c := serfHealth(m.Name, catalog.Passing, catalog.NoServerOutput)
+	switch {
+	case !m.Announces:
+	case lostLock:
+		c.Notes = catalog.LostLockNotes
+	default:
+		c.Notes = catalog.AnnouncesNotes
+	}
+	return c
 }
 
 func unsyncedCheck(node string) *catalog.Check {

@@ -3,6 +3,7 @@ package leader
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
+	"muster/consensus/liveness"
 )
 
 // member builds a member from a description like "s1 server alive", "c1#other failed@2", "x left dc2" or "c1 synced".
@@ -52,7 +54,9 @@ func member(t *testing.T, words string, now time.Time) gossip.Member {
 			m.Tags = map[string]string{TagNoServer: "1"}
 		case w == "synced":
 			m.Tags = map[string]string{TagSynced: "1"}
-		case w == "services", w == "waiting": // these describe the node in the catalog
+		case w == "new":
+			m.Announces = true
+		case w == "services", w == "waiting", w == "outdated", w == "yields": // these describe the node in the catalog
 		case w == "dc2":
 			m.Datacenter = w
 		case w == "alive":
@@ -76,7 +80,8 @@ type scenario struct {
 	expect     int
 	keepDead   bool
 	acquainted bool
-	settled    bool
+	verdicts   map[string]liveness.Verdict // by default they follow gossip
+	lostLock   string
 	leaving    string // the ID of a leaving server
 	want       []string
 	wait       bool
@@ -87,6 +92,7 @@ type duration = time.Duration
 func TestDecide(t *testing.T) {
 	three := []string{"s1 server", "s2 server", "s3 server"}
 	raft3 := []string{"s1", "s2", "s3"}
+	notReporting := map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}
 	for _, tc := range []scenario{
 		{name: "all is well", members: append(three, "c4"), nodes: append(three, "c4"), raft: raft3},
 		{name: "newcomers are registered", members: append(three, "c4"), nodes: []string{"s1 server"}, raft: raft3,
@@ -101,11 +107,23 @@ func TestDecide(t *testing.T) {
 		{name: "and then it passes", members: append(three, "c4 synced"), nodes: append(three, "c4 services waiting"), raft: raft3, want: []string{"register c4 passing"}},
 		{name: "it may say so before anybody looks", members: append(three, "c4 synced"), nodes: append(three, "c4 failed services"), raft: raft3, want: []string{"register c4 passing"}},
 		{name: "or die again meanwhile", members: append(three, "c4 failed"), nodes: append(three, "c4 services waiting"), raft: raft3, want: []string{"register c4 critical"}},
-		{name: "one that reaches no server may have old rows", members: append(three, "c4 lost"), nodes: append(three, "c4 services"), raft: raft3, settled: true,
+		{name: "one that reaches no server may have old rows", members: append(three, "c4 lost"), nodes: append(three, "c4 services"), raft: raft3, verdicts: notReporting,
 			want: []string{"register c4 outdated"}},
-		{name: "which is better than none", members: append(three, "c4 lost"), nodes: append(three, "c4 failed services"), raft: raft3, settled: true,
+		{name: "which is better than none", members: append(three, "c4 lost"), nodes: append(three, "c4 failed services"), raft: raft3, verdicts: notReporting,
 			want: []string{"register c4 outdated"}},
-		{name: "but the servers may have been away themselves", members: append(three, "c4 lost"), nodes: append(three, "c4 services"), raft: raft3, wait: true},
+		{name: "a current release announces its failures", members: append(three, "c4 lost new"), nodes: append(three, "c4 services"), raft: raft3, verdicts: notReporting,
+			want: []string{"register c4 announces"}},
+		{name: "and yields its roles when it loses a lock", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new outdated"), raft: raft3, verdicts: notReporting,
+			lostLock: "c4", want: []string{"unmark", "register c4 yields"}},
+		{name: "or when it had failed", members: append(three, "c4 lost new"), nodes: append(three, "c4 services failed"), raft: raft3, verdicts: notReporting,
+			want: []string{"register c4 yields"}},
+		{name: "also under a new leader", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new yields"), raft: raft3, verdicts: notReporting},
+		{name: "until it reports", members: append(three, "c4 lost new"), nodes: append(three, "c4 services new yields"), raft: raft3, want: []string{"register c4 passing"}},
+		{name: "gossip alone fails no node", members: append(three, "c4 failed"), nodes: append(three, "c4"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Alive}}},
+		{name: "and revives none", members: append(three, "c4 synced"), nodes: append(three, "c4 failed"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Failed}}},
+		{name: "without a verdict nothing changes", members: append(three, "c4 failed", "c5"), nodes: append(three, "c4"), raft: raft3, verdicts: map[string]liveness.Verdict{"c4": {}, "c5": {}}},
+		{name: "tags from before an absence prove nothing", members: append(three, "c4 failed synced"), nodes: append(three, "c4 failed services"), raft: raft3,
+			verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Alive, Leased: true}}, want: []string{"register c4 back"}},
 		{name: "a server's own service needs no word", members: append(three[:2:2], "s3 server"), nodes: append(three[:2:2], "s3 server failed"), raft: raft3, want: []string{"register s3 passing"}},
 		{name: "its others do", members: append(three[:2:2], "s3 server"), nodes: append(three[:2:2], "s3 server failed services"), raft: raft3, want: []string{"register s3 back"}},
 		{name: "moved while it was away", members: append(three, "c4@9"), nodes: append(three, "c4 failed services"), raft: raft3, want: []string{"register c4 back"}},
@@ -224,6 +242,9 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 		if strings.Contains(words, "waiting") {
 			apply(registration(&m, "dc1", "", unsyncedCheck(m.Name), true))
 		}
+		if yields := strings.Contains(words, "yields"); yields || strings.Contains(words, "outdated") {
+			apply(registration(&m, "dc1", "", notReportingCheck(&m, yields), true))
+		}
 		if m.Status == gossip.Failed {
 			apply(failure(state.Snapshot().Node(m.Name)))
 		}
@@ -233,12 +254,18 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),
 		autopilot: catalog.Autopilot{CleanupDeadServers: !tc.keepDead, ServerStabilizationTime: 10 * time.Second},
 		healthy:   map[string]time.Time{}, missing: map[string]time.Time{},
-		leaving: map[string]bool{tc.leaving: true}, gossipConverged: tc.acquainted, clientsReconnected: tc.settled,
+		leaving: map[string]bool{tc.leaving: true}, gossipConverged: tc.acquainted,
+		verdicts: map[string]liveness.Verdict{}, lostLock: map[string]bool{tc.lostLock: true},
 	}
 	s.initial = s.autopilot
 	for _, words := range tc.members {
-		s.members = append(s.members, member(t, words, now))
+		m := member(t, words, now)
+		s.members, s.verdicts[m.Name] = append(s.members, m), liveness.Verdict{State: liveness.Alive, Leased: true}
+		if m.Status == gossip.Failed {
+			s.verdicts[m.Name] = liveness.Verdict{State: liveness.Failed}
+		}
 	}
+	maps.Copy(s.verdicts, tc.verdicts)
 	slices.SortFunc(s.members, func(a, b gossip.Member) int { return strings.Compare(a.Name, b.Name) })
 	for _, words := range tc.raft {
 		name, novote := strings.CutSuffix(words, " novote")
@@ -255,7 +282,7 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 
 // words describes a plan.
 func (d *plan) words() []string {
-	var out []string
+	out := slices.Repeat([]string{"unmark"}, len(d.unmark))
 	for _, c := range d.commands {
 		switch c := c.(type) {
 		case *command.Register:
@@ -266,8 +293,8 @@ func (d *plan) words() []string {
 			how := string(c.Checks[0].Status)
 			if c.Checks[0].SameAs(unsyncedCheck(c.Node.Name)) {
 				how = "back"
-			} else if c.Checks[0].SameAs(outdatedCheck(c.Node.Name)) {
-				how = "outdated"
+			} else if c.Checks[0].Output == catalog.NoServerOutput {
+				how = map[string]string{"": "outdated", catalog.AnnouncesNotes: "announces", catalog.LostLockNotes: "yields"}[c.Checks[0].Notes]
 			}
 			out = append(out, fmt.Sprintf("register %s %s", c.Node.Name, how))
 		case *command.Deregister:
@@ -349,4 +376,39 @@ func TestRenamedWhileAway(t *testing.T) {
 	if got := d.words(); !slices.Contains(got, "register b4 back") {
 		t.Errorf("the leader does %q", got)
 	}
+}
+
+// A node has lost a lock if a key that it held without a lease is no longer its own.
+func TestLockWatch(t *testing.T) {
+	s, index := state.New(), uint64(0)
+	apply := func(c command.Command) {
+		t.Helper()
+		index++
+		if _, err := s.Apply(index, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"cut", "idle", "leased"} {
+		apply(&command.Register{Node: catalog.Node{Name: name, Address: "10.0.0.1"}})
+		apply(&command.CreateSession{Session: catalog.Session{ID: name, Node: name, Behavior: catalog.ReleaseKeys}})
+		if name != "idle" {
+			apply(&command.SetKey{Key: []byte(name), Acquire: name})
+		}
+	}
+	verdicts := map[string]liveness.Verdict{"cut": {State: liveness.Alive}, "idle": {State: liveness.Alive}, "leased": {State: liveness.Alive, Leased: true}}
+	var w lockWatch
+	expect := func(when string, cut bool) {
+		t.Helper()
+		if lost, _ := w.update(s.Snapshot(), verdicts); lost["cut"] != cut || lost["idle"] || lost["leased"] {
+			t.Errorf("%s: lost %v", when, lost)
+		}
+	}
+	expect("at first", false)
+	for name := range verdicts {
+		apply(&command.DestroySession{ID: name})
+	}
+	expect("after the sessions have ended", true)
+	expect("later", true)
+	verdicts["cut"] = liveness.Verdict{State: liveness.Alive, Leased: true}
+	expect("with a lease", false)
 }

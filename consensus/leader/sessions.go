@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,14 +151,16 @@ func (c *SessionClock) Renew(id string) error {
 	return nil
 }
 
-// graceClock ends the sessions of nodes whose agent is dead, while this server leads. DNS drops a dead node within
-// about a second. Locks wait for the grace period, so that an agent can restart without losing them. A new leader does
-// not know when an agent died, and starts the period again.
+// graceClock ends the sessions of nodes whose agent is dead, while this server leads. Locks wait for the grace period,
+// so that an agent can restart without losing them. A new leader does not know when an agent died, and starts the period
+// again.
 type graceClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
 	grace    func() time.Duration // session_node_grace
-	log      *slog.Logger
+	// silentSince returns when the period of a failed node began, or zero if that is unknown.
+	silentSince func(node string) time.Time
+	log         *slog.Logger
 
 	died map[string]time.Time // by folded node name
 }
@@ -209,7 +212,7 @@ func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Co
 		node := catalog.Fold(s.Node)
 		since, known := c.died[node]
 		if !known {
-			since = now
+			since = cmp.Or(c.silentSince(s.Node), now)
 		}
 		died[node] = since
 		if end := since.Add(grace); now.Before(end) {

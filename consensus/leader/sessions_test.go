@@ -16,10 +16,26 @@ import (
 
 // clockRig is a state with the session clocks running, in virtual time.
 type clockRig struct {
+	silentSince time.Time // what the monitor reports for every node; set it before elect
 	*testing.T
 	raft *fakeLog
 	stop func() // ends the current term
 	now  *SessionClock
+}
+
+// The time in which a silent node's instances kept it in the answers counts towards the grace of its sessions.
+func TestGraceCountsFromSilence(t *testing.T) {
+	inTerm(t, func(r *clockRig) {
+		r.stop()
+		r.silentSince = time.Now().Add(-3 * time.Second)
+		r.elect()
+		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
+		r.do(&command.CreateSession{Session: catalog.Session{ID: "s", Node: "n1", Behavior: catalog.ReleaseKeys, NodeChecks: []string{catalog.SerfHealth}}})
+		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck("n1")}})
+		if took := r.endsIn("s", time.Minute); took != nodeGrace-3*time.Second {
+			r.Errorf("the session ended after %v", took)
+		}
+	})
 }
 
 // nodeGrace is how long sessions outlive the agent of their node.
@@ -44,6 +60,7 @@ func (r *clockRig) elect() {
 	done := make(chan struct{})
 	delays := &delayClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: c.log}
 	grace := &graceClock{applier: r.raft, snapshot: r.raft.state.Snapshot, log: c.log, grace: func() time.Duration { return nodeGrace }}
+	grace.silentSince = func(string) time.Time { return r.silentSince }
 	go func() {
 		defer close(done)
 		var clocks sync.WaitGroup

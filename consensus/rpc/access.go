@@ -200,6 +200,7 @@ var routes = map[string]endpoint{
 	// Servers need these to form a cluster, before any token exists.
 	pathPromise: {method: http.MethodGet, callers: servers, answer: (*Server).promise},
 	pathStatus:  {method: http.MethodGet, callers: servers, answer: (*Server).status},
+	pathLeases:  {method: http.MethodGet, callers: servers, answer: (*Server).reportLeases}, // hashes, not names
 
 	pathLeave: {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
 	pathFeed:  {method: http.MethodGet, callers: followers, stream: (*Server).feed},

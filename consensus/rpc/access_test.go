@@ -237,6 +237,7 @@ var routeMatrix = []struct{ admits, target string }{
 	{"0usnxaom LCNMDSH rwfF", "/rpc/peers"},
 	{"0usnxaom .....SH rwf.", "/rpc/promise?founder=x"},
 	{"0usnxaom .....SH rwf.", "/rpc/standing"},
+	{"0usnxaom .....SH rwf.", "/rpc/leases"},
 	{"...n...m .....S. rwf.", "/rpc/leave?id=x&step=raft"},
 	{"...n...m LCNMDSH rwfF", "/rpc/feed?since=0&node=n1&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},

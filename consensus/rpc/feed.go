@@ -126,6 +126,7 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	case src.dc == "": // tokens and indexes are valid only in the local datacenter
 		params.Set(aclParam, strconv.Itoa(catalog.Level))
 		params.Set(memberParam, c.f.cfg.Name)
+		params.Set(addressParam, c.f.cfg.GossipIP)
 	}
 	req, err := c.f.newRequest(ctx, src.dc, addr, query{path: pathFeed, params: params})
 	if err != nil {
@@ -189,7 +190,7 @@ func (fd *feed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Answer acknowledges a heartbeat, which tells the server that this agent is alive.
+// Answer acknowledges a heartbeat, which renews this agent's lease.
 func (fd *feed) Answer() {
 	if fd.acks != nil {
 		_, _ = fd.acks.Write(heartbeatAck) // the next read returns the error

@@ -16,6 +16,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/view"
+	"muster/consensus/liveness"
 )
 
 // open opens a feed and reads its first bytes.
@@ -192,63 +193,51 @@ func TestSlowFollower(t *testing.T) {
 	}
 }
 
-// A server reports a feed that has ended, unless the server itself is closing.
-func TestLostFollower(t *testing.T) {
-	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
-		f := c.agent(nil)
-		n := c.nodes[0]
-		open(t, f, "").Close()
-		if member := testwait.Receive(t, "the callback", n.lost); member != "web1" {
-			t.Errorf("lost %q", member)
-		}
-		last := open(t, f, "")
-		defer last.Close()
-		if err := n.server.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if len(n.lost) > 0 {
-			t.Errorf("lost %q when the server closed", <-n.lost)
-		}
-	})
-}
-
-// A follower that still reads but no longer acknowledges heartbeats is reported as lost.
-func TestMissedHeartbeatAck(t *testing.T) {
-	inVirtualTime(t, 1, func(t *testing.T, c *cluster) {
-		n := c.nodes[0]
-		o := open(t, c.agent(nil), "")
-		defer o.Close()
-		buf := make([]byte, 4096)
-		for range 4 {
-			o.Answer()
-			if _, err := o.Read(buf); err != nil {
-				t.Fatal(err)
+// A follower holds a lease while it acknowledges heartbeats, and another server hears of each change at once.
+func TestLease(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		var known uint64
+		next := func() []liveness.Holder {
+			t.Helper()
+			for {
+				now, err := c.nodes[1].relay.Leases(t.Context(), c.nodes[0].addr, known)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if now.Version != known {
+					known = now.Version
+					return now.Holders
+				}
 			}
 		}
-		if len(n.lost) > 0 {
-			t.Fatalf("lost %q, which answers", <-n.lost)
-		}
+		f := c.agent(nil)
+		f.cfg.Servers, f.cfg.GossipIP = func() []string { return []string{c.nodes[0].addr} }, "10.0.0.9"
+		o := open(t, f, "")
+		defer o.Close()
 		go func() { _, _ = io.Copy(io.Discard, o) }()
-		if member := testwait.Receive(t, "the callback", n.lost); member != "web1" {
-			t.Errorf("lost %q", member)
+		if got := next(); len(got) > 0 {
+			t.Errorf("leases before the first ack: %v", got)
+		}
+		began := time.Now()
+		o.Answer()
+		if got := next(); !slices.Equal(got, []liveness.Holder{liveness.HolderOf("web1", "10.0.0.9")}) || time.Since(began) > 0 {
+			t.Errorf("leases %v after the ack: %v", time.Since(began), got)
+		}
+		if got := next(); len(got) > 0 || time.Since(began) != time.Second {
+			t.Errorf("leases %v after the last ack: %v", time.Since(began), got)
 		}
 	})
 }
 
-// Followers of releases that do not acknowledge heartbeats are pinged.
+// Followers of releases that do not acknowledge heartbeats get a plain response.
 func TestFollowerWithoutAcks(t *testing.T) {
-	c := newCluster(t, 1)
-	n := c.nodes[0]
-	resp, err := http.Get("http://" + n.addr + pathFeed + "?since=0&dc=dc1&acl=1&member=old")
+	resp, err := http.Get("http://" + newCluster(t, 1).nodes[0].addr + pathFeed + "?since=0&dc=dc1&acl=1&member=old")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Upgrade") != "" {
 		t.Errorf("%s, %v", resp.Status, resp.Header)
-	}
-	if member := testwait.Receive(t, "the callback", n.beats); member != "old" {
-		t.Errorf("%q is pinged", member)
 	}
 }
 

@@ -38,6 +38,8 @@ type ForwarderConfig struct {
 	Node string
 	// Name is this agent's node name. Feeds are requested in that name.
 	Name string
+	// GossipIP is the IP address that this agent advertises. Its lease is for that address.
+	GossipIP string
 	// Secret returns the agent's own token for the local datacenter ("") or another one. It is nil if ACLs are off.
 	Secret func(dc string) string
 	// Announced receives the ACL mode of each server that this client asks for a feed. It may be nil.

@@ -47,8 +47,6 @@ type node struct {
 	api    atomic.Pointer[http.HandlerFunc]
 	ready  atomic.Bool
 	lags   atomic.Bool // it does not apply what others write
-	lost   chan string // members reported as lost
-	beats  chan string // members to ping
 
 	faults  atomic.Pointer[faults]
 	indexed atomic.Int64 // ReadIndex calls
@@ -101,13 +99,11 @@ func (c *cluster) serve() *node {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), lost: make(chan string, 16), beats: make(chan string, 16), ln: &faultyListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
+	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), ln: &faultyListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
 		Listener: n.ln, Address: n.addr, Member: n, State: func() *state.State { return n.state }, Datacenter: "dc1",
 		Feed: n.feed, Relay: func() *Forwarder { return n.relay },
-		Lost: func(member string, _ time.Duration) { trySend(n.lost, member) },
-		Beat: func(member string) { trySend(n.beats, member) },
 		API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if h := n.api.Load(); h != nil {
 				(*h)(w, r)
@@ -121,14 +117,6 @@ func (c *cluster) serve() *node {
 		}
 	})
 	return n
-}
-
-// trySend drops the value if the channel is full.
-func trySend(c chan string, member string) {
-	select {
-	case c <- member:
-	default:
-	}
 }
 
 func (n *node) serves(h http.HandlerFunc) { n.api.Store(&h) }

@@ -10,12 +10,14 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/state"
+	"muster/consensus/liveness"
 )
 
 // Servers call these routes on each other, with or without a leader.
 const (
 	pathPromise = "/rpc/promise"
 	pathStatus  = "/rpc/standing"
+	pathLeases  = "/rpc/leases"
 )
 
 // ServerStatus describes a server's raft log and catalog. Its field names are JSON keys.
@@ -90,6 +92,28 @@ func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d st
 		return d, false
 	}
 	return *r.Standing.Digest, true
+}
+
+// knownParam is the version of the leases that the caller has.
+const knownParam = "known"
+
+func (s *Server) reportLeases(q *request) reply {
+	known, _ := strconv.ParseUint(q.URL.Query().Get(knownParam), 10, 64) // 0 matches no version
+	return reply{Leases: s.AwaitLeases(q.ctx, known)}
+}
+
+// AwaitLeases is [liveness.LeaseTable.Await] for the members that this server feeds.
+func (s *Server) AwaitLeases(ctx context.Context, known uint64) liveness.Leases {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.closing, cancel)()
+	return s.leases.Await(ctx, known)
+}
+
+// Leases calls AwaitLeases on the server at addr.
+func (f *Forwarder) Leases(ctx context.Context, addr string, known uint64) (liveness.Leases, error) {
+	r, _, err := f.call(ctx, addr, query{path: pathLeases, params: url.Values{knownParam: {strconv.FormatUint(known, 10)}}})
+	return r.Leases, cmp.Or(err, r.outcome.err())
 }
 
 // pathLeave asks the leader to remove a leaving server from raft.

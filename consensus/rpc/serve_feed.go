@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/view"
+	"muster/consensus/liveness"
 )
 
 // noDatacenter is Consul's error text for an unreachable datacenter.
@@ -55,7 +55,12 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	defer context.AfterFunc(s.closing, cancel)()
 	s.cfg.Metrics.FeedBegan()
 	defer s.cfg.Metrics.FeedEnded()
-	line, err := acceptFeed(w, r, cancel) // send the header now, so that the follower need not wait for rows
+	member, acked := memberOf(query), func() {}
+	if member != "" {
+		holder := liveness.HolderOf(member, query.Get(addressParam))
+		acked = func() { s.leases.Renew(holder) }
+	}
+	line, err := acceptFeed(w, r, acked, cancel) // send the header now, so that the follower need not wait for rows
 	if err != nil {
 		return
 	}
@@ -64,10 +69,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 		src.Replies, src.Copy = line.replies, query.Has(copyParam)
 	}
 	src.Loads = s.loads
-	member := memberOf(query)
 	defer s.limitSilence(ctx, &src, member)()
-	defer s.reportLost(r.Context(), member)
-	defer s.checkLiveness(&src, member, line)()
 	switch err := view.Serve(ctx, line.to, src, since); {
 	case errors.Is(err, view.ErrUnread):
 		s.cfg.Logger.Warn("connection that sends catalog updates closed; the agent will reconnect", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
@@ -77,7 +79,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	}
 }
 
-// memberOf returns the member whose liveness a feed indicates. It returns "" unless that is the node that the token was
+// memberOf returns the member whose lease a feed is. It returns "" unless that is the node that the token was
 // checked for.
 func memberOf(query url.Values) string {
 	member, node := query.Get(memberParam), query.Get(nodeParam)
@@ -125,8 +127,8 @@ func (s *Server) api(w http.ResponseWriter, r *http.Request) {
 // feedConn is the server's end of a feed.
 type feedConn struct {
 	to      io.Writer
-	acks    bool        // the follower acknowledges heartbeats and replies to requests
-	acked   atomic.Bool // an ack arrived since the last check
+	acks    bool   // the follower acknowledges heartbeats and replies to requests
+	acked   func() // called for each ack
 	replies io.ReadCloser
 	end     func() // must be called when the feed ends
 }
@@ -134,7 +136,7 @@ type feedConn struct {
 // acceptFeed sends the response header of a feed. It hijacks an HTTP/1.1 connection, so that each change costs one
 // write without HTTP framing, and calls left when that follower disconnects. With HTTP/2 the request's context ends
 // instead.
-func acceptFeed(w http.ResponseWriter, r *http.Request, left context.CancelFunc) (*feedConn, error) {
+func acceptFeed(w http.ResponseWriter, r *http.Request, acked func(), left context.CancelFunc) (*feedConn, error) {
 	control := http.NewResponseController(w)
 	if r.ProtoMajor > 1 {
 		w.Header().Set("Content-Type", feedType)
@@ -147,7 +149,7 @@ func acceptFeed(w http.ResponseWriter, r *http.Request, left context.CancelFunc)
 	}
 	var watching sync.WaitGroup
 	replies, replied := io.Pipe()
-	l := &feedConn{to: conn, acks: r.Header.Get("Upgrade") == feedProtocol, replies: replies, end: func() {
+	l := &feedConn{to: conn, acks: r.Header.Get("Upgrade") == feedProtocol, acked: acked, replies: replies, end: func() {
 		_ = conn.Close()
 		_ = replies.Close()
 		watching.Wait()
@@ -186,7 +188,7 @@ func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
 		case !l.acks: // such a follower must send nothing
 			return errUnexpectedData
 		case first == heartbeatAck[0]:
-			l.acked.Store(true)
+			l.acked()
 			continue
 		}
 		if err := errors.Join(in.UnreadByte(), view.PassReply(replied, in)); err != nil {
@@ -207,54 +209,27 @@ const (
 const (
 	// memberParam names the gossip member that a feed is for. Older servers ignore it.
 	memberParam = "member"
+	// addressParam is the IP address at which that member gossips. Older agents do not send it.
+	addressParam = "address"
 	// copyParam says that the follower has rows to compare.
 	copyParam = "copy"
 	// digestParam is the state.DigestVersion of the follower.
 	digestParam = "digest"
 	// maxLoads is how many followers receive a full copy or a diff at a time. More would only share the same bandwidth.
 	maxLoads = 16
-	// hostSilence is how long a follower's host may leave TCP data unacknowledged. Heartbeats are sent twice a second.
-	hostSilence = 700 * time.Millisecond
+	// hostSilence is how long a follower's host may leave TCP data unacknowledged. A live follower has given up on the
+	// feed long before.
+	hostSilence = 5 * time.Second
 	// loadGrace is how long a follower may take to load the rows that it was sent.
 	loadGrace = 30 * time.Second
-
-	// missedAckSilence is how long a follower has been silent if its ack is missing when the next heartbeat is due.
-	missedAckSilence = 500 * time.Millisecond
-
-	// maxBeatFeeds is the number of feeds up to which Beat is called at every heartbeat. With twice as many it is
-	// called at every second one, and so on.
-	maxBeatFeeds = 300
 )
-
-// checkLiveness gives a feed a liveness check that runs with each heartbeat. Call done when the feed ends.
-func (s *Server) checkLiveness(src *view.Source, member string, l *feedConn) (done func()) {
-	s.feeds.Add(1)
-	switch {
-	case member == "":
-	case l.acks && s.cfg.Lost != nil:
-		src.Beat = func() {
-			if !l.acked.Swap(false) {
-				s.cfg.Lost(member, missedAckSilence)
-			}
-		}
-	case s.cfg.Beat != nil:
-		passed := int64(0)
-		src.Beat = func() {
-			if passed++; passed*maxBeatFeeds >= s.feeds.Load() {
-				passed = 0
-				s.cfg.Beat(member)
-			}
-		}
-	}
-	return func() { s.feeds.Add(-1) }
-}
 
 // limitSilence makes the kernel close a member's feed connection soon after its host dies. The limit is lifted while
 // the follower loads rows, because the kernel cannot tell a full receive window from a dead host. Call done when the
 // feed ends.
 func (s *Server) limitSilence(ctx context.Context, src *view.Source, member string) (done func()) {
 	c, can := ctx.Value(connKey{}).(interface{ LimitSilence(time.Duration) error })
-	if member == "" || s.cfg.Lost == nil || !can {
+	if member == "" || !can {
 		return func() {}
 	}
 	limit := func(d time.Duration) {
@@ -273,17 +248,4 @@ func (s *Server) limitSilence(ctx context.Context, src *view.Source, member stri
 		}
 	}
 	return func() { again.Stop() }
-}
-
-// reportLost reports that a member's feed has ended, unless this server is closing. Usually the member switched
-// servers, but it may have died.
-func (s *Server) reportLost(ctx context.Context, member string) {
-	if member == "" || s.cfg.Lost == nil || s.closing.Err() != nil {
-		return
-	}
-	silent := time.Duration(0)
-	if c, can := ctx.Value(connKey{}).(interface{ FellSilent() bool }); can && c.FellSilent() {
-		silent = hostSilence
-	}
-	s.cfg.Lost(member, silent)
 }

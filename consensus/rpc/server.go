@@ -7,11 +7,11 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"muster/catalog/state"
 	"muster/catalog/view"
+	"muster/consensus/liveness"
 	"muster/metrics"
 )
 
@@ -46,12 +46,6 @@ type ServerConfig struct {
 	Datacenter string
 	// Feed returns the source for a datacenter's feed, or false if the datacenter is unknown.
 	Feed func(dc string) (view.Source, bool)
-	// Lost is called when a local member's feed ends or misses a heartbeat, with the time that its host has been
-	// silent. It must not block. It may be nil.
-	Lost func(member string, silent time.Duration)
-	// Beat is called for a local member whose release does not acknowledge heartbeats, so that it can be pinged
-	// instead. It runs twice a second, or less often with many followers. It must not block. It may be nil.
-	Beat func(member string)
 	// Promise and Status answer other servers; see the Forwarder methods with these names.
 	Promise func(founder string) bool
 	Status  func() ServerStatus
@@ -81,8 +75,8 @@ type Server struct {
 	serving   sync.WaitGroup // the call of Serve
 	answering chan struct{}  // semaphore for DNS messages
 	conns     sync.WaitGroup
-	feeds     atomic.Int64
 	loads     *view.Loads
+	leases    liveness.LeaseTable // of the local members that it feeds
 
 	mu       sync.Mutex
 	closed   bool // no further request is admitted

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/consensus/liveness"
 )
 
 // Paths of the server port. Paths under /v1/ go to the HTTP API.
@@ -58,6 +59,7 @@ type reply struct {
 	Lineage  catalog.Lineage `json:",omitzero"`      // the history of Index; older servers do not send it
 	Peers    []string        `json:",omitempty"`
 	Standing *ServerStatus   `json:",omitempty"`
+	Leases   liveness.Leases `json:",omitzero"`
 	Message  []byte          `json:",omitempty"` // a DNS response
 	outcome
 	Batch []outcome       `json:",omitempty"`

@@ -2,12 +2,9 @@ package transport
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"muster/catalog/pkg/sockets"
@@ -21,7 +18,6 @@ type conn struct {
 	source   string      // the peer's IP address if inbound, else ""
 	layer    *Layer      // guarded by mux.mu; nil until the protocol is known
 	expiry   *time.Timer // guarded by mux.mu; aborts the connection when a certificate expires
-	timedOut atomic.Bool
 	once     sync.Once
 	err      error
 }
@@ -98,16 +94,4 @@ func (c *conn) LimitSilence(limit time.Duration) error {
 		return s.LimitSilence(limit)
 	}
 	return setUserTimeout(c.raw, limit)
-}
-
-// FellSilent reports whether the connection failed because of that limit.
-func (c *conn) FellSilent() bool { return c.timedOut.Load() }
-
-// Read implements net.Conn.
-func (c *conn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if err != nil && errors.Is(err, syscall.ETIMEDOUT) {
-		c.timedOut.Store(true)
-	}
-	return n, err
 }

@@ -15,6 +15,7 @@ const (
 	ByBrake                // too many instances failed at once
 	LastPassing            // all are critical, and this one was among the last to pass
 	AllCritical            // all are critical, and the guard says to answer with all
+	LastOfName             // only gossip considers its host dead, and the name has no other instance
 )
 
 // keepReasons holds the code and the description of each KeepReason.
@@ -22,6 +23,7 @@ var keepReasons = map[KeepReason]struct{ code, text string }{
 	ByBrake:     {"brake", "critical, kept by the brake"},
 	LastPassing: {"last-passing", "all are critical, this one was among the last to pass"},
 	AllCritical: {"all-critical", "all are critical, and it is to be answered then"},
+	LastOfName:  {"last-of-name", "gossip considers its host dead, but the name has no other instance"},
 }
 
 // Code returns a stable identifier of lower-case letters and dashes. It is empty for NotKept.

@@ -218,7 +218,7 @@ func TestLongestTTL(t *testing.T) {
 	}
 }
 
-// Instances whose agents cannot reach a server are answered only if there are no others, and then as stale.
+// A minority of instances whose older agents cannot reach a server is answered only if there are no others, and then as stale.
 func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 	for _, tc := range []struct {
 		name, cutOff, critical, want string

@@ -25,6 +25,7 @@ type candidate struct {
 // instanceFilter selects the instances of a service, and says how healthy they must be.
 type instanceFilter struct {
 	matches     func(*catalog.Entry) bool
+	byTag       bool    // matches depends on tags
 	mismatch    Verdict // verdict for instances that do not match
 	status      func(*catalog.Entry) catalog.Status
 	onlyPassing bool
@@ -35,7 +36,7 @@ type instanceFilter struct {
 func (l *lookup) tagFilter(entries []catalog.Entry, tag string) instanceFilter {
 	carries := tagMatcher(entries, tag)
 	return instanceFilter{
-		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag,
+		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag, byTag: tag != "",
 		status: (*catalog.Entry).Status, onlyPassing: l.cfg.OnlyPassing,
 	}
 }
@@ -95,7 +96,7 @@ func (l *lookup) serve(r request, live []candidate, ttl uint32, qtype uint16) (a
 
 // affectsOthers reports whether an instance can change the records of other instances.
 func affectsOthers(e catalog.Entry) bool {
-	return e.Instance.Guard != nil || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || e.Outdated()
+	return e.Instance.Guard != nil || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || e.Outdated() || e.HostDown()
 }
 
 // filterCandidates returns the candidates that match. The result may be the argument itself, so it must not be
@@ -126,6 +127,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 	live := make([]candidate, 0, len(entries))
 	tally.OnlyPassing = w.onlyPassing
 	guards := l.guards(entries)
+	hostsDown := w.onlyHostsDown(entries)
 	for i := range entries {
 		e := &entries[i]
 		status := w.status(e)
@@ -138,7 +140,9 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		weight, ramp := e.Instance.Weights.Passing, catalog.RampSteps
 		kept := NotKept
 		if status == catalog.Critical {
-			kept = guards.keeps(e.Instance)
+			if kept = guards.keeps(e.Instance); kept == NotKept && hostsDown && e.HostDown() {
+				kept = LastOfName
+			}
 		}
 		switch {
 		case kept != NotKept:
@@ -162,7 +166,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		}
 		live = append(live, c)
 	}
-	live = l.dropOutdated(live)
+	live = l.dropOutdated(live, w.byTag)
 	slowStart(live)
 	for _, c := range live {
 		c.seen.setWeight(c.weight, c.ramp)
@@ -170,13 +174,31 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 	return live
 }
 
-// dropOutdated drops instances whose agents cannot reach a server, because they may have failed since. If no others are
-// left, it keeps them and marks the answer stale.
-func (l *lookup) dropOutdated(live []candidate) []candidate {
-	outdated := 0
+// onlyHostsDown reports whether gossip's opinion of their hosts would take the last instances that match out of an
+// answer.
+func (w instanceFilter) onlyHostsDown(entries []catalog.Entry) (some bool) {
+	for i := range entries {
+		if e := &entries[i]; w.matches(e) {
+			if s := w.status(e); s == catalog.Passing || s == catalog.Warning && !w.onlyPassing {
+				return false
+			}
+			some = some || e.HostDown()
+		}
+	}
+	return some
+}
+
+// dropOutdated drops two kinds of instances whose agents cannot reach a server. Those of agents that cannot announce
+// go while they are a minority. An answer by tag drops them always, and those of nodes that have lost a lock, because
+// the tag may name a role that has moved. If all instances are outdated, they stay and the answer is marked stale.
+func (l *lookup) dropOutdated(live []candidate, byTag bool) []candidate {
+	outdated, unheard := 0, 0
 	for _, c := range live {
 		if c.Outdated() {
 			outdated++
+			if c.Unheard() {
+				unheard++
+			}
 		}
 	}
 	if outdated == 0 {
@@ -186,11 +208,13 @@ func (l *lookup) dropOutdated(live []candidate) []candidate {
 		l.stale = true
 		return live
 	}
+	minority := 2*unheard < len(live)
 	return slices.DeleteFunc(live, func(c candidate) bool {
-		if c.Outdated() {
+		drop := c.Unheard() && (minority || byTag) || c.LostLock() && byTag
+		if drop {
 			c.seen.setVerdict(NotReporting)
 		}
-		return c.Outdated()
+		return drop
 	})
 }
 

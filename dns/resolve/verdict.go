@@ -25,7 +25,7 @@ const (
 	NoAddress                    // has no address that is valid in DNS
 	Superseded                   // has a host name while others have addresses; a CNAME must stand alone
 	NotLocal                     // too far away, and enough instances are near
-	NotReporting                 // its agent cannot reach a server, and others can
+	NotReporting                 // its agent cannot reach a server; see dropOutdated
 	Unwanted                     // lacks the tags or meta that a prepared query requires
 	NotDrawn                     // left out by a limit; the selection differs between answers
 )
@@ -42,7 +42,7 @@ var verdicts = map[Verdict]struct{ code, text string }{
 	NoAddress:     {"no-address", "has no address that is valid in DNS"},
 	Superseded:    {"superseded", "has a host name, and a CNAME cannot stand beside addresses"},
 	NotLocal:      {"not-local", "outside the agent's zone or region, which has enough instances"},
-	NotReporting:  {"not-reporting", "its agent cannot reach a server, so its status may be outdated, and there are other instances"},
+	NotReporting:  {"not-reporting", "its agent cannot reach a server, so its status or its role may be outdated, and there are other instances"},
 	Unwanted:      {"not-wanted", "does not have the tags and meta that the query requires"},
 	NotDrawn:      {"not-drawn", "left out by a limit, by chance and weight"},
 }

@@ -228,7 +228,7 @@ func serial(t *testing.T, file string) string {
 	return cert.SerialNumber.String()
 }
 
-// A client is left out of the switch to TLS. It is alive in gossip, but the health of its services is unknown.
+// A client is left out of the switch to TLS. It is alive in gossip, and announces its failures there.
 func TestClientThatReachesNoServer(t *testing.T) {
 	scenario(t)
 	ca := newTestCA(t)
@@ -254,7 +254,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 		}
 		return nil
 	})
-	server.resolves("one of them may have died", "web.service.consul", "192.0.2.2")
+	server.resolves("it stays", "web.service.consul", "192.0.2.1 192.0.2.2")
 	members, err := (&apibackend.Agent{Node: server.node}).Members(false)
 	if err != nil {
 		t.Fatal(err)
@@ -264,8 +264,16 @@ func TestClientThatReachesNoServer(t *testing.T) {
 			t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
 		}
 	}
+	forgotten.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
+	server.resolves("its check fails", "web.service.consul", "192.0.2.2")
+	server.shows("/v1/dns/explain?name=web", 200, "Its agent announces by gossip that a check of the instance fails")
+	server.shows("/metrics", 200, "muster_health_uncommitted_instances 1")
+	server.shows("/v1/health/checks/web?filter=Status==critical", 200, "[]")
+	forgotten.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
 	other.want("PUT", "/v1/agent/check/fail/web", "", 200, "")
-	server.resolves("but it is better than none", "web.service.consul", "192.0.2.1")
+	for _, a := range []*testAgent{server, forgotten} {
+		a.resolves("the other one fails", "web.service.consul", "192.0.2.1")
+	}
 
 	c.kill(forgotten)
 	forgotten.setup.files = withTLS

@@ -68,7 +68,7 @@ func TestLeaderDies(t *testing.T) {
 	}
 }
 
-// The server that fed a client detects its death, without waiting for gossip probes.
+// The leader detects the death of a client, and it returns at another address, without waiting for gossip probes.
 func TestDeadClientIsDropped(t *testing.T) {
 	scenario(t)
 	c := setup{tweak: func(cfg *config.Config) { cfg.Gossip.LAN.Timing.ProbeInterval = time.Hour }}.startCluster(t, nil, 3, 2)

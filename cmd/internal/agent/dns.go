@@ -36,7 +36,7 @@ type dnsSource struct {
 // View implements resolve.Source. It is on the hot path and must not allocate.
 func (s *dnsSource) View() resolve.View {
 	v := resolve.View{
-		Snapshot: s.node.State.Snapshot(), Ready: s.integrity.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,
+		Snapshot: s.node.Overlay.Snapshot(), Ready: s.integrity.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,
 		Datacenters: s.nearest, Node: s.node.Config().NodeName,
 	}
 	if s.node.View != nil {

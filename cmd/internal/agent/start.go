@@ -4,15 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"sync"
 	"time"
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/overlay"
 	"muster/cmd/internal/agent/internal/remoteexec"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/liveness"
 )
 
 // Start starts all components. Call it once. After an error, only Close may be called.
@@ -63,6 +66,9 @@ func (a *Agent) Start() error {
 		if a.journal.First() {
 			a.registrar.adoptStatuses(ctx, a.current)
 		}
+		var work sync.WaitGroup
+		defer work.Wait()
+		work.Go(func() { a.keepOverlay(ctx) })
 		a.sync.run(ctx, a.syncer.Run)
 	})
 	a.background("probe watch", a.registrar.followStore)
@@ -80,6 +86,14 @@ func (a *Agent) Start() error {
 		a.logs.Info("listening", "protocol", "http", "address", addr.String())
 	}
 	return nil
+}
+
+// keepOverlay keeps DNS answers right while health does not get through the catalog.
+func (a *Agent) keepOverlay(ctx context.Context) {
+	overlay.NewKeeper(overlay.Config{
+		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Gossip: a.node.LAN, Snapshot: a.node.State.Snapshot, Age: a.node.Age,
+		Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
+	}).Run(ctx)
 }
 
 // background runs f in a goroutine. Close cancels it and waits for it.
@@ -138,9 +152,25 @@ func (a *Agent) leaderConfig() leader.Config {
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.node.Members, Expel: a.node.Expel,
 		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,
-		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions, SessionGrace: func() time.Duration { return a.config().SessionNodeGrace },
+		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions,
+		Gossip: a.node.LAN, Leases: a.leasesOf, Limits: a.livenessLimits, LeaderWatch: a.node.Replica.LeaderWatch,
 		Autopilot: cfg.Autopilot, Started: a.started, DrainTime: cfg.LeaveDrainTime, Logger: a.logs.With("component", "leader"),
 	}
+}
+
+// leasesOf waits for the leases of a server, which may be this one.
+func (a *Agent) leasesOf(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
+	if server.ID == a.node.ID {
+		return a.rpc.AwaitLeases(ctx, known), nil
+	}
+	return a.node.Forwarder.Leases(ctx, server.Reports, known)
+}
+
+// livenessLimits returns the waits before a node fails. A suspicion_mult above its default gives agents more time.
+func (a *Agent) livenessLimits() liveness.Limits {
+	cfg, usual := a.config(), gossip.LANTiming().SuspicionMult
+	more := time.Duration(max(cfg.Gossip.LAN.Timing.SuspicionMult-usual, 0)) * time.Second * 2 / 5
+	return liveness.Limits{Silence: liveness.DefaultSilence + more, Serving: cfg.SessionNodeGrace, CutOff: cfg.CutOffGrace}
 }
 
 // startGossip starts the pools and joins the configured addresses in the background.

@@ -11,6 +11,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/autojoin"
@@ -77,6 +78,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	if err := role(cfg); err != nil {
 		return err
 	}
+
+	a.node.Overlay = state.NewOverlay(a.node.State)
 
 	a.autojoin = autojoin.NewResolver(a.logs.With("component", "join"))
 	// Membership, and the catalogs of remote datacenters.

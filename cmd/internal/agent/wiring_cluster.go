@@ -60,8 +60,6 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		Listener: layer, Address: a.node.RaftAddr.String(), Member: consulKeyFilter{a.node.Replica, a.config},
 		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
-		Lost:    func(member string, silent time.Duration) { a.node.LAN.Suspect(member, silent) },
-		Beat:    func(member string) { a.node.LAN.Probe(member) },
 		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
 		DNS:    a.answerMessage,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
@@ -78,7 +76,7 @@ const heartbeatTimeout = 600 * time.Millisecond
 // buildForwarder builds the RPC client for the servers.
 func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 	f := rpc.ForwarderConfig{
-		Node: a.node.ID, Name: cfg.NodeName, Datacenter: cfg.Datacenter,
+		Node: a.node.ID, Name: cfg.NodeName, GossipIP: cfg.AdvertiseAddr.Unmap().String(), Datacenter: cfg.Datacenter,
 		State: func() *state.State { return a.node.State },
 		Dial:  dial, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
@@ -195,12 +193,6 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 		c.Keys = [][]byte{[]byte(cfg.Gossip.Key)}
 	}
 	c.AcceptPlain, c.SendPlain = !cfg.Gossip.VerifyIncoming, !cfg.Gossip.VerifyOutgoing
-	if a.node.Replica != nil && !wan {
-		c.RaftContact = func() gossip.RaftContact {
-			leads, heard := a.node.Replica.PeerContacts()
-			return gossip.RaftContact{IsLeader: leads, Heard: heard}
-		}
-	}
 	pool := cfg.Gossip.LAN
 	if wan {
 		pool = cfg.Gossip.WAN

@@ -92,6 +92,8 @@ type Config struct {
 	LeaveDrainTime time.Duration `key:"performance.leave_drain_time" least:"0s" reload:"no"`
 	// SessionNodeGrace is how long sessions survive the failure of their node's agent. With 0 they end at once.
 	SessionNodeGrace time.Duration `key:"session_node_grace" least:"0s"`
+	// CutOffGrace is how long no node fails while nearly all clients are silent. 0 turns that off.
+	CutOffGrace time.Duration `key:"cut_off_grace" least:"0s"`
 	// WithdrawIfDataDiffers makes a server withdraw from the cluster if its data differs from the majority's. Otherwise
 	// it only reports the difference.
 	WithdrawIfDataDiffers bool `key:"withdraw_if_data_differs"`
@@ -171,6 +173,7 @@ func DefaultConfig() Config {
 		RPCHoldTimeout:        7 * time.Second,
 		WithdrawIfDataDiffers: true,
 		SessionNodeGrace:      5 * time.Second,
+		CutOffGrace:           30 * time.Second,
 	}
 }
 

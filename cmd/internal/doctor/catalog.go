@@ -24,7 +24,20 @@ func checkCatalog(_ context.Context, c *agentInfo) []Finding {
 		ready: c.stat("catalog", "ready") == "true", index: c.stat("catalog", "index"), age: c.stat("catalog", "age"),
 		fromDisk: c.stat("view", "from_disk") == "true", server: c.stat("view", "server"),
 	}
-	return f.evaluate()
+	return append(f.evaluate(), evaluateUncommitted(c.stat("catalog", "uncommitted"), c.stat("serf_lan", "verdicts_paused"))...)
+}
+
+// evaluateUncommitted reports where answers and the catalog lag behind what agents know. It reports nothing otherwise.
+func evaluateUncommitted(instances, paused string) (out []Finding) {
+	if instances != "" {
+		out = warn("`muster why SERVICE` shows the evidence. Check that their agents, and this one, reach a server on port 8300",
+			"instances that DNS leaves out, although the catalog here still lists them as healthy: %s", instances)
+	}
+	if paused != "" {
+		out = append(out, warn("check the network between the servers and the clients. After cut_off_grace, the silent nodes fail",
+			"nearly all clients are silent, so this leader has failed no node for %s", paused)...)
+	}
+	return out
 }
 
 // catalogFacts describes the catalog that the agent answers from.

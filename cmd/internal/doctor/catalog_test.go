@@ -1,11 +1,23 @@
 package doctor
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog/api"
 )
+
+func TestUncommitted(t *testing.T) {
+	if got := evaluateUncommitted("", ""); len(got) > 0 {
+		t.Errorf("findings without a reason: %v", got)
+	}
+	got := fmt.Sprint(evaluateUncommitted("3", "12s"))
+	if !strings.Contains(got, "lists them as healthy: 3") || !strings.Contains(got, "failed no node for 12s") {
+		t.Errorf("findings: %s", got)
+	}
+}
 
 func TestEvaluateCatalog(t *testing.T) {
 	for _, v := range []findingsCase{

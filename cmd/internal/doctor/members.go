@@ -92,7 +92,7 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 	}
 	if names := client.NoServer(members); len(names) > 0 {
 		out = append(out, warn("run `muster doctor` there: most often TLS is missing, or a firewall blocks the server port; do not use force-leave",
-			"alive, but without a connection to any server, so the health of their services is unknown: %s", shortList(names))...)
+			"alive, but without a connection to any server, so the catalog may have outdated health for their services: %s", shortList(names))...)
 	}
 	if names := client.PlainText(members); len(names) > 0 {
 		out = append(out, warn("set verify_outgoing there before you set verify_incoming on servers, which then refuse them",

@@ -37,7 +37,7 @@ func TestEvaluateMembers(t *testing.T) {
 		{"one history", evaluateHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same history"},
 		{"a stranger", evaluateHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
 		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
-			"warn alive, but without a connection to any server, so the health of their services is unknown: c1\n" +
+			"warn alive, but without a connection to any server, so the catalog may have outdated health for their services: c1\n" +
 				"warn some agents use TLS to reach servers, these do not: c1"},
 		{"half way to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), member("c1", alive, "1"), member("c2", alive, "0")}, nil),
 			"warn some agents use TLS to reach servers, these do not: c1"},

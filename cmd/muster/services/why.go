@@ -258,18 +258,20 @@ func dropEmptyColumns(rows [][]string) [][]string {
 	return out
 }
 
-// printChecks prints an instance's failing and disputed checks with their output. It prints nothing for an instance
-// that is left out for a reason other than health. With verbose it prints all checks.
+// printChecks prints an instance's failing and disputed checks with their output. For an instance that is left out for
+// a reason other than health, it prints only uncommitted evidence. With verbose it prints all checks.
 func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
-	if !verbose && !c.In && !slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict) {
-		return
-	}
+	forHealth := c.In || slices.Contains([]string{"critical", "maintenance", "not-passing"}, c.Verdict)
 	who := c.Node
 	if c.ID != "" {
 		who = c.ID + " on " + c.Node
 	}
 	for _, check := range c.Checks {
-		if !check.Against && !verbose && !disputed(&check) {
+		if check.Uncommitted {
+			fmt.Fprintf(w, "\n%s: not yet in the catalog\n    %s\n", who, terminal.Printable(check.Output))
+			continue
+		}
+		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {
 			continue
 		}
 		state, output := describeCheck(&check), check.Output

@@ -140,12 +140,13 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
 		Observers: convert.Observers(x.Node.State.Snapshot(), c),
 	}
+	out.Uncommitted = x.Node.Overlay.Adds(c)
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {
 		now, ok = x.Registrations.CheckState(c.ID)
 	}
-	if !ok {
+	if !ok || out.Uncommitted {
 		return out
 	}
 	out.Transitions = convert.Transitions(now.Transitions)

@@ -21,6 +21,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.updateSecondaryGauges()
 	rp.Metrics.Cluster.LeaderKnown(rp.Node.KnowsLeader())
 	rp.Metrics.Cluster.DataDiffers(rp.Integrity.Difference() != "", rp.Integrity.Withdrawn())
+	rp.Metrics.Cluster.Health(rp.excluded(), rp.verdictsPausedFor() > 0)
 	rp.Metrics.Cluster.NotLeading()
 	if rp.Node.Replica != nil && rp.Node.IsLeader() {
 		if servers, err := rp.Operator.Health(); err == nil { // an error means that leadership was just lost

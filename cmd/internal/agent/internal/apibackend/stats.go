@@ -10,6 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/local"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -81,6 +82,12 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			out["view"]["error"] = s.Trouble.Error()
 		}
 	}
+	if n := rp.excluded(); n > 0 {
+		out["catalog"]["uncommitted"] = strconv.Itoa(n)
+	}
+	if paused := rp.verdictsPausedFor(); paused > 0 {
+		out["serf_lan"]["verdicts_paused"] = paused.Round(time.Millisecond).String()
+	}
 	if rp.Transfer != nil {
 		out["dns_zone"] = rp.zoneStats()
 	}
@@ -100,6 +107,22 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		out["tls"] = tls
 	}
 	return out
+}
+
+// excluded counts the instances that DNS leaves out, wholly or for a tag, on evidence that the catalog lacks.
+func (rp *Reporter) excluded() int {
+	instances := map[state.RowRef]bool{}
+	for _, x := range rp.Node.Overlay.Exclusions() {
+		instances[state.RowRef{Node: x.Node, ServiceID: x.ID}] = true
+	}
+	return len(instances)
+}
+
+func (rp *Reporter) verdictsPausedFor() time.Duration {
+	if !rp.Node.IsLeader() {
+		return 0
+	}
+	return rp.Operator.Leader().VerdictsPausedFor()
 }
 
 // zoneStats describes the DNS zones and their secondaries.

@@ -30,6 +30,7 @@ type Node struct {
 	Config func() *config.Config // returns the current configuration
 
 	State     *state.State
+	Overlay   *state.Overlay     // State as DNS sees it
 	Replica   *consensus.Replica // nil on clients
 	View      *view.View         // nil on servers
 	RaftAddr  netip.AddrPort     // the advertised server port; zero on clients

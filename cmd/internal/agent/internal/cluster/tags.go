@@ -13,6 +13,7 @@ import (
 	"muster/catalog/pkg/notify"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/liveness"
 )
 
 // Gossip tags that the agent publishes, besides those of the leader and gossip packages.
@@ -77,7 +78,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 			retry = time.After(tagsRetry)
 		}
 		if retry == nil && (tg.Node.View != nil || tg.Node.Certs != nil) {
-			retry = time.After(leader.NoServerTime) // losing the servers is not signalled
+			retry = time.After(tg.untilServerCheck())
 		}
 		select {
 		case <-ctx.Done():
@@ -92,6 +93,14 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 	}
 }
 
+// untilServerCheck returns when to check again whether this agent has a server. Neither change is signalled.
+func (tg *Tags) untilServerCheck() time.Duration {
+	if tg.Node.View == nil {
+		return liveness.NoServerTime
+	}
+	return max(liveness.NoServerTime-tg.Node.View.Disconnected(), tagsRetry/4)
+}
+
 // Current returns the tags that describe this agent's state.
 func (tg *Tags) Current(inSync bool) map[string]string {
 	t := map[string]string{api.TagACL: tg.Node.Config().ACL.Mode().String()}
@@ -102,7 +111,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	if inSync {
 		t[leader.TagSynced] = "1"
 	}
-	if tg.Node.View != nil && tg.Node.View.Disconnected() >= leader.NoServerTime || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
+	if tg.Node.View != nil && tg.Node.View.Disconnected() >= liveness.NoServerTime || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
 		t[leader.TagNoServer] = "1"
 	}
 	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {

@@ -1,0 +1,171 @@
+package state
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog"
+)
+
+// ExclusionKind says why an instance must not be answered.
+type ExclusionKind int
+
+// The kinds of exclusion.
+const (
+	// Failed is a critical check. Guards apply.
+	Failed ExclusionKind = iota
+	// Removed is maintenance, or a deregistration. No guard keeps the instance.
+	Removed
+	// Untagged takes the instance out of the answers for one tag.
+	Untagged
+	// HostDown is Failed on weaker evidence. A name's last instances stay.
+	HostDown
+)
+
+// Exclusion takes one committed instance out of the answers, before the catalog knows why.
+type Exclusion struct {
+	Node, ID string
+	Kind     ExclusionKind
+	Tag      string    // for Untagged
+	Evidence string    // for people; it becomes the output of a check
+	Since    time.Time // a brake counts the failures within its window
+}
+
+// Overlay shows a state with exclusions laid over its rows. The state itself does not change. It is safe for
+// concurrent use.
+type Overlay struct {
+	state *State
+	layer atomic.Pointer[layer] // nil without exclusions
+}
+
+// layer is one set of exclusions.
+type layer struct {
+	exclusions []Exclusion // oldest first
+
+	mu   sync.Mutex // held while rows are derived, so that one reader does the work
+	last atomic.Pointer[derived]
+}
+
+// derived is a snapshot with a layer, and the one that it was made from.
+type derived struct{ from, snapshot *Snapshot }
+
+// NewOverlay returns an overlay without exclusions.
+func NewOverlay(s *State) *Overlay { return &Overlay{state: s} }
+
+// Set replaces the exclusions, and keeps the slice. Only one goroutine may call it. If they differ from the current
+// ones, later snapshots are not the [Generation.SameState] as earlier ones, so caches start again.
+func (o *Overlay) Set(exclusions []Exclusion) {
+	slices.SortStableFunc(exclusions, func(a, b Exclusion) int { return a.Since.Compare(b.Since) })
+	switch {
+	case len(exclusions) == 0:
+		o.layer.Store(nil)
+	case !slices.Equal(exclusions, o.Exclusions()):
+		o.layer.Store(&layer{exclusions: exclusions})
+	}
+}
+
+// Exclusions returns the current exclusions. They must not be modified.
+func (o *Overlay) Exclusions() []Exclusion {
+	if l := o.layer.Load(); l != nil {
+		return l.exclusions
+	}
+	return nil
+}
+
+// Snapshot returns the state's snapshot with the exclusions applied. Its indexes and watches are those of the state. It
+// allocates only after a change.
+func (o *Overlay) Snapshot() *Snapshot {
+	from, l := o.state.Snapshot(), o.layer.Load()
+	if l == nil {
+		return from
+	}
+	if last := l.last.Load(); last != nil && last.from == from {
+		return last.snapshot
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	from, last := o.state.Snapshot(), l.last.Load()
+	if last != nil && last.from == from {
+		return last.snapshot
+	}
+	with := *from
+	with.generation.layer = l
+	if last != nil && last.from.tables == from.tables {
+		with.tables = last.snapshot.tables
+	} else {
+		with.tables = l.apply(from)
+	}
+	l.last.Store(&derived{from, &with})
+	return &with
+}
+
+// evidenceName is the name of the checks that an overlay adds.
+const evidenceName = "Not yet in the catalog"
+
+// Adds reports whether a check of the overlay's snapshot carries evidence, and is no row of the state.
+func (o *Overlay) Adds(c *catalog.Check) bool {
+	return c.Name == evidenceName && o.state.Snapshot().Check(c.Node, c.ID) == nil
+}
+
+// overlayBatch is the batch of all derived rows. Each derivation starts from committed rows, which never have it.
+const overlayBatch = math.MaxUint64
+
+// apply writes the exclusions to a private copy of the tables, with the code that applies commands. So guards react as
+// they do to a committed failure.
+func (l *layer) apply(from *Snapshot) *tables {
+	rows := *from.tables
+	rows.batch, rows.zone = overlayBatch, nil // without a zone, writes record no zone changes
+	t := &tx{tables: &rows, index: from.Index, follower: true}
+	var failures []Exclusion // those that a brake still counts
+	for _, x := range l.exclusions {
+		failures = slices.DeleteFunc(failures, func(old Exclusion) bool { return t.expireFailure(old, x.Since) })
+		if i := t.instance(x.Node, x.ID); i != nil {
+			t.exclude(i, x)
+			if i.Guard != nil {
+				failures = append(failures, x)
+			}
+		}
+	}
+	rows.batch, rows.zone = from.batch, from.zone
+	return &rows
+}
+
+// expireFailure does for an exclusion what the leader's timer does for a committed failure. It reports whether the
+// failure no longer counts.
+func (t *tx) expireFailure(x Exclusion, now time.Time) bool {
+	old := t.transition(x.Node, x.ID)
+	if old == nil || !old.Failed {
+		return true
+	}
+	if now.Sub(x.Since) < t.instance(x.Node, x.ID).Guard.Window() || t.failurePinned(old) {
+		return false
+	}
+	t.removeTransition(old)
+	return true
+}
+
+// exclude gives an instance a check that carries the evidence.
+func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
+	c := catalog.Check{Node: i.Node, ServiceID: i.ID, Name: evidenceName, Status: catalog.Passing, Output: x.Evidence}
+	switch x.Kind {
+	case Failed:
+		c.ID = catalog.UncommittedPrefix + i.ID
+	case HostDown:
+		c.ID = catalog.HostDownPrefix + i.ID
+	case Removed:
+		c.ID, c.Notes = catalog.ServiceMaintenancePrefix+i.ID, x.Evidence
+	case Untagged:
+		i.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return tag == x.Tag })
+		t.putInstance(i)
+		c.ID = catalog.UncommittedPrefix + i.ID + ":" + x.Tag
+	}
+	passing := c
+	t.putCheck(&passing) // guards do not count a check that starts as critical
+	if x.Kind != Untagged {
+		c.Status = catalog.Critical
+		t.putCheck(&c)
+	}
+}

@@ -1,0 +1,50 @@
+package state
+
+import (
+	"testing"
+
+	"muster/catalog"
+)
+
+// An overlay follows its state, and tells caches when their answers are void.
+func TestOverlayFollowsState(t *testing.T) {
+	s := New()
+	guardScript(t, s, nil, "new a b; pass a b")
+	o := NewOverlay(s)
+	if o.Snapshot() != s.Snapshot() {
+		t.Error("an empty overlay has its own snapshot")
+	}
+	failA := func() []Exclusion { return []Exclusion{{Node: "a", ID: "web", Kind: Failed, Evidence: "it fails"}} }
+	o.Set(failA())
+	first := o.Snapshot()
+	entries, changed := first.WatchEntries("web")
+	if evidence := entries[0].Checks[1]; entries[0].Status() != catalog.Critical || evidence.Output != "it fails" || !o.Adds(evidence) || o.Adds(entries[0].Checks[0]) {
+		t.Errorf("a is %s, with the check %+v", entries[0].Status(), evidence)
+	}
+	if first.Generation().SameState(s.Snapshot().Generation()) || first.Version() != s.Snapshot().Version() {
+		t.Error("the snapshot passes for a committed one, or has another version")
+	}
+	if o.Set(failA()); o.Snapshot() != first {
+		t.Error("equal exclusions gave a new snapshot")
+	}
+	if n := testing.AllocsPerRun(100, func() { o.Snapshot() }); n > 0 {
+		t.Errorf("%v allocations without a change", n)
+	}
+
+	guardScript(t, s, nil, "fail b")
+	select {
+	case <-changed:
+	default:
+		t.Error("a commit did not fire the watch")
+	}
+	next := o.Snapshot()
+	if entries = next.Entries("web"); entries[0].Status().Healthy() || entries[1].Status().Healthy() || !next.Generation().SameState(first.Generation()) {
+		t.Errorf("after a commit, a is %s and b is %s", entries[0].Status(), entries[1].Status())
+	}
+	if !first.Entries("web")[1].Status().Healthy() || !s.Snapshot().Entries("web")[0].Status().Healthy() {
+		t.Error("an earlier snapshot or the state has changed")
+	}
+	if o.Set(nil); o.Snapshot() != s.Snapshot() {
+		t.Error("exclusions remain")
+	}
+}

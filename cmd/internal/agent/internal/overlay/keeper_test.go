@@ -1,0 +1,264 @@
+package overlay
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/consensus/gossip"
+)
+
+// pool is some agents with perfect gossip, and a clock. Each has the instance "db" with the tag "primary".
+type pool struct {
+	t      *testing.T
+	now    time.Time
+	index  uint64
+	agents map[string]*agent
+	names  []string
+}
+
+// agent is a Keeper, and its Store and Gossip.
+type agent struct {
+	*pool
+	name      string
+	keeper    *Keeper
+	copy      *state.State
+	stale     bool                  // its copy gets no commits
+	deaf      []gossip.Announcement // if not nil, it hears nothing newer
+	silence   time.Duration
+	status    gossip.Status
+	since     time.Time
+	instances []*catalog.Instance
+	checks    []*catalog.Check
+	payload   []byte
+}
+
+func (a *agent) Instances() []*catalog.Instance   { return a.instances }
+func (a *agent) Checks() []*catalog.Check         { return a.checks }
+func (a *agent) Unsynced() (_, _ <-chan struct{}) { return nil, nil }
+func (a *agent) Changed() <-chan struct{}         { return nil }
+func (a *agent) Silence() time.Duration           { return a.silence }
+
+func (a *agent) Announce(payload []byte) error {
+	if a.payload = payload; len(payload) > gossip.MaxAnnouncement {
+		a.t.Errorf("%s announces %d bytes", a.name, len(payload))
+	}
+	return nil
+}
+
+func (a *agent) Announcements() (list []gossip.Announcement, _ <-chan struct{}) {
+	if a.deaf != nil {
+		return a.deaf, nil
+	}
+	for _, name := range a.names {
+		if o := a.agents[name]; o != a && o.payload != nil {
+			list = append(list, gossip.Announcement{Name: name, ID: "id-" + name, Payload: o.payload})
+		}
+	}
+	return list, nil
+}
+
+func (a *agent) Member(name string) (gossip.Member, bool) {
+	return gossip.Member{Name: name, ID: "id-" + name, Status: a.agents[name].status, Since: a.agents[name].since}, true
+}
+
+func (a *agent) Members() (list []gossip.Member) {
+	for _, name := range a.names {
+		m, _ := a.Member(name)
+		list = append(list, m)
+	}
+	return list
+}
+
+func newPool(t *testing.T) *pool {
+	p := &pool{t: t, now: time.Now(), agents: map[string]*agent{}, names: []string{"a", "b", "c", "d", "e"}}
+	for _, name := range p.names {
+		a := &agent{pool: p, name: name, copy: state.New(), status: gossip.Alive}
+		a.keeper = NewKeeper(Config{
+			Node: name, ID: "id-" + name, Store: a, Gossip: a, Snapshot: a.copy.Snapshot, Overlay: state.NewOverlay(a.copy), Logger: slog.New(slog.DiscardHandler),
+			Age: func() time.Duration { return map[bool]time.Duration{true: time.Hour}[a.stale] },
+		})
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}}}
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Passing}}
+		p.agents[name] = a
+	}
+	for _, name := range p.names {
+		p.agents[name].commit()
+	}
+	return p
+}
+
+// commit writes the agent's registrations to all current copies.
+func (a *agent) commit() {
+	node := catalog.Node{Name: a.name, ID: "id-" + a.name, Address: "10.0.0.1"}
+	batch := &command.Batch{Commands: []command.Command{
+		&command.Deregister{Node: a.name},
+		&command.Register{Node: node, Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}}},
+	}}
+	for _, i := range a.instances {
+		batch.Commands = append(batch.Commands, &command.Register{Node: node, Instance: i})
+	}
+	batch.Commands = append(batch.Commands, &command.Register{Node: node, Checks: a.checks})
+	a.index++
+	for _, o := range a.agents {
+		if !o.stale {
+			if _, err := o.copy.Apply(a.index, batch); err != nil {
+				a.t.Fatal(err)
+			}
+		}
+	}
+}
+
+func (p *pool) wait(d time.Duration) {
+	for end := p.now.Add(d); p.now.Before(end); p.now = p.now.Add(activeInterval) {
+		for _, name := range p.names {
+			if a := p.agents[name]; a.status == gossip.Alive {
+				list, _ := a.Announcements()
+				a.keeper.pass(list, p.now)
+			}
+		}
+	}
+}
+
+// answers lists the nodes with a healthy instance, in capitals if it has its tag.
+func (a *agent) answers() (nodes string) {
+	for _, e := range a.keeper.cfg.Overlay.Snapshot().Entries("db") {
+		switch {
+		case !e.Status().Healthy():
+		case e.Instance.HasTag("primary"):
+			nodes += strings.ToUpper(e.Node.Name)
+		default:
+			nodes += e.Node.Name
+		}
+	}
+	return nodes
+}
+
+// do runs one step of a script on an agent.
+func (a *agent) do(verb, arg string) {
+	switch verb {
+	case "stale":
+		a.stale = true
+	case "current":
+		a.stale = false
+	case "deaf":
+		list, _ := a.Announcements()
+		a.deaf = append([]gossip.Announcement{}, list...)
+	case "isolated":
+		a.silence = time.Minute
+	case "dies":
+		a.status, a.since = gossip.Failed, a.now
+	case "fails":
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Critical}}
+	case "dissents":
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Critical, Definition: &catalog.CheckDefinition{}}}
+	case "passes":
+		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Passing}}
+	case "node-fails":
+		a.checks = append(a.checks, &catalog.Check{ID: "disk", Status: catalog.Critical})
+	case "maintenance":
+		a.checks = append(a.checks, &catalog.Check{ID: catalog.NodeMaintenance, Status: catalog.Critical})
+	case "deregisters":
+		a.instances, a.checks = nil, nil
+	case "untags":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db"}}
+	case "tags":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}}}
+	case "commits":
+		a.commit()
+	case "quiet":
+		if a.payload != nil {
+			a.t.Errorf("%s announces %x", a.name, a.payload)
+		}
+	case "answers":
+		if got := a.answers(); got != arg {
+			a.t.Errorf("%s answers %s, want %s", a.name, got, arg)
+		}
+	default:
+		a.t.Fatalf("unknown verb %q", verb)
+	}
+}
+
+// Each step is a duration, or the letters of some agents and what they do.
+func TestKeeper(t *testing.T) {
+	for name, script := range map[string]string{
+		"a failure that is committed is not announced": "1s; a fails; 1ms; a commits; 1s; a quiet; abcde answers BCDE",
+		"one that is not committed is":                 "a fails; 1s; abcde answers BCDE; a passes; 1s; abcde answers ABCDE; 11s; a quiet",
+		"its own host knows at once":                   "abcde stale; 3s; a fails; 1ms; a answers BCDE; 1ms; abcde answers BCDE",
+		"every kind of fact":                           "abcde stale; a node-fails; b maintenance; c deregisters; d untags; 1s; abcde answers dE",
+		"a check with observers is theirs to decide":   "abcde stale; a dissents; 1s; abcde answers ABCDE",
+		"recovery and new tags need a commit":          "a fails; b untags; ab commits; abcde stale; 1s; a passes; b tags; 1s; abcde answers bCDE",
+		"a dead sender's failure stays":                "abcde stale; a deregisters; 1s; a dies; 1m; bcde answers BCDE",
+		"a stale agent hears of committed failures":    "1s; a stale; b fails; c deregisters; d untags; 1ms; bcd commits; 1s; a answers AdE; 1m; a answers AdE",
+		"and of their end":                             "a stale; b fails; b commits; 1s; b passes; b commits; 1s; a answers ABCDE",
+		"one stale agent asks for all":                 "abcde stale; 1s; bcde quiet; a current; 1s; acde quiet",
+		"a sender waits for slower copies":             "abcde stale; a fails; 1s; acde current; a commits; 1m; b answers BCDE",
+		"a later commit ends a missed announcement":    "a fails; 1s; b deaf; a passes; 1s; b answers BCDE; a commits; 1s; b answers ABCDE",
+		"a current copy outweighs gossip":              "a dies; 5s; b answers ABCDE",
+		"a stale one does not":                         "bcde stale; a dies; 1s; b answers ABCDE; 2s; b answers BCDE",
+		"unless most members look dead":                "de stale; abc dies; 5s; d answers ABCDE",
+		"or nobody is heard":                           "b stale; b isolated; a dies; 5s; b answers ABCDE",
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPool(t)
+			for step := range strings.SplitSeq(script, "; ") {
+				if d, err := time.ParseDuration(step); err == nil {
+					p.wait(d)
+					continue
+				}
+				words := append(strings.Fields(step), "")
+				for _, name := range words[0] {
+					p.agents[string(name)].do(words[1], words[2])
+				}
+			}
+		})
+	}
+}
+
+// No failed instance comes back when an announcement overflows. Committed failures do not cause an overflow.
+func TestOverflow(t *testing.T) {
+	p := newPool(t)
+	a, b := p.agents["a"], p.agents["b"]
+	for i := range 2 * maxFacts {
+		id := fmt.Sprint("db", i)
+		a.instances, a.checks = append(a.instances, &catalog.Instance{ID: id, Name: "db"}), append(a.checks, &catalog.Check{ID: id, ServiceID: id, Status: catalog.Passing})
+	}
+	a.commit()
+	for _, tc := range []struct{ failed, want int }{{maxFacts, maxFacts + 1}, {maxFacts + 1, 0}} {
+		for i, c := range a.checks[:tc.failed] {
+			a.checks[i] = &catalog.Check{ID: c.ID, ServiceID: c.ServiceID, Status: catalog.Critical}
+		}
+		p.wait(time.Second)
+		if got := strings.Count(b.answers(), "a"); got != tc.want {
+			t.Errorf("%d failed: %d are answered, want %d", tc.failed, got, tc.want)
+		}
+	}
+	a.commit()
+	p.agents["c"].stale = true
+	p.wait(time.Second)
+	if got := strings.Count(b.answers(), "a"); got != maxFacts {
+		t.Errorf("after the commit, %d are answered, want %d", got, maxFacts)
+	}
+}
+
+// The bytes of a notice are part of the protocol.
+func TestNoticeFormat(t *testing.T) {
+	n := notice{stale: true, index: 258, facts: []uint32{fact{untagged, "db", "primary"}.hash()}}
+	if got := fmt.Sprintf("%x", n.encode()); got != "01010000000000000102ef04262e" {
+		t.Errorf("encoded as %s", got)
+	}
+	if got, err := decodeNotice(n.encode()); err != nil || !got.stale || got.index != n.index || !slices.Equal(got.facts, n.facts) {
+		t.Errorf("decoded as %+v, %v", got, err)
+	}
+	for _, bad := range [][]byte{nil, n.encode()[:11], append([]byte{2}, n.encode()[1:]...)} {
+		if _, err := decodeNotice(bad); err == nil {
+			t.Errorf("%x was accepted", bad)
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package overlay
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/fnv"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/gossip"
+)
+
+// fact says that one of a node's instances must not be answered, and why. Without an ID it is about all of them.
+type fact struct {
+	kind    factKind
+	id, tag string
+}
+
+// factKind is part of the protocol, through [fact.hash].
+type factKind byte
+
+const (
+	failed factKind = iota
+	inMaintenance
+	deregistered
+	untagged
+)
+
+// hash is the form in which a fact travels. A receiver tests the facts that are possible for the rows in its copy.
+func (f fact) hash() uint32 {
+	h := fnv.New32a()
+	h.Write([]byte(string(rune(f.kind)) + f.id + "\x00" + f.tag)) // never fails
+	return h.Sum32()
+}
+
+// notice is the payload of an agent's announcement.
+type notice struct {
+	// stale says that the sender's copy is not current. It asks the others to announce their committed failures too.
+	stale bool
+	// index is the commitIndex of the sender's node, in its own copy.
+	index uint64
+	facts []uint32 // sorted
+}
+
+const (
+	noticeVersion = 1
+	noticeHeader  = 1 + 1 + 8 // version, flags, index
+	flagStale     = 1
+	maxFacts      = (gossip.MaxAnnouncement - noticeHeader) / 4
+)
+
+// encode returns nil if there is nothing to announce.
+func (n notice) encode() []byte {
+	if !n.stale && len(n.facts) == 0 {
+		return nil
+	}
+	b := []byte{noticeVersion, 0}
+	if n.stale {
+		b[1] = flagStale
+	}
+	b = binary.BigEndian.AppendUint64(b, n.index)
+	for _, f := range n.facts {
+		b = binary.BigEndian.AppendUint32(b, f)
+	}
+	return b
+}
+
+var errNotice = errors.New("unknown format")
+
+func decodeNotice(b []byte) (notice, error) {
+	if len(b) < noticeHeader || b[0] != noticeVersion || (len(b)-noticeHeader)%4 != 0 {
+		return notice{}, errNotice
+	}
+	n := notice{stale: b[1]&flagStale != 0, index: binary.BigEndian.Uint64(b[2:])}
+	for f := range slices.Chunk(b[noticeHeader:], 4) {
+		n.facts = append(n.facts, binary.BigEndian.Uint32(f))
+	}
+	slices.Sort(n.facts)
+	return n, nil
+}
+
+func (n notice) has(f fact) bool {
+	_, found := slices.BinarySearch(n.facts, f.hash())
+	return found
+}
+
+// commitIndex returns the index of the last change to the rows that a node's agent writes.
+func commitIndex(snap *state.Snapshot, node string) (index uint64) {
+	for _, i := range snap.InstancesOn(node) {
+		index = max(index, i.ModifyIndex)
+	}
+	for _, c := range snap.ChecksOn(node) {
+		if c.ID != catalog.SerfHealth {
+			index = max(index, c.ModifyIndex)
+		}
+	}
+	return index
+}
+
+// supersededIn reports whether a current copy shows that the sender has committed since. The notice was withdrawn or
+// replaced then, and this agent has missed that.
+func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
+	health := snap.Check(node, catalog.SerfHealth)
+	return (health == nil || health.Output != catalog.NoServerOutput) && commitIndex(snap, node) > n.index
+}
+
+// exclusions returns what a node's facts change in a copy of the catalog. It calls has for each fact that would change
+// something. source says in the evidence where the facts come from.
+func exclusions(snap *state.Snapshot, node, source string, has func(fact) bool) (list []state.Exclusion) {
+	for _, i := range snap.InstancesOn(node) {
+		if i.ID == catalog.ServersService { // the leader writes it
+			continue
+		}
+		add := func(kind state.ExclusionKind, tag, what string) {
+			list = append(list, state.Exclusion{Node: i.Node, ID: i.ID, Kind: kind, Tag: tag, Evidence: source + " " + what + "."})
+		}
+		e := snap.EntryOf(i)
+		switch status := e.Status(); {
+		case status == catalog.Maintenance:
+			continue
+		case has(fact{kind: deregistered, id: i.ID}):
+			add(state.Removed, "", "it is deregistered")
+			continue
+		case has(fact{kind: inMaintenance, id: i.ID}), has(fact{kind: inMaintenance}):
+			add(state.Removed, "", "it is in maintenance")
+			continue
+		case !status.Healthy():
+		case has(fact{kind: failed, id: i.ID}):
+			add(state.Failed, "", "a check of the instance fails")
+		case has(fact{kind: failed}):
+			add(state.Failed, "", "a check of the node fails, or more instances than an announcement holds")
+		}
+		for _, tag := range i.Tags {
+			if has(fact{untagged, i.ID, tag}) {
+				add(state.Untagged, tag, "it no longer has the tag "+tag)
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,122 @@
+package overlay
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/state"
+)
+
+// registrations are this agent's own instances and checks.
+type registrations struct {
+	instances map[string]*catalog.Instance // by ID
+	failures  map[fact]bool
+}
+
+func newRegistrations(instances []*catalog.Instance, checks []*catalog.Check) registrations {
+	r := registrations{instances: map[string]*catalog.Instance{}, failures: map[fact]bool{}}
+	for _, i := range instances {
+		r.instances[i.ID] = i
+	}
+	for _, c := range checks {
+		switch {
+		case c.IsMaintenance():
+			r.failures[fact{kind: inMaintenance, id: c.ServiceID}] = true
+		case c.Status == catalog.Critical && c.Definition == nil: // with observers, this agent has only one vote
+			r.failures[fact{kind: failed, id: c.ServiceID}] = true
+		}
+	}
+	return r
+}
+
+// holds reports whether a fact is true now.
+func (r registrations) holds(f fact) bool {
+	switch i := r.instances[f.id]; f.kind {
+	case deregistered:
+		return i == nil
+	case untagged:
+		return i != nil && !i.EnableTagOverride && !slices.Contains(i.Tags, f.tag)
+	}
+	return r.failures[f]
+}
+
+// ownFacts tracks what this agent has to announce about its instances.
+type ownFacts struct {
+	now registrations
+	// removals holds since when instances and tags are gone. Once that is committed, no row is left to tell by.
+	removals map[fact]time.Time
+	// uncommitted holds since when facts are true that this agent's copy lacks.
+	uncommitted map[fact]time.Time
+}
+
+// update takes the current registrations. It forgets the removals from before a time.
+func (o *ownFacts) update(r registrations, snap *state.Snapshot, node string, forget, now time.Time) {
+	removals := map[fact]time.Time{}
+	for f, at := range o.removals {
+		if r.holds(f) && !at.Before(forget) {
+			removals[f] = at
+		}
+	}
+	for id, was := range o.now.instances {
+		gone := []fact{{kind: deregistered, id: id}}
+		for _, tag := range was.Tags {
+			gone = append(gone, fact{untagged, id, tag})
+		}
+		for _, f := range gone {
+			if r.holds(f) {
+				removals[f] = now
+			}
+		}
+	}
+	for _, f := range newestFirst(removals)[min(len(removals), maxFacts):] {
+		delete(removals, f)
+	}
+	uncommitted := map[fact]time.Time{}
+	exclusions(snap, node, "", func(f fact) bool {
+		if r.holds(f) {
+			uncommitted[f] = cmp.Or(o.uncommitted[f], now)
+		}
+		return r.holds(f)
+	})
+	o.now, o.removals, o.uncommitted = r, removals, uncommitted
+}
+
+// uncommittedFor returns the age of the oldest fact that this agent's copy lacks, or 0.
+func (o *ownFacts) uncommittedFor(now time.Time) (longest time.Duration) {
+	for _, since := range o.uncommitted {
+		longest = max(longest, now.Sub(since))
+	}
+	return longest
+}
+
+// hashes returns the facts to announce. The committed ones fill the room that is left. If the uncommitted ones alone
+// are too many, the whole node counts as failed: a full announcement must not bring an instance back.
+func (o *ownFacts) hashes() []uint32 {
+	facts := slices.Collect(maps.Keys(o.uncommitted))
+	if len(facts) > maxFacts {
+		return []uint32{fact{kind: failed}.hash()}
+	}
+	failures := slices.SortedFunc(maps.Keys(o.now.failures), compareFacts)
+	for _, f := range slices.Concat(failures, newestFirst(o.removals)) {
+		if _, in := o.uncommitted[f]; !in && len(facts) < maxFacts {
+			facts = append(facts, f)
+		}
+	}
+	hashes := make([]uint32, len(facts))
+	for i, f := range facts {
+		hashes[i] = f.hash()
+	}
+	slices.Sort(hashes)
+	return hashes
+}
+
+func newestFirst(facts map[fact]time.Time) []fact {
+	return slices.SortedFunc(maps.Keys(facts), func(a, b fact) int { return cmp.Or(facts[b].Compare(facts[a]), compareFacts(a, b)) })
+}
+
+func compareFacts(a, b fact) int {
+	return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.kind, b.kind), cmp.Compare(a.tag, b.tag))
+}

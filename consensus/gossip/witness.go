@@ -1,0 +1,251 @@
+package gossip
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
+
+const (
+	// pingInterval is the time between two pings to a member that does not answer.
+	pingInterval = 100 * time.Millisecond
+	// witnessTime is how long a witness tries to reach a member.
+	witnessTime = 400 * time.Millisecond
+	// maxPingStreams limits the TCP connections that pings have open or pending. A dead host holds one for seconds.
+	maxPingStreams = 256
+	// maxWitnessing limits the members that this agent tries to reach for others at the same time.
+	maxWitnessing = 64
+)
+
+// pinger finds out whether members are alive, for this agent and as a witness for others. It only collects evidence.
+// Package liveness decides.
+type pinger struct {
+	*core
+	exchange   func(Member) bool // exchanges the full state with a member
+	streams    chan struct{}     // semaphore
+	witnessing chan struct{}     // semaphore
+
+	pendingMu sync.Mutex
+	pending   map[uint64]chan bool // by request ID; receives the first result
+}
+
+func newPinger(c *core, exchange func(Member) bool) *pinger {
+	return &pinger{
+		core: c, exchange: exchange, pending: map[uint64]chan bool{},
+		streams: make(chan struct{}, maxPingStreams), witnessing: make(chan struct{}, maxWitnessing),
+	}
+}
+
+// Reach pings a member's agent until it answers or ctx ends. It uses UDP, and TCP as well if the first ping is not
+// answered. A reply counts however late it arrives, because a starved agent answers late.
+func (p *Pool) Reach(ctx context.Context, name string) bool {
+	m, _, known := p.members.find(name)
+	return known && p.pinger.reach(ctx, m)
+}
+
+func (g *pinger) reach(ctx context.Context, m Member) bool {
+	q, result, done := g.newRequest(m.Name)
+	defer done()
+	q.Direct = true
+	tick := time.NewTicker(pingInterval)
+	defer tick.Stop()
+	for sent := 0; ; sent++ {
+		if m.CanWitness() {
+			g.sendPacket(m, q.encode())
+		} else {
+			g.launch(func() { g.reportIf(g.ping(m), q.ID) })
+		}
+		switch {
+		case sent != 1:
+		case m.Announces:
+			overTCP := q
+			overTCP.Stream = true
+			g.sendStream(m, overTCP.encode())
+		default: // older releases reply to a ping request only by UDP
+			g.limited(g.streams, func() { g.reportIf(g.exchange(m), q.ID) })
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-g.ctx.Done():
+			return false
+		case reached := <-result:
+			return reached // false if an older release under another name has the address
+		case <-tick.C:
+		}
+	}
+}
+
+// CanWitness reports whether the member's release answers ping requests.
+func (m *Member) CanWitness() bool { return m.Level >= pingRequestLevel }
+
+// AskWitness asks one member to reach another, and waits for its report until ctx ends. With overTCP, the request and
+// the report do not depend on UDP.
+func (p *Pool) AskWitness(ctx context.Context, witness, name string, overTCP bool) (reached, reported bool) {
+	w, _, known := p.members.find(witness)
+	if !known || !w.CanWitness() {
+		return false, false
+	}
+	q, result, done := p.pinger.newRequest(name)
+	defer done()
+	if q.Stream = overTCP && w.Announces; q.Stream {
+		p.pinger.sendStream(w, q.encode())
+	} else {
+		p.pinger.sendPacket(w, q.encode())
+	}
+	select {
+	case <-ctx.Done():
+		return false, false
+	case reached = <-result:
+		return reached, true
+	}
+}
+
+// Accepts reports whether an address accepts a TCP connection within the timeout.
+func (p *Pool) Accepts(at netip.AddrPort, timeout time.Duration) bool {
+	conn, err := p.transport.DialTimeout(at.String(), timeout)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err == nil
+}
+
+// Reconnect exchanges the full state with a member that counts as failed, but is known to run. It refutes its failure
+// then. Without the call, that waits for the next scheduled attempt.
+func (p *Pool) Reconnect(name string) {
+	if m, _, known := p.members.find(name); known {
+		p.pinger.limited(p.pinger.streams, func() { p.exchange(m) })
+	}
+}
+
+// exchange exchanges the full state with a member, and reports whether that worked.
+func (p *Pool) exchange(m Member) bool {
+	list := p.running()
+	return list != nil && p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)) == nil
+}
+
+// newRequest returns a request about a member, and the channel for its result. Call done when the result is no longer
+// wanted.
+func (g *pinger) newRequest(name string) (q pingRequest, result <-chan bool, done func()) {
+	q = pingRequest{ID: rand.Uint64(), From: g.cfg.Name, At: g.addr, Name: name}
+	c := make(chan bool, 1)
+	g.pendingMu.Lock()
+	defer g.pendingMu.Unlock()
+	g.pending[q.ID] = c
+	return q, c, func() {
+		g.pendingMu.Lock()
+		defer g.pendingMu.Unlock()
+		delete(g.pending, q.ID)
+	}
+}
+
+// deliver passes a result to the caller that waits for it. It never blocks.
+func (g *pinger) deliver(r pingResult) {
+	g.pendingMu.Lock()
+	defer g.pendingMu.Unlock()
+	select {
+	case g.pending[r.ID] <- r.Reached:
+	default: // the caller has a result, or has stopped waiting
+	}
+}
+
+func (g *pinger) reportIf(reached bool, id uint64) {
+	if reached {
+		g.deliver(pingResult{ID: id, Reached: true})
+	}
+}
+
+// serve answers a ping request, for this agent or as a witness. A witness that does not know the member, or is too
+// busy, does not reply: the sender also asks others.
+func (g *pinger) serve(q pingRequest) {
+	reply := func(reached bool) {
+		to, msg := Member{Name: q.From, Addr: q.At.Addr(), Port: q.At.Port()}, pingResult{ID: q.ID, Reached: reached}.encode()
+		if q.Stream {
+			g.sendStream(to, msg)
+		} else {
+			g.sendPacket(to, msg)
+		}
+	}
+	if q.Name == g.cfg.Name {
+		reply(true)
+	} else if m, _, known := g.members.find(q.Name); known && !q.Direct {
+		g.limited(g.witnessing, func() {
+			ctx, cancel := context.WithTimeout(g.ctx, witnessTime)
+			defer cancel()
+			if reached := g.reach(ctx, m); g.ctx.Err() == nil {
+				reply(reached)
+			}
+		})
+	}
+}
+
+// limited runs f in the background, unless the semaphore is full.
+func (c *core) limited(slots chan struct{}, f func()) {
+	select {
+	case slots <- struct{}{}:
+		c.launch(func() { defer func() { <-slots }(); f() })
+	default:
+	}
+}
+
+// sendPacket sends a message by UDP.
+func (c *core) sendPacket(to Member, msg []byte) {
+	if list := c.running(); list != nil {
+		c.logUnsent(to, list.SendBestEffort(toNode(to), msg))
+	}
+}
+
+// sendStream sends a message by TCP, in the background.
+func (g *pinger) sendStream(to Member, msg []byte) {
+	g.limited(g.streams, func() {
+		if list := g.running(); list != nil {
+			g.logUnsent(to, list.SendReliable(toNode(to), msg))
+		}
+	})
+}
+
+func (c *core) logUnsent(to Member, err error) {
+	if err != nil {
+		c.log.throttled("unsent", slog.LevelDebug, "cannot send a gossip message", "member", to.Name, "error", err)
+	}
+}
+
+// coordinateInterval is the time between two pings of coordinateLoop.
+const coordinateInterval = 500 * time.Millisecond
+
+// coordinateLoop pings each run of each member once. Coordinates come from pings, and memberlist's probes would take
+// hours to reach thousands of members.
+func (p *Pool) coordinateLoop() {
+	pinged := map[string]uint64{}
+	for wait.Sleep(p.ctx, coordinateInterval) == nil {
+		changed := p.members.changes()
+		if m, found := p.members.nextUnpinged(pinged); found {
+			p.launch(func() { p.ping(m) })
+		} else if wait.SleepOrWake(p.ctx, time.Hour, changed) != nil {
+			return
+		}
+	}
+}
+
+// nextUnpinged returns a live member whose current run is not in pinged, and adds it there.
+func (t *memberTable) nextUnpinged(pinged map[string]uint64) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name := range pinged {
+		if t.byName[name] == nil {
+			delete(pinged, name)
+		}
+	}
+	for name, e := range t.byName {
+		if e.alive && !e.Remembered && name != t.self && pinged[name] != e.Run {
+			pinged[name] = e.Run
+			return e.Member, true
+		}
+	}
+	return Member{}, false
+}

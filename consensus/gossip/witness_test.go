@@ -1,0 +1,157 @@
+package gossip
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+)
+
+// startOlder starts an agent that presents itself like dd41eac.
+func startOlder(t *testing.T, cfg Config, seed *Pool) *Pool {
+	p := newPool(t, cfg)
+	p.self.Announces = false
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	join(t, p, seed)
+	return p
+}
+
+func three(network *memoryNet) []Config {
+	return []Config{network.agent("s1", server, defaultTiming), network.agent("c1", defaultTiming), network.agent("c2", defaultTiming)}
+}
+
+func TestReach(t *testing.T) {
+	for _, tc := range []struct {
+		name        string
+		dead, noUDP bool
+		older       bool
+	}{
+		{name: "alive"}, {name: "dead", dead: true}, {name: "alive without UDP", noUDP: true}, {name: "dead without UDP", dead: true, noUDP: true},
+		{name: "an older release", older: true}, {name: "an older release without UDP", older: true, noUDP: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				pools := form(t, three(network)...)
+				name, target := "c2", pools[2]
+				if tc.older {
+					name, target = "old", startOlder(t, network.agent("old", defaultTiming), pools[0])
+					awaitStatus(t, pools[1], name, Alive)
+				}
+				if network.mute.Store(tc.noUDP); tc.dead {
+					stop(t, target)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if reached, reported := pools[0].AskWitness(ctx, "c1", name, tc.noUDP); !reported || reached == tc.dead {
+					t.Errorf("the witness reported %v, and reached it %v", reported, reached)
+				}
+				if reached := pools[0].Reach(ctx, name); reached == tc.dead {
+					t.Errorf("reached %v", reached)
+				}
+			})
+		})
+	}
+}
+
+// An agent at the address of a dead member does not answer for it.
+func TestReachAddressOfAnother(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+		pools := form(t, three(network)...)
+		stop(t, pools[2])
+		join(t, start(t, network.agent("new", defaultTiming, func(c *Config) { c.Bind = pools[2].Addr() })), pools[0])
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if pools[0].Reach(ctx, "c2") {
+			t.Error("reached a dead member")
+		}
+	})
+}
+
+// All members learn of a verdict at once. The second memberlist is used only while older releases need it.
+func TestDeclareFailed(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		t.Run(fmt.Sprint("older release ", older), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+				pools := form(t, three(network)...)
+				others := []*Pool{pools[0], pools[1]}
+				if older {
+					others = append(others, startOlder(t, network.agent("old", defaultTiming), pools[0]))
+				}
+				stop(t, pools[2])
+				began := time.Now()
+				pools[0].DeclareFailed("c2", byName(pools[0])["c2"].Run)
+				for _, p := range others {
+					awaitStatus(t, p, "c2", Failed)
+					if declared := byName(p)["c2"].Declared; declared == older {
+						t.Errorf("%s got a failure message: %v", p.cfg.Name, declared)
+					}
+				}
+				if took := time.Since(began); took > time.Second/2 {
+					t.Errorf("all knew after %v", took)
+				}
+				join(t, start(t, network.agent("c2", defaultTiming, func(c *Config) { c.Bind = pools[2].Addr() })), pools[0])
+				for _, p := range others {
+					awaitStatus(t, p, "c2", Alive)
+				}
+			})
+		})
+	}
+}
+
+// A live member refutes its failure, also if the message does not reach it.
+func TestWrongFailureIsRefuted(t *testing.T) {
+	for _, hears := range []bool{true, false} {
+		inVirtualTime(t, func(t *testing.T, network *memoryNet) {
+			pools := form(t, three(network)...)
+			before := byName(pools[0])["c1"]
+			if hears {
+				pools[0].DeclareFailed("c1", before.Run)
+			} else {
+				pools[0].members.applyFailure(departure{Name: "c1", ID: before.ID, Run: before.Run, Failed: true})
+			}
+			for _, p := range pools {
+				await(t, p, "c1 to be alive again", func(all map[string]Member) bool {
+					return all["c1"].Status == Alive && all["c1"].Run > before.Run && !all["c1"].Declared
+				})
+			}
+		})
+	}
+}
+
+// recordFailures records each time that a pool declares a member failed. The returned function stops it and returns the
+// list.
+func recordFailures(pools []*Pool) func() []string {
+	var mu sync.Mutex
+	var failed []string
+	stop := make(chan struct{})
+	var work sync.WaitGroup
+	for _, p := range pools {
+		work.Go(func() {
+			last := map[string]Status{}
+			for {
+				changed := p.Changed()
+				for _, m := range p.Members() {
+					if m.Status == Failed && last[m.Name] != Failed {
+						mu.Lock()
+						failed = append(failed, fmt.Sprintf("%s by %s", m.Name, p.cfg.Name))
+						mu.Unlock()
+					}
+					last[m.Name] = m.Status
+				}
+				select {
+				case <-changed:
+				case <-stop:
+					return
+				}
+			}
+		})
+	}
+	return func() []string {
+		close(stop)
+		work.Wait()
+		return failed
+	}
+}

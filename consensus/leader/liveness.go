@@ -1,0 +1,115 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/gossip"
+	"muster/consensus/liveness"
+)
+
+// newMonitor returns the monitor that decides which members are alive.
+func newMonitor(c Config) *liveness.Monitor {
+	return liveness.NewMonitor(liveness.Config{
+		Self: c.Node, Leases: c.Leases, Gossip: c.Gossip, Snapshot: c.Snapshot, Limits: c.Limits, Logger: c.Logger,
+		Recorded: func(m liveness.Member) liveness.State { return recordedState(c.Snapshot(), m) },
+		Members: func() (out []liveness.Member, changed <-chan struct{}) {
+			members, changed := c.Members()
+			for _, m := range members {
+				if m.Status != gossip.Alive && m.Status != gossip.Failed {
+					continue
+				}
+				is := liveness.Member{
+					Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server,
+					Witness: m.CanWitness(), Dead: m.Status == gossip.Failed, NoServer: m.Tags[TagNoServer] == "1",
+				}
+				if m.Server && m.Announces {
+					is.Reports = m.RPC.String()
+				}
+				out = append(out, is)
+			}
+			return out, changed
+		},
+	})
+}
+
+// recordedState returns the earlier verdict that a new leader continues from. It is Unknown for a node that passes,
+// because that needs new evidence.
+func recordedState(snap *state.Snapshot, m liveness.Member) liveness.State {
+	node, health := snap.Node(m.Name), snap.Check(m.Name, catalog.SerfHealth)
+	switch {
+	case health == nil || !catalog.EqualFold(node.ID, m.ID):
+	case agentDead(snap, m.Name):
+		return liveness.Failed
+	case health.Output == catalog.NoServerOutput:
+		return liveness.NotReporting
+	}
+	return liveness.Unknown
+}
+
+// VerdictsPausedFor returns for how long no node has been allowed to fail because nearly all clients are silent, or 0.
+func (d *Leader) VerdictsPausedFor() time.Duration { return d.monitor.PausedFor() }
+
+// assistOlderLeader runs the monitor while the leader is of a release that learns of failures only from gossip. That
+// leader does not watch the clients of this server. The monitor's verdicts then go to gossip alone.
+func (d *Leader) assistOlderLeader(ctx context.Context) {
+	stop := func() {}
+	defer func() { stop() }()
+	for running := false; ; {
+		leader, elected := d.cfg.LeaderWatch()
+		members, changed := d.cfg.Members()
+		older := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Server && !m.Announces && m.RPC.String() == leader })
+		switch {
+		case older && !running:
+			stop = background(ctx, d.monitor.Run)
+		case !older && running:
+			stop()
+		}
+		running = older
+		select {
+		case <-ctx.Done():
+			return
+		case <-elected:
+		case <-changed:
+		}
+	}
+}
+
+// background runs f in a goroutine. stop cancels it and waits.
+func background(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var work sync.WaitGroup
+	work.Go(func() { f(ctx) })
+	return func() { cancel(); work.Wait() }
+}
+
+// lockWatch finds the nodes that lose a lock while they do not report. Their instances may hold a role that has moved
+// to another node.
+type lockWatch struct {
+	held map[string][]string // the keys that members without a lease hold, by member name
+	lost map[string]bool
+}
+
+// update returns the members that have lost a lock since their lease ended, and a channel that is closed when that may
+// change.
+func (w *lockWatch) update(snap *state.Snapshot, verdicts map[string]liveness.Verdict) (lost map[string]bool, changed <-chan struct{}) {
+	held, lost := map[string][]string{}, map[string]bool{}
+	for name, v := range verdicts {
+		if v.Leased || v.State == liveness.Failed {
+			continue
+		}
+		now := snap.LocksOn(name)
+		held[name] = now
+		lost[name] = w.lost[name] || slices.ContainsFunc(w.held[name], func(key string) bool { return !slices.Contains(now, key) })
+		if len(now) > 0 && changed == nil {
+			_, sessions := snap.Sessions()
+			changed = sessions.Changed
+		}
+	}
+	w.held, w.lost = held, lost
+	return lost, changed
+}

@@ -1,0 +1,137 @@
+package liveness
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/state"
+)
+
+// An examination runs in steps, and not until a deadline. So a pause of this process takes no time from the member.
+const (
+	step = 100 * time.Millisecond
+	// minSteps is the length of an examination whose witnesses report in time, and maxSteps that of any other.
+	minSteps = int(DefaultSilence / step)
+	maxSteps = minSteps + 10
+
+	witnessCount = 3 // asked at a time
+	portCount    = 3 // tried at a time
+	portTimeout  = 4 * step
+)
+
+// Prober reaches other members. gossip.Pool implements it.
+type Prober interface {
+	// Reach pings a member until it answers or ctx ends.
+	Reach(ctx context.Context, name string) bool
+	// AskWitness asks one member to reach another, and waits for its report until ctx ends.
+	AskWitness(ctx context.Context, witness, name string, overTCP bool) (reached, reported bool)
+	// Accepts reports whether an address accepts a TCP connection.
+	Accepts(at netip.AddrPort, timeout time.Duration) bool
+}
+
+// examination is one attempt to reach a member.
+type examination struct {
+	prober  Prober
+	member  Member
+	catalog *state.Snapshot
+	// witnesses returns the members that may be asked now. It is nil if only the examiner tries.
+	witnesses func() []string
+	work      *sync.WaitGroup
+}
+
+// run returns NoFinding if it reached the member, or if ctx has ended.
+func (x *examination) run(ctx context.Context) Finding {
+	ctx, reached := context.WithCancel(ctx)
+	defer reached()
+	x.work.Go(func() {
+		if x.prober.Reach(ctx, x.member.Name) {
+			reached()
+		}
+	})
+	var confirmed, serving atomic.Bool
+	asked := 0
+	for n := 1; n <= maxSteps; n++ {
+		select {
+		case <-ctx.Done():
+			return NoFinding
+		case <-time.After(step):
+		}
+		if x.witnesses == nil {
+			continue
+		}
+		if n >= minSteps && (confirmed.Load() || asked == 0) {
+			if serving.Load() {
+				return Serving
+			}
+			return Unreachable
+		}
+		// The first witnesses may have died with the member, or UDP may be blocked.
+		if n == 1 || n%3 == 0 && !confirmed.Load() {
+			for _, w := range x.pickWitnesses() {
+				asked++
+				x.work.Go(func() {
+					if ok, reported := x.prober.AskWitness(ctx, w, x.member.Name, n >= minSteps); ok {
+						reached()
+					} else if reported {
+						confirmed.Store(true)
+					}
+				})
+			}
+		}
+		if (n == 2 || n == 4) && !serving.Load() {
+			for _, at := range x.ports() {
+				x.work.Go(func() {
+					if x.prober.Accepts(at, portTimeout) {
+						serving.Store(true)
+					}
+				})
+			}
+		}
+	}
+	return Unconfirmed
+}
+
+// pickWitnesses draws some witnesses. It prefers other localities than the member's.
+func (x *examination) pickWitnesses() []string {
+	all := x.witnesses()
+	var drawn []string
+	for i, from := 0, rand.IntN(max(len(all), 1)); i < len(all) && len(drawn) < 4*witnessCount; i++ {
+		if w := all[(from+i)%len(all)]; w != x.member.Name {
+			drawn = append(drawn, w)
+		}
+	}
+	rand.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
+	place := func(name string) catalog.Locality {
+		if n := x.catalog.Node(name); n != nil && n.Locality != nil {
+			return *n.Locality
+		}
+		return catalog.Locality{}
+	}
+	own := place(x.member.Name)
+	slices.SortStableFunc(drawn, func(a, b string) int { return cmp.Compare(own.To(place(b)), own.To(place(a))) })
+	return drawn[:min(len(drawn), witnessCount)]
+}
+
+// ports returns a few ports of the member's passing instances. They are all at the member's own address, so a
+// registration cannot make the leader connect to another host.
+func (x *examination) ports() (ports []netip.AddrPort) {
+	for _, i := range x.catalog.InstancesOn(x.member.Name) {
+		at := netip.AddrPortFrom(x.member.Addr, uint16(i.Port))
+		if i.Port == 0 || i.ID == catalog.ServersService || i.Address != "" && i.Address != x.member.Addr.String() || slices.Contains(ports, at) {
+			continue
+		}
+		if e := x.catalog.EntryOf(i); e.Status().Healthy() {
+			if ports = append(ports, at); len(ports) == portCount {
+				break
+			}
+		}
+	}
+	return ports
+}

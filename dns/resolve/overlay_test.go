@@ -1,0 +1,94 @@
+package resolve_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
+)
+
+// nodesIn returns the sorted nodes of a [guardedFleet] whose addresses are in an answer.
+func nodesIn(t *testing.T, snap *state.Snapshot, name string) string {
+	t.Helper()
+	r, err := resolve.NewResolver(resolve.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var nodes []byte
+	for _, rr := range r.Resolve(resolve.Question{Name: name + ".service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: snap, Ready: true}, rand.New(rand.NewPCG(1, 2))).Answer {
+		nodes = append(nodes, 'a'-1+rr.(*mdns.A).A.To4()[3])
+	}
+	slices.Sort(nodes)
+	return string(nodes)
+}
+
+func TestOverlay(t *testing.T) {
+	brake, all := &catalog.Guard{BrakePercent: 40}, &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
+	for _, tc := range []struct {
+		name       string
+		guard      *catalog.Guard
+		kind       state.ExclusionKind
+		nodes      string
+		apart      time.Duration
+		web, byTag string // byTag asks for the tag of node a
+	}{
+		{"a failure", nil, state.Failed, "a", 0, "bcd", ""},
+		{"all fail", nil, state.Failed, "a b c d", 0, "", ""},
+		{"a tag is gone", nil, state.Untagged, "a", 0, "abcd", ""},
+		{"a host is down", nil, state.HostDown, "a b", 0, "cd", "a"},
+		{"all hosts are down", nil, state.HostDown, "a b c d", 0, "abcd", "a"},
+		{"a brake keeps failures", brake, state.Failed, "a b", time.Second, "abcd", "a"},
+		{"and hosts", brake, state.HostDown, "a b", time.Second, "abcd", "a"},
+		{"unless they are far apart", brake, state.Failed, "a b", time.Minute, "cd", ""},
+		{"all critical", all, state.Failed, "a b c d", 0, "abcd", "a"},
+		{"no guard keeps what was removed", all, state.Removed, "a b c d", 0, "", ""},
+	} {
+		s := guardedFleet(t, "a b c d", tc.guard)
+		o := state.NewOverlay(s)
+		var list []state.Exclusion
+		for i, n := range strings.Fields(tc.nodes) {
+			list = append(list, state.Exclusion{Node: n, ID: "web", Kind: tc.kind, Tag: "t" + n, Since: time.Time{}.Add(time.Duration(i) * tc.apart)})
+		}
+		o.Set(list)
+		if web, byTag := nodesIn(t, o.Snapshot(), "web"), nodesIn(t, o.Snapshot(), "ta.web"); web != tc.web || byTag != tc.byTag {
+			t.Errorf("%s: %q and by tag %q, want %q and %q", tc.name, web, byTag, tc.web, tc.byTag)
+		}
+		if got := nodesIn(t, s.Snapshot(), "web") + nodesIn(t, s.Snapshot(), "ta.web"); got != "abcda" {
+			t.Errorf("%s: the committed rows answer %q", tc.name, got)
+		}
+	}
+}
+
+// All nodes have the tag "primary". Some do not report, and their check has notes.
+func TestNodesThatDoNotReport(t *testing.T) {
+	for _, tc := range []struct{ name, nodes, notes, web, primary string }{
+		{"one that announces stays", "a", catalog.AnnouncesNotes, "abcd", "abcd"},
+		{"so do most", "a b c", catalog.AnnouncesNotes, "abcd", "abcd"},
+		{"one that lost a lock yields its role", "a", catalog.LostLockNotes, "abcd", "bcd"},
+		{"but not to nobody", "a b c d", catalog.LostLockNotes, "abcd", "abcd"},
+		{"a minority of older agents goes", "a", "", "bcd", "bcd"},
+		{"half of them stay, but yield their roles", "a b", "", "abcd", "cd"},
+	} {
+		s := guardedFleet(t, "a b c d", nil)
+		for _, i := range s.Snapshot().InstancesOf("web") {
+			i.Tags = []string{"primary"}
+			r := &command.Register{Node: catalog.Node{Name: i.Node}, SkipNodeUpdate: true, Instance: i}
+			if strings.Contains(tc.nodes, i.Node) {
+				r.Checks = []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing, Output: catalog.NoServerOutput, Notes: tc.notes}}
+			}
+			dnstest.Apply(t, s, r)
+		}
+		if web, primary := nodesIn(t, s.Snapshot(), "web"), nodesIn(t, s.Snapshot(), "primary.web"); web != tc.web || primary != tc.primary {
+			t.Errorf("%s: %q and by tag %q, want %q and %q", tc.name, web, primary, tc.web, tc.primary)
+		}
+	}
+}
