@@ -1,0 +1,178 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+)
+
+// host is a namespace with an agent. A client also has a backend and a lock.
+type host struct {
+	name    string
+	addr    netip.Addr
+	server  bool
+	program string
+	dir     string
+	ns      namespace
+
+	agent   *exec.Cmd    // nil while it is down
+	backend *http.Server // nil while it is down
+	session string
+	dns     net.Conn
+
+	mu      sync.Mutex
+	answers []answer
+}
+
+// answer is a reply of the host's DNS for the service web.
+type answer struct {
+	at    time.Time
+	addrs []netip.Addr
+}
+
+func (h *host) configure() error {
+	config := map[string]any{
+		"node_name": h.name, "bind_addr": h.addr.String(), "data_dir": filepath.Join(h.dir, "data"), "leave_on_terminate": false,
+		"retry_join": []string{"10.77.0.1", "10.77.0.2", "10.77.0.3"}, "retry_interval": "1s", "encrypt": "d2VhdGhlci13ZWF0aGVyIQ==",
+	}
+	if h.server {
+		config["server"], config["bootstrap_expect"] = true, servers
+	} else {
+		config["service"] = map[string]any{"name": "web", "port": 8080, "check": map[string]string{"http": "http://127.0.0.1:8080/", "interval": "1s", "timeout": "10s"}}
+	}
+	text, err := json.Marshal(config)
+	if err == nil {
+		err = os.MkdirAll(h.dir, 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(h.dir, "agent.json"), text, 0o600)
+}
+
+func (h *host) startAgent() error {
+	log, err := os.OpenFile(filepath.Join(h.dir, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(h.program, "agent", "-config-file", filepath.Join(h.dir, "agent.json"))
+	cmd.Stdout, cmd.Stderr = log, log
+	if err = h.ns.do(cmd.Start); err == nil {
+		h.agent = cmd
+	}
+	return err
+}
+
+func (h *host) killAgent() {
+	if h.agent != nil {
+		_ = h.agent.Process.Kill() // it may have ended
+		_ = h.agent.Wait()         // reports the signal
+		h.agent = nil
+	}
+}
+
+func (h *host) startBackend() error {
+	return h.ns.do(func() error {
+		l, err := net.Listen("tcp4", ":8080")
+		if err == nil {
+			backend := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+			h.backend = backend
+			go func() { _ = backend.Serve(l) }() // until stopBackend
+		}
+		return err
+	})
+}
+
+func (h *host) stopBackend() {
+	if h.backend != nil {
+		_ = h.backend.Close()
+		h.backend = nil
+	}
+}
+
+// call sends a request to the host's agent, and decodes the reply.
+func call[T any](h *host, method, path, body string) (reply T, err error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, network, addr string) (c net.Conn, err error) {
+		err = h.ns.do(func() error { c, err = net.Dial(network, addr); return err })
+		return c, err
+	}}
+	req, err := http.NewRequest(method, "http://127.0.0.1:8500"+path, bytes.NewBufferString(body))
+	if err != nil {
+		return reply, err
+	}
+	resp, err := (&http.Client{Transport: transport, Timeout: 3 * time.Second}).Do(req)
+	if err != nil {
+		return reply, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(resp.Body)
+		return reply, fmt.Errorf("%s on %s: %s: %s", path, h.name, resp.Status, text)
+	}
+	err = json.NewDecoder(resp.Body).Decode(&reply)
+	return reply, err
+}
+
+// stat returns a figure of `muster info`, or "" if the agent does not answer.
+func (h *host) stat(group, key string) string {
+	self, _ := call[struct{ Stats map[string]map[string]string }](h, http.MethodGet, "/v1/agent/self", "")
+	return self.Stats[group][key]
+}
+
+const queryInterval = 50 * time.Millisecond
+
+// watch records the host's answers until ctx ends. It records nothing while the agent does not answer.
+func (h *host) watch(ctx context.Context) {
+	question := dnsmessage.Question{Name: dnsmessage.MustNewName("web.service.consul."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}
+	buf := make([]byte, 1500)
+	for id := uint16(0); ctx.Err() == nil; id++ {
+		next := time.Now().Add(queryInterval)
+		query, _ := (&dnsmessage.Message{Header: dnsmessage.Header{ID: id}, Questions: []dnsmessage.Question{question}}).Pack() // it is valid
+		_ = h.dns.SetDeadline(next)
+		_, err := h.dns.Write(query)
+		for err == nil {
+			var n int
+			var reply dnsmessage.Message
+			if n, err = h.dns.Read(buf); err == nil && reply.Unpack(buf[:n]) == nil {
+				h.record(&reply)
+			}
+		}
+		time.Sleep(time.Until(next))
+	}
+}
+
+func (h *host) record(reply *dnsmessage.Message) {
+	a := answer{at: time.Now()}
+	for _, r := range reply.Answers {
+		if body, is := r.Body.(*dnsmessage.AResource); is {
+			a.addrs = append(a.addrs, netip.AddrFrom4(body.A))
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.answers = append(h.answers, a)
+}
+
+// answersSince returns the recorded answers from a time on.
+func (h *host) answersSince(t time.Time) []answer {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	first, _ := slices.BinarySearchFunc(h.answers, t, func(a answer, t time.Time) int { return a.at.Compare(t) })
+	return slices.Clone(h.answers[first:])
+}
