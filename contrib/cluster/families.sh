@@ -12,7 +12,8 @@
 #   3. after b has lost its IPv4 address.
 #
 # Then a client and the leader each hang with open connections, and each silently lose their network.
-# The script prints how long the others kept returning them.
+# The script prints how long the others kept returning them. It sets session_node_grace to 0, because the service's port
+# still accepts connections while its agent hangs.
 #
 # It exits with 1 if an answer is missing after 60 s or stale after 4 s, or if an agent logs that the network is misconfigured.
 # It takes a minute and needs root. Without network namespaces it reports a skip.
@@ -70,7 +71,7 @@ start() {
   "node_name": "$host", "data_dir": "$tmp/$host", "encrypt": "$key", "bind_addr": "::", "client_addr": "::", $2
   "ca_file": "$tmp/muster-agent-ca.pem", "verify_incoming": true, "verify_outgoing": true,
   "cert_file": "$tmp/dc1-$role-consul-0.pem", "key_file": "$tmp/dc1-$role-consul-0-key.pem",
-  "leave_on_terminate": false, "service": {"name": "web", "port": 8500}
+  "leave_on_terminate": false, "session_node_grace": "0s", "service": {"name": "web", "port": 8500}
 }
 EOF
   spawn "$host" nsenter --net="/run/netns/$net-$host" "$MUSTER" agent -config-file "$tmp/$host.json"

@@ -15,6 +15,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/client"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -239,10 +240,19 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	var clients [2]*testAgent
 	for i := range clients {
 		clients[i] = c.start(setup{name: fmt.Sprint("c", i+1), client: true, dataDir: t.TempDir(), files: ca.files("c")})
-		clients[i].want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "Address": "192.0.2.%d", "Check": {"CheckID": "web", "TTL": "1h", "Status": "passing"}}`, i+1), 200, "")
+		clients[i].want("PUT", "/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "Tags": ["primary"], "Address": "192.0.2.%d", "Check": {"CheckID": "web", "TTL": "1h", "Status": "passing"}}`, i+1), 200, "")
 	}
 	forgotten, other := clients[0], clients[1]
 	server.resolves("at first", "web.service.consul", "192.0.2.1 192.0.2.2")
+	viaAgent, err := forgotten.selfClient("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := viaAgent.CreateSession(t.Context(), client.Session{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	forgotten.want("PUT", "/v1/kv/leader?acquire="+id, "", 200, "true")
 
 	c.kill(forgotten)
 	withTLS := forgotten.setup.files
@@ -255,6 +265,8 @@ func TestClientThatReachesNoServer(t *testing.T) {
 		return nil
 	})
 	server.resolves("it stays", "web.service.consul", "192.0.2.1 192.0.2.2")
+	server.want("PUT", "/v1/session/destroy/"+id, "", 200, "true")
+	server.resolves("it has lost its lock", "primary.web.service.consul", "192.0.2.2")
 	members, err := (&apibackend.Agent{Node: server.node}).Members(false)
 	if err != nil {
 		t.Fatal(err)
@@ -279,7 +291,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	forgotten.setup.files = withTLS
 	c.restartInPlace(forgotten)
 	other.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
-	server.resolves("it reports again", "web.service.consul", "192.0.2.1 192.0.2.2")
+	server.resolves("it reports again", "primary.web.service.consul", "192.0.2.1 192.0.2.2")
 }
 
 func TestExpiryNotices(t *testing.T) {
