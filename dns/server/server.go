@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -36,6 +37,9 @@ type Server struct {
 	conns   connTable
 	slots   chan struct{} // one token per query on the slow path
 	caches  []*tcpCache   // shared by the connections of all transports
+
+	handOver chan slowQuery // to a spare goroutine of the slow path
+	spare    atomic.Int32   // number of those goroutines
 
 	secure     []secureBinding // Config.TLSAddrs, then Config.HTTPSAddrs
 	handshakes chan struct{}   // one token per TLS handshake that is using the CPU
@@ -95,7 +99,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
-		slots: make(chan struct{}, cfg.Limits.InFlight), closing: make(chan struct{}),
+		slots: make(chan struct{}, cfg.Limits.InFlight), handOver: make(chan slowQuery), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, maxHandshakes()),
 	}
 	s.caches = newTCPCaches(h)

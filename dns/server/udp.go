@@ -23,6 +23,8 @@ const (
 	maxQuery = 4096
 	// receiveBuffer is the SO_RCVBUF size. It keeps a burst from being lost while the worker waits for a processor.
 	receiveBuffer = 1 << 20
+	// maxSpare is how many goroutines may wait for a query on the slow path. They can take one full batch.
+	maxSpare = 64
 )
 
 // udpSocket is a UDP socket with its read loop.
@@ -34,8 +36,8 @@ type udpSocket interface {
 	close()
 }
 
-// udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets a new
-// goroutine.
+// udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets
+// another goroutine.
 type udpWorker struct {
 	s     *Server
 	cache *dns.Cache
@@ -51,13 +53,42 @@ func (w *udpWorker) answerable(query []byte) bool {
 	return true
 }
 
-// slow answers a copy of the query on a new goroutine. The caller has taken a slot, which the goroutine releases.
+// slow answers a copy of the query on another goroutine. The caller has taken a slot, which that goroutine releases.
 func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
-	query = bytes.Clone(query)
-	w.s.running.Go(func() {
-		defer func() { <-w.s.slots }()
-		w.s.ServeWire(w.s.ctx, reply, query)
-	})
+	q := slowQuery{reply, bytes.Clone(query)}
+	select {
+	case w.s.handOver <- q:
+	default:
+		w.s.running.Go(func() { w.s.serveSlow(q) })
+	}
+}
+
+// slowQuery is a UDP query for the slow path.
+type slowQuery struct {
+	reply dns.ResponseWriter
+	msg   []byte
+}
+
+// serveSlow answers a query, and then waits for more unless enough goroutines do. A new goroutine has to grow its
+// stack several times on the way to a recursor.
+func (s *Server) serveSlow(q slowQuery) {
+	for ok := true; ok; q, ok = s.nextSlow() {
+		s.ServeWire(s.ctx, q.reply, q.msg)
+		<-s.slots
+	}
+}
+
+func (s *Server) nextSlow() (q slowQuery, ok bool) {
+	defer s.spare.Add(-1)
+	if s.spare.Add(1) > maxSpare {
+		return q, false
+	}
+	select {
+	case q = <-s.handOver:
+		return q, true
+	case <-s.closing:
+		return q, false
+	}
 }
 
 // listenSingle opens a socket that is read one packet at a time. It works on every system.
