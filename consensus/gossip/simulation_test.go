@@ -27,8 +27,9 @@ const (
 	simulatedLoss    = 0.01
 	simulatedQuiet   = 20 * time.Second
 	simulatedDeaths  = 4 // of each kind
-	// maxAnnounceRate is the most packets that an agent may send in a second while half of all members announce.
-	maxAnnounceRate = 130
+	// maxAnnounceRate is the most packets that an agent may send in a second while half of all members announce. The
+	// announcements take up to 100, and the news of the dead servers takes the rest.
+	maxAnnounceRate = 200
 	// feedInterval is the time between two heartbeats of a feed; see package rpc.
 	feedInterval = 500 * time.Millisecond
 )
