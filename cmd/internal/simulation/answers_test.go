@@ -188,10 +188,10 @@ func recordsOf(section, targets []mdns.RR, name, qtype string) (records []string
 func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 	want, mayFail := c.world.Expect(h.Name, q), c.world.MayFail(h.Name, q.Datacenter)
 	r := c.ask(h, q.Name(), q.Type, how)
-	if q.Type == "SRV" && how.transport == "udp" && len(r.Extra) <= len(r.Answer) { // the addresses may not have fit
-		r = c.ask(h, q.Name(), q.Type, way{"tcp", how.do, how.cookie})
-	}
 	got, ttl := recordsOf(r.Answer, r.Extra, q.Name(), q.Type)
+	if how.transport == "udp" && slices.ContainsFunc(got, func(srv string) bool { return strings.HasSuffix(srv, " ") }) {
+		return c.checkAnswer(h, q, way{"tcp", how.do, how.cookie}) // the address of a target did not fit
+	}
 	if c.stats.answers++; len(want.Must) > 0 && slices.Equal(want.Must, want.May) {
 		c.stats.exact++
 	}
