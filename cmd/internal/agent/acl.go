@@ -31,7 +31,9 @@ func (a *Agent) buildACL(cfg *config.Config) {
 		Logger:       log,
 		Metrics:      a.metrics.ACL,
 	}
-	if !cfg.Server {
+	if cfg.Server {
+		c.CaughtUp = func() bool { return a.node.Replica.Ready() }
+	} else {
 		c.ViewAge = func() (time.Duration, bool) {
 			s := a.node.View.Status()
 			return s.Age, s.Ready

@@ -26,6 +26,7 @@ type Enforcer struct {
 	snapshot func() *state.Snapshot
 	// viewAge returns the age of this agent's ACL tables, and whether it has any. It is nil on servers.
 	viewAge      func() (since time.Duration, loaded bool)
+	caughtUp     func() bool
 	nodeName     func(id string) string // of a gossip member
 	olderRelease func(node string) bool
 	dns          dnsCache
@@ -42,6 +43,8 @@ type Config struct {
 	Snapshot   func() *state.Snapshot
 	// ViewAge returns the age of a client's catalog, and whether it has one. It is nil on servers.
 	ViewAge func() (age time.Duration, loaded bool)
+	// CaughtUp reports whether a server has caught up with the cluster since its start. It is nil on clients.
+	CaughtUp func() bool
 	// NodeName returns the name of the gossip member with a node ID.
 	NodeName func(id string) string
 	// OlderRelease reports whether a node runs a release without ACLs.
@@ -62,6 +65,7 @@ func NewEnforcer(cfg Config) *Enforcer {
 		tokens:       newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
 		snapshot:     cfg.Snapshot,
 		viewAge:      cfg.ViewAge,
+		caughtUp:     cfg.CaughtUp,
 		nodeName:     cfg.NodeName,
 		olderRelease: cfg.OlderRelease,
 		everyone:     map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
@@ -108,9 +112,13 @@ func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
 // authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
 // policies: access to those would outlast the mode.
 func (x *Enforcer) authorize(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
+	behind := x.caughtUp != nil && !x.caughtUp() // first, so that it holds for the snapshot
 	snap := x.snapshot()
 	secret, _ := acl.SecretIn(ctx)
 	who, err := x.Resolve(snap.ACL(), secret, time.Now())
+	if err != nil && behind { // a refusal would be final, and the token may be valid
+		return catalog.Errorf(catalog.Unavailable, "this server does not know the token, and has not caught up with the cluster yet")
+	}
 	if err != nil {
 		if err = x.refused(what, err); err == nil {
 			who, err = x.Resolve(snap.ACL(), "", time.Now())

@@ -9,6 +9,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
+	"muster/metrics"
 )
 
 // The down policy decides once a client's catalog is too old, or while it has none.
@@ -44,6 +45,21 @@ func TestDownPolicy(t *testing.T) {
 			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
 				t.Errorf("%s, view %+v: %v, %v", downPolicy, v, who.Decide(acl.Key, "k"), err)
 			}
+		}
+	}
+}
+
+// A server that has just started may lack valid tokens.
+func TestUnknownTokenAtAServerThatIsBehind(t *testing.T) {
+	settings := acl.DefaultConfig()
+	settings.Enabled, settings.DefaultPolicy = true, "deny"
+	for caughtUp, want := range map[bool]catalog.Code{false: catalog.Unavailable, true: catalog.Denied} {
+		x := NewEnforcer(Config{
+			ACL: settings, Datacenter: "dc1", Snapshot: state.New().Snapshot, CaughtUp: func() bool { return caughtUp },
+			Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).ACL,
+		})
+		if err := x.Permit(acl.WithSecret(t.Context(), "secret2"), &command.Deregister{Node: "n1"}); catalog.CodeOf(err) != want {
+			t.Errorf("caught up %t: %v, want %v", caughtUp, err, want)
 		}
 	}
 }
