@@ -39,7 +39,7 @@ var draws = []struct {
 	{3, func(d *drawer) {
 		d.add(step{Do: "update", At: d.host(), Name: one(d, "a", "b"), Value: d.address(), Off: d.chance(4)})
 	}},
-	{2, func(d *drawer) { d.add(step{Do: "revoke", At: d.host()}) }},
+	{4, func(d *drawer) { d.add(step{Do: "revoke", At: d.host()}) }},
 	{2, func(d *drawer) { d.add(step{Do: "intrude", At: one(d, d.host(), "o1")}) }},
 
 	{4, func(d *drawer) { d.down(one(d, "kill", "stop")) }},
@@ -202,7 +202,7 @@ func (d *drawer) fields() fields {
 	f := fields{
 		Address: one(d, "", d.address(), d.address(), "fd00::"+d.unique()), Tags: one(d, nil, []string{"v1"}, []string{"v1", "v2"}, []string{"v2"}),
 		AdminPort: one(d, 0, 9000, 65535), Zone: one(d, "", "", "a", "b"), Priority: one(d, 0, 0, 0, 10, 65535), Weight: one(d, 0, 5, 65535),
-		TTL: one(d, 0, 0, 30, 3600), Notes: one(d, "", "note "+d.unique()), Revocable: d.ACL && d.chance(2),
+		TTL: one(d, 0, 0, 30, 3600), Notes: one(d, "", "note "+d.unique()), Revocable: d.ACL && !d.chance(4),
 	}
 	if d.chance(5) {
 		// 160,000 is the most that fits a row, at six bytes each. 360,000 is the most that fits a transaction.
