@@ -132,6 +132,8 @@ func (c *keyClient) learn(o *operation, status int, body string) {
 	case status == http.StatusInternalServerError && !o.act.reads() && strings.Contains(body, nothingWritten):
 		o.outcome = nothing
 	case status == http.StatusInternalServerError && !strings.Contains(body, "internal error"):
+	case deniedWithoutCatalog(status, body):
+		o.outcome = nothing
 	default:
 		c.unexpected = append(c.unexpected, fmt.Sprintf("%s %s: %d %q", o.agent, o.act, status, body))
 	}

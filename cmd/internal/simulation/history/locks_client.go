@@ -30,7 +30,7 @@ func (c *contender) ask(method, path, body string) (status int, text string, cal
 	call = c.since()
 	status, text, err := c.send(requestTimeout, method, path, body)
 	refused := strings.Contains(text, "invalid session") || strings.Contains(text, "critical state") || strings.Contains(text, "internal error")
-	if err != nil || status == http.StatusInternalServerError && !refused {
+	if err != nil || status == http.StatusInternalServerError && !refused || deniedWithoutCatalog(status, text) {
 		return 0, "", call
 	}
 	return status, text, call

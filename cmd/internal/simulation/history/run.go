@@ -193,3 +193,8 @@ func (c *client) send(timeout time.Duration, method, path, body string) (status 
 	data, err := io.ReadAll(resp.Body)
 	return resp.StatusCode, string(data), err
 }
+
+// deniedWithoutCatalog reports whether a client refused a request by acl.down_policy, because it has never had a server.
+func deniedWithoutCatalog(status int, body string) bool {
+	return status == http.StatusForbidden && strings.Contains(body, "down_policy")
+}
