@@ -51,7 +51,7 @@ func (c *cluster) spotCheck(h *host) {
 	case roll == 6:
 		c.checkRecursion(h)
 	case !c.world.Calm() || !c.world.Current(h.Name):
-	case roll == 7 && h.server() && c.Transfers:
+	case roll == 7 && h.Server && c.Transfers:
 		c.checkTransfer(h)
 	case roll < 11 && c.homeAgent(h.Name) != nil:
 		c.checkLocks(h)
@@ -232,7 +232,7 @@ func (c *cluster) checkSignature(h *host, r *mdns.Msg) {
 func (c *cluster) compareWays(h *host, q model.Question) {
 	plain := way{transport: "udp"}
 	ways := []way{{transport: "tcp"}, {transport: "udp", cookie: true}}
-	if !c.Signing || h.server() || !(excluded[signedAnswerOfServer] && h.Settings != c.Settings["servers"] ||
+	if !c.Signing || h.Server || !(excluded[signedAnswerOfServer] && h.Settings != c.Settings["servers"] ||
 		excluded[signedAnswerNeedsServer] && !(c.world.Calm() && c.world.Current(h.Name))) {
 		ways = append(ways, way{transport: "udp", do: true}, way{transport: "tcp", do: true, cookie: true})
 	}
@@ -240,7 +240,7 @@ func (c *cluster) compareWays(h *host, q model.Question) {
 		ways = append(ways, way{transport: "why"})
 	}
 	if c.TLS && c.rng.IntN(4) == 0 {
-		ways = append(ways, way{transport: "tls", do: h.server()})
+		ways = append(ways, way{transport: "tls", do: h.Server})
 	}
 	before := c.checkAnswer(h, q, plain)
 	for _, how := range ways {

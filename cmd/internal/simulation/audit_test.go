@@ -98,7 +98,7 @@ func (c *cluster) audit() {
 		}
 		c.checkRecords(h)
 		c.checkRecursion(h)
-		if h.server() && c.Transfers {
+		if h.Server && c.Transfers {
 			c.checkTransfer(h)
 		}
 	}
@@ -141,7 +141,7 @@ func (c *cluster) copiesEqual() error {
 		want := c.named("servers")[0].call("GET", path+"consistent", "")
 		for _, h := range c.observers() {
 			own := "stale"
-			if !h.server() {
+			if !h.Server {
 				own = "cached"
 			}
 			if h.Datacenter != model.Home || own == "cached" && path == paths[2] {

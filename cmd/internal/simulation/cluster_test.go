@@ -245,7 +245,7 @@ func (c *cluster) named(names string) []*host {
 		for _, h := range c.hosts {
 			leads := h.addr == leader
 			match := map[string]bool{
-				h.Name: true, "all": true, "servers": h.homeServer(), "clients": !h.server(), "leader": leads,
+				h.Name: true, "all": true, "servers": h.homeServer(), "clients": !h.Server, "leader": leads,
 				"follower": h.homeServer() && !leads, "followers": h.homeServer() && !leads,
 			}[name]
 			if match && !slices.Contains(out, h) {

@@ -54,7 +54,7 @@ func (c *cluster) writeConfig(h *host) {
 	must(os.MkdirAll(filepath.Join(h.dir, "config"), 0o700))
 	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
 	cfg := object{
-		"node_name": h.Name, "datacenter": h.Datacenter, "bind_addr": h.Address, "server": h.server(), "dns_config": dns,
+		"node_name": h.Name, "datacenter": h.Datacenter, "bind_addr": h.Address, "server": h.Server, "dns_config": dns,
 		"disable_listener_watch": true, // it would look at the kernel's sockets
 	}
 	if h.Zone != "" {
@@ -72,9 +72,9 @@ func (c *cluster) writeConfig(h *host) {
 	switch {
 	case h.Datacenter != model.Home:
 		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join
-	case h.server() && c.Servers == 1 && h.Name != "s1":
+	case h.Server && c.Servers == 1 && h.Name != "s1":
 		cfg["retry_join"] = join // with bootstrap_expect 1 it could start a cluster of its own
-	case h.server():
+	case h.Server:
 		cfg["bootstrap_expect"], cfg["retry_join"] = c.Servers, join
 	default:
 		cfg["retry_join"] = join
@@ -82,10 +82,10 @@ func (c *cluster) writeConfig(h *host) {
 	if h.homeServer() && c.Remote {
 		cfg["retry_join_wan"] = []string{addressOf("r", 1).String()}
 	}
-	if h.server() && c.ShortLog {
+	if h.Server && c.ShortLog {
 		cfg["raft_snapshot_threshold"], cfg["raft_trailing_logs"], cfg["raft_snapshot_interval"] = 40, 10, "2s"
 	}
-	if h.server() && c.Transfers {
+	if h.Server && c.Transfers {
 		dns["transfer"] = object{"networks": []string{"127.0.0.0/8"}, "signers": []string{"127.0.0.0/8"}}
 	}
 	if c.Recursors {
@@ -96,7 +96,7 @@ func (c *cluster) writeConfig(h *host) {
 	}
 	if c.ACL && !h.open() {
 		tokens := object{"agent": secret(h.Name), "config_file_service_registration": secret("services"), "replication": secret("replication")}
-		if h.server() {
+		if h.Server {
 			tokens["initial_management"] = managementToken
 		}
 		cfg["acl"] = object{"enabled": true, "default_policy": "deny", "tokens": tokens}
@@ -117,7 +117,7 @@ func (c *cluster) issueCert(h *host) object {
 	cert, key := filepath.Join(h.dir, "cert.pem"), filepath.Join(h.dir, "key.pem")
 	if _, err := os.Stat(cert); err != nil {
 		role := certs.RoleClient
-		if h.server() {
+		if h.Server {
 			role = certs.RoleServer
 		}
 		pem, err := c.ca.Issue(certs.IssueOptions{Role: role, Datacenter: h.Datacenter, Domain: "consul", Lifetime: certLifetime})

@@ -40,7 +40,7 @@ func (c *cluster) resume(step) bool {
 }
 
 func (c *cluster) breakDisk(s step) bool {
-	return c.each(s.At, func(h *host) bool { return h.agent != nil && h.server() }, func(h *host) { h.disk.set(s.Value) })
+	return c.each(s.At, func(h *host) bool { return h.agent != nil && h.Server }, func(h *host) { h.disk.set(s.Value) })
 }
 
 func (c *cluster) repairDisks(step) bool {

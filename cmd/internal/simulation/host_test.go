@@ -64,7 +64,6 @@ func (s saved) clone() saved {
 	return out
 }
 
-func (h *host) server() bool     { return h.Name[0] == 's' || h.Name[0] == 'r' }
 func (h *host) homeServer() bool { return h.Name[0] == 's' }
 func (h *host) open() bool       { return h.Name[0] == 'o' }
 func (h *host) answers() bool    { return h.agent != nil && !h.paused }
@@ -77,8 +76,8 @@ func addressOf(kind string, n int) netip.Addr {
 // addHost adds a host whose agent does not run yet.
 func (c *cluster) addHost(kind string, n int) *host {
 	h := &host{addr: addressOf(kind, n), files: map[string]registration{}, saved: saved{}.clone(), backends: map[string]*backend{}}
-	h.Host = model.Host{Name: fmt.Sprint(kind, n), Datacenter: model.Home, Address: h.addr.String()}
-	if h.Settings = c.Settings[h.Name]; h.server() {
+	h.Host = model.Host{Name: fmt.Sprint(kind, n), Datacenter: model.Home, Address: h.addr.String(), Server: kind == "s" || kind == "r"}
+	if h.Settings = c.Settings[h.Name]; h.Server {
 		h.Settings = c.Settings["servers"]
 	}
 	if kind == "r" {
@@ -127,7 +126,7 @@ func (c *cluster) startAgent(h *host) {
 	}
 	c.world.Started(h.Host)
 	c.registered(h)
-	if h.server() {
+	if h.Server {
 		c.world.Election()
 	}
 	c.disturbed()
@@ -171,7 +170,7 @@ func (c *cluster) stopAgent(h *host, how string) {
 		h.losePageCache()
 	}
 	c.reap(h)
-	if h.server() {
+	if h.Server {
 		c.world.Election()
 	}
 	c.disturbed()

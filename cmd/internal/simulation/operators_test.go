@@ -28,7 +28,7 @@ func (c *cluster) transfer(s step) bool {
 
 func (c *cluster) leave(s step) bool {
 	h := c.homeAgent(s.At)
-	if h == nil || h.server() {
+	if h == nil || h.Server {
 		return false
 	}
 	c.leaveAndStop(h)
@@ -98,7 +98,7 @@ func (c *cluster) backUp(s step) bool {
 
 // canLoseData reports whether the other servers have everything that a host has.
 func (c *cluster) canLoseData(h *host) bool {
-	return h != nil && c.audited && (!h.server() || h.homeServer() && len(c.named("servers")) >= 3)
+	return h != nil && c.audited && (!h.Server || h.homeServer() && len(c.named("servers")) >= 3)
 }
 
 func (c *cluster) putBack(s step) bool {
@@ -117,7 +117,7 @@ func (c *cluster) putBack(s step) bool {
 	}
 	c.world.Forgotten(h.Name)
 	c.startAgent(h)
-	if h.server() {
+	if h.Server {
 		c.observe(model.StartTime) // losing another server before it has caught up can lose writes; see consensus/DESIGN.md
 	}
 	return true
@@ -134,7 +134,7 @@ func (c *cluster) wipe(s step) bool {
 
 // loseData cuts the power of a host and empties its data directory.
 func (c *cluster) loseData(h *host) {
-	c.votersKnown = c.votersKnown && !h.server()
+	c.votersKnown = c.votersKnown && !h.Server
 	c.stopAgent(h, "power-cut")
 	h.lives++
 	h.saved, h.backup = saved{}.clone(), nil

@@ -129,7 +129,7 @@ type result struct {
 }
 
 // hangTime is how long one run may take in real time.
-const hangTime = 10 * time.Minute
+const hangTime = 3 * time.Minute
 
 // execute runs a plan in virtual time.
 func execute(t *testing.T, p plan) result {

@@ -178,7 +178,7 @@ func (c *cluster) register(s step) bool {
 	if exists && old.Revocable && c.revoked {
 		return false
 	}
-	r.Revocable = s.Revocable && c.ACL && !c.revoked && !h.server()
+	r.Revocable = s.Revocable && c.ACL && !c.revoked && !h.Server
 	if h.backends[r.ID] == nil {
 		h.backends[r.ID] = &backend{port: r.Port, status: model.Passing}
 		h.backends[r.ID].listen(h)

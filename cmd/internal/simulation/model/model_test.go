@@ -30,7 +30,7 @@ func TestExpectations(t *testing.T) {
 			return func() { w.Registered("c1", map[string]Registration{"web": {Definition: web, Status: s}}, false) }
 		}
 		start := func() { w.Started(Host{Name: "c1", Datacenter: Home, Address: "10.0.0.1"}) }
-		w.Started(Host{Name: "s1", Datacenter: Home})
+		w.Started(Host{Name: "s1", Server: true, Datacenter: Home})
 		start()
 		const in, out, either = "[10.0.0.1] [10.0.0.1]", "[] []", "[] [10.0.0.1]"
 		for i, step := range []struct {

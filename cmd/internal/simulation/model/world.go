@@ -15,6 +15,7 @@ const (
 	ChangeTime = 500 * time.Millisecond // an acknowledged write, a reload, or the result of a check
 	DeathTime  = 2 * time.Second        // a host that vanishes
 	GraceTime  = 5 * time.Second        // added for a dead agent whose services still run; and for the locks of a failed node
+	CutOffTime = 30 * time.Second       // added when all clients, and at least three, fall silent together
 	StartTime  = 3 * time.Second        // an agent that starts
 	// ElectionTime passes before changes spread again after a server has stopped or started.
 	ElectionTime = 3 * time.Second
@@ -48,6 +49,7 @@ type World struct {
 // Host is the configuration of an agent, as far as it affects answers.
 type Host struct {
 	Name, Datacenter, Address string
+	Server                    bool
 	Settings
 }
 
@@ -231,6 +233,21 @@ func (w *World) Stopped(name string, servicesRun bool) {
 	h.started, h.current = time.Time{}, false
 	h.up.set(within, false)
 	h.lock.set(within+GraceTime, false)
+	var silent []*host
+	for _, c := range w.hosts {
+		if !c.Server && !c.started.IsZero() {
+			return
+		}
+		if !c.Server && slices.Contains(c.up.possible(current), true) {
+			silent = append(silent, c)
+		}
+	}
+	for _, c := range silent {
+		if len(silent) >= 3 {
+			c.up.tolerate(CutOffTime+DeathTime+GraceTime, true)
+			c.lock.tolerate(CutOffTime+DeathTime+2*GraceTime, true)
+		}
+	}
 }
 
 // Forgotten says that the catalog may have lost a stopped agent's node: it has left, or lost its ID.
