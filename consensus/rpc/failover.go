@@ -51,7 +51,7 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 		if until.IsZero() {
 			until = time.Now().Add(c.hold)
 		}
-		if left := time.Until(until); !again || left <= 0 || !c.f.sleep(ctx, changed, min(backoff.Next(), left)) {
+		if left := time.Until(until); !again || left < minRoundPause || !c.f.sleep(ctx, changed, min(backoff.Next(), left)) {
 			cancel()
 			return nil, err
 		}
