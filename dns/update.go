@@ -8,13 +8,13 @@ import (
 	"log/slog"
 	"net/netip"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/state"
 	"muster/dns/internal/wire"
@@ -34,7 +34,7 @@ type Updater struct {
 	// Metrics counts the updates. It may be nil.
 	Metrics *metrics.Updates
 
-	mu        sync.Mutex // serializes updates, so that one cannot invalidate another's prerequisites
+	mu        longlock.Mutex // serializes updates, so that one cannot invalidate another's prerequisites
 	replays   replayCache
 	deniedLog throttle.Log // for messages without a valid signature
 }

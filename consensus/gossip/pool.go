@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/longlock"
 )
 
 // Pool is this agent's membership of a group of agents that watch each other.
@@ -44,10 +45,10 @@ type Pool struct {
 
 	selfMu     sync.Mutex
 	self       meta
-	publishing sync.Mutex // serializes publish
+	publishing longlock.Mutex // serializes publish
 
-	leaveMu sync.Mutex  // held while Leave runs
-	leaving atomic.Bool // Leave was called
+	leaveMu longlock.Mutex // held while Leave runs
+	leaving atomic.Bool    // Leave was called
 }
 
 // core is what the parts of a Pool share: the member table, the running memberlist, and the goroutines that use it.

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/longlock"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -94,7 +95,7 @@ type Leader struct {
 	coordinates *coordinateSync
 	monitor     *liveness.Monitor
 
-	busy    sync.Mutex           // held from observing the cluster until the changes are made
+	busy    longlock.Mutex       // held from observing the cluster until the changes are made
 	leaving map[string]departure // by folded node ID; guarded by busy
 
 	missing map[string]time.Time // see clusterState.missing

@@ -19,6 +19,7 @@ import (
 	"muster/catalog/archive"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
+	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/source"
@@ -117,7 +118,7 @@ type Agent struct {
 	reporter  *apibackend.Reporter
 	watches   *watches.Manager
 
-	reloadMu   sync.Mutex // serializes Reload
+	reloadMu   longlock.Mutex // serializes Reload
 	closers    closers
 	closeOnce  sync.Once
 	closeErr   error
@@ -261,7 +262,7 @@ func (c *closers) closeAll() error {
 
 // pausable runs background work that can be paused. The zero value is not paused.
 type pausable struct {
-	mu      sync.Mutex
+	mu      longlock.Mutex
 	paused  bool
 	end     context.CancelFunc // cancels the running work; nil if none has started
 	ended   chan struct{}      // closed when that work has returned
