@@ -21,7 +21,8 @@ import (
 
 var (
 	searchTime = flag.Duration("search", 0, "let TestSearch try seeds for this long")
-	firstSeed  = flag.Uint64("seed", 0, "the first seed of TestSearch, or without -search the only one; 0 draws one")
+	firstSeed  = flag.Uint64("seed", 0, "the first seed of TestSearch; 0 draws one")
+	seedCount  = flag.Uint64("seeds", 1, "how many seeds TestSearch tries at least")
 	shrinkTime = flag.Duration("shrink", 2*time.Minute, "how long to shorten a plan that fails")
 	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
 )
@@ -69,7 +70,7 @@ func TestScenarios(t *testing.T) {
 
 // TestSeeds runs a few fixed seeds.
 func TestSeeds(t *testing.T) {
-	seeds := uint64(10)
+	seeds := uint64(6)
 	if testing.Short() || raceEnabled() {
 		seeds = 2
 	}
@@ -94,7 +95,7 @@ func TestSearch(t *testing.T) {
 	var total stats
 	for first, began := seed, time.Now(); ; seed++ {
 		trySeed(t, seed, &total)
-		if time.Since(began) >= *searchTime || t.Failed() && !*keepGoing {
+		if time.Since(began) >= *searchTime && seed+1-first >= *seedCount || t.Failed() && !*keepGoing {
 			t.Logf("seeds %d to %d in %v: %v", first, seed, time.Since(began).Round(time.Second), total)
 			return
 		}

@@ -250,12 +250,13 @@ func (w *World) Stopped(name string, servicesRun bool) {
 	}
 }
 
-// Forgotten says that the catalog may have lost a stopped agent's node: it has left, or lost its ID.
+// Forgotten says that the catalog may have lost a stopped agent's node: it has left, or lost its data.
 func (w *World) Forgotten(name string) {
 	w.hosts[name].lock.doubt(false)
 	for key, i := range w.instances {
 		if key.node == name {
 			i.definition.tolerate(0, nil)
+			i.status.tolerate(i.interval()+2*ChangeTime, Passing, Warning) // an old directory has old results
 			w.doubtIfRevoked(i)
 		}
 	}
