@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/miekg/dns"
-
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
@@ -101,16 +99,20 @@ func evaluateLookups(name, at string, direct, system lookup) []Finding {
 // checkRecursors asks each recursor for the NS records of the root, which every resolver knows. It leaves out those of
 // single domains, which may know nothing else.
 func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
-	all := c.settings.DNSRecursors
-	if path := c.settings.DNSRecursorFile; path != "" {
-		file, err := dns.ClientConfigFromFile(path)
-		if err == nil && len(file.Servers) == 0 {
-			err = fmt.Errorf("%s has no nameserver line", path)
+	all, missing, known := recursorsInUse(ctx, c)
+	switch {
+	case !known && c.settings.DNSRecursorFile != "":
+		return skip("the agent does not say which recursors it has from %s", c.settings.DNSRecursorFile)
+	case !known:
+		all = c.settings.DNSRecursors
+	}
+	var out []Finding
+	if len(missing) > 0 {
+		const remedy = "correct recursors or dns_config.recursor_file, or check the network"
+		if len(all) == 0 {
+			return fail(remedy, "the agent finds no recursor, and names outside the zones get SERVFAIL: %s", shortList(missing))
 		}
-		if err != nil {
-			return warn("correct dns_config.recursor_file, or check the network", "the file of recursors is unusable: %v", err)
-		}
-		all = slices.Concat(all, file.Servers)
+		out = warn(remedy, "the agent does not find all recursors: %s", shortList(missing))
 	}
 	if domains := c.settings.DNSRecursorDomains; len(all) == 0 && len(domains) > 0 {
 		return ok("are set only for %s: other names outside the zones are refused", shortList(domains))
@@ -121,7 +123,20 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 		wg.Go(func() { results[i] = queryRecursor(ctx, at) })
 	}
 	wg.Wait()
-	return evaluateRecursors(all, results)
+	return append(out, evaluateRecursors(all, results)...)
+}
+
+// recursorsInUse asks the agent where it forwards the root, and why a file or a host name gives it no address. known is
+// false if the agent does not say: it is down, is of an older release, or has no such recursors.
+func recursorsInUse(ctx context.Context, c *agentInfo) (all, missing []string, known bool) {
+	if c.self == nil {
+		return nil, nil, false
+	}
+	e, err := c.Agent.Explain(ctx, ".", "NS", false)
+	if err != nil || e.Forwarding == nil || e.Forwarding.Withheld != "" {
+		return nil, nil, false
+	}
+	return e.Recursors, e.Forwarding.Missing, true
 }
 
 func queryRecursor(ctx context.Context, at string) lookup {

@@ -1,12 +1,16 @@
 package doctor
 
 import (
+	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/client"
 )
 
 func TestEvaluateLookups(t *testing.T) {
@@ -91,5 +95,30 @@ func TestEvaluateDNSSEC(t *testing.T) {
 			"warn key 3 is revoked at 2027-05-03T00:00:00Z. Resolvers that trust no other then reject all answers"},
 	} {
 		v.check(t)
+	}
+}
+
+// TestRecursorsInUse checks that the recursors of a file are those that the agent reports.
+func TestRecursorsInUse(t *testing.T) {
+	closed, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := closed.LocalAddr().String()
+	_ = closed.Close()
+	for explanation, want := range map[string]string{
+		`{"Recursors": ["` + at + `"], "Forwarding": {}}`: "FAIL no recursor answers, and names outside the zones get SERVFAIL: " + at,
+		`{"Forwarding": {"Missing": ["only its own"]}}`:   "FAIL the agent finds no recursor, and names outside the zones get SERVFAIL: only its own",
+		`{"Forwarding": {"Withheld": "no agent:read"}}`:   "the agent does not say which recursors it has from resolv.conf",
+	} {
+		agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, explanation) }))
+		t.Cleanup(agent.Close)
+		c := agentInfo{self: &api.AgentSelf{}, settings: settings{DNSRecursorFile: "resolv.conf"}}
+		if c.Agent, err = client.New(client.Config{Addr: agent.URL}); err != nil {
+			t.Fatal(err)
+		}
+		if got := formatFindings(checkRecursors(t.Context(), &c)); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", explanation, got, want)
+		}
 	}
 }

@@ -42,7 +42,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/memberlist":     {"consensus/gossip"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/serf":           {"consensus/gossip"},
-	"github.com/miekg/dns":                {"dns", "probes"},
+	"github.com/miekg/dns":                {"dns", "probes", "contrib/bench/dns"},
 	"github.com/prometheus/client_golang": {"metrics"},
 	"github.com/quic-go/quic-go":          {"dns"},
 	"github.com/schollz/progressbar/v3":   {"cmd/muster"},
