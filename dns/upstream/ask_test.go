@@ -58,6 +58,24 @@ func TestTroubleWithOtherNames(t *testing.T) {
 	}
 }
 
+// TestBrokenUplink checks that an upstream keeps its internal names while it is silent for all outside names.
+func TestBrokenUplink(t *testing.T) {
+	for _, localhost := range []string{"127.0.0.1", "REFUSED"} {
+		for _, before := range [][]string{nil, {"www.example."}} {
+			play(t, defaults(2), []server{company, public}, func(s *stage) {
+				for _, name := range before {
+					s.want(name, "10.1.1.1 ttl 100 in 10ms")
+				}
+				s.set(1, silent.except("db.", 10*ms, "10.1.1.1").except("localhost.", ms, localhost))
+				s.want("far.example.", "198.51.100.1 ttl 30 in 2.001s")
+				s.want("db.corp.", "10.1.1.1 ttl 100 in 10ms")
+				time.Sleep(5 * time.Second)
+				s.want("db.lab.", "10.1.1.1 ttl 100 in 10ms")
+			})
+		}
+	}
+}
+
 // TestLostPackets checks that a lost query is sent to the same upstream again, not to the next.
 func TestLostPackets(t *testing.T) {
 	var lose atomic.Int32

@@ -133,7 +133,7 @@ func (r *Resolver) unanswered(u *upstream, q Question, replies uint64, why error
 			if turn%2 == 1 { // a simple server may ignore all but ordinary queries for its own names
 				query = h.missed.query(true, false)
 			}
-			_ = r.send(r.ctx, u, query, rt.Timeout) // a reply is recorded where it arrives
+			_ = r.ping(u, query, rt.Timeout) // a reply is recorded where it arrives
 		}
 	})
 }
@@ -146,13 +146,23 @@ func (r *Resolver) check(u *upstream, timeout time.Duration) {
 	}
 	r.spawn(func() {
 		defer u.pinging.Store(false)
-		if err := r.send(r.ctx, u, h.pingQuery(), timeout); err != nil && r.ctx.Err() == nil {
+		if err := r.ping(u, h.pingQuery(), timeout); err != nil && r.ctx.Err() == nil {
 			r.unanswered(u, h.ping, h.replies, err)
 		}
 	})
 }
 
-// pingQuery returns a query without RD, to which a resolver replies at once: from its cache, or with a refusal.
+// localhost is a question that a resolver answers without its uplink (RFC 6761 section 6.3).
+var localhost = Question{name: []byte("\x09localhost\x00"), qtype: dns.TypeA}
+
+// ping sends a query and waits for any reply to it. It also asks for localhost, because a forwarder may pass the query
+// on to an uplink that is broken. A reply to either shows that the upstream is up.
+func (r *Resolver) ping(u *upstream, query []byte, timeout time.Duration) error {
+	r.spawn(func() { _ = r.send(r.ctx, u, localhost.query(false, false), timeout) })
+	return r.send(r.ctx, u, query, timeout)
+}
+
+// pingQuery returns a query without RD, to which most resolvers reply at once: from the cache, or with a refusal.
 func (h *health) pingQuery() []byte { return h.ping.query(false, false) }
 
 // send sends a query over UDP and waits for any reply to it.
