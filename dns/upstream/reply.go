@@ -168,6 +168,19 @@ func (f Reply) asFailover() Reply {
 	return f
 }
 
+// mentions reports whether the reply has a record of a name at or below a domain, or an alias for such a name. The
+// authority section does not count: it describes the zone.
+func (f *Reply) mentions(domain string) bool {
+	var m dns.Msg
+	if m.Unpack(f.msg) != nil { // a failure has no message
+		return false
+	}
+	return slices.ContainsFunc(slices.Concat(m.Answer, m.Extra), func(rr dns.RR) bool {
+		alias, isAlias := rr.(*dns.CNAME)
+		return dns.IsSubDomain(domain, rr.Header().Name) || isAlias && dns.IsSubDomain(domain, alias.Target)
+	})
+}
+
 // Err returns why there is no reply.
 func (f Reply) Err() error { return f.err }
 

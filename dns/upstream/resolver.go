@@ -7,9 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"muster/catalog/pkg/throttle"
 	"muster/metrics"
@@ -214,19 +217,23 @@ func (r *Resolver) fly(ctx context.Context, f *flight) (reply Reply, shared bool
 	})
 }
 
-// Flush removes the cached replies for a fully qualified name and for all names below it, and returns their number.
+// Flush removes the cached replies for a fully qualified name and for all names below it, and returns their number. That
+// includes the replies whose aliases lead to these names. An address stands for its reverse name.
 func (r *Resolver) Flush(name string) (int, error) {
+	if reverse, err := dns.ReverseAddr(strings.TrimSuffix(name, ".")); err == nil {
+		name = reverse
+	}
 	domain, err := wireName(name)
 	if err != nil {
 		return 0, err
 	}
 	lowerName(domain)
 	return r.flush(func(e *entry) bool {
-		name := e.key[:len(e.key)-keySuffix]
-		for len(name) > len(domain) {
-			name = name[1+name[0]:]
+		asked := e.key[:len(e.key)-keySuffix]
+		for len(asked) > len(domain) {
+			asked = asked[1+asked[0]:]
 		}
-		return name == string(domain)
+		return asked == string(domain) || e.reply.mentions(name)
 	}), nil
 }
 

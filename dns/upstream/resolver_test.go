@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/miekg/dns"
 )
 
 // TestStale lets an answer expire, and then changes the upstream.
@@ -99,6 +102,44 @@ func TestFlush(t *testing.T) {
 			askAll()
 			if flushed, err := s.Flush(name); err != nil || flushed != want || askAll() != want {
 				t.Errorf("%s: flushed %d, %v; want %d", name, flushed, err, want)
+			}
+		})
+	}
+}
+
+// TestFlushOtherNames flushes a reply by a name that is not its question's.
+func TestFlushOtherNames(t *testing.T) {
+	const alias, address = "alias.t. CNAME t.other.", "t.other. A 192.0.2.1"
+	for _, c := range []struct {
+		records []string // the first has the question's name
+		flush   string
+		want    int
+	}{
+		{[]string{alias, address}, "T.Other.", 1},
+		{[]string{alias, address}, "other.", 1},
+		{[]string{alias, address}, "x.t.other.", 0},
+		{[]string{alias}, "t.other.", 1},
+		{[]string{"1.1.1.10.in-addr.arpa. PTR db."}, "10.1.1.1.", 1},
+		{[]string{"1.1.1.10.in-addr.arpa. PTR db."}, "10.1.1.2.", 0},
+		{[]string{"1." + strings.Repeat("0.", 29) + "d.f.ip6.arpa. PTR db."}, "fd00::1.", 1},
+	} {
+		play(t, defaults(1), nil, func(s *stage) {
+			m := new(dns.Msg)
+			for _, text := range c.records {
+				rr, err := dns.NewRR(text)
+				if err != nil {
+					s.t.Fatal(err)
+				}
+				m.Answer = append(m.Answer, rr)
+			}
+			name := m.Answer[0].Header().Name
+			packed, err := m.SetQuestion(name, dns.TypeA).Pack()
+			if err != nil {
+				s.t.Fatal(err)
+			}
+			s.routes.Load().cache.put(string(question(t, name).key()), Reply{msg: packed, ttl: time.Minute}, 0, time.Now(), 0)
+			if flushed, err := s.Flush(c.flush); err != nil || flushed != c.want {
+				s.t.Errorf("%s of %q: flushed %d, %v; want %d", c.flush, c.records, flushed, err, c.want)
 			}
 		})
 	}

@@ -155,6 +155,10 @@ func TestExplainForwarding(t *testing.T) {
 	if f := a.explain("name=db.corp.example").Forwarding; len(f.Cached) > 0 {
 		t.Errorf("after a flush: %+v", f)
 	}
+	all := startAgent(t, "", map[string]string{"a.json": fmt.Sprintf(`{"recursors": [%q]}`, at)})
+	if e := all.explain("name=.&type=NS"); e.Forwarding == nil || len(e.Recursors) != 1 || e.Recursors[0] != at { // doctor asks this
+		t.Errorf("the root: %+v", e)
+	}
 	if f := a.explain("name=example.org").Forwarding; f != nil {
 		t.Errorf("a name without a recursor: %+v", f)
 	}

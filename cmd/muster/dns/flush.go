@@ -12,7 +12,7 @@ import (
 func (s *commandSet) flushCommand() *cli.Command {
 	return &cli.Command{
 		Name: "flush", Usage: "make an agent forget the answers of its recursors", ArgsUsage: "[NAME]",
-		Description: "With NAME, it forgets that name and all names below it. Each agent has its own cache.",
+		Description: "With NAME, it forgets that name, all names below it, and their aliases.\nAn address stands for its reverse name. Each agent has its own cache.",
 		Flags:       console.AgentFlags(),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 0, 1, "the name"); err != nil {
