@@ -89,13 +89,17 @@ func (c *Config) recursorRules() (rules map[string][]string, p problems) {
 	return rules, p
 }
 
-// networkBits ranks the keys of RecursorDomains that stand for the same domain. A smaller network wins, and a domain by
-// its name wins over any.
+// networkBits ranks the keys of RecursorDomains that stand for the same domain. A smaller network wins. A reverse domain
+// counts as the network that it covers.
 func networkBits(key string) int {
 	if n, err := netip.ParsePrefix(key); err == nil {
 		return n.Bits()
 	}
-	return 1 + 128
+	domain, bitsPerLabel := originOf(key), 8
+	if strings.HasSuffix(domain, ".ip6.arpa.") {
+		bitsPerLabel = 4
+	}
+	return (strings.Count(domain, ".") - 2) * bitsPerLabel
 }
 
 // recursorDomains returns the domains that a key of RecursorDomains stands for.
