@@ -132,6 +132,7 @@ var keptFiles = []keptFile{
 	{pattern: "node-id.copy"},
 	{pattern: "local/services/*.json"},
 	{pattern: "local/checks/*.json"},
+	{pattern: "removals", late: true},
 	{pattern: "gossip/members.json"},
 	{pattern: "gossip/keyring.json", want: map[string]string{"locked": stops}},
 	{pattern: "gossip-wan/members.json"},

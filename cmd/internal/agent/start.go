@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/federation"
 	"muster/cmd/internal/agent/internal/overlay"
 	"muster/cmd/internal/agent/internal/remoteexec"
@@ -59,6 +60,7 @@ func (a *Agent) Start() error {
 	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
 	a.registrar.syncProbes()
 	containersKnown := a.startContainers()
+	keeper := a.newOverlayKeeper()
 	a.background("local sync", func(ctx context.Context) {
 		if wait.SleepOrWake(ctx, engineWait, containersKnown) != nil {
 			return
@@ -68,7 +70,7 @@ func (a *Agent) Start() error {
 		}
 		var work sync.WaitGroup
 		defer work.Wait()
-		work.Go(func() { a.keepOverlay(ctx) })
+		work.Go(func() { keeper.Run(ctx) })
 		a.sync.run(ctx, a.syncer.Run)
 	})
 	a.background("probe watch", a.registrar.followStore)
@@ -88,12 +90,12 @@ func (a *Agent) Start() error {
 	return nil
 }
 
-// keepOverlay keeps DNS answers right while health does not get through the catalog.
-func (a *Agent) keepOverlay(ctx context.Context) {
-	overlay.NewKeeper(overlay.Config{
+// newOverlayKeeper returns what keeps DNS answers right while health does not get through the catalog.
+func (a *Agent) newOverlayKeeper() *overlay.Keeper {
+	return overlay.NewKeeper(overlay.Config{
 		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Gossip: a.node.LAN, Snapshot: a.node.State.Snapshot, Age: a.node.Age,
-		Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
-	}).Run(ctx)
+		File: datadir.Path(a.config().DataDir, "removals"), Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
+	})
 }
 
 // background runs f in a goroutine. Close cancels it and waits for it.

@@ -142,7 +142,7 @@ func evaluateRing(r api.Keyring, own string) []Finding {
 		return warn("see `muster members -wan`. Until that datacenter answers, `muster keyring` changes no key anywhere",
 			"%s: no member reports its keys: %s", pool, r.Messages[silent[0]])
 	case len(silent) > 0:
-		return warn(fmt.Sprintf("check that TCP reaches them on port %d. `muster keyring -list` shows their errors", port),
+		return warn(fmt.Sprintf("check that their agents run, and that TCP reaches them on port %d. `muster keyring -list` shows their errors", port),
 			"%s: %d of %d members do not report their keys: %s", pool, len(silent), r.NumNodes, shortList(silent))
 	case len(without) > 0:
 		return nil // evaluateEncryption reports them

@@ -60,7 +60,7 @@ func answeringFailed(ctx context.Context, members []api.AgentMember) []string {
 func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 	failed := map[gossip.Mismatch][]string{}
 	var gone, unheard []string
-	alive, servers := 0, 0
+	alive, servers, failedServers := 0, 0, 0
 	for _, m := range members {
 		switch api.MemberStatus(m.Status) {
 		case api.MemberFailed:
@@ -71,6 +71,9 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 				unheard = append(unheard, m.Name)
 			default:
 				gone = append(gone, m.Name)
+				if isServer(m) {
+					failedServers++
+				}
 			}
 		case api.MemberAlive:
 			alive++
@@ -87,8 +90,11 @@ func evaluateMembers(members []api.AgentMember, answering []string) []Finding {
 			"%s: gossip fails, although an agent there answers over TCP", shortList(unheard))...)
 	}
 	if len(gone) > 0 {
-		out = append(out, warn("check them. `muster force-leave NODE` removes one that is gone for good",
-			"%s of %d failed: %s", countOrNone(len(gone)), len(members), shortList(gone))...)
+		remedy := "check them. `muster force-leave NODE` removes one that is gone for good"
+		if failedServers > 0 && failedServers >= servers {
+			remedy = "start the servers again: writes need a majority of them. If they are lost, see \"When most servers are lost\" in operations.md"
+		}
+		out = append(out, warn(remedy, "%s of %d failed: %s", countOrNone(len(gone)), len(members), shortList(gone))...)
 	}
 	if names := client.NoServer(members); len(names) > 0 {
 		out = append(out, warn("run `muster doctor` there: most often TLS is missing, or a firewall blocks the server port; do not use force-leave",
@@ -294,7 +300,11 @@ const (
 
 func (f gossipFacts) evaluate() []Finding {
 	const udp = "allow UDP on port 8301 in both directions. If it is allowed, the machine may be too busy"
+	dropped := slices.ContainsFunc(f.unreachable, func(why string) bool { return !strings.Contains(why, "refused") })
 	switch {
+	case len(f.unreachable) > 0 && !dropped:
+		return fail("check that the agent runs there: the host answers, but refuses the connection. An agent that has just stopped still counts as alive. If it runs, a firewall rejects the port",
+			"TCP from this machine does not reach %s", shortList(f.unreachable))
 	case len(f.unreachable) > 0:
 		return fail("allow TCP and UDP on port 8301, and TCP on port 8300 of servers", "TCP from this machine does not reach %s", shortList(f.unreachable))
 	case f.alive > 1 && f.udpNeverAnswered && f.uptime > pingedAfter:

@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +50,26 @@ func TestEvaluateMembers(t *testing.T) {
 		{"two failed", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s3", failed, "1"), member("s2", failed, "1")}, nil), "warn 2 of 3 failed: s2, s3"},
 	} {
 		v.check(t)
+	}
+}
+
+func TestRemediesForStoppedAgents(t *testing.T) {
+	const alive, failed = api.MemberAlive, api.MemberFailed
+	servers := func(s2, s3 api.MemberStatus) []Finding {
+		return evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("s2", s2, "1"), member("s3", s3, "1")}, nil)
+	}
+	for _, tc := range []struct {
+		got       []Finding
+		want, not string
+	}{
+		{servers(alive, failed), "force-leave", "servers again"},
+		{servers(failed, failed), "servers again", "force-leave"},
+		{gossipFacts{unreachable: []string{"c1 gossip (connect: connection refused)"}}.evaluate(), "the agent runs there", "port 8301"},
+		{gossipFacts{unreachable: []string{"c1 gossip (connect: connection refused)", "c2 gossip (timeout)"}}.evaluate(), "port 8301", "the agent runs there"},
+	} {
+		if got := fmt.Sprint(tc.got); !strings.Contains(got, tc.want) || strings.Contains(got, tc.not) {
+			t.Errorf("got %s, want %q and not %q", got, tc.want, tc.not)
+		}
 	}
 }
 

@@ -65,7 +65,20 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 		printName(w, &e.Names[i], i > 0, verbose)
 	}
 	fmt.Fprintln(w)
-	console.Table(w, slices.Concat(deliveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+	console.Table(w, slices.Concat(deliveryRows(e), recoveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+}
+
+// recoveryRows says that a stale copy cannot show the end of a failure that it has.
+func recoveryRows(e *api.Explanation) [][]string {
+	committed := func(c api.ExplainedCheck) bool { return c.Against && !c.Uncommitted }
+	for _, n := range e.Names {
+		for _, c := range n.Considered {
+			if e.Stale && !c.In && slices.ContainsFunc(c.Checks, committed) {
+				return [][]string{{"Recovery:", "needs a server. An instance that failed in the catalog stays out until then, even if its checks pass again"}}
+			}
+		}
+	}
+	return nil
 }
 
 // answerSummary returns the rcode, the number of records and the reason.
@@ -268,7 +281,7 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 	}
 	for _, check := range c.Checks {
 		if check.Uncommitted {
-			fmt.Fprintf(w, "\n%s: not yet in the catalog\n    %s\n", who, terminal.Printable(check.Output))
+			fmt.Fprintf(w, "\n%s: a change that the catalog here does not have yet\n    %s\n", who, terminal.Printable(check.Output))
 			continue
 		}
 		if !verbose && (!forHealth || !check.Against && !disputed(&check)) {

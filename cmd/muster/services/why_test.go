@@ -271,3 +271,15 @@ func TestWhyNamesURLsAndListeners(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyWithoutServers(t *testing.T) {
+	const recovery, change = "needs a server", "web on n1: a change that the catalog here does not have yet"
+	for _, tc := range []struct{ stale, uncommitted, wantRecovery bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+		var out strings.Builder
+		c := api.ExplainedInstance{Node: "n1", ID: "web", Verdict: "critical", Checks: []api.ExplainedCheck{{Against: true, Uncommitted: tc.uncommitted}}}
+		printExplanation(&out, &api.Explanation{Stale: tc.stale, Names: []api.ExplainedName{{Considered: []api.ExplainedInstance{c}}}}, false)
+		if strings.Contains(out.String(), recovery) != tc.wantRecovery || strings.Contains(out.String(), change) != tc.uncommitted {
+			t.Errorf("%+v:\n%s", tc, &out)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/overlay"
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/update"
@@ -55,7 +56,26 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	for i, s := range e.Steps {
 		out.Names[i] = x.name(s)
 	}
+	markDeregistered(&out)
 	return out, nil
+}
+
+// markDeregistered corrects what an explanation says of instances whose deregistration is not committed. The resolver
+// sees them as in maintenance.
+func markDeregistered(e *api.Explanation) {
+	const deregistered = "deregistered"
+	found := false
+	for _, n := range e.Names {
+		for i, c := range n.Considered {
+			if slices.ContainsFunc(c.Checks, func(k api.ExplainedCheck) bool { return k.Uncommitted && overlay.ShowsDeregistration(k.Output) }) {
+				c.Status, c.Verdict, c.Why = deregistered, deregistered, deregistered
+				n.Considered[i], found = c, true
+			}
+		}
+	}
+	if found {
+		e.Reason = strings.Replace(e.Reason, " in maintenance", " deregistered or in maintenance", 1)
+	}
 }
 
 func (x *Explainer) name(s *resolve.Step) api.ExplainedName {

@@ -38,6 +38,7 @@ type Gossip interface {
 // Config is what a Keeper needs from its agent.
 type Config struct {
 	Node, ID string
+	File     string // keeps removals across restarts; empty: none
 	Store    Store
 	Gossip   Gossip
 	Snapshot func() *state.Snapshot // as committed
@@ -72,8 +73,9 @@ type Keeper struct {
 
 	started     time.Time
 	own         ownFacts
-	asking      bool      // this agent's announcement says that its copy is stale
-	neededSince time.Time // when the current or last need to announce began
+	saved       map[fact]bool // what the file holds
+	asking      bool          // this agent's announcement says that its copy is stale
+	neededSince time.Time     // when the current or last need to announce began
 	neededUntil time.Time
 	cutOffAt    time.Time // when this agent last seemed cut off from the other members
 
@@ -81,8 +83,12 @@ type Keeper struct {
 	membersChanged <-chan struct{} // nil before the first read
 }
 
-// NewKeeper returns a Keeper. It does nothing until Run.
-func NewKeeper(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
+// NewKeeper returns a Keeper that continues from its file. It does nothing else until Run.
+func NewKeeper(cfg Config) *Keeper {
+	k := &Keeper{cfg: cfg}
+	k.load()
+	return k
+}
 
 // Run works until ctx ends. The store must hold all registrations by then, because a missing one counts as deregistered.
 func (k *Keeper) Run(ctx context.Context) {
@@ -143,6 +149,7 @@ func (k *Keeper) pass(announcements []gossip.Announcement, now time.Time) (activ
 		list = append(list, k.deadHosts(snap, list, now)...)
 	}
 	k.set(list, now)
+	k.save()
 	return active || len(announcements) > 0 || len(k.own.uncommitted) > 0
 }
 
@@ -158,10 +165,12 @@ func (k *Keeper) announce(snap *state.Snapshot, stale, asked bool, now time.Time
 	if now.Before(k.neededUntil) {
 		forget = k.neededSince.Add(-linger)
 	}
-	k.own.update(newRegistrations(k.cfg.Store.Instances(), k.cfg.Store.Checks()), snap, k.cfg.Node, forget, now)
+	first := k.own.removals == nil
+	k.own.update(newRegistrations(k.cfg.Store.Instances(), k.cfg.Store.Checks(), snap.Node(k.cfg.Node)), snap, k.cfg.Node, forget, now)
+	resumed := first && len(k.own.removals) > 0 // an agent that has just started has not heard yet who asks
 	// One agent that asks is enough. A copy from disk is usually current a moment after the start.
 	k.asking = stale && (k.asking || !asked && now.Sub(k.started) >= staleAfter)
-	if stale || asked || k.own.uncommittedFor(now) >= commitTime {
+	if stale || asked || resumed || k.own.uncommittedFor(now) >= commitTime {
 		if !now.Before(k.neededUntil) {
 			k.neededSince = now
 		}

@@ -3,6 +3,8 @@ package overlay
 import (
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -81,6 +83,7 @@ func newPool(t *testing.T) *pool {
 	for _, name := range p.names {
 		a := &agent{pool: p, name: name, copy: state.New(), status: gossip.Alive}
 		a.keeper = NewKeeper(Config{
+			File: filepath.Join(t.TempDir(), "removals"),
 			Node: name, ID: "id-" + name, Store: a, Gossip: a, Snapshot: a.copy.Snapshot, Overlay: state.NewOverlay(a.copy), Logger: slog.New(slog.DiscardHandler),
 			Age: func() time.Duration { return map[bool]time.Duration{true: time.Hour}[a.stale] },
 		})
@@ -150,6 +153,8 @@ func (a *agent) do(verb, arg string) {
 	case "deaf":
 		list, _ := a.Announcements()
 		a.deaf = append([]gossip.Announcement{}, list...)
+	case "deafened":
+		a.deaf = []gossip.Announcement{}
 	case "isolated":
 		a.silence = time.Minute
 	case "dies":
@@ -170,6 +175,24 @@ func (a *agent) do(verb, arg string) {
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db"}}
 	case "tags":
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}}}
+	case "renames":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db2", Tags: []string{"primary"}}}
+	case "listens":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}, Port: 9090}}
+	case "moves":
+		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}, Address: arg}}
+	case "restarts":
+		a.keeper, a.payload = NewKeeper(a.keeper.cfg), nil
+	case "wiped":
+		a.keeper.cfg.Snapshot = state.New().Snapshot
+	case "damaged":
+		if err := os.WriteFile(a.keeper.cfg.File, []byte("no checksum fits this"), 0o600); err != nil {
+			a.t.Fatal(err)
+		}
+	case "explains":
+		if got := fmt.Sprint(ShowsDeregistration(a.keeper.cfg.Overlay.Exclusions()[0].Evidence)); got != fmt.Sprint(arg == "deregistration") {
+			a.t.Errorf("%s shows a deregistration: %s, want %s", a.name, got, arg)
+		}
 	case "commits":
 		a.commit()
 	case "quiet":
@@ -196,6 +219,18 @@ func TestKeeper(t *testing.T) {
 		"recovery and new tags need a commit":          "a fails; b untags; ab commits; abcde stale; 1s; a passes; b tags; 1s; abcde answers bCDE",
 		"a dead sender's failure stays":                "abcde stale; a deregisters; 1s; a dies; 1m; bcde answers BCDE",
 		"a stale agent hears of committed failures":    "1s; a stale; b fails; c deregisters; d untags; 1ms; bcd commits; 1s; a answers AdE; 1m; a answers AdE",
+		"also after their sender restarts":             "1s; a stale; c deregisters; d untags; 1ms; cd commits; 1m; cd restarts; 1m; cd restarts; 1m; a answers ABdE",
+		"which has not heard who asks":                 "1s; a stale; c deregisters; 1ms; c commits; 1m; c deafened; c restarts; 1s; a answers ABDE",
+		"or commits only after it":                     "abcde stale; 1s; c deregisters; 1s; c restarts; 1s; bcde current; c commits; 1m; a answers ABDE",
+		"or was down for the change":                   "1s; a stale; 1s; c restarts; c deregisters; c commits; 1m; a answers ABDE",
+		"a restart announces for a while only":         "1s; c deregisters; 1ms; c commits; c restarts; 11s; c quiet",
+		"a restart without a copy takes nothing out":   "1s; abcde stale; c wiped; c restarts; 1s; a answers ABCDE",
+		"a damaged file is replaced":                   "1s; c damaged; c restarts; 1s; a stale; c restarts; c deregisters; c commits; 1s; a answers ABDE",
+		"another name, port or address":                "abcde stale; a renames; b listens; c moves 10.0.0.2; 1s; abcde answers DE; abc tags; 1s; abcde answers ABCDE",
+		"the node's address is not another":            "abcde stale; a moves 10.0.0.1; 1s; abcde answers ABCDE",
+		"only stale copies leave the former row out":   "1s; a stale; b listens; 1ms; b commits; 1m; a answers ACDE; bcde answers ABCDE",
+		"an ID returns without its tag or port":        "1s; a stale; bc deregisters; bc commits; 1s; b untags; c listens; bc commits; 1s; a answers AbDE",
+		"a deregistration is not maintenance":          "abcde stale; a deregisters; 1s; ab explains deregistration; a listens; 1s; ab explains deregistration; a tags; a maintenance; 1s; ab explains maintenance",
 		"and of their end":                             "a stale; b fails; b commits; 1s; b passes; b commits; 1s; a answers ABCDE",
 		"one stale agent asks for all":                 "abcde stale; 1s; bcde quiet; a current; 1s; acde quiet",
 		"a sender waits for slower copies":             "abcde stale; a fails; 1s; acde current; a commits; 1m; b answers BCDE",

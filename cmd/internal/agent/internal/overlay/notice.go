@@ -1,10 +1,13 @@
 package overlay
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
 	"slices"
+	"strconv"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/state"
@@ -14,7 +17,7 @@ import (
 // fact says that one of a node's instances must not be answered, and why. Without an ID it is about all of them.
 type fact struct {
 	kind    factKind
-	id, tag string
+	id, tag string // for replaced, tag is the former endpoint
 }
 
 // factKind is part of the protocol, through [fact.hash].
@@ -25,7 +28,25 @@ const (
 	inMaintenance
 	deregistered
 	untagged
+	replaced // the ID is registered with another endpoint
 )
+
+// endpoint returns the name, address and port that answers give for an instance on a node.
+func endpoint(i *catalog.Instance, nodeAddress string) string {
+	return catalog.Fold(i.Name) + " " + cmp.Or(i.Address, nodeAddress) + " " + strconv.Itoa(i.Port)
+}
+
+// These end the evidence for a row whose registration is gone.
+const (
+	isDeregistered = "it is deregistered"
+	isReplaced     = "it is registered with another name, address or port"
+)
+
+// ShowsDeregistration reports whether the evidence of an exclusion says that the row's registration is gone. The
+// resolver sees such a row as one in maintenance.
+func ShowsDeregistration(evidence string) bool {
+	return strings.HasSuffix(evidence, isDeregistered+".") || strings.HasSuffix(evidence, isReplaced+".")
+}
 
 // hash is the form in which a fact travels. A receiver tests the facts that are possible for the rows in its copy.
 func (f fact) hash() uint32 {
@@ -120,7 +141,10 @@ func exclusions(snap *state.Snapshot, node, source string, has func(fact) bool) 
 		case status == catalog.Maintenance:
 			continue
 		case has(fact{kind: deregistered, id: i.ID}):
-			add(state.Removed, "", "it is deregistered")
+			add(state.Removed, "", isDeregistered)
+			continue
+		case has(fact{replaced, i.ID, endpoint(i, e.Node.Address)}):
+			add(state.Removed, "", isReplaced)
 			continue
 		case has(fact{kind: inMaintenance, id: i.ID}), has(fact{kind: inMaintenance}):
 			add(state.Removed, "", "it is in maintenance")

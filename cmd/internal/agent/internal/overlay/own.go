@@ -12,12 +12,16 @@ import (
 
 // registrations are this agent's own instances and checks.
 type registrations struct {
-	instances map[string]*catalog.Instance // by ID
-	failures  map[fact]bool
+	instances   map[string]*catalog.Instance // by ID
+	failures    map[fact]bool
+	nodeAddress string // empty while the copy lacks the node
 }
 
-func newRegistrations(instances []*catalog.Instance, checks []*catalog.Check) registrations {
+func newRegistrations(instances []*catalog.Instance, checks []*catalog.Check, node *catalog.Node) registrations {
 	r := registrations{instances: map[string]*catalog.Instance{}, failures: map[fact]bool{}}
+	if node != nil {
+		r.nodeAddress = node.Address
+	}
 	for _, i := range instances {
 		r.instances[i.ID] = i
 	}
@@ -39,14 +43,32 @@ func (r registrations) holds(f fact) bool {
 		return i == nil
 	case untagged:
 		return i != nil && !i.EnableTagOverride && !slices.Contains(i.Tags, f.tag)
+	case replaced:
+		return i != nil && r.nodeAddress != "" && endpoint(i, r.nodeAddress) != f.tag
 	}
 	return r.failures[f]
+}
+
+// removable returns the facts that a later change of the registrations can make true.
+func (r registrations) removable() map[fact]bool {
+	facts := map[fact]bool{}
+	for id, i := range r.instances {
+		facts[fact{kind: deregistered, id: id}] = true
+		facts[fact{replaced, id, endpoint(i, r.nodeAddress)}] = true
+		for _, tag := range i.Tags {
+			facts[fact{untagged, id, tag}] = true
+		}
+	}
+	return facts
 }
 
 // ownFacts tracks what this agent has to announce about its instances.
 type ownFacts struct {
 	now registrations
-	// removals holds since when instances and tags are gone. Once that is committed, no row is left to tell by.
+	// removable is that of the last update. Before the first, it is what the last run remembered.
+	removable map[fact]bool
+	// removals holds since when instances, endpoints and tags are gone. Once that is committed, no row is left to tell by.
+	// The endpoint and tags of a deregistered instance wait here, because its ID may return without them.
 	removals map[fact]time.Time
 	// uncommitted holds since when facts are true that this agent's copy lacks.
 	uncommitted map[fact]time.Time
@@ -54,25 +76,22 @@ type ownFacts struct {
 
 // update takes the current registrations. It forgets the removals from before a time.
 func (o *ownFacts) update(r registrations, snap *state.Snapshot, node string, forget, now time.Time) {
-	removals := map[fact]time.Time{}
+	removable, removals := r.removable(), map[fact]time.Time{}
 	for f, at := range o.removals {
-		if r.holds(f) && !at.Before(forget) {
+		if !removable[f] && !at.Before(forget) {
 			removals[f] = at
 		}
 	}
-	for id, was := range o.now.instances {
-		gone := []fact{{kind: deregistered, id: id}}
-		for _, tag := range was.Tags {
-			gone = append(gone, fact{untagged, id, tag})
-		}
-		for _, f := range gone {
-			if r.holds(f) {
-				removals[f] = now
-			}
+	for f := range o.removable {
+		if !removable[f] {
+			removals[f] = now
 		}
 	}
-	for _, f := range newestFirst(removals)[min(len(removals), maxFacts):] {
-		delete(removals, f)
+	kept := map[bool]int{} // those that wait take no room from those that hold
+	for _, f := range newestFirst(removals) {
+		if kept[r.holds(f)]++; kept[r.holds(f)] > maxFacts {
+			delete(removals, f)
+		}
 	}
 	uncommitted := map[fact]time.Time{}
 	exclusions(snap, node, "", func(f fact) bool {
@@ -81,7 +100,16 @@ func (o *ownFacts) update(r registrations, snap *state.Snapshot, node string, fo
 		}
 		return r.holds(f)
 	})
-	o.now, o.removals, o.uncommitted = r, removals, uncommitted
+	o.now, o.removable, o.removals, o.uncommitted = r, removable, removals, uncommitted
+}
+
+// remembered returns what the next run needs to find its removals, also those that happen while the agent is down.
+func (o *ownFacts) remembered() map[fact]bool {
+	facts := maps.Clone(o.removable)
+	for f := range o.removals {
+		facts[f] = true
+	}
+	return facts
 }
 
 // uncommittedFor returns the age of the oldest fact that this agent's copy lacks, or 0.
@@ -101,7 +129,7 @@ func (o *ownFacts) hashes() []uint32 {
 	}
 	failures := slices.SortedFunc(maps.Keys(o.now.failures), compareFacts)
 	for _, f := range slices.Concat(failures, newestFirst(o.removals)) {
-		if _, in := o.uncommitted[f]; !in && len(facts) < maxFacts {
+		if _, in := o.uncommitted[f]; !in && o.now.holds(f) && len(facts) < maxFacts {
 			facts = append(facts, f)
 		}
 	}

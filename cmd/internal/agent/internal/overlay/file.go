@@ -1,0 +1,85 @@
+package overlay
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+
+	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/checksum"
+)
+
+const fileVersion = 1
+
+// file is what a Keeper leaves for its next run. It is JSON after a checksum line.
+type file struct {
+	Version int
+	Facts   []savedFact
+}
+
+type savedFact struct {
+	Kind factKind
+	ID   string
+	Tag  string `json:",omitempty"`
+}
+
+// load reads what the last run remembered.
+func (k *Keeper) load() {
+	if k.cfg.File == "" {
+		return
+	}
+	facts, err := readFacts(k.cfg.File)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		atomicfile.GiveUp(k.cfg.Logger, k.cfg.File, "recent deregistrations and removed tags; agents without a server may answer with them again", err)
+	}
+	k.own.removable, k.saved = facts, facts
+}
+
+// save writes the file if its facts have changed. After an error it tries again with the next change.
+func (k *Keeper) save() {
+	facts := k.own.remembered()
+	if k.cfg.File == "" || maps.Equal(facts, k.saved) {
+		return
+	}
+	k.saved = facts
+	if err := writeFacts(k.cfg.File, facts); err != nil {
+		k.cfg.Logger.Error("cannot save recent deregistrations and removed tags", "error", atomicfile.Explain(err))
+	}
+}
+
+func readFacts(path string) (map[fact]bool, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = checksum.CutHeader(data); err != nil {
+		return nil, err
+	}
+	var f file
+	if err := json.Unmarshal(data, &f); err != nil {
+		return nil, err
+	}
+	if f.Version != fileVersion {
+		return nil, fmt.Errorf("has version %d, this build knows %d", f.Version, fileVersion)
+	}
+	facts := map[fact]bool{}
+	for _, s := range f.Facts {
+		facts[fact{s.Kind, s.ID, s.Tag}] = true
+	}
+	return facts, nil
+}
+
+func writeFacts(path string, facts map[fact]bool) error {
+	f := file{Version: fileVersion}
+	for s := range facts {
+		f.Facts = append(f.Facts, savedFact{s.kind, s.id, s.tag})
+	}
+	data, err := json.Marshal(f)
+	if err != nil {
+		return err
+	}
+	return atomicfile.ReplaceUnsynced(path, checksum.PrependHeader(data))
+}
