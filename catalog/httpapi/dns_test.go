@@ -48,7 +48,8 @@ type cachingExplainer struct{ webExplainer }
 
 func (cachingExplainer) Explain(string, string, bool) (api.Explanation, error) {
 	cached := []api.CachedAnswer{{Answer: []string{"192.0.2.1"}}}
-	return api.Explanation{Forwarding: &api.ExplainedForwarding{Cached: cached}, Agent: api.ExplainedAgent{Node: "n1"}}, nil
+	f := &api.ExplainedForwarding{Domain: "secret.", Recursors: []api.ExplainedRecursor{{Address: "secret:53"}}, Missing: []string{"secret"}, Cached: cached}
+	return api.Explanation{Recursors: []string{"secret"}, Forwarding: f, Agent: api.ExplainedAgent{Node: "n1"}}, nil
 }
 
 // TestCachedNamesNeedPermission checks that only readers of the agent learn what its clients have looked up.
@@ -56,7 +57,7 @@ func TestCachedNamesNeedPermission(t *testing.T) {
 	g := newACLAgent(t, func(_ *Config, d *Deps) { d.DNS = cachingExplainer{} })
 	for who, sees := range map[string]bool{"": false, "service": false, "node": true, "reads": true} {
 		r := g.as(who, "GET", "/v1/dns/explain?name=example.com", "")
-		if r.status != 200 || strings.Contains(r.body, "192.0.2.1") != sees || strings.Contains(r.body, "lacks agent:read") == sees {
+		if r.status != 200 || strings.Contains(r.body, "192.0.2.1") != sees || strings.Contains(r.body, "secret") != sees || strings.Contains(r.body, "lacks agent:read") == sees {
 			t.Errorf("%q: %d %s", who, r.status, r.body)
 		}
 	}

@@ -19,6 +19,9 @@ func hasAnswer(e *api.Explanation) bool {
 
 // forwardingRows says which rule applies to a name outside the zones, how its recursors are, and what is cached.
 func forwardingRows(f *api.ExplainedForwarding) [][]string {
+	if f.Withheld != "" {
+		return [][]string{{"Forwarded:", f.Name}, {"Not shown:", "the rule, the recursors and the cache, because " + f.Withheld}}
+	}
 	rule := "all other names"
 	if f.Domain != "." {
 		rule = "names in " + f.Domain + " (dns_config.recursor_domains)"
@@ -33,10 +36,7 @@ func forwardingRows(f *api.ExplainedForwarding) [][]string {
 	for _, why := range f.Missing {
 		rows = append(rows, []string{"Missing:", why})
 	}
-	switch {
-	case f.Withheld != "":
-		rows = append(rows, []string{"Cached:", "not shown: " + f.Withheld})
-	case len(f.Cached) == 0:
+	if len(f.Cached) == 0 {
 		rows = append(rows, []string{"Cached:", "nothing; muster why does not ask the recursors"})
 	}
 	for _, c := range f.Cached {

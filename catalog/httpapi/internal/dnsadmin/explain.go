@@ -51,9 +51,12 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 	if err := h.authorizeExplanation(r, &e); err != nil {
 		return endpoint.Response{}, err
 	}
-	// The cache shows which names the agent's clients have looked up.
+	// The rule and its recursors are configuration. The cache shows which names the agent's clients have looked up.
 	if f := e.Forwarding; f != nil && r.Check(acl.Agent, acl.Read, e.Agent.Node) != nil && !r.ReportOnly() {
-		f.Cached, f.Withheld = []api.CachedAnswer{}, fmt.Sprintf("the token lacks agent:read on %q", e.Agent.Node)
+		e.Recursors, e.Forwarding = []string{}, &api.ExplainedForwarding{
+			Name: f.Name, Recursors: []api.ExplainedRecursor{}, Missing: []string{}, Cached: []api.CachedAnswer{},
+			Withheld: fmt.Sprintf("the token lacks agent:read on %q", e.Agent.Node),
+		}
 	}
 	if len(e.Answer) == 0 {
 		if why := h.invalidNameReason(r, name); why != "" {
