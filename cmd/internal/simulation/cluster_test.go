@@ -117,7 +117,7 @@ func (c *cluster) run(steps []step) (failure *violation) {
 var actions = map[string]func(*cluster, step) bool{
 	"register":    (*cluster).register,    // At, Instance and its fields; also edits
 	"deregister":  (*cluster).deregister,  // At, Instance
-	"backend":     (*cluster).backend,     // At, Instance; Value is what its check finds from now on
+	"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
 	"maintenance": (*cluster).maintenance, // At, optionally Instance; Off ends it
 	"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
 	"lock":        (*cluster).lock,        // At

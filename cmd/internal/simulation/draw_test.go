@@ -30,6 +30,11 @@ var draws = []struct {
 	{8, func(d *drawer) {
 		d.onInstance(step{Do: "backend", Value: one(d, "critical", "critical", "passing", "warning")})
 	}},
+	{3, func(d *drawer) {
+		at := one(d, "all", "clients", d.host())
+		d.add(step{Do: "backend", At: at, Value: "critical"})
+		d.add(step{Do: "backend", At: at, Value: "passing"})
+	}},
 	{3, func(d *drawer) { d.onInstance(step{Do: "maintenance", Off: d.chance(2)}) }},
 	{1, func(d *drawer) { d.add(step{Do: "maintenance", At: d.host(), Off: d.chance(2)}) }},
 	{4, func(d *drawer) {

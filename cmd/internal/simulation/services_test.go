@@ -317,11 +317,14 @@ func (c *cluster) backend(s step) bool {
 	}
 	changed := false
 	for _, h := range c.named(s.At) {
-		if b := h.backends[s.Instance]; b != nil && !h.paused {
-			b.status, changed = status, true
-			if b.listen(h); h.agent != nil {
-				c.registered(h)
+		for id, b := range h.backends {
+			if (id == s.Instance || s.Instance == "") && !h.paused {
+				b.status, changed = status, true
+				b.listen(h)
 			}
+		}
+		if changed && h.answers() {
+			c.registered(h)
 		}
 	}
 	return changed
