@@ -57,6 +57,9 @@ func (y *Syncer) publishRefusals(d *planner) {
 // own tokens.
 func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.Time) (own bool, err error) {
 	have := y.cfg.Snapshot().Node(node.Name)
+	if have != nil {
+		y.denied.noteNode(have.CreateIndex)
+	}
 	if sameNode(&node, have) {
 		delete(y.refused, rowKey{})
 		return true, nil

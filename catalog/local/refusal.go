@@ -134,8 +134,17 @@ const deniedPause = 15 * time.Second
 
 // deniedWrites remembers writes that ACLs denied, so that they neither block other writes nor load the servers.
 type deniedWrites struct {
-	until    map[[sha256.Size]byte]time.Time // retry time, by hash of command and token
-	aclIndex uint64                          // ACL index at the last denial
+	until     map[[sha256.Size]byte]time.Time // retry time, by hash of command and token
+	aclIndex  uint64                          // ACL index at the last denial
+	nodeIndex uint64                          // when the node was created
+}
+
+// noteNode ends all backoffs if the node is new. A service's token may not create the node, so its writes are denied
+// while the node is missing. An agent that has left does not know that until its saved copy is updated.
+func (d *deniedWrites) noteNode(createIndex uint64) {
+	if createIndex != d.nodeIndex {
+		d.until, d.nodeIndex = nil, createIndex
+	}
 }
 
 // due returns the steps to try now. A step that is backing off is replaced by its fallback. A new ACL index ends all

@@ -179,3 +179,20 @@ func TestOversizedRegistrations(t *testing.T) {
 		}
 	})
 }
+
+// Writes are denied while the node is missing, so they are retried as soon as it is back.
+func TestNewNodeEndsTheBackoff(t *testing.T) {
+	withACLs(t, func(b *fixture, grant func(secret, rules string)) {
+		grant("web", "")
+		def := svc("b", ttl("d"))
+		def.Token = "web"
+		must(t, b.store.Register(def, false))
+		pause(soon)
+		b.want(t, "d", "")
+		grant("web", writesWeb)
+		_, err := b.replica.Apply(t.Context(), &command.Deregister{Node: self.Name})
+		must(t, err)
+		pause(deniedPause / 3)
+		b.want(t, "d", catalog.Critical)
+	})
+}
