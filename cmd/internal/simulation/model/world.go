@@ -42,8 +42,9 @@ type World struct {
 	keys      map[string]*fact[string]
 	revoked   bool // the revocable token may be gone
 
-	calmFrom time.Time // when changes can spread from; zero in bad weather
-	promised time.Duration
+	calmFrom    time.Time // when changes can spread from; zero in bad weather
+	promised    time.Duration
+	cutOffEnded time.Time // verdicts wait a little longer, until all clients are back
 }
 
 // Host is the configuration of an agent, as far as it affects answers.
@@ -206,6 +207,9 @@ func later(a, b time.Time) time.Time {
 
 // Started says that an agent runs. Call Registered next.
 func (w *World) Started(config Host) {
+	if w.cutOff() {
+		w.cutOffEnded = time.Now()
+	}
 	h := entry(w.hosts, config.Name)
 	h.Host, h.started, h.current = config, time.Now(), false
 	h.up.set(StartTime, true)
@@ -233,21 +237,30 @@ func (w *World) Stopped(name string, servicesRun bool) {
 	h.started, h.current = time.Time{}, false
 	h.up.set(within, false)
 	h.lock.set(within+GraceTime, false)
-	var silent []*host
-	for _, c := range w.hosts {
-		if !c.Server && !c.started.IsZero() {
-			return
-		}
-		if !c.Server && slices.Contains(c.up.possible(current), true) {
-			silent = append(silent, c)
+	if !w.cutOff() && time.Since(w.cutOffEnded) > 2*StartTime {
+		return
+	}
+	for _, other := range w.hosts {
+		if other.started.IsZero() && slices.Contains(other.up.possible(current), true) {
+			other.up.tolerate(CutOffTime+DeathTime+GraceTime, true)
+			other.lock.tolerate(CutOffTime+DeathTime+2*GraceTime, true)
 		}
 	}
-	for _, c := range silent {
-		if len(silent) >= 3 {
-			c.up.tolerate(CutOffTime+DeathTime+GraceTime, true)
-			c.lock.tolerate(CutOffTime+DeathTime+2*GraceTime, true)
+}
+
+// cutOff reports whether the leader may let no node fail, because all clients have fallen silent.
+func (w *World) cutOff() bool {
+	silent := 0
+	for _, h := range w.hosts {
+		switch {
+		case h.Server:
+		case !h.started.IsZero():
+			return false
+		case slices.Contains(h.up.possible(current), true):
+			silent++
 		}
 	}
+	return silent >= 3
 }
 
 // Forgotten says that the catalog may have lost a stopped agent's node: it has left, or lost its data.
