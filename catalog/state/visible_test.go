@@ -76,6 +76,7 @@ var queries = map[string]func(*Snapshot) []any{
 		rows, _, _ := res.Txn()
 		return all(rows, err)
 	},
+	"LocksOn": func(s *Snapshot) []any { return all(s.LocksOn("n1")) },
 	"Txn": func(s *Snapshot) []any {
 		return all(s.Txn(&command.Txn{Ops: []command.TxnOp{kvOp("get-tree", "", nil)}}))
 	},
@@ -109,6 +110,7 @@ func fullState(t testing.TB) *State {
 		}},
 		&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1", Coord: place(1)}}},
 		&command.FireEvent{Name: "deploy"},
+		lock("app/lock", "s1"),
 	)
 	apply(t, s, &command.Observe{Node: "n1", CheckID: "up", Observer: "n2", Defined: s.Snapshot().Check("n1", "up").DefinedIndex, Status: catalog.Passing})
 	next := s.begin()
