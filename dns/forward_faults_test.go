@@ -255,7 +255,7 @@ func TestCloseEndsWaits(t *testing.T) {
 	dnstest.Slow(t)
 	asked := make(chan struct{}, 10)
 	silent := newUpstream(t, func(_ string, m *mdns.Msg) {
-		m.Id = 0
+		m.Response = false
 		asked <- struct{}{}
 	})
 	cfg := resolve.DefaultConfig()

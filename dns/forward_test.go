@@ -24,12 +24,12 @@ type upstream struct {
 	rd    atomic.Bool
 }
 
-// newUpstream starts an upstream that sends the reply as answer has filled it in. ID 0 suppresses the reply.
+// newUpstream starts an upstream that sends the reply as answer has filled it in. Clearing Response suppresses the reply.
 func newUpstream(t *testing.T, answer func(network string, reply *mdns.Msg)) *upstream {
 	t.Helper()
 	return newScripted(t, func(network string, w mdns.ResponseWriter, _, reply *mdns.Msg) {
 		answer(network, reply)
-		if reply.Id != 0 {
+		if reply.Response {
 			_ = w.WriteMsg(reply)
 		}
 	})
@@ -126,7 +126,7 @@ func TestRecursorsFail(t *testing.T) {
 	broken := newUpstream(t, func(_ string, m *mdns.Msg) { m.Rcode = mdns.RcodeServerFailure })
 	refuses := newUpstream(t, func(_ string, m *mdns.Msg) { m.Rcode = mdns.RcodeRefused })
 	good := newUpstream(t, always(t, "300"))
-	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Id = 0 })
+	silent := newUpstream(t, func(_ string, m *mdns.Msg) { m.Response = false })
 	src := dnstest.SourceOf(dnstest.Catalog(t, dnstest.World))
 	ask := dnstest.Case{Ask: "example.com. A", With: "rd", Flags: "rd ra", Answer: "example.com. 30 A 192.0.2.1"} // short, because it is not the first one's
 
@@ -319,7 +319,7 @@ func TestTargetsOutside(t *testing.T) {
 		name := strings.ToLower(q.Name)
 		switch {
 		case name == "silent.example.com.":
-			m.Id = 0
+			m.Response = false
 		case name == "www.example.com.":
 			m.Answer = []mdns.RR{rr(t, q.Name+" 60 CNAME cdn.example.net.")}
 			if q.Qtype == mdns.TypeA {
