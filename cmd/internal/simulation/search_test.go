@@ -10,12 +10,14 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	hostdisk "github.com/shirou/gopsutil/v4/disk"
 
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/simulation/history"
 )
 
@@ -50,6 +52,9 @@ func TestScenarios(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".plan"), func(t *testing.T) {
+			if strings.Contains(file, "weather-") && (testing.Short() || raceEnabled()) {
+				t.Skip("the table of faults takes too long; it runs without -short and -race")
+			}
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -129,8 +134,24 @@ type result struct {
 	log     string
 }
 
-// hangTime is how long one run may take in real time.
+// hangTime is how long a virtual second may take in real time.
 const hangTime = 3 * time.Minute
+
+// watchClock ends the process with the stacks of all goroutines if virtual time stands still.
+func watchClock(ticks *atomic.Int64, ended <-chan struct{}, keepLog func() string) {
+	for {
+		before := ticks.Load()
+		select {
+		case <-ended:
+			return
+		case <-time.After(hangTime):
+		}
+		if ticks.Load() == before {
+			debug.SetTraceback("all")
+			panic("virtual time stands still: a goroutine spins, or waits for a mutex whose holder sleeps; the log is " + keepLog())
+		}
+	}
+}
 
 // execute runs a plan in virtual time.
 func execute(t *testing.T, p plan) result {
@@ -140,18 +161,22 @@ func execute(t *testing.T, p plan) result {
 	}
 	defer os.RemoveAll(dir)
 	log := &runLog{}
-	hang := time.AfterFunc(hangTime, func() {
-		debug.SetTraceback("all")
-		panic(fmt.Sprintf("virtual time stands still: a goroutine spins, or waits for a mutex whose holder sleeps; the log is %s", keep(t, p, result{log: log.String()})))
-	})
-	defer hang.Stop()
+	var ticks atomic.Int64 // virtual seconds
+	ended := make(chan struct{})
+	go watchClock(&ticks, ended, func() string { return keep(t, p, result{log: log.String()}) })
 	var c *cluster
 	var failure *violation
-	synctest.Test(t, func(*testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
+		go func() {
+			for wait.Sleep(t.Context(), time.Second) == nil {
+				ticks.Add(1)
+			}
+		}()
 		c = newCluster(p.setup, dir, log)
 		failure = c.run(p.steps)
 	})
+	close(ended)
 	for _, h := range c.histories {
 		operations, holds := h.Operations()
 		c.stats.operations, c.stats.holds = c.stats.operations+operations, c.stats.holds+holds
