@@ -14,6 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/throttle"
 	"muster/metrics"
 )
@@ -68,6 +69,8 @@ type Resolver struct {
 	started       bool
 	own           []netip.AddrPort
 	stopFollowing context.CancelFunc
+
+	reloading longlock.Mutex // serializes Reload and Start: an agent starts DNS in the background
 
 	mu      sync.Mutex      // orders changes of routes, and the start of goroutines with Close
 	ctx     context.Context // ends with Close

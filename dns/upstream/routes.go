@@ -126,8 +126,14 @@ func (c *Config) sources() map[string][]string {
 }
 
 // Reload replaces the configuration. The cache is flushed if any name gets other upstreams. After Start, Reload waits
-// for the lookup of host names, for at most two seconds. Calls of Reload and Start must not overlap.
+// for the lookup of host names, for at most two seconds.
 func (r *Resolver) Reload(cfg Config) {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
+	r.reload(cfg)
+}
+
+func (r *Resolver) reload(cfg Config) {
 	r.stopFollowing()
 	if !r.started {
 		r.install(r.ctx, cfg, nil)
@@ -156,8 +162,10 @@ func (r *Resolver) Reload(cfg Config) {
 // Start reads the file, looks up the host names, and follows both until Close. own are the addresses that this server
 // listens on, which are left out of both.
 func (r *Resolver) Start(own []netip.AddrPort) {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
 	r.started, r.own = true, own
-	r.Reload(r.routes.Load().Config)
+	r.reload(r.routes.Load().Config)
 }
 
 // install makes a configuration the current one, unless ctx has ended because a later one is on its way.
