@@ -165,6 +165,7 @@ func TestOversizedRegistrations(t *testing.T) {
 		must(t, err)
 		b.report(t, "c", catalog.Critical)
 		b.report(t, "other", catalog.Passing)
+		pause(2 * maxPause) // the syncer backs off while it has an error
 		b.want(t, "c", catalog.Critical)
 		b.want(t, "other", catalog.Passing)
 		if !strings.Contains(b.lines(), `service \"a\" is too large`) {
