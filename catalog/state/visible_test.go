@@ -178,7 +178,7 @@ func TestPermissionsOfRows(t *testing.T) {
 		see   func(*Snapshot) []string
 		want  []string
 	}{
-		{"key_prefix app/ read, key_prefix app/secret/ deny", func(s *Snapshot) []string { k, _ := s.Keys("", ""); return k }, []string{"app/a"}},
+		{"key_prefix app/ read, key_prefix app/secret/ deny", func(s *Snapshot) []string { k, _ := s.Keys("", ""); return k }, []string{"app/a", "app/lock"}},
 		{"key app/secret/b read", func(s *Snapshot) []string { k, _ := s.Keys("", "/"); return k }, []string{"app/"}},
 		{"service web read", func(s *Snapshot) []string { return names(collect(s.Instances)) }, nil},
 		{"service web read", func(s *Snapshot) []string { n, _ := s.ServiceNames(1); return n }, []string{"web"}},
