@@ -29,7 +29,10 @@ import (
 // Level 2 adds the list of remote datacenters, ACLs, and the token of a prepared query.
 //
 // Level 3 adds the zone serial, dynamic DNS records with their TSIG keys, and DNSSEC keys.
-const Level = 3
+//
+// Level 4 adds:
+//   - enrolment: the cluster's CA, invitations and enrolled hosts
+const Level = 4
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
 // records.
@@ -37,6 +40,9 @@ const LevelACL = 2
 
 // LevelDNS is the level that adds the zone serial, dynamic DNS records, TSIG keys and DNSSEC keys.
 const LevelDNS = 3
+
+// LevelEnrolment is the level that adds the cluster's CA, invitations and enrolled hosts.
+const LevelEnrolment = 4
 
 // KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
 func KnowsACL(level int) bool { return level >= LevelACL }

@@ -221,7 +221,7 @@ func (f *feed) status(current time.Time, now *state.Snapshot) (ready bool, err e
 			f.sentKeys = keys
 		}
 	}
-	for level := firstFeedLevel; level <= f.src.Level; level++ {
+	for level := firstFeedLevel; level <= min(f.src.Level, serialLevel); level++ {
 		s.changed = append(s.changed, now.ChangedIndex(level))
 	}
 	k, b := kindStatus, f.payload[:0]

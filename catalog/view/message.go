@@ -21,8 +21,8 @@ type status struct {
 	leader  string
 	// datacenters is the replicated list of datacenters in JSON. Nil means unchanged, or none at first.
 	datacenters []byte
-	// changed holds [state.Snapshot.ChangedIndex] for each level from firstFeedLevel to the follower's. Only followers
-	// of release dd41eac use it.
+	// changed holds [state.Snapshot.ChangedIndex] for each level from firstFeedLevel to the follower's, up to
+	// serialLevel. Only followers of release dd41eac use it.
 	changed []uint64
 	// serial is the DNS zones' serial, if hasSerial is set.
 	hasSerial bool
@@ -34,7 +34,7 @@ type status struct {
 
 const (
 	firstFeedLevel = 2 // the first level that added rows to the feed
-	serialLevel    = 3 // the serial follows the index of this level
+	serialLevel    = 3 // the serial follows the index of this level, so later levels send no index
 )
 
 const (
@@ -88,7 +88,7 @@ func parseStatus(b []byte) (s status, err error) {
 		}
 		more = more[size:]
 	}
-	for level := firstFeedLevel; level <= catalog.Level && len(more) >= 8; level++ {
+	for level := firstFeedLevel; level <= serialLevel && len(more) >= 8; level++ {
 		s.changed, more = append(s.changed, binary.BigEndian.Uint64(more)), more[8:]
 	}
 	if firstFeedLevel+len(s.changed) > serialLevel && len(more) >= 4 {
