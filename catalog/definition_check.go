@@ -100,6 +100,14 @@ func (d *CheckDefinition) InitialStatus() Status {
 	return d.Status
 }
 
+// PreferHTTP drops the TCP target of a check that also has an HTTP target. Consul accepts such a check, and probes only
+// by HTTP.
+func (d *CheckDefinition) PreferHTTP() {
+	if d.HTTP != "" {
+		d.TCP = ""
+	}
+}
+
 // ForeignCheck describes a kind of check that muster cannot run. Such a check is critical.
 type ForeignCheck struct {
 	Type string // Consul's name for the kind

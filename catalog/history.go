@@ -32,6 +32,9 @@ import (
 //
 // Level 4 adds:
 //   - enrolment: the cluster's CA, invitations and enrolled hosts
+//   - a new node ID for a name that no live agent has
+//   - a transaction may delete a service or check of a node that is gone
+//   - a query that is no template keeps RemoveEmptyTags
 const Level = 4
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

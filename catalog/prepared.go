@@ -27,6 +27,9 @@ type PreparedQuery struct {
 	TTL         string `json:",omitempty"` // of DNS answers, such as "10s"; empty: the agent's setting
 	CreateIndex uint64
 	ModifyIndex uint64
+	// RemoveEmptyTags is the template's setting of a query that is no template. It has no effect, but clients compare
+	// what they read with what they sent. Only servers hold it.
+	RemoveEmptyTags bool `json:",omitempty"`
 
 	re *regexp.Regexp // the template's; nil if there is none or this release cannot compile it
 }
@@ -174,6 +177,7 @@ func (q *PreparedQuery) Captured() *acl.SecretHash {
 // Redact returns the query without its secret, as client agents receive it.
 func (q PreparedQuery) Redact() PreparedQuery {
 	q.Token, q.TokenHash = "", q.Captured()
+	q.RemoveEmptyTags = false // older clients would drop it, and their digests would differ
 	return q
 }
 

@@ -292,7 +292,7 @@ func TestBadCheckDefinition(t *testing.T) {
 		`{"File": "/etc/passwd", "Interval": "1s"}`:             "file: other agents",
 		`{"HTTP": "file:///etc/passwd"}`:                        "http: ",
 		`{"TCP": "x:1", "Interval": "1ms"}`:                     "interval: ",
-		`{"TCP": "x:1", "HTTP": "http://x/"}`:                   "tcp: a check can have only one kind",
+		`{"TCP": "x:1", "UDP": "x:1"}`:                          "udp: a check can have only one kind",
 		`{"TCP": "x:1", "Observers": 99}`:                       "observers: 99 is more than the maximum",
 		`{"TCP": "x:1", "TLSCertFile": "c", "TLSKeyFile": "k"}`: "tls_cert_file: ",
 	} {

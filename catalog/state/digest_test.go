@@ -56,7 +56,7 @@ func drawForState(t *rapid.T, s *Snapshot) command.Command {
 		return rapid.SampledFrom([]command.Command{
 			&command.SetZoneKeys{Keys: someZoneKeys()}, &command.RaiseSerial{Above: 1000}, &command.SetZone{Settings: catalog.ZoneSettings{Sums: map[string]string{"domain": node}}},
 			&command.SetFailover{Datacenter: "dc2", Stopped: true}, &command.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc2"}}},
-			&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID(9), Token: "secret", Service: catalog.ServiceQuery{Service: "web"}}},
+			&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: queryID(9), Token: "secret", RemoveEmptyTags: true, Service: catalog.ServiceQuery{Service: "web"}}},
 		}).Draw(t, "single")
 	}
 	return drawAny(t, s.Index)

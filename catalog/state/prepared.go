@@ -19,6 +19,9 @@ func applySetPreparedQuery(t *tx, c *command.SetPreparedQuery) (command.Result, 
 			q.Token = "" // older servers drop it, and all servers must store the same row
 		}
 	}
+	if t.level < 4 {
+		q.RemoveEmptyTags = false // older servers drop it
+	}
 	if err := q.ValidateFields(); err != nil {
 		return command.Result{}, err
 	}

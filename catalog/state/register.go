@@ -8,6 +8,9 @@ import (
 )
 
 func applyRegister(t *tx, c *command.Register) (command.Result, error) {
+	if old := supersededNode(c, t); old != nil {
+		return t.supersede(old, c)
+	}
 	node, renamed, err := planRegister(c, t)
 	if err != nil {
 		return command.Result{}, err
@@ -218,6 +221,50 @@ func (t *tx) renameNode(old, now *catalog.Node) {
 	for _, r := range rows {
 		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
 	}
+}
+
+// supersededNode returns the node whose name a registration takes for a new ID, or nil. A live agent keeps its name. So
+// does a copy, which the leader renames when an agent needs the name.
+func supersededNode(c *command.Register, t *tx) *catalog.Node {
+	if t.level < 4 || c.SkipNodeUpdate || c.Node.ID == "" || c.Node.Copied() || t.nodeByUUID(c.Node.ID) != nil {
+		return nil
+	}
+	old := t.node(c.Node.Name)
+	if old == nil || old.ID == "" || old.Copied() {
+		return nil
+	}
+	if alive := t.check(old.Name, catalog.SerfHealth); alive != nil && alive.Status != catalog.Critical {
+		return nil
+	}
+	return old
+}
+
+// supersede applies a registration that gives a node's name to a new ID. An external node keeps its rows and sessions.
+// Those of a dead agent are removed, or its services would return to the answers. The node is removed and registered
+// again, because that is what followers of all releases can repeat.
+func (t *tx) supersede(old *catalog.Node, c *command.Register) (res command.Result, err error) {
+	t.attempt(func() bool {
+		var rows []*command.Register
+		var sessions []*catalog.Session
+		if t.check(old.Name, catalog.SerfHealth) == nil {
+			now := c.Node
+			now.Name = old.Name
+			rows, sessions = t.registrations(old.Name, &now), slices.Collect(t.sessions.rows(sessionsByNode, sessionsOn(old.Name)))
+		}
+		for _, s := range sessions {
+			remove(t, &t.sessions, s) // or they would end with the node
+		}
+		_, _ = t.run(&command.Deregister{Node: old.Name}) // cannot fail: the node has a name
+		for _, r := range rows {
+			_, _ = t.run(r) // fails only if the node is invalid, and then c fails too
+		}
+		for _, s := range sessions {
+			put(t, &t.sessions, s)
+		}
+		res, err = applyRegister(t, c)
+		return err == nil
+	})
+	return res, err
 }
 
 // registrations returns commands that register a node's instances and checks on another node.

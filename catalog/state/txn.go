@@ -244,6 +244,7 @@ func validateTxnTarget(t *tx, o *command.TxnOp) error {
 		return catalog.Errorf(catalog.Invalid, "service id is missing")
 	case o.Check != nil && o.Check.Check.ID == "":
 		return catalog.Errorf(catalog.Invalid, "check id is missing")
+	case o.Verb() == "delete" && t.level >= 4: // the row is gone with its node
 	case o.Service != nil && t.node(o.Service.Instance.Node) == nil:
 		return catalog.Errorf(catalog.NotFound, "node %q doesn't exist", o.Service.Instance.Node)
 	case o.Check != nil && t.node(o.Check.Check.Node) == nil:

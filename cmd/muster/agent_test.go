@@ -82,7 +82,7 @@ func TestCommandsAgainstAnAgent(t *testing.T) {
 		{args: "kv put -flags 7 a/b one", stdout: "Success"},
 		{args: "kv put -cas -modify-index 1 a/b two", code: 1},
 		{args: "kv get a/b", stdout: "^one\n$"},
-		{args: "kv get a//b", code: 1},
+		{args: "kv get a//b", stdout: "^one\n$"},
 		{args: "kv put a//b -", stdin: "1\n2", stdout: "Success! Data written to: a//b"},
 		{args: "kv get -recurse a", stdout: "^a//b:1\n2\na/b:one\n$"},
 		{args: "kv export a/b", stdout: `"flags": 7,\n\t\t"value": "b25l"`},

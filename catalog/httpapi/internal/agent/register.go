@@ -140,6 +140,7 @@ func (f unsupportedChecks) checkKey(key decode.ForeignKey) (refusal string, know
 // accept. The check is critical, and its output says why.
 func (f unsupportedChecks) mark(at string, c *catalog.CheckDefinition) {
 	c.Foreign = f[at]
+	c.PreferHTTP()
 	if c.TCP != "" {
 		if _, _, err := net.SplitHostPort(c.TCP); err != nil {
 			c.Foreign = &catalog.ForeignCheck{Type: "tcp", Why: "tcp names no port: " + c.TCP}

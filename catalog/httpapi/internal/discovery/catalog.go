@@ -55,7 +55,8 @@ func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) 
 	})
 }
 
-// catalogServices maps every service to the tags of its instances. ?filter and ?node-meta select the instances.
+// catalogServices maps every service to the tags of its instances. ?filter and ?node-meta select the instances. The
+// index moves with every change of an instance, because proxies wait on it to learn of new addresses.
 func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, error) {
 	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleCatalogService)
 	if err != nil {
@@ -64,11 +65,11 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 	meta := nodeMeta(r)
 	if rowFilter == nil && meta == nil {
 		return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
-			services, index := snap.Services()
+			services, _ := snap.Services()
 			for name, tags := range services {
 				services[name] = convert.NonNil(tags)
 			}
-			return endpoint.Result{Value: services, Index: index}, nil
+			return endpoint.Result{Value: services, Index: snap.InstancesIndex()}, nil
 		})
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
@@ -142,9 +143,9 @@ func (h *handlers) catalogNodeServices(r *endpoint.Request) (endpoint.Response, 
 	})
 }
 
-// readNode reads a node and its instances that match ?filter. format gets a nil node if it is unknown.
+// readNode reads a node, by name or ID, and its instances that match ?filter. format gets a nil node if it is unknown.
 func (h *handlers) readNode(r *endpoint.Request, format func(*api.Node, []*api.NodeService) any) (endpoint.Response, error) {
-	name, err := r.PathName("node")
+	nameOrID, err := r.PathName("node")
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -153,12 +154,20 @@ func (h *handlers) readNode(r *endpoint.Request, format func(*api.Node, []*api.N
 		return endpoint.Response{}, err
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+		name, result := nameOrID, endpoint.Result{}
+		if catalog.IsUUID(nameOrID) && snap.Node(nameOrID) == nil {
+			_, result.AlsoIndex = snap.Nodes() // the ID may appear, or move to another name
+			if n := snap.NodeByID(nameOrID); n != nil {
+				name = n.Name
+			}
+		}
 		var node *api.Node
 		if n := snap.Node(name); n != nil {
 			node = convert.Node(n)
 		}
 		services, err := rowFilter.Only(convert.Each(snap.InstancesOn(name), convert.Service))
-		return endpoint.Result{Value: format(node, services), Index: snap.NodeIndex(name)}, err
+		result.Value, result.Index = format(node, services), snap.NodeIndex(name)
+		return result, err
 	})
 }
 

@@ -41,10 +41,11 @@ func (h *handlers) healthChecks(r *endpoint.Request) (endpoint.Response, error) 
 	})
 }
 
-// healthState lists the checks with a status, or all checks for "any".
+// healthState lists the checks with a status, or all checks for "any". Consul also accepts "unknown", which no check
+// has.
 func (h *handlers) healthState(r *endpoint.Request) (endpoint.Response, error) {
 	st := catalog.Status(r.Args["state"])
-	if st != "any" && !st.Valid() {
+	if st != "any" && st != "unknown" && !st.Valid() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "state %.40q is not one of any, passing, warning, critical", string(st))
 	}
 	return h.readChecks(r, func(snap *state.Snapshot) ([]*catalog.Check, state.QueryIndex) {

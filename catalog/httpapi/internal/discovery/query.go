@@ -69,8 +69,16 @@ func (h *handlers) missingQueryError(r *endpoint.Request, id string) error {
 	return errNoPreparedQuery
 }
 
+// createPreparedQuery creates a query with a random ID, or with the one in ?id. Only operators may choose it, because
+// the ID of a query without a name works like a secret.
 func (h *handlers) createPreparedQuery(r *endpoint.Request) (endpoint.Response, error) {
 	id := state.QueryID(uuid.NewString(), r.Caller().AccessorID)
+	if r.Has("id") {
+		if err := r.Authorize(acl.Operator, acl.Write, ""); err != nil {
+			return endpoint.Response{}, err
+		}
+		id = r.Query.Get("id")
+	}
 	if err := h.setPreparedQuery(r, id, false); err != nil {
 		return endpoint.Response{}, err
 	}
@@ -96,7 +104,7 @@ func (h *handlers) setPreparedQuery(r *endpoint.Request, id string, update bool)
 		return err
 	}
 	switch {
-	case !update && body.ID != "":
+	case !update && body.ID != "" && !catalog.EqualFold(body.ID, id):
 		return catalog.Errorf(catalog.Invalid, "ID: must be empty; a new query is given one")
 	case update && body.ID != "" && !catalog.EqualFold(body.ID, id):
 		return catalog.Errorf(catalog.Invalid, "ID: %.40q is not the %.40q of the path", body.ID, id)
@@ -147,6 +155,8 @@ func convertQuery(r *endpoint.Request, q *catalog.PreparedQuery) *api.PreparedQu
 	}
 	if t := q.Template; t != nil {
 		out.Template = api.QueryTemplate{Type: templateType, Regexp: t.Regexp, RemoveEmptyTags: t.RemoveEmptyTags}
+	} else {
+		out.Template.RemoveEmptyTags = q.RemoveEmptyTags
 	}
 	return out
 }
@@ -208,6 +218,8 @@ func (b *preparedBody) query(id string) (*catalog.PreparedQuery, error) {
 			return nil, catalog.Errorf(catalog.Invalid, "Template.Type: %.40q is not %s", t.Type, templateType)
 		}
 		q.Template = &catalog.QueryTemplate{Regexp: t.Regexp, RemoveEmptyTags: t.RemoveEmptyTags}
+	} else if t != nil {
+		q.RemoveEmptyTags = t.RemoveEmptyTags
 	}
 	return q, q.Validate()
 }

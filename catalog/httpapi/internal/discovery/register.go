@@ -271,6 +271,7 @@ func (b *checkBody) probe() *catalog.CheckDefinition {
 	if d.Interval == 0 {
 		d.Interval = externalInterval
 	}
+	d.PreferHTTP()
 	d.Status = "" // the registration's status applies
 	problems := d.Validate(true)
 	problems = append(problems, d.ValidateObserved()...)

@@ -52,11 +52,12 @@ func (r *Request) ReadOptions() (ReadOptions, error) {
 	if o.cached = r.cached; o.cached {
 		o.maxAge = maxAge(r.Header)
 	}
-	index, err := r.Uint("index")
-	if err != nil {
-		return o, err
+	if r.Query.Get("index") != "" { // scripts send an empty index with their first request
+		var err error
+		if o.index, err = r.Uint("index"); err != nil {
+			return o, err
+		}
 	}
-	o.index = index
 	if text := r.Query.Get("wait"); text != "" {
 		d, err := time.ParseDuration(text)
 		if err != nil || d < 0 {

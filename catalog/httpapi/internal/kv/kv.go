@@ -79,10 +79,13 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	return res, err
 }
 
-// withSlashFallback looks up a key or prefix. "/a" falls back to "a" if "/a" is missing or unreadable. Consul redirects
-// "/v1/kv//a" to "/v1/kv/a", and templates rely on that.
+// withSlashFallback looks up a key or prefix. "/a//b" falls back to "a/b" if it is missing or unreadable. Consul
+// redirects to the path without the extra slashes, and templates rely on that.
 func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (endpoint.Result, error)) endpoint.QueryFunc {
 	trimmed := strings.TrimLeft(key, "/")
+	for strings.Contains(trimmed, "//") {
+		trimmed = strings.ReplaceAll(trimmed, "//", "/")
+	}
 	return func(snap *state.Snapshot) (endpoint.Result, error) {
 		result, err := find(snap, key)
 		if err == nil && !result.Missing || trimmed == key || trimmed == "" {

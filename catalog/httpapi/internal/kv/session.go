@@ -49,7 +49,7 @@ func (h *handlers) createSession(r *endpoint.Request) (endpoint.Response, error)
 	if body.Node == "" && r.Forwarded() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Node: is missing; a request from another datacenter must set it")
 	}
-	session, err := body.session(h.Node)
+	session, err := body.session(h.Node, r.UnfilteredSnapshot())
 	if err != nil {
 		return endpoint.Response{}, err
 	}
@@ -186,9 +186,9 @@ type sessionBody struct {
 	LockDelay     *time.Duration // nil: defaultLockDelay
 	Behavior      string         // empty: release
 	TTL           string         // empty: no TTL
-	NodeChecks    *[]string      // if this and Checks are nil: serfHealth
+	NodeChecks    *[]string      // nil: serfHealth; see needsAgent
 	ServiceChecks []api.ServiceCheck
-	Checks        *[]string // the old name of NodeChecks
+	Checks        *[]string // checks of any kind; the older field
 }
 
 const (
@@ -199,8 +199,8 @@ const (
 	maxSessionChecks = 64
 )
 
-// session validates the body and returns a session with a new ID.
-func (b *sessionBody) session(node string) (*catalog.Session, error) {
+// session validates the body and returns a session with a new ID. node is this agent's.
+func (b *sessionBody) session(node string, snap *state.Snapshot) (*catalog.Session, error) {
 	s := &catalog.Session{ID: uuid.NewString(), Name: b.Name, Node: b.Node, Behavior: catalog.Behavior(b.Behavior), LockDelay: defaultLockDelay}
 	if s.Node == "" {
 		s.Node = node
@@ -220,15 +220,26 @@ func (b *sessionBody) session(node string) (*catalog.Session, error) {
 		if s.LockDelay < minLockDelayNanos {
 			s.LockDelay *= time.Second
 		}
-		if s.LockDelay < 0 || s.LockDelay > catalog.MaxLockDelay {
-			return nil, catalog.Errorf(catalog.Invalid, "LockDelay: %v is outside 0s..%v", s.LockDelay, catalog.MaxLockDelay)
+		if s.LockDelay < 0 {
+			return nil, catalog.Errorf(catalog.Invalid, "LockDelay: %v is negative", s.LockDelay)
 		}
+		s.LockDelay = min(s.LockDelay, catalog.MaxLockDelay)
 	}
 	var err error
 	if s.TTL, err = b.ttl(); err != nil {
 		return nil, err
 	}
+	if b.needsAgent(catalog.EqualFold(s.Node, node) || snap.Check(s.Node, catalog.SerfHealth) != nil) {
+		s.NodeChecks = []string{catalog.SerfHealth}
+	}
 	return s, b.checks(s)
+}
+
+// needsAgent reports whether the session depends on serfHealth without naming it. The checks of a dead host keep their
+// last status, so a session that depends only on them would hold its locks forever. NodeChecks, or an empty list of
+// Checks, opts out.
+func (b *sessionBody) needsAgent(nodeHasAgent bool) bool {
+	return b.NodeChecks == nil && (b.Checks == nil || len(*b.Checks) > 0 && nodeHasAgent)
 }
 
 func (b *sessionBody) ttl() (time.Duration, error) {
@@ -246,11 +257,8 @@ func (b *sessionBody) ttl() (time.Duration, error) {
 	return ttl, nil
 }
 
-// checks sets the checks that the session depends on.
+// checks adds the checks that the body names.
 func (b *sessionBody) checks(s *catalog.Session) error {
-	if b.NodeChecks == nil && b.Checks == nil {
-		s.NodeChecks = []string{catalog.SerfHealth}
-	}
 	for _, list := range []*[]string{b.NodeChecks, b.Checks} {
 		if list == nil {
 			continue
