@@ -27,7 +27,7 @@ import (
 func (s *commandSet) consulCommand() *cli.Command {
 	return &cli.Command{
 		Name: "consul", Usage: "move from a running Consul",
-		Subcommands: []*cli.Command{s.consulCompareCommand(), s.consulRemoveCopiesCommand()},
+		Subcommands: []*cli.Command{s.consulCompareCommand(), s.consulImportCommand(), s.consulRemoveCopiesCommand()},
 	}
 }
 
@@ -40,6 +40,11 @@ func consulFlags(own ...cli.Flag) []cli.Flag {
 
 // consul returns a client for the Consul agent that the flags name. The TLS flags apply to both muster and Consul.
 func (s *commandSet) consul(c *cli.Context) (*client.Client, error) {
+	return s.consulAt(c, "consul-addr")
+}
+
+// consulAt is like consul, with the address in the given flag.
+func (s *commandSet) consulAt(c *cli.Context, flag string) (*client.Client, error) {
 	tlsConfig, err := s.TLS(c)
 	if err != nil {
 		return nil, err
@@ -52,9 +57,9 @@ func (s *commandSet) consul(c *cli.Context) (*client.Client, error) {
 		}
 		token = strings.TrimSpace(string(text))
 	}
-	api, err := client.New(client.Config{Addr: c.String("consul-addr"), Token: token, TLS: tlsConfig, MaxConns: consul.MaxConns})
+	api, err := client.New(client.Config{Addr: c.String(flag), Token: token, TLS: tlsConfig, MaxConns: consul.MaxConns})
 	if err != nil {
-		return nil, console.Usagef(c, "-consul-addr: %v", err)
+		return nil, console.Usagef(c, "-%s: %v", flag, err)
 	}
 	return api, nil
 }

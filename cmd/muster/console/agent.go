@@ -48,7 +48,10 @@ func Query(c *cli.Context) client.Query {
 }
 
 // Agent returns a client for the agent that the flags and the environment name.
-func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
+func (con *Console) Agent(c *cli.Context) (*client.Client, error) { return con.AgentPool(c, 0) }
+
+// AgentPool is like Agent, for a command with concurrent requests. The client reuses up to conns connections.
+func (con *Console) AgentPool(c *cli.Context, conns int) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	token, err := con.token(c)
 	if err != nil {
@@ -62,7 +65,7 @@ func (con *Console) Agent(c *cli.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: tlsConfig})
+	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: tlsConfig, MaxConns: conns})
 	if err != nil {
 		return nil, Usagef(c, "%s: %v", from, err)
 	}

@@ -17,7 +17,8 @@ const progressInterval = 5 * time.Second
 // a line every five seconds. It counts and discards the bytes written to it.
 type Progress struct {
 	what   string
-	total  int64 // bytes; negative if unknown
+	rows   bool  // it counts rows instead of bytes
+	total  int64 // negative if unknown
 	done   atomic.Int64
 	bar    *progressbar.ProgressBar // nil without a terminal
 	End    func()
@@ -29,11 +30,19 @@ func (con *Console) Progress(what string, total int64) *Progress {
 	return newProgress(con.Stderr, con.Terminal(con.Stderr) != nil, what, total)
 }
 
+// RowProgress is like Progress, for rows that are counted with Add.
+func (con *Console) RowProgress(what string, total int) *Progress {
+	return (&Progress{what: what, rows: true, total: int64(total)}).start(con.Stderr, con.Terminal(con.Stderr) != nil)
+}
+
 func newProgress(w io.Writer, terminal bool, what string, total int64) *Progress {
-	p := &Progress{what: what, total: total}
+	return (&Progress{what: what, total: total}).start(w, terminal)
+}
+
+func (p *Progress) start(w io.Writer, terminal bool) *Progress {
 	if terminal {
-		p.bar = progressbar.NewOptions64(total, progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(what),
-			progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true), progressbar.OptionThrottle(100*time.Millisecond),
+		p.bar = progressbar.NewOptions64(p.total, progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(p.what),
+			progressbar.OptionShowBytes(!p.rows), progressbar.OptionUseIECUnits(true), progressbar.OptionThrottle(100*time.Millisecond),
 			progressbar.OptionSetWidth(30), progressbar.OptionSetSpinnerChangeInterval(0)) // redraw only on progress
 		p.End = func() { _ = p.bar.Clear() }
 		return p
@@ -46,11 +55,16 @@ func newProgress(w io.Writer, terminal bool, what string, total int64) *Progress
 
 // Write implements io.Writer.
 func (p *Progress) Write(b []byte) (int, error) {
-	p.done.Add(int64(len(b)))
-	if p.bar != nil {
-		_ = p.bar.Add(len(b)) // a failed redraw or an exceeded total must not fail the transfer
-	}
+	p.Add(len(b))
 	return len(b), nil
+}
+
+// Add counts bytes or rows as done. It is safe for concurrent use.
+func (p *Progress) Add(n int) {
+	p.done.Add(int64(n))
+	if p.bar != nil {
+		_ = p.bar.Add(n) // a failed redraw or an exceeded total must not fail the transfer
+	}
 }
 
 func (p *Progress) lines(w io.Writer, stop <-chan struct{}) {
@@ -68,6 +82,8 @@ func (p *Progress) lines(w io.Writer, stop <-chan struct{}) {
 
 func (p *Progress) line() string {
 	switch done := p.done.Load(); {
+	case p.rows:
+		return fmt.Sprintf("%s: %d of %d rows", p.what, done, p.total)
 	case p.total <= 0:
 		return fmt.Sprintf("%s: %s so far", p.what, FormatSize(done))
 	case done >= p.total:

@@ -1,0 +1,263 @@
+package consulimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/client"
+	"muster/cmd/internal/consuldata"
+)
+
+// aclPlanner plans policies, roles and tokens.
+type aclPlanner struct {
+	*Plan
+	// valid holds the policies and roles that will exist in muster. Creating a row in it predicts a refusal.
+	valid acl.Tables
+	// These hold the names of the snapshot's policies and roles, by ID.
+	policyNames, roleNames map[string]string
+}
+
+func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
+	count := len(snap.Policies) + len(snap.Roles) + len(snap.Tokens)
+	if count == 0 || p.opts.WithoutACLs {
+		p.noteLeftOut("policies, roles and tokens", count, "-without-acls is set")
+		return nil
+	}
+	tokens, err := p.muster.Tokens().List(ctx, client.Query{})
+	if answer, is := errors.AsType[*client.Error](err); is && answer.Status == http.StatusUnauthorized {
+		return errors.New("ACLs protect this data in Consul, and are off in muster: turn them on, or import with -without-acls")
+	}
+	if err == nil && slices.ContainsFunc(tokens, func(t acl.Token) bool { return t.SecretID == acl.Hidden }) {
+		err = errors.New("the token lacks acl:write")
+	}
+	if err != nil {
+		return fmt.Errorf("read muster's tokens (the import needs a management token of muster): %w", err)
+	}
+	a := &aclPlanner{Plan: p, valid: acl.New(), policyNames: map[string]string{}, roleNames: map[string]string{}}
+	if err := a.planPolicies(ctx, snap.Policies); err != nil {
+		return fmt.Errorf("read muster's policies: %w", err)
+	}
+	if err := a.planRoles(ctx, snap.Roles); err != nil {
+		return fmt.Errorf("read muster's roles: %w", err)
+	}
+	byAccessor, bySecret := index(tokens, func(t *acl.Token) string { return t.AccessorID }), index(tokens, func(t *acl.Token) string { return t.SecretID })
+	for i := range snap.Tokens {
+		t := &snap.Tokens[i]
+		a.planToken(t, byAccessor[t.AccessorID], bySecret[t.SecretID])
+	}
+	return nil
+}
+
+func index[T any](rows []T, key func(*T) string) map[string]*T {
+	out := make(map[string]*T, len(rows))
+	for i := range rows {
+		out[key(&rows[i])] = &rows[i]
+	}
+	return out
+}
+
+// accept records a policy or role that muster will have. Its arguments are the results of creating the row in a.valid.
+func (a *aclPlanner) accept(c acl.Change, err error) error {
+	if err == nil {
+		a.valid, err = a.valid.Apply(1, c)
+	}
+	return err
+}
+
+func nameTaken(kind, id string) string {
+	return fmt.Sprintf("%s %s of muster has this name; rename or delete that one", kind, id)
+}
+
+func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error {
+	api := a.muster.Policies()
+	have, err := api.List(ctx, client.Query{})
+	if err != nil {
+		return err
+	}
+	byID, byName := index(have, func(p *acl.Policy) string { return p.ID }), index(have, func(p *acl.Policy) string { return catalog.Fold(p.Name) })
+	for _, row := range rows {
+		a.policyNames[row.ID] = row.Name
+		if row.ID == acl.GlobalManagementID || row.ID == acl.GlobalReadOnlyID {
+			continue
+		}
+		want := acl.Policy{ID: row.ID, Name: row.Name, Description: row.Description, Rules: row.Rules, Datacenters: row.Datacenters}
+		if other := byName[catalog.Fold(want.Name)]; other != nil && byID[want.ID] == nil {
+			a.skip(policyKind, want.Name, Refused, nameTaken(policyKind, other.ID))
+			continue
+		}
+		err := a.accept(a.valid.CreatePolicy(want, acl.Fresh{}))
+		if is := byID[want.ID]; err != nil && is != nil && a.accept(a.valid.CreatePolicy(*is, acl.Fresh{})) == nil {
+			a.skip(policyKind, want.Name, LeftOut, "muster has a corrected version")
+			continue
+		}
+		if err != nil {
+			a.skip(policyKind, want.Name, Refused, fmt.Sprintf("%v; correct it in Consul, or create it in muster with the ID %s", err, want.ID))
+			continue
+		}
+		if byID[want.ID] == nil {
+			a.add(policyKind, want.Name, create(api, want))
+			continue
+		}
+		is, err := api.Read(ctx, want.ID, client.Query{}) // lists omit the rules
+		if err != nil {
+			return err
+		}
+		same := is.Name == want.Name && is.Description == want.Description && is.Rules == want.Rules && slices.Equal(is.Datacenters, want.Datacenters)
+		a.replace(policyKind, want.Name, same, update(api, want.ID, want))
+	}
+	return nil
+}
+
+func (a *aclPlanner) planRoles(ctx context.Context, rows []acl.Role) error {
+	api := a.muster.Roles()
+	have, err := api.List(ctx, client.Query{})
+	if err != nil {
+		return err
+	}
+	byID, byName := index(have, func(r *acl.Role) string { return r.ID }), index(have, func(r *acl.Role) string { return catalog.Fold(r.Name) })
+	for _, row := range rows {
+		a.roleNames[row.ID] = row.Name
+		want, is := acl.Role{ID: row.ID, Name: row.Name, Description: row.Description, Grants: row.Grants}, byID[row.ID]
+		if other := byName[catalog.Fold(want.Name)]; other != nil && is == nil {
+			a.skip(roleKind, want.Name, Refused, nameTaken(roleKind, other.ID))
+			continue
+		}
+		if want.Policies, err = links(row.Policies, policyKind, a.policyNames, a.valid.Policy); err == nil {
+			err = a.accept(a.valid.CreateRole(want, acl.Fresh{}))
+		}
+		switch {
+		case err != nil:
+			a.skip(roleKind, want.Name, Refused, err.Error())
+		case is == nil:
+			a.add(roleKind, want.Name, create(api, want))
+		default:
+			same := is.Name == want.Name && is.Description == want.Description && slices.Equal(permissions(is.Grants, nil), permissions(want.Grants, nil))
+			a.replace(roleKind, want.Name, same, update(api, want.ID, want))
+		}
+	}
+	return nil
+}
+
+// links returns the links that have an effect in Consul, where a link outlives its target. It fails if a target is not
+// imported. The holder could gain permissions without it, because rules can deny.
+func links[T any](all []acl.Link, kind string, names map[string]string, imported func(id string) (T, bool)) ([]acl.Link, error) {
+	var out []acl.Link
+	for _, l := range all {
+		name, exists := names[l.ID]
+		if _, ok := imported(l.ID); exists && !ok {
+			return nil, fmt.Errorf("its %s %q is not imported", kind, name)
+		} else if exists {
+			out = append(out, acl.Link{ID: l.ID})
+		}
+	}
+	return out, nil
+}
+
+// planToken plans one token. is and twin are muster's tokens with its accessor and with its secret, or nil.
+func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
+	api, name := a.muster.Tokens(), strings.TrimSpace(row.AccessorID+" "+row.Description)
+	if at := row.ExpirationTime; at != nil && !at.IsZero() && time.Until(*at) < acl.MinExpiration {
+		a.skip(tokenKind, name, LeftOut, "it has expired, or does so within a minute")
+		return
+	}
+	want, err := a.token(row)
+	if err != nil {
+		a.skip(tokenKind, name, Refused, err.Error())
+		return
+	}
+	sameGrants := func(t *acl.Token) bool {
+		return slices.Equal(permissions(t.Grants, t.Roles), permissions(want.Grants, want.Roles))
+	}
+	switch {
+	case want.AccessorID == acl.AnonymousID && is != nil:
+		want.Description, want.SecretID = is.Description, ""
+		if untouched := is.ModifyIndex == is.CreateIndex; untouched && !sameGrants(is) {
+			a.add(tokenKind, name, update(api, want.AccessorID, want))
+		} else {
+			a.replace(tokenKind, name, sameGrants(is), update(api, want.AccessorID, want))
+		}
+	case twin != nil && twin != is: // both clusters were configured with this secret
+		if sameGrants(twin) {
+			a.skip(tokenKind, name, Same, "")
+		} else {
+			a.skip(tokenKind, name, Differs, fmt.Sprintf("token %s of muster has this secret, and other permissions", twin.AccessorID))
+		}
+	case is != nil && twin == nil:
+		a.skip(tokenKind, name, Differs, "muster has it with another secret; delete that token")
+	case is != nil:
+		a.replace(tokenKind, name, sameGrants(is) && is.Description == want.Description, update(api, want.AccessorID, want))
+	case !catalog.IsUUID(want.SecretID):
+		a.skip(tokenKind, name, Refused, "its secret is no UUID; replace the token, or set the secret as acl.tokens.initial_management")
+	default:
+		if _, err := a.valid.CreateToken(want, acl.Fresh{Now: time.Now()}); err != nil {
+			a.skip(tokenKind, name, Refused, err.Error())
+		} else {
+			a.add(tokenKind, name, create(api, want))
+		}
+	}
+}
+
+// token converts a token, or says why muster cannot hold it.
+func (a *aclPlanner) token(row *consuldata.Token) (t acl.Token, err error) {
+	switch {
+	case row.AuthMethod != "":
+		return t, fmt.Errorf("it comes from a login with %q, and muster has no logins", row.AuthMethod)
+	case row.Rules != "":
+		return t, errors.New("it has rules of its own, as before Consul 1.4; give it a policy in Consul")
+	}
+	t = acl.Token{AccessorID: row.AccessorID, SecretID: row.SecretID, Description: row.Description, Grants: row.Grants, Local: row.Local, ExpirationTime: row.ExpirationTime}
+	if t.Policies, err = links(row.Policies, policyKind, a.policyNames, a.valid.Policy); err == nil {
+		t.Roles, err = links(row.Roles, roleKind, a.roleNames, a.valid.Role)
+	}
+	return t, err
+}
+
+// permissions describes grants in a form that does not depend on their order, or on the names in links.
+func permissions(g acl.Grants, roles []acl.Link) []string {
+	var out []string
+	add := func(kind, name string, datacenters ...string) {
+		out = append(out, fmt.Sprintf("%s %q %q", kind, name, slices.Compact(slices.Sorted(slices.Values(datacenters)))))
+	}
+	for _, l := range g.Policies {
+		add(policyKind, l.ID)
+	}
+	for _, l := range roles {
+		add(roleKind, l.ID)
+	}
+	for _, s := range g.ServiceIdentities {
+		add("service", s.ServiceName, s.Datacenters...)
+	}
+	for _, n := range g.NodeIdentities {
+		add("node", n.NodeName, n.Datacenter)
+	}
+	for _, t := range g.TemplatedPolicies {
+		name := ""
+		if t.TemplateVariables != nil {
+			name = t.TemplateVariables.Name
+		}
+		add(t.TemplateName, name, t.Datacenters...)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+func create[T any](api client.ACLRows[T], row T) writeFunc {
+	return func(ctx context.Context) error {
+		_, err := api.Create(ctx, row, client.Query{})
+		return err
+	}
+}
+
+func update[T any](api client.ACLRows[T], id string, row T) writeFunc {
+	return func(ctx context.Context) error {
+		_, err := api.Update(ctx, id, row, client.Query{})
+		return err
+	}
+}

@@ -1,0 +1,184 @@
+// Package consulimport writes the rows of a Consul snapshot into muster, through the HTTP API.
+//
+// An import first compares every row with muster's, and then writes what is missing. It deletes no row of muster's own.
+// So it can be repeated, and a second run completes one that was interrupted.
+package consulimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+
+	"muster/catalog/client"
+	"muster/cmd/internal/consuldata"
+)
+
+// Conns is the number of concurrent writes. Raft commits them together.
+const Conns = 32
+
+// Options adjusts an import.
+type Options struct {
+	Overwrite   bool // replace rows that differ
+	WithoutACLs bool // leave out policies, roles and tokens
+}
+
+// Outcome says what an import does with a row.
+type Outcome string
+
+// The outcomes. After Differs and Refused, muster lacks something that the operator may need.
+const (
+	Added    Outcome = "added"
+	Replaced Outcome = "replaced"
+	Same     Outcome = "same"
+	Differs  Outcome = "differs"  // muster keeps its own version
+	Refused  Outcome = "refused"  // muster cannot hold the row
+	LeftOut  Outcome = "left out" // muster does not need the row
+	Pending  Outcome = "pending"  // the import ended before it had a result for the row
+)
+
+// The kinds of rows.
+const (
+	policyKind = "policy"
+	roleKind   = "role"
+	tokenKind  = "token"
+	keyKind    = "key"
+	nodeKind   = "node"
+	queryKind  = "query"
+)
+
+// Kinds lists the kinds in the order of writing. Links need their targets, and data needs its protection first.
+var Kinds = []string{policyKind, roleKind, tokenKind, keyKind, nodeKind, queryKind}
+
+// Row is one row of the snapshot with its outcome. It has no secrets.
+type Row struct {
+	Kind    string
+	Name    string
+	Outcome Outcome
+	Reason  string `json:",omitempty"`
+
+	write writeFunc // nil: nothing to write
+}
+
+type writeFunc func(context.Context) error
+
+// Plan is an import before or after its writes.
+type Plan struct {
+	Rows  []Row
+	Notes []string // what the operator should know besides
+
+	muster *client.Client
+	opts   Options
+}
+
+// NewPlan compares a snapshot with muster. It changes nothing.
+func NewPlan(ctx context.Context, muster *client.Client, snap *consuldata.Snapshot, opts Options) (*Plan, error) {
+	p := &Plan{muster: muster, opts: opts, Rows: []Row{}, Notes: []string{}}
+	for _, plan := range []func(context.Context, *consuldata.Snapshot) error{p.planACLs, p.planKeys, p.planNodes, p.planQueries} {
+		if err := plan(ctx, snap); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(snap.Others)) {
+		p.noteLeftOut(name, snap.Others[name], "muster has none")
+	}
+	return p, nil
+}
+
+func (p *Plan) noteLeftOut(what string, count int, why string) {
+	if count > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("Left out: %s (%d): %s", what, count, why))
+	}
+}
+
+// skip adds a row that is not written.
+func (p *Plan) skip(kind, name string, outcome Outcome, reason string) {
+	p.Rows = append(p.Rows, Row{Kind: kind, Name: name, Outcome: outcome, Reason: reason})
+}
+
+// add adds a row that muster lacks.
+func (p *Plan) add(kind, name string, write writeFunc) {
+	p.Rows = append(p.Rows, Row{Kind: kind, Name: name, Outcome: Added, write: write})
+}
+
+// replace adds a row of which muster has a version.
+func (p *Plan) replace(kind, name string, same bool, write writeFunc) {
+	switch {
+	case same:
+		p.skip(kind, name, Same, "")
+	case p.opts.Overwrite:
+		p.Rows = append(p.Rows, Row{Kind: kind, Name: name, Outcome: Replaced, write: write})
+	default:
+		p.skip(kind, name, Differs, "muster has another version; -overwrite replaces it")
+	}
+}
+
+// Writes returns the number of rows that Apply writes.
+func (p *Plan) Writes() (n int) {
+	for i := range p.Rows {
+		if p.Rows[i].write != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// Complete reports whether muster has every row that outlasts Consul.
+func (p *Plan) Complete() bool {
+	return !slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Outcome == Differs || r.Outcome == Refused || r.Outcome == Pending })
+}
+
+// errChanged is the result of a write whose condition failed.
+var errChanged = errors.New("it changed in muster during the import, or the token may not read it")
+
+// Apply writes the rows and updates their outcomes. It calls done, concurrently, after each write. A refused row does
+// not stop it, but an agent that fails does.
+func (p *Plan) Apply(ctx context.Context, done func()) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	for _, kind := range Kinds {
+		queue := make(chan *Row)
+		var workers sync.WaitGroup
+		for range Conns {
+			workers.Go(func() {
+				for r := range queue {
+					if err := r.apply(ctx); err != nil {
+						stop(fmt.Errorf("%s %q: %w", r.Kind, r.Name, err))
+					}
+					done()
+				}
+			})
+		}
+		for i := range p.Rows {
+			if r := &p.Rows[i]; r.Kind == kind && r.write != nil {
+				queue <- r
+			}
+		}
+		close(queue)
+		workers.Wait()
+	}
+	return context.Cause(ctx)
+}
+
+// apply writes a row. It returns an error only if the failure is not about this row.
+func (r *Row) apply(ctx context.Context) error {
+	err := ctx.Err()
+	if err == nil {
+		err = r.write(ctx)
+	}
+	answer, answered := errors.AsType[*client.Error](err)
+	switch {
+	case err == nil:
+	case errors.Is(err, errChanged):
+		r.Outcome, r.Reason = Differs, err.Error()
+	case answered && answer.Status/100 == 4 && answer.Status != http.StatusTooManyRequests:
+		r.Outcome, r.Reason = Refused, answer.Message
+	default:
+		r.Outcome = Pending
+		return err
+	}
+	return nil
+}

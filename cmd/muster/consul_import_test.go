@@ -1,0 +1,198 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/consulimport"
+	"muster/cmd/muster/console/consoletest"
+)
+
+// The snapshot and its secrets come from record.sh beside it.
+const (
+	consulSnapshot = "../internal/consuldata/testdata/consul.snap"
+	consulRoot     = "11111111-0000-4000-8000-000000000001"
+	consulApp      = "22222222-0000-4000-8000-000000000002"
+)
+
+// importer runs imports into a real agent.
+type importer struct {
+	*process
+	root *client.Client
+}
+
+func startImporter(t *testing.T, args ...string) importer {
+	m := importer{process: startProcess(t, append([]string{"-dev"}, args...)...)}
+	m.root = m.as(consulRoot)
+	eventually(t, "the first write", func() (bool, string) {
+		written, err := m.root.SetKey(t.Context(), "own", nil, 0, client.Write{})
+		if err != nil {
+			return false, err.Error()
+		}
+		return written, "not written"
+	})
+	return m
+}
+
+func (m importer) as(token string) *client.Client {
+	c, err := client.New(client.Config{Addr: m.http, Token: token})
+	m.must(err)
+	m.t.Cleanup(c.Close)
+	return c
+}
+
+func (m importer) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+func (m importer) run(args ...string) (stdout, stderr string, code int) {
+	return consoletest.Run(m.t, program, "", nil, append([]string{"consul", "import", "-http-addr", m.http, "-token", consulRoot}, args...)...)
+}
+
+// expect imports the snapshot, and checks the exit code and the outcomes of some rows. Tokens go by their description.
+// The row "*" stands for all others that are neither refused nor left out.
+func (m importer) expect(flags string, code int, want map[string]consulimport.Outcome) {
+	m.t.Helper()
+	stdout, stderr, got := m.run(append(strings.Fields(flags), "-format=json", consulSnapshot)...)
+	var plan consulimport.Plan
+	if err := json.Unmarshal([]byte(stdout), &plan); err != nil || got != code || strings.Contains(stdout, consulApp) {
+		m.t.Fatalf("import %s: exit code %d, want %d\n%s%s", flags, got, code, stdout, stderr)
+	}
+	for _, r := range plan.Rows {
+		if r.Kind == "token" {
+			_, r.Name, _ = strings.Cut(r.Name, " ")
+		}
+		name := r.Kind + " " + r.Name
+		outcome, named := want[name]
+		if delete(want, name); !named && r.Outcome != consulimport.Refused && r.Outcome != consulimport.LeftOut {
+			outcome = want["*"]
+		}
+		if outcome != "" && r.Outcome != outcome {
+			m.t.Errorf("import %s: %s is %s (%s), want %s", flags, name, r.Outcome, r.Reason, outcome)
+		}
+	}
+	if delete(want, "*"); len(want) > 0 {
+		m.t.Errorf("import %s: no rows for %v", flags, want)
+	}
+}
+
+func (m importer) holds(key, want string) {
+	m.t.Helper()
+	got := "nothing"
+	if pair, err := m.root.Key(m.t.Context(), key, client.Query{}); !client.IsNotFound(err) {
+		m.must(err)
+		got = string(pair.Value)
+	}
+	if got != want {
+		m.t.Errorf("%q holds %q, want %q", key, got, want)
+	}
+}
+
+type outcomes = map[string]consulimport.Outcome
+
+func TestConsulImportWithACLs(t *testing.T) {
+	t.Parallel()
+	m := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "deny", tokens { initial_management = "`+consulRoot+`" } }`)
+	first := func() outcomes {
+		return outcomes{
+			"*": "added", "token Master Token": "same", "token app": "added", "role staff": "added", "query nearest-db": "added", "node rds": "added",
+			"policy misspelt": "refused", "token misspelt": "refused", "token legacy": "refused", "key locks/ephemeral": "left out", "query of-session": "left out",
+		}
+	}
+	m.expect("-dry-run", 1, first())
+	m.holds("app/color", "nothing")
+	m.expect("", 1, first())
+	m.expect("", 1, outcomes{"*": "same"})
+
+	m.holds("app/caf\xe9", "\xff\xfe")
+	m.holds("locks/ephemeral", "nothing")
+	if pair, err := m.as(consulApp).Key(t.Context(), "app/flagged", client.Query{}); err != nil || pair.Flags != 1<<64-1 {
+		t.Errorf("a read with the imported token: %+v, %v", pair, err)
+	}
+	if _, err := m.as(consulApp).Key(t.Context(), "locks/kept", client.Query{}); err == nil {
+		t.Error("the imported token reads more than in Consul")
+	}
+	// This needs the query's ID, the anonymous token's policy, the external nodes, and the failed check of one of them.
+	file, err := os.Open(consulSnapshot)
+	m.must(err)
+	defer file.Close()
+	snap, err := consuldata.ReadSnapshot(file)
+	m.must(err)
+	for _, q := range snap.Queries {
+		if q.Name != "healthy-db" {
+			continue
+		}
+		var result api.QueryResult
+		if _, body := m.get("/v1/query/" + q.ID + "/execute"); json.Unmarshal([]byte(body), &result) != nil || len(result.Nodes) != 1 || result.Nodes[0].Node.Node != "rds" {
+			t.Errorf("the query by its ID: %s", body)
+		}
+	}
+}
+
+func TestConsulImportOverwritesOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	m, ctx := startImporter(t), t.Context()
+	_, err := m.root.SetKey(ctx, "app/color", []byte("red"), 0, client.Write{})
+	m.must(err)
+	session, err := m.root.CreateSession(ctx, client.Session{TTL: time.Hour, Node: m.external("holder", nil)})
+	m.must(err)
+	_, err = m.root.AcquireKey(ctx, "locks/kept", []byte("new leader"), 0, session)
+	m.must(err)
+	m.external("dead", nil)
+	m.external("rds", map[string]string{"muster-copy": "consul"})
+
+	m.expect("-without-acls", 1, outcomes{"*": "added", "key app/color": "differs", "key locks/kept": "differs", "node dead": "differs", "node rds": "added"})
+	m.holds("app/color", "red")
+	m.expect("-without-acls -overwrite", 1, outcomes{"*": "same", "key app/color": "replaced", "key locks/kept": "differs", "node dead": "replaced"})
+	m.holds("app/color", "blue")
+	m.holds("locks/kept", "new leader")
+	m.must(m.root.DestroySession(ctx, session))
+	m.expect("-without-acls -overwrite", 0, outcomes{"*": "same", "key locks/kept": "replaced"})
+	m.holds("own", "")
+	if _, body := m.get("/v1/catalog/node/rds"); strings.Contains(body, "muster-copy") || !strings.Contains(body, "db-1") {
+		t.Errorf("the node that was a copy: %s", body)
+	}
+}
+
+func (m importer) external(name string, meta map[string]string) string {
+	m.must(m.root.Submit(m.t.Context(), "/v1/catalog/register", map[string]any{"Node": name, "Address": "192.0.2.1", "NodeMeta": meta}))
+	return name
+}
+
+func TestConsulImportChangesNothingOnError(t *testing.T) {
+	t.Parallel()
+	m := startImporter(t)
+	whole, err := os.ReadFile(consulSnapshot)
+	m.must(err)
+	cut := filepath.Join(t.TempDir(), "cut.snap")
+	m.must(os.WriteFile(cut, whole[:len(whole)-4], 0o600))
+	consul := consoletest.NewAgent(t, map[string]string{"GET /v1/snapshot": "200 " + string(whole), "GET /v1/health/live": "404 "})
+	denying := consoletest.NewAgent(t, map[string]string{"GET /v1/snapshot": "403 Permission denied"})
+	for args, want := range map[string]string{
+		"-without-acls " + cut:  "cut.snap: the snapshot is damaged",
+		consulSnapshot:          "ACLs protect this data in Consul, and are off in muster",
+		"":                      "name either a snapshot file or -from",
+		"-from " + m.http:       "this is not a snapshot of Consul",
+		"-from " + denying.Addr: "put a management token into -consul-token-file",
+		"-http-addr " + consul.Addr + " " + consulSnapshot: "is not muster",
+	} {
+		if _, stderr, code := m.run(strings.Fields(args)...); code == 0 || !strings.Contains(stderr, want) {
+			t.Errorf("import %s: exit code %d, %q, want %q", args, code, stderr, want)
+		}
+	}
+	m.holds("app/color", "nothing")
+	if stdout, stderr, code := m.run("-without-acls", "-from", consul.Addr); code != 0 || !strings.Contains(stdout, `key "locks/ephemeral": left out: it ends with its session`) {
+		t.Errorf("import -from: exit code %d\n%s%s", code, stdout, stderr)
+	}
+	m.holds("app/color", "blue")
+}
