@@ -159,6 +159,20 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 	}
 }
 
+// PassAtFirstSuccess waives success_before_passing once for the checks that have not failed yet. It is for services that
+// were running before this Runner knew them.
+func (r *Runner) PassAtFirstSuccess() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.checks {
+		c.mu.Lock()
+		if c.state.failures == 0 {
+			c.state.successes = max(c.state.successes, c.thresholds.successes)
+		}
+		c.mu.Unlock()
+	}
+}
+
 // Update records a heartbeat of a TTL check: it reports the status and extends the deadline. It returns Invalid for a
 // bad status or another kind of check, NotFound for an unknown check, Unavailable after Close, or the error of Report.
 func (r *Runner) Update(checkID string, s catalog.Status, output string) error {

@@ -101,6 +101,7 @@ type Agent struct {
 	// This node's services and checks.
 	journal        *restartstate.Journal // saves the state of checks for the next start
 	store          *local.Store
+	adopted        bool // this start has taken over a Consul agent's registrations
 	registrar      *registrar
 	syncer         *local.Syncer
 	sync           pausable // runs the syncer

@@ -59,6 +59,9 @@ func (a *Agent) Start() error {
 	a.background("catalog watch", a.watchCurrent)
 	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
 	a.registrar.syncProbes()
+	if a.adopted { // the services have been running, and Consul saves no probe results
+		a.runner.PassAtFirstSuccess()
+	}
 	containersKnown := a.startContainers()
 	keeper := a.newOverlayKeeper()
 	a.background("local sync", func(ctx context.Context) {

@@ -35,6 +35,9 @@ type Config struct {
 	DevMode   bool   // a single-server cluster that keeps everything in memory
 	Server    bool   `key:"server" reload:"no"`    // a raft member, as opposed to a client agent
 	Bootstrap bool   `key:"bootstrap" reload:"no"` // create a single-server cluster if the data directory holds none
+	// AdoptConsul is the data directory of a stopped Consul agent. The first start with it takes over that agent's
+	// registrations and tokens.
+	AdoptConsul string `key:"adopt_consul" reload:"no"`
 	// BootstrapExpect is the number of servers, 2 or more, that create a cluster once they have met. It must be the
 	// same on all of them. With 0, the server joins a cluster or uses Bootstrap.
 	BootstrapExpect int `key:"bootstrap_expect" reload:"no"`

@@ -25,6 +25,7 @@ type Flag struct {
 // Flags lists the agent's flags in the order of the help.
 var Flags = []Flag{
 	{"data-dir", "data_dir", "keep the agent's state in `DIR`", ""},
+	{"adopt-consul", "adopt_consul", "take over, once, the registrations and tokens in `DIR`, the data directory of a stopped Consul agent", ""},
 	{"server", "server", "run as a server: take part in raft", ""},
 	{"bootstrap", "bootstrap", "start a cluster with this server only", ""},
 	{"bootstrap-expect", "bootstrap_expect", "start a cluster once `N` servers have joined; set the same on each of them", "none"},

@@ -28,6 +28,20 @@ func (x *Enforcer) Tokens() acl.AgentTokens { return *x.tokens.current() }
 // SetToken replaces the agent's token of one kind, and saves it if token persistence is enabled.
 func (x *Enforcer) SetToken(kind, secret string) error { return x.tokens.replace(kind, secret) }
 
+// AdoptTokens saves the tokens of another agent, by kind. Tokens that this agent has saved itself stay.
+func (x *Enforcer) AdoptTokens(tokens map[string]string) error {
+	for kind, secret := range tokens {
+		name, err := new(acl.AgentTokens).Set(kind, secret)
+		if err == nil && secret != "" && !x.tokens.saved(name) {
+			err = x.tokens.replace(kind, secret)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", tokensFile, err)
+		}
+	}
+	return nil
+}
+
 // ConfigureTokens applies the tokens of a reloaded configuration. Saved tokens still override them.
 func (x *Enforcer) ConfigureTokens(tokens acl.AgentTokens) { x.tokens.configure(tokens) }
 
@@ -69,6 +83,13 @@ func newTokenStore(configured acl.AgentTokens, file string, log *slog.Logger) *t
 }
 
 func (t *tokenStore) current() *acl.AgentTokens { return t.active.Load() }
+
+// saved reports whether a token was set over HTTP.
+func (t *tokenStore) saved(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.set[name] != ""
+}
 
 // configure applies the tokens of a configuration. Tokens saved in the file still override them.
 func (t *tokenStore) configure(configured acl.AgentTokens) {
