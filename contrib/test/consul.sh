@@ -45,7 +45,7 @@ start() {
 stop_agent() { stop "${pid[$1]}"; }
 
 at=$net.1
-compare() { "$MUSTER" consul compare -http-addr "$at:2500" -consul-addr "$at:1500" -prefix app/; }
+compare() { "$MUSTER" consul compare -http-addr "$at:2500" -consul-addr "$at:1500" -prefix app/ -skip nodes; }
 # has_web PORT NODES: the healthy instances of web are on these nodes.
 has_web() { curl -sf "http://$at:$1/v1/health/service/web?passing" | jq -e "[.[].Node.Node] | sort == $2"; }
 await_web() { await 60 "web on $2 at port $1" has_web "$@"; }

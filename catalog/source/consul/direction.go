@@ -2,7 +2,11 @@ package consul
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -14,9 +18,11 @@ import (
 type Direction struct {
 	// From is the source side, "consul" or "muster". Copies have it as their [catalog.MetaSource], and in some names.
 	From string
-	// Origin is the [catalog.MetaCopy] value of new copies. Mine recognizes the values of our existing copies.
+	// Origin is the [catalog.MetaCopy] value of new copies. Mine recognizes the meta of our existing copies.
 	Origin string
-	Mine   func(origin string) bool
+	Mine   func(meta map[string]string) bool
+	// Servers is the metaServers value of copied nodes, if they have one.
+	Servers string
 	// Datacenter is the datacenter of the destination.
 	Datacenter string
 	// AlwaysRename gives every copied node a suffix, because Consul agents remove unknown rows from their own nodes. In
@@ -26,14 +32,40 @@ type Direction struct {
 
 // ToMuster returns the direction from Consul to a datacenter of muster.
 func ToMuster(datacenter string) Direction {
-	return Direction{From: "consul", Origin: "consul", Mine: func(o string) bool { return o == "consul" }, Datacenter: datacenter}
+	return Direction{From: "consul", Origin: "consul", Mine: func(meta map[string]string) bool { return meta[catalog.MetaCopy] == "consul" }, Datacenter: datacenter}
 }
 
-// ToConsul returns the direction from the cluster with history h to Consul.
-func ToConsul(h catalog.History) Direction {
+// metaServers is the meta key of a copied node in Consul that has a short hash for each server of the copying cluster.
+// A cluster that is rebuilt on the same servers has a new lineage, and recognizes its old copies by this.
+const metaServers = "muster-servers"
+
+// maxMarkedServers keeps the value of metaServers within Consul's limit of 512 bytes.
+const maxMarkedServers = 32
+
+// ToConsul returns the direction from a cluster to Consul.
+func ToConsul(snap *state.Snapshot) Direction {
+	h := snap.History()
+	var servers []string
+	for _, e := range snap.Entries(catalog.ServersService) {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", catalog.Fold(e.Node.Name), e.Node.Address, e.Instance.Port))
+		servers = append(servers, hex.EncodeToString(sum[:6]))
+	}
+	slices.Sort(servers)
+	mine := func(meta map[string]string) bool {
+		origin := meta[catalog.MetaCopy]
+		if len(origin) != len(h.Lineage.String()) {
+			return false
+		}
+		if h.Includes(origin) {
+			return true
+		}
+		// One server may have moved here from a cluster that still runs, but not most of them.
+		theirs := strings.Fields(meta[metaServers])
+		return len(theirs) > 2*len(slices.DeleteFunc(slices.Clone(theirs), func(s string) bool { return slices.Contains(servers, s) }))
+	}
 	return Direction{
-		From: "muster", Origin: h.Lineage.String(), AlwaysRename: true,
-		Mine: func(o string) bool { return len(o) == len(h.Lineage.String()) && h.Includes(o) },
+		From: "muster", Origin: h.Lineage.String(), AlwaysRename: true, Mine: mine,
+		Servers: strings.Join(servers[:min(len(servers), maxMarkedServers)], " "),
 	}
 }
 
@@ -69,7 +101,7 @@ func (d *Direction) place(n *catalog.Node, there map[string]*Host) (name, id str
 	return names[len(names)-1], id
 }
 
-func (d *Direction) mine(n *catalog.Node) bool { return d.Mine(n.Meta[catalog.MetaCopy]) }
+func (d *Direction) mine(n *catalog.Node) bool { return d.Mine(n.Meta) }
 
 func (d *Direction) withOriginMeta(meta map[string]string) map[string]string {
 	out := make(map[string]string, len(meta)+2)
@@ -79,9 +111,11 @@ func (d *Direction) withOriginMeta(meta map[string]string) map[string]string {
 }
 
 func (d *Direction) node(n *catalog.Node, name, id string) catalog.Node {
-	return catalog.Node{
-		ID: id, Name: name, Address: n.Address, Datacenter: d.Datacenter, TaggedAddresses: n.TaggedAddresses, Meta: d.withOriginMeta(n.Meta),
+	meta := d.withOriginMeta(n.Meta)
+	if d.Servers != "" {
+		meta[metaServers] = d.Servers
 	}
+	return catalog.Node{ID: id, Name: name, Address: n.Address, Datacenter: d.Datacenter, TaggedAddresses: n.TaggedAddresses, Meta: meta}
 }
 
 // instance copies the fields of an instance that both APIs support.
@@ -144,15 +178,45 @@ func (h *Host) endpoint(i *catalog.Instance) endpoint {
 	return endpoint{catalog.Fold(i.Name), catalog.Fold(address), i.Port}
 }
 
-// ownEndpoints returns the endpoints registered on a side. The value is false if the endpoint is critical.
-func ownEndpoints(side []Host) map[endpoint]bool {
-	out := map[endpoint]bool{}
+// standing is what a side knows about an endpoint that is registered there.
+type standing int
+
+const (
+	unregistered standing = iota
+	failing               // a check has found it critical
+	silent                // it is critical only because nobody reports on it
+	healthy
+)
+
+// ownEndpoints returns the standing of the endpoints that are registered on the destination.
+func (d *Direction) ownEndpoints(side []Host) map[endpoint]standing {
+	out := map[endpoint]standing{}
 	for n := range side {
 		h := &side[n]
 		for _, i := range h.Instances {
 			if h.own(i) {
-				out[h.endpoint(i)] = out[h.endpoint(i)] || h.health(i) != catalog.Critical
+				e := h.endpoint(i)
+				out[e] = max(out[e], d.standing(h, i))
 			}
+		}
+	}
+	return out
+}
+
+// standing judges an instance of the destination. A program reports to one agent only, so its TTL check at the other
+// one has expired or was never updated. A failed agent of Consul says nothing about its host either, because muster's
+// agent may have replaced it. A failed agent of muster does count: Consul notices a dead host seconds later.
+func (d *Direction) standing(h *Host, i *catalog.Instance) standing {
+	out := healthy
+	for _, c := range h.Checks {
+		switch {
+		case c.Status != catalog.Critical || c.ServiceID != "" && c.ServiceID != i.ID:
+		case c.ID == catalog.SerfHealth && d.AlwaysRename:
+			return silent
+		case c.Type == string(catalog.KindTTL) && (c.Output == "" || strings.HasPrefix(c.Output, "TTL expired")):
+			out = min(out, silent)
+		default:
+			out = failing
 		}
 	}
 	return out

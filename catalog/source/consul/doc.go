@@ -1,10 +1,12 @@
 // Package consul syncs muster's catalog with a Consul cluster, so that each has the other's services and selected keys.
 //
-// Pure functions of both catalogs plan the changes ([Direction.Plan], [planKeys]). A [Mirror] applies them while its
+// Functions of both catalogs plan the changes ([Direction.Plan], [keyPlanner]). A [Mirror] applies them while its
 // server is the leader.
 //
 // Every copied node and instance is marked in its meta, and marked rows are never copied. So rows never loop back, and
-// there are no copies of copies, however many clusters share one Consul. The marks are the only persistent state.
+// there are no copies of copies, however many clusters share one Consul. When many rows vanish at once, or Consul's
+// index goes backwards, removals wait for [SettleTime].
 //
-// When many rows vanish at once, or Consul's index goes backwards, removals wait for [SettleTime].
+// Keys have no room for a mark. A [record] for each prefix tells the next leader that the receiver's keys are copies.
+// Without a valid record, nothing is overwritten or deleted until the operator confirms.
 package consul

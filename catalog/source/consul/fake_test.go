@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,7 +15,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/client"
 	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
@@ -22,10 +25,12 @@ import (
 // fakeConsul imitates a Consul agent, with fault injection.
 type fakeConsul struct {
 	*httptest.Server
-	mu    sync.Mutex
-	rows  *table
-	shift uint64 // subtracted from reported indexes
-	lost  bool   // serve an empty catalog
+	mu       sync.Mutex
+	rows     *table
+	restored notify.Notifier
+	refuse   bool           // refuse all writes
+	sent     map[string]int // bytes of responses, by path
+	lost     bool           // serve an empty catalog
 	// faults lists the outcomes of the next requests: an HTTP status, or 0 for a slow response.
 	faults    []int
 	conns     atomic.Int64
@@ -36,7 +41,7 @@ type fakeConsul struct {
 const maxClientConns = 200
 
 func newFakeConsul(t *testing.T) *fakeConsul {
-	f := &fakeConsul{rows: newTable(t)}
+	f := &fakeConsul{rows: newTable(t), sent: map[string]int{}}
 	f.Server = httptest.NewUnstartedServer(f)
 	f.Config.ConnState = func(c net.Conn, state http.ConnState) {
 		switch state {
@@ -55,6 +60,15 @@ func newFakeConsul(t *testing.T) *fakeConsul {
 	return f
 }
 
+func (f *fakeConsul) client(t *testing.T) *client.Client {
+	api, err := client.New(client.Config{Addr: f.URL, MaxConns: MaxConns, Timeout: 10 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(api.Close)
+	return api
+}
+
 // do changes rows. Like Consul's agents, it then removes unknown rows from the agents' nodes.
 func (f *fakeConsul) do(change func(*table)) {
 	f.mu.Lock()
@@ -70,12 +84,27 @@ func (f *fakeConsul) do(change func(*table)) {
 	}
 }
 
-// resetIndex restarts the indexes, as a snapshot restore does.
+// resetIndex stores all rows again under low indexes, and wakes blocking queries, as a snapshot restore does.
 func (f *fakeConsul) resetIndex() {
-	f.do(func(b *table) {
-		f.shift = b.index - 1
-		b.set("consul1 10.1.0." + strconv.FormatUint(b.index%200+1, 10)) // wakes blocking queries
-	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	old, all := f.rows.state.Snapshot(), &command.Batch{}
+	for _, h := range HostsOf(old) {
+		all.Commands = append(all.Commands, &command.Register{Node: *h.Node})
+		for _, i := range h.Instances {
+			all.Commands = append(all.Commands, &command.Register{Node: *h.Node, Instance: i})
+		}
+		all.Commands = append(all.Commands, &command.Register{Node: *h.Node, Checks: h.Checks})
+	}
+	pairs, _ := old.Pairs("")
+	for _, p := range pairs {
+		all.Commands = append(all.Commands, &command.SetKey{Key: []byte(p.Key), Value: p.Value})
+	}
+	ids := f.rows.ids
+	f.rows = newTable(f.rows.t)
+	f.rows.ids = ids
+	f.rows.apply(all)
+	f.restored.Notify()
 }
 
 func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -84,10 +113,13 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(f.faults) > 0 {
 		status, f.faults = f.faults[0], f.faults[1:]
 	}
+	if f.refuse && r.Method != http.MethodGet {
+		status = http.StatusForbidden
+	}
 	f.mu.Unlock()
 	switch {
 	case status > 0:
-		http.Error(w, "rpc error making call: No cluster leader", status)
+		http.Error(w, http.StatusText(status), status)
 		return
 	case status == 0:
 		if wait.Sleep(r.Context(), 50*time.Millisecond) != nil {
@@ -95,50 +127,69 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	body, _ := io.ReadAll(r.Body)
-	switch key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/"); {
-	case isKey && r.Method == http.MethodGet:
-		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
-			pairs, queryIndex := s.Pairs(key)
-			out := []map[string]any{}
-			for _, p := range pairs {
-				out = append(out, map[string]any{"Key": p.Key, "Value": p.Value, "Flags": p.Flags})
-			}
-			return out, queryIndex
-		})
-	case isKey && r.Method == http.MethodPut:
-		f.do(func(b *table) { b.apply(&command.SetKey{Key: []byte(key), Value: body}) })
-		io.WriteString(w, "true")
+	key, isKey := strings.CutPrefix(r.URL.Path, kvRoute)
+	switch {
+	case r.Method == http.MethodGet:
+		f.block(w, r)
 	case isKey:
-		f.do(func(b *table) { b.apply(&command.DeleteKey{Key: []byte(key)}) })
-		io.WriteString(w, "true")
-	case r.URL.Path == nodesRoute:
-		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
-			out := []wireHost{}
-			for _, h := range HostsOf(s) {
-				if !f.lost {
-					out = append(out, wiredHost(h))
-				}
-			}
-			return out, s.RowsIndex()
-		})
-	case strings.HasPrefix(r.URL.Path, "/v1/health/"):
-		node, ofNode := strings.CutPrefix(r.URL.Path, "/v1/health/node/")
-		f.block(w, r, func(s *state.Snapshot) (any, state.QueryIndex) {
-			checks, queryIndex := s.ChecksIn(catalog.Critical)
-			if ofNode {
-				checks = s.ChecksOn(node)
-			}
-			out := []nodeCheck{}
-			for _, k := range checks {
-				c := Change{Register: &command.Register{Checks: []*catalog.Check{k}}}
-				_, body := c.request("")
-				out = append(out, nodeCheck{k.Node, body.(wireRegister).Checks[0]})
-			}
-			return out, queryIndex
-		})
+		index, _ := strconv.ParseUint(r.URL.Query().Get("cas"), 10, 64)
+		var c command.Command = &command.SetKey{Key: []byte(key), Value: body, CAS: r.URL.Query().Has("cas"), Index: index}
+		if r.Method == http.MethodDelete {
+			c = &command.DeleteKey{Key: []byte(key), CAS: r.URL.Query().Has("cas"), Index: index}
+		}
+		f.do(func(b *table) { io.WriteString(w, strconv.FormatBool(b.apply(c).OK)) })
 	default:
 		f.write(w, r.URL.Path, body)
 	}
+}
+
+// find answers a read. As in Consul, most indexes are those of whole tables.
+func (f *fakeConsul) find(r *http.Request) (any, state.QueryIndex) {
+	s := f.rows.state.Snapshot()
+	dir, name := path.Split(r.URL.Path)
+	rows := []listed{}
+	switch key, isKey := strings.CutPrefix(r.URL.Path, kvRoute); {
+	case isKey && len(r.URL.Query()) == 0:
+		_, all := s.Pairs("")
+		return nil, all
+	case isKey:
+		return s.Pairs(key)
+	case r.URL.Path == nodesRoute:
+		out := []wireHost{}
+		for _, h := range HostsOf(s) {
+			if !f.lost {
+				out = append(out, wiredHost(h))
+			}
+		}
+		return out, s.RowsIndex()
+	case dir == nodeRoute && s.Node(name) != nil:
+		return wiredHost(Host{s.Node(name), s.InstancesOn(name), s.ChecksOn(name)}), s.RowsIndex()
+	case dir == "/v1/catalog/node/":
+		return s.Node(name), s.RowsIndex()
+	case r.URL.Path == "/v1/catalog/nodes":
+		nodes, index := s.Nodes()
+		for _, n := range nodes {
+			rows = append(rows, listed{n.Name, n.ModifyIndex})
+		}
+		return rows, index
+	case r.URL.Path == "/v1/catalog/services":
+		names, _ := s.Services()
+		return names, s.RowsIndex()
+	case dir == "/v1/catalog/service/":
+		for _, i := range s.InstancesOf(name) {
+			if !r.URL.Query().Has("tag") {
+				rows = append(rows, listed{i.Node, i.ModifyIndex})
+			}
+		}
+		return rows, s.ServiceIndex(name)
+	case dir == "/v1/health/state/":
+		checks, index := s.ChecksIn(catalog.Status(name))
+		for _, c := range checks {
+			rows = append(rows, listed{c.Node, c.ModifyIndex})
+		}
+		return rows, index
+	}
+	return nil, state.QueryIndex{}
 }
 
 func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
@@ -170,26 +221,31 @@ func (f *fakeConsul) write(w http.ResponseWriter, path string, body []byte) {
 }
 
 // block responds when the result is newer than the requested index, or the wait time has passed.
-func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request, find func(*state.Snapshot) (any, state.QueryIndex)) {
+func (f *fakeConsul) block(w http.ResponseWriter, r *http.Request) {
 	past, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
 	longest, _ := time.ParseDuration(r.URL.Query().Get("wait"))
 	over := time.After(longest)
-	f.mu.Lock()
-	began := f.shift
-	f.mu.Unlock()
 	for {
 		f.mu.Lock()
-		snap, shift := f.rows.state.Snapshot(), f.shift
-		found, queryIndex := find(snap)
+		found, index := f.find(r)
+		restored := f.restored.Changed()
 		f.mu.Unlock()
-		index := max(queryIndex.Index, shift+1) - shift
-		if past == 0 || index > past || shift != began {
-			w.Header().Set("X-Consul-Index", strconv.FormatUint(index, 10))
-			_ = json.NewEncoder(w).Encode(found)
+		if index.Index == 0 {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		if index.Index != past {
+			text, _ := json.Marshal(found)
+			f.mu.Lock()
+			f.sent[r.URL.Path] += len(text)
+			f.mu.Unlock()
+			w.Header().Set("X-Consul-Index", strconv.FormatUint(index.Index, 10))
+			w.Write(text)
 			return
 		}
 		select {
-		case <-queryIndex.Changed:
+		case <-index.Changed:
+		case <-restored:
 		case <-over:
 			past = 0
 		case <-r.Context().Done():

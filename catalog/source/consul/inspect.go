@@ -7,13 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/pkg/wait"
 )
 
 // Difference is something that clients see differently on the two sides. A side that lacks it has "-".
@@ -24,35 +26,65 @@ func CompareServices(consul, muster []Host) []Difference {
 	return Compare("service ", describeEndpoints(consul), describeEndpoints(muster))
 }
 
-// describeEndpoints returns the health and tags of each endpoint.
+// CompareAgents returns the differences between what the two agents of one node have registered themselves. Copies do
+// not count, because they vanish with the agent that they come from.
+func CompareAgents(consul, muster []Host, node string) (out []Difference, found bool) {
+	own := func(side []Host) map[string]string {
+		n := slices.IndexFunc(side, func(h Host) bool { return !h.copied(nil) && catalog.EqualFold(h.Node.Name, node) })
+		if n < 0 {
+			return map[string]string{}
+		}
+		found = true
+		described := map[string]string{"node " + node: "registered"}
+		for at, text := range describeEndpoints(side[n : n+1]) {
+			described["service "+at] = text
+		}
+		return described
+	}
+	out = Compare("", own(consul), own(muster))
+	return out, found
+}
+
+// describeEndpoints returns the health and tags of each endpoint. If a copy stands in for a side's own instance, both
+// are named.
 func describeEndpoints(side []Host) map[string]string {
-	out := map[string]string{}
+	own, copies := map[string][]string{}, map[string][]string{}
 	for n := range side {
 		h := &side[n]
 		for _, i := range h.Instances {
 			if catalog.EqualFold(i.Name, catalog.ServersService) {
 				continue
 			}
-			e := h.endpoint(i)
-			tags := slices.Sorted(slices.Values(i.Tags))
+			e, to := h.endpoint(i), own
+			if h.copied(i) {
+				to = copies
+			}
 			at := fmt.Sprintf("%s %s:%d", e.service, e.address, e.port)
-			out[at] = joinedOnce(out[at], strings.TrimSpace(string(h.health(i))+" "+strings.Join(tags, ",")))
+			to[at] = append(to[at], strings.TrimSpace(string(h.health(i))+" "+strings.Join(slices.Sorted(slices.Values(i.Tags)), ",")))
+		}
+	}
+	joined := func(texts []string) string {
+		return strings.Join(slices.Compact(slices.Sorted(slices.Values(texts))), " and ")
+	}
+	out := map[string]string{}
+	for at, texts := range copies {
+		out[at] = joined(texts)
+	}
+	for at, texts := range own {
+		if copied, is := out[at]; is {
+			out[at] = joined(texts) + ", but its copy is " + copied
+		} else {
+			out[at] = joined(texts)
 		}
 	}
 	return out
 }
 
-func joinedOnce(have, more string) string {
-	if have == "" || have == more {
-		return more
-	}
-	return have + " and " + more
-}
-
 // Compare returns the entries whose values differ, sorted by name.
 func Compare(what string, consul, muster map[string]string) []Difference {
 	var out []Difference
-	names := maps.Clone(consul)
+	names := map[string]string{}
+	maps.Copy(names, consul)
 	maps.Copy(names, muster)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if c, m := consul[name], muster[name]; c != m {
@@ -62,16 +94,10 @@ func Compare(what string, consul, muster map[string]string) []Difference {
 	return out
 }
 
-// Names returns the DNS names, without the domain, of all services and of Consul's nodes. It omits muster's nodes,
-// which have other names in Consul.
-func Names(consul, muster []Host) []string {
+// ServiceNames returns the DNS names, without the domain, of all services.
+func ServiceNames(hosts []Host) []string {
 	names := map[string]bool{}
-	for _, h := range consul {
-		if !h.copied(nil) && catalog.ValidNodeName(h.Node.Name) == nil {
-			names[h.Node.Name+".node."] = true
-		}
-	}
-	for _, h := range slices.Concat(consul, muster) {
+	for _, h := range hosts {
 		for _, i := range h.Instances {
 			if !catalog.EqualFold(i.Name, catalog.ServersService) && catalog.ValidServiceName(i.Name) == nil {
 				names[catalog.Fold(i.Name)+".service."] = true
@@ -81,24 +107,52 @@ func Names(consul, muster []Host) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// Read returns the whole catalog from an agent of either side.
-func Read(ctx context.Context, api *client.Client) ([]Host, error) {
-	body, _, err := api.Blocking(ctx, client.Read{Path: nodesRoute, Whole: true}, 0)
-	if err != nil {
-		return nil, err
+// NodeNames returns the DNS names, without the domain, of both sides' nodes. It omits servers of muster that run
+// nothing else, which no client of Consul asks for.
+func NodeNames(consul, muster []Host) []string {
+	names := map[string]bool{}
+	muster = slices.DeleteFunc(slices.Clone(muster), func(h Host) bool {
+		return len(h.Instances) == 1 && h.Instances[0].ID == catalog.ServersService
+	})
+	for _, h := range slices.Concat(consul, muster) {
+		if !h.copied(nil) && catalog.ValidNodeName(h.Node.Name) == nil {
+			names[catalog.Fold(h.Node.Name)+".node."] = true
+		}
 	}
-	return newReader().read(body)
+	return slices.Sorted(maps.Keys(names))
+}
+
+// Read returns the whole catalog from an agent of either side.
+func Read(ctx context.Context, agent *client.Client) ([]Host, error) {
+	hosts, _, err := readHosts(ctx, agent)
+	return hosts, err
+}
+
+// ApplyAgentChecks makes a check in hosts critical if it is critical at the agent. After a restart of an agent, the
+// catalog shows the results of its former run for a few seconds.
+func ApplyAgentChecks(ctx context.Context, agent *client.Client, hosts []Host) error {
+	checks, err := agent.AgentChecks(ctx, client.Query{})
+	for _, h := range hosts {
+		for n, c := range h.Checks {
+			if local, is := checks[c.ID]; is && catalog.EqualFold(local.Node, c.Node) && local.Status == string(catalog.Critical) {
+				failed := *c
+				failed.Status = catalog.Critical
+				h.Checks[n] = &failed
+			}
+		}
+	}
+	return err
 }
 
 // ReadKeys returns the keys under prefix from an agent of either side. Each is rendered as text that differs whenever
 // value or flags differ.
-func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[string]string, error) {
-	keys, _, err := readKeys(ctx, api, prefix, 0)
+func ReadKeys(ctx context.Context, agent *client.Client, prefix string) (map[string]string, error) {
+	set, err := readKeys(ctx, agent, prefix)
 	if err != nil {
 		return nil, err
 	}
-	out := make(map[string]string, len(keys))
-	for key, v := range keys {
+	out := make(map[string]string, len(set.keys))
+	for key, v := range set.keys {
 		out[key] = fmt.Sprintf("%.60q", v.Value)
 		if len(v.Value) > 60 {
 			out[key] += fmt.Sprintf("… (%d bytes, SHA-256 %.8x)", len(v.Value), sha256.Sum256(v.Value))
@@ -110,42 +164,94 @@ func ReadKeys(ctx context.Context, api *client.Client, prefix string) (map[strin
 	return out, nil
 }
 
-// reappearWindow is how long RemoveCopies watches for copies to reappear.
-const reappearWindow = 3 * time.Second
+// digest returns a short text that differs whenever the parts differ.
+func digest(parts ...string) string {
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
+}
 
-// ErrReturned is returned by RemoveCopies if the copies are recreated.
-var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
+// ReadQueries returns the prepared queries by ID, each as text that differs whenever they differ, and the DNS names of
+// those that are no templates.
+func ReadQueries(ctx context.Context, agent *client.Client) (queries map[string]string, names []string, err error) {
+	var rows []api.PreparedQuery
+	if _, err := readJSON(ctx, agent, client.Read{Path: "/v1/query"}, 0, &rows); err != nil {
+		return nil, nil, err
+	}
+	queries = map[string]string{}
+	for _, q := range rows {
+		sum := digest(fmt.Sprintf("%+v %+v %+v %t", q.Template, q.Service, q.DNS, q.Token != ""))
+		queries[q.ID] = fmt.Sprintf("%q for %s (%s)", q.Name, q.Service.Service, sum)
+		if q.Template.Type == "" {
+			names = append(names, q.ID+".query.")
+		}
+	}
+	return queries, names, nil
+}
 
-// RemoveCopies removes all copied nodes from an agent's catalog, and returns their names. It relies only on their
-// marks.
-func RemoveCopies(ctx context.Context, api *client.Client, datacenter string) (names []string, err error) {
-	hosts, err := Read(ctx, api)
-	if err != nil {
+// builtinPrefix starts the IDs of the policies that each side brings itself.
+const builtinPrefix = "00000000-0000-0000-0000-0000000000"
+
+// ReadACLs returns the policies, roles and unexpired tokens by kind and ID, each as text that differs whenever their
+// permissions differ. It has no secrets. It returns nil if ACLs are off.
+func ReadACLs(ctx context.Context, agent *client.Client) (map[string]string, error) {
+	policies, err := agent.Policies().List(ctx, client.Query{})
+	if e, is := errors.AsType[*client.Error](err); is && e.Status == http.StatusUnauthorized {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
-	for _, h := range hosts {
-		if h.Node.Copied() {
-			names = append(names, h.Node.Name)
-		}
-	}
-	err = summarize(parallel(len(names), func(i int) error {
-		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
+	policies = slices.DeleteFunc(policies, func(p acl.Policy) bool { return strings.HasPrefix(p.ID, builtinPrefix) })
+	err = summarize(parallel(len(policies), func(i int) (err error) { // the list has no rules
+		policies[i], err = agent.Policies().Read(ctx, policies[i].ID, client.Query{})
+		return err
 	}))
-	if err != nil || len(names) == 0 {
-		return names, err
+	roles, rolesErr := agent.Roles().List(ctx, client.Query{})
+	tokens, tokensErr := agent.Tokens().List(ctx, client.Query{})
+	if err := cmp.Or(err, rolesErr, tokensErr); err != nil {
+		return nil, err
 	}
-	for end := time.Now().Add(reappearWindow); time.Now().Before(end); {
-		if hosts, err = Read(ctx, api); err != nil {
-			return names, err
-		}
-		for _, h := range hosts {
-			if h.Node.Copied() {
-				return names, fmt.Errorf("%s: %w", h.Node.Name, ErrReturned)
-			}
-		}
-		if err := wait.Sleep(ctx, reappearWindow/10); err != nil {
-			return names, err
+	out := map[string]string{}
+	for _, p := range policies {
+		out["policy "+p.ID] = fmt.Sprintf("%q (%s)", p.Name, digest(append(slices.Sorted(slices.Values(p.Datacenters)), p.Rules)...))
+	}
+	for _, r := range roles {
+		out["role "+r.ID] = fmt.Sprintf("%q with %s", r.Name, describeGrants(r.Grants, nil))
+	}
+	for _, t := range tokens {
+		if t.ExpirationTime == nil || t.ExpirationTime.After(time.Now()) {
+			out["token "+t.AccessorID] = "with " + describeGrants(t.Grants, t.Roles)
 		}
 	}
-	return names, ctx.Err()
+	return out, nil
+}
+
+func describeGrants(g acl.Grants, roles []acl.Link) string {
+	var parts []string
+	for _, l := range g.Policies {
+		parts = append(parts, "policy "+l.Name)
+	}
+	for _, l := range roles {
+		parts = append(parts, "role "+l.Name)
+	}
+	for _, s := range g.ServiceIdentities {
+		parts = append(parts, fmt.Sprint("service ", s.ServiceName, slices.Sorted(slices.Values(s.Datacenters))))
+	}
+	for _, n := range g.NodeIdentities {
+		parts = append(parts, fmt.Sprintf("node %s[%s]", n.NodeName, n.Datacenter))
+	}
+	for _, t := range g.TemplatedPolicies {
+		variables := cmp.Or(t.TemplateVariables, &acl.TemplateVariables{})
+		parts = append(parts, fmt.Sprint(t.TemplateName, *variables, slices.Sorted(slices.Values(t.Datacenters))))
+	}
+	slices.Sort(parts)
+	return cmp.Or(strings.Join(parts, ", "), "no permissions")
+}
+
+// CompareACLs returns the differences in Consul's policies, roles and tokens. muster may have more, such as its first
+// management token.
+func CompareACLs(consul, muster map[string]string) []Difference {
+	if (consul == nil) != (muster == nil) {
+		state := map[bool]string{true: "on", false: "off"}
+		return []Difference{{"acls", state[consul != nil], state[muster != nil]}}
+	}
+	return slices.DeleteFunc(Compare("", consul, muster), func(d Difference) bool { return consul[d.What] == "" })
 }

@@ -1,11 +1,12 @@
 package consul
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -18,78 +19,41 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// Owners of keys.
-const (
-	OwnerConsul = "consul"
-	OwnerMuster = "muster"
-)
-
-// KeyPrefix is a key prefix that is copied from its owner to the other side. Locks are not copied, because a lock on
-// both sides could be held twice.
-type KeyPrefix struct{ Prefix, Owner string }
-
-// value is the copied part of a key.
-type value struct {
-	Value []byte
-	Flags uint64
-}
-
-// planKeys returns the sorted keys to write and to delete so that have matches want.
-func planKeys(want, have map[string]value) (write, remove []string) {
-	for key, v := range want {
-		if old, there := have[key]; !there || old.Flags != v.Flags || !bytes.Equal(old.Value, v.Value) {
-			write = append(write, key)
-		}
-	}
-	for key := range have {
-		if _, there := want[key]; !there {
-			remove = append(remove, key)
-		}
-	}
-	slices.Sort(write)
-	slices.Sort(remove)
-	return write, remove
-}
-
 // keyCopier copies one prefix.
 type keyCopier struct {
-	KeyPrefix
+	keyPlanner
 	*musterSide
 	api    *client.Client
+	log    *slog.Logger
 	report func(error)
-
-	lossGuard lossGuard // used only by run
-
-	mu      sync.Mutex
-	theirs  map[string]value // nil until Consul has answered
-	resets  int              // how often Consul's index went backwards
-	changed notify.Notifier
 }
 
 func (k *keyCopier) run(ctx context.Context) {
+	var theirs notify.Notifier
 	var work sync.WaitGroup
-	work.Go(func() { k.follow(ctx) })
+	work.Go(func() { k.watch(ctx, &theirs) })
 	defer work.Wait()
 	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
 	for ctx.Err() == nil {
-		k.mu.Lock()
-		theirs, resets, changed := k.theirs, k.resets, k.changed.Changed()
-		k.mu.Unlock()
-		pairs, queryIndex := k.snapshot().Pairs(k.Prefix)
-		if theirs != nil {
-			held, err := k.copy(ctx, theirs, ourKeys(pairs), resets, time.Now())
-			if ctx.Err() != nil {
+		snap, changed := k.snapshot(), theirs.Changed()
+		_, ours := snap.Pairs(k.Prefix)
+		_, record := snap.Pair(recordKey(k.Prefix))
+		held, err := k.round(ctx, time.Now())
+		if ctx.Err() != nil {
+			return
+		}
+		if problem := errors.Join(held, err); problem != nil {
+			k.report(fmt.Errorf("keys below %q: %w", k.Prefix, problem))
+		} else {
+			k.report(nil)
+		}
+		if err != nil {
+			if wait.Sleep(ctx, retry.Next()) != nil {
 				return
 			}
-			k.report(errors.Join(held, err))
-			if err != nil {
-				if wait.SleepOrWake(ctx, retry.Next(), changed) != nil {
-					return
-				}
-				continue
-			}
-			retry.Reset()
+			continue
 		}
+		retry.Reset()
 		pause := idleInterval
 		if held := time.Until(k.lossGuard.until); held > 0 {
 			pause = min(held, idleInterval)
@@ -97,7 +61,8 @@ func (k *keyCopier) run(ctx context.Context) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
-		case <-queryIndex.Changed:
+		case <-ours.Changed:
+		case <-record.Changed:
 		case <-changed:
 		case <-timer.C:
 		}
@@ -105,149 +70,170 @@ func (k *keyCopier) run(ctx context.Context) {
 	}
 }
 
-func ourKeys(pairs []*catalog.Pair) map[string]value {
-	out := make(map[string]value, len(pairs))
+// watch notifies when Consul's keys change, or cannot be read. Each round reads them itself, so that it sees the writes
+// of the round before.
+func (k *keyCopier) watch(ctx context.Context, changed *notify.Notifier) {
+	read := client.Read{Path: kvRoute, Key: k.Prefix, Query: url.Values{"keys": {""}, "separator": {"/"}}}
+	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
+	for index := uint64(0); ctx.Err() == nil; {
+		_, at, err := k.api.Blocking(ctx, read, index)
+		if at != index {
+			changed.Notify()
+		}
+		if index = at; err == nil { // after a failure it is 0, so the retry does not block
+			retry.Reset()
+		} else if wait.Sleep(ctx, retry.Next()) != nil {
+			return
+		}
+	}
+}
+
+const kvRoute = "/v1/kv/"
+
+// readKeys returns the keys under prefix.
+func readKeys(ctx context.Context, api *client.Client, prefix string) (keySet, error) {
+	var rows []struct {
+		Key string
+		value
+	}
+	at, err := readJSON(ctx, api, client.Read{Path: kvRoute, Key: prefix, Query: url.Values{"recurse": {""}}}, 0, &rows)
+	out := keySet{make(map[string]value, len(rows)), at}
+	for _, r := range rows {
+		if !isRecord(r.Key) {
+			out.keys[r.Key] = r.value
+		}
+	}
+	return out, err
+}
+
+// readJSON waits until a result is newer than index, decodes it and returns its index. A 404 leaves into unchanged. A
+// result that ACLs have filtered is an error.
+func readJSON[T any](ctx context.Context, api *client.Client, read client.Read, index uint64, into *T) (uint64, error) {
+	read.Whole = true
+	body, at, err := api.Blocking(ctx, read, index)
+	if err != nil || len(body) == 0 {
+		return at, err
+	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return 0, fmt.Errorf("the answer of %s to %s cannot be read: %w", api.Addr(), read.Path, err)
+	}
+	return at, nil
+}
+
+func ourKeys(pairs []*catalog.Pair) keySet {
+	out := keySet{keys: make(map[string]value, len(pairs))}
 	for _, p := range pairs {
-		out[p.Key] = value{p.Value, p.Flags}
+		if !isRecord(p.Key) {
+			out.keys[p.Key], out.index = value{p.Value, p.Flags, p.Session, p.ModifyIndex}, max(out.index, p.ModifyIndex)
+		}
 	}
 	return out
 }
 
-// follow reads Consul's keys whenever they change.
-func (k *keyCopier) follow(ctx context.Context) {
-	index, past := uint64(0), uint64(0)
-	retry := wait.Backoff{Min: firstRetry, Max: lastRetry}
-	for ctx.Err() == nil {
-		keys, at, err := readKeys(ctx, k.api, k.Prefix, past)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			past = 0 // do not block on the retry: the next change may be far off
-			k.report(err)
-			if wait.Sleep(ctx, retry.Next()) != nil {
-				return
-			}
-			continue
-		}
-		k.mu.Lock()
-		if at < index {
-			k.resets++
-		}
-		k.theirs = keys
-		k.changed.Notify()
-		k.mu.Unlock()
-		index, past = at, at
-		retry.Reset()
-	}
-}
-
-// readKeys blocks until the keys under prefix are newer than index, and returns them.
-func readKeys(ctx context.Context, api *client.Client, prefix string, index uint64) (map[string]value, uint64, error) {
-	body, at, err := api.Blocking(ctx, client.Read{Path: "/v1/kv/", Key: prefix, Query: map[string][]string{"recurse": {""}}, Whole: true}, index)
+// round compares the sides and copies once. held explains what was left as it is.
+func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) {
+	theirs, err := readKeys(ctx, k.api, k.Prefix)
 	if err != nil {
-		return nil, 0, fmt.Errorf("keys below %q: %w", prefix, err)
+		return nil, err
 	}
-	var rows []struct {
-		Key   string
-		Value []byte
-		Flags uint64
+	snap := k.snapshot()
+	stored, index := loadRecord(snap, k.KeyPrefix)
+	r := stored
+	if lost, err := k.consulLostData(ctx, theirs.index, r.consulIndex()); err != nil {
+		return nil, err
+	} else if lost {
+		r = record{Owner: r.Owner, Lineage: r.Lineage, Phase: waiting}
 	}
-	if body != nil {
-		if err := json.Unmarshal(body, &rows); err != nil {
-			return nil, 0, fmt.Errorf("keys below %q: %w", prefix, err)
-		}
-	}
-	out := make(map[string]value, len(rows))
-	for _, r := range rows {
-		out[r.Key] = value{r.Value, r.Flags}
-	}
-	return out, at, nil
-}
-
-// copy makes the other side's keys match the owner's. held explains why deletions were withheld.
-func (k *keyCopier) copy(ctx context.Context, theirs, ours map[string]value, resets int, now time.Time) (held, err error) {
-	want, have := theirs, ours
+	pairs, _ := snap.Pairs(k.Prefix)
+	owner, receiver, write := theirs, ourKeys(pairs), k.writeOurs
 	if k.Owner == OwnerMuster {
-		want, have, resets = ours, theirs, 0
+		owner, receiver, write = receiver, owner, k.writeTheirs
 	}
-	write, remove := planKeys(want, have)
-	if held = k.holds(len(want), len(have), len(remove), resets, now); held != nil {
-		remove = nil
+	p := k.plan(r, owner, receiver, now)
+	if p.record != stored {
+		if res, err := k.raft.Apply(ctx, p.record.store(k.Prefix, index)); err != nil {
+			return nil, fmt.Errorf("write %s: %w", recordKey(k.Prefix), err)
+		} else if !res.OK {
+			return k.round(ctx, now) // the operator has just confirmed
+		}
 	}
-	if k.Owner == OwnerConsul {
-		return held, k.writeOurs(ctx, want, write, remove)
+	if p.record.Phase == copying && r.Phase != copying || r.Confirmed {
+		k.log.Info("copying keys", "prefix", k.Prefix, "from", k.Owner, "confirmed", r.Confirmed, "writes", len(p.write), "deletes", len(p.remove))
+	} else if len(p.remove) > 0 {
+		k.log.Info("deleting copies of deleted keys", "in", k.receiver(), "keys", len(p.remove), "first", p.remove[0])
 	}
-	return held, k.writeTheirs(ctx, want, write, remove)
+	if q := p.record.Question; q != "" {
+		held = fmt.Errorf("%s. Make both sides equal, or let %s win: muster consul confirm -owner %[2]s %q", q, k.Owner, k.Prefix)
+	}
+	if len(p.locked) > 0 {
+		held = errors.Join(held, fmt.Errorf("sessions in %s hold %s, which the sync leaves alone. Move their programs to %s", k.receiver(), someOf(p.locked), k.Owner))
+	}
+	return held, write(ctx, &p, owner, receiver)
 }
 
-// holds returns why deletions must wait, or nil. Unlike services, lost keys are not rewritten automatically. So if the
-// owner has no keys at all, more than fewRows copies stay indefinitely: the owner may be new or may have lost its data.
-func (k *keyCopier) holds(owned, copies, lost, resets int, now time.Time) error {
-	suspect := k.lossGuard.holds(lost, copies, resets, now)
-	switch {
-	case owned == 0 && lost > fewRows:
-		return fmt.Errorf("%s owns the keys below %q and has none: the %d copies stay. To remove them, delete them on the other side", k.Owner, k.Prefix, lost)
-	case suspect && lost > 0:
-		return fmt.Errorf("%d of %d keys below %q are missing at once at %s: they are kept until %s", lost, copies, k.Prefix, k.Owner, k.lossGuard.until.UTC().Format(time.DateTime+"Z"))
+// consulLostData reports whether Consul was restored or rebuilt since its keys reached an index. The index of a prefix
+// also drops when Consul forgets deleted keys. That of a missing key covers all keys, and does not.
+func (k *keyCopier) consulLostData(ctx context.Context, now, reached uint64) (bool, error) {
+	if now >= reached {
+		return false, nil
 	}
-	return nil
+	_, all, err := k.api.Blocking(ctx, client.Read{Path: kvRoute, Key: k.Prefix + "muster-no-such-key"}, 0)
+	return all < reached, err
 }
 
-func (k *keyCopier) writeTheirs(ctx context.Context, values map[string]value, write, remove []string) error {
-	err := summarize(parallel(len(write), func(i int) error {
-		v := values[write[i]]
-		_, err := k.api.SetKey(ctx, write[i], v.Value, v.Flags, client.Write{})
-		return err
-	}))
+// Every write names the index that the receiver's key had in the plan. Locking a key changes that index.
+
+func errChanged(key string) error {
+	return fmt.Errorf("key %q was changed by somebody else during the copy, or the token may not read it", key)
+}
+
+func (k *keyCopier) writeTheirs(ctx context.Context, p *keyPlan, owner, receiver keySet) error {
+	each := func(keys []string, do func(string, client.Write) (bool, error)) error {
+		return summarize(parallel(len(keys), func(i int) error {
+			done, err := do(keys[i], client.Write{CAS: true, Index: receiver.keys[keys[i]].ModifyIndex})
+			if err == nil && !done {
+				return errChanged(keys[i])
+			}
+			return err
+		}))
+	}
+	err := each(p.write, func(key string, w client.Write) (bool, error) {
+		return k.api.SetKey(ctx, key, owner.keys[key].Value, owner.keys[key].Flags, w)
+	})
 	if err != nil {
 		return err
 	}
-	return summarize(parallel(len(remove), func(i int) error {
-		_, err := k.api.DeleteKey(ctx, remove[i], client.Write{})
-		return err
-	}))
+	return each(p.remove, func(key string, w client.Write) (bool, error) { return k.api.DeleteKey(ctx, key, w) })
 }
 
-// maxKeyBatch bounds the bytes of values in one log entry.
+// maxKeyBatch bounds the bytes of keys and values in one log entry.
 const maxKeyBatch = 256 << 10
 
-func (k *keyCopier) writeOurs(ctx context.Context, theirs map[string]value, write, remove []string) error {
-	batch, size := &command.Batch{}, 0
+func (k *keyCopier) writeOurs(ctx context.Context, p *keyPlan, owner, receiver keySet) error {
 	var errs []error
-	flush := func() error {
-		if len(batch.Commands) == 0 {
-			return nil
-		}
-		res, err := k.raft.Apply(ctx, batch)
-		for _, out := range res.Batch {
-			errs = append(errs, out.Err)
-		}
-		batch, size = &command.Batch{}, 0
-		return err
-	}
-	add := func(c command.Command, bytes int) error {
-		if size > 0 && size+bytes > maxKeyBatch || len(batch.Commands) == batchSize {
-			if err := flush(); err != nil {
-				return err
+	for keys := slices.Concat(p.write, p.remove); len(keys) > 0; {
+		batch, size := &command.Batch{}, 0
+		for _, key := range keys[:min(len(keys), batchSize)] {
+			v, write := owner.keys[key]
+			if size += len(key) + len(v.Value); size > maxKeyBatch && len(batch.Commands) > 0 {
+				break
+			}
+			if index := receiver.keys[key].ModifyIndex; write {
+				batch.Commands = append(batch.Commands, &command.SetKey{Key: []byte(key), Value: v.Value, Flags: v.Flags, CAS: true, Index: index})
+			} else {
+				batch.Commands = append(batch.Commands, &command.DeleteKey{Key: []byte(key), CAS: true, Index: index})
 			}
 		}
-		batch.Commands, size = append(batch.Commands, c), size+bytes
-		return nil
-	}
-	for _, key := range write {
-		v := theirs[key]
-		if err := add(&command.SetKey{Key: []byte(key), Value: v.Value, Flags: v.Flags}, len(v.Value)); err != nil {
+		res, err := k.raft.Apply(ctx, batch)
+		if err != nil {
 			return err
 		}
-	}
-	for _, key := range remove {
-		if err := add(&command.DeleteKey{Key: []byte(key)}, len(key)); err != nil {
-			return err
+		for i, out := range res.Batch {
+			if errs = append(errs, out.Err); out.Err == nil && !out.OK {
+				errs = append(errs, errChanged(keys[i]))
+			}
 		}
-	}
-	if err := flush(); err != nil {
-		return err
+		keys = keys[len(batch.Commands):]
 	}
 	return summarize(errs)
 }
@@ -258,6 +244,9 @@ func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
 		return "", false
 	}
 	in := func(key []byte, tree bool) {
+		if isRecord(string(key)) {
+			return
+		}
 		i := slices.IndexFunc(prefixes, func(p string) bool {
 			return strings.HasPrefix(string(key), p) || tree && strings.HasPrefix(p, string(key))
 		})

@@ -14,11 +14,13 @@ import (
 	"muster/catalog"
 	"muster/catalog/client"
 	"muster/catalog/command"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
-// Source receives the sync status. Both methods report whether the state changed.
+// Source receives the sync status. The results say whether the state changed.
 type Source interface {
+	SetServices(services int)
 	MarkCurrent(services int) bool
 	MarkStale(cause error) bool
 }
@@ -57,10 +59,17 @@ func New(cfg Config) *Mirror {
 // Run copies until ctx ends. Only the leader may run it. The next leader recognizes existing copies by their marks.
 func (m *Mirror) Run(ctx context.Context) {
 	m.mu.Lock()
-	m.problems = map[string]error{"": errNoAnswer}
+	m.problems = map[string]error{partRead: errNoAnswer, partPull: errNoAnswer, partPush: errNoAnswer}
+	for _, p := range m.cfg.Keys {
+		m.problems[partKeys+p.Prefix] = errNoAnswer
+	}
 	m.mu.Unlock()
 	ours := &musterSide{m.cfg.Raft, m.cfg.Snapshot}
-	theirs := newConsulSide(m.cfg.Consul, m.cfg.ConsulDatacenter)
+	if !ours.keepRecords(ctx, m.cfg.Keys, true, func(err error) { m.setStatus(partRead, err) }) {
+		return
+	}
+	api := m.cfg.Consul.In(m.cfg.ConsulDatacenter)
+	theirs := newConsulSide(api, m.cfg.ConsulDatacenter)
 	pull := serviceCopier{
 		from: theirs, to: ours, keep: m.cfg.Keep, lossGuard: lossGuard{settle: m.cfg.settle},
 		direction: func() Direction { return ToMuster(m.cfg.Datacenter) },
@@ -68,55 +77,84 @@ func (m *Mirror) Run(ctx context.Context) {
 			m.mu.Lock()
 			m.copies = copies
 			m.mu.Unlock()
-			m.setStatus("services of Consul", err)
+			m.setStatus(partPull, err)
 		},
 	}
 	push := serviceCopier{
 		from: ours, to: theirs, lossGuard: lossGuard{settle: m.cfg.settle},
-		direction: func() Direction { return ToConsul(m.cfg.Snapshot().History()) },
-		report:    func(_ int, err error) { m.setStatus("services of muster", err) },
+		direction: func() Direction { return ToConsul(m.cfg.Snapshot()) },
+		report:    func(_ int, err error) { m.setStatus(partPush, err) },
 	}
 	var work sync.WaitGroup
-	work.Go(func() { theirs.follow(ctx, func(err error) { m.setStatus("", err) }) })
-	work.Go(func() { theirs.watchCritical(ctx) })
+	work.Go(func() { theirs.follow(ctx, func(err error) { m.setStatus(partRead, err) }) })
 	work.Go(func() { pull.run(ctx) })
 	work.Go(func() { push.run(ctx) })
 	for _, p := range m.cfg.Keys {
 		k := &keyCopier{
-			KeyPrefix: p, musterSide: ours, api: m.cfg.Consul.In(m.cfg.ConsulDatacenter), lossGuard: lossGuard{settle: m.cfg.settle},
-			report: func(err error) { m.setStatus("keys "+p.Prefix, err) },
+			keyPlanner: keyPlanner{KeyPrefix: p, lossGuard: lossGuard{settle: m.cfg.settle}}, musterSide: ours, api: api, log: m.cfg.Logger,
+			report: func(err error) { m.setStatus(partKeys+p.Prefix, err) },
 		}
 		work.Go(func() { k.run(ctx) })
 	}
 	work.Wait()
 }
 
-// errNoAnswer is the status before Consul's first response.
+// Off runs on a leader that does not sync, until ctx ends or nothing is left to do. It forgets which prefixes were being
+// copied, because both sides may now be written.
+func Off(ctx context.Context, raft applier, snapshot func() *state.Snapshot, log *slog.Logger) {
+	ours := &musterSide{raft, snapshot}
+	report := func(err error) { log.Warn("cannot end the sync with Consul, retrying", "error", err) }
+	for {
+		_, nodes := snapshot().Nodes()
+		if !ours.keepRecords(ctx, nil, false, report) {
+			return
+		}
+		if version, _ := snapshot().Pair(versionKey); version == nil {
+			return
+		}
+		select {
+		case <-nodes.Changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// The tasks of a Mirror.
+const (
+	partRead = "" // sorts first, and its error explains all others
+	partPull = "services of Consul"
+	partPush = "services of muster"
+	partKeys = "keys " // and the prefix
+)
+
+// errNoAnswer is the status of a task before Consul's first response.
 var errNoAnswer = errors.New("no answer from Consul yet")
 
 // setStatus records the outcome of one task, updates the source's status and logs any change.
 func (m *Mirror) setStatus(part string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if before := m.problems[part]; err != nil && (before == nil || errors.Is(before, errNoAnswer)) {
+		m.cfg.Logger.Warn("the catalogs of muster and Consul are not in sync; existing copies stay", "consul", m.cfg.Consul.Addr(), "error", err, "kept_for", m.cfg.Keep)
+	}
 	if err != nil {
 		m.problems[part] = err
 	} else {
 		delete(m.problems, part)
 	}
+	var errs []error
 	for _, part := range slices.Sorted(maps.Keys(m.problems)) {
-		err := m.problems[part]
-		if errors.Is(err, errNoAnswer) {
-			continue // only the first failure is logged, so it must be a real one
+		if err := m.problems[part]; !errors.Is(err, errNoAnswer) {
+			if errs = append(errs, err); part == partRead {
+				break
+			}
 		}
-		if m.cfg.Source.MarkStale(err) {
-			m.cfg.Logger.Warn("the catalogs of muster and Consul are not in sync; existing copies stay", "consul", m.cfg.Consul.Addr(), "error", err, "kept_for", m.cfg.Keep)
-		}
-		return
 	}
-	if len(m.problems) > 0 {
-		return
-	}
-	if m.cfg.Source.MarkCurrent(m.copies) {
+	m.cfg.Source.SetServices(m.copies)
+	switch {
+	case len(errs) > 0:
+		m.cfg.Source.MarkStale(errors.Join(errs...))
+	case len(m.problems) == 0 && m.cfg.Source.MarkCurrent(m.copies):
 		m.cfg.Logger.Info("the catalogs of muster and Consul are in sync", "consul", m.cfg.Consul.Addr(), "services", m.copies)
 	}
 }
@@ -136,6 +174,28 @@ type musterSide struct {
 func (c *musterSide) current() (view, <-chan struct{}) {
 	snap := c.snapshot()
 	return view{hosts: HostsOf(snap), known: snap.Lineage() != catalog.Lineage{}}, snap.RowsIndex().Changed
+}
+
+// keepRecords applies [planRecords]. It retries until it succeeds, and returns false if ctx ends first.
+func (c *musterSide) keepRecords(ctx context.Context, prefixes []KeyPrefix, syncing bool, report func(error)) bool {
+	for retry := (wait.Backoff{Min: firstRetry, Max: lastRetry}); ctx.Err() == nil; _ = wait.Sleep(ctx, retry.Next()) {
+		snap := c.snapshot()
+		commands := planRecords(snap, prefixes, syncing)
+		if len(commands) == 0 {
+			return true
+		}
+		if snap.Lineage() == (catalog.Lineage{}) {
+			continue // the leader sets it in a moment
+		}
+		_, err := c.raft.Apply(ctx, &command.Batch{Commands: commands})
+		if err == nil {
+			return true
+		}
+		if ctx.Err() == nil {
+			report(fmt.Errorf("write %s: %w", recordPrefix, err))
+		}
+	}
+	return false
 }
 
 // batchSize bounds the commands in one log entry.

@@ -38,6 +38,8 @@ type status struct {
 	err error
 }
 
+func (s *status) SetServices(int) {}
+
 func (s *status) MarkCurrent(int) bool { return s.set(nil) }
 
 func (s *status) MarkStale(cause error) bool { return s.set(cause) }
@@ -69,15 +71,14 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
+var rigPrefixes = []KeyPrefix{{"app/", OwnerConsul}, {"new/", OwnerMuster}}
+
 // lead starts a new leader, which shares no state with the previous one.
 func (r *rig) lead() {
-	api, err := client.New(client.Config{Addr: r.consul.URL, MaxConns: MaxConns, Timeout: 10 * time.Second})
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	api := r.consul.client(r.t)
 	m := New(Config{
 		Consul: api, Datacenter: "dc1", Raft: r, Snapshot: r.muster.state.Snapshot, Keep: time.Hour,
-		Keys:   []KeyPrefix{{"app/", OwnerConsul}, {"new/", OwnerMuster}},
+		Keys:   rigPrefixes,
 		Source: &r.status, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), settle: time.Second,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -105,7 +106,8 @@ func (r *rig) differences() error {
 // because each side then uses its own checks.
 func services(b, other *table) string {
 	var out []string
-	own, theirs := ownEndpoints(HostsOf(b.state.Snapshot())), ownEndpoints(HostsOf(other.state.Snapshot()))
+	d := ToMuster("")
+	own, theirs := d.ownEndpoints(HostsOf(b.state.Snapshot())), d.ownEndpoints(HostsOf(other.state.Snapshot()))
 	snap := b.state.Snapshot()
 	for _, h := range HostsOf(snap) {
 		for _, i := range h.Instances {
@@ -136,7 +138,9 @@ func keysOf(b *table) string {
 	pairs, _ := b.state.Snapshot().Pairs("")
 	var out []string
 	for _, p := range pairs {
-		out = append(out, p.Key+"="+string(p.Value))
+		if !isRecord(p.Key) {
+			out = append(out, p.Key+"="+string(p.Value))
+		}
 	}
 	return strings.Join(out, "\n")
 }
@@ -211,7 +215,14 @@ func TestRandomChanges(t *testing.T) {
 		time.Sleep(time.Duration(rng.IntN(4)) * time.Millisecond)
 	}
 	r.consul.do(func(*table) { r.consul.lost = false })
-	testwait.NoError(t, "both sides to converge", r.differences)
+	testwait.NoError(t, "both sides to converge", func() error {
+		r.mu.Lock()
+		for _, p := range rigPrefixes {
+			confirm(r.muster, p) // keys wait for this after a restore
+		}
+		r.mu.Unlock()
+		return r.differences()
+	})
 	if have := services(r.muster, r.consul.rows); faults == 0 || !strings.Contains(have, "critical") {
 		t.Errorf("%d faults, services %q: the test shows nothing", faults, have)
 	}
@@ -221,43 +232,110 @@ func TestRandomChanges(t *testing.T) {
 	t.Logf("%d changes, %d faults, at most %d connections", changes, faults, r.consul.peakConns.Load())
 }
 
-// After a failure the next request does not block. A response filtered by ACLs counts as a failure.
-func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
+// Each kind of change reaches the view, and costs far less than the whole catalog.
+func TestFollowReadsOnlyWhatChanged(t *testing.T) {
 	t.Parallel()
-	asked, n := make(chan string, 10), 0
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n++
-		asked <- r.URL.Query().Get("index")
-		w.Header().Set("X-Consul-Index", "5")
-		switch n {
-		case 2:
-			w.WriteHeader(http.StatusInternalServerError)
-		case 3:
-			w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
-		case 5:
-			<-r.Context().Done()
+	consul := newFakeConsul(t)
+	consul.do(func(b *table) {
+		for n := range 100 {
+			b.set(fmt.Sprintf("h%d 10.0.0.%[1]d a:1 b:2 c:3 d%d:4", n, n%10))
 		}
-		io.WriteString(w, `[{"Node": "consul1", "Address": "10.1.0.1"}]`)
-	}))
-	defer server.Close()
-	api, err := client.New(client.Config{Addr: server.URL})
+	})
+	side := newConsulSide(consul.client(t), "")
+	first, err := readWhole(t.Context(), side.api)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer api.Close()
+	size := consul.sent[nodesRoute]
+	first.took = time.Hour // so that no whole read is due
+	f := follower{consulSide: side, hosts: map[string]hostAt{}, latest: map[string]listing{}}
 	ctx, stop := context.WithCancel(t.Context())
-	done, reports := make(chan struct{}), make(chan error, 10)
-	go func() { defer close(done); newConsulSide(api, "").follow(ctx, func(err error) { reports <- err }) }()
-	for i, want := range []string{"", "5", "", "", "5"} {
-		if got := testwait.Receive(t, "a request", asked); got != want {
-			t.Errorf("request %d asks past index %q, want %q", i+1, got, want)
-		}
+	ended := make(chan error)
+	go func() { ended <- f.run(ctx, first) }()
+	defer func() { stop(); <-ended }()
+	for _, change := range []func(*table){
+		func(b *table) { b.set("h1 10.0.0.1 a:1!") },
+		func(b *table) { b.set("h1 10.0.0.1 a:1") },
+		func(b *table) { b.apply(&command.SetStatus{Node: "h2", CheckID: "check:b", Status: catalog.Warning}) },
+		func(b *table) { b.set("h3 10.0.0.3 c:33") },
+		func(b *table) { b.set("h4 10.0.0.4 new:5") },
+		func(b *table) { b.drop("h4 new") },
+		func(b *table) { b.drop("h5 a") },
+		func(b *table) { b.set("h6 10.0.6.6") },
+		func(b *table) { b.set("h100 10.0.0.100 a:1") },
+		func(b *table) { b.drop("h7") },
+	} {
+		var want []Host
+		consul.do(func(b *table) { change(b); want = HostsOf(b.state.Snapshot()) })
+		testwait.NoError(t, "the view to follow", func() error {
+			got, _ := side.current()
+			if differ := CompareServices(want, got.hosts); len(differ) > 0 || len(got.hosts) != len(want) {
+				return fmt.Errorf("%d of %d nodes, different: %v", len(got.hosts), len(want), differ)
+			}
+			return nil
+		})
 	}
-	stop()
-	<-done
-	for i, fails := range []bool{false, true, true, false} {
-		if err := <-reports; (err != nil) != fails {
-			t.Errorf("answer %d: %v", i+1, err)
+	consul.do(func(*table) {
+		if again := consul.sent[nodesRoute] - size; again > 0 {
+			t.Errorf("read %d bytes of the whole catalog again", again)
+		}
+	})
+}
+
+// Reads name the configured datacenter. They leave out the nodes of peers, and fail if ACLs have filtered them.
+func TestWhatIsRead(t *testing.T) {
+	t.Parallel()
+	for _, filtered := range []bool{false, true} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("index") {
+				<-r.Context().Done()
+			}
+			w.Header().Set("X-Consul-Index", "5")
+			w.Header().Set("X-Consul-Results-Filtered-By-Acls", fmt.Sprint(filtered))
+			if r.URL.Path == nodesRoute {
+				fmt.Fprintf(w, `[{"Node": "in-%s", "Address": "10.1.0.1"}, {"Node": "far", "Address": "10.9.0.1", "PeerName": "other"}]`, r.URL.Query().Get("dc"))
+			}
+		}))
+		t.Cleanup(server.Close)
+		api, err := client.New(client.Config{Addr: server.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &rig{muster: newTable(t)}
+		m := New(Config{Consul: api, ConsulDatacenter: "dc2", Raft: r, Snapshot: r.muster.state.Snapshot, Source: &r.status, Logger: slog.New(slog.DiscardHandler)})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
+		go func() { defer close(done); m.Run(ctx) }()
+		testwait.NoError(t, "the first read", func() error {
+			if filtered && strings.Contains(r.status.problem(), "may not read") || !filtered && r.muster.String() == "~in-dc2 10.1.0.1" {
+				return nil
+			}
+			return fmt.Errorf("filtered %t: muster has %q, status %s", filtered, r.muster, r.status.problem())
+		})
+		stop()
+		<-done
+	}
+}
+
+// A refused write stays in the status while its repeat backs off.
+func TestRefusedWritesAreNotCurrent(t *testing.T) {
+	muster, consul := newTable(t), newFakeConsul(t)
+	muster.set("m1 10.0.0.1 api:80")
+	var status error
+	w := serviceCopier{
+		to: newConsulSide(consul.client(t), ""), direction: func() Direction { return ToConsul(muster.state.Snapshot()) },
+		report: func(_ int, err error) { status = err },
+	}
+	now := time.Now()
+	for _, step := range []struct {
+		after           time.Duration
+		refuse, problem bool
+	}{{0, true, true}, {time.Millisecond, true, true}, {time.Millisecond, false, true}, {time.Minute, false, false}} {
+		consul.do(func(*table) { consul.refuse = step.refuse })
+		now = now.Add(step.after)
+		pause, _ := w.round(t.Context(), view{hosts: HostsOf(muster.state.Snapshot()), known: true}, view{known: true}, now)
+		if (status != nil) != step.problem || pause > 2*firstRepeat {
+			t.Errorf("%+v: status %v, next round in %v", step, status, pause)
 		}
 	}
 }
@@ -266,7 +344,7 @@ func TestFollowAsksAtOnceAfterFailure(t *testing.T) {
 func TestFirstFailureIsReported(t *testing.T) {
 	var s status
 	m := New(Config{Source: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})
-	m.problems = map[string]error{"": errNoAnswer}
+	m.problems = map[string]error{partRead: errNoAnswer}
 	m.setStatus("keys app/", errors.New("no token"))
 	if s.problem() != "no token" {
 		t.Errorf("status %s", s.problem())

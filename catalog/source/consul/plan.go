@@ -21,22 +21,33 @@ type Removal struct {
 	lost                     int    // removed instances whose endpoint then exists nowhere
 }
 
-// Plan returns the changes that give the destination a copy of everything registered on the source side. Endpoints
-// registered on both sides are not copied. Failures come first and removals last. copies counts the existing copies,
-// and lost those that would be removed without a replacement.
+// node returns the name of the node that a change affects.
+func (c *Change) node() string {
+	if c.Remove != nil {
+		return c.Remove.Node
+	}
+	return c.Register.Node.Name
+}
+
+// Plan returns the changes that give the destination a copy of everything registered on the source side. An
+// endpoint that is registered on both sides is copied only while the copy knows better. Failures come first and removals
+// last. copies counts the existing copies, and lost those that would be removed without a replacement.
 func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 	there := make(map[string]*Host, len(to))
 	for n := range to {
 		there[catalog.Fold(to[n].Node.Name)] = &to[n]
 	}
-	taken := ownEndpoints(to)
-	offered := maps.Clone(taken)
+	taken := d.ownEndpoints(to)
+	offered := make(map[endpoint]bool, len(taken))
+	for e := range taken {
+		offered[e] = true
+	}
 	// A new registration may be critical until its first check. A healthy copy stays until then, or the service would
-	// briefly disappear. The copy does not return if the registration fails later.
+	// briefly disappear. If the registration fails later, the copy returns only if nobody reports to it.
 	spare := map[endpoint]bool{}
 	for n := range to {
 		for _, i := range to[n].Instances {
-			if e := to[n].endpoint(i); d.mine(to[n].Node) && !taken[e] {
+			if e := to[n].endpoint(i); taken[e] == failing && d.mine(to[n].Node) {
 				spare[e] = true
 			}
 		}
@@ -78,7 +89,7 @@ func (p *plan) clear(d *Direction, is *Host) {
 		return
 	}
 	for _, i := range is.Instances {
-		if d.Mine(i.Meta[catalog.MetaCopy]) {
+		if d.Mine(i.Meta) {
 			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, ServiceID: i.ID, Index: i.ModifyIndex}})
 		}
 	}
@@ -95,7 +106,7 @@ func (p *plan) countLost(there map[string]*Host, offered map[endpoint]bool) (los
 		r := c.Remove
 		is := there[catalog.Fold(r.Node)]
 		for _, i := range is.Instances {
-			if _, still := offered[is.endpoint(i)]; r.CheckID == "" && (r.ServiceID == "" || r.ServiceID == i.ID) && !still {
+			if r.CheckID == "" && (r.ServiceID == "" || r.ServiceID == i.ID) && !offered[is.endpoint(i)] {
 				r.lost++
 			}
 		}
@@ -105,13 +116,13 @@ func (p *plan) countLost(there map[string]*Host, offered map[endpoint]bool) (los
 }
 
 // copyOf returns a host as the destination should have it.
-func (d *Direction) copyOf(h *Host, name, id string, taken, spare map[endpoint]bool) *Host {
+func (d *Direction) copyOf(h *Host, name, id string, taken map[endpoint]standing, spare map[endpoint]bool) *Host {
 	node := d.node(h.Node, name, id)
 	out := &Host{Node: &node}
 	with := map[string]bool{"": true}
 	for _, i := range h.Instances {
 		e := h.endpoint(i)
-		if _, is := taken[e]; h.own(i) && (!is || spare[e] && h.health(i) != catalog.Critical) {
+		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && h.health(i) != catalog.Critical) {
 			out.Instances = append(out.Instances, d.instance(i, name))
 			with[i.ID] = true
 		}

@@ -1,7 +1,6 @@
 package consul
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,10 +19,11 @@ type table struct {
 	t     *testing.T
 	state *state.State
 	index uint64
+	ids   uuid.UUID // namespace of node IDs
 }
 
 func newTable(t *testing.T) *table {
-	b := &table{t: t, state: state.New()}
+	b := &table{t: t, state: state.New(), ids: uuid.New()}
 	b.apply(&command.SetLineage{Lineage: catalog.NewLineage()})
 	b.apply(&command.SetLevel{Level: catalog.Level, Lineage: b.state.Snapshot().Lineage()})
 	return b
@@ -39,10 +39,11 @@ func (b *table) apply(c command.Command) command.Result {
 	return res
 }
 
-// set registers an agent's node and services. In "web1 10.0.0.1 api:80 db:5432!", db is critical.
+// set registers an agent's node and services. In "web1 10.0.0.1 api:80 db:5432!", db is critical. "db:5432?" has an
+// expired TTL check.
 func (b *table) set(line string) {
 	words := strings.Fields(line)
-	id := uuid.NewSHA1(uuid.UUID(b.state.Snapshot().Lineage()), []byte(words[0])).String()
+	id := uuid.NewSHA1(b.ids, []byte(words[0])).String()
 	node := catalog.Node{ID: id, Name: words[0], Address: words[1]}
 	if old := b.state.Snapshot().Node(node.Name); old != nil && old.Copied() {
 		b.apply(&command.Register{Node: old.Aside()}) // as the leader does
@@ -50,15 +51,18 @@ func (b *table) set(line string) {
 	b.apply(&command.Register{Node: node, Checks: []*catalog.Check{{ID: catalog.SerfHealth, Name: "Serf Health Status", Status: catalog.Passing}}})
 	for _, w := range words[2:] {
 		w, bad := strings.CutSuffix(w, "!")
+		w, expired := strings.CutSuffix(w, "?")
 		name, port, _ := strings.Cut(w, ":")
 		number, _ := strconv.Atoi(port)
-		status := catalog.Passing
+		check := &catalog.Check{ID: "check:" + name, Name: name, Status: catalog.Passing, ServiceID: name}
 		if bad {
-			status = catalog.Critical
+			check.Status = catalog.Critical
+		} else if expired {
+			check.Status, check.Type, check.Output = catalog.Critical, "ttl", "TTL expired"
 		}
 		b.apply(&command.Register{
 			Node: node, Instance: &catalog.Instance{ID: name, Name: name, Port: number, Weights: catalog.DefaultWeights},
-			Checks: []*catalog.Check{{ID: "check:" + name, Name: name, Status: status, ServiceID: name}},
+			Checks: []*catalog.Check{check},
 		})
 	}
 }
@@ -94,7 +98,7 @@ func (b *table) String() string {
 func converge(t *testing.T, muster, consul *table) int {
 	t.Helper()
 	for round := range 10 {
-		in, out := ToMuster("dc1"), ToConsul(muster.state.Snapshot().History())
+		in, out := ToMuster("dc1"), ToConsul(muster.state.Snapshot())
 		to, _, _ := in.Plan(HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot()))
 		for _, c := range to {
 			muster.apply(c.command())
@@ -114,7 +118,7 @@ func converge(t *testing.T, muster, consul *table) int {
 func TestPlan(t *testing.T) {
 	for _, c := range []struct {
 		name           string
-		muster, consul []string // "web1 10.0.0.1 api:80" registers, "-web1 api" removes, "=" syncs
+		muster, consul []string // "web1 10.0.0.1 api:80" registers, "-web1 api" removes, "!web1" fails, "=" syncs
 		musterHas      string
 		consulHas      string
 	}{
@@ -132,6 +136,14 @@ func TestPlan(t *testing.T) {
 			"h 10.0.0.1 api:80!", "h 10.0.0.1 api:80!"},
 		{"and does not come back when it fails", []string{"=", "h 10.0.0.1 api:80", "=", "h 10.0.0.1 api:80!"}, []string{"h 10.0.0.1 api:80", "=", "="},
 			"h 10.0.0.1 api:80!", "h 10.0.0.1 api:80"},
+		{"a program that reports to Consul returns after a failure", []string{"h 10.0.0.1 api:80?"}, []string{"h 10.0.0.1 api:80", "=", "h 10.0.0.1 api:80?", "=", "h 10.0.0.1 api:80"},
+			"h 10.0.0.1 api:80!; ~h-consul 10.0.0.1 api:80", "h 10.0.0.1 api:80"},
+		{"and stays in Consul when it reports to muster", []string{"h 10.0.0.1 api:80?", "=", "h 10.0.0.1 api:80"}, []string{"h 10.0.0.1 api:80", "=", "=", "h 10.0.0.1 api:80?"},
+			"h 10.0.0.1 api:80", "h 10.0.0.1 api:80!; ~h-muster 10.0.0.1 api:80"},
+		{"Consul's agent is stopped without leaving", []string{"h 10.0.0.1 api:80"}, []string{"h 10.0.0.1 api:80", "=", "!h"},
+			"h 10.0.0.1 api:80", "h 10.0.0.1 api:80; ~h-muster 10.0.0.1 api:80"},
+		{"a dead host does not return until Consul notices", []string{"h 10.0.0.1 api:80", "=", "!h"}, []string{"h 10.0.0.1 api:80"},
+			"h 10.0.0.1 api:80", "h 10.0.0.1 api:80"},
 		{"and back", []string{"h 10.0.0.1 api:80", "=", "-h"}, []string{"=", "h 10.0.0.1 api:80"},
 			"~h 10.0.0.1 api:80", "h 10.0.0.1 api:80"},
 		{"what is gone goes", []string{"m1 10.0.0.1 api:80 web:81", "=", "-m1 web"}, []string{"c1 10.0.0.2 db:5432", "=", "-c1"},
@@ -148,6 +160,8 @@ func TestPlan(t *testing.T) {
 					}
 					if gone, is := strings.CutPrefix(line, "-"); is {
 						b.drop(gone)
+					} else if dead, is := strings.CutPrefix(line, "!"); is {
+						b.apply(&command.SetStatus{Node: dead, CheckID: catalog.SerfHealth, Status: catalog.Critical})
 					} else {
 						b.set(line)
 					}
@@ -172,6 +186,37 @@ func TestPlan(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A cluster with services on the hosts a and b is replaced by one that has only a.
+func TestRebuiltClusterRemovesItsOldCopies(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		servers []int
+		stays   bool // the copy of b
+	}{
+		{"on the same servers", []int{1, 2, 3}, false},
+		{"on most of them", []int{1, 2, 4}, false},
+		{"another cluster that got one server", []int{1, 4, 5}, true},
+		{"another cluster", []int{4}, true},
+	} {
+		consul := newTable(t)
+		cluster := func(servers []int, hosts ...string) {
+			muster := newTable(t)
+			for _, n := range servers {
+				muster.set(fmt.Sprintf("s%d 10.0.0.%[1]d consul:8300", n))
+			}
+			for _, h := range hosts {
+				muster.set(h)
+			}
+			converge(t, muster, consul)
+		}
+		cluster([]int{1, 2, 3}, "a 10.0.1.1 api:80", "b 10.0.1.2 db:5432")
+		cluster(c.servers, "a 10.0.1.1 api:80")
+		if got := consul.String(); !strings.Contains(got, "~a-muster 10.0.1.1 api:80") || strings.Contains(got, "db:5432") != c.stays {
+			t.Errorf("%s: Consul has %s", c.name, got)
+		}
 	}
 }
 
@@ -211,29 +256,6 @@ func BenchmarkPlan(b *testing.B) {
 	for b.Loop() {
 		if plan, _, _ := d.Plan(from, to); len(plan) > 0 {
 			b.Fatal("there is something to do")
-		}
-	}
-}
-
-// BenchmarkRead decodes a response in which one node has changed.
-func BenchmarkRead(b *testing.B) {
-	from, _ := tenThousand(b)
-	hosts := make([]wireHost, len(from))
-	for i, h := range from {
-		hosts[i] = wiredHost(h)
-	}
-	r, n := newReader(), 0
-	for b.Loop() {
-		b.StopTimer()
-		n++
-		hosts[7].Checks[3].Output = fmt.Sprint(n)
-		text, err := json.Marshal(hosts)
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.StartTimer()
-		if got, err := r.read(text); err != nil || len(got) != len(hosts) {
-			b.Fatal(err)
 		}
 	}
 }

@@ -102,13 +102,14 @@ func (w *serviceCopier) round(ctx context.Context, from, to view, now time.Time)
 	var err error
 	if len(due) > 0 {
 		err = w.to.apply(ctx, due)
-		w.attempts.record(due, now)
+		w.attempts.record(due, now, err)
+		next = min(next, firstRepeat)
 	}
 	if ctx.Err() != nil {
 		return 0, false
 	}
 	if !gone {
-		w.report(copies, errors.Join(held, err))
+		w.report(copies, errors.Join(held, w.attempts.failure()))
 	}
 	if held != nil {
 		next = min(next, max(w.lossGuard.until.Sub(now), time.Second))
@@ -140,6 +141,7 @@ type attempt struct {
 	change  Change
 	backoff wait.Backoff
 	retryAt time.Time
+	err     error // of the round that last sent it
 }
 
 const (
@@ -181,15 +183,26 @@ func (a *attempts) due(plan []Change, now time.Time) (out []Change, next time.Du
 	return out, next
 }
 
-// record notes that changes were sent.
-func (a attempts) record(sent []Change, now time.Time) {
+// failure returns the error of a change that is still planned, or nil.
+func (a attempts) failure() error {
+	var found attempt
+	for _, last := range a {
+		if last.err != nil && last.retryAt.After(found.retryAt) {
+			found = last
+		}
+	}
+	return found.err
+}
+
+// record notes that changes were sent, and with which outcome.
+func (a attempts) record(sent []Change, now time.Time, err error) {
 	for _, c := range sent {
 		of := c.target()
 		last, sent := a[of]
 		if !sent {
 			last.backoff = wait.Backoff{Min: firstRepeat, Max: lastRepeat}
 		}
-		last.change, last.retryAt = c, now.Add(last.backoff.Next())
+		last.change, last.retryAt, last.err = c, now.Add(last.backoff.Next()), err
 		a[of] = last
 	}
 }

@@ -96,6 +96,6 @@ func TestAttemptsWaitLongerEachTime(t *testing.T) {
 		if sent := len(due) > 0; sent != step.sent || !sent && (next <= 0 || next > 2*time.Second) {
 			t.Errorf("port %d after %v more: sent %v, next in %v", step.port, step.after, sent, next)
 		}
-		a.record(due, now)
+		a.record(due, now, nil)
 	}
 }

@@ -1,9 +1,6 @@
 package consul
 
 import (
-	"encoding/json"
-	"fmt"
-	"hash/maphash"
 	"strings"
 
 	"muster/catalog"
@@ -30,42 +27,12 @@ type wireCheck struct {
 
 type wireHost struct {
 	ID, Node, Address string
+	PeerName          string `json:",omitempty"` // set if the node belongs to a peered cluster
 	TaggedAddresses   map[string]string
 	Meta              map[string]string
 	Services          []wireService
 	Checks            []wireCheck
 	ModifyIndex       uint64
-}
-
-// reader decodes responses of nodesRoute. Most hosts are unchanged between responses, so it caches them by a hash of
-// their JSON.
-type reader struct {
-	seed maphash.Seed
-	last map[uint64]Host
-}
-
-func newReader() *reader { return &reader{seed: maphash.MakeSeed()} }
-
-func (r *reader) read(body []byte) ([]Host, error) {
-	var texts []json.RawMessage
-	if err := json.Unmarshal(body, &texts); err != nil {
-		return nil, fmt.Errorf("the list of nodes cannot be read: %w", err)
-	}
-	hosts, next := make([]Host, len(texts)), make(map[uint64]Host, len(texts))
-	for i, text := range texts {
-		sum := maphash.Bytes(r.seed, text)
-		h, known := r.last[sum]
-		if !known {
-			var w wireHost
-			if err := json.Unmarshal(text, &w); err != nil {
-				return nil, fmt.Errorf("node %d cannot be read: %w", i, err)
-			}
-			h = w.host()
-		}
-		hosts[i], next[sum] = h, h
-	}
-	r.last = next
-	return hosts, nil
 }
 
 func (w *wireHost) host() Host {

@@ -49,6 +49,8 @@ func (s *consulSync) run(term context.Context) {
 		var work sync.WaitGroup
 		if cfg.Consul.Address != "" {
 			work.Go(func() { s.mirror(ctx, cfg) })
+		} else {
+			work.Go(func() { consul.Off(ctx, s.node.Replica, s.node.State.Snapshot, s.log) })
 		}
 		select {
 		case <-changed:

@@ -1,0 +1,61 @@
+package consul
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestCompareServicesAndAgents(t *testing.T) {
+	for _, c := range []struct {
+		name, consul, muster, then string // then is registered in Consul after the first sync
+		all, agents                string
+	}{
+		{"both run the service", "h 10.0.0.1 api:80", "h 10.0.0.1 api:80", "h 10.0.0.1", "[]", "[]"},
+		{"Consul's check does not pass yet", "x 10.0.0.9", "h 10.0.0.1 api:80", "h 10.0.0.1 api:80!",
+			"[{service api 10.0.0.1:80 critical, but its copy is passing passing}]", "[{service api 10.0.0.1:80 critical passing}]"},
+		{"Consul's agent has not registered it yet", "x 10.0.0.9", "h 10.0.0.1 api:80", "h 10.0.0.1", "[]", "[{service api 10.0.0.1:80 - passing}]"},
+		{"Consul's agent does not run", "x 10.0.0.9", "h 10.0.0.1", "x 10.0.0.9", "[]", "[{node h - registered}]"},
+	} {
+		muster, consul := newTable(t), newTable(t)
+		muster.set(c.muster)
+		consul.set(c.consul)
+		converge(t, muster, consul)
+		consul.set(c.then)
+		converge(t, muster, consul)
+		theirs, ours := HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot())
+		if got := fmt.Sprint(CompareServices(theirs, ours)); got != c.all {
+			t.Errorf("%s: services %s, want %s", c.name, got, c.all)
+		}
+		if got, _ := CompareAgents(theirs, ours, "h"); fmt.Sprint(got) != c.agents {
+			t.Errorf("%s: agents %s, want %s", c.name, got, c.agents)
+		}
+	}
+}
+
+func TestNodeNamesIncludeMovedHosts(t *testing.T) {
+	muster, consul := newTable(t), newTable(t)
+	muster.set("server 10.0.0.1 consul:8300")
+	muster.set("moved 10.0.0.2 api:80")
+	consul.set("stayed 10.0.0.3")
+	converge(t, muster, consul)
+	got := NodeNames(HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot()))
+	if want := []string{"moved.node.", "stayed.node."}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestCompareACLs(t *testing.T) {
+	for _, c := range []struct {
+		consul, muster map[string]string
+		want           string
+	}{
+		{nil, nil, "[]"},
+		{map[string]string{}, nil, "[{acls on off}]"},
+		{map[string]string{"token a": "x", "token b": "x"}, map[string]string{"token a": "y", "token c": "x"}, "[{token a x y} {token b x -}]"},
+	} {
+		if got := fmt.Sprint(CompareACLs(c.consul, c.muster)); got != c.want {
+			t.Errorf("%v and %v: %s, want %s", c.consul, c.muster, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package consul
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/client"
+	"muster/catalog/pkg/wait"
+)
+
+// reappearWindow is how long RemoveCopies watches for copies to reappear.
+const reappearWindow = 3 * time.Second
+
+// ErrReturned is returned by RemoveCopies if the copies are recreated.
+var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
+
+// RemoveCopies removes copied nodes from an agent's catalog, and returns their names. It relies only on their marks. If
+// origin is not empty, it removes only those with that [catalog.MetaCopy] value.
+func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin string) (names []string, err error) {
+	chosen := func(n *catalog.Node) bool { return n.Copied() && (origin == "" || n.Meta[catalog.MetaCopy] == origin) }
+	hosts, err := Read(ctx, api)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hosts {
+		if chosen(h.Node) {
+			names = append(names, h.Node.Name)
+		}
+	}
+	err = summarize(parallel(len(names), func(i int) error {
+		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
+	}))
+	if err != nil || len(names) == 0 {
+		return names, err
+	}
+	for end := time.Now().Add(reappearWindow); time.Now().Before(end); {
+		if hosts, err = Read(ctx, api); err != nil {
+			return names, err
+		}
+		for _, h := range hosts {
+			if chosen(h.Node) {
+				return names, fmt.Errorf("%s: %w", h.Node.Name, ErrReturned)
+			}
+		}
+		if err := wait.Sleep(ctx, reappearWindow/10); err != nil {
+			return names, err
+		}
+	}
+	return names, ctx.Err()
+}

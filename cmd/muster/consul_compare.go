@@ -1,0 +1,283 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog/client"
+	"muster/catalog/source/consul"
+	"muster/cmd/internal/terminal"
+	"muster/cmd/muster/console"
+)
+
+func (s *commandSet) consulCompareCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "compare",
+		Usage: "print what clients would see differently in muster and in Consul",
+		Description: "Compares services with their health and tags, keys, prepared queries, Consul's ACLs, and DNS answers over TCP.\n" +
+			"The exit code is 0 when all is the same, 1 when something differs.",
+		Flags: consulFlags(
+			&cli.StringFlag{Name: "prefix", Usage: "compare keys that begin with `PREFIX`", DefaultText: "all"},
+			&cli.StringFlag{Name: "skip", Usage: "leave out `PARTS`, separated by commas: nodes, queries, acls"},
+			&cli.StringFlag{Name: "node", Usage: "compare only what the two agents of the node `NAME` have registered themselves"},
+			&cli.StringFlag{Name: "consul-datacenter", Usage: "`NAME` of Consul's datacenter", DefaultText: "that of its agent"},
+			console.FormatFlag(),
+		),
+		Action: s.consulCompare,
+	}
+}
+
+func (s *commandSet) consulCompare(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
+		return err
+	}
+	skip := strings.FieldsFunc(c.String("skip"), func(r rune) bool { return r == ',' })
+	for _, part := range skip {
+		if !slices.Contains([]string{"nodes", "queries", "acls"}, part) {
+			return console.Usagef(c, "-skip %q is not one of nodes, queries, acls", part)
+		}
+	}
+	muster, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+	other, err := s.consul(c)
+	if err != nil {
+		return err
+	}
+	if muster.Addr() == other.Addr() {
+		return console.Usagef(c, "muster and Consul are both at %s: set -http-addr to that of muster, and -consul-addr to that of Consul", muster.Addr())
+	}
+	datacenter := c.String("consul-datacenter")
+	ours, theirs := &compareSide{api: muster}, &compareSide{api: other.In(datacenter), datacenter: datacenter, askAgent: datacenter == ""}
+	var out []consul.Difference
+	var compared string
+	if node := c.String("node"); node != "" {
+		out, err = compareAgents(c.Context, theirs, ours, node)
+		compared = "the services of both agents on " + terminal.Printable(node)
+	} else {
+		out, compared, err = compareAll(c.Context, theirs, ours, c.String("prefix"), skip)
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.Show(c, append([]consul.Difference{}, out...), func(w io.Writer) { printDifferences(w, out, compared) }); err != nil {
+		return err
+	}
+	if len(out) > 0 {
+		return console.ErrReported
+	}
+	return nil
+}
+
+func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) ([]consul.Difference, error) {
+	for _, side := range []*compareSide{theirs, ours} {
+		if err := side.readHosts(ctx); err != nil {
+			return nil, fmt.Errorf("%s: %w", side.api.Addr(), err)
+		}
+	}
+	out, found := consul.CompareAgents(theirs.hosts, ours.hosts, node)
+	if !found {
+		return nil, fmt.Errorf("neither side has a node %q of its own", node)
+	}
+	return out, nil
+}
+
+// compareAll returns the differences, and says what it has compared.
+func compareAll(ctx context.Context, theirs, ours *compareSide, prefix string, skip []string) ([]consul.Difference, string, error) {
+	for _, side := range []*compareSide{theirs, ours} {
+		if err := side.read(ctx, prefix, skip); err != nil {
+			return nil, "", fmt.Errorf("%s: %w", side.api.Addr(), err)
+		}
+	}
+	names := append(consul.ServiceNames(slices.Concat(theirs.hosts, ours.hosts)), theirs.queryNames...)
+	if !slices.Contains(skip, "nodes") {
+		names = append(names, consul.NodeNames(theirs.hosts, ours.hosts)...)
+	}
+	answers, err := resolveOnAll(ctx, names, theirs, ours)
+	if err != nil {
+		return nil, "", err
+	}
+	compared := fmt.Sprintf("services, %d keys", len(ours.keys))
+	if len(ours.queries) > 0 {
+		compared += fmt.Sprintf(", %d queries", len(ours.queries))
+	}
+	if theirs.acls != nil {
+		compared += ", ACLs"
+	}
+	return slices.Concat(
+		consul.CompareServices(theirs.hosts, ours.hosts),
+		consul.Compare("key ", theirs.keys, ours.keys),
+		consul.Compare("query ", theirs.queries, ours.queries),
+		consul.CompareACLs(theirs.acls, ours.acls),
+		consul.Compare("dns ", answers[0], answers[1]),
+	), fmt.Sprintf("%s, DNS answers to %d names", compared, len(names)), nil
+}
+
+func printDifferences(w io.Writer, all []consul.Difference, compared string) {
+	if len(all) == 0 {
+		fmt.Fprintf(w, "No difference: %s\n", compared)
+		return
+	}
+	rows := [][]string{{"What", "Consul", "muster"}}
+	for _, d := range all {
+		rows = append(rows, []string{terminal.Printable(d.What), terminal.Printable(d.Consul), terminal.Printable(d.Muster)})
+	}
+	console.Table(w, rows)
+}
+
+// compareSide holds the data of one side of a comparison, muster or Consul.
+type compareSide struct {
+	api        *client.Client
+	datacenter string // empty means the agent's own
+	askAgent   bool   // the agent's own checks count too
+	hosts      []consul.Host
+	keys       map[string]string
+	queries    map[string]string
+	queryNames []string
+	acls       map[string]string
+	dns        string // host:port
+	domain     string // with the datacenter, if there is one
+}
+
+func (s *compareSide) readHosts(ctx context.Context) (err error) {
+	if s.hosts, err = consul.Read(ctx, s.api); err != nil || !s.askAgent {
+		return err
+	}
+	return consul.ApplyAgentChecks(ctx, s.api, s.hosts)
+}
+
+func (s *compareSide) read(ctx context.Context, prefix string, skip []string) (err error) {
+	if err := s.readHosts(ctx); err != nil {
+		return err
+	}
+	if s.keys, err = consul.ReadKeys(ctx, s.api, prefix); err != nil {
+		return fmt.Errorf("keys below %q: %w", prefix, err)
+	}
+	if !slices.Contains(skip, "queries") {
+		if s.queries, s.queryNames, err = consul.ReadQueries(ctx, s.api); err != nil {
+			return fmt.Errorf("prepared queries: %w. Use a management token, or -skip queries", err)
+		}
+	}
+	if !slices.Contains(skip, "acls") {
+		if s.acls, err = consul.ReadACLs(ctx, s.api); err != nil {
+			return fmt.Errorf("ACLs: %w. Use a management token, or -skip acls", err)
+		}
+	}
+	return s.findDNS(ctx)
+}
+
+// findDNS asks the agent for its DNS address and domain.
+func (s *compareSide) findDNS(ctx context.Context) error {
+	answer, err := s.api.In("").Raw(ctx, "/v1/agent/self", nil, 1<<20)
+	if err != nil {
+		return err
+	}
+	var self struct {
+		DebugConfig struct {
+			DNSAddrs  []string
+			DNSDomain string
+		}
+	}
+	if err := json.Unmarshal(answer.Body, &self); err != nil {
+		return fmt.Errorf("the agent does not say where its DNS is: %w", err)
+	}
+	s.domain = strings.TrimPrefix(s.datacenter+"."+strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")+".", ".")
+	for _, at := range self.DebugConfig.DNSAddrs {
+		if address, is := strings.CutPrefix(at, "tcp://"); is {
+			s.dns = s.reachable(address)
+			return nil
+		}
+	}
+	return errors.New("the agent serves no DNS")
+}
+
+// reachable replaces a wildcard address by the host of the HTTP API.
+func (s *compareSide) reachable(address string) string {
+	at, err := netip.ParseAddrPort(address)
+	api, urlErr := url.Parse(s.api.Addr())
+	if err != nil || urlErr != nil || !at.Addr().IsUnspecified() || api.Hostname() == "" {
+		return address
+	}
+	return net.JoinHostPort(api.Hostname(), fmt.Sprint(at.Port()))
+}
+
+const (
+	maxDNSLookups = 16 // names resolved concurrently
+	dnsTimeout    = 5 * time.Second
+)
+
+// resolveOnAll resolves names on each side, and returns one map from name to answer per side.
+func resolveOnAll(ctx context.Context, names []string, sides ...*compareSide) ([]map[string]string, error) {
+	out := make([]map[string]string, len(sides))
+	for n, side := range sides {
+		r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return (&net.Dialer{Timeout: dnsTimeout}).DialContext(ctx, "tcp", side.dns) // TCP avoids truncation
+		}}
+		answers, errs := make([]string, len(names)), make([]error, len(names))
+		var wg sync.WaitGroup
+		slots := make(chan struct{}, maxDNSLookups)
+		for i, name := range names {
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
+				answers[i], errs[i] = resolveName(ctx, r, name+side.domain)
+			})
+		}
+		wg.Wait()
+		if err := errors.Join(errs...); err != nil {
+			return nil, fmt.Errorf("DNS of %s at %s: %w", side.api.Addr(), side.dns, err)
+		}
+		out[n] = map[string]string{}
+		for i, name := range names {
+			out[n][strings.TrimSuffix(name, ".")] = answers[i]
+		}
+	}
+	return out, nil
+}
+
+// resolveName returns the sorted addresses of a name, followed by the SRV ports unless it names a node.
+func resolveName(ctx context.Context, r *net.Resolver, name string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
+	defer cancel()
+	var parts []string
+	addresses, err := r.LookupNetIP(ctx, "ip", name)
+	if err != nil && !isNotFound(err) {
+		return "", err
+	}
+	for _, a := range addresses {
+		parts = append(parts, a.Unmap().String())
+	}
+	slices.Sort(parts)
+	parts = slices.Compact(parts)
+	if strings.Contains(name, ".node.") {
+		return strings.Join(parts, " "), nil
+	}
+	_, records, err := r.LookupSRV(ctx, "", "", name)
+	if err != nil && !isNotFound(err) {
+		return "", err
+	}
+	var ports []string
+	for _, srv := range records {
+		ports = append(ports, fmt.Sprintf(":%d", srv.Port))
+	}
+	slices.Sort(ports)
+	return strings.Join(append(parts, ports...), " "), nil
+}
+
+func isNotFound(err error) bool {
+	e, is := errors.AsType[*net.DNSError](err)
+	return is && e.IsNotFound
+}
