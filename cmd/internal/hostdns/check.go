@@ -30,7 +30,7 @@ type Checker struct {
 
 // Hop is the result of one step of a lookup.
 type Hop struct {
-	Hop  string // "muster", "resolver", "resolv.conf", "program"
+	Hop  string // "muster", "config", "resolver", "resolv.conf", "program"
 	OK   bool
 	Text string
 }
@@ -71,6 +71,9 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		return r, nil
 	}
 	r.add("muster", true, "muster at %s answers %s", t.Server, formatAddrs(ours.Addrs))
+	if kind == Unbound {
+		c.unboundConfig(r, t)
+	}
 	first := rc.first()
 	if kind == Resolvconf {
 		c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks,", first, resolvConfPath), netip.AddrPortFrom(first, 53), ours)
@@ -86,6 +89,17 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		c.program(ctx, r, ours)
 	}
 	return r, nil
+}
+
+// unboundConfig adds a failed hop for each zone that unbound may come to deny, whatever it answers now.
+func (c *Checker) unboundConfig(r *Report, t *Target) {
+	for _, z := range c.Host.unboundDeniable(t.names()) {
+		remedy := fmt.Sprintf(`add "%s-no-cache: yes" to its %[1]s-zone in %s, and reload unbound`, z.kind, z.file)
+		if f, err := c.Host.inspect(z.file); err == nil && f.refusal == "" {
+			remedy = fmt.Sprintf(`run "muster resolver apply", which updates %s`, z.file)
+		}
+		r.add("config", false, "one mistyped name can make unbound deny all of %s: %s", z.name, remedy)
+	}
 }
 
 // local queries the resolver on this machine. The hop fails if another program listens at its address.

@@ -224,26 +224,6 @@ func unboundPIDs() []string { return []string{"/run/unbound.pid", "/run/unbound/
 // unboundDirs returns the drop-in directories that distributions use for unbound.
 func unboundDirs() []string { return []string{"/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d"} }
 
-// unboundDir returns the drop-in directory that unbound's configuration includes, or "".
-func (h *Host) unboundDir() string {
-	var patterns []string
-	for line := range strings.Lines(h.text(unboundMain)) {
-		line, _, _ = strings.Cut(line, "#")
-		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if key == "include" || key == "include-toplevel" {
-			patterns = append(patterns, h.hostPath(strings.Trim(strings.TrimSpace(value), `"'`)))
-		}
-	}
-	for _, dir := range unboundDirs() {
-		for _, p := range patterns {
-			if ok, err := filepath.Match(p, filepath.Join(dir, dropIn)); ok && err == nil {
-				return dir
-			}
-		}
-	}
-	return ""
-}
-
 // dnsmasqDir returns the drop-in directory that dnsmasq reads, or "". If only its command line names the directory,
 // onCommandLine is the value of --conf-dir.
 func (h *Host) dnsmasqDir() (dir, onCommandLine string) {

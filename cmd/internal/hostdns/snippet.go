@@ -52,6 +52,9 @@ func unboundText(t *Target) string {
 			fmt.Fprintf(&b, "#%s\n  stub-tls-upstream: yes", t.TLSName)
 		}
 		b.WriteString("\n")
+		if len(t.anchorsOf(zone)) > 0 {
+			b.WriteString("  stub-no-cache: yes\n") // see unboundDeniable; "aggressive-nsec: no" would apply to all names
+		}
 	}
 	b.WriteString("server:\n")
 	if t.TLSName != "" {
