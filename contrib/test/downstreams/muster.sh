@@ -15,7 +15,7 @@ services() { # prints the services of the configuration file
     printf '{"id": "v4only-%d", "name": "v4only", "address": "10.77.2.%d", "port": 80},\n' $i $i
     printf '{"id": "empty-%d", "name": "empty", "tags": ["v1"], "address": "10.77.3.%d", "port": 80, "check": {"ttl": "1h"}},\n' $i $i
   done
-  for i in $(seq 60); do
+  for i in $(seq $big_size); do
     printf '{"id": "big-%d", "name": "big", "address": "10.77.1.%d", "port": %d},\n' "$i" "$i" $((9000 + i))
   done
   printf '{"id": "alias", "name": "alias", "address": "db.example.net", "port": 5432},\n'
@@ -68,5 +68,6 @@ await_agents() { # WANT NAME: waits until every agent gives this answer
 }
 
 api='10.77.0.11 10.77.0.12'
-big=$(seq -f '10.77.1.%g' 60 | sort | paste -sd' ')
-big_srv=$(for i in $(seq 60); do printf '1 1 %d 0a4d01%02x.addr.dc1.consul.\n' $((9000 + i)) "$i"; done | sort | paste -sd' ')
+big_size=120 # above BIND's default for max-records-per-type
+big=$(seq -f '10.77.1.%g' $big_size | sort | paste -sd' ')
+big_srv=$(for i in $(seq $big_size); do printf '1 1 %d 0a4d01%02x.addr.dc1.consul.\n' $((9000 + i)) "$i"; done | sort | paste -sd' ')

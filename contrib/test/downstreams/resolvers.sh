@@ -53,6 +53,7 @@ options {
   pid-file none;
   session-keyfile none;
   recursion yes;
+  include "$tmp/$name/options.conf";
   $options
 };
 controls { };

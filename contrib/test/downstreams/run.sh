@@ -64,12 +64,12 @@ start_muster muster "$dns_port"
 resolvers+=("muster:127.0.0.1:$dns_port")
 start_unbound
 start_named bind-forwarder 'dnssec-validation no;' consul.conf reverse.conf
-start_named bind-validating "dnssec-validation auto; include \"$tmp/bind-validating/options.conf\";" consul.conf reverse.conf
+start_named bind-validating 'dnssec-validation auto;' consul.conf reverse.conf
 start_dnsmasq
 if [ -n "$isolated" ]; then
   start_muster muster-53 53
   muster_53_pid=$!
-  start_named bind-static-stub "port 53; dnssec-validation auto; include \"$tmp/bind-static-stub/options.conf\";" static-stub.conf
+  start_named bind-static-stub 'port 53; dnssec-validation auto;' static-stub.conf
   start_named bind-static-stub-strict 'port 53; dnssec-validation no; qname-minimization strict;' static-stub.conf
   resolv_conf 127.0.0.1
   mount --bind "$tmp/resolv.conf" /etc/resolv.conf
