@@ -78,33 +78,50 @@ func (c *Client) DNSSEC(ctx context.Context, q Query) (*api.DNSSEC, error) {
 	return get[*api.DNSSEC](ctx, c, dnssecPath, "", q.values())
 }
 
-// EnableDNSSEC signs the zones with a new key. A hold-down time of 0 means the default.
+// EnableDNSSEC signs the zones with a new key. A hold-down time of 0 means the default. The servers refuse if a listed
+// secondary would get no more copies.
 func (c *Client) EnableDNSSEC(ctx context.Context, holdDown time.Duration, datacenter string) error {
-	return c.changeDNSSEC(ctx, map[string]any{"Action": "enable", "HoldDown": holdDown.String()}, datacenter)
+	return c.enableDNSSEC(ctx, holdDown, Query{Datacenter: datacenter}.values())
+}
+
+// ForceEnableDNSSEC is like [Client.EnableDNSSEC], but cuts such secondaries off.
+func (c *Client) ForceEnableDNSSEC(ctx context.Context, holdDown time.Duration, datacenter string) error {
+	return c.enableDNSSEC(ctx, holdDown, forced(datacenter))
+}
+
+func (c *Client) enableDNSSEC(ctx context.Context, holdDown time.Duration, query url.Values) error {
+	return c.changeDNSSEC(ctx, map[string]any{"Action": "enable", "HoldDown": holdDown.String()}, query)
+}
+
+// forced returns the query of a forced change. Older servers ignore the parameter, but would refuse a field in the body.
+func forced(datacenter string) url.Values {
+	query := Query{Datacenter: datacenter}.values()
+	query.Set("force", "")
+	return query
 }
 
 // RollDNSSEC starts a key rollover. With timed, the old key is retired automatically; otherwise after
 // [Client.ConfirmDNSSEC].
 func (c *Client) RollDNSSEC(ctx context.Context, timed bool, datacenter string) error {
-	return c.changeDNSSEC(ctx, map[string]any{"Action": "roll", "Timed": timed}, datacenter)
+	return c.changeDNSSEC(ctx, map[string]any{"Action": "roll", "Timed": timed}, Query{Datacenter: datacenter}.values())
 }
 
 // ConfirmDNSSEC confirms that all resolvers have the new key as a trust anchor.
 func (c *Client) ConfirmDNSSEC(ctx context.Context, datacenter string) error {
-	return c.changeDNSSEC(ctx, map[string]any{"Action": "confirm"}, datacenter)
+	return c.changeDNSSEC(ctx, map[string]any{"Action": "confirm"}, Query{Datacenter: datacenter}.values())
 }
 
 // DisableDNSSEC stops signing and deletes the keys. Resolvers that still have a trust anchor reject all answers.
 func (c *Client) DisableDNSSEC(ctx context.Context, datacenter string) error {
-	return c.changeDNSSEC(ctx, map[string]any{"Action": "disable"}, datacenter)
+	return c.changeDNSSEC(ctx, map[string]any{"Action": "disable"}, Query{Datacenter: datacenter}.values())
 }
 
-func (c *Client) changeDNSSEC(ctx context.Context, change map[string]any, datacenter string) error {
+func (c *Client) changeDNSSEC(ctx context.Context, change map[string]any, query url.Values) error {
 	body, err := json.Marshal(change)
 	if err != nil {
 		return fmt.Errorf("encode the change: %w", err)
 	}
-	_, err = c.put(ctx, dnssecPath, "", Query{Datacenter: datacenter}.values(), body)
+	_, err = c.put(ctx, dnssecPath, "", query, body)
 	return err
 }
 
@@ -113,9 +130,16 @@ func (c *Client) ExportZoneKeys(ctx context.Context, q Query) (*zonekeys.Set, er
 	return get[*zonekeys.Set](ctx, c, dnssecKeysPath, "", q.values())
 }
 
-// ImportZoneKeys replaces the keys of the DNS zones. keys is the result of ExportZoneKeys as JSON.
+// ImportZoneKeys replaces the keys of the DNS zones. keys is the result of ExportZoneKeys as JSON. If the zones
+// are not signed yet, the servers refuse as they do for [Client.EnableDNSSEC].
 func (c *Client) ImportZoneKeys(ctx context.Context, keys []byte, datacenter string) error {
 	_, err := c.call(ctx, apiCall{method: http.MethodPut, path: dnssecKeysPath, query: Query{Datacenter: datacenter}.values(), body: keys})
+	return err
+}
+
+// ForceImportZoneKeys is like [Client.ImportZoneKeys], but cuts off secondaries that do not sign.
+func (c *Client) ForceImportZoneKeys(ctx context.Context, keys []byte, datacenter string) error {
+	_, err := c.call(ctx, apiCall{method: http.MethodPut, path: dnssecKeysPath, query: forced(datacenter), body: keys})
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/zonekeys"
 )
 
 // fakeExplainer echoes the question, or fails.
@@ -168,6 +169,53 @@ func TestDNSKeysAndRecords(t *testing.T) {
 		}
 		if strings.Contains(r.body, "Secret") {
 			t.Errorf("%s %s reveals a secret: %s", tt.method, tt.path, r.body)
+		}
+	}
+}
+
+// fakeSigner makes keys of the right size.
+type fakeSigner struct{}
+
+func (fakeSigner) NewKey() (zonekeys.Key, error) {
+	return zonekeys.Key{Public: make([]byte, 64), Private: []byte{1}}, nil
+}
+func (fakeSigner) Anchors(*zonekeys.Set) ([]api.DNSSECZone, error) { return nil, nil }
+
+// agentWithSecondaries lists two secondaries that do not sign.
+type agentWithSecondaries struct{ Agent }
+
+func (agentWithSecondaries) Self() Self {
+	return Self{Settings: map[string]any{"DNSSecondariesNotSigning": []string{"192.0.2.53:53", "192.0.2.54:53"}}}
+}
+
+func TestSigningCutsOffSecondariesOnlyByForce(t *testing.T) {
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Zones, d.Agent = fakeSigner{}, agentWithSecondaries{d.Agent} })
+	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}); err != nil {
+		t.Fatal(err)
+	}
+	key, _ := fakeSigner{}.NewKey()
+	keys, err := json.Marshal(zonekeys.New(key, time.Hour, time.Time{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const enable, named = `{"Action": "enable"}`, "192.0.2.53:53, 192.0.2.54:53"
+	for i, step := range []struct {
+		path, body string
+		status     int
+		says       string
+	}{
+		{"", enable, 409, named},
+		{"?force=false", enable, 409, named},
+		{"?force=maybe", enable, 400, "neither true nor false"},
+		{"/keys", string(keys), 409, named},
+		{"?force", enable, 200, ""},
+		{"", `{"Action": "roll"}`, 200, ""}, // they are cut off already
+		{"/keys", string(keys), 200, ""},
+		{"", `{"Action": "disable"}`, 200, ""},
+		{"/keys?force", string(keys), 200, ""},
+	} {
+		if r := f.do("PUT", "/v1/operator/dnssec"+step.path, step.body); r.status != step.status || !strings.Contains(r.body, step.says) {
+			t.Fatalf("step %d: %d %s, want %d %s", i, r.status, r.body, step.status, step.says)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -124,12 +125,27 @@ func (h *handlers) setZoneKeys(r *endpoint.Request, old, next *zonekeys.Set) (en
 	c := &command.SetZoneKeys{Keys: next}
 	if old != nil {
 		c.Index = old.ModifyIndex
+	} else if err := h.checkSecondaries(r); err != nil {
+		return endpoint.Response{}, err
 	}
 	res, err := r.Apply(c)
 	if err == nil && !res.OK {
 		err = catalog.Errorf(catalog.Conflict, "the keys of the DNS zones have just changed; look at them and try again")
 	}
 	return endpoint.Response{}, err
+}
+
+// checkSecondaries returns an error if the start of signing would cut a secondary off, unless the request has ?force.
+func (h *handlers) checkSecondaries(r *endpoint.Request) error {
+	force, err := r.Flag("force")
+	if err != nil || force {
+		return err
+	}
+	if cutOff := h.NonSigners(); len(cutOff) > 0 {
+		return catalog.Errorf(catalog.Conflict, "signing would cut off these secondaries, which would go on answering from their last copy: %s. "+
+			"List those that will sign the zones themselves in dns_config.transfer.signers, and retire the others; or use -force (?force)", strings.Join(cutOff, ", "))
+	}
+	return nil
 }
 
 // exportZoneKeys responds with the private keys, for another datacenter or for a name server that signs the zones
