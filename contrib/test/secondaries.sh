@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Transfers the zone to real DNS servers, as contrib/docs/dns.md says. Knot, NSD, BIND and CoreDNS follow three servers
 # through 1,000 random changes, a leader change and a restart. Their copies must equal the primary's zone.
+# Then Knot and BIND sign their copies, as contrib/docs/dnssec.md says.
 # Usage: contrib/test/secondaries.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 export LC_ALL=C
@@ -15,7 +16,7 @@ knot=$net.11 nsd=$net.12 bind=127.0.0.1 core=$net.14
 bind_port=$((20000 + RANDOM % 10000)) # BIND listens only on addresses that an interface has
 port() { if [ "$1" = "$bind" ]; then echo "$bind_port"; else echo 5300; fi; }
 cat >"$tmp/zone.json" <<END
-{"dns_config": {"soa": {"expire": 1209600}, "transfer": {"networks": ["127.0.0.1/32"], "key": "secondaries",
+{"dns_config": {"soa": {"expire": 1209600}, "transfer": {"networks": ["127.0.0.1/32"], "key": "secondaries", "signers": ["$knot/32", "$bind/32"],
   "secondaries": ["$knot:5300", "$nsd:5300", "$bind:$bind_port", "$core:5300"]}}, "log_level": "debug"}
 END
 start_server() { # NUMBER
@@ -49,9 +50,14 @@ snippet knot.conf "$knot" | sed -e "s/@53$/@5300/; s|^server:|&\n    rundir: $tm
 snippet named.conf "$bind" | sed -e "s/port 53 /port $bind_port /; s/allow-notify.*/&\n    allow-transfer { any; };\n    masterfile-format text;/" \
   -e "s|^options {|controls { };\n&\n    directory \"$tmp/bind\";\n    pid-file \"$tmp/bind/pid\";\n    session-keyfile \"$tmp/bind/session.key\";\n    listen-on-v6 { none; };\n    dnssec-validation no;|" >"$tmp/named.conf"
 snippet Corefile "$core" | sed -e 's/:53 /:5300 /; s/^    errors/&\n    transfer {\n        to *\n    }/' >"$tmp/Corefile"
-spawn knot knotd -c "$tmp/knot.conf"
+start_knot_and_bind() {
+  spawn knot knotd -c "$tmp/knot.conf"
+  knot_pid=$!
+  spawn bind named -g -c "$tmp/named.conf"
+  bind_pid=$!
+}
+start_knot_and_bind
 spawn nsd nsd -d -c "$tmp/nsd.conf"
-spawn bind named -g -c "$tmp/named.conf"
 spawn core "$coredns" -conf "$tmp/Corefile"
 
 # $primary is the number of the server that gets the changes and that the copies are compared with.
@@ -112,10 +118,77 @@ compare 'after a restart'
 
 # --- A service with 500 instances, which BIND accepts only with max-records-per-type 0
 
-jq -nc '[range(500) | {Node: {Verb: "set", Node: {Node: "big\(.)", Address: "10.2.\(. / 250 | floor).\(. % 250)"}}},
-  {Service: {Verb: "set", Node: "big\(.)", Service: {ID: "big", Service: "big", Port: 80}}}] | _nwise(100)' >"$tmp/big"
-while read -r batch; do curl -sf -X PUT -d "$batch" "http://$net.$primary:8500/v1/txn" >/dev/null; done <"$tmp/big"
+# transact JQ-PROGRAM: sends the operations that the program makes.
+transact() {
+  local batch
+  jq -nc "[$1] | _nwise(100)" >"$tmp/batches"
+  while read -r batch; do curl -sSf -o /dev/null -X PUT -d "$batch" "http://$net.$primary:8500/v1/txn"; done <"$tmp/batches"
+}
+transact 'range(500) | {Node: {Verb: "set", Node: {Node: "big\(.)", Address: "10.2.\(. / 250 | floor).\(. % 250)"}}},
+  {Service: {Verb: "set", Node: "big\(.)", Service: {ID: "big", Service: "big", Port: 80}}}'
 compare 'with a service of 500 instances'
 count_big() { dig "@$bind" -p "$bind_port" +tcp +short big.service.consul | wc -l; }
 is 500 count_big
+
+step 'the first server stops answering'
+register() { # SERVICE [TAG]
+  jq -nc --arg name "$1" '{Node: "extra", Address: "10.3.0.1", Service: {Service: $name, Port: 80, Tags: $ARGS.positional}}' --args "${@:2}" |
+    curl -sSf -o /dev/null -X PUT -d @- "http://$net.$primary:8500/v1/catalog/register"
+}
+resolve() { dig "@$1" -p "$(port "$1")" +short +tries=1 +time=1 "${@:2}"; }
+primary=2
+# BIND would need long to sign the large zone in the next step.
+transact '"big\(range(500))", "n\(range(30))" | {Node: {Verb: "delete", Node: {Node: .}}}'
+for s in "$knot" "$nsd" "$bind"; do await 30 "$s has the small zone" is_current "$s"; done
+kill -STOP "${server_pid[1]}"
+await_match 30 'a leader among the others' '[23]' leader_of 2
+await 30 'a registration' register late
+# The bounds are wide, but below what NSD and BIND need with their defaults.
+for s in "$knot" "$nsd" "$bind"; do await_match 28 "$s asks another server" 10.3.0.1 resolve "$s" late.service.consul; done
+kill -CONT "${server_pid[1]}"
+
+step 'secondaries that sign'
+export MUSTER_HTTP_ADDR=$net.$primary:8500
+await_match 30 'dnssec enable names the secondaries that do not sign' "*cut off*: $nsd:5300, $core:5300. *" "$MUSTER" dnssec enable
+"$MUSTER" dnssec enable -force
+# recipe NUMBER: prints a code block of the manual's section.
+recipe() { awk -v want="$1" '/^## / { here = /Secondaries that sign/ } here && /^```/ { fences++; next } here && fences == 2 * want - 1' contrib/docs/dnssec.md; }
+sed -i '/type secondary;/r '<(recipe 1) "$tmp/named.conf"
+sed -i -e '/^zone:/d; /^  - domain: consul/{r '<(recipe 3) -e 'd}' "$tmp/knot.conf"
+muster() { "$MUSTER" "$@"; }
+keymgr() { command keymgr -c "$tmp/knot.conf" "$@" 2>>"$tmp/keymgr.log"; }
+install_keys() {
+  local for_bind for_knot
+  for_bind=$(recipe 2) for_knot=$(recipe 4)
+  stop "$knot_pid" "$bind_pid"
+  (cd "$tmp/bind" && eval "$for_bind")
+  eval "$for_knot" >/dev/null
+  start_knot_and_bind
+}
+verdict() { delv "@$1" -p "$(port "$1")" -a "$tmp/anchor" +root=consul "$2"; }
+key_set() { dig "@$1" -p "${2-$(port "$1")}" +short +tries=1 +time=1 consul DNSKEY | sort; }
+count_signatures() { resolve "$@" +dnssec | grep -c '^A 13 '; }
+# validate SERVICE: both secondaries must sign with all of muster's keys and have no others. Each trust anchor alone must do.
+validate() {
+  local anchor s
+  "$MUSTER" dnssec ds -for bind >"$tmp/anchors"
+  while read -r anchor; do
+    echo "trust-anchors { $anchor };" >"$tmp/anchor"
+    for s in "$knot" "$bind"; do
+      await_match 30 "$s signs $1" '; fully validated*10.3.0.1*' verdict "$s" "$1.service.consul"
+      await_match 30 "$s signs a denial" '*; negative response, fully validated*' verdict "$s" none.service.consul
+      is "$(wc -l <"$tmp/anchors")" count_signatures "$s" "$1.service.consul"
+      [ "$(key_set "$s")" = "$(key_set "$net.$primary" 8600)" ] || fail "$s has other keys than muster: $(key_set "$s")"
+    done
+  done <"$tmp/anchors"
+}
+install_keys
+validate late
+register signed
+validate signed
+"$MUSTER" dnssec roll
+sed -i 's/dnssec-policy default/dnssec-policy rollover/' "$tmp/named.conf"
+recipe 5 >>"$tmp/named.conf"
+install_keys
+validate signed
 echo 'secondaries passed'

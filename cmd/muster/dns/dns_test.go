@@ -35,6 +35,13 @@ func TestDNSSEC(t *testing.T) {
 		{Args: "dnssec ds", Responses: unsigned, Requests: path, Code: 1, Stderr: "the DNS zones are not signed"},
 		{Args: "dnssec ds -for bind", Responses: signed, Requests: path, Stdout: "    consul. static-ds 1 13 2 \"ab\";\n"},
 		{Args: "dnssec ds -for x", Code: 2, Stderr: `-for "x" is not one of ds, unbound`},
+		{Args: "dnssec enable", Responses: map[string]string{"PUT /v1/operator/dnssec": "409 signing would cut off"},
+			Requests: `PUT /v1/operator/dnssec <- {"Action":"enable","HoldDown":"720h0m0s"}`, Code: 1, Stderr: "signing would cut off"},
+		{Args: "dnssec enable -force", Responses: map[string]string{"PUT /v1/operator/dnssec?force=": "200 "},
+			Requests: `PUT /v1/operator/dnssec?force= <- {"Action":"enable","HoldDown":"720h0m0s"}`,
+			Stdout:   "The DNS zones are signed. Give resolvers the trust anchors that `muster dnssec ds` prints.\n"},
+		{Args: "dnssec import -force -", Stdin: "{}", Responses: map[string]string{"PUT /v1/operator/dnssec/keys?force=": "200 "},
+			Requests: "PUT /v1/operator/dnssec/keys?force= <- {}", Stdout: "The DNS zones are signed with the imported keys.\n"},
 		{Args: "dnssec roll -confirm -timed", Code: 2, Stderr: "use either -confirm or -timed"},
 	} {
 		e.Check(t, program)

@@ -1,15 +1,10 @@
 package dns
 
 import (
-	"crypto/ecdsa"
-	"crypto/x509"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -43,16 +38,24 @@ func (s *commandSet) dnssecEnableCommand() *cli.Command {
 			"Upgrade all client agents first: older ones answer without signatures.",
 		Flags: console.AgentFlags(
 			&cli.DurationFlag{Name: "hold-down", Usage: "resolvers that follow RFC 5011 trust a new key after `TIME`", Value: zonekeys.DefaultHoldDown},
-			console.DatacenterFlag(),
+			forceSigningFlag(), console.DatacenterFlag(),
 		),
 		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
-			if err := agent.EnableDNSSEC(c.Context, c.Duration("hold-down"), c.String("datacenter")); err != nil {
+			enable := agent.EnableDNSSEC
+			if c.Bool("force") {
+				enable = agent.ForceEnableDNSSEC
+			}
+			if err := enable(c.Context, c.Duration("hold-down"), c.String("datacenter")); err != nil {
 				return err
 			}
 			fmt.Fprintln(s.Stdout, "The DNS zones are signed. Give resolvers the trust anchors that `muster dnssec ds` prints.")
 			return nil
 		}),
 	}
+}
+
+func forceSigningFlag() cli.Flag {
+	return console.SwitchFlag("force", "sign although secondaries that are not in dns_config.transfer.signers then get no more copies")
 }
 
 func (s *commandSet) dnssecStatusCommand() *cli.Command {
@@ -169,7 +172,7 @@ var anchorFormats = []struct {
 	line        func(zone string, a api.DNSSECAnchor) string
 }{
 	{"ds", "DS record, for a parent zone", anchorLine(hostdns.Anchor.Resolved)},
-	{"unbound", "unbound: /etc/unbound/unbound.conf.d/muster.conf, below server:", func(zone string, a api.DNSSECAnchor) string {
+	{"unbound", "unbound: /etc/unbound/unbound.conf.d/muster.conf, below server:. Each stub-zone needs stub-no-cache: yes", func(zone string, a api.DNSSECAnchor) string {
 		return "    " + anchorLine(hostdns.Anchor.Unbound)(zone, a)
 	}},
 	{"dnsmasq", "dnsmasq: /etc/dnsmasq.d/muster.conf", anchorLine(hostdns.Anchor.Dnsmasq)},
@@ -178,7 +181,7 @@ var anchorFormats = []struct {
 		return fmt.Sprintf("    %s static-ds %s %s %s \"%s\";", zone, f[0], f[1], f[2], f[3])
 	}},
 	{"systemd-resolved", "systemd-resolved: /etc/dnssec-trust-anchors.d/muster.positive", anchorLine(hostdns.Anchor.Resolved)},
-	{"knot-resolver", "Knot Resolver 5: kresd.conf", func(zone string, a api.DNSSECAnchor) string {
+	{"knot-resolver", "Knot Resolver 5: kresd.conf. Each zone needs the flag NO_CACHE", func(zone string, a api.DNSSECAnchor) string {
 		return fmt.Sprintf("trust_anchors.add('%s DS %s')", zone, a.DS)
 	}},
 }
@@ -240,7 +243,7 @@ func (s *commandSet) dnssecExportCommand() *cli.Command {
 		Usage: "print the keys with their private parts",
 		Description: "For `muster dnssec import` in another datacenter with the same domain. Anyone with the keys can forge answers.\n" +
 			"With -bind, write them to files for name servers that sign the zones themselves: BIND, and Knot DNS with `keymgr ZONE import-bind`.",
-		Flags: console.AgentFlags(&cli.StringFlag{Name: "bind", Usage: "write K*.key and K*.private for each zone to `DIR`"}, console.DatacenterFlag()),
+		Flags: console.AgentFlags(&cli.StringFlag{Name: "bind", Usage: "write K*.key, K*.private and K*.state for each zone to `DIR`"}, console.DatacenterFlag()),
 		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			q := client.Query{Datacenter: c.String("datacenter")}
 			set, err := agent.ExportZoneKeys(c.Context, q)
@@ -257,43 +260,9 @@ func (s *commandSet) dnssecExportCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			for _, z := range status.Zones {
-				for i := range set.Keys {
-					if k := &set.Keys[i]; k.State != zonekeys.Revoked {
-						if err := writeBindKey(dir, z.Name, k); err != nil {
-							return err
-						}
-					}
-				}
-			}
-			return nil
+			return writeBindKeys(dir, status.Zones, set)
 		}),
 	}
-}
-
-// writeBindKey writes a key as the two files that dnssec-keygen creates.
-func writeBindKey(dir, zone string, k *zonekeys.Key) error {
-	parsed, err := x509.ParsePKCS8PrivateKey(k.Private)
-	if err != nil {
-		return errors.New("the agent sent a private key that is not in PKCS #8")
-	}
-	private, ok := parsed.(*ecdsa.PrivateKey)
-	if !ok {
-		return errors.New("the agent sent a private key that is not one of ECDSA P-256")
-	}
-	number, err := private.Bytes()
-	if err != nil {
-		return fmt.Errorf("encode the key: %w", err)
-	}
-	stamp := k.Created.UTC().Format("20060102150405")
-	base := filepath.Join(dir, fmt.Sprintf("K%s+013+%05d", strings.ReplaceAll(zone, "/", "%2F"), k.Tag()))
-	public := fmt.Sprintf("%s IN DNSKEY 257 3 13 %s\n", zone, base64.StdEncoding.EncodeToString(k.Public))
-	if err := os.WriteFile(base+".key", []byte(public), 0o644); err != nil {
-		return err
-	}
-	secret := fmt.Sprintf("Private-key-format: v1.3\nAlgorithm: 13 (ECDSAP256SHA256)\nPrivateKey: %s\nCreated: %s\nPublish: %s\nActivate: %s\n",
-		base64.StdEncoding.EncodeToString(number), stamp, stamp, stamp)
-	return os.WriteFile(base+".private", []byte(secret), 0o600)
 }
 
 func (s *commandSet) dnssecImportCommand() *cli.Command {
@@ -303,7 +272,7 @@ func (s *commandSet) dnssecImportCommand() *cli.Command {
 		ArgsUsage: "FILE",
 		Description: "FILE contains the output of `muster dnssec export` there; - is standard input. The keys replace those in use. " +
 			"During a rollover, import them within a day after its start, before the new key starts to sign.",
-		Flags: console.AgentFlags(console.DatacenterFlag()),
+		Flags: console.AgentFlags(forceSigningFlag(), console.DatacenterFlag()),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 1, 1, "the file with the keys"); err != nil {
 				return err
@@ -316,7 +285,11 @@ func (s *commandSet) dnssecImportCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := agent.ImportZoneKeys(c.Context, []byte(keys), c.String("datacenter")); err != nil {
+			importKeys := agent.ImportZoneKeys
+			if c.Bool("force") {
+				importKeys = agent.ForceImportZoneKeys
+			}
+			if err := importKeys(c.Context, []byte(keys), c.String("datacenter")); err != nil {
 				return err
 			}
 			fmt.Fprintln(s.Stdout, "The DNS zones are signed with the imported keys.")
