@@ -150,7 +150,7 @@ func evaluateSources(sources []api.AgentSource) []Finding {
 			if why == "" {
 				why = "it has not answered yet"
 			}
-			found = append(found, warn(sourceRemedies[s.Kind], "no contact with %s since %s, so its services may be out of date: %s",
+			found = append(found, warn(sourceRemedies[s.Kind], "not in sync with %s since %s, so its copies may be out of date: %s",
 				sourceName(s), s.Since.UTC().Format(time.RFC3339), why)...)
 		}
 	}
@@ -160,7 +160,7 @@ func evaluateSources(sources []api.AgentSource) []Finding {
 // sourceRemedies holds the remedy for an out-of-date source, by kind.
 var sourceRemedies = map[string]string{
 	"containers": "check that the engine runs, and that the agent may open its socket; `systemctl enable --now muster-containers` gives it one of its own",
-	"consul":     "check that Consul runs, and that the agent can reach it (consul.address)",
+	"consul":     "unless the message says what to do, check that Consul runs, that the agent can reach it (consul.address), and that consul.token may write",
 }
 
 // sourceName returns a source's kind, and its name if that differs.

@@ -66,10 +66,10 @@ func TestEvaluateSources(t *testing.T) {
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from containers (podman)"},
 		{"behind", with(api.AgentSource{Name: "consul", Kind: "consul", Since: since, Services: 3, Error: "connection refused"}),
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from consul\n" +
-				"warn no contact with consul since 2026-11-23T10:00:00Z, so its services may be out of date: connection refused"},
+				"warn not in sync with consul since 2026-11-23T10:00:00Z, so its copies may be out of date: connection refused"},
 		{"silent", with(api.AgentSource{Kind: "containers", Since: since}),
 			"ok 1 service from files, 0 services from the HTTP API, 0 services from containers\n" +
-				"warn no contact with containers since 2026-11-23T10:00:00Z, so its services may be out of date: it has not answered yet"},
+				"warn not in sync with containers since 2026-11-23T10:00:00Z, so its copies may be out of date: it has not answered yet"},
 	} {
 		v.check(t)
 	}
