@@ -65,7 +65,7 @@ func parseMeta(text []byte) (Meta, error) {
 	}
 	switch {
 	case m.Format == "":
-		return Meta{}, fmt.Errorf("%s: this is not a snapshot of muster. Snapshots of Consul cannot be read; move its keys with kv export and kv import", metaName)
+		return Meta{}, fmt.Errorf("%s: this is not a snapshot of muster. For a snapshot of Consul, use muster consul import", metaName)
 	case m.Format != Format:
 		return Meta{}, fmt.Errorf("%s: this is not a snapshot of muster (format %.40q)", metaName, m.Format)
 	case m.Version != Version:

@@ -2,8 +2,12 @@ package consul
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"testing"
+
+	"muster/catalog/client"
 )
 
 func TestCompareServicesAndAgents(t *testing.T) {
@@ -30,6 +34,26 @@ func TestCompareServicesAndAgents(t *testing.T) {
 		if got, _ := CompareAgents(theirs, ours, "h"); fmt.Sprint(got) != c.agents {
 			t.Errorf("%s: agents %s, want %s", c.name, got, c.agents)
 		}
+	}
+}
+
+// A restarted agent of Consul has not probed yet, and the catalog still has the results of its former run.
+func TestChecksOfTheAgentCount(t *testing.T) {
+	consul := newTable(t)
+	consul.set("h 10.0.0.1 api:80")
+	consul.set("other 10.0.0.2 api:80")
+	agent, err := client.New(client.Config{Via: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"check:api": {"Node": "h", "CheckID": "check:api", "Status": "critical"}}`)
+	})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosts := HostsOf(consul.state.Snapshot())
+	if err := ApplyAgentChecks(t.Context(), agent, hosts); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(CompareServices(hosts, HostsOf(consul.state.Snapshot()))), "[{service api 10.0.0.1:80 critical passing}]"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }
 

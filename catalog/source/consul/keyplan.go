@@ -38,6 +38,8 @@ type value struct {
 type keySet struct {
 	keys  map[string]value
 	index uint64 // no key is newer
+	// deleted reports whether the side remembers that it deleted a key that it lacks. Only muster's is set.
+	deleted func(key string) bool
 }
 
 // diffKeys returns, sorted, the keys that only the owner has, those that differ, and those that only the receiver has.
@@ -90,6 +92,11 @@ func (k *keyPlanner) plan(r record, owner, receiver keySet, now time.Time) (p ke
 		r.Phase = copying
 		if k.Owner == OwnerConsul { // muster refused all other writers
 			r.ReceiverIndex = receiver.index
+		} else {
+			k.had = map[string]bool{}
+			for _, key := range extra {
+				k.had[key] = owner.deleted(key)
+			}
 		}
 	case r.Phase != copying, k.had == nil && slices.ContainsFunc(differing, func(key string) bool {
 		// While no leader copied, the receiver got a value that is newer than the owner's.

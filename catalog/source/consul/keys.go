@@ -12,11 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 )
 
 // keyCopier copies one prefix.
@@ -97,7 +97,7 @@ func readKeys(ctx context.Context, api *client.Client, prefix string) (keySet, e
 		value
 	}
 	at, err := readJSON(ctx, api, client.Read{Path: kvRoute, Key: prefix, Query: url.Values{"recurse": {""}}}, 0, &rows)
-	out := keySet{make(map[string]value, len(rows)), at}
+	out := keySet{keys: make(map[string]value, len(rows)), index: at}
 	for _, r := range rows {
 		if !isRecord(r.Key) {
 			out.keys[r.Key] = r.value
@@ -120,8 +120,16 @@ func readJSON[T any](ctx context.Context, api *client.Client, read client.Read, 
 	return at, nil
 }
 
-func ourKeys(pairs []*catalog.Pair) keySet {
-	out := keySet{keys: make(map[string]value, len(pairs))}
+// noSuchKey ends the name of a key that never exists.
+const noSuchKey = "muster-no-such-key"
+
+func ourKeys(snap *state.Snapshot, prefix string) keySet {
+	pairs, _ := snap.Pairs(prefix)
+	out := keySet{keys: make(map[string]value, len(pairs)), deleted: func(key string) bool {
+		_, gone := snap.Pair(key) // a deleted key keeps the index of its deletion
+		_, never := snap.Pair(noSuchKey)
+		return gone.Index > never.Index
+	}}
 	for _, p := range pairs {
 		if !isRecord(p.Key) {
 			out.keys[p.Key], out.index = value{p.Value, p.Flags, p.Session, p.ModifyIndex}, max(out.index, p.ModifyIndex)
@@ -144,8 +152,7 @@ func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) 
 	} else if lost {
 		r = record{Owner: r.Owner, Lineage: r.Lineage, Phase: waiting}
 	}
-	pairs, _ := snap.Pairs(k.Prefix)
-	owner, receiver, write := theirs, ourKeys(pairs), k.writeOurs
+	owner, receiver, write := theirs, ourKeys(snap, k.Prefix), k.writeOurs
 	if k.Owner == OwnerMuster {
 		owner, receiver, write = receiver, owner, k.writeTheirs
 	}
@@ -177,7 +184,7 @@ func (k *keyCopier) consulLostData(ctx context.Context, now, reached uint64) (bo
 	if now >= reached {
 		return false, nil
 	}
-	_, all, err := k.api.Blocking(ctx, client.Read{Path: kvRoute, Key: k.Prefix + "muster-no-such-key"}, 0)
+	_, all, err := k.api.Blocking(ctx, client.Read{Path: kvRoute, Key: k.Prefix + noSuchKey}, 0)
 	return all < reached, err
 }
 

@@ -174,6 +174,7 @@ func TestKeys(t *testing.T) {
 		{"a wiped owner deletes nothing", "owner a=1 b=2 a=3 a=4; sync; wipe owner; owner c=1; sync; settle; sync", "a=4 b=2", "delete 2 keys"},
 		{"a wiped receiver is filled", "owner a=1 b=2; sync; wipe receiver; sync", "a=1 b=2", ""},
 		{"an upgrade goes on", "upgrade; receiver a=1 b=2; owner a=3 b=2 c=4; sync; owner -b; sync", "a=3 c=4", ""},
+		{"with a deletion that was not copied yet", "upgrade; receiver a=1 b=2 c=3; owner a=1 b=2 c=3 -c; sync", "a=1 b=2", ""},
 		{"unless the keys are no copies", "upgrade; receiver a=1 b=2 c=3; owner a=3; sync", "a=1 b=2 c=3", "delete 2 keys"},
 
 		{"a few keys are deleted", "owner 20*k=1; sync; owner 5*-k; sync", "15 keys", ""},
@@ -215,10 +216,10 @@ func TestLockDuringCopy(t *testing.T) {
 		if owner == OwnerMuster {
 			b, write = r.consul.rows, r.copier.writeTheirs
 		}
-		pairs, _ := b.state.Snapshot().Pairs("app/")
+		planned := ourKeys(b.state.Snapshot(), "app/")
 		r.step("receiver +a=mine +b=mine")
 		for _, p := range []keyPlan{{write: []string{"app/a"}}, {remove: []string{"app/b"}}} {
-			if write(t.Context(), &p, keySet{keys: map[string]value{"app/a": {Value: []byte("2")}}}, ourKeys(pairs)) == nil {
+			if write(t.Context(), &p, keySet{keys: map[string]value{"app/a": {Value: []byte("2")}}}, planned) == nil {
 				t.Errorf("%s: %+v reports no error", owner, p)
 			}
 		}

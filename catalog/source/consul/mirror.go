@@ -46,14 +46,21 @@ type Mirror struct {
 	cfg Config
 
 	mu       sync.Mutex
-	problems map[string]error // current error of each task
-	copies   int              // number of instances copied from Consul
+	problems map[string]error         // current error of each task
+	logged   map[string]loggedProblem // by task
+	copies   int                      // number of instances copied from Consul
+}
+
+// loggedProblem is the last warning of a task. Another problem of the same task is logged after idleInterval.
+type loggedProblem struct {
+	text string
+	at   time.Time
 }
 
 // New returns a Mirror. Call Run to start it.
 func New(cfg Config) *Mirror {
 	cfg.settle = cmp.Or(cfg.settle, SettleTime)
-	return &Mirror{cfg: cfg}
+	return &Mirror{cfg: cfg, logged: map[string]loggedProblem{}}
 }
 
 // Run copies until ctx ends. Only the leader may run it. The next leader recognizes existing copies by their marks.
@@ -134,7 +141,9 @@ var errNoAnswer = errors.New("no answer from Consul yet")
 func (m *Mirror) setStatus(part string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if before := m.problems[part]; err != nil && (before == nil || errors.Is(before, errNoAnswer)) {
+	before, last := m.problems[part], m.logged[part]
+	if err != nil && (before == nil || errors.Is(before, errNoAnswer) || err.Error() != last.text && time.Since(last.at) >= idleInterval) {
+		m.logged[part] = loggedProblem{err.Error(), time.Now()}
 		m.cfg.Logger.Warn("the catalogs of muster and Consul are not in sync; existing copies stay", "consul", m.cfg.Consul.Addr(), "error", err, "kept_for", m.cfg.Keep)
 	}
 	if err != nil {
