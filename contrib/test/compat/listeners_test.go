@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -109,6 +108,7 @@ func blockKey(f *flow) {
 
 // remoteDatacenter reads and writes the other datacenter through this one.
 func remoteDatacenter(f *flow, d *listeners) {
+	const externalAddress = "192.0.2.9"
 	f.until("both datacenters are known", func() bool {
 		all, err := f.Catalog().Datacenters()
 		f.ok(err)
@@ -127,7 +127,7 @@ func remoteDatacenter(f *flow, d *listeners) {
 	f.is("at home", pair, (*api.KVPair)(nil))
 	nodes, _, err := f.Catalog().Nodes(q)
 	f.ok(err)
-	nodes = slices.DeleteFunc(nodes, func(n *api.Node) bool { return strings.HasPrefix(n.Node, "testdoors-") }) // from the same flow through another listener
+	nodes = slices.DeleteFunc(nodes, func(n *api.Node) bool { return n.Address == externalAddress }) // from the same flow through another listener
 	f.is("nodes", pick(nodes, func(n *api.Node) string { return n.Node + " " + n.Datacenter }), []string{"west dc2"})
 	servers, _, err := f.Health().Service("consul", "", true, q)
 	f.ok(err)
@@ -144,7 +144,7 @@ func remoteDatacenter(f *flow, d *listeners) {
 	f.ok(err)
 	f.ok(soon(f, "a blocking query of the other datacenter", woken))
 
-	_, err = f.Catalog().Register(&api.CatalogRegistration{Datacenter: "dc2", Node: f.key("n"), Address: "192.0.2.9", Service: f.web("1")}, w)
+	_, err = f.Catalog().Register(&api.CatalogRegistration{Datacenter: "dc2", Node: f.key("n"), Address: externalAddress, Service: f.web("1")}, w)
 	f.ok(err)
 	list, _, err := f.Catalog().Service(f.key("web"), "", q)
 	f.ok(err)
