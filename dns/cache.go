@@ -11,6 +11,7 @@ import (
 	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/cookie"
+	"muster/dns/dnssec"
 	"muster/dns/internal/wire"
 	"muster/dns/ratelimit"
 	"muster/dns/resolve"
@@ -48,9 +49,9 @@ type Cache struct {
 	// State of the current batch.
 	set        *settings
 	view       resolve.View
-	serial     uint32           // SOA serial
-	access     *resolve.Access  // permissions that the cached responses were made with
-	signing    *resolve.Signing // keys that they were signed with; nil if DNSSEC is off
+	serial     uint32          // SOA serial
+	access     *resolve.Access // permissions that the cached responses were made with
+	signing    *dnssec.Keys    // keys that they were signed with; nil if DNSSEC is off
 	now        time.Time
 	usable     bool   // the view is ready and fresh, so cached responses may be used
 	batch      uint64 // counts calls of Begin
@@ -65,8 +66,8 @@ type Cache struct {
 	packBuf [1024]byte                  // buffer for packing most responses
 	scratch []byte                      // buffer for packing single records
 	large   []byte                      // buffer for oversized UDP replies; see answerLarge
-	text    [2 * wire.MaxErrorText]byte // buffers of extendedError
-	errors  [wire.ErrorSize + wire.MaxErrorText]byte
+	text    [2 * wire.MaxErrorText]byte // buffers of extendedErrors
+	errors  [2 * (wire.ErrorSize + wire.MaxErrorText)]byte
 	tally   *metrics.Tally
 	flushed time.Time
 	took    time.Duration // duration of the last batch
@@ -180,8 +181,11 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 			if size, ok = c.deny(msg, client); ok {
 				return size, true
 			}
-		} else if !c.h.signed.has(q) {
-			return c.rejectIfBusy(msg, client) // signing is too slow for a worker
+		} else if !c.h.signed.has(q) { // signing is too slow for a worker
+			if c.h.signatures.Admits(c.now) {
+				return 0, false
+			}
+			return c.deny(msg, client) // the slow path would send it unsigned too
 		}
 		path = metrics.Miss
 		if resp = c.compileShared(q); resp == nil {

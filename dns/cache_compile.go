@@ -27,11 +27,11 @@ const (
 // compile resolves a question and packs the answer. The response is marked slow if each reply has to be resolved again,
 // or comes from the recursors. It is nil if nothing may be cached; the slow path then reports any error.
 func (c *Cache) compile(q *simpleQuery) (resp *packedResponse) {
-	return c.compileSubset(q, resolve.Subset{})
+	return c.compileSubset(q, resolve.Subset{}, c.wantsSignatures())
 }
 
-// compileSubset is compile for a subset of a service's instances.
-func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packedResponse) {
+// compileSubset is compile for a subset of a service's instances, with or without signatures.
+func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset, signed bool) (resp *packedResponse) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.h.log.Error("panic while caching a dns answer", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
@@ -48,7 +48,7 @@ func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset) (resp *packed
 		return nil
 	}
 	c.source.used = false
-	question, rng := resolve.Question{Name: name, Type: q.qtype, UDP: c.udp, NoEDNS: c.limited(), Signed: c.wantsSignatures()}, c.rng
+	question, rng := resolve.Question{Name: name, Type: q.qtype, UDP: c.udp, NoEDNS: c.limited(), Signed: signed}, c.rng
 	if question.Signed {
 		rng = c.h.rng // randomness only affects the order
 	}
@@ -100,7 +100,7 @@ func (c *Cache) cacheable(a *resolve.Answer) bool {
 		return false
 	case a.Reason.Kind == resolve.NotInZone:
 		return true // with recursors, the response only says that the name is theirs
-	case a.Outside != "":
+	case a.Outside != "", a.AskParent:
 		return c.set.recursor == nil // a recursor's answer has its own TTL
 	}
 	return c.set.recursor == nil || len(c.set.resolver.ExternalTargets(a)) == 0

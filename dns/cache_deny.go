@@ -30,7 +30,8 @@ type denier struct {
 func (d *denier) reset() { d.templates, d.index = nil, new(resolve.NameIndex) }
 
 // deny replaces the query in msg by NXDOMAIN if the name certainly does not exist. The reply equals that of the slow
-// path. If ok is false, the query is unchanged.
+// path. It is never signed, so a client that wants signatures is told that signing is busy. If ok is false, the query
+// is unchanged.
 func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	q, d := &c.query, &c.denier
 	cell, ok := c.deniedCell()
@@ -49,9 +50,12 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	}
 	var to replyParams
 	c.fillParams(&to, client)
-	errors := c.extendedError(form.code, &why, q.end()+len(form.soa), &to, client)
+	errors := c.extendedErrors(form.code, &why, q.end()+len(form.soa), &to, client)
 	if size = form.write(msg, q, &to, errors); size == 0 {
 		return 0, false
+	}
+	if c.wantsSignatures() {
+		c.h.metrics.Unsigned(metrics.UnsignedBusy)
 	}
 	if size = c.rateLimit(msg, size, dns.RcodeNameError, client); size > 0 {
 		c.tally.Count(cell)
@@ -60,16 +64,28 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 	return size, true
 }
 
-// extendedError packs the extended error for a reply that has n bytes before its OPT record. The text is included if
-// the client may see it and it fits. The result is valid until the next call.
-func (c *Cache) extendedError(code uint16, why *resolve.Reason, n int, to *replyParams, client netip.Addr) []byte {
-	var text []byte
-	if c.query.edns.Present && contains(c.set.cfg.ExplainNetworks, client) {
-		text = wire.Printable(why.Append(c.text[:0]))
+// extendedErrors packs the extended errors for a reply that has n bytes before its OPT record. The texts are included if
+// the client may see them and they fit. The result is valid until the next call.
+func (c *Cache) extendedErrors(code uint16, why *resolve.Reason, n int, to *replyParams, client netip.Addr) []byte {
+	withText := c.query.edns.Present && contains(c.set.cfg.ExplainNetworks, client)
+	errors := c.packErrors(code, why, withText)
+	if withText && n+c.query.optSize(errors) > to.limit {
+		return c.packErrors(code, why, false)
 	}
-	errors := wire.AppendError(c.errors[:0], code, text)
-	if n+c.query.optSize(errors) > to.limit {
-		return wire.AppendError(c.errors[:0], code, nil)
+	return errors
+}
+
+func (c *Cache) packErrors(code uint16, why *resolve.Reason, withText bool) []byte {
+	text := func(r *resolve.Reason) []byte {
+		if !withText {
+			return nil
+		}
+		return wire.Printable(r.Append(c.text[:0]))
+	}
+	errors := wire.AppendError(c.errors[:0], code, text(why))
+	if c.wantsSignatures() {
+		busy := resolve.Reason{Kind: resolve.SigningBusy}
+		errors = wire.AppendError(errors, busy.Code(), text(&busy))
 	}
 	return errors
 }
@@ -129,7 +145,7 @@ func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
 // layout; the slow path must answer then.
 func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
 	q := &c.query
-	resp := c.compile(q)
+	resp := c.compileSubset(q, resolve.Subset{}, false)
 	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.errors-resp.fixed != wire.ErrorSize ||
 		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
 		return nil

@@ -313,7 +313,7 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 	if witness == 0 {
 		return nil
 	}
-	part := c.compileSubset(q, resolve.Subset{Service: old.patch.service, Entries: entries})
+	part := c.compileSubset(q, resolve.Subset{Service: old.patch.service, Entries: entries}, false)
 	if part == nil || part.patch.service == "" || part.fixed != old.fixed || part.errors != old.errors || part.serial != old.serial ||
 		!bytes.Equal(part.data[:part.text], old.data[:old.text]) {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/maphash"
-	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
-	"muster/dns/balance"
 	"muster/dns/cookie"
 	"muster/dns/dnssec"
 	"muster/dns/internal/wire"
@@ -24,130 +22,63 @@ import (
 // errNoSignature means that a signature is not cached and cannot be made here.
 var errNoSignature = errors.New("the signature is not cached")
 
-const (
-	// signingWait limits the wait for a server to sign an answer.
-	signingWait = 2 * time.Second
-	// signingPause is how long only cached signatures are used after a server failed to answer.
-	signingPause = time.Second
-)
-
-// resolveSigned answers a query that has DO set. Names in the answer are lower case, so that one signature fits every
-// spelling. That matters for names in record data that validators do not fold (RFC 9460).
+// resolveSigned answers a query that has DO set. If there is no signature to be had, the answer is the one without DO
+// and says why. A validator rejects it as it would SERVFAIL, and all other clients go on.
 func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Question, view resolve.View) resolve.Answer {
-	q.Name, q.Signed = catalog.Fold(q.Name), true
-	a := h.findSigned(ctx, set, q, view)
-	if a.Rcode != dns.RcodeServerFailure {
-		h.signed.add(q)
+	a, err := h.sign(ctx, set, signedQuestion(q), view)
+	if err == nil {
+		if a.Rcode != dns.RcodeServerFailure {
+			h.signed.add(signedQuestion(q))
+		}
+		return a
 	}
+	why, label := resolve.NotSigned, metrics.UnsignedNoServer
+	switch {
+	case errors.Is(err, dnssec.ErrBusy):
+		why, label = resolve.SigningBusy, metrics.UnsignedBusy
+	case errors.Is(err, errNotConfirmed):
+		why, label = resolve.NotConfirmed, metrics.UnsignedNotConfirmed
+	case !errors.Is(err, errNoServer):
+		h.log.Error("dns answer not signed", "error", err)
+		why, label = resolve.InternalError, metrics.UnsignedError
+	}
+	h.metrics.Unsigned(label)
+	a = set.resolver.Resolve(q, h.src.View(), h.rng)
+	a.Unsigned = why
 	return a
 }
 
-func (h *Handler) findSigned(ctx context.Context, set *settings, q resolve.Question, view resolve.View) resolve.Answer {
-	a := set.resolver.Resolve(q, view, h.rng)
-	now := time.Now()
+// signedQuestion returns a question whose answer can be signed. Its names are lower case, so that one signature fits
+// every spelling. That matters for names in record data that validators do not fold (RFC 9460).
+func signedQuestion(q resolve.Question) resolve.Question {
+	q.Name, q.Signed = catalog.Fold(q.Name), true
+	return q
+}
+
+func (h *Handler) sign(ctx context.Context, set *settings, q resolve.Question, view resolve.View) (resolve.Answer, error) {
+	if h.fetcher != nil {
+		return h.fetcher.sign(ctx, set, q, view)
+	}
+	a, now := set.resolver.Resolve(q, view, h.rng), time.Now()
 	s := resolve.Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
-		return h.signatures.Sign(view.Signing.Keys, set, now)
+		return h.signatures.Sign(view.Signing, set, now)
 	}}
-	if view.Signing.Ask != nil {
-		return h.fetchSignatures(ctx, q, a, &s, now)
-	}
-	return h.signedOrFailure(s.Sign(q.Name, q.Type, q.UDP, &a), a)
+	err := s.Sign(q.Name, q.Type, q.UDP, &a)
+	return a, err
 }
 
-// signedOrFailure returns the answer if err is nil, or else the matching SERVFAIL.
-func (h *Handler) signedOrFailure(err error, a resolve.Answer) resolve.Answer {
-	switch {
-	case err == nil:
-		return a
-	case errors.Is(err, dnssec.ErrBusy):
-		h.metrics.Unsigned(metrics.UnsignedBusy)
-		return resolve.Failed(resolve.SigningBusy)
-	case errors.Is(err, errNoSignature):
-		h.metrics.Unsigned(metrics.UnsignedNoServer)
-		return resolve.Failed(resolve.NotSigned)
+// SignFor answers a client agent's request for signatures. It signs only what [resolve.Signer.Confirm] accepts.
+func (h *Handler) SignFor(request []byte) ([]byte, error) {
+	view := h.src.View()
+	if view.Signing == nil {
+		return nil, catalog.Errorf(catalog.Unavailable, "this server has no DNSSEC keys")
 	}
-	h.metrics.Unsigned(metrics.UnsignedError)
-	h.log.Error("dns answer not signed", "error", err)
-	return resolve.Failed(resolve.InternalError)
-}
-
-// fetchSignatures signs an answer on an agent without private keys. It uses cached signatures, and asks a server if any
-// is missing or old. Signatures are cached by RRset content, so they fit for as long as the records are the same.
-func (h *Handler) fetchSignatures(ctx context.Context, q resolve.Question, a resolve.Answer, s *resolve.Signer, now time.Time) resolve.Answer {
-	old := false
-	s.Get = func(set dnssec.Set) (*dnssec.Signed, error) {
-		signed := h.signatures.Lookup(s.View.Signing.Keys, set, now)
-		if signed == nil {
-			return nil, errNoSignature
-		}
-		old = old || !now.Before(signed.Renew)
-		return signed, nil
-	}
-	own := a
-	err := s.Sign(q.Name, q.Type, q.UDP, &own)
-	if err == nil && !old {
-		return own
-	}
-	reply := h.requestSigned(ctx, s.View.Signing, q, now)
-	if reply == nil {
-		return h.signedOrFailure(err, own)
-	}
-	h.signatures.Learn(s.View.Signing.Keys, reply, now)
-	again := a
-	if s.Sign(q.Name, q.Type, q.UDP, &again) == nil {
-		return again
-	}
-	// The server has newer rows or another configuration. Its answer can be used unless ACLs restrict this agent.
-	if reply.Rcode == dns.RcodeServerFailure || !s.View.Access.Unrestricted() {
-		return h.signedOrFailure(errNoSignature, own)
-	}
-	return resolve.Answer{
-		Rcode: reply.Rcode, Authoritative: reply.Authoritative, Answer: reply.Answer, Ns: reply.Ns, Extra: withoutOPT(reply.Extra), Signed: true,
-	}
-}
-
-// requestSigned asks a server for the signed answer. It returns nil on failure.
-func (h *Handler) requestSigned(ctx context.Context, to *resolve.Signing, q resolve.Question, now time.Time) *dns.Msg {
-	if now.UnixNano() < h.signingPausedUntil.Load() {
-		return nil
-	}
-	m := new(dns.Msg).SetQuestion(q.Name, q.Type)
-	m.RecursionDesired = false // this agent asks its own recursors for names outside our zones
-	m.SetEdns0(dns.MaxMsgSize, true)
-	query, err := m.Pack()
+	s := resolve.Signer{Resolver: h.current.Load().resolver, View: view, Rand: h.rng}
+	reply, err := h.signatures.AnswerRequest(view.Signing, request, s.Confirm, time.Now())
 	if err != nil {
-		h.log.Error("cannot encode the query for DNSSEC signatures", "name", q.Name, "error", err)
-		return nil
+		return nil, catalog.Errorf(catalog.Invalid, "request for signatures: %w", err)
 	}
-	select {
-	case h.forwards <- struct{}{}:
-		defer func() { <-h.forwards }()
-	default:
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, signingWait)
-	defer cancel()
-	reply := new(dns.Msg)
-	msg, err := to.Ask(ctx, query)
-	if err == nil {
-		err = reply.Unpack(msg)
-	}
-	if err != nil {
-		h.signingPausedUntil.Store(now.Add(signingPause).UnixNano())
-		h.log.Debug("cannot get DNSSEC signatures from a server", "error", err)
-		return nil
-	}
-	return reply
-}
-
-func withoutOPT(records []dns.RR) []dns.RR {
-	out := make([]dns.RR, 0, len(records))
-	for _, rr := range records {
-		if rr.Header().Rrtype != dns.TypeOPT {
-			out = append(out, rr)
-		}
-	}
-	return out
+	return reply, nil
 }
 
 // neverRenew is the renewal delay for answers that have no signature although the client set DO.
@@ -161,7 +92,7 @@ const usualOPT = wire.EmptyOPTSize + 4 + cookie.ReplySize + wire.ErrorSize
 // path signs.
 func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resolve.Dependencies) (renew time.Time, ok bool) {
 	s := resolve.Signer{Resolver: c.set.resolver, View: c.view, Rand: c.h.rng, Deps: deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
-		signed := c.h.signatures.Lookup(c.signing.Keys, set, c.now)
+		signed := c.h.signatures.Lookup(c.signing, set, c.now)
 		if signed == nil || !c.now.Before(signed.Renew) {
 			return nil, errNoSignature
 		}
@@ -182,9 +113,8 @@ func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resol
 			a.Extra = m.Extra // with more glue, every query would take the slow path
 		}
 	}
-	if n := trailingAddresses(a); n > 1 {
-		shares := make([]balance.Share, n)
-		deps.Draws = []resolve.Draw{{Owner: a.Answer[len(a.Answer)-1].Header().Name, Shares: shares, Keep: n}}
+	if len(deps.Draws) != 1 || len(deps.Draws[0].Shares) != trailingAddresses(a) {
+		deps.Draws = nil
 	}
 	return s.Renew, true
 }
@@ -241,34 +171,3 @@ func (s *signedQuestions) add(q resolve.Question) {
 
 // clockSetBack reports whether the clock jumped back so far that cached signatures may not be valid yet.
 func clockSetBack(before, now time.Time) bool { return now.Unix() < before.Unix()-60 }
-
-// rejectIfBusy replaces the query in msg by SERVFAIL if it needs a signed denial and the signing budget is exhausted.
-// The slow path would give the same reply, at the cost of about a hundred cache hits. If ok is false, the query is
-// unchanged.
-func (c *Cache) rejectIfBusy(msg []byte, client netip.Addr) (size int, ok bool) {
-	if c.h.signatures.Admits(c.now) {
-		return 0, false
-	}
-	if _, _, ok = c.absent(); !ok {
-		return 0, false
-	}
-	if _, refused := refuseType(c.query.qtype); refused {
-		return 0, false
-	}
-	var to replyParams
-	c.fillParams(&to, client)
-	q, why := &c.query, resolve.Reason{Kind: resolve.SigningBusy}
-	errors := c.extendedError(why.Code(), &why, q.end(), &to, client)
-	if q.end()+q.optSize(errors) > to.limit {
-		return 0, false
-	}
-	head := [wire.HeaderSize]byte{2: 1 << 7, 3: dns.RcodeServerFailure, 5: 1} // a response with one question
-	writeHeader(msg, head[:], to.recursion)
-	size = c.rateLimit(msg, q.putOPT(msg, q.end(), errors), dns.RcodeServerFailure, client)
-	c.h.metrics.Unsigned(metrics.UnsignedBusy)
-	if size > 0 {
-		c.h.metrics.Query(metrics.Miss, dns.TypeToString[q.qtype], wire.RcodeName(dns.RcodeServerFailure), time.Since(c.now))
-		c.log(metrics.Miss, msg, client, dns.RcodeServerFailure, &why)
-	}
-	return size, true
-}

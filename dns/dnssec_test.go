@@ -2,7 +2,6 @@ package dns_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -22,13 +21,12 @@ import (
 	"muster/dns/dnssec"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
-	"muster/metrics"
 )
 
 // signedView is a source with DNSSEC on.
 type signedView struct {
 	*state.State
-	signing *resolve.Signing
+	signing *dnssec.Keys
 }
 
 func (s *signedView) View() resolve.View {
@@ -46,7 +44,7 @@ const signedCatalog = `
 	service n1 down port=80 status=critical
 `
 
-func newSigning(t testing.TB) *resolve.Signing {
+func newSigning(t testing.TB) *dnssec.Keys {
 	t.Helper()
 	key, err := dnssec.NewKey(time.Now())
 	if err != nil {
@@ -56,7 +54,7 @@ func newSigning(t testing.TB) *resolve.Signing {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &resolve.Signing{Keys: keys}
+	return keys
 }
 
 func signedQuery(t testing.TB, name string, qtype uint16) []byte {
@@ -75,7 +73,7 @@ func validated(m *mdns.Msg, keys *dnssec.Keys, name string, qtype uint16) (says 
 	signed := func(section []mdns.RR) error {
 		for _, rr := range section {
 			h := rr.Header()
-			if h.Rrtype == mdns.TypeRRSIG || h.Rrtype == mdns.TypeOPT || !mdns.IsSubDomain("consul.", h.Name) && !mdns.IsSubDomain("10.in-addr.arpa.", h.Name) {
+			if h.Rrtype == mdns.TypeRRSIG || h.Rrtype == mdns.TypeOPT || !mdns.IsSubDomain("consul.", h.Name) && !mdns.IsSubDomain("other.", h.Name) && !mdns.IsSubDomain("10.in-addr.arpa.", h.Name) {
 				continue
 			}
 			good := false
@@ -201,7 +199,7 @@ func TestSignedAnswers(t *testing.T) {
 				if err := m.Unpack(msg); err != nil {
 					t.Fatal(err)
 				}
-				got, err := validated(m, view.signing.Keys, c.name, c.qtype)
+				got, err := validated(m, view.signing, c.name, c.qtype)
 				if err != nil || got != c.want || m.Question[0].Name != c.name {
 					t.Errorf("%s %s, %s, udp %v: %s, %v; want %s\n%v", c.name, mdns.TypeToString[c.qtype], way, udp, got, err, c.want, m)
 				}
@@ -282,76 +280,6 @@ func TestSignaturesAfterClockIsSetBack(t *testing.T) {
 	}
 }
 
-// A client agent answers with a server's signatures, even after it has lost all servers.
-func TestSignaturesFromServer(t *testing.T) {
-	state := dnstest.Catalog(t, signedCatalog)
-	signing := newSigning(t)
-	server := dnstest.NewHandler(t, &signedView{state, signing}, signedConfig)
-	asked, gone := 0, false
-	view := &signedView{state, &resolve.Signing{Keys: signing.Keys, Ask: func(_ context.Context, query []byte) ([]byte, error) {
-		if asked++; gone {
-			return nil, errors.New("no server")
-		}
-		return dnstest.Exchange(server, query, false), nil
-	}}}
-	client := dnstest.NewHandler(t, view, signedConfig)
-	ask := func(name string, qtype uint16) string {
-		t.Helper()
-		m := new(mdns.Msg)
-		if err := m.Unpack(dnstest.Exchange(client, signedQuery(t, name, qtype), true)); err != nil {
-			t.Fatal(err)
-		}
-		says, err := validated(m, signing.Keys, name, qtype)
-		if err != nil {
-			t.Errorf("%s: %v\n%v", name, err, m)
-		}
-		return says
-	}
-	for _, c := range signedAnswers {
-		if got := ask(c.name, c.qtype); got != c.want {
-			t.Errorf("%s %s: %s, want %s", c.name, mdns.TypeToString[c.qtype], got, c.want)
-		}
-	}
-	before := asked
-	gone = true
-	for _, c := range signedAnswers {
-		if got := ask(c.name, c.qtype); got != c.want {
-			t.Errorf("%s %s without a server: %s, want %s", c.name, mdns.TypeToString[c.qtype], got, c.want)
-		}
-	}
-	if asked != before {
-		t.Errorf("a server was asked for %d answers that were kept", asked-before)
-	}
-	if got := ask("other.service.consul.", mdns.TypeA); got != "SERVFAIL" {
-		t.Errorf("a new name without a server: %s, want SERVFAIL", got)
-	}
-	if _, err := state.Apply(state.Applied()+1, &command.Deregister{Node: "n1", ServiceID: "web"}); err != nil {
-		t.Fatal(err)
-	}
-	if got := ask("web.service.consul.", mdns.TypeA); got != "SERVFAIL" {
-		t.Errorf("a service that changed, without a server: %s, want SERVFAIL", got)
-	}
-}
-
-func TestUnsignedAnswersAreCounted(t *testing.T) {
-	reg := metrics.New(metrics.Build{})
-	signing := &resolve.Signing{Keys: newSigning(t).Keys, Ask: func(context.Context, []byte) ([]byte, error) { return nil, errors.New("no server") }}
-	h, err := dns.NewHandler(resolve.DefaultConfig(), &signedView{dnstest.Catalog(t, signedCatalog), signing}, dns.Deps{Metrics: reg.DNS})
-	if err != nil {
-		t.Fatal(err)
-	}
-	dnstest.Exchange(h, signedQuery(t, "web.service.consul.", mdns.TypeA), true)
-	r, err := reg.Read()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range r.Counters {
-		if c.Name == "muster_dns_unsigned_total" && c.Value != map[string]float64{"no_server": 1}[c.Labels["reason"]] {
-			t.Errorf("%s: %v", c.Labels["reason"], c.Value)
-		}
-	}
-}
-
 func TestSignedHitAllocatesNothing(t *testing.T) {
 	h := dnstest.NewHandler(t, &signedView{catalogOf(t, 2, 5), newSigning(t)}, nil)
 	cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
@@ -405,7 +333,7 @@ func BenchmarkHitWhileSigning(b *testing.B) {
 					f.query[len(f.query)-4] = 0 // DO
 				}
 				for flood != "none" && !stop.Load() {
-					if f.next()[3]&0xf == mdns.RcodeServerFailure {
+					if isUnsigned(f.next()) {
 						refused++
 					} else {
 						denied++
@@ -448,12 +376,14 @@ func (f *flood) next() []byte {
 	return dnstest.Exchange(f.h, f.query, true)
 }
 
-// TestFloodOfSignatures exhausts the budget for signed denials. The cache must then refuse them exactly as the slow
-// path does, while services still get signatures.
+// isUnsigned reports whether a negative reply has only its SOA record.
+func isUnsigned(reply []byte) bool { return reply[3]&0xf == mdns.RcodeNameError && reply[9] == 1 }
+
+// TestFloodOfSignatures exhausts the budget for signed denials. The cache must then send them unsigned, exactly as the
+// slow path does, while services still get signatures.
 func TestFloodOfSignatures(t *testing.T) {
 	h := dnstest.NewHandler(t, &signedView{catalogOf(t, 2, 3), newSigning(t)}, nil)
-	f := newFlood(t, h)
-	refused := func(reply []byte) bool { return reply[3]&0xf == mdns.RcodeServerFailure }
+	f, refused := newFlood(t, h), isUnsigned
 	deadline := time.Now().Add(time.Minute)
 	for same := 0; same < 3; {
 		if time.Now().After(deadline) {
@@ -468,11 +398,11 @@ func TestFloodOfSignatures(t *testing.T) {
 			continue // the budget was refilled
 		}
 		if got := f.out[:fast]; !bytes.Equal(got, slow) {
-			t.Fatalf("refused with\n%x, on the slow path with\n%x", got, slow)
+			t.Fatalf("sent\n%x, on the slow path with\n%x", got, slow)
 		}
 		same++
 	}
-	if reply := dnstest.Exchange(h, signedQuery(t, "s1.service.consul.", mdns.TypeA), true); refused(reply) {
-		t.Error("queries for nonexistent names cause an existing service to be refused")
+	if reply := dnstest.Exchange(h, signedQuery(t, "s1.service.consul.", mdns.TypeA), true); reply[7] != 4 {
+		t.Errorf("a service has %d answer records during the flood, want 3 and a signature", reply[7])
 	}
 }

@@ -489,3 +489,33 @@ func TestTruncatedWithinRecord(t *testing.T) {
 	}()
 	dnstest.Run(t, forwarder(t, dnstest.SourceOf(state.New()), dnstest.WithRecursors(pc.LocalAddr().String())), []dnstest.Case{{Ask: "example.com. A", With: "rd", Flags: "tc rd ra"}})
 }
+
+// The DS records of a zone are in its parent (RFC 4035 section 3.1.4.1).
+func TestDSOfTheApex(t *testing.T) {
+	const ds = "consul.example.com. 60 DS 1 13 99 00"
+	u := newUpstream(t, func(_ string, m *mdns.Msg) {
+		if m.Question[0].Name == "consul.example.com." {
+			m.Answer = []mdns.RR{rr(t, ds)}
+		} else {
+			m.Rcode = mdns.RcodeNameError
+		}
+	})
+	for _, tt := range []struct {
+		domain, ask, with string
+		answers           int
+		forwarded         int32
+	}{
+		{"consul.example.com", "consul.example.com.", "rd", 1, 1},
+		{"consul.example.com", "consul.example.com.", "", 0, 0},
+		{"consul.example.com", "service.consul.example.com.", "rd", 0, 0},
+		{"consul.internal", "consul.internal.", "rd", 0, 1}, // the recursor's NXDOMAIN would deny all our names
+		{"consul", "consul.", "rd", 0, 0},
+	} {
+		h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) { c.Domain, c.Recursors = tt.domain, []string{u.addr} })
+		before := u.asked.Load()
+		reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: tt.ask + " DS", With: tt.with})
+		if forwarded := u.asked.Load() - before; reply.Rcode != mdns.RcodeSuccess || len(reply.Answer) != tt.answers || forwarded != tt.forwarded {
+			t.Errorf("%+v: forwarded %d times: %v", tt, forwarded, reply)
+		}
+	}
+}

@@ -57,6 +57,11 @@ type Deps struct {
 
 	// Transfers serves zone transfers. If it is nil, they are refused.
 	Transfers Transfers
+
+	// Servers is set on a client agent. Whoever sets it runs [Handler.KeepSignatures].
+	Servers Servers
+	// SignatureFile keeps a client's signatures across restarts. If it is empty, they are not kept.
+	SignatureFile string
 }
 
 // settings holds everything that a reload replaces. A query sees either the old or the new settings, never a mixture.
@@ -69,23 +74,23 @@ type settings struct {
 
 // Handler turns query messages into reply messages.
 type Handler struct {
-	src                resolve.Source
-	log                *slog.Logger
-	metrics            *metrics.DNS
-	upstream           *upstream.Resolver
-	rng                *rand.Rand
-	current            atomic.Pointer[settings]
-	forwards           chan struct{} // one token per query that waits for a recursor or a signing server
-	cookies            *cookie.Checker
-	rates              *ratelimit.Table
-	paths              pathmtu.Paths
-	signatures         *dnssec.SignatureCache
-	signed             signedQuestions
-	large              largeAnswers
-	signingPausedUntil atomic.Int64 // Unix nanoseconds before which no server is asked for signatures
-	updates            UpdateForwarder
-	forwardErrorLog    throttle.Log
-	badTSIGLog         throttle.Log
+	src             resolve.Source
+	log             *slog.Logger
+	metrics         *metrics.DNS
+	upstream        *upstream.Resolver
+	rng             *rand.Rand
+	current         atomic.Pointer[settings]
+	forwards        chan struct{} // one token per query that waits for a recursor or a signing server
+	cookies         *cookie.Checker
+	rates           *ratelimit.Table
+	paths           pathmtu.Paths
+	signatures      *dnssec.SignatureCache
+	signed          signedQuestions
+	large           largeAnswers
+	fetcher         *fetcher // nil on servers
+	updates         UpdateForwarder
+	forwardErrorLog throttle.Log
+	badTSIGLog      throttle.Log
 
 	transfers Transfers // nil if this agent serves no zone transfers
 }
@@ -107,6 +112,9 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 		return nil, err
 	}
 	h.forwards = make(chan struct{}, cfg.Limits.Forwards)
+	if deps.Servers != nil {
+		h.fetcher = newFetcher(h, deps.Servers, deps.SignatureFile)
+	}
 	return h, nil
 }
 
@@ -147,7 +155,7 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	var r reply
 	if head.Opcode == dns.OpcodeUpdate && h.updates != nil {
 		r = h.forwardUpdate(ctx, w, head, msg)
-	} else {
+	} else if r, ok = h.forwardSignedSOA(ctx, head, msg, q, code); !ok {
 		r = h.answer(ctx, set, head, msg, q, code)
 	}
 	if w.UDP() {
@@ -257,6 +265,11 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 	switch {
 	case a.Reason.Kind == resolve.NotInZone:
 		return h.forward(ctx, set, q, a)
+	case a.AskParent && set.recurses(q):
+		// NXDOMAIN means that nobody delegates the zone. Passed on, it would deny all our names (RFC 8020).
+		if parent := h.forward(ctx, set, q, a); parent.Rcode == dns.RcodeSuccess || parent.Rcode == dns.RcodeServerFailure {
+			return parent
+		}
 	case a.Outside != "" && set.recurses(q):
 		return h.follow(ctx, set, q, a)
 	}

@@ -49,7 +49,7 @@ func cutToQuestion(reply []byte) []byte {
 
 // preprocess verifies a query's TSIG and hands zone transfers to Transfers. If done is false, the caller answers the
 // returned query, which has no TSIG record, through the returned writer. That writer signs the reply, as secondaries
-// expect for SOA queries too. If there are no keys, as on client agents, signatures are ignored.
+// expect for SOA queries too. If there are no keys, signatures are ignored; see also forwardSignedSOA.
 func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) (_ ResponseWriter, _ wire.Header, _ []byte, done bool) {
 	defer func() {
 		if p := recover(); p != nil { // a bug must not stop the agent
@@ -88,6 +88,33 @@ func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.He
 		return w, head, msg, true
 	}
 	return w, head, msg, false
+}
+
+// forwardSignedSOA has a server answer an SOA query with a TSIG record, because a client agent has no keys. nsupdate
+// finds the zone of a name that way, and rejects an unsigned reply. If ok is false, this agent answers itself.
+func (h *Handler) forwardSignedSOA(ctx context.Context, head wire.Header, msg []byte, q *query, code int) (r reply, ok bool) {
+	if h.fetcher == nil || code != dns.RcodeSuccess || head.Counts[3] == 0 || q.question.Qtype != dns.TypeSOA || !hasTSIG(msg) {
+		return r, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, signingWait)
+	defer cancel()
+	packed, err := h.fetcher.servers.Query(ctx, msg)
+	if err != nil {
+		h.log.Debug("cannot forward a dns query with a TSIG record", "error", err)
+	}
+	// A server without keys ignores the signature. Its answer would give anybody the server's permissions.
+	if err != nil || !hasTSIG(packed) {
+		return r, false
+	}
+	if q.udp && len(packed) > wire.UDPSize {
+		packed = cutToQuestion(packed)
+	}
+	return reply{msg: packed, rcode: int(packed[3] & 0xf), qtype: "SOA"}, true
+}
+
+func hasTSIG(msg []byte) bool {
+	m := new(dns.Msg)
+	return m.Unpack(msg) == nil && m.IsTsig() != nil
 }
 
 // keyring returns the snapshot with the TSIG keys, or nil if there are no keys or the query cannot be signed. rest is

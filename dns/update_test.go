@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	mdns "github.com/miekg/dns"
@@ -133,10 +134,13 @@ func TestUpdates(t *testing.T) {
 		{"all", "dhcp.consul.", "a.dhcp.consul. 60 A 192.0.2.5", "NOTAUTH dhcp.consul. is not a zone of this server"},
 		{"all", "consul.", "a.alt.example. 60 A 192.0.2.5", "NOTZONE a.alt.example. is outside the zone"},
 		{"all", "consul.", "www.consul. 60 A 192.0.2.5", "REFUSED www: the name has configured records (dns_records)"},
-		{"all", "consul.", "web.service.consul. 60 A 192.0.2.5", "REFUSED web.service: names of services and nodes come from the catalog; only _acme-challenge may be written below them"},
-		{"all", "consul.", "free.service.consul. 60 A 192.0.2.5", "REFUSED free.service: names of services and nodes come from the catalog; only _acme-challenge may be written below them"},
-		{"all", "consul.", "x.node.consul. 60 A 192.0.2.5", "REFUSED x.node: names of services and nodes come from the catalog; only _acme-challenge may be written below them"},
+		{"all", "consul.", "web.service.consul. 60 A 192.0.2.5", "REFUSED web.service: names of services, nodes and prepared queries come from the catalog; only _acme-challenge may be written below them"},
+		{"all", "consul.", "free.service.consul. 60 A 192.0.2.5", "REFUSED free.service: names of services, nodes and prepared queries come from the catalog; only _acme-challenge may be written below them"},
+		{"all", "consul.", "x.node.consul. 60 A 192.0.2.5", "REFUSED x.node: names of services, nodes and prepared queries come from the catalog; only _acme-challenge may be written below them"},
 		{"all", "consul.", "_web._tcp.consul. 60 SRV 1 1 1 a.consul.", "REFUSED _web._tcp: it is the name of service web"},
+		{"all", "consul.", "web.query.consul. 60 A 192.0.2.5", `REFUSED web.query: names under "query" are reserved`},
+		{"all", "consul.", "node.dc1.consul. 60 A 192.0.2.5", "REFUSED node.dc1: the name is reserved for names below it"},
+		{"all", "consul.", "consul. 60 DS 1 13 99 00", "REFUSED @: the DS records of a zone belong into its parent"},
 		{"all", "consul.", "ns.consul. 60 A 192.0.2.5", "REFUSED ns: ns is the name of this domain's servers"},
 		{"all", "consul.", "consul. 60 CNAME a.consul.", "REFUSED @: the domain itself has SOA and NS records, and there can be no other record beside a CNAME"},
 		{"all", "10.in-addr.arpa.", "1.0.0.10.in-addr.arpa. 60 PTR a.consul.", "REFUSED 1.0.0.10.in-addr.arpa.: a node or service in the catalog has the address"},
@@ -146,6 +150,8 @@ func TestUpdates(t *testing.T) {
 
 		{"all", "consul.", "a.dhcp.consul. 60 A 10.9.0.1;_acme-challenge.web.service.consul. 60 TXT x;_ldap._tcp.consul. 60 SRV 1 1 389 a.dhcp.consul.", "NOERROR"},
 		{"all", "consul.", "consul. 60 TXT v=spf1;alias.consul. 60 CNAME a.dhcp.consul.", "NOERROR"},
+		{"all", "consul.", "ingress.k8s.consul. 60 A 10.9.1.1;node.dhcp.consul. 60 A 10.9.1.2;a.node.dhcp.consul. 60 A 10.9.1.3", "NOERROR"},
+		{"all", "consul.", "ingress.consul. 60 A 10.9.1.4;_acme-challenge.web.query.consul. 60 TXT y", "NOERROR"},
 		{"all", "alt.example.", "printer.alt.example. 60 A 10.9.0.2", "NOERROR"},
 		{"all", "10.in-addr.arpa.", "1.0.9.10.in-addr.arpa. 60 PTR a.dhcp.consul.", "NOERROR"},
 	} {
@@ -163,6 +169,11 @@ func TestUpdates(t *testing.T) {
 		{Ask: "_acme-challenge.web.service.consul. TXT", Answer: `_acme-challenge.web.service.consul. 60 TXT "x"`},
 		{Ask: "web.service.consul. A", Answer: "web.service.consul. A 10.1.0.1"},
 		{Ask: "1.0.9.10.in-addr.arpa. PTR", Answer: "1.0.9.10.in-addr.arpa. 60 PTR a.dhcp.consul."},
+		{Ask: "ingress.k8s.consul. A", Answer: "ingress.k8s.consul. 60 A 10.9.1.1"},
+		{Ask: "node.dhcp.consul. A", Answer: "node.dhcp.consul. 60 A 10.9.1.2"},
+		{Ask: "a.node.dhcp.consul. A", Answer: "a.node.dhcp.consul. 60 A 10.9.1.3"},
+		{Ask: "ingress.consul. A", Answer: "ingress.consul. 60 A 10.9.1.4"},
+		{Ask: "_acme-challenge.web.query.consul. TXT", Answer: `_acme-challenge.web.query.consul. 60 TXT "y"`},
 		{Name: "another type", Ask: "a.dhcp.consul. TXT", Ns: ns},
 		{Name: "above a record", Ask: "dhcp.consul. A", Ns: ns},
 		{Name: "beside a record", Ask: "b.dhcp.consul. A", Rcode: "NXDOMAIN", Ns: ns},
@@ -185,10 +196,59 @@ func TestUpdates(t *testing.T) {
 	dnstest.Run(t, h, []dnstest.Case{{Ask: "_ldap._tcp.consul. SRV", Answer: "_ldap._tcp.consul. 60 SRV 1 1 389 a.dhcp.consul.", Extra: "a.dhcp.consul. 60 A 10.9.0.1"}})
 }
 
+// A key must not take over the names of a datacenter that joins later.
+func TestDatacenterHidesDynamicRecords(t *testing.T) {
+	rows := dnstest.Catalog(t, "node n1 10.0.0.1")
+	u, _ := newZoneUpdater(t, rows, nil)
+	u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
+	if got := u.send("all", "consul.", "web.service.dc2.consul. 60 A 192.0.2.66"); got != "NOERROR" {
+		t.Fatal(got)
+	}
+	remote := dnstest.Catalog(t, "node far 10.2.0.1\nservice far web port=80")
+	joined := &remoteView{rows, remote}
+	dnstest.Run(t, dnstest.NewHandler(t, joined, nil), []dnstest.Case{{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A 10.2.0.1"}})
+}
+
+// remoteView is a source that knows the datacenter dc2.
+type remoteView struct{ own, dc2 *state.State }
+
+func (v *remoteView) View() resolve.View {
+	return resolve.View{Snapshot: v.own.Snapshot(), Ready: true, Remote: func(dc string) (resolve.View, bool) {
+		return resolve.View{Snapshot: v.dc2.Snapshot(), Ready: true}, dc == "dc2"
+	}}
+}
+
+// nsupdate finds the zone with a signed SOA query. A client agent has no keys, so a server must answer it.
+func TestSignedSOAQueryAtAClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows := dnstest.Catalog(t, "node n1 10.0.0.1")
+		server := newSigningServer(t, rows, func(c *resolve.Config) { c.SOA.Refresh = 1 })
+		client := server.client(t, dnstest.Catalog(t, "node n1 10.0.0.1"), "", nil)
+		secret := base64.StdEncoding.EncodeToString(tsigSecret)
+		ask := func() (refresh uint32, verified error) {
+			query, mac, err := mdns.TsigGenerate(new(mdns.Msg).SetQuestion("a.dhcp.consul.", mdns.TypeSOA).SetTsig("k.", mdns.HmacSHA256, 300, time.Now().Unix()), secret, "", false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return client.exchange(query).Ns[0].(*mdns.SOA).Refresh, mdns.TsigVerify(dnstest.Exchange(client.Handler, query, true), secret, mac, false)
+		}
+		if refresh, _ := ask(); refresh == 1 {
+			t.Error("the client passes on the answer of a server that has checked no key")
+		}
+		u := zoneUpdater{t: t, state: rows}
+		u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+		u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "k", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
+		if _, err := ask(); err != nil {
+			t.Errorf("the reply does not verify: %v", err)
+		}
+	})
+}
+
 // drawDynamic writes or removes a dynamic record.
 func drawDynamic(t *rapid.T) command.Command {
 	owner, err := dynamic.ParseName(rapid.SampledFrom([]string{
-		"w", "x.w", "@", "_s0._tcp", "fixed", "deep.er", "_acme-challenge.s0.service", "_acme-challenge", "9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.",
+		"w", "x.w", "@", "_s0._tcp", "fixed", "deep.er", "ingress.k8s", "node.dhcp", "_acme-challenge.s0.service", "_acme-challenge", "9.0.0.10.in-addr.arpa.", "12.1.0.10.in-addr.arpa.",
 	}).Draw(t, "owner"))
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package dns_test
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -295,5 +296,70 @@ func compareWithDifference(t testing.TB, rt *rapid.T, z *resolve.ExportedZone, s
 	}
 	for text := range was {
 		rt.Fatalf("not removed: %s, changes %+v", text, parts)
+	}
+}
+
+// Whatever the catalog accepts gives a zone that other servers load, and the rest is reported.
+func TestOmissions(t *testing.T) {
+	longTag := strings.Repeat(strings.Repeat("t", 57)+".", 4)[:231]
+	text := "node n1 10.0.0.1\nservice n1 web port=80 tags=" + longTag
+	for i := range 2000 {
+		text += fmt.Sprintf("\nservice n1 big id=%d addr=10.1.%d.%d port=80 priority=%d", i, i/250, i%250, 2-i/1900)
+	}
+	rows := dnstest.Catalog(t, text)
+	stored := func(owner string, rrtype uint16, data ...byte) dynamic.Record {
+		return dynamic.Record{ID: dynamic.ID{Owner: dynamic.MakeName([]string{owner}, false), Type: rrtype, Data: data}, Key: "k", Written: time.Unix(0, 0)}
+	}
+	for _, c := range []command.Command{
+		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		&command.ChangeRecords{Put: []dynamic.Record{stored("mail", mdns.TypeMX, 0, 1), stored("mail", mdns.TypeA, 10, 0, 0, 9)}, Checked: true},
+	} {
+		if _, err := rows.Apply(rows.Applied()+1, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg := resolve.DefaultConfig()
+	cfg.Records = []string{"host SSHFP 4 2 abcd"}
+	exporter, err := resolve.NewZoneExporter(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	zone := exporter.Zone("consul.")
+	records, counts := zoneOf(t, zone, rows.Snapshot()), map[string]int{}
+	for _, rr := range records {
+		packed := make([]byte, 1024)
+		end, err := mdns.PackRR(rr, packed, 0, nil, false)
+		if err == nil {
+			_, _, err = mdns.UnpackRR(packed[:end], 0)
+		}
+		if err != nil {
+			t.Errorf("%v: %v", rr, err)
+		}
+		key := rr.Header().Name + " " + mdns.Type(rr.Header().Rrtype).String()
+		if srv, ok := rr.(*mdns.SRV); ok {
+			key += fmt.Sprint(" ", srv.Priority)
+		}
+		counts[key]++
+	}
+	for key, want := range map[string]int{
+		"big.service.consul. SRV 1": 100, "big.service.consul. SRV 2": 1296, "big.service.consul. A": 2000,
+		longTag + ".web.service.consul. A": 1, "mail.consul. A": 1, "mail.consul. MX": 0, "host.consul. SSHFP": 0,
+	} {
+		if counts[key] != want {
+			t.Errorf("%s: %d records, want %d", key, counts[key], want)
+		}
+	}
+	if again := zoneOf(t, zone, rows.Snapshot()); !slices.Equal(slices.Sorted(maps.Keys(again)), slices.Sorted(maps.Keys(records))) {
+		t.Error("two transfers of one version differ")
+	}
+	var omitted []string
+	zone.Omissions(t.Context(), rows.Snapshot(), func(o resolve.Omission) { omitted = append(omitted, o.String()) })
+	for _, want := range []string{
+		`"mail.consul." has a malformed MX record`, `"host.consul." has a malformed SSHFP record`,
+		`"big.service.consul." has 2000 SRV records, of which 1396 fit`, `"` + longTag[:80] + `..." is too long for DNS`,
+	} {
+		if !slices.Contains(omitted, want) {
+			t.Errorf("%s is not among %q", want, omitted)
+		}
 	}
 }

@@ -241,19 +241,20 @@ type Unsigned string
 
 // The possible reasons.
 const (
-	UnsignedBusy     Unsigned = "busy"      // the signing budget is exhausted
-	UnsignedNoServer Unsigned = "no_server" // this agent has no private key, and no server signed the answer
-	UnsignedError    Unsigned = "error"     // details are in the log
+	UnsignedBusy         Unsigned = "busy"          // the signing budget is exhausted
+	UnsignedNoServer     Unsigned = "no_server"     // this agent has no private key, and no server signed the answer
+	UnsignedNotConfirmed Unsigned = "not_confirmed" // the servers have other records than this agent
+	UnsignedError        Unsigned = "error"         // details are in the log
 )
 
 func newUnsigned(reg prometheus.Registerer) map[Unsigned]prometheus.Counter {
 	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_dns_unsigned_total",
-		Help: "Questions that got SERVFAIL because their answer could not be signed (DNSSEC), by reason.",
+		Help: "Answers that could not be signed (DNSSEC), by reason. Validating resolvers reject them.",
 	}, []string{"reason"})
 	reg.MustRegister(vec)
 	out := map[Unsigned]prometheus.Counter{}
-	for _, why := range []Unsigned{UnsignedBusy, UnsignedNoServer, UnsignedError} {
+	for _, why := range []Unsigned{UnsignedBusy, UnsignedNoServer, UnsignedNotConfirmed, UnsignedError} {
 		out[why] = vec.WithLabelValues(string(why))
 	}
 	return out

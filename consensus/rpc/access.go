@@ -205,6 +205,7 @@ var routes = map[string]endpoint{
 	pathLeave: {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
 	pathFeed:  {method: http.MethodGet, callers: followers, stream: (*Server).feed},
 	pathDNS:   {method: http.MethodPost, callers: agents, answer: (*Server).dnsQuery},
+	pathSign:  {method: http.MethodPost, callers: agents, answer: (*Server).sign}, // it confirms only what is in the feed
 
 	// The body is checked instead: an update needs its TSIG signature, and a command needs its own permission.
 	routeUpdate: {method: http.MethodPost, callers: everyone, answer: (*Server).dnsUpdate},

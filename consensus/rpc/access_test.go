@@ -243,6 +243,7 @@ var routeMatrix = []struct{ admits, target string }{
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0"},
 	{"...nx..m LCNMDSH rwfF", "/rpc/dns?client=::1"},
+	{"...nx..m LCNMDSH rwfF", "/rpc/sign?index=0"},
 	{"0usnxaom LCNMDSH rwfF", "/rpc/dns?client=::1&update=1"},
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"time"
 
 	"muster/catalog"
@@ -15,6 +16,8 @@ import (
 const (
 	// pathDNS takes a DNS message and returns the response.
 	pathDNS = "/rpc/dns"
+	// pathSign takes a request for DNSSEC signatures and returns the reply. indexParam is the index of the caller's catalog.
+	pathSign, indexParam = "/rpc/sign", "index"
 	// updateParam marks a dynamic update.
 	updateParam = "update"
 )
@@ -22,6 +25,8 @@ const (
 const (
 	// maxMessage is the size limit of a DNS message (RFC 1035 section 4.2.2).
 	maxMessage = 65535
+	// maxSignRequest leaves room for the largest answer, with its additional section, in base64.
+	maxSignRequest = 4 * maxMessage
 	// messageTimeout limits forwarding a message. messageAttempt limits the attempt at one of several servers.
 	messageTimeout, messageAttempt = 5 * time.Second, 1500 * time.Millisecond
 	// maxMessages is how many messages an agent has in flight, and maxAnswering how many a server answers at a time.
@@ -37,6 +42,17 @@ type Message struct {
 	Wire   []byte
 	// Update marks a message that changes data, which only the leader can answer. Other messages may be answered twice.
 	Update bool
+	// Sign marks a request for DNSSEC signatures. Only a server whose catalog has reached Index answers it.
+	Sign  bool
+	Index uint64
+}
+
+// limit returns the size limit of the message.
+func (m *Message) limit() int {
+	if m.Sign {
+		return maxSignRequest
+	}
+	return maxMessage
 }
 
 // Answerer computes the response to a message on a server. An empty response means that none is sent. An error is
@@ -50,6 +66,16 @@ var ErrBusy = errors.New("too many DNS messages are being forwarded")
 // another address nor a zone transfer.
 func (s *Server) dnsQuery(q *request) reply {
 	return s.answerDNS(q.ctx, Message{Client: remoteAddr(q), Wire: q.body})
+}
+
+// sign answers a request for signatures. A server that is behind the caller would refuse the newest records.
+func (s *Server) sign(q *request) reply {
+	index, _ := strconv.ParseUint(q.URL.Query().Get(indexParam), 10, 64) // without one, there is nothing to wait for
+	local := stateWaiter{current: s.cfg.State}
+	if err := local.awaitWithin(q.ctx, catchUpTimeout, position{index: index}); err != nil {
+		return reply{Effect: effectNone, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", err))}
+	}
+	return s.answerDNS(q.ctx, Message{Client: remoteAddr(q), Wire: q.body, Sign: true})
 }
 
 // dnsUpdate answers an update on the leader.
@@ -71,7 +97,7 @@ func remoteAddr(q *request) netip.Addr {
 }
 
 func (s *Server) answerDNS(ctx context.Context, m Message) reply {
-	if len(m.Wire) > maxMessage || s.cfg.DNS == nil {
+	if len(m.Wire) > m.limit() || s.cfg.DNS == nil {
 		return refuse(catalog.Errorf(catalog.Invalid, "this server does not accept this DNS message"))
 	}
 	select {
@@ -90,8 +116,8 @@ func (s *Server) answerDNS(ctx context.Context, m Message) reply {
 // An error is Unavailable. It wraps [ErrOldServer] if the server does not support DNS messages, and
 // command.ErrOutcomeUnknown if an update may have been applied.
 func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
-	if len(m.Wire) > maxMessage {
-		return nil, catalog.Errorf(catalog.TooLarge, "the DNS message has %d octets, the limit is %d", len(m.Wire), maxMessage)
+	if len(m.Wire) > m.limit() {
+		return nil, catalog.Errorf(catalog.TooLarge, "the DNS message has %d octets, the limit is %d", len(m.Wire), m.limit())
 	}
 	select {
 	case f.messages <- struct{}{}:
@@ -109,14 +135,20 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 		q.params.Set(updateParam, "1")
 		return f.sendUpdate(ctx, m, q)
 	}
+	if m.Sign {
+		q.path, q.params = pathSign, url.Values{indexParam: {strconv.FormatUint(m.Index, 10)}}
+	}
 	err := errors.New("no server is known")
 	for _, addr := range f.balancer.order(f.cfg.Servers()) {
 		if addr == f.cfg.Address {
 			continue
 		}
-		var r reply
-		if r, err = f.sendMessage(ctx, addr, q); err == nil {
+		r, failure := f.sendMessage(ctx, addr, q)
+		if failure == nil {
 			return r.Message, nil
+		}
+		if !errors.Is(err, ErrOldServer) { // the caller may have another way to ask an old server
+			err = failure
 		}
 		if ctx.Err() != nil {
 			break

@@ -19,6 +19,7 @@ type SignatureCache struct {
 	synthetic       generations // RRsets that clients can invent
 	knownBudget     cpuBudget
 	syntheticBudget cpuBudget
+	unsaved         bool // signatures were added since the last Save
 }
 
 // The cache sizes in RRsets. Each takes about 600 bytes.
@@ -49,6 +50,10 @@ type Set struct {
 	// AnySerial is for the SOA record of a negative answer. Only its TTLs matter there, so a cached record with an
 	// older serial may be used.
 	AnySerial bool
+	// Denies is the question that an NSEC record answers.
+	Denies dns.Question
+	// Optional marks an RRset of the additional section. An answer is valid without its signature.
+	Optional bool
 }
 
 // Signed is a record set with its signatures.
@@ -56,12 +61,11 @@ type Signed struct {
 	Records, Signatures []dns.RR
 	Renew               time.Time // when new signatures should be made
 	begins, expires     time.Time
-	tag                 uint16
 }
 
 // Lookup returns the RRset with its cached signatures, or nil if there are no valid ones.
 func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
-	id, err := keyOf(s)
+	id, err := s.Key()
 	if err != nil {
 		return nil
 	}
@@ -72,7 +76,7 @@ func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
 	}
 	b.mu.Unlock()
 	// If the clock was ahead when they were made, the signatures are not valid yet.
-	if found == nil || found.tag != k.keys[k.active].tag || now.Before(found.begins) || !now.Before(found.expires) {
+	if found == nil || k.activeSignature(found.Signatures) == nil || now.Before(found.begins) || !now.Before(found.expires) {
 		return nil
 	}
 	if s.AnySerial {
@@ -109,61 +113,29 @@ func (b *SignatureCache) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.store(k, s, signatures)
+	return b.store(s, signatures)
 }
 
-// Learn caches the signatures in a server's reply, for an agent without private keys. It ignores RRsets that do not
-// verify with the active key.
-func (b *SignatureCache) Learn(k *Keys, reply *dns.Msg, now time.Time) {
-	b.learn(k, reply.Answer, false, now)
-	b.learn(k, reply.Ns, true, now)
-	b.learn(k, reply.Extra, false, now)
-}
-
-func (b *SignatureCache) learn(k *Keys, section []dns.RR, authority bool, now time.Time) {
-	for _, rr := range section {
-		sig, ok := rr.(*dns.RRSIG)
-		if !ok || sig.KeyTag != k.keys[k.active].tag || !sig.ValidityPeriod(now) {
-			continue
-		}
-		s := Set{Zone: sig.SignerName, Synthetic: sig.TypeCovered == dns.TypeNSEC, AnySerial: authority && sig.TypeCovered == dns.TypeSOA}
-		var signatures []dns.RR
-		for _, rr := range section {
-			switch of, isSig := rr.(*dns.RRSIG); {
-			case rr.Header().Name != sig.Hdr.Name:
-			case isSig && of.TypeCovered == sig.TypeCovered:
-				signatures = append(signatures, rr)
-			case rr.Header().Rrtype == sig.TypeCovered:
-				s.Records = append(s.Records, rr)
-			}
-		}
-		if len(s.Records) > 0 && b.verify(k, sig, s, now) {
-			_, _ = b.store(k, s, signatures) // fails only for records that cannot be packed, and these were just unpacked
-		}
-	}
-}
-
-// verify reports whether a signature is valid. That costs as much as signing, so synthetic RRsets use the budget.
-func (b *SignatureCache) verify(k *Keys, sig *dns.RRSIG, s Set, now time.Time) bool {
-	if !s.Synthetic {
-		return sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records) == nil
-	}
-	reserved, ok := b.syntheticBudget.take(now)
-	if !ok {
-		return false
-	}
-	began := time.Now()
-	err := sig.Verify(k.keys[k.active].at(sig.SignerName), s.Records)
-	b.syntheticBudget.took(reserved, time.Since(began))
-	return err == nil
-}
-
-func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, error) {
-	id, err := keyOf(s)
+func (b *SignatureCache) store(s Set, signatures []dns.RR) (*Signed, error) {
+	id, err := s.Key()
 	if err != nil {
 		return nil, err
 	}
-	of := &Signed{Records: s.Records, Signatures: signatures, tag: k.keys[k.active].tag}
+	of := newSigned(s.Records, signatures)
+	kept := *of
+	if !s.AnySerial {
+		kept.Records = nil // the key identifies them
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.partition(s.Synthetic).store(id, &kept)
+	b.unsaved = true
+	return of, nil
+}
+
+// newSigned takes RRSIG records. Several are those of the DNSKEY set, which all keys sign.
+func newSigned(records, signatures []dns.RR) *Signed {
+	of := &Signed{Records: records, Signatures: signatures}
 	for _, rr := range signatures {
 		sig := rr.(*dns.RRSIG)
 		// Signature times are modulo 2^32 seconds (RFC 4034 section 3.1.5). These are our own and recent, so wraparound
@@ -176,18 +148,21 @@ func (b *SignatureCache) store(k *Keys, s Set, signatures []dns.RR) (*Signed, er
 			of.begins = begins
 		}
 	}
-	kept := *of
-	if !s.AnySerial {
-		kept.Records = nil // the key identifies them
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.partition(s).store(id, &kept)
-	return of, nil
+	return of
 }
 
-func (b *SignatureCache) partition(s Set) *generations {
-	if s.Synthetic {
+// activeSignature returns the signature that the active key has made, or nil.
+func (k *Keys) activeSignature(signatures []dns.RR) *dns.RRSIG {
+	for _, rr := range signatures {
+		if sig, ok := rr.(*dns.RRSIG); ok && sig.KeyTag == k.keys[k.active].tag {
+			return sig
+		}
+	}
+	return nil
+}
+
+func (b *SignatureCache) partition(synthetic bool) *generations {
+	if synthetic {
 		return &b.synthetic
 	}
 	return &b.known
@@ -197,10 +172,10 @@ func (b *SignatureCache) partition(s Set) *generations {
 // copies the entry to the young one.
 type generations struct {
 	capacity   int // entries in both maps
-	young, old map[setKey]*Signed
+	young, old map[SetKey]*Signed
 }
 
-func (g *generations) find(at setKey) *Signed {
+func (g *generations) find(at SetKey) *Signed {
 	if s := g.young[at]; s != nil {
 		return s
 	}
@@ -211,9 +186,9 @@ func (g *generations) find(at setKey) *Signed {
 	return s
 }
 
-func (g *generations) store(at setKey, s *Signed) {
+func (g *generations) store(at SetKey, s *Signed) {
 	if g.young == nil || len(g.young) >= g.capacity/2 {
-		g.old, g.young = g.young, make(map[setKey]*Signed)
+		g.old, g.young = g.young, make(map[SetKey]*Signed)
 	}
 	g.young[at] = s
 }
@@ -281,10 +256,11 @@ func (a *cpuBudget) took(reserved, d time.Duration) {
 	a.each = (7*a.each + d) / 8
 }
 
-// setKey is the cache key of an RRset: a hash of its records that ignores their order.
-type setKey [sha256.Size]byte
+// SetKey identifies an RRset by a hash of its records that ignores their order. It is stored in files.
+type SetKey [sha256.Size]byte
 
-func keyOf(s Set) (setKey, error) {
+// Key returns the identity of the RRset. It fails for records that cannot be packed.
+func (s Set) Key() (SetKey, error) {
 	packed := make([]string, len(s.Records))
 	var scratch [512]byte
 	for i, rr := range s.Records {
@@ -299,7 +275,7 @@ func keyOf(s Set) (setKey, error) {
 		}
 		end, err := dns.PackRR(rr, buf, 0, nil, false)
 		if err != nil {
-			return setKey{}, err
+			return SetKey{}, err
 		}
 		packed[i] = string(buf[:end])
 	}
@@ -312,5 +288,5 @@ func keyOf(s Set) (setKey, error) {
 	for _, p := range packed {
 		h.Write([]byte(p))
 	}
-	return setKey(h.Sum(nil)), nil
+	return SetKey(h.Sum(nil)), nil
 }

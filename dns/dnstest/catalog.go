@@ -14,7 +14,7 @@ import (
 
 // Catalog applies text to a new state, one row a line, each at an index of its own:
 //
-//	node NAME ADDRESS [lan_ipv4=A] [lan_ipv6=A] [meta.KEY=VALUE ...]
+//	node NAME ADDRESS [lan_ipv4=A] [lan_ipv6=A] [locality=REGION/ZONE] [meta.KEY=VALUE ...]
 //	service NODE NAME [id=ID] [addr=A] [port=N] [tags=T,T] [weights=P/W] [status=S] [lan_ipv4=A] [lan_ipv6=A] [meta.KEY=VALUE ...]
 //	        [priority=N] [ttl=DURATION] [alpn=P,P]
 //	check NODE ID STATUS
@@ -52,6 +52,9 @@ func (b *builder) command(words []string) *command.Register {
 			if v := o.values[k]; v != "" {
 				n.TaggedAddresses[k] = v
 			}
+		}
+		if region, zone, ok := strings.Cut(o.values["locality"], "/"); ok {
+			n.Locality = &catalog.Locality{Region: region, Zone: zone}
 		}
 		b.nodes[n.Name] = n
 		return &command.Register{Node: n}

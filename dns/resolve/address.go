@@ -256,7 +256,7 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 	have := map[string]bool{}
 	add := func(label, kind string, ttl uint32, seen *Considered) {
 		name := under(label+"."+kind+"."+l.cfg.Datacenter, l.domain)
-		if _, ok := dns.IsDomainName(name); !ok {
+		if !validName(name) {
 			return
 		}
 		seen.setVerdict(Answered)

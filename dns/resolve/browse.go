@@ -65,10 +65,7 @@ func (l *lookup) browse(label string, qtype uint16) Answer {
 
 // ptrAnswer answers with PTR records in random order.
 func (l *lookup) ptrAnswer(targets []string, ttl uint32, otherwise Kind) Answer {
-	targets = slices.DeleteFunc(targets, func(t string) bool {
-		_, ok := dns.IsDomainName(t)
-		return !ok
-	})
+	targets = slices.DeleteFunc(targets, func(t string) bool { return !validName(t) })
 	out := make([]dns.RR, len(targets))
 	for i, t := range targets {
 		out[i] = &dns.PTR{Hdr: header(l.name, dns.TypePTR, ttl), Ptr: t}

@@ -165,7 +165,7 @@ type Limits struct {
 	InFlight     int           // queries on the slow path, over all transports; more wait in the kernel
 	Forwards     int           // of those, queries that wait for recursors; more get SERVFAIL
 	Conns        int           // connections; a new one evicts the longest idle one, or is closed if none is idle
-	ConnsPerHost int           // connections per client address (IPv6: per /64); more are closed at once
+	ConnsPerHost int           // connections per client address (distant IPv6: per /64); more are closed at once
 	Pipeline     int           // concurrent queries per connection; more are not read yet
 	Idle         time.Duration // idle time after which a connection is closed (RFC 7766 section 6.2.3)
 	Read         time.Duration // time for a client to finish sending a query

@@ -10,6 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/dynamic"
 	"muster/catalog/state"
+	"muster/dns/update"
 )
 
 // minDiffLimit is the number of instances that Diff always compares, however small the catalog is.
@@ -221,10 +222,22 @@ func (p *zoneWriter) writeDynamicAt(records []*dynamic.Record, read request) {
 		if a, whole := owner.Address(); whole && hasAddress(p.snap, a) {
 			return
 		}
-	} else if fixed, _ := p.zone.static.at(owner.Labels()); len(fixed) > 0 || !writable(owner.Labels()) || p.catalogOwner(read) != "" {
+	} else if fixed, _ := p.zone.static.at(owner.Labels()); len(fixed) > 0 || !p.cfg.writable(owner.Labels(), read) || p.catalogOwner(read) != "" {
 		return
 	}
-	p.put(unpackDynamic(records, name)...)
+	if !validName(name) { // it was written for a shorter domain
+		p.omit(Omission{Name: name})
+		return
+	}
+	var valid []dns.RR
+	for _, r := range records {
+		if rr, err := update.RR(r, name); err == nil && (r.Type != dns.TypeDS || name != p.origin) {
+			valid = append(valid, rr)
+		} else {
+			p.omit(Omission{Name: name, Type: r.Type})
+		}
+	}
+	p.put(valid...)
 }
 
 // affectsDynamic reports whether the changes may show or hide dynamic records at a name.

@@ -24,15 +24,24 @@ func isACMEChallenge(labels []string) bool {
 	return len(labels) > 1 && catalog.EqualFold(labels[0], "_acme-challenge")
 }
 
-// writable reports whether updates can write a name in a forward zone. Only such names are looked up among the dynamic
-// records.
-func writable(labels []string) bool { return keyword(labels) == "" || isACMEChallenge(labels) }
+// writable reports whether updates can write a name in a forward zone: any but those that this datacenter's catalog may
+// answer. Only such names are looked up among the dynamic records. r is the parsed name.
+func (c *Config) writable(labels []string, r request) bool {
+	return !r.belowKeyword() || !c.isLocal(r) || isACMEChallenge(labels)
+}
 
-// catalogOwner describes the service or node that has a name, healthy or not, or returns "". It ignores ACLs, because
-// clients do not see the result.
+// catalogOwner describes the service, node or other datacenter that has a name, healthy or not, or returns "". It ignores
+// ACLs, because clients do not see the result.
 func (l *lookup) catalogOwner(q request) string {
-	if q.dc != "" && !catalog.EqualFold(q.dc, l.cfg.Datacenter) {
-		return "" // updates cannot write names of an existing remote datacenter
+	if !l.cfg.isLocal(q) {
+		if !q.belowKeyword() {
+			return ""
+		}
+		l.snap.markUncacheable() // a datacenter of this name can join at any time
+		if l.view.knows(q.dc) {
+			return "datacenter " + q.dc
+		}
+		return ""
 	}
 	s := l.view.Snapshot
 	switch q.form {
@@ -72,16 +81,17 @@ func (l *lookup) dynamicAnswer(n dynamic.Name, claimed func() string, qtype uint
 	}
 	out := unpackDynamic(records, l.name)
 	if len(out) == 0 {
-		return Failed(InternalError), true, true
+		return l.nodata(Reason{Kind: NoSuchType}), true, true
 	}
 	return l.staticAnswer(out, qtype, "dynamic record", "the update"), true, true
 }
 
-// unpackDynamic converts stored dynamic records to miekg/dns records with the given owner.
+// unpackDynamic converts stored dynamic records to miekg/dns records with the given owner. It skips the malformed ones
+// that release dd41eac accepted.
 func unpackDynamic(records []*dynamic.Record, name string) []dns.RR {
 	var out []dns.RR
 	for _, r := range records {
-		if rr, err := update.RR(r, name); err == nil { // the same library packed it
+		if rr, err := update.RR(r, name); err == nil {
 			out = append(out, rr)
 		}
 	}
@@ -149,6 +159,9 @@ func (u *updateZone) Reserved(n dynamic.Name, rrtype uint16) string {
 			return "a label ends in octet 255, which stands for the end of a gap between signed names"
 		}
 	}
+	if apex := len(n.Labels()) == 0 || n.Absolute() && len(n.Labels()) <= len(u.zone.labels); apex && rrtype == dns.TypeDS {
+		return "the DS records of a zone belong into its parent"
+	}
 	seen := reader{snap: u.rows}
 	if a, whole := n.Address(); whole && hasAddress(seen, a) {
 		return "a node or service in the catalog has the address"
@@ -166,10 +179,10 @@ func (u *updateZone) Reserved(n dynamic.Name, rrtype uint16) string {
 	if why := u.cfg.reserved(labels, rrtype); why != "" {
 		return why
 	}
-	if keyword(labels) != "" && !isACMEChallenge(labels) {
-		return "names of services and nodes come from the catalog; only _acme-challenge may be written below them"
-	}
 	q := parseName(labels)
+	if !u.cfg.writable(labels, q) {
+		return "names of services, nodes and prepared queries come from the catalog; only _acme-challenge may be written below them"
+	}
 	if q.dc != "" && !u.cfg.isLocal(q) && u.view.knows(q.dc) {
 		return "it is a name of datacenter " + q.dc
 	}

@@ -66,7 +66,7 @@ func NewQuestion(name, qtype string, udp bool) (Question, error) {
 
 // normalizeName returns a name as it would be after packing and unpacking, with special bytes escaped.
 func normalizeName(name string) (string, bool) {
-	if _, ok := dns.IsDomainName(name); !ok || name == "" {
+	if name == "" || !validName(dns.Fqdn(name)) {
 		return "", false
 	}
 	msg := make([]byte, wire.MaxName)

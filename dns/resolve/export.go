@@ -1,6 +1,8 @@
 package resolve
 
 import (
+	"context"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"net/netip"
@@ -12,6 +14,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/state"
 	"muster/dns/balance"
+	"muster/dns/internal/wire"
+	"muster/dns/update"
 )
 
 // ZoneExporter turns the catalog into ordinary zones for zone transfers. The records are those that a [Resolver]
@@ -100,6 +104,7 @@ type zoneWriter struct {
 	in   netip.Prefix // network of a reverse zone
 	emit func(dns.RR) bool
 	done bool // emit returned false
+	omit func(Omission)
 	// emitted holds the HEX.addr names that were written.
 	emitted map[string]struct{}
 	suffix  string // of HEX.addr names
@@ -107,20 +112,56 @@ type zoneWriter struct {
 
 func (z *ExportedZone) writer(s *state.Snapshot, emit func(dns.RR) bool) *zoneWriter {
 	l := z.lookup(s, &View{})
-	return &zoneWriter{lookup: l, in: z.networks[z.zone], emit: emit, emitted: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
+	return &zoneWriter{lookup: l, in: z.networks[z.zone], emit: emit, omit: func(Omission) {}, emitted: map[string]struct{}{}, suffix: ".addr." + catalog.Fold(l.dc) + "." + l.origin}
 }
 
 // Records calls emit for each record except the SOA, until emit returns false. emit may modify a record but must not
 // keep it.
 func (z *ExportedZone) Records(s *state.Snapshot, emit func(dns.RR) bool) {
-	p := z.writer(s, emit)
+	z.write(z.writer(s, emit))
+}
+
+// Omission is something that a transfer leaves out, because other servers would reject the whole zone.
+type Omission struct {
+	Name string
+	// Type is the type of the records. It is 0 if the name is too long for DNS, so that nobody can ask for it.
+	Type uint16
+	// Kept is how many of the Of records of a set that is too large are transferred. Of is 0 for a malformed record.
+	Kept, Of int
+}
+
+func (o Omission) String() string {
+	switch {
+	case o.Type == 0:
+		return quoted(o.Name) + " is too long for DNS"
+	case o.Of == 0:
+		return fmt.Sprintf("%s has a malformed %s record", quoted(o.Name), dns.Type(o.Type))
+	}
+	return fmt.Sprintf("%s has %d %s records, of which %d fit", quoted(o.Name), o.Of, dns.Type(o.Type), o.Kept)
+}
+
+// Omissions calls omit for all that Records leaves out. It costs as much as Records, and ends early with ctx.
+func (z *ExportedZone) Omissions(ctx context.Context, s *state.Snapshot, omit func(Omission)) {
+	p := z.writer(s, func(dns.RR) bool { return ctx.Err() == nil })
+	p.omit = omit
+	z.write(p)
+}
+
+func (z *ExportedZone) write(p *zoneWriter) {
+	s := p.view.Snapshot
 	p.writeApex()
 	p.writeDynamic(nil)
 	if z.zone.reverse {
 		p.writeReverse()
 		return
 	}
-	p.put(z.static[z.zone]...)
+	p.put(slices.DeleteFunc(slices.Clone(z.static[z.zone]), func(rr dns.RR) bool {
+		err := update.CheckValues(rr)
+		if err != nil {
+			p.omit(Omission{Name: rr.Header().Name, Type: rr.Header().Rrtype})
+		}
+		return err != nil
+	})...)
 	names, _ := s.ServiceNames(math.MaxInt)
 	for _, name := range names {
 		p.writeService(name)
@@ -131,13 +172,46 @@ func (z *ExportedZone) Records(s *state.Snapshot, emit func(dns.RR) bool) {
 	}
 }
 
+// maxSetSize limits an RRset in a transfer, counted as in a reply. BIND rejects a zone with an RRset of 64 KiB, and a
+// secondary that signs needs room for the signature.
+const maxSetSize = dns.MaxMsgSize - signatureSpace
+
+// oversized reports whether the records may hold an RRset over maxSetSize.
+func oversized(records []dns.RR) bool {
+	size := 0
+	for _, rr := range records {
+		size += dns.Len(rr)
+	}
+	return size > maxSetSize
+}
+
+// put emits whole RRsets. Of one that is too large, it emits the first records.
 func (p *zoneWriter) put(records ...dns.RR) {
+	if oversized(records) {
+		records = p.cutSets(records)
+	}
 	for _, rr := range records {
 		if p.done {
 			return
 		}
 		p.done = !p.emit(rr)
 	}
+}
+
+func (p *zoneWriter) cutSets(records []dns.RR) (kept []dns.RR) {
+	for _, set := range rrsets(records) {
+		head := set[0].Header()
+		owner := dns.Len(head) - wire.RecordFixed - 2 // what a compression pointer saves
+		n, size := 0, 0
+		for ; n < len(set); n++ {
+			if size += dns.Len(set[n]) - owner; size > maxSetSize {
+				p.omit(Omission{Name: head.Name, Type: head.Rrtype, Kept: n, Of: len(set)})
+				break
+			}
+		}
+		kept = append(kept, set[:n]...)
+	}
+	return kept
 }
 
 // writeApex emits the NS records and, in a forward zone, the addresses of the SOA's MNAME.
@@ -220,8 +294,12 @@ func (p *zoneWriter) owners(labels []string, keyword string, want request) []str
 			b.WriteByte('.')
 		}
 		name := b.String() + p.origin
-		if _, ok := dns.IsDomainName(name); ok && labels[0] != "*" {
+		switch {
+		case labels[0] == "*":
+		case validName(name):
 			out = append(out, name)
+		default:
+			p.omit(Omission{Name: name})
 		}
 	}
 	return out
@@ -295,13 +373,22 @@ func (p *zoneWriter) writeOwners(entries []catalog.Entry, r request, owners, srv
 	}
 	useNamedPort(live, r.tag)
 	ttl := p.serviceTTL(r.service, live)
-	srv := p.serve(r, live, ttl, dns.TypeSRV).Answer
+	recordsOf := func(qtype uint16) []dns.RR {
+		records := p.serve(r, live, ttl, qtype).Answer
+		if oversized(records) { // the set may be cut, so order it by priority and a fixed seed
+			ordered := *p.lookup
+			ordered.signed = true
+			records = ordered.serve(r, live, ttl, qtype).Answer
+		}
+		return records
+	}
+	srv := recordsOf(dns.TypeSRV)
 	p.putAt(srvOwners, srv)
 	if len(owners) > 0 {
 		p.putAt(owners, srv)
 		for _, t := range p.typesOf(live) {
 			// Other servers reject a CNAME beside other records, so such a name gets only its SRV records.
-			p.putAt(owners, p.serve(r, live, ttl, t).Answer)
+			p.putAt(owners, recordsOf(t))
 		}
 	}
 	if r.tag == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/dns/internal/wire"
 )
 
 // label is one label of a name. text is unescaped, and at is its offset in the name's presentation format.
@@ -38,6 +39,16 @@ func splitName(name string) []label {
 		out = append(out, label{unescape(name[start:]), start})
 	}
 	return out
+}
+
+// validName reports whether a fully qualified name can be sent. dns.IsDomainName alone accepts up to 257 octets.
+func validName(name string) bool {
+	if _, ok := dns.IsDomainName(name); !ok || len(name) < wire.MaxName {
+		return ok
+	}
+	var packed [wire.MaxName]byte
+	end, err := dns.PackDomainName(name, packed[:], 0, nil, false)
+	return err == nil && end <= len(packed)
 }
 
 // unescape undoes \X and \DDD (RFC 1035 section 5.1).
@@ -104,6 +115,11 @@ type request struct {
 	// label is the part left of _NAME._tcp (formInstance), of _dns-sd._udp (formBrowse) or of query (formPrepared).
 	label string
 	stem  string // formPrepared: the part left of a final _ANY label
+}
+
+// belowKeyword reports whether the name is a subject below service, node, addr or query. Only the catalog has those.
+func (r request) belowKeyword() bool {
+	return r.form == formService && !r.srvOnly || r.form == formNode || r.form == formAddr || r.form == formPrepared
 }
 
 // parseName parses the labels of a name below its zone's origin.

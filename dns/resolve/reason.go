@@ -47,6 +47,7 @@ const (
 	InternalError          // a bug in muster
 	SigningBusy            // the CPU budget for signing is exhausted
 	NotSigned              // no server that could sign the answer is reachable
+	NotConfirmed           // the servers do not sign the answer, because theirs would differ
 )
 
 // Reason says why an answer is what it is. Extended errors, explanations and the query log all use it.
@@ -171,14 +172,15 @@ var reasons = map[Kind]struct {
 	ClassRefused:     {text: "only class IN is served", code: dns.ExtendedErrorCodeNotSupported},
 	TypeRefused:      {text: "zone transfers and the like are not served", code: dns.ExtendedErrorCodeNotSupported},
 	InternalError:    {text: "internal error"},
-	SigningBusy:      {text: "too many signatures are requested"},
-	NotSigned:        {text: "no server in reach to sign the answer", code: dns.ExtendedErrorCodeNoReachableAuthority},
+	SigningBusy:      {text: "too many signatures are requested", code: dns.ExtendedErrorCodeRRSIGsMissing},
+	NotSigned:        {text: "no server in reach to sign the answer", code: dns.ExtendedErrorCodeRRSIGsMissing},
+	NotConfirmed:     {text: "the servers do not have these records, so they do not sign them", code: dns.ExtendedErrorCodeRRSIGsMissing},
 }
 
 // Code returns the extended error code (RFC 8914). It has no meaning for OK.
 func (r Reason) Code() uint16 { return reasons[r.Kind].code }
 
-// ExtendedErrors returns an answer's extended errors (RFC 8914): first staleness, then the reason.
+// ExtendedErrors returns an answer's extended errors (RFC 8914): staleness, the reason, and why signatures are missing.
 func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 	var out []dns.EDNS0
 	if a.Stale {
@@ -192,12 +194,15 @@ func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 		}
 		out = append(out, e)
 	}
-	if a.Reason.Kind == OK {
-		return out
+	for _, why := range []Reason{a.Reason, {Kind: a.Unsigned}} {
+		if why.Kind == OK {
+			continue
+		}
+		e := &dns.EDNS0_EDE{InfoCode: why.Code()}
+		if withText {
+			e.ExtraText = string(wire.Printable(why.Append(nil)))
+		}
+		out = append(out, e)
 	}
-	e := &dns.EDNS0_EDE{InfoCode: a.Reason.Code()}
-	if withText {
-		e.ExtraText = string(wire.Printable(a.Reason.Append(nil)))
-	}
-	return append(out, e)
+	return out
 }

@@ -23,6 +23,7 @@ type Question struct {
 	Client netip.Addr
 
 	skipDynamic bool         // ignore dynamic records
+	everyAlias  bool         // answer a CNAME query with all host names, of which a client gets one
 	Seed        balance.Seed // selects the records when a limit drops some; 0 picks a random seed
 	StableOrder bool         // not all records will fit, so order them as the seed selects them
 	Signed      bool         // the answer will be signed, so all clients get the same selection
@@ -48,8 +49,15 @@ type Answer struct {
 	// Truncated and Validated are the TC and AD flags of a recursor's reply. They are never set for our own answers.
 	Truncated, Validated bool
 
+	// AskParent marks the answer to a DS query for a zone that may be delegated. Only the parent zone has the records
+	// (RFC 4035 section 3.1.4.1), so the caller should ask the recursors.
+	AskParent bool
+
 	Signed    bool // it has signatures, so an RRset must not be sent in part
+	Unsigned  Kind // why it has no signatures although the client wants them, or OK
 	Instances int  // number of instances read, if the answer is about a service
+
+	indivisible bool // no agent may answer with a part of the records
 }
 
 // Resolver answers questions from views of the catalog. It is immutable, reads no clock and does no I/O. The same
@@ -149,9 +157,10 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Depe
 	default:
 		return notInZone()
 	}
-	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, stableOrder: q.StableOrder, signed: q.Signed, skipDynamic: q.skipDynamic, trace: t}
+	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, stableOrder: q.StableOrder, signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias, trace: t}
 	a := l.in(z, labels, q.Name).answer(labels, q.Type)
 	a.Stale = a.Stale || v.Age > r.cfg.StaleAfter
+	a.AskParent = q.Type == dns.TypeDS && len(labels) == len(z.labels) && len(labels) > 1 && r.zoneOf(labels) != nil && r.zoneOf(labels[1:]) == nil
 	return a
 }
 
@@ -181,6 +190,7 @@ type lookup struct {
 	stableOrder bool
 	signed      bool
 	skipDynamic bool       // as in Question
+	everyAlias  bool       // as in Question
 	noGlue      bool       // skip the glue of SRV records
 	stale       bool       // snap is old, or all instances of the service are outdated
 	copy        RemoteCopy // set if snap is from another datacenter
@@ -223,14 +233,15 @@ func (l *lookup) answer(labels []label, qtype uint16) Answer {
 		return l.staticAnswer(records, qtype, "static record", "dns_records")
 	}
 	place := l.zone.dynamicName(labels)
-	if writable(name) && (below > 0 || !isApexType(qtype)) {
-		a, there, ok := l.dynamicAnswer(place, func() string { return l.catalogOwner(parseName(name)) }, qtype)
+	request := parseName(name)
+	if l.cfg.writable(name, request) && (below > 0 || !isApexType(qtype)) {
+		a, there, ok := l.dynamicAnswer(place, func() string { return l.catalogOwner(request) }, qtype)
 		if ok {
 			return a
 		}
 		exists = exists || there
 	}
-	a := l.fromCatalog(parseName(name), qtype)
+	a := l.fromCatalog(request, qtype)
 	if a.Rcode != dns.RcodeSuccess && !exists && !l.skipDynamic {
 		at, below, changed := l.view.Snapshot.WatchRecords(place)
 		l.snap.watch(changed) // an update below the name must invalidate a cached NXDOMAIN

@@ -243,6 +243,13 @@ func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answe
 	hosts := filterCandidates(live, func(c *candidate) bool { return c.at.host != "" })
 	l.snap.markCoupled(len(hosts) > 0)
 	if len(v4)+len(v6) == 0 && len(hosts) > 0 {
+		if l.everyAlias && qtype == dns.TypeCNAME {
+			var all []dns.RR
+			for _, c := range hosts {
+				all = append(all, l.alias(c.at.host, ttl, qtype).Answer...)
+			}
+			return l.found(all, NoSuchType)
+		}
 		hosts = l.prefer(hosts)
 		pick := l.pick(shares(hosts), 1)[0]
 		return l.alias(hosts[pick].at.host, ttl, qtype)
@@ -284,7 +291,7 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 		at[a] = len(addrs)
 		addrs, w = append(addrs, a), append(w, c.share())
 	}
-	picks := l.pick(w, l.limit(len(addrs), l.cfg.ARecordLimit))
+	picks := l.pickAddresses(w, l.limit(len(addrs), l.cfg.ARecordLimit))
 	out := make([]dns.RR, 0, len(picks))
 	for _, i := range picks {
 		out = append(out, addressRecord(l.name, addrs[i], ttl))

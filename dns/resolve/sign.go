@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"context"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -14,13 +13,6 @@ import (
 	"muster/dns/internal/wire"
 )
 
-// Signing holds the DNSSEC keys of our zones. It is immutable; a change creates a new value.
-type Signing struct {
-	Keys *dnssec.Keys
-	// Ask sends a query message to a server. It is set only on agents without private keys.
-	Ask func(ctx context.Context, query []byte) (reply []byte, err error)
-}
-
 const (
 	// signedSeed selects the records of a signed answer for all clients, because each distinct selection costs a
 	// signature. It must be the same in all releases.
@@ -29,7 +21,29 @@ const (
 	maxSignedExtra = 10
 	// signatureSpace is reserved for signatures in a TCP reply.
 	signatureSpace = 4 << 10
+	// maxShuffled is how many addresses fit a TCP reply. A larger set is cut, so it stays in the order of selection.
+	maxShuffled = 2000
 )
+
+// pickAddresses is pick for A and AAAA records, whose order decides which instance a client uses. A signature does not
+// cover the order, so the selection of a signed answer is shuffled like any other.
+func (l *lookup) pickAddresses(shares []balance.Share, keep int) []int {
+	picks := l.pick(shares, keep)
+	if !l.signed || len(picks) > maxShuffled {
+		return picks
+	}
+	selected := make([]balance.Share, len(picks))
+	for n, i := range picks {
+		selected[n] = shares[i]
+	}
+	unsigned := *l
+	unsigned.signed, unsigned.stableOrder = false, false
+	order := unsigned.pick(selected, len(selected))
+	for n, i := range order {
+		order[n] = picks[i]
+	}
+	return order
+}
 
 // Signer adds DNSSEC signatures and proofs of non-existence to one answer.
 type Signer struct {
@@ -47,7 +61,7 @@ func (s *Signer) Sign(name string, qtype uint16, udp bool, a *Answer) error {
 	if a.Rcode != dns.RcodeSuccess && a.Rcode != dns.RcodeNameError || !a.Authoritative {
 		return nil
 	}
-	denies := len(a.Ns) > 0 && a.Ns[0].Header().Rrtype == dns.TypeSOA
+	denies := a.denies()
 	if !denies {
 		a.Ns = nil // dropping the optional NS records is cheaper than signing them
 	}
@@ -73,9 +87,12 @@ func (s *Signer) Sign(name string, qtype uint16, udp bool, a *Answer) error {
 	return err
 }
 
+// denies reports whether the answer ends in NXDOMAIN or NODATA.
+func (a *Answer) denies() bool { return len(a.Ns) > 0 && a.Ns[0].Header().Rrtype == dns.TypeSOA }
+
 // section signs the RRsets of a section. In the answer section signatures come first, so that the records at the end
 // can be shuffled. In the additional section they come last, so that truncation drops them first.
-func (s *Signer) section(records []dns.RR, last bool) ([]dns.RR, error) {
+func (s *Signer) section(records []dns.RR, extra bool) ([]dns.RR, error) {
 	out := make([]dns.RR, 0, len(records)+2)
 	for _, set := range rrsets(records) {
 		owner := set[0].Header().Name
@@ -85,11 +102,11 @@ func (s *Signer) section(records []dns.RR, last bool) ([]dns.RR, error) {
 			continue
 		}
 		unifyTTL(set)
-		signed, err := s.signSet(dnssec.Set{Records: set, Zone: z.origin, Synthetic: s.isSynthetic(z, owner)})
+		signed, err := s.signSet(dnssec.Set{Records: set, Zone: z.origin, Synthetic: s.isSynthetic(z, owner), Optional: extra})
 		if err != nil {
 			return nil, err
 		}
-		if last {
+		if extra {
 			out = append(append(out, set...), signed.Signatures...)
 		} else {
 			out = append(append(out, signed.Signatures...), set...)
@@ -146,22 +163,7 @@ func (s *Signer) deny(name string, qtype uint16, a *Answer) error {
 	if z == nil {
 		return nil
 	}
-	ttl := a.Ns[0].Header().Ttl
-	var proof []dns.RR
-	var err error
-	synthetic := false // whether clients can invent the denied wildcard too
-	if a.Rcode == dns.RcodeNameError {
-		closer, encloser := s.closestEncloser(z, name)
-		synthetic = z.reverse && encloser != z.origin || s.isSynthetic(z, encloser)
-		proof, err = dnssec.DenyName(closer, encloser, z.origin, ttl)
-	} else {
-		asked := qtype
-		if qtype == dns.TypeNSEC {
-			asked = dns.TypeNone // the proof itself is the answer
-		}
-		proof = make([]dns.RR, 1)
-		proof[0], err = dnssec.DenyType(name, asked, name == z.origin, ttl)
-	}
+	proof, err := s.proof(z, name, qtype, a)
 	if err != nil {
 		return err
 	}
@@ -170,17 +172,46 @@ func (s *Signer) deny(name string, qtype uint16, a *Answer) error {
 		return err
 	}
 	a.Ns = append(slices.Clone(soa.Records), soa.Signatures...)
-	for i, rr := range proof {
-		signed, err := s.signSet(dnssec.Set{Records: []dns.RR{rr}, Zone: z.origin, Synthetic: i == 0 || synthetic})
+	proofAt := len(a.Ns)
+	for _, set := range proof {
+		signed, err := s.signSet(set)
 		if err != nil {
 			return err
 		}
-		a.Ns = append(append(a.Ns, rr), signed.Signatures...)
+		a.Ns = append(append(a.Ns, set.Records...), signed.Signatures...)
 	}
 	if a.Rcode == dns.RcodeSuccess && qtype == dns.TypeNSEC {
-		a.Answer, a.Ns, a.Reason = append(a.Answer, a.Ns[len(a.Ns)-2:]...), nil, Reason{}
+		a.Answer, a.Ns, a.Reason = append(a.Answer, a.Ns[proofAt:]...), nil, Reason{}
 	}
 	return nil
+}
+
+// proof returns the NSEC records for a negative answer, each as its own RRset.
+func (s *Signer) proof(z *zone, name string, qtype uint16, a *Answer) ([]dnssec.Set, error) {
+	ttl := a.Ns[0].Header().Ttl
+	var records []dns.RR
+	var err error
+	synthetic := false // whether clients can invent the denied wildcard too
+	if a.Rcode == dns.RcodeNameError {
+		closer, encloser := s.closestEncloser(z, name)
+		synthetic = z.reverse && encloser != z.origin || s.isSynthetic(z, encloser)
+		records, err = dnssec.DenyName(closer, encloser, z.origin, ttl)
+	} else {
+		asked := qtype
+		if qtype == dns.TypeNSEC {
+			asked = dns.TypeNone // the proof itself is the answer
+		}
+		records = make([]dns.RR, 1)
+		records[0], err = dnssec.DenyType(name, asked, name == z.origin, ttl)
+	}
+	sets := make([]dnssec.Set, len(records))
+	for i, rr := range records {
+		sets[i] = dnssec.Set{
+			Records: []dns.RR{rr}, Zone: z.origin, Synthetic: i == 0 || synthetic,
+			Denies: dns.Question{Name: name, Qtype: qtype, Qclass: dns.ClassINET},
+		}
+	}
+	return sets, err
 }
 
 // closestEncloser returns the nearest existing ancestor of a missing name, and the next closer name below it.

@@ -84,7 +84,7 @@ func (l *lookup) staticAnswer(records []dns.RR, qtype uint16, form, from string)
 			g.addHostOnce(rr.Target)
 		}
 	}
-	return Answer{Authoritative: true, Answer: out, Extra: g.records}
+	return Answer{Authoritative: true, Answer: out, Extra: g.records, indivisible: true}
 }
 
 // ownCopy returns a copy of a static record with the query's name and letter case.
@@ -113,10 +113,18 @@ func (l *lookup) matchCase(name string) string {
 // shuffled returns the records in random order.
 func (l *lookup) shuffled(records []dns.RR) []dns.RR {
 	out := make([]dns.RR, 0, len(records))
-	for _, i := range l.pick(make([]balance.Share, len(records)), len(records)) {
+	pick := l.pick
+	if len(records) > 0 && isAddress(records[0]) {
+		pick = l.pickAddresses
+	}
+	for _, i := range pick(make([]balance.Share, len(records)), len(records)) {
 		out = append(out, records[i])
 	}
 	return out
+}
+
+func isAddress(rr dns.RR) bool {
+	return rr.Header().Rrtype == dns.TypeA || rr.Header().Rrtype == dns.TypeAAAA
 }
 
 // addHostOnce is addHost, but skips a name that was added before.
@@ -315,8 +323,8 @@ func (c *Config) reserved(labels []string, rrtype uint16) string {
 	case r.form == formNonTerminal && c.isLocal(r) && !isAttributeName(labels):
 		return "the name is reserved for names below it"
 	}
-	if word := keyword(labels); word != "" && word != "service" && word != "node" {
-		return fmt.Sprintf("names under %q are reserved", word)
+	if (r.form == formPrepared || r.form == formAddr) && !c.writable(labels, r) {
+		return fmt.Sprintf("names under %q are reserved", keyword(labels))
 	}
 	return ""
 }

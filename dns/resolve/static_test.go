@@ -153,8 +153,6 @@ func TestStaticProblems(t *testing.T) {
 		{"node of the datacenter", []string{"node.dc1 TXT a"}, "reserved for names below"},
 		{"_tcp", []string{"_tcp TXT a"}, "reserved for names below"},
 		{"addr", []string{"0a000001.addr A 10.0.0.1"}, `names under "addr" are reserved`},
-		{"under addr", []string{"x.y.addr.dc1 A 10.0.0.1"}, `names under "addr" are reserved`},
-		{"mesh", []string{"x.virtual A 10.0.0.1"}, `names under "virtual" are reserved`},
 		{"browsing", []string{"b._dns-sd._udp TXT a"}, "muster generates"},
 		{"same", []string{"www A 192.0.2.1", "WWW.consul. IN A 192.0.2.1"}, `is the same as another record: "www A 192.0.2.1"`},
 		{"beside an alias", []string{"www CNAME a", "www A 192.0.2.1"}, `there can be no other record beside a CNAME: "www CNAME a"`},

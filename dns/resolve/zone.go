@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/state"
+	"muster/dns/dnssec"
 	"muster/dns/internal/wire"
 )
 
@@ -35,8 +36,8 @@ type View struct {
 	// Access holds the DNS token's permissions in all datacenters. It is nil if ACLs are off. It is ignored in remote
 	// views.
 	Access *Access
-	// Signing is nil if DNSSEC is off.
-	Signing *Signing
+	// Signing holds the DNSSEC keys, and is nil if DNSSEC is off. The pointer changes only with the keys.
+	Signing *dnssec.Keys
 	// Node is the name of this agent's node.
 	Node string
 	// Serial overrides the snapshot's zone serial if HasSerial is set.
@@ -149,7 +150,7 @@ func (l *lookup) apex(qtype uint16) (a Answer) {
 		return a
 	case dns.TypeDNSKEY:
 		if s := l.view.Signing; s != nil && slices.Contains(l.zones, l.zone) {
-			return l.found(s.Keys.Records(l.origin), NoSuchType)
+			return Answer{Authoritative: true, Answer: s.Records(l.origin), indivisible: true}
 		}
 	case dns.TypeANY:
 		records := []dns.RR{l.soa()}

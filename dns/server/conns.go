@@ -26,13 +26,17 @@ func newConnTable(l resolve.Limits) connTable {
 	return connTable{total: l.Conns, perHost: l.ConnsPerHost, order: list.New(), byHost: map[netip.Addr]int{}}
 }
 
-// host returns the key for the limit per host: the address, or its /64 for IPv6, where a host can have many addresses.
-func host(a netip.Addr) netip.Addr {
-	if a = a.Unmap(); a.Is6() {
-		p, _ := a.WithZone("").Prefix(64) // cannot fail: the length is valid
-		return p.Addr()
+// hostKey returns the key for the limit per host. A distant IPv6 host can use all addresses of a /64, so that counts as
+// one. On a private network or on the server's own link, a /64 holds many hosts.
+func hostKey(client, server netip.Addr) netip.Addr {
+	if client = client.Unmap(); client.Is4() || client.IsPrivate() || client.IsLinkLocalUnicast() {
+		return client
 	}
-	return a
+	network, _ := client.WithZone("").Prefix(64) // cannot fail: the length is valid
+	if network.Contains(server.WithZone("")) {
+		return client
+	}
+	return network.Addr()
 }
 
 // admit adds a connection, or returns why it is refused. If the table is full, it evicts the longest idle connection,
@@ -43,7 +47,7 @@ func (c *connTable) admit(conn *clientConn, now time.Time) (evicted *clientConn,
 	switch {
 	case c.stopped:
 		return nil, metrics.ConnFull
-	case c.byHost[host(conn.client)] >= c.perHost:
+	case c.byHost[conn.host] >= c.perHost:
 		return nil, metrics.ConnHostFull
 	case c.order.Len() >= c.total:
 		if evicted = c.oldestIdle(); evicted == nil {
@@ -53,7 +57,7 @@ func (c *connTable) admit(conn *clientConn, now time.Time) (evicted *clientConn,
 	}
 	conn.since = now
 	conn.element = c.order.PushBack(conn)
-	c.byHost[host(conn.client)]++
+	c.byHost[conn.host]++
 	return evicted, ""
 }
 
@@ -108,9 +112,8 @@ func (c *connTable) remove(conn *clientConn) {
 	}
 	c.order.Remove(conn.element)
 	conn.element = nil
-	h := host(conn.client)
-	if c.byHost[h]--; c.byHost[h] == 0 {
-		delete(c.byHost, h)
+	if c.byHost[conn.host]--; c.byHost[conn.host] == 0 {
+		delete(c.byHost, conn.host)
 	}
 }
 

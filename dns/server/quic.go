@@ -105,6 +105,9 @@ func newQUICLink(peer net.Addr) *quicLink {
 
 func (l *quicLink) RemoteAddr() net.Addr { return l.peer }
 
+// LocalAddr returns nil, because the address is unknown before the handshake.
+func (l *quicLink) LocalAddr() net.Addr { return nil }
+
 // CloseRead implements stream.
 func (l *quicLink) CloseRead() error { l.stop(); return nil }
 

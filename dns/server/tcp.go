@@ -188,6 +188,7 @@ type clientConn struct {
 	stream
 	limits    resolve.Limits
 	client    netip.Addr
+	host      netip.Addr    // see hostKey
 	writeLock chan struct{} // held while a reply is being written
 	cache     *tcpCache
 	secure    bool   // encrypted, so replies may be padded
@@ -200,7 +201,8 @@ type clientConn struct {
 }
 
 func newClientConn(conn stream, limits resolve.Limits) *clientConn {
-	return &clientConn{stream: conn, limits: limits, client: addrOf(conn.RemoteAddr()), writeLock: make(chan struct{}, 1)}
+	client := addrOf(conn.RemoteAddr())
+	return &clientConn{stream: conn, limits: limits, client: client, host: hostKey(client, addrOf(conn.LocalAddr())), writeLock: make(chan struct{}, 1)}
 }
 
 // next returns the query whose first byte has arrived. The slice is valid until the next read from r.
@@ -225,8 +227,17 @@ func (c *clientConn) read(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint16(size[:])
-	if n < wire.HeaderSize || n > maxQuery {
+	if n < wire.HeaderSize {
 		return nil, errNoQuery
+	}
+	if n > maxQuery { // only an update has a reason to be this long
+		start, err := r.Peek(wire.HeaderSize)
+		if err != nil {
+			return nil, err
+		}
+		if head, _ := wire.ReadHeader(start); head.Opcode != mdns.OpcodeUpdate || head.Response {
+			return nil, errNoQuery
+		}
 	}
 	query := make([]byte, n)
 	_, err := io.ReadFull(r, query)
@@ -279,7 +290,12 @@ func (c *clientConn) write(framed []byte) (late bool, err error) {
 	if err := c.SetWriteDeadline(time.Now().Add(c.limits.Write)); err != nil {
 		return false, err
 	}
-	if _, err := c.stream.Write(framed); err != nil {
+	if t, ok := c.stream.(*tlsStream); ok {
+		err = t.writeReplies(framed)
+	} else {
+		_, err = c.stream.Write(framed)
+	}
+	if err != nil {
 		_ = c.Close()
 		return errors.Is(err, os.ErrDeadlineExceeded), err
 	}

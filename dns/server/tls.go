@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/longlock"
 	"muster/metrics"
 )
 
@@ -161,6 +162,18 @@ func (c *clientConn) sendCloseNotify() {
 	}
 }
 
+// writeReplies sends length-prefixed replies in one write, but each in its own TLS record. dnsdist 1.7 overlooks the
+// other replies of a record.
+func (t *tlsStream) writeReplies(framed []byte) (err error) {
+	t.records.hold()
+	for len(framed) > 0 && err == nil {
+		end := 2 + int(binary.BigEndian.Uint16(framed))
+		_, err = t.Write(framed[:end])
+		framed = framed[end:]
+	}
+	return errors.Join(err, t.records.flush())
+}
+
 // readAvailable buffers all complete records that have arrived, so that queries that arrive together are answered
 // together.
 func (t *tlsStream) readAvailable(r *bufio.Reader) {
@@ -196,6 +209,10 @@ type tlsRecords struct {
 	// client.
 	handshakes chan struct{}
 	computing  bool
+
+	writeMu longlock.Mutex // crypto/tls also writes while it reads
+	holding bool           // Write appends to held
+	held    []byte
 
 	https         *httpsConn  // nil for DNS over TLS
 	writeTimedOut atomic.Bool // the client did not read in time; net/http does not report this
@@ -270,8 +287,31 @@ func (r *tlsRecords) Close() error {
 	return r.stream.Close()
 }
 
+// hold makes Write collect records until flush.
+func (r *tlsRecords) hold() {
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	r.holding = true
+}
+
+func (r *tlsRecords) flush() error {
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	_, err := r.stream.Write(r.held)
+	if r.holding, r.held = false, r.held[:0]; cap(r.held) > maxReusedBuffer {
+		r.held = nil
+	}
+	return err
+}
+
 // Write implements net.Conn.
 func (r *tlsRecords) Write(p []byte) (int, error) {
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	if r.holding {
+		r.held = append(r.held, p...)
+		return len(p), nil
+	}
 	n, err := r.stream.Write(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		r.writeTimedOut.Store(true)

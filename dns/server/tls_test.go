@@ -314,3 +314,38 @@ func TestClientOverTLS(t *testing.T) {
 		}
 	}
 }
+
+// crypto/tls returns at most one record from a read.
+func TestOneReplyPerRecord(t *testing.T) {
+	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
+	c, err := tls.Dial("tcp", overTLS(s), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
+	query := dnstest.PackQuery(t, "web.service.consul.", mdns.TypeA, 0)
+	const burst = 20
+	if _, err := c.Write(bytes.Repeat(append([]byte{0, byte(len(query))}, query...), burst)); err != nil {
+		t.Fatal(err)
+	}
+	record := make([]byte, mdns.MaxMsgSize)
+	for i := range burst {
+		n, err := c.Read(record)
+		if size := int(binary.BigEndian.Uint16(record)); err != nil || n != 2+size {
+			t.Fatalf("record %d has %d octets, and its reply %d: %v", i, n, size, err)
+		}
+	}
+}
+
+func TestLongUpdateOverTCP(t *testing.T) {
+	s, _ := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
+	m := new(mdns.Msg).SetUpdate("consul.")
+	for range 200 {
+		m.Insert([]mdns.RR{&mdns.TXT{Hdr: mdns.RR_Header{Name: "a.consul.", Rrtype: mdns.TypeTXT}, Txt: []string{strings.Repeat("x", 255)}}})
+	}
+	reply, _, err := (&mdns.Client{Net: "tcp", Timeout: testwait.Timeout}).Exchange(m, s.Addrs()[0].String())
+	if err != nil || reply.Rcode != mdns.RcodeNotImplemented { // this server has no updater
+		t.Errorf("%v, %v", reply, err)
+	}
+}

@@ -48,6 +48,8 @@ type Server struct {
 	tracked   secondaries
 	deniedLog throttle.Log           // for unauthorized clients
 	refused   atomic.Pointer[string] // last logged reason for refusing all transfers
+	used      atomic.Bool            // transfers are configured or have been asked for
+	omissions atomic.Pointer[Omissions]
 }
 
 // zones holds everything that a reload replaces.
@@ -83,7 +85,7 @@ func (s *Server) Reload(cfg resolve.Config) error {
 		close(before.changed)
 	}
 	if len(next.cfg.Networks)+len(next.cfg.Secondaries) > 0 {
-		s.State.ZoneJournal().Keep(journalVersions)
+		s.markUsed()
 	}
 	return nil
 }
@@ -128,7 +130,7 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 		return
 	}
 	s.refused.Store(nil)
-	s.State.ZoneJournal().Keep(journalVersions)
+	s.markUsed()
 	if w.UDP() { // the source may be forged, so only a key makes the serial trustworthy
 		s.serve(ctx, w, q, zone, key != nil)
 		return
@@ -206,8 +208,12 @@ func (s *Server) reportAhead(serial uint32) {
 }
 
 // Run raises the serial above any newer serial that a secondary reports, until ctx ends. The secondary would otherwise
-// ignore all changes. The command compares the serials again, so a lagging server does no harm.
+// ignore all changes. The command compares the serials again, so a lagging server does no harm. Run also scans for
+// [Omissions].
 func (s *Server) Run(ctx context.Context) {
+	var scan sync.WaitGroup
+	defer scan.Wait()
+	scan.Go(func() { s.scanOmissions(ctx) })
 	for {
 		select {
 		case <-ctx.Done():

@@ -155,7 +155,11 @@ func (u *update) apply(rr dns.RR) *Refusal {
 // add adds or refreshes a record. The whole RRset gets its TTL (RFC 2181 section 5.2).
 func (u *update) add(n dynamic.Name, rr dns.RR) *Refusal {
 	h := rr.Header()
-	data, err := dataOf(rr)
+	err := CheckData(rr)
+	var data []byte
+	if err == nil {
+		data, err = dataOf(rr)
+	}
 	if err != nil {
 		return refuse(dns.RcodeFormatError, "%s: %v", h.Name, err)
 	}
@@ -312,10 +316,13 @@ func dataOf(rr dns.RR) ([]byte, error) {
 	return wire[at:end:end], nil
 }
 
-// RR converts a stored record to a miekg/dns record with the given owner.
+// RR converts a stored record to a miekg/dns record with the given owner. It fails for malformed data.
 func RR(r *dynamic.Record, owner string) (dns.RR, error) {
 	rr, _, err := dns.UnpackRRWithHeader(dns.RR_Header{Name: owner, Rrtype: r.Type, Class: dns.ClassINET, Ttl: r.TTL, Rdlength: uint16(len(r.Data))}, r.Data, 0)
-	return rr, err
+	if err != nil {
+		return nil, err
+	}
+	return rr, CheckData(rr)
 }
 
 // Text returns a record's type and data in zone file format.

@@ -53,11 +53,11 @@ func (s *dnsSource) View() resolve.View {
 
 type loadedKeys struct {
 	set     *zonekeys.Set
-	signing *resolve.Signing // nil: the zones are unsigned, or the keys are unusable
+	signing *dnssec.Keys // nil: the zones are unsigned, or the keys are unusable
 }
 
-// signing returns how DNS signs answers. It returns the same pointer while the keys are unchanged.
-func (s *dnsSource) signing(snap *state.Snapshot) *resolve.Signing {
+// signing returns the DNSSEC keys. It returns the same pointer while the keys are unchanged.
+func (s *dnsSource) signing(snap *state.Snapshot) *dnssec.Keys {
 	set := snap.ZoneKeySet()
 	if s.node.Replica == nil {
 		set = s.node.View.ZoneKeys()
@@ -68,23 +68,35 @@ func (s *dnsSource) signing(snap *state.Snapshot) *resolve.Signing {
 	}
 	now := &loadedKeys{set: set}
 	if set != nil {
-		keys, err := dnssec.Load(set)
-		if err != nil {
+		var err error
+		if now.signing, err = dnssec.Load(set); err != nil {
 			s.log.Error("the DNS zones are not signed, and validating resolvers reject all answers", "error", err)
-		} else {
-			now.signing = &resolve.Signing{Keys: keys}
-			if s.node.Replica == nil {
-				now.signing.Ask = s.querySigned
-			}
 		}
 	}
 	s.keys.Store(now)
 	return now.signing
 }
 
-// querySigned has a server answer a query with signatures, because a client has no private keys.
-func (s *dnsSource) querySigned(ctx context.Context, query []byte) ([]byte, error) {
-	return s.node.Forwarder.Message(ctx, rpc.Message{Client: netip.IPv6Loopback(), Wire: query})
+// dnsServers implements dns.Servers.
+type dnsServers struct{ node *cluster.Node }
+
+func (s dnsServers) Sign(ctx context.Context, request []byte, index uint64) ([]byte, error) {
+	return s.send(ctx, rpc.Message{Wire: request, Sign: true, Index: index})
+}
+
+func (s dnsServers) Query(ctx context.Context, query []byte) ([]byte, error) {
+	return s.send(ctx, rpc.Message{Client: netip.IPv6Loopback(), Wire: query})
+}
+
+func (s dnsServers) send(ctx context.Context, m rpc.Message) ([]byte, error) {
+	reply, err := s.node.Forwarder.Message(ctx, m)
+	switch {
+	case errors.Is(err, rpc.ErrOldServer):
+		return nil, dns.ErrOldServers
+	case errors.Is(err, rpc.ErrBusy):
+		return nil, dnssec.ErrBusy
+	}
+	return reply, err
 }
 
 // forwardUpdate has the leader answer a dynamic update that this agent received.
@@ -114,6 +126,9 @@ func (s *dnsSource) logAccess(ctx context.Context, current <-chan struct{}) {
 func (a *Agent) answerMessage(ctx context.Context, m rpc.Message) ([]byte, error) {
 	if m.Update {
 		return a.updater.Answer(ctx, m.Client, m.Wire)
+	}
+	if m.Sign {
+		return a.updater.Handler.SignFor(m.Wire) // this handler also exists with DNS off
 	}
 	if a.dns == nil {
 		return nil, catalog.Errorf(catalog.Unavailable, "DNS is off on server %s", a.config().NodeName)

@@ -81,6 +81,9 @@ func (a *Agent) Start() error {
 	a.closers.add("probes", func() error { a.runner.Close(); return nil })
 	if a.dns != nil {
 		a.background("dns start", a.startDNS)
+		if a.node.Replica == nil {
+			a.background("dns signatures", a.dns.KeepSignatures)
+		}
 	}
 	a.logDNSAddrs()
 	a.http.Start()

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/httpapi"
 	"muster/catalog/httpapi/ui"
 	"muster/cmd/internal/agent/internal/apibackend"
+	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/hostdns"
 	"muster/consensus/leader"
@@ -39,6 +40,8 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 			return err
 		}
 		deps.Transfers = a.transfer
+	} else {
+		deps.Servers, deps.SignatureFile = dnsServers{a.node}, datadir.Path(cfg.DataDir, "signatures")
 	}
 	if len(cfg.DNSListen()) == 0 && !cfg.EncryptsDNS() {
 		return nil
@@ -112,6 +115,9 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		HTTPSCerts: a.certs.https,
 		DNSCerts:   a.certs.dns,
 		Metrics:    a.metrics,
+	}
+	if a.dns != nil {
+		a.reporter.DNS = a.dns.Handler
 	}
 	deps := httpapi.Deps{
 		State: a.node.State, Consensus: a.node.Forwarder, Registrations: a.registrar, Agent: &apibackend.Agent{Node: a.node, Reporter: a.reporter, OnReload: a.Reload, OnLeave: a.Leave}, Sources: sources.List, SourceOf: sources.Of,

@@ -182,6 +182,13 @@ func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) 
 	if keys := stats["settings_differ"]; keys != "" {
 		out = warn("give all servers the same values, and reload those that differ from the leader", "this server refuses zone transfers, because its settings differ from the leader's: %s", keys)
 	}
+	if records := stats["records_left_out"]; records != "" {
+		out = append(out, warn("split a service that has too many instances, or use its tags; delete a malformed record with nsupdate",
+			"secondaries lack records: %s", records)...)
+	}
+	if names := stats["names_left_out"]; names != "" {
+		out = append(out, ok("transfers leave out names that nobody can ask for: %s", names)...)
+	}
 	var late, fine []string
 	for _, name := range slices.Sorted(maps.Keys(stats)) {
 		text := strings.TrimPrefix(name, "secondary ")
@@ -210,7 +217,15 @@ func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) 
 }
 
 // checkDNSSEC reports nothing while the zones are not signed.
-func checkDNSSEC(ctx context.Context, c *agentInfo) []Finding {
+func checkDNSSEC(ctx context.Context, c *agentInfo) (out []Finding) {
+	if records := c.stat("dnssec", "not_confirmed"); records != "" {
+		out = warn("give the servers the same dns_records, domain, alt_domain and reverse_networks as this agent, and reload them",
+			"the servers have other records and do not sign these, so validating resolvers reject them: %s", records)
+	}
+	return append(out, checkZoneKeys(ctx, c)...)
+}
+
+func checkZoneKeys(ctx context.Context, c *agentInfo) []Finding {
 	status, err := c.Agent.DNSSEC(ctx, client.Query{Stale: true})
 	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
 		return nil // older servers do not support DNSSEC

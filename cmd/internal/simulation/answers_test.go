@@ -231,16 +231,12 @@ func (c *cluster) checkSignature(h *host, r *mdns.Msg) {
 // compareWays asks one question in several ways. Two answers by UDP enclose each, so that a change in between shows.
 func (c *cluster) compareWays(h *host, q model.Question) {
 	plain := way{transport: "udp"}
-	ways := []way{{transport: "tcp"}, {transport: "udp", cookie: true}}
-	if !c.Signing || h.Server || !(excluded[signedAnswerOfServer] && h.Settings != c.Settings["servers"] ||
-		excluded[signedAnswerNeedsServer] && !(c.world.Calm() && c.world.Current(h.Name))) {
-		ways = append(ways, way{transport: "udp", do: true}, way{transport: "tcp", do: true, cookie: true})
-	}
+	ways := []way{{transport: "tcp"}, {transport: "udp", cookie: true}, {transport: "udp", do: true}, {transport: "tcp", do: true, cookie: true}}
 	if !c.ACL || c.world.Current(h.Name) { // it needs a token
 		ways = append(ways, way{transport: "why"})
 	}
 	if c.TLS && c.rng.IntN(4) == 0 {
-		ways = append(ways, way{transport: "tls", do: h.Server})
+		ways = append(ways, way{transport: "tls", do: true})
 	}
 	before := c.checkAnswer(h, q, plain)
 	for _, how := range ways {

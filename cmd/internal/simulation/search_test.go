@@ -29,15 +29,6 @@ var (
 	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
 )
 
-// Known faults of the product. The test avoids each until it is fixed and its name is removed.
-const (
-	signedAnswerOfServer    = "a client answers signed queries with the settings of a server"
-	signedAnswerNeedsServer = "a client cannot answer signed queries without a server"
-	longNameInTransfer      = "a long tag puts an invalid name into zone transfers"
-)
-
-var excluded = map[string]bool{signedAnswerOfServer: true, signedAnswerNeedsServer: true, longNameInTransfer: true}
-
 // TestMain trades memory for time, because the agents of a run are short-lived.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)

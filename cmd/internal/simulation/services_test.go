@@ -48,7 +48,7 @@ func (c *cluster) newRegistration(s step) registration {
 	if r.AdminPort > 0 {
 		r.AdminPort -= r.Port - 7100 // instances that share an address and a port would share an SRV record
 	}
-	if s.LongTag > 0 && !(c.Transfers && s.LongTag == 231 && excluded[longNameInTransfer]) {
+	if s.LongTag > 0 {
 		filler := "x"
 		if r.large {
 			filler = "<"

@@ -14,6 +14,8 @@ start_server() {
   "services": [
     {"id": "web-1", "name": "web", "tags": ["v1"], "address": "10.22.0.1", "port": 80},
     {"id": "web-2", "name": "web", "address": "10.22.0.2", "port": 80},
+    {"id": "db-1", "name": "db", "address": "10.22.1.1"},
+    {"id": "db-2", "name": "db", "address": "10.22.1.2", "check": {"ttl": "1h", "status": "warning"}},
     {"name": "alias", "address": "web.service.consul", "port": 80}
   ]
 }
@@ -31,10 +33,11 @@ start_client() {
   cat >"$tmp/client/muster.json" <<JSON
 {
   "node_name": "c1", "data_dir": "$tmp/client-data", "bind_addr": "$client", "client_addr": "$client", "retry_join": ["$server"],
-  "dns_config": {"reverse_networks": ["10.0.0.0/8"]},
-  "dns_records": ["mail MX 10 web.service.consul.", "www CNAME web.service.consul.", "gone CNAME none.service.consul."]
+  "dns_config": {"reverse_networks": ["10.0.0.0/8"], "only_passing": true},
+  "dns_records": ["own A 10.22.9.9", "mail MX 10 web.service.consul.", "www CNAME web.service.consul.", "gone CNAME none.service.consul."]
 }
 JSON
   spawn client "$MUSTER" agent -config-dir "$tmp/client"
+  client_pid=$!
   is NOERROR rcode "$client" web.service.consul A
 }

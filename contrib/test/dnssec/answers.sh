@@ -45,11 +45,29 @@ test_answers() {
   echo "every kind of answer: $passed checks passed"
 }
 
-# A client agent without a server still answers from its cached signatures.
+# A client agent decides the records, also with DO. The server signs them unless only the client has them.
+test_client_settings() {
+  check 'client agent: only_passing' 10.22.1.1 "$(dig "@$client" -p 8600 +short +dnssec db.service.consul A | grep -v '^A ')"
+  check 'client agent: only_passing validates' 'NOERROR secure' "$(validate 5303 db.service.consul A)"
+  check 'client agent: its own record' 10.22.9.9 "$(dig "@$client" -p 8600 +short +dnssec own.consul A)"
+  check 'client agent: doctor names its own record' own.consul "$("$MUSTER" doctor -http-addr "$client:8500" | grep -o own.consul)"
+}
+
+# A client agent without a server answers everything: with its saved signatures, or else unsigned.
 test_without_server() {
   kill -STOP "$server_pid"
   check 'client agent without a server: a cached answer' 'NOERROR secure' "$(validate 5303 web.service.consul A)"
-  check 'client agent without a server: a new name' SERVFAIL "$(rcode "$client" +dnssec new.service.consul A)"
+  check 'client agent without a server: a new name' NXDOMAIN "$(rcode "$client" +dnssec new.service.consul A)"
   kill -CONT "$server_pid"
-  check_within 20 'client agent: a new name later' NXDOMAIN rcode "$client" +dnssec new.service.consul A
+  check_within 20 'client agent: a new name later' 1 signatures "$client" new.service.consul
+  kill "$client_pid"
+  wait "$client_pid"
+  kill -STOP "$server_pid"
+  start_client
+  check 'client agent, restarted without a server' '; fully validated' "$(delv_verdict "$client" web.service.consul A)"
+  kill -CONT "$server_pid"
+  is 1 signatures "$client" newest.service.consul
 }
+
+# signatures ADDRESS NAME: prints how many signatures the SOA record of a negative answer has.
+signatures() { dig "@$1" -p 8600 +noall +authority +dnssec "$2" | grep -c 'RRSIG.SOA'; }

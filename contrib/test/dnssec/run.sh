@@ -23,6 +23,7 @@ start_validators
 test_answers
 test_resolver_apply
 test_mistyped_domain
+test_client_settings
 test_without_server
 test_rollover
 test_key_backup

@@ -17,6 +17,8 @@ import (
 	"muster/cmd/internal/agent/internal/federation"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
+	"muster/dns"
+	"muster/dns/resolve"
 	"muster/dns/transfer"
 	"muster/metrics"
 )
@@ -34,6 +36,7 @@ type Reporter struct {
 	Sources              *Sources
 	Operator             *Operator
 	Transfer             *transfer.Server // nil on clients
+	DNS                  *dns.Handler     // nil: DNS is off
 	Enforcer             *auth.Enforcer   // nil: ACLs are off
 	HTTPSCerts, DNSCerts *certs.Store     // nil: none
 	Metrics              *metrics.Registry
@@ -91,6 +94,11 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	if rp.Transfer != nil {
 		out["dns_zone"] = rp.zoneStats()
 	}
+	if rp.DNS != nil {
+		if records := rp.DNS.NotConfirmed(); len(records) > 0 {
+			out["dnssec"] = map[string]string{"not_confirmed": firstOf(records)}
+		}
+	}
 	if rp.Enforcer != nil {
 		out["acl"] = rp.Enforcer.Stats(rp.Node.State.Snapshot(), cfg.NodeName, rp.Syncer.Refusals())
 	}
@@ -134,6 +142,16 @@ func (rp *Reporter) zoneStats() map[string]string {
 	if keys := rp.Transfer.Differing(); len(keys) > 0 {
 		out["settings_differ"] = strings.Join(keys, ", ")
 	}
+	omissions := rp.Transfer.Omissions()
+	for key, list := range map[string][]resolve.Omission{"records_left_out": omissions.Records, "names_left_out": omissions.Names} {
+		if len(list) > 0 {
+			texts := make([]string, len(list))
+			for i, o := range list {
+				texts[i] = o.String()
+			}
+			out[key] = firstOf(texts)
+		}
+	}
 	for _, s := range rp.Transfer.Secondaries() {
 		text := fmt.Sprintf("serial %d, up to date", s.Serial)
 		switch {
@@ -145,6 +163,15 @@ func (rp *Reporter) zoneStats() map[string]string {
 		out["secondary "+s.Address+" "+s.Zone] = text
 	}
 	return out
+}
+
+// firstOf joins the first few texts of a list.
+func firstOf(texts []string) string {
+	const shown = 5
+	if len(texts) > shown {
+		return strings.Join(texts[:shown], "; ") + "; and more"
+	}
+	return strings.Join(texts, "; ")
 }
 
 // differenceStats reports differences found in this server's data and in this agent's copies of catalogs.

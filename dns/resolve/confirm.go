@@ -1,0 +1,142 @@
+package resolve
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/dns/dnssec"
+)
+
+// Confirm reports whether this server may sign an RRset that another agent wants to answer with. If so, it sets the
+// set's Zone and Synthetic.
+//
+// The other agent decides the TTL, and which of the usable instances it answers. Each record must follow from this
+// server's catalog and static records, and so must a denial. Static records, dynamic records and keys must be complete.
+func (s *Signer) Confirm(claim *dnssec.Set) bool {
+	head := claim.Records[0].Header()
+	z := s.Resolver.zoneOf(splitName(head.Name))
+	if z == nil || head.Class != dns.ClassINET || slices.ContainsFunc(claim.Records, func(rr dns.RR) bool { return rr.Header().Ttl != head.Ttl }) {
+		return false
+	}
+	if single := head.Rrtype == dns.TypeCNAME || head.Rrtype == dns.TypeSOA || head.Rrtype == dns.TypeNSEC; single && len(claim.Records) > 1 {
+		return false
+	}
+	claim.Zone = z.origin
+	if head.Rrtype == dns.TypeNSEC {
+		return s.confirmDenial(z, claim)
+	}
+	owner := catalog.Fold(head.Name)
+	claim.Synthetic = s.isSynthetic(z, owner)
+	claimed := dataOf(claim.Records, owner, head.Rrtype)
+	for other := range s.otherAgents(head.Rrtype, []string{"*"}) {
+		a := other.resolve(owner, head.Rrtype)
+		possible := dataOf(a.Answer, owner, head.Rrtype)
+		if a.indivisible {
+			return len(possible) > 0 && maps.Equal(possible, dataOf(claim.Records, owner, head.Rrtype))
+		}
+		if maps.DeleteFunc(claimed, func(data string, _ bool) bool { return possible[data] }); len(claimed) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// confirmDenial is Confirm for an NSEC record.
+func (s *Signer) confirmDenial(z *zone, claim *dnssec.Set) bool {
+	name, qtype := catalog.Fold(claim.Denies.Name), claim.Denies.Qtype
+	if s.Resolver.zoneOf(splitName(name)) != z {
+		return false
+	}
+	for other := range s.otherAgents(qtype, nil) {
+		a := other.resolve(name, qtype)
+		if !a.denies() || len(a.Answer) > 0 {
+			continue
+		}
+		proof, err := other.proof(z, name, qtype, &a)
+		if err != nil {
+			return false
+		}
+		for _, set := range proof {
+			if dns.IsDuplicate(set.Records[0], claim.Records[0]) {
+				claim.Synthetic = set.Synthetic
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *Signer) resolve(name string, qtype uint16) Answer {
+	return s.Resolver.Resolve(Question{Name: name, Type: qtype, Signed: true, everyAlias: true}, s.View, s.Rand)
+}
+
+// otherAgents yields signers for the settings that can give an agent other records than this one has. Settings that
+// only select among the records are off.
+func (s *Signer) otherAgents(qtype uint16, metaKeys []string) iter.Seq[*Signer] {
+	accesses := []*Access{nil}
+	if qtype == dns.TypeNS { // a server whose node is hidden has another name
+		accesses = append(accesses, NewAccess(acl.Caller{}, errors.New("no token")))
+	}
+	return func(yield func(*Signer) bool) {
+		r, other := *s.Resolver, *s
+		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, r.metaKeys, other.Resolver = 0, false, false, metaKeys, &r
+		for _, other.View.Access = range accesses {
+			for _, r.cfg.TranslateWAN = range []bool{false, true} {
+				for _, r.cfg.OnlyPassing = range []bool{false, true} {
+					if !yield(&other) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// dataOf returns the data of the records with an owner and a type, in wire format. It leaves out the numbers of an SOA
+// record, which each agent configures. A record that cannot be packed has the data "invalid".
+func dataOf(records []dns.RR, owner string, rrtype uint16) map[string]bool {
+	out := make(map[string]bool, len(records))
+	for _, rr := range records {
+		if h := rr.Header(); h.Rrtype != rrtype || !catalog.EqualFold(h.Name, owner) {
+			continue
+		}
+		switch rr = dns.Copy(rr); rr := rr.(type) {
+		case *dns.SOA:
+			*rr = dns.SOA{Ns: rr.Ns, Mbox: rr.Mbox}
+		case *dns.CNAME:
+			rr.Target = catalog.Fold(rr.Target) // in the additional section it follows the case of another record
+		}
+		*rr.Header() = header(".", rrtype, 0)
+		packed := make([]byte, dns.Len(rr)+1)
+		if end, err := dns.PackRR(rr, packed, 0, nil, false); err == nil {
+			out[string(packed[:end])] = true
+		} else {
+			out["invalid"] = true
+		}
+	}
+	return out
+}
+
+// OwnQuestions returns a question for the keys of each zone and for each static RRset. Their answers show whether the
+// servers confirm this configuration.
+func (r *Resolver) OwnQuestions() []Question {
+	var out []Question
+	for _, z := range r.zones {
+		out = append(out, Question{Name: z.origin, Type: dns.TypeDNSKEY})
+		for _, records := range z.static {
+			at := len(out)
+			for _, rr := range records {
+				if q := (Question{Name: catalog.Fold(rr.Header().Name), Type: rr.Header().Rrtype}); !slices.Contains(out[at:], q) {
+					out = append(out, q)
+				}
+			}
+		}
+	}
+	return out
+}
