@@ -235,7 +235,7 @@ func (c *clientConn) read(r *bufio.Reader) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if head, _ := wire.ReadHeader(start); head.Opcode != mdns.OpcodeUpdate || head.Response {
+		if head, _ := wire.ReadHeader(start); head.Opcode != mdns.OpcodeUpdate || head.Response || head.Counts[0] != 1 {
 			return nil, errNoQuery
 		}
 	}
