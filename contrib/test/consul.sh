@@ -245,7 +245,7 @@ pause_client
 stop_agents consul{2,3,1}
 muster consul import consul.snap
 stop_agents muster1
-start_muster_server 0
+start_muster_server 0 "\"adopt_consul\": \"$tmp/consul1\""
 for h in 2 3; do adopt $h; done
 await 60 "muster's answers" are_right "$net.1" 8600
 resume_client 1 8600
