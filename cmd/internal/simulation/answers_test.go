@@ -223,7 +223,11 @@ func (c *cluster) checkSignature(h *host, r *mdns.Msg) {
 			return
 		}
 	}
-	if c.world.Current(h.Name) {
+	saysUnsigned := slices.ContainsFunc(r.IsEdns0().Option, func(o mdns.EDNS0) bool {
+		e, ok := o.(*mdns.EDNS0_EDE)
+		return ok && e.InfoCode == mdns.ExtendedErrorCodeRRSIGsMissing
+	})
+	if mayLackServer := !h.Server && !c.world.Calm(); c.world.Current(h.Name) && !(mayLackServer && saysUnsigned) {
 		broken("signatures verify", "%s: %v", h.Name, r)
 	}
 }
