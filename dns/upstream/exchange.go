@@ -97,14 +97,7 @@ func (x *exchange) overTCP(ctx context.Context, query []byte) ([]byte, error) {
 
 // connect opens a socket to the upstream. It works until the end of ctx or the call of closeConn.
 func (x *exchange) connect(ctx context.Context, network string) (conn net.Conn, closeConn func(), err error) {
-	switch {
-	case x.dial != nil:
-		conn, err = x.dial(ctx, network, x.to.addr.String())
-	case network == "udp": // it never waits, and a Dialer would parse the address again
-		conn, err = net.DialUDP(network, nil, net.UDPAddrFromAddrPort(x.to.addr))
-	default:
-		conn, err = new(net.Dialer).DialContext(ctx, network, x.to.addr.String())
-	}
+	conn, err = x.dial(ctx, network, x.to.addr.String())
 	if err != nil {
 		return nil, nil, err
 	}

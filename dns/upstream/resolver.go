@@ -87,6 +87,9 @@ func New(cfg Config, deps Deps) *Resolver {
 		renewals: make(chan struct{}, maxRenewals), buffers: sync.Pool{New: func() any { return new([maxReply]byte) }},
 		stopFollowing: func() {},
 	}
+	if r.dial == nil {
+		r.dial = new(net.Dialer).DialContext
+	}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
