@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -115,6 +116,9 @@ type Read struct {
 	Whole           bool       // fail if ACLs have filtered the result
 }
 
+// ErrFiltered means that ACLs have filtered a result that was wanted whole.
+var ErrFiltered = errors.New("leaves out what the token may not read")
+
 // Blocking waits until the result is newer than index, or for about three quarters of the client's timeout. Index 0
 // does not wait. It returns the raw body, which is nil for a 404, and the result's index.
 func (c *Client) Blocking(ctx context.Context, read Read, index uint64) (body []byte, at uint64, err error) {
@@ -142,7 +146,7 @@ func (c *Client) Blocking(ctx context.Context, read Read, index uint64) (body []
 		return nil, 0, fmt.Errorf("%s %s: the answer %d of %s has no index", call.method, call.fullPath(), resp.StatusCode, c.addr)
 	}
 	if read.Whole && resp.Header.Get("X-Consul-Results-Filtered-By-Acls") == "true" {
-		return nil, 0, fmt.Errorf("%s %s: %s leaves out what the token may not read", call.method, call.fullPath(), c.addr)
+		return nil, 0, fmt.Errorf("%s %s: %s %w", call.method, call.fullPath(), c.addr, ErrFiltered)
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		body = nil

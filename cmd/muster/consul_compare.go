@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -68,7 +70,7 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 		out, err = compareAgents(c.Context, theirs, ours, node)
 		compared = "the services of both agents on " + terminal.Printable(node)
 	} else {
-		out, compared, err = compareAll(c.Context, theirs, ours, c.String("prefix"), skip)
+		out, compared, err = s.compareAll(c.Context, theirs, ours, c.String("prefix"), skip)
 	}
 	if err != nil {
 		return err
@@ -96,10 +98,23 @@ func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) 
 }
 
 // compareAll returns the differences, and says what it has compared.
-func compareAll(ctx context.Context, theirs, ours *compareSide, prefix string, skip []string) ([]consul.Difference, string, error) {
+func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, prefix string, skip []string) ([]consul.Difference, string, error) {
 	for _, side := range []*compareSide{theirs, ours} {
-		if err := side.read(ctx, prefix, skip); err != nil {
+		if err := side.read(ctx, prefix); err != nil {
 			return nil, "", fmt.Errorf("%s: %w", side.api.Addr(), err)
+		}
+	}
+	for _, part := range []string{"queries", "acls"} {
+		if slices.Contains(skip, part) {
+			continue
+		}
+		err := cmp.Or(theirs.readPart(ctx, part), ours.readPart(ctx, part))
+		if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusForbidden || errors.Is(err, client.ErrFiltered) {
+			fmt.Fprintf(s.Stderr, "Not compared: %s. That needs a management token of each side (%s).\n", part, terminal.Printable(err.Error()))
+			theirs.dropPart(part)
+			ours.dropPart(part)
+		} else if err != nil {
+			return nil, "", fmt.Errorf("%s: %w", part, err)
 		}
 	}
 	names := append(consul.ServiceNames(slices.Concat(theirs.hosts, ours.hosts)), theirs.queryNames...)
@@ -159,24 +174,32 @@ func (s *compareSide) readHosts(ctx context.Context) (err error) {
 	return consul.ApplyAgentChecks(ctx, s.api, s.hosts)
 }
 
-func (s *compareSide) read(ctx context.Context, prefix string, skip []string) (err error) {
+func (s *compareSide) read(ctx context.Context, prefix string) (err error) {
 	if err := s.readHosts(ctx); err != nil {
 		return err
 	}
 	if s.keys, err = consul.ReadKeys(ctx, s.api, prefix); err != nil {
 		return fmt.Errorf("keys below %q: %w", prefix, err)
 	}
-	if !slices.Contains(skip, "queries") {
-		if s.queries, s.queryNames, err = consul.ReadQueries(ctx, s.api); err != nil {
-			return fmt.Errorf("prepared queries: %w. Use a management token, or -skip queries", err)
-		}
-	}
-	if !slices.Contains(skip, "acls") {
-		if s.acls, err = consul.ReadACLs(ctx, s.api); err != nil {
-			return fmt.Errorf("ACLs: %w. Use a management token, or -skip acls", err)
-		}
-	}
 	return s.findDNS(ctx)
+}
+
+// readPart reads the "queries" or the "acls", which only a management token can read whole.
+func (s *compareSide) readPart(ctx context.Context, part string) (err error) {
+	if part == "queries" {
+		s.queries, s.queryNames, err = consul.ReadQueries(ctx, s.api)
+	} else {
+		s.acls, err = consul.ReadACLs(ctx, s.api)
+	}
+	return err
+}
+
+func (s *compareSide) dropPart(part string) {
+	if part == "queries" {
+		s.queries, s.queryNames = nil, nil
+	} else {
+		s.acls = nil
+	}
 }
 
 // findDNS asks the agent for its DNS address and domain.

@@ -161,6 +161,11 @@ if compare -prefix app/ >/dev/null; then fail 'compare misses the queries and AC
 muster consul import -from "$net.1:8500" -consul-token-file consul.token
 await 60 'both sides agree' compare
 cat output
+put consul acl/policy '{"Name": "reader", "Rules": "agent_prefix \"\" {policy = \"read\"} node_prefix \"\" {policy = \"read\"} service_prefix \"\" {policy = \"read\"} key_prefix \"\" {policy = \"read\"}"}'
+on consul PUT acl/token '{"Policies": [{"Name": "reader"}]}' | jq -r .SecretID >reader.token
+muster consul compare -consul-addr "$net.1:8500" -consul-token-file reader.token -skip queries 2>output || fail "compare needs a management token: $(cat output)"
+has 'Not compared: acls' output || fail 'compare does not say what it has left out'
+muster consul import -from "$net.1:8500" -consul-token-file consul.token >/dev/null
 
 phase '2 point resolvers at muster'
 use_resolver 1 8610
