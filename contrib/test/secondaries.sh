@@ -5,7 +5,7 @@
 # Usage: contrib/test/secondaries.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 export LC_ALL=C
-require knotd:knot nsd:nsd named:bind9 dig:bind9-dnsutils curl:curl jq:jq
+require knotd:knot nsd:nsd named:bind9 dig:bind9-dnsutils curl:curl jq:jq /usr/lib/python3/dist-packages/dns:python3-dnspython
 setup "$@"
 net=$(random_net)
 coredns=$(conda_program coredns)
@@ -130,13 +130,43 @@ compare 'with a service of 500 instances'
 count_big() { dig "@$bind" -p "$bind_port" +tcp +short big.service.consul | wc -l; }
 is 500 count_big
 
-step 'the first server stops answering'
-register() { # SERVICE [TAG]
+step 'what a zone cannot hold'
+export MUSTER_HTTP_ADDR=$net.$primary:8500
+register() { # SERVICE [TAG...]
   jq -nc --arg name "$1" '{Node: "extra", Address: "10.3.0.1", Service: {Service: $name, Port: 80, Tags: $ARGS.positional}}' --args "${@:2}" |
     curl -sSf -o /dev/null -X PUT -d @- "http://$net.$primary:8500/v1/catalog/register"
 }
 resolve() { dig "@$1" -p "$(port "$1")" +short +tries=1 +time=1 "${@:2}"; }
-primary=2
+# still_follow SERVICE: a new service must reach every secondary.
+still_follow() {
+  local s
+  register "$1"
+  for s in "$knot" "$nsd" "$bind" "$core"; do await_match 30 "$s has $1" 10.3.0.1 resolve "$s" "$1.service.consul"; done
+}
+
+# With this tag, a name of the service web has just over 255 octets.
+rule=traefik.http.routers.web.rule=$(printf 'Host(shop%d.example.com) || ' {0..9})
+register web "${rule:0:231}"
+still_follow after-a-long-tag
+
+add_short_mx() { # nsupdate refuses to send it
+  /usr/bin/python3 - "$net.$primary" "$(sed -n 's/.*secret "\(.*\)";/\1/p' "$tmp/mail.key")" <<'PYTHON'
+import sys, dns.query, dns.rcode, dns.rdata, dns.tsig, dns.update
+update = dns.update.Update("consul.", keyring=dns.tsig.Key("mail", sys.argv[2], "hmac-sha256"))
+update.add("mail", 60, dns.rdata.GenericRdata(dns.rdataclass.IN, dns.rdatatype.MX, b"\0\1"))
+print(dns.rcode.to_text(dns.query.tcp(update, sys.argv[1], port=8600, timeout=10).rcode()))
+PYTHON
+}
+"$MUSTER" dns keys create -name mail mail >"$tmp/mail.key"
+is FORMERR add_short_mx
+still_follow after-a-short-mx
+
+# The SRV records of 2,000 instances exceed 64 KiB.
+transact 'range(2000) | {Service: {Verb: "set", Node: "big\(. % 500)", Service: {ID: "huge\(.)", Service: "huge", Port: (1000 + .)}}}'
+still_follow after-2000-instances
+
+step 'the first server stops answering'
+primary=2 MUSTER_HTTP_ADDR=$net.2:8500
 # BIND would need long to sign the large zone in the next step.
 transact '"big\(range(500))", "n\(range(30))" | {Node: {Verb: "delete", Node: {Node: .}}}'
 for s in "$knot" "$nsd" "$bind"; do await 30 "$s has the small zone" is_current "$s"; done
@@ -148,7 +178,6 @@ for s in "$knot" "$nsd" "$bind"; do await_match 28 "$s asks another server" 10.3
 kill -CONT "${server_pid[1]}"
 
 step 'secondaries that sign'
-export MUSTER_HTTP_ADDR=$net.$primary:8500
 await_match 30 'dnssec enable names the secondaries that do not sign' "*cut off*: $nsd:5300, $core:5300. *" "$MUSTER" dnssec enable
 "$MUSTER" dnssec enable -force
 # recipe NUMBER: prints a code block of the manual's section.

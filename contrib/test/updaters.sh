@@ -41,6 +41,17 @@ is '' send $client $'update delete scanner.lan.consul\nupdate add scanner.lan.co
 everywhere '"over TCP"' scanner.lan.consul TXT
 is 'Deleted 1 records' "$MUSTER" dns records delete -key lan
 everywhere '' scanner.lan.consul TXT
+# Without a zone line, nsupdate finds the zone with a signed SOA query.
+find_zone_and_send() { printf 'server %s 8600\n%s\nsend\n' "$1" "$2" | nsupdate -k lan.key 2>&1; }
+# 50 changes are a batch of external-dns. These take 12 KiB.
+send_batch() { send "$1" "$(seq -f "update add batch.$1.lan.consul 60 TXT %0200g" 50)" -k lan.key; }
+count_batch() { resolve "$1" "batch.$1.lan.consul" TXT | grep -c '^"'; }
+for at in $server $client; do
+  is '' find_zone_and_send "$at" "update add found.$at.lan.consul 60 A 10.0.0.8"
+  everywhere 10.0.0.8 "found.$at.lan.consul" A
+  is '' send_batch "$at"
+  is 50 count_batch "$at"
+done
 
 step 'a DHCP lease from Kea'
 "$MUSTER" dns keys create -for kea -name '*.dhcp' -name 10.99.0.0/24 -lifetime 1h dhcp >kea.key
