@@ -127,8 +127,8 @@ transact() {
 transact 'range(500) | {Node: {Verb: "set", Node: {Node: "big\(.)", Address: "10.2.\(. / 250 | floor).\(. % 250)"}}},
   {Service: {Verb: "set", Node: "big\(.)", Service: {ID: "big", Service: "big", Port: 80}}}'
 compare 'with a service of 500 instances'
-count_big() { dig "@$bind" -p "$bind_port" +tcp +short big.service.consul | wc -l; }
-is 500 count_big
+count_at_bind() { dig "@$bind" -p "$bind_port" +tcp +short "$1.service.consul" | wc -l; }
+is 500 count_at_bind big
 
 step 'what a zone cannot hold'
 export MUSTER_HTTP_ADDR=$net.$primary:8500
@@ -161,14 +161,20 @@ PYTHON
 is FORMERR add_short_mx
 still_follow after-a-short-mx
 
-# The SRV records of 2,000 instances exceed 64 KiB.
-transact 'range(2000) | {Service: {Verb: "set", Node: "big\(. % 500)", Service: {ID: "huge\(.)", Service: "huge", Port: (1000 + .)}}}'
+# The SRV records of 2,000 instances exceed 64 KiB. They become healthy at once, because NSD is slow to follow a growing set.
+set_huge() { transact '{Check: {Verb: "set", Check: {Node: "huge", CheckID: "c", Name: "c", Status: "'"$1"'"}}}'; }
+transact '{Node: {Verb: "set", Node: {Node: "huge", Address: "10.4.0.1"}}}'
+set_huge critical
+transact 'range(2000) | {Service: {Verb: "set", Node: "huge",
+  Service: {ID: "huge\(.)", Service: "huge", Address: "10.5.\(. / 250 | floor).\(. % 250)", Port: 80}}}'
+set_huge passing
 still_follow after-2000-instances
+is 2000 count_at_bind huge
 
 step 'the first server stops answering'
 primary=2 MUSTER_HTTP_ADDR=$net.2:8500
 # BIND would need long to sign the large zone in the next step.
-transact '"big\(range(500))", "n\(range(30))" | {Node: {Verb: "delete", Node: {Node: .}}}'
+transact '"huge", "big\(range(500))", "n\(range(30))" | {Node: {Verb: "delete", Node: {Node: .}}}'
 for s in "$knot" "$nsd" "$bind"; do await 30 "$s has the small zone" is_current "$s"; done
 kill -STOP "${server_pid[1]}"
 await_match 30 'a leader among the others' '[23]' leader_of 2
