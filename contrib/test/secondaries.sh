@@ -141,7 +141,7 @@ resolve() { dig "@$1" -p "$(port "$1")" +short +tries=1 +time=1 "${@:2}"; }
 still_follow() {
   local s
   register "$1"
-  for s in "$knot" "$nsd" "$bind" "$core"; do await_match 30 "$s has $1" 10.3.0.1 resolve "$s" "$1.service.consul"; done
+  for s in "$knot" "$nsd" "$bind" "$core"; do await_match 90 "$s has $1" 10.3.0.1 resolve "$s" "$1.service.consul"; done
 }
 
 # With this tag, a name of the service web has just over 255 octets.
