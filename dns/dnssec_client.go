@@ -230,7 +230,7 @@ func (f *fetcher) fetchFromOldServer(ctx context.Context, keys *dnssec.Keys, q r
 // refused records and logs RRsets that the servers do not sign.
 func (f *fetcher) refused(u unsigned) {
 	if added := f.refusals.add(u.sets); added != "" && f.refusals.log.Allow() {
-		f.log.Warn("dns answer is unsigned, and validating resolvers reject it: the servers have other records; give them the same domains and dns_records",
+		f.log.Warn("dns answer is unsigned, and validating resolvers reject it: the servers have other records; see muster doctor",
 			"records", added)
 	}
 }

@@ -229,7 +229,7 @@ func TestDamagedSignatureFile(t *testing.T) {
 const settingsCatalog = `
 	node n1 10.0.0.1 locality=eu/a
 	node n2 10.0.0.2 locality=eu/b
-	service n1 web port=80 meta.version=1
+	service n1 web port=80 meta.version=1 meta.owner=me
 	service n2 web port=80
 	service n1 db port=5432
 	service n2 db port=5432 status=warning
@@ -254,6 +254,8 @@ func TestClientSettingsHoldWithSignatures(t *testing.T) {
 		{func(c *resolve.Config) { c.ServiceTTL = map[string]time.Duration{"*": time.Minute} }, "web.service.consul. A", "10.0.0.1, 10.0.0.2, NOERROR valid"},
 		{func(c *resolve.Config) { c.SOA.MinTTL = 30 }, "none.service.consul. A", "NXDOMAIN valid"},
 		{func(c *resolve.Config) { c.ServiceMetaTXT = []string{"version"} }, "web.service.consul. TXT", `"version=1", NOERROR valid`},
+		{func(c *resolve.Config) { c.ServiceMetaTXT = []string{"version"} }, `web\.n1._web._tcp.consul. TXT`, `"version=1", NOERROR valid`},
+		{nil, `web\.n1._web._tcp.consul. TXT`, `"", NOERROR valid`},
 		{records("two A 192.0.2.2", "two A 192.0.2.1"), "two.consul. A", "192.0.2.1, 192.0.2.2, NOERROR valid"},
 		{records("own A 192.0.2.3"), "own.consul. A", "192.0.2.3, NOERROR unsigned"},
 		{records("two A 192.0.2.1"), "two.consul. A", "192.0.2.1, NOERROR unsigned"},
@@ -324,6 +326,44 @@ func TestSigningWaitsForTheCatalog(t *testing.T) {
 		deregister(t, own, "n2", "db")
 		time.AfterFunc(100*time.Millisecond, func() { deregister(t, theirs, "n1", "db"); deregister(t, theirs, "n2", "db") })
 		c.want("db.service.consul. A", "NXDOMAIN valid")
+	})
+}
+
+// A limit of 1 spreads the load over the instances, also through resolvers that always set DO.
+func TestSignedAnswersWithALimitOfOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows := dnstest.Catalog(t, settingsCatalog)
+		server := newSigningServer(t, rows, nil)
+		c := server.client(t, rows, "", func(c *resolve.Config) { c.ARecordLimit = 1 })
+		query, seen := signedQuery(t, "web.service.consul.", mdns.TypeA), map[string]bool{}
+		for range 100 {
+			m := c.exchange(query)
+			if says, err := validated(m, c.keys, "web.service.consul.", mdns.TypeA); err != nil || says != "A NOERROR" {
+				t.Fatalf("%s, %v", says, err)
+			}
+			seen[m.Answer[1].(*mdns.A).A.String()] = true
+		}
+		if _, cached := c.NewCacheDriver(true, 1).Answer(make([]byte, 1232), query, dnstest.Localhost); len(seen) != 2 || cached {
+			t.Errorf("addresses %v, cached %t", seen, cached)
+		}
+	})
+}
+
+// unbound rejects an RRset that has more than 64 KiB without compression.
+func TestLargeSignedSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows := catalogOf(t, 1, 2500)
+		c := newSigningServer(t, rows, nil).client(t, rows, "", nil)
+		for _, qtype := range []uint16{mdns.TypeSRV, mdns.TypeA} {
+			m := c.exchange(signedQuery(t, "s0.service.consul.", qtype))
+			err := errors.New("no signature")
+			if sig, ok := m.Answer[0].(*mdns.RRSIG); ok {
+				err = sig.Verify(c.keys.Records("consul.")[0].(*mdns.DNSKEY), m.Answer[1:])
+			}
+			if size := m.Len(); err != nil || size > mdns.MaxMsgSize || size < 60_000 {
+				t.Errorf("%s: %d octets without compression: %v", mdns.Type(qtype), size, err)
+			}
+		}
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"reflect"
 	"time"
 
 	"muster/catalog/pkg/atomicfile"
@@ -150,6 +151,12 @@ type saver struct {
 	failing bool       // the last save failed and was logged
 }
 
+// keysChanged reports whether the DNSSEC keys on disk are outdated. A restart with those would not find the saved
+// signatures, so a change is saved without delay.
+func (s *saver) keysChanged() bool {
+	return !reflect.DeepEqual(s.view.ZoneKeys().Redact(), s.header.ZoneKeys)
+}
+
 func newSaver(v *View) *saver { return &saver{view: v, path: v.cfg.File} }
 
 func (s *saver) seenPath() string { return s.path + ".seen" }
@@ -165,7 +172,7 @@ func (s *saver) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		began := time.Now()
-		if began.Before(s.next) {
+		if began.Before(s.next) && !s.keysChanged() {
 			continue
 		}
 		s.save(false)
@@ -183,7 +190,7 @@ func (s *saver) save(last bool) {
 	if current.IsZero() {
 		return // no server has confirmed anything, so the saved copy is as good
 	}
-	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last {
+	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.keysChanged() {
 		return // a newer header would claim that the saved coordinates are current
 	}
 	// Read the rows after the time, so that they are never older than it claims.
@@ -195,7 +202,7 @@ func (s *saver) save(last bool) {
 		if err = atomicfile.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
 			s.saved, s.savedAt, s.header = revision, time.Now(), l
 		}
-	case l.Current.Sub(s.header.Current) >= seenInterval, last && l.Current.After(s.header.Current):
+	case l.Current.Sub(s.header.Current) >= seenInterval, s.keysChanged(), last && l.Current.After(s.header.Current):
 		if err = atomicfile.ReplaceBy(s.seenPath(), l.write); err == nil {
 			s.header = l
 		}

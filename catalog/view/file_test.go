@@ -284,9 +284,9 @@ func TestZoneKeysAreKept(t *testing.T) {
 		v, _ := loaded(t, Config{File: path, Datacenter: "dc1"})
 		key := zonekeys.Key{Public: make([]byte, 64), Private: zonekeys.Secret("secret")}
 		v.zoneKeys.Store(zonekeys.New(key, zonekeys.DefaultHoldDown, time.Now().UTC()))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Second)
 		v.confirm(time.Now(), "")
-		v.saver.save(true)
+		v.saver.save(false) // a crash follows
 
 		again, _ := loaded(t, Config{File: path, Datacenter: "dc1"})
 		got := again.ZoneKeys()

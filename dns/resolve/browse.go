@@ -212,5 +212,5 @@ func (r reader) EntriesNamed(service, label string) []catalog.Entry {
 			out = append(out, r.snap.EntryOf(i))
 		}
 	}
-	return r.entries(service, out)
+	return r.translated(r.entries(service, out))
 }

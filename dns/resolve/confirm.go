@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
@@ -34,7 +35,7 @@ func (s *Signer) Confirm(claim *dnssec.Set) bool {
 	owner := catalog.Fold(head.Name)
 	claim.Synthetic = s.isSynthetic(z, owner)
 	claimed := dataOf(claim.Records, owner, head.Rrtype)
-	for other := range s.otherAgents(head.Rrtype, []string{"*"}) {
+	for other := range s.otherAgents(head.Rrtype, s.metaKeysFor(claim.Records)) {
 		a := other.resolve(owner, head.Rrtype)
 		possible := dataOf(a.Answer, owner, head.Rrtype)
 		if a.indivisible {
@@ -53,7 +54,7 @@ func (s *Signer) confirmDenial(z *zone, claim *dnssec.Set) bool {
 	if s.Resolver.zoneOf(splitName(name)) != z {
 		return false
 	}
-	for other := range s.otherAgents(qtype, nil) {
+	for other := range s.otherAgents(qtype, [][]string{nil}) {
 		a := other.resolve(name, qtype)
 		if !a.denies() || len(a.Answer) > 0 {
 			continue
@@ -78,24 +79,42 @@ func (s *Signer) resolve(name string, qtype uint16) Answer {
 
 // otherAgents yields signers for the settings that can give an agent other records than this one has. Settings that
 // only select among the records are off.
-func (s *Signer) otherAgents(qtype uint16, metaKeys []string) iter.Seq[*Signer] {
+func (s *Signer) otherAgents(qtype uint16, metaKeys [][]string) iter.Seq[*Signer] {
 	accesses := []*Access{nil}
 	if qtype == dns.TypeNS { // a server whose node is hidden has another name
 		accesses = append(accesses, NewAccess(acl.Caller{}, errors.New("no token")))
 	}
 	return func(yield func(*Signer) bool) {
 		r, other := *s.Resolver, *s
-		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, r.metaKeys, other.Resolver = 0, false, false, metaKeys, &r
+		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, other.Resolver = 0, false, false, &r
 		for _, other.View.Access = range accesses {
 			for _, r.cfg.TranslateWAN = range []bool{false, true} {
 				for _, r.cfg.OnlyPassing = range []bool{false, true} {
-					if !yield(&other) {
-						return
+					for _, r.metaKeys = range metaKeys {
+						if !yield(&other) {
+							return
+						}
 					}
 				}
 			}
 		}
 	}
+}
+
+// metaKeysFor returns the values of Config.ServiceMetaTXT that may have led to the records. A service has a TXT record
+// for each key, but a DNS-SD instance has one for all its keys.
+func (s *Signer) metaKeysFor(records []dns.RR) [][]string {
+	txt, ok := records[0].(*dns.TXT)
+	if !ok {
+		return [][]string{nil}
+	}
+	var keys []string
+	for _, text := range txt.Txt {
+		if key, _, ok := strings.Cut(text, "="); ok {
+			keys = append(keys, unescape(key))
+		}
+	}
+	return [][]string{{"*"}, keys}
 }
 
 // dataOf returns the data of the records with an owner and a type, in wire format. It leaves out the numbers of an SOA

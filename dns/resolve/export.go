@@ -172,10 +172,6 @@ func (z *ExportedZone) write(p *zoneWriter) {
 	}
 }
 
-// maxSetSize limits an RRset in a transfer, counted as in a reply. BIND rejects a zone with an RRset of 64 KiB, and a
-// secondary that signs needs room for the signature.
-const maxSetSize = dns.MaxMsgSize - signatureSpace
-
 // oversized reports whether the records may hold an RRset over maxSetSize.
 func oversized(records []dns.RR) bool {
 	size := 0

@@ -83,7 +83,11 @@ func (r reader) Entries(service string) []catalog.Entry {
 	}
 	e, changed := r.snap.WatchEntries(service)
 	r.watch(changed)
-	e = r.entries(service, e)
+	return r.translated(r.entries(service, e))
+}
+
+// translated returns the entries with their WAN addresses, if those apply.
+func (r reader) translated(e []catalog.Entry) []catalog.Entry {
 	if r.translateWAN {
 		e = slices.Clone(e)
 		for i := range e {
@@ -177,6 +181,10 @@ func (r reader) Near(node string) state.Near {
 // pick returns the indexes of the records to answer, in order, as [balance.Choose] does. For a tracked lookup it
 // returns all records in catalog order and adds a Draw. An answer that uses randomness in any other way is not cached.
 func (l *lookup) pick(shares []balance.Share, keep int) []int {
+	if l.signed && keep == 1 && len(shares) > 1 { // a signature for each record is affordable, and spreads the load
+		l.snap.markUncacheable()
+		return balance.Choose(l.rng, shares, keep, 0, false)
+	}
 	if l.signed {
 		return balance.Choose(l.rng, shares, keep, signedSeed, true)
 	}

@@ -154,6 +154,8 @@ func TestTranslatedAddresses(t *testing.T) {
 			{Ask: "db.service.dc2.consul. A", Answer: "db.service.dc2.consul. A " + want[1]},
 			{Ask: "db.service.dc2.consul. SRV", Answer: "db.service.dc2.consul. SRV 1 1 " + want[2] + ".addr.dc2.consul.",
 				Extra: want[2][len(want[2])-8:] + ".addr.dc2.consul. A " + want[1]},
+			{Ask: `db\.far._db._tcp.dc2.consul. SRV`, Answer: `db\.far._db._tcp.dc2.consul. SRV 1 1 ` + want[2] + ".addr.dc2.consul.",
+				Extra: want[2][len(want[2])-8:] + ".addr.dc2.consul. A " + want[1]},
 		})
 	}
 }

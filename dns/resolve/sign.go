@@ -2,6 +2,7 @@ package resolve
 
 import (
 	"math/rand/v2"
+	"net"
 	"slices"
 	"time"
 
@@ -21,15 +22,16 @@ const (
 	maxSignedExtra = 10
 	// signatureSpace is reserved for signatures in a TCP reply.
 	signatureSpace = 4 << 10
-	// maxShuffled is how many addresses fit a TCP reply. A larger set is cut, so it stays in the order of selection.
-	maxShuffled = 2000
+	// maxSetSize limits an RRset that is signed or transferred. Validators and BIND cannot hold one of 64 KiB.
+	maxSetSize = dns.MaxMsgSize - signatureSpace
 )
 
 // pickAddresses is pick for A and AAAA records, whose order decides which instance a client uses. A signature does not
 // cover the order, so the selection of a signed answer is shuffled like any other.
 func (l *lookup) pickAddresses(shares []balance.Share, keep int) []int {
 	picks := l.pick(shares, keep)
-	if !l.signed || len(picks) > maxShuffled {
+	mayBeCut := len(picks)*(len(l.name)+1+wire.RecordFixed+net.IPv6len) > maxSetSize-MaxAliases*2*wire.MaxName
+	if !l.signed || mayBeCut { // a set that is cut must keep the order of selection
 		return picks
 	}
 	selected := make([]balance.Share, len(picks))
@@ -66,8 +68,8 @@ func (s *Signer) Sign(name string, qtype uint16, udp bool, a *Answer) error {
 		a.Ns = nil // dropping the optional NS records is cheaper than signing them
 	}
 	end := endOfAliases(name, a.Answer)
-	m := &dns.Msg{Compress: true, Answer: a.Answer, Ns: a.Ns}
-	if wire.Fit(m, dns.MaxMsgSize-signatureSpace) {
+	m := &dns.Msg{Answer: a.Answer, Ns: a.Ns} // validators check the set without compression
+	if wire.Fit(m, maxSetSize) {
 		a.Answer, a.Extra = m.Answer, nil
 	}
 	var err error

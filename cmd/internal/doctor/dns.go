@@ -219,7 +219,7 @@ func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) 
 // checkDNSSEC reports nothing while the zones are not signed.
 func checkDNSSEC(ctx context.Context, c *agentInfo) (out []Finding) {
 	if records := c.stat("dnssec", "not_confirmed"); records != "" {
-		out = warn("give the servers the same dns_records, domain, alt_domain and reverse_networks as this agent, and reload them",
+		out = warn("give the servers the same dns_records, domain, alt_domain and reverse_networks as this agent, and reload them. With ACLs, let the DNS token read all nodes of the service",
 			"the servers have other records and do not sign these, so validating resolvers reject them: %s", records)
 	}
 	return append(out, checkZoneKeys(ctx, c)...)
