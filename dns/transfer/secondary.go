@@ -92,6 +92,12 @@ func (f *secondary) run(ctx context.Context) {
 			}
 		}
 		has, err := f.serial(ctx)
+		switch signed := f.State.Snapshot().ZoneKeySet() != nil; {
+		case signed && !f.set.isSigner(f.addr.Addr()):
+			err = errNoSigner
+		case signed: // its serial is its own, so only its reply to the NOTIFY is known
+			has = notified
+		}
 		f.record(has, serial, err)
 		switch {
 		case errors.Is(err, errNoCopy) && f.zone.Origin() != f.set.exporter.Origins()[0]: // a secondary need not have every zone
@@ -109,7 +115,7 @@ func (f *secondary) run(ctx context.Context) {
 			_ = wait.SleepOrWake(ctx, maxPoll, changed)
 			pause = minPoll
 		} else {
-			if err == nil && catalog.SerialBefore(serial, has) {
+			if err == nil && has != notified && catalog.SerialBefore(serial, has) {
 				f.reportAhead(has)
 			}
 			_ = wait.SleepOrWake(ctx, cmp.Or(pause, maxPoll), changed)
@@ -138,6 +144,9 @@ func (f *secondary) record(has, serial uint32, err error) {
 type Status struct {
 	metrics.Secondary
 	Err error // why its serial is not known
+	// Signs is set if it signs the zone and so counts its own serial. Serial is then that of the last NOTIFY that it has
+	// answered.
+	Signs bool
 }
 
 // Secondaries returns the status of the configured secondaries. It is empty except on the leader.
@@ -145,13 +154,14 @@ func (s *Server) Secondaries() []Status {
 	s.tracked.mu.Lock()
 	defer s.tracked.mu.Unlock()
 	var out []Status
+	signed := s.State.Snapshot().ZoneKeySet() != nil
 	for _, f := range s.tracked.all {
 		f.mu.Lock()
 		if errors.Is(f.err, errNoCopy) && f.zone.Origin() != f.set.exporter.Origins()[0] {
 			f.mu.Unlock()
 			continue
 		}
-		one := Status{metrics.Secondary{Address: f.name, Zone: f.zone.Origin(), Serial: f.has}, f.err}
+		one := Status{metrics.Secondary{Address: f.name, Zone: f.zone.Origin(), Serial: f.has}, f.err, signed && f.set.isSigner(f.addr.Addr())}
 		if !f.behind.IsZero() {
 			one.Lag = time.Since(f.behind).Seconds()
 		}
@@ -183,7 +193,10 @@ func (f *secondary) serial(ctx context.Context) (uint32, error) {
 	return 0, fmt.Errorf("%w, it says %s", errNoCopy, mdns.RcodeToString[reply.Rcode])
 }
 
-var errNoCopy = errors.New("it has no copy of the zone")
+var (
+	errNoCopy   = errors.New("it has no copy of the zone")
+	errNoSigner = errors.New("DNSSEC is on, and it gets no copies because it is not in dns_config.transfer.signers")
+)
 
 func (f *secondary) exchange(ctx context.Context, m *mdns.Msg) (*mdns.Msg, error) {
 	c := &mdns.Client{Timeout: replyTimeout}

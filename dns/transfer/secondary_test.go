@@ -3,13 +3,19 @@ package transfer_test
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog/command"
 	"muster/catalog/pkg/testwait"
+	"muster/catalog/zonekeys"
+	"muster/dns/dnssec"
 	"muster/dns/resolve"
 )
 
@@ -92,4 +98,39 @@ func TestUnsignedReply(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// While the zones are signed, a secondary either signs with its own serial or is cut off.
+func TestSecondariesOfASignedZone(t *testing.T) {
+	secondary := listen(t, func(w mdns.ResponseWriter, q *mdns.Msg) {
+		m := new(mdns.Msg).SetReply(q)
+		m.Authoritative = true
+		m.Answer = []mdns.RR{&mdns.SOA{Hdr: mdns.RR_Header{Name: q.Question[0].Name, Rrtype: mdns.TypeSOA, Class: mdns.ClassINET}, Ns: "a.", Mbox: "b.", Serial: 5000}}
+		_ = w.WriteMsg(m)
+	})
+	key, err := dnssec.NewKey(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for signers, want := range map[string]string{"127.0.0.0/8": "signs true, current true, <nil>", "10.0.0.0/8": "not in dns_config.transfer.signers"} {
+		r := start(t, func(c *resolve.Config) {
+			c.Transfer.Secondaries, c.Transfer.Signers = []string{secondary}, []netip.Prefix{netip.MustParsePrefix(signers)}
+		})
+		r.apply(&command.SetZoneKeys{Keys: zonekeys.New(key, zonekeys.DefaultHoldDown, time.Now())})
+		ctx, cancel := context.WithCancel(t.Context())
+		var work sync.WaitGroup
+		work.Go(func() { r.server.Lead(ctx) })
+		testwait.NoError(t, "the status", func() error {
+			got := ""
+			for _, s := range r.server.Secondaries() {
+				got += fmt.Sprintf("signs %t, current %t, %v", s.Signs, s.Serial == r.serial(), s.Err)
+			}
+			if !strings.Contains(got, want) {
+				return fmt.Errorf("%s, want %s", got, want)
+			}
+			return nil
+		})
+		cancel()
+		work.Wait()
+	}
 }

@@ -189,16 +189,21 @@ func evaluateSecondaries(stats map[string]string, isLeader bool, leader string) 
 	if names := stats["names_left_out"]; names != "" {
 		out = append(out, ok("transfers leave out names that nobody can ask for: %s", names)...)
 	}
-	var late, fine []string
+	var late, fine, signers []string
 	for _, name := range slices.Sorted(maps.Keys(stats)) {
 		text := strings.TrimPrefix(name, "secondary ")
 		switch state := stats[name]; {
 		case text == name:
+		case strings.HasPrefix(state, "signs, "):
+			signers = append(signers, text)
 		case strings.HasSuffix(state, ", up to date"):
 			fine = append(fine, text+" ("+strings.TrimSuffix(state, ", up to date")+")")
 		default:
 			late = append(late, text+" ("+state+")")
 		}
+	}
+	if len(signers) > 0 {
+		out = append(out, ok("notified of serial %s, but they sign and count their own: %s", stats["serial"], shortList(signers))...)
 	}
 	switch {
 	case len(late) > 0:

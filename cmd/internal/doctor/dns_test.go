@@ -65,6 +65,7 @@ func TestSecondaries(t *testing.T) {
 		{map[string]string{"serial": "7", "secondary 10.0.0.53 consul.": "serial 7, up to date"}, true, OK, "10.0.0.53 consul. (serial 7)"},
 		{map[string]string{"serial": "7", "secondary 10.0.0.53 consul.": "serial 5, behind for 3s"}, true, Warn, "behind for 3s"},
 		{map[string]string{"serial": "7", "settings_differ": "dns_config.node_ttl"}, false, Warn, "dns_config.node_ttl"},
+		{map[string]string{"serial": "7", "secondary 10.0.0.53 consul.": "signs, notified of serial 7"}, true, OK, "count their own: 10.0.0.53 consul."},
 		{map[string]string{"serial": "7", "records_left_out": "big has 2000 SRV records"}, false, Warn, "secondaries lack records: big has 2000"},
 		{map[string]string{"serial": "7", "names_left_out": "x is too long"}, false, OK, "nobody can ask for: x is too long"},
 	} {

@@ -157,6 +157,8 @@ func (rp *Reporter) zoneStats() map[string]string {
 		switch {
 		case s.Err != nil:
 			text = "error: " + s.Err.Error()
+		case s.Signs && s.Lag == 0:
+			text = fmt.Sprintf("signs, notified of serial %d", s.Serial)
 		case s.Lag > 0:
 			text = fmt.Sprintf("serial %d, behind for %s", s.Serial, time.Duration(s.Lag*float64(time.Second)).Round(time.Millisecond))
 		}
