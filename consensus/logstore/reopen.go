@@ -42,7 +42,7 @@ func ResumeCondition(err error, dir string) string {
 // stopped.
 func (s *Store) CloseBackend() error { return s.Backend().Close() }
 
-// Reopen opens the backend again after CloseBackend, and accepts writes clone. It fails with a transient error while
+// Reopen opens the backend again after CloseBackend, and accepts writes. It fails with a transient error while
 // the disk is still full, and with another if entries that were written successfully are missing.
 func (s *Store) Reopen() error {
 	if s.cfg.Dir != "" {
@@ -54,7 +54,7 @@ func (s *Store) Reopen() error {
 	if err != nil {
 		return err
 	}
-	if err := s.reset(b.Log); err != nil {
+	if err := s.reset(b.Log, b.NewestSnapshot().Index); err != nil {
 		return errors.Join(err, b.Close())
 	}
 	s.backend.Store(b)
@@ -62,10 +62,10 @@ func (s *Store) Reopen() error {
 }
 
 // reset clears the failure if the reopened log ends where it should.
-func (s *Store) reset(log raft.LogStore) error {
+func (s *Store) reset(log raft.LogStore, snapshot uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	end, err := s.end.reconcile(log)
+	end, err := s.end.reconcile(log, snapshot)
 	if err != nil {
 		return err
 	}
@@ -95,8 +95,9 @@ func readLogEnd(logs raft.LogStore) (logEnd, error) {
 }
 
 // reconcile compares a reopened log with its known end. It removes entries whose write failed, and returns an error if
-// successfully written entries are missing.
-func (e logEnd) reconcile(logs raft.LogStore) (logEnd, error) {
+// successfully written entries are missing. Those up to the index of the newest snapshot are not: opening empties a log
+// that has nothing after it.
+func (e logEnd) reconcile(logs raft.LogStore, snapshot uint64) (logEnd, error) {
 	last, err := logs.LastIndex()
 	if err != nil {
 		return e, err
@@ -114,7 +115,7 @@ func (e logEnd) reconcile(logs raft.LogStore) (logEnd, error) {
 	switch {
 	case err != nil:
 		return e, err
-	case found.last.Index < e.minIndex, found.last.Index == e.last.Index && found.last.Term != e.last.Term:
+	case max(found.last.Index, snapshot) < e.minIndex, found.last.Index == e.last.Index && found.last.Term != e.last.Term:
 		return e, fmt.Errorf("the log ends with entry %d of term %d, but entry %d of term %d was confirmed: %w",
 			found.last.Index, found.last.Term, e.last.Index, e.last.Term, errLostEntries)
 	}

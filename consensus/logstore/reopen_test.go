@@ -32,7 +32,7 @@ func TestReconcileLogEnd(t *testing.T) {
 		{"the truncation took too much", logEnd{Position{5, 2}, 3}, 2, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			found, err := tc.want.reconcile(log(tc.has))
+			found, err := tc.want.reconcile(log(tc.has), 1)
 			if lost := errors.Is(err, errLostEntries); lost != (tc.last == 0) || err != nil && !lost {
 				t.Errorf("error %v", err)
 			}
@@ -40,5 +40,8 @@ func TestReconcileLogEnd(t *testing.T) {
 				t.Errorf("the log ends at %+v, want %d", found, tc.last)
 			}
 		})
+	}
+	if _, err := (logEnd{Position{5, 2}, 5}).reconcile(log(0), 5); err != nil {
+		t.Errorf("a snapshot has all entries: %v", err)
 	}
 }

@@ -170,7 +170,7 @@ func (s *Stream) closePeer(id string) {
 	s.closeMatching(func(to string) bool { return to == id })
 }
 
-// CloseInbound closes all inbound connections, so that their peers must handshake clone.
+// CloseInbound closes all inbound connections, so that their peers must handshake again.
 func (s *Stream) CloseInbound() { s.closePeer("") }
 
 // closeMatching closes connections by peer ID. Inbound connections have the ID "".
