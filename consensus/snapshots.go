@@ -95,7 +95,8 @@ const maxHistoryBytes = 16 << 10
 const maxRestoredIndex = 1 << 62
 
 // Restore replaces the state of the whole cluster by a persisted state, and returns once a quorum has it. Indexes never
-// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome.
+// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome. The CA and
+// the enrolled hosts stay as they are.
 //
 // Damaged, truncated or foreign input is refused with Invalid before anything changes. The error is Unavailable if this
 // replica is not the leader or the outcome is unknown.
@@ -117,7 +118,27 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return r.installSnapshot(ctx, all, index)
+	if now = r.state.Snapshot(); now.Trust() == nil { // read again, because the upload takes time
+		return r.installSnapshot(ctx, all, index)
+	}
+	return r.installWithEnrolment(ctx, now, head, all, index)
+}
+
+// installWithEnrolment installs a spooled snapshot with the CA, invitations and hosts of the present state.
+func (r *Replica) installWithEnrolment(ctx context.Context, now *state.Snapshot, head []byte, snapshot *logstore.Spool, index uint64) error {
+	merged, err := r.openSpool(head)
+	if err != nil {
+		return err
+	}
+	defer merged.Close()
+	saved := snapshot.Reader()
+	if _, err = io.CopyN(io.Discard, saved, int64(len(head))); err == nil {
+		err = now.CarryEnrolment(merged, saved, index)
+	}
+	if err != nil {
+		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
+	}
+	return r.installSnapshot(ctx, merged, index)
 }
 
 // installSnapshot has raft install a snapshot on all servers, at an index above the given one.

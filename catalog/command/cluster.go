@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/enrolment"
 )
 
 // SetLevel raises the level of the state. If the state is at that level or higher, the Result is not OK.
@@ -62,4 +63,15 @@ type ChangeACL struct {
 	// Checked means that a server has already applied the change. Feed followers get this form, because they do not
 	// know the level.
 	Checked bool `json:",omitempty"`
+}
+
+// ChangeEnrolment changes the cluster's CA, its invitations or its hosts. Exactly one field is set. It requires level 4.
+// The leader commits it after its own checks, and accepts it from no other agent.
+type ChangeEnrolment struct {
+	// SetTrust must have the generation after the stored one, or 1 if there is none.
+	SetTrust         *enrolment.Trust      `json:",omitempty"`
+	Invite           *enrolment.Invitation `json:",omitempty"`
+	RevokeInvitation string                `json:",omitempty"` // by ID
+	Admit            *enrolment.Admission  `json:",omitempty"`
+	RevokeHost       string                `json:",omitempty"` // by node name
 }

@@ -48,6 +48,8 @@ const (
 	kindChangeRecords kind = 77
 	kindDropRecords   kind = 78
 	kindSetZoneKeys   kind = 80
+
+	kindChangeEnrolment kind = 90
 )
 
 func (*Register) kind() kind   { return kindRegister }
@@ -113,6 +115,8 @@ func newCommand(k kind) Command {
 		return &SetFailover{}
 	case kindChangeACL:
 		return &ChangeACL{}
+	case kindChangeEnrolment:
+		return &ChangeEnrolment{}
 	case kindSetZoneKeys:
 		return &SetZoneKeys{}
 	case kindSetZone:
@@ -290,3 +294,5 @@ func (*SetZone) kind() kind { return kindSetZone }
 func (*RaiseSerial) kind() kind { return kindRaiseSerial }
 
 func (*SetZoneKeys) kind() kind { return kindSetZoneKeys }
+
+func (*ChangeEnrolment) kind() kind { return kindChangeEnrolment }

@@ -346,6 +346,14 @@ GET /v1/operator/datacenters?index=x => 400 index: "x" is not a number in 0..184
 DELETE /v1/operator/datacenter => 400 name: say which datacenter, such as name=dc2
 PUT /v1/operator/datacenter/maintenance?name=dc1 => 400 enable: set enable=true or enable=false
 PUT /v1/operator/datacenter/maintenance?name=dc1&enable=x => 400 enable: "x" is neither true nor false
+GET /v1/operator/enrolment/invitations?a;b => 400 the query string is malformed
+POST /v1/operator/enrolment/invitations < {"TTL": "soon"} => 400
+DELETE /v1/operator/enrolment/invitation/ => 400
+GET /v1/operator/enrolment/hosts?a;b => 400 the query string is malformed
+DELETE /v1/operator/enrolment/host/ => 400
+GET /v1/operator/enrolment/ca?a;b => 400 the query string is malformed
+PUT /v1/operator/enrolment/ca < {"Key": 1} => 400
+POST /v1/operator/enrolment/ca/replace?a;b => 400 the query string is malformed
 GET /v1/operator/dnssec?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/operator/dnssec < {"Action": "x"} => 400 Action: "x" is not one of enable, roll, confirm and disable
 GET /v1/operator/dnssec/keys => 404 the DNS zones are not signed

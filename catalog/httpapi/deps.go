@@ -28,6 +28,7 @@ type Deps struct {
 	Sources        func() []api.AgentSource                   // where this agent's services come from; may be nil
 	SourceOf       func(*catalog.Instance) string             // the source of one instance; may be nil
 	Operator       Operator                                   // nil on client agents
+	Enrolment      Enrolment                                  // used only on the leader
 	Places                                                    // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
 	RemoteCatalog  RemoteCatalog                              // nil: there are no other datacenters
@@ -74,6 +75,7 @@ type (
 	Logs          = agent.Logs
 
 	Operator     = operator.Operator
+	Enrolment    = operator.Enrolment
 	RaftServer   = operator.RaftServer
 	ServerHealth = operator.ServerHealth
 	KeyRing      = operator.KeyRing
@@ -123,7 +125,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		kv.Routes(kv.Deps{Node: cfg.Node, Sessions: d.Sessions, ACL: d.ACL, Closing: closing}),
 		operator.Routes(operator.Deps{
 			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,
-			Operator: d.Operator, Raft: d.Consensus, Snapshots: d.Snapshots,
+			Operator: d.Operator, Enrolment: d.Enrolment, Raft: d.Consensus, Snapshots: d.Snapshots,
 			RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, RemoveDatacenter: d.RemoveDatacenter,
 			Log: d.Logger,
 		}),

@@ -245,7 +245,7 @@ func TestForwardedTokens(t *testing.T) {
 	}
 }
 
-// Before the bootstrap, a default policy of allow denies nothing outside /v1/acl.
+// Before the bootstrap, a default policy of allow denies nothing but tokens and enrolment.
 func TestAllowedByDefault(t *testing.T) {
 	f := newFixture(t, func(c *Config, d *Deps) {
 		o := &fakeOperator{fakeAgent: fakeAgent{lines: make(chan []byte, 1)}}
@@ -262,7 +262,8 @@ func TestAllowedByDefault(t *testing.T) {
 		if request == "" || strings.HasPrefix(path, "/v1/acl/") {
 			continue
 		}
-		if r := f.do(method, path, body); r.status == 401 || r.status == 403 {
+		closed := strings.HasPrefix(path, "/v1/operator/enrolment/") && request != "GET /v1/operator/enrolment/ca"
+		if r := f.do(method, path, body); (r.status == 401 || r.status == 403) != closed {
 			t.Errorf("%s: %d %s", request, r.status, r.body)
 		}
 	}

@@ -251,3 +251,24 @@ func expectNoKeys(t *testing.T, texts ...string) {
 		}
 	}
 }
+
+// fakeEnrolment accepts everything and stores nothing.
+type fakeEnrolment struct{}
+
+func (fakeEnrolment) Invitations() []api.Invitation                    { return []api.Invitation{} }
+func (fakeEnrolment) Hosts() []api.EnrolledHost                        { return []api.EnrolledHost{} }
+func (fakeEnrolment) CA() (api.ClusterCA, error)                       { return api.ClusterCA{}, nil }
+func (fakeEnrolment) RevokeInvitation(context.Context, string) error   { return nil }
+func (fakeEnrolment) ReplaceCA(context.Context) (api.ClusterCA, error) { return api.ClusterCA{}, nil }
+
+func (fakeEnrolment) Invite(context.Context, api.InvitationRequest) (api.Invitation, error) {
+	return api.Invitation{}, nil
+}
+
+func (fakeEnrolment) RevokeHost(context.Context, string) (api.EnrolledHost, error) {
+	return api.EnrolledHost{}, nil
+}
+
+func (fakeEnrolment) ImportCA(context.Context, api.ImportedCA) (api.ClusterCA, error) {
+	return api.ClusterCA{}, nil
+}

@@ -415,6 +415,14 @@ const matrix = `
 ----.---. PUT /v1/operator/dnssec < {}
 ----.---. GET /v1/operator/dnssec/keys
 ----.---. PUT /v1/operator/dnssec/keys < {}
+---.----. GET /v1/operator/enrolment/invitations
+--------. POST /v1/operator/enrolment/invitations < {}
+--------. DELETE /v1/operator/enrolment/invitation/x
+---.----. GET /v1/operator/enrolment/hosts
+--------. DELETE /v1/operator/enrolment/host/x
+---..---. GET /v1/operator/enrolment/ca
+--------. PUT /v1/operator/enrolment/ca < {}
+--------. POST /v1/operator/enrolment/ca/replace
 ---...--. GET /v1/dns/explain?name=web.service.consul
 ----.-.-. PUT /v1/dns/flush
 ---..---. GET /v1/dns/keys

@@ -124,6 +124,14 @@ GET /v1/operator/dnssec                         here      here      server
 PUT /v1/operator/dnssec                         here      here      server
 GET /v1/operator/dnssec/keys                    here      here      server
 PUT /v1/operator/dnssec/keys                    here      here      server
+GET /v1/operator/enrolment/invitations          here      leader    server
+POST /v1/operator/enrolment/invitations         here      leader    server
+DELETE /v1/operator/enrolment/invitation/x      here      leader    server
+GET /v1/operator/enrolment/hosts                here      leader    server
+DELETE /v1/operator/enrolment/host/x            here      leader    server
+GET /v1/operator/enrolment/ca                   here      leader    server
+PUT /v1/operator/enrolment/ca                   here      leader    server
+POST /v1/operator/enrolment/ca/replace          here      leader    server
 GET /v1/dns/keys                                here      here      server
 PUT /v1/dns/key/lego                            here      here      server
 DELETE /v1/dns/key/lego                         here      here      server

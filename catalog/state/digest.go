@@ -15,6 +15,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/dynamic"
+	"muster/catalog/enrolment"
 	"muster/catalog/internal/rowjson"
 	"muster/catalog/zonekeys"
 )
@@ -110,6 +111,10 @@ func (h *hasher) hash(row any) (audience, uint64) {
 		return serversOnly, h.json(recordSession, r)
 	case *dynamic.Key:
 		return serversOnly, h.json(recordTSIGKey, r)
+	case *enrolment.Invitation:
+		return serversOnly, h.json(recordInvitation, r)
+	case *enrolment.Host:
+		return serversOnly, h.json(recordHost, r)
 	case *acl.Token:
 		return catalog.LevelACL, h.json(recordToken, r.Canonical())
 	case *acl.Policy:
@@ -195,6 +200,7 @@ func (t *tables) sumOfUnpacked() (sums rowSums) {
 	for _, part := range []rowSums{
 		sumOf(&t.versions), sumOf(&t.coordinates), sumOf(&t.observations), sumOf(&t.transitions), sumOf(&t.brakes), sumOf(&t.events), sumOf(&t.queries),
 		sumOf(&t.records), sumOf(&t.keys), sumOf(&t.tombstones), sumOf(&t.delays), sumOf(&t.dedup), sumOf(&t.sessions), sumOf(&t.tsigKeys),
+		sumOf(&t.invitations), sumOf(&t.hosts),
 	} {
 		sums.add(part)
 	}
@@ -246,6 +252,7 @@ type digestLog struct {
 	autopilot   cachedHash[catalog.Autopilot]
 	datacenters cachedHash[catalog.Datacenters]
 	zoneKeys    cachedHash[zonekeys.Set]
+	trust       cachedHash[enrolment.Trust]
 }
 
 // digestChange is a sum and the first index at which it held.
@@ -288,7 +295,7 @@ func hashZone(h *hasher, z *catalog.Zone) uint64 {
 // record stores the digest at an index. restart discards the earlier digests.
 func (l *digestLog) record(h *hasher, t *tables, index uint64, restart bool) {
 	sum := t.sums.upTo(serversOnly) + hashZone(h, t.zone) + l.autopilot.of(h, recordAutopilot, t.autopilot) +
-		l.datacenters.of(h, recordDatacenters, t.datacenters) + l.zoneKeys.of(h, recordZoneKeys, t.zoneKeys)
+		l.datacenters.of(h, recordDatacenters, t.datacenters) + l.zoneKeys.of(h, recordZoneKeys, t.zoneKeys) + l.trust.of(h, recordTrust, t.trust)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

@@ -80,6 +80,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 		persistRows(p, &s.dedup, recordDedup, encodeDedupEntry)
 		persistRows[catalog.Session](p, &s.sessions, recordSession, nil)
 		persistRows(p, &s.delays, recordDelay, func(d *catalog.LockDelay) any { return &delayRecord{[]byte(d.Key), d.Delay, d.Index} })
+		s.persistEnrolment(p)
 		s.persistACL(p, true)
 		persistRows[dynamic.Key](p, &s.tsigKeys, recordTSIGKey, nil)
 		persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
@@ -168,6 +169,14 @@ func (p *persister) flush() {
 
 func (p *persister) record(k recordKind, row any) {
 	p.write(k, func(w *rowjson.Writer) error { return w.Any(row) })
+}
+
+// raw adds a record that is encoded already.
+func (p *persister) raw(k recordKind, body []byte) {
+	p.write(k, func(w *rowjson.Writer) error {
+		w.Data = append(w.Data, body...)
+		return nil
+	})
 }
 
 // write adds a record whose JSON body appends.

@@ -247,6 +247,12 @@ func (k RowKind) String() string {
 		return "datacenters"
 	case recordZoneKeys:
 		return "keys of the DNS zones"
+	case recordTrust:
+		return "keys of the CA"
+	case recordInvitation:
+		return "invitations"
+	case recordHost:
+		return "enrolled hosts"
 	case recordZone:
 		return "DNS zones"
 	case recordLineage:

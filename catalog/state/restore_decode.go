@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/enrolment"
 	"muster/catalog/internal/packed"
 	"muster/catalog/internal/rowjson"
 	"muster/catalog/zonekeys"
@@ -162,6 +163,9 @@ type decodedRows struct {
 	autopilot    *catalog.Autopilot
 	datacenters  *catalog.Datacenters
 	zoneKeys     *zonekeys.Set
+	trust        *enrolment.Trust
+	invitations  []*enrolment.Invitation
+	hosts        []*enrolment.Host
 	zone         *catalog.Zone
 	lineage      *catalog.Lineage
 	level        *levelRecord
@@ -224,6 +228,13 @@ func (p *decodedRows) add(r *rowDecoder, k recordKind, body []byte) error {
 	case recordDatacenters:
 		p.datacenters = &catalog.Datacenters{}
 		return json.Unmarshal(body, p.datacenters)
+	case recordTrust:
+		p.trust = &enrolment.Trust{}
+		return json.Unmarshal(body, p.trust)
+	case recordInvitation:
+		return addJSON(&p.invitations, body)
+	case recordHost:
+		return addJSON(&p.hosts, body)
 	case recordZoneKeys:
 		p.zoneKeys = &zonekeys.Set{}
 		return json.Unmarshal(body, p.zoneKeys)

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/enrolment"
 	"muster/catalog/internal/btree"
 )
 
@@ -25,6 +26,9 @@ func (t *tables) fill(chunks []*decodeChunk) {
 		}
 		if p.rows.zoneKeys != nil {
 			t.zoneKeys = p.rows.zoneKeys
+		}
+		if p.rows.trust != nil {
+			t.trust = p.rows.trust
 		}
 		if p.rows.zone != nil {
 			t.zone = p.rows.zone
@@ -49,6 +53,8 @@ func (t *tables) fill(chunks []*decodeChunk) {
 	loadTable(&b, &t.queries, func(p *decodedRows) []*catalog.PreparedQuery { return p.queries })
 	loadTable(&b, &t.tsigKeys, func(p *decodedRows) []*dynamic.Key { return p.tsigKeys })
 	loadTable(&b, &t.records, func(p *decodedRows) []*dynamic.Record { return p.records })
+	loadTable(&b, &t.invitations, func(p *decodedRows) []*enrolment.Invitation { return p.invitations })
+	loadTable(&b, &t.hosts, func(p *decodedRows) []*enrolment.Host { return p.hosts })
 	loadTable(&b, &t.keys, func(p *decodedRows) []*catalog.Pair { return p.keys })
 	loadTable(&b, &t.tombstones, func(p *decodedRows) []*tombstone { return p.tombstones })
 	loadTable(&b, &t.versions, func(p *decodedRows) []*version { return p.versions })

@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/dynamic"
+	"muster/catalog/enrolment"
 	"muster/catalog/internal/btree"
 	"muster/catalog/zonekeys"
 )
@@ -35,6 +36,9 @@ type tables struct {
 	tsigKeys     table[dynamic.Key]
 	records      table[dynamic.Record]
 	usages       table[dynamic.Usage] // derived from records
+	invitations  table[enrolment.Invitation]
+	hosts        table[enrolment.Host]
+	trust        *enrolment.Trust // nil: the servers have no CA
 	acl          acl.Tables
 	autopilot    *catalog.Autopilot   // nil: never set
 	datacenters  *catalog.Datacenters // nil: never set
@@ -122,10 +126,12 @@ func newTables() *tables {
 			indexes: []index[catalog.NodeCoordinate]{{order: func(a, b *catalog.NodeCoordinate) int { return catalog.CompareFold(a.Node, b.Node) }}},
 			watches: func(*catalog.NodeCoordinate, func(watchKey)) {}, // watched through their resources
 		}},
-		queries:  table[catalog.PreparedQuery]{layout: queriesLayout()},
-		tsigKeys: table[dynamic.Key]{layout: tsigKeysLayout()},
-		records:  table[dynamic.Record]{layout: recordsLayout()},
-		usages:   table[dynamic.Usage]{layout: usageLayout()},
+		queries:     table[catalog.PreparedQuery]{layout: queriesLayout()},
+		invitations: table[enrolment.Invitation]{layout: invitationsLayout()},
+		hosts:       table[enrolment.Host]{layout: hostsLayout()},
+		tsigKeys:    table[dynamic.Key]{layout: tsigKeysLayout()},
+		records:     table[dynamic.Record]{layout: recordsLayout()},
+		usages:      table[dynamic.Usage]{layout: usageLayout()},
 		events: table[catalog.Event]{layout: &layout[catalog.Event]{
 			indexes: []index[catalog.Event]{{order: func(a, b *catalog.Event) int {
 				return cmp.Or(cmp.Compare(a.Index, b.Index), strings.Compare(a.ID, b.ID))

@@ -205,6 +205,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyBatch(t, c)
 	case *command.ChangeACL:
 		return applyChangeACL(t, c)
+	case *command.ChangeEnrolment:
+		return applyChangeEnrolment(t, c)
 	case *command.ChangeRecords:
 		return applyChangeRecords(t, c)
 	case *command.CreateSession:

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/dns"
+	"muster/cmd/muster/enroll"
 	"muster/cmd/muster/kv"
 	"muster/cmd/muster/operator"
 	"muster/cmd/muster/resolver"
@@ -46,7 +47,7 @@ func commands(c *console.Console) []*cli.Command {
 			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
 			tls.Command(c),
 		},
-		cluster.Commands(c), run.Commands(c), services.Commands(c),
+		cluster.Commands(c), enroll.Commands(c), run.Commands(c), services.Commands(c),
 	)
 	slices.SortFunc(all, func(a, b *cli.Command) int { return strings.Compare(a.Name, b.Name) })
 	return all

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// skew is how far certificates are backdated, to allow for clock skew.
-const skew = 5 * time.Minute
+// Skew is how far certificates are backdated, to allow for clock skew.
+const Skew = 5 * time.Minute
 
 // PEM is a PEM-encoded certificate and its key.
 type PEM struct {
@@ -43,7 +43,7 @@ func NewAuthority(o AuthorityOptions) (PEM, error) {
 	now := time.Now()
 	t := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: o.CommonName},
-		NotBefore:             now.Add(-skew),
+		NotBefore:             now.Add(-Skew),
 		NotAfter:              now.Add(o.Lifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
@@ -53,7 +53,7 @@ func NewAuthority(o AuthorityOptions) (PEM, error) {
 	if len(o.OnlyDomains) > 0 {
 		t.PermittedDNSDomains, t.PermittedDNSDomainsCritical = o.OnlyDomains, true
 	}
-	return sign(t, nil, nil)
+	return sign(t, nil, nil, nil)
 }
 
 // Authority is a CA with its private key.
@@ -72,6 +72,15 @@ func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseAuthority(certPEM, keyPEM, certFile, keyFile)
+}
+
+// ParseAuthority is like ReadAuthority for PEM text.
+func ParseAuthority(cert, key string) (*Authority, error) {
+	return parseAuthority([]byte(cert), []byte(key), "the CA", "the key")
+}
+
+func parseAuthority(certPEM, keyPEM []byte, certFile, keyFile string) (*Authority, error) {
 	pair, err := keyPair(certPEM, keyPEM)
 	switch {
 	case err != nil:
@@ -91,29 +100,49 @@ func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 // Expiry returns when the CA expires.
 func (a *Authority) Expiry() time.Time { return a.cert.NotAfter }
 
-// sign creates a certificate with a new key. Without a parent, it is self-signed.
-func sign(t, parent *x509.Certificate, by crypto.Signer) (PEM, error) {
+// Certificate returns the CA's certificate.
+func (a *Authority) Certificate() *x509.Certificate { return a.cert }
+
+// NewKey creates a P-256 key, and also returns it in PEM.
+func NewKey() (crypto.Signer, []byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return PEM{}, fmt.Errorf("make a key: %w", err)
+		return nil, nil, fmt.Errorf("make a key: %w", err)
 	}
-	if parent == nil {
-		parent, by = t, key
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, nil, fmt.Errorf("encode a key: %w", err)
+	}
+	return key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+}
+
+// Encode returns a certificate in PEM.
+func Encode(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+// IssuedAt returns when this package created a certificate, by the issuer's clock.
+func IssuedAt(c *x509.Certificate) time.Time { return c.NotBefore.Add(Skew) }
+
+// sign creates a certificate for a public key, or for a new key if that is nil. Without a parent, it is self-signed.
+func sign(t, parent *x509.Certificate, by crypto.Signer, public crypto.PublicKey) (PEM, error) {
+	out := PEM{NotAfter: t.NotAfter}
+	if public == nil {
+		key, text, err := NewKey()
+		if err != nil {
+			return PEM{}, err
+		}
+		if public, out.Key = key.Public(), text; parent == nil {
+			parent, by = t, key
+		}
 	}
 	// CreateCertificate generates the serial number and the key IDs.
-	der, err := x509.CreateCertificate(rand.Reader, t, parent, key.Public(), by)
+	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, by)
 	if err != nil {
 		return PEM{}, fmt.Errorf("sign a certificate: %w", err)
 	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return PEM{}, fmt.Errorf("encode a key: %w", err)
-	}
-	return PEM{
-		Cert:     pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		Key:      pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}),
-		NotAfter: t.NotAfter,
-	}, nil
+	out.Cert = Encode(der)
+	return out, nil
 }
 
 // Save writes the certificate (world-readable) and the key (owner only). Neither file may exist yet. It writes both or
@@ -166,10 +195,12 @@ type IssueOptions struct {
 	DNSNames           []string
 	Addresses          []netip.Addr
 	Lifetime           time.Duration // counted from now; must end before the CA expires
+	// PublicKey is the key to certify. If it is nil, Issue creates one.
+	PublicKey crypto.PublicKey
 }
 
-// Issue creates a certificate with a new P-256 key, named ROLE.DATACENTER.DOMAIN. Agent certificates are also valid for
-// localhost and 127.0.0.1.
+// Issue creates a certificate named ROLE.DATACENTER.DOMAIN. Agent certificates are also valid for localhost
+// and 127.0.0.1.
 func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	if err := o.check(); err != nil {
 		return PEM{}, err
@@ -178,7 +209,7 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	name := roleName(string(o.Role), o.Datacenter, o.Domain)
 	t := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
-		NotBefore:             now.Add(-skew),
+		NotBefore:             now.Add(-Skew),
 		NotAfter:              now.Add(o.Lifetime),
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -204,7 +235,7 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	for _, addr := range o.Addresses {
 		t.IPAddresses = append(t.IPAddresses, addr.AsSlice())
 	}
-	issued, err := sign(t, a.cert, a.key)
+	issued, err := sign(t, a.cert, a.key, o.PublicKey)
 	if err != nil {
 		return PEM{}, err
 	}
@@ -241,7 +272,7 @@ func isServerName(name, domain string) bool {
 
 // verifyIssued checks a new certificate against its CA, whose name constraints may exclude it.
 func (a *Authority) verifyIssued(issued PEM, role Role) error {
-	found, err := parseCertificates(issued.Cert)
+	found, err := Parse(issued.Cert)
 	if err != nil {
 		return err
 	}

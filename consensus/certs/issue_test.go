@@ -70,7 +70,7 @@ func TestIssue(t *testing.T) {
 		if got := strings.Join(names, " "); got != tc.names || !slices.Equal(pair.Leaf.ExtKeyUsage, tc.usage) {
 			t.Errorf("%s: names %s, usage %v; want %s, %v", tc.name, got, pair.Leaf.ExtKeyUsage, tc.names, tc.usage)
 		}
-		if left := time.Until(pair.Leaf.NotAfter); left > day || left < day-time.Hour || time.Since(pair.Leaf.NotBefore) < skew {
+		if left := time.Until(pair.Leaf.NotAfter); left > day || left < day-time.Hour || time.Since(pair.Leaf.NotBefore) < Skew {
 			t.Errorf("%s: valid from %v to %v", tc.name, pair.Leaf.NotBefore, pair.Leaf.NotAfter)
 		}
 	}

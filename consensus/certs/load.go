@@ -76,7 +76,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}
 		_, _ = sum.Write(data) // a hash never fails
-		found, err := parseCertificates(data)
+		found, err := Parse(data)
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", f.key, f.path, err)
 		}
@@ -149,7 +149,7 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	}
 	_, _ = sum.Write(certPEM) // a hash never fails
 	_, _ = sum.Write(keyPEM)
-	if _, err := parseCertificates(certPEM); err != nil {
+	if _, err := Parse(certPEM); err != nil {
 		return fmt.Errorf("cert_file %s: %w", m.cfg.CertFile, err)
 	}
 	own, err := keyPair(certPEM, keyPEM)
@@ -174,8 +174,8 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	return nil
 }
 
-// parseCertificates parses all PEM certificates in data. It fails if there are none.
-func parseCertificates(data []byte) ([]*x509.Certificate, error) {
+// Parse parses all PEM certificates in data. It fails if there are none.
+func Parse(data []byte) ([]*x509.Certificate, error) {
 	var found []*x509.Certificate
 	for rest := bytes.TrimSpace(data); len(rest) > 0; {
 		var block *pem.Block

@@ -186,6 +186,24 @@ func (m *material) verifyServer(state tls.ConnectionState, name string) error {
 	return nil
 }
 
+// CheckIssuer returns an error unless a certificate, followed by its intermediates, is valid under the CAs that are
+// trusted now.
+func (s *Store) CheckIssuer(chain []*x509.Certificate) error {
+	m := s.current.Load()
+	if m.pool == nil {
+		return errors.New("there is no ca_file or ca_path")
+	}
+	between := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		between.AddCert(c)
+	}
+	_, err := chain[0].Verify(m.verifyOptions(between, x509.ExtKeyUsageAny, time.Now()))
+	return err
+}
+
+// Own returns this agent's certificate and key, or nil. The caller must not modify them.
+func (s *Store) Own() *tls.Certificate { return s.current.Load().own }
+
 // AuthorizeRaft returns why the peer of an inbound TLS connection may not use raft, or nil. If VerifyIncoming and
 // VerifyServerHostname are both set, only servers of this datacenter may. Otherwise every peer that completed the
 // handshake may.

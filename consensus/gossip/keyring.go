@@ -169,6 +169,17 @@ func (e Encryption) String() string {
 // errSendPlainOnly refuses a combination in which agents would reject each other's messages.
 var errSendPlainOnly = errors.New("an agent that sends plain text must accept it, too")
 
+// Keys returns this agent's gossip keys. The first one encrypts. Without encryption there are none.
+func (p *Pool) Keys() [][]byte {
+	if p.keyManager.keys == nil {
+		return nil
+	}
+	return p.keyManager.keys.keys()
+}
+
+// KeyringFile returns the content of keyring.json for the given keys.
+func KeyringFile(keys [][]byte) ([]byte, error) { return encodeFile(keyFile{keys}) }
+
 func (c *Config) encryption(hasKey bool) Encryption {
 	switch {
 	case !hasKey:

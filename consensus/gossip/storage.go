@@ -126,16 +126,21 @@ type envelope struct {
 
 // writeFile atomically replaces a file. Only its owner can read it.
 func writeFile(path string, body any) error {
-	raw, err := json.Marshal(body)
+	data, err := encodeFile(body)
 	if err != nil {
 		return err
+	}
+	return atomicfile.Replace(path, data)
+}
+
+func encodeFile(body any) ([]byte, error) {
+	raw, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
 	}
 	sum := sha256.Sum256(raw)
 	data, err := json.Marshal(envelope{Version: fileVersion, Sum: hex.EncodeToString(sum[:]), Body: raw})
-	if err != nil {
-		return err
-	}
-	return atomicfile.Replace(path, append(data, '\n'))
+	return append(data, '\n'), err
 }
 
 // readFile reads what writeFile wrote. A missing file gives fs.ErrNotExist. Decoding errors do not name the file.

@@ -55,6 +55,8 @@ type Config struct {
 	Zones func(context.Context)
 	// Mirror keeps the catalog in sync with a running Consul until its context ends. It may be nil.
 	Mirror func(context.Context)
+	// ReplaceCA completes replacements of the cluster's CA until its context ends. It may be nil.
+	ReplaceCA func(context.Context)
 
 	// InitialManagement returns the secret of the management token that the leader creates, or "". It is nil if ACLs
 	// are off.
@@ -155,6 +157,9 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	if d.cfg.Zones != nil {
 		work.Go(func() { d.cfg.Zones(ctx) })
 	}
+	if d.cfg.ReplaceCA != nil {
+		work.Go(func() { d.cfg.ReplaceCA(ctx) })
+	}
 	if d.cfg.Mirror != nil {
 		work.Go(func() { d.cfg.Mirror(ctx) })
 	}
@@ -175,6 +180,7 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 	d.missing, d.locks = map[string]time.Time{}, lockWatch{}
 	for {
 		d.busy.Lock()
+		revoked := d.cfg.Snapshot().TrustChanged() // a revoked host counts as having left
 		members, membersChanged := d.cfg.Members()
 		snap := d.cfg.Snapshot()
 		_, nodes := snap.Nodes()
@@ -203,6 +209,7 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-membersChanged:
+		case <-revoked:
 		case <-verdictsChanged:
 		case <-locksChanged:
 		case <-nodes.Changed:

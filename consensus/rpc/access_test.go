@@ -278,6 +278,7 @@ var commandMatrix = []struct {
 	{byApp, &command.DeletePreparedQuery{ID: queryID}},
 	{".......m ...M... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}}},
 	{"........ ....... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
+	{"........ ....... ....", &command.ChangeEnrolment{RevokeHost: "n1"}},
 	{byOperator, &command.SetFailover{}},
 	{byOperator, &command.LiftBrake{}},
 	{byOperator, &command.SetAutopilot{}},

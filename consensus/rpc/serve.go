@@ -186,7 +186,10 @@ func (s *Server) validate(ctx context.Context, c command.Command) error {
 	}
 	for _, part := range command.Parts(c) {
 		change, isACL := part.(*command.ChangeACL)
+		_, isEnrolment := part.(*command.ChangeEnrolment)
 		switch {
+		case isEnrolment:
+			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader changes the CA, invitations and hosts")
 		case isACL && s.cfg.Access == nil: // the token would become valid when ACLs are turned on
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
 		case isACL && change.Checked:

@@ -17,6 +17,8 @@ const (
 	ProtoRPC  byte = 0x02
 	// ProtoTLS starts a TLS handshake. The real protocol byte follows inside TLS.
 	ProtoTLS byte = 0x03
+	// ProtoEnroll is the only protocol that needs no certificate. Its layer does its own TLS handshake.
+	ProtoEnroll byte = 0x04
 )
 
 // TLS supplies certificates and TLS policy. It is consulted for every connection, so reloaded certificates take effect
@@ -48,6 +50,9 @@ type Config struct {
 	Logger *slog.Logger
 	// TLS secures the connections. If it is nil, all connections are plaintext.
 	TLS TLS
+	// CheckPeer returns why the peer of a TLS connection is not trusted, or nil. It is called after the handshake on
+	// both sides, and by Recheck. It may be nil.
+	CheckPeer func(tls.ConnectionState) error
 	// FirstByteTimeout is how long a peer may take to send its protocol byte. With TLS it applies both before and after
 	// the handshake. The default is 5 s.
 	FirstByteTimeout time.Duration
@@ -79,6 +84,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxPerSource <= 0 {
 		c.MaxPerSource = defaultMaxPerSource
+	}
+	if c.CheckPeer == nil {
+		c.CheckPeer = func(tls.ConnectionState) error { return nil }
 	}
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext

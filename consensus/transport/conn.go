@@ -15,9 +15,10 @@ type conn struct {
 	net.Conn          // TLS, or raw itself; used only by the connection's owner
 	raw      net.Conn // the underlying TCP connection
 	mux      *Mux
-	source   string      // the peer's IP address if inbound, else ""
-	layer    *Layer      // guarded by mux.mu; nil until the protocol is known
-	expiry   *time.Timer // guarded by mux.mu; aborts the connection when a certificate expires
+	source   string               // the peer's IP address if inbound, else ""
+	layer    *Layer               // guarded by mux.mu; nil until the protocol is known
+	expiry   *time.Timer          // guarded by mux.mu; aborts the connection when a certificate expires
+	peer     *tls.ConnectionState // guarded by mux.mu; nil without TLS
 	once     sync.Once
 	err      error
 }
@@ -27,8 +28,9 @@ func newConn(raw net.Conn, m *Mux) *conn {
 }
 
 // secure switches to TLS after the handshake, and aborts the connection when one of its certificates expires. Otherwise
-// a long-lived feed would keep a client's catalog current while every new connection, and so every write, fails.
-func (c *conn) secure(t *tls.Conn) {
+// a long-lived feed would keep a client's catalog current while every new connection, and so every write, fails. It
+// returns an error if the peer is not trusted.
+func (c *conn) secure(t *tls.Conn) error {
 	c.Conn = t
 	state := t.ConnectionState()
 	ends := []time.Time{c.mux.cfg.TLS.Expiry()}
@@ -37,10 +39,12 @@ func (c *conn) secure(t *tls.Conn) {
 	}
 	ends = slices.DeleteFunc(ends, time.Now().After) // already expired, so the handshake did not rely on them
 	c.mux.mu.Lock()
-	defer c.mux.mu.Unlock()
+	c.peer = &state // before the check, so that a concurrent Recheck cannot miss the connection
 	if _, open := c.mux.conns[c]; open && len(ends) > 0 {
 		c.expiry = time.AfterFunc(time.Until(slices.MinFunc(ends, time.Time.Compare)), c.abort)
 	}
+	c.mux.mu.Unlock()
+	return c.mux.cfg.CheckPeer(state)
 }
 
 // Certified reports whether the peer presented a certificate signed by the CA.

@@ -132,7 +132,9 @@ func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) err
 		if err := handshake(ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 			return err
 		}
-		c.secure(secure)
+		if err := c.secure(secure); err != nil {
+			return err
+		}
 	}
 	_, err := c.Write([]byte{proto})
 	return err
@@ -141,7 +143,7 @@ func (m *Mux) sendProto(ctx context.Context, c *conn, dc string, proto byte) err
 // Dialer connects a client agent to server ports. It does not listen.
 type Dialer struct{ layer *Layer }
 
-// NewDialer returns a dialer for the RPC protocol. It uses only TLS, HandshakeTimeout and Dial from cfg.
+// NewDialer returns a dialer for the RPC protocol. It uses only TLS, CheckPeer, HandshakeTimeout and Dial from cfg.
 func NewDialer(cfg Config) *Dialer { return &Dialer{layer: newMux(nil, cfg).Layer(ProtoRPC)} }
 
 // Dial is like [Layer.Dial].
@@ -153,6 +155,9 @@ func (d *Dialer) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 func (d *Dialer) DialContext(ctx context.Context, dc, addr string) (net.Conn, error) {
 	return d.layer.DialContext(ctx, dc, addr)
 }
+
+// Recheck is like [Mux.Recheck].
+func (d *Dialer) Recheck() { d.layer.mux.Recheck() }
 
 // Close aborts dials in progress and closes all dialed connections.
 func (d *Dialer) Close() error { return d.layer.mux.Close() }

@@ -159,6 +159,23 @@ func (m *Mux) route(c *conn) {
 	l.deliver(c)
 }
 
+// Recheck aborts the TLS connections whose peer no longer passes [Config.CheckPeer].
+func (m *Mux) Recheck() {
+	peers := map[*conn]*tls.ConnectionState{}
+	m.mu.Lock()
+	for c := range m.conns {
+		if c.peer != nil {
+			peers[c] = c.peer
+		}
+	}
+	m.mu.Unlock()
+	for c, peer := range peers {
+		if m.cfg.CheckPeer(*peer) != nil {
+			c.abort()
+		}
+	}
+}
+
 // closeConns aborts the matching connections.
 func (m *Mux) closeConns(match func(*conn) bool) {
 	m.mu.Lock()
@@ -202,6 +219,8 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 	}
 	policy := m.cfg.TLS
 	switch {
+	case proto == ProtoEnroll:
+		return proto, nil
 	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
 		return 0, errors.New("it does not speak TLS, which verify_incoming asks for")
 	case proto != ProtoTLS:
@@ -217,7 +236,9 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 	if err := handshake(m.ctx, secure, m.cfg.HandshakeTimeout); err != nil {
 		return 0, err
 	}
-	c.secure(secure)
+	if err := c.secure(secure); err != nil {
+		return 0, err
+	}
 	if proto, err = m.readProto(c); err != nil {
 		return 0, err
 	}

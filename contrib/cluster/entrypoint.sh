@@ -23,7 +23,7 @@ fi
 case ${1-} in consul | muster) shift ;; esac
 if [ $# -eq 0 ]; then
   set -- agent -client 0.0.0.0
-  if [ ! -e $state/node-id ] && [ -z "$CONSUL_LOCAL_CONFIG" ] && ! configured /etc/muster.d && ! configured /consul/config; then
+  if [ ! -e $state/node-id ] && [ -z "$CONSUL_LOCAL_CONFIG$MUSTER_INVITATION$MUSTER_INVITATION_FILE" ] && ! configured /etc/muster.d && ! configured /consul/config; then
     set -- agent -dev -client 0.0.0.0
   fi
 fi
@@ -46,6 +46,12 @@ for dir in /etc/muster.d /consul/config; do
   *) if configured $dir || mounted $dir; then set -- -config-dir $dir "$@"; fi ;;
   esac
 done
+# The settings from an enrolment stay with the state, so that a new container on the same volume finds them.
+if [ -n "$MUSTER_INVITATION$MUSTER_INVITATION_FILE" ]; then
+  bind=${CONSUL_BIND_INTERFACE:+"{{ GetInterfaceIP \"$CONSUL_BIND_INTERFACE\" }}"}
+  muster enroll -config-dir $state/enrolment -data-dir $state -bind "$bind"
+fi
+if configured $state/enrolment; then set -- -config-dir $state/enrolment "$@"; fi
 # data_dir comes from the first file, not from a flag, so that the user's files can override it.
 case " $* " in
 *' -dev '* | *' --dev '*) ;;

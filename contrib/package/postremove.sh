@@ -4,6 +4,9 @@
 set -e
 if [ "$1" = purge ]; then
   rm -rf /var/lib/muster
+  # The credentials from `muster init` and `muster enroll` belong to that state.
+  rm -f /etc/muster.d/enrolment.json /etc/muster.d/tokens/host.token /etc/muster.d/tokens/management.token
+  rmdir /etc/muster.d/tokens /etc/muster.d 2>/dev/null || true
 fi
 case "$1" in
 remove | purge | 0)

@@ -31,6 +31,7 @@ import (
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
+	"muster/consensus/enroll"
 	"muster/consensus/leader"
 	"muster/consensus/logstore"
 	"muster/consensus/rpc"
@@ -70,14 +71,16 @@ type Options struct {
 
 // Agent is the daemon. New binds its ports, Start starts its goroutines, and Close stops it.
 type Agent struct {
-	opts      Options
-	started   time.Time
-	cfg       atomic.Pointer[config.Config] // replaced by Reload
-	logs      *logging.Logger
-	metrics   *metrics.Registry
-	certs     certStores
-	enforcer  *auth.Enforcer  // nil: ACLs are off
-	announced *auth.Announced // set instead of enforcer on a client whose own ACLs are off
+	opts         Options
+	started      time.Time
+	cfg          atomic.Pointer[config.Config] // replaced by Reload
+	logs         *logging.Logger
+	metrics      *metrics.Registry
+	certs        certStores
+	renewer      *enroll.Renewer // nil: the agent has not enrolled
+	recheckPeers func()          // aborts the connections that checkPeer refuses
+	enforcer     *auth.Enforcer  // nil: ACLs are off
+	announced    *auth.Announced // set instead of enforcer on a client whose own ACLs are off
 
 	// The local datacenter and the remote ones.
 	node        *cluster.Node
@@ -89,14 +92,15 @@ type Agent struct {
 	current     chan struct{} // closed when the catalog has caught up with the cluster
 
 	// These are nil on clients.
-	rpc      *rpc.Server
-	leader   *leader.Leader // set by Start
-	consul   *consulSync    // set by Start
-	sessions *leader.SessionClock
-	updater  *dns.Updater
-	transfer *transfer.Server
-	keeper   *archive.Keeper // also nil without periodic snapshots
-	promises leader.Promises
+	rpc           *rpc.Server
+	leader        *leader.Leader // set by Start
+	consul        *consulSync    // set by Start
+	sessions      *leader.SessionClock
+	updater       *dns.Updater
+	transfer      *transfer.Server
+	keeper        *archive.Keeper // also nil without periodic snapshots
+	promises      leader.Promises
+	enrolmentPort net.Listener
 
 	// This node's services and checks.
 	journal        *restartstate.Journal // saves the state of checks for the next start

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -80,9 +81,13 @@ func (s certStores) prepare(next *config.Config, log *slog.Logger) ([]*certs.Cha
 // logged every hour.
 const expiryWarning = 30 * 24 * time.Hour
 
-// watchExpiry logs certificates that expire soon or have expired, until ctx ends.
-func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger) {
+// watchExpiry logs certificates that expire soon or have expired, until ctx ends. enrolled means that the agent
+// renews the certificate of the server port.
+func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger, enrolled bool) {
 	notices := make([]expiryNotice, len(tlsListeners))
+	if enrolled {
+		notices[0].hint = cluster.EnrolledHint
+	}
 	for ctx.Err() == nil {
 		for i, store := range s.all() {
 			if store != nil {
@@ -97,6 +102,7 @@ func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger) {
 type expiryNotice struct {
 	at      time.Time
 	expired bool
+	hint    string // empty: cluster.RenewHint
 }
 
 // log writes a line about a certificate if one is due.
@@ -104,9 +110,9 @@ func (n *expiryNotice) log(log *slog.Logger, listener string, expiry, now time.T
 	left, since, when := expiry.Sub(now), now.Sub(n.at), expiry.UTC().Format(time.RFC3339)
 	switch {
 	case left < 0 && (!n.expired || since >= time.Hour):
-		log.Error("the certificate has expired", "of", listener, "expired", when, "next", cluster.RenewHint)
+		log.Error("the certificate has expired", "of", listener, "expired", when, "next", cmp.Or(n.hint, cluster.RenewHint))
 	case left >= 0 && left < expiryWarning && since >= 24*time.Hour:
-		log.Warn("the certificate expires soon", "of", listener, "expires", when, "next", cluster.RenewHint)
+		log.Warn("the certificate expires soon", "of", listener, "expires", when, "next", cmp.Or(n.hint, cluster.RenewHint))
 	default:
 		return
 	}

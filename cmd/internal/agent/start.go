@@ -44,6 +44,9 @@ func (a *Agent) Start() error {
 			a.background("comparison", a.integrity.Compare)
 		}
 	}
+	if err := a.startEnrolment(); err != nil {
+		return err
+	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
 	a.background("failure timer", a.failures.run)
@@ -51,7 +54,7 @@ func (a *Agent) Start() error {
 		a.background("dns access", func(ctx context.Context) { a.dnsSource.logAccess(ctx, a.current) })
 	}
 	if a.certs != (certStores{}) {
-		a.background("certificate watch", func(ctx context.Context) { a.certs.watchExpiry(ctx, a.logs.Logger) })
+		a.background("certificate watch", func(ctx context.Context) { a.certs.watchExpiry(ctx, a.logs.Logger, a.renewer != nil) })
 	}
 	a.background("brake watch", func(ctx context.Context) {
 		watchBrakes(ctx, a.node.State.Snapshot, a.logs.With("component", "dns"), a.metrics.Guards.Engaged)
@@ -156,9 +159,9 @@ func (a *Agent) leaderConfig() leader.Config {
 		initial = func() string { return string(a.enforcer.Tokens().InitialManagement) }
 	}
 	return leader.Config{
-		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run,
+		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run, ReplaceCA: a.replaceCA,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
-		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.node.Members, Expel: a.node.Expel,
+		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel,
 		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,
 		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions,
 		Gossip: a.node.LAN, Leases: a.leasesOf, Limits: a.livenessLimits, LeaderWatch: a.node.Replica.LeaderWatch,

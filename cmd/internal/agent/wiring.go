@@ -86,6 +86,9 @@ func (a *Agent) build(cfg *config.Config) error {
 	if err := a.buildGossip(cfg); err != nil {
 		return err
 	}
+	if err := a.buildRenewer(cfg); err != nil {
+		return err
+	}
 	a.remoteViews = federation.NewViews(a.directory, datadir.Path(dir, viewDir), func(dc string) (*view.View, error) { return a.newView(cfg, dc) }, a.logs.Logger)
 
 	// This node's registrations, and the loop that syncs them to the catalog.

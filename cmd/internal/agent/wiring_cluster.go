@@ -28,6 +28,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		return portHint(err, cfg.Ports)
 	}
 	a.closers.add("server port", mux.Close)
+	a.recheckPeers, a.enrolmentPort = mux.Recheck, mux.Layer(transport.ProtoEnroll)
 	// The port is only known now if the configuration asked for port 0.
 	port := mux.Addr().(*net.TCPAddr).Port
 	a.node.RaftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
@@ -40,7 +41,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		OpenBackend:       a.opts.OpenRaftBackend,
 		Locate:            a.node.ServerAddr,
 		Level:             a.node.LevelOf,
-		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg),
+		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg) || foundingFile(cfg) != "",
 		Logger:            a.logs.With("component", "raft"),
 		Metrics:           a.metrics.Raft,
 		SnapshotThreshold: cfg.RaftSnapshotThreshold,
@@ -114,6 +115,7 @@ func (a *Agent) feedSource(dc string) (view.Source, bool) {
 func (a *Agent) buildClient(cfg *config.Config) error {
 	dialer := transport.NewDialer(a.transportConfig(cfg, ""))
 	a.closers.add("dialer", dialer.Close)
+	a.recheckPeers = dialer.Recheck
 	a.buildForwarder(cfg, dialer.DialContext)
 	var err error
 	a.node.View, err = a.newView(cfg, cfg.Datacenter)
@@ -213,7 +215,7 @@ func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Confi
 		MaxPerSource: cfg.Limits.RPCMaxConnsPerClient, Dial: a.dial,
 	}
 	if a.certs.rpc != nil {
-		c.TLS = a.certs.rpc
+		c.TLS, c.CheckPeer = a.certs.rpc, a.checkPeer
 	}
 	return c
 }

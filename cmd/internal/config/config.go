@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/consensus/enroll"
 	"muster/dns/resolve"
 )
 
@@ -52,6 +53,8 @@ type Config struct {
 	SnapshotAgent SnapshotAgent     `key:"snapshot_agent.*" reload:"no"`
 
 	ACL acl.Config `key:"*" reload:"no"` // only the tokens are reloadable
+
+	Enrolment enroll.Config `key:"enrolment.*"` // not in Consul
 
 	// DNS holds the zones, recursors and dns_config. [Config.DNSConfig] adds the addresses and the datacenter.
 	DNS resolve.Config `key:"*"`
@@ -165,6 +168,7 @@ func DefaultConfig() Config {
 		Autopilot:             catalog.DefaultAutopilot(),
 		SnapshotAgent:         SnapshotAgent{Retain: 30},
 		ACL:                   acl.DefaultConfig(),
+		Enrolment:             enroll.DefaultConfig(),
 		DNS:                   resolve.DefaultConfig(),
 		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},

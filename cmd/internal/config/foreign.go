@@ -107,10 +107,10 @@ func listKeys(names []string) string {
 // autoEncryptKey is Consul's key for TLS to servers with certificates that the servers issue.
 const autoEncryptKey = "auto_encrypt.tls"
 
-// autoEncrypt reports a config that asks for TLS but would get plaintext. The agent still starts, as earlier releases
-// did.
+// autoEncrypt reports a config that asks for TLS, but would get plaintext or no certificate. The agent still starts, as
+// earlier releases did.
 func (b *builder) autoEncrypt() {
-	if rpc := &b.cfg.TLS.RPC; b.foreign.autoEncrypt && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
+	if rpc := &b.cfg.TLS.RPC; b.foreign.autoEncrypt && (!rpc.VerifyOutgoing && !rpc.VerifyServerHostname || rpc.CertFile == "") {
 		p := b.problemAt("auto_encrypt", "%s", foreignByName()[decode.Fold(autoEncryptKey)].advice)
 		p.Tolerated = true
 		b.problems = append(b.problems, p)
@@ -139,8 +139,8 @@ const (
 var foreignGroups = []foreignGroup{
 	// Service mesh and enterprise features, which are out of scope.
 	{keys: `connect config_entries peering partition segment segments segment_limit segment_name_limit license license_path reporting
-		audit cloud xds auto_config default_intention_policy enable_central_service_config experiments
-		auto_encrypt.allow_tls auto_encrypt.dns_san auto_encrypt.ip_san
+		audit cloud xds default_intention_policy enable_central_service_config experiments
+		auto_encrypt.dns_san auto_encrypt.ip_san
 		primary_gateways primary_gateways_interval non_voting_server read_replica
 		autopilot.redundancy_zone_tag autopilot.disable_upgrade_migration autopilot.upgrade_version_tag tls.grpc
 		ports.grpc ports.grpc_tls ports.proxy_min_port ports.proxy_max_port ports.sidecar_min_port ports.sidecar_max_port
@@ -176,7 +176,8 @@ var foreignGroups = []foreignGroup{
 	{keys: `ui_config.content_path ui_content_path`, advice: oneUI},
 	{keys: `auto_reload_config`, advice: "changed files are read on `muster reload` or SIGHUP"},
 	{keys: `default_query_time max_query_time`, advice: "blocking queries wait 5m unless they say otherwise, and 10m at most"},
-	{keys: autoEncryptKey, advice: "needs verify_outgoing and a certificate from `muster tls cert create`"}, // see builder.autoEncrypt
+	{keys: autoEncryptKey, advice: "fetches no certificate here: run `muster enroll` on this host, or set verify_outgoing, cert_file and key_file"}, // see builder.autoEncrypt
+	{keys: `auto_config auto_encrypt.allow_tls`, advice: "hosts get their certificates and settings with `muster enroll`"},
 	{keys: `session_ttl_min`, advice: "the TTL of a session is 10s or more"},
 
 	{refused: true, keys: `acl.enable_token_inheritance`, advice: "give each token the policies that it needs"},

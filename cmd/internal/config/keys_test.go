@@ -31,6 +31,8 @@ func prerequisites(t *testing.T, key string) []byte {
 		return fileWith(t, table+"cert_file", "c")
 	case "default_policy":
 		return fileWith(t, "acl.enabled", true)
+	case "renew":
+		return []byte(`{"ca_file": "a", "cert_file": "c", "key_file": "k", "verify_incoming": true, "verify_server_hostname": true}`)
 	case "zone":
 		return fileWith(t, table+"region", "r")
 	case "encrypt_verify_outgoing":

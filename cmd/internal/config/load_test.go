@@ -117,8 +117,9 @@ func TestLoadSettings(t *testing.T) {
 			"Performance": {"grpc_keepalive_timeout": "1s"}, "auto_encrypt": {"allow_tls": true}, "tls": {"grpc": {"use_auto_cert": true}}, "acl": {"msp_disable_bootstrap": true},
 			"services": [{"name": "a", "connect": {"native": true}, "check": {"ttl": "1m", "token": "t"}}, {"name": "b", "connect": {"native": true}}]}`, func(c *Config) {
 			c.Services = []catalog.ServiceDefinition{{Name: "a", Check: &catalog.CheckDefinition{TTL: time.Minute, Token: "t"}}, {Name: "b"}}
-			c.Warnings = []string{"Consul's keys without effect in muster: acl.msp_disable_bootstrap, auto_encrypt.allow_tls, connect, " +
-				"performance.grpc_keepalive_timeout, ports.grpc_tls, services.connect, telemetry.prometheus_retention_time, tls.grpc"}
+			c.Warnings = []string{"Consul's keys without effect in muster: acl.msp_disable_bootstrap, connect, " +
+				"performance.grpc_keepalive_timeout, ports.grpc_tls, services.connect, telemetry.prometheus_retention_time, tls.grpc",
+				"auto_encrypt.allow_tls: without effect here: hosts get their certificates and settings with `muster enroll`"}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -235,6 +235,12 @@ var ignoredSuffixes = []string{
 	".pem", ".crt", ".cer", ".key",
 }
 
+// IsConfigFile reports whether an agent reads a file with this name in a config directory.
+func IsConfigFile(name string) bool {
+	read, _ := fileByName(name)
+	return read
+}
+
 // fileByName decides whether to read a file in a config directory. why is the warning for a skipped file, or "" if
 // nobody would take it for configuration.
 func fileByName(name string) (read bool, why string) {

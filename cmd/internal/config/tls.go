@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog/pkg/decode"
 	"muster/consensus/certs"
+	"muster/consensus/enroll"
 )
 
 // TLS holds the TLS settings of each endpoint. [Config.RPCCerts], [Config.HTTPSCerts] and [Config.DNSCerts] add the
@@ -35,6 +36,11 @@ func (c *Config) HTTPSCerts() certs.Config { return c.withIdentity(c.TLS.HTTPS) 
 // DNSCerts returns the complete TLS settings of DNS over TLS, HTTPS and QUIC.
 func (c *Config) DNSCerts() certs.Config { return c.withIdentity(c.TLS.DNS) }
 
+// Issuer returns the settings with which a server signs the certificates of enrolled hosts.
+func (c *Config) Issuer() enroll.Issuer {
+	return enroll.Issuer{Config: c.Enrolment, Datacenter: c.Datacenter, Domain: c.DNS.Domain}
+}
+
 func (c *Config) withIdentity(d certs.Config) certs.Config {
 	d.Server, d.Datacenter, d.Domain = c.Server, c.Datacenter, c.DNS.Domain
 	return d
@@ -47,6 +53,9 @@ func (b *builder) tls() {
 	b.validateTLSEndpoint(rpc)
 	if rpc.VerifyIncoming && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
 		b.warn(rpc.keyOf["verify_incoming"] + " without verify_outgoing: this agent refuses plain text, and speaks it to servers")
+	}
+	if b.cfg.Enrolment.Renew && (rpc.CAFile == "" || rpc.CertFile == "" || !rpc.VerifyIncoming || !rpc.VerifyServerHostname) && !b.invalidTLS() {
+		b.problem("enrolment.renew", "needs ca_file, cert_file, verify_incoming and verify_server_hostname for the server port, as `muster enroll` writes them")
 	}
 	if b.cfg.Ports.HTTPS >= 0 {
 		b.validateTLSEndpoint(https)

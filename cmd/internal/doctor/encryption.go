@@ -44,6 +44,9 @@ func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
 		}
 		return evaluateUnencrypted(c.settings.BindAddr)
 	}
+	if e, isAnswer := errors.AsType[*client.Error](err); isAnswer && e.Status == http.StatusForbidden { // as with the token of an enrolled host
+		return append(out, skip("the token may not read the gossip keys")...)
+	}
 	if err != nil {
 		return append(out, warn("check that the servers run and have a leader", "not all keys are known: %v", err)...)
 	}

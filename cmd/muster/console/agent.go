@@ -109,22 +109,46 @@ func tokenFileFlag() cli.Flag {
 }
 
 // token returns the token to send. As in Consul, a token file overrides a token, whether they come from flags or
-// variables.
+// variables. Without either, the agent at the default address gets this host's own token, if the user may read it.
 func (con *Console) token(c *cli.Context) (string, error) {
 	file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE")
+	token, _ := con.Setting(c, "token", "HTTP_TOKEN")
+	if addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR"); file == "" && token == "" && addr == "" {
+		file, from = OwnTokenFile(ConfigDir), "the token of this host"
+	}
 	if file == "" {
-		token, _ := con.Setting(c, "token", "HTTP_TOKEN")
 		return token, nil
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", from, err)
 	}
-	token := strings.TrimSpace(string(text))
+	token = strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, "\r\n") {
 		return "", fmt.Errorf("%s: %s does not hold one line with a token", from, file)
 	}
 	return token, nil
+}
+
+// ConfigDir is the package's config directory.
+const ConfigDir = "/etc/muster.d"
+
+// Files in a config directory that `muster init` and `muster enroll` write.
+const (
+	ManagementTokenFile = "tokens/management.token" // on the first server
+	HostTokenFile       = "tokens/host.token"
+)
+
+// OwnTokenFile returns the path of the strongest token in a config directory that the user can reach, or "".
+func OwnTokenFile(configDir string) string {
+	for _, name := range []string{ManagementTokenFile, HostTokenFile} {
+		path := filepath.Join(configDir, name)
+		if f, err := os.Open(path); err == nil {
+			_ = f.Close() // read-only
+			return path
+		}
+	}
+	return ""
 }
 
 // ControlEnv is the environment variable with the path of the control socket. The agent serves reload and readiness

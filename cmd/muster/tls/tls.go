@@ -1,4 +1,4 @@
-// Package tls implements "muster tls", which creates certificates.
+// Package tls implements "muster tls", which creates certificates and manages the servers' CA.
 package tls
 
 import (
@@ -27,7 +27,7 @@ func Command(c *console.Console) *cli.Command {
 		Name:  "tls",
 		Usage: "create certificates for the server port and HTTPS",
 		Subcommands: []*cli.Command{
-			{Name: "ca", Usage: "create a CA", Subcommands: []*cli.Command{s.createCACommand()}},
+			{Name: "ca", Usage: "create a CA, or manage the one that the servers hold", Subcommands: append([]*cli.Command{s.createCACommand()}, s.clusterCACommands()...)},
 			{Name: "cert", Usage: "create certificates", Subcommands: []*cli.Command{s.createCertCommand()}},
 		},
 	}

@@ -38,7 +38,7 @@ func TestReplay(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := pages(t)
-	config := clusterConfig(t, list[0])
+	config := clusterConfig(t, filepath.Join(repoRoot, "contrib/docs/cluster.md"))
 	for _, page := range list {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel() // pages mostly wait, and each has its own addresses
@@ -65,15 +65,15 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// clusterConfig returns the configuration file that the README puts on every host.
-func clusterConfig(t *testing.T, readme string) string {
+// clusterConfig returns the configuration file that a page puts on every host.
+func clusterConfig(t *testing.T, page string) string {
 	t.Helper()
-	for _, b := range read(t, readme) {
+	for _, b := range read(t, page) {
 		if b.setting == "cluster" && b.file == "/etc/muster.d/muster.json" {
 			return strings.Join(b.lines, "\n")
 		}
 	}
-	t.Fatal("the README has no block for muster.json")
+	t.Fatalf("%s has no block for muster.json", page)
 	return ""
 }
 

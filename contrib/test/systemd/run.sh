@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs, restarts, reloads, upgrades and removes the packages under a booted systemd.
+# Then it starts a secured cluster as the README does.
 # The rpm is also installed on Debian. Systems with dnf or SELinux are not tested.
 # Usage: contrib/test/systemd/run.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../lib.sh"
@@ -9,7 +10,7 @@ setup "$@"
 . "$repo/contrib/test/lib/packages.sh"
 
 step 'a Debian image with systemd'
-mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm \
+mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl \
   bookworm "$tmp/debian.tar" 2>"$tmp/debian.log" || fail 'mmdebstrap'
 podman import -q --change 'CMD ["/sbin/init"]' --change 'STOPSIGNAL SIGRTMIN+3' "$tmp/debian.tar" debian >/dev/null
 rm "$tmp/debian.tar"
@@ -30,4 +31,5 @@ for kind in deb rpm; do
   podman exec $kind bash /tests/systemd/$kind.sh || fail "$kind: $(podman exec $kind journalctl -u muster --no-pager -n 30)"
   podman rm -f -t 0 $kind >/dev/null
 done
+. "$repo/contrib/test/systemd/cluster.sh"
 echo 'systemd passed'

@@ -1,4 +1,5 @@
-// Package operator serves the administration of the cluster: raft, autopilot, gossip keys, datacenters and snapshots.
+// Package operator serves the administration of the cluster: raft, autopilot, gossip keys, datacenters, snapshots and
+// enrolment.
 package operator
 
 import (
@@ -19,7 +20,8 @@ type Deps struct {
 	Datacenter    string
 	ConsulVersion string // reported as every server's version, unless empty
 
-	Operator  Operator // used only on servers
+	Operator  Operator  // used only on servers
+	Enrolment Enrolment // used only on the leader
 	Raft      RaftStatus
 	Snapshots Snapshotter // nil: snapshots are not served
 	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
@@ -45,7 +47,7 @@ type handlers struct{ Deps }
 // Routes returns the routes of cluster administration.
 func Routes(d Deps) []endpoint.Route {
 	h := &handlers{d}
-	return slices.Concat(h.statusRoutes(), h.operatorRoutes(), h.datacenterRoutes(), h.snapshotRoutes())
+	return slices.Concat(h.statusRoutes(), h.operatorRoutes(), h.datacenterRoutes(), h.snapshotRoutes(), h.enrolmentRoutes())
 }
 
 func (h *handlers) operatorRoutes() []endpoint.Route {

@@ -36,6 +36,11 @@ func (n *Node) ServerAddrs() []string {
 	if slices.ContainsFunc(known, isAlive) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
 	}
+	// A revoked server may still run and gossip, but the leader has removed its node.
+	unlisted := func(m gossip.Member) bool { return n.State.Snapshot().Node(m.Name) == nil }
+	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return !unlisted(m) }) {
+		known = slices.DeleteFunc(known, unlisted)
+	}
 	var ports []string
 	for _, m := range known {
 		ports = append(ports, m.RPC.String())

@@ -123,8 +123,12 @@ func (n *Node) AwaitsRemoval() bool {
 	return !n.IsLastVoter() && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == n.ID })
 }
 
-// RenewHint tells an operator how to replace a certificate.
-const RenewHint = "create a new one with muster tls cert create, replace the files, and run muster reload"
+// What an operator does about a certificate that expires.
+const (
+	RenewHint = "create a new one with muster tls cert create, replace the files, and run muster reload"
+	// EnrolledHint is for the server port of an enrolled agent.
+	EnrolledHint = "the agent renews it by itself, and its log says why that fails"
+)
 
 // CertError returns an error if an expired certificate prevents this agent from reaching the servers.
 func (n *Node) CertError() error {
@@ -135,5 +139,9 @@ func (n *Node) CertError() error {
 	case n.View != nil && n.View.Status().Connected: // servers without verify_incoming do not ask for the certificate
 		return nil
 	}
-	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), RenewHint)
+	hint := RenewHint
+	if n.Config().Enrolment.Renew {
+		hint = EnrolledHint
+	}
+	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/local"
 	"muster/catalog/pkg/notify"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/liveness"
@@ -42,6 +44,7 @@ const (
 type Tags struct {
 	Node      *Node
 	Integrity *Integrity
+	Renewer   *enroll.Renewer // nil: the agent has not enrolled
 	Logger    *slog.Logger
 }
 
@@ -60,6 +63,10 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		}
 		if tg.Node.WAN != nil {
 			wanChanged = tg.Node.WAN.Changed()
+		}
+		var renewed <-chan struct{}
+		if tg.Renewer != nil {
+			_, renewed = tg.Renewer.Generation()
 		}
 		inSync, changed := synced.Get()
 		trusted, progress := p.open(inSync, time.Now())
@@ -86,6 +93,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		case <-restored:
 		case <-withdrawn:
 		case <-wanChanged:
+		case <-renewed:
 		case <-changed:
 		case <-progress:
 		case <-retry:
@@ -116,6 +124,10 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	}
 	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
 		t[TagTLS] = "1"
+	}
+	if tg.Renewer != nil {
+		generation, _ := tg.Renewer.Generation()
+		t[enroll.Tag] = strconv.FormatUint(generation, 10)
 	}
 	if altAddr := tg.Node.Config().OtherFamilyAddr; altAddr.IsValid() {
 		t[gossip.TagAltAddr] = altAddr.String()

@@ -1,0 +1,52 @@
+package api
+
+import "time"
+
+// InvitationRequest asks for an invitation.
+type InvitationRequest struct {
+	Role string // server or client
+	// TTL defaults to an hour for servers, and to a day for clients.
+	TTL time.Duration `json:",omitempty"`
+	// Uses is how many hosts may enroll. 0 means no limit. The default is 2 for servers, and no limit for clients.
+	Uses *int `json:",omitempty"`
+	// Node restricts the invitation to one host, which takes over that name.
+	Node     string   `json:",omitempty"`
+	Services []string `json:",omitempty"` // what its hosts may register; empty: any service
+}
+
+// Invitation lets hosts enroll.
+type Invitation struct {
+	ID       string
+	Role     string
+	State    string // open, used, expired or revoked
+	Node     string `json:",omitempty"`
+	Services []string
+	Expires  time.Time
+	MaxUses  int // 0: no limit
+	Uses     int
+	// Text is what `muster enroll` asks for. Only the reply to the creation has it.
+	Text string `json:",omitempty"`
+}
+
+// EnrolledHost is a host that has its certificate from the servers.
+type EnrolledHost struct {
+	Node       string
+	Role       string
+	Invitation string // its ID; empty for the first server
+	Token      string // accessor ID
+	Enrolled   time.Time
+	Revoked    bool
+}
+
+// ClusterCA describes the CA with which the servers issue certificates.
+type ClusterCA struct {
+	Generation  uint64 // rises with each step of a replacement
+	Fingerprint string // SHA-256 of the certificate, in hex
+	Certificate string // PEM
+	Expires     time.Time
+	Replacing   bool
+	Lagging     []string // live hosts that do not have this generation yet
+}
+
+// ImportedCA is a CA that an operator hands to the servers, in PEM.
+type ImportedCA struct{ Certificate, Key string }

@@ -1,0 +1,318 @@
+package state
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+)
+
+// Record kinds for enrolment.
+const (
+	recordTrust      recordKind = 90
+	recordInvitation recordKind = 91
+	recordHost       recordKind = 92
+)
+
+// hostsByNode indexes hosts by name. It includes the revoked ones.
+const hostsByNode = 1
+
+func hostsLayout() *layout[enrolment.Host] {
+	byKey := func(a, b *enrolment.Host) int { return strings.Compare(a.Key, b.Key) }
+	return &layout[enrolment.Host]{
+		indexes: []index[enrolment.Host]{
+			{order: byKey},
+			{order: func(a, b *enrolment.Host) int { return cmp.Or(catalog.CompareFold(a.Node, b.Node), byKey(a, b)) }},
+		},
+		watches: func(h *enrolment.Host, touch func(watchKey)) {
+			if h.Revoked {
+				touch(watchTrust())
+			}
+		},
+	}
+}
+
+func invitationsLayout() *layout[enrolment.Invitation] {
+	return &layout[enrolment.Invitation]{
+		indexes: []index[enrolment.Invitation]{{order: func(a, b *enrolment.Invitation) int { return strings.Compare(a.ID, b.ID) }}},
+		watches: func(*enrolment.Invitation, func(watchKey)) {}, // never watched
+	}
+}
+
+func watchTrust() watchKey { return watchResource("trust") }
+
+func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, error) {
+	err := t.requireEnrolmentLevel()
+	switch {
+	case err != nil:
+	case c.SetTrust != nil:
+		err = t.setTrust(c.SetTrust)
+	case c.Invite != nil:
+		err = t.invite(c.Invite)
+	case c.RevokeInvitation != "":
+		err = t.revokeInvitation(c.RevokeInvitation)
+	case c.Admit != nil:
+		err = t.admit(c.Admit)
+	case t.hostNamed(c.RevokeHost) == nil:
+		err = catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", c.RevokeHost)
+	default:
+		t.revokeHost(t.hostNamed(c.RevokeHost))
+	}
+	return command.Result{OK: err == nil}, err
+}
+
+func (t *tx) setTrust(next *enrolment.Trust) error {
+	if t.trust == nil && next.Generation != 1 || t.trust != nil && next.Generation != t.trust.Generation+1 {
+		return catalog.Errorf(catalog.Conflict, "the cluster's CA has just changed; look at it and try again")
+	}
+	t.trust = next
+	t.notify(watchTrust())
+	return nil
+}
+
+// invite stores an invitation, and deletes those that expired long ago.
+func (t *tx) invite(i *enrolment.Invitation) error {
+	var old []*enrolment.Invitation
+	for other := range t.invitations.all() {
+		if i.Created.Sub(other.Expires) > enrolment.KeepExpired {
+			old = append(old, other)
+		}
+	}
+	switch {
+	case t.invitation(i.ID) != nil:
+		return catalog.Errorf(catalog.Conflict, "the invitation %s exists already", i.ID)
+	case t.invitations.len()-len(old) >= enrolment.MaxInvitations:
+		return catalog.Errorf(catalog.TooLarge, "there are %d invitations, which is the limit; each is deleted a week after it expires", enrolment.MaxInvitations)
+	}
+	for _, other := range old {
+		remove(t, &t.invitations, other)
+	}
+	put(t, &t.invitations, i)
+	return nil
+}
+
+func (t *tx) revokeInvitation(id string) error {
+	old := t.invitation(id)
+	if old == nil {
+		return catalog.Errorf(catalog.NotFound, "no invitation has the ID %.40q", id)
+	}
+	revoked := *old
+	revoked.Revoked = true
+	put(t, &t.invitations, &revoked)
+	return nil
+}
+
+// admit enrolls a host. Only the first host of a cluster needs no invitation.
+func (t *tx) admit(a *enrolment.Admission) error {
+	h := a.Host
+	invitation := t.invitation(h.Invitation)
+	if invitation != nil || t.hosts.len() > 0 {
+		if err := t.mayEnroll(&h, invitation); err != nil {
+			return err
+		}
+	}
+	changes := []acl.Change{{SetPolicy: &a.Policy}, {SetToken: &a.Token}}
+	trial := t.acl
+	for _, change := range changes {
+		var err error
+		if trial, err = trial.Apply(t.index, change); err != nil {
+			return wrapACLError(err)
+		}
+	}
+	if former := t.hostNamed(h.Node); former != nil {
+		t.revokeHost(former)
+	}
+	for _, change := range changes {
+		_, _ = applyChangeACL(t, &command.ChangeACL{Change: change}) // the trial has passed
+	}
+	if invitation != nil {
+		used := *invitation
+		used.Uses++
+		put(t, &t.invitations, &used)
+	}
+	put(t, &t.hosts, &h)
+	return nil
+}
+
+func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) error {
+	if invitation == nil {
+		return catalog.Errorf(catalog.Denied, "the invitation is not known")
+	}
+	if err := invitation.Admits(h); err != nil {
+		return err
+	}
+	switch {
+	case t.host(h.Key) != nil:
+		return catalog.Errorf(catalog.Denied, "this key has enrolled before")
+	case invitation.Node == "" && (t.node(h.Node) != nil || t.hostNamed(h.Node) != nil):
+		return catalog.Errorf(catalog.Conflict, "the cluster has a node called %[1]s: choose another name with -node, or release this one with `muster invite create -role %[2]s -node %[1]s`", h.Node, h.Role)
+	}
+	return nil
+}
+
+// MayEnroll returns the error with which the admission of a host would fail. It keeps refused attempts out of the log.
+func (s *Snapshot) MayEnroll(h *enrolment.Host) error {
+	return s.mayEnroll(h, s.invitation(h.Invitation))
+}
+
+// revokeHost marks a host as revoked, and deletes its token and policy.
+func (t *tx) revokeHost(h *enrolment.Host) {
+	for _, change := range []acl.Change{{DeleteToken: h.Token}, {DeletePolicy: h.Policy}} {
+		_, _ = applyChangeACL(t, &command.ChangeACL{Change: change}) // fails only if an operator has deleted the row
+	}
+	revoked := *h
+	revoked.Revoked = true
+	put(t, &t.hosts, &revoked)
+}
+
+func (t *tables) requireEnrolmentLevel() error {
+	if t.level < catalog.LevelEnrolment {
+		return catalog.Errorf(catalog.Unavailable, "enrolment needs a newer version of muster on every server: it uses rules of level %d, the cluster is at level %d", catalog.LevelEnrolment, t.level)
+	}
+	return nil
+}
+
+// RequireEnrolmentLevel returns an error while a [command.ChangeEnrolment] must stay out of the log.
+func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLevel() }
+
+func (t *tables) invitation(id string) *enrolment.Invitation {
+	return t.invitations.first(byID, func(i *enrolment.Invitation) int { return strings.Compare(i.ID, id) })
+}
+
+func (t *tables) host(key string) *enrolment.Host {
+	return t.hosts.first(byID, func(h *enrolment.Host) int { return strings.Compare(h.Key, key) })
+}
+
+func (t *tables) hostsNamed(node string) func(yield func(*enrolment.Host) bool) {
+	return t.hosts.rows(hostsByNode, func(h *enrolment.Host) int { return catalog.CompareFold(h.Node, node) })
+}
+
+// hostNamed returns the host that has a name and is not revoked, or nil.
+func (t *tables) hostNamed(node string) *enrolment.Host {
+	for h := range t.hostsNamed(node) {
+		if !h.Revoked {
+			return h
+		}
+	}
+	return nil
+}
+
+// Trust returns the cluster's CAs with their private keys. It is nil if the servers have none, and on client agents.
+func (s *Snapshot) Trust() *enrolment.Trust { return s.trust }
+
+// TrustChanged returns a channel that closes when the CAs may have changed, or a host may have been revoked.
+func (s *Snapshot) TrustChanged() <-chan struct{} { return s.watch(watchTrust()) }
+
+// Invitation returns the invitation with an ID, or nil.
+func (s *Snapshot) Invitation(id string) *enrolment.Invitation { return s.invitation(id) }
+
+// Invitations returns all invitations.
+func (s *Snapshot) Invitations() []*enrolment.Invitation { return collect(s.invitations.all()) }
+
+// Host returns the host with a key, which may be revoked, or nil.
+func (s *Snapshot) Host(key string) *enrolment.Host { return s.host(key) }
+
+// HostNamed returns the host that holds a node name, or nil. revoked means that only revoked hosts had the name.
+func (s *Snapshot) HostNamed(node string) (h *enrolment.Host, revoked bool) {
+	if h := s.hostNamed(node); h != nil {
+		return h, false
+	}
+	return nil, len(collect(s.hostsNamed(node))) > 0
+}
+
+// Hosts returns all hosts by name, including the revoked ones.
+func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hostsByNode, nil)) }
+
+// persistEnrolment writes the rows of enrolment. They must precede the tokens; see [Snapshot.CarryEnrolment].
+func (s *Snapshot) persistEnrolment(p *persister) {
+	if s.trust != nil {
+		p.record(recordTrust, s.trust)
+	}
+	persistRows[enrolment.Invitation](p, &s.invitations, recordInvitation, nil)
+	persistRows[enrolment.Host](p, &s.hosts, recordHost, nil)
+}
+
+// CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,
+// invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
+// Hosts that only the persisted state knows are kept, unless their name is taken. A persisted state without ACLs gets
+// all those of s, because otherwise anyone could bootstrap them and read the CA's key.
+func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
+	c := carrier{now: s, skip: map[string]bool{}}
+	for h := range s.hosts.all() {
+		c.skip[h.Token], c.skip[h.Policy] = h.Revoked, h.Revoked
+	}
+	var readErr error
+	err := (&Snapshot{Index: index}).persist(w, func(p *persister) {
+		c.out = p
+		s.persistEnrolment(p)
+		_, _, readErr = readPersisted(saved, newDecoder(true), c.copy)
+		if c.hasACL {
+			c.addTokens()
+		} else {
+			s.persistACL(p, true)
+		}
+		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
+	})
+	if err := cmp.Or(readErr, err); err != nil {
+		return fmt.Errorf("keep the enrolled hosts: %w", err)
+	}
+	return nil
+}
+
+// carrier copies the records of a persisted state for [Snapshot.CarryEnrolment].
+type carrier struct {
+	now    *Snapshot
+	out    *persister
+	skip   map[string]bool // IDs of the tokens and policies that are revoked, or written already
+	hasACL bool            // the persisted state has ACL records
+}
+
+// copy writes a record unless the present state overrides it. readPersisted reports records that do not decode.
+func (c *carrier) copy(k recordKind, body []byte) {
+	switch k {
+	case recordTrust, recordInvitation:
+		return
+	case recordBootstrap:
+		c.hasACL = true
+	case recordHost:
+		var h enrolment.Host
+		if json.Unmarshal(body, &h) != nil || c.now.host(h.Key) != nil {
+			return
+		}
+		if c.now.hostNamed(h.Node) != nil {
+			h.Revoked, c.skip[h.Token], c.skip[h.Policy] = true, true, true
+		}
+		c.out.record(k, &h)
+		return
+	case recordToken, recordPolicy:
+		var row struct{ AccessorID, ID string }
+		if json.Unmarshal(body, &row) != nil || c.skip[row.AccessorID+row.ID] {
+			return
+		}
+		c.skip[row.AccessorID+row.ID] = true
+	}
+	c.out.raw(k, body)
+}
+
+// addTokens writes the tokens and policies of hosts that the persisted state lacks. Such a token loses its other links,
+// whose targets may be missing too.
+func (c *carrier) addTokens() {
+	for h := range c.now.hosts.all() {
+		token, hasToken := c.now.acl.Token(h.Token)
+		policy, hasPolicy := c.now.acl.Policy(h.Policy)
+		if !hasToken || !hasPolicy || c.skip[h.Token] {
+			continue
+		}
+		if !c.skip[h.Policy] {
+			c.out.record(recordPolicy, &policy)
+		}
+		token.Policies, token.Roles = []acl.Link{{ID: h.Policy}}, nil
+		c.out.record(recordToken, &token)
+	}
+}

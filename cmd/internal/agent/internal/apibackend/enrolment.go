@@ -1,0 +1,224 @@
+package apibackend
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+	"muster/catalog/httpapi/convert"
+	"muster/consensus"
+	"muster/consensus/certs"
+	"muster/consensus/enroll"
+	"muster/consensus/gossip"
+)
+
+// Enrolment implements httpapi.Enrolment. Only the leader calls it.
+type Enrolment struct {
+	*Operator
+	Logger *slog.Logger
+}
+
+var errNeedsACLs = catalog.Errorf(catalog.Conflict, "enrolment needs ACLs: without them, everyone who can reach HTTP could invite a server or read the CA's key")
+
+// commit applies a change, unless the cluster cannot use enrolment.
+func (e *Enrolment) commit(ctx context.Context, c *command.ChangeEnrolment) error {
+	if e.Enforcer == nil {
+		return errNeedsACLs
+	}
+	if err := e.Node.State.Snapshot().RequireEnrolmentLevel(); err != nil {
+		return err
+	}
+	_, err := e.Node.Replica.Apply(ctx, c)
+	return err
+}
+
+// Invite implements httpapi.Enrolment.
+func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.Invitation, error) {
+	trust := e.Node.State.Snapshot().Trust()
+	if trust == nil {
+		return api.Invitation{}, enroll.ErrNoCA
+	}
+	now := time.Now().UTC().Truncate(time.Second)
+	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now}
+	ttl := enroll.ClientTTL
+	if i.Role == enrolment.Server {
+		ttl, i.MaxUses = enroll.ServerTTL, enroll.ServerUses
+	}
+	i.Expires = now.Add(cmp.Or(r.TTL, ttl))
+	if r.Uses != nil {
+		i.MaxUses = *r.Uses
+	} else if r.Node != "" {
+		i.MaxUses = 1
+	}
+	var servers []string
+	for _, s := range e.Node.Replica.Servers() {
+		servers = append(servers, s.Address)
+	}
+	ticket, err := enroll.Invite(i, trust, e.Node.Config().Issuer().ServerName(), servers)
+	if err == nil {
+		err = e.commit(ctx, &command.ChangeEnrolment{Invite: i})
+	}
+	if err != nil {
+		return api.Invitation{}, err
+	}
+	e.Logger.Info("invitation created", "invitation", i.ID, "role", i.Role, "expires", i.Expires.Format(time.RFC3339))
+	out := invitationOf(i)
+	out.Text = ticket.Text()
+	return out, nil
+}
+
+func invitationOf(i *enrolment.Invitation) api.Invitation {
+	return api.Invitation{
+		ID: i.ID, Role: string(i.Role), State: i.State(time.Now()), Node: i.Node, Services: convert.NonNil(i.Services),
+		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses,
+	}
+}
+
+// Invitations implements httpapi.Enrolment.
+func (e *Enrolment) Invitations() []api.Invitation {
+	all := convert.Each(e.Node.State.Snapshot().Invitations(), invitationOf)
+	slices.SortStableFunc(all, func(a, b api.Invitation) int { return a.Expires.Compare(b.Expires) })
+	return all
+}
+
+// RevokeInvitation implements httpapi.Enrolment.
+func (e *Enrolment) RevokeInvitation(ctx context.Context, id string) error {
+	err := e.commit(ctx, &command.ChangeEnrolment{RevokeInvitation: id})
+	if err == nil {
+		e.Logger.Info("invitation revoked", "invitation", id)
+	}
+	return err
+}
+
+func hostOf(h *enrolment.Host) api.EnrolledHost {
+	return api.EnrolledHost{Node: h.Node, Role: string(h.Role), Invitation: h.Invitation, Token: h.Token, Enrolled: h.Enrolled, Revoked: h.Revoked}
+}
+
+// Hosts implements httpapi.Enrolment.
+func (e *Enrolment) Hosts() []api.EnrolledHost {
+	return convert.Each(e.Node.State.Snapshot().Hosts(), hostOf)
+}
+
+// RevokeHost implements httpapi.Enrolment. A server first loses its vote, because the others may need it to agree on
+// that.
+func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHost, error) {
+	snap := e.Node.State.Snapshot()
+	host, _ := snap.HostNamed(node)
+	switch {
+	case e.Enforcer == nil:
+		return api.EnrolledHost{}, errNeedsACLs
+	case host == nil:
+		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q, or it is revoked already", node)
+	case catalog.EqualFold(node, e.Node.Config().NodeName):
+		return api.EnrolledHost{}, catalog.Errorf(catalog.Conflict, "%s is the leader: move the leadership with `muster operator raft transfer-leader`, which needs another server", host.Node)
+	}
+	for _, s := range e.Node.Replica.Servers() {
+		if host.Role == enrolment.Server && e.isNamed(s, node) {
+			if err := e.RemoveServer(ctx, s.ID); err != nil {
+				return api.EnrolledHost{}, err
+			}
+		}
+	}
+	if err := e.commit(ctx, &command.ChangeEnrolment{RevokeHost: node}); err != nil {
+		return api.EnrolledHost{}, err
+	}
+	e.Logger.Info("host revoked", "node", host.Node, "role", host.Role)
+	out := hostOf(host)
+	out.Revoked = true
+	return out, nil
+}
+
+func (e *Enrolment) isNamed(s consensus.Server, node string) bool {
+	return catalog.EqualFold(e.Node.NameOf(s.ID), node)
+}
+
+// CA implements httpapi.Enrolment.
+func (e *Enrolment) CA() (api.ClusterCA, error) {
+	snap := e.Node.State.Snapshot()
+	trust := snap.Trust()
+	if trust == nil {
+		return api.ClusterCA{}, enroll.ErrNoCA
+	}
+	ca, err := certs.Parse([]byte(trust.Signer.Cert))
+	if err != nil {
+		return api.ClusterCA{}, err
+	}
+	members, _ := e.Node.Members()
+	return api.ClusterCA{
+		Generation: trust.Generation, Fingerprint: enroll.Fingerprint(ca[0]), Certificate: trust.Signer.Cert, Expires: ca[0].NotAfter,
+		Replacing: trust.Replacing(), Lagging: convert.NonNil(enroll.Lagging(snap, members)),
+	}, nil
+}
+
+// ImportCA implements httpapi.Enrolment. It accepts only the CA that the cluster uses, so that enrolled hosts and the
+// others trust each other.
+func (e *Enrolment) ImportCA(ctx context.Context, in api.ImportedCA) (api.ClusterCA, error) {
+	ca, err := certs.ParseAuthority(in.Certificate, in.Key)
+	if err != nil {
+		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	}
+	cert := ca.Certificate()
+	trust := &enrolment.Trust{Generation: 1, Signer: enrolment.Authority{Cert: string(certs.Encode(cert.Raw)), Key: in.Key}}
+	switch old, rpc := e.Node.State.Snapshot().Trust(), e.Node.Config().TLS.RPC; {
+	case old != nil && old.Signer.Cert == trust.Signer.Cert:
+		return e.CA()
+	case old != nil:
+		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the servers have a CA already: `muster tls ca replace` replaces it")
+	case !rpc.VerifyIncoming || !rpc.VerifyServerHostname:
+		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the server port needs verify_incoming and verify_server_hostname first, or others could read the CA's key")
+	}
+	own := e.Node.Certs.Own().Leaf
+	if own.CheckSignatureFrom(cert) != nil || e.Node.Certs.CheckIssuer([]*x509.Certificate{cert}) != nil {
+		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "this is not the CA that signed the leader's certificate, or the leader does not trust it")
+	}
+	if _, err := e.Node.Config().Issuer().Issue(trust, enrolment.Client, own.PublicKey); err != nil {
+		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	}
+	return e.setTrust(ctx, trust, "CA imported")
+}
+
+// ReplaceCA implements httpapi.Enrolment. It refuses to cut off agents that cannot follow.
+func (e *Enrolment) ReplaceCA(ctx context.Context) (api.ClusterCA, error) {
+	snap := e.Node.State.Snapshot()
+	trust := snap.Trust()
+	switch {
+	case trust == nil:
+		return api.ClusterCA{}, enroll.ErrNoCA
+	case trust.Replacing():
+		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the CA is being replaced: wait until `muster tls ca status` no longer says so")
+	case len(e.Node.Datacenters()) > 1:
+		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "other datacenters share this CA, and would not learn the new one")
+	}
+	var outsiders []string
+	members, _ := e.Node.Members()
+	for _, m := range members {
+		if h, revoked := snap.HostNamed(m.Name); h == nil && !revoked && m.Status == gossip.Alive {
+			outsiders = append(outsiders, m.Name)
+		}
+	}
+	if len(outsiders) > 0 {
+		slices.Sort(outsiders)
+		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "these agents have not enrolled, and would not learn the new CA: %.200s. Enroll or stop them first", strings.Join(outsiders, ", "))
+	}
+	next, err := enroll.NewAuthority()
+	if err != nil {
+		return api.ClusterCA{}, err
+	}
+	return e.setTrust(ctx, trust.Replace(next), "the replacement of the CA has begun")
+}
+
+func (e *Enrolment) setTrust(ctx context.Context, t *enrolment.Trust, logLine string) (api.ClusterCA, error) {
+	if err := e.commit(ctx, &command.ChangeEnrolment{SetTrust: t}); err != nil {
+		return api.ClusterCA{}, err
+	}
+	e.Logger.Info(logLine, "generation", t.Generation)
+	return e.CA()
+}

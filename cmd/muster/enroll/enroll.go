@@ -1,0 +1,243 @@
+// Package enroll implements the commands that secure a cluster and admit hosts: init, enroll, invite and host.
+package enroll
+
+import (
+	"bufio"
+	"cmp"
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/enrolment"
+	"muster/cmd/muster/console"
+	"muster/consensus/certs"
+	"muster/consensus/enroll"
+)
+
+// commandSet implements the commands of this package.
+type commandSet struct{ *console.Console }
+
+// Commands returns the commands of this package.
+func Commands(c *console.Console) []*cli.Command {
+	s := &commandSet{c}
+	return []*cli.Command{s.initCommand(), s.enrollCommand(), s.inviteCommand(), s.hostCommand()}
+}
+
+func (s *commandSet) initCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "init",
+		Usage: "start a secured cluster with this host as its first server",
+		Description: "Gossip is encrypted, the server port needs certificates, and ACLs deny by default.\n" +
+			"Other hosts join with `muster enroll` and one of the invitations that init prints. It overwrites no cluster.",
+		Flags:  hostFlags(&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1"}),
+		Action: s.withHost(s.found),
+	}
+}
+
+func (s *commandSet) withHost(action func(*cli.Context, *host) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		h, err := openHost(c)
+		if err != nil {
+			return err
+		}
+		defer h.close()
+		return action(c, h)
+	}
+}
+
+// finish checks the configuration, prints a line about the host, and starts its agent.
+func (s *commandSet) finish(c *cli.Context, h *host, changed bool, format string) error {
+	cfg, err := h.configuration()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, format+"\n", cfg.NodeName, roleOf(cfg.Server), cfg.Datacenter)
+	return s.start(c.Context, h, &cfg, changed)
+}
+
+func roleOf(server bool) enrolment.Role {
+	if server {
+		return enrolment.Server
+	}
+	return enrolment.Client
+}
+
+func (s *commandSet) found(c *cli.Context, h *host) error {
+	cfg := &h.before
+	switch invitation, done := h.done(); {
+	case done && invitation == "":
+		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
+	case done || h.hasState():
+		return h.errHasState()
+	case len(cfg.Gossip.LAN.Join) > 0:
+		return fmt.Errorf("a file in %s names a cluster to join: remove retry_join there, or run `%s enroll`", h.conf.Name(), s.Name)
+	}
+	if err := cmp.Or(h.checkFresh(), catalog.ValidNodeName(cfg.NodeName)); err != nil {
+		return err
+	}
+	at := func(port int) string { return netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port)).String() }
+	key, keyPEM, err := certs.NewKey()
+	if err != nil {
+		return err
+	}
+	f, err := cfg.Issuer().Found(cfg.NodeName, key, at(cfg.Ports.Server))
+	if err != nil {
+		return err
+	}
+	gossipKey := make([]byte, 32)
+	rand.Read(gossipKey) // never fails
+	grant := enroll.Grant{Certificates: f.Certificates, Token: f.Token, Cluster: enroll.Cluster{
+		Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: acl.Mode{Enabled: true, DefaultDeny: true}.String(),
+		GossipKeys: [][]byte{gossipKey}, Join: []string{at(cfg.Ports.SerfLAN)},
+	}}
+	if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {
+		return err
+	}
+	if err := h.data.write(enroll.FoundingFile, f.File, 0o600); err != nil {
+		return err
+	}
+	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, ""); err != nil {
+		return err
+	}
+	if err := s.finish(c, h, true, "%s is the first %s of %s."); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, `
+Run "sudo %[1]s enroll" on each other host, and paste its invitation.
+
+For 2 more servers, within 1 hour:
+%[2]s
+
+For any number of clients, within 1 day. They may register any service:
+%[3]s
+
+The management token is in %[4]s. Keep a copy in a safe place.
+A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s
+A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s
+`, s.Name, f.Servers.Text(), f.Clients.Text(), filepath.Join(h.conf.Name(), console.ManagementTokenFile), enroll.PrometheusPolicy, enroll.UIPolicy)
+	return nil
+}
+
+func (s *commandSet) enrollCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "enroll",
+		Usage: "join a secured cluster with an invitation",
+		Description: "It asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
+			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing.",
+		Flags:  hostFlags(&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"}),
+		Action: s.withHost(s.enroll),
+	}
+}
+
+// readTicket never takes the invitation from an argument, which other users could see.
+func (s *commandSet) readTicket(c *cli.Context) (enroll.Ticket, error) {
+	text, err := s.Env("MUSTER_INVITATION"), error(nil)
+	in, isFile := s.Stdin.(*os.File)
+	switch file := cmp.Or(c.String("invitation-file"), s.Env("MUSTER_INVITATION_FILE")); {
+	case file != "":
+		text, err = s.ReadFile(file)
+	case text != "":
+	case isFile && term.IsTerminal(int(in.Fd())):
+		fmt.Fprint(s.Stderr, "Paste the invitation (it is not shown): ")
+		var line []byte
+		line, err = term.ReadPassword(int(in.Fd()))
+		fmt.Fprintln(s.Stderr)
+		text = string(line)
+	default:
+		if text, err = bufio.NewReader(s.Stdin).ReadString('\n'); errors.Is(err, io.EOF) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return enroll.Ticket{}, fmt.Errorf("read the invitation: %w", err)
+	}
+	return enroll.ParseTicket(text)
+}
+
+func (s *commandSet) enroll(c *cli.Context, h *host) error {
+	t, err := s.readTicket(c)
+	if err != nil {
+		return err
+	}
+	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: new(net.Dialer).DialContext}
+	server := h.before.Server
+	invitation, done := h.done()
+	if done || h.hasState() {
+		me.Node, me.CAs, server = h.before.NodeName, h.trusted(done), server || h.data.has("raft")
+	} else if err := h.checkFresh(); err != nil {
+		return err
+	}
+	sameCA := slices.ContainsFunc(me.CAs, func(ca *x509.Certificate) bool { return enroll.Fingerprint(ca) == t.CA })
+	switch {
+	case done && invitation == t.ID():
+		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed.")
+	case server && t.Role != enrolment.Server:
+		return errors.New("this host is a server by its files, and the invitation is for a client")
+	case done && sameCA && t.Node == "":
+		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`.")
+	case (done || h.hasState()) && (t.Node == "" || len(me.CAs) == 0):
+		return fmt.Errorf("%w. To enroll it in the same cluster, use `%s invite create -role %s -node %s`", h.errHasState(), s.Name, t.Role, me.Node)
+	}
+	pending := "tls/pending-" + t.ID() + ".pem"
+	var keyPEM []byte
+	if me.Key, keyPEM, err = h.pendingKey(pending); err != nil {
+		return err
+	}
+	grant, err := me.Enroll(c.Context, t)
+	if err != nil {
+		return err
+	}
+	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
+	if err := h.install(me.Node, t.Role, keyPEM, grant, t.ID()); err != nil {
+		return err
+	}
+	unused, _ := fs.Glob(h.data.FS(), "tls/pending-*.pem") // the pattern is valid
+	for _, name := range unused {
+		_ = h.data.Remove(name) // a leftover does no harm
+	}
+	return s.finish(c, h, true, "%s has enrolled as a %s of %s.")
+}
+
+// trusted returns the CAs of the cluster that this host belongs to, or nil if it has none.
+func (h *host) trusted(enrolled bool) []*x509.Certificate {
+	path := h.before.TLS.RPC.CAFile
+	if enrolled {
+		path = filepath.Join(h.data.Name(), caFile)
+	}
+	text, _ := os.ReadFile(path) // without CAs, the caller refuses to go on
+	cas, _ := certs.Parse(text)
+	return cas
+}
+
+// pendingKey returns the host's key for one invitation. It is saved before its first use, so that an interrupted
+// enrolment can be repeated.
+func (h *host) pendingKey(name string) (crypto.Signer, []byte, error) {
+	if text, err := h.data.ReadFile(name); err == nil {
+		if block, _ := pem.Decode(text); block != nil {
+			parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // a damaged key is replaced
+			if key, is := parsed.(crypto.Signer); is {
+				return key, text, nil
+			}
+		}
+	}
+	key, text, err := certs.NewKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	return key, text, h.data.write(name, text, 0o600)
+}

@@ -1,0 +1,99 @@
+//go:build unix
+
+package enroll
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"muster/catalog/acl"
+	"muster/cmd/internal/config"
+	"muster/cmd/muster/console"
+)
+
+// machine is a directory with a config directory and a data directory.
+type machine struct {
+	t   *testing.T
+	dir string
+}
+
+func newMachine(t *testing.T, files map[string]string) machine {
+	m := machine{t, t.TempDir()}
+	for name, text := range files {
+		path := filepath.Join(m.dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return m
+}
+
+// run runs a command, and checks its exit code and a part of its output.
+func (m machine) run(command, stdin string, code int, want string) string {
+	m.t.Helper()
+	var out bytes.Buffer
+	args := []string{"muster", command, "-config-dir", m.dir + "/conf", "-data-dir", m.dir + "/data", "-bind", "127.0.0.1", "-node", "n1"}
+	got := console.Program{Commands: Commands}.Run(m.t.Context(), args, strings.NewReader(stdin), &out, &out, func(string) string { return "" })
+	if got != code || !strings.Contains(out.String(), want) {
+		m.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, &out)
+	}
+	return out.String()
+}
+
+func TestInitWritesASecuredServer(t *testing.T) {
+	m := newMachine(t, nil)
+	m.run("init", "", 0, "n1 is the first server of dc1")
+	cfg, err := config.Load(config.LoadOptions{Paths: []string{m.dir + "/conf"}})
+	if err != nil || len(cfg.Warnings) > 0 {
+		t.Fatal(err, cfg.Warnings)
+	}
+	if rpc := cfg.TLS.RPC; !rpc.VerifyIncoming || !rpc.VerifyServerHostname || len(cfg.Gossip.Key) != 32 || cfg.ACL.Mode() != (acl.Mode{Enabled: true, DefaultDeny: true}) || cfg.Bootstrap {
+		t.Errorf("tls %+v, acl %v, gossip key %v, bootstrap %t", rpc, cfg.ACL.Mode(), cfg.Gossip.Key, cfg.Bootstrap)
+	}
+	for _, name := range []string{"conf/enrolment.json", "conf/tokens/host.token", "conf/tokens/management.token", "data/founding", "data/tls/agent-key.pem", "data/gossip/keyring.json"} {
+		if info, err := os.Stat(filepath.Join(m.dir, name)); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("%s: %v, %v", name, info, err)
+		}
+	}
+	before, _ := os.ReadFile(m.dir + "/data/founding")
+	m.run("init", "", 0, "nothing was changed")
+	if after, _ := os.ReadFile(m.dir + "/data/founding"); !bytes.Equal(before, after) {
+		t.Error("the second run made a new cluster")
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	first := newMachine(t, map[string]string{"conf/a.json": `{"ports": {"server": 1}}`})
+	clients := regexp.MustCompile(`muster1_\S+`).FindAllString(first.run("init", "", 0, ""), -1)[1]
+	for _, row := range []struct{ command, stdin, file, text, want string }{
+		{"init", "", "data/raft/log", "x", "holds the state of a cluster"},
+		{"init", "", "data/view/dc1", "x", "holds the state of a cluster"},
+		{"init", "", "conf/a.json", `{"retry_join": ["127.0.0.2"]}`, "names a cluster to join"},
+		{"init", "", "conf/z.json", `{"acl": {"default_policy": "allow"}}`, "overrides acl of enrolment.json"},
+		{"enroll", clients, "data/view/dc1", "x", "holds the state of a cluster"},
+		{"enroll", clients, "conf/a.json", `{"server": true}`, "the invitation is for a client"},
+		{"enroll", clients, "conf/a.json", `{"server": true, "bootstrap_expect": 3}`, "would start another cluster"},
+		{"enroll", clients[:100], "conf/a.json", `{}`, "incomplete or damaged"},
+		{"enroll", "", "conf/a.json", `{}`, "not an invitation"},
+	} {
+		newMachine(t, map[string]string{row.file: row.text}).run(row.command, row.stdin, 1, row.want)
+	}
+}
+
+func TestLinksDoNotLeadOutOfTheDataDirectory(t *testing.T) {
+	m := newMachine(t, map[string]string{"data/other": "", "elsewhere/other": ""})
+	if err := os.Symlink(m.dir+"/elsewhere", m.dir+"/data/tls"); err != nil {
+		t.Fatal(err)
+	}
+	m.run("init", "", 1, "escapes")
+	if files, _ := os.ReadDir(m.dir + "/elsewhere"); len(files) != 1 {
+		t.Errorf("files outside: %v", files)
+	}
+}

@@ -1,0 +1,325 @@
+package enroll
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog/acl"
+	"muster/catalog/client"
+	"muster/catalog/enrolment"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/config"
+	"muster/cmd/muster/console"
+	"muster/consensus/enroll"
+	"muster/consensus/gossip"
+)
+
+// packageDataDir is where the package's unit keeps the agent's state.
+const packageDataDir = "/var/lib/muster"
+
+// settingsFile is in the config directory.
+const settingsFile = "enrolment.json"
+
+// Files in the data directory. They are not in the config directory, because the agent replaces some of them.
+const (
+	caFile   = "tls/ca.pem"
+	certFile = "tls/agent.pem"
+	keyFile  = "tls/agent-key.pem"
+	// doneFile holds the ID of the invitation, or nothing on the first server. It is written last.
+	doneFile = "tls/invitation"
+)
+
+// settings is the content of settingsFile.
+type settings struct {
+	NodeName   string   `json:"node_name"`
+	Datacenter string   `json:"datacenter"`
+	Domain     string   `json:"domain"`
+	DataDir    string   `json:"data_dir"`
+	Bind       string   `json:"bind_addr,omitempty"`
+	Advertise  string   `json:"advertise_addr,omitempty"`
+	Server     bool     `json:"server"`
+	UI         bool     `json:"ui,omitempty"`
+	Join       []string `json:"retry_join"`
+	Encrypt    string   `json:"encrypt,omitempty"`
+	TLS        struct {
+		RPC struct {
+			CA       string `json:"ca_file"`
+			Cert     string `json:"cert_file"`
+			Key      string `json:"key_file"`
+			Incoming bool   `json:"verify_incoming"`
+			Outgoing bool   `json:"verify_outgoing"`
+			Hostname bool   `json:"verify_server_hostname"`
+		} `json:"internal_rpc"`
+	} `json:"tls"`
+	Enrolment struct {
+		Renew bool `json:"renew"`
+	} `json:"enrolment"`
+	ACL struct {
+		Enabled    bool   `json:"enabled"`
+		Policy     string `json:"default_policy"`
+		ReportOnly bool   `json:"report_only,omitempty"`
+		Tokens     struct {
+			Agent    string `json:"agent"`
+			Services string `json:"config_file_service_registration"`
+		} `json:"tokens"`
+	} `json:"acl"`
+}
+
+// hostFlags returns a command's own flags, followed by those that describe this host.
+func hostFlags(own ...cli.Flag) []cli.Flag {
+	return append(own,
+		&cli.StringFlag{Name: "config-dir", Usage: "write the configuration to `DIR`. With another one than the default, the agent is not started", Value: console.ConfigDir},
+		&cli.StringFlag{Name: "data-dir", Usage: "the agent's state is in `DIR`", DefaultText: packageDataDir + ", or with -config-dir its data_dir"},
+		&cli.StringFlag{Name: "node", Usage: "`NAME` of this node", DefaultText: "the host's name"},
+		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the host's private address"},
+		&cli.StringFlag{Name: "advertise", Usage: "`IP` address at which other agents reach this one", DefaultText: "-bind"},
+	)
+}
+
+// host is this machine, while init or enroll sets it up.
+type host struct {
+	conf, data *directory
+	// before is the configuration that the flags and the other files give.
+	before          config.Config
+	bind, advertise string // from the flags, or else from an earlier run
+}
+
+func openHost(c *cli.Context) (*host, error) {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(c.String("config-dir"))
+	if err != nil {
+		return nil, err
+	}
+	h := &host{}
+	if h.conf, err = openDirectory(dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := h.load(c); err != nil {
+		return nil, errors.Join(err, h.conf.Close())
+	}
+	return h, nil
+}
+
+func (h *host) close() {
+	_ = h.conf.Close() // every write is synced
+	_ = h.data.Close()
+}
+
+// load reads the configuration without settingsFile, whose certificates may be gone, and opens the data directory.
+func (h *host) load(c *cli.Context) error {
+	var earlier settings
+	if text, err := h.conf.ReadFile(settingsFile); err == nil {
+		_ = json.Unmarshal(text, &earlier) // an operator may have rewritten it with comments; it only supplies defaults
+	}
+	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
+	dataDir := cmp.Or(c.String("data-dir"), earlier.DataDir)
+	if h.conf.Name() == console.ConfigDir {
+		dataDir = cmp.Or(dataDir, packageDataDir)
+	}
+	o := config.LoadOptions{Flags: map[string]any{}}
+	for key, value := range map[string]string{
+		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "datacenter": c.String("datacenter"), "bind_addr": h.bind, "advertise_addr": h.advertise,
+		"encrypt": base64.StdEncoding.EncodeToString(make([]byte, 32)), // a public address needs a key, and the real one comes later
+	} {
+		if value != "" {
+			o.Flags[key] = value
+		}
+	}
+	entries, err := fs.ReadDir(h.conf.FS(), ".")
+	if err != nil {
+		return withSudoHint(err)
+	}
+	for _, e := range entries {
+		if name := e.Name(); config.IsConfigFile(name) && name != settingsFile && !e.IsDir() {
+			o.Paths = append(o.Paths, filepath.Join(h.conf.Name(), name))
+		}
+	}
+	if h.before, err = config.Load(o); err != nil {
+		return fmt.Errorf("the configuration cannot be used:\n%w", err)
+	}
+	if dataDir, err = filepath.Abs(h.before.DataDir); err != nil {
+		return err
+	}
+	if h.data, err = openDirectory(dataDir, 0o700); err != nil {
+		return err
+	}
+	info, err := h.data.Stat(".")
+	if err != nil {
+		return errors.Join(err, h.data.Close())
+	}
+	h.data.owner = agentOwner(info)
+	return nil
+}
+
+// done returns the content of doneFile, if an earlier run was completed.
+func (h *host) done() (invitation string, is bool) {
+	id, err := h.data.ReadFile(doneFile)
+	return string(id), err == nil && h.conf.has(settingsFile)
+}
+
+// hasState reports whether an agent of some cluster has used the data directory.
+func (h *host) hasState() bool { return h.data.has("raft") || h.data.has("view") }
+
+func (h *host) errHasState() error {
+	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. To start anew, stop the agent and empty that directory", h.data.Name())
+}
+
+// checkFresh refuses settings with which a new agent would start a cluster of its own.
+func (h *host) checkFresh() error {
+	if h.before.Bootstrap || h.before.BootstrapExpect > 0 {
+		return fmt.Errorf("a file in %s sets bootstrap or bootstrap_expect, which would start another cluster: remove that key", h.conf.Name())
+	}
+	return nil
+}
+
+// install writes a host's credentials and configuration.
+func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Grant, invitation string) error {
+	type file struct {
+		name string
+		data []byte
+	}
+	files := []file{{keyFile, key}, {certFile, []byte(g.Certificates.Cert)}, {caFile, g.Certificates.CAFile()}}
+	if len(g.Cluster.GossipKeys) > 0 {
+		ring, err := gossip.KeyringFile(g.Cluster.GossipKeys)
+		if err != nil {
+			return err
+		}
+		if files = append(files, file{"gossip/keyring.json", ring}); role == enrolment.Server {
+			files = append(files, file{"gossip-wan/keyring.json", ring})
+		}
+	}
+	for _, f := range files {
+		if err := h.data.write(f.name, f.data, 0o600); err != nil {
+			return err
+		}
+	}
+	if err := h.conf.write(console.HostTokenFile, []byte(g.Token+"\n"), 0o600); err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(h.settings(node, role, g), "", "  ")
+	if err != nil {
+		return err
+	}
+	forAgent, mode := *h.conf, fs.FileMode(0o600)
+	if h.data.owner != caller { // the agent reads it through its group
+		forAgent.owner, mode = owner{caller.uid, h.data.owner.gid}, 0o640
+	}
+	if err := forAgent.write(settingsFile, append(text, '\n'), mode); err != nil {
+		return err
+	}
+	return h.data.write(doneFile, []byte(invitation), 0o600)
+}
+
+func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settings {
+	s := settings{
+		NodeName: node, Datacenter: g.Cluster.Datacenter, Domain: g.Cluster.Domain, DataDir: h.data.Name(), Bind: h.bind, Advertise: h.advertise,
+		Server: role == enrolment.Server, UI: role == enrolment.Server, Join: g.Cluster.Join,
+	}
+	if len(g.Cluster.GossipKeys) > 0 {
+		s.Encrypt = base64.StdEncoding.EncodeToString(g.Cluster.GossipKeys[0])
+	}
+	rpc := &s.TLS.RPC
+	rpc.CA, rpc.Cert, rpc.Key = filepath.Join(s.DataDir, caFile), filepath.Join(s.DataDir, certFile), filepath.Join(s.DataDir, keyFile)
+	rpc.Incoming, rpc.Outgoing, rpc.Hostname, s.Enrolment.Renew = true, true, true, true
+	mode := acl.ParseMode(g.Cluster.ACL).Config()
+	s.ACL.Enabled, s.ACL.Policy, s.ACL.ReportOnly = mode.Enabled, mode.DefaultPolicy, mode.ReportOnly
+	s.ACL.Tokens.Agent, s.ACL.Tokens.Services = g.Token, g.Token
+	return s
+}
+
+// configuration returns what the agent will read. It fails if a later file undoes a setting that secures the agent.
+func (h *host) configuration() (config.Config, error) {
+	own := filepath.Join(h.conf.Name(), settingsFile)
+	got, err := config.Load(config.LoadOptions{Paths: []string{h.conf.Name()}})
+	if err != nil {
+		return got, fmt.Errorf("the configuration cannot be used. Correct it, and run this command again:\n%w", err)
+	}
+	want, err := config.Load(config.LoadOptions{Paths: []string{h.conf.Name(), own}})
+	if err != nil {
+		return got, err
+	}
+	var undone []string
+	for key, same := range map[string]bool{
+		"node_name": got.NodeName == want.NodeName, "datacenter": got.Datacenter == want.Datacenter, "server": got.Server == want.Server,
+		"encrypt": bytes.Equal(got.Gossip.Key, want.Gossip.Key), "tls": got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
+	} {
+		if !same {
+			undone = append(undone, key)
+		}
+	}
+	if len(undone) > 0 {
+		slices.Sort(undone)
+		return got, fmt.Errorf("another file in %s overrides %s of %s. Remove these keys there, and run this command again", h.conf.Name(), strings.Join(undone, ", "), settingsFile)
+	}
+	return got, nil
+}
+
+// readyTimeout is how long a new agent may take to reach the cluster.
+const readyTimeout = 30 * time.Second
+
+// start starts the package's service and waits until the agent has the catalog. Without that service it prints how to
+// run the agent. changed restarts an agent that is running.
+func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, changed bool) error {
+	if h.conf.Name() != console.ConfigDir || h.data.Name() != packageDataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
+		fmt.Fprintf(s.Stdout, "Start the agent with: %s agent -config-dir %s\n", s.Name, h.conf.Name())
+		if h.conf.Name() != console.ConfigDir {
+			fmt.Fprintf(s.Stdout, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))
+		}
+		return nil
+	}
+	verb := "start"
+	if changed {
+		verb = "restart"
+	}
+	if err := errors.Join(systemctl(ctx, "enable", "muster"), systemctl(ctx, verb, "muster")); err != nil {
+		return fmt.Errorf("%w\nSee `journalctl -u muster`, and run this command again", err)
+	}
+	if err := awaitReady(ctx); err != nil {
+		return fmt.Errorf("the agent runs, but has not reached the cluster: check that firewalls let port %d through, TCP and UDP, in both directions. `sudo %s doctor` says more (%w)",
+			cfg.Ports.SerfLAN, s.Name, err)
+	}
+	fmt.Fprintln(s.Stdout, "The agent runs.")
+	return nil
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// controlSocket is where the package's unit has the agent report its readiness.
+const controlSocket = "/run/muster/control.sock"
+
+func awaitReady(ctx context.Context) error {
+	if _, err := os.Stat(controlSocket); err != nil {
+		return nil // a drop-in has moved it, and systemd has seen the agent start
+	}
+	agent, err := client.New(client.Config{Addr: "unix://" + controlSocket})
+	if err != nil {
+		return err
+	}
+	defer agent.Close()
+	for began := time.Now(); ; {
+		if err = agent.Ready(ctx); err == nil || time.Since(began) > readyTimeout || wait.Sleep(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package enroll
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/enrolment"
+	"muster/cmd/muster/console"
+)
+
+func (s *commandSet) inviteCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "invite",
+		Usage: "manage the invitations with which hosts enroll",
+		Subcommands: []*cli.Command{
+			{
+				Name: "create", Usage: "create an invitation, and print it",
+				Description: "Only the invitation goes to standard output. The servers cannot show it again.",
+				Flags: console.AgentFlags(
+					&cli.StringFlag{Name: "role", Usage: "`ROLE` of its hosts: client or server", Value: "client"},
+					&cli.DurationFlag{Name: "ttl", Usage: "valid for `TIME`", DefaultText: "24h, for servers 1h"},
+					&cli.IntFlag{Name: "uses", Usage: "for `N` hosts; 0 means any number", DefaultText: "0, for servers 2"},
+					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable)", DefaultText: "any service"},
+					&cli.StringFlag{Name: "node", Usage: "for one host, which takes over the node `NAME`; a host that has enrolled under it is revoked then"},
+					console.FormatFlag(),
+				),
+				Action: s.AgentAction(s.createInvitation),
+			},
+			{Name: "list", Usage: "list the invitations", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listInvitations)},
+			{
+				Name: "revoke", Usage: "end an invitation; hosts that have used it stay", ArgsUsage: "ID",
+				Flags: console.AgentFlags(), Action: s.withArgument(s.revokeInvitation),
+			},
+		},
+	}
+}
+
+// withArgument returns the action for a command that takes one argument and needs a client for the agent.
+func (s *commandSet) withArgument(action func(*cli.Context, *client.Client, string) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if err := console.CheckArgs(c, 1, 1); err != nil {
+			return err
+		}
+		agent, err := s.Agent(c)
+		if err != nil {
+			return err
+		}
+		return action(c, agent, c.Args().First())
+	}
+}
+
+func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) error {
+	r := api.InvitationRequest{Role: c.String("role"), TTL: c.Duration("ttl"), Node: c.String("node"), Services: c.StringSlice("service")}
+	if c.IsSet("ttl") && r.TTL <= 0 {
+		return console.Usagef(c, "-ttl %v is not positive", r.TTL)
+	}
+	if c.IsSet("uses") {
+		r.Uses = new(c.Int("uses"))
+	}
+	i, err := agent.Invite(c.Context, r)
+	if err != nil {
+		return err
+	}
+	return s.Show(c, i, func(w io.Writer) {
+		fmt.Fprintf(s.Stderr, "Invitation %s: role %s, uses %s, services %s, until %s\n", i.ID, i.Role, usesOf(i), servicesOf(i), formatTime(i.Expires))
+		fmt.Fprintln(w, i.Text)
+	})
+}
+
+func usesOf(i api.Invitation) string {
+	if i.MaxUses == 0 {
+		return strconv.Itoa(i.Uses) + "/any"
+	}
+	return fmt.Sprintf("%d/%d", i.Uses, i.MaxUses)
+}
+
+func servicesOf(i api.Invitation) string { return cmp.Or(strings.Join(i.Services, ","), "any") }
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func (s *commandSet) listInvitations(c *cli.Context, agent *client.Client) error {
+	all, err := agent.Invitations(c.Context)
+	if err != nil {
+		return err
+	}
+	return s.Show(c, all, func(w io.Writer) {
+		rows := [][]string{{"ID", "Role", "State", "Uses", "Expires", "Node", "Services"}}
+		for _, i := range all {
+			rows = append(rows, []string{i.ID, i.Role, i.State, usesOf(i), formatTime(i.Expires), cmp.Or(i.Node, "any"), servicesOf(i)})
+		}
+		console.Table(w, rows)
+	})
+}
+
+func (s *commandSet) revokeInvitation(c *cli.Context, agent *client.Client, id string) error {
+	if err := agent.RevokeInvitation(c.Context, id); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "The invitation %s is revoked. `%s host list` shows the hosts that have used it.\n", id, s.Name)
+	return nil
+}
+
+func (s *commandSet) hostCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "host",
+		Usage: "list and revoke enrolled hosts",
+		Subcommands: []*cli.Command{
+			{Name: "list", Usage: "list the enrolled hosts", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listHosts)},
+			{
+				Name: "revoke", Usage: "end a host's certificate and token, and remove its node", ArgsUsage: "NODE",
+				Flags: console.AgentFlags(console.YesFlag()), Action: s.withArgument(s.revokeHost),
+			},
+		},
+	}
+}
+
+func (s *commandSet) listHosts(c *cli.Context, agent *client.Client) error {
+	all, err := agent.EnrolledHosts(c.Context)
+	if err != nil {
+		return err
+	}
+	return s.Show(c, all, func(w io.Writer) {
+		rows := [][]string{{"Node", "Role", "State", "Enrolled", "Invitation"}}
+		for _, h := range all {
+			state := "active"
+			if h.Revoked {
+				state = "revoked"
+			}
+			rows = append(rows, []string{h.Node, h.Role, state, formatTime(h.Enrolled), cmp.Or(h.Invitation, "-")})
+		}
+		console.Table(w, rows)
+	})
+}
+
+func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node string) error {
+	if err := s.Confirm(c, fmt.Sprintf("This locks %s out, and removes its services.", node)); err != nil {
+		return err
+	}
+	if err := stepDown(c, agent, node); err != nil {
+		return err
+	}
+	h, err := agent.RevokeHost(c.Context, node)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, `%[2]s is revoked: its certificate and its token no longer work.
+It still has the gossip key, with which it can take instances out of DNS. Stop its agent, run "%[1]s force-leave %[2]s", and replace the key:
+  NEW=$(%[1]s keygen); %[1]s keyring -install "$NEW"; %[1]s keyring -use "$NEW"
+  %[1]s keyring -list; %[1]s keyring -remove OLD
+`, s.Name, h.Node)
+	if h.Role == string(enrolment.Server) {
+		fmt.Fprintf(s.Stdout, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
+	}
+	return nil
+}
+
+// stepDown moves the leadership to another server if node has it, because the leader does not revoke itself.
+func stepDown(c *cli.Context, agent *client.Client, node string) error {
+	raft, err := agent.RaftConfiguration(c.Context, client.Query{})
+	if err != nil {
+		return err
+	}
+	leads := slices.ContainsFunc(raft.Servers, func(s api.RaftPeer) bool { return s.Leader && strings.EqualFold(s.Node, node) })
+	if !leads || len(raft.Servers) == 1 {
+		return nil
+	}
+	if err := agent.TransferLeader(c.Context, "", ""); err != nil {
+		return fmt.Errorf("%s is the leader, and must hand that over first: %w", node, err)
+	}
+	return nil
+}

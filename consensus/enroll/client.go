@@ -1,0 +1,170 @@
+package enroll
+
+import (
+	"context"
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/pkg/wait"
+	"muster/consensus/certs"
+	"muster/consensus/transport"
+)
+
+// Dial opens a TCP connection.
+type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// client talks to the servers of one cluster.
+type client struct {
+	dial Dial
+	name string   // in the certificates of servers
+	cas  []string // fingerprints of the trusted CAs
+	own  *tls.Certificate
+}
+
+const (
+	connectTimeout = 3 * time.Second
+	// leaderTimeout is how long an enrolment waits for the cluster to have a leader.
+	leaderTimeout = 20 * time.Second
+)
+
+// Host is a machine that wants to enroll.
+type Host struct {
+	Node string
+	Key  crypto.Signer
+	// CAs are those that the host trusts already, as a member of a cluster. If it is set, the servers must prove that
+	// they hold one of these, instead of the ticket's.
+	CAs  []*x509.Certificate
+	Dial Dial
+}
+
+// Enroll presents a ticket to its servers. It may be repeated with the same key.
+func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
+	own, err := selfSigned(h.Key)
+	if err != nil {
+		return Grant{}, err
+	}
+	c := client{dial: h.Dial, name: t.Name, cas: []string{t.CA}, own: own}
+	if len(h.CAs) > 0 {
+		c.cas = fingerprints(h.CAs)
+	}
+	q := request{Secret: t.Secret, Node: h.Node, Role: t.Role}
+	for began := time.Now(); ; {
+		r, err := c.askLeader(ctx, t.Servers, q)
+		if err == nil {
+			return r.Grant, r.Certificates.check(KeyOf(own.Leaf))
+		}
+		if r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, 500*time.Millisecond) != nil {
+			return Grant{}, err
+		}
+	}
+}
+
+// askLeader asks the first server that answers, and then the leader if that is another one.
+func (c client) askLeader(ctx context.Context, servers []string, q request) (reply, error) {
+	var errs []error
+	for _, addr := range servers {
+		r, err := c.ask(ctx, addr, q)
+		if r.Leader != "" {
+			r, err = c.ask(ctx, r.Leader, q)
+			if err != nil && r.Error == "" { // the leader may just have failed
+				r.Code = catalog.Unavailable
+				return r, err
+			}
+		}
+		if err == nil || r.Error != "" {
+			return r, err
+		}
+		errs = append(errs, err)
+	}
+	return reply{}, errors.Join(errs...)
+}
+
+// ask sends one request. If the server refuses it, the reply has the error too.
+func (c client) ask(ctx context.Context, addr string, q request) (r reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	defer cancel()
+	connectCtx, connected := context.WithTimeout(ctx, connectTimeout)
+	raw, err := c.dial(connectCtx, "tcp", addr)
+	connected()
+	if err != nil {
+		return r, fmt.Errorf("cannot reach %s: check that the server runs, and that firewalls let TCP through to this port (%w)", addr, err)
+	}
+	defer raw.Close()
+	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+	var untrusted error
+	conn := tls.Client(raw, &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: c.cas,
+		InsecureSkipVerify: true, // VerifyConnection does all the verification
+		VerifyConnection: func(s tls.ConnectionState) error {
+			untrusted = c.verify(s.PeerCertificates, time.Now())
+			return untrusted
+		},
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.own, nil },
+	})
+	if _, err = raw.Write([]byte{transport.ProtoEnroll}); err == nil {
+		err = json.NewEncoder(conn).Encode(q) // after the handshake
+	}
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(conn, maxReplyBytes)).Decode(&r)
+	}
+	switch {
+	case untrusted != nil:
+		return r, fmt.Errorf("%s: %w", addr, untrusted)
+	case err != nil:
+		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
+	case r.Error != "":
+		return r, catalog.Errorf(r.Code, "%s", r.Error)
+	}
+	return r, nil
+}
+
+// verify checks what [Issuer.proof] returns.
+func (c client) verify(chain []*x509.Certificate, now time.Time) error {
+	leaf, ca := chain[0], chain[len(chain)-1]
+	if !slices.Contains(c.cas, Fingerprint(ca)) {
+		return errors.New("this server belongs to another cluster: its CA is not the expected one, so nothing was sent to it")
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(ca)
+	serverTime := certs.IssuedAt(leaf)
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: serverTime}); err != nil {
+		return fmt.Errorf("the server's certificate: %w", err)
+	}
+	if !slices.Contains(leaf.DNSNames, c.name) {
+		return fmt.Errorf("the certificate is not that of %s", c.name)
+	}
+	if off := now.Sub(serverTime); off.Abs() > certs.Skew {
+		return fmt.Errorf("the clocks differ by %v: it is %s here, and %s on the server. Set the wrong one, for example with `timedatectl set-ntp true`",
+			off.Abs().Round(time.Second), now.UTC().Format(time.RFC3339), serverTime.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+func fingerprints(cas []*x509.Certificate) []string {
+	out := make([]string, len(cas))
+	for i, ca := range cas {
+		out[i] = Fingerprint(ca)
+	}
+	return out
+}
+
+// selfSigned returns a certificate whose only use is to prove a key in a handshake.
+func selfSigned(key crypto.Signer) (*tls.Certificate, error) {
+	t := &x509.Certificate{NotBefore: time.Now(), NotAfter: time.Now()}
+	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
+	if err != nil {
+		return nil, fmt.Errorf("sign with the host's key: %w", err)
+	}
+	leaf, err := x509.ParseCertificate(der)
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
+}

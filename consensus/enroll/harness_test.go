@@ -1,0 +1,223 @@
+package enroll
+
+import (
+	"bytes"
+	"context"
+	"crypto"
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+	"muster/catalog/pkg/memnet"
+	"muster/catalog/state"
+	"muster/consensus/certs"
+	"muster/consensus/gossip"
+	"muster/consensus/transport"
+)
+
+const serverAddr = "10.0.0.1:8300"
+
+// cluster is a founded cluster of one server, with a real server port on a virtual network. Use it within synctest.
+type cluster struct {
+	t        *testing.T
+	state    *state.State
+	issuer   Issuer
+	founding Founding
+	first    *host // the server
+	mux      *transport.Mux
+	dial     Dial // from another machine
+	follower atomic.Bool
+	mu       sync.Mutex // held while a command is applied
+}
+
+// host is an enrolled machine with its files.
+type host struct {
+	key   crypto.Signer
+	token string
+	store *certs.Store
+	cfg   certs.Config
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func newKey() (crypto.Signer, []byte) {
+	key, text, err := certs.NewKey()
+	return must(key, err), text
+}
+
+func newCluster(t *testing.T) *cluster {
+	network := memnet.New(1)
+	server, other := network.AddHost(netip.MustParseAddr("10.0.0.1")).Start(), network.AddHost(netip.MustParseAddr("10.0.0.2")).Start()
+	c := &cluster{t: t, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: "dc1", Domain: "consul."}}
+	c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return other.Dial(ctx, new(net.Dialer), network, addr)
+	}
+	key, keyPEM := newKey()
+	c.founding = must(c.issuer.Found("s1", key, serverAddr))
+	c.apply(&command.SetLevel{Level: catalog.Level})
+	path := filepath.Join(t.TempDir(), FoundingFile)
+	c.check(os.WriteFile(path, c.founding.File, 0o600))
+	c.check(CommitFounding(t.Context(), path, c, c.state.Snapshot))
+	if _, err := os.Stat(path); err == nil {
+		t.Error("the founding file, which holds the CA's key, is still there")
+	}
+	c.first = c.install(key, keyPEM, Grant{Certificates: c.founding.Certificates, Token: c.founding.Token})
+	c.mux = must(transport.Listen(transport.Config{Addr: serverAddr, Network: server, TLS: c.first.store, CheckPeer: func(s tls.ConnectionState) error {
+		if err := c.first.store.CheckIssuer(s.PeerCertificates); err != nil {
+			return err
+		}
+		return CheckPeer(c.state.Snapshot(), s.PeerCertificates[0])
+	}}))
+	s := &Server{
+		Raft: c, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
+		Cluster: func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
+	}
+	port, rpc := c.mux.Layer(transport.ProtoEnroll), c.mux.Layer(transport.ProtoRPC)
+	c.mux.Start()
+	c.run(func(ctx context.Context) { s.Serve(ctx, port) })
+	c.run(func(context.Context) {
+		for conn, err := rpc.Accept(); err == nil; conn, err = rpc.Accept() {
+			_, _ = conn.Write([]byte{1}) // tells the peer that it was admitted
+		}
+	})
+	t.Cleanup(func() { c.mux.Close() })
+	return c
+}
+
+// run runs f until the test ends.
+func (c *cluster) run(f func(context.Context)) {
+	var work sync.WaitGroup
+	work.Go(func() { f(c.t.Context()) })
+	c.t.Cleanup(func() {
+		c.mux.Close()
+		work.Wait()
+	})
+}
+
+func (c *cluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// refused fails the test unless the error contains a text.
+func (c *cluster) refused(err error, want string) {
+	c.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		c.t.Fatalf("got the error %v, want %q", err, want)
+	}
+}
+
+func (c *cluster) IsLeader() bool { return !c.follower.Load() }
+func (c *cluster) Leader() string { return "" }
+
+// Apply passes the command through its encoding, as raft does.
+func (c *cluster) Apply(_ context.Context, cmd command.Command) (command.Result, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.Apply(c.state.Applied()+1, must(command.Decode(must(command.Encode(cmd)))))
+}
+
+func (c *cluster) apply(cmd command.Command) {
+	c.t.Helper()
+	_, err := c.Apply(c.t.Context(), cmd)
+	c.check(err)
+}
+
+// invite creates an invitation that is valid for an hour.
+func (c *cluster) invite(i enrolment.Invitation) Ticket {
+	i.Created = time.Now().UTC()
+	i.Expires = i.Created.Add(time.Hour)
+	ticket := must(Invite(&i, c.state.Snapshot().Trust(), c.issuer.ServerName(), []string{serverAddr}))
+	c.apply(&command.ChangeEnrolment{Invite: &i})
+	return must(ParseTicket(ticket.Text()))
+}
+
+func (c *cluster) enroll(node string, t Ticket) (*host, error) {
+	key, keyPEM := newKey()
+	g, err := Host{Node: node, Key: key, Dial: c.dial}.Enroll(c.t.Context(), t)
+	if err != nil {
+		return nil, err
+	}
+	return c.install(key, keyPEM, g), nil
+}
+
+func (c *cluster) install(key crypto.Signer, keyPEM []byte, g Grant) *host {
+	dir := c.t.TempDir()
+	cfg := certs.Config{
+		CAFile: dir + "/ca.pem", CertFile: dir + "/agent.pem", KeyFile: dir + "/key.pem", VerifyIncoming: true, VerifyServerHostname: true, Datacenter: "dc1", Domain: "consul",
+	}
+	for path, data := range map[string][]byte{cfg.CAFile: g.Certificates.CAFile(), cfg.CertFile: []byte(g.Certificates.Cert), cfg.KeyFile: keyPEM} {
+		c.check(os.WriteFile(path, data, 0o600))
+	}
+	return &host{key: key, token: g.Token, cfg: cfg, store: must(certs.New(cfg))}
+}
+
+// renewer returns a host's renewer. It knows the state only on the server, and sees the server's generation in gossip.
+func (c *cluster) renewer(h *host) *Renewer {
+	cfg := RenewerConfig{
+		Store: h.store, CAFile: h.cfg.CAFile, CertFile: h.cfg.CertFile, Files: new(sync.Mutex), Installed: func() {},
+		Issuer: func() Issuer { return c.issuer }, Snapshot: state.New().Snapshot, Servers: func() []string { return []string{serverAddr} },
+		Members: func() ([]gossip.Member, <-chan struct{}) {
+			changed := c.state.Snapshot().TrustChanged()
+			return []gossip.Member{member("s1", c.state.Snapshot().Trust().Generation)}, changed
+		},
+		Dial: c.dial, Logger: slog.New(slog.DiscardHandler),
+	}
+	if h == c.first {
+		cfg.Snapshot, cfg.Servers, cfg.Installed = c.state.Snapshot, func() []string { return nil }, c.mux.Recheck
+	}
+	return must(NewRenewer(cfg))
+}
+
+func (c *cluster) renew(h *host) error {
+	return c.renewer(h).renew(c.t.Context(), h.store.Own().Leaf, 0, true)
+}
+
+// connect opens an ordinary connection to the server port, and waits until the server has admitted it.
+func (c *cluster) connect(h *host) (net.Conn, error) {
+	d := transport.NewDialer(transport.Config{TLS: h.store, Dial: c.dial})
+	c.t.Cleanup(func() { d.Close() })
+	conn, err := d.Dial(serverAddr, time.Second)
+	if err == nil {
+		_, err = conn.Read(make([]byte, 1))
+	}
+	return conn, err
+}
+
+func (c *cluster) admits(h *host) bool {
+	_, err := c.connect(h)
+	return err == nil
+}
+
+func (c *cluster) snapshot() []byte {
+	var b bytes.Buffer
+	c.check(c.state.Snapshot().Persist(&b))
+	return b.Bytes()
+}
+
+// restore restores a snapshot as a leader does, and then reloads the state as a restart does.
+func (c *cluster) restore(saved []byte) {
+	var merged bytes.Buffer
+	index := must(state.Inspect(bytes.NewReader(saved), nil)).Index
+	c.check(c.state.Snapshot().CarryEnrolment(&merged, bytes.NewReader(saved), index))
+	c.check(c.state.RestoreAs(&merged, c.state.Applied()+100, c.state.Snapshot().History()))
+	c.check(c.state.Restore(bytes.NewReader(c.snapshot())))
+}

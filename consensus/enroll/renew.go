@@ -1,0 +1,200 @@
+package enroll
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
+	"muster/consensus/certs"
+	"muster/consensus/gossip"
+)
+
+// Tag is the gossip tag with the generation of an enrolled agent's certificates.
+const Tag = "ca"
+
+func generationOf(m gossip.Member) uint64 {
+	n, _ := strconv.ParseUint(m.Tags[Tag], 10, 64) // 0 without the tag
+	return n
+}
+
+// RenewerConfig configures a Renewer. All fields are required.
+type RenewerConfig struct {
+	Store            *certs.Store
+	CAFile, CertFile string
+	// Files is held while the files are replaced and read again.
+	Files sync.Locker
+	// Installed is called when the store has a new generation.
+	Installed func()
+	Issuer    func() Issuer
+	// Snapshot returns this agent's state. A server renews from it, without asking another.
+	Snapshot func() *state.Snapshot
+	Members  func() ([]gossip.Member, <-chan struct{})
+	Servers  func() []string // host:port of the server ports
+	Dial     Dial
+	Logger   *slog.Logger
+}
+
+// Renewer keeps the certificates of an enrolled agent up to date.
+type Renewer struct {
+	cfg        RenewerConfig
+	generation atomic.Uint64
+	changes    notify.Notifier
+}
+
+// NewRenewer returns a renewer for the files that the store has loaded.
+func NewRenewer(cfg RenewerConfig) (*Renewer, error) {
+	file, err := os.ReadFile(cfg.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("ca_file: %w", err)
+	}
+	r := &Renewer{cfg: cfg}
+	r.generation.Store(generationIn(file))
+	return r, nil
+}
+
+// Generation returns the generation in use, and a channel that closes when it changes.
+func (r *Renewer) Generation() (uint64, <-chan struct{}) {
+	changed := r.changes.Changed()
+	return r.generation.Load(), changed
+}
+
+const (
+	// minPause separates two attempts.
+	minPause = 250 * time.Millisecond
+	// maxFloor is the longest pause after a failure that a change of members cannot end.
+	maxFloor = 5 * time.Second
+	// maxPause limits every wait, because timers stand still while a machine is suspended.
+	maxPause = time.Minute
+)
+
+// Run renews after a quarter of the certificate's lifetime, and whenever a server has a newer generation, until ctx
+// ends.
+func (r *Renewer) Run(ctx context.Context) {
+	backoff := wait.Backoff{Min: minPause, Max: maxPause}
+	failures := throttle.Log{Interval: time.Minute, MaxInterval: time.Hour}
+	for ctx.Err() == nil {
+		trustChanged := r.cfg.Snapshot().TrustChanged()
+		members, membersChanged := r.cfg.Members()
+		own, wanted := r.cfg.Store.Own().Leaf, r.newest(members)
+		issued := certs.IssuedAt(own)
+		pause := time.Until(issued.Add(own.NotAfter.Sub(issued) / 4))
+		if pause <= 0 || wanted > r.generation.Load() {
+			if err := r.renew(ctx, own, wanted, pause <= 0); err == nil {
+				backoff.Reset()
+				pause = 0
+			} else if pause = backoff.Next(); ctx.Err() == nil && failures.Allow() {
+				r.cfg.Logger.Warn("cannot renew the certificate, trying again", "expires", own.NotAfter.UTC().Format(time.RFC3339), "error", err)
+			}
+			floor := min(max(pause, minPause), maxFloor)
+			_ = wait.Sleep(ctx, floor)
+			pause -= floor
+		}
+		select {
+		case <-ctx.Done():
+		case <-trustChanged:
+		case <-membersChanged:
+		case <-time.After(min(pause, maxPause)):
+		}
+	}
+}
+
+// newest returns the highest generation that a server is known to have.
+func (r *Renewer) newest(members []gossip.Member) (n uint64) {
+	if trust := r.cfg.Snapshot().Trust(); trust != nil {
+		n = trust.Generation
+	}
+	for _, m := range members {
+		if m.Server && m.Status == gossip.Alive {
+			n = max(n, generationOf(m))
+		}
+	}
+	return n
+}
+
+// renew installs certificates of the wanted generation. If no server has that, it takes the newest that it was offered.
+// It never goes back to an older generation, and takes the same one only if the certificate is due.
+func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint64, due bool) error {
+	var best Certificates
+	var errs []error
+	offer := func(c Certificates, err error) {
+		if err == nil {
+			err = c.check(KeyOf(own))
+		}
+		if err != nil {
+			errs = append(errs, err)
+		} else if c.Generation > best.Generation {
+			best = c
+		}
+	}
+	have := r.generation.Load()
+	wanted = max(wanted, have, 1)
+	if snap := r.cfg.Snapshot(); snap.Trust() != nil {
+		offer(r.cfg.Issuer().Renew(snap, own))
+	}
+	servers := r.cfg.Servers()
+	for _, i := range rand.Perm(len(servers)) {
+		if best.Generation < wanted {
+			offer(r.ask(ctx, servers[i]))
+		}
+	}
+	if best.Generation > have || due && best.Generation == max(have, 1) {
+		if err := r.install(best); err != nil {
+			return err
+		}
+	}
+	if best.Generation >= wanted {
+		return nil
+	}
+	if len(errs) == 0 {
+		return fmt.Errorf("no server with generation %d of the CA is known yet", wanted)
+	}
+	return errors.Join(errs...)
+}
+
+func (r *Renewer) ask(ctx context.Context, server string) (Certificates, error) {
+	file, err := os.ReadFile(r.cfg.CAFile)
+	if err != nil {
+		return Certificates{}, err
+	}
+	cas, err := certs.Parse(file)
+	if err != nil {
+		return Certificates{}, fmt.Errorf("%s: %w", r.cfg.CAFile, err)
+	}
+	c := client{dial: r.cfg.Dial, name: r.cfg.Issuer().ServerName(), cas: fingerprints(cas), own: r.cfg.Store.Own()}
+	answer, err := c.ask(ctx, server, request{Renew: true})
+	return answer.Certificates, err
+}
+
+// install replaces the files. The CA file comes last: after a crash in between, its old generation causes a renewal.
+func (r *Renewer) install(c Certificates) error {
+	r.cfg.Files.Lock()
+	defer r.cfg.Files.Unlock()
+	if err := atomicfile.Publish(r.cfg.CertFile, []byte(c.Cert)); err != nil {
+		return err
+	}
+	if err := atomicfile.Publish(r.cfg.CAFile, c.CAFile()); err != nil {
+		return err
+	}
+	if err := r.cfg.Store.Reload(); err != nil {
+		return err
+	}
+	r.cfg.Logger.Info("certificate renewed", "expires", r.cfg.Store.Expiry().UTC().Format(time.RFC3339), "generation", c.Generation)
+	if r.generation.Swap(c.Generation) != c.Generation {
+		r.cfg.Installed()
+		r.changes.Notify()
+	}
+	return nil
+}

@@ -1,0 +1,228 @@
+package enroll
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/time/rate"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/state"
+)
+
+// request is what a host sends after the handshake.
+type request struct {
+	Renew  bool           `json:",omitempty"` // the other fields are for enrolment
+	Secret string         `json:",omitempty"`
+	Node   string         `json:",omitempty"`
+	Role   enrolment.Role `json:",omitempty"`
+}
+
+// reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
+type reply struct {
+	Grant
+	Error  string       `json:",omitempty"`
+	Code   catalog.Code `json:",omitempty"`
+	Leader string       `json:",omitempty"` // where to ask instead
+}
+
+// Grant is what a host gets when it enrolls.
+type Grant struct {
+	Certificates Certificates `json:",omitzero"`
+	Token        string       `json:",omitempty"`
+	Cluster      Cluster      `json:",omitzero"`
+}
+
+// Cluster holds the settings that a new host needs.
+type Cluster struct {
+	Datacenter, Domain string
+	ACL                string   // see [acl.Mode.String]
+	GossipKeys         [][]byte // the first one encrypts
+	Join               []string // gossip addresses of the servers
+}
+
+const (
+	// exchangeTimeout limits a whole connection.
+	exchangeTimeout = 10 * time.Second
+	maxRequestBytes = 4 << 10
+	maxReplyBytes   = 256 << 10
+)
+
+// Raft is this server's member of the cluster.
+type Raft interface {
+	IsLeader() bool
+	// Leader returns the leader's host:port, or "".
+	Leader() string
+	// Apply commits a command if this server leads.
+	Apply(context.Context, command.Command) (command.Result, error)
+}
+
+// Server enrolls hosts and renews their certificates. All exported fields are required.
+type Server struct {
+	Raft     Raft
+	Snapshot func() *state.Snapshot
+	Issuer   func() Issuer
+	Cluster  func() Cluster
+	Logger   *slog.Logger
+
+	failures failures
+	refusals throttle.Log // by address
+}
+
+// Serve answers the connections of a listener until ctx ends. It closes the listener, which must close them too.
+func (s *Server) Serve(ctx context.Context, ln net.Listener) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
+	for {
+		conn, err := ln.Accept()
+		if err != nil { // a layer of the server port fails only when it is closed
+			return
+		}
+		work.Go(func() {
+			defer conn.Close()
+			source, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+			if err := s.serve(ctx, conn, source); err != nil && ctx.Err() == nil {
+				s.logRefusal(source, err)
+			}
+		})
+	}
+}
+
+func (s *Server) logRefusal(source string, err error) {
+	if suppressed, ok := s.refusals.AllowKey(source); ok {
+		s.Logger.Warn("enrolment or renewal refused", "remote", source, "reason", err, "unlogged_before", suppressed)
+	}
+}
+
+// serve answers one request, and returns why it was refused.
+func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	defer cancel()
+	_ = raw.SetDeadline(time.Now().Add(exchangeTimeout)) // fails only on a closed connection
+	conn := tls.Server(raw, &tls.Config{
+		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
+		ClientAuth: tls.RequireAnyClientCert, // the handshake proves the key, and nothing more
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return s.Issuer().proof(s.Snapshot().Trust(), hello.SupportedProtos)
+		},
+	})
+	var q request
+	if err := json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&q); err != nil {
+		return fmt.Errorf("no request: %w", err)
+	}
+	r, err := s.answer(ctx, q, conn.ConnectionState().PeerCertificates[0], source)
+	if err != nil {
+		r = reply{Error: err.Error(), Code: catalog.CodeOf(err)}
+	}
+	_ = json.NewEncoder(conn).Encode(r) // a host that gets no reply asks again
+	return err
+}
+
+func (s *Server) answer(ctx context.Context, q request, peer *x509.Certificate, source string) (r reply, err error) {
+	switch {
+	case q.Renew:
+		r.Certificates, err = s.Issuer().Renew(s.Snapshot(), peer)
+		return r, err
+	case !s.Raft.IsLeader():
+		return reply{Error: "the cluster has no leader: run `muster doctor` on a server", Code: catalog.Unavailable, Leader: s.Raft.Leader()}, nil
+	case s.failures.exhausted(source):
+		return r, catalog.Errorf(catalog.Denied, "too many attempts from %s have failed: wait a minute", source)
+	}
+	if r.Grant, err = s.enroll(ctx, q, peer, source); err != nil && catalog.CodeOf(err) != catalog.Unavailable {
+		s.failures.add(source)
+	}
+	return r, err
+}
+
+// enroll admits a host, unless the same request has admitted it before.
+func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, source string) (Grant, error) {
+	snap := s.Snapshot()
+	invitation := snap.Invitation(enrolment.InvitationID(q.Secret))
+	if invitation == nil || !invitation.Matches(q.Secret) {
+		return Grant{}, catalog.Errorf(catalog.Denied, "the invitation is not known, or expired long ago: create a new one with `muster invite create`")
+	}
+	if key, is := peer.PublicKey.(*ecdsa.PublicKey); !is || key.Curve != elliptic.P256() {
+		return Grant{}, catalog.Errorf(catalog.Invalid, "the host's key must be a P-256 key")
+	}
+	if err := catalog.ValidNodeName(q.Node); err != nil {
+		return Grant{}, err
+	}
+	host := enrolment.Host{Key: KeyOf(peer), Node: q.Node, Role: q.Role, Invitation: invitation.ID, Enrolled: time.Now().UTC().Truncate(time.Second)}
+	if !repeats(snap.Host(host.Key), &host, invitation) {
+		if err := snap.MayEnroll(&host); err != nil {
+			return Grant{}, err
+		}
+		admission := enrolment.NewAdmission(host, invitation.Services, uuid.NewString)
+		if _, err := s.Raft.Apply(ctx, &command.ChangeEnrolment{Admit: admission}); err != nil {
+			return Grant{}, err
+		}
+		s.Logger.Info("host enrolled", "node", host.Node, "role", host.Role, "invitation", invitation.ID, "remote", source)
+		snap = s.Snapshot()
+	}
+	return s.grant(snap, peer)
+}
+
+// repeats reports whether a request is the one that enrolled a stored host. Its invitation may be used up since.
+func repeats(stored, asked *enrolment.Host, i *enrolment.Invitation) bool {
+	state := i.State(asked.Enrolled)
+	return stored != nil && !stored.Revoked && stored.Node == asked.Node && stored.Role == asked.Role && stored.Invitation == i.ID &&
+		(state == enrolment.StateOpen || state == enrolment.StateUsed)
+}
+
+func (s *Server) grant(snap *state.Snapshot, peer *x509.Certificate) (Grant, error) {
+	host := snap.Host(KeyOf(peer))
+	if host == nil || host.Revoked {
+		return Grant{}, catalog.Errorf(catalog.Denied, "the host has just been revoked")
+	}
+	token, known := snap.ACL().Token(host.Token)
+	if !known {
+		return Grant{}, catalog.Errorf(catalog.Denied, "the token of %s has been deleted", host.Node)
+	}
+	issued, err := s.Issuer().Issue(snap.Trust(), host.Role, peer.PublicKey)
+	return Grant{Certificates: issued, Token: token.SecretID, Cluster: s.Cluster()}, err
+}
+
+// An address may fail maxFailures times at once, and then as often each minute.
+const (
+	maxFailures = 10
+	maxSources  = 4096 // when it is reached, all addresses are forgotten
+)
+
+// failures limits the failed enrolments of each address. Successful ones are limited by their invitation.
+type failures struct {
+	mu sync.Mutex
+	by map[string]*rate.Limiter
+}
+
+func (f *failures) exhausted(source string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.by[source] != nil && f.by[source].Tokens() < 1
+}
+
+func (f *failures) add(source string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.by[source] == nil {
+		if f.by == nil || len(f.by) >= maxSources {
+			f.by = map[string]*rate.Limiter{}
+		}
+		f.by[source] = rate.NewLimiter(rate.Every(time.Minute/maxFailures), maxFailures)
+	}
+	f.by[source].Allow()
+}

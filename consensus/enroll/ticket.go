@@ -1,0 +1,78 @@
+// Package enroll gives hosts their certificates: the protocol between a host and a server, renewal, and the replacement
+// of the CA. DESIGN.md explains it.
+package enroll
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"muster/catalog/acl"
+	"muster/catalog/enrolment"
+)
+
+// Ticket is an invitation as its holder has it.
+type Ticket struct {
+	Servers []string       `json:"s"` // host:port of the server ports
+	Name    string         `json:"n"` // the name in the certificates of servers
+	CA      string         `json:"c"` // see [Fingerprint]
+	Role    enrolment.Role `json:"r"`
+	Node    string         `json:"h,omitempty"` // as in [enrolment.Invitation]
+	Secret  string         `json:"k"`
+}
+
+// ticketPrefix starts the text of a ticket, and names its format.
+const ticketPrefix = "muster1_"
+
+// Invite gives an invitation its secret, and returns the ticket. name is [Ticket.Name].
+func Invite(i *enrolment.Invitation, trust *enrolment.Trust, name string, servers []string) (Ticket, error) {
+	if err := i.Validate(); err != nil {
+		return Ticket{}, err
+	}
+	ca, err := parse(trust.Signer)
+	if err != nil {
+		return Ticket{}, err
+	}
+	secret := rand.Text()
+	i.ID, i.SecretHash = enrolment.InvitationID(secret), acl.HashSecret(secret)
+	return Ticket{Servers: servers, Name: name, CA: Fingerprint(ca.Certificate()), Role: i.Role, Node: i.Node, Secret: secret}, nil
+}
+
+// ID returns the ID of the ticket's invitation.
+func (t Ticket) ID() string { return enrolment.InvitationID(t.Secret) }
+
+// Text returns the ticket as one word, which includes the secret.
+func (t Ticket) Text() string {
+	data, _ := json.Marshal(t) // strings always encode
+	return ticketPrefix + base64.RawURLEncoding.EncodeToString(data)
+}
+
+// ParseTicket is the inverse of [Ticket.Text]. It ignores white space. Its errors do not repeat the text.
+func ParseTicket(text string) (Ticket, error) {
+	text, found := strings.CutPrefix(strings.Join(strings.Fields(text), ""), ticketPrefix)
+	if !found {
+		return Ticket{}, errors.New("this is not an invitation: it must start with " + ticketPrefix + ", as `muster invite create` prints it")
+	}
+	var t Ticket
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || json.Unmarshal(data, &t) != nil || len(t.Servers) == 0 || t.Name == "" || t.Secret == "" || len(t.CA) != 2*sha256.Size {
+		return Ticket{}, errors.New("the invitation is incomplete or damaged: copy the whole line again")
+	}
+	return t, nil
+}
+
+// Fingerprint returns the SHA-256 of a certificate, in hex.
+func Fingerprint(c *x509.Certificate) string { return hexSum(c.Raw) }
+
+// KeyOf returns [enrolment.Host.Key] for the holder of a certificate.
+func KeyOf(c *x509.Certificate) string { return hexSum(c.RawSubjectPublicKeyInfo) }
+
+func hexSum(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,129 @@
+#!/usr/bin/env bash
+# Runs a cluster from `muster init` and `muster enroll`, with certificates that last seconds. Under DNS load it goes through renewals, a new CA,
+# revocations and a restore. Then the cluster comes back after all certificates have expired. A second cluster hands its own CA to the servers.
+# Usage: contrib/test/enrolment.sh [MUSTER-BINARY]
+. "$(dirname "$0")/lib.sh"
+require dig:bind9-dnsutils jq:jq curl:curl
+setup "$@"
+
+net=$(random_net) lifetime=8
+declare -A ip=([s1]=$net.1 [s2]=$net.2 [s3]=$net.3 [web1]=$net.11 [web2]=$net.12 [web3]=$net.13 [own]=$net.21 [new]=$net.22) pid=()
+
+# set_up NAME COMMAND: runs init or enroll for a host.
+set_up() {
+  mkdir -p "$tmp/$1.d"
+  echo "{\"client_addr\": \"${ip[$1]}\", \"leave_on_terminate\": false, \"enrolment\": {\"certificate_lifetime\": \"${lifetime}s\"}}" >"$tmp/$1.d/local.json"
+  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" "${@:3}"
+}
+start() {
+  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
+  pid[$1]=$!
+}
+enroll() { MUSTER_INVITATION=$2 set_up "$1" enroll; }
+with_token() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/$2 "$MUSTER" "${@:3}"; }
+as_host() { with_token "$1" "$1.d/tokens/host.token" "${@:2}"; }
+admin() { with_token web1 s1.d/tokens/management.token "$@"; }
+query() { dig +short +tries=1 +time=2 -p 8600 "@${ip[$1]}" "$2"; }
+voters() { admin operator raft list-peers -format json | jq -r '.Servers[] | select(.Voter).Node'; }
+refused() { await_match "${patience:-0}" "refused: $1" "*$1*" "${@:2}"; }
+renewals() { grep -c 'certificate renewed' "$tmp/$1.log"; }
+has_renewed() { [ "$(renewals "$1")" -ge "$2" ]; }
+add_service() { echo "{\"service\": {\"name\": \"$2\"}}" >"$tmp/$1.d/$2.json" && as_host "$1" reload >/dev/null; }
+
+step 'one command for each host'
+set_up s1 init >"$tmp/init.out"
+servers=$(grep ^muster1_ "$tmp/init.out" | sed -n 1p) clients=$(grep ^muster1_ "$tmp/init.out" | sed -n 2p)
+refused 'firewalls' enroll web1 "$clients"
+start s1
+await 30 'the first server is ready' curl -fs "${ip[s1]}:8500/v1/health/ready"
+for host in s2 s3; do enroll $host "$servers" >/dev/null && start $host; done
+for host in web1 web2; do enroll $host "$clients" >/dev/null && start $host; done
+refused 'is used up' enroll web3 "$servers"
+refused 'the cluster has a node called s2' env MUSTER_INVITATION="$clients" "$MUSTER" enroll -config-dir "$tmp/x.d" -data-dir "$tmp/x" -bind "$net.99" -node s2
+await_match 0 'init again' '*nothing was changed*' set_up s1 init
+await_match 0 'enroll again' '*nothing was changed*' enroll web1 "$clients"
+refused 'holds the state of a cluster' set_up web1 init
+for host in web1 web2; do await 30 "$host registers a service" add_service $host "on-$host"; done
+is "${ip[web1]}" query web2 on-web1.service.consul
+is "${ip[web2]}" query s2 on-web2.service.consul
+refused "lacks permission 'key:write'" as_host web1 kv put a b
+refused "lacks permission 'keyring:read'" as_host web1 keyring -list
+refused "lacks permission 'acl:write'" as_host web1 invite create -role server
+admin snapshot save "$tmp/before.snap" >/dev/null
+
+load() { while [ ! -e "$tmp/done" ]; do for host in s2 web1; do echo "answer: $(query $host on-web1.service.consul)"; done; done >"$tmp/answers"; }
+load &
+client=$!
+
+step 'renewals and a new CA'
+await 30 'three renewals' has_renewed web1 3
+old=$(admin tls ca status -format json | jq -r .Fingerprint)
+admin tls ca replace -format json >"$tmp/ca.json"
+jq -e --arg old "$old" '.Fingerprint != $old and .Generation == 4 and .Lagging == []' "$tmp/ca.json" >/dev/null || fail "the CA after its replacement: $(<"$tmp/ca.json")"
+is 1 grep -c 'BEGIN CERTIFICATE' "$tmp/web2/tls/ca.pem"
+enroll web3 "$clients" >/dev/null # the invitation names the old CA
+start web3
+
+step 'a revoked client stays out, also after a restore'
+admin host revoke web2 >/dev/null
+is '' query web1 on-web2.service.consul
+admin snapshot restore "$tmp/before.snap" >/dev/null
+is '' query web1 on-web2.service.consul
+refused 'ACL not found' with_token s2 web2.d/tokens/host.token catalog services
+await 30 'its renewal is refused' grep 'cannot renew.*the host web2 is revoked' "$tmp/web2.log"
+await 30 'a host that is newer than the snapshot registers a service' add_service web3 on-web3
+is "${ip[web3]}" query web1 on-web3.service.consul
+
+step 'the leader is revoked'
+is 's1 s2 s3' voters
+admin operator raft transfer-leader -id "$(<"$tmp/s1/node-id")" >/dev/null 2>&1 || true # it may lead already
+await_match 0 'revoke' '*tls ca replace*' admin host revoke s1
+is 's2 s3' voters
+admin kv put color blue >/dev/null
+touch "$tmp/done"
+wait $client
+[ "$(sort -u "$tmp/answers")" = "answer: ${ip[web1]}" ] || fail "queries failed: $(sort "$tmp/answers" | uniq -c)"
+echo "ok: $(wc -l <"$tmp/answers") queries, 0 failed, $(renewals web1) renewals"
+
+step 'all certificates expire while the cluster is off'
+crash "${pid[@]}"
+expired=$(($(now_ms) + lifetime * 1000 + 500))
+
+step 'meanwhile, a cluster with its own certificates hands over its CA'
+mkdir "$tmp/own.d"
+(cd "$tmp" && "$MUSTER" tls ca create && "$MUSTER" tls ca create -domain other && "$MUSTER" tls cert create -server) >/dev/null 2>&1
+echo 6f1f3a5e-3d1c-4a57-9d0b-1c2b3a4d5e6f >"$tmp/own.token"
+cat >"$tmp/own.d/agent.json" <<CONF
+{"node_name": "own", "data_dir": "$tmp/own", "bind_addr": "${ip[own]}", "client_addr": "${ip[own]}", "server": true, "encrypt": "$("$MUSTER" keygen)",
+ "bootstrap_expect": 1,
+ "tls": {"internal_rpc": {"ca_file": "$tmp/muster-agent-ca.pem", "cert_file": "$tmp/dc1-server-consul-0.pem", "key_file": "$tmp/dc1-server-consul-0-key.pem",
+   "verify_incoming": true, "verify_server_hostname": true}}}
+CONF
+start own
+own() { with_token own own.token "$@"; }
+import() { own tls ca import -ca "$tmp/$1-agent-ca.pem" -key "$tmp/$1-agent-ca-key.pem"; }
+patience=30 refused 'enrolment needs ACLs' import muster
+stop "${pid[own]}"
+echo "{\"acl\": {\"enabled\": true, \"default_policy\": \"deny\", \"tokens\": {\"initial_management\": \"$(<"$tmp/own.token")\"}}}" >"$tmp/own.d/acl.json"
+start own
+patience=30 refused 'the servers have no CA' own invite create
+refused "not the CA that signed" import other
+await 30 'the import' import muster
+enroll new "$(own invite create -service db 2>/dev/null)" >/dev/null
+start new
+await 30 'the new host registers a service' add_service new db
+is "${ip[new]}" query own db.service.consul
+refused "lacks permission 'service:write'" as_host new services register -name other
+refused 'have not enrolled' own tls ca replace
+refused 'holds the state of a cluster' env MUSTER_INVITATION="$servers" "$MUSTER" enroll -config-dir "$tmp/own.d"
+own invite create -role server -node own 2>/dev/null | "$MUSTER" enroll -config-dir "$tmp/own.d" >/dev/null
+stop "${pid[own]}"
+start own
+await 30 'the enrolled server replaces the CA' own tls ca replace
+
+step 'the first cluster comes back'
+has_expired() { [ "$(now_ms)" -gt $expired ]; }
+await 30 'the expiry' has_expired
+for host in web1 s2 s3; do start $host; done
+await 60 'a write through a client' admin kv put color green
+echo 'enrolment passed'
