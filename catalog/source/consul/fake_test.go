@@ -131,6 +131,10 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Method == http.MethodGet:
 		f.block(w, r)
+	case path.Clean(r.URL.Path) != strings.TrimSuffix(r.URL.Path, "/"):
+		w.WriteHeader(http.StatusMovedPermanently)
+	case r.URL.Path == "/v1/txn":
+		f.transact(w, body)
 	case isKey:
 		index, _ := strconv.ParseUint(r.URL.Query().Get("cas"), 10, 64)
 		var c command.Command = &command.SetKey{Key: []byte(key), Value: body, CAS: r.URL.Query().Has("cas"), Index: index}
@@ -141,6 +145,25 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		f.write(w, r.URL.Path, body)
 	}
+}
+
+// transact runs the first operation of a transaction.
+func (f *fakeConsul) transact(w http.ResponseWriter, body []byte) {
+	var ops []struct{ KV txnKey }
+	if err := json.Unmarshal(body, &ops); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	op := ops[0].KV
+	c := map[string]command.Command{
+		"cas":        &command.SetKey{Key: []byte(op.Key), Value: op.Value, Flags: op.Flags, CAS: true, Index: op.Index},
+		"delete-cas": &command.DeleteKey{Key: []byte(op.Key), CAS: true, Index: op.Index},
+	}[op.Verb]
+	f.do(func(b *table) {
+		if !b.apply(c).OK {
+			w.WriteHeader(http.StatusConflict)
+		}
+	})
 }
 
 // find answers a read. As in Consul, most indexes are those of whole tables.

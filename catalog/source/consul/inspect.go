@@ -153,15 +153,24 @@ func ReadKeys(ctx context.Context, agent *client.Client, prefix string) (map[str
 	}
 	out := make(map[string]string, len(set.keys))
 	for key, v := range set.keys {
-		out[key] = fmt.Sprintf("%.60q", v.Value)
-		if len(v.Value) > 60 {
-			out[key] += fmt.Sprintf("… (%d bytes, SHA-256 %.8x)", len(v.Value), sha256.Sum256(v.Value))
-		}
-		if v.Flags != 0 {
-			out[key] += fmt.Sprintf(" flags %d", v.Flags)
-		}
+		out[key] = v.describe()
+	}
+	for _, v := range set.garbled { // several can have the same text
+		key := v.name + " (its name is not UTF-8)"
+		out[key] = strings.TrimPrefix(out[key]+" and "+v.describe(), " and ")
 	}
 	return out, nil
+}
+
+func (v value) describe() string {
+	text := fmt.Sprintf("%.60q", v.Value)
+	if len(v.Value) > 60 {
+		text += fmt.Sprintf("… (%d bytes, SHA-256 %.8x)", len(v.Value), sha256.Sum256(v.Value))
+	}
+	if v.Flags != 0 {
+		text += fmt.Sprintf(" flags %d", v.Flags)
+	}
+	return text
 }
 
 // digest returns a short text that differs whenever the parts differ.

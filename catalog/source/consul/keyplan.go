@@ -34,10 +34,17 @@ type value struct {
 	ModifyIndex uint64
 }
 
+type namedValue struct {
+	name string
+	value
+}
+
 // keySet is what one side has below a prefix.
 type keySet struct {
 	keys  map[string]value
 	index uint64 // no key is newer
+	// garbled holds the keys whose names are not UTF-8. JSON cannot carry such a name, so they are not in keys.
+	garbled []namedValue
 	// deleted reports whether the side remembers that it deleted a key that it lacks. Only muster's is set.
 	deleted func(key string) bool
 }
@@ -63,7 +70,7 @@ func diffKeys(owner, receiver keySet) (missing, differing, extra []string) {
 }
 
 // keyPlanner decides what may be copied for one prefix. It keeps three rules:
-//   - Copying starts only if the receiver is empty or equal, or the operator confirms.
+//   - Copying starts only if the receiver is empty or equal, or the operator confirms. A restore makes it start over.
 //   - A key is deleted only if the owner had it, or the operator confirms.
 //   - A key that is locked at the receiver is never written or deleted.
 type keyPlanner struct {
@@ -83,12 +90,12 @@ type keyPlan struct {
 
 func (k *keyPlanner) plan(r record, owner, receiver keySet, now time.Time) (p keyPlan) {
 	missing, differing, extra := diffKeys(owner, receiver)
-	confirmed := r.Confirmed
+	changed, confirmed := slices.Concat(missing, differing), r.Confirmed
 	r.Confirmed, r.Question = false, ""
 	switch {
 	case confirmed, len(receiver.keys) == 0, len(missing)+len(differing)+len(extra) == 0:
 		r.Phase, r.ReceiverIndex = copying, max(r.ReceiverIndex, receiver.index)
-	case r.Phase == inherited && 2*len(extra) < len(receiver.keys):
+	case r.Phase == inherited && 2*len(extra) <= len(receiver.keys):
 		r.Phase = copying
 		if k.Owner == OwnerConsul { // muster refused all other writers
 			r.ReceiverIndex = receiver.index
@@ -98,7 +105,7 @@ func (k *keyPlanner) plan(r record, owner, receiver keySet, now time.Time) (p ke
 				k.had[key] = owner.deleted(key)
 			}
 		}
-	case r.Phase != copying, k.had == nil && slices.ContainsFunc(differing, func(key string) bool {
+	case r.Phase != copying, r.wentBack(owner, receiver, changed, extra), k.had == nil && slices.ContainsFunc(differing, func(key string) bool {
 		// While no leader copied, the receiver got a value that is newer than the owner's.
 		return receiver.keys[key].ModifyIndex > r.ReceiverIndex && owner.keys[key].ModifyIndex <= r.OwnerIndex
 	}):
@@ -108,6 +115,12 @@ func (k *keyPlanner) plan(r record, owner, receiver keySet, now time.Time) (p ke
 		return keyPlan{record: record{Owner: r.Owner, Lineage: r.Lineage, Phase: waiting, Question: question}}
 	}
 
+	if k.Owner == OwnerConsul { // a restore of muster shows in its lineage
+		r.CopiedIndex = max(r.CopiedIndex, owner.index)
+		for _, key := range changed {
+			r.CopiedIndex = min(r.CopiedIndex, owner.keys[key].ModifyIndex-1)
+		}
+	}
 	var foreign []string
 	for _, key := range extra {
 		if k.had[key] || receiver.keys[key].ModifyIndex <= r.ReceiverIndex {
@@ -140,8 +153,16 @@ func (k *keyPlanner) plan(r record, owner, receiver keySet, now time.Time) (p ke
 	}
 	slices.Sort(p.locked)
 	locked := func(key string) bool { return receiver.keys[key].Session != "" }
-	p.record, p.write, p.remove = r, slices.DeleteFunc(append(missing, differing...), locked), slices.DeleteFunc(p.remove, locked)
+	p.record, p.write, p.remove = r, slices.DeleteFunc(changed, locked), slices.DeleteFunc(p.remove, locked)
 	return p
+}
+
+// wentBack reports whether the owner differs from its copy in a way that no new write explains. Consul's index goes on
+// rising after a restore, but the restored keys have their old indexes. A deletion raises the index of the prefix.
+func (r *record) wentBack(owner, receiver keySet, changed, extra []string) bool {
+	old := func(key string) bool { return owner.keys[key].ModifyIndex <= r.CopiedIndex }
+	unlocked := func(key string) bool { return receiver.keys[key].Session == "" }
+	return slices.ContainsFunc(changed, old) || owner.index < r.CopiedIndex && slices.ContainsFunc(extra, unlocked)
 }
 
 // holds returns why deletions must wait, or "". Unlike services, lost keys are not rewritten automatically. So if the

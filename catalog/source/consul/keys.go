@@ -1,16 +1,19 @@
 package consul
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"muster/catalog/client"
 	"muster/catalog/command"
@@ -93,17 +96,38 @@ const kvRoute = "/v1/kv/"
 // readKeys returns the keys under prefix.
 func readKeys(ctx context.Context, api *client.Client, prefix string) (keySet, error) {
 	var rows []struct {
-		Key string
+		Key keyName
 		value
 	}
 	at, err := readJSON(ctx, api, client.Read{Path: kvRoute, Key: prefix, Query: url.Values{"recurse": {""}}}, 0, &rows)
 	out := keySet{keys: make(map[string]value, len(rows)), index: at}
 	for _, r := range rows {
-		if !isRecord(r.Key) {
-			out.keys[r.Key] = r.value
-		}
+		out.add(r.Key, r.value)
 	}
 	return out, err
+}
+
+// keyName is the name of a key in a list.
+type keyName struct {
+	text    string
+	garbled bool // the real name is not UTF-8
+}
+
+// UnmarshalJSON tells a replaced byte from a real U+FFFD. Both sides escape only the former.
+func (n *keyName) UnmarshalJSON(raw []byte) error {
+	err := json.Unmarshal(raw, &n.text)
+	n.garbled = strings.Count(n.text, "\ufffd") > bytes.Count(raw, []byte("\ufffd"))
+	return err
+}
+
+func (s *keySet) add(name keyName, v value) {
+	switch {
+	case isRecord(name.text):
+	case name.garbled:
+		s.garbled = append(s.garbled, namedValue{name.text, v})
+	default:
+		s.keys[name.text] = v
+	}
 }
 
 // readJSON waits until a result is newer than index, decodes it and returns its index. A 404 leaves into unchanged. A
@@ -132,7 +156,8 @@ func ourKeys(snap *state.Snapshot, prefix string) keySet {
 	}}
 	for _, p := range pairs {
 		if !isRecord(p.Key) {
-			out.keys[p.Key], out.index = value{p.Value, p.Flags, p.Session, p.ModifyIndex}, max(out.index, p.ModifyIndex)
+			out.add(keyName{p.Key, !utf8.ValidString(p.Key)}, value{p.Value, p.Flags, p.Session, p.ModifyIndex})
+			out.index = max(out.index, p.ModifyIndex)
 		}
 	}
 	return out
@@ -175,6 +200,9 @@ func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) 
 	if len(p.locked) > 0 {
 		held = errors.Join(held, fmt.Errorf("sessions in %s hold %s, which the sync leaves alone. Move their programs to %s", k.receiver(), someOf(p.locked), k.Owner))
 	}
+	if n := len(owner.garbled); n > 0 {
+		held = errors.Join(held, fmt.Errorf("names that are not UTF-8 are not copied, and %s has %d, such as %q. Rename these keys", k.Owner, n, owner.garbled[0].name))
+	}
 	return held, write(ctx, &p, owner, receiver)
 }
 
@@ -205,12 +233,41 @@ func (k *keyCopier) writeTheirs(ctx context.Context, p *keyPlan, owner, receiver
 		}))
 	}
 	err := each(p.write, func(key string, w client.Write) (bool, error) {
+		if redirected(key) {
+			return k.transact(ctx, txnKey{"cas", key, owner.keys[key].Value, owner.keys[key].Flags, w.Index})
+		}
 		return k.api.SetKey(ctx, key, owner.keys[key].Value, owner.keys[key].Flags, w)
 	})
 	if err != nil {
 		return err
 	}
-	return each(p.remove, func(key string, w client.Write) (bool, error) { return k.api.DeleteKey(ctx, key, w) })
+	return each(p.remove, func(key string, w client.Write) (bool, error) {
+		if redirected(key) {
+			return k.transact(ctx, txnKey{Verb: "delete-cas", Key: key, Index: w.Index})
+		}
+		return k.api.DeleteKey(ctx, key, w)
+	})
+}
+
+// redirected reports whether Consul answers a key's URL with a redirect to another key, as for a//b and a/../b. Only a
+// transaction reaches such a key. Other keys do not use one, because it holds smaller values.
+func redirected(key string) bool {
+	return path.Clean(kvRoute+key) != strings.TrimSuffix(kvRoute+key, "/")
+}
+
+// txnKey is an operation on a key in /v1/txn.
+type txnKey struct {
+	Verb, Key    string
+	Value        []byte
+	Flags, Index uint64
+}
+
+// transact runs one operation in Consul. A condition that does not hold is an error.
+func (k *keyCopier) transact(ctx context.Context, op txnKey) (bool, error) {
+	if err := k.api.Submit(ctx, "/v1/txn", []struct{ KV txnKey }{{op}}); err != nil {
+		return false, fmt.Errorf("key %q: %w", op.Key, err)
+	}
+	return true, nil
 }
 
 // maxKeyBatch bounds the bytes of keys and values in one log entry.

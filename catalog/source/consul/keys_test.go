@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,17 +25,20 @@ type keyRig struct {
 	copier *keyCopier // nil while no leader syncs
 	now    time.Time
 	status string
+	saved  []*catalog.Pair // Consul's snapshot
 }
 
 // step runs one step of a script:
 //
 //	owner a=1 -b +c     write a, delete b and lock c at the owner; "receiver" likewise. 20*x=1 stands for 20 keys
 //	sync                two rounds
+//	elsewhere           Consul gets a key outside the prefix
 //	leader              a new leader takes over
 //	off                 the sync is configured off
 //	upgrade             the keys were copied by a release that kept no records
 //	wipe SIDE           owner or receiver loses all data
 //	restore             muster gets a new lineage, as from a snapshot
+//	save, rewind        Consul saves a snapshot, and restores it: the keys get their old indexes, and later writes new ones
 //	confirm, settle     the operator confirms; SettleTime passes
 func (r *keyRig) step(line string) {
 	words := strings.Fields(line)
@@ -89,6 +94,20 @@ func (r *keyRig) step(line string) {
 			restored.apply(&command.SetKey{Key: []byte(p.Key), Value: p.Value})
 		}
 		r.muster, r.copier = restored, nil
+	case "save":
+		r.saved, _ = r.consul.rows.state.Snapshot().Pairs("")
+	case "rewind":
+		r.consul.do(func(b *table) {
+			reached := b.index
+			*b = *newTable(r.T)
+			for _, p := range slices.SortedFunc(slices.Values(r.saved), func(a, b *catalog.Pair) int { return cmp.Compare(a.ModifyIndex, b.ModifyIndex) }) {
+				b.index = p.ModifyIndex - 1
+				b.apply(&command.SetKey{Key: []byte(p.Key), Value: p.Value})
+			}
+			b.index = reached
+		})
+	case "elsewhere":
+		r.consul.do(func(b *table) { b.apply(&command.SetKey{Key: []byte("other")}) })
 	case "confirm":
 		confirm(r.muster, prefix)
 	case "settle":
@@ -148,7 +167,7 @@ func (r *keyRig) keys(side string) string {
 
 // Every script runs in both directions.
 func TestKeys(t *testing.T) {
-	for _, c := range []struct{ name, script, receiver, status string }{
+	for _, c := range []keyCase{
 		{"into an empty side", "owner a=1 b=2; sync; owner a=3 -b c=4; sync", "a=3 c=4", ""},
 		{"into an equal side", "owner a=1 b=2; receiver a=1 b=2; sync; owner -b; sync", "a=1", ""},
 		{"an empty owner deletes nothing", "receiver a=1; sync; settle; sync", "a=1", `would overwrite no key, delete 1 key ("app/a") and add no key`},
@@ -161,7 +180,10 @@ func TestKeys(t *testing.T) {
 
 		{"a key that the owner never had stays", "owner a=1; sync; receiver b=2; owner a=3; sync; leader; sync", "a=3 b=2", `keeps 1 key ("app/b") that`},
 		{"while copies are still deleted", "owner a=1; sync; receiver b=2; owner c=3; sync; owner -a -c; sync", "b=2", "never had"},
-		{"a copy that somebody changes is repaired", "owner a=1; sync; receiver a=2; sync", "a=1", ""},
+		{"names that a URL cannot hold", "owner a//b=1 ../c=1 d/=1; sync; owner a//b=2 -../c; sync", "a//b=2 d/=1", ""},
+		{"names that are not UTF-8 are not renamed", "owner a=1 b\xff=2 b\xfe=3; sync", "a=1", "not UTF-8 are not copied, and"},
+		{"nor deleted at the receiver", "receiver b\xff=2; owner a=1; sync; owner -a; sync", "b\xff=2", ""},
+		{"a real replacement character is copied", "owner b\ufffd=1 c\\ufffd=2; sync", "b\ufffd=1 c\\ufffd=2", ""},
 
 		{"a locked key is not overwritten", "owner a=1 b=1; sync; receiver +a=mine; owner a=2 b=2; sync", "a=mine b=2", `hold 1 key ("app/a")`},
 		{"nor deleted", "owner a=1; sync; receiver +a=mine; owner -a; sync", "a=mine", "hold 1 key"},
@@ -175,6 +197,7 @@ func TestKeys(t *testing.T) {
 		{"a wiped receiver is filled", "owner a=1 b=2; sync; wipe receiver; sync", "a=1 b=2", ""},
 		{"an upgrade goes on", "upgrade; receiver a=1 b=2; owner a=3 b=2 c=4; sync; owner -b; sync", "a=3 c=4", ""},
 		{"with a deletion that was not copied yet", "upgrade; receiver a=1 b=2 c=3; owner a=1 b=2 c=3 -c; sync", "a=1 b=2", ""},
+		{"also if that is half of the keys", "upgrade; receiver a=1 b=2; owner a=3 b=2 -b; sync", "a=3", ""},
 		{"unless the keys are no copies", "upgrade; receiver a=1 b=2 c=3; owner a=3; sync", "a=1 b=2 c=3", "delete 2 keys"},
 
 		{"a few keys are deleted", "owner 20*k=1; sync; owner 5*-k; sync", "15 keys", ""},
@@ -184,20 +207,57 @@ func TestKeys(t *testing.T) {
 		{"on purpose", "owner 20*k=1; sync; owner 20*-k; sync; confirm; sync", "", ""},
 	} {
 		for _, owner := range []string{OwnerConsul, OwnerMuster} {
-			t.Run(c.name+"/"+owner, func(t *testing.T) {
-				r := newKeyRig(t, owner)
-				for line := range strings.SplitSeq(c.script, "; ") {
-					r.step(line)
-				}
-				if got := r.keys("receiver"); got != c.receiver {
-					t.Errorf("the receiver has %q, want %q", got, c.receiver)
-				}
-				if !strings.Contains(cmp.Or(r.status, "in sync"), cmp.Or(c.status, "in sync")) {
-					t.Errorf("status %q, want %q", r.status, c.status)
-				}
-			})
+			c.run(t, owner)
 		}
 	}
+}
+
+func TestRestoredConsul(t *testing.T) {
+	const saved = "owner a=old b=1 c=1; sync; save; "
+	for _, c := range []keyCase{
+		{"no write follows", saved + "owner n=new; sync; rewind; sync", "a=old b=1 c=1 n=new", "delete 1 key"},
+		{"a value goes back", saved + "owner a=new n=new; sync; rewind; owner c=2; sync", "a=new b=1 c=1 n=new", "overwrite 2 keys"},
+		{"while no leader copies", saved + "owner a=new; sync; leader; rewind; owner c=2; sync", "a=new b=1 c=1", "overwrite 2 keys"},
+		{"a deleted key returns", saved + "owner -b; sync; rewind; owner c=2; sync", "a=old c=1", "add 1 key"},
+		{"a new key vanishes", saved + "owner n=new; sync; rewind; elsewhere; sync", "a=old b=1 c=1 n=new", "delete 1 key"},
+		{"the operator confirms", saved + "owner a=new n=new; sync; rewind; owner c=2; sync; confirm; sync; owner -b; sync", "a=old c=2", ""},
+		{"the prefix had not changed", saved + "elsewhere; sync; rewind; owner c=2; sync", "a=old b=1 c=2", ""},
+		{"a write that waits for a lock is no restore", saved + "receiver +a=old; owner a=new; sync; owner b=2; sync; leader; sync", "a=old b=2 c=1", "hold 1 key"},
+	} {
+		c.run(t, OwnerConsul)
+	}
+}
+
+// Only Consul can be written to as a receiver.
+func TestChangedCopyIsRepaired(t *testing.T) {
+	keyCase{"in Consul", "owner a=1 b=1; sync; receiver a=2 -b; sync", "a=1 b=1", ""}.run(t, OwnerMuster)
+}
+
+func TestReadKeysMarksGarbledNames(t *testing.T) {
+	r := newKeyRig(t, OwnerConsul)
+	r.step("owner b\xfe=1 b\xff=2 b\ufffd=3")
+	got, err := ReadKeys(t.Context(), r.api, "app/")
+	if want := map[string]string{"app/b\ufffd": `"3"`, "app/b\ufffd (its name is not UTF-8)": `"1" and "2"`}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+// keyCase is a script, with the receiver's keys and a part of the status after it.
+type keyCase struct{ name, script, receiver, status string }
+
+func (c keyCase) run(t *testing.T, owner string) {
+	t.Run(c.name+"/"+owner, func(t *testing.T) {
+		r := newKeyRig(t, owner)
+		for line := range strings.SplitSeq(c.script, "; ") {
+			r.step(line)
+		}
+		if got := r.keys("receiver"); got != c.receiver {
+			t.Errorf("the receiver has %q, want %q", got, c.receiver)
+		}
+		if !strings.Contains(cmp.Or(r.status, "in sync"), cmp.Or(c.status, "in sync")) {
+			t.Errorf("status %q, want %q", r.status, c.status)
+		}
+	})
 }
 
 func newKeyRig(t *testing.T, owner string) *keyRig {

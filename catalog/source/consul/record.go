@@ -42,8 +42,10 @@ type record struct {
 	// that moment.
 	OwnerIndex    uint64 `json:",omitempty"`
 	ReceiverIndex uint64 `json:",omitempty"`
-	Question      string `json:",omitempty"` // what the operator is asked to confirm
-	Confirmed     bool   `json:",omitempty"` // set by [Confirm], and valid for one round
+	// CopiedIndex is set if Consul is the owner. muster has every value that Consul wrote up to this index.
+	CopiedIndex uint64 `json:",omitempty"`
+	Question    string `json:",omitempty"` // what the operator is asked to confirm
+	Confirmed   bool   `json:",omitempty"` // set by [Confirm], and valid for one round
 }
 
 // consulIndex returns the index that Consul's keys had reached.
