@@ -47,6 +47,7 @@ func TestAdoptConsul(t *testing.T) {
 	old := consulDir(t, map[string]string{
 		"services/db": `{"Service": {"ID": "db", "Service": "db"}}`,
 		"checks/db":   fmt.Sprintf(`{"Check": {"CheckID": "db", "ServiceID": "db"}, "ChkType": {"TCP": %q, "Interval": 3600000000000, "SuccessBeforePassing": 1000}}`, l.Addr()),
+		"checks/new":  `{"Check": {"CheckID": "new", "ServiceID": "db", "Status": "passing"}, "ChkType": {"TTL": 3600000000000, "Status": "passing"}}`,
 		"checks/fast": `{"Check": {"CheckID": "fast", "ServiceID": "late"}, "ChkType": {"TCP": ":1", "Interval": 1000}}`,
 		"checks/75688b0220ad16c4e02152b6c2b56424": `{"Check": {"CheckID": "disk", "ServiceID": "late"}, "ChkType": {"DockerContainerID": "c", "ScriptArgs": ["true"]}}`,
 	})
@@ -55,6 +56,7 @@ func TestAdoptConsul(t *testing.T) {
 	a := s.start(t)
 	a.resolves("a probed service", "db.service.consul", "127.0.0.1")
 	a.checkIs("beat", catalog.Passing, "fine")
+	a.checkIs("new", catalog.Passing, "")
 	a.checkIs("service:file", catalog.Passing, "")
 	a.checkIs("file-tcp", catalog.Critical, "")
 	a.checkIs("service:late", catalog.Critical, "")

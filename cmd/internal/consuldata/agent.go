@@ -23,7 +23,7 @@ type Agent struct {
 	Tokens     map[string]string           // the agent's own, by kind
 }
 
-// Heartbeat is the last update of a TTL check.
+// Heartbeat is the last update of a TTL check, or its registration if it had no update.
 type Heartbeat struct {
 	CheckID string
 	Status  catalog.Status
@@ -49,7 +49,7 @@ func ReadAgent(dir string) (*Agent, error) {
 	}
 	a := &Agent{}
 	if has(tokensFile) {
-		err = readFile(filepath.Join(dir, tokensFile), func(tokens *map[string]string) bool { a.Tokens = *tokens; return true })
+		err = readFile(filepath.Join(dir, tokensFile), func(tokens *map[string]string, _ time.Time) bool { a.Tokens = *tokens; return true })
 	}
 	err = errors.Join(err,
 		readFiles(filepath.Join(dir, "services"), a.addService),
@@ -65,7 +65,7 @@ func ReadAgent(dir string) (*Agent, error) {
 const tokensFile = "acl-tokens.json"
 
 // readFiles passes each JSON file of a directory to add. The directory may be missing.
-func readFiles[T any](dir string, add func(*T) bool) error {
+func readFiles[T any](dir string, add func(*T, time.Time) bool) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -78,8 +78,12 @@ func readFiles[T any](dir string, add func(*T) bool) error {
 	return err
 }
 
-// readFile passes a JSON file to add, which returns false if a part is missing.
-func readFile[T any](path string, add func(*T) bool) error {
+// readFile passes a JSON file and the time of its writing to add, which returns false if a part is missing.
+func readFile[T any](path string, add func(*T, time.Time) bool) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -89,7 +93,7 @@ func readFile[T any](path string, add func(*T) bool) error {
 	if problems := decode.Decode(path, data, &content, decode.Options{AllowUnknown: true}); len(problems) > 0 {
 		return fmt.Errorf("%s; %s", problems[:1].Join(""), remedy)
 	}
-	if !add(&content) {
+	if !add(&content, info.ModTime()) {
 		return fmt.Errorf("%s: has no ID; %s", path, remedy)
 	}
 	return nil
@@ -100,7 +104,7 @@ type serviceFile struct {
 	Token   acl.Secret
 }
 
-func (a *Agent) addService(f *serviceFile) bool {
+func (a *Agent) addService(f *serviceFile, _ time.Time) bool {
 	def := f.Service.Definition()
 	def.Token = f.Token
 	a.Services = append(a.Services, def)
@@ -108,7 +112,10 @@ func (a *Agent) addService(f *serviceFile) bool {
 }
 
 type checkFile struct {
-	Check   struct{ CheckID, Name, Notes, ServiceID string }
+	Check struct {
+		CheckID, Name, Notes, ServiceID string
+		Status                          catalog.Status // at the registration
+	}
 	ChkType struct { // null for maintenance
 		catalog.CheckDefinition
 		DockerContainerID, H2PING string
@@ -116,10 +123,13 @@ type checkFile struct {
 	Token acl.Secret
 }
 
-func (a *Agent) addCheck(f *checkFile) bool {
+func (a *Agent) addCheck(f *checkFile, registered time.Time) bool {
 	def := f.ChkType.CheckDefinition
 	def.ID, def.Name, def.Notes, def.ServiceID, def.Token = f.Check.CheckID, f.Check.Name, f.Check.Notes, f.Check.ServiceID, f.Token
-	def.Status = "" // it is the status at the registration, and says nothing about today
+	def.Status = "" // the status at the registration holds for one TTL, not at every start
+	if def.TTL > 0 && f.Check.Status != catalog.Critical {
+		a.Heartbeats = append(a.Heartbeats, Heartbeat{CheckID: def.ID, Status: f.Check.Status, Expires: registered.Add(def.TTL).Unix()})
+	}
 	def.PreferHTTP()
 	switch {
 	case f.ChkType.DockerContainerID != "":
@@ -131,7 +141,8 @@ func (a *Agent) addCheck(f *checkFile) bool {
 	return def.ID != ""
 }
 
-func (a *Agent) addHeartbeat(h *Heartbeat) bool {
-	a.Heartbeats = append(a.Heartbeats, *h)
+// addHeartbeat replaces the status of the check's registration, so checks must be read first.
+func (a *Agent) addHeartbeat(h *Heartbeat, _ time.Time) bool {
+	a.Heartbeats = append(slices.DeleteFunc(a.Heartbeats, func(old Heartbeat) bool { return old.CheckID == h.CheckID }), *h)
 	return true // without it, the check is critical until its next update
 }

@@ -1,10 +1,12 @@
 package consuldata
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"muster/catalog"
@@ -30,6 +32,32 @@ func TestReadAgent(t *testing.T) {
 	})
 	equal(t, "script", check("service:job").Args, []string{"true"})
 	equal(t, "status of a check that was registered as passing", check("service:late").Status, "")
+}
+
+func TestStatusOfRegistration(t *testing.T) {
+	registered := time.Unix(1000, 0)
+	for _, c := range []struct {
+		status, update string
+		want           []Heartbeat
+	}{
+		{"passing", "", []Heartbeat{{"a", catalog.Passing, "", 1060}}},
+		{"critical", "", nil},
+		{"passing", `{"CheckID": "a", "Status": "critical", "Expires": 1070}`, []Heartbeat{{"a", catalog.Critical, "", 1070}}},
+	} {
+		dir := t.TempDir()
+		files := fstest.MapFS{"checks/a": {Data: []byte(`{"Check": {"CheckID": "a", "Status": "` + c.status + `"}, "ChkType": {"TTL": 60000000000}}`)}}
+		if c.update != "" {
+			files["checks/state/a"] = &fstest.MapFile{Data: []byte(c.update)}
+		}
+		if err := errors.Join(os.CopyFS(dir, files), os.Chtimes(filepath.Join(dir, "checks/a"), registered, registered)); err != nil {
+			t.Fatal(err)
+		}
+		a, err := ReadAgent(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		equal(t, c.status+" "+c.update, a.Heartbeats, c.want)
+	}
 }
 
 func TestBadDirectories(t *testing.T) {
