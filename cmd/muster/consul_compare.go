@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,6 +21,7 @@ import (
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
+	dnsclient "muster/dns/client"
 )
 
 func (s *commandSet) consulCompareCommand() *cli.Command {
@@ -237,18 +237,12 @@ func (s *compareSide) reachable(address string) string {
 	return net.JoinHostPort(api.Hostname(), fmt.Sprint(at.Port()))
 }
 
-const (
-	maxDNSLookups = 16 // names resolved concurrently
-	dnsTimeout    = 5 * time.Second
-)
+const maxDNSLookups = 16 // names resolved concurrently
 
 // resolveOnAll resolves names on each side, and returns one map from name to answer per side.
 func resolveOnAll(ctx context.Context, names []string, sides ...*compareSide) ([]map[string]string, error) {
 	out := make([]map[string]string, len(sides))
 	for n, side := range sides {
-		r := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{Timeout: dnsTimeout}).DialContext(ctx, "tcp", side.dns) // TCP avoids truncation
-		}}
 		answers, errs := make([]string, len(names)), make([]error, len(names))
 		var wg sync.WaitGroup
 		slots := make(chan struct{}, maxDNSLookups)
@@ -256,11 +250,11 @@ func resolveOnAll(ctx context.Context, names []string, sides ...*compareSide) ([
 			slots <- struct{}{}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				answers[i], errs[i] = resolveName(ctx, r, name+side.domain)
+				answers[i], errs[i] = resolveName(ctx, side.dns, name+side.domain)
 			})
 		}
 		wg.Wait()
-		if err := errors.Join(errs...); err != nil {
+		if err := cmp.Or(errs...); err != nil {
 			return nil, fmt.Errorf("DNS of %s at %s: %w", side.api.Addr(), side.dns, err)
 		}
 		out[n] = map[string]string{}
@@ -271,36 +265,36 @@ func resolveOnAll(ctx context.Context, names []string, sides ...*compareSide) ([
 	return out, nil
 }
 
-// resolveName returns the sorted addresses of a name, followed by the SRV ports unless it names a node.
-func resolveName(ctx context.Context, r *net.Resolver, name string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
-	defer cancel()
-	var parts []string
-	addresses, err := r.LookupNetIP(ctx, "ip", name)
-	if err != nil && !isNotFound(err) {
-		return "", err
-	}
-	for _, a := range addresses {
-		parts = append(parts, a.Unmap().String())
-	}
-	slices.Sort(parts)
-	parts = slices.Compact(parts)
+// resolveName returns the sorted addresses of a name, followed by the SRV ports unless it names a node. If the server
+// refuses or fails, it returns the rcode with the server's reasons.
+func resolveName(ctx context.Context, server, name string) (string, error) {
+	types := []string{"A", "AAAA", "SRV"}
 	if strings.Contains(name, ".node.") {
-		return strings.Join(parts, " "), nil
+		types = types[:2]
 	}
-	_, records, err := r.LookupSRV(ctx, "", "", name)
-	if err != nil && !isNotFound(err) {
-		return "", err
+	var addresses, ports []string
+	for _, qtype := range types {
+		reply, err := dnsclient.Query(ctx, server, name, qtype, dnsclient.Options{TCP: true}) // TCP avoids truncation
+		if err != nil {
+			return "", err
+		}
+		if reply.Rcode != "NOERROR" && reply.Rcode != "NXDOMAIN" {
+			text := reply.Rcode
+			for _, reason := range cmp.Or(reply.EDNS, &dnsclient.EDNS{}).Errors {
+				text += ": " + cmp.Or(reason.Text, reason.Name)
+			}
+			return text, nil
+		}
+		for _, record := range reply.Answer {
+			switch f := strings.Fields(record); { // name, TTL, class, type, data
+			case len(f) == 8 && f[3] == "SRV":
+				ports = append(ports, ":"+f[6])
+			case len(f) == 5 && (f[3] == "A" || f[3] == "AAAA"):
+				addresses = append(addresses, strings.TrimPrefix(f[4], "::ffff:"))
+			}
+		}
 	}
-	var ports []string
-	for _, srv := range records {
-		ports = append(ports, fmt.Sprintf(":%d", srv.Port))
-	}
+	slices.Sort(addresses)
 	slices.Sort(ports)
-	return strings.Join(append(parts, ports...), " "), nil
-}
-
-func isNotFound(err error) bool {
-	e, is := errors.AsType[*net.DNSError](err)
-	return is && e.IsNotFound
+	return strings.Join(append(slices.Compact(addresses), ports...), " "), nil
 }

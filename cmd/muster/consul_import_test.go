@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/consuldata"
@@ -105,7 +106,7 @@ func TestConsulImportWithACLs(t *testing.T) {
 	m := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "deny", tokens { initial_management = "`+consulRoot+`" } }`)
 	first := func() outcomes {
 		return outcomes{
-			"*": "added", "token Master Token": "same", "token app": "added", "role staff": "added", "query nearest-db": "added", "node rds": "added",
+			"*": "added", "token Master Token": "same", "token app": "added", "role staff": "added", "query nearest-db": "added", "node rds": "added", "node old": "left out",
 			"policy misspelt": "refused", "token misspelt": "refused", "token legacy": "refused", "key locks/ephemeral": "left out", "query of-session": "left out",
 		}
 	}
@@ -135,6 +136,62 @@ func TestConsulImportWithACLs(t *testing.T) {
 		var result api.QueryResult
 		if _, body := m.get("/v1/query/" + q.ID + "/execute"); json.Unmarshal([]byte(body), &result) != nil || len(result.Nodes) != 1 || result.Nodes[0].Node.Node != "rds" {
 			t.Errorf("the query by its ID: %s", body)
+		}
+	}
+}
+
+// Consul's anonymous token may read some keys, and nothing else.
+func TestConsulImportKeepsDNS(t *testing.T) {
+	t.Parallel()
+	snap := &consuldata.Snapshot{Policies: []acl.Policy{{ID: consulApp, Name: "public", Rules: `key_prefix "public/" { policy = "read" }`}}}
+	snap.Tokens = []consuldata.Token{{AccessorID: acl.AnonymousID, Grants: acl.Grants{Policies: []acl.Link{{ID: consulApp}}}}}
+	for policy, c := range map[string]struct {
+		outcome consulimport.Outcome
+		byHand  string // the answer after the operator has set the permissions
+	}{
+		"deny":  {consulimport.Differs, `REFUSED: the anonymous token lacks node:read on "ext"`},
+		"allow": {consulimport.Added, "192.0.2.1"},
+	} {
+		m := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "`+policy+`", tokens { initial_management = "`+consulRoot+`" } }`)
+		resolves := func(want string) {
+			t.Helper()
+			if got, err := resolveName(t.Context(), m.dns, "ext.node.consul."); got != want || err != nil {
+				t.Errorf("%s: the answer is %q, %v; want %q", policy, got, err, want)
+			}
+		}
+		m.external("ext", nil)
+		plan := m.apply(snap)
+		if got := plan.Rows[1]; got.Outcome != c.outcome {
+			t.Errorf("%s: %+v, want %s", policy, got, c.outcome)
+		}
+		resolves("192.0.2.1")
+		_, err := m.root.Tokens().Update(t.Context(), acl.AnonymousID, acl.Token{AccessorID: acl.AnonymousID, Grants: snap.Tokens[0].Grants}, client.Query{})
+		m.must(err)
+		resolves(c.byHand)
+		if plan = m.apply(snap); !plan.Complete() || (len(plan.Notes) == 1) != (policy == "deny") {
+			t.Errorf("%s: the second import: %+v", policy, plan)
+		}
+	}
+}
+
+// apply imports rows with -overwrite.
+func (m importer) apply(snap *consuldata.Snapshot) *consulimport.Plan {
+	m.t.Helper()
+	plan, err := consulimport.NewPlan(m.t.Context(), m.root, snap, consulimport.Options{Overwrite: true})
+	m.must(err)
+	m.must(plan.Apply(m.t.Context(), func() {}))
+	return plan
+}
+
+func TestConsulImportNamesNodesThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	node := func(name, check string) *consuldata.Node {
+		return &consuldata.Node{Node: name, Services: []consuldata.Service{{ID: "web"}, {ID: "consul"}, {ID: "db"}}, Checks: []consuldata.Check{{CheckID: "serfHealth", Name: check}}}
+	}
+	rows := startImporter(t).apply(&consuldata.Snapshot{Nodes: []*consuldata.Node{node("agent", "Serf Health Status"), node("by-hand", "up")}}).Rows
+	for i, want := range []consulimport.Outcome{consulimport.LeftOut, consulimport.Refused} {
+		if len(rows) != 2 || rows[i].Outcome != want || !strings.HasSuffix(rows[i].Reason, "Services not imported: db, web") {
+			t.Errorf("%+v: want row %d to be %s, with its services", rows, i, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package consulimport
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,6 +23,7 @@ type aclPlanner struct {
 	valid acl.Tables
 	// These hold the names of the snapshot's policies and roles, by ID.
 	policyNames, roleNames map[string]string
+	resolver               *acl.Resolver // decides as muster's agent does
 }
 
 func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
@@ -41,6 +43,9 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 		return fmt.Errorf("read muster's tokens (the import needs a management token of muster): %w", err)
 	}
 	a := &aclPlanner{Plan: p, valid: acl.New(), policyNames: map[string]string{}, roleNames: map[string]string{}}
+	if a.resolver, err = resolverOf(ctx, p.muster); err != nil {
+		return fmt.Errorf("read muster's default policy: %w", err)
+	}
 	if err := a.planPolicies(ctx, snap.Policies); err != nil {
 		return fmt.Errorf("read muster's policies: %w", err)
 	}
@@ -53,6 +58,19 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 		a.planToken(t, byAccessor[t.AccessorID], bySecret[t.SecretID])
 	}
 	return nil
+}
+
+func resolverOf(ctx context.Context, muster *client.Client) (*acl.Resolver, error) {
+	answer, err := muster.Raw(ctx, "/v1/agent/self", nil, 1<<20)
+	if err != nil {
+		return nil, err
+	}
+	var self struct {
+		Config      struct{ Datacenter string }
+		DebugConfig struct{ ACLDefaultPolicy string }
+	}
+	err = json.Unmarshal(answer.Body, &self)
+	return acl.NewResolver(self.Config.Datacenter, acl.Config{DefaultPolicy: self.DebugConfig.ACLDefaultPolicy}.Fallback()), err
 }
 
 func index[T any](rows []T, key func(*T) string) map[string]*T {
@@ -177,12 +195,7 @@ func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
 	}
 	switch {
 	case want.AccessorID == acl.AnonymousID && is != nil:
-		want.Description, want.SecretID = is.Description, ""
-		if untouched := is.ModifyIndex == is.CreateIndex; untouched && !sameGrants(is) {
-			a.add(tokenKind, name, update(api, want.AccessorID, want))
-		} else {
-			a.replace(tokenKind, name, sameGrants(is), update(api, want.AccessorID, want))
-		}
+		a.planAnonymous(name, want, is, sameGrants(is))
 	case twin != nil && twin != is: // both clusters were configured with this secret
 		if sameGrants(twin) {
 			a.skip(tokenKind, name, Same, "")
@@ -202,6 +215,42 @@ func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
 			a.add(tokenKind, name, create(api, want))
 		}
 	}
+}
+
+// planAnonymous plans the anonymous token. An agent without a token for DNS answers with its permissions, once it has
+// any. The import cannot see the tokens of all agents, so it leaves a change that could stop DNS to the operator.
+func (a *aclPlanner) planAnonymous(name string, want acl.Token, is *acl.Token, same bool) {
+	want.Description, want.SecretID = is.Description, ""
+	write := update(a.muster.Tokens(), want.AccessorID, want)
+	const refuses = "agents without acl.tokens.dns or acl.tokens.default refuse DNS queries for the nodes and services that it may not read"
+	switch open, err := a.keepsDNS(want); {
+	case err != nil:
+		a.skip(tokenKind, name, Refused, err.Error())
+	case !open && same:
+		a.skip(tokenKind, name, Same, "")
+		a.Notes = append(a.Notes, "Warning: the anonymous token has permissions, so "+refuses)
+	case !open:
+		a.skip(tokenKind, name, Differs, "with Consul's permissions, "+refuses+
+			". Give all agents a token for DNS, then set the permissions with muster acl token update -id anonymous")
+	case !same && is.ModifyIndex == is.CreateIndex: // nobody has changed it
+		a.add(tokenKind, name, write)
+	default:
+		a.replace(tokenKind, name, same, write)
+	}
+}
+
+// keepsDNS reports whether DNS answers for all nodes and services with this anonymous token.
+func (a *aclPlanner) keepsDNS(anonymous acl.Token) (bool, error) {
+	change, err := a.valid.UpdateToken(anonymous, time.Now())
+	if err != nil {
+		return false, err
+	}
+	tables, err := a.valid.Apply(1, change)
+	if err != nil {
+		return false, err
+	}
+	who, err := a.resolver.ResolveDNS(tables, "", time.Now())
+	return err == nil && who.RequireBelow(acl.Node, acl.Read, "") == nil && who.RequireBelow(acl.Service, acl.Read, "") == nil, err
 }
 
 // token converts a token, or says why muster cannot hold it.

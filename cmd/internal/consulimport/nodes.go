@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -28,16 +29,19 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 		return fmt.Errorf("read muster's nodes: %w", err)
 	}
 	byID, byName := index(have, func(n *api.NodeInfo) string { return catalog.Fold(n.ID) }), index(have, func(n *api.NodeInfo) string { return catalog.Fold(n.Node) })
-	var agents, peered int
 	var datacenter string
 	for _, n := range snap.Nodes {
 		is, twin := byName[catalog.Fold(n.Node)], byID[catalog.Fold(n.ID)]
+		serf := slices.IndexFunc(n.Checks, func(c consuldata.Check) bool { return c.CheckID == catalog.SerfHealth })
 		switch {
 		case n.PeerName != "":
-			peered++
+			p.skip(nodeKind, n.Node, LeftOut, fmt.Sprintf("it belongs to the peer %q, and muster has no peers", n.PeerName))
 		case n.NodeMeta[catalog.MetaCopy] != "": // it came from muster
-		case slices.ContainsFunc(n.Checks, func(c consuldata.Check) bool { return c.CheckID == catalog.SerfHealth }):
-			agents, datacenter = agents+1, n.Datacenter
+		case serf >= 0 && n.Checks[serf].Name == agentCheckName:
+			datacenter = n.Datacenter
+			p.skip(nodeKind, n.Node, LeftOut, "its agent registers it"+listServices(n))
+		case serf >= 0:
+			p.skip(nodeKind, n.Node, Refused, "it has no agent, and muster removes such a node if it has the check serfHealth; give that check another ID"+listServices(n))
 		case is != nil && slices.ContainsFunc(is.Checks, func(c *api.HealthCheck) bool { return c.CheckID == catalog.SerfHealth }):
 			p.skip(nodeKind, n.Node, Refused, "an agent of muster has this name, and would remove the services")
 		case n.ID != "" && twin != nil && twin != is:
@@ -49,9 +53,28 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 	if len(have) > 0 && datacenter != "" && !catalog.EqualFold(datacenter, have[0].Datacenter) {
 		p.Notes = append(p.Notes, fmt.Sprintf("Warning: the datacenter is %q in Consul and %q in muster. Policies, identities and queries that name it are not changed", datacenter, have[0].Datacenter))
 	}
-	p.noteLeftOut("nodes of agents", agents, "each agent registers its own services; see muster agent -adopt-consul")
-	p.noteLeftOut("nodes of peered clusters", peered, "muster has no peers")
+	if datacenter != "" {
+		p.Notes = append(p.Notes, "Services on the nodes of agents return with service files and muster agent -adopt-consul, except those that were written to /v1/catalog/register")
+	}
 	return nil
+}
+
+// agentCheckName is the name that Consul's leader gives to the check serfHealth of a gossip member.
+const agentCheckName = "Serf Health Status"
+
+// listServices names the instances of a node that is not imported. A snapshot does not say who registered them.
+func listServices(n *consuldata.Node) string {
+	var ids []string
+	for i := range n.Services {
+		if id := n.Services[i].ID; id != catalog.ServersService {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	slices.Sort(ids)
+	return ". Services not imported: " + strings.Join(ids, ", ")
 }
 
 // txnOp is one operation of /v1/txn.
