@@ -62,6 +62,7 @@ put() { on "$1" PUT "$2" "$3" >/dev/null; }
 keys() { on "$1" GET "kv/$2?recurse" | jq -r '.[] | "\(.Key)=\(.Value | @base64d)"'; }
 field() { on "$1" GET "$2" | jq -r ".[].$3"; }
 checks_pass() { curl -sf -H "X-Consul-Token: ${secret[consul]}" "http://$net.$1:8500/v1/agent/checks" | jq -e 'map(.Status) == ["passing"]'; }
+has_failed() { on consul GET "health/node/$1" | jq -e 'any(.CheckID == "serfHealth" and .Status == "critical")'; }
 # muster GROUP COMMAND ARGUMENT...: runs a command against muster's server.
 muster() { "$MUSTER" "$1" "$2" -http-addr "$net.1:${port[muster]}" -token-file muster.token "${@:3}"; }
 compare() { muster consul compare -consul-addr "$net.1:8500" -consul-token-file consul.token "$@"; }
@@ -173,12 +174,27 @@ phase '2 and back'
 use_resolver 1 8600
 use_resolver 1 8610
 
+phase 'a restore of Consul, followed by a write'
+"$consul" snapshot save -http-addr "$net.1:8500" -token-file consul.token consul.snap
+put consul kv/app/color newer
+is 'app/color=newer app/size=1' keys muster app/
+"$consul" snapshot restore -http-addr "$net.1:8500" -token-file consul.token consul.snap
+put consul kv/app/size 2
+await_sync '*"app/": muster has keys of its own*'
+is 'app/color=newer app/size=1' keys muster app/
+put consul kv/app/size 1
+muster consul confirm -owner consul app/
+await_sync current
+
 phase '3 move the keys'
 put consul "session/destroy/$session" ''
 await 60 'both sides agree' compare
 reload "$(syncing '' '"app/", "vault/"')"
 await_sync current
 put muster kv/app/color 2
+put muster kv/app//odd 1
+is 'app//odd=1 app/color=2 app/size=1' keys consul app/
+on muster DELETE kv/app//odd >/dev/null
 is 'app/color=2 app/size=1' keys consul app/
 phase '3 and back'
 await 60 'both sides agree' compare
@@ -195,6 +211,8 @@ await 60 'both agents of h2 agree' compare_host 2
 crash "${pid[consul3]}"
 adopt 3
 leave consul 2 8500
+await 60 'Consul finds h3 failed' has_failed h3
+"$consul" force-leave -http-addr "$net.1:8500" -token-file consul.token h3
 is 0 sync_status .Services
 await 60 'the program writes a key with its old token' as_program kv/app/size 4
 await 60 'both sides agree' compare -skip nodes
