@@ -50,6 +50,15 @@ start() {
   configure "$@"
   spawn "$1$2" "$program" agent "${files[@]}"
   pid[$1$2]=$!
+  [ "$1" = muster ] || await 60 "Consul on h$2" consul_listens "$2" "${files[@]}"
+}
+# consul_listens HOST FLAG...: also starts the agent again, because Consul 1.7 can crash at its start on a busy machine.
+consul_listens() {
+  if ! kill -0 "${pid[consul$1]}"; then
+    spawn "consul$1" "$consul" agent "${@:2}"
+    pid[consul$1]=$!
+  fi
+  curl -sS "http://$net.$1:8500/v1/status/leader"
 }
 adopt() { start muster "$1" 0 "\"adopt_consul\": \"$tmp/consul$1\""; }
 stop_agents() { for name; do stop "${pid[$name]}"; done; }
