@@ -65,6 +65,7 @@ sleep 3
 
 rm -rf "$here/consul.snap" "$here/data-dir"
 consul snapshot save "$here/consul.snap"
-kill $pid && wait $pid || true
+kill $pid
+wait $pid || true
 mkdir "$here/data-dir"
 cp -r "$work"/{services,checks,node-id,acl-tokens.json} "$here/data-dir"
