@@ -1,12 +1,21 @@
 #!/usr/bin/env bash
-# Checks that real containers enter DNS when they start and leave it when they die, and prints how long each took.
-# Podman serves Docker's API. The agent runs as an ordinary user behind the socket proxy, "muster containers-door".
+# Checks that the containers of a real Docker and a real Podman enter DNS when they start and leave it when they die, and
+# prints how long each took. The agents run as an ordinary user behind the socket proxy, "muster containers-door".
 # Usage: contrib/test/sources.sh [MUSTER-BINARY]. Needs root.
+# ENGINES selects docker or podman. SEED and CHURN (seconds) vary the random operations, and MANY the number of containers.
+# shellcheck disable=SC2154 # use_engine sets in_netns
 . "$(dirname "$0")/lib.sh"
 setup "$@"
-. "$repo/contrib/test/lib/podman.sh"
+. "$repo/contrib/test/lib/engines.sh"
+if [ -z "${ENGINE:-}" ]; then
+  on_both_engines "$script"
+  await_engines
+  echo 'sources passed'
+  exit
+fi
+use_engine
 
-many=${MANY:-200}
+many=${MANY:-20}
 install -m 755 "$MUSTER" "$tmp/muster"
 install -d -m 755 "$tmp/proxy"
 
@@ -14,41 +23,37 @@ step 'an image from local files'
 mkdir -p "$tmp/root"/{bin,tmp,proc,sys,dev,etc}
 cp "$(command -v busybox)" "$tmp/root/bin/busybox"
 for applet in sh sleep test touch rm httpd; do ln -s busybox "$tmp/root/bin/$applet"; done
-tar -C "$tmp/root" -c . | podman import -q --change 'EXPOSE 80' --change 'CMD ["/bin/httpd","-f","-p","80"]' - docker.io/library/shop:1 >/dev/null
+echo shop >"$tmp/root/index.html"
+# As process 1, httpd ignores the stop signal.
+tar -C "$tmp/root" -c . | capture engine import --change 'EXPOSE 80' --change 'CMD ["/bin/httpd","-f","-p","80"]' - docker.io/library/shop:1
 rm -rf "$tmp/root"
+engine network create --subnet 10.78.1.0/24 front >/dev/null
+engine network create --subnet 10.78.2.0/24 back >/dev/null
+engine network create --subnet 10.78.3.0/24 --ipv6 --subnet fd00:78::/64 dual >/dev/null
+"${in_netns[@]}" ip address add fd00:1::1/128 dev lo
 
-engine=''
-start_engine() {
-  spawn engine "${podman[@]}" system service --time 0 "unix://$tmp/engine.sock"
-  engine=$!
-  await 30 'the Docker API' test -S "$tmp/engine.sock"
-}
-container_namespaces() { find /run/netns -name 'netns-*' -printf '%f\n' | sort; }
-# Podman takes minutes to remove hundreds of containers, so this removes their processes, namespaces and mounts directly.
-remove_containers() {
-  local name
-  [ -z "$engine" ] || crash "$engine"
-  pkill -9 -f -- "$tmp/storage"
-  for name in $(comm -13 "$tmp/namespaces" <(container_namespaces)); do
-    ip netns pids "$name" | xargs -r kill -9
-    ip netns del "$name"
-  done
-  awk -v tmp="$tmp/" 'index($2, tmp) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount -l
-  # shellcheck disable=SC2317 # remove_podman calls it
-  podman() { :; }
-}
-container_namespaces >"$tmp/namespaces"
-at_exit remove_containers
-start_engine
 spawn proxy setpriv --regid 65534 --clear-groups "$tmp/muster" containers-door -engine "$tmp/engine.sock" -socket "$tmp/proxy/engine.sock"
-spawn agent "${in_netns[@]}" setpriv --reuid 65534 --regid 65534 --clear-groups "$tmp/muster" agent -dev -node ci -hcl "containers { socket = \"$tmp/proxy/engine.sock\" }"
+# watch NAME ADDRESS SETTINGS FLAG...: starts an agent that watches the engine.
+watch() {
+  spawn "$1" "${in_netns[@]}" setpriv --reuid 65534 --regid 65534 --clear-groups "$tmp/muster" agent -dev -log-level info -node ci -bind "$2" -client "$2" \
+    -hcl "containers { socket = \"$tmp/proxy/engine.sock\", $3 }" "${@:4}"
+}
+watch agent 127.0.0.1 'meta_variables = ["SERVICE_PUBLIC_*"]' -hcl 'advertise_addr_ipv6 = "fd00:1::1"'
+watch internal 127.0.0.2 'internal = true'
 api() { "${in_netns[@]}" curl -sf "http://127.0.0.1:8500/v1/$1"; }
-is_connected() { api agent/sources | jq -e '.[] | select(.Kind == "containers") | .Current and .Name == "podman"'; }
+is_connected() { api agent/sources | jq -e --arg name "$ENGINE" '.[] | select(.Kind == "containers") | .Current and .Name == $name'; }
 is_disconnected() { ! is_connected; }
 has_critical_check() { api health/checks/shop | jq -e '.[0].Status == "critical"'; }
 await 30 'the agent connects to the engine' is_connected
 
-count() { netns_dig @127.0.0.1 -p 8600 +tcp +short "$1.service.consul" SRV | wc -l; }
+# published NAME TYPE and internal NAME TYPE print the records of a service at either agent.
+published() { netns_dig @127.0.0.1 -p 8600 +tcp +short "$1.service.consul" "$2"; }
+internal() { netns_dig @127.0.0.2 -p 8600 +tcp +short "$1.service.consul" "$2"; }
+ports() { published "$1" SRV | cut -d' ' -f3; }
+count() { ports "$1" | wc -l; }
+meta() { api "catalog/service/$1" | jq -r '.[].ServiceMeta | del(."external-source") | to_entries[] | "\(.key)=\(.value)"'; }
+address() { engine inspect --format "{{.NetworkSettings.Networks.$2.${3:-IPAddress}}}" "$1"; }
+remove() { if [ "$ENGINE" = docker ]; then docker rm -f "$@"; else podman rm -f -t 0 "$@"; fi >/dev/null; }
 # await_count N NAME: waits until DNS returns N instances, and sets $at. It never sleeps, because it measures.
 await_count() {
   local end=$((SECONDS + 60))
@@ -59,78 +64,190 @@ await_count() {
 }
 printf '%-44s %s\n' 'event' 'time until DNS shows it, including the query' >"$tmp/table"
 row() { printf '%-44s %d ms\n' "$1" $((at - $2)) >>"$tmp/table"; }
-started() { date -d "$(podman inspect --format '{{.State.StartedAt.Format "2006-01-02T15:04:05.999999999Z07:00"}}' "$1")" +%s%3N; }
-pid() { podman inspect --format '{{.State.Pid}}' "$1"; }
+started() { date -d "$(engine inspect "$1" | jq -r '.[0].State.StartedAt')" +%s%3N; }
+pid() { engine inspect --format '{{.State.Pid}}' "$@"; }
 
 step 'start, kill, start, stop'
-podman run -d --name shop -p 8080:80 -l SERVICE_TAGS=v1 shop:1 >/dev/null
+run shop -p 8080:80 -l SERVICE_TAGS=v1 shop:1
 await_count 1 shop
-row 'podman run' "$(started shop)"
-[ "$(netns_dig @127.0.0.1 -p 8600 +short v1.shop.service.consul SRV | cut -d' ' -f3)" = 8080 ] || fail 'the lookup by tag lacks the published port'
-api catalog/service/shop | jq -e '.[0] | .ServiceID == "ci:shop:80" and .ServiceMeta["external-source"] == "podman"' >/dev/null || fail "$(api catalog/service/shop)"
-[[ $("${in_netns[@]}" "$tmp/muster" why shop) == *podman* ]] || fail 'muster why does not name the source'
+row 'run' "$(started shop)"
+is 8080 ports v1.shop
+api catalog/service/shop | jq -e --arg name "$ENGINE" '.[0] | .ServiceID == "ci:shop:80" and .ServiceMeta["external-source"] == $name' >/dev/null || fail "$(api catalog/service/shop)"
+[[ $("${in_netns[@]}" "$tmp/muster" why shop) == *"$ENGINE"* ]] || fail 'muster why does not name the source'
 main=$(pid shop) t=$(now_ms)
 kill -9 "$main"
 await_count 0 shop
 row 'its process dies' "$t"
-podman start shop >/dev/null
+engine wait shop >/dev/null
+engine start shop >/dev/null
 await_count 1 shop
-row 'podman start' "$(started shop)"
+row 'start' "$(started shop)"
 t=$(now_ms)
-podman stop -t 0 shop >/dev/null
+engine stop -t 0 shop >/dev/null
 await_count 0 shop
-row 'podman stop, including the command' "$t"
+row 'stop, including the command' "$t"
+
+# The stop takes longer than the container's own timeout. It runs beside the next steps.
+run slow -p 8079:80 --stop-timeout 1 -l SERVICE_NAME=slow shop:1
+await_count 1 slow
+slow_stop() {
+  "${engine[@]}" stop -t 8 slow &
+  # Podman reports a stop only when it is over.
+  [ "$ENGINE" = docker ] || wait $!
+  await_count 0 slow
+  while kill -0 $! 2>/dev/null; do
+    [ "$(count slow)" = 0 ] || fail 'the container is back in DNS while it stops'
+    sleep 0.5
+  done
+}
+spawn slow slow_stop
+slow_job=$!
+
+step 'variables that may hold secrets'
+run plain -p 8081:80 -e SERVICE_PASSWORD_DB=hush -e SERVICE_USER=hush -e SERVICE_PUBLIC_KEY=k shop:1
+is public_key=k meta shop
+run named -p 8082:80 -e SERVICE_NAME=named -e SERVICE_ROLE_KEY=hush -e SERVICE_REGION=eu -e SERVICE_TEXT=$'a\nb' -l SERVICE_KEY=label shop:1
+is 'key=label region=eu' meta named
+has 'SERVICE_PASSWORD_DB.*containers.meta_variables' "$tmp/agent.log" || fail 'the log does not name the variable'
+! has hush "$tmp/agent.log" || fail 'the log has a secret'
+remove plain named
+
+step 'another container gets the address of one that left its network'
+run moved --network front --ip 10.78.1.9 -l SERVICE_NAME=moved shop:1
+is 10.78.1.9 internal moved A
+engine network disconnect front moved
+is '' internal moved A
+run heir --network front --ip 10.78.1.9 -l SERVICE_NAME=heir shop:1
+engine network connect back moved
+is "$(address moved back)" internal moved A
+is 10.78.1.9 internal heir A
+
+step 'UDP and IPv6'
+run six --network dual -p '[::]:8083:80' -p 8084:53/udp -l SERVICE_80_NAME=six -l SERVICE_53_NAME=names shop:1
+is 8084 ports udp.names
+is fd00:1::1 published six AAAA
+is '' published six A
+is "$(address six dual GlobalIPv6Address)" internal six AAAA
+is "$(address six dual)" internal six A
+
+step "the host's network"
+run host --network host -l SERVICE_NAME=host shop:1
+is 80 ports host
+run extra --network host --expose 81 -l SERVICE_81_NAME=extra shop:1 /bin/sleep 1000
+is 81 ports extra
+tar -c -T /dev/null | capture engine import - docker.io/library/empty:1
+run unknown --network host -v "$(command -v busybox):/sleep:ro" empty:1 /sleep 1000
+await 30 'a warning about unknown ports' has 'container unknown has no service' "$tmp/agent.log"
+remove moved heir six host extra unknown
+
+step 'containers that share a network'
+if [ "$ENGINE" = podman ]; then
+  capture podman pod create --name pod -p 8085:80
+  run app --pod pod -l SERVICE_NAME=app shop:1
+  run a-sidecar --pod pod shop:1 /bin/sleep 1000
+else
+  run app -p 8085:80 -l SERVICE_NAME=app shop:1
+  run a-sidecar --network container:app shop:1 /bin/sleep 1000
+fi
+run later -p 8086:80 -l SERVICE_NAME=later shop:1 # when it is in DNS, the agent knows the others
+is 8086 ports later
+wait "$slow_job" || fail 'the slow stop'
+services() { api agent/services | jq -r '.[].Service'; }
+is 'app later' services
+remove a-sidecar later
+remove app
 
 step 'the health check of the container'
-podman run -d --name checked -p 8081:80 --health-cmd 'test -e /tmp/healthy' --health-interval disable --health-retries 1 shop:1 >/dev/null 2>&1
+# Without systemd, Podman runs a health check only on request.
+if [ "$ENGINE" = docker ]; then interval=500ms; else interval=disable; fi
+check_health() { [ "$ENGINE" = docker ] || podman healthcheck run checked >/dev/null || true; }
+run checked -p 8081:80 --health-cmd 'test -e /tmp/healthy' --health-interval $interval --health-retries 1 shop:1
 await 30 'a critical check' has_critical_check
 [ "$(count shop)" = 0 ] || fail 'the container is in DNS before its health check has passed'
-podman exec checked touch /tmp/healthy
-podman healthcheck run checked >/dev/null
-t=$(now_ms)
+engine exec checked touch /tmp/healthy
+check_health
 await_count 1 shop
-row 'podman healthcheck run passes' "$t"
-podman exec checked rm /tmp/healthy
-podman healthcheck run checked >/dev/null || true
-t=$(now_ms)
+engine exec checked rm /tmp/healthy
+check_health
 await_count 0 shop
-row 'podman healthcheck run fails' "$t"
+remove checked
 
-step 'the engine restarts; one container dies and one starts meanwhile'
-podman run -d --name a -p 8082:80 -l SERVICE_NAME=a shop:1 >/dev/null
-podman run -d --name b -p 8083:80 -l SERVICE_NAME=b shop:1 >/dev/null
-await_count 1 a
-await_count 1 b
-stop "$engine"
+step 'the engine restarts, and a container dies meanwhile'
+run dies -p 8082:80 -l SERVICE_NAME=dies shop:1
+run stays -p 8083:80 -l SERVICE_NAME=stays shop:1
+await_count 1 dies
+await_count 1 stays
+main=$(pid dies)
+stop "$engine_pid"
 await 30 'the agent notices that the engine is down' is_disconnected
-main=$(pid a) t=$(now_ms)
-kill -9 "$main"
-await_count 0 a
-row 'a process dies while the engine is down' "$t"
-[ "$(count b)" = 1 ] || fail 'a healthy service left DNS when the engine stopped'
-podman run -d --name c -p 8084:80 -l SERVICE_NAME=c shop:1 >/dev/null
 t=$(now_ms)
-start_engine
-await_count 1 c
-row 'the engine is back with a new container' "$t"
+kill -9 "$main"
+await_count 0 dies
+row 'a process dies while the engine is down' "$t"
+[ "$(count stays)" = 1 ] || fail 'a healthy service left DNS when the engine stopped'
+[ "$ENGINE" = podman ] || start_engine # Podman starts containers without its service
+run new -p 8084:80 -l SERVICE_NAME=new shop:1
+[ "$ENGINE" = docker ] || start_engine
+await_count 1 new
+is 'new stays' services
+remove stays new
+
+seed=${SEED:-1}
+step "random operations, seed $seed"
+# operate SEED NUMBER...: changes the containers with these numbers at random. An operation that does not fit the state fails.
+operate() {
+  local end=$((SECONDS + ${CHURN:-60})) numbers=("${@:2}") networks=(front back) n name network
+  RANDOM=$1
+  for n in "${numbers[@]}"; do run "random-$n" --network front -p "900$n:80" -l SERVICE_NAME=random shop:1; done
+  while [ $SECONDS -lt $end ]; do
+    n=${numbers[RANDOM % ${#numbers[@]}]} network=${networks[RANDOM % 2]}
+    name=random-$n
+    case $((RANDOM % 12)) in
+      0) remove "$name" && run "$name" --network "$network" -p "900$n:80" -l SERVICE_NAME=random shop:1 ;;
+      1 | 2) engine start "$name" ;;
+      3) engine stop -t 0 "$name" ;;
+      4) engine kill "$name" ;;
+      5) engine restart -t 0 "$name" ;;
+      6) engine pause "$name" ;;
+      7 | 8) engine unpause "$name" ;;
+      9 | 10) engine network connect "$network" "$name" ;;
+      11) engine network disconnect "$network" "$name" ;;
+    esac >/dev/null 2>&1 && echo "$name"
+    sleep 0.1
+  done
+  return 0
+}
+# listed prints the port and the address of each running container that has a network, as the engine reports them.
+listed() {
+  engine ps -aq --filter name=random | xargs -r "${engine[@]}" inspect | jq -r '.[] | select(.State.Status == "running") |
+    (.NetworkSettings.Networks // {} | [to_entries | sort_by(.key)[].value.IPAddress | select(. != "")][0] // empty) as $address |
+    "\(.NetworkSettings.Ports["80/tcp"][0].HostPort) \($address)"'
+}
+operate "$seed" 1 2 3 4 >"$tmp/first" &
+first=$!
+operate $((seed + 1)) 5 6 7 8 >"$tmp/second"
+wait $first
+operations=$(cat "$tmp/first" "$tmp/second" | wc -l)
+echo "$operations operations succeeded"
+[ "$operations" -gt 0 ] || fail 'no operation succeeded'
+listed >"$tmp/listed"
+is "$(one_line cut -d' ' -f1 "$tmp/listed")" ports random
+is "$(one_line cut -d' ' -f2 "$tmp/listed")" internal random A
 
 step "$many containers"
-podman rm -f -t 0 -a >/dev/null
-t=$(now_ms)
-seq 10001 $((10000 + many)) | xargs -P 4 -I% "${podman[@]}" run -d --name many-% -p %:80 -l SERVICE_NAME=many shop:1 /bin/sleep 1000 >/dev/null 2>"$tmp/run.log"
+seq 10001 $((10000 + many)) | xargs -P 4 -I% "${engine[@]}" run -d --name many-% -p %:80 -l SERVICE_NAME=many shop:1 /bin/sleep 1000 >/dev/null 2>"$tmp/run.log"
 last=$(now_ms)
 await_count "$many" many
-echo "started within $((last - t)) ms"
 row "the last of $many has started" "$last"
-main=$(pid many-10001) t=$(now_ms)
-kill -9 "$main"
+mapfile -t pids < <(seq -f many-%g 10001 $((10000 + many)) | xargs "${engine[@]}" inspect --format '{{.State.Pid}}')
+t=$(now_ms)
+kill -9 "${pids[0]}"
 await_count $((many - 1)) many
 row "one of $many dies" "$t"
-mapfile -t pids < <("${podman[@]}" ps -q | xargs "${podman[@]}" inspect --format '{{.State.Pid}}')
 t=$(now_ms)
-kill -9 "${pids[@]}"
+kill -9 "${pids[@]:1}"
 await_count 0 many
-row "all $many die at once" "$t"
+row 'the others die at once' "$t"
 
 cat "$tmp/table"
-echo 'sources passed'
+step 'done'

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,9 @@ type Engine struct {
 	chosen  atomic.Pointer[string] // one of sockets; nil until the first connection
 	http    *http.Client
 }
+
+// podman is the name of that engine.
+const podman = "podman"
 
 // requestTimeout bounds every request except the event stream.
 const requestTimeout = 30 * time.Second
@@ -94,14 +98,39 @@ func (e *Engine) Inspect(ctx context.Context, id string) (*Container, error) {
 	if !validID.MatchString(id) {
 		return nil, notFoundError{fmt.Errorf("%.64q is not the ID of a container", id)}
 	}
-	c := new(Container)
-	if _, err := e.getJSON(ctx, "/containers/"+id+"/json", c); err != nil {
+	var found struct {
+		Container
+		Image string // ID
+	}
+	engine, err := e.getJSON(ctx, "/containers/"+id+"/json", &found)
+	if err != nil {
 		return nil, err
 	}
+	c := &found.Container
 	if c.ID != id {
 		return nil, fmt.Errorf("%s: the engine returned container %.64q when asked for %.64q", e.socket, c.ID, id)
 	}
+	if engine == podman && len(c.Config.ExposedPorts) == 0 && (c.onHostNetwork() || c.networkOwner() != id) {
+		ports, err := e.imagePorts(ctx, strings.TrimPrefix(found.Image, "sha256:"))
+		if err != nil {
+			return nil, err
+		}
+		c.guessExposed(ports)
+	}
 	return c, nil
+}
+
+// imagePorts returns the ports that an image exposes. A container may have no image, and then there are none.
+func (e *Engine) imagePorts(ctx context.Context, id string) (map[string]struct{}, error) {
+	if !validID.MatchString(id) {
+		return nil, nil
+	}
+	var image struct{ Config Config }
+	_, err := e.getJSON(ctx, "/images/"+id+"/json", &image)
+	if _, gone := errors.AsType[notFoundError](err); gone {
+		return nil, nil
+	}
+	return image.Config.ExposedPorts, err
 }
 
 func (e *Engine) getJSON(ctx context.Context, path string, into any) (engine string, err error) {
@@ -117,7 +146,7 @@ func (e *Engine) getJSON(ctx context.Context, path string, into any) (engine str
 	}
 	engine = "docker"
 	if strings.Contains(strings.ToLower(r.Header.Get("Server")), "libpod") {
-		engine = "podman"
+		engine = podman
 	}
 	return engine, nil
 }
@@ -176,10 +205,11 @@ func (e *Event) action() string {
 func (e *Event) at() time.Time { return time.Unix(0, e.TimeNano) }
 
 // Events calls handle for every container event from since on, including past ones, until ctx or the connection ends.
+// A container that joins or leaves a network counts as such an event.
 func (e *Engine) Events(ctx context.Context, since time.Time, handle func(Event)) error {
 	query := url.Values{
 		"since":   {fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond())},
-		"filters": {`{"type":["container"]}`},
+		"filters": {`{"type":["container","network"]}`},
 	}
 	r, err := e.get(ctx, "/events?"+query.Encode())
 	if err != nil {
@@ -194,6 +224,10 @@ func (e *Engine) Events(ctx context.Context, since time.Time, handle func(Event)
 				return fmt.Errorf("%s: the engine ended the stream of events", e.socket)
 			}
 			return fmt.Errorf("%s: events: %w", e.socket, err)
+		}
+		if event.Type == "network" && (event.Action == "connect" || event.Action == "disconnect") {
+			// Docker's actor is the network, and Podman's is the container.
+			event.Type, event.Actor = "container", Actor{ID: cmp.Or(event.Actor.Attributes["container"], event.Actor.ID)}
 		}
 		if event.Type == "container" && event.Actor.ID != "" {
 			handle(event)
@@ -228,10 +262,13 @@ func (c *Container) stops(signal string) bool {
 	return n != 0 && (n == stop || n == signals["KILL"])
 }
 
+// minStopTimeout is how long any stop may take. Events do not tell "docker stop -t 120" from a lone signal.
+const minStopTimeout = 5 * time.Minute
+
 // stopTimeout returns how long the container may take to exit after its stop signal.
 func (c *Container) stopTimeout() time.Duration {
-	if t := c.Config.StopTimeout; t != nil && *t >= 0 {
-		return time.Duration(*t) * time.Second
+	if t := c.Config.StopTimeout; t != nil {
+		return max(time.Duration(*t)*time.Second, minStopTimeout)
 	}
-	return 10 * time.Second
+	return minStopTimeout
 }

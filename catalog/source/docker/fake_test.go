@@ -93,13 +93,15 @@ func (e *engine) remove(id string) {
 	delete(e.containers, id)
 }
 
-// emit sends an event. attributes is JSON.
-func (e *engine) emit(action, id, attributes string) {
+// emit sends a container event. attributes is JSON.
+func (e *engine) emit(action, id, attributes string) { e.emitFor("container", action, id, attributes) }
+
+func (e *engine) emitFor(kind, action, id, attributes string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
-	e.events = append(e.events, sentEvent{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": "container", "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
-		action, id, action, id, attributes, now.UnixNano())})
+	e.events = append(e.events, sentEvent{now, fmt.Sprintf(`{"status": %q, "id": %q, "from": "x", "Type": %q, "Action": %q, "Actor": {"ID": %q, "Attributes": {%s}}, "scope": "local", "time": 1, "timeNano": %d}`,
+		action, id, kind, action, id, attributes, now.UnixNano())})
 	e.changed.Notify()
 }
 

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,39 +21,82 @@ type labels struct {
 	portSpecific map[string]bool // keys that were set for this port specifically
 }
 
-// labelsFor collects the settings for a container port. Labels override environment variables, and port-specific
-// settings override general ones.
-func labelsFor(c *Container, port string) labels {
-	w := labels{values: map[string]string{}, portSpecific: map[string]bool{}}
-	for _, ofPort := range []bool{false, true} {
-		for _, v := range c.Config.Env {
-			if name, value, ok := strings.Cut(v, "="); ok {
-				w.add(name, value, port, ofPort)
+// setting is a label or an environment variable that starts with SERVICE_.
+type setting struct {
+	name, value string
+	port        string // the container port that it is for; empty means all
+	key         string // the name in lower case, without SERVICE_ and the port
+	variable    bool
+}
+
+// settings are those of one container. Later ones override earlier ones.
+type settings []setting
+
+// settings returns the container's variables, and then its labels.
+func (c *Container) settings() settings {
+	var out settings
+	add := func(name, value string, variable bool) {
+		key, is := strings.CutPrefix(name, labelPrefix)
+		if !is || key == "" {
+			return
+		}
+		s := setting{name: name, value: value, key: strings.ToLower(key), variable: variable}
+		if first, rest, more := strings.Cut(s.key, "_"); more {
+			if _, err := strconv.Atoi(first); err == nil {
+				s.port, s.key = first, rest
 			}
 		}
-		for name, value := range c.Config.Labels {
-			w.add(name, value, port, ofPort)
+		out = append(out, s)
+	}
+	for _, v := range c.Config.Env {
+		if name, value, ok := strings.Cut(v, "="); ok {
+			add(name, value, true)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Config.Labels)) {
+		add(name, c.Config.Labels[name], false)
+	}
+	return out
+}
+
+// forPort returns the settings of a container port. Port-specific settings override general ones.
+func (all settings) forPort(port int) labels {
+	w := labels{values: map[string]string{}, portSpecific: map[string]bool{}}
+	for _, scope := range []string{"", strconv.Itoa(port)} {
+		for _, s := range all {
+			if s.port == scope {
+				w.values[s.key], w.portSpecific[s.key] = s.value, scope != ""
+			}
 		}
 	}
 	return w
 }
 
-func (w labels) add(name, value, port string, ofPort bool) {
-	name, is := strings.CutPrefix(name, labelPrefix)
-	if !is || name == "" {
-		return
-	}
-	key := strings.ToLower(name)
-	first, rest, more := strings.Cut(key, "_")
-	if _, err := strconv.Atoi(first); err == nil && more {
-		if !ofPort || first != port {
-			return
+// isMeta reports whether a key becomes meta. The others are registrator's own.
+func isMeta(key string) bool {
+	return !slices.Contains([]string{"name", "id", "tags", "ignore"}, key) && !strings.HasPrefix(key, "check_")
+}
+
+var (
+	secretName = regexp.MustCompile(`pass|pwd|(^|_)(pw|pin|psk|otp)($|_)|secret|token|key|cred|auth($|[^o]|oriz)|priv|cert|salt|jwt|dsn|base64|cookie|signature|webhook|connection_?string`)
+	// secretValue matches a password in a URL or in a connection string.
+	secretValue = regexp.MustCompile(`(?i)://[^/\s]*:\S*@|(password|pwd|secret|token|key)=`)
+)
+
+// public returns the settings without the variables that must not become meta, and the names of those. Every agent can
+// read meta, and many programs take their secrets from variables such as SERVICE_ROLE_KEY. So a variable becomes meta
+// only if it matches a pattern of allowed, or if the container is set up for discovery and it looks harmless.
+func (all settings) public(allowed []string) (kept settings, withheld []string) {
+	forDiscovery := slices.ContainsFunc(all, func(s setting) bool { return !isMeta(s.key) })
+	for _, s := range all {
+		if !s.variable || !isMeta(s.key) || matchesAny(allowed, s.name) ||
+			forDiscovery && !secretName.MatchString(s.key) && !secretValue.MatchString(s.value) {
+			kept = append(kept, s)
+		} else {
+			withheld = append(withheld, s.name)
 		}
-		key = rest
-	} else if ofPort {
-		return
 	}
-	w.values[key], w.portSpecific[key] = value, ofPort
+	return kept, withheld
 }
 
 // flag reports whether a setting is on. As in registrator, any value enables it, except that "0", "false" and "no" do

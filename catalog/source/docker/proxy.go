@@ -36,7 +36,7 @@ func (d proxy) list(w http.ResponseWriter, r *http.Request) {
 	for i, id := range ids {
 		list[i].ID = id
 	}
-	if name == "podman" {
+	if name == podman {
 		name = "libpod"
 	}
 	w.Header().Set("Server", name) // clients identify the engine by this header

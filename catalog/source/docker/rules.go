@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -17,18 +18,20 @@ import (
 type Rules struct {
 	Host    string // the prefix of service IDs
 	Address string // the host's address, for checks
-	Source  string // the engine's name, for service meta
+	// IPv4 and IPv6 are the node's addresses. One of them may be empty.
+	IPv4, IPv6 string
+	Source     string // the engine's name, for service meta
 	// Internal registers exposed ports at the container's address, instead of published ports.
 	Internal bool
 	// Explicit skips containers that do not name a service in a label or environment variable.
 	Explicit bool
 	// Names lists the allowed service names, as [path.Match] patterns. Empty allows all.
 	Names []string
+	// MetaVariables lists the environment variables that always become meta, as patterns too.
+	MetaVariables []string
+	// Own is the ID of the container that the agent runs in, if any. It is treated as with Explicit.
+	Own string
 }
-
-// reservedKeys are not copied into service meta. MetaCopy would mark the service as a copy, which the Consul sync
-// removes.
-var reservedKeys = map[string]bool{"name": true, "id": true, "tags": true, "ignore": true, catalog.MetaCopy: true}
 
 // Service is a service of a container, with the result of the container's health check.
 type Service struct {
@@ -37,30 +40,30 @@ type Service struct {
 	Health    *CheckResult
 }
 
+// candidate is a container that may have services.
+type candidate struct {
+	*Container
+	public   settings
+	withheld []string // the variables that do not become meta
+	explicit bool     // only named ports become services
+	ports    []port
+	several  bool // names get the port as a suffix
+}
+
 // Services returns the services of all running containers, sorted by ID, and the problems found in their labels.
 func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
-	var out []Service
-	var problems []error
-	var running []*Container
-	ports := map[string][]port{}
+	candidates, problems := r.candidates(all)
 	taken := map[string]string{} // container name by service ID; default IDs are reserved first
-	for _, c := range all {
-		if !c.serves() {
-			continue
-		}
-		running, ports[c.ID] = append(running, c), c.ports(r.Internal, all)
-		if n := len(ports[c.ID]); n > maxPorts {
-			problems = append(problems, fmt.Errorf("container %s has %d ports: only those that a label names, such as SERVICE_%d_NAME, are services", c.name(), n, ports[c.ID][0].containerPort))
-			ports[c.ID] = slices.DeleteFunc(ports[c.ID], func(p port) bool { return !labelsFor(c, strconv.Itoa(p.containerPort)).portSpecific["name"] })
-		}
-		for _, p := range ports[c.ID] {
-			taken[r.id(c, p)] = c.name()
+	for _, c := range candidates {
+		for _, p := range c.ports {
+			taken[r.id(c.Container, p)] = c.name()
 		}
 	}
-	slices.SortFunc(running, func(a, b *Container) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	for _, c := range running {
-		for _, p := range ports[c.ID] {
-			s, err := r.service(c, p, len(ports[c.ID]) > 1, taken)
+	var out []Service
+	for _, c := range candidates {
+		before := len(out)
+		for _, p := range c.ports {
+			s, err := r.service(c, p, taken)
 			if err != nil {
 				problems = append(problems, fmt.Errorf("container %s, port %d: %w", c.name(), p.containerPort, err))
 			}
@@ -69,34 +72,66 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 				out = append(out, *s)
 			}
 		}
+		if len(out) > before && len(c.withheld) > 0 {
+			problems = append(problems, fmt.Errorf("container %s: the variables %.200q may hold secrets and do not become meta: to publish one, make it a label or list it in containers.meta_variables", c.name(), strings.Join(c.withheld, " ")))
+		}
 	}
 	slices.SortFunc(out, func(a, b Service) int { return cmp.Compare(a.ID, b.ID) })
 	return out, problems
 }
 
+// candidates returns the containers that can answer requests, sorted by name, with their ports.
+func (r *Rules) candidates(all map[string]*Container) (out []*candidate, problems []error) {
+	for _, c := range slices.SortedFunc(maps.Values(all), func(a, b *Container) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) }) {
+		next := &candidate{Container: c, explicit: r.Explicit || c.ID == r.Own, ports: r.ports(c, all[c.networkOwner()])}
+		next.public, next.withheld = c.settings().public(r.MetaVariables)
+		named := slices.ContainsFunc(next.public, func(s setting) bool { return s.key == "name" })
+		switch n := len(next.ports); {
+		case n > maxPorts:
+			problems = append(problems, fmt.Errorf("container %s has %d ports: only those that a label names, such as SERVICE_%d_NAME, are services", c.name(), n, next.ports[0].containerPort))
+			next.ports = slices.DeleteFunc(next.ports, func(p port) bool { return !next.public.forPort(p.containerPort).portSpecific["name"] })
+		case n == 0 && c.onHostNetwork() && (named || !next.explicit) && !c.isInfra() && !next.public.forPort(0).flag("ignore"):
+			remedy := "start it with --expose 80"
+			if r.Source == podman {
+				remedy = "give it the label SERVICE_80_NAME"
+			}
+			problems = append(problems, fmt.Errorf("container %s has no service: it is on the host's network, and its ports are unknown. If it listens on port 80, %s", c.name(), remedy))
+		}
+		next.several = len(next.ports) > 1 // in a pod, a name must not depend on which other members run
+		out = append(out, next)
+	}
+	if r.Source == podman {
+		divide(out) // a paused member keeps its port
+	}
+	return slices.DeleteFunc(out, func(c *candidate) bool { return !c.serves() }), problems
+}
+
 // service returns the service at a port, or nil. The error describes ignored labels, or why the service was rejected.
-func (r *Rules) service(c *Container, p port, several bool, taken map[string]string) (*Service, error) {
-	w := labelsFor(c, strconv.Itoa(p.containerPort))
+func (r *Rules) service(c *candidate, p port, taken map[string]string) (*Service, error) {
+	w := c.public.forPort(p.containerPort)
 	if w.flag("ignore") {
 		return nil, nil
 	}
 	name := w.values["name"]
 	if name == "" {
-		if r.Explicit {
+		if c.explicit {
 			return nil, nil
 		}
 		name = c.baseName()
 	}
-	if several && !w.portSpecific["name"] {
+	if c.several && !w.portSpecific["name"] {
 		name += "-" + strconv.Itoa(p.containerPort)
 	}
-	if !r.allows(name) {
+	if p.unreachable != nil {
+		return nil, fmt.Errorf("it is not registered: %w", p.unreachable)
+	}
+	if len(r.Names) > 0 && !matchesAny(r.Names, name) {
 		return nil, fmt.Errorf("it is not registered: %q is not in containers.names", name)
 	}
 	if catalog.EqualFold(name, catalog.ServersService) {
 		return nil, fmt.Errorf("it is not registered: %q is the service of the cluster's own servers", name)
 	}
-	id, problem := r.id(c, p), error(nil)
+	id, problem := r.id(c.Container, p), error(nil)
 	if label := w.values["id"]; label != "" && label != id {
 		if owner, is := taken[label]; is {
 			problem = fmt.Errorf("the ID %q is taken by %s; it gets %q", label, owner, id)
@@ -106,16 +141,16 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 	}
 	s := &Service{Container: c.ID, ServiceDefinition: catalog.ServiceDefinition{
 		ID: id, Name: name, Tags: splitTags(w.values["tags"]),
-		Address: p.address, Port: p.servicePort, Meta: map[string]string{},
+		Address: p.address, Port: p.servicePort, Meta: map[string]string{catalog.MetaSource: r.Source},
 	}}
-	for key, value := range w.values {
-		if !reservedKeys[key] && !strings.HasPrefix(key, "check_") {
-			s.Meta[key] = value
-		}
+	if p.udp && !slices.Contains(s.Tags, "udp") {
+		s.Tags = append(s.Tags, "udp")
 	}
-	s.Meta[catalog.MetaSource] = r.Source
+	if p.alsoIPv6 != "" {
+		s.TaggedAddresses = map[string]catalog.ServiceAddress{catalog.TaggedLANIPv6: {Address: p.alsoIPv6, Port: p.servicePort}}
+	}
 	check, err := r.check(w, p)
-	err = errors.Join(problem, err)
+	err = errors.Join(problem, err, s.addMeta(w))
 	if check != nil {
 		check.ID = "service:" + s.ID
 		check.Name = "Service '" + s.Name + "' check"
@@ -127,7 +162,7 @@ func (r *Rules) service(c *Container, p port, several bool, taken map[string]str
 			ID: s.Health.CheckID, Name: "Health check of the container " + c.name(), Told: true, Status: s.Health.Status,
 		})
 	}
-	if problem := cmp.Or(s.Validate().Err(), s.validateText()); problem != nil {
+	if problem := cmp.Or(s.Validate().Err(), s.validateTags()); problem != nil {
 		return nil, errors.Join(err, fmt.Errorf("it is not registered: %w", problem))
 	}
 	return s, err
@@ -142,8 +177,9 @@ func (r *Rules) id(c *Container, p port) string {
 	return id
 }
 
-func (r *Rules) allows(name string) bool {
-	return len(r.Names) == 0 || slices.ContainsFunc(r.Names, func(pattern string) bool {
+// matchesAny reports whether a name matches one of the patterns, in any case.
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		is, err := path.Match(strings.ToLower(pattern), strings.ToLower(name))
 		return err == nil && is
 	})
@@ -166,22 +202,37 @@ const (
 	maxText  = 16 << 10 // bytes of a service's tags and meta
 )
 
-// validateText rejects tags and meta that are too long, or that contain control characters, which would corrupt logs
-// and terminals.
-func (s *Service) validateText() error {
-	size := 0
-	for _, tag := range s.Tags {
-		if size += len(tag); strings.ContainsFunc(tag, unicode.IsControl) {
-			return fmt.Errorf("the tag %.64q contains a control character", tag)
-		}
+// validateTags rejects tags that are too long, or that contain control characters, which would corrupt logs and
+// terminals.
+func (s *Service) validateTags() error {
+	if i := slices.IndexFunc(s.Tags, hasControl); i >= 0 {
+		return fmt.Errorf("the tag %.64q contains a control character", s.Tags[i])
 	}
-	for key, value := range s.Meta {
-		if size += len(key) + len(value); strings.ContainsFunc(key+value, unicode.IsControl) {
-			return errors.New("a label or variable SERVICE_… contains a control character")
-		}
-	}
-	if size > maxText {
-		return fmt.Errorf("its tags and meta have %d bytes, the limit is %d", size, maxText)
+	if size := s.tagBytes(); size > maxText {
+		return fmt.Errorf("its tags have %d bytes, the limit is %d", size, maxText)
 	}
 	return nil
+}
+
+func (s *Service) tagBytes() int { return len(strings.Join(s.Tags, "")) }
+
+func hasControl(text string) bool { return strings.ContainsFunc(text, unicode.IsControl) }
+
+// addMeta copies the settings that are meta. The error names those that it leaves out, without their values.
+func (s *Service) addMeta(w labels) error {
+	var problems []error
+	room := maxText - s.tagBytes()
+	for _, key := range slices.Sorted(maps.Keys(w.values)) {
+		switch value := w.values[key]; {
+		case !isMeta(key), key == catalog.MetaSource, key == catalog.MetaCopy: // the Consul sync removes what is marked as a copy
+		case hasControl(key + value):
+			problems = append(problems, fmt.Errorf("the meta %.64q is left out: it contains a control character", key))
+		case len(key)+len(value) > room:
+			problems = append(problems, fmt.Errorf("the meta %.64q is left out: tags and meta can have %d bytes together", key, maxText))
+		default:
+			s.Meta[key] = value
+			room -= len(key) + len(value)
+		}
+	}
+	return errors.Join(problems...)
 }

@@ -34,6 +34,9 @@ func containersOf(t *testing.T, texts ...string) map[string]*Container {
 // describe renders the non-empty fields of a service in one line.
 func describe(s Service) string {
 	out := fmt.Sprintf("%s %s %s:%d", s.ID, s.Name, s.Address, s.Port)
+	if a, is := s.TaggedAddresses[catalog.TaggedLANIPv6]; is {
+		out += " and " + a.Address
+	}
 	if len(s.Tags) > 0 {
 		out += fmt.Sprintf(" %q", s.Tags)
 	}
@@ -78,6 +81,11 @@ func manyPorts(from, to int) string {
 
 func TestServices(t *testing.T) {
 	two := published + `, "443/tcp": [{"HostIp": "", "HostPort": "8443"}]`
+	only4, only6 := `"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8080"}]`, `"80/tcp": [{"HostIp": "::", "HostPort": "8080"}]`
+	dual := Rules{IPv4: "10.0.0.1", IPv6: "fd00::1"}
+	withheld := func(names string) string {
+		return `container web.1: the variables "` + names + `" may hold secrets and do not become meta: to publish one, make it a label or list it in containers.meta_variables`
+	}
 	for _, tc := range []struct {
 		name               string
 		labels, env, ports string
@@ -90,8 +98,8 @@ func TestServices(t *testing.T) {
 		{name: "several ports", ports: two, services: "h:web.1:443 web-443 :8443\nh:web.1:80 web-80 :8080"},
 		{name: "several ports, one name", labels: `"SERVICE_NAME": "www"`, ports: two, services: "h:web.1:443 www-443 :8443\nh:web.1:80 www-80 :8080"},
 		{name: "a name for a port", labels: `"SERVICE_443_NAME": "tls", "SERVICE_NAME": "www"`, ports: two, services: "h:web.1:443 tls :8443\nh:web.1:80 www-80 :8080"},
-		{name: "udp", ports: `"53/udp": [{"HostIp": "", "HostPort": "53"}]`, services: "h:web.1:53:udp web :53"},
-		{name: "both protocols", ports: `"53/udp": [{"HostPort": "53"}], "53/tcp": [{"HostPort": "53"}]`, services: "h:web.1:53 web-53 :53\nh:web.1:53:udp web-53 :53"},
+		{name: "udp", ports: `"53/udp": [{"HostIp": "", "HostPort": "53"}]`, services: `h:web.1:53:udp web :53 ["udp"]`},
+		{name: "both protocols", ports: `"53/udp": [{"HostPort": "53"}], "53/tcp": [{"HostPort": "53"}]`, services: "h:web.1:53 web-53 :53\nh:web.1:53:udp web-53 :53 [\"udp\"]"},
 		{name: "loopback", ports: `"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]`, labels: `"SERVICE_CHECK_TCP": "true"`, services: "h:web.1:80 web 127.0.0.1:8080 {tcp 127.0.0.1:8080}"},
 		{name: "labels win", labels: `"SERVICE_NAME": "label", "SERVICE_REGION": "eu"`, env: `"SERVICE_NAME=env", "SERVICE_TAGS=a,b\\,c,,d", "SERVICE_ID=x", "HOME=/"`, ports: published, services: `x label :8080 ["a" "b,c" "d"] map[region:eu]`},
 		{name: "a port's variable wins", labels: `"SERVICE_NAME": "all"`, env: `"SERVICE_80_NAME=port"`, ports: published, services: "h:web.1:80 port :8080"},
@@ -107,9 +115,29 @@ func TestServices(t *testing.T) {
 		{name: "no copy of another catalog", labels: `"SERVICE_MUSTER-COPY": "consul"`, ports: published, services: "h:web.1:80 web :8080"},
 		{name: "the servers", labels: `"SERVICE_NAME": "Consul"`, ports: published, problems: `container web.1, port 80: it is not registered: "Consul" is the service of the cluster's own servers`},
 		{name: "a line break", labels: `"SERVICE_TAGS": "a\nb"`, ports: published, problems: `container web.1, port 80: it is not registered: the tag "a\nb" contains a control character`},
-		{name: "a line break in meta", labels: `"SERVICE_X": "a\u001b[2J"`, ports: published, problems: `container web.1, port 80: it is not registered: a label or variable SERVICE_… contains a control character`},
-		{name: "very long labels", labels: `"SERVICE_X": "` + strings.Repeat("x", 20000) + `"`, ports: published, problems: `container web.1, port 80: it is not registered: its tags and meta have 20022 bytes, the limit is 16384`},
-		{name: "a range of ports", labels: `"SERVICE_5000_NAME": "sip"`, ports: manyPorts(5000, 5200), services: "h:web.1:5000:udp sip :5000",
+		{name: "a line break in meta", labels: `"SERVICE_X": "a\u001b[2J", "SERVICE_Y": "y"`, ports: published, services: "h:web.1:80 web :8080 map[y:y]",
+			problems: `container web.1, port 80: the meta "x" is left out: it contains a control character`},
+		{name: "very long meta", labels: `"SERVICE_Y": "y", "SERVICE_X": "` + strings.Repeat("x", 20000) + `"`, ports: published, services: "h:web.1:80 web :8080 map[y:y]",
+			problems: `container web.1, port 80: the meta "x" is left out: tags and meta can have 16384 bytes together`},
+		{name: "very long tags", labels: `"SERVICE_TAGS": "` + strings.Repeat("x", 20000) + `"`, ports: published, problems: `container web.1, port 80: it is not registered: its tags have 20000 bytes, the limit is 16384`},
+		{name: "variables of another program", env: `"SERVICE_PASSWORD_DB=x", "SERVICE_USER=x"`, ports: published, services: "h:web.1:80 web :8080", problems: withheld("SERVICE_PASSWORD_DB SERVICE_USER")},
+		{name: "variables beside a name", env: `"SERVICE_NAME=a", "SERVICE_AUTHOR=me", "SERVICE_80_ROLE_KEY=x", "SERVICE_DB=pg://u:x@db/", "SERVICE_URL=http://a:1/"`, ports: published,
+			services: "h:web.1:80 a :8080 map[author:me url:http://a:1/]", problems: withheld("SERVICE_80_ROLE_KEY SERVICE_DB")},
+		{name: "variables beside a label", labels: `"SERVICE_80_TAGS": "a"`, env: `"SERVICE_REGION=eu"`, ports: published, services: `h:web.1:80 web :8080 ["a"] map[region:eu]`},
+		{name: "a label is no secret", labels: `"SERVICE_KEY": "label"`, env: `"SERVICE_80_KEY=x"`, ports: published, services: "h:web.1:80 web :8080 map[key:label]", problems: withheld("SERVICE_80_KEY")},
+		{name: "allowed variables", rules: Rules{MetaVariables: []string{"service_public_*"}}, env: `"SERVICE_PUBLIC_KEY=k", "SERVICE_KEY=x"`, ports: published,
+			services: "h:web.1:80 web :8080 map[public_key:k]", problems: withheld("SERVICE_KEY")},
+		{name: "both families", rules: dual, ports: published, services: "h:web.1:80 web :8080"},
+		{name: "only IPv6", rules: dual, ports: only6, labels: `"SERVICE_CHECK_TCP": "1"`, services: "h:web.1:80 web fd00::1:8080 {tcp [fd00::1]:8080}"},
+		{name: "only IPv4", rules: dual, ports: only4, services: "h:web.1:80 web 10.0.0.1:8080"},
+		{name: "a port for each family", rules: dual, ports: `"80/tcp": [{"HostIp": "::", "HostPort": "2"}, {"HostIp": "0.0.0.0", "HostPort": "1"}]`, services: "h:web.1:80 web 10.0.0.1:1"},
+		{name: "only IPv4, like the node", rules: Rules{IPv4: "10.0.0.1"}, ports: only4, services: "h:web.1:80 web :8080"},
+		{name: "only IPv6, like the node", rules: Rules{IPv6: "fd00::1"}, ports: only6, services: "h:web.1:80 web :8080"},
+		{name: "only IPv6, unlike the node", rules: Rules{IPv4: "10.0.0.1"}, ports: only6,
+			problems: "container web.1, port 80: it is not registered: it is published only for IPv6, and the node has no such address: set advertise_addr_ipv6"},
+		{name: "the agent's own", rules: Rules{Own: "c1"}, labels: `"SERVICE_443_NAME": "ui"`, ports: two, services: "h:web.1:443 ui :8443"},
+		{name: "off its last bridge", ports: published, network: "bridge"},
+		{name: "a range of ports", labels: `"SERVICE_5000_NAME": "sip"`, ports: manyPorts(5000, 5200), services: `h:web.1:5000:udp sip :5000 ["udp"]`,
 			problems: "container web.1 has 200 ports: only those that a label names, such as SERVICE_5000_NAME, are services"},
 		{name: "no network", rules: Rules{Internal: true}, ports: "", network: "none"},
 		{name: "http", labels: `"SERVICE_CHECK_HTTP": "/up", "SERVICE_CHECK_HTTP_METHOD": "HEAD", "SERVICE_CHECK_INTERVAL": "5s", "SERVICE_CHECK_TIMEOUT": "1s"`, ports: published,
@@ -188,6 +216,53 @@ func TestServicesOfUnusualContainers(t *testing.T) {
 		}
 		if g := strings.Join(got, "|"); g != tc.want || problems != nil {
 			t.Errorf("internal %t: %s, %v; want %s", tc.internal, g, problems, tc.want)
+		}
+	}
+}
+
+func TestInternalAddresses(t *testing.T) {
+	for _, tc := range []struct{ settings, want string }{
+		{`"IPAddress": "10.1.0.2", "GlobalIPv6Address": "fd01::2"`, "10.1.0.2:80 and fd01::2"},
+		{`"Networks": {"a": {"GlobalIPv6Address": "fd01::2"}}`, "fd01::2:80"},
+		{`"Networks": {"a": {"GlobalIPv6Address": "fd01::2"}, "b": {"IPAddress": "10.2.0.2"}, "c": {"IPAddress": "10.3.0.2"}}`, "10.2.0.2:80"},
+	} {
+		services, _ := (&Rules{Host: "h", Internal: true}).Services(containersOf(t,
+			`{"Id": "a", "Name": "/a", "State": {"Running": true}, "Config": {"ExposedPorts": {"80/tcp": {}}}, "NetworkSettings": {`+tc.settings+`}}`))
+		if len(services) != 1 || describe(services[0]) != "h:a:80 a "+tc.want {
+			t.Errorf("%s: %+v, want %s", tc.settings, services, tc.want)
+		}
+	}
+}
+
+func TestPods(t *testing.T) {
+	const ports = `"NetworkSettings": {"IPAddress": "10.1.0.2", "Ports": {"80/tcp": [{"HostPort": "8080"}]}}`
+	const exposes, other = `"ExposedPorts": {"80/tcp": {}}`, `"ExposedPorts": {"90/tcp": {}}`
+	for _, tc := range []struct {
+		name, pod string   // the pod's labels
+		members   []string // the configs of m0, m1, ...
+		want      string
+	}{
+		{"no member", "", nil, ""},
+		{"one member", "", []string{other}, "m0"},
+		{"nothing to go by", "", []string{"", ""}, "m0"},
+		{"one exposes the port", "", []string{other + `, "Labels": {"SERVICE_NAME": "side"}`, exposes}, "m1"},
+		{"one has a name", "", []string{exposes, `"Labels": {"SERVICE_NAME": "app"}`}, "app"},
+		{"one names the port", `"SERVICE_NAME": "pod"`, []string{exposes, other + `, "Labels": {"SERVICE_80_NAME": "app"}`}, "app"},
+		{"the pod has a name", `"SERVICE_NAME": "pod"`, []string{exposes}, "pod"},
+		{"a sidecar is ignored", "", []string{`"Labels": {"SERVICE_IGNORE": "1"}`, ""}, "m1"},
+		{"the listener is ignored", "", []string{"", exposes + `, "Labels": {"SERVICE_IGNORE": "1"}`}, ""},
+	} {
+		texts := []string{`{"Id": "i", "Name": "/0123456789ab-infra", "State": {"Running": true}, "Config": {` + exposes + `, "Labels": {` + tc.pod + `}}, ` + ports + `}`}
+		for i, config := range tc.members {
+			texts = append(texts, fmt.Sprintf(`{"Id": "m%d", "Name": "/m%[1]d", "State": {"Running": true}, "Config": {%s}, "HostConfig": {"NetworkMode": "container:i"}, %s}`, i, config, ports))
+		}
+		services, problems := (&Rules{Source: podman}).Services(containersOf(t, texts...))
+		var names []string
+		for _, s := range services {
+			names = append(names, s.Name)
+		}
+		if got := strings.Join(names, " "); got != tc.want || problems != nil {
+			t.Errorf("%s: %q, %v; want %q", tc.name, got, problems, tc.want)
 		}
 	}
 }

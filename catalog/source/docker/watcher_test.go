@@ -97,6 +97,18 @@ func TestWatcherFollowsEvents(t *testing.T) {
 	}
 }
 
+// Docker and Podman name the container of a network event in different places.
+func TestWatcherFollowsNetworks(t *testing.T) {
+	for _, tc := range []struct{ action, actor, attributes string }{{"connect", "net", `"container": "a"`}, {"disconnect", "a", ""}} {
+		e := newEngine(t)
+		f := follow(t, startProxy(t, e), nil)
+		f.want("docker: ")
+		e.run("a", nil)
+		e.emitFor("network", tc.action, tc.actor, tc.attributes)
+		f.want("docker: a")
+	}
+}
+
 // A container that ignores its stop signal is reported again.
 func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -116,7 +128,7 @@ func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
 		kill := Event{Action: "kill", Actor: Actor{ID: "a", Attributes: map[string]string{"signal": "37"}}, TimeNano: time.Now().UnixNano()}
 		w.apply(func() { w.handleEvent(t.Context(), kill) })
 		want("after the signal", false)
-		w.applyFor(t.Context(), c.stopTimeout()+stopGrace-time.Millisecond)
+		w.applyFor(t.Context(), 5*time.Minute+stopGrace-time.Millisecond)
 		want("before the grace period ends", false)
 		w.applyFor(t.Context(), 2*time.Millisecond)
 		want("after the grace period", true)
@@ -167,7 +179,7 @@ func TestStops(t *testing.T) {
 			t.Errorf("stop signal %q, got %q: %t", tc.stop, tc.got, got)
 		}
 	}
-	if seconds := 3; (&Container{Config: Config{StopTimeout: &seconds}}).stopTimeout() != 3*time.Second {
+	if seconds := 3600; (&Container{Config: Config{StopTimeout: &seconds}}).stopTimeout() != time.Hour {
 		t.Error("the stop time is not the container's")
 	}
 }

@@ -2,9 +2,12 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -52,7 +55,10 @@ func (a *Agent) startContainers() <-chan struct{} {
 		node: a.node, store: a.store, registrar: a.registrar,
 		log: a.logs.With("component", "containers"), source: a.sourceRegistry.Add(source.Containers, ""),
 		answered: sync.OnceFunc(func() { close(known) }),
-		rules:    docker.Rules{Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names},
+		rules: docker.Rules{
+			Host: a.config().NodeName, Internal: cfg.Internal, Explicit: cfg.Explicit, Names: cfg.Names,
+			MetaVariables: cfg.MetaVariables, Own: ownContainer(),
+		},
 	}
 	a.containers = c
 	watcher := docker.NewWatcher(docker.WatcherConfig{
@@ -60,6 +66,19 @@ func (a *Agent) startContainers() <-chan struct{} {
 	})
 	a.background("containers", watcher.Run)
 	return known
+}
+
+// hostnameMount matches the mount of /etc/hostname. Docker and Podman keep that file in a directory that is named after
+// the container.
+var hostnameMount = regexp.MustCompile(`/([0-9a-f]{64})/(?:userdata/)?hostname /etc/hostname `)
+
+// ownContainer returns the ID of the container that this process runs in, or "".
+func ownContainer() string {
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // systems without it have no such containers
+	if found := hostnameMount.FindSubmatch(mounts); found != nil {
+		return string(found[1])
+	}
+	return ""
 }
 
 // containerExited waits until a container's process has exited.
@@ -74,7 +93,9 @@ func containerExited(ctx context.Context, container string, pid int) error {
 func (c *containerSync) update(all map[string]*docker.Container, engine string, current bool) {
 	c.source.SetName(engine)
 	rules := c.rules
-	rules.Source, rules.Address = engine, c.node.Row().Address
+	node := c.node.Row()
+	rules.Source, rules.Address = engine, node.Address
+	rules.IPv4, rules.IPv6 = node.TaggedAddresses[catalog.TaggedLANIPv4], node.TaggedAddresses[catalog.TaggedLANIPv6]
 	services, problems := rules.Services(all)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,7 +143,7 @@ func (c *containerSync) register() {
 	for _, p := range problems {
 		now[p.Error()] = true
 		if !c.problems[p.Error()] {
-			c.log.Warn("a container has invalid labels", "problem", p)
+			c.log.Warn("a container is not registered in full", "problem", p)
 		}
 	}
 	c.problems = now
@@ -138,6 +159,13 @@ func (c *containerSync) behind(why error) {
 	c.current = false
 	c.mu.Unlock()
 	c.answered()
+	if errors.Is(why, fs.ErrPermission) {
+		remedy := "run `systemctl enable --now muster-containers`"
+		if c.rules.Own != "" {
+			remedy = "start this container with --group-add and the number of the socket's group"
+		}
+		why = fmt.Errorf("%w: %s", why, remedy)
+	}
 	if c.source.MarkStale(why) {
 		c.log.Warn("cannot watch the container engine: running containers stay registered until their processes end", "error", why)
 	}

@@ -65,6 +65,7 @@ var samples = map[string]any{
 	"dns_config.recursor_networks":     []string{"10.0.0.0/8"},
 	"dns_config.unfragmented_networks": []string{"10.0.0.0/8"},
 	"guard.when_all_critical":          "all",
+	"containers.meta_variables":        []string{"SERVICE_X"},
 	"containers.socket":                "/run/docker.sock",
 	"dns_records":                      []string{"www A 10.0.0.9"},
 	"service":                          map[string]any{"name": "a"}, "services": []any{map[string]any{"name": "a"}},

@@ -88,6 +88,8 @@ type Containers struct {
 	Internal bool     `key:"internal"`
 	Explicit bool     `key:"explicit"` // register only containers that name a service
 	Names    []string `key:"names"`    // patterns of allowed service names; empty allows all
+	// MetaVariables are patterns of environment variables that become meta even if they may hold secrets.
+	MetaVariables []string `key:"meta_variables"`
 }
 
 // EngineSockets are the default engine sockets in the order they are tried: `muster containers-door`, Docker, Podman.
@@ -113,6 +115,11 @@ func (b *builder) containers() {
 	for _, pattern := range c.Names {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
 			b.problem("containers.names", "%q is neither a name nor a pattern such as \"api-*\"", pattern)
+		}
+	}
+	for _, pattern := range c.MetaVariables {
+		if _, err := path.Match(pattern, ""); err != nil || !strings.HasPrefix(strings.ToUpper(pattern), "SERVICE_") {
+			b.problem("containers.meta_variables", "%q is neither a variable such as \"SERVICE_REGION\" nor a pattern such as \"SERVICE_*\"", pattern)
 		}
 	}
 }

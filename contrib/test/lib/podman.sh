@@ -19,7 +19,8 @@ netns_dig() { "${in_netns[@]}" dig +tries=1 +time=2 "$@"; }
 
 remove_podman() {
   stop_all
-  podman rm -f -t 0 -a >/dev/null 2>&1
+  podman pod rm -f -t 0 -a >/dev/null 2>&1
+  podman rm -f -t 0 -a --depend >/dev/null 2>&1
   ip netns del "$namespace"
   umount -R "$tmp/storage/overlay" 2>/dev/null
 }
