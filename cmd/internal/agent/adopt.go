@@ -15,14 +15,17 @@ import (
 	"muster/cmd/internal/consuldata"
 )
 
-// adoptedFile, in the data directory, names the directory that was adopted. A second adoption would bring back services
-// that have deregistered since.
-const adoptedFile = "consul-adopted"
+// warnOfConsulData keeps an agent on Consul's volume from starting empty without a word.
+func (a *Agent) warnOfConsulData(cfg *config.Config) {
+	if dir, remedy := consuldata.Unused(cfg.DataDir); dir != "" {
+		a.logs.Warn("found Consul's data, which this agent does not use", "directory", dir, "remedy", remedy)
+	}
+}
 
 // adoptConsul takes over the registrations and tokens of a stopped Consul agent, once. The ports must be bound already:
 // while Consul still has them, its files may change.
 func (a *Agent) adoptConsul(cfg *config.Config) error {
-	marker := datadir.Path(cfg.DataDir, adoptedFile)
+	marker := datadir.Path(cfg.DataDir, consuldata.AdoptedFile)
 	if _, err := os.Stat(marker); marker != "" && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
+	"muster/cmd/internal/consuldata"
 )
 
 // consulDir returns a copy of the data directory that a real Consul wrote, with more files by name.
@@ -95,7 +96,7 @@ func TestAdoptConsulStopsAtDamage(t *testing.T) {
 	if saved, _ := filepath.Glob(filepath.Join(s.dataDir, "local/services/*")); len(saved) > 0 {
 		t.Errorf("adopted %v", saved)
 	}
-	if _, err := os.Stat(filepath.Join(s.dataDir, adoptedFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(s.dataDir, consuldata.AdoptedFile)); err == nil {
 		t.Error("the adoption counts as done")
 	}
 }

@@ -150,10 +150,10 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 	a.metrics.BeforeGather(a.reporter.UpdateGauges)
-	if cfg.AdoptConsul != "" {
-		if err := a.adoptConsul(cfg); err != nil {
-			return fmt.Errorf("adopt_consul: %w", err)
-		}
+	if cfg.AdoptConsul == "" {
+		a.warnOfConsulData(cfg)
+	} else if err := a.adoptConsul(cfg); err != nil {
+		return fmt.Errorf("adopt_consul: %w", err)
 	}
 	return a.buildWatches(cfg) // watches read from the HTTP API
 }

@@ -16,6 +16,8 @@ import (
 
 	"muster/catalog/pkg/atomicfile"
 	"muster/cmd/internal/terminal"
+
+	"muster/cmd/internal/consuldata"
 )
 
 // diskFacts describes the data directory.
@@ -32,10 +34,16 @@ type diskFacts struct {
 
 func checkDisk(ctx context.Context, c *agentInfo) []Finding {
 	dir, why := c.dataDir()
-	if why != "" {
-		return skip("%s", why)
+	var found []Finding
+	if dir == c.settings.DataDir { // otherwise the path is relative
+		if consul, remedy := consuldata.Unused(dir); consul != "" {
+			found = warn(remedy, "%s holds Consul's data, which this agent does not use", consul)
+		}
 	}
-	return inspectDisk(ctx, dir).evaluate()
+	if why != "" {
+		return append(found, skip("%s", why)...)
+	}
+	return append(found, inspectDisk(ctx, dir).evaluate()...)
 }
 
 // dataDir returns the agent's data directory, or the reason why it cannot be checked.

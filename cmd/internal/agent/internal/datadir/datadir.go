@@ -10,10 +10,8 @@ import (
 	"path/filepath"
 
 	"muster/catalog/pkg/atomicfile"
+	"muster/cmd/internal/consuldata"
 )
-
-// consulFiles exist in the data directory of a Consul server or client, and never in muster's.
-var consulFiles = []string{"raft/raft.db", "serf/local.snapshot"}
 
 // Prepare creates the data directory, or accepts an existing one with its mode. The files in it are always private. An
 // empty dir means that the agent runs in memory.
@@ -31,10 +29,8 @@ func Prepare(dir string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	for _, name := range consulFiles {
-		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			return fmt.Errorf("data directory: %s holds state of Consul's (%s), which muster does not read: give it a directory of its own (data_dir, or -data-dir, which overrides the files)", dir, name)
-		}
+	if name := consuldata.StateFile(dir); name != "" {
+		return fmt.Errorf("data directory: %s holds state of Consul's (%s), which muster does not read: give it a directory of its own (data_dir, or -data-dir, which overrides the files)", dir, name)
 	}
 	// This is only a warning, because container volumes often have this mode and no other users.
 	if mode := info.Mode().Perm(); mode&0o022 != 0 {

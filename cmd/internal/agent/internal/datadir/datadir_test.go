@@ -9,7 +9,7 @@ import (
 )
 
 func TestDataDirOfConsulIsRefused(t *testing.T) {
-	for _, name := range consulFiles {
+	for _, name := range []string{"raft/raft.db", "serf/local.snapshot"} {
 		dir := t.TempDir()
 		if err := Prepare(dir, slog.New(slog.DiscardHandler)); err != nil {
 			t.Error(err)
