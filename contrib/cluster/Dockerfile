@@ -25,6 +25,12 @@ ENTRYPOINT ["/backend"]
 CMD ["0.0.0.0:8080"]
 
 FROM ${BASE_IMAGE} AS muster
+# Health checks in compose files call curl and jq. A copy of libcap's capsh lets the agent bind ports below 1024. The
+# capability is not on muster itself, because that file could then not start where all capabilities are dropped.
+ARG PACKAGES="curl jq libcap"
+RUN if [ -n "$PACKAGES" ] && command -v apk; then apk add --no-cache $PACKAGES; fi \
+ && if capsh=$(command -v capsh); then \
+      mkdir -p /usr/local/libexec && cp "$capsh" /usr/local/libexec/capsh && setcap cap_net_bind_service=ep /usr/local/libexec/capsh; fi
 RUN adduser -S -D -H -u 8600 -G nogroup muster \
  && mkdir -p /etc/muster.d /var/lib/muster /consul/config /consul/data \
  && chown muster:nogroup /var/lib/muster /consul/config /consul/data && chmod 700 /var/lib/muster /consul/data \
@@ -39,7 +45,8 @@ USER 8600
 VOLUME /var/lib/muster
 # server, LAN gossip, WAN gossip, HTTP, DNS
 EXPOSE 8300/tcp 8301/tcp 8301/udp 8302/tcp 8302/udp 8500/tcp 8600/tcp 8600/udp
-# The health check uses this socket, so it does not depend on the HTTP port.
-ENV MUSTER_CONTROL_SOCKET=/var/lib/muster/control.sock
+# The health check uses this socket, so it does not depend on the HTTP port. Every user can write to /dev/shm, even
+# if the container is read-only.
+ENV MUSTER_CONTROL_SOCKET=/dev/shm/muster-control.sock
 HEALTHCHECK --interval=5s --timeout=2s --start-period=30s CMD ["muster", "ready"]
 ENTRYPOINT ["entrypoint.sh"]

@@ -13,12 +13,13 @@ configured() {
   return 1
 }
 
-state=/var/lib/muster
-if [ ! -e $state/node-id ] && mounted /consul/data; then
-  state=/consul/data
-  # Keep muster's state apart from Consul's files.
-  if [ -e $state/raft/raft.db ] || [ -e $state/serf/local.snapshot ]; then state=$state/muster; fi
+# muster keeps its state apart from Consul's files, and finds it there after they are gone. Only muster writes "local".
+volume=/consul/data
+if [ -e $volume/raft/raft.db ] || [ -e $volume/serf/local.snapshot ] || { [ -e $volume/muster/node-id ] && [ ! -e $volume/local ]; }; then
+  volume=$volume/muster
 fi
+state=/var/lib/muster
+if [ ! -e $state/node-id ] && mounted /consul/data; then state=$volume; fi
 
 case ${1-} in consul | muster) shift ;; esac
 if [ $# -eq 0 ]; then
@@ -35,6 +36,18 @@ agent) shift ;;
   exec "$@"
   ;;
 esac
+
+# -data-dir=/consul/data means the same as the mount.
+previous=''
+for argument; do
+  shift
+  case "$previous $argument" in
+  *'-data-dir /consul/data' | *'-data-dir /consul/data/') state=$volume argument=$volume ;;
+  *'-data-dir=/consul/data' | *'-data-dir=/consul/data/') state=$volume argument=-data-dir=$volume ;;
+  esac
+  set -- "$@" "$argument"
+  previous=$argument
+done
 
 # The command's own flags come last and override these.
 if [ -n "$CONSUL_CLIENT_INTERFACE" ]; then set -- -client "{{ GetInterfaceIP \"$CONSUL_CLIENT_INTERFACE\" }}" "$@"; fi
@@ -57,4 +70,14 @@ case " $* " in
 *' -dev '* | *' --dev '*) ;;
 *) set -- -config-file /usr/share/muster/state$state.json "$@" ;;
 esac
-exec muster agent -config-file /usr/share/muster/service.json "$@"
+set -- agent -config-file /usr/share/muster/service.json "$@"
+
+# A user other than root gets the container's capability for ports below 1024 only through capsh. Root has it already.
+capsh='/usr/local/libexec/capsh --caps=cap_net_bind_service=eip --addamb=cap_net_bind_service'
+if ! grep -q '^Uid:[[:space:]]*0[[:space:]]' /proc/self/status; then
+  if $capsh --shell=/usr/local/bin/muster -- version >/dev/null 2>&1; then exec $capsh --shell=/usr/local/bin/muster -- "$@"; fi
+  if [ -n "${CONSUL_ALLOW_PRIVILEGED_PORTS+set}" ]; then
+    echo 'CONSUL_ALLOW_PRIVILEGED_PORTS has no effect: it needs the capability NET_BIND_SERVICE, no "no-new-privileges", and capsh in the image' >&2
+  fi
+fi
+exec muster "$@"

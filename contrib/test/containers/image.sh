@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# Runs the container image like Consul's, on one engine: with variables, mounts, users and capabilities.
+# run.sh starts it with $ENGINE, and with the archive of the image as its argument.
+# shellcheck disable=SC2016 # the shell in the container expands these
+. "$(dirname "$0")/../lib.sh"
+archive=$(realpath "$1")
+make_tmp
+. "$repo/contrib/test/lib/engines.sh"
+use_engine
+capture engine load -i "$archive"
+
+# logged NAME TEXT: succeeds if a container has printed the text.
+logged() { engine logs "$1" 2>&1 | has -F -- "$2"; }
+# healthy NAME: succeeds if the image's health check passes. Without systemd, Podman runs it only on request.
+healthy() {
+  if [ "$ENGINE" = podman ]; then podman healthcheck run "$1"; else [ "$(docker inspect --format '{{.State.Health.Status}}' "$1")" = healthy ]; fi
+}
+end() { engine stop -t 10 "$@" >/dev/null; }
+server=(agent -server -bootstrap-expect=1)
+
+step "no command: a server in memory, as in Consul's image"
+run plain muster
+run elsewhere --user 1234:1234 --read-only --cap-drop ALL muster agent -dev -http-port 18500
+run nowhere --security-opt no-new-privileges -e CONSUL_ALLOW_PRIVILEGED_PORTS= muster agent -dev -hcl 'ports { http = -1 }'
+await 60 'the default command' engine exec plain consul kv put a 1
+await 60 'the health check' healthy plain
+await 60 'the log shows a usable URL of the UI' logged plain 'http://127.0.0.1:8500/ui/'
+is 1 engine exec plain sh -c 'curl -sf http://127.0.0.1:8500/v1/catalog/nodes | jq length'
+! logged plain "Consul's data" || fail 'a warning about data that is not there'
+case $(engine run --rm muster version) in 'muster v'*) ;; *) fail 'docker run muster version' ;; esac
+[ "$(engine run --rm muster sh -c 'id -u')" = 8600 ] || fail 'the image does not run as user 8600'
+[ "$(engine inspect muster --format '{{.Config.User}}')" = 8600 ] || fail 'the user is not numeric, which Kubernetes requires'
+
+step 'the health check depends on neither the HTTP port, the user nor capabilities'
+await 60 'a health check as another user, with HTTP at another port' healthy elsewhere
+await 60 'a health check without HTTP' healthy nowhere
+logged nowhere 'CONSUL_ALLOW_PRIVILEGED_PORTS has no effect' || fail "$(engine logs nowhere 2>&1)"
+end plain elsewhere nowhere
+
+step "port 53 on the host's network"
+run low --network host --cap-drop ALL --cap-add NET_BIND_SERVICE muster agent -dev -dns-port 53
+is 127.0.0.1 netns_dig @127.0.0.1 +short consul.service.consul
+end low
+
+step "an agent in a container watches the engine, and does not register itself"
+watching=(--network host --pid host -v "$tmp/engine.sock:/run/docker.sock")
+run shop -p 8080:80 -l SERVICE_80_NAME=shop --no-healthcheck --stop-signal KILL muster sleep 1000
+run denied "${watching[@]}" muster agent -dev -containers
+await 60 'advice about the socket' logged denied --group-add
+end denied
+run watcher "${watching[@]}" --group-add "$(stat -c %g "$tmp/engine.sock")" -e CONSUL_ALLOW_PRIVILEGED_PORTS= muster agent -dev -containers -dns-port 53
+is 127.0.0.1 netns_dig @127.0.0.1 +short shop.service.consul
+is 'consul shop' engine exec watcher muster catalog services
+! logged watcher 'main process' || fail "$(engine logs watcher 2>&1)"
+end watcher shop
+
+step 'a volume that the agent cannot write to'
+mkdir -m 755 "$tmp/root-owned"
+! engine run --name refused -v "$tmp/root-owned:/consul/data" muster "${server[@]}" >/dev/null 2>&1 || fail 'the agent started'
+logged refused 'user 8600, who cannot write to /consul/data: run `chown -R 8600 /consul/data`' || fail "$(engine logs refused 2>&1)"
+
+step "Consul's volume"
+mkdir -p "$tmp/consul"/{raft,serf,services}
+echo consul >"$tmp/consul/raft/raft.db"
+echo '{"Service": {"ID": "web", "Service": "web", "Port": 80}}' >"$tmp/consul/services/web"
+chown -R 1234 "$tmp/consul"
+on_volume=(--user 1234 -v "$tmp/consul:/consul/data" muster "${server[@]}")
+diagnosed() { { engine exec "$1" muster doctor || true; } | has "/consul/data holds Consul's data.*muster consul import.*-adopt-consul=/consul/data"; }
+run beside "${on_volume[@]}"
+await 60 "a server next to Consul's state" engine exec beside muster kv put a 1
+logged beside 'muster consul import' || fail "the log does not mention Consul's data: $(engine logs beside 2>&1)"
+diagnosed beside || fail "doctor does not mention Consul's data"
+end beside
+run adopting "${on_volume[@]}" -data-dir=/consul/data -adopt-consul=/consul/data
+is 1 engine exec adopting muster kv get a
+is 'consul web' engine exec adopting muster catalog services
+! diagnosed adopting || fail 'doctor still warns after the adoption'
+end adopting
+[ "$(cat "$tmp/consul/raft/raft.db")" = consul ] || fail 'the state of Consul was changed'
+rm -r "$tmp/consul"/{raft,serf,services}
+run alone "${on_volume[@]}" -data-dir /consul/data
+is 1 engine exec alone muster kv get a
+end alone
+
+step 'state from an earlier container'
+run own -v former:/var/lib/muster muster "${server[@]}"
+await 60 'a server with a volume' engine exec own muster kv put a 2
+end own
+run again -v former:/var/lib/muster -v other:/consul/data muster "${server[@]}"
+is 2 engine exec again muster kv get a
+step 'done'
