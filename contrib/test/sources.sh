@@ -158,18 +158,20 @@ remove a-sidecar later
 remove app
 
 step 'the health check of the container'
-# Without systemd, Podman runs a health check only on request.
+# Without systemd, Podman runs a health check only on request. It sends the event before it saves the result, so the agent
+# may see that only at the next run.
 if [ "$ENGINE" = docker ]; then interval=500ms; else interval=disable; fi
-check_health() { [ "$ENGINE" = docker ] || podman healthcheck run checked >/dev/null || true; }
+count_checked() {
+  [ "$ENGINE" = docker ] || podman healthcheck run checked >/dev/null || true
+  count shop
+}
 run checked -p 8081:80 --health-cmd 'test -e /tmp/healthy' --health-interval $interval --health-retries 1 shop:1
 await 30 'a critical check' has_critical_check
 [ "$(count shop)" = 0 ] || fail 'the container is in DNS before its health check has passed'
 engine exec checked touch /tmp/healthy
-check_health
-await_count 1 shop
+is 1 count_checked
 engine exec checked rm /tmp/healthy
-check_health
-await_count 0 shop
+is 0 count_checked
 remove checked
 
 step 'the engine restarts, and a container dies meanwhile'
