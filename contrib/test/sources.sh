@@ -27,9 +27,11 @@ echo shop >"$tmp/root/index.html"
 # As process 1, httpd ignores the stop signal.
 tar -C "$tmp/root" -c . | capture engine import --change 'EXPOSE 80' --change 'CMD ["/bin/httpd","-f","-p","80"]' - docker.io/library/shop:1
 rm -rf "$tmp/root"
-engine network create --subnet 10.78.1.0/24 front >/dev/null
-engine network create --subnet 10.78.2.0/24 back >/dev/null
-engine network create --subnet 10.78.3.0/24 --ipv6 --subnet fd00:78::/64 dual >/dev/null
+create=(engine network create)
+[ "$ENGINE" = docker ] || create+=(--disable-dns) # its DNS server can outlive the containers
+"${create[@]}" --subnet 10.78.1.0/24 front >/dev/null
+"${create[@]}" --subnet 10.78.2.0/24 back >/dev/null
+"${create[@]}" --subnet 10.78.3.0/24 --ipv6 --subnet fd00:78::/64 dual >/dev/null
 "${in_netns[@]}" ip address add fd00:1::1/128 dev lo
 
 spawn proxy setpriv --regid 65534 --clear-groups "$tmp/muster" containers-door -engine "$tmp/engine.sock" -socket "$tmp/proxy/engine.sock"
