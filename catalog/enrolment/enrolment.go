@@ -191,6 +191,11 @@ type Host struct {
 	Revoked    bool `json:",omitempty"`
 }
 
+// ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.
+func ErrNameOfServer(node string) error {
+	return catalog.Errorf(catalog.Conflict, "%[1]s is a server, so only an invitation with `-role server -node %[1]s` releases its name. For a client, choose another name with -node, or first run `muster host revoke %[1]s`", node)
+}
+
 // Admission enrolls a host and creates its token.
 type Admission struct {
 	Host   Host

@@ -147,10 +147,12 @@ func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) 
 	if err := invitation.Admits(h); err != nil {
 		return err
 	}
-	switch {
+	switch holder := t.hostNamed(h.Node); {
 	case t.host(h.Key) != nil:
 		return catalog.Errorf(catalog.Denied, "this key has enrolled before")
-	case invitation.Node == "" && (t.node(h.Node) != nil || t.hostNamed(h.Node) != nil):
+	case holder != nil && holder.Role == enrolment.Server && h.Role != enrolment.Server:
+		return enrolment.ErrNameOfServer(holder.Node)
+	case invitation.Node == "" && (t.node(h.Node) != nil || holder != nil):
 		return catalog.Errorf(catalog.Conflict, "the cluster has a node called %[1]s: choose another name with -node, or release this one with `muster invite create -role %[2]s -node %[1]s`", h.Node, h.Role)
 	}
 	return nil

@@ -168,6 +168,23 @@ func TestAReleasedNameRevokesItsHolder(t *testing.T) {
 	})
 }
 
+// A server that is locked out keeps its vote. So no other machine gets the name of a running one. Requests come from
+// the address of s2, and s3 is down.
+func TestNamesOfServers(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		must(c.enroll("s2", c.founding.Servers))
+		must(c.enroll("s3", c.founding.Servers))
+		takeOver := func(node string, role enrolment.Role) error {
+			_, err := c.enroll(node, c.invite(enrolment.Invitation{Role: role, Node: node, MaxUses: 1}))
+			return err
+		}
+		c.refused(takeOver("s3", enrolment.Client), "s3 is a server")
+		c.refused(takeOver("s1", enrolment.Server), "the server s1 runs at 10.0.0.1")
+		c.check(takeOver("s2", enrolment.Server))
+		c.check(takeOver("s3", enrolment.Server))
+	})
+}
+
 func TestFailuresAreLimited(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		wrong := c.founding.Clients
@@ -341,7 +358,7 @@ func TestAHostNeverGoesBackToAnOlderGeneration(t *testing.T) {
 func TestParseTicket(t *testing.T) {
 	key, _ := newKey()
 	text := must(Issuer{Config: DefaultConfig(), Datacenter: "dc1", Domain: "consul"}.Found("s1", key, serverAddr)).Clients.Text()
-	for in, valid := range map[string]bool{" " + text[:40] + "\r\n" + text[40:] + "\n": true, text[:len(text)-8]: false, text[1:]: false, "": false, ticketPrefix + "e30": false} {
+	for in, valid := range map[string]bool{" " + text[:40] + "\r\n" + text[40:] + "\n": true, text[:len(text)-8]: false, text[1:]: false, "": false, TicketPrefix + "e30": false} {
 		if got, err := ParseTicket(in); (err == nil) != valid || valid && got.Text() != text {
 			t.Errorf("%q: %v", in, err)
 		}

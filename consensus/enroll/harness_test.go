@@ -86,7 +86,8 @@ func newCluster(t *testing.T) *cluster {
 	}}))
 	s := &Server{
 		Raft: c, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
-		Cluster: func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
+		Cluster:    func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
+		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
 	}
 	port, rpc := c.mux.Layer(transport.ProtoEnroll), c.mux.Layer(transport.ProtoRPC)
 	c.mux.Start()

@@ -77,7 +77,9 @@ type Server struct {
 	Snapshot func() *state.Snapshot
 	Issuer   func() Issuer
 	Cluster  func() Cluster
-	Logger   *slog.Logger
+	// LiveServer returns the IP address of the live server with a name, or "".
+	LiveServer func(node string) string
+	Logger     *slog.Logger
 
 	failures failures
 	refusals throttle.Log // by address
@@ -166,6 +168,12 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 	if !repeats(snap.Host(host.Key), &host, invitation) {
 		if err := snap.MayEnroll(&host); err != nil {
 			return Grant{}, err
+		}
+		// The holder of the name is revoked at once. A running server would keep its vote, and the quorum may need that.
+		holder, _ := snap.HostNamed(host.Node)
+		if at := s.LiveServer(host.Node); holder != nil && at != "" && at != source {
+			return Grant{}, catalog.Errorf(catalog.Conflict, "the server %[1]s runs at %[2]s, and this request comes from %[3]s: first run `muster host revoke %[1]s`, which also takes its vote",
+				holder.Node, at, source)
 		}
 		admission := enrolment.NewAdmission(host, invitation.Services, uuid.NewString)
 		if _, err := s.Raft.Apply(ctx, &command.ChangeEnrolment{Admit: admission}); err != nil {

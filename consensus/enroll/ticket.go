@@ -26,8 +26,8 @@ type Ticket struct {
 	Secret  string         `json:"k"`
 }
 
-// ticketPrefix starts the text of a ticket, and names its format.
-const ticketPrefix = "muster1_"
+// TicketPrefix starts the text of a ticket, and names its format.
+const TicketPrefix = "muster1_"
 
 // Invite gives an invitation its secret, and returns the ticket. name is [Ticket.Name].
 func Invite(i *enrolment.Invitation, trust *enrolment.Trust, name string, servers []string) (Ticket, error) {
@@ -49,14 +49,14 @@ func (t Ticket) ID() string { return enrolment.InvitationID(t.Secret) }
 // Text returns the ticket as one word, which includes the secret.
 func (t Ticket) Text() string {
 	data, _ := json.Marshal(t) // strings always encode
-	return ticketPrefix + base64.RawURLEncoding.EncodeToString(data)
+	return TicketPrefix + base64.RawURLEncoding.EncodeToString(data)
 }
 
 // ParseTicket is the inverse of [Ticket.Text]. It ignores white space. Its errors do not repeat the text.
 func ParseTicket(text string) (Ticket, error) {
-	text, found := strings.CutPrefix(strings.Join(strings.Fields(text), ""), ticketPrefix)
+	text, found := strings.CutPrefix(strings.Join(strings.Fields(text), ""), TicketPrefix)
 	if !found {
-		return Ticket{}, errors.New("this is not an invitation: it must start with " + ticketPrefix + ", as `muster invite create` prints it")
+		return Ticket{}, errors.New("this is not an invitation: it must start with " + TicketPrefix + ", as `muster invite create` prints it")
 	}
 	var t Ticket
 	data, err := base64.RawURLEncoding.DecodeString(text)

@@ -39,7 +39,7 @@ await 30 'the first server is ready' curl -fs "${ip[s1]}:8500/v1/health/ready"
 for host in s2 s3; do enroll $host "$servers" >/dev/null && start $host; done
 for host in web1 web2; do enroll $host "$clients" >/dev/null && start $host; done
 refused 'is used up' enroll web3 "$servers"
-refused 'the cluster has a node called s2' env MUSTER_INVITATION="$clients" "$MUSTER" enroll -config-dir "$tmp/x.d" -data-dir "$tmp/x" -bind "$net.99" -node s2
+refused 's2 is a server' env MUSTER_INVITATION="$clients" "$MUSTER" enroll -config-dir "$tmp/x.d" -data-dir "$tmp/x" -bind "$net.99" -node s2
 await_match 0 'init again' '*nothing was changed*' set_up s1 init
 await_match 0 'enroll again' '*nothing was changed*' enroll web1 "$clients"
 refused 'holds the state of a cluster' set_up web1 init

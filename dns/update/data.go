@@ -141,7 +141,7 @@ func checkSubstitution(text string) error {
 	if text == "" {
 		return nil
 	}
-	invalid := errors.New("the expression must look like !pattern!replacement!")
+	invalid := errors.New("the expression must have the form !pattern!replacement! with an optional i")
 	text = strings.NewReplacer(`\\`, `\`, `\"`, `"`).Replace(text)
 	delimiter := text[:1]
 	parts := strings.Split(strings.ReplaceAll(text[1:], `\`+delimiter, "x"), delimiter)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/catalog"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 	"muster/consensus/enroll"
@@ -74,7 +75,7 @@ func (a *Agent) startEnrolment() error {
 		return nil
 	}
 	server := &enroll.Server{
-		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Issuer: a.issuer, Cluster: a.settingsForHosts,
+		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Issuer: a.issuer, Cluster: a.settingsForHosts, LiveServer: a.liveServer,
 		Logger: a.logs.With("component", "enrolment"),
 	}
 	a.background("enrolment", func(ctx context.Context) { server.Serve(ctx, a.enrolmentPort) })
@@ -94,6 +95,17 @@ func (a *Agent) settingsForHosts() enroll.Cluster {
 	}
 	slices.Sort(c.Join)
 	return c
+}
+
+// liveServer returns the IP address of the live server with a name, or "".
+func (a *Agent) liveServer(node string) string {
+	members, _ := a.admittedMembers()
+	for _, m := range members {
+		if m.Server && m.Status == gossip.Alive && catalog.EqualFold(m.Name, node) {
+			return m.RPC.Addr().String()
+		}
+	}
+	return ""
 }
 
 // watchRevocations aborts the connections of hosts when they are revoked, until ctx ends.

@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
@@ -154,19 +155,42 @@ func (s *commandSet) readTicket(c *cli.Context) (enroll.Ticket, error) {
 	case text != "":
 	case isFile && term.IsTerminal(int(in.Fd())):
 		fmt.Fprint(s.Stderr, "Paste the invitation (it is not shown): ")
-		var line []byte
-		line, err = term.ReadPassword(int(in.Fd()))
+		text, err = readPasted(func() (string, error) {
+			line, err := term.ReadPassword(int(in.Fd()))
+			return string(line), err
+		})
 		fmt.Fprintln(s.Stderr)
-		text = string(line)
 	default:
-		if text, err = bufio.NewReader(s.Stdin).ReadString('\n'); errors.Is(err, io.EOF) {
-			err = nil
-		}
+		lines := bufio.NewReader(s.Stdin)
+		text, err = readPasted(func() (string, error) { return lines.ReadString('\n') })
 	}
 	if err != nil {
 		return enroll.Ticket{}, fmt.Errorf("read the invitation: %w", err)
 	}
 	return enroll.ParseTicket(text)
+}
+
+// readPasted reads lines until it has a whole invitation, or an empty line follows some text. It skips what precedes the
+// invitation. Lines that it left unread would reach the shell and its history.
+func readPasted(readLine func() (string, error)) (text string, err error) {
+	for started := false; err == nil; {
+		var line string
+		line, err = readLine()
+		if line = strings.TrimSpace(line); line == "" && started {
+			break
+		}
+		started = line != ""
+		if text != "" || strings.HasPrefix(line, enroll.TicketPrefix) {
+			text += line
+		}
+		if _, incomplete := enroll.ParseTicket(text); incomplete == nil {
+			break
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return text, err
 }
 
 func (s *commandSet) enroll(c *cli.Context, h *host) error {
@@ -203,6 +227,15 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		return err
 	}
 	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
+	if len(me.CAs) == 0 {
+		aside, err := h.setAsideManagementToken(grant.Cluster)
+		if err != nil {
+			return err
+		}
+		if aside != "" {
+			fmt.Fprintf(s.Stdout, "The management token on this host may be of another cluster. It is now in %s.\n", aside)
+		}
+	}
 	if err := h.install(me.Node, t.Role, keyPEM, grant, t.ID()); err != nil {
 		return err
 	}

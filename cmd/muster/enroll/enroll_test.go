@@ -54,7 +54,7 @@ func TestInitWritesASecuredServer(t *testing.T) {
 	if err != nil || len(cfg.Warnings) > 0 {
 		t.Fatal(err, cfg.Warnings)
 	}
-	if rpc := cfg.TLS.RPC; !rpc.VerifyIncoming || !rpc.VerifyServerHostname || len(cfg.Gossip.Key) != 32 || cfg.ACL.Mode() != (acl.Mode{Enabled: true, DefaultDeny: true}) || cfg.Bootstrap {
+	if rpc := cfg.TLS.RPC; !rpc.VerifyIncoming || !rpc.VerifyServerHostname || len(cfg.Gossip.Key) != 32 || cfg.ACL.Mode() != (acl.Mode{Enabled: true, DefaultDeny: true}) || cfg.Bootstrap || !cfg.Gossip.RejoinAfterLeave {
 		t.Errorf("tls %+v, acl %v, gossip key %v, bootstrap %t", rpc, cfg.ACL.Mode(), cfg.Gossip.Key, cfg.Bootstrap)
 	}
 	for _, name := range []string{"conf/enrolment.json", "conf/tokens/host.token", "conf/tokens/management.token", "data/founding", "data/tls/agent-key.pem", "data/gossip/keyring.json"} {
@@ -81,9 +81,25 @@ func TestRefusals(t *testing.T) {
 		{"enroll", clients, "conf/a.json", `{"server": true}`, "the invitation is for a client"},
 		{"enroll", clients, "conf/a.json", `{"server": true, "bootstrap_expect": 3}`, "would start another cluster"},
 		{"enroll", clients[:100], "conf/a.json", `{}`, "incomplete or damaged"},
+		{"enroll", "\nFor clients:\n" + clients[:80] + "\n " + clients[80:] + "\n", "conf/a.json", `{"server": true}`, "the invitation is for a client"},
 		{"enroll", "", "conf/a.json", `{}`, "not an invitation"},
 	} {
 		newMachine(t, map[string]string{row.file: row.text}).run(row.command, row.stdin, 1, row.want)
+	}
+}
+
+func TestMistypedArguments(t *testing.T) {
+	for want, args := range map[string][]string{
+		"192.0.2.99 is no address of this host": {"init", "-bind", "192.0.2.99"},
+		"paste the invitation when asked":       {"enroll", "muster1_secret"},
+	} {
+		var out bytes.Buffer
+		dir := t.TempDir()
+		args = append([]string{"muster", args[0], "-config-dir", dir + "/conf", "-data-dir", dir + "/data"}, args[1:]...)
+		code := console.Program{Commands: Commands}.Run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" })
+		if code == 0 || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "secret") {
+			t.Errorf("%q: exit code %d: %s", args, code, &out)
+		}
 	}
 }
 

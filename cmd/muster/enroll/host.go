@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,6 +56,7 @@ type settings struct {
 	Server     bool     `json:"server"`
 	UI         bool     `json:"ui,omitempty"`
 	Join       []string `json:"retry_join"`
+	Rejoin     bool     `json:"rejoin_after_leave"` // Join has only the servers of the day of the enrolment
 	Encrypt    string   `json:"encrypt,omitempty"`
 	TLS        struct {
 		RPC struct {
@@ -96,9 +99,13 @@ type host struct {
 	// before is the configuration that the flags and the other files give.
 	before          config.Config
 	bind, advertise string // from the flags, or else from an earlier run
+	gossipKey       string // of an earlier run
 }
 
 func openHost(c *cli.Context) (*host, error) {
+	if slices.ContainsFunc(c.Args().Slice(), func(arg string) bool { return strings.HasPrefix(arg, enroll.TicketPrefix) }) {
+		return nil, console.Usagef(c, "other users can see an argument, so paste the invitation when asked, or use -invitation-file")
+	}
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return nil, err
 	}
@@ -128,6 +135,7 @@ func (h *host) load(c *cli.Context) error {
 		_ = json.Unmarshal(text, &earlier) // an operator may have rewritten it with comments; it only supplies defaults
 	}
 	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
+	h.gossipKey = earlier.Encrypt
 	dataDir := cmp.Or(c.String("data-dir"), earlier.DataDir)
 	if h.conf.Name() == console.ConfigDir {
 		dataDir = cmp.Or(dataDir, packageDataDir)
@@ -180,12 +188,28 @@ func (h *host) errHasState() error {
 	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. To start anew, stop the agent and empty that directory", h.data.Name())
 }
 
-// checkFresh refuses settings with which a new agent would start a cluster of its own.
+// checkFresh refuses settings with which a new agent would not start, or would start a cluster of its own.
 func (h *host) checkFresh() error {
+	probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.before.BindAddr, 0)))
+	if err != nil {
+		return fmt.Errorf("%s is no address of this host: correct -bind (%w)", h.before.BindAddr, err)
+	}
+	_ = probe.Close() // nothing was sent
 	if h.before.Bootstrap || h.before.BootstrapExpect > 0 {
 		return fmt.Errorf("a file in %s sets bootstrap or bootstrap_expect, which would start another cluster: remove that key", h.conf.Name())
 	}
 	return nil
+}
+
+// setAsideManagementToken renames a management token that may be of another cluster, because commands would prefer it to
+// the host's token. It returns the new path, or "".
+func (h *host) setAsideManagementToken(joined enroll.Cluster) (string, error) {
+	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.gossipKey })
+	if sameCluster || !h.conf.has(console.ManagementTokenFile) {
+		return "", nil
+	}
+	aside := console.ManagementTokenFile + "." + time.Now().UTC().Format("20060102T150405Z")
+	return filepath.Join(h.conf.Name(), aside), h.conf.Rename(console.ManagementTokenFile, aside)
 }
 
 // install writes a host's credentials and configuration.
@@ -229,7 +253,7 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settings {
 	s := settings{
 		NodeName: node, Datacenter: g.Cluster.Datacenter, Domain: g.Cluster.Domain, DataDir: h.data.Name(), Bind: h.bind, Advertise: h.advertise,
-		Server: role == enrolment.Server, UI: role == enrolment.Server, Join: g.Cluster.Join,
+		Server: role == enrolment.Server, UI: role == enrolment.Server, Join: g.Cluster.Join, Rejoin: true,
 	}
 	if len(g.Cluster.GossipKeys) > 0 {
 		s.Encrypt = base64.StdEncoding.EncodeToString(g.Cluster.GossipKeys[0])

@@ -46,6 +46,9 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	if trust == nil {
 		return api.Invitation{}, enroll.ErrNoCA
 	}
+	if holder, _ := e.Node.State.Snapshot().HostNamed(r.Node); holder != nil && holder.Role == enrolment.Server && r.Role == string(enrolment.Client) {
+		return api.Invitation{}, enrolment.ErrNameOfServer(holder.Node)
+	}
 	now := time.Now().UTC().Truncate(time.Second)
 	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now}
 	ttl := enroll.ClientTTL
