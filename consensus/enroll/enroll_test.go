@@ -63,7 +63,7 @@ func TestInvitationsThatAreRefused(t *testing.T) {
 		"another node": {"n", "is for the node web1, not for n", func(c *cluster) Ticket {
 			return c.invite(enrolment.Invitation{Role: enrolment.Client, Node: "web1", MaxUses: 1})
 		}},
-		"the name of a host": {"S1", "has a node called S1", func(c *cluster) Ticket { return c.founding.Clients }},
+		"the name of a host": {"S1", "has a node called S1", func(c *cluster) Ticket { return c.founding.Servers }},
 		"the name of an external node": {"db", "has a node called db", func(c *cluster) Ticket {
 			c.apply(&command.Register{Node: catalog.Node{Name: "DB", Address: "192.0.2.1"}})
 			return c.founding.Clients

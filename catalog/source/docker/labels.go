@@ -78,9 +78,9 @@ func isMeta(key string) bool {
 }
 
 var (
-	secretName = regexp.MustCompile(`pass|pwd|(^|_)(pw|pin|psk|otp)($|_)|secret|token|key|cred|auth($|[^o]|oriz)|priv|cert|salt|jwt|dsn|base64|cookie|signature|webhook|connection_?string`)
-	// secretValue matches a password in a URL or in a connection string.
-	secretValue = regexp.MustCompile(`(?i)://[^/\s]*:\S*@|(password|pwd|secret|token|key)=`)
+	secretName = regexp.MustCompile(`pass|pwd|(^|_)(pw|pin|psk|otp)($|_)|secret|token|key|cred|auth($|[^o]|oriz)|priv|cert|salt|jwt|dsn|base64|bearer|cookie|signature|webhook|connection_?string`)
+	// secretValue matches a password in a URL, a connection string or JSON. A plain mail address does not match.
+	secretValue = regexp.MustCompile(`(?i)[:/]\S*@|(pass(word|wd)?|pwd|secret|token|key)["'\s]*[=:]`)
 )
 
 // public returns the settings without the variables that must not become meta, and the names of those. Every agent can

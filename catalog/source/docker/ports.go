@@ -128,7 +128,16 @@ func (c *Container) network() Network {
 func divide(members []*candidate) {
 	type place struct{ network, spec string }
 	holders, claims := map[place]*candidate{}, map[place]int{}
+	occupied := map[string]bool{} // networks with a member that may listen
 	for _, c := range members {
+		if c.State.Running && !c.isInfra() && !c.public.forPort(0).flag("ignore") {
+			occupied[c.networkOwner()] = true
+		}
+	}
+	for _, c := range members {
+		if c.isInfra() && !occupied[c.ID] {
+			continue
+		}
 		for _, p := range c.ports {
 			at := place{c.networkOwner(), p.spec}
 			if claim := c.claim(p); claim > claims[at] {

@@ -73,7 +73,7 @@ func (r *Rules) Services(all map[string]*Container) ([]Service, []error) {
 			}
 		}
 		if len(out) > before && len(c.withheld) > 0 {
-			problems = append(problems, fmt.Errorf("container %s: the variables %.200q may hold secrets and do not become meta: to publish one, make it a label or list it in containers.meta_variables", c.name(), strings.Join(c.withheld, " ")))
+			problems = append(problems, fmt.Errorf("container %s: the variables %.1000q may hold secrets and do not become meta: to publish one, make it a label or list it in containers.meta_variables", c.name(), strings.Join(c.withheld, " ")))
 		}
 	}
 	slices.SortFunc(out, func(a, b Service) int { return cmp.Compare(a.ID, b.ID) })

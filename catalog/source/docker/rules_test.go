@@ -123,6 +123,10 @@ func TestServices(t *testing.T) {
 		{name: "variables of another program", env: `"SERVICE_PASSWORD_DB=x", "SERVICE_USER=x"`, ports: published, services: "h:web.1:80 web :8080", problems: withheld("SERVICE_PASSWORD_DB SERVICE_USER")},
 		{name: "variables beside a name", env: `"SERVICE_NAME=a", "SERVICE_AUTHOR=me", "SERVICE_80_ROLE_KEY=x", "SERVICE_DB=pg://u:x@db/", "SERVICE_URL=http://a:1/"`, ports: published,
 			services: "h:web.1:80 a :8080 map[author:me url:http://a:1/]", problems: withheld("SERVICE_80_ROLE_KEY SERVICE_DB")},
+		{name: "connection strings", ports: published, services: "h:web.1:80 a :8080 map[owner:me@example.com]",
+			env: `"SERVICE_NAME=a", "SERVICE_OWNER=me@example.com", "SERVICE_A=u:x@tcp(db:3306)/d", "SERVICE_B=jdbc:oracle:thin:u/x@db", "SERVICE_C=host=db password = x",
+				"SERVICE_D={\"password\":\"x\"}", "SERVICE_E=https://x@db/1", "SERVICE_BEARER=x"`,
+			problems: withheld("SERVICE_A SERVICE_B SERVICE_C SERVICE_D SERVICE_E SERVICE_BEARER")},
 		{name: "variables beside a label", labels: `"SERVICE_80_TAGS": "a"`, env: `"SERVICE_REGION=eu"`, ports: published, services: `h:web.1:80 web :8080 ["a"] map[region:eu]`},
 		{name: "a label is no secret", labels: `"SERVICE_KEY": "label"`, env: `"SERVICE_80_KEY=x"`, ports: published, services: "h:web.1:80 web :8080 map[key:label]", problems: withheld("SERVICE_80_KEY")},
 		{name: "allowed variables", rules: Rules{MetaVariables: []string{"service_public_*"}}, env: `"SERVICE_PUBLIC_KEY=k", "SERVICE_KEY=x"`, ports: published,
@@ -243,6 +247,8 @@ func TestPods(t *testing.T) {
 		want      string
 	}{
 		{"no member", "", nil, ""},
+		{"a name and no member", `"SERVICE_NAME": "pod"`, nil, ""},
+		{"a name and only a sidecar", `"SERVICE_NAME": "pod"`, []string{`"Labels": {"SERVICE_IGNORE": "1"}`}, ""},
 		{"one member", "", []string{other}, "m0"},
 		{"nothing to go by", "", []string{"", ""}, "m0"},
 		{"one exposes the port", "", []string{other + `, "Labels": {"SERVICE_NAME": "side"}`, exposes}, "m1"},
