@@ -91,6 +91,9 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
 	for try := 1; ; try++ {
 		n, err := p.Join(ctx, addrs())
+		if err != nil && !p.cfg.Server && !errors.Is(err, ErrNameTaken) && p.seesServer() {
+			err = nil // a saved member or `muster join` has brought this client in
+		}
 		p.joinErr.Store(&err)
 		if err == nil {
 			p.log.log(slog.LevelInfo, "joined", "answered", n, "tries", try)
@@ -122,6 +125,11 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 			return errNotRunning
 		}
 	}
+}
+
+// seesServer reports whether a server is known to be alive.
+func (p *Pool) seesServer() bool {
+	return slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Server && m.Status == Alive && !m.Remembered })
 }
 
 // JoinError returns why JoinForever has not joined yet. It is nil after a success, or if there is nobody to join.
