@@ -104,7 +104,7 @@ func TestJoinForever(t *testing.T) {
 // A client that has found a server in another way stops trying. A server goes on, because the others may be apart.
 func TestJoinForeverAfterJoiningOtherwise(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
-		server := func(is bool) func(*Config) { return func(c *Config) { c.Server = is } }
+		server := func(is bool) func(*Config) { return func(c *Config) { c.Server, c.RPCPort = is, 8300 } }
 		pools := form(t, network.agent("s1", server(true)), network.agent("s2", server(true)), network.agent("client", server(false)))
 		for i, wantsError := range map[int]bool{1: true, 2: false} {
 			err := pools[i].JoinForever(t.Context(), func() []string { return []string{"127.0.0.1:1"} }, time.Millisecond, 3)
