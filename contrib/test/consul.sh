@@ -145,6 +145,7 @@ put consul catalog/register '{"Node": "ext", "Address": "192.0.2.7", "Service": 
 put consul catalog/register '{"Node": "ext", "Address": "192.0.2.7", "Service": {"ID": "dead", "Service": "dead"}, "Check": {"Name": "up", "ServiceID": "dead", "Status": "critical"}}'
 query=$(on consul POST query '{"Name": "best-api", "Service": {"Service": "api"}}' | jq -r .ID)
 for key in app/color app/size vault/seal; do put consul kv/$key 1; done
+is serfHealth field consul health/node/h1 CheckID # a session needs it
 session=$(on consul PUT session/create '{"LockDelay": "1ms"}' | jq -r .ID)
 put consul "kv/vault/lock?acquire=$session" held
 await 60 'the registration of api' as_program agent/service/register '{"Name": "api", "Port": 81, "Check": {"TTL": "1h"}}'

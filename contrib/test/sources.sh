@@ -234,6 +234,13 @@ wait $first
 operations=$(cat "$tmp/first" "$tmp/second" | wc -l)
 echo "$operations operations succeeded"
 [ "$operations" -gt 0 ] || fail 'no operation succeeded'
+for name in random-{1..8}; do
+  # After some network changes, Podman 4.3 fails to inspect its own container. It then has no list to compare with.
+  if [ "$ENGINE" = podman ] && has 'network inspection mismatch' <<<"$(engine inspect "$name" 2>&1 >/dev/null)"; then
+    echo "Podman cannot inspect $name, so it is removed"
+    remove "$name"
+  fi
+done
 listed >"$tmp/listed"
 is "$(one_line cut -d' ' -f1 "$tmp/listed")" ports random
 is "$(one_line cut -d' ' -f2 "$tmp/listed")" internal random A
