@@ -79,6 +79,7 @@ is 's1 s2 s3' voters
 admin operator raft transfer-leader -id "$(<"$tmp/s1/node-id")" >/dev/null 2>&1 || true # it may lead already
 await_match 0 'revoke' '*tls ca replace*' admin host revoke s1
 is 's2 s3' voters
+await_match 30 'revoke again' '*tls ca replace*' admin host revoke s1
 admin kv put color blue >/dev/null
 touch "$tmp/done"
 wait $client

@@ -198,6 +198,11 @@ remove stays new
 
 seed=${SEED:-1}
 step "random operations, seed $seed"
+# change_network VERB NETWORK NAME. For a paused container, Podman 4.3 changes only its records, which are then wrong.
+change_network() {
+  [ "$ENGINE" = docker ] || engine unpause "$3" || true
+  engine network "$@"
+}
 # operate SEED NUMBER...: changes the containers with these numbers at random. An operation that does not fit the state fails.
 operate() {
   local end=$((SECONDS + ${CHURN:-60})) numbers=("${@:2}") networks=(front back) n name network
@@ -214,8 +219,8 @@ operate() {
       5) engine restart -t 0 "$name" ;;
       6) engine pause "$name" ;;
       7 | 8) engine unpause "$name" ;;
-      9 | 10) engine network connect "$network" "$name" ;;
-      11) engine network disconnect "$network" "$name" ;;
+      9 | 10) change_network connect "$network" "$name" ;;
+      11) change_network disconnect "$network" "$name" ;;
     esac >/dev/null 2>&1 && echo "$name"
     sleep 0.1
   done

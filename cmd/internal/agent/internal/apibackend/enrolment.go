@@ -114,12 +114,15 @@ func (e *Enrolment) Hosts() []api.EnrolledHost {
 // that.
 func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHost, error) {
 	snap := e.Node.State.Snapshot()
-	host, _ := snap.HostNamed(node)
+	host, revoked := snap.HostNamed(node)
 	switch {
 	case e.Enforcer == nil:
 		return api.EnrolledHost{}, errNeedsACLs
+	case revoked: // a request that went through the revoked server loses its reply, and is sent again
+		former := slices.DeleteFunc(snap.Hosts(), func(h *enrolment.Host) bool { return !catalog.EqualFold(h.Node, node) })
+		return hostOf(slices.MaxFunc(former, func(a, b *enrolment.Host) int { return a.Enrolled.Compare(b.Enrolled) })), nil
 	case host == nil:
-		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q, or it is revoked already", node)
+		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", node)
 	case catalog.EqualFold(node, e.Node.Config().NodeName):
 		return api.EnrolledHost{}, catalog.Errorf(catalog.Conflict, "%s is the leader: move the leadership with `muster operator raft transfer-leader`, which needs another server", host.Node)
 	}
