@@ -158,7 +158,7 @@ func TestRestartDropsNoHealthyInstance(t *testing.T) {
 // A program that dies while the agent is down is detected by the first probe.
 func TestProgramThatDiedWithTheAgentIsFound(t *testing.T) {
 	scenario(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", freshPort(t))) // the kernel could give another port to an agent
 	if err != nil {
 		t.Fatal(err)
 	}
