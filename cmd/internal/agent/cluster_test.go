@@ -199,6 +199,12 @@ func TestAnyAgentServesSessions(t *testing.T) {
 		}
 	}
 	for _, a := range c.running() {
+		c.await("the leader adds serfHealth, which a session needs", func() error {
+			if a.node.State.Snapshot().Check(a.name, catalog.SerfHealth) == nil {
+				return fmt.Errorf("%s has none", a.name)
+			}
+			return nil
+		})
 		status, body := a.call("PUT", "/v1/session/create", `{"TTL": "10s", "LockDelay": "0s"}`)
 		var made struct{ ID string }
 		if err := json.Unmarshal([]byte(body), &made); err != nil || status != 200 {
