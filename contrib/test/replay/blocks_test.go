@@ -11,8 +11,9 @@
 //	<!-- replay: cluster anew -->               with a new cluster
 //	<!-- replay: no, why not -->                not at all
 //	<!-- replay: cluster file PATH on web1 -->  the block is not a transcript, and is written to this file
+//	<!-- replay: cluster after NAME -->         after the steps NAME, a section of an archive in testdata
 //
-// Further lines of the comment are steps that run before the block. "$ command" and "web1$ command" are retried
+// Steps do what the page only describes, one per line. "$ command" and "web1$ command" are retried
 // until they succeed. "start", "stop", "kill" and "wipe" take a host, and "start" also takes flags.
 // "end" kills the background commands. The blocks of a page that name the same setting share its agents.
 package replay
@@ -25,6 +26,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/tools/txtar"
 )
 
 const repoRoot = "../../.."
@@ -37,21 +40,20 @@ type block struct {
 	marked  bool   // has a replay directive
 	setting string // dev, cluster, shell, no
 	anew    bool
-	file    string   // path to write the block to; empty for a transcript
-	host    string   // of the file
-	steps   []string // run before the block
+	file    string // path to write the block to; empty for a transcript
+	host    string // of the file
+	after   string // name of the steps that run before the block
 	lines   []string
 }
 
 func (b *block) at() string { return fmt.Sprintf("%s:%d", filepath.Base(b.page), b.line) }
 
-var directive = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?$|^(no), \S`)
+var directive = regexp.MustCompile(`^(dev|cluster|shell)( anew)?(?: file (\S+)(?: on (\S+))?)?(?: after (\S+))?$|^(no), \S`)
 
 // parseBlocks returns the fenced blocks of a page, and an error for each invalid or dangling replay directive.
 func parseBlocks(page, text string) (list []block, errs []error) {
 	var open *block    // the block whose fence is open
 	var pending *block // the directive that waits for its block
-	inComment := false // inside a multi-line directive
 	indent := ""       // of the fence
 	for i, line := range strings.Split(text, "\n") {
 		bare := strings.TrimSpace(line)
@@ -64,17 +66,12 @@ func parseBlocks(page, text string) (list []block, errs []error) {
 			open.lines = append(open.lines, strings.TrimPrefix(line, indent))
 		case begins:
 			comment, ends := strings.CutSuffix(comment, "-->")
-			inComment = !ends
 			m := directive.FindStringSubmatch(strings.TrimSpace(comment))
-			if m == nil {
+			if m == nil || !ends {
 				fail("invalid replay directive")
-				m = make([]string, 6)
+				m = make([]string, 7)
 			}
-			pending = &block{marked: true, setting: m[1] + m[5], anew: m[2] != "", file: m[3], host: m[4]}
-		case inComment:
-			if inComment = bare != "-->"; inComment {
-				pending.steps = append(pending.steps, bare)
-			}
+			pending = &block{marked: true, setting: m[1] + m[6], anew: m[2] != "", file: m[3], host: m[4], after: m[5]}
 		case strings.HasPrefix(bare, "```"):
 			if open = pending; open == nil {
 				open = &block{}
@@ -141,6 +138,44 @@ func read(t *testing.T, page string) []block {
 	return list
 }
 
+// readSteps returns the steps in testdata by name.
+func readSteps(t *testing.T) map[string][]string {
+	t.Helper()
+	files, err := filepath.Glob("testdata/*.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := map[string][]string{}
+	for _, file := range files {
+		archive, err := txtar.ParseFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, section := range archive.Files {
+			if steps[section.Name] != nil {
+				t.Errorf("%s: the name %s is taken", file, section.Name)
+			}
+			steps[section.Name] = strings.Split(strings.TrimSpace(string(section.Data)), "\n")
+		}
+	}
+	return steps
+}
+
+func TestStepsMatchDirectives(t *testing.T) {
+	steps, unused := readSteps(t), readSteps(t)
+	for _, page := range pages(t) {
+		for _, b := range read(t, page) {
+			if b.after != "" && steps[b.after] == nil {
+				t.Errorf("%s: testdata has no steps %s", b.at(), b.after)
+			}
+			delete(unused, b.after)
+		}
+	}
+	for name := range unused {
+		t.Errorf("no block runs after the steps %s", name)
+	}
+}
+
 // No transcript may be skipped silently.
 func TestEveryTranscriptHasADirective(t *testing.T) {
 	for _, page := range pages(t) {
@@ -156,13 +191,13 @@ func TestEveryTranscriptHasADirective(t *testing.T) {
 }
 
 func TestParseBlocks(t *testing.T) {
-	list, errs := parseBlocks("p.md", "<!-- replay: cluster file /a on web1\n$ x\n-->\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
+	list, errs := parseBlocks("p.md", "<!-- replay: cluster file /a on web1 after x -->\n\n\n```json\n{}\n```\n  ```console\n  $ a '\n  b'\n    c\n  ```\n"+
 		"<!-- replay: no, why -->\n\n```console\n```\n<!-- replay: no -->\n```\n```\n<!-- replay: dev -->\ntext\n")
 	got := fmt.Sprintf("%+v", list)
-	want := "[{page:p.md line:4 kind:json marked:true setting:cluster anew:false file:/a host:web1 steps:[$ x] lines:[{}]}" +
-		" {page:p.md line:7 kind:console marked:false setting: anew:false file: host: steps:[] lines:[$ a ' b'   c]}" +
-		" {page:p.md line:14 kind:console marked:true setting:no anew:false file: host: steps:[] lines:[]}" +
-		" {page:p.md line:17 kind: marked:true setting: anew:false file: host: steps:[] lines:[]}]"
+	want := "[{page:p.md line:4 kind:json marked:true setting:cluster anew:false file:/a host:web1 after:x lines:[{}]}" +
+		" {page:p.md line:7 kind:console marked:false setting: anew:false file: host: after: lines:[$ a ' b'   c]}" +
+		" {page:p.md line:14 kind:console marked:true setting:no anew:false file: host: after: lines:[]}" +
+		" {page:p.md line:17 kind: marked:true setting: anew:false file: host: after: lines:[]}]"
 	if got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

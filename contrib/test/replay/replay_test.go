@@ -37,7 +37,7 @@ func TestReplay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := pages(t)
+	list, steps := pages(t), readSteps(t)
 	config := clusterConfig(t, filepath.Join(repoRoot, "contrib/docs/cluster.md"))
 	for _, page := range list {
 		t.Run(filepath.Base(page), func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestReplay(t *testing.T) {
 					s = newSandbox(t, b.setting, muster, agentConfig)
 					bySetting[b.setting] = s
 				}
-				s.replay(b)
+				s.replay(b, steps[b.after])
 			}
 		})
 	}
@@ -78,9 +78,9 @@ func clusterConfig(t *testing.T, page string) string {
 }
 
 // replay runs a block's steps and then the block.
-func (s *sandbox) replay(b block) {
+func (s *sandbox) replay(b block, steps []string) {
 	s.t.Helper()
-	for _, step := range b.steps {
+	for _, step := range steps {
 		s.step(step)
 	}
 	if b.file != "" {
