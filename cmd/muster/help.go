@@ -13,6 +13,41 @@ import (
 	"muster/cmd/muster/console"
 )
 
+// helpGroups orders the commands in the top-level help, everyday ones first. The library's categories cannot do this,
+// because it sorts them by name.
+var helpGroups = []struct{ title, commands string }{
+	{"EVERY DAY", "why history members catalog checks top doctor services maint drain validate reload"},
+	{"SET UP", "agent init enroll invite host resolver consul containers-door completion"},
+	{"OPERATE THE CLUSTER", "operator snapshot join leave force-leave"},
+	{"SECURITY", "acl tls keygen keyring"},
+	{"DNS", "query dns dnssec"},
+	{"KEYS AND AUTOMATION", "kv lock watch event exec"},
+	{"INSPECT AN AGENT", "monitor info ready rtt debug version"},
+}
+
+// helpTemplate returns the library's template of the top-level help, with the commands in groups.
+func helpTemplate() string {
+	var groups strings.Builder
+	for _, g := range helpGroups {
+		groups.WriteString(g.title + ":\n")
+		for name := range strings.FieldsSeq(g.commands) {
+			fmt.Fprintf(&groups, "{{with .Command %q}}   %-16s {{.Usage}}\n{{end}}", name, name)
+		}
+		groups.WriteString("\n")
+	}
+	return `NAME:
+   {{template "helpNameTemplate" .}}
+
+USAGE:
+   {{.UsageText}}
+
+   {{.Description}}
+   Every agent serves the manual, by default at http://127.0.0.1:8500/ui/docs/
+
+` + groups.String() + `GLOBAL OPTIONS:{{template "visibleFlagTemplate" .}}
+`
+}
+
 // completions holds one script per shell. Each script calls "completion words" to get the candidates.
 //
 //go:embed completion
@@ -164,7 +199,7 @@ func writeMan(w io.Writer, app *cli.App) {
 	} {
 		fmt.Fprintf(w, ".TP\n.B %s\n%s\n", e[0], escapeRoff(e[1]))
 	}
-	fmt.Fprint(w, ".SH FILES\n.TP\n.I /etc/muster.d/*.json\nthe configuration of the service\n.TP\n.I /var/lib/muster\nits state\n.TP\n.I /usr/share/doc/muster\nthe documentation: configuration.md lists every key, operations.md is for those who run a cluster\n")
+	fmt.Fprint(w, ".SH FILES\n.TP\n.I /etc/muster.d/*.json\nthe configuration of the service\n.TP\n.I /var/lib/muster\nits state\n.TP\n.I /usr/share/doc/muster\nthe documentation: index.md lists its pages, and start.md is the first to read\n")
 }
 
 // writeManCommand writes the section of a command, or those of its subcommands.

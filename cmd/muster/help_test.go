@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,8 +9,25 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
 )
+
+func TestHelpListsEveryCommandInOneGroup(t *testing.T) {
+	help, _, code := consoletest.Run(t, program, "", nil, "--help")
+	if _, first, _ := strings.Cut(help, "\nEVERY DAY:\n"); code != 0 || !strings.HasPrefix(first, "   why ") {
+		t.Errorf("exit code %d, and the everyday commands do not start with why:\n%s", code, help)
+	}
+	for _, c := range commands(&console.Console{}) {
+		want := 1
+		if c.Hidden {
+			want = 0
+		}
+		if got := strings.Count(help, fmt.Sprintf("\n   %-16s %s\n", c.Name, c.Usage)); got != want {
+			t.Errorf("the help lists %s %d times, want %d: correct helpGroups", c.Name, got, want)
+		}
+	}
+}
 
 func TestCompletionWords(t *testing.T) {
 	for line, want := range map[string]string{

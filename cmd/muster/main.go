@@ -33,7 +33,7 @@ func main() {
 }
 
 // program is the command tree of this binary.
-var program = console.Program{Usage: "service discovery with DNS in front", Version: printVersion, Commands: commands}
+var program = console.Program{Usage: "service discovery with DNS in front", Help: helpTemplate(), Version: printVersion, Commands: commands}
 
 // commandSet implements the top-level commands.
 type commandSet struct{ *console.Console }

@@ -24,6 +24,7 @@ import (
 // Program is a tree of commands.
 type Program struct {
 	Usage    string // one-line description
+	Help     string // template of the top-level help; empty for the library's
 	Commands func(*Console) []*cli.Command
 	Version  func(*Console, *cli.Context) error // handles -version
 }
@@ -79,6 +80,7 @@ func (p Program) app(con *Console) *cli.App {
 		Usage:                     p.Usage,
 		UsageText:                 con.Name + " COMMAND [options] [arguments]",
 		Description:               "Options may be written with one dash or two.",
+		CustomAppHelpTemplate:     p.Help,
 		Commands:                  p.Commands(con),
 		Flags:                     []cli.Flag{HelpFlag(), SwitchFlag("version", "print the version", "v")},
 		HideHelp:                  true,
