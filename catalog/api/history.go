@@ -1,0 +1,135 @@
+package api
+
+import "time"
+
+// History is a part of the timeline that the servers keep.
+type History struct {
+	Server string    // the server that answered
+	Begins time.Time // the timeline knows nothing before this
+	Ends   time.Time // the timeline is complete until this; it is in the past if the server has no leader
+	Events []HistoryEvent
+}
+
+// HistoryEvent is one entry of the timeline. Servers store it as JSON, so its field names and constants are fixed.
+type HistoryEvent struct {
+	Time   time.Time // by the leader's clock
+	Index  uint64    // of the raft log
+	Kind   HistoryKind
+	Action HistoryAction
+
+	Service string `json:",omitempty"`
+	Node    string `json:",omitempty"`
+	// Name is the ID of an instance, a key, a token's accessor, or the name of another object.
+	Name string `json:",omitempty"`
+	// Prefix means that the event is about keys that start with Name.
+	Prefix bool `json:",omitempty"`
+	// Count is the number of writes, keys or events that this event stands for. 0 means one.
+	Count int `json:",omitempty"`
+	// Detail is the cause or the change, for people to read.
+	Detail string         `json:",omitempty"`
+	By     *HistoryAuthor `json:",omitempty"`
+
+	// Status is the health of an instance or node after the event. It is empty once that is deregistered.
+	Status string `json:",omitempty"`
+	// Was is the instance or node before the event. It is nil if that was not registered.
+	Was *HistoryState `json:",omitempty"`
+	// From is the start of a gap, which ends at Time. It is zero if the gap reaches back to the beginning.
+	From time.Time `json:",omitzero"`
+	// Until is the end of an outage. It is zero while the outage lasts.
+	Until time.Time `json:",omitzero"`
+}
+
+// HistoryKind says what an event is about.
+type HistoryKind string
+
+// The kinds of events.
+const (
+	HistoryInstance HistoryKind = "instance"
+	HistoryService  HistoryKind = "service"
+	HistoryBrake    HistoryKind = "brake"
+	HistoryNode     HistoryKind = "node"
+	HistoryKey      HistoryKind = "key"
+	HistoryToken    HistoryKind = "token"
+	HistoryPolicy   HistoryKind = "policy"
+	HistoryRole     HistoryKind = "role"
+	HistoryRecord   HistoryKind = "record"
+	HistoryQuery    HistoryKind = "query"
+	HistorySetting  HistoryKind = "setting"
+	HistoryLeader   HistoryKind = "leader"
+	HistoryCluster  HistoryKind = "cluster" // concerns everything
+)
+
+// HistoryAction says what happened.
+type HistoryAction string
+
+// The actions of events.
+const (
+	ActionRegistered   HistoryAction = "registered"
+	ActionDeregistered HistoryAction = "deregistered"
+	ActionLeftDNS      HistoryAction = "left DNS"
+	ActionEnteredDNS   HistoryAction = "entered DNS"
+	ActionFailed       HistoryAction = "failed"
+	ActionRecovered    HistoryAction = "recovered"
+	ActionOutage       HistoryAction = "no healthy instance"
+	ActionCreated      HistoryAction = "created"
+	ActionChanged      HistoryAction = "changed"
+	ActionDeleted      HistoryAction = "deleted"
+	ActionLocked       HistoryAction = "locked"
+	ActionUnlocked     HistoryAction = "unlocked"
+	ActionEngaged      HistoryAction = "engaged"
+	ActionLifted       HistoryAction = "lifted"
+	ActionReleased     HistoryAction = "released"
+	ActionElected      HistoryAction = "elected"
+	ActionLost         HistoryAction = "lost"
+	ActionRestored     HistoryAction = "restored"
+	// ActionGap means that events between From and Time are missing. The event's kind and names say whose: an empty
+	// name stands for all.
+	ActionGap HistoryAction = "gap"
+)
+
+// HistoryState is an instance or node at one moment.
+type HistoryState struct {
+	Status string // passing, warning, critical or maintenance
+	Why    string `json:",omitempty"` // the check or maintenance behind any status but passing
+	// Registration is nil in an event that did not change it.
+	Registration *HistoryRegistration `json:",omitempty"`
+}
+
+// HistoryRegistration is the part of a registration that DNS answers show.
+type HistoryRegistration struct {
+	Address string
+	Port    int      `json:",omitempty"`
+	Tags    []string `json:",omitempty"`
+}
+
+// HistoryAuthor says who made a change.
+type HistoryAuthor struct {
+	Accessor string `json:",omitempty"` // of the token; empty without ACLs
+	Token    string `json:",omitempty"` // the token's description
+	Key      string `json:",omitempty"` // the TSIG key of a DNS update
+	Address  string `json:",omitempty"` // of the client; empty for an agent's own change
+	Agent    string `json:",omitempty"` // the node that got the request, or that made the change
+	// Via lists the addresses that the request passed between agents. Only the last is not a claim of the sender.
+	Via []string `json:",omitempty"`
+	// SentWith is the accessor of the token with which an agent synced a registration, if that is not Accessor.
+	SentWith string `json:",omitempty"`
+}
+
+// PastService is a service at a moment in the past.
+type PastService struct {
+	Server    string // the server that answered
+	Service   string
+	At        time.Time
+	Instances []PastInstance
+	Braked    bool     // a brake kept failed instances in DNS
+	Doubts    []string // why the result may differ from what DNS answered; empty if there is no reason
+}
+
+// PastInstance is an instance at a moment in the past. Its Status is "unknown" if its events were dropped.
+type PastInstance struct {
+	Node string
+	ID   string
+	HistoryState
+	Since time.Time      `json:",omitzero"`  // its last event before that moment, if the timeline has one
+	By    *HistoryAuthor `json:",omitempty"` // of that event
+}
