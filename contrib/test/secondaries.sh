@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Transfers the zone to real DNS servers, as contrib/docs/dns.md says. Knot, NSD, BIND and CoreDNS follow three servers
+# Transfers the zone to real DNS servers, as contrib/docs/zones.md says. Knot, NSD, BIND and CoreDNS follow three servers
 # through 1,000 random changes, a leader change and a restart. Their copies must equal the primary's zone.
 # Then Knot and BIND sign their copies, as contrib/docs/dnssec.md says.
 # Usage: contrib/test/secondaries.sh [MUSTER-BINARY]

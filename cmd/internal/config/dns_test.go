@@ -71,19 +71,21 @@ func TestRecordsAndTheHostsName(t *testing.T) {
 	}
 }
 
-// The example configurations in the DNS manual are valid.
+// The example configurations in the DNS pages of the manual are valid.
 func TestDNSPageExamples(t *testing.T) {
-	page, err := os.ReadFile("../../../contrib/docs/dns.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1)
-	if len(blocks) < 2 {
-		t.Errorf("%d examples were found", len(blocks))
-	}
-	for _, b := range blocks {
-		if _, problems := built(b[1]); len(problems) > 0 {
-			t.Errorf("%s: %v", b[1], problems)
+	for _, name := range []string{"dns.md", "zones.md"} {
+		page, err := os.ReadFile("../../../contrib/docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1)
+		if len(blocks) < 2 {
+			t.Errorf("%s: %d examples were found", name, len(blocks))
+		}
+		for _, b := range blocks {
+			if _, problems := built(b[1]); len(problems) > 0 {
+				t.Errorf("%s: %s: %v", name, b[1], problems)
+			}
 		}
 	}
 }

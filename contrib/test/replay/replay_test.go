@@ -21,7 +21,7 @@ var idempotent = regexp.MustCompile(`^(dig |for name in |curl -N |curl -s '?http
 
 // TestReplay runs the transcripts of all pages.
 func TestReplay(t *testing.T) {
-	for _, tool := range []string{"dig", "curl", "jq", "bash", "python3"} {
+	for _, tool := range []string{"dig", "nsupdate", "curl", "jq", "bash", "python3"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Fatalf("%s is not installed", tool)
 		}
