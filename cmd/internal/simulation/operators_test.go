@@ -13,7 +13,7 @@ import (
 	"muster/cmd/internal/simulation/model"
 )
 
-// The steps here follow operations.md. Most need a cluster that has just passed an audit, as the manual does.
+// The steps here follow operations.md and recovery.md. Most need a cluster that has just passed an audit, as the manual does.
 
 func (c *cluster) transfer(s step) bool {
 	h := c.homeAgent(s.At)

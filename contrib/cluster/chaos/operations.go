@@ -14,7 +14,7 @@ import (
 	"muster/contrib/cluster/fleet"
 )
 
-// operator changes a running cluster as contrib/docs/changes.md says.
+// operator changes a running cluster as contrib/docs/topology.md says.
 type operator struct {
 	c        *cluster
 	monitors monitors

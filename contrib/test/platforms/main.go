@@ -20,7 +20,7 @@ import (
 	"sync"
 )
 
-// platforms are the supported targets besides linux/amd64. contrib/docs/operations.md lists them.
+// platforms are the supported targets besides linux/amd64. contrib/docs/install.md lists them.
 var platforms = []string{"linux/arm64", "darwin/arm64", "freebsd/amd64", "windows/amd64"}
 
 func main() {
