@@ -201,7 +201,7 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	}
 	var to replyParams
 	c.fillParams(&to, client)
-	to.text = q.edns.Present && resp.errors < resp.text && contains(c.set.cfg.ExplainNetworks, client)
+	to.text = q.edns.Present && resp.errors < resp.text && resolve.InNetworks(c.set.cfg.ExplainNetworks, client)
 	if int(resp.maxSize)+q.optSize(nil) >= to.limit {
 		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
 		if c.raiseLimit(&to, client) {

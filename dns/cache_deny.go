@@ -67,7 +67,7 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 // extendedErrors packs the extended errors for a reply that has n bytes before its OPT record. The texts are included if
 // the client may see them and they fit. The result is valid until the next call.
 func (c *Cache) extendedErrors(code uint16, why *resolve.Reason, n int, to *replyParams, client netip.Addr) []byte {
-	withText := c.query.edns.Present && contains(c.set.cfg.ExplainNetworks, client)
+	withText := c.query.edns.Present && resolve.InNetworks(c.set.cfg.ExplainNetworks, client)
 	errors := c.packErrors(code, why, withText)
 	if withText && n+c.query.optSize(errors) > to.limit {
 		return c.packErrors(code, why, false)

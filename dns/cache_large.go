@@ -232,7 +232,7 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 		return reply{}, false
 	}
 	to := replyParams{
-		limit: q.limit(), serial: c.serial, recursion: set.offersRecursion(q.client), text: contains(set.cfg.ExplainNetworks, q.client),
+		limit: q.limit(), serial: c.serial, recursion: set.offersRecursion(q.client), text: resolve.InNetworks(set.cfg.ExplainNetworks, q.client),
 		markTC: q.udp && set.cfg.EnableTruncate, seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
 	buf = append(buf, make([]byte, max(0, min(q.limit(), math.MaxUint16)-len(buf)))...)

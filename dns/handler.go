@@ -313,12 +313,12 @@ func refuseType(qtype uint16) (resolve.Answer, bool) {
 
 // offersRecursion reports whether a client may use the recursors.
 func (s *settings) offersRecursion(client netip.Addr) bool {
-	return s.recursor != nil && contains(s.cfg.RecursorNetworks, client)
+	return s.recursor != nil && resolve.InNetworks(s.cfg.RecursorNetworks, client)
 }
 
 // udpSize returns the size limit of a UDP reply to a client.
 func (s *settings) udpSize(e wire.EDNS, client netip.Addr) int {
-	if e.Present && e.Size > wire.UDPSize && contains(s.cfg.UnfragmentedNetworks, client) {
+	if e.Present && e.Size > wire.UDPSize && resolve.InNetworks(s.cfg.UnfragmentedNetworks, client) {
 		return int(e.Size)
 	}
 	return e.UDPLimit()
@@ -338,7 +338,7 @@ func (s *settings) compose(q *query, a resolve.Answer) *dns.Msg {
 	}
 	if q.edns.Present {
 		options := s.appendOptions(nil, &q.edns, &q.cookie, q.udp, a.Personal)
-		m.Extra = append(m.Extra, wire.ReplyOPT(q.edns.DO, options, a.ExtendedErrors(contains(s.cfg.ExplainNetworks, q.client))))
+		m.Extra = append(m.Extra, wire.ReplyOPT(q.edns.DO, options, a.ExtendedErrors(resolve.InNetworks(s.cfg.ExplainNetworks, q.client))))
 	}
 	return m
 }
@@ -350,17 +350,6 @@ func (s *settings) appendOptions(b []byte, e *wire.EDNS, c *checkedCookie, udp, 
 		own.Idle = s.cfg.Limits.Idle
 	}
 	return e.AppendOptions(b, own)
-}
-
-// contains reports whether any of networks holds a.
-func contains(networks []netip.Prefix, a netip.Addr) bool {
-	a = a.Unmap().WithZone("")
-	for _, n := range networks {
-		if n.Contains(a) {
-			return true
-		}
-	}
-	return false
 }
 
 // chaos answers the class CH names that identify this server (RFC 4892), if they are enabled.

@@ -209,3 +209,14 @@ func prefixes(texts ...string) []netip.Prefix {
 	}
 	return out
 }
+
+// InNetworks reports whether any of networks holds a. It ignores the zone of a, and reads a mapped address as IPv4.
+func InNetworks(networks []netip.Prefix, a netip.Addr) bool {
+	a = a.Unmap().WithZone("")
+	for _, n := range networks {
+		if n.Contains(a) {
+			return true
+		}
+	}
+	return false
+}

@@ -212,6 +212,9 @@ type Transfer struct {
 	Signers []netip.Prefix `key:"signers"`
 }
 
+// IsSigner reports whether a is the address of a secondary that signs the zones itself.
+func (t *Transfer) IsSigner(a netip.Addr) bool { return InNetworks(t.Signers, a) }
+
 // SecondaryAddrs returns the addresses of the secondaries, in the order of the configuration.
 func (t *Transfer) SecondaryAddrs() []netip.AddrPort {
 	var out []netip.AddrPort

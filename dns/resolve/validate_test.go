@@ -66,3 +66,17 @@ func prefixes(texts ...string) []netip.Prefix {
 	}
 	return out
 }
+
+func TestIsSigner(t *testing.T) {
+	transfer := resolve.Transfer{
+		Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
+		Signers:  []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("fe80::/10")},
+	}
+	for address, want := range map[string]bool{
+		"192.0.2.53": true, "::ffff:192.0.2.53": true, "fe80::1%eth0": true, "192.0.3.53": false, "10.0.0.1": false,
+	} {
+		if got := transfer.IsSigner(netip.MustParseAddr(address)); got != want {
+			t.Errorf("IsSigner(%s) = %v, want %v", address, got, want)
+		}
+	}
+}

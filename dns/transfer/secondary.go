@@ -93,7 +93,7 @@ func (f *secondary) run(ctx context.Context) {
 		}
 		has, err := f.serial(ctx)
 		switch signed := f.State.Snapshot().ZoneKeySet() != nil; {
-		case signed && !f.set.isSigner(f.addr.Addr()):
+		case signed && !f.set.cfg.IsSigner(f.addr.Addr()):
 			err = errNoSigner
 		case signed: // its serial is its own, so only its reply to the NOTIFY is known
 			has = notified
@@ -161,7 +161,7 @@ func (s *Server) Secondaries() []Status {
 			f.mu.Unlock()
 			continue
 		}
-		one := Status{metrics.Secondary{Address: f.name, Zone: f.zone.Origin(), Serial: f.has}, f.err, signed && f.set.isSigner(f.addr.Addr())}
+		one := Status{metrics.Secondary{Address: f.name, Zone: f.zone.Origin(), Serial: f.has}, f.err, signed && f.set.cfg.IsSigner(f.addr.Addr())}
 		if !f.behind.IsZero() {
 			one.Lag = time.Since(f.behind).Seconds()
 		}

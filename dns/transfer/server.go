@@ -146,22 +146,16 @@ func (s *Server) Transfer(ctx context.Context, w dns.ResponseWriter, query []byt
 
 // authorize returns an error if a client may not transfer.
 func (z *zones) authorize(s *state.Snapshot, client netip.Addr, key *dynamic.Key) error {
-	if keys, _ := s.ZoneKeys(); keys != nil && !z.isSigner(client) {
+	if keys, _ := s.ZoneKeys(); keys != nil && !z.cfg.IsSigner(client) {
 		return errors.New("DNSSEC is on, and a copy has no signatures: list secondaries that sign the zone themselves in dns_config.transfer.signers")
 	}
 	switch {
-	case key != nil && key.Transfer, contains(z.cfg.Networks, client):
+	case key != nil && key.Transfer, resolve.InNetworks(z.cfg.Networks, client):
 		return nil
 	case key != nil:
 		return errors.New("the key " + key.Name + " does not allow transfers")
 	}
 	return errors.New("its address is not in dns_config.transfer.networks, and it is not signed with a key")
-}
-
-func (z *zones) isSigner(client netip.Addr) bool { return contains(z.cfg.Signers, client) }
-
-func contains(networks []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a.Unmap().WithZone("")) })
 }
 
 // isSecondary reports whether an address belongs to a configured secondary.

@@ -56,7 +56,7 @@ func (c *Config) Settings(nodeID string) map[string]any {
 func (c *Config) secondariesNotSigning() []string {
 	out := []string{}
 	for _, s := range c.DNS.Transfer.SecondaryAddrs() {
-		if !slices.ContainsFunc(c.DNS.Transfer.Signers, func(n netip.Prefix) bool { return n.Contains(s.Addr().Unmap().WithZone("")) }) {
+		if !c.DNS.Transfer.IsSigner(s.Addr()) {
 			out = append(out, s.String())
 		}
 	}
