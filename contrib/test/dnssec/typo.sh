@@ -23,27 +23,11 @@ CONF
   await_match 30 'the root zone' NOERROR validate $root_port . SOA
 }
 
-# apply_below_root PORT: configures an unbound in $tmp/host-PORT with "muster resolver apply".
-apply_below_root() {
-  local root=$tmp/host-$1
-  mkdir -p "$root/etc/unbound/unbound.conf.d"
-  cat >"$root/etc/unbound/unbound.conf" <<CONF
-server:
-  directory: "$root"
-  chroot: ""
-  username: ""
-  pidfile: ""
-  use-syslog: no
-  interface: $resolvers@$1
-  trust-anchor: ". DS $root_ds"
+apply_below_root() { # PORT
+  apply_unbound "$1" "trust-anchor: '. DS $root_ds'
 stub-zone:
-  name: "."
-  stub-addr: $resolvers@$root_port
-include-toplevel: "$root/etc/unbound/unbound.conf.d/*.conf"
-remote-control:
-  control-enable: no
-CONF
-  "$MUSTER" resolver apply -root "$root" -with unbound -dns-addr "$server:8600" >>"$tmp/apply.log"
+  name: .
+  stub-addr: $resolvers@$root_port"
 }
 count_config_faults() { # PORT
   "$MUSTER" resolver check -root "$tmp/host-$1" -with unbound -dns-addr "$server:8600" -at "$resolvers:$1" | grep -c '^FAIL *config .* deny all of consul:'

@@ -60,23 +60,45 @@ start_validators() {
   for port in 5302 5312; do check_within 30 "the validator at port $port starts" SERVFAIL validate $port web.service.consul A; done
 }
 
-start_unbound() { # PORT SERVER ANCHORS
-  cat >"$tmp/unbound-$1.conf" <<CONF
+# unbound_conf DIRECTORY PORT: prints the beginning of a validating unbound's configuration. It ends within "server:".
+unbound_conf() {
+  cat <<CONF
+remote-control:
+  control-enable: no
 server:
-  directory: "$tmp"
+  directory: "$1"
   chroot: ""
   username: ""
   pidfile: ""
   use-syslog: no
-  val-log-level: 2
   num-threads: 1
-  interface: $resolvers@$1
+  interface: $resolvers@$2
+  module-config: "validator iterator"
+CONF
+}
+
+# apply_unbound PORT LINES: gives the root directory $tmp/host-PORT an unbound with these lines, and runs "muster resolver apply" on it.
+apply_unbound() {
+  local root=$tmp/host-$1
+  mkdir -p "$root/etc/unbound/unbound.conf.d"
+  cat >"$root/etc/unbound/unbound.conf" <<CONF
+$(unbound_conf "$root" "$1")
+$2
+include-toplevel: "$root/etc/unbound/unbound.conf.d/*.conf"
+CONF
+  "$MUSTER" resolver apply -root "$root" -with unbound -dns-addr "$server:8600" >"$tmp/apply.log" 2>&1 ||
+    check 'muster resolver apply' 0 "$?: $(cat "$tmp/apply.log")"
+}
+
+start_unbound() { # PORT SERVER ANCHORS
+  cat >"$tmp/unbound-$1.conf" <<CONF
+$(unbound_conf "$tmp" "$1")
+  val-log-level: 2
   do-not-query-localhost: no
   cache-max-negative-ttl: 0
   private-address: 10.0.0.0/8
   private-domain: "consul"
   local-zone: "10.in-addr.arpa" nodefault
-  module-config: "validator iterator"
 $3
 stub-zone:
   name: "consul"
@@ -84,33 +106,15 @@ stub-zone:
 stub-zone:
   name: "10.in-addr.arpa"
   stub-addr: $2@8600
-remote-control:
-  control-enable: no
 CONF
   spawn "unbound-$1" unbound -d -c "$tmp/unbound-$1.conf"
 }
 
 # Tests an unbound that "muster resolver apply" has configured below a root directory.
 test_resolver_apply() {
-  local root=$tmp/host
+  local root=$tmp/host-5331
   local plan=(-root "$root" -with unbound -dns-addr "$server:8600")
-  mkdir -p "$root/etc/unbound/unbound.conf.d"
-  cat >"$root/etc/unbound/unbound.conf" <<CONF
-server:
-  directory: "$root"
-  chroot: ""
-  username: ""
-  pidfile: ""
-  use-syslog: no
-  num-threads: 1
-  interface: $resolvers@5331
-  private-address: 10.0.0.0/8
-  module-config: "validator iterator"
-include-toplevel: "$root/etc/unbound/unbound.conf.d/*.conf"
-remote-control:
-  control-enable: no
-CONF
-  "$MUSTER" resolver apply "${plan[@]}" >"$tmp/apply.log" 2>&1 || check 'muster resolver apply' 0 "$?: $(cat "$tmp/apply.log")"
+  apply_unbound 5331 'private-address: 10.0.0.0/8'
   spawn unbound-5331 unbound -d -c "$root/etc/unbound/unbound.conf"
   check_within 20 'unbound as muster sets it up' 'NOERROR secure' validate 5331 web.service.consul A
   check 'unbound as muster sets it up: an address' 'NOERROR secure' "$(validate 5331 1.0.22.10.in-addr.arpa PTR)"
