@@ -107,6 +107,7 @@ func (c *cluster) join(i *instance, name string) {
 	s.instances[i] = true
 	s.advance(c.now)
 	s.count[i.level]++
+	i.node.count[i.level]++
 	c.count[i.level]++
 }
 
@@ -116,6 +117,7 @@ func (c *cluster) leave(i *instance) {
 	delete(s.instances, i)
 	s.advance(c.now)
 	s.count[i.level]--
+	i.node.count[i.level]--
 	c.count[i.level]--
 	if len(s.instances) == 0 {
 		delete(c.services, fold(s.name))
@@ -180,7 +182,7 @@ func (c *cluster) updateLevel(i *instance) {
 	if now == i.level {
 		return
 	}
-	for _, count := range []*[numLevels]int{&i.service.count, &c.count} {
+	for _, count := range []*[numLevels]int{&i.service.count, &i.node.count, &c.count} {
 		count[i.level]--
 		count[now]++
 	}

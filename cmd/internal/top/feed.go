@@ -2,6 +2,7 @@ package top
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 type Agent interface {
 	Self(context.Context) (*api.AgentSelf, error)
 	Metrics(context.Context) ([]byte, error)
+	Members(ctx context.Context, wan bool, filter string) ([]api.AgentMember, error)
 	RaftConfiguration(context.Context, client.Query) (*api.RaftConfiguration, error)
 	NodeInfos(context.Context, client.Query) ([]api.NodeInfo, error)
 	// Changes calls take for each message of the change stream after since. It returns the error that ended the stream.
@@ -180,10 +182,26 @@ func TakeSample(ctx context.Context, agent Agent) Sample {
 	}
 	text, err := agent.Metrics(ctx)
 	s := Sample{At: time.Now(), Self: self, Metrics: ParseMetrics(text), Err: err}
+	if s.Metrics.Failed > 0 {
+		s.FailedServers, s.Err = failedServers(ctx, agent)
+	}
 	ctx, cancel = context.WithTimeout(ctx, raftTimeout)
 	defer cancel()
 	if raft, err := agent.RaftConfiguration(ctx, client.Query{Stale: true}); err == nil { // the sample is valid even if no server is reachable
 		s.Raft = raft
 	}
 	return s
+}
+
+// failedServers returns the sorted names of the servers that the agent holds to be failed.
+func failedServers(ctx context.Context, agent Agent) ([]string, error) {
+	servers, err := agent.Members(ctx, false, `Tags.role == "consul"`)
+	var names []string
+	for _, m := range servers {
+		if api.MemberStatus(m.Status) == api.MemberFailed {
+			names = append(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
 }

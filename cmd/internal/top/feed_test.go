@@ -25,6 +25,7 @@ type fakeAgent struct {
 	stream    func(ctx context.Context, n int, take func(client.Change) error) error // runs the nth stream
 	metrics   string
 	nodes     []api.NodeInfo
+	servers   []api.AgentMember
 }
 
 func (f *fakeAgent) answer() error {
@@ -45,6 +46,10 @@ func (f *fakeAgent) Self(context.Context) (*api.AgentSelf, error) {
 }
 
 func (f *fakeAgent) Metrics(context.Context) ([]byte, error) { return []byte(f.metrics), f.answer() }
+
+func (f *fakeAgent) Members(context.Context, bool, string) ([]api.AgentMember, error) {
+	return f.servers, f.answer()
+}
 
 func (f *fakeAgent) RaftConfiguration(ctx context.Context, _ client.Query) (*api.RaftConfiguration, error) {
 	if f.noServers {

@@ -14,8 +14,10 @@ type Sample struct {
 	At   time.Time // when the agent answered
 	Self *api.AgentSelf
 	// Raft lists the servers. It is nil if no server answered.
-	Raft    *api.RaftConfiguration
-	Metrics Metrics
+	Raft *api.RaftConfiguration
+	// FailedServers names the servers that gossip has declared failed, in order.
+	FailedServers []string
+	Metrics       Metrics
 	// Err is set if the sample failed.
 	Err error
 }
@@ -32,6 +34,7 @@ type Metrics struct {
 	CatalogIndex  float64 // catalog index
 	BehindEntries float64 // how far the catalog is behind
 	BehindSeconds float64
+	NoLeader      bool // the agent knows none now, whichever it knew last
 }
 
 // Bucket counts the queries that took at most Seconds.
@@ -62,6 +65,8 @@ func ParseMetrics(text []byte) Metrics {
 			if le, err := strconv.ParseFloat(labels["le"], 64); err == nil {
 				f.Buckets = append(f.Buckets, Bucket{le, value})
 			}
+		case "muster_leader_known":
+			f.NoLeader = value == 0
 		case "muster_gossip_members":
 			switch labels["pool"] + " " + labels["status"] {
 			case "lan alive":

@@ -13,20 +13,22 @@ import (
 
 // Report is the output of "top -once -format json".
 type Report struct {
-	Agent    ReportedAgent
-	DNS      ReportedDNS
-	Services []ReportedService // worst first
+	Agent        ReportedAgent
+	DNS          ReportedDNS
+	Services     []ReportedHealth // worst first
+	FailingNodes []ReportedHealth // nodes with several critical instances, worst first
 }
 
 // ReportedAgent describes the agent and its view of the cluster.
 type ReportedAgent struct {
 	Node, Datacenter, Version string
 	Server                    bool
-	Leader                    string // node name, or the address if no server answered; empty if there is no leader
-	LeaderAddress             string // host:port
-	Term, LastIndex           uint64 // raft term; 0 on clients
-	Servers, Voters           *int   // null if no server answered
-	Alive, Failed             int    // members
+	Leader                    string   // node name, or the address if no server answered; empty if there is no leader
+	LeaderAddress             string   // host:port
+	Term, LastIndex           uint64   // raft term; 0 on clients
+	Servers, Voters           *int     // null if no server answered
+	FailedServers             []string // node names
+	Alive, Failed             int      // members
 	CatalogIndex              uint64
 	CatalogAge                float64 // seconds since the catalog was last known to be current
 	CatalogBehind             uint64  // log entries
@@ -41,8 +43,8 @@ type ReportedDNS struct {
 	P50, P99 *float64           // latency in seconds
 }
 
-// ReportedService counts the instances of a service by health.
-type ReportedService struct {
+// ReportedHealth counts the instances of a service, or on a node, by health.
+type ReportedHealth struct {
 	Name                       string
 	Passing, Warning, Critical int
 }
@@ -76,7 +78,7 @@ const printWidth = 100
 // Print writes the header and all services as plain text.
 func (m *Model) Print(w io.Writer) {
 	m.arrange()
-	for _, segments := range [][]segment{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.dns()} {
+	for _, segments := range [][]segment{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.dns(), m.failingNodes()} {
 		for _, line := range m.paint.flow(segments, printWidth, math.MaxInt) {
 			fmt.Fprintln(w, line)
 		}
@@ -103,11 +105,12 @@ func (m *Model) Report() *Report {
 	r := &Report{
 		Agent: ReportedAgent{
 			Node: c.NodeName, Datacenter: c.Datacenter, Version: c.Own(), Server: c.Server, Leader: name, LeaderAddress: address,
-			Term: uint64(f.Term), LastIndex: uint64(f.LastIndex), Alive: int(f.Alive), Failed: int(f.Failed),
+			FailedServers: append([]string{}, s.FailedServers...),
+			Term:          uint64(f.Term), LastIndex: uint64(f.LastIndex), Alive: int(f.Alive), Failed: int(f.Failed),
 			CatalogIndex: uint64(f.CatalogIndex), CatalogAge: f.BehindSeconds, CatalogBehind: uint64(f.BehindEntries),
 		},
 		DNS:      ReportedDNS{ByRcode: map[string]float64{}},
-		Services: []ReportedService{},
+		Services: []ReportedHealth{}, FailingNodes: []ReportedHealth{},
 	}
 	if s.Raft != nil {
 		servers, voters := s.servers()
@@ -120,7 +123,10 @@ func (m *Model) Report() *Report {
 		}
 	}
 	for _, s := range m.serviceRows {
-		r.Services = append(r.Services, ReportedService{s.name, s.count[passing], s.count[warning], s.count[critical]})
+		r.Services = append(r.Services, ReportedHealth{s.name, s.count[passing], s.count[warning], s.count[critical]})
+	}
+	for _, n := range m.cluster.failingNodes() {
+		r.FailingNodes = append(r.FailingNodes, ReportedHealth{n.name, n.count[passing], n.count[warning], n.count[critical]})
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package top
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,11 +54,40 @@ a-very-long-name-of-a-service-that-is-not-cut-off [2J     1     0     0
 		}
 		out, err := json.Marshal(m.Report())
 		wantJSON := `{"Agent":{"Node":"web1","Datacenter":"dc1","Version":"1.2.3","Server":false,"Leader":"s1","LeaderAddress":"10.0.0.1:8300",` +
-			`"Term":3,"LastIndex":90,"Servers":1,"Voters":1,"Alive":4,"Failed":0,"CatalogIndex":88,"CatalogAge":0.5,"CatalogBehind":2},` +
+			`"Term":3,"LastIndex":90,"Servers":1,"Voters":1,"FailedServers":[],"Alive":4,"Failed":0,"CatalogIndex":88,"CatalogAge":0.5,"CatalogBehind":2},` +
 			`"DNS":{"Seconds":8,"Queries":0,"ByRcode":{"NOERROR":0},"Cached":null,"P50":null,"P99":null},` +
-			`"Services":[{"Name":"b","Passing":0,"Warning":0,"Critical":1},{"Name":"a-very-long-name-of-a-service-that-is-not-cut-off\u001b[2J","Passing":1,"Warning":0,"Critical":0}]}`
+			`"Services":[{"Name":"b","Passing":0,"Warning":0,"Critical":1},{"Name":"a-very-long-name-of-a-service-that-is-not-cut-off\u001b[2J","Passing":1,"Warning":0,"Critical":0}],"FailingNodes":[]}`
 		if err != nil || string(out) != wantJSON {
 			t.Errorf("%s, %v", out, err)
+		}
+	})
+}
+
+func TestOnceWithoutQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &fakeAgent{
+			metrics: `muster_leader_known{datacenter="dc1"} 0` + "\n" + `muster_gossip_members{pool="lan",status="failed"} 2`,
+			servers: []api.AgentMember{{Name: "s3", Status: int(api.MemberFailed)}, {Name: "s2", Status: int(api.MemberAlive)}, {Name: "s1", Status: int(api.MemberFailed)}},
+			nodes: []api.NodeInfo{{
+				Node: "n1", Services: []*api.NodeService{{ID: "a", Service: "a"}, {ID: "b", Service: "b"}},
+				Checks: []*api.HealthCheck{{Node: "n1", CheckID: "serfHealth", Status: "critical"}},
+			}},
+			noServers: true,
+		}
+		m, err := Once(t.Context(), a, time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		m.Print(&text)
+		for _, want := range []string{"\nno leader  2 servers failed: s1, s3  ", "\nnode n1: 2 of 2 critical\n"} {
+			if !strings.Contains(text.String(), want) {
+				t.Errorf("no %q in:\n%s", want, &text)
+			}
+		}
+		got := m.Report()
+		if got.Agent.Leader != "" || !slices.Equal(got.Agent.FailedServers, []string{"s1", "s3"}) || !slices.Equal(got.FailingNodes, []ReportedHealth{{Name: "n1", Critical: 2}}) {
+			t.Errorf("%+v", got)
 		}
 	})
 }

@@ -54,6 +54,7 @@ type node struct {
 	checks        map[string]*check    // by ID, including those of instances
 	own           map[string]*check    // of the node itself
 	level         level                // of the node itself
+	count         [numLevels]int       // instances per level
 }
 
 type instance struct {
@@ -89,6 +90,9 @@ func (s *service) level() level {
 	}
 	return passing
 }
+
+// share returns the part of the service's instances that have a level.
+func (s *service) share(l level) float64 { return float64(s.count[l]) / float64(len(s.instances)) }
 
 // check is a health check of a node or of an instance.
 type check struct {
@@ -129,12 +133,13 @@ func (i *instance) endpoint() string {
 	return net.JoinHostPort(host, strconv.Itoa(i.port))
 }
 
-// worstFirst orders by level, then by most recent change, then by name.
-func worstFirst(a, b level, at, bt changeTime, names int) int {
-	return cmp.Or(cmp.Compare(b, a), bt.at.Compare(at.at), cmp.Compare(bt.index, at.index), names)
+// newestFirst orders by most recent change.
+func newestFirst(a, b changeTime) int {
+	return cmp.Or(b.at.Compare(a.at), cmp.Compare(b.index, a.index))
 }
 
-// sorted returns the services that pass the filters, worst first.
+// sorted returns the services that pass the filters, by the harm to their users: the share of critical instances, then
+// the share of those in warning. So services without a healthy instance come first.
 func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 	out := make([]*service, 0, len(c.services))
 	for _, s := range c.services {
@@ -143,7 +148,22 @@ func (c *cluster) sorted(keep func(string) bool, failing bool) []*service {
 		}
 	}
 	slices.SortFunc(out, func(a, b *service) int {
-		return worstFirst(a.level(), b.level(), a.changeTime, b.changeTime, strings.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b.share(critical), a.share(critical)), cmp.Compare(b.share(warning), a.share(warning)),
+			newestFirst(a.changeTime, b.changeTime), strings.Compare(a.name, b.name))
+	})
+	return out
+}
+
+// failingNodes returns the nodes that have several critical instances, those with the most first.
+func (c *cluster) failingNodes() []*node {
+	var out []*node
+	for _, n := range c.nodes {
+		if n.count[critical] > 1 {
+			out = append(out, n)
+		}
+	}
+	slices.SortFunc(out, func(a, b *node) int {
+		return cmp.Or(cmp.Compare(b.count[critical], a.count[critical]), strings.Compare(a.name, b.name))
 	})
 	return out
 }
@@ -160,7 +180,7 @@ func (s *service) sorted(keep func(string) bool, failing bool) []*instance {
 		}
 	}
 	slices.SortFunc(out, func(a, b *instance) int {
-		return worstFirst(a.level, b.level, a.changeTime, b.changeTime, cmp.Or(strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id)))
+		return cmp.Or(cmp.Compare(b.level, a.level), newestFirst(a.changeTime, b.changeTime), strings.Compare(a.node.name, b.node.name), strings.Compare(a.id, b.id))
 	})
 	return out
 }

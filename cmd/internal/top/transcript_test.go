@@ -212,6 +212,10 @@ func (p *player) sample(words []string) {
 			s.Err = errors.New(value)
 		case "client":
 			s.Self.Config.Server = false
+		case "leaderless":
+			s.Metrics.NoLeader = true
+		case "dead":
+			s.FailedServers = strings.Split(value, ",")
 		case "leader":
 			s.Self.Stats["consul"]["leader_addr"] = value + ":8300"
 			s.Raft = &api.RaftConfiguration{Servers: []api.RaftPeer{{Node: value, Address: value + ":8300", Voter: true}, {Node: "s9", Address: "s9:8300"}}}

@@ -33,6 +33,7 @@ func (m *Model) layout() layout {
 	l := layout{header: m.paint.flow(m.header(), m.width, lines)}
 	if m.height >= 8 {
 		l.header = append(l.header, m.paint.flow(m.dns(), m.width, 1)...)
+		l.header = append(l.header, m.paint.flow(m.failingNodes(), m.width, 1)...)
 	}
 	if m.typing || m.height >= 14 {
 		l.footer = 1
@@ -164,7 +165,7 @@ func (m *Model) header() []segment {
 	return slices.Concat(segments, m.shown.agent(), m.shown.cluster(), m.shown.catalog())
 }
 
-// connectionStatus says whether the display is live, paused or disconnected.
+// connectionStatus says whether the display is live, stale, paused or disconnected.
 func (m *Model) connectionStatus() []segment {
 	var out []segment
 	switch {
@@ -174,7 +175,12 @@ func (m *Model) connectionStatus() []segment {
 		out = append(out, segment{fmt.Sprintf("no metrics since %s: %s", m.sampleOutage.since.Format(timeLayout), terminal.OneLine(m.sampleOutage.err.Error())), bad})
 	case m.cluster == nil:
 		out = append(out, segment{"reading the catalog", caution})
-	case !m.paused:
+	case m.paused:
+	case m.shown != nil && m.shown.leaderless():
+		out = append(out, segment{"stale", bad})
+	case m.shown != nil && m.shown.Metrics.BehindSeconds > staleSeconds:
+		out = append(out, segment{"stale", caution})
+	default:
 		out = append(out, segment{"live", good})
 	}
 	if m.paused {
@@ -203,7 +209,9 @@ func (s *Sample) agent() []segment {
 // leader returns the leader's name and address. An unknown name is replaced by the address. Both are empty if there is
 // no leader.
 func (s *Sample) leader() (name, address string) {
-	address = s.Self.Stats["consul"]["leader_addr"]
+	if !s.Metrics.NoLeader {
+		address = s.Self.Stats["consul"]["leader_addr"]
+	}
 	if address == "" || s.Raft == nil {
 		return address, address
 	}
@@ -212,6 +220,12 @@ func (s *Sample) leader() (name, address string) {
 		return address, address
 	}
 	return s.Raft.Servers[i].Node, address
+}
+
+// leaderless reports whether the agent knows no leader. Its catalog then misses changes.
+func (s *Sample) leaderless() bool {
+	_, address := s.leader()
+	return address == ""
 }
 
 // servers counts the servers and the voters. s.Raft must not be nil.
@@ -234,6 +248,9 @@ func (s *Sample) cluster() []segment {
 		lead.text += fmt.Sprintf(", term %.0f, last index %.0f", f.Term, f.LastIndex)
 	}
 	out := []segment{lead}
+	if n := len(s.FailedServers); n > 0 {
+		out = append(out, segment{terminal.Count(n, "server") + " failed: " + terminal.OneLine(strings.Join(s.FailedServers, ", ")), bad})
+	}
 	if s.Raft != nil {
 		servers, voters := s.servers()
 		out = append(out, segment{terminal.Count(servers, "server") + ", " + terminal.Count(voters, "voter"), normal})
@@ -256,6 +273,25 @@ func (s *Sample) catalog() []segment {
 		p.style = caution
 	}
 	return []segment{p}
+}
+
+// namedNodes is how many failing nodes the header names.
+const namedNodes = 3
+
+// failingNodes names the nodes with the most critical instances, which may be their common cause.
+func (m *Model) failingNodes() []segment {
+	if m.cluster == nil {
+		return nil
+	}
+	var out []segment
+	nodes := m.cluster.failingNodes()
+	for i, n := range nodes {
+		if i == namedNodes {
+			return append(out, segment{terminal.Count(len(nodes)-i, "more node"), bad})
+		}
+		out = append(out, segment{fmt.Sprintf("node %s: %d of %d critical", terminal.OneLine(n.name), n.count[critical], len(n.instances)), bad})
+	}
+	return out
 }
 
 // dns describes the DNS queries between the last two samples.
