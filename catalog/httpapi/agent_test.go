@@ -135,6 +135,29 @@ func TestAgentMetrics(t *testing.T) {
 	}
 }
 
+func TestMetricsFormatFollowsAccept(t *testing.T) {
+	f, _ := newAgentFixture(t)
+	const prometheus2 = "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,text/plain;version=0.0.4;q=0.5,*/*;q=0.1"
+	for _, c := range []struct{ query, accept, want string }{
+		{"", prometheus2, "text/plain"},
+		{"", "Application/OpenMetrics-Text", "text/plain"},
+		{"", "text/plain; version=0.0.4", "text/plain"},
+		{"", "text/plain;version=0.4.0", "text/plain"}, // Consul's spelling
+		{"", "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited", "application/vnd.google.protobuf"},
+		{"?format=prometheus", "application/json", "text/plain"},
+		{"?format=json", prometheus2, "application/json"},
+		{"", "*/*", "application/json"},
+		{"", "application/json, text/plain, */*", "application/json"},
+		{"", "application/openmetrics-text;q=0", "application/json"},
+		{"", ";;,", "application/json"},
+	} {
+		r := f.do("GET", "/v1/agent/metrics"+c.query, "", "Accept: "+c.accept)
+		if got := r.header.Get("Content-Type"); r.status != 200 || !strings.HasPrefix(got, c.want) {
+			t.Errorf("%q with Accept %q: %d %s, want %s", c.query, c.accept, r.status, got, c.want)
+		}
+	}
+}
+
 func TestAgentLists(t *testing.T) {
 	f, a := newAgentFixture(t)
 	for _, path := range []string{"/v1/agent/services", "/v1/agent/checks"} {

@@ -3,10 +3,13 @@ package agent
 import (
 	"encoding/json"
 	"math"
+	"mime"
 	"net/http"
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,9 +64,14 @@ func (i *intervals) end(now time.Time) (*api.AgentMetrics, error) {
 	return i.finished, nil
 }
 
-// agentMetrics serves the metrics as JSON, or in Prometheus' text format with ?format=prometheus.
+// agentMetrics serves the metrics as JSON, or in Prometheus' text format. The parameter format decides, and else the
+// Accept header.
 func (h *handlers) agentMetrics(r *endpoint.Request) (endpoint.Response, error) {
-	switch format := r.Query.Get("format"); format {
+	format := r.Query.Get("format")
+	if format == "" && acceptsPrometheus(r.Header) {
+		format = "prometheus"
+	}
+	switch format {
 	case "prometheus":
 		return endpoint.Response{Handler: h.MetricsHandler}, nil
 	case "", "json":
@@ -77,6 +85,25 @@ func (h *handlers) agentMetrics(r *endpoint.Request) (endpoint.Response, error) 
 	out := *interval
 	out.Gauges = append(runtimeGauges(), interval.Gauges...)
 	return endpoint.JSON(out), nil
+}
+
+// acceptsPrometheus reports whether a request names one of Prometheus' formats. Plain text counts only with a version,
+// because many JSON clients accept "text/plain" too.
+func acceptsPrometheus(h http.Header) bool {
+	for entry := range strings.SplitSeq(strings.Join(h.Values("Accept"), ","), ",") {
+		media, params, err := mime.ParseMediaType(entry)
+		if err != nil {
+			continue
+		}
+		if weight, err := strconv.ParseFloat(params["q"], 64); err == nil && weight == 0 {
+			continue // the client refuses this format
+		}
+		if media == "application/openmetrics-text" || media == "text/plain" && params["version"] != "" ||
+			params["proto"] == "io.prometheus.client.MetricFamily" {
+			return true
+		}
+	}
+	return false
 }
 
 func convertInterval(i metrics.Interval, start time.Time, took time.Duration) *api.AgentMetrics {
