@@ -27,8 +27,19 @@ func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result,
 		r.cfg.Metrics.ApplyFailed()
 		return command.Result{}, err
 	}
-	r.cfg.Metrics.Committed(time.Since(start))
+	r.cfg.Metrics.Committed(time.Since(start), keyWrites(c))
 	return response.result, response.err
+}
+
+// keyWrites counts the parts of a command that set or delete keys.
+func keyWrites(c command.Command) (n uint64) {
+	for _, part := range command.Parts(c) {
+		switch part.(type) {
+		case *command.SetKey, *command.DeleteKey:
+			n++
+		}
+	}
+	return n
 }
 
 // commit replicates an encoded command and waits until it is applied.

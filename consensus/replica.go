@@ -214,6 +214,12 @@ func (r *Replica) launch() (*raft.Raft, error) {
 		return nil, errClosing
 	}
 	node.RegisterObserver(raft.NewObserver(r.leaderChanges, false, func(o *raft.Observation) bool {
+		switch state, _ := o.Data.(raft.RaftState); state {
+		case raft.Candidate:
+			r.cfg.Metrics.BecameCandidate()
+		case raft.Leader:
+			r.cfg.Metrics.BecameLeader()
+		}
 		l, ok := o.Data.(raft.LeaderObservation)
 		if ok {
 			r.refreshLeaderStatus()

@@ -87,21 +87,26 @@ func (r *Replica) logRefused(remote net.Addr, reason string) {
 }
 
 func (r *Replica) updateMetrics(node *raft.Raft) {
-	voters := 0
-	for _, s := range node.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	r.cfg.Metrics.Set(metrics.RaftStatus{
+	servers := node.GetConfiguration().Configuration().Servers
+	status := metrics.RaftStatus{
 		Term:    node.CurrentTerm(),
 		Commit:  r.commitIndex(node),
 		Applied: node.AppliedIndex(),
 		Last:    node.LastIndex(),
 		Leader:  r.isEstablishedLeader(node),
-		Peers:   voters,
+		Servers: len(servers),
 		Contact: r.LastContact(),
-	})
+	}
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		status.Peers++
+		if status.Leader && s.ID != raft.ServerID(r.cfg.ID) {
+			status.Followers = append(status.Followers, r.transport.Contacts().Silence(s.ID, status.Term))
+		}
+	}
+	r.cfg.Metrics.Set(status)
 }
 
 // LastIndex returns the index of the last entry in the local log, committed or not. It is 0 before Start.

@@ -232,18 +232,21 @@ func (c *Cache) forward(msg []byte, client netip.Addr) (size int, ok bool) {
 	}
 	rcode := int(msg[3] & 0xf)
 	if size = c.rateLimit(msg, q.putOPT(msg, size, nil), rcode, client); size > 0 {
-		c.tally.Count(c.hitCell(q.qtype, rcode))
+		c.tally.Count(c.hitCell(q.qtype, rcode, true))
 		c.log(metrics.Hit, msg, client, rcode, &resolve.Reason{})
 	}
 	return size, true
 }
 
-// hitCell returns the metrics cell that counts hits for a query type and an rcode.
-func (c *Cache) hitCell(qtype uint16, rcode int) int {
-	key := uint32(min(qtype, maxNamedType))<<16 | uint32(rcode)
+// hitCell returns the metrics cell that counts hits for a query type and an rcode, outside our zones or in them.
+func (c *Cache) hitCell(qtype uint16, rcode int, foreign bool) int {
+	key, newCell := uint32(min(qtype, maxNamedType))<<16|uint32(rcode), (*metrics.Tally).Cell
+	if foreign {
+		key, newCell = key|1<<15, (*metrics.Tally).ForeignCell // an rcode has 12 bits
+	}
 	cell, ok := c.hitCells[key]
 	if !ok {
-		cell = c.tally.Cell(metrics.Hit, dns.TypeToString[qtype], wire.RcodeName(rcode))
+		cell = newCell(c.tally, metrics.Hit, dns.TypeToString[qtype], wire.RcodeName(rcode))
 		c.hitCells[key] = cell
 	}
 	return cell

@@ -188,7 +188,7 @@ func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	own := *l.resp
-	own.cell = c.hitCell(q.qtype, own.rcode())
+	own.cell = c.hitCell(q.qtype, own.rcode(), false)
 	return &own
 }
 

@@ -14,6 +14,7 @@ import (
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
 	"muster/dns/server"
+	"muster/metrics"
 )
 
 // upstream is a fake recursor on loopback. It serves until the test ends.
@@ -235,6 +236,53 @@ func TestReplyIsCached(t *testing.T) {
 			t.Errorf("TTL %d", ttl)
 		}
 	}
+}
+
+// Consul's series for domain queries leaves out reverse lookups and the recursors' answers, cached or not.
+func TestDomainQueriesAreCountedApart(t *testing.T) {
+	reg := metrics.New(metrics.Build{})
+	reg.AddConsulNames(metrics.ConsulAgent{Node: "n1"})
+	cfg := resolve.DefaultConfig()
+	cfg.Recursors = []string{newUpstream(t, always(t, "3600")).addr}
+	h, err := dns.NewHandler(cfg, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), dns.Deps{Metrics: reg.DNS, Recursor: reg.Recursor})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Recursors().Close()
+	cache := h.NewCacheDriver(true, 1)
+	for _, ask := range []string{"web.service.consul. A", "www.example.com. A", "1.0.0.10.in-addr.arpa. PTR"} {
+		dnstest.Ask(t, h, dnstest.Case{Ask: ask, With: "rd"})
+	}
+	before := domainQueries(t, reg)
+	for _, name := range []string{"web.service.consul.", "www.example.com."} {
+		query, err := new(mdns.Msg).SetQuestion(name, mdns.TypeA).Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			if _, ok := cache.Answer(make([]byte, 1232), query, dnstest.Localhost); !ok {
+				t.Fatalf("%s needs the slow path", name)
+			}
+		}
+	}
+	cache.Idle()
+	if after := domainQueries(t, reg); before != 1 || after != 4 {
+		t.Errorf("counted %d and then %d, want 1 and 4", before, after)
+	}
+}
+
+func domainQueries(t *testing.T, reg *metrics.Registry) uint64 {
+	t.Helper()
+	reading, err := reg.Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range reading.Observations {
+		if o.Name == "consul_dns_domain_query" {
+			return o.Count
+		}
+	}
+	return 0
 }
 
 // TestRecursorReload checks that a reload keeps the cache only if the recursors are the same.

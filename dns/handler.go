@@ -168,7 +168,11 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 		h.log.Debug("dns reply not sent", "client", w.Client(), "error", err)
 	}
 	took := time.Since(started)
-	h.metrics.Query(metrics.Slow, r.qtype, wire.RcodeName(r.rcode), took)
+	if code == dns.RcodeSuccess && !q.foreign {
+		h.metrics.Query(metrics.Slow, r.qtype, wire.RcodeName(r.rcode), took)
+	} else {
+		h.metrics.ForeignQuery(metrics.Slow, r.qtype, wire.RcodeName(r.rcode), took)
+	}
 	if set.sampled(h.rng) {
 		h.logQuery(w.Client(), metrics.Slow, q, r, took)
 	}
@@ -264,6 +268,7 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 	}
 	switch {
 	case a.Reason.Kind == resolve.NotInZone:
+		q.foreign = true
 		return h.forward(ctx, set, q, a)
 	case a.AskParent && set.recurses(q):
 		// NXDOMAIN means that nobody delegates the zone. Passed on, it would deny all our names (RFC 8020).

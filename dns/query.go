@@ -20,6 +20,7 @@ type query struct {
 	udp         bool
 	size        int  // size limit of a UDP reply
 	stableOrder bool // see resolve.Question
+	foreign     bool // the name turned out to be outside our zones
 	cookie      checkedCookie
 }
 

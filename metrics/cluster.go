@@ -104,6 +104,7 @@ type Raft struct {
 	elections                   prometheus.Counter
 	commitTime                  prometheus.Observer
 	applyErrors                 prometheus.Counter
+	consul                      *consulRaft // nil without Consul's names
 }
 
 func newRaft(reg prometheus.Registerer) *Raft {
@@ -144,8 +145,10 @@ func newRaft(reg prometheus.Registerer) *Raft {
 type RaftStatus struct {
 	Term, Commit, Applied, Last uint64
 	Leader                      bool
-	Peers                       int           // voting members
-	Contact                     time.Duration // since the last contact with the leader
+	Peers                       int             // voting members
+	Servers                     int             // all members
+	Contact                     time.Duration   // since the last contact with the leader
+	Followers                   []time.Duration // on the leader: since it last reached each other voter
 }
 
 // Set records the status.
@@ -157,6 +160,9 @@ func (r *Raft) Set(s RaftStatus) {
 	r.leader.Set(boolValue(s.Leader))
 	r.peers.Set(float64(s.Peers))
 	r.contact.Set(s.Contact.Seconds())
+	if r.consul != nil {
+		r.consul.set(s)
+	}
 }
 
 // DiskStalled records whether a write to disk is overdue.
@@ -171,8 +177,28 @@ func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }
 // LeaderChanged counts a change of leader.
 func (r *Raft) LeaderChanged() { r.elections.Inc() }
 
-// Committed records the time from submitting a command to applying it.
-func (r *Raft) Committed(took time.Duration) { r.commitTime.Observe(took.Seconds()) }
+// BecameCandidate counts a candidacy of this server.
+func (r *Raft) BecameCandidate() {
+	if r.consul != nil {
+		r.consul.candidate.Inc()
+	}
+}
+
+// BecameLeader counts an election that this server won.
+func (r *Raft) BecameLeader() {
+	if r.consul != nil {
+		r.consul.leader.Inc()
+	}
+}
+
+// Committed records the time from submitting a command to applying it, and how many writes to keys it held.
+func (r *Raft) Committed(took time.Duration, keyWrites uint64) {
+	r.commitTime.Observe(took.Seconds())
+	if r.consul != nil {
+		r.consul.commit.observe(took, 1)
+		r.consul.keys.observe(took, keyWrites)
+	}
+}
 
 // ApplyFailed counts a command that could not be committed.
 func (r *Raft) ApplyFailed() { r.applyErrors.Inc() }

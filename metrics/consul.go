@@ -3,121 +3,181 @@ package metrics
 import (
 	"cmp"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 )
 
-// consulNames lists the series that Consul dashboards and alert rules use, each with its source series. Consul reports
-// times as summaries in milliseconds.
-var consulNames = []struct {
-	name, help string
-	from       string
-	label      string // use only source series that have this label value; empty: all
-	kind       dto.MetricType
-	scale      float64
-}{
-	{"consul_autopilot_failure_tolerance", "Servers that may fail; as the leader knows it.", "muster_autopilot_failure_tolerance", "", dto.MetricType_GAUGE, 1},
-	{"consul_autopilot_healthy", "1 if all servers are healthy; as the leader knows it.", "muster_autopilot_healthy", "", dto.MetricType_GAUGE, 1},
-	{"consul_dns_domain_query", "Milliseconds to answer a question.", "muster_dns_query_duration_seconds", "", dto.MetricType_SUMMARY, 1000},
-	{"consul_raft_applied_index", "Last index applied.", "muster_raft_applied_index", "", dto.MetricType_GAUGE, 1},
-	{"consul_raft_apply", "Commands committed by this server.", "muster_raft_commit_seconds", "", dto.MetricType_COUNTER, 1},
-	{"consul_raft_commitTime", "Milliseconds to commit a command.", "muster_raft_commit_seconds", "", dto.MetricType_SUMMARY, 1000},
-	{"consul_raft_last_index", "Last index of the log.", "muster_raft_last_index", "", dto.MetricType_GAUGE, 1},
-	{"consul_raft_leader_lastContact", "Milliseconds since the last contact with the leader.", "muster_raft_last_contact_seconds", "", dto.MetricType_SUMMARY, 1000},
-	{"consul_raft_peers", "Servers in raft.", "muster_raft_peers", "", dto.MetricType_GAUGE, 1},
-	{"consul_raft_state_leader", "Changes of the leader.", "muster_raft_leader_changes_total", "", dto.MetricType_COUNTER, 1},
-	{"consul_runtime_alloc_bytes", "Bytes in use.", "go_memstats_alloc_bytes", "", dto.MetricType_GAUGE, 1},
-	{"consul_runtime_heap_objects", "Objects in use.", "go_memstats_heap_objects", "", dto.MetricType_GAUGE, 1},
-	{"consul_runtime_num_goroutines", "Goroutines.", "go_goroutines", "", dto.MetricType_GAUGE, 1},
-	{"consul_runtime_sys_bytes", "Bytes taken from the system.", "go_memstats_sys_bytes", "", dto.MetricType_GAUGE, 1},
-	{"consul_serf_member_failed", "Members that failed.", "muster_gossip_failures_total", "lan", dto.MetricType_COUNTER, 1},
-	{"consul_serf_member_join", "Members that joined.", "muster_gossip_joins_total", "lan", dto.MetricType_COUNTER, 1},
-	{"consul_server_isLeader", "1 on the leader.", "muster_raft_is_leader", "", dto.MetricType_GAUGE, 1},
-	{"consul_state_kv_entries", "Keys.", "muster_catalog_rows", "keys", dto.MetricType_GAUGE, 1},
-	{"consul_state_nodes", "Nodes.", "muster_catalog_rows", "nodes", dto.MetricType_GAUGE, 1},
-	{"consul_state_service_instances", "Instances of services.", "muster_catalog_rows", "instances", dto.MetricType_GAUGE, 1},
+// ConsulAgent describes the agent for which a registry exports Consul's names.
+type ConsulAgent struct {
+	Node, Datacenter string
+	Server           bool
 }
 
-// quantiles are the same as in Consul's summaries.
-var quantiles = []float64{0.5, 0.9, 0.99}
+// AddConsulNames adds the series that dashboards and alert rules for Consul use. Each has Consul's meaning, type, unit
+// and labels, and exists only on the agents that have a value for it. Call it before anything is counted.
+func (r *Registry) AddConsulNames(a ConsulAgent) {
+	r.consul = &a
+	r.DNS.domain = newTimer(r.reg, "consul_dns_domain_query", "Milliseconds to answer a query in the agent's own domains, except PTR.",
+		prometheus.Labels{"node": a.Node})
+	if a.Server {
+		r.Raft.consul = newConsulRaft(r.reg)
+	}
+}
 
-// withConsulNames adds the series of consulNames to families, and sorts them by name.
-func withConsulNames(families []*dto.MetricFamily) []*dto.MetricFamily {
+// consulRaft holds Consul's series about raft that no series of muster can supply.
+type consulRaft struct {
+	candidate, leader      prometheus.Counter
+	commit, keys, contacts *timer
+	peers                  *prometheus.GaugeVec // has its one series only on the leader
+}
+
+func newConsulRaft(reg prometheus.Registerer) *consulRaft {
+	c := &consulRaft{
+		candidate: prometheus.NewCounter(prometheus.CounterOpts{Name: "consul_raft_state_candidate", Help: "Times this server became a candidate."}),
+		leader:    prometheus.NewCounter(prometheus.CounterOpts{Name: "consul_raft_state_leader", Help: "Times this server became the leader."}),
+		peers:     prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "consul_raft_peers", Help: "Servers in the raft configuration, with or without a vote."}, nil),
+		commit:    newTimer(reg, "consul_raft_commitTime", "Milliseconds that this server took, as the leader, to commit a command.", nil),
+		keys:      newTimer(reg, "consul_kvs_apply", "Milliseconds that this server took, as the leader, to set or delete a key.", nil),
+		contacts:  newTimer(reg, "consul_raft_leader_lastContact", "Milliseconds since this server, as the leader, last reached a voter.", nil),
+	}
+	reg.MustRegister(c.candidate, c.leader, c.peers)
+	return c
+}
+
+func (c *consulRaft) set(s RaftStatus) {
+	if s.Leader {
+		c.peers.WithLabelValues().Set(float64(s.Servers))
+	} else {
+		c.peers.Reset()
+	}
+	for _, silence := range s.Followers {
+		c.contacts.observe(silence, 1)
+	}
+}
+
+// timer is a summary like Consul's: in milliseconds, with the quantiles of the last ten seconds, which are NaN if
+// nothing happened in that time. Unlike a plain summary, it lets one sample stand for many events.
+type timer struct {
+	prometheus.Summary
+
+	mu    sync.Mutex
+	count uint64
+	sum   float64
+}
+
+func newTimer(reg prometheus.Registerer, name, help string, labels prometheus.Labels) *timer {
+	t := &timer{Summary: prometheus.NewSummary(prometheus.SummaryOpts{
+		Name: name, Help: help, ConstLabels: labels, MaxAge: 10 * time.Second,
+		Objectives: map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
+	})}
+	reg.MustRegister(t)
+	return t
+}
+
+// observe records events that each took the given time. A nil timer records nothing.
+func (t *timer) observe(took time.Duration, events uint64) {
+	if t == nil || events == 0 {
+		return
+	}
+	ms := float64(took) / float64(time.Millisecond)
+	t.Observe(ms)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count += events
+	t.sum += ms * float64(events)
+}
+
+// Collect implements [prometheus.Collector].
+func (t *timer) Collect(to chan<- prometheus.Metric) { to <- t }
+
+// Write implements [prometheus.Metric].
+func (t *timer) Write(to *dto.Metric) error {
+	if err := t.Summary.Write(to); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	to.Summary.SampleCount, to.Summary.SampleSum = new(t.count), new(t.sum)
+	return nil
+}
+
+// scope says which agents export a series.
+type scope int
+
+const (
+	everyAgent scope = iota
+	servers
+	// judges are the servers that can judge the cluster's health: the leader, and those that know that there is none.
+	judges
+)
+
+// consulAliases lists Consul's series that have the same value as one of muster's.
+var consulAliases = []struct {
+	name, help string
+	on         scope
+	from       string
+	label      string // use only source series that have this label value; empty: all
+	datacenter bool   // the series has this label
+}{
+	{name: "consul_autopilot_failure_tolerance", help: "Servers that may fail.", on: judges, from: "muster_autopilot_failure_tolerance"},
+	{name: "consul_autopilot_healthy", help: "1 if all servers are healthy, else 0.", on: judges, from: "muster_autopilot_healthy"},
+	{name: "consul_raft_applied_index", help: "Last index applied.", on: servers, from: "muster_raft_applied_index"},
+	{name: "consul_raft_apply", help: "Commands that this server committed as the leader.", on: servers, from: "muster_raft_commit_seconds"},
+	{name: "consul_raft_last_index", help: "Last index of the log.", on: servers, from: "muster_raft_last_index"},
+	{name: "consul_runtime_alloc_bytes", help: "Bytes in use.", from: "go_memstats_alloc_bytes"},
+	{name: "consul_runtime_heap_objects", help: "Objects in use.", from: "go_memstats_heap_objects"},
+	{name: "consul_runtime_num_goroutines", help: "Goroutines.", from: "go_goroutines"},
+	{name: "consul_runtime_sys_bytes", help: "Bytes taken from the system.", from: "go_memstats_sys_bytes"},
+	{name: "consul_serf_member_failed", help: "Members that failed, in both pools.", from: "muster_gossip_failures_total"},
+	{name: "consul_serf_member_join", help: "Members that joined, in both pools.", from: "muster_gossip_joins_total"},
+	{name: "consul_server_isLeader", help: "1 on the leader, 0 on other servers.", on: servers, from: "muster_raft_is_leader"},
+	{name: "consul_state_kv_entries", help: "Keys.", on: servers, from: "muster_catalog_rows", label: "keys", datacenter: true},
+	{name: "consul_state_nodes", help: "Nodes.", on: servers, from: "muster_catalog_rows", label: "nodes", datacenter: true},
+	{name: "consul_state_service_instances", help: "Instances of services.", on: servers, from: "muster_catalog_rows", label: "instances", datacenter: true},
+}
+
+// withAliases adds this agent's series of consulAliases to families, and sorts them by name.
+func (a *ConsulAgent) withAliases(families []*dto.MetricFamily) []*dto.MetricFamily {
 	by := map[string]*dto.MetricFamily{}
 	for _, f := range families {
 		by[f.GetName()] = f
 	}
-	for _, n := range consulNames {
-		f := by[n.from]
-		if f == nil {
+	leaderless := total(by["muster_leader_known"], "") == 0
+	for _, alias := range consulAliases {
+		source := by[alias.from]
+		if source == nil || alias.on != everyAgent && !a.Server {
 			continue
 		}
-		families = append(families, &dto.MetricFamily{
-			Name: new(n.name), Help: new(n.help), Type: n.kind.Enum(),
-			Metric: []*dto.Metric{summed(f, n.label).as(n.kind, n.scale)},
-		})
+		value := total(source, alias.label)
+		if alias.on == judges && leaderless {
+			value = 0
+		}
+		if !finite(value) { // this server cannot know
+			continue
+		}
+		kind, m := dto.MetricType_COUNTER, &dto.Metric{Counter: &dto.Counter{Value: &value}}
+		if source.GetType() == dto.MetricType_GAUGE {
+			kind, m = dto.MetricType_GAUGE, &dto.Metric{Gauge: &dto.Gauge{Value: &value}}
+		}
+		if alias.datacenter {
+			m.Label = []*dto.LabelPair{{Name: new("datacenter"), Value: &a.Datacenter}}
+		}
+		families = append(families, &dto.MetricFamily{Name: &alias.name, Help: &alias.help, Type: &kind, Metric: []*dto.Metric{m}})
 	}
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return families
 }
 
-// sum is the total of a family over all label values.
-type sum struct {
-	value   float64
-	count   uint64 // histograms only
-	buckets map[float64]uint64
-}
-
-func summed(f *dto.MetricFamily, label string) sum {
-	s := sum{buckets: map[float64]uint64{}}
+// total adds the series of a family that have a label with the given value, or all if that is empty. A histogram counts
+// with its number of observations.
+func total(f *dto.MetricFamily, label string) (sum float64) {
 	for _, m := range f.GetMetric() {
-		if label != "" && !slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetValue() == label }) {
-			continue
-		}
-		h := m.GetHistogram()
-		s.value += m.GetGauge().GetValue() + m.GetCounter().GetValue() + h.GetSampleSum()
-		s.count += h.GetSampleCount()
-		for _, b := range h.GetBucket() {
-			s.buckets[b.GetUpperBound()] += b.GetCumulativeCount()
+		if label == "" || slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetValue() == label }) {
+			sum += m.GetGauge().GetValue() + m.GetCounter().GetValue() + float64(m.GetHistogram().GetSampleCount())
 		}
 	}
-	return s
-}
-
-func (s sum) as(kind dto.MetricType, scale float64) *dto.Metric {
-	switch kind {
-	case dto.MetricType_COUNTER:
-		if len(s.buckets) > 0 {
-			s.value = float64(s.count)
-		}
-		return &dto.Metric{Counter: &dto.Counter{Value: new(s.value * scale)}}
-	case dto.MetricType_SUMMARY:
-		out := &dto.Summary{SampleCount: new(s.count), SampleSum: new(s.value * scale)}
-		for _, q := range quantiles {
-			out.Quantile = append(out.Quantile, &dto.Quantile{Quantile: new(q), Value: new(s.quantile(q) * scale)})
-		}
-		return &dto.Metric{Summary: out}
-	}
-	return &dto.Metric{Gauge: &dto.Gauge{Value: new(s.value * scale)}}
-}
-
-// quantile returns the upper bound of the bucket that holds a quantile. For a gauge it returns the value.
-func (s sum) quantile(q float64) float64 {
-	if len(s.buckets) == 0 {
-		return s.value
-	}
-	bounds := make([]float64, 0, len(s.buckets))
-	for b := range s.buckets {
-		bounds = append(bounds, b)
-	}
-	slices.Sort(bounds)
-	if s.count == 0 {
-		return 0
-	}
-	for _, b := range bounds {
-		if float64(s.buckets[b]) >= q*float64(s.count) {
-			return b
-		}
-	}
-	return bounds[len(bounds)-1]
+	return sum
 }

@@ -26,6 +26,7 @@ type DNS struct {
 	dropped  prometheus.Counter
 	limits   dnsLimits
 	unsigned map[Unsigned]prometheus.Counter
+	domain   *timer // nil without Consul's names
 }
 
 func newDNS(reg prometheus.Registerer) *DNS {
@@ -61,11 +62,22 @@ func newDNS(reg prometheus.Registerer) *DNS {
 	return d
 }
 
-// Query counts one answered query. Unknown types and rcodes count as "other".
+// Query counts one answered query in the agent's own zones. Unknown types and rcodes count as "other".
 func (d *DNS) Query(path Path, qtype, rcode string, took time.Duration) {
+	d.ForeignQuery(path, qtype, rcode, took)
+	if isDomainQuery(qtype) {
+		d.domain.observe(took, 1)
+	}
+}
+
+// ForeignQuery is Query for a name outside the agent's zones.
+func (d *DNS) ForeignQuery(path Path, qtype, rcode string, took time.Duration) {
 	d.counter(path, qtype, rcode).Inc()
 	d.duration.Observe(took.Seconds())
 }
+
+// isDomainQuery reports whether consul_dns_domain_query counts this type. Consul counts reverse lookups apart.
+func isDomainQuery(qtype string) bool { return qtype != "PTR" }
 
 func (d *DNS) counter(path Path, qtype, rcode string) prometheus.Counter {
 	return d.queries[path][d.types.normalize(qtype)][d.rcodes.normalize(rcode)]
@@ -84,27 +96,33 @@ type Tally struct {
 
 type cell struct {
 	counter prometheus.Counter
+	domain  bool // it counts as consul_dns_domain_query too
 	n       uint64
 }
 
 // NewTally returns a tally for one goroutine.
 func (d *DNS) NewTally() *Tally { return &Tally{d: d} }
 
-// Cell returns the index to pass to Count for a path, query type and rcode.
+// Cell returns the index to pass to Count for a path, query type and rcode, as in [DNS.Query].
 func (t *Tally) Cell(path Path, qtype, rcode string) int {
-	return t.cellOf(t.d.counter(path, qtype, rcode))
+	return t.cellOf(t.d.counter(path, qtype, rcode), isDomainQuery(qtype))
+}
+
+// ForeignCell is Cell for [DNS.ForeignQuery].
+func (t *Tally) ForeignCell(path Path, qtype, rcode string) int {
+	return t.cellOf(t.d.counter(path, qtype, rcode), false)
 }
 
 // CookieCell is Cell for [DNS.Cookie].
-func (t *Tally) CookieCell(c Cookie) int { return t.cellOf(t.d.limits.cookies[c]) }
+func (t *Tally) CookieCell(c Cookie) int { return t.cellOf(t.d.limits.cookies[c], false) }
 
-func (t *Tally) cellOf(c prometheus.Counter) int {
+func (t *Tally) cellOf(c prometheus.Counter, domain bool) int {
 	for i := range t.cells {
-		if t.cells[i].counter == c {
+		if t.cells[i].counter == c && t.cells[i].domain == domain {
 			return i
 		}
 	}
-	t.cells = append(t.cells, cell{counter: c})
+	t.cells = append(t.cells, cell{counter: c, domain: domain})
 	return len(t.cells) - 1
 }
 
@@ -123,11 +141,17 @@ func (t *Tally) Flush(took time.Duration) {
 	if len(t.dirty) == 0 {
 		return
 	}
+	var domain uint64
 	for _, i := range t.dirty {
-		t.cells[i].counter.Add(float64(t.cells[i].n))
-		t.cells[i].n = 0
+		c := &t.cells[i]
+		c.counter.Add(float64(c.n))
+		if c.domain {
+			domain += c.n
+		}
+		c.n = 0
 	}
 	t.dirty = t.dirty[:0]
+	t.d.domain.observe(took, domain)
 	t.d.duration.Observe(took.Seconds())
 }
 

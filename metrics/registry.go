@@ -36,11 +36,9 @@ type Registry struct {
 	Secondaries *Secondaries
 	Updates     *Updates
 
-	// ConsulNames adds series under the names that Consul dashboards use. Set it before the first scrape.
-	ConsulNames bool
-
 	reg    *prometheus.Registry
 	before []func()
+	consul *ConsulAgent // nil without Consul's names
 }
 
 // Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
@@ -103,8 +101,8 @@ func (r *Registry) gatherer() prometheus.Gatherer {
 			f()
 		}
 		families, err := r.reg.Gather()
-		if r.ConsulNames {
-			families = withConsulNames(families)
+		if r.consul != nil {
+			families = r.consul.withAliases(families)
 		}
 		return families, err
 	})

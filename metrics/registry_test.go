@@ -52,12 +52,8 @@ func TestEverySeriesIsDocumented(t *testing.T) {
 		}
 	}
 	const page = "../contrib/docs/metrics.md"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var got []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(readFile(t, page)) {
 		if strings.HasPrefix(line, "| `muster_") {
 			got = append(got, strings.TrimSpace(line))
 		}
@@ -184,33 +180,40 @@ func TestDashboardUsesKnownSeries(t *testing.T) {
 	}
 }
 
-// The alert rules use only series that exist, or they would never fire. promtool tests their logic.
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// The alert rules use only series that exist, or they would never fire. promtool and contrib/test/alerts.sh test their
+// logic.
 func TestAlertsUseKnownSeries(t *testing.T) {
-	text, err := os.ReadFile("../contrib/prometheus/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
+	rules := regexp.MustCompile(`description: .*`).ReplaceAllString(readFile(t, "../contrib/prometheus/alerts.yml"), "")
+	for _, fault := range unknownNames(rules, knownSeries(t)) {
+		t.Error(fault)
 	}
-	known, rules := knownSeries(t), 0
-	for line := range strings.Lines(string(text)) {
-		query, isRule := strings.CutPrefix(strings.TrimSpace(line), "expr: ")
-		if !isRule {
-			continue
+}
+
+func TestEveryAlertHasATestAndARunbookSection(t *testing.T) {
+	tests, runbook := readFile(t, "../contrib/prometheus/alerts_test.yml"), readFile(t, "../contrib/docs/runbook.md")
+	rules := strings.Split(readFile(t, "../contrib/prometheus/alerts.yml"), "- alert: ")[1:]
+	if len(rules) < 10 {
+		t.Errorf("only %d rules were found", len(rules))
+	}
+	for _, rule := range rules {
+		name, _, _ := strings.Cut(rule, "\n")
+		if !strings.Contains(tests, name+`"`) && !strings.Contains(tests, "alertname: "+name) {
+			t.Errorf("%s has no test", name)
 		}
-		rules++
-		for _, fault := range unknownNames(query, known) {
-			t.Errorf("%s: %s", query, fault)
+		if link := `runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#` + strings.ToLower(name) + `"`; !strings.Contains(rule, link) {
+			t.Errorf("%s lacks %s", name, link)
 		}
-	}
-	if rules < 10 {
-		t.Errorf("only %d rules were found", rules)
-	}
-	tests, err := os.ReadFile("../contrib/prometheus/alerts_test.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(string(text), -1) {
-		if !strings.Contains(string(tests), alert[1]+`"`) && !strings.Contains(string(tests), "alertname: "+alert[1]) {
-			t.Errorf("%s has no test", alert[1])
+		if !strings.Contains(runbook, "\n## "+name+"\n") {
+			t.Errorf("runbook.md lacks the heading %s", name)
 		}
 	}
 }

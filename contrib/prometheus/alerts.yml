@@ -1,36 +1,48 @@
-# Alert rules for muster. Each links to the runbook, which every agent shows: in the first rule, replace 127.0.0.1:8500 by
-# an agent that those on call can reach.
-#   promtool check rules alerts.yml && promtool test rules alerts_test.yml
+# Alert rules for muster. They hold for any choice of scraped agents, in jobs whose names begin with "muster".
+# If a job scrapes several clusters, give the targets of each a label "cluster".
+#
+# Each alert links to its section of the runbook, which every agent shows. Name an agent that those on call can reach:
+#   sed -i '/runbook_url/s|http://[^/]*|http://muster.example.com:8500|' alerts.yml
 groups:
   - name: muster
     rules:
+      # 1 for the leader and 0 for other agents, with the label datacenter. An agent that is down keeps its last value.
+      - record: muster:was_leader
+        expr: >-
+          muster_raft_is_leader + on (job, cluster, instance) group_left (datacenter) 0 * muster_leader_known
+          or on (job, cluster, instance) muster_raft_is_leader
+          or on (job, cluster, instance) (muster:was_leader and on (job, cluster, instance) up == 0)
+
       - alert: MusterDown
-        expr: up{job="muster"} == 0
+        expr: up{job=~"muster.*"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The muster agent at {{ $labels.instance }} does not answer"
           description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
-          runbook_url: &runbook "http://127.0.0.1:8500/ui/docs/runbook.md"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
 
       - alert: MusterNoLeader
-        # Agents of earlier releases have no muster_leader_known. The last part is for when no agent answers at all.
-        expr: max by (job, datacenter) (muster_leader_known) == 0 or on (job) sum by (job) (muster_raft_is_leader) == 0 or on (job) max by (job) (up{job="muster"}) == 0
+        # No scraped agent knows a leader. Or none answers, and the leader was among them.
+        expr: >-
+          max by (job, cluster, datacenter) (muster_leader_known) == 0
+          or (max by (job, cluster, datacenter) (muster:was_leader) == 1
+          unless on (job, cluster, datacenter) (muster:was_leader and on (job, cluster, instance) up == 1))
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.datacenter }}{{ . }}: {{ end }}No server leads: nothing can be written"
           description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
       - alert: MusterLeaderChanges
         # Servers that restarted do not count: a planned replacement changes the leader, too.
-        expr: max by (job) (increase(muster_raft_leader_changes_total[15m]) and resets(muster_raft_leader_changes_total[15m]) == 0) > 3
+        expr: max by (job, cluster, datacenter) (increase(muster_raft_leader_changes_total[15m]) and resets(muster_raft_leader_changes_total[15m]) == 0) > 3
         labels: {severity: warning}
         annotations:
           summary: "The leader changed {{ $value | humanize }} times within 15 minutes"
           description: "Check the network between the servers, and their disks."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterleaderchanges"
 
       - alert: MusterDiskStalled
         expr: muster_raft_disk_stalled == 1
@@ -38,7 +50,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} does not answer: the server has left the cluster"
           description: "Check the disk of its data directory. The server rejoins by itself when the disk answers."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskstalled"
 
       - alert: MusterDiskFull
         expr: muster_raft_disk_full == 1
@@ -46,7 +58,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full: it has left the cluster"
           description: "Make room on the disk of its data directory. The server then rejoins by itself."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdiskfull"
 
       - alert: MusterDataDiffers
         expr: muster_server_data_differs == 1
@@ -54,15 +66,15 @@ groups:
         annotations:
           summary: "The data of the server {{ $labels.instance }} differs from that of other servers"
           description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
 
       - alert: MusterCopyDiffered
-        expr: sum by (job) (increase(muster_view_differences_total[15m]) > bool 0) > 0
+        expr: sum by (job, cluster, datacenter) (increase(muster_view_differences_total[15m]) > bool 0) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} agents found that their copy of the catalog differed from their server's"
           description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
 
       - alert: MusterBackupFails
         expr: muster_backup_failed == 1
@@ -71,16 +83,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write backups of the cluster"
           description: "The log line 'periodic snapshot failed' says why. The server tries again every five minutes."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbackupfails"
 
       - alert: MusterAgentFailed
-        expr: max by (job) (muster_gossip_members{pool="lan", status="failed"}) > 0
+        expr: max by (job, cluster, datacenter) (muster_gossip_members{pool="lan", status="failed"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} agents have failed"
           description: "muster members lists them. Remove one that is gone for good: muster force-leave NODE"
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musteragentfailed"
 
       - alert: MusterStale
         expr: muster_catalog_behind_seconds > 30
@@ -89,51 +101,51 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} answers from a catalog that is {{ $value | humanizeDuration }} old"
           description: "It reaches no server on port 8300. Its answers are as old as its catalog."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterstale"
 
       - alert: MusterChecksCritical
-        expr: sum by (job) (muster_checks{status="critical"}) / sum by (job) (muster_checks) > 0.5 and sum by (job) (muster_checks) >= 10
+        expr: sum by (job, cluster, datacenter) (muster_checks{status="critical"}) / sum by (job, cluster, datacenter) (muster_checks) > 0.5 and sum by (job, cluster, datacenter) (muster_checks) >= 10
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of all checks are critical"
+          summary: "{{ $value | humanizePercentage }} of the checks of the scraped agents are critical"
           description: "Check what they share, such as the network or a database. muster checks lists them."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercheckscritical"
 
       - alert: MusterBrake
-        expr: sum by (job) (muster_guard_brakes{state="on"}) > 0
+        expr: max by (job, cluster, datacenter) (muster_guard_brakes{state="on"}) > 0
         labels: {severity: warning}
         annotations:
           summary: "Failing instances are kept in answers: too many failed together"
           description: "muster operator brake list shows the services."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbrake"
 
       - alert: MusterDNSErrors
-        expr: sum by (job, instance) (rate(muster_dns_queries_total{rcode="SERVFAIL"}[5m])) / sum by (job, instance) (rate(muster_dns_queries_total[5m])) > 0.05
+        expr: sum by (job, cluster, instance) (rate(muster_dns_queries_total{rcode="SERVFAIL"}[5m])) / sum by (job, cluster, instance) (rate(muster_dns_queries_total[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of DNS queries with SERVFAIL"
           description: "muster why NAME shows the reason: the catalog is too old, or recursors do not answer."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnserrors"
 
       - alert: MusterDNSSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(muster_dns_query_duration_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(muster_dns_query_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "1 % of the DNS queries to {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
           description: "Check the recursors, and the CPU load of the machine."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnsslow"
 
       - alert: MusterFailureSlow
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(muster_failure_seen_to_answer_seconds_bucket[15m]))) > 1
+        expr: histogram_quantile(0.99, sum by (job, cluster, datacenter, le) (rate(muster_failure_seen_to_answer_seconds_bucket[15m]))) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Failing instances stay in DNS for {{ $value | humanizeDuration }}"
           description: "The servers commit slowly: see muster_raft_commit_seconds."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailureslow"
 
       - alert: MusterCertificateExpires
         expr: muster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -142,23 +154,24 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.door }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Replace the files, then run muster reload. No restart is needed."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercertificateexpires"
 
       - alert: MusterGossipRefused
         # The range is much shorter than "for", so that one burst is not enough.
-        expr: sum by (job, instance, reason) (increase(muster_gossip_refused_total{reason=~"key|name"}[4m])) > 0
+        expr: sum by (job, cluster, instance, reason) (increase(muster_gossip_refused_total{reason=~"key|name"}[4m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps refusing another agent: {{ $labels.reason }}"
           description: "key: the other agent has a different gossip key. name: two agents have the same name, or a copied data directory."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustergossiprefused"
 
       - alert: MusterDatacenterLost
-        expr: max by (job, datacenter) (muster_datacenter_age_seconds) > 60
+        # "unless" leaves out the agent's own datacenter, which MusterStale covers.
+        expr: max by (job, cluster, datacenter) (muster_datacenter_age_seconds unless muster_leader_known) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Datacenter {{ $labels.datacenter }} is unreachable: answers for it are {{ $value | humanizeDuration }} old"
           description: "Check its servers, and ports 8300 and 8302 between the datacenters."
-          runbook_url: *runbook
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatacenterlost"

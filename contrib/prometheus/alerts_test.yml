@@ -7,8 +7,7 @@ tests:
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x8 0x20'}
       - {series: 'up{job="muster", instance="b"}', values: '1x28'}
-      - {series: 'muster_raft_is_leader{job="muster", instance="b"}', values: '1x8 0x20'}
-      - {series: 'muster_raft_is_leader{job="muster", instance="c"}', values: '0x28'}
+      - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc1"}', values: '1x8 0x20'}
     alert_rule_test:
       - {eval_time: 2m, alertname: MusterNoLeader}
       - {eval_time: 2m, alertname: MusterDown}
@@ -19,25 +18,22 @@ tests:
             exp_annotations:
               summary: "The muster agent at a does not answer"
               description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
-              runbook_url: &runbook "http://127.0.0.1:8500/ui/docs/runbook.md"
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
       - eval_time: 4m
         alertname: MusterNoLeader
         exp_alerts:
-          - exp_labels: {severity: critical, job: muster}
+          - exp_labels: {severity: critical, job: muster, datacenter: dc1}
             exp_annotations:
-              summary: "No server leads: nothing can be written"
+              summary: "dc1: No server leads: nothing can be written"
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-              runbook_url: *runbook
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
-  - name: one of two datacenters in a job has no leader, and during an upgrade the agents of earlier releases do not name theirs
+  - name: one of two datacenters in a job has no leader
     interval: 15s
     input_series:
       - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x40'}
-      - {series: 'muster_raft_is_leader{job="muster", instance="a"}', values: '1x40'}
       - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc2"}', values: '1x20 0x20'}
       - {series: 'muster_leader_known{job="muster", instance="c", datacenter="dc2"}', values: '0x40'}
-      - {series: 'muster_raft_is_leader{job="muster", instance="b"}', values: '0x40'}
-      - {series: 'muster_raft_is_leader{job="muster", instance="old"}', values: '1x20 stale'}
     alert_rule_test:
       - {eval_time: 5m, alertname: MusterNoLeader}
       - eval_time: 7m
@@ -47,7 +43,7 @@ tests:
             exp_annotations:
               summary: "dc2: No server leads: nothing can be written"
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
-              runbook_url: *runbook
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
   - name: a short burst of refusals, and a planned replacement of servers
     interval: 15s
@@ -67,6 +63,47 @@ tests:
       - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x8 stale'}
     promql_expr_test:
       - {expr: 'count by (severity) (ALERTS{alertname="MusterNoLeader",alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{severity="critical"}', value: 1}]}
+
+  - name: the only scraped agent is a client, which is up and then down
+    interval: 15s
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x20 0x20'}
+      - {series: 'muster_raft_is_leader{job="muster", instance="a"}', values: '0x20 stale'}
+      - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x20 stale'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m}
+      - {expr: 'count by (alertname) (ALERTS)', eval_time: 10m, exp_samples: [{labels: '{alertname="MusterDown"}', value: 1}]}
+
+  - name: one client is cut off from a healthy datacenter
+    interval: 15s
+    input_series:
+      - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x40'}
+      - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc1"}', values: '0x40'}
+      - {series: 'muster_catalog_behind_seconds{job="muster", instance="b"}', values: '0+15x40'}
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="b", datacenter="dc1"}', values: '0+15x40'}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS)', eval_time: 10m, exp_samples: [{labels: '{alertname="MusterStale"}', value: 1}]}
+
+  - name: the alert for a dead datacenter lasts until its agent is no target any more
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x200'}
+      - {series: 'muster_raft_is_leader{job="muster", instance="a"}', values: '1x200'}
+      - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x200'}
+      - {series: 'up{job="muster", instance="b"}', values: '1x4 0x180 stale'}
+      - {series: 'muster_raft_is_leader{job="muster", instance="b"}', values: '1x4 stale'}
+      - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc2"}', values: '1x4 stale'}
+    promql_expr_test:
+      - {expr: 'count by (datacenter) (ALERTS{alertname="MusterNoLeader"})', eval_time: 3h, exp_samples: [{labels: '{datacenter="dc2"}', value: 1}]}
+      - {expr: ALERTS, eval_time: 3h10m}
+
+  - name: the checks of a large cluster do not hide those of a small one
+    interval: 1m
+    input_series:
+      - {series: 'muster_checks{job="muster", cluster="large", instance="a", status="passing"}', values: '500x5'}
+      - {series: 'muster_checks{job="muster", cluster="small", instance="b", status="critical"}', values: '20x5'}
+    promql_expr_test:
+      - {expr: 'count by (cluster) (ALERTS{alertname="MusterChecksCritical"})', eval_time: 5m, exp_samples: [{labels: '{cluster="small"}', value: 1}]}
 
   - name: backups fail, and one that failed once was made soon after
     interval: 1m
@@ -159,7 +196,7 @@ tests:
             exp_annotations:
               summary: "The data of the server a differs from that of other servers"
               description: "It may hold acknowledged writes that they lack. Run muster doctor there before you remove any data."
-              runbook_url: *runbook
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatadiffers"
       - eval_time: 6m
         alertname: MusterCopyDiffered
         exp_alerts:
@@ -167,5 +204,5 @@ tests:
             exp_annotations:
               summary: "2 agents found that their copy of the catalog differed from their server's"
               description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
-              runbook_url: *runbook
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
       - {eval_time: 25m, alertname: MusterCopyDiffered}

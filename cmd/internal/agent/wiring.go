@@ -35,7 +35,9 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
-	a.metrics.ConsulNames = cfg.ConsulMetrics
+	if cfg.ConsulMetrics {
+		a.metrics.AddConsulNames(metrics.ConsulAgent{Node: cfg.NodeName, Datacenter: cfg.Datacenter, Server: cfg.Server})
+	}
 	if b, is := a.opts.LogOutput.(*logging.Buffer); is {
 		b.ReportTo(a.logs.Logger, a.metrics.Log)
 	}
