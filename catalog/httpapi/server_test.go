@@ -261,6 +261,16 @@ func TestRunbookIsServedWithoutUI(t *testing.T) {
 	}
 }
 
+func TestManualStartsAtItsIndex(t *testing.T) {
+	f := newFixture(t, nil)
+	for _, path := range []string{"/ui/docs", "/ui/docs/"} {
+		r := f.do("GET", path, "")
+		if r.status != http.StatusTemporaryRedirect || !strings.Contains(f.get(r.header.Get("Location")), `<a href="start.md">`) {
+			t.Errorf("%s: %+v", path, r)
+		}
+	}
+}
+
 // A path, name or token never becomes a metric label.
 func TestMetricsNameRoutes(t *testing.T) {
 	f := newFixture(t, nil)

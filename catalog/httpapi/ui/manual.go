@@ -21,6 +21,9 @@ import (
 // Manual returns a handler for a file below /ui/ if it is a page of the manual. Pages are served as docs/NAME.md, so
 // that the links between them work. Agents serve them even if the UI is disabled, because alerts link to the runbook.
 func Manual(file string) (http.Handler, bool) {
+	if file == "docs" || file == "docs/" {
+		return http.RedirectHandler("/ui/docs/index.md", http.StatusTemporaryRedirect), true
+	}
 	name, below := strings.CutPrefix(file, "docs/")
 	if !below {
 		return nil, false
@@ -56,7 +59,7 @@ const frame = `<!doctype html>
 <link rel="stylesheet" href="manual.css">
 </head>
 <body>
-<p><a href="runbook.md">Runbook</a></p>
+<p><a href="index.md">Manual</a> · <a href="runbook.md">Runbook</a></p>
 %s</body>
 </html>
 `

@@ -13,7 +13,7 @@ func TestRender(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := string(html)
-	for _, want := range []string{"<title>A b &amp; c?</title>", `<h1 id="a-b--c">`, "$ &lt;i&gt;", "<td><code>x | y</code></td>", `<a href="p.md#q">l</a>  the <code>f</code></td>`,
+	for _, want := range []string{"<title>A b &amp; c?</title>", `<a href="index.md">`, `<a href="runbook.md">`, `<h1 id="a-b--c">`, "$ &lt;i&gt;", "<td><code>x | y</code></td>", `<a href="p.md#q">l</a>  the <code>f</code></td>`,
 		"<ol>\n<li>\n<p>a:</p>\n<pre><code class=\"language-console\">$ b\n</code></pre>\n</li>\n<li>\n<p>c</p>\n</li>\n</ol>"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("%q is missing", want)

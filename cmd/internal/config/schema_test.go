@@ -242,7 +242,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		}
 		try(file, text)
 	}
-	for _, page := range []string{"README.md", "contrib/docs/topology.md", "contrib/docs/configuration.md", "contrib/docs/dns.md", "contrib/docs/zones.md", "contrib/docs/guards.md", "contrib/docs/keys.md", "contrib/docs/acls.md"} {
+	for _, page := range []string{"contrib/docs/services.md", "contrib/docs/topology.md", "contrib/docs/configuration.md", "contrib/docs/dns.md", "contrib/docs/zones.md", "contrib/docs/guards.md", "contrib/docs/keys.md", "contrib/docs/acls.md"} {
 		text, err := os.ReadFile("../../../" + page)
 		if err != nil {
 			t.Fatal(err)

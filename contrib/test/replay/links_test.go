@@ -16,19 +16,22 @@ var (
 	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`) // removed from a heading to get its anchor
 )
 
+// anchors returns the anchors of a page's headings.
+func anchors(t *testing.T, page string) map[string]bool {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := map[string]bool{}
+	for _, m := range heading.FindAllSubmatch(text, -1) {
+		all[strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(string(m[1])), ""), " ", "-")] = true
+	}
+	return all
+}
+
 // TestLinks checks that all relative links and their anchors exist.
 func TestLinks(t *testing.T) {
-	anchors := func(page string) map[string]bool {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all := map[string]bool{}
-		for _, m := range heading.FindAllSubmatch(text, -1) {
-			all[strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(string(m[1])), ""), " ", "-")] = true
-		}
-		return all
-	}
 	for _, page := range pages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -45,8 +48,47 @@ func TestLinks(t *testing.T) {
 			}
 			if _, err := os.Stat(to); err != nil {
 				t.Errorf("%s: %s: %v", filepath.Base(page), m[0], err)
-			} else if anchor != "" && !anchors(to)[anchor] {
+			} else if anchor != "" && !anchors(t, to)[anchor] {
 				t.Errorf("%s: %s has no such heading", filepath.Base(page), m[0])
+			}
+		}
+	}
+}
+
+func TestIndexListsEveryPageOnce(t *testing.T) {
+	index, err := os.ReadFile(filepath.Join(repoRoot, "contrib/docs/index.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]int{"README.md": 1, "index.md": 1}
+	for _, m := range link.FindAllSubmatch(index, -1) {
+		listed[string(m[1])]++
+	}
+	for _, page := range pages(t) {
+		if name := filepath.Base(page); listed[name] != 1 {
+			t.Errorf("index.md lists %s %d times", name, listed[name])
+		}
+	}
+}
+
+// releasedLinks are the pages and anchors that released programs, alerts and examples name. They stay in use after an upgrade.
+var releasedLinks = map[string]string{
+	"changes.md":    "encrypt-the-gossip-of-a-running-cluster",
+	"commands.md":   "exec",
+	"dns.md":        "encrypted-dns nearest-first order-and-choice other-names secondary-servers the-dns-block with-acls your-own-records",
+	"guards.md":     "drain",
+	"metrics.md":    "in-place-of-consuls",
+	"operations.md": "a-new-key-for-gossip upgrades",
+	"runbook.md":    "",
+	"security.md":   "the-gossip-key who-registers",
+}
+
+func TestReleasedLinksKeepWorking(t *testing.T) {
+	for page, want := range releasedLinks {
+		have := anchors(t, filepath.Join(repoRoot, "contrib/docs", page))
+		for anchor := range strings.FieldsSeq(want) {
+			if !have[anchor] {
+				t.Errorf("%s has no heading for #%s: keep one, with a link to the new place", page, anchor)
 			}
 		}
 	}

@@ -1,17 +1,35 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh
-# The README's cluster, on four booted hosts. run.sh sources it.
+# The steps of contrib/docs/start.md, on four booted hosts. run.sh sources it.
 
 hosts=(server1 server2 server3 web1)
 on() { podman exec -i "$@"; }
+
+# from_page HOST TEXT: runs the sh block of the page that contains TEXT, or else the host's commands in transcripts that do.
+# The page's steps up to the installation are left out, because the hosts have no network.
+from_page() {
+  local commands
+  commands=$(awk -v prompt="$1\$ " -v text="$2" '
+    /^## Start a secure cluster/ { installed = 1 }
+    !installed { next }
+    /^```/ { if (kind == "```sh" && index(block, text)) printf "%s", block; kind = $0; block = ""; next }
+    { block = block $0 "\n" }
+    index($0, prompt) == 1 && index($0, text) { print substr($0, length(prompt) + 1) }' "$repo/contrib/docs/start.md")
+  [ -n "$commands" ] || fail "start.md has no command with $2"
+  podman exec -w /root "$1" bash -e -o pipefail -c "$commands"
+}
 
 step 'four hosts with the package'
 for host in "${hosts[@]}"; do
   boot "$host"
   on "$host" sh -c 'dpkg -i /packages/new/*.deb' >/dev/null
 done
+# Prometheus is copied from this machine, because its dependencies would double the size of the image.
+tar -C / -c usr/bin/{prometheus,promtool} lib/systemd/system/prometheus.service etc/prometheus/prometheus.yml etc/default/prometheus |
+  on server1 tar -C / -x
+on server1 useradd --system --create-home --home-dir /var/lib/prometheus prometheus
 
 step 'one command for each host'
-on server1 muster init | tee "$tmp/init.out" | grep -v ^muster1_
+from_page server1 'muster init' | tee "$tmp/init.out" | grep -v ^muster1_
 for host in server2 server3; do grep ^muster1_ "$tmp/init.out" | sed -n 1p | on $host muster enroll; done
 for _ in first again; do grep ^muster1_ "$tmp/init.out" | sed -n 2p | on web1 muster enroll; done
 is 'muster:muster 600 root:muster 640 root:root 600' \
@@ -20,19 +38,30 @@ is 'muster:muster 600 root:muster 640 root:root 600' \
 step 'the main job, with no further step'
 alive() { on "$1" muster members | awk '$3 == "alive" { print $1 }'; }
 address=$(on web1 hostname -i)
-echo '{"service": {"name": "web", "port": 8080}}' | on web1 tee /etc/muster.d/web.json >/dev/null
-on web1 muster reload
+from_page web1 /etc/muster.d/web.json
+from_page web1 site
+from_page web1 'muster reload'
+on web1 muster services register -name exporter -port 9100 -tag metrics
+on server1 sed -i 's/scrape_interval: *15s/scrape_interval: 1s/' /etc/prometheus/prometheus.yml # to save time
+from_page server1 'install -m 600'
+from_page server1 'job_name: muster'
 for host in "${hosts[@]}"; do
   is "${hosts[*]}" alive "$host"
   is "$address" on "$host" dig @127.0.0.1 -p 8600 web.service.consul +short
   on "$host" muster why web.service.consul | has "$address" || fail "$host: why does not name the instance"
 done
-on web1 muster resolver apply >/dev/null
-is "$address" on web1 dig +short +time=2 @127.0.0.53 web.service.consul
+from_page server1 'resolver apply' >/dev/null
+is 'hello from web1' from_page server1 curl
 for host in "${hosts[@]}"; do
   await 30 "doctor on $host" on "$host" muster doctor
   ! grep -i 'denied\|403' "$tmp/output" || fail "$host: doctor lacks a permission"
 done
+on web1 kill "$(on web1 pidof python3)"
+await_match 30 'why names the failed check' '*NXDOMAIN*connection refused*' from_page web1 'muster why'
+
+step 'Prometheus'
+await_match 30 'the agent is scraped' '*=> 1 @*' from_page server1 promtool
+await_match 30 'the tagged instance is a target' "*$address:9100*" on server1 promtool query instant http://127.0.0.1:9090 'up{job="exporter"}'
 
 step 'others need a token'
 status_of() { on "$1" curl -s -o /dev/null -w '%{http_code}' "${@:3}" "http://127.0.0.1:8500$2"; }

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Installs, restarts, reloads, upgrades and removes the packages under a booted systemd.
-# Then it starts a secured cluster as the README does.
+# Then it starts a secured cluster as contrib/docs/start.md does.
 # The rpm is also installed on Debian. Systems with dnf or SELinux are not tested.
 # Usage: contrib/test/systemd/run.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../lib.sh"
-require mmdebstrap:mmdebstrap
+require mmdebstrap:mmdebstrap promtool:prometheus
 setup "$@"
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
 
 step 'a Debian image with systemd'
-mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl \
+mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl,sudo,python3 \
   bookworm "$tmp/debian.tar" 2>"$tmp/debian.log" || fail 'mmdebstrap'
 podman import -q --change 'CMD ["/sbin/init"]' --change 'STOPSIGNAL SIGRTMIN+3' "$tmp/debian.tar" debian >/dev/null
 rm "$tmp/debian.tar"
