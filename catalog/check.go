@@ -160,12 +160,12 @@ const reasonBytes = 200
 func AppendTransition(history []Transition, at time.Time, from, to Status, output string) []Transition {
 	kept := history[max(0, len(history)-MaxTransitions+1):]
 	out := append(make([]Transition, 0, len(kept)+1), kept...)
-	return append(out, Transition{At: at, From: from, To: to, Reason: reason(output)})
+	return append(out, Transition{At: at, From: from, To: to, Reason: FirstLine(output)})
 }
 
-// reason returns the first non-empty line of output. It copies the line, so that the history does not keep all of
-// output alive.
-func reason(output string) string {
+// FirstLine returns the first non-empty line of output, cut to a readable length. It copies the line, so that a history
+// does not keep all of output alive.
+func FirstLine(output string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	line = strings.TrimSpace(line)
 	if len(line) > reasonBytes {

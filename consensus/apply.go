@@ -12,7 +12,7 @@ import (
 	"muster/catalog/command"
 )
 
-// Apply commits a command and returns its result once it is on disk and applied.
+// Apply commits a command and returns its result once it is on disk and applied. The log entry names the author in ctx.
 //
 // Errors of the command itself carry the catalog's codes. All other errors are Unavailable: this replica is not the
 // leader, it has stopped, or ctx ended first. They wrap [command.ErrNothingWritten] or [command.ErrOutcomeUnknown].
@@ -53,7 +53,7 @@ func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) 
 	wait := enqueueTimeout(ctx)
 	var response any // read only after the callback has returned
 	err := r.write(ctx, func(node *raft.Raft) error {
-		f := node.Apply(data, wait)
+		f := node.ApplyLog(raft.Log{Data: data, Extensions: command.AuthorIn(ctx).Encode()}, wait)
 		if err := f.Error(); err != nil {
 			return err
 		}

@@ -27,6 +27,7 @@ type fsm struct {
 	restoring     func() bool              // optional; reports whether a user's restore is in progress
 	onChange      func()                   // optional; called after the state has changed
 	onSnapshot    func(index uint64) error // optional; called after a snapshot was loaded
+	beforePersist func()                   // optional; see Config.BeforeSnapshot
 	snapshotErr   error                    // the last result of checkSnapshot
 	waitDurable   func(index uint64) error // optional; waits until an entry is on the local disk
 	onApplied     func(logstore.Position)  // optional; gets the last applied entry before any caller gets a result
@@ -119,7 +120,7 @@ func (f *fsm) applySteps(logs []*raft.Log, steps []state.LogEntry) []state.Apply
 func decode(logs []*raft.Log) ([]state.LogEntry, error) {
 	steps := make([]state.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := state.LogEntry{Index: l.Index}
+		step := state.LogEntry{Index: l.Index, Time: l.AppendedAt, Author: l.Extensions}
 		if l.Type == raft.LogCommand {
 			c, err := command.Decode(l.Data)
 			if err != nil {
@@ -145,7 +146,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	case f.delivered.Index < f.state.Applied():
 		return nil, errAhead
 	}
-	return fsmSnapshot{f.state.Snapshot()}, nil
+	return fsmSnapshot{view: f.state.Snapshot(), before: f.beforePersist}, nil
 }
 
 // errAhead refuses a snapshot while the state is ahead of raft after a restart. Raft would label the snapshot with its
@@ -153,10 +154,16 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 var errAhead = errors.New("raft has not caught up with the entries replayed at startup")
 
 // fsmSnapshot is an immutable view of the state that raft writes to disk.
-type fsmSnapshot struct{ view *state.Snapshot }
+type fsmSnapshot struct {
+	view   *state.Snapshot
+	before func() // optional; called before it is written
+}
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	if s.before != nil {
+		s.before()
+	}
 	if err := s.view.Persist(sink); err != nil {
 		sink.Cancel() // the first error is the one to report
 		return err

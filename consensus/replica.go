@@ -259,13 +259,14 @@ func (r *Replica) startRaft() (node *raft.Raft, err error) {
 func (r *Replica) newFSM() *fsm {
 	backend := r.store.Backend()
 	return &fsm{
-		state:       r.state,
-		fail:        r.fail,
-		restoring:   r.isRestoring,
-		waitDurable: r.store.WaitDurable,
-		onCommit:    r.transport.NotifyCommit,
-		onChange:    r.saveHistory,
-		onSnapshot:  r.onSnapshotInstalled,
+		state:         r.state,
+		fail:          r.fail,
+		restoring:     r.isRestoring,
+		waitDurable:   r.store.WaitDurable,
+		onCommit:      r.transport.NotifyCommit,
+		onChange:      r.saveHistory,
+		onSnapshot:    r.onSnapshotInstalled,
+		beforePersist: r.cfg.BeforeSnapshot,
 		checkSnapshot: func(index uint64) error {
 			if r.store.RaftRunning() {
 				return nil // sent by the leader

@@ -44,19 +44,20 @@ type HistoryKind string
 
 // The kinds of events.
 const (
-	HistoryInstance HistoryKind = "instance"
-	HistoryService  HistoryKind = "service"
-	HistoryBrake    HistoryKind = "brake"
-	HistoryNode     HistoryKind = "node"
-	HistoryKey      HistoryKind = "key"
-	HistoryToken    HistoryKind = "token"
-	HistoryPolicy   HistoryKind = "policy"
-	HistoryRole     HistoryKind = "role"
-	HistoryRecord   HistoryKind = "record"
-	HistoryQuery    HistoryKind = "query"
-	HistorySetting  HistoryKind = "setting"
-	HistoryLeader   HistoryKind = "leader"
-	HistoryCluster  HistoryKind = "cluster" // concerns everything
+	HistoryInstance  HistoryKind = "instance"
+	HistoryService   HistoryKind = "service"
+	HistoryBrake     HistoryKind = "brake"
+	HistoryNode      HistoryKind = "node"
+	HistoryKey       HistoryKind = "key"
+	HistoryToken     HistoryKind = "token"
+	HistoryPolicy    HistoryKind = "policy"
+	HistoryRole      HistoryKind = "role"
+	HistoryRecord    HistoryKind = "record"
+	HistoryQuery     HistoryKind = "query"
+	HistorySetting   HistoryKind = "setting"
+	HistoryEnrolment HistoryKind = "enrolment"
+	HistoryLeader    HistoryKind = "leader"
+	HistoryCluster   HistoryKind = "cluster" // concerns everything
 )
 
 // HistoryAction says what happened.
@@ -125,7 +126,10 @@ type PastService struct {
 	Doubts    []string // why the result may differ from what DNS answered; empty if there is no reason
 }
 
-// PastInstance is an instance at a moment in the past. Its Status is "unknown" if its events were dropped.
+// StatusUnknown is the status of a past instance whose events were dropped.
+const StatusUnknown = "unknown"
+
+// PastInstance is an instance at a moment in the past.
 type PastInstance struct {
 	Node string
 	ID   string

@@ -359,6 +359,11 @@ PUT /v1/operator/dnssec < {"Action": "x"} => 400 Action: "x" is not one of enabl
 GET /v1/operator/dnssec/keys => 404 the DNS zones are not signed
 PUT /v1/operator/dnssec/keys < {} => 400 0 keys are active, and not one
 GET /v1/operator/usage?global=x => 400 global: "x" is neither true nor false
+GET /v1/history?since=03:12 => 400 since: "03:12" is no time; write it as 12h or 2026-01-02T03:12:30Z, and + as %2B
+GET /v1/history?since=1h&until=2h => 400 until: is before since
+GET /v1/history?limit=0 => 400 limit: "0" is not a number in 1..100000
+GET /v1/history?key=a&node=b => 400 key: cannot be combined with service or node
+GET /v1/history/service/web => 400 at: is missing; write it as 10m or 2026-01-02T03:12:30Z
 GET /v1/dns/explain => 400 name: say which name, such as name=web.service.consul
 PUT /v1/dns/flush?name= => 400 name: is empty; leave it out to flush all names
 GET /v1/dns/keys?index=x => 400 index: "x" is not a number in 0..18446744073709551615

@@ -13,6 +13,7 @@ import (
 	"muster/catalog/httpapi/internal/discovery"
 	"muster/catalog/httpapi/internal/dnsadmin"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/internal/history"
 	"muster/catalog/httpapi/internal/kv"
 	"muster/catalog/httpapi/internal/operator"
 	"muster/catalog/state"
@@ -35,6 +36,7 @@ type Deps struct {
 	ACL            *ACL                                       // nil: ACLs are disabled
 	Snapshots      Snapshotter                                // nil: snapshots are not served
 	DNS            Explainer                                  // nil: DNS is disabled
+	Timeline       Timeline                                   // nil on client agents
 	Zones          ZoneSigner                                 // nil on client agents
 	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
 	Ready          func() bool                                // whether the catalog is loaded
@@ -84,6 +86,7 @@ type (
 	Explainer  = dnsadmin.Explainer
 	ZoneSigner = dnsadmin.ZoneSigner
 	Sessions   = kv.Sessions
+	Timeline   = history.Timeline
 )
 
 // DefaultHoldTimeout is the default of Config.HoldTimeout.
@@ -122,6 +125,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText, NonSigners: d.nonSigners}),
+		history.Routes(d.Timeline),
 		kv.Routes(kv.Deps{Node: cfg.Node, Sessions: d.Sessions, ACL: d.ACL, Closing: closing}),
 		operator.Routes(operator.Deps{
 			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,

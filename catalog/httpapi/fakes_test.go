@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
 	"muster/metrics"
 )
@@ -70,7 +71,7 @@ func (a *fakeAgent) Observed(node, id string) (catalog.CheckState, bool) {
 
 func (a *fakeAgent) Next(id string) time.Time { return a.next[id] }
 
-func (a *fakeAgent) Register(def catalog.ServiceDefinition, replace bool) error {
+func (a *fakeAgent) Register(_ *command.Author, def catalog.ServiceDefinition, replace bool) error {
 	mesh := ""
 	if m := def.Mesh; m != nil {
 		mesh = fmt.Sprintf(" mesh {%s %s %s %s}", m.Kind, m.SocketPath, m.Proxy, m.Connect)
@@ -82,22 +83,26 @@ func (a *fakeAgent) Register(def catalog.ServiceDefinition, replace bool) error 
 	}
 	return a.record("service %+v %t%s", def.Normalize(), replace, mesh)
 }
-func (a *fakeAgent) RegisterCheck(def catalog.CheckDefinition) error {
+func (a *fakeAgent) RegisterCheck(_ *command.Author, def catalog.CheckDefinition) error {
 	if def.Foreign != nil {
 		return a.record("check %+v foreign %s", def, def.Foreign.Type)
 	}
 	return a.record("check %+v", def)
 }
 
-func (a *fakeAgent) Deregister(id string) error      { return a.record("deregister %s", id) }
-func (a *fakeAgent) DeregisterCheck(id string) error { return a.record("deregister check %s", id) }
-func (a *fakeAgent) SetMaintenance(id string, on bool, reason string, lasts time.Duration) error {
+func (a *fakeAgent) Deregister(_ *command.Author, id string) error {
+	return a.record("deregister %s", id)
+}
+func (a *fakeAgent) DeregisterCheck(_ *command.Author, id string) error {
+	return a.record("deregister check %s", id)
+}
+func (a *fakeAgent) SetMaintenance(_ *command.Author, id string, on bool, reason string, lasts time.Duration) error {
 	if lasts > 0 {
 		return a.record("maintenance %q %t %q for %v", id, on, reason, lasts)
 	}
 	return a.record("maintenance %q %t %q", id, on, reason)
 }
-func (a *fakeAgent) Drain(id, reason string) (time.Duration, error) {
+func (a *fakeAgent) Drain(_ *command.Author, id, reason string) (time.Duration, error) {
 	return 31 * time.Second, a.record("drain %q %q", id, reason)
 }
 func (a *fakeAgent) UpdateTTL(id string, s catalog.Status, output string) error {

@@ -20,9 +20,11 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
+	"muster/catalog/timeline"
 	"muster/metrics"
 )
 
@@ -144,6 +146,12 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 		Metrics: f.metrics.HTTP, MetricsHandler: f.metrics.Handler(),
 		Logger: slog.New(slog.NewTextHandler(f.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
+	past := timeline.Open(timeline.Config{
+		Limits: timeline.DefaultLimits(), Server: "n1", Snapshot: state.Snapshot, Age: func() time.Duration { return 0 }, Leads: func() bool { return false },
+		RecordText: func(*dynamic.Record) (string, string) { return "", "" }, Logger: deps.Logger,
+	})
+	state.Record(past)
+	deps.Timeline = past
 	if adjust != nil {
 		adjust(&cfg, &deps)
 	}

@@ -406,6 +406,8 @@ const matrix = `
 ----.---. PUT /v1/operator/keyring < {}
 ----.---. DELETE /v1/operator/keyring < {}
 ---..---. GET /v1/operator/brakes
+.--...... GET /v1/history
+---...--. GET /v1/history/service/web?at=0s
 ----.---. PUT /v1/operator/brake/lift?service=web
 ---..---. GET /v1/operator/datacenters
 ----.---. DELETE /v1/operator/datacenter?name=dc2

@@ -116,6 +116,8 @@ PUT /v1/operator/keyring                        here      here      server
 DELETE /v1/operator/keyring                     here      here      server
 GET /v1/operator/usage                          here      here      server
 GET /v1/operator/brakes                         here      here      server
+GET /v1/history/service/web?at=0s               here      here      server
+GET /v1/history                                 here      here      server
 PUT /v1/operator/brake/lift                     here      here      server
 GET /v1/operator/datacenters                    here      here      server
 DELETE /v1/operator/datacenter                  here      here      server

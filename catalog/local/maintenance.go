@@ -13,13 +13,13 @@ import (
 // Maintenance is a check that stays critical, has the reason as its note, and survives a restart. It expires after
 // duration; zero means never. Turning it on again replaces the reason and the duration. Turning it off when it is off
 // does nothing.
-func (s *Store) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
+func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
 	var until time.Time
 	if duration > 0 {
 		until = time.Now().Add(duration + time.Second - 1).UTC().Truncate(time.Second) // rounded up
 	}
 	def := maintenanceCheck(serviceID, reason, until)
-	return s.change(func(e *edit) error {
+	return ed.change(func(e *edit) error {
 		if serviceID != "" && e.services[serviceID] == nil {
 			return unknownService(serviceID)
 		}
@@ -35,9 +35,10 @@ func (s *Store) SetMaintenance(serviceID string, on bool, reason string, duratio
 
 // Drain starts maintenance that ends when the agent restarts, for a service or node that is about to stop. Existing
 // maintenance is left unchanged. Drain returns when the maintenance began.
-func (s *Store) Drain(serviceID, reason string) (since time.Time, err error) {
+func (ed Editor) Drain(serviceID, reason string) (since time.Time, err error) {
+	s := ed.store
 	def := maintenanceCheck(serviceID, reason, time.Time{})
-	err = s.change(func(e *edit) error {
+	err = ed.change(func(e *edit) error {
 		if serviceID != "" && e.services[serviceID] == nil {
 			return unknownService(serviceID)
 		}

@@ -78,7 +78,7 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 // returns more, so that the next round sends that change first.
 func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more bool, err error) {
 	urgent := y.cfg.Store.urgent.Changed()
-	_, d.want, d.seen = y.cfg.Store.desired()
+	_, d.want, d.seen = y.cfg.Store.desired(y.authors)
 	d.snapshot = y.cfg.Snapshot()
 	d.have = rowsOn(d.snapshot, d.node.Name)
 	y.confirm(d.have)
@@ -86,6 +86,7 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 	d.secrets.inherit(y.tokens, d.want, d.have)
 	y.tokens = d.secrets
 	p := d.plan()
+	y.authors.assign(p.steps)
 	p.steps = y.denied.due(p.steps, y.cfg.Snapshot().ACLIndex(), time.Now())
 	y.syncedTags = d.nextSyncedTags()
 	if tags := d.overriddenTags(); !maps.EqualFunc(tags, y.overriddenTags, slices.Equal) {
@@ -138,7 +139,7 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 	for _, s := range steps {
 		batch.Commands = append(batch.Commands, s.command)
 	}
-	res, err := y.apply(ctx, &step{command: batch, secret: steps[0].secret})
+	res, err := y.apply(ctx, &step{command: batch, secret: steps[0].secret, by: steps[0].by})
 	denied := y.cfg.Tokens != nil && catalog.CodeOf(err) == catalog.Denied
 	tooLarge := catalog.CodeOf(err) == catalog.TooLarge // the agent started with it; see Store.checkSize
 	switch {
@@ -187,14 +188,16 @@ func (y *Syncer) sendAll(ctx context.Context, all []step) (refused, err error) {
 	return refused, nil
 }
 
-// recordSent records the rows that steps may have written. If the servers accepted the steps, it clears their refusals.
+// recordSent records the rows that steps may have written. If the servers accepted the steps, it clears their refusals
+// and authors.
 func (y *Syncer) recordSent(steps []step, accepted bool) {
 	for _, s := range steps {
 		maps.Copy(y.sent.instances, s.writes.instances)
 		maps.Copy(y.sent.checks, s.writes.checks)
-		if accepted && !s.isFallback && len(y.refused) > 0 {
+		if accepted && !s.isFallback && len(y.refused)+len(y.authors) > 0 {
 			for _, key := range s.keys() {
 				delete(y.refused, key)
+				delete(y.authors, key)
 			}
 		}
 	}
@@ -227,20 +230,20 @@ func (y *Syncer) apply(ctx context.Context, s *step) (command.Result, error) {
 	if y.cfg.Tokens != nil {
 		ctx = acl.WithSecret(ctx, s.secret)
 	}
-	return y.cfg.Applier.Apply(ctx, s.command)
+	return y.cfg.Applier.Apply(command.WithAuthor(ctx, s.by), s.command)
 }
 
 // maxBatchBytes is the approximate size limit of one raft entry. A single registration may exceed it. It is never
 // split, so that an instance never appears without its checks.
 const maxBatchBytes = 128 << 10
 
-// batches splits steps, in order, into runs that share one token and fit one raft entry.
+// batches splits steps, in order, into runs that share a sender and fit one raft entry.
 func batches(steps []step) iter.Seq[[]step] {
 	return func(yield func([]step) bool) {
 		start, size := 0, 0
 		for i := range steps {
 			w := stepSize(&steps[i])
-			if size > 0 && (size+w > maxBatchBytes || steps[i].secret != steps[start].secret) {
+			if size > 0 && (size+w > maxBatchBytes || !sameSender(&steps[i], &steps[start])) {
 				if !yield(steps[start:i]) {
 					return
 				}

@@ -53,11 +53,12 @@ type step struct {
 	rank       rank
 	key        string // orders steps of equal rank deterministically
 	command    command.Command
-	secret     string    // the token to write with
-	writes     rows      // the resulting rows; a nil row is removed
-	checksOnly bool      // sorts after the step that registers the checks' instance
-	failedAt   time.Time // when the failure was seen, if the check becomes critical
-	service    string    // ID of the instance that owns the rows; empty for the node
+	secret     string          // the token to write with
+	by         *command.Author // nil: the agent
+	writes     rows            // the resulting rows; a nil row is removed
+	checksOnly bool            // sorts after the step that registers the checks' instance
+	failedAt   time.Time       // when the failure was seen, if the check becomes critical
+	service    string          // ID of the instance that owns the rows; empty for the node
 	// fallback is sent if ACLs deny this step.
 	fallback   []step
 	isFallback bool

@@ -15,12 +15,13 @@ import (
 // On error nothing is registered. The code is Invalid for a bad definition, Denied for a forbidden script check,
 // Conflict for a check ID that has another owner, TooLarge if it does not fit a raft entry, and Unavailable or Internal
 // for a disk failure.
-func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
+func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
+	s := ed.store
 	n, err := s.admitService(def, fromHTTP)
 	if err != nil {
 		return err
 	}
-	err = s.change(func(e *edit) error {
+	err = ed.change(func(e *edit) error {
 		if replaceChecks {
 			for _, c := range e.checksOf(n.ID) {
 				if !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
@@ -46,12 +47,13 @@ func (s *Store) Register(def catalog.ServiceDefinition, replaceChecks bool) erro
 
 // RegisterCheck is like Register for a single check. The check belongs to the node, or to the service named by
 // ServiceID. It returns NotFound if this agent has no such service.
-func (s *Store) RegisterCheck(def catalog.CheckDefinition) error {
+func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
+	s := ed.store
 	n, err := s.admitCheck(def, fromHTTP)
 	if err != nil {
 		return err
 	}
-	return s.change(func(e *edit) error {
+	return ed.change(func(e *edit) error {
 		if n.ServiceID != "" && e.services[n.ServiceID] == nil {
 			return catalog.Errorf(catalog.NotFound, "ServiceID %q does not exist: this agent has no such service for the check %q", n.ServiceID, n.ID)
 		}
@@ -68,8 +70,8 @@ func (s *Store) RegisterCheck(def catalog.CheckDefinition) error {
 
 // Deregister removes a service and its checks, or returns NotFound. A service from a config file returns with the next
 // LoadConfig.
-func (s *Store) Deregister(serviceID string) error {
-	return s.change(func(e *edit) error {
+func (ed Editor) Deregister(serviceID string) error {
+	return ed.change(func(e *edit) error {
 		if e.services[serviceID] == nil {
 			return unknownService(serviceID)
 		}
@@ -79,8 +81,8 @@ func (s *Store) Deregister(serviceID string) error {
 }
 
 // DeregisterCheck removes a check, or returns NotFound. A check from a config file returns with the next LoadConfig.
-func (s *Store) DeregisterCheck(checkID string) error {
-	return s.change(func(e *edit) error {
+func (ed Editor) DeregisterCheck(checkID string) error {
+	return ed.change(func(e *edit) error {
 		if e.checks[checkID] == nil {
 			return unknownCheck(checkID)
 		}

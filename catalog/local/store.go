@@ -37,6 +37,7 @@ type Config struct {
 
 // Store holds this node's registrations and check results. It is safe for concurrent use.
 type Store struct {
+	Editor
 	cfg     Config
 	disk    *disk // nil if nothing is saved
 	journal stateJournal
@@ -60,6 +61,7 @@ type Store struct {
 	instances map[string]*catalog.Instance // rows of table.services
 	states    map[string]*trackedCheck     // states of table.checks
 	guard     *catalog.Guard               // default for services without a guard
+	authors   authors                      // of the changes since the last call of desired
 }
 
 // New returns a store with the registrations saved in cfg.Dir. A damaged file loses only its own registration, and is
@@ -80,7 +82,9 @@ func New(cfg Config) (*Store, error) {
 		table:     table{services: map[string]*service{}, checks: map[string]*check{}},
 		instances: map[string]*catalog.Instance{},
 		states:    map[string]*trackedCheck{},
+		authors:   authors{},
 	}
+	s.Editor = s.As(nil)
 	if cfg.Dir == "" {
 		return s, nil
 	}
@@ -194,6 +198,7 @@ func (s *Store) commit(e *edit) {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
 	s.table = e.table
+	s.authors.note(e)
 	for id := range e.dirtyServices {
 		delete(s.instances, id)
 		if v := e.services[id]; v != nil {
@@ -264,10 +269,13 @@ func sorted[T any](seq func(func(T) bool), key func(T) string) []T {
 }
 
 // desired returns a consistent view of the rows that the catalog should have, and when each check's status was seen.
-func (s *Store) desired() (catalog.Node, rows, map[string]time.Time) {
+// It moves the authors of the changes since its last call to changedBy.
+func (s *Store) desired(changedBy authors) (catalog.Node, rows, map[string]time.Time) {
 	node := s.cfg.Node()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	maps.Copy(changedBy, s.authors)
+	clear(s.authors)
 	want := rows{instances: maps.Clone(s.instances), checks: make(map[string]*catalog.Check, len(s.states))}
 	seen := make(map[string]time.Time, len(s.states))
 	for id, st := range s.states {

@@ -78,6 +78,7 @@ type Syncer struct {
 	pacer           pacer
 	denied          deniedWrites
 	refused         refusedRows
+	authors         authors
 	// published is a copy of refused for other goroutines.
 	published atomic.Pointer[[]Refusal]
 	// tokens holds the tokens of the last round.
@@ -106,7 +107,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 		cfg.OnSyncState = func(bool) {}
 	}
 	return &Syncer{
-		cfg: cfg, sent: newRows(), refused: refusedRows{}, rewriteChecks: true,
+		cfg: cfg, sent: newRows(), refused: refusedRows{}, authors: authors{}, rewriteChecks: true,
 		backoff: wait.Backoff{Min: minPause, Max: maxPause},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 )
 
 // origin is where a registration came from.
@@ -45,6 +46,7 @@ type edit struct {
 	table
 	dirtyServices map[string]bool
 	dirtyChecks   map[string]bool
+	by            *command.Author // nil: the agent
 }
 
 func (t table) edit() *edit {

@@ -46,7 +46,7 @@ func (f *follower) catchUp(t rapid.TB) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		steps = append(steps, LogEntry{c.Index, command})
+		steps = append(steps, LogEntry{Index: c.Index, Command: command})
 	}
 	for _, a := range f.follower.ApplyAll(append(steps, LogEntry{Index: head})) {
 		if a.Err != nil {
@@ -189,7 +189,7 @@ func TestChangesLeaveOut(t *testing.T) {
 	s := New()
 	for i, tt := range tests {
 		index := uint64(i + 1)
-		s.ApplyAll([]LogEntry{{index, tt.command}})
+		s.ApplyAll([]LogEntry{{Index: index, Command: tt.command}})
 		list, head, ok := s.Changes().Since(index - 1)
 		if !ok || head != index {
 			t.Fatalf("%s: head %d, ok %v", tt.name, head, ok)

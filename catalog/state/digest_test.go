@@ -98,7 +98,7 @@ func TestServersHaveEqualDigests(t *testing.T) {
 				rows, was := persisted(t, first), digestOf(t, first, first.Applied())
 				index, c := first.Applied()+rapid.Uint64Range(1, 2).Draw(t, "gap"), drawForState(t, first.Snapshot())
 				_, _ = first.Apply(index, logged(t, c)) // failures are part of the test
-				batch, want[index] = append(batch, LogEntry{index, logged(t, c)}), digestOf(t, first, index)
+				batch, want[index] = append(batch, LogEntry{Index: index, Command: logged(t, c)}), digestOf(t, first, index)
 				now := want[index]
 				now.Index = was.Index
 				if changed := !bytes.Equal(withoutIndex(rows), withoutIndex(persisted(t, first))); changed != (now != was) {
@@ -210,7 +210,7 @@ func TestPastDigests(t *testing.T) {
 	}
 	steps := make([]LogEntry, 3*keptDigests)
 	for i := range steps {
-		steps[i] = LogEntry{s.Applied() + uint64(i+1), &command.SetKey{Key: []byte("k"), Flags: uint64(i + 1)}}
+		steps[i] = LogEntry{Index: s.Applied() + uint64(i+1), Command: &command.SetKey{Key: []byte("k"), Flags: uint64(i + 1)}}
 	}
 	s.ApplyAll(steps)
 	for index, want := range map[uint64]bool{3: false, s.Applied() - keptDigests: true, s.Applied(): true, s.Applied() + 1: false} {

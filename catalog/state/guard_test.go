@@ -201,7 +201,7 @@ func TestGuardsAreReplicated(t *testing.T) {
 			if brakes, _ := s.Snapshot().Brakes(); len(brakes) > 0 && rapid.IntRange(0, 4).Draw(t, "lift") == 0 {
 				c = &command.LiftBrake{Service: brakes[0].Service}
 			}
-			steps = append(steps, LogEntry{index, c})
+			steps = append(steps, LogEntry{Index: index, Command: c})
 			s.ApplyAll(steps[len(steps)-1:])
 			checkGuards(t, s.Snapshot())
 		}

@@ -8,6 +8,7 @@ package state
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
@@ -27,6 +28,8 @@ type State struct {
 	follower       bool // see NewFollower
 	hasher         hasher
 	digests        digestLog
+	recorder       Recorder // may be nil
+	writes         Writes   // of the entry being applied
 
 	advance notify.Notifier // fires when applied changes
 }
@@ -64,6 +67,9 @@ func (s *State) Advance(index uint64) {
 
 // replace publishes rows that do not derive from the current ones, at a raft index.
 func (s *State) replace(next *tables, index uint64, notify func()) {
+	if s.recorder != nil {
+		s.recorder.Replaced(s.current.Load(), &Snapshot{tables: next, Index: index, generation: Generation{state: s}})
+	}
 	s.recent.reset(next.batch)
 	s.recordDigest(next, index, true)
 	s.publish(next, index, notify)
@@ -134,6 +140,9 @@ func (s *State) Snapshot() *Snapshot { return s.current.Load() }
 type LogEntry struct {
 	Index   uint64
 	Command command.Command // nil for an entry without a command
+	// Time is when the leader appended the entry, and Author is an encoded command.Author. Only a [Recorder] reads them.
+	Time   time.Time
+	Author []byte
 }
 
 // ApplyResult is the outcome of one log entry.
@@ -145,7 +154,7 @@ type ApplyResult struct {
 
 // Apply applies the command at a raft index. See [ApplyResult] for the error.
 func (s *State) Apply(index uint64, c command.Command) (command.Result, error) {
-	a := s.ApplyAll([]LogEntry{{index, c}})[0]
+	a := s.ApplyAll([]LogEntry{{Index: index, Command: c}})[0]
 	return a.Result, a.Err
 }
 
@@ -167,7 +176,7 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 		}
 		// Commands validate before they write, so a failed one leaves nothing to undo.
 		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
-		out[i].Result, out[i].Err = t.run(step.Command)
+		out[i].Result, out[i].Err = s.runRecorded(t, &steps[i])
 		zones.afterEntry(t)
 		s.recordDigest(t.tables, step.Index, false)
 		if c := newChange(step.Index, t.feed); c != nil {
@@ -180,6 +189,20 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 	s.advanceTo(steps[len(steps)-1].Index, changes)
 	zones.end()
 	return out
+}
+
+// runRecorded applies an entry's command, and tells the recorder what it wrote.
+func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
+	if s.recorder == nil {
+		return t.run(entry.Command)
+	}
+	t.writes = &s.writes
+	t.writes.begin(t.tables)
+	res, err := t.run(entry.Command)
+	t.writes.end(t.tables)
+	s.recorder.Applied(entry, t.writes, &Snapshot{tables: t.tables, Index: entry.Index, generation: Generation{state: s}})
+	s.writes = Writes{} // releases the old rows
+	return res, err
 }
 
 // run applies a command, and queues it for the [ChangeLog] if followers need it.

@@ -98,7 +98,8 @@ type tx struct {
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher
-	follower   bool // see [NewFollower]
+	writes     *Writes // of the current entry; nil without a [Recorder]
+	follower   bool    // see [NewFollower]
 }
 
 // begin starts a batch on the current tables.
@@ -115,7 +116,9 @@ func put[T any](t *tx, in anyTable[T], row *T) {
 	if zoned != nil && t.zone != nil {
 		zoned(t, row, false)
 	}
-	if old := in.put(t.batch, row); old != nil {
+	old := in.put(t.batch, row)
+	noteWrite(t.writes, old, row)
+	if old != nil {
 		watches(old, t.notify)
 		t.recent.add(t.batch, old)
 		t.hasher.drop(&t.sums, old)
@@ -132,6 +135,7 @@ func remove[T any](t *tx, from anyTable[T], row *T) {
 		zoned(t, row, true)
 	}
 	if old := from.remove(t.batch, row); old != nil {
+		noteWrite(t.writes, old, nil)
 		t.hasher.drop(&t.sums, old)
 	}
 	watches(row, t.notify)

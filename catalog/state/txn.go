@@ -93,12 +93,19 @@ func (s *Snapshot) readTxn(c *command.Txn, what string, cost func(command.TxnRow
 // modifies no earlier tree node.
 func (t *tx) attempt(part func() bool) bool {
 	saved, touched, done := *t.tables, len(t.touched), len(t.feed)
+	var writes Writes
+	if t.writes != nil {
+		writes = *t.writes
+	}
 	*t.batches++
 	t.batch = *t.batches
 	if part() {
 		return true
 	}
 	*t.tables, t.touched, t.feed = saved, t.touched[:touched], t.feed[:done]
+	if t.writes != nil {
+		*t.writes = writes
+	}
 	return false
 }
 

@@ -206,7 +206,7 @@ func TestNoWatchMissesAChange(t *testing.T) {
 				if r, ok := c.(*command.Register); ok && r.Instance != nil {
 					r.Instance.Address = rapid.SampledFrom([]string{"", "10.0.0.1", "10.0.0.2", "fe80::1%eth0", "host"}).Draw(t, "address")
 				}
-				steps = append(steps, LogEntry{before.Index + 2 + uint64(i), c})
+				steps = append(steps, LogEntry{Index: before.Index + 2 + uint64(i), Command: c})
 			}
 			s.ApplyAll(steps)
 			says, _ := watchQueries(s.Snapshot())

@@ -149,7 +149,7 @@ func TestZoneJournal(t *testing.T) {
 	first := zone.Serial()
 	var steps []LogEntry
 	for i, c := range log {
-		steps = append(steps, LogEntry{one.Applied() + 1 + uint64(i), c})
+		steps = append(steps, LogEntry{Index: one.Applied() + 1 + uint64(i), Command: c})
 	}
 	apply(t, one, log...)
 	all.ApplyAll(steps)

@@ -21,6 +21,8 @@ type Access struct {
 	Authorize func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
 	// Permit authorizes a command.
 	Permit func(ctx context.Context, c command.Command) error
+	// Accessor returns the accessor of the token, or "" if the token is unknown. It logs nothing.
+	Accessor func(ctx context.Context) string
 	// NodeName returns the name of the member with a node ID, or "".
 	NodeName func(id string) string
 
@@ -120,6 +122,13 @@ func (a *Access) mode() acl.Mode {
 	return a.Mode
 }
 
+func (a *Access) accessor(ctx context.Context) string {
+	if a == nil {
+		return ""
+	}
+	return a.Accessor(ctx)
+}
+
 // caller resolves the token of a context.
 func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, err error) {
 	err = a.Authorize(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
@@ -186,7 +195,7 @@ func (c certificate) shownBy(p credentials) bool {
 type endpoint struct {
 	method  string
 	callers callers
-	// Exactly one handler is set: answer returns a JSON reply, and stream serves a feed.
+	// Exactly one handler is set: answer returns a JSON reply, and stream writes the response itself.
 	answer func(*Server, *request) reply
 	stream func(*Server, http.ResponseWriter, *http.Request, callers)
 }
@@ -202,10 +211,11 @@ var routes = map[string]endpoint{
 	pathStatus:  {method: http.MethodGet, callers: servers, answer: (*Server).status},
 	pathLeases:  {method: http.MethodGet, callers: servers, answer: (*Server).reportLeases}, // hashes, not names
 
-	pathLeave: {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
-	pathFeed:  {method: http.MethodGet, callers: followers, stream: (*Server).feed},
-	pathDNS:   {method: http.MethodPost, callers: agents, answer: (*Server).dnsQuery},
-	pathSign:  {method: http.MethodPost, callers: agents, answer: (*Server).sign}, // it confirms only what is in the feed
+	pathLeave:    {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
+	pathTimeline: {method: http.MethodGet, callers: trustedServers, stream: (*Server).timeline},
+	pathFeed:     {method: http.MethodGet, callers: followers, stream: (*Server).feed},
+	pathDNS:      {method: http.MethodPost, callers: agents, answer: (*Server).dnsQuery},
+	pathSign:     {method: http.MethodPost, callers: agents, answer: (*Server).sign}, // it confirms only what is in the feed
 
 	// The body is checked instead: an update needs its TSIG signature, and a command needs its own permission.
 	routeUpdate: {method: http.MethodPost, callers: everyone, answer: (*Server).dnsUpdate},
@@ -213,11 +223,12 @@ var routes = map[string]endpoint{
 }
 
 var (
-	everyone      = callers{open: true}
-	servers       = callers{serversOnly: true, open: true}
-	leavingServer = callers{serversOnly: true, certificate: serverCertificate, token: writesLeavingNode}
-	followers     = callers{certificate: anyCertificate, token: mayFollow}
-	agents        = callers{certificate: anyCertificate, token: writesSomeNode}
+	everyone       = callers{open: true}
+	servers        = callers{serversOnly: true, open: true}
+	leavingServer  = callers{serversOnly: true, certificate: serverCertificate, token: writesLeavingNode}
+	trustedServers = callers{serversOnly: true, certificate: serverCertificate, token: readsEverything}
+	followers      = callers{certificate: anyCertificate, token: mayFollow}
+	agents         = callers{certificate: anyCertificate, token: writesSomeNode}
 )
 
 // routeUpdate is the key for requests to pathDNS that carry a dynamic update.
@@ -234,6 +245,11 @@ func routeName(r *http.Request) string {
 // writesLeavingNode requires write permission on the node of the leaving server.
 func writesLeavingNode(a *Access, r *http.Request, who acl.Caller) error {
 	return who.Require(acl.Node, acl.Write, a.NodeName(r.URL.Query().Get("id")))
+}
+
+// readsEverything requires the permission that a snapshot needs.
+func readsEverything(_ *Access, _ *http.Request, who acl.Caller) error {
+	return who.Require(acl.ACL, acl.Write, "")
 }
 
 // writesSomeNode requires write permission on any node, because released agents do not name theirs.

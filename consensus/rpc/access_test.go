@@ -93,8 +93,9 @@ func openPort(t *testing.T, c credential) *port {
 	server := NewServer(ServerConfig{
 		Listener: mux.Layer(transport.ProtoRPC), Address: p.addr, Member: p, State: func() *state.State { return p.state },
 		Datacenter: "dc1", Feed: p.feed, Access: p.access(acl.ParseMode(c.acls)),
-		Leave: func(context.Context, string, LeaveStep) error { return nil },
-		DNS:   func(_ context.Context, m Message) ([]byte, error) { return []byte(m.Client.String()), nil },
+		Timeline: func(_, _ uint64) ([]byte, error) { return nil, nil },
+		Leave:    func(context.Context, string, LeaveStep) error { return nil },
+		DNS:      func(_ context.Context, m Message) ([]byte, error) { return []byte(m.Client.String()), nil },
 	})
 	server.Start()
 	mux.Start()
@@ -145,6 +146,7 @@ func (p *port) access(mode acl.Mode) *Access {
 		return nil
 	}
 	a := &Access{Mode: mode, NodeName: func(string) string { return "n1" }}
+	a.Accessor = func(ctx context.Context) string { secret, _ := acl.SecretIn(ctx); return secret }
 	a.Authorize = func(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
 		secret, _ := acl.SecretIn(ctx)
 		text, known := matrixTokens[secret]
@@ -188,7 +190,7 @@ func (p *port) call(method, target string, body []byte) reply {
 	case resp.StatusCode != http.StatusOK:
 		text, _ := io.ReadAll(resp.Body)
 		p.t.Fatalf("%s: %s %s", target, resp.Status, text)
-	case strings.HasPrefix(target, pathFeed):
+	case strings.HasPrefix(target, pathFeed), strings.HasPrefix(target, pathTimeline):
 		return reply{}
 	}
 	r, err := decodeReply(resp.Body)
@@ -239,6 +241,7 @@ var routeMatrix = []struct{ admits, target string }{
 	{"0usnxaom .....SH rwf.", "/rpc/standing"},
 	{"0usnxaom .....SH rwf.", "/rpc/leases"},
 	{"...n...m .....S. rwf.", "/rpc/leave?id=x&step=raft"},
+	{".......m .....S. ..f.", "/rpc/timeline?after=0&through=1"},
 	{"...n...m LCNMDSH rwfF", "/rpc/feed?since=0&node=n1&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0"},

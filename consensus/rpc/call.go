@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/command"
 )
 
 // query is a request to a server.
@@ -147,6 +148,9 @@ func (f *Forwarder) newRequest(ctx context.Context, dc, addr string, q query) (*
 	}
 	if secret != "" {
 		req.Header.Set(tokenHeader, secret)
+	}
+	if by := command.AuthorIn(ctx); by != nil {
+		req.Header.Set(command.AuthorHeader, string(by.Encode()))
 	}
 	return req, nil
 }

@@ -156,6 +156,7 @@ func (s *Server) apply(q *request) reply {
 	if err := s.validate(q.ctx, c); err != nil {
 		return refuse(err)
 	}
+	q.ctx = command.WithAuthor(q.ctx, s.authorOf(q, c))
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
 	}
@@ -177,6 +178,18 @@ func (s *Server) apply(q *request) reply {
 		answer.Index = s.cfg.State().Applied() // at least the command's index, so that a retry is not too late again
 	}
 	return answer
+}
+
+// authorOf returns who sent a command. The token is verified here, and the sender's claim counts only for registrations:
+// an agent syncs those with another token than that of the request that made them.
+func (s *Server) authorOf(q *request, c command.Command) *command.Author {
+	by := command.Received(q.Header.Get(command.AuthorHeader), q.RemoteAddr)
+	claimed := by.Accessor
+	by.Accessor, by.SentWith = s.cfg.Access.accessor(q.ctx), ""
+	if by.Accessor != "" && claimed != "" && claimed != by.Accessor && isIdempotent(&command.Batch{Commands: command.Parts(c)}) {
+		by.Accessor, by.SentWith = claimed, by.Accessor
+	}
+	return by
 }
 
 // validate refuses commands that no agent may send, whatever its token.

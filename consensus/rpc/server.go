@@ -51,6 +51,8 @@ type ServerConfig struct {
 	Status  func() ServerStatus
 	// Leave runs a step for a leaving server while this one leads; see [Forwarder.Leave].
 	Leave func(ctx context.Context, id string, step LeaveStep) error
+	// Timeline returns this server's events for a run of log entries; see [Forwarder.Timeline].
+	Timeline func(after, through uint64) ([]byte, error)
 	// Relay returns the forwarder for agents that cannot reach the leader. If it is nil, they are only told who leads.
 	Relay func() *Forwarder
 	// Access checks tokens. If it is nil, ACLs are off and nobody may change tokens and policies.

@@ -69,6 +69,9 @@ type agentApplier struct {
 }
 
 func (a agentApplier) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	if command.AuthorIn(ctx) == nil {
+		ctx = command.WithAuthor(ctx, &command.Author{Agent: a.node.Config().NodeName})
+	}
 	if a.enforcer != nil && a.node.IsLeader() {
 		if _, known := acl.SecretIn(ctx); !known {
 			ctx = acl.WithSecret(ctx, a.enforcer.Secret(""))

@@ -23,6 +23,7 @@ import (
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/source"
+	"muster/catalog/timeline"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/autojoin"
@@ -98,6 +99,7 @@ type Agent struct {
 	sessions      *leader.SessionClock
 	updater       *dns.Updater
 	transfer      *transfer.Server
+	timeline      *timeline.Timeline
 	keeper        *archive.Keeper // also nil without periodic snapshots
 	promises      leader.Promises
 	enrolmentPort net.Listener

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/local"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
@@ -53,8 +54,8 @@ func (r *registrar) Instances() []*catalog.Instance {
 }
 
 // Register implements httpapi.Registrations.
-func (r *registrar) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
-	if err := r.store.Register(def, replaceChecks); err != nil {
+func (r *registrar) Register(by *command.Author, def catalog.ServiceDefinition, replaceChecks bool) error {
+	if err := r.store.As(by).Register(def, replaceChecks); err != nil {
 		return err
 	}
 	r.syncProbes()
@@ -68,8 +69,8 @@ func (r *registrar) Register(def catalog.ServiceDefinition, replaceChecks bool) 
 }
 
 // RegisterCheck implements httpapi.Registrations.
-func (r *registrar) RegisterCheck(def catalog.CheckDefinition) error {
-	err := r.store.RegisterCheck(def)
+func (r *registrar) RegisterCheck(by *command.Author, def catalog.CheckDefinition) error {
+	err := r.store.As(by).RegisterCheck(def)
 	r.syncProbes()
 	if err == nil {
 		id := def.Normalize().ID
@@ -80,8 +81,8 @@ func (r *registrar) RegisterCheck(def catalog.CheckDefinition) error {
 }
 
 // Deregister implements httpapi.Registrations.
-func (r *registrar) Deregister(serviceID string) error {
-	err := r.store.Deregister(serviceID)
+func (r *registrar) Deregister(by *command.Author, serviceID string) error {
+	err := r.store.As(by).Deregister(serviceID)
 	r.syncProbes()
 	if err == nil {
 		r.awaitService(serviceID)
@@ -90,8 +91,8 @@ func (r *registrar) Deregister(serviceID string) error {
 }
 
 // DeregisterCheck implements httpapi.Registrations.
-func (r *registrar) DeregisterCheck(checkID string) error {
-	err := r.store.DeregisterCheck(checkID)
+func (r *registrar) DeregisterCheck(by *command.Author, checkID string) error {
+	err := r.store.As(by).DeregisterCheck(checkID)
 	r.syncProbes()
 	if err == nil {
 		r.awaitCheck(checkID)
@@ -109,8 +110,8 @@ func (r *registrar) UpdateTTL(checkID string, status catalog.Status, output stri
 }
 
 // SetMaintenance implements httpapi.Registrations.
-func (r *registrar) SetMaintenance(serviceID string, on bool, reason string, lasts time.Duration) error {
-	err := r.store.SetMaintenance(serviceID, on, reason, lasts)
+func (r *registrar) SetMaintenance(by *command.Author, serviceID string, on bool, reason string, lasts time.Duration) error {
+	err := r.store.As(by).SetMaintenance(serviceID, on, reason, lasts)
 	if err == nil {
 		r.awaitService(serviceID)
 	}
@@ -118,8 +119,8 @@ func (r *registrar) SetMaintenance(serviceID string, on bool, reason string, las
 }
 
 // Drain implements httpapi.Registrations.
-func (r *registrar) Drain(serviceID, reason string) (time.Duration, error) {
-	if _, err := r.store.Drain(serviceID, reason); err != nil {
+func (r *registrar) Drain(by *command.Author, serviceID, reason string) (time.Duration, error) {
+	if _, err := r.store.As(by).Drain(serviceID, reason); err != nil {
 		return 0, err
 	}
 	r.awaitService(serviceID)

@@ -39,6 +39,7 @@ func (a *Agent) Start() error {
 	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
 	if a.node.Replica != nil {
 		a.startBootstrap()
+		a.startTimeline()
 		a.background("histories", a.integrity.WatchHistories)
 		if !a.integrity.Withdrawn() {
 			a.background("comparison", a.integrity.Compare)

@@ -33,12 +33,14 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	port := mux.Addr().(*net.TCPAddr).Port
 	a.node.RaftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
 	a.node.State = state.New()
+	a.buildTimeline(cfg)
 	a.node.Replica, err = consensus.New(consensus.Config{
 		Dir:               datadir.Path(cfg.DataDir, "raft"),
 		ID:                a.node.ID,
 		Address:           a.node.RaftAddr.String(),
 		Transport:         mux.Layer(transport.ProtoRaft),
 		OpenBackend:       a.opts.OpenRaftBackend,
+		BeforeSnapshot:    a.timeline.Sync,
 		Locate:            a.node.ServerAddr,
 		Level:             a.node.LevelOf,
 		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg) || foundingFile(cfg) != "",
@@ -62,7 +64,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
 		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
-		DNS:    a.answerMessage,
+		DNS: a.answerMessage, Timeline: a.timeline.Export,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	})
 	a.closers.add("rpc", a.rpc.Close)

@@ -131,7 +131,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		deps.Sessions = a.sessions
 	}
 	if a.node.Replica != nil {
-		deps.Paused = a.node.Replica.Paused
+		deps.Paused, deps.Timeline = a.node.Replica.Paused, a.timeline
 	}
 	if a.enforcer != nil {
 		deps.ACL = apibackend.ACL(a.enforcer, a.node, a.store, a.metrics.ACL)

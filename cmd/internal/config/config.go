@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/timeline"
 	"muster/consensus/enroll"
 	"muster/dns/resolve"
 )
@@ -50,6 +51,7 @@ type Config struct {
 	TLS           TLS    `key:"*" reload:"no" as:"tls"`
 	Raft          `key:"*" reload:"no"`
 	Autopilot     catalog.Autopilot `key:"autopilot.*" reload:"no"` // initial values for a new cluster; the operator API changes them later
+	History       timeline.Limits   `key:"history.*" reload:"no"`
 	SnapshotAgent SnapshotAgent     `key:"snapshot_agent.*" reload:"no"`
 
 	ACL acl.Config `key:"*" reload:"no"` // only the tokens are reloadable
@@ -166,6 +168,7 @@ func DefaultConfig() Config {
 		TLS:                   defaultTLS(),
 		Raft:                  defaultRaft(),
 		Autopilot:             catalog.DefaultAutopilot(),
+		History:               timeline.DefaultLimits(),
 		SnapshotAgent:         SnapshotAgent{Retain: 30},
 		ACL:                   acl.DefaultConfig(),
 		Enrolment:             enroll.DefaultConfig(),

@@ -55,6 +55,8 @@ func (c *cluster) spotCheck(h *host) {
 		c.checkTransfer(h)
 	case roll < 11 && c.homeAgent(h.Name) != nil:
 		c.checkLocks(h)
+	case roll >= 11 && roll < 15 && h.Datacenter == model.Home:
+		c.rememberMoment()
 	}
 }
 

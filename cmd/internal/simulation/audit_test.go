@@ -98,6 +98,9 @@ func (c *cluster) audit() {
 		}
 		c.checkRecords(h)
 		c.checkRecursion(h)
+		if c.homeAgent(h.Name) != nil {
+			c.checkPast(h)
+		}
 		if h.Server && c.Transfers {
 			c.checkTransfer(h)
 		}

@@ -45,6 +45,7 @@ type cluster struct {
 	// audited is set while nothing has gone wrong since the last audit.
 	audited bool
 
+	moments   []moment
 	histories []*history.Run // the last one is in progress if busy is set
 	busy      bool
 	stats     stats
@@ -53,6 +54,7 @@ type cluster struct {
 // stats show that a search tests something.
 type stats struct {
 	steps, skipped, answers, exact, operations, holds, undecided int
+	past, pastUnknown                                            int // moments that the history told, and that it lacked
 	virtual                                                      time.Duration
 }
 

@@ -99,8 +99,8 @@ func TestSearch(t *testing.T) {
 }
 
 func (s stats) String() string {
-	return fmt.Sprintf("%v of virtual time, %d steps (%d more skipped), %d answers (%d with one right value), %d operations on keys, %d locks held, %d histories undecided",
-		s.virtual.Round(time.Second), s.steps, s.skipped, s.answers, s.exact, s.operations, s.holds, s.undecided)
+	return fmt.Sprintf("%v of virtual time, %d steps (%d more skipped), %d answers (%d with one right value), %d operations on keys, %d locks held, %d histories undecided, %d past moments (%d more unknown)",
+		s.virtual.Round(time.Second), s.steps, s.skipped, s.answers, s.exact, s.operations, s.holds, s.undecided, s.past, s.pastUnknown)
 }
 
 func trySeed(t *testing.T, seed uint64, total *stats) {
@@ -109,7 +109,8 @@ func trySeed(t *testing.T, seed uint64, total *stats) {
 		r := execute(t, p)
 		*total = stats{
 			total.steps + r.steps, total.skipped + r.skipped, total.answers + r.answers, total.exact + r.exact,
-			total.operations + r.operations, total.holds + r.holds, total.undecided + r.undecided, total.virtual + r.virtual,
+			total.operations + r.operations, total.holds + r.holds, total.undecided + r.undecided,
+			total.past + r.past, total.pastUnknown + r.pastUnknown, total.virtual + r.virtual,
 		}
 		if r.failure != nil {
 			p, r = shrink(p, r, func(p plan) result { return execute(t, p) })

@@ -22,7 +22,7 @@ type commandSet struct{ *console.Console }
 func Commands(c *console.Console) []*cli.Command {
 	s := &commandSet{c}
 	return []*cli.Command{
-		s.catalogCommand(), s.checksCommand(), s.drainCommand(), s.maintCommand(), s.servicesCommand(), s.whyCommand(),
+		s.catalogCommand(), s.checksCommand(), s.drainCommand(), s.historyCommand(), s.maintCommand(), s.servicesCommand(), s.whyCommand(),
 	}
 }
 

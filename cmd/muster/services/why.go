@@ -22,10 +22,11 @@ func (s *commandSet) whyCommand() *cli.Command {
 		UsageText: s.Name + " why [options] NAME [TYPE]",
 		Description: "NAME without a dot is short for a service: \"web\" is \"web.service.consul\". TYPE is A unless given.\n" +
 			"For a name outside the zones, it shows the recursors that get it, and what is cached.\n" +
-			"The exit code is 0 if there is an answer, and 1 if not.",
+			"The exit code is 0 if there is an answer, and 1 if not.\n" + timeHelp,
 		Flags: console.AgentFlags(
 			console.SwitchFlag("tcp", "explain the answer over TCP"),
 			console.SwitchFlag("verbose", "show all checks and their status changes"),
+			&cli.StringFlag{Name: "at", Usage: "explain which instances of a service were healthy at `TIME`"},
 			console.FormatFlag(),
 		),
 		Action: s.why,
@@ -36,6 +37,10 @@ func (s *commandSet) why(c *cli.Context) error {
 	if err := console.CheckArgs(c, 1, 2, "NAME", "TYPE"); err != nil {
 		return err
 	}
+	at, err := timeFlag(c, "at", time.Now())
+	if err != nil {
+		return err
+	}
 	agent, err := s.Agent(c)
 	if err != nil {
 		return err
@@ -43,6 +48,9 @@ func (s *commandSet) why(c *cli.Context) error {
 	e, err := agent.Explain(c.Context, c.Args().Get(0), c.Args().Get(1), c.Bool("tcp"))
 	if err != nil {
 		return err
+	}
+	if c.IsSet("at") {
+		return s.whyAt(c, agent, e, at)
 	}
 	if err := s.Show(c, e, func(w io.Writer) { printExplanation(w, e, c.Bool("verbose")) }); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
@@ -107,16 +108,16 @@ type Registrations interface {
 	Next(checkID string) time.Time
 	// Register adds or replaces a service, and persists it. With replaceChecks it removes the service's checks that def
 	// lacks.
-	Register(def catalog.ServiceDefinition, replaceChecks bool) error
-	RegisterCheck(def catalog.CheckDefinition) error
-	Deregister(serviceID string) error
-	DeregisterCheck(checkID string) error
+	Register(by *command.Author, def catalog.ServiceDefinition, replaceChecks bool) error
+	RegisterCheck(by *command.Author, def catalog.CheckDefinition) error
+	Deregister(by *command.Author, serviceID string) error
+	DeregisterCheck(by *command.Author, checkID string) error
 	// SetMaintenance turns maintenance on or off for a service, or for the node if the ID is empty. Maintenance ends by
 	// itself after the duration, unless that is 0.
-	SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error
+	SetMaintenance(by *command.Author, serviceID string, on bool, reason string, duration time.Duration) error
 	// Drain removes a service from answers, or the node if the ID is empty. That lasts until the agent restarts or
 	// maintenance is turned off. Drain returns how long others may still cache older answers.
-	Drain(serviceID, reason string) (wait time.Duration, err error)
+	Drain(by *command.Author, serviceID, reason string) (wait time.Duration, err error)
 	// UpdateTTL records a heartbeat. The error is Invalid if the check is not a TTL check, and NotFound for an unknown
 	// ID.
 	UpdateTTL(checkID string, status catalog.Status, output string) error

@@ -58,7 +58,7 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	}
 	id := cmp.Or(def.ID, def.Name)
 	mistyped := registration.NewlyMistyped(r.UnfilteredSnapshot(), h.Node, id, def.Address)
-	if err := h.Registrations.Register(def, replace); err != nil {
+	if err := h.Registrations.Register(r.Author(), def, replace); err != nil {
 		return endpoint.Response{}, err
 	}
 	if mistyped {
@@ -79,7 +79,7 @@ func (h *handlers) agentRegisterCheck(r *endpoint.Request) (endpoint.Response, e
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)
-	return endpoint.Response{}, h.Registrations.RegisterCheck(def)
+	return endpoint.Response{}, h.Registrations.RegisterCheck(r.Author(), def)
 }
 
 func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Response, error) {
@@ -90,7 +90,7 @@ func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Respons
 	if err := h.authorizeInstanceWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{}, h.Registrations.Deregister(id)
+	return endpoint.Response{}, h.Registrations.Deregister(r.Author(), id)
 }
 
 func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response, error) {
@@ -101,7 +101,7 @@ func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response,
 	if err := h.authorizeCheckWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{}, h.Registrations.DeregisterCheck(id)
+	return endpoint.Response{}, h.Registrations.DeregisterCheck(r.Author(), id)
 }
 
 // unsupportedCheckKeys are the keys of check types that muster cannot run, by folded name.
@@ -234,7 +234,7 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: requires enable=true")
 		}
 	}
-	return endpoint.Response{}, h.Registrations.SetMaintenance(serviceID, on, r.Query.Get("reason"), duration)
+	return endpoint.Response{}, h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration)
 }
 
 // agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
@@ -243,7 +243,7 @@ func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
 	if err := h.authorizeInstanceWrite(r, service); err != nil {
 		return endpoint.Response{}, err
 	}
-	wait, err := h.Registrations.Drain(service, r.Query.Get("reason"))
+	wait, err := h.Registrations.Drain(r.Author(), service, r.Query.Get("reason"))
 	if err != nil {
 		return endpoint.Response{}, err
 	}

@@ -126,6 +126,9 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, r *http.Request, rt *Route,
 		}
 	}
 	res, err = m.Handler(req)
+	if err == nil && !res.forwarded {
+		d.logChange(req)
+	}
 	if req.auth.enforced && res.Blocked && res.Handler != nil && !res.forwarded && req.isRead() {
 		res.Handler = whileAuthorized(req, res.Handler)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/command"
 )
 
 // Headers between agents. Released versions send and read them, so their names and values are fixed.
@@ -230,6 +231,7 @@ func (d *Dispatcher) forward(req *Request, to hop, next http.Handler) Response {
 		r.Header.Set(hopHeader, strconv.Itoa(int(to)))
 		d.setTranslateHeader(req, r.Header)
 		d.forwardToken(req, r)
+		r.Header.Set(command.AuthorHeader, string(req.Author().Encode()))
 		switch {
 		case req.Body != nil: // already read for a handler
 			r.Body = io.NopCloser(bytes.NewReader(req.Body))

@@ -190,6 +190,19 @@ func (d *Dispatcher) waitFreshFor(ctx context.Context, opts ReadOptions) (QueryM
 	return QueryMeta{Freshness: fresh, Mode: opts.Mode}, err
 }
 
+// catchUpTimeout limits the wait of CatchUp.
+const catchUpTimeout = time.Second
+
+// CatchUp waits briefly until the local state has all committed writes, unless the request has ?stale. It is for reads
+// that must work without a leader, and whose response says how current it is.
+func (r *Request) CatchUp() {
+	if !r.Has("stale") {
+		ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
+		defer cancel()
+		_, _ = r.d.Consensus.Read(ctx, catalog.Default)
+	}
+}
+
 // UnfilteredSnapshot returns the whole state, regardless of the caller's permissions.
 func (r *Request) UnfilteredSnapshot() *state.Snapshot { return r.d.State.Snapshot() }
 
@@ -322,5 +335,6 @@ func (r *Request) ApplyAuthorized(c command.Command) (command.Result, error) {
 	if r.auth.enforced {
 		ctx = acl.WithSecret(ctx, r.auth.secret)
 	}
+	r.recorded = true
 	return r.d.Consensus.Apply(ctx, c)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/pkg/decode"
 )
 
@@ -37,6 +38,7 @@ type Request struct {
 	route      string // the route's template
 	permission Permission
 	auth       authState
+	recorded   bool      // its change reaches the timeline
 	cached     bool      // see wantsCached
 	waitEnd    time.Time // when a blocking query times out; zero until it has waited
 }
@@ -53,9 +55,10 @@ func (d *Dispatcher) newRequest(w http.ResponseWriter, r *http.Request, args map
 // ClearWriteDeadline must be called before a handler blocks or streams.
 func (r *Request) ClearWriteDeadline() { _ = r.control.SetWriteDeadline(time.Time{}) }
 
-// WithHoldTimeout returns the request's context, limited to the time that it may wait for a leader and a quorum.
+// WithHoldTimeout returns the request's context, limited to the time that it may wait for a leader and a quorum. The
+// commands that are committed with it name the request's author.
 func (r *Request) WithHoldTimeout() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(r.Context(), r.d.holdTimeout())
+	return context.WithTimeout(command.WithAuthor(r.Context(), r.Author()), r.d.holdTimeout())
 }
 
 func (r *Request) isRead() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

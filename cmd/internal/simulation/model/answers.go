@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // Home is the datacenter of external instances, keys and dynamic records.
@@ -130,12 +131,23 @@ func (s state) record(q Question) string {
 
 // Expect returns what an agent may answer.
 func (w *World) Expect(agent string, q Question) Expectation {
-	return w.expect(w.viewOf(agent, q.Datacenter), w.hosts[agent].Settings, q)
+	return w.expect(w.viewOf(agent, q.Datacenter), w.hosts[agent].Settings, w.guards[q.Service], q)
 }
 
 // ExpectInZone returns what a server's zone transfer may hold. It has no limit and no preference.
 func (w *World) ExpectInZone(server string, q Question) Expectation {
-	return w.expect(w.viewOf(server, q.Datacenter), Settings{OnlyPassing: w.hosts[server].OnlyPassing}, q)
+	return w.expect(w.viewOf(server, q.Datacenter), Settings{OnlyPassing: w.hosts[server].OnlyPassing}, w.guards[q.Service], q)
+}
+
+// ExpectHealthy returns the instances that a current catalog of the home datacenter calls healthy, as "PORT ADDRESS".
+func (w *World) ExpectHealthy(service string) Expectation {
+	e := w.expect(current, Settings{}, "", Question{Datacenter: Home, Service: service, Type: "SRV"})
+	for _, records := range [][]string{e.Must, e.May} {
+		for i, r := range records {
+			records[i] = strings.SplitN(r, " ", 3)[2]
+		}
+	}
+	return Expectation{Must: e.Must, May: e.May}
 }
 
 // viewOf returns how old an agent's copy of a datacenter may be.
@@ -160,7 +172,7 @@ func (w *World) allCurrent() bool {
 // MayFail reports whether an agent may lack a copy of a datacenter, and answer SERVFAIL.
 func (w *World) MayFail(agent, dc string) bool { return w.viewOf(agent, dc) == stale }
 
-func (w *World) expect(in view, at Settings, q Question) Expectation {
+func (w *World) expect(in view, at Settings, guard Guard, q Question) Expectation {
 	instances := w.states(q.Datacenter, in)
 	healthy := func(s state) bool { return s.status == Passing || s.status == Warning && !at.OnlyPassing }
 	serves := func(s state) bool {
@@ -169,7 +181,7 @@ func (w *World) expect(in view, at Settings, q Question) Expectation {
 	// An instance must be answered if surely says so in all its states, and may be if possibly does in one.
 	surely, possibly := healthy, healthy
 	anyState := func(state) bool { return true }
-	switch w.guards[q.Service] {
+	switch guard {
 	case Brake:
 		possibly = anyState
 	case AnswerAll:
@@ -186,7 +198,7 @@ func (w *World) expect(in view, at Settings, q Question) Expectation {
 		nearer := func(s, far state) bool {
 			return s.record(q) != "" && distance(s) < distance(far) && s.Priority == far.Priority
 		}
-		sure, possible, guarded := surely, possibly, w.guards[q.Service] != ""
+		sure, possible, guarded := surely, possibly, guard != ""
 		surely = func(far state) bool {
 			return sure(far) && !oneSometimes(instances, func(s state) bool { return nearer(s, far) && (s.status == Passing || guarded) })
 		}

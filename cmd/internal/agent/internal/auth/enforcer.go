@@ -159,7 +159,14 @@ func (x *Enforcer) RPCAccess() *rpc.Access {
 	if x == nil {
 		return nil
 	}
-	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, NodeName: x.nodeName}
+	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, Accessor: x.accessor, NodeName: x.nodeName}
+}
+
+// accessor returns the accessor of the token in ctx, or "" if the token is unknown.
+func (x *Enforcer) accessor(ctx context.Context) string {
+	secret, _ := acl.SecretIn(ctx)
+	who, _ := x.Resolve(x.snapshot().ACL(), secret, time.Now()) // Permit reports an unknown token
+	return who.AccessorID
 }
 
 // ResolveExpanded returns the caller for a token that a server has resolved.

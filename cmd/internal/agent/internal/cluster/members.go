@@ -69,6 +69,16 @@ func (n *Node) MemberByID(id string) *gossip.Member {
 	return leader.Holders(n.LAN.Members())[catalog.Fold(id)]
 }
 
+// ServerNamed returns the name of the server with an RPC address, or "" if gossip knows none.
+func (n *Node) ServerNamed(addr string) (name string) {
+	for _, m := range n.LAN.Members() {
+		if m.Server && m.RPC.String() == addr && (name == "" || isAlive(m)) {
+			name = m.Name
+		}
+	}
+	return name
+}
+
 // ServerAddr returns the RPC address of a server, or "" if gossip does not consider it alive.
 func (n *Node) ServerAddr(id string) string {
 	m, known := n.LAN.MemberByID(id)

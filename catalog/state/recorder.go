@@ -1,0 +1,121 @@
+package state
+
+import (
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/dynamic"
+	"muster/catalog/enrolment"
+	"muster/catalog/zonekeys"
+)
+
+// A Recorder sees every change of a state before it is published. Its methods run in the goroutine that applies
+// commands, so they must not block. Their arguments are valid only during the call, and must not be watched.
+type Recorder interface {
+	// Applied reports what one log entry wrote, and the rows after it.
+	Applied(entry *LogEntry, wrote *Writes, now *Snapshot)
+	// Replaced reports that rows were loaded that do not derive from the former ones.
+	Replaced(was, now *Snapshot)
+}
+
+// Record sets the state's recorder. Call it before the first change.
+func (s *State) Record(r Recorder) { s.recorder = r }
+
+// Write is one change of a row. Old is nil for a new row, and New for a removed one.
+type Write[T any] struct{ Old, New *T }
+
+// Changed reports whether the row was written.
+func (w Write[T]) Changed() bool { return w.Old != w.New }
+
+// Row returns the new row, or the removed one.
+func (w Write[T]) Row() *T {
+	if w.New != nil {
+		return w.New
+	}
+	return w.Old
+}
+
+// Writes lists changed rows in the order of their changes. A row can appear several times.
+type Writes struct {
+	Nodes       []Write[catalog.Node]
+	Instances   []Write[catalog.Instance]
+	Checks      []Write[catalog.Check]
+	Brakes      []Write[catalog.Brake]
+	Keys        []Write[catalog.Pair]
+	Queries     []Write[catalog.PreparedQuery]
+	Records     []Write[dynamic.Record]
+	TSIGKeys    []Write[dynamic.Key]
+	Invitations []Write[enrolment.Invitation]
+	Hosts       []Write[enrolment.Host]
+
+	Autopilot   Write[catalog.Autopilot]
+	Datacenters Write[catalog.Datacenters]
+	ZoneKeys    Write[zonekeys.Set]
+	Trust       Write[enrolment.Trust]
+	ACL         struct{ Old, New acl.Tables }
+}
+
+// begin starts the list of a log entry.
+func (w *Writes) begin(t *tables) {
+	w.Autopilot.Old, w.Datacenters.Old, w.ZoneKeys.Old, w.Trust.Old, w.ACL.Old = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
+}
+
+func (w *Writes) end(t *tables) {
+	w.Autopilot.New, w.Datacenters.New, w.ZoneKeys.New, w.Trust.New, w.ACL.New = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
+}
+
+// noteWrite adds a change to the list for its kind of row, if there is one. w may be nil.
+func noteWrite[T any](w *Writes, old, row *T) {
+	if w == nil {
+		return
+	}
+	switch write := any(Write[T]{old, row}).(type) {
+	case Write[catalog.Node]:
+		w.Nodes = append(w.Nodes, write)
+	case Write[catalog.Instance]:
+		w.Instances = append(w.Instances, write)
+	case Write[catalog.Check]:
+		w.Checks = append(w.Checks, write)
+	case Write[catalog.Brake]:
+		w.Brakes = append(w.Brakes, write)
+	case Write[catalog.Pair]:
+		w.Keys = append(w.Keys, write)
+	case Write[catalog.PreparedQuery]:
+		w.Queries = append(w.Queries, write)
+	case Write[dynamic.Record]:
+		w.Records = append(w.Records, write)
+	case Write[dynamic.Key]:
+		w.TSIGKeys = append(w.TSIGKeys, write)
+	case Write[enrolment.Invitation]:
+		w.Invitations = append(w.Invitations, write)
+	case Write[enrolment.Host]:
+		w.Hosts = append(w.Hosts, write)
+	}
+}
+
+// DiffDiscovery returns the writes of nodes, instances, checks and brakes that lead from one snapshot to another.
+func DiffDiscovery(was, now *Snapshot) *Writes {
+	return &Writes{
+		Nodes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Node] { return &s.nodes },
+			func(s *Snapshot, n *catalog.Node) *catalog.Node { return s.node(n.Name) }, (*catalog.Node).SameAs),
+		Instances: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Instance] { return &s.instances },
+			func(s *Snapshot, i *catalog.Instance) *catalog.Instance { return s.instance(i.Node, i.ID) }, (*catalog.Instance).SameAs),
+		Checks: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Check] { return &s.checks },
+			func(s *Snapshot, c *catalog.Check) *catalog.Check { return s.check(c.Node, c.ID) }, (*catalog.Check).SameAs),
+		Brakes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Brake] { return &s.brakes },
+			func(s *Snapshot, b *catalog.Brake) *catalog.Brake { return s.brake(b.Service) }, func(a, b *catalog.Brake) bool { return *a == *b }),
+	}
+}
+
+func diffRows[T any](was, now *Snapshot, tableOf func(*Snapshot) anyTable[T], find func(*Snapshot, *T) *T, same func(a, b *T) bool) (writes []Write[T]) {
+	for old := range tableOf(was).all() {
+		if find(now, old) == nil {
+			writes = append(writes, Write[T]{Old: old})
+		}
+	}
+	for row := range tableOf(now).all() {
+		if old := find(was, row); old == nil || !same(old, row) {
+			writes = append(writes, Write[T]{old, row})
+		}
+	}
+	return writes
+}

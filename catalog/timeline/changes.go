@@ -1,0 +1,243 @@
+package timeline
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/dynamic"
+	"muster/catalog/state"
+)
+
+// changes derives the events of everything but health. They hold names, and never a secret or a key's value.
+func (d *deriver) changes(w *state.Writes) {
+	d.keys(w.Keys)
+	if w.ACL.Old != w.ACL.New {
+		d.acl(w.ACL.Old, w.ACL.New)
+	}
+	d.records(w.Records)
+	for _, q := range w.Queries {
+		// The ID of a query is a secret.
+		d.change(api.HistoryQuery, actionOf(q), q.Row().Name, "")
+	}
+	for _, k := range w.TSIGKeys {
+		d.change(api.HistorySetting, actionOf(k), "DNS key "+k.Row().Name, "")
+	}
+	for _, i := range w.Invitations {
+		switch row := i.Row(); {
+		case i.Old == nil:
+			d.change(api.HistoryEnrolment, api.ActionCreated, "invitation "+row.ID, "for the role "+string(row.Role))
+		case row.Revoked && !i.Old.Revoked:
+			d.change(api.HistoryEnrolment, api.ActionChanged, "invitation "+row.ID, "revoked")
+		}
+	}
+	for _, h := range w.Hosts {
+		detail := "enrolled as " + string(h.Row().Role)
+		if h.Row().Revoked {
+			detail = "revoked"
+		}
+		d.change(api.HistoryEnrolment, actionOf(h), "host "+h.Row().Node, detail)
+	}
+	if w.Trust.Changed() {
+		d.change(api.HistorySetting, actionOf(w.Trust), "CA", "")
+	}
+	if keys := w.ZoneKeys; keys.Changed() {
+		var states []string
+		if keys.New != nil {
+			for _, k := range keys.New.Keys {
+				states = append(states, fmt.Sprintf("key %d is %s", k.Tag(), k.State))
+			}
+		}
+		d.change(api.HistorySetting, actionOf(keys), "DNSSEC keys", strings.Join(states, ", "))
+	}
+	if a := w.Autopilot.New; w.Autopilot.Changed() {
+		d.change(api.HistorySetting, api.ActionChanged, "autopilot", fmt.Sprintf(
+			"cleanup_dead_servers %t, last_contact_threshold %v, max_trailing_logs %d, min_quorum %d, server_stabilization_time %v",
+			a.CleanupDeadServers, a.LastContactThreshold, a.MaxTrailingLogs, a.MinQuorum, a.ServerStabilizationTime))
+	}
+	if w.Datacenters.Changed() {
+		if was, is := describeDatacenters(w.Datacenters.Old), describeDatacenters(w.Datacenters.New); was != is {
+			d.change(api.HistorySetting, api.ActionChanged, "datacenters", is)
+		}
+	}
+}
+
+func (d *deriver) change(kind api.HistoryKind, action api.HistoryAction, name, detail string) {
+	d.add(api.HistoryEvent{Kind: kind, Action: action, Name: name, Detail: catalog.FirstLine(detail), By: d.by()})
+}
+
+func actionOf[T any](w state.Write[T]) api.HistoryAction {
+	switch {
+	case w.Old == nil:
+		return api.ActionCreated
+	case w.New == nil:
+		return api.ActionDeleted
+	}
+	return api.ActionChanged
+}
+
+// describeDatacenters ignores the order of the list, which follows the round-trip times.
+func describeDatacenters(list *catalog.Datacenters) string {
+	list = cmp.Or(list, &catalog.Datacenters{})
+	var names, stopped []string
+	for _, dc := range list.Known {
+		names = append(names, dc.Name)
+	}
+	slices.Sort(names)
+	for _, s := range list.Stopped {
+		stopped = append(stopped, fmt.Sprintf("no failover to %s: %q", s.Datacenter, s.Reason))
+	}
+	return join("others: "+cmp.Or(strings.Join(names, " "), "none"), join(stopped...))
+}
+
+// keys derives one event for each recursive delete, and one for each other write.
+func (d *deriver) keys(writes []state.Write[catalog.Pair]) {
+	if len(writes) == 0 {
+		return
+	}
+	trees := deletedTrees(d.command)
+	for len(writes) > 0 {
+		w := writes[0]
+		e := api.HistoryEvent{Time: d.time, Index: d.now.Index, Kind: api.HistoryKey, Action: actionOf(w), Name: w.Row().Key, By: d.by()}
+		if i := slices.IndexFunc(trees, func(prefix string) bool { return deletes(w, prefix) }); i >= 0 {
+			e.Name, e.Prefix, e.Detail = trees[i], true, "recursively"
+			for len(writes) > 0 && deletes(writes[0], e.Name) {
+				e.Count, writes = e.Count+1, writes[1:]
+			}
+			d.add(e)
+			continue
+		}
+		writes = writes[1:]
+		if held := w.Old != nil && w.Old.Session != ""; !held && w.Row().Session != "" {
+			e.Action = api.ActionLocked
+		} else if held && w.New != nil && w.New.Session == "" {
+			e.Action = api.ActionUnlocked
+		}
+		if w.Old != nil && w.Old.Session != "" && !writesKeys(d.command) {
+			e.Detail = "its session ended"
+		}
+		d.queue.addKey(e)
+	}
+}
+
+func deletes(w state.Write[catalog.Pair], prefix string) bool {
+	return w.New == nil && strings.HasPrefix(w.Old.Key, prefix)
+}
+
+// deletedTrees returns the prefixes that a command deletes recursively.
+func deletedTrees(c command.Command) (prefixes []string) {
+	for _, part := range command.Parts(c) {
+		switch part := part.(type) {
+		case *command.DeleteKey:
+			if part.Tree {
+				prefixes = append(prefixes, string(part.Key))
+			}
+		case *command.Txn:
+			for _, op := range part.Ops {
+				if op.KV != nil && op.KV.Verb == "delete-tree" {
+					prefixes = append(prefixes, string(op.KV.Key))
+				}
+			}
+		}
+	}
+	return prefixes
+}
+
+func writesKeys(c command.Command) bool {
+	return slices.ContainsFunc(command.Parts(c), func(part command.Command) bool {
+		switch part.(type) {
+		case *command.SetKey, *command.DeleteKey, *command.Txn:
+			return true
+		}
+		return false
+	})
+}
+
+// acl derives the events of tokens, policies and roles. A changed row is both removed and added.
+func (d *deriver) acl(was, now acl.Tables) {
+	var removed, added []aclChange
+	now.Diff(was, func(r acl.Row) { removed = append(removed, describeACL(r, was)) }, func(r acl.Row) { added = append(added, describeACL(r, now)) })
+	for _, c := range removed {
+		if !slices.ContainsFunc(added, c.sameRow) {
+			d.change(c.kind, api.ActionDeleted, c.name, c.detail)
+		}
+	}
+	for _, c := range added {
+		action := api.ActionCreated
+		if slices.ContainsFunc(removed, c.sameRow) {
+			action = api.ActionChanged
+		}
+		d.change(c.kind, action, c.name, c.detail)
+	}
+}
+
+type aclChange struct {
+	kind             api.HistoryKind
+	id, name, detail string
+}
+
+func (c aclChange) sameRow(o aclChange) bool { return c.kind == o.kind && c.id == o.id }
+
+func describeACL(row acl.Row, in acl.Tables) aclChange {
+	switch r := row.(type) {
+	case *acl.Token:
+		grants := describeGrants(&r.Grants, in)
+		for _, link := range r.Roles {
+			role, _ := in.Role(link.ID)
+			grants = append(grants, "role "+cmp.Or(role.Name, link.ID))
+		}
+		if r.Description != "" {
+			grants = append(grants, fmt.Sprintf("described as %q", r.Description))
+		}
+		return aclChange{api.HistoryToken, r.AccessorID, r.AccessorID, strings.Join(grants, ", ")}
+	case *acl.Role:
+		return aclChange{api.HistoryRole, r.ID, r.Name, strings.Join(describeGrants(&r.Grants, in), ", ")}
+	}
+	p := row.(*acl.Policy)
+	return aclChange{api.HistoryPolicy, p.ID, p.Name, ""}
+}
+
+func describeGrants(g *acl.Grants, in acl.Tables) (grants []string) {
+	for _, link := range g.Policies {
+		policy, _ := in.Policy(link.ID)
+		grants = append(grants, "policy "+cmp.Or(policy.Name, link.ID))
+	}
+	for _, id := range g.ServiceIdentities {
+		grants = append(grants, "service "+id.ServiceName)
+	}
+	for _, id := range g.NodeIdentities {
+		grants = append(grants, "node "+id.NodeName)
+	}
+	for _, t := range g.TemplatedPolicies {
+		grants = append(grants, "template "+t.TemplateName)
+	}
+	return grants
+}
+
+// records derives the events of dynamic DNS records. A write that only renews a record's lifetime is none.
+func (d *deriver) records(writes []state.Write[dynamic.Record]) {
+	if len(writes) == 0 {
+		return
+	}
+	by := d.by()
+	if update, is := command.Parts(d.command)[0].(*command.ChangeRecords); is {
+		by = &api.HistoryAuthor{Key: update.Key}
+	}
+	for _, w := range writes {
+		if w.Old != nil && w.New != nil && w.Old.TTL == w.New.TTL && bytes.Equal(w.Old.Data, w.New.Data) {
+			continue
+		}
+		rtype, data := d.recordText(w.Row())
+		e := api.HistoryEvent{Kind: api.HistoryRecord, Action: actionOf(w), Name: w.Row().Owner.String(), Detail: catalog.FirstLine(rtype + " " + data), By: by}
+		if by == nil && w.New == nil && w.Old.Lifetime > 0 {
+			e.Detail = join(e.Detail, "its lifetime ended")
+		}
+		d.add(e)
+	}
+}

@@ -1,0 +1,197 @@
+package timeline
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/dynamic"
+)
+
+const (
+	tokenID  = "11111111-1111-4111-8111-111111111111"
+	secretID = "5ec5ec5e-1111-4111-8111-111111111111"
+)
+
+func TestEvents(t *testing.T) {
+	braking := func(on, id string) command.Command {
+		r := register(on, id)
+		r.Instance.Guard = &catalog.Guard{BrakePercent: 50}
+		return r
+	}
+	moved := register("n1", "web-1")
+	moved.Instance.Name = "api"
+	record := dynamic.Record{ID: dynamic.ID{Owner: dynamic.MakeName([]string{"a"}, false), Type: 16, Data: []byte("\x02hi")}, TTL: 5, Key: "acme", Written: time.Unix(9, 0)}
+	session := catalog.Session{ID: secretID, Node: "n1", Behavior: "delete"}
+	for _, tt := range []struct {
+		name     string
+		by       *command.Author
+		commands []command.Command
+		want     string
+	}{
+		{"an outage", agent, []command.Command{
+			status("n1", "web-1", catalog.Critical, "refused\nsecond line"), status("n1", "web-1", catalog.Critical, "other output"),
+			maintain("n2", "web-2", "kernel"), status("n1", "web-1", catalog.Warning, "slow"), status("n1", "web-1", catalog.Passing, ""),
+			&command.Deregister{Node: "n2", CheckID: catalog.ServiceMaintenancePrefix + "web-2"},
+		}, `
+			instance web n1 web-1: left DNS | check "web-1" critical: refused
+			instance web n2 web-2: left DNS | maintenance "kernel" | by n1
+			service web: no healthy instance for 1s
+			instance web n1 web-1: entered DNS | check "web-1" warning: slow
+			instance web n1 web-1: changed | check "web-1" passing
+			instance web n2 web-2: entered DNS | maintenance ended | by n1`},
+		{"a node fails and goes", nil, []command.Command{
+			addCheck("n1", catalog.Check{ID: catalog.SerfHealth, Status: catalog.Critical, Output: "not live"}), &command.Deregister{Node: "n1"},
+		}, `
+			node n1: failed | node check "serfHealth" critical: not live
+			instance web n1 web-1: left DNS | node check "serfHealth" critical: not live
+			node n1: deregistered
+			instance web n1 web-1: deregistered | with its node`},
+		{"edits", deploy, []command.Command{
+			register("n1", "web-1"), register("n1", "web-1", "v2"), &command.Deregister{Node: "n1", CheckID: "web-1"}, moved,
+			&command.Register{Node: catalog.Node{Name: "n2", Address: "10.9.9.9"}}, &command.Deregister{Node: "n2", ServiceID: "web-2"},
+		}, `
+			instance web n1 web-1: changed | now 10.0.0.1:80, tags v2 | by d1
+			instance web n1 web-1: changed | check "web-1" removed | by d1
+			instance web n1 web-1: deregistered | by d1
+			instance api n1 web-1: registered | 10.0.0.1:80 | by d1
+			node n2: changed | now 10.9.9.9 | by d1
+			instance web n2 web-2: changed | now 10.9.9.9:80 | by d1
+			instance web n2 web-2: deregistered | by d1
+			service web: no healthy instance | none is registered`},
+		{"a brake", agent, []command.Command{
+			braking("n1", "web-1"), braking("n2", "web-2"), status("n1", "web-1", catalog.Critical, ""), status("n2", "web-2", catalog.Critical, ""), &command.LiftBrake{Service: "web"},
+		}, `
+			instance web n1 web-1: changed | new settings | by n1
+			instance web n2 web-2: changed | new settings | by n1
+			instance web n1 web-1: left DNS | check "web-1" critical
+			instance web n2 web-2: failed | check "web-2" critical; the brake keeps it in DNS
+			service web: no healthy instance
+			brake web: engaged | 2 of 2 instances failed, and stay in DNS
+			brake web: lifted | by n1`},
+		{"keys", deploy, []command.Command{
+			set("app/a", "5ec5"), set("app/a", "5ec5"), set("app/a", "2"), set("app/a", "3"), set("app/b\tc", "1"), &command.DeleteKey{Key: []byte("app/"), Tree: true},
+			&command.DeleteKey{Key: []byte("none")},
+			&command.Txn{Ops: []command.TxnOp{{KV: &command.TxnKV{Verb: "set", Key: []byte("undone")}}, {KV: &command.TxnKV{Verb: "get", Key: []byte("none")}}}},
+		}, `
+			key app/a: created | by d1
+			key app/a: changed x2 | by d1
+			key app/b c: created | by d1
+			key app/*: deleted x2 | recursively | by d1`},
+		{"a lock", deploy, []command.Command{
+			&command.CreateSession{Session: session}, &command.SetKey{Key: []byte("l"), Acquire: secretID}, &command.DestroySession{ID: secretID},
+		}, `
+			key l: locked | by d1
+			key l: deleted | its session ended | by d1`},
+		{"tokens", &command.Author{Accessor: tokenID}, []command.Command{
+			&command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID, Description: "deploy", Grants: acl.Grants{Policies: []acl.Link{{ID: acl.GlobalManagementID}}}}}},
+			&command.ChangeACL{Change: acl.Change{Update: true, SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID, Description: "ci"}}},
+			&command.ChangeACL{Change: acl.Change{DeleteToken: tokenID}},
+		}, `
+			token ` + tokenID + `: created | policy global-management, described as "deploy" | by deploy
+			token ` + tokenID + `: changed | described as "ci" | by deploy
+			token ` + tokenID + `: deleted | described as "ci" | by deploy`},
+		{"records and settings", deploy, []command.Command{
+			&command.SetTSIGKey{Key: dynamic.Key{Name: "acme", Algorithm: "hmac-sha256", Secret: []byte("5ec5ec5ec5ec5ec5ec5ec5ec5ec5ec5e"), Transfer: true}},
+			&command.ChangeRecords{Put: []dynamic.Record{record}, Key: "acme", Checked: true}, &command.ChangeRecords{Put: []dynamic.Record{record}, Key: "acme", Checked: true},
+			&command.SetDatacenters{Known: []catalog.Datacenter{{Name: "dc2"}}}, &command.SetFailover{Datacenter: "dc2", Stopped: true, Reason: "move"},
+			&command.SetPreparedQuery{Query: catalog.PreparedQuery{ID: secretID, Name: "near", Service: catalog.ServiceQuery{Service: "web"}}},
+		}, `
+			setting DNS key acme: created | by d1
+			record a: created | TXT hi | by acme
+			setting datacenters: changed | others: dc2 | by d1
+			setting datacenters: changed | others: dc2; no failover to dc2: "move" | by d1
+			query near: created | by d1`},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newServer(t, t.TempDir())
+				s.commit(nil, &command.SetLevel{Level: catalog.Level}, register("n1", "web-1"), register("n2", "web-2"))
+				since := time.Now().Add(time.Second)
+				for _, c := range tt.commands {
+					s.commit(tt.by, c)
+				}
+				s.expect(Query{Since: since}, nil, tt.want)
+				stored, err := os.ReadFile(filepath.Join(s.dir, fileName))
+				if all := string(stored) + s.lines.String(); err != nil || strings.Contains(all, "5ec5e") || strings.Contains(all, `5ec5"`) || strings.Contains(all, "NWVj") {
+					t.Errorf("a secret is stored or logged: %v\n%s", err, all)
+				}
+			})
+		})
+	}
+}
+
+func TestChangesAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		s.commit(nil, register("n1", "web-1"), set("a/1", "x"))
+		s.commit(agent, status("n1", "web-1", catalog.Warning, ""))
+		s.commit(deploy, maintain("n1", "web-1", "kernel"), &command.DeleteKey{Tree: true})
+		s.Sync()
+		want := unindent(`
+			msg=change kind=instance action="left DNS" service=web node=n1 name=web-1 detail="maintenance \"kernel\"" accessor=d1 address=10.0.0.8 agent=n1 index=4
+			msg=change kind=key action=deleted prefix="" detail=recursively accessor=d1 address=10.0.0.8 agent=n1 count=1 index=5`)
+		if got := strings.TrimSpace(s.lines.String()); got != want {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
+	})
+}
+
+func TestBulkWritesShareAnEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		for i := range 1000 {
+			s.commit(deploy, set(fmt.Sprintf("import/%03d", i), ""))
+		}
+		s.commit(agent, set("other", ""))
+		events := s.events(Query{}, nil)
+		want := "key import/099: created | by d1\nkey import/*: created x900 | too many writes to list | by d1\nkey other: created | by n1"
+		if got := describe(events[99:]); got != want {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
+	})
+}
+
+func TestQueries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, start := newServer(t, ""), time.Now()
+		s.commit(deploy, &command.SetLevel{Level: catalog.Level}, register("n1", "web-1"), register("n2", "db-1"), set("app/web/a", ""), set("app/db/a", ""))
+		s.commit(agent, status("n1", "web-1", catalog.Critical, ""))
+		s.commit(deploy, &command.DeleteKey{Key: []byte("app/"), Tree: true}, &command.SetAutopilot{Config: catalog.DefaultAutopilot()})
+		s.commit(deploy, &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID}}})
+		s.LeaderIs("n2")
+		s.commit(agent, status("n1", "web-1", catalog.Passing, ""))
+		at := func(second time.Duration) time.Time { return start.Add(second * time.Second) }
+		for _, tt := range []struct {
+			query       Query
+			rules, want string
+		}{
+			{Query{Service: "WEB", Since: at(3), Until: at(4)}, "", "service web: no healthy instance for 3s"},
+			{Query{Node: "N2"}, "", "node n2: registered | 10.0.0.2 | by d1\ninstance db n2 db-1: registered | 10.0.0.2:80 | by d1\nleader n2: elected"},
+			{Query{Key: new("app/")}, "", "key app/web/a: created | by d1\nkey app/db/a: created | by d1\nkey app/*: deleted x2 | recursively | by d1"},
+			{Query{Key: new("app/web/")}, `key_prefix "app/web/" { policy = "write" }`, "key app/web/a: created | by d1\nkey app/web/*: deleted | recursively; as part of a wider prefix | by d1"},
+			{Query{Key: new("app/db/")}, `key_prefix "app/web/" { policy = "write" }`, ""},
+			{Query{}, `key_prefix "app/" { policy = "read" } key_prefix "app/db/" { policy = "deny" }`, "key app/web/a: created\nkey app/*: deleted | recursively"},
+			{Query{}, `service "db" { policy = "read" }`, ""},
+			{Query{}, `service "db" { policy = "write" } node "n2" { policy = "read" }`, "node n2: registered | 10.0.0.2\ninstance db n2 db-1: registered | 10.0.0.2:80 | by d1\nleader n2: elected"},
+			{Query{}, `acl = "read"`, "token " + tokenID + ": created | by d1"},
+			{Query{Since: at(4)}, `operator = "write"`, ""},
+		} {
+			reader := &Reader{}
+			if tt.rules != "" {
+				reader = readerWith(t, tt.rules)
+			}
+			s.expect(tt.query, reader, tt.want)
+			if tt.rules != "" && tt.query.Key == nil && !reader.Filtered {
+				t.Errorf("%s: the reader is not told that events are withheld", tt.rules)
+			}
+		}
+	})
+}

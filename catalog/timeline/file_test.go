@@ -1,0 +1,228 @@
+package timeline
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/state"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each kind of noise writes several times the limit, and pushes out only its own events.
+func TestNoiseKeepsTheRest(t *testing.T) {
+	for name, tt := range map[string]struct {
+		noise func(i int) command.Command
+		gap   string
+	}{
+		"a flapping check": {func(i int) command.Command {
+			return status("n1", "web-1", []catalog.Status{catalog.Critical, catalog.Passing}[i%2], "")
+		}, "instance web n1 web-1: gap"},
+		"a busy key":             {func(i int) command.Command { return set("app/busy", fmt.Sprint(i)) }, "key app/busy: gap"},
+		"new keys":               {func(i int) command.Command { return set(fmt.Sprint("jobs/", i), "") }, "key jobs/*: gap"},
+		"short-lived containers": {func(i int) command.Command { return register("n1", fmt.Sprint("job-", i)) }, "instance job: gap"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newServer(t, "")
+				s.cfg.MaxBytes = 64 << 10
+				s.commit(deploy, register("n1", "web-1"), register("n2", "web-2"), register("n2", "db-1"), set("app/quiet", ""))
+				quiet := slices.DeleteFunc(s.events(Query{}, nil), func(e api.HistoryEvent) bool { return e.Name == "web-1" })
+				for i := range 600 {
+					s.commit(agent, tt.noise(i))
+					s.flush()
+					if must(t, s.trim()); s.file.len() > int64(s.cfg.MaxBytes) {
+						t.Fatalf("the file has %d bytes", s.file.len())
+					}
+				}
+				for _, limit := range []int{10_000, 20} {
+					events := s.events(Query{Limit: limit}, nil)
+					got := describe(events)
+					for _, want := range append(strings.Split(describe(quiet), "\n"), tt.gap) {
+						if !strings.Contains(got, want) || len(events) > limit+1 || events[len(events)-1].Index != s.state.Applied() {
+							t.Fatalf("limit %d: want %q and the newest event:\n%s", limit, want, got)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestOldEventsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, t.TempDir())
+		go s.Run(t.Context())
+		s.commit(nil, set("old", ""))
+		time.Sleep(4 * 24 * time.Hour)
+		s.commit(nil, set("new", ""))
+		time.Sleep(4 * 24 * time.Hour)
+		h, err := s.Events(Query{Limit: 9}, &Reader{})
+		stored, _ := os.ReadFile(filepath.Join(s.dir, fileName))
+		if err != nil || describe(h.Events) != "key new: created" || time.Since(h.Begins) != s.cfg.MaxAge || bytes.Contains(stored, []byte("old")) {
+			t.Errorf("%+v, %v\n%s", h, err, stored)
+		}
+	})
+}
+
+func TestDamagedFile(t *testing.T) {
+	const damaged, missed = "cluster: gap | the file of the history is damaged here\n", "cluster: gap | s1 recorded nothing since 2000-01-01T00:00:01Z\n"
+	for name, tt := range map[string]struct {
+		damage func(data []byte) []byte
+		want   string
+	}{
+		"none":              {func(b []byte) []byte { return b }, "key a: created\nkey b: created\n"},
+		"one bit flipped":   {func(b []byte) []byte { b[40] ^= 1; return b }, damaged + "key b: created\n"},
+		"an unfinished end": {func(b []byte) []byte { return append(b, b[:60]...) }, "key a: created\nkey b: created\n"},
+		"cut":               {func(b []byte) []byte { return b[:len(b)-9] }, "key a: created\n" + missed},
+		"zeroed":            {func(b []byte) []byte { return make([]byte, len(b)) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newServer(t, t.TempDir())
+				for _, key := range []string{"a", "b"} {
+					s.commit(nil, set(key, ""))
+					s.flush()
+				}
+				path, saved := filepath.Join(s.dir, fileName), s.state.Snapshot()
+				data, err := os.ReadFile(path)
+				must(t, err)
+				must(t, os.WriteFile(path, tt.damage(data), 0o600))
+				s.open()
+				s.load(saved)
+				s.commit(nil, set("c", ""))
+				s.expect(Query{}, nil, tt.want+"key c: created")
+			})
+		})
+	}
+}
+
+func TestEventsWaitForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, t.TempDir())
+		path := filepath.Join(s.dir, fileName)
+		must(t, os.Mkdir(path, 0o700))
+		s.commit(nil, set("a", ""))
+		s.expect(Query{}, nil, "key a: created")
+		if !strings.Contains(s.lines.String(), "cannot write the history") {
+			t.Errorf("no warning: %s", &s.lines)
+		}
+		must(t, os.Remove(path))
+		s.Sync()
+		s.open()
+		s.expect(Query{}, nil, "key a: created")
+	})
+}
+
+func TestAnotherLogInTheSameDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, t.TempDir())
+		s.commit(nil, set("a", ""), set("b", ""))
+		s.Sync()
+		s.open()
+		s.commit(nil, set("c", ""))
+		s.expect(Query{}, nil, "key a: created\nkey b: created\ncluster: gap | s1 recorded nothing since 2000-01-01T00:00:01Z\nkey c: created")
+	})
+}
+
+func TestRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		s.commit(nil, &command.SetLevel{Level: catalog.Level, Lineage: catalog.NewLineage()}, register("n1", "web-1"))
+		var saved bytes.Buffer
+		must(t, s.state.Snapshot().Persist(&saved))
+		s.commit(nil, register("n1", "web-2"))
+		before := s.state.Snapshot()
+		time.Sleep(time.Hour)
+		must(t, s.state.RestoreAs(&saved, before.Index+1, before.History().Branch(catalog.NewLineage(), 0)))
+		s.expect(Query{Since: time.Now()}, nil, "cluster: restored | a snapshot replaced all data\ninstance web n1 web-2: deregistered")
+		if got, past := s.instancesAt(time.Now().Add(-time.Minute)); !slices.Equal(got, instancesIn(before)) || len(past.Doubts) > 0 {
+			t.Errorf("%q, %q", got, past.Doubts)
+		}
+	})
+}
+
+// A server that lagged and a new one copy what they lack from the one server that has it.
+func TestFill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, lagging, fresh := newServer(t, ""), newServer(t, t.TempDir()), newServer(t, "")
+		leader.commit(deploy, register("n1", "web-1"), register("n1", "web-2"))
+		lagging.state.ApplyAll(leader.log)
+		leader.commit(deploy, maintain("n1", "web-1", "kernel"), set("a", ""))
+		inGap := time.Now()
+		leader.commit(deploy, &command.Deregister{Node: "n1", ServiceID: "web-1"})
+		snapshot := leader.state.Snapshot()
+		leader.commit(deploy, set("b", ""))
+		for _, s := range []*server{lagging, fresh} {
+			s.load(snapshot)
+			s.state.ApplyAll([]state.LogEntry{leader.log[len(leader.log)-1]})
+		}
+		lagging.expect(Query{Since: inGap}, nil, `
+			cluster: gap | s1 caught up from a snapshot. The next events show only the net changes
+			instance web n1 web-1: deregistered
+			key b: created | by d1`)
+		if _, past := lagging.instancesAt(inGap); len(past.Doubts) != 1 {
+			t.Errorf("doubts: %q", past.Doubts)
+		}
+		servers := map[string]*server{"lagging": lagging, "fresh": fresh, "leader": leader}
+		for own, other := range map[string]string{"lagging": "fresh", "fresh": "lagging"} {
+			go servers[own].Fill(t.Context(), Peers{
+				Addresses: func() []string { return []string{other, "leader"} },
+				Export: func(_ context.Context, from string, after, through uint64) (io.ReadCloser, error) {
+					events, err := servers[from].Export(after, through)
+					return io.NopCloser(bytes.NewReader(events)), err
+				},
+			})
+		}
+		time.Sleep(time.Minute)
+		for _, s := range servers {
+			s.expect(Query{}, nil, describe(leader.events(Query{}, nil)))
+			if _, past := s.instancesAt(inGap); len(past.Doubts)+len(s.spans()) > 0 || past.Instances[0].Status != maintenance {
+				t.Errorf("%+v, missing %v", past, s.spans())
+			}
+		}
+	})
+}
+
+// BenchmarkWrites compares the cost of applying a write without and with a timeline.
+func BenchmarkWrites(b *testing.B) {
+	for _, load := range []string{"keys", "checks"} {
+		for _, recorded := range []bool{false, true} {
+			b.Run(fmt.Sprintf("%s/recorded=%t", load, recorded), func(b *testing.B) {
+				s := newServer(b, b.TempDir())
+				if s.cfg.Leads = func() bool { return false }; !recorded {
+					s.state = state.New()
+				}
+				s.state.ApplyAll([]state.LogEntry{{Index: 1, Command: register("n1", "web-1")}, {Index: 2, Command: register("n2", "web-2")}})
+				by := deploy.Encode()
+				for i := 0; b.Loop(); i++ {
+					c := set(fmt.Sprint("k/", i%10_000), fmt.Sprint(i))
+					if load == "checks" {
+						c = status("n1", "web-1", []catalog.Status{catalog.Critical, catalog.Passing}[i%2], "")
+					}
+					s.state.ApplyAll([]state.LogEntry{{Index: uint64(i + 3), Command: c, Time: time.Now(), Author: by}})
+					if i%8000 == 0 {
+						s.flush()
+					}
+				}
+			})
+		}
+	}
+}

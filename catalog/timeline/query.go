@@ -1,0 +1,299 @@
+package timeline
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+)
+
+// Query selects events. An event must match all fields that are set.
+type Query struct {
+	Service, Node string
+	Key           *string   // a prefix
+	Since, Until  time.Time // zero: no bound
+	Limit         int
+}
+
+// Reader is the caller of a query. Without an authorizer it reads everything.
+type Reader struct {
+	acl.Caller
+	Filtered bool // set if something was withheld
+}
+
+func (r *Reader) may(level acl.Level, resource acl.Resource, name string) bool {
+	return r.Authorizer == nil || r.Decide(resource, name).Allows(level)
+}
+
+// mayTouch reports whether the reader has an access level on the subject of an event.
+func (r *Reader) mayTouch(level acl.Level, e *api.HistoryEvent) bool {
+	if e.Action == api.ActionGap && e.Service+e.Node+e.Name == "" {
+		return true // it names nothing
+	}
+	onNode := e.Node == "" || r.may(acl.Read, acl.Node, e.Node)
+	switch e.Kind {
+	case api.HistoryCluster, api.HistoryLeader:
+		return onNode
+	case api.HistoryInstance, api.HistoryService, api.HistoryBrake:
+		return onNode && r.may(level, acl.Service, e.Service)
+	case api.HistoryNode:
+		return r.may(level, acl.Node, e.Node)
+	case api.HistoryKey:
+		return r.may(level, acl.Key, e.Name)
+	case api.HistoryToken, api.HistoryPolicy, api.HistoryRole, api.HistoryEnrolment:
+		return r.may(level, acl.ACL, "")
+	case api.HistoryQuery:
+		return e.Name != "" && r.may(level, acl.Query, e.Name) || r.may(acl.Write, acl.ACL, "")
+	case api.HistoryRecord, api.HistorySetting:
+		return r.may(level, acl.Operator, "")
+	}
+	return r.may(acl.Write, acl.ACL, "") // a kind of a later release
+}
+
+// admit reports whether the reader may see an event, and removes what it may not see of it. Who made a change is shown
+// to those who may make it too, and to operators.
+func (r *Reader) admit(e *api.HistoryEvent) bool {
+	if !r.mayTouch(acl.Read, e) {
+		r.Filtered = true
+		return false
+	}
+	if e.By != nil && !r.may(acl.Read, acl.ACL, "") {
+		if e.By.Token = ""; !r.mayTouch(acl.Write, e) && !r.may(acl.Read, acl.Operator, "") {
+			e.By, r.Filtered = nil, true
+		}
+	}
+	if e.Prefix && r.Authorizer != nil && !r.DecideBelow(acl.Key, e.Name).Allows(acl.Read) {
+		e.Count = 0 // it includes keys that are hidden
+	}
+	return true
+}
+
+// mayMatch is a quick test for matches, which needs no decoding.
+func (q *Query) mayMatch(l *line, group string) bool {
+	switch {
+	case l.is(api.HistoryCluster):
+		return true
+	case q.Key != nil:
+		return l.is(api.HistoryKey)
+	case q.Service != "":
+		return len(l.scope[1]) == 0 || string(l.scope[1]) == group
+	}
+	return q.Node == "" || l.is(api.HistoryInstance) || l.is(api.HistoryNode) || l.is(api.HistoryLeader)
+}
+
+// matches reports whether the query selects an event. It narrows an event about more keys than those asked for, because
+// the reader may have no rights on the wider prefix.
+func (q *Query) matches(e *api.HistoryEvent) bool {
+	gap := e.Action == api.ActionGap
+	switch {
+	case e.Kind == api.HistoryCluster:
+		return true
+	case q.Key != nil:
+		if e.Prefix && len(e.Name) < len(*q.Key) && strings.HasPrefix(*q.Key, e.Name) {
+			e.Name, e.Count, e.Detail = *q.Key, 0, join(e.Detail, "as part of a wider prefix")
+		}
+		return strings.HasPrefix(e.Name, *q.Key)
+	}
+	ofServices := e.Kind == api.HistoryInstance || e.Kind == api.HistoryService || e.Kind == api.HistoryBrake
+	return (q.Service == "" || ofServices && (catalog.EqualFold(e.Service, q.Service) || gap && e.Service == "")) &&
+		(q.Node == "" || catalog.EqualFold(e.Node, q.Node) || gap && e.Node == "")
+}
+
+// extent returns the times between which the timeline is kept. The caller holds fileMu.
+func (t *Timeline) extent() (begins, ends time.Time) {
+	now := time.Now().UTC()
+	at := t.flush()
+	begins = latest(cmp.Or(at.Begins, now), now.Add(-t.cfg.MaxAge))
+	return begins.Truncate(time.Millisecond), latest(begins, now.Add(-t.cfg.Age())).Truncate(time.Millisecond)
+}
+
+// Events returns the events that a query selects, oldest first. Beyond the limit, gap events replace the older events
+// of the busiest subjects.
+func (t *Timeline) Events(q Query, reader *Reader) (*api.History, error) {
+	t.fileMu.Lock()
+	defer t.fileMu.Unlock()
+	h := &api.History{Server: t.cfg.Server, Events: []api.HistoryEvent{}}
+	h.Begins, h.Ends = t.extent()
+	since, group := latest(q.Since, h.Begins), groupOf(q.Service)
+	ends, err := t.outageEnds(&q, group)
+	if err != nil {
+		return nil, err
+	}
+	read := func(l *line) (e api.HistoryEvent, selected bool, err error) {
+		early, late := l.time.Before(since), !q.Until.IsZero() && l.time.After(q.Until)
+		// An outage counts from before the range, and a gap from after it.
+		if !q.mayMatch(l, group) || early && !l.is(api.HistoryService) || late && !l.isGap() {
+			return e, false, nil
+		}
+		if e, err = l.event(); err != nil || e.Kind == api.HistoryService && e.Action == api.ActionRecovered || late && e.From.After(q.Until) {
+			return e, false, err
+		}
+		if e.Action == api.ActionOutage {
+			e.Until = ends[outage{catalog.Fold(e.Service), e.Index}]
+			early = early && !e.Until.After(since) && (q.Service == "" || !e.Until.IsZero())
+		}
+		return e, !early && q.matches(&e) && reader.admit(&e), nil
+	}
+	err = t.file.thin(thinning{budget: int64(q.Limit), why: "left out to stay within the limit", weigh: func(l *line) (int, error) {
+		if _, selected, err := read(l); !selected {
+			return 0, err
+		}
+		return 1, nil
+	}}, func(l *line) error {
+		e, selected, err := read(l)
+		if selected {
+			h.Events = append(h.Events, e)
+		}
+		return err
+	})
+	return h, err
+}
+
+// outage names an outage by its service and the index of its start.
+type outage struct {
+	service string
+	index   uint64
+}
+
+// outageEnds returns when the outages ended that a query may select.
+func (t *Timeline) outageEnds(q *Query, group string) (map[outage]time.Time, error) {
+	ends, open := map[outage]time.Time{}, map[string]uint64{}
+	return ends, t.file.scan(func(l *line) error {
+		if !l.is(api.HistoryService) || !q.mayMatch(l, group) {
+			return nil
+		}
+		e, err := l.event()
+		service := catalog.Fold(e.Service)
+		if start, is := open[service]; is {
+			ends[outage{service, start}] = e.Time
+			delete(open, service)
+		}
+		if e.Action == api.ActionOutage {
+			open[service] = e.Index
+		}
+		return err
+	})
+}
+
+// maxClockLead is how far a caller's clock may be ahead.
+const maxClockLead = time.Minute
+
+// At returns a service as it was at a moment. It starts from the present, and undoes the events after that moment. The
+// error is Invalid for a moment that the timeline does not reach.
+func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.PastService, error) {
+	t.fileMu.Lock()
+	defer t.fileMu.Unlock()
+	now := t.cfg.Snapshot() // first, so that the file has all events up to it
+	begins, ends := t.extent()
+	switch {
+	case when.Before(begins):
+		return nil, catalog.Errorf(catalog.Invalid, "at: the history of %s begins at %s", t.cfg.Server, begins.Format(time.RFC3339))
+	case time.Until(when) > maxClockLead:
+		return nil, catalog.Errorf(catalog.Invalid, "at: %s is in the future", when.Format(time.RFC3339))
+	}
+	r := rewind{when: when, reader: reader, instances: map[ref]*rewound{}}
+	group := groupOf(service)
+	err := t.file.scan(func(l *line) error {
+		ofService := (l.is(api.HistoryInstance) || l.is(api.HistoryBrake)) && (len(l.scope[1]) == 0 || string(l.scope[1]) == group)
+		if !ofService && !l.is(api.HistoryCluster) && !l.is(api.HistoryLeader) {
+			return nil
+		}
+		e, err := l.event()
+		r.see(&e)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range now.Entries(service) {
+		present := subject{e.Node, e.Instance, e.Checks}.state()
+		r.instance(e.Node.Name, e.Instance.ID).undoTo(&present)
+	}
+	past := &api.PastService{Server: t.cfg.Server, Service: service, At: when.UTC(), Instances: []api.PastInstance{}, Doubts: []string{}}
+	past.Braked = *cmp.Or(r.braked, new(braked(now, service)))
+	for _, at := range slices.SortedFunc(maps.Keys(r.instances), compareRefs) {
+		i := r.instances[at]
+		if i.Status != "" && reader.admit(&api.HistoryEvent{Kind: api.HistoryInstance, Service: service, Node: i.Node}) {
+			past.Instances = append(past.Instances, i.PastInstance)
+		}
+	}
+	if r.leaderless || when.After(ends.Add(time.Second)) {
+		r.doubt(t.cfg.Server + " knew no leader then. Agents also drop failed instances without one, and the history does not show that")
+	}
+	past.Doubts = append(past.Doubts, r.doubts...)
+	return past, nil
+}
+
+// rewind collects what the events say about one moment.
+type rewind struct {
+	when       time.Time
+	reader     *Reader
+	instances  map[ref]*rewound
+	braked     *bool // nil: no later event
+	leaderless bool
+	doubts     []string
+}
+
+// rewound is an instance at that moment. Its Status is empty if it was not registered.
+type rewound struct {
+	api.PastInstance
+	decided bool // the first later event has been seen
+}
+
+// undoTo takes the state before a later event. The first one has the health, and the first that changes the
+// registration has that.
+func (i *rewound) undoTo(was *api.HistoryState) {
+	switch {
+	case was == nil:
+	case !i.decided:
+		i.HistoryState = *was
+	case i.Registration == nil:
+		i.Registration = was.Registration
+	}
+	i.decided = true
+}
+
+func (r *rewind) instance(node, id string) *rewound {
+	at := refTo(node, id)
+	if r.instances[at] == nil {
+		r.instances[at] = &rewound{PastInstance: api.PastInstance{Node: node, ID: id}}
+	}
+	return r.instances[at]
+}
+
+func (r *rewind) doubt(text string) {
+	if !slices.Contains(r.doubts, text) {
+		r.doubts = append(r.doubts, text)
+	}
+}
+
+// see takes the next event.
+func (r *rewind) see(e *api.HistoryEvent) {
+	later := e.Time.After(r.when)
+	switch {
+	case e.Action == api.ActionGap:
+		if !later || e.From.After(r.when) {
+			return
+		}
+		if e.Kind == api.HistoryInstance && e.Name != "" {
+			r.instance(e.Node, e.Name).undoTo(&api.HistoryState{Status: api.StatusUnknown, Why: e.Detail})
+		} else {
+			r.doubt(fmt.Sprintf("the history has a gap until %s: %s", e.Time.Format(time.RFC3339), e.Detail))
+		}
+	case e.Kind == api.HistoryLeader && !later:
+		r.leaderless = e.Action == api.ActionLost
+	case e.Kind == api.HistoryBrake && later && r.braked == nil:
+		r.braked = new(e.Action != api.ActionEngaged)
+	case e.Kind == api.HistoryInstance && later:
+		r.instance(e.Node, e.Name).undoTo(e.Was)
+	case e.Kind == api.HistoryInstance && r.reader.admit(e):
+		i := r.instance(e.Node, e.Name)
+		i.Since, i.By = e.Time, e.By
+	}
+}
