@@ -226,3 +226,30 @@ func BenchmarkWrites(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkFullFile measures what scans a file of the default size: 100 services with 10 flapping instances each.
+func BenchmarkFullFile(b *testing.B) {
+	s := newServer(b, b.TempDir())
+	for i := 0; s.file.len() < int64(s.cfg.MaxBytes); i++ {
+		on, id := fmt.Sprint("n", i%10), fmt.Sprint("s", i/10%100, "-", i%10)
+		c := status(on, id, []catalog.Status{catalog.Passing, catalog.Critical}[i/1000%2], "connection refused")
+		if i < 1000 {
+			c = register(on, id)
+		}
+		if s.state.ApplyAll([]state.LogEntry{{Index: uint64(i + 1), Command: c, Time: time.Now()}}); i%1000 == 0 {
+			s.flush()
+		}
+	}
+	b.Run("open", func(b *testing.B) {
+		for b.Loop() {
+			Open(s.cfg)
+		}
+	})
+	for name, q := range map[string]Query{"one service": {Service: "s1"}, "everything": {}} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				s.events(q, nil)
+			}
+		})
+	}
+}

@@ -74,7 +74,13 @@ func (r *Reader) admit(e *api.HistoryEvent) bool {
 	return true
 }
 
-// mayMatch is a quick test for matches, which needs no decoding.
+// concerns reports whether a line is about a service, given as its group, or is a gap in all services.
+func (l *line) concerns(group string) bool {
+	ofServices := l.is(api.HistoryInstance) || l.is(api.HistoryService) || l.is(api.HistoryBrake)
+	return ofServices && (len(l.scope[1]) == 0 || string(l.scope[1]) == group)
+}
+
+// mayMatch is the part of the selection that needs no decoding.
 func (q *Query) mayMatch(l *line, group string) bool {
 	switch {
 	case l.is(api.HistoryCluster):
@@ -82,15 +88,14 @@ func (q *Query) mayMatch(l *line, group string) bool {
 	case q.Key != nil:
 		return l.is(api.HistoryKey)
 	case q.Service != "":
-		return len(l.scope[1]) == 0 || string(l.scope[1]) == group
+		return l.concerns(group)
 	}
 	return q.Node == "" || l.is(api.HistoryInstance) || l.is(api.HistoryNode) || l.is(api.HistoryLeader)
 }
 
-// matches reports whether the query selects an event. It narrows an event about more keys than those asked for, because
+// matches is the rest of the selection. It narrows an event about more keys than those asked for, because
 // the reader may have no rights on the wider prefix.
 func (q *Query) matches(e *api.HistoryEvent) bool {
-	gap := e.Action == api.ActionGap
 	switch {
 	case e.Kind == api.HistoryCluster:
 		return true
@@ -100,9 +105,7 @@ func (q *Query) matches(e *api.HistoryEvent) bool {
 		}
 		return strings.HasPrefix(e.Name, *q.Key)
 	}
-	ofServices := e.Kind == api.HistoryInstance || e.Kind == api.HistoryService || e.Kind == api.HistoryBrake
-	return (q.Service == "" || ofServices && (catalog.EqualFold(e.Service, q.Service) || gap && e.Service == "")) &&
-		(q.Node == "" || catalog.EqualFold(e.Node, q.Node) || gap && e.Node == "")
+	return q.Node == "" || catalog.EqualFold(e.Node, q.Node) || e.Action == api.ActionGap && e.Node == ""
 }
 
 // extent returns the times between which the timeline is kept. The caller holds fileMu.
@@ -200,8 +203,7 @@ func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.Past
 	r := rewind{when: when, reader: reader, instances: map[ref]*rewound{}}
 	group := groupOf(service)
 	err := t.file.scan(func(l *line) error {
-		ofService := (l.is(api.HistoryInstance) || l.is(api.HistoryBrake)) && (len(l.scope[1]) == 0 || string(l.scope[1]) == group)
-		if !ofService && !l.is(api.HistoryCluster) && !l.is(api.HistoryLeader) {
+		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) && !l.is(api.HistoryLeader) {
 			return nil
 		}
 		e, err := l.event()

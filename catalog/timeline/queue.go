@@ -20,6 +20,7 @@ const (
 type queue struct {
 	events  []api.HistoryEvent
 	dropped bool // it was full
+	led     bool // this server was the leader when it applied them
 
 	authors   map[string]*api.HistoryAuthor // by encoded form, so that equal authors have one pointer
 	lastOfKey map[string]int                // position in events

@@ -37,7 +37,8 @@ type Config struct {
 	// Snapshot returns the state that the timeline records, and Age how long ago that was last known to be current.
 	Snapshot func() *state.Snapshot
 	Age      func() time.Duration
-	// Leads reports whether this server is the leader. Only the leader logs changes, so that each is logged once.
+	// Leads reports whether this server is the leader, without blocking. Only the leader logs changes, so that each is
+	// logged once.
 	Leads func() bool
 	// RecordText formats a dynamic DNS record as in a zone file.
 	RecordText func(*dynamic.Record) (rtype, data string)
@@ -103,6 +104,7 @@ func (t *Timeline) Applied(entry *state.LogEntry, wrote *state.Writes, now *stat
 	d := deriver{queue: &t.queue, now: now, time: when, command: entry.Command, author: entry.Author, recordText: t.cfg.RecordText}
 	d.health(wrote, t.healthy)
 	d.changes(wrote)
+	t.queue.led = t.queue.led || t.cfg.Leads()
 	t.notifyWriter()
 }
 
@@ -224,11 +226,11 @@ func (t *Timeline) Sync() {
 // flush moves the queue to the file, and returns the position that it reaches. The caller holds fileMu.
 func (t *Timeline) flush() position {
 	t.mu.Lock()
-	events, dropped, at := t.queue.events, t.queue.dropped, t.at
+	events, dropped, led, at := t.queue.events, t.queue.dropped, t.queue.led, t.at
 	at.Missing = slices.Clone(at.Missing)
 	t.queue = queue{}
 	t.mu.Unlock()
-	if t.cfg.Leads() {
+	if led {
 		for i := range events {
 			logChange(t.cfg.Logger, &events[i])
 		}

@@ -22,6 +22,7 @@ type moment struct {
 func (c *cluster) rememberMoment() {
 	service := services[c.rng.IntN(len(services))]
 	c.moments = append(c.moments, moment{time.Now(), service, c.world.ExpectHealthy(service)})
+	time.Sleep(time.Millisecond) // the history has no finer times, so the next step must not share this one
 }
 
 // checkPast compares an agent's history with the model at some past moments. A history may lack a moment after a server

@@ -33,7 +33,6 @@ func (s *commandSet) historyCommand() *cli.Command {
 			&cli.StringFlag{Name: "since", Usage: "start at `TIME`", DefaultText: "all that is kept"},
 			&cli.StringFlag{Name: "until", Usage: "end at `TIME`", DefaultText: "now"},
 			&cli.IntFlag{Name: "limit", Usage: "show about `N` events; the busiest instances and keys lose their oldest first", Value: 200},
-			console.FormatFlag(),
 		),
 		Action: s.history,
 	}
@@ -84,7 +83,7 @@ func serviceHint(service string) string {
 }
 
 func explainMissingHistory(err error) error {
-	if catalog.CodeOf(err) == catalog.NotFound {
+	if client.IsNotFound(err) {
 		return fmt.Errorf("this agent or its server keeps no history; upgrade them: %w", err)
 	}
 	return err

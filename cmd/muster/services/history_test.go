@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/cmd/muster/console/consoletest"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.FixedZone("", 3600))
@@ -59,5 +60,41 @@ The history ends at 11:59:00: s1 has not heard from a leader since then.
 	var got strings.Builder
 	if printHistory(&got, h, client.HistoryFilter{}, noon); got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)
+	}
+}
+
+func TestHistoryCommands(t *testing.T) {
+	const (
+		explain = "GET /v1/dns/explain?name=v1.web.service.consul"
+		then    = "GET /v1/history/service/web?at=2020-01-02T03%3A12%3A30.999Z"
+		why     = "why v1.web.service.consul -at 2020-01-02T03:12:30Z"
+		parsed  = `200 {"Name": "v1.web.service.consul.", "Names": [{"Service": "web", "Tag": "v1"}]}`
+	)
+	at := time.Date(2020, 1, 2, 3, 12, 30, 0, time.UTC).Local().Format(time.DateTime)
+	for _, e := range []consoletest.Example{
+		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {"Braked": true, "Doubts": ["a gap"], "Instances": [
+			{"Node": "n1", "ID": "w1", "Status": "warning", "Why": "slow", "Registration": {"Address": "192.0.2.1", "Port": 80, "Tags": ["V1"]}},
+			{"Node": "n1", "ID": "w2", "Status": "passing", "Registration": {"Address": "192.0.2.2"}},
+			{"Node": "n2", "ID": "w3", "Status": "maintenance", "Why": "kernel", "By": {"Accessor": "d1"}, "Registration": {"Address": "192.0.2.3", "Tags": ["v1"]}},
+			{"Node": "n2", "ID": "w4", "Status": "unknown", "Why": "dropped"}]}`}, Stdout: `
+v1.web.service.consul. at ` + at + `: 1 of 4 instances healthy
+
+     Instance  Node  Address    Port  Status       Tags  Why
+in   w1        n1    192.0.2.1  80    warning      V1    slow
+out  w2        n1    192.0.2.2        passing            lacks the tag "v1"
+out  w3        n2    192.0.2.3        maintenance  v1    kernel, by token d1
+?    w4        n2                     unknown            dropped
+
+Brake:  engaged, so DNS also returned the instances that failed together
+Doubt:  a gap
+`},
+		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {}`}, Stdout: "v1.web.service.consul. at " + at + ": 0 of 0 instances healthy\n", Code: 1},
+		{Args: why, Requests: explain, Responses: map[string]string{explain: `200 {"Name": "n1.node.consul.", "Names": [{"Node": "n1"}]}`}, Stderr: "history -node NAME", Code: 1},
+		{Args: "why web -at night", Stderr: `-at: "night" is no time`, Code: 2},
+		{Args: "history web -key app/", Stderr: "-key cannot be combined", Code: 2},
+		{Args: "history -key /app/", Requests: "GET /v1/history?key=app%2F&limit=200", Responses: map[string]string{"GET /v1/history?key=app%2F&limit=200": `200 {"Ends": "2999-01-01T00:00:00Z"}`}, Stdout: "No events match.\n"},
+		{Args: "history web", Requests: "GET /v1/history?limit=200&service=web", Responses: map[string]string{"GET /v1/history?limit=200&service=web": "404 not found"}, Stderr: "keeps no history", Code: 1},
+	} {
+		t.Run(e.Args, func(t *testing.T) { e.Check(t, program) })
 	}
 }

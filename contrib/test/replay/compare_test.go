@@ -16,6 +16,8 @@ var unstable = []struct {
 }{
 	{regexp.MustCompile(`\b20\d\d-\d\d-\d\dT[\d:.]+Z`), "TIME"},
 	{regexp.MustCompile(`\b20\d\d-\d\d-\d\d\b`), "DATE"},
+	{regexp.MustCompile(`(^|at )(DATE )?\d\d:\d\d:\d\d\b`), "${1}CLOCK"},
+	{regexp.MustCompile(`from 127\.[\d.]+ at`), "from LOOPBACK at"},
 	{regexp.MustCompile(`\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`), "UUID"},
 	{regexp.MustCompile(`("Lineage":")[0-9a-f]+`), "${1}LINEAGE"},
 	{regexp.MustCompile(`\b\d+-\d+-\d{13}\b`), "SNAPSHOT"},
