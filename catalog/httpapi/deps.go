@@ -102,12 +102,6 @@ func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispat
 	}
 }
 
-// nonSigners reads the secondaries that do not sign from the agent's active settings.
-func (d Deps) nonSigners() []string {
-	addresses, _ := d.Agent.Self().Settings["DNSSecondariesNotSigning"].([]string)
-	return addresses
-}
-
 // routes gives each handler package what it uses, and returns all routes.
 func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 	return slices.Concat(
@@ -124,7 +118,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 			Changes: d.State.Changes, RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, Coordinates: d.Coordinates,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
-		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText, NonSigners: d.nonSigners}),
+		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),
 		history.Routes(d.Timeline),
 		kv.Routes(kv.Deps{Node: cfg.Node, Sessions: d.Sessions, ACL: d.ACL, Closing: closing}),
 		operator.Routes(operator.Deps{

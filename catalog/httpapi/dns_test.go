@@ -174,22 +174,16 @@ func TestDNSKeysAndRecords(t *testing.T) {
 }
 
 // fakeSigner makes keys of the right size.
-type fakeSigner struct{}
+type fakeSigner struct{ nonSigners []string }
 
 func (fakeSigner) NewKey() (zonekeys.Key, error) {
 	return zonekeys.Key{Public: make([]byte, 64), Private: []byte{1}}, nil
 }
 func (fakeSigner) Anchors(*zonekeys.Set) ([]api.DNSSECZone, error) { return nil, nil }
-
-// agentWithSecondaries lists two secondaries that do not sign.
-type agentWithSecondaries struct{ Agent }
-
-func (agentWithSecondaries) Self() Self {
-	return Self{Settings: map[string]any{"DNSSecondariesNotSigning": []string{"192.0.2.53:53", "192.0.2.54:53"}}}
-}
+func (s fakeSigner) NonSigners() []string                          { return s.nonSigners }
 
 func TestSigningCutsOffSecondariesOnlyByForce(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Zones, d.Agent = fakeSigner{}, agentWithSecondaries{d.Agent} })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Zones = fakeSigner{[]string{"192.0.2.53:53", "192.0.2.54:53"}} })
 	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}); err != nil {
 		t.Fatal(err)
 	}

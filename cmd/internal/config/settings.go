@@ -31,9 +31,8 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		"DNSDomain": strings.TrimSuffix(c.DNS.Domain, ".") + ".", "DNSAltDomain": c.DNS.AltDomain, "DNSOnlyPassing": c.DNS.OnlyPassing,
 		"DNSNodeTTL": c.DNS.NodeTTL.String(), "DNSRecursors": nonNil(c.DNS.Recursors),
 		"DNSRecursorFile": c.DNS.RecursorFile, "DNSRecursorDomains": nonNil(slices.Sorted(maps.Keys(c.DNS.RecursorDomains))), // not in Consul
-		"DNSReverseNetworks":       nonNil(toStrings(c.DNS.ReverseNetworks)), // not in Consul; used to set up the host's resolver
-		"DNSSecondariesNotSigning": c.secondariesNotSigning(),                // not in Consul; the API refuses to start signing while there are any
-		"RaftProtocol":             raftProtocol, "RaftSnapshotThreshold": c.RaftSnapshotThreshold, "RaftSnapshotInterval": c.RaftSnapshotInterval.String(),
+		"DNSReverseNetworks": nonNil(toStrings(c.DNS.ReverseNetworks)), // not in Consul; used to set up the host's resolver
+		"RaftProtocol":       raftProtocol, "RaftSnapshotThreshold": c.RaftSnapshotThreshold, "RaftSnapshotInterval": c.RaftSnapshotInterval.String(),
 		"SnapshotAgent": map[string]any{"Interval": c.SnapshotAgent.Interval.String(), "Directory": c.SnapshotAgent.Directory}, // not in Consul
 		"RetryJoinLAN":  redactJoins(c.Gossip.LAN.Join), "RetryJoinWAN": redactJoins(c.Gossip.WAN.Join),
 		"DisableCoordinates": c.Gossip.DisableCoordinates, "RejoinAfterLeave": c.Gossip.RejoinAfterLeave,
@@ -50,17 +49,6 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		// Features that muster lacks. Clients check these before they use them.
 		"ConnectEnabled": false, "PeeringEnabled": false,
 	}
-}
-
-// secondariesNotSigning returns the secondaries that get no copy while DNSSEC is on.
-func (c *Config) secondariesNotSigning() []string {
-	out := []string{}
-	for _, s := range c.DNS.Transfer.SecondaryAddrs() {
-		if !c.DNS.Transfer.IsSigner(s.Addr()) {
-			out = append(out, s.String())
-		}
-	}
-	return out
 }
 
 func redactJoins(join []string) []string {

@@ -14,8 +14,6 @@ func TestSettings(t *testing.T) {
 	c.Gossip.Key = Secret("0123456789abcdef")
 	c.LogLevel = LevelTrace
 	c.DNS.ReverseNetworks = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
-	c.DNS.Transfer.Secondaries = []string{"10.0.0.53", "::ffff:10.0.0.54", "192.0.2.53", "[2001:db8::53]:5300"}
-	c.DNS.Transfer.Signers = c.DNS.ReverseNetworks
 	c.HTTP.AllowWriteFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	text, err := json.Marshal(c.Settings("id-1"))
 	if err != nil {
@@ -28,9 +26,9 @@ func TestSettings(t *testing.T) {
 	for name, want := range map[string]string{
 		"EnableDebug": "false", "ConnectEnabled": "false", "GRPCPort": "-1", "DNSPort": "8600", "RaftProtocol": "3", "BootstrapExpect": "1",
 		"NodeID": `"id-1"`, "DNSDomain": `"consul."`, "AdvertiseAddrLAN": `"10.0.0.1"`, "AdvertiseAddrWAN": `"10.0.0.1"`,
-		"DNSReverseNetworks": `["10.0.0.0/8"]`, "DNSSecondariesNotSigning": `["192.0.2.53:53","[2001:db8::53]:5300"]`,
-		"DNSAddrs":  `["tcp://127.0.0.1:8600","udp://127.0.0.1:8600"]`,
-		"HTTPAddrs": `["tcp://127.0.0.9:8500","unix:///run/x"]`, "HTTPSAddrs": `[]`, "RetryJoinLAN": `[]`,
+		"DNSReverseNetworks": `["10.0.0.0/8"]`,
+		"DNSAddrs":           `["tcp://127.0.0.1:8600","udp://127.0.0.1:8600"]`,
+		"HTTPAddrs":          `["tcp://127.0.0.9:8500","unix:///run/x"]`, "HTTPSAddrs": `[]`, "RetryJoinLAN": `[]`,
 		"AllowWriteHTTPFrom": `["127.0.0.0/8"]`, "HTTPBlockEndpoints": `[]`,
 		"RPCBindAddr": `"tcp://127.0.0.1:8300"`, "SerfBindAddrLAN": `"tcp://127.0.0.1:8301"`, "SerfBindAddrWAN": `"tcp://127.0.0.1:8302"`,
 		"SnapshotAgent": `{"Directory":"","Interval":"0s"}`,

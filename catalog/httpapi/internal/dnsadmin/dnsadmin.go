@@ -14,8 +14,6 @@ type Deps struct {
 	DNS        Explainer                                  // nil: DNS is disabled
 	Zones      ZoneSigner                                 // used only on servers
 	RecordText func(*dynamic.Record) (rtype, data string) // formats a record as in a zone file
-	// NonSigners returns the listed secondaries that get no copy of a signed zone.
-	NonSigners func() []string
 }
 
 type handlers struct{ Deps }

@@ -19,6 +19,8 @@ import (
 type ZoneSigner interface {
 	NewKey() (zonekeys.Key, error)
 	Anchors(*zonekeys.Set) ([]api.DNSSECZone, error)
+	// NonSigners returns the listed secondaries that get no copy of a signed zone.
+	NonSigners() []string
 }
 
 func (h *handlers) dnssecRoutes() []endpoint.Route {
@@ -141,7 +143,7 @@ func (h *handlers) checkSecondaries(r *endpoint.Request) error {
 	if err != nil || force {
 		return err
 	}
-	if cutOff := h.NonSigners(); len(cutOff) > 0 {
+	if cutOff := h.Zones.NonSigners(); len(cutOff) > 0 {
 		return catalog.Errorf(catalog.Conflict, "signing would cut off these secondaries, which would go on answering from their last copy: %s. "+
 			"List those that will sign the zones themselves in dns_config.transfer.signers, and retire the others; or use -force (?force)", strings.Join(cutOff, ", "))
 	}

@@ -76,6 +76,17 @@ type ZoneSigner struct{ Config func() *config.Config }
 // NewKey implements httpapi.ZoneSigner.
 func (z *ZoneSigner) NewKey() (zonekeys.Key, error) { return dnssec.NewKey(time.Now().UTC()) }
 
+// NonSigners implements httpapi.ZoneSigner.
+func (z *ZoneSigner) NonSigners() (addresses []string) {
+	transfer := &z.Config().DNS.Transfer
+	for _, s := range transfer.SecondaryAddrs() {
+		if !transfer.IsSigner(s.Addr()) {
+			addresses = append(addresses, s.String())
+		}
+	}
+	return addresses
+}
+
 // Anchors implements httpapi.ZoneSigner.
 func (z *ZoneSigner) Anchors(set *zonekeys.Set) ([]api.DNSSECZone, error) {
 	keys, err := dnssec.Load(set)
