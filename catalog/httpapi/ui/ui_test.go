@@ -130,7 +130,7 @@ func TestCustomDirectory(t *testing.T) {
 // TestScripts checks the scripts with node, and runs the tests that need no browser.
 func TestScripts(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts node seven times")
+		t.Skip("starts node for each test")
 	}
 	node, err := exec.LookPath("node")
 	if err != nil {
@@ -152,7 +152,7 @@ func TestScripts(t *testing.T) {
 	if out, err := exec.Command(node, "--experimental-vm-modules", "testdata/link.mjs", dir).CombinedOutput(); err != nil {
 		t.Errorf("the scripts do not compile: %v\n%s", err, out)
 	}
-	for _, name := range []string{"health", "value", "catalog", "stream", "refusal", "maintenance"} {
+	for _, name := range []string{"health", "value", "catalog", "stream", "refusal", "maintenance", "spans"} {
 		test, err := filepath.Abs("testdata/" + name + "_test.mjs")
 		if err != nil {
 			t.Fatal(err)

@@ -27,18 +27,27 @@ export async function eventually(check) {
 export class Agent {
   // start runs an in-memory server with the UI enabled.
   static async start(address, config = {}) {
-    assert.ok(binary, "MUSTER must name the binary");
-    const dir = await mkdtemp(join(tmpdir(), "muster-ui-"));
-    await writeFile(join(dir, "agent.json"), JSON.stringify({ client_addr: address, bind_addr: address, log_level: "WARN", ...config }));
-    const agent = new Agent();
-    Object.assign(agent, { base: `http://${address}:8500`, dir, log: "" });
-    agent.run();
-    await eventually(async () => assert.match(await agent.get("/v1/status/leader"), /:/));
+    const agent = await Agent.#launch(address, config, () => ["-dev"]);
+    await agent.awaitLeader();
     return agent;
   }
 
+  // member runs an agent of a cluster, with a data directory. It does not wait for a leader.
+  static member(address, config) { return Agent.#launch(address, config, (dir) => ["-ui", "-data-dir", join(dir, "data")]); }
+
+  static async #launch(address, config, flags) {
+    assert.ok(binary, "MUSTER must name the binary");
+    const dir = await mkdtemp(join(tmpdir(), "muster-ui-"));
+    await writeFile(join(dir, "agent.json"), JSON.stringify({ client_addr: address, bind_addr: address, log_level: "WARN", ...config }));
+    const agent = Object.assign(new Agent(), { base: `http://${address}:8500`, name: config.node_name, flags: flags(dir), dir, log: "" });
+    agent.run();
+    return agent;
+  }
+
+  awaitLeader() { return eventually(async () => assert.match(await this.get("/v1/status/leader"), /:/)); }
+
   run() {
-    this.process = spawn(binary, ["agent", "-dev", "-config-file", join(this.dir, "agent.json")]);
+    this.process = spawn(binary, ["agent", ...this.flags, "-config-file", join(this.dir, "agent.json")]);
     for (const stream of [this.process.stdout, this.process.stderr]) stream.on("data", (text) => { this.log += text; });
   }
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "./agent.mjs";
 import { visit } from "./pages.mjs";
+import { answerWith, change } from "./timeline.mjs";
 
 export const routes = { services: "#/services", service: "#/services/checkout", nodes: "#/nodes", node: "#/nodes/web1", kv: "#/kv/app/", key: "#/kv/app/settings.json",
   sessions: "#/sessions", dns: "#/query?name=checkout&type=SRV", cluster: "#/cluster" };
@@ -24,10 +25,27 @@ function accessibilityProblems() {
 // openHistory changes a check's status a few times and opens its history.
 async function openHistory(view, agent) {
   for (const update of ["fail/beat?note=no%20order%20for%2010%20minutes", "pass/beat?note=orders%20again", "fail/beat?note=the%20queue%20is%20not%20read"]) await agent.put(`/v1/agent/check/${update}`);
-  await view.getByRole("link", { name: "checkout-1" }).click();
+  await view.getByRole("link", { name: "checkout-1" }).first().click();
   const check = view.locator(".check.critical", { hasText: "the queue is not read" });
   await check.locator("summary").click();
   await check.locator(".turns li").nth(2).waitFor();
+  await view.locator(".events li").first().waitFor();
+}
+
+// pastHour is the timeline of the screenshots, because the agent is only seconds old.
+function pastHour(ago) {
+  const By = { Token: "deploy", Address: "10.0.0.8", Agent: "web1" }, refused = { Detail: 'check "port answers" critical: connection refused' };
+  return [
+    change(ago(50), "checkout-0", "passing", "warning", "changed", { Detail: 'check "liveness" warning: 429 Too Many Requests' }),
+    change(ago(42), "checkout-2", "", "passing", "registered", { By }),
+    change(ago(38), "checkout-0", "warning", "", "deregistered", { By }),
+    change(ago(27), "checkout-1", "passing", "maintenance", "left DNS", { Detail: 'maintenance "kernel"', By }),
+    change(ago(18.7), "checkout-2", "passing", "critical", "left DNS", refused),
+    { Time: ago(18.7), Until: ago(18), Kind: "service", Service: "checkout", Action: "no healthy instance" },
+    change(ago(18), "checkout-1", "maintenance", "passing", "entered DNS", { By }),
+    change(ago(0.1), "checkout-1", "passing", "critical", "left DNS", { Detail: 'check "orders flow" critical: the queue is not read' }),
+    { Time: ago(0.1), Kind: "service", Service: "checkout", Action: "no healthy instance" },
+  ];
 }
 
 export const steps = {
@@ -46,17 +64,20 @@ export const steps = {
   },
 
   async "screenshots for the manual"({ view, agent, shot }) {
-    await view.setViewportSize({ width: 1120, height: 640 });
+    await answerWith(view, 600, pastHour);
     for (const name of ["services", "service", "nodes", "sessions", "dns", "cluster"]) {
+      await view.setViewportSize({ width: 1120, height: name === "service" ? 840 : 640 });
       await visit(view, agent.base, routes[name]);
       await awaitContent(view);
       if (name === "service") await openHistory(view, agent);
       await shot(name);
     }
     await agent.put("/v1/agent/check/pass/beat");
+    await answerWith(view, 600, (ago) => pastHour(ago).slice(0, -2));
     await view.emulateMedia({ colorScheme: "dark" });
     await visit(view, agent.base, "#/services/checkout");
     await view.locator(".check.critical pre").waitFor();
+    await view.locator(".events li").first().waitFor();
     await shot("dark");
     await view.setViewportSize({ width: 360, height: 640 });
     await visit(view, agent.base, "#/services");
@@ -64,5 +85,21 @@ export const steps = {
     await shot("narrow");
     await view.emulateMedia({ colorScheme: "light" });
     await view.setViewportSize({ width: 1280, height: 800 });
+  },
+};
+
+// manualSteps may cause a failed request, because browsers ask for an icon that the manual lacks.
+export const manualSteps = {
+  async "the manual fits a phone, and links into it find their heading"({ view, agent }) {
+    await view.setViewportSize({ width: 360, height: 740 });
+    for (const name of ["configuration.md", "dns.md", "runbook.md"]) {
+      await view.goto(`${agent.base}/ui/docs/${name}`);
+      const cut = await view.evaluate(() => [...document.querySelectorAll("html, table")].filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.innerText.slice(0, 60)));
+      assert.deepEqual(cut, [], name);
+    }
+    for (const anchor of ["musternoleader", "musterstale"]) {
+      await view.goto(`${agent.base}/ui/docs/runbook.md#${anchor}`);
+      await view.locator("h2:target").waitFor();
+    }
   },
 };

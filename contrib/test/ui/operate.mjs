@@ -17,11 +17,37 @@ export const steps = {
     await row(view, "queue").locator(".badge.critical").waitFor();
     await eventually(async () => assert.deepEqual((await view.locator("table.list tr[data-key] a").allTextContents()).slice(0, 3), ["queue", "checkout", "mail"]));
     await eventually(async () => assert.match(await row(view, "queue").textContent(), /0 of 1/));
-    await eventually(async () => assert.match(await row(view, "queue").locator("td.worst").textContent(), /^dial tcp 192\.0\.2\.2:80: connect: connection refused · for \d+ (s|min)$/));
+    await eventually(async () => assert.match(await row(view, "queue").locator("td.worst").textContent(), /^db2: dial tcp 192\.0\.2\.2:80: connect: connection refused · for \d+ (s|min)$/));
     await eventually(async () => assert.equal(await row(view, "checkout").locator(".badge.warning").count(), 1));
     await visit(view, agent.base, "#/nodes");
-    await row(view, "db2").locator(".badge.passing").waitFor(); // the node itself is healthy
-    await row(view, "db2").getByText("1 critical").waitFor();
+    await row(view, "db2").getByText("1 of 2 critical").waitFor();
+  },
+
+  async "forty failures on one node name that node, on a phone too"({ view, agent }) {
+    await agent.put("/v1/catalog/register", { Node: "host7", Address: "192.0.2.7" });
+    for (let i = 0; i < 40; i++) {
+      await agent.put("/v1/catalog/register", { Node: "host7", Address: "192.0.2.7", Service: { ID: `job-${i}`, Service: `job-${i >> 1}`, Port: 9000 + i },
+        Check: { Name: "disk", CheckID: `disk-${i}`, ServiceID: `job-${i}`, Status: "critical", Output: "no space left" } });
+    }
+    const shows = (locator, text) => eventually(async () => assert.match(await locator.innerText(), text));
+    for (const width of [1280, 360]) {
+      await view.setViewportSize({ width, height: 740 });
+      await visit(view, agent.base, "#/services");
+      await shows(view.locator(".hotspot"), /^Of 42 critical instances, 40 are on host7\.$/);
+      await shows(row(view, "job-0"), /host7: no space left/);
+      await view.locator("#filter").fill("host7");
+      await shows(view.locator(".count"), /^20 of /);
+      await visit(view, agent.base, "#/services/job-0");
+      await shows(view.getByRole("table", { name: "Instances of" }).locator("tr[data-key]").first(), /host7[^]*192\.0\.2\.7:9000/);
+      await visit(view, agent.base, "#/query?name=job-0");
+      await shows(view.locator("table.plain tbody tr").first(), /no space left[^]*host7/);
+      await visit(view, agent.base, "#/nodes?failing=1");
+      await shows(view.locator("tr[data-key]").first(), /host7[^]*40 of 40 critical/);
+      await row(view, "host7").click();
+      await view.getByText("40 of 40 instances are critical").waitFor();
+      await shows(view.locator("table.plain tbody tr").first(), /job-0[^]*no space left/);
+    }
+    await agent.put("/v1/catalog/deregister", { Node: "host7" });
   },
 
   async "a service that is deregistered while it is shown"({ view, agent }) {

@@ -7,9 +7,9 @@ const row = (view, text) => view.locator("table.list tbody tr[data-key]", { has:
 const shownText = (view, text) => view.getByText(text).first().waitFor();
 
 // visit opens a deep link, and waits until the catalog is loaded and a page is rendered.
-export async function visit(view, base, hash) {
+export async function visit(view, base, hash, state = "live") {
   await view.goto(`${base}/ui/${hash}`);
-  await view.locator("#live[data-state=live]").waitFor();
+  await view.locator(`#live[data-state=${state}]`).waitFor();
   await view.locator("main[data-place]").waitFor({ state: "attached" });
 }
 
@@ -55,7 +55,7 @@ export const steps = {
     await visit(view, agent.base, "#/services/checkout");
     await view.locator(".pane h2", { hasText: "checkout-2" }).waitFor();
     await view.locator(".pane .check.critical pre", { hasText: "connection refused" }).waitFor();
-    await row(view, "checkout-1").click();
+    await row(view, "checkout-1").first().click();
     await view.locator(".pane h2", { hasText: "checkout-1" }).waitFor();
     await shownText(view, "a heartbeat of the order queue");
     await shownText(view, "2.4.1");
@@ -84,7 +84,7 @@ export const steps = {
     await Promise.all([view.waitForResponse("**/v1/catalog/datacenters*"), view.waitForResponse("**/v1/agent/checks/standing*"), visit(view, agent.base, "#/services")]);
     await row(view, "mail").waitFor();
     let requests = 0;
-    const count = (r) => { requests += r.url().includes("/v1/") ? 1 : 0; };
+    const count = (r) => { requests += r.url().includes("/v1/") && !r.url().includes("/v1/catalog/service/consul") ? 1 : 0; }; // that one is polled
     view.on("request", count);
     for (let i = 0; i < 60; i++) await agent.put(`/v1/agent/check/${["pass", "warn"][i % 2]}/mail-queue`);
     await agent.put("/v1/agent/check/fail/mail-queue");
@@ -125,7 +125,7 @@ export const steps = {
     await view.locator("h1", { hasText: "edge-fra" }).waitFor();
     await shownText(view, "12.1 ms");
     await shownText(view, "r3");
-    await view.getByRole("link", { name: "proxy-1" }).click();
+    await view.getByRole("link", { name: "proxy-1" }).first().click();
     await view.locator(".pane h2", { hasText: "proxy-1" }).waitFor();
   },
 

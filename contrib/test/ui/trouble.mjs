@@ -30,13 +30,20 @@ export const steps = {
     await agent.kill();
     await view.locator("#live[data-state=lost]", { hasText: "not live" }).waitFor();
     await mail.waitFor(); // the old data is still shown
-    const notice = view.locator("#notices p", { hasText: /^No contact with the agent since \d\d:\d\d\. This data is old\./ });
+    const notice = view.locator("#notices p", { hasText: /^No contact with the agent since .*\d\d:\d\d\. This data is old\./ });
     await notice.waitFor();
     agent.run();
     await view.locator("#live[data-state=live]").waitFor();
     await notice.waitFor({ state: "detached" });
     await view.locator("tr[data-key=postgres]").waitFor({ state: "detached" }); // it was in memory only
     await mail.waitFor();
+  },
+
+  async "an agent that has no catalog is not called unreachable"({ view, agent }) {
+    await view.route("**/v1/internal/ui/nodes*", (route) => route.fulfill({ status: 500, body: "the catalog is not loaded" }));
+    await view.goto(`${agent.base}/ui/`);
+    await view.locator("main", { hasText: "the catalog is not loaded (500)" }).waitFor();
+    await view.locator("#live", { hasText: "not live" }).waitFor();
   },
 
   async "a KV error is shown until it is over"({ view, agent }) {

@@ -34,8 +34,14 @@ export class Refused extends Error {
   }
 }
 
+let stale = false;
+
+// readStale makes all reads accept old data, or ends that. Without a leader, other reads wait and then fail.
+export function readStale(on) { stale = on; }
+
 // request sends a request with the page's token. It throws on a failure status other than expected.
 export async function request(path, options, expected) {
+  if (stale && !options?.method && !/[?&]stale\b/.test(path)) path += `${path.includes("?") ? "&" : "?"}stale`;
   const response = await fetch(inDatacenter(path), { ...options, headers: headers() }).catch((error) => {
     throw options?.signal?.aborted ? error : new Error("No answer from the agent.", { cause: error });
   });
@@ -118,10 +124,11 @@ export async function follow(where, signal, notify, fail, rest = 100) {
   }
 }
 
-function untilVisible(signal) {
+// untilVisible waits while the page is hidden.
+export function untilVisible(signal) {
   if (!document.hidden) return Promise.resolve();
   return new Promise((resolve) => {
     document.addEventListener("visibilitychange", resolve, { once: true, signal });
-    signal.addEventListener("abort", resolve, { once: true });
+    signal?.addEventListener("abort", resolve, { once: true });
   });
 }

@@ -6,8 +6,10 @@ import { Catalog } from "./catalog.js";
 import { clusterPage } from "./cluster.js";
 import { datacenter, datacenterMenu } from "./datacenter.js";
 import { h, startClock, notice } from "./dom.js";
+import { Freshness } from "./freshness.js";
 import { helpDialog } from "./help.js";
 import { kvPage } from "./kv.js";
+import { showLive } from "./live.js";
 import { showMore } from "./nav.js";
 import { nodePage, nodesPage } from "./nodes.js";
 import { Poll } from "./poll.js";
@@ -19,17 +21,20 @@ import { theme } from "./theme.js";
 import { tokenDialog } from "./token-dialog.js";
 import { hasToken } from "./token.js";
 
-const catalog = new Catalog(datacenter ? Poll : undefined);
-const main = document.getElementById("main"), live = document.getElementById("live"), nav = document.getElementById("nav");
+const catalog = new Catalog(datacenter ? Poll : undefined), freshness = new Freshness();
+const main = document.getElementById("main"), nav = document.getElementById("nav");
 const pages = { services: (app, r) => (r.parts.length ? servicePage : servicesPage)(app, r), nodes: (app, r) => (r.parts.length ? nodePage : nodesPage)(app, r),
   kv: kvPage, sessions: sessionsPage, query: queryPage, cluster: clusterPage, access: aclPage };
 const unknownAgent = { Config: { NodeName: "", Datacenter: "" }, Stats: {} }; // used if the token may not read agent/self
 const names = Object.keys(pages);
-let current = null, at = "", ready = false, self = null, ownNode = "", shownOutage = 0;
+let current = null, at = "", ready = false, self = null, ownNode = "", wasStale = false;
+const everything = { all: true, nodes: new Set(), services: new Set() };
+const pageErrors = new Set(); // topics of the notices that the current page has shown
 
 // app is what pages share.
 const app = {
   catalog,
+  freshness,
   link: (page, ...parts) => `#/${[page, ...parts.map(encodeURIComponent)].join("/")}`,
   key: (key) => `#/kv/${key.split("/").map(encodeURIComponent).join("/")}`,
   // wanted returns the query that keep wrote, for links within the same page.
@@ -48,15 +53,18 @@ const app = {
     });
     return self;
   },
-  // keep stores the page's parameters in the URL, without a new history entry.
+  // keep stores parameters of the page in the URL, without a new history entry. An empty value removes one.
   keep(wanted) {
-    const [path] = (location.hash || "#/services").split("?");
-    const query = new URLSearchParams(Object.entries(wanted).filter(([, v]) => v)).toString();
+    const [path, kept] = (location.hash || "#/services").split("?");
+    const query = new URLSearchParams(Object.entries({ ...Object.fromEntries(new URLSearchParams(kept)), ...wanted }).filter(([, v]) => v)).toString();
     at = query ? `${path}?${query}` : path;
     history.replaceState(null, "", at);
   },
-  // showError shows a failed request. null clears the message.
-  showError: (topic, error) => notice(topic, error?.message ?? ""),
+  // showError shows a failed request until the user leaves the page. null clears the message.
+  showError(topic, error) {
+    pageErrors.add(topic);
+    notice(topic, error?.message ?? "");
+  },
 };
 
 function routeOf(hash) {
@@ -74,12 +82,13 @@ function show() {
   if (current?.unsaved?.() && !window.confirm("Your changes are not saved. Leave this page?")) return void history.replaceState(null, "", at);
   at = hash;
   current?.close();
+  for (const topic of pageErrors) notice(topic, "");
   const route = routeOf(hash);
   const scroll = current?.list?.element.scrollTop, row = document.activeElement?.closest?.("tr[data-key]")?.dataset.key, before = main.dataset.place, place = `${route.page}/${route.page === "services" && route.parts.length ? route.parts[0] : ""}`;
   current = pages[route.page](app, route);
   main.dataset.place = place;
   main.replaceChildren(current.element);
-  current.update({ all: true, nodes: new Set(), services: new Set() });
+  current.update(everything);
   if (before === place && current.list) current.list.resume(scroll, row);
   document.title = `${current.title} · muster`;
   for (const link of nav.children) {
@@ -91,29 +100,24 @@ function show() {
   }
 }
 
-const states = { live: "live", wait: "connecting", lost: "not live" };
-
-// showContact shows since when the agent has been unreachable, once per outage.
-function showContact() {
-  if (catalog.heard === shownOutage) return;
-  shownOutage = catalog.heard;
-  notice("contact", shownOutage && ready ? `No contact with the agent since ${new Date(shownOutage).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" })}. This data is old.` : "");
-}
-
-catalog.addEventListener("state", () => {
-  live.dataset.state = catalog.state;
-  live.textContent = states[catalog.state];
-  notice("token", catalog.refusal);
-  if (!catalog.refusal) showContact();
-  if (catalog.refusal && !ready) main.replaceChildren(h("p", { class: "empty" }, "This needs another token."));
-  if (!catalog.refusal && catalog.state === "lost" && !ready) main.replaceChildren(h("p", { class: "empty" }, "No answer from the agent. Retrying."));
-  live.title = catalog.state === "lost" ? catalog.refusal || "No answer from the agent. Retrying." : `Changes appear at once. Index ${catalog.index}.`;
-  document.body.classList.toggle("old", catalog.state === "lost");
-});
-catalog.addEventListener("change", ({ detail }) => {
-  if (ready) return current.update(detail);
+// begin shows the first page, once it is known what the catalog holds and whether that is current.
+function begin() {
+  if (ready || !catalog.loaded || freshness.state === "wait") return;
   ready = true;
   show();
+}
+
+showLive(document.getElementById("live"), catalog, freshness);
+catalog.addEventListener("state", () => {
+  if (!ready && catalog.state === "lost") main.replaceChildren(h("p", { class: "empty" }, catalog.refusal ? "This needs another token." : catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying."));
+});
+catalog.addEventListener("change", ({ detail }) => (ready ? current.update(detail) : begin()));
+freshness.addEventListener("poll", () => {
+  catalog.markFailed(freshness.failed);
+  // Without servers no change arrives, but gossip, the agent's checks and DNS answers go on changing.
+  if (ready && (wasStale || freshness.stale)) current.update(everything);
+  wasStale = freshness.stale;
+  begin();
 });
 const token = document.getElementById("token");
 token.textContent = hasToken ? "Token" : "No token";
@@ -154,9 +158,12 @@ startClock();
 app.self().then(async ({ Config, DebugConfig }) => {
   ownNode = Config.NodeName.toLowerCase();
   app.domain = DebugConfig?.DNSDomain ?? app.domain;
-  if (ready) current.update({ all: true, nodes: new Set(), services: new Set() });
-  const all = await get("/v1/catalog/datacenters").catch(() => []); // without a server there is no menu
-  if (Config.NodeName) document.getElementById("where").replaceChildren(datacenterMenu(Config.Datacenter, all), h("span", null, ` · ${Config.NodeName}`));
+  if (ready) current.update(everything);
   if (DebugConfig?.ACLsEnabled) setAccess("acl", true);
-}, (error) => app.showError("self", error));
+  if (!Config.NodeName) return;
+  const showWhere = (all) => document.getElementById("where").replaceChildren(datacenterMenu(Config.Datacenter, all), h("span", null, ` · ${Config.NodeName}`));
+  showWhere([]);
+  showWhere(await get("/v1/catalog/datacenters").catch(() => [])); // without a server there is no menu
+}, (error) => notice("self", error.message));
+freshness.start();
 catalog.start();

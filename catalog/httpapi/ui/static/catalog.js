@@ -13,9 +13,12 @@ export class Catalog extends EventTarget {
   index = 0;
   lineage = ""; // ID of the history that the index belongs to
   state = "wait";
+  loaded = false;
   heard = 0; // time of the last contact, while the connection is lost
   refusal = ""; // the missing permission, if that is why the catalog cannot be read
+  failure = ""; // the agent's error, if it answers with one
   seen = []; // status changes since the page was opened, newest first
+  #failed = new Set(); // see markFailed
   #queue = null; // changes that arrive during the initial load
   #touched = { nodes: new Set(), services: new Set(), all: false };
   #source = null;
@@ -83,6 +86,7 @@ export class Catalog extends EventTarget {
 
   async #lost(reason) {
     this.refusal = reason?.byToken ? reason.message : "";
+    this.failure = reason?.status ? reason.message : "";
     this.heard ||= this.#source?.heard || Date.now();
     this.#stop("lost");
     const wait = Math.min(10000, 500 * 2 ** this.#failures++) * (0.75 + Math.random() / 2);
@@ -113,9 +117,25 @@ export class Catalog extends EventTarget {
       for (const s of Services) node.instances.set(s.ID, instance(row.Node, s));
       for (const check of Checks) node.checks.set(check.CheckID, check);
     }
+    this.loaded = true;
+    this.markFailed(this.#failed);
     this.#touched.all = true;
     this.#failures = 0;
     this.#notify();
+  }
+
+  // markFailed shows the nodes with these lower-case names as failed, and all others as the catalog has them. Without a
+  // leader, the catalog cannot learn that a node has failed. A changed check keeps the catalog's version as committed.
+  markFailed(names) {
+    for (const name of new Set([...this.#failed, ...names])) {
+      const node = this.nodes.get(name), check = node?.checks.get("serfHealth");
+      if (!check || (names.has(name) ? check.Status === "critical" : !check.committed)) continue;
+      node.checks.set("serfHealth", check.committed ?? { ...check, Status: "critical", Output: "Gossip lists this node as failed. The catalog does not have that yet.", committed: check });
+      this.#touch(name);
+      for (const i of node.instances.values()) this.#touch(name, i.service);
+      this.#notify();
+    }
+    this.#failed = names;
   }
 
   #node(name) {
@@ -149,7 +169,7 @@ export class Catalog extends EventTarget {
   }
 
   #check(check) {
-    const checks = this.#node(check.Node).checks, before = checks.get(check.CheckID);
+    const checks = this.#node(check.Node).checks, shown = checks.get(check.CheckID), before = shown?.committed ?? shown;
     if (before && before.ModifyIndex > check.ModifyIndex) return;
     if (before && statusOf(before) !== statusOf(check)) {
       this.seen.unshift({ node: check.Node, id: check.CheckID, At: new Date().toISOString(), From: statusOf(before), To: statusOf(check), Reason: check.Output });
@@ -184,7 +204,7 @@ export class Catalog extends EventTarget {
   services() {
     const found = new Map();
     for (const node of this.nodes.values()) {
-      const causes = causesOn(node);
+      const causes = causesOn(node.checks.values());
       for (const i of node.instances.values()) {
         const key = i.service.toLowerCase();
         let s = found.get(key);
@@ -200,6 +220,15 @@ export class Catalog extends EventTarget {
     return found;
   }
 
+  // registered lists a node, with the id "", and its instances as {node, id, service, status}. It ignores markFailed.
+  registered(node) {
+    const causes = causesOn([...node.checks.values()].map((c) => c.committed ?? c));
+    return [{ id: "", service: "" }, ...node.instances.values()].map(({ id, service }) => {
+      const cause = worse(causes.get(""), causes.get(id));
+      return { node: node.row.Node, id, service, status: cause ? statusOf(cause) : "passing" };
+    });
+  }
+
   // hasAgent reports whether a node has or had an agent. Such a node has a serfHealth check.
   hasAgent(name) { return this.nodes.get(name.toLowerCase())?.checks.has("serfHealth") ?? false; }
 
@@ -211,9 +240,9 @@ export class Catalog extends EventTarget {
 }
 
 // causesOn maps each instance ID, and "" for the node, to its worst check that is not passing.
-function causesOn(node) {
+export function causesOn(checks) {
   const out = new Map();
-  for (const c of node.checks.values()) {
+  for (const c of checks) {
     if (statusOf(c) !== "passing") out.set(c.ServiceID, worse(out.get(c.ServiceID), c));
   }
   return out;

@@ -27,7 +27,8 @@ export function checkList(app, checks, open, known) {
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
       output && h("pre", null, output),
       check.Notes && h("p", { class: "dim" }, check.Notes),
-      now && h("p", { class: "dim" }, `${status} `, time(now.Since, now.OrBefore ? "atLeast" : "for")),
+      now && (now.Status === check.Status ? h("p", { class: "dim" }, `${status} `, time(now.Since, now.OrBefore ? "atLeast" : "for"))
+        : app.freshness.stale && h("p", null, "On its agent this check is ", badge(now.Status), ". The catalog does not have that yet.")),
       history(app, check, open));
   }));
 }

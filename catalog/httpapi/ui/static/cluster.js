@@ -3,36 +3,43 @@
 import { retryDelay, get, sleep } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, time } from "./dom.js";
+import { memberStatus } from "./health.js";
 import { sourceTable } from "./sources.js";
 
 const pollMs = 3000; // ms between two polls; these values have no blocking query
+const patienceMs = 2000;
+const noAnswer = "No server has answered yet.";
 
 export function clusterPage(app) {
   const stop = new AbortController();
   const body = h("div");
-  let drawn = "";
+  let drawn = "", failure = noAnswer;
+
+  const ask = (path) => get(path, stop.signal).catch((error) => {
+    if (error.byToken) throw error;
+    return { failure: error.message };
+  });
 
   async function poll() {
-    const [self, raft, health, members, sources] = await Promise.all([
-      get("/v1/agent/self", stop.signal),
-      get("/v1/operator/raft/configuration?stale", stop.signal),
-      get("/v1/operator/autopilot/state", stop.signal).catch((error) => ({ failure: error.message })),
-      get("/v1/agent/members", stop.signal),
-      get("/v1/agent/sources", stop.signal),
-    ]);
-    const groups = datacenter ? [] : histories(members);
-    const fingerprint = JSON.stringify([self.Stats.raft, self.Stats.catalog, self.Stats.serf_lan, self.Datacenters, raft, health, groups, sources]);
-    if (fingerprint !== drawn) redraw(body, show(app, self, raft, health, groups, sources));
+    const [self, members, sources] = await Promise.all(["/v1/agent/self", "/v1/agent/members", "/v1/agent/sources"].map((path) => get(path, stop.signal)));
+    const local = datacenter ? [] : members;
+    // A request for dead servers takes seconds to fail. Meanwhile the page shows what this agent knows by itself.
+    const slow = setTimeout(() => {
+      drawn = "";
+      redraw(body, show(app, self, { failure }, {}, local, sources));
+    }, patienceMs);
+    const raft = await ask("/v1/operator/raft/configuration?stale").finally(() => clearTimeout(slow));
+    failure = raft.failure ?? noAnswer;
+    const health = raft.Servers?.some((s) => s.Leader) ? await ask("/v1/operator/autopilot/state") : {};
+    const fingerprint = JSON.stringify([self.Stats.raft, self.Stats.catalog, self.Datacenters, raft, health, local, sources]);
+    if (fingerprint !== drawn) redraw(body, show(app, self, raft, health, local, sources));
     drawn = fingerprint;
   }
   (async () => {
     while (!stop.signal.aborted) {
-      let failure = null;
-      try {
-        if (!document.hidden) await poll();
-      } catch (error) { failure = error; }
-      if (!stop.signal.aborted) app.showError("cluster", failure);
-      await sleep(retryDelay(failure, pollMs), stop.signal);
+      const error = document.hidden ? null : await poll().catch((reason) => reason);
+      if (!stop.signal.aborted) app.showError("cluster", error);
+      await sleep(retryDelay(error, pollMs), stop.signal);
     }
   })();
   return { title: "Cluster", element: h("section", null, h("h1", null, "Cluster"),
@@ -43,33 +50,53 @@ export function clusterPage(app) {
 function histories(members) {
   const groups = new Map();
   for (const m of members) {
-    if (m.Tags.history && m.Status === 1) groups.set(m.Tags.history, [...groups.get(m.Tags.history) ?? [], m.Name]);
+    if (m.Tags.history && memberStatus(m) === "alive") groups.set(m.Tags.history, [...groups.get(m.Tags.history) ?? [], m.Name]);
   }
   return [...groups].map(([id, names]) => `${names.sort().join(", ")} (${id})`).sort();
 }
 
-function show(app, self, raft, health, groups, sources) {
+// serversOf returns the raft peers, or the servers in gossip if no server has answered. Each has its gossip status, and
+// what the leader knows about it.
+function serversOf(raft, health, members) {
+  const peers = raft.Servers ?? members.filter((m) => m.Tags.role === "consul" && memberStatus(m) !== "left").map((m) => ({ Node: m.Name, Address: m.Addr }));
+  return peers.map((s) => {
+    const member = members.find((m) => m.Tags.id === s.ID || m.Name === s.Node), byLeader = health.Servers?.[s.ID];
+    return { ...s, byLeader, status: member ? memberStatus(member) : byLeader?.NodeStatus ?? "unknown", index: byLeader?.LastIndex || s.LastIndex, version: byLeader?.MusterVersion ?? member?.Tags.muster };
+  }).sort((a, b) => a.Node.localeCompare(b.Node));
+}
+
+function healthBadge({ byLeader, status }) {
+  if (!byLeader || status === "failed" || status === "left") return badge(status);
+  return byLeader.Healthy ? badge("passing", "healthy") : badge("critical", "unhealthy");
+}
+
+// roleOf calls a server a follower only while a leader confirms that it follows.
+function roleOf({ Leader, Voter, byLeader, status }) {
+  if (Leader) return "leader";
+  if (Voter === undefined) return "unknown";
+  if (!Voter) return "non-voter";
+  return byLeader?.Healthy && status !== "failed" ? "follower" : "voter";
+}
+
+function show(app, self, raft, health, members, sources) {
   const { catalog = {}, raft: own = {}, consul = {}, serf_lan: lan = {}, runtime = {} } = self.Stats;
   const others = Object.entries(self.Datacenters ?? {}).sort();
-  const leader = raft.Servers.find((s) => s.Leader);
-  const top = Math.max(...raft.Servers.map((s) => health.Servers?.[s.ID]?.LastIndex ?? s.LastIndex ?? 0));
+  const servers = serversOf(raft, health, members), leader = servers.find((s) => s.Leader), groups = histories(members);
+  const top = Math.max(...servers.map((s) => s.index ?? 0));
   return [
     groups.length > 1 && h("p", { role: "alert" }, badge("critical", "different data"), ` Servers hold different data: ${groups.join("; ")}. Run "muster doctor", or see the runbook.`),
     h("div", { class: "cards" },
-      card("Leader", leader ? leader.Node : "none", leader ? leader.Address : "The cluster refuses writes", leader ? "passing" : "critical"),
-      card("Servers", `${raft.Servers.length}`, ...faultTolerance(health)),
+      leader ? card("Leader", leader.Node, leader.Address, "passing") : card("Leader", raft.failure ? "unknown" : "none", raft.failure ?? "The cluster refuses writes", "critical"),
+      serverCard(servers, health),
       !datacenter && card("Catalog index", catalog.index, `on this agent, ${self.Config.NodeName}`),
-      !datacenter && card("Catalog age", catalog.age, "since this agent's catalog was last current", catalog.ready === "true" ? "passing" : "warning"),
+      !datacenter && card("Catalog age", catalog.age, "since this agent's catalog was last current", catalog.ready === "true" && !app.freshness.stale ? "passing" : "warning"),
       !datacenter && card("Members", lan.alive, `alive; ${lan.failed} failed, ${lan.left} left`, lan.failed === "0" ? "passing" : "critical")),
     h("h2", null, "Raft peers"),
-    table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Last index", "wide"], "Behind", ["Version", "wide"]], raft.Servers.map((s) => {
-      const at = health.Servers?.[s.ID];
-      const index = at?.LastIndex ?? s.LastIndex;
-      return [h("a", { href: app.link("nodes", s.Node) }, s.Node), at ? badge(at.Healthy ? "passing" : "critical", at.Healthy ? "healthy" : "unhealthy") : "",
-        `${s.Leader ? "leader" : "follower"}${s.Voter ? "" : ", non-voter"}`, s.Address, at?.LastContact ?? "", String(index ?? ""), String(top - (index ?? top)), at?.MusterVersion ?? ""];
-    })),
+    table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Last index", "wide"], ["Behind", "wide"], ["Version", "wide"]], servers.map((s) => [
+      h("a", { href: app.link("nodes", s.Node) }, s.Node), healthBadge(s), roleOf(s), s.Address, s.byLeader?.LastContact ?? "",
+      s.index ? String(s.index) : "", leader && s.index ? String(top - s.index) : "", s.version ?? ""])),
     others.length > 0 && h("h2", null, "Other datacenters"),
-    others.length > 0 && table("Other datacenters", ["Datacenter", "State", "Unreachable", "Age of the local copy", "Servers alive"], others.map(([name, at]) => [
+    others.length > 0 && table("Other datacenters", ["Datacenter", "State", ["Unreachable", "wide"], ["Age of the local copy", "wide"], ["Servers alive", "wide"]], others.map(([name, at]) => [
       name, badge(at.LostSince ? "critical" : "passing", at.LostSince ? "unreachable" : "reachable"), at.LostSince ? time(at.LostSince, "for") : "",
       at.CopyAge || "no copy", at.Servers ? `${at.Alive} of ${at.Servers}` : ""])),
     h("h2", null, "Sources of this agent's services"),
@@ -81,11 +108,20 @@ function show(app, self, raft, health, groups, sources) {
   ];
 }
 
+// serverCard shows how many servers are alive, and what that means for writes.
+function serverCard(servers, health) {
+  const alive = servers.filter((s) => s.status === "alive").length, [text, status] = faultTolerance(servers, health);
+  if (alive === servers.length || servers.some((s) => s.status === "unknown")) return card("Servers", servers.length || "unknown", text, status);
+  return card("Servers", `${alive} of ${servers.length}`, `alive; ${text}`, status);
+}
+
 // faultTolerance describes how many servers can fail before writes stop.
-function faultTolerance({ failure, Healthy, FailureTolerance }) {
+function faultTolerance(servers, { failure, Healthy, FailureTolerance }) {
+  const voters = servers.filter((s) => s.Voter).length;
+  if (!servers.some((s) => s.Leader)) return [voters ? `an election needs ${Math.floor(voters / 2) + 1} of ${voters} voters` : "none answers", "critical"];
   if (failure) return [failure, "warning"];
-  if (!FailureTolerance) return ["No spare server: one failure stops writes", "warning"];
-  return [FailureTolerance === 1 ? "1 can fail" : `${FailureTolerance} can fail`, Healthy ? "passing" : "warning"];
+  if (!FailureTolerance) return ["no spare server: one failure stops writes", "warning"];
+  return [`${FailureTolerance} can fail`, Healthy ? "passing" : "warning"];
 }
 
 function card(title, value, text, status) {

@@ -41,6 +41,12 @@ export function time(at, form = "ago") {
   return h("time", { datetime: then.toISOString(), title: then.toLocaleString(), "data-form": form }, forms[form](then, Date.now()));
 }
 
+// clock formats a moment in the browser's time zone. It includes the date unless that is today.
+export function clock(at, seconds) {
+  const then = new Date(at), today = then.toDateString() === new Date().toDateString();
+  return then.toLocaleString([], { ...(!today && { day: "numeric", month: "short" }), hour: "2-digit", minute: "2-digit", ...(seconds && { second: "2-digit" }), hourCycle: "h23" });
+}
+
 // startClock updates all relative times on the page every second.
 export function startClock() {
   setInterval(() => {
@@ -51,12 +57,13 @@ export function startClock() {
   }, 1000);
 }
 
-// table returns a plain table for a few rows. A title may be [title, class] to set its column's class.
+// table returns a plain table for a few rows. A title may be [title, class] to set its column's class. On a
+// narrow screen, the cells of class "wide" move below their row, each with its title.
 export function table(caption, titles, rows) {
   return h("div", { class: "scroll" }, h("table", { class: "plain" },
     h("caption", { class: "hidden" }, caption),
     h("thead", null, h("tr", null, titles.map((t) => h("th", { scope: "col", class: Array.isArray(t) ? t[1] : null }, Array.isArray(t) ? t[0] : t)))),
-    h("tbody", null, rows.map((cells) => h("tr", null, cells.map((c, i) => h("td", { class: Array.isArray(titles[i]) ? titles[i][1] : null }, c)))))));
+    h("tbody", null, rows.map((cells) => h("tr", null, cells.map((c, i) => h("td", Array.isArray(titles[i]) ? { class: titles[i][1], "data-title": titles[i][0] } : null, c)))))));
 }
 
 // notice shows a message until the user closes it or another one for the same topic replaces it.

@@ -37,6 +37,17 @@ export function byAnswers(a, b) {
   return urgency.indexOf(b.status) - urgency.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
 }
 
+// memberStatus returns the status of a member of gossip as a word.
+export function memberStatus(member) { return ["none", "alive", "leaving", "left", "failed"][member.Status] ?? "unknown"; }
+
+// hotspots returns up to three [node, count] of the nodes that have three or more of the critical instances, and at least a
+// tenth of them. It also returns the number of all critical instances.
+export function hotspots(instances) {
+  const critical = instances.filter((i) => i.status === "critical"), counts = new Map();
+  for (const { node } of critical) counts.set(node, (counts.get(node) ?? 0) + 1);
+  return [[...counts].filter(([, n]) => n >= Math.max(3, critical.length / 10)).sort((a, b) => b[1] - a[1]).slice(0, 3), critical.length];
+}
+
 // ago formats the time between two moments.
 export function ago(then, now) {
   const seconds = Math.max(0, Math.round((now - then) / 1000));

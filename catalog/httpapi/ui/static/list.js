@@ -4,9 +4,11 @@ import { access, noResults } from "./api.js";
 import { h } from "./dom.js";
 
 const overscan = 8; // rows rendered above and below the visible ones
+const narrow = matchMedia("(width < 45rem)"); // as in style.css
 
-// List shows items. columns are {title, class}. cells(item) returns the cell contents, and the first must contain a
-// link. key(item) identifies an item across updates.
+// List shows items. columns are {title, class}. cells(item) returns the cell contents. A click on a row follows its
+// first link. key(item) identifies an item across updates. On a narrow screen, the cells of class "wide" move into a
+// second line of the first cell.
 export class List {
   constructor({ label, columns, cells, key, empty }) {
     Object.assign(this, { cells, key, items: [], first: 0, last: 0, columns, nothing: empty });
@@ -15,6 +17,8 @@ export class List {
       h("thead", null, h("tr", null, columns.map((c) => h("th", { scope: "col", class: c.class }, c.title)))), this.body);
     this.note = h("p", { class: "empty", hidden: true });
     this.element = h("div", { class: "rows", tabindex: "-1" }, this.table, this.note);
+    this.wide = columns.map((c) => /\bwide\b/.test(c.class));
+    this.element.classList.toggle("tall", this.wide.includes(true));
     this.element.addEventListener("scroll", () => this.#moved(), { passive: true });
     this.body.addEventListener("click", (event) => {
       if (event.target.closest("a, button") || String(getSelection())) return;
@@ -90,12 +94,18 @@ export class List {
     const at = this.#focused(), held = at < 0 ? null : document.activeElement.closest("tr").dataset.key;
     [this.first, this.last] = this.#range();
     const rows = this.items.slice(this.first, this.last).map((item, i) => {
-      const cells = this.cells(item);
+      const cells = narrow.matches ? this.#fold(this.cells(item)) : this.cells(item);
       return h("tr", { "aria-rowindex": this.first + i + 2, "data-key": this.key(item) },
         cells.map((c, n) => h(n === 0 ? "th" : "td", { scope: n === 0 && "row", class: this.columns[n].class }, h("div", { class: "cell", title: titleOf(c) }, c))));
     });
     this.body.replaceChildren(this.#space(this.first), ...rows, this.#space(this.items.length - this.last));
     if (held !== null) this.#focus(held);
+  }
+
+  #fold(cells) {
+    const moved = cells.filter((c, n) => this.wide[n] && c?.length !== 0);
+    const more = moved.length > 0 && h("span", { class: "more" }, moved.map((c, n) => [n > 0 && " · ", c]));
+    return cells.map((c, n) => (n === 0 ? [c, more] : this.wide[n] ? "" : c));
   }
 
   #space(rows) {

@@ -1,15 +1,16 @@
 // The list of nodes and the page of one node.
 
 import { follow, get, noResults } from "./api.js";
+import { causesOn } from "./catalog.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
-import { address, matches, milliseconds, order, roundTrip, statusOf, worst } from "./health.js";
+import { address, matches, memberStatus, milliseconds, order, roundTrip, statusOf, worse, worst } from "./health.js";
 import { checkList, checkStates } from "./checks.js";
 import { maintenance } from "./maintenance.js";
 import { List } from "./list.js";
+import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
-
-const memberStates = ["none", "alive", "leaving", "left", "failed"];
+import { firstLine } from "./trouble.js";
 
 // Peers tracks the datacenter's agents and their round-trip times from the agent that serves this page.
 class Peers {
@@ -19,7 +20,7 @@ class Peers {
 
   constructor(app, changed) {
     this.#stop = new AbortController();
-    this.#catalog = app.catalog;
+    this.#app = app;
     this.refresh = coalesce(300, async () => {
       try {
         this.#self = (await app.self()).Config.NodeName.toLowerCase();
@@ -37,14 +38,16 @@ class Peers {
   }
 
   #stop;
-  #catalog;
+  #app;
   close() { this.#stop.abort(); this.refresh.stop(); }
 
-  // state returns the gossip status of a node's agent, or "no agent".
+  // state returns the gossip status of a node's agent, "no agent" or "unknown".
   state(node) {
-    if (datacenter) return this.#catalog.hasAgent(node) ? { passing: "alive" }[this.#catalog.nodes.get(node.toLowerCase()).checks.get("serfHealth").Status] ?? "failed" : "no agent";
-    const m = this.members.get(node.toLowerCase());
-    return m ? memberStates[m.Status] ?? "unknown" : "no agent";
+    const member = this.members.get(node.toLowerCase()), { catalog, freshness } = this.#app;
+    if (member) return memberStatus(member);
+    if (!catalog.hasAgent(node)) return "no agent";
+    if (!datacenter || freshness.stale) return "unknown";
+    return catalog.nodes.get(node.toLowerCase()).checks.get("serfHealth").Status === "passing" ? "alive" : "failed";
   }
 
   rtt(node) {
@@ -55,17 +58,21 @@ class Peers {
   isSelf(node) { return node.toLowerCase() === this.#self; }
 }
 
-// nodeHealth returns the worst status of the node's own checks.
-const nodeHealth = (node) => worst([...node.checks.values()].filter((c) => !c.ServiceID).map(statusOf));
+// nodeHealth returns a node's status and the number of its critical instances. The status is that of its own checks,
+// but at least a warning if an instance is critical.
+function nodeHealth(node) {
+  const causes = causesOn(node.checks.values()), own = causes.get("");
+  const failing = [...node.instances.keys()].map((id) => worse(own, causes.get(id))).filter((c) => c && statusOf(c) === "critical").length;
+  return { status: worst([own ? statusOf(own) : "passing", failing ? "warning" : "passing"]), failing };
+}
 
-// failingOn counts the instances on a node with a failing check of their own.
-const failingOn = (node) => new Set([...node.checks.values()].filter((c) => c.ServiceID && statusOf(c) === "critical").map((c) => c.ServiceID)).size;
+const byFailures = (a, b) => (a.status === b.status && b.failing - a.failing) || order(a, b);
 
 export function nodesPage(app, route) {
   const list = new List({
     label: "Nodes", empty: "No node matches.", key: (n) => n.name,
-    columns: [{ title: "Node" }, { title: "Address", class: "wide" }, { title: "Agent", class: "status" }, { title: "Round trip", class: "number" }, { title: "Instances", class: "number instances wide" }],
-    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, badge(n.state), n.self ? "this agent" : milliseconds(n.rtt) || "–", n.failing ? `${n.instances}, ${n.failing} critical` : String(n.instances)],
+    columns: [{ title: "Node" }, { title: "Address", class: "wide" }, { title: "Agent", class: "status agent" }, { title: "Round trip", class: "number wide" }, { title: "Instances", class: "number instances" }],
+    cells: (n) => [[badge(n.status, ""), h("a", { href: app.link("nodes", n.name) }, n.name)], n.address, badge(n.state), n.self ? "this agent" : milliseconds(n.rtt), n.failing ? h("span", { class: "bad" }, `${n.failing} of ${n.instances} critical`) : String(n.instances)],
   });
   const tools = toolbar(app, route, { placeholder: "name or address", failing: "Failing only", change: () => show() },
     h("label", null, "Sort by ", h("select", { id: "sort", change: () => show() }, h("option", { value: "status" }, "status"), h("option", { value: "rtt" }, "round trip"))));
@@ -73,14 +80,14 @@ export function nodesPage(app, route) {
   const peers = new Peers(app, () => show());
   function show() {
     const all = [...app.catalog.nodes.values()].map((n) => ({
-      name: n.row.Node, address: n.row.Address, status: nodeHealth(n), instances: n.instances.size, failing: failingOn(n),
+      name: n.row.Node, address: n.row.Address, ...nodeHealth(n), instances: n.instances.size,
       state: peers.state(n.row.Node), rtt: peers.rtt(n.row.Node), self: peers.isSelf(n.row.Node),
     }));
     const near = (n) => (n.self ? -1 : n.rtt ?? Infinity);
     const wanted = all.filter((n) => (!tools.failing || n.status !== "passing") && matches(tools.words, [n.name, n.address]))
-      .sort(sort.value === "rtt" ? (a, b) => (near(a) === near(b) ? order(a, b) : near(a) - near(b)) : order);
+      .sort(sort.value === "rtt" ? (a, b) => (near(a) === near(b) ? order(a, b) : near(a) - near(b)) : byFailures);
     const failing = all.filter((n) => n.status !== "passing").length;
-    tools.setCount(`${wanted.length} of ${all.length} nodes${failing ? `, ${failing} failing` : ""}`);
+    tools.setCount(`${wanted.length} of ${all.length} nodes${failing ? `, ${failing} with failures` : ""}`);
     list.set(wanted);
   }
   show();
@@ -95,17 +102,23 @@ export function nodePage(app, route) {
   const [name] = route.parts;
   const body = h("div"), open = new Set();
   const peers = new Peers(app, () => show());
+  const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])));
   let drawn = "", known = new Map();
   const load = coalesce(200, () => checkStates(app, name).then((k) => { known = k; app.showError("checks", null); show(); }, (error) => app.showError("checks", error)));
   function show() {
     const node = app.catalog.nodes.get(name.toLowerCase());
     const checks = app.catalog.checksOf(name, ""), member = peers.members.get(name.toLowerCase());
-    const fingerprint = JSON.stringify([node?.row, node && [...node.instances.values(), ...node.checks.values()], member, peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Output, k.Since])]);
+    const fingerprint = JSON.stringify([node?.row, node && [...node.instances.values(), ...node.checks.values()], member, peers.state(name), peers.rtt(name), [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since])]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
-    const instances = node ? [...node.instances.values()].map((i) => ({ ...i, name: i.id, status: worst([...node.checks.values()].filter((c) => c.ServiceID === i.id || !c.ServiceID).map(statusOf)) })).sort(order) : [];
+    const causes = causesOn(node?.checks.values() ?? []), health = node && nodeHealth(node);
+    const instances = [...node?.instances.values() ?? []].map((i) => {
+      const cause = worse(causes.get(""), causes.get(i.id));
+      return { ...i, name: i.id, cause, status: cause ? statusOf(cause) : "passing" };
+    }).sort(order);
     redraw(body,
-      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(nodeHealth(node))),
+      h("div", { class: "head" }, h("h1", null, h("a", { href: app.link("nodes") }, "Nodes"), h("span", { class: "dim" }, " / "), node?.row.Node ?? name), node && badge(health.status),
+        health?.failing > 0 && h("span", { class: "bad" }, `${health.failing} of ${instances.length} instances are critical`)),
       !node && h("p", { class: "empty" }, noResults(`Node ${name} does not exist, or no longer.`)),
       node && [
         facts([["Address", node.row.Address], ["Agent", badge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
@@ -114,18 +127,19 @@ export function nodePage(app, route) {
         h("h2", null, "Node checks"), checkList(app, checks, open, known),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances (${instances.length})`),
-        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"]], instances.slice(0, 500).map((i) => [badge(i.status),
-          h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), i.service, address(i.address || node.row.Address, i.port)])),
+        table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide"]], instances.slice(0, 500).map((i) => [badge(i.status),
+          h("a", { href: app.link("services", i.service, i.node, i.id) }, i.id), i.service, address(i.address || node.row.Address, i.port), i.cause ? firstLine(i.cause).slice(0, 200) : ""])),
         instances.length > 500 && h("p", { class: "dim" }, `${instances.length - 500} more are not shown.`),
       ]);
   }
   show();
   return {
-    title: name, up: app.link("nodes"), element: h("section", null, body), close: () => { peers.close(); load.stop(); },
+    title: name, up: app.link("nodes"), element: h("section", null, body, timeline.element), close: () => { peers.close(); load.stop(); timeline.close(); },
     update(detail) {
       if (!detail.all && !detail.nodes.has(name.toLowerCase())) return;
       show();
       peers.refresh();
+      timeline.refresh();
       load();
     },
   };

@@ -15,11 +15,12 @@ export function queryPage(app, route) {
   const body = h("div", { "aria-live": "polite" });
   let about = null; // the services and nodes that the last answer depends on
   let latest = 0;
+  const typed = () => new URLSearchParams({ name: name.value.trim(), type: type.value, ...(tcp.checked && { tcp: "" }) });
+  let query = typed(); // the last one that was submitted
 
   async function load() {
     const mine = ++latest;
-    if (!name.value.trim()) return void body.replaceChildren(h("p", { class: "empty" }, "Type a service, or a full name such as web.service.consul."));
-    const query = new URLSearchParams({ name: name.value.trim(), type: type.value, ...(tcp.checked && { tcp: "" }) });
+    if (!query.get("name")) return void body.replaceChildren(h("p", { class: "empty" }, "Type a service, or a full name such as web.service.consul."));
     try {
       const e = await get(`/v1/dns/explain?${query}`);
       if (mine !== latest) return;
@@ -32,6 +33,7 @@ export function queryPage(app, route) {
   const refresh = coalesce(500, load);
   const submit = (event) => {
     event?.preventDefault();
+    query = typed();
     app.keep({ name: name.value.trim(), type: type.value, tcp: tcp.checked ? "1" : "" });
     load();
   };
@@ -74,6 +76,6 @@ function lookupDetails(app, n) {
     h("h3", null, n.Name), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],
       ["Order", n.Near && `nearest to ${n.Near} first`], ["Limit", n.Of ? `${n.Kept} of ${n.Of} records` : ""],
       ["Local", n.LocalOf ? `${n.LocalKept} of ${n.LocalOf} in ${n.LocalWithin}` : ""], ["Brake", n.Brake ? `active: ${n.Brake.Failed} of ${n.Brake.Of} failed at once` : ""]]),
-    rows.length > 0 && table(`Candidates for ${n.Name}`, ["In DNS", n.Considered[0].ID ? "Instance" : "Node", "Why", ["Node", "wide"], ["Address", "wide"], ["Weight", "wide"]], rows.slice(0, 300)),
+    rows.length > 0 && table(`Candidates for ${n.Name}`, ["In DNS", n.Considered[0].ID ? "Instance" : "Node", ["Why", "wide"], ["Node", "wide"], ["Address", "wide"], ["Weight", "wide"]], rows.slice(0, 300)),
     rows.length > 300 && h("p", { class: "dim" }, `${rows.length - 300} more are not shown.`));
 }

@@ -1,4 +1,4 @@
-// The page of one service: its instances, and the checks of the selected one.
+// The page of one service: its instances, the checks of the selected one, and its timeline.
 
 import { get, path, noResults } from "./api.js";
 import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
@@ -9,7 +9,9 @@ import { checkList, checkStates } from "./checks.js";
 import { List } from "./list.js";
 import { bar } from "./services.js";
 import { sourceOf, sourceText } from "./sources.js";
+import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
+import { hotspotLine } from "./trouble.js";
 
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
@@ -24,8 +26,9 @@ export function servicePage(app, route) {
       badge(i.status), i.node, address(i.at, i.port),
     ],
   });
-  list.element.classList.add("tall");
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
+  const present = () => [...app.catalog.nodes.values()].flatMap((n) => app.catalog.registered(n)).filter((i) => i.service.toLowerCase() === name.toLowerCase());
+  const timeline = new Timeline(app, route, { service: name }, present, show), hotspot = h("div");
 
   function show() {
     const service = app.catalog.services().get(name.toLowerCase());
@@ -35,6 +38,8 @@ export function servicePage(app, route) {
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing") && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
     tools.setCount(`${wanted.length} of ${rows.length} instances`);
     list.set(wanted);
+    redraw(hotspot, hotspotLine(app, rows));
+    timeline.filter(tools.words, tools.failing);
     showChosen();
   }
 
@@ -75,11 +80,12 @@ export function servicePage(app, route) {
 
   show();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); },
-    element: h("section", { class: "fill" }, heading, tools.element, h("div", { class: "split" }, list.element, pane)),
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); timeline.close(); },
+    element: h("section", { class: "stack" }, heading, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
       show();
+      timeline.refresh();
       if (chosen && (detail.all || detail.nodes.has(chosen.node.toLowerCase()))) load();
     },
   };

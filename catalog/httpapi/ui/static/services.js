@@ -1,31 +1,31 @@
 // The list of services.
 
-import { badge, h, tags } from "./dom.js";
+import { badge, h, redraw, tags } from "./dom.js";
 import { firstService } from "./first.js";
 import { answersOf, byAnswers, matches } from "./health.js";
 import { List } from "./list.js";
 import { toolbar } from "./toolbar.js";
-import { Since, worstCheck } from "./trouble.js";
+import { hotspotLine, Since, worstCheck } from "./trouble.js";
 
 export function servicesPage(app, route) {
   const list = new List({
     label: "Services", empty: "No service matches.", key: (s) => s.name,
-    columns: [{ title: "Service" }, { title: "Health", class: "health" }, { title: "In DNS", class: "number" }, { title: "Worst check", class: "wide worst" }, { title: "Tags", class: "wide tags" }],
+    columns: [{ title: "Service" }, { title: "Health", class: "health" }, { title: "Healthy", class: "number" }, { title: "Worst check", class: "wide worst" }, { title: "Tags", class: "wide tags" }],
     cells: (s) => [
-      [badge(s.status, ""), h("a", { href: app.link("services", s.name) }, s.name), h("span", { class: "narrow" }, worstCheck(s.cause, since))],
+      [badge(s.status, ""), h("a", { href: app.link("services", s.name) }, s.name)],
       bar(s),
       `${answersOf(s.counts)} of ${s.instances.length}`,
       worstCheck(s.cause, since),
       tags([...s.tags].slice(0, 8)),
     ],
   });
-  const tools = toolbar(app, route, { placeholder: "name or tag", failing: "Failing only", change: show });
+  const tools = toolbar(app, route, { placeholder: "name, tag or node", failing: "Failing only", change: show });
   const first = h("div"), since = new Since(app, () => show());
-  list.element.classList.add("tall");
   function show() {
     const services = app.catalog.services(), all = [...services.values()];
-    first.replaceChildren(firstService(services));
-    const wanted = all.filter((s) => (!tools.failing || s.status !== "passing") && matches(tools.words, [s.name, ...s.tags])).sort(byAnswers);
+    redraw(first, firstService(services), hotspotLine(app, all.flatMap((s) => s.instances)));
+    const { words, failing } = tools;
+    const wanted = all.filter((s) => (!failing || s.status !== "passing") && (!words || matches(words, [s.name, ...s.tags, ...s.instances.map((i) => i.node)]))).sort(byAnswers);
     const down = all.filter((s) => s.status === "critical").length;
     tools.setCount(`${wanted.length} of ${all.length} services${down ? `, ${down} without a healthy instance` : ""}`);
     list.set(wanted);

@@ -18,7 +18,7 @@ export function sourceText(source) {
 }
 
 export function sourceTable(sources) {
-  return table("Sources", ["Source", "State", "In this state", "Services", "Last failure"], sources.map((s) => [
+  return table("Sources", ["Source", "State", ["In this state", "wide"], ["Services", "wide"], ["Last failure", "wide"]], sources.map((s) => [
     texts[s.Kind] ?? (s.Name && s.Name !== s.Kind ? `${s.Kind} (${s.Name})` : s.Kind),
     badge(s.Current ? "passing" : "critical", s.Current ? "current" : "not current"),
     time(s.Since, "for"), String(s.Services), s.Error]));

@@ -1,8 +1,8 @@
-// Shows a service's worst check in one line.
+// Says in one line what fails, and on which node.
 
 import { checkStates } from "./checks.js";
 import { h, time, coalesce } from "./dom.js";
-import { statusOf } from "./health.js";
+import { hotspots, statusOf } from "./health.js";
 
 // Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
 // own checks.
@@ -40,5 +40,12 @@ export function firstLine(check) {
 export function worstCheck(check, since) {
   if (!check) return "";
   const at = since.of(check);
-  return h("span", { class: "trouble", title: `${check.Name}: ${firstLine(check)}` }, firstLine(check), at && [" · ", time(at, "for")]);
+  return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${firstLine(check)}` }, h("strong", null, check.Node), `: ${firstLine(check)}`, at && [" · ", time(at, "for")]);
+}
+
+// hotspotLine names the nodes on which failures gather, or returns nothing.
+export function hotspotLine(app, instances) {
+  const [nodes, critical] = hotspots(instances);
+  return nodes.length > 0 && h("p", { class: "hotspot" }, `Of ${critical} critical instances, `,
+    nodes.map(([node, count], i) => [i > 0 && ", ", `${count}${i ? "" : " are"} on `, h("a", { href: app.link("nodes", node) }, node)]), ".");
 }

@@ -1,0 +1,52 @@
+// The events of the timeline as lines of text.
+
+import { clock, h } from "./dom.js";
+import { ago, matches } from "./health.js";
+
+const pageSize = 50;
+
+function subjectOf({ Kind, Name, Node, Service }) {
+  if (Kind === "instance") return [Name || `instances${Service ? ` of ${Service}` : ""}`, Node].filter(Boolean).join(" on ");
+  if (Kind === "service") return Service ?? "services";
+  return [Kind, Name || Service || Node].filter(Boolean).join(" ");
+}
+
+function actionOf({ Action, Time, From, Until, Count }) {
+  if (Action === "no healthy instance") return `${Action} ${Until ? `for ${ago(Date.parse(Time), Date.parse(Until))}` : "since then"}`;
+  if (Action === "gap") return `gap: ${Count > 1 ? `${Count} events` : "events"} ${From ? `since ${clock(From, true)}` : "before this"} are missing`;
+  return Count > 1 ? `${Action} (${Count} times)` : Action;
+}
+
+function authorOf(by) {
+  if (!by) return "";
+  if (!by.Address) return by.Agent ? `by the agent on ${by.Agent}` : "";
+  const token = by.Token || by.Accessor;
+  return [token ? `by token ${token}` : by.Key && `by key ${by.Key}`, `from ${by.Address}`, by.Agent && `at ${by.Agent}`].filter(Boolean).join(" ");
+}
+
+// eventList shows events, newest first. set takes them oldest first, with the words that they must contain.
+export function eventList() {
+  let wanted = [], limit = pageSize, drawn = "";
+  const lines = h("ol", { class: "events", "aria-label": "Events" }), none = h("p", { class: "empty", hidden: true });
+  const more = h("button", { type: "button", hidden: true, click: () => { limit += 4 * pageSize; draw(); } });
+  function draw() {
+    more.hidden = wanted.length <= limit;
+    more.textContent = `Show older events (${wanted.length - limit})`;
+    const shown = wanted.slice(0, limit), fingerprint = JSON.stringify(shown);
+    if (fingerprint === drawn) return; // keeps selected text
+    drawn = fingerprint;
+    lines.replaceChildren(...shown.map((e) => h("li", null,
+      h("time", { datetime: e.Time, title: new Date(e.Time).toString() }, clock(e.Time, true)), " ",
+      h("p", null, h("strong", null, subjectOf(e)), " ", h("span", { class: e.Status === "critical" || e.Action === "no healthy instance" ? "bad" : null }, actionOf(e)),
+        e.Detail && ` · ${e.Detail}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));
+  }
+  return {
+    element: h("div", null, lines, none, more),
+    set(events, words, empty) {
+      wanted = events.filter((e) => matches(words, [subjectOf(e), e.Action, e.Detail ?? "", authorOf(e.By)])).reverse();
+      none.hidden = wanted.length > 0;
+      none.textContent = empty;
+      draw();
+    },
+  };
+}

@@ -1,0 +1,101 @@
+// Turns the events of the timeline into spans of health. It does not depend on the DOM.
+//
+// A span is {from, to, status, why}, with times in ms. Its status is a health status, "absent" (not registered) or
+// "unknown".
+
+// subjectKey identifies an instance, or a node if id is empty.
+export function subjectKey(node, id) { return JSON.stringify([node.toLowerCase(), id]); }
+
+// rowsOf returns {node, id, service, status, spans} for each instance or node that is registered now or has events.
+// present lists those that are registered, as {node, id, service, status}. The spans cover from..to without holes.
+export function rowsOf(history, present, from, to) {
+  const rows = new Map(present.map((p) => [subjectKey(p.node, p.id), { ...p, events: [] }]));
+  const shared = []; // gaps that may concern several rows
+  for (const [order, event] of history.Events.entries()) {
+    const e = { ...event, order, at: Date.parse(event.Time) }, id = e.Kind === "instance" ? e.Name ?? "" : "";
+    if (e.Node && (e.Kind === "node" || id)) {
+      const key = subjectKey(e.Node, id);
+      if (!rows.has(key)) rows.set(key, { node: e.Node, id, service: e.Service ?? "", status: "absent", events: [] });
+      rows.get(key).events.push(e);
+    } else if (e.Action === "gap") shared.push(e);
+  }
+  const begins = Date.parse(history.Begins), ends = Date.parse(history.Ends);
+  return [...rows.values()].map(({ events, ...row }) => {
+    const all = [...events, ...shared.filter((gap) => concerns(gap, row))].sort((a, b) => a.order - b.order);
+    const unknown = [[-Infinity, begins], [ends, Infinity], ...all.filter((e) => e.Action === "gap").map((gap) => [startOf(gap), gap.at])];
+    return { ...row, spans: unknown.reduce((spans, [a, b]) => paint(spans, a, b, "unknown"), spansOf(all, row.status, from, to)) };
+  });
+}
+
+function startOf(gap) { return gap.From ? Date.parse(gap.From) : -Infinity; }
+
+function concerns(gap, row) {
+  const names = (wanted, name) => !wanted || wanted.toLowerCase() === name.toLowerCase();
+  return gap.Kind === "cluster" || gap.Kind === (row.id ? "instance" : "node") && names(gap.Node, row.node) && names(gap.Service, row.service);
+}
+
+// spansOf reads the status between two events from either of them. Before a gap with a start, later events tell it too,
+// because the server records the net changes after such a gap.
+function spansOf(events, present, from, to) {
+  const spans = [];
+  let at = from, status = "unknown", why = ""; // what the previous event left
+  const add = (until) => {
+    until = Math.min(until, to);
+    if (until > at) spans.push({ from: at, to: at = until, status, why });
+  };
+  for (const e of events) {
+    if (e.From && status === "unknown") continue;
+    if (e.Action !== "gap") [status, why] = [e.Was?.Status ?? "absent", e.Was?.Why ?? ""];
+    add(e.at);
+    [status, why] = e.Action === "gap" ? ["unknown", ""] : [e.Status || "absent", e.Status === "passing" ? "" : e.Detail ?? ""];
+  }
+  if (status === "unknown") status = present;
+  add(to);
+  return spans;
+}
+
+// paint returns the spans with another status between from and to. It joins neighbours that are alike.
+function paint(spans, from, to, status, why = "") {
+  const out = [];
+  const add = (span) => {
+    if (span.to <= span.from) return;
+    const last = out.at(-1);
+    if (last?.status === span.status && last.why === span.why) last.to = span.to;
+    else out.push(span);
+  };
+  for (const s of spans) {
+    add({ ...s, to: Math.min(s.to, from) });
+    add({ from: Math.max(s.from, from), to: Math.min(s.to, to), status, why });
+    add({ ...s, from: Math.max(s.from, from, to) });
+  }
+  return out;
+}
+
+// serviceSpans sums up the rows of one service: passing while some instance was healthy, and critical during an outage.
+export function serviceSpans(history, rows, from, to) {
+  const all = rows.flatMap((r) => r.spans), ends = Date.parse(history.Ends);
+  let spans = [{ from, to, status: rows.length ? "absent" : "unknown", why: "" }];
+  const layer = (status, intervals) => { for (const [a, b] of union(intervals)) spans = paint(spans, a, b, status); };
+  const during = (...statuses) => all.filter((s) => statuses.includes(s.status)).map((s) => [s.from, s.to]);
+  layer("critical", during("critical", "maintenance"));
+  layer("unknown", during("unknown"));
+  layer("passing", during("passing", "warning"));
+  layer("critical", history.Events.filter((e) => e.Kind === "service" && e.Action === "no healthy instance").map((e) => [Date.parse(e.Time), e.Until ? Date.parse(e.Until) : ends]));
+  return spans;
+}
+
+function union(intervals) {
+  const out = [];
+  for (const [from, to] of intervals.sort((a, b) => a[0] - b[0])) {
+    if (from <= out.at(-1)?.[1]) out.at(-1)[1] = Math.max(out.at(-1)[1], to);
+    else out.push([from, to]);
+  }
+  return out;
+}
+
+// totals returns the time in ms that the spans spend in each status.
+export function totals(spans) {
+  const sums = { critical: 0, maintenance: 0, warning: 0, passing: 0, absent: 0, unknown: 0 };
+  for (const s of spans) sums[s.status] += s.to - s.from;
+  return sums;
+}

@@ -1,0 +1,147 @@
+// The past of a service or a node: a strip of health for each instance, and the events below.
+
+import { noResults, request } from "./api.js";
+import { clock, coalesce, h } from "./dom.js";
+import { eventList } from "./events.js";
+import { ago, matches } from "./health.js";
+import { List } from "./list.js";
+import { rowsOf, serviceSpans, subjectKey, totals } from "./spans.js";
+
+const ranges = { "1h": 1, "12h": 12, "24h": 24, "7d": 168 }; // in hours
+const defaultRange = "1h";
+const afterChangeMs = 3000, refreshMs = 30000;
+const maxLagMs = 5000; // a timeline that ends this close to the present counts as complete
+const names = { passing: "passing", warning: "warning", critical: "critical", maintenance: "maintenance", absent: "not registered", unknown: "unknown" };
+
+// Timeline shows the past of scope, which is {service} or {node}. present returns what is registered now, as
+// {node, id, service, status}. rangeChanged is called when the range in the URL has changed.
+export class Timeline {
+  #stop = new AbortController();
+  #past = null; // {history, rows, from, to}
+  #words = "";
+  #failing = false;
+  #events = eventList();
+  #note = h("p", { class: "dim", role: "status" }, "Loading…");
+  #axis = h("span", { class: "axis" });
+  #later = coalesce(afterChangeMs, () => this.#load());
+  #timer = setInterval(this.#later, refreshMs);
+  #loading = false;
+
+  constructor(app, route, scope, present, rangeChanged) {
+    Object.assign(this, { app, scope, present, range: Object.hasOwn(ranges, route.query.get("range")) ? route.query.get("range") : defaultRange });
+    this.list = new List({ label: "Health over time", empty: "No instance matches.", key: (r) => subjectKey(r.node, r.id),
+      columns: [{ title: "Instance", class: "subject" }, { title: this.#axis, class: "over-time" }], cells: (r) => [this.#subject(r), strip(r, this.#past)] });
+    const buttons = Object.keys(ranges).map((range) => h("button", { type: "button", "aria-pressed": String(range === this.range), click: (event) => {
+      for (const b of buttons) b.setAttribute("aria-pressed", b === event.target);
+      this.range = range;
+      app.keep({ range: range === defaultRange ? "" : range });
+      rangeChanged?.();
+      this.#stop.abort();
+      [this.#stop, this.#loading] = [new AbortController(), false];
+      this.#load();
+    } }, range.replace(/\d+/, "$& ")));
+    this.body = h("div", { hidden: true }, this.list.element,
+      h("p", { class: "line legend" }, Object.entries(names).map(([status, name]) => h("span", null, h("span", { class: "strip" }, h("span", { class: status })), name))),
+      h("h3", null, "Events"), this.#events.element);
+    this.element = h("div", { class: "timeline" },
+      h("div", { class: "head" }, h("h2", null, "Timeline"), h("div", { class: "ranges", role: "group", "aria-label": "Range" }, buttons)), this.#note, this.body);
+    document.addEventListener("visibilitychange", this.#later);
+    this.#load();
+  }
+
+  close() {
+    this.#stop.abort();
+    this.#later.stop();
+    clearInterval(this.#timer);
+    this.list.close();
+    document.removeEventListener("visibilitychange", this.#later);
+  }
+
+  // refresh reads the timeline again soon.
+  refresh() { this.#later(); }
+
+  // filter keeps the strips and events that contain the words. failing keeps only strips with a bad span.
+  filter(words, failing) {
+    if (words === this.#words && failing === this.#failing) return;
+    [this.#words, this.#failing] = [words, failing];
+    if (this.#past) this.#show();
+  }
+
+  async #load() {
+    if (this.#loading) return this.#later();
+    if (document.hidden) return;
+    const { signal } = this.#stop, hours = ranges[this.range];
+    const present = this.present(); // before the request, so that any later change is among the events
+    const limit = Math.min(1000 + 4 * present.length, 10000); // one deployment of a large service must fit
+    this.#loading = true;
+    try {
+      const response = await request(`/v1/history?${new URLSearchParams({ ...this.scope, since: `${hours}h`, limit })}`, { signal });
+      const history = await response.json();
+      history.Events ??= [];
+      // Events have the cluster's time, and the browser's clock may differ from it.
+      const now = Date.parse(response.headers.get("Date")) || Date.now(), ends = Date.parse(history.Ends);
+      const to = now - ends > maxLagMs ? now : ends, from = to - hours * 3600e3;
+      this.#past = { history, from, to, rows: this.#rows(history, present, from, to) };
+      this.#show();
+    } catch (error) {
+      if (signal.aborted) return;
+      this.list.set([]);
+      this.#past = null;
+      this.body.hidden = true;
+      this.#say("bad", error.status === 404 ? "There is no timeline: this agent or its servers run an older version." : `The timeline cannot be read. ${error.message}`);
+    }
+    this.#loading = false;
+  }
+
+  // rows returns the strips: first that of the whole service or node, then the instances that failed longest.
+  #rows(history, present, from, to) {
+    const { service } = this.scope;
+    const rows = rowsOf(history, present, from, to).filter((r) => r.id || !service);
+    if (service && rows.length > 1) rows.push({ node: "", id: "", service, spans: serviceSpans(history, rows, from, to) });
+    for (const r of rows) r.totals = totals(r.spans);
+    const longer = (a, b, status) => b.totals[status] - a.totals[status];
+    return rows.sort((a, b) => !b.id - !a.id || longer(a, b, "critical") || longer(a, b, "maintenance") || longer(a, b, "warning")
+      || (b.status === "absent") - (a.status === "absent") || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
+  }
+
+  #show() {
+    const { history, rows, from, to } = this.#past, begins = Date.parse(history.Begins), ends = Date.parse(history.Ends);
+    this.#say("dim", [begins > from && `The timeline begins at ${clock(begins, true)}.`,
+      ends < to && `It is known only until ${clock(ends, true)}, when ${history.Server} last had a leader.`].filter(Boolean).join(" "));
+    this.body.hidden = false;
+    this.#axis.replaceChildren(...[from, (from + to) / 2, to].map((at) => h("span", null, clock(at))));
+    this.list.set(rows.filter((r) => (!this.#failing || troubleOf(r).length > 0) && matches(this.#words, [r.id, r.node])));
+    this.#events.set(history.Events, this.#words, this.#words ? "No event matches." : noResults("No events in this range."));
+  }
+
+  #say(look, text) {
+    this.#note.className = look;
+    if (this.#note.textContent !== text) this.#note.textContent = text;
+  }
+
+  #subject(row) {
+    const { node, id, service, status } = row;
+    const name = !id ? h("strong", null, node ? "the node" : "the service")
+      : status === "absent" ? h("span", null, id) : h("a", { href: this.app.link("services", service, node, id) + this.app.wanted() }, id);
+    const where = [this.scope.service && node, status === "absent" && "gone"].filter(Boolean).join(" · ");
+    return [name, where && h("span", { class: "more", title: where }, where)];
+  }
+}
+
+const spent = (row, status) => `${names[status]} ${ago(0, Math.max(1000, row.totals[status]))}`;
+
+// troubleOf says for how long a row was not healthy.
+function troubleOf(row) {
+  return ["critical", "maintenance", "warning"].filter((status) => row.totals[status] > 0).map((status) => spent(row, status));
+}
+
+// strip draws the spans of a row. The style sheet gives each status its own shape, and a bad span a minimum width.
+function strip(row, { from, to }) {
+  const label = Object.keys(row.totals).filter((status) => row.totals[status] > 0).map((status) => spent(row, status)).join(", ");
+  return [h("span", { class: "strip", role: "img", "aria-label": label }, row.spans.map((s) => {
+    const part = h("span", { class: s.status, title: `${names[s.status]} from ${clock(s.from, true)} for ${ago(s.from, s.to)}${s.why && `: ${s.why}`}` });
+    part.style.setProperty("--from", `${100 * (s.from - from) / (to - from)}%`);
+    part.style.width = `${100 * (s.to - s.from) / (to - from)}%`;
+    return part;
+  })), h("span", { class: "more" }, troubleOf(row).join(", "))];
+}

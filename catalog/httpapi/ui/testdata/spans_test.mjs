@@ -1,0 +1,36 @@
+// Run with node and the path of spans.js as a module.
+import assert from "node:assert/strict";
+import { pathToFileURL } from "node:url";
+
+const { rowsOf, serviceSpans } = await import(pathToFileURL(process.argv[2]));
+
+// The range is 0..10, and a strip has one letter for each unit: "-" is not registered, and "?" unknown.
+const at = (ms) => new Date(ms).toISOString();
+const letters = { passing: "p", warning: "w", critical: "c", maintenance: "m", absent: "-", unknown: "?" };
+const drawn = (spans) => spans.map((s) => letters[s.status].repeat(s.to - s.from)).join("");
+const change = (time, Name, was, Status) => ({ Time: at(time), Kind: "instance", Action: "changed", Service: "web", Node: "N1", Name, Status, Was: was ? { Status: was } : undefined });
+const gap = (from, time, names) => ({ Time: at(time), From: from === null ? undefined : at(from), Kind: "instance", Action: "gap", ...names });
+const outage = (time, until) => ({ Time: at(time), Until: until && at(until), Kind: "service", Action: "no healthy instance", Service: "web" });
+const ofA = { Service: "web", Node: "n1", Name: "a" };
+
+for (const [name, { now = { a: "passing" }, begins = -5, ends = 10, events = [], want, service }] of Object.entries({
+  "no events": { now: { a: "warning" }, want: { a: "wwwwwwwwww" }, service: "pppppppppp" },
+  "before the beginning and after the end": { begins: 2, ends: 7, want: { a: "??ppppp???" }, service: "??ppppp???" },
+  "a timeline that ends before the range": { ends: -1, want: { a: "??????????" } },
+  "a failure": { events: [change(2, "a", "passing", "critical"), change(4, "a", "critical", "passing")], want: { a: "ppccpppppp" } },
+  "an event is newer than the page's catalog": { events: [change(8, "a", "passing", "critical")], want: { a: "ppppppppcc" } },
+  "an instance comes and goes": { now: {}, events: [change(2, "b", "", "critical"), change(3, "b", "critical", "passing"), change(6, "b", "passing", undefined)], want: { b: "--cppp----" }, service: "--cppp----" },
+  "a gap of one instance": { now: { a: "passing", b: "passing" }, events: [gap(null, 4, ofA), change(6, "a", "critical", "passing")], want: { a: "????ccpppp", b: "pppppppppp" }, service: "pppppppppp" },
+  "a gap of the service": { events: [change(1, "a", "passing", "warning"), gap(3, 5, { Service: "WEB" })], want: { a: "pww??ppppp" } },
+  "a gap of another service": { events: [gap(3, 5, { Service: "db" })], want: { a: "pppppppppp" } },
+  "a gap of keys": { events: [gap(3, 5, { Kind: "key" })], want: { a: "pppppppppp" } },
+  "a gap of the cluster and its net change": { now: { a: "passing", b: "passing" }, events: [gap(3, 5, { Kind: "cluster" }), change(5, "a", "warning", "passing")], want: { a: "www??ppppp", b: "ppp??ppppp" } },
+  "a gap whose changes are lost": { events: [change(1, "a", "passing", "critical"), gap(null, 5, { Kind: "cluster" })], want: { a: "?????ppppp" } },
+  "an outage from before the range": { events: [outage(-3, 2), change(2, "a", "", "passing")], want: { a: "--pppppppp" }, service: "ccpppppppp" },
+  "an outage that lasts": { now: {}, ends: 8, events: [change(5, "a", "passing", undefined), outage(5)], want: { a: "ppppp---??" }, service: "pppppccc??" },
+})) {
+  const history = { Begins: at(begins), Ends: at(ends), Events: events };
+  const rows = rowsOf(history, Object.entries(now).map(([id, status]) => ({ node: "n1", id, service: "web", status })), 0, 10);
+  assert.deepEqual(Object.fromEntries(rows.map((r) => [r.id, drawn(r.spans)])), want, name);
+  if (service) assert.equal(drawn(serviceSpans(history, rows, 0, 10)), service, name);
+}
