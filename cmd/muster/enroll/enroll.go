@@ -106,6 +106,9 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 		Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: acl.Mode{Enabled: true, DefaultDeny: true}.String(),
 		GossipKeys: [][]byte{gossipKey}, Join: []string{at(cfg.Ports.SerfLAN)},
 	}}
+	if err := h.setAsideManagementToken(s.Stdout, grant.Cluster); err != nil {
+		return err
+	}
 	if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {
 		return err
 	}
@@ -228,12 +231,8 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	}
 	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
 	if len(me.CAs) == 0 {
-		aside, err := h.setAsideManagementToken(grant.Cluster)
-		if err != nil {
+		if err := h.setAsideManagementToken(s.Stdout, grant.Cluster); err != nil {
 			return err
-		}
-		if aside != "" {
-			fmt.Fprintf(s.Stdout, "The management token on this host may be of another cluster. It is now in %s.\n", aside)
 		}
 	}
 	if err := h.install(me.Node, t.Role, keyPEM, grant, t.ID()); err != nil {

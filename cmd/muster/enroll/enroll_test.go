@@ -69,6 +69,15 @@ func TestInitWritesASecuredServer(t *testing.T) {
 	}
 }
 
+// A snapshot of the earlier cluster works only with its token.
+func TestInitKeepsAnEarlierManagementToken(t *testing.T) {
+	m := newMachine(t, map[string]string{"conf/tokens/management.token": "earlier"})
+	aside := regexp.MustCompile(`It is now in (\S+)\.\n`).FindStringSubmatch(m.run("init", "", 0, "It is now in"))
+	if text, err := os.ReadFile(aside[1]); string(text) != "earlier" {
+		t.Errorf("%q, %v", text, err)
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	first := newMachine(t, map[string]string{"conf/a.json": `{"ports": {"server": 1}}`})
 	clients := regexp.MustCompile(`muster1_\S+`).FindAllString(first.run("init", "", 0, ""), -1)[1]

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -201,15 +202,19 @@ func (h *host) checkFresh() error {
 	return nil
 }
 
-// setAsideManagementToken renames a management token that may be of another cluster, because commands would prefer it to
-// the host's token. It returns the new path, or "".
-func (h *host) setAsideManagementToken(joined enroll.Cluster) (string, error) {
+// setAsideManagementToken renames a management token that may be of another cluster, and says so. Commands would prefer
+// it to the host's token, and a snapshot of that cluster needs it.
+func (h *host) setAsideManagementToken(out io.Writer, joined enroll.Cluster) error {
 	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.gossipKey })
 	if sameCluster || !h.conf.has(console.ManagementTokenFile) {
-		return "", nil
+		return nil
 	}
-	aside := console.ManagementTokenFile + "." + time.Now().UTC().Format("20060102T150405Z")
-	return filepath.Join(h.conf.Name(), aside), h.conf.Rename(console.ManagementTokenFile, aside)
+	aside := console.ManagementTokenFile + "." + time.Now().UTC().Format("20060102T150405.000Z")
+	if err := h.conf.Rename(console.ManagementTokenFile, aside); err != nil {
+		return withSudoHint(err)
+	}
+	fmt.Fprintf(out, "The management token on this host may be of another cluster. It is now in %s.\n", filepath.Join(h.conf.Name(), aside))
+	return nil
 }
 
 // install writes a host's credentials and configuration.
