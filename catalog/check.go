@@ -50,6 +50,12 @@ func (c *Check) SameButOutput(o *Check) bool {
 		c.Type == o.Type && c.Interval == o.Interval && c.Timeout == o.Timeout && c.SameProbe(o)
 }
 
+// Explains reports whether a check that does not pass has output, and had none before. A new check is critical until its
+// first result, so that result may change only the output.
+func (c *Check) Explains(before *Check) bool {
+	return c.Status != Passing && c.Output != "" && before.Output == ""
+}
+
 // SameProbe reports whether remote observers probe two checks in the same way.
 func (c *Check) SameProbe(o *Check) bool {
 	return c.Definition == o.Definition || reflect.DeepEqual(c.Definition, o.Definition)

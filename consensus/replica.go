@@ -56,14 +56,15 @@ type Replica struct {
 	leaseVoidTerm atomic.Uint64 // the last term in which one failed; its target may still be elected despite the lease
 
 	// Progress of the state.
-	replayed     atomic.Bool // the state was loaded from disk at startup
-	ready        atomic.Bool
-	readyIndex   atomic.Uint64 // the first commit index received from a leader, or 0
-	leaderCommit atomic.Uint64 // the latest one
-	appliedMark  atomic.Uint64 // see markAppliedThrough
-	progress     chan struct{} // signaled when readiness or freshness may have changed
-	freshness    freshnessTracker
-	ageLoopDone  chan struct{} // closed when saveAgeLoop has returned; nil before Start
+	replayed           atomic.Bool // the state was loaded from disk at startup
+	ready              atomic.Bool
+	readyIndex         atomic.Uint64 // the first commit index received from a leader, or 0
+	leaderCommit       atomic.Uint64 // the latest one
+	appliedMark        atomic.Uint64 // see markAppliedThrough
+	progress           chan struct{} // signaled when readiness or freshness may have changed
+	freshness          freshnessTracker
+	currentBeforeStart time.Time
+	ageLoopDone        chan struct{} // closed when saveAgeLoop has returned; nil before Start
 
 	// Histories.
 	history     atomic.Pointer[catalog.History] // as saved in the stable store

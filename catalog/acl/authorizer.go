@@ -58,12 +58,18 @@ func (a *Authorizer) Decide(r Resource, name string) Decision {
 // DecideBelow returns the lowest access among all present and future names with a prefix. A recursive delete uses it,
 // so that it cannot bypass a stricter rule below the prefix.
 func (a *Authorizer) DecideBelow(r Resource, prefix string) Decision {
-	covering, weakest := a.rules[r].below(prefix, r.folds())
+	covering, subtree := a.rules[r].below(prefix, r.folds())
 	d := a.decision(r, covering)
-	if weakest != nil && weakest.Level < d.Level {
-		return Decision{weakest.Level, weakest}
+	if subtree != nil && subtree.weakest.Level < d.Level {
+		return Decision{subtree.weakest.Level, subtree.weakest}
 	}
 	return d
+}
+
+// AllowsAnyBelow reports whether a rule grants a level on a name with a prefix. It ignores rules for shorter prefixes.
+func (a *Authorizer) AllowsAnyBelow(r Resource, want Level, prefix string) bool {
+	_, subtree := a.rules[r].below(prefix, r.folds())
+	return subtree.grants(want)
 }
 
 func (a *Authorizer) decision(r Resource, rule *Rule) Decision {

@@ -100,8 +100,8 @@ func (b *radixNode) find(name string, fold bool) *Rule {
 	return best
 }
 
-// below returns the prefix rule that covers all names with a prefix, and the weakest rule for any name below it.
-func (b *radixNode) below(prefix string, fold bool) (covering, weakest *Rule) {
+// below returns the prefix rule that covers all names with a prefix, and the subtree of the names below it, or nil.
+func (b *radixNode) below(prefix string, fold bool) (covering *Rule, subtree *radixNode) {
 	for b != nil {
 		n := min(len(prefix), len(b.text))
 		if !equalText(prefix[:n], b.text[:n], fold) {
@@ -112,7 +112,7 @@ func (b *radixNode) below(prefix string, fold bool) (covering, weakest *Rule) {
 			covering = b.prefix
 		}
 		if prefix == "" {
-			return covering, b.weakest
+			return covering, b
 		}
 		b = b.child(prefix[0], fold)
 	}

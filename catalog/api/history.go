@@ -31,6 +31,8 @@ type HistoryEvent struct {
 
 	// Status is the health of an instance or node after the event. It is empty once that is deregistered.
 	Status string `json:",omitempty"`
+	// Kept means that a brake keeps the instance in DNS after the event, although it is critical.
+	Kept bool `json:",omitempty"`
 	// Was is the instance or node before the event. It is nil if that was not registered.
 	Was *HistoryState `json:",omitempty"`
 	// From is the start of a gap, which ends at Time. It is zero if the gap reaches back to the beginning.
@@ -126,14 +128,18 @@ type PastService struct {
 	Doubts    []string // why the result may differ from what DNS answered; empty if there is no reason
 }
 
-// StatusUnknown is the status of a past instance whose events were dropped.
-const StatusUnknown = "unknown"
+// Further statuses of past instances.
+const (
+	StatusUnknown      = "unknown"      // its events were dropped
+	StatusDeregistered = "deregistered" // within the ten minutes before
+)
 
 // PastInstance is an instance at a moment in the past.
 type PastInstance struct {
 	Node string
 	ID   string
 	HistoryState
+	Kept  bool           `json:",omitempty"` // in DNS by a brake, although critical
 	Since time.Time      `json:",omitzero"`  // its last event before that moment, if the timeline has one
 	By    *HistoryAuthor `json:",omitempty"` // of that event
 }

@@ -107,7 +107,7 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 	switch {
 	case statusChanged && old.isUrgent(status, seen):
 		s.urgent.Notify()
-	case statusChanged || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
+	case statusChanged || st.row.Explains(old.row) || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
 		s.routine.Notify()
 	}
 	return nil

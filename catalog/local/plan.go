@@ -198,7 +198,7 @@ func (d *planner) checkSteps(p *plan, registers map[registrationKey]*command.Reg
 			r := d.register(registers, registrationKey{want.ServiceID, d.secrets.check(want)})
 			r.Checks = append(r.Checks, d.checkToRegister(want))
 			r.Own = r.Own || want.Definition != nil
-		case want.Status != have.Status, want.Output != have.Output && d.sendOutputs:
+		case want.Status != have.Status, want.Explains(have), want.Output != have.Output && d.sendOutputs:
 			p.steps = append(p.steps, d.statusStep(want).withToken(d.secrets.service("")))
 		case want.Output != have.Output:
 			p.outputsDeferred = true

@@ -24,7 +24,7 @@ func (d *deriver) changes(w *state.Writes) {
 	d.records(w.Records)
 	for _, q := range w.Queries {
 		// The ID of a query is a secret.
-		d.change(api.HistoryQuery, actionOf(q), q.Row().Name, "")
+		d.change(api.HistoryQuery, actionOf(q), q.Row().Name, "for the service "+q.Row().Service.Service)
 	}
 	for _, k := range w.TSIGKeys {
 		d.change(api.HistorySetting, actionOf(k), "DNS key "+k.Row().Name, "")
@@ -56,10 +56,10 @@ func (d *deriver) changes(w *state.Writes) {
 		}
 		d.change(api.HistorySetting, actionOf(keys), "DNSSEC keys", strings.Join(states, ", "))
 	}
-	if a := w.Autopilot.New; w.Autopilot.Changed() {
-		d.change(api.HistorySetting, api.ActionChanged, "autopilot", fmt.Sprintf(
-			"cleanup_dead_servers %t, last_contact_threshold %v, max_trailing_logs %d, min_quorum %d, server_stabilization_time %v",
-			a.CleanupDeadServers, a.LastContactThreshold, a.MaxTrailingLogs, a.MinQuorum, a.ServerStabilizationTime))
+	if w.Autopilot.Changed() {
+		was := describeAutopilot(w.Autopilot.Old)
+		edits := slices.DeleteFunc(describeAutopilot(w.Autopilot.New), func(setting string) bool { return slices.Contains(was, setting) })
+		d.change(api.HistorySetting, api.ActionChanged, "autopilot", strings.Join(edits, ", "))
 	}
 	if w.Datacenters.Changed() {
 		if was, is := describeDatacenters(w.Datacenters.Old), describeDatacenters(w.Datacenters.New); was != is {
@@ -80,6 +80,16 @@ func actionOf[T any](w state.Write[T]) api.HistoryAction {
 		return api.ActionDeleted
 	}
 	return api.ActionChanged
+}
+
+func describeAutopilot(a *catalog.Autopilot) []string {
+	if a == nil {
+		return nil
+	}
+	return []string{
+		fmt.Sprint("cleanup_dead_servers ", a.CleanupDeadServers), fmt.Sprint("last_contact_threshold ", a.LastContactThreshold),
+		fmt.Sprint("max_trailing_logs ", a.MaxTrailingLogs), fmt.Sprint("min_quorum ", a.MinQuorum), fmt.Sprint("server_stabilization_time ", a.ServerStabilizationTime),
+	}
 }
 
 // describeDatacenters ignores the order of the list, which follows the round-trip times.
@@ -170,7 +180,7 @@ func (d *deriver) acl(was, now acl.Tables) {
 	}
 	for _, c := range added {
 		action := api.ActionCreated
-		if slices.ContainsFunc(removed, c.sameRow) {
+		if _, builtIn := was.Token(c.id); builtIn || slices.ContainsFunc(removed, c.sameRow) {
 			action = api.ActionChanged
 		}
 		d.change(c.kind, action, c.name, c.detail)

@@ -47,6 +47,11 @@ func TestEvents(t *testing.T) {
 			instance web n1 web-1: entered DNS | check "web-1" warning: slow
 			instance web n1 web-1: changed | check "web-1" passing
 			instance web n2 web-2: entered DNS | maintenance ended | by n1`},
+		{"a check that never passes", agent, []command.Command{
+			status("n1", "web-1", catalog.Critical, ""), status("n1", "web-1", catalog.Critical, "refused"), status("n1", "web-1", catalog.Critical, "again"),
+		}, `
+			instance web n1 web-1: left DNS | check "web-1" critical
+			instance web n1 web-1: changed | check "web-1" critical: refused`},
 		{"a node fails and goes", nil, []command.Command{
 			addCheck("n1", catalog.Check{ID: catalog.SerfHealth, Status: catalog.Critical, Output: "not live"}), &command.Deregister{Node: "n1"},
 		}, `
@@ -75,7 +80,10 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: failed | check "web-2" critical; the brake keeps it in DNS
 			service web: no healthy instance
 			brake web: engaged | 2 of 2 instances failed, and stay in DNS
-			brake web: lifted | by n1`},
+			instance web n1 web-1: entered DNS | the brake is engaged; check "web-1" critical
+			brake web: lifted | by n1
+			instance web n1 web-1: left DNS | the brake is lifted; check "web-1" critical
+			instance web n2 web-2: left DNS | the brake is lifted; check "web-2" critical`},
 		{"keys", deploy, []command.Command{
 			set("app/a", "5ec5"), set("app/a", "5ec5"), set("app/a", "2"), set("app/a", "3"), set("app/b\tc", "1"), &command.DeleteKey{Key: []byte("app/"), Tree: true},
 			&command.DeleteKey{Key: []byte("none")},
@@ -108,7 +116,7 @@ func TestEvents(t *testing.T) {
 			record a: created | TXT hi | by acme
 			setting datacenters: changed | others: dc2 | by d1
 			setting datacenters: changed | others: dc2; no failover to dc2: "move" | by d1
-			query near: created | by d1`},
+			query near: created | for the service web | by d1`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -166,7 +174,7 @@ func TestQueries(t *testing.T) {
 		s.commit(agent, status("n1", "web-1", catalog.Critical, ""))
 		s.commit(deploy, &command.DeleteKey{Key: []byte("app/"), Tree: true}, &command.SetAutopilot{Config: catalog.DefaultAutopilot()})
 		s.commit(deploy, &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID}}})
-		s.LeaderIs("n2")
+		s.Follow(Leadership{Node: "n2", Term: 1})
 		s.commit(agent, status("n1", "web-1", catalog.Passing, ""))
 		at := func(second time.Duration) time.Time { return start.Add(second * time.Second) }
 		for _, tt := range []struct {
@@ -176,8 +184,9 @@ func TestQueries(t *testing.T) {
 			{Query{Service: "WEB", Since: at(3), Until: at(4)}, "", "service web: no healthy instance for 3s"},
 			{Query{Node: "N2"}, "", "node n2: registered | 10.0.0.2 | by d1\ninstance db n2 db-1: registered | 10.0.0.2:80 | by d1\nleader n2: elected"},
 			{Query{Key: new("app/")}, "", "key app/web/a: created | by d1\nkey app/db/a: created | by d1\nkey app/*: deleted x2 | recursively | by d1"},
-			{Query{Key: new("app/web/")}, `key_prefix "app/web/" { policy = "write" }`, "key app/web/a: created | by d1\nkey app/web/*: deleted | recursively; as part of a wider prefix | by d1"},
-			{Query{Key: new("app/db/")}, `key_prefix "app/web/" { policy = "write" }`, ""},
+			{Query{Key: new("app/web/")}, `key_prefix "app/web/" { policy = "write" }`, "key app/web/a: created | by d1\nkey app/*: deleted | recursively | by d1"},
+			{Query{}, `key_prefix "app/web/" { policy = "read" }`, "key app/web/a: created\nkey app/*: deleted | recursively"},
+			{Query{Key: new("app/db/")}, `key_prefix "api/" { policy = "write" } key_prefix "app/x" { policy = "deny" }`, ""},
 			{Query{}, `key_prefix "app/" { policy = "read" } key_prefix "app/db/" { policy = "deny" }`, "key app/web/a: created\nkey app/*: deleted | recursively"},
 			{Query{}, `service "db" { policy = "read" }`, ""},
 			{Query{}, `service "db" { policy = "write" } node "n2" { policy = "read" }`, "node n2: registered | 10.0.0.2\ninstance db n2 db-1: registered | 10.0.0.2:80 | by d1\nleader n2: elected"},
@@ -191,6 +200,42 @@ func TestQueries(t *testing.T) {
 			s.expect(tt.query, reader, tt.want)
 			if tt.rules != "" && tt.query.Key == nil && !reader.Filtered {
 				t.Errorf("%s: the reader is not told that events are withheld", tt.rules)
+			}
+		}
+	})
+}
+
+func TestLeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, t.TempDir())
+		s.commit(nil, register("n1", "web-1"))
+		var doubted, sure []time.Time
+		follow := func(node string, term uint64, after time.Duration) {
+			confirmed := time.Now()
+			time.Sleep(after)
+			s.Follow(Leadership{Node: node, Term: term, Confirmed: confirmed})
+		}
+		follow("n1", 1, time.Second)
+		follow("n1", 1, time.Minute) // a restart without an election
+		follow("", 1, time.Second)
+		sure = append(sure, time.Now().Add(-time.Minute), time.Now())
+		follow("n2", 2, time.Second) // a usual election
+		follow("", 2, time.Second)
+		doubted = append(doubted, time.Now())
+		follow("n2", 3, time.Minute)
+		s.Sync()
+		s.open()
+		s.state.ApplyAll(s.log)
+		doubted = append(doubted, time.Now().Add(time.Second))
+		follow("n2", 4, time.Minute) // all servers were stopped
+		const gap = "cluster: gap | s1 knew no leader. Without one, agents drop failed instances by themselves, and the events come later\n"
+		const lost = "leader: lost | no leader is known\n"
+		s.expect(Query{Since: sure[0]}, nil, lost+"leader n2: elected\n"+lost+gap+"leader n2: elected\n"+gap+"leader n2: elected")
+		for want, times := range [][]time.Time{sure, doubted} {
+			for _, when := range times {
+				if _, past := s.instancesAt(when); len(past.Doubts) != want {
+					t.Errorf("at %v: %q", when, past.Doubts)
+				}
 			}
 		}
 	})

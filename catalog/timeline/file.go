@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,11 +29,12 @@ const fileName = "events.v1"
 // milliseconds, the log index, the three parts of the scope, and an event or a position as JSON. Scans read the first
 // fields without decoding the JSON.
 type line struct {
-	text  []byte // all of it, with the newline; valid until the next line is read
-	time  time.Time
-	index uint64
-	scope [scopeDepth][]byte
-	body  []byte
+	text    []byte // all of it, with the newline; valid until the next line is read
+	time    time.Time
+	index   uint64
+	scope   [scopeDepth][]byte
+	body    []byte
+	damaged bool // it stands for damaged lines, and is not in the file
 }
 
 // scopeDepth is the number of levels in a scope: the kind, a group such as a service, and a subject such as an
@@ -135,6 +137,7 @@ func scanLines(r io.Reader, visit func(l *line, end int64) error) error {
 		if ok && damaged {
 			gap := lost(intact.index, intact.time.UTC(), "the file of the history is damaged here")
 			l, _ = parseLine(appendEvent(nil, &gap))
+			l.damaged = true
 			if err := visit(&l, offset-int64(len(text))); err != nil {
 				return err
 			}
@@ -162,7 +165,7 @@ func openFile(dir string, log *slog.Logger) (*file, position) {
 		return &file{}, position{}
 	}
 	f := &file{path: filepath.Join(dir, fileName)}
-	at, err := f.load(dir)
+	at, err := f.load(dir, log)
 	switch {
 	case err == nil:
 		return f, at
@@ -176,7 +179,7 @@ func openFile(dir string, log *slog.Logger) (*file, position) {
 	return &file{path: f.path}, position{}
 }
 
-func (f *file) load(dir string) (at position, err error) {
+func (f *file) load(dir string, log *slog.Logger) (at position, err error) {
 	if err := errors.Join(atomicfile.Dir(dir), atomicfile.Sweep(dir)); err != nil {
 		return at, err
 	}
@@ -186,8 +189,13 @@ func (f *file) load(dir string) (at position, err error) {
 	}
 	defer in.Close()
 	var last []byte
+	var damaged []Span
+	var intact uint64
 	err = scanLines(in, func(l *line, end int64) error {
-		if l.is(positionKind) {
+		if l.damaged {
+			damaged = append(damaged, Span{After: max(intact, 1) - 1, Through: l.index, Time: l.time.UTC()})
+		}
+		if intact = l.index; l.is(positionKind) {
 			last, f.size = append(last[:0], l.body...), end
 		} else {
 			f.noteTime(l.time)
@@ -197,7 +205,14 @@ func (f *file) load(dir string) (at position, err error) {
 	if err != nil || last == nil {
 		return at, err
 	}
-	return at, json.Unmarshal(last, &at)
+	err = json.Unmarshal(last, &at)
+	for _, s := range damaged {
+		if s.Through <= at.Index && !slices.Contains(at.Missing, s) {
+			log.Warn("the file of the history is damaged; another server may have the missing events", "file", f.path, "before", s.Time)
+			at.Missing = append(at.Missing, s)
+		}
+	}
+	return at, err
 }
 
 func (f *file) noteTime(when time.Time) {
@@ -207,6 +222,19 @@ func (f *file) noteTime(when time.Time) {
 }
 
 func (f *file) len() int64 { return f.size + int64(len(f.unwritten)) }
+
+// vanished reports whether someone has deleted or emptied the file. It then starts anew.
+func (f *file) vanished() bool {
+	if f.size == 0 {
+		return false
+	}
+	info, err := os.Stat(f.path)
+	if err == nil && info.Size() >= f.size || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	*f = file{path: f.path}
+	return true
+}
 
 // add appends events and the position after them in memory.
 func (f *file) add(events []api.HistoryEvent, at position) {
@@ -222,11 +250,15 @@ func (f *file) write(sync bool) error {
 	if f.path == "" || len(f.unwritten) == 0 {
 		return nil
 	}
+	if f.size == 0 {
+		if err := atomicfile.Dir(filepath.Dir(f.path)); err != nil {
+			return err
+		}
+	}
 	out, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	// If someone has deleted the file, this leaves a hole, which reads as damage and so as a gap.
 	if err = out.Truncate(f.size); err == nil {
 		_, err = out.WriteAt(f.unwritten, f.size)
 	}

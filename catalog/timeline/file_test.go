@@ -52,11 +52,14 @@ func TestNoiseKeepsTheRest(t *testing.T) {
 						t.Fatalf("the file has %d bytes", s.file.len())
 					}
 				}
+				if events := s.events(Query{Limit: 1}, nil); len(events) > 5 {
+					t.Errorf("limit 1:\n%s", describe(events))
+				}
 				for _, limit := range []int{10_000, 20} {
 					events := s.events(Query{Limit: limit}, nil)
 					got := describe(events)
 					for _, want := range append(strings.Split(describe(quiet), "\n"), tt.gap) {
-						if !strings.Contains(got, want) || len(events) > limit+1 || events[len(events)-1].Index != s.state.Applied() {
+						if !strings.Contains(got, want) || len(events) > limit || events[len(events)-1].Index != s.state.Applied() {
 							t.Fatalf("limit %d: want %q and the newest event:\n%s", limit, want, got)
 						}
 					}
@@ -159,6 +162,48 @@ func TestRestore(t *testing.T) {
 	})
 }
 
+func (s *server) fill(ctx context.Context, from ...*server) {
+	s.Fill(ctx, Peers{
+		Addresses: func() []string { return []string{"0", "1"}[:len(from)] },
+		Export: func(_ context.Context, address string, after, through uint64) (io.ReadCloser, error) {
+			events, err := from[address[0]-'0'].Export(after, through)
+			return io.NopCloser(bytes.NewReader(events)), err
+		},
+	})
+}
+
+func TestDamageIsRepairedFromAnotherServer(t *testing.T) {
+	for name, damage := range map[string]func(t *testing.T, s *server, path string){
+		"deleted": func(t *testing.T, s *server, _ string) { must(t, os.RemoveAll(s.dir)) },
+		"emptied": func(t *testing.T, _ *server, path string) { must(t, os.Truncate(path, 0)) },
+		"changed while stopped": func(t *testing.T, s *server, path string) {
+			data, err := os.ReadFile(path)
+			must(t, err)
+			must(t, os.WriteFile(path, bytes.Replace(data, []byte(`"Name":"c"`), []byte(`"Name":"x"`), 1), 0o600))
+			s.open()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, other := newServer(t, t.TempDir()), newServer(t, "")
+				for _, key := range strings.Fields("a b c d") {
+					s.commit(deploy, set(key, ""))
+					s.flush()
+				}
+				other.state.ApplyAll(s.log)
+				damage(t, s, filepath.Join(s.dir, fileName))
+				s.Sync()
+				go s.fill(t.Context(), other)
+				time.Sleep(time.Minute)
+				s.expect(Query{}, nil, describe(other.events(Query{}, nil)))
+				if !strings.Contains(s.lines.String(), "another server may have") {
+					t.Errorf("no warning: %s", &s.lines)
+				}
+			})
+		})
+	}
+}
+
 // A server that lagged and a new one copy what they lack from the one server that has it.
 func TestFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -181,18 +226,10 @@ func TestFill(t *testing.T) {
 		if _, past := lagging.instancesAt(inGap); len(past.Doubts) != 1 {
 			t.Errorf("doubts: %q", past.Doubts)
 		}
-		servers := map[string]*server{"lagging": lagging, "fresh": fresh, "leader": leader}
-		for own, other := range map[string]string{"lagging": "fresh", "fresh": "lagging"} {
-			go servers[own].Fill(t.Context(), Peers{
-				Addresses: func() []string { return []string{other, "leader"} },
-				Export: func(_ context.Context, from string, after, through uint64) (io.ReadCloser, error) {
-					events, err := servers[from].Export(after, through)
-					return io.NopCloser(bytes.NewReader(events)), err
-				},
-			})
-		}
+		go lagging.fill(t.Context(), fresh, leader)
+		go fresh.fill(t.Context(), lagging, leader)
 		time.Sleep(time.Minute)
-		for _, s := range servers {
+		for _, s := range []*server{lagging, fresh} {
 			s.expect(Query{}, nil, describe(leader.events(Query{}, nil)))
 			if _, past := s.instancesAt(inGap); len(past.Doubts)+len(s.spans()) > 0 || past.Instances[0].Status != maintenance {
 				t.Errorf("%+v, missing %v", past, s.spans())

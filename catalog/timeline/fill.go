@@ -14,11 +14,11 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// Span is a run of log entries that a server never applied, because it loaded a snapshot instead.
+// Span is a run of log entries whose events a server lacks, because it loaded a snapshot or its file was damaged.
 type Span struct {
 	After   uint64 // 0: since the beginning
 	Through uint64
-	Time    time.Time // when the snapshot was loaded
+	Time    time.Time // of its end
 }
 
 func (s Span) holds(index uint64) bool {
@@ -66,17 +66,15 @@ const (
 // server, and all servers give the same answers.
 func (t *Timeline) Fill(ctx context.Context, peers Peers) {
 	for {
-		for attempt := 0; attempt < fillAttempts && len(t.spans()) > 0; attempt++ {
+		var denied error
+		for attempt := 0; attempt < fillAttempts && len(t.spans()) > 0 && denied == nil; attempt++ {
 			if wait.Sleep(ctx, time.Second<<attempt) != nil {
 				return
 			}
-			for _, address := range peers.Addresses() {
-				for _, s := range t.spans() {
-					if err := t.fillFrom(ctx, peers, address, s); err != nil {
-						t.cfg.Logger.Debug("cannot copy missing history", "server", address, "error", err)
-					}
-				}
-			}
+			denied = t.askPeers(ctx, peers)
+		}
+		if denied != nil && len(t.spans()) > 0 {
+			t.cfg.Logger.Warn("cannot copy the missing history: with ACLs, servers need certificates for that", "error", denied)
 		}
 		select {
 		case <-t.missing:
@@ -84,6 +82,20 @@ func (t *Timeline) Fill(ctx context.Context, peers Peers) {
 			return
 		}
 	}
+}
+
+// askPeers asks each server for each span. It returns a refusal, because asking again does not help then.
+func (t *Timeline) askPeers(ctx context.Context, peers Peers) (denied error) {
+	for _, address := range peers.Addresses() {
+		for _, s := range t.spans() {
+			if err := t.fillFrom(ctx, peers, address, s); catalog.CodeOf(err) == catalog.Denied {
+				denied = err
+			} else if err != nil {
+				t.cfg.Logger.Debug("cannot copy missing history", "server", address, "error", err)
+			}
+		}
+	}
+	return denied
 }
 
 func (t *Timeline) spans() []Span {

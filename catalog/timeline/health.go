@@ -65,14 +65,15 @@ func (s subject) state() api.HistoryState {
 	return api.HistoryState{Status: string(catalog.Worst(s.checks)), Why: describeCheck(s.cause()), Registration: at}
 }
 
-// sameHealth reports whether the status and the check behind it are the same. New output alone is no event.
+// sameHealth reports whether the status and the check behind it are the same.
 func sameHealth(a, b subject) bool {
 	x, y := a.cause(), b.cause()
 	return x == nil && y == nil || x != nil && y != nil && x.ID == y.ID && sameResult(x, y)
 }
 
+// sameResult ignores new output, unless it is the first reason for a failure.
 func sameResult(a, b *catalog.Check) bool {
-	return a.Status == b.Status && a.ServiceID == b.ServiceID && (!a.IsMaintenance() || a.Notes == b.Notes)
+	return a.Status == b.Status && a.ServiceID == b.ServiceID && (!a.IsMaintenance() || a.Notes == b.Notes) && !b.Explains(a)
 }
 
 func describeCheck(c *catalog.Check) string {
@@ -98,6 +99,7 @@ func describeCheck(c *catalog.Check) string {
 // there is no snapshot of that moment.
 type earlier struct {
 	now       *state.Snapshot
+	brakes    []state.Write[catalog.Brake]
 	nodes     map[ref]*catalog.Node // nil: it did not exist
 	instances map[ref]*catalog.Instance
 	written   map[ref]bool             // checks by ID
@@ -105,7 +107,7 @@ type earlier struct {
 }
 
 func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
-	b := &earlier{now, map[ref]*catalog.Node{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
+	b := &earlier{now, w.Brakes, map[ref]*catalog.Node{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
 	for _, n := range slices.Backward(w.Nodes) { // the first write of a row wins
 		b.nodes[refTo(n.Row().Name, "")] = n.Old
 	}
@@ -203,11 +205,17 @@ func (d *deriver) health(w *state.Writes, counts healthyCounts) {
 func (d *deriver) node(at ref, before *earlier) bool {
 	now := subjectIn(d.now, at)
 	e, changed := d.compare(before.subject(at, now), now)
-	if changed {
-		e.Kind = api.HistoryNode
-		d.add(e)
+	if !changed {
+		return false
 	}
-	return changed
+	switch e.Kind = api.HistoryNode; {
+	case e.Action == api.ActionFailed && e.Status == maintenance, e.Action == api.ActionRecovered && e.Was.Status == maintenance:
+		e.Action = api.ActionChanged
+	case e.Action == api.ActionDeregistered && e.By != nil && e.By.Address == "" && catalog.EqualFold(e.By.Agent, e.Node):
+		e.Detail = "it left the cluster"
+	}
+	d.add(e)
+	return true
 }
 
 func (d *deriver) instance(at ref, before *earlier, services map[string]serviceChange) {
@@ -225,15 +233,16 @@ func (d *deriver) instance(at ref, before *earlier, services map[string]serviceC
 		}
 		i := cmp.Or(now.instance, was.instance)
 		e.Kind, e.Service, e.Name = api.HistoryInstance, i.Name, i.ID
+		e.Kept = now.node != nil && d.failedRecently(i) && braked(d.now, i.Name)
 		switch {
 		case e.Action == api.ActionDeregistered && d.now.Node(at.node) == nil:
 			e.Detail = "with its node"
-		case e.Action == api.ActionRecovered:
-			e.Action = api.ActionEnteredDNS
-		case e.Action == api.ActionFailed && d.keptByBrake(i):
+		case e.Action == api.ActionFailed && e.Kept:
 			e.Detail += "; the brake keeps it in DNS"
 		case e.Action == api.ActionFailed:
 			e.Action = api.ActionLeftDNS
+		case e.Action == api.ActionRecovered && !(e.Was.Status != maintenance && i.Guard != nil && before.braked(i.Name)):
+			e.Action = api.ActionEnteredDNS
 		}
 		d.add(e)
 		if was.healthy() != now.healthy() {
@@ -246,16 +255,25 @@ func (d *deriver) instance(at ref, before *earlier, services map[string]serviceC
 	}
 }
 
-func (d *deriver) keptByBrake(i *catalog.Instance) bool {
-	if failure := d.now.Transition(i.Node, i.ID); failure == nil || !failure.Failed {
-		return false
+func (d *deriver) failedRecently(i *catalog.Instance) bool {
+	failure := d.now.Transition(i.Node, i.ID)
+	return failure != nil && failure.Failed
+}
+
+func holds(b *catalog.Brake) bool { return b != nil && !b.Lifted }
+
+func (b *earlier) braked(service string) bool {
+	for _, w := range b.brakes {
+		if catalog.EqualFold(w.Row().Service, service) {
+			return holds(w.Old)
+		}
 	}
-	return braked(d.now, i.Name)
+	return braked(b.now, service)
 }
 
 func braked(s *state.Snapshot, service string) bool {
 	brakes, _ := s.Brakes()
-	return slices.ContainsFunc(brakes, func(b *catalog.Brake) bool { return !b.Lifted && catalog.EqualFold(b.Service, service) })
+	return slices.ContainsFunc(brakes, func(b *catalog.Brake) bool { return holds(b) && catalog.EqualFold(b.Service, service) })
 }
 
 // compare returns the event that leads from one state of a subject to another, without its kind.
@@ -419,7 +437,7 @@ func answersWhenAllCritical(i *catalog.Instance) bool {
 
 func (d *deriver) brake(w state.Write[catalog.Brake]) {
 	e := api.HistoryEvent{Kind: api.HistoryBrake, Service: w.Row().Service}
-	switch was, is := w.Old != nil && !w.Old.Lifted, w.New != nil && !w.New.Lifted; {
+	switch was, is := holds(w.Old), holds(w.New); {
 	case was == is:
 		return
 	case is:
@@ -430,4 +448,16 @@ func (d *deriver) brake(w state.Write[catalog.Brake]) {
 		e.Action = api.ActionReleased
 	}
 	d.add(e)
+	for _, i := range d.now.InstancesOf(e.Service) {
+		if !d.failedRecently(i) || d.now.Transition(i.Node, i.ID).Index == d.now.Index {
+			continue // it has its own event
+		}
+		is := subjectIn(d.now, refTo(i.Node, i.ID)).state()
+		is.Registration = nil
+		moved := api.HistoryEvent{Kind: api.HistoryInstance, Action: api.ActionLeftDNS, Service: i.Name, Node: i.Node, Name: i.ID, Status: is.Status, Was: &is, Kept: holds(w.New)}
+		if moved.Detail = "the brake is " + string(e.Action) + "; " + is.Why; moved.Kept {
+			moved.Action = api.ActionEnteredDNS
+		}
+		d.add(moved)
+	}
 }

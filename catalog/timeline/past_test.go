@@ -50,6 +50,9 @@ func (s *server) instancesAt(when time.Time) (all []string, past *api.PastServic
 		s.t.Fatalf("%v", err)
 	}
 	for _, i := range past.Instances {
+		if i.Status == api.StatusDeregistered {
+			continue
+		}
 		text := catalog.Fold(i.Node) + " " + i.ID + " " + i.Status
 		if i.Status != api.StatusUnknown {
 			text = fmt.Sprint(text, i.Why, *i.Registration)
@@ -133,11 +136,11 @@ func TestPastHasLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, start := newServer(t, ""), time.Now()
 		s.commit(deploy, register("n1", "web-1"), register("n2", "web-2"))
-		s.LeaderIs("n1")
 		s.commit(deploy, maintain("n1", "web-1", "kernel"))
-		s.LeaderIs("")
+		s.cfg.Age = func() time.Duration { return time.Minute }
+		time.Sleep(time.Minute)
 		for when, want := range map[time.Time]string{
-			start:                "at: the history of s1 begins at 2000-01-01T00:00:01Z",
+			start:                "at: the history of s1 begins at 2000-01-01T00:00:01Z; another server may reach further back",
 			start.Add(time.Hour): "at: 2000-01-01T01:00:00Z is in the future",
 		} {
 			if _, err := s.At("web", when.UTC(), &Reader{}); catalog.CodeOf(err) != catalog.Invalid || err.Error() != want {

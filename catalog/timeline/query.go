@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -45,7 +44,7 @@ func (r *Reader) mayTouch(level acl.Level, e *api.HistoryEvent) bool {
 	case api.HistoryNode:
 		return r.may(level, acl.Node, e.Node)
 	case api.HistoryKey:
-		return r.may(level, acl.Key, e.Name)
+		return r.may(level, acl.Key, e.Name) || e.Prefix && r.AllowsAnyBelow(acl.Key, level, e.Name)
 	case api.HistoryToken, api.HistoryPolicy, api.HistoryRole, api.HistoryEnrolment:
 		return r.may(level, acl.ACL, "")
 	case api.HistoryQuery:
@@ -93,17 +92,13 @@ func (q *Query) mayMatch(l *line, group string) bool {
 	return q.Node == "" || l.is(api.HistoryInstance) || l.is(api.HistoryNode) || l.is(api.HistoryLeader)
 }
 
-// matches is the rest of the selection. It narrows an event about more keys than those asked for, because
-// the reader may have no rights on the wider prefix.
+// matches is the rest of the selection.
 func (q *Query) matches(e *api.HistoryEvent) bool {
 	switch {
 	case e.Kind == api.HistoryCluster:
 		return true
 	case q.Key != nil:
-		if e.Prefix && len(e.Name) < len(*q.Key) && strings.HasPrefix(*q.Key, e.Name) {
-			e.Name, e.Count, e.Detail = *q.Key, 0, join(e.Detail, "as part of a wider prefix")
-		}
-		return strings.HasPrefix(e.Name, *q.Key)
+		return strings.HasPrefix(e.Name, *q.Key) || e.Prefix && strings.HasPrefix(*q.Key, e.Name)
 	}
 	return q.Node == "" || catalog.EqualFold(e.Node, q.Node) || e.Action == api.ActionGap && e.Node == ""
 }
@@ -184,8 +179,12 @@ func (t *Timeline) outageEnds(q *Query, group string) (map[outage]time.Time, err
 	})
 }
 
-// maxClockLead is how far a caller's clock may be ahead.
-const maxClockLead = time.Minute
+const (
+	// maxClockLead is how far a caller's clock may be ahead.
+	maxClockLead = time.Minute
+	// recentlyGone is how long At still lists an instance after its deregistration, which may be what the caller looks for.
+	recentlyGone = 10 * time.Minute
+)
 
 // At returns a service as it was at a moment. It starts from the present, and undoes the events after that moment. The
 // error is Invalid for a moment that the timeline does not reach.
@@ -196,14 +195,14 @@ func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.Past
 	begins, ends := t.extent()
 	switch {
 	case when.Before(begins):
-		return nil, catalog.Errorf(catalog.Invalid, "at: the history of %s begins at %s", t.cfg.Server, begins.Format(time.RFC3339))
+		return nil, catalog.Errorf(catalog.Invalid, "at: the history of %s begins at %s; another server may reach further back", t.cfg.Server, begins.Format(time.RFC3339))
 	case time.Until(when) > maxClockLead:
 		return nil, catalog.Errorf(catalog.Invalid, "at: %s is in the future", when.Format(time.RFC3339))
 	}
 	r := rewind{when: when, reader: reader, instances: map[ref]*rewound{}}
 	group := groupOf(service)
 	err := t.file.scan(func(l *line) error {
-		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) && !l.is(api.HistoryLeader) {
+		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) {
 			return nil
 		}
 		e, err := l.event()
@@ -221,12 +220,15 @@ func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.Past
 	past.Braked = *cmp.Or(r.braked, new(braked(now, service)))
 	for _, at := range slices.SortedFunc(maps.Keys(r.instances), compareRefs) {
 		i := r.instances[at]
+		if i.Status == "" && i.deregistered && when.Sub(i.Since) < recentlyGone {
+			i.Status = api.StatusDeregistered
+		}
 		if i.Status != "" && reader.admit(&api.HistoryEvent{Kind: api.HistoryInstance, Service: service, Node: i.Node}) {
 			past.Instances = append(past.Instances, i.PastInstance)
 		}
 	}
-	if r.leaderless || when.After(ends.Add(time.Second)) {
-		r.doubt(t.cfg.Server + " knew no leader then. Agents also drop failed instances without one, and the history does not show that")
+	if when.After(ends.Add(time.Second)) {
+		r.doubt(t.cfg.Server + " knows no leader. Without one, agents drop failed instances by themselves, and the events come later")
 	}
 	past.Doubts = append(past.Doubts, r.doubts...)
 	return past, nil
@@ -234,18 +236,18 @@ func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.Past
 
 // rewind collects what the events say about one moment.
 type rewind struct {
-	when       time.Time
-	reader     *Reader
-	instances  map[ref]*rewound
-	braked     *bool // nil: no later event
-	leaderless bool
-	doubts     []string
+	when      time.Time
+	reader    *Reader
+	instances map[ref]*rewound
+	braked    *bool // nil: no later event
+	doubts    []string
 }
 
 // rewound is an instance at that moment. Its Status is empty if it was not registered.
 type rewound struct {
 	api.PastInstance
-	decided bool // the first later event has been seen
+	deregistered bool // by its last event before the moment
+	decided      bool // the first later event has been seen
 }
 
 // undoTo takes the state before a later event. The first one has the health, and the first that changes the
@@ -286,16 +288,14 @@ func (r *rewind) see(e *api.HistoryEvent) {
 		if e.Kind == api.HistoryInstance && e.Name != "" {
 			r.instance(e.Node, e.Name).undoTo(&api.HistoryState{Status: api.StatusUnknown, Why: e.Detail})
 		} else {
-			r.doubt(fmt.Sprintf("the history has a gap until %s: %s", e.Time.Format(time.RFC3339), e.Detail))
+			r.doubt("the history has a gap: " + e.Detail)
 		}
-	case e.Kind == api.HistoryLeader && !later:
-		r.leaderless = e.Action == api.ActionLost
 	case e.Kind == api.HistoryBrake && later && r.braked == nil:
 		r.braked = new(e.Action != api.ActionEngaged)
 	case e.Kind == api.HistoryInstance && later:
 		r.instance(e.Node, e.Name).undoTo(e.Was)
 	case e.Kind == api.HistoryInstance && r.reader.admit(e):
 		i := r.instance(e.Node, e.Name)
-		i.Since, i.By = e.Time, e.By
+		i.Since, i.By, i.Kept, i.deregistered = e.Time, e.By, e.Kept, e.Action == api.ActionDeregistered
 	}
 }

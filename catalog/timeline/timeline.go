@@ -65,11 +65,13 @@ type Timeline struct {
 
 // position says how far the timeline reaches. It is stored after each group of events.
 type position struct {
-	Index   uint64    // the last log entry that was recorded
-	Time    time.Time // the latest time of any entry
-	Begins  time.Time // zero before the first entry
-	Leader  string    `json:",omitempty"` // the last one that was recorded; empty: none
-	Missing []Span    `json:",omitempty"` // entries that this server never applied
+	Index      uint64    // the last log entry that was recorded
+	Time       time.Time // the latest time of any entry
+	Begins     time.Time // zero before the first entry
+	Leader     string    `json:",omitempty"` // the last one that was recorded; empty: none
+	Term       uint64    `json:",omitempty"`
+	Leaderless time.Time `json:",omitzero"`  // since when there is no leader
+	Missing    []Span    `json:",omitempty"` // entries that this server never applied
 }
 
 // Open loads the timeline. A file that cannot be read never keeps a server from starting: it is set aside or left alone,
@@ -169,22 +171,6 @@ func lost(index uint64, when time.Time, why string) api.HistoryEvent {
 	return api.HistoryEvent{Time: when, Index: index, Kind: api.HistoryCluster, Action: api.ActionGap, Detail: why}
 }
 
-// LeaderIs records the node that this server follows, or "" if it knows no leader.
-func (t *Timeline) LeaderIs(node string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if node == t.at.Leader {
-		return
-	}
-	e := api.HistoryEvent{Time: time.Now().UTC(), Index: t.at.Index, Kind: api.HistoryLeader, Action: api.ActionElected, Node: node}
-	if node == "" {
-		e.Action, e.Detail = api.ActionLost, "no leader is known"
-	}
-	t.at.Leader = node
-	t.queue.add(e)
-	t.notifyWriter()
-}
-
 func (t *Timeline) notifyWriter() {
 	if len(t.queue.events) > 0 {
 		signal(t.wake)
@@ -225,7 +211,16 @@ func (t *Timeline) Sync() {
 
 // flush moves the queue to the file, and returns the position that it reaches. The caller holds fileMu.
 func (t *Timeline) flush() position {
+	vanished := t.file.vanished()
+	if vanished {
+		t.cfg.Logger.Warn("the file of the history was deleted or cut; another server may have the missing events", "file", t.file.path)
+	}
 	t.mu.Lock()
+	if vanished {
+		t.at.Begins = time.Now().UTC().Truncate(time.Millisecond)
+		t.at.Missing = []Span{{Through: t.at.Index, Time: t.at.Begins}}
+		signal(t.missing)
+	}
 	events, dropped, led, at := t.queue.events, t.queue.dropped, t.queue.led, t.at
 	at.Missing = slices.Clone(at.Missing)
 	t.queue = queue{}
@@ -238,7 +233,7 @@ func (t *Timeline) flush() position {
 	if dropped {
 		events = append(events, lost(at.Index, at.Time, t.cfg.Server+" could not keep up with the changes"))
 	}
-	if len(events) > 0 {
+	if len(events) > 0 || vanished {
 		t.file.add(events, at)
 	}
 	t.warn(t.file.write(false))

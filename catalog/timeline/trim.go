@@ -89,16 +89,18 @@ func (c *contest) add(l *line, number, weight int) {
 }
 
 // share lets each kind keep its newest lines up to a weight, and each scope within it a fraction of that. It sets the
-// level of all lines, and returns the weight of those that are kept.
+// level of all lines, and returns the weight of the result.
 func (c *contest) share(ofKind int64) (total int64) {
 	used, full := make([]int64, len(c.scopes)+1), make([]bool, len(c.scopes)+1)
 	for i := range slices.Backward(c.lines) {
 		line := &c.lines[i]
 		line.level = slices.IndexFunc(line.scopes[:], func(scope int32) bool { return full[scope] })
-		// The narrowest scope comes first, so that a line that it drops takes no room in the wider ones.
+		// The narrowest scope comes first, so that a line that it drops takes no room in the wider ones. A scope that
+		// keeps nothing leaves the line to a wider one, or each line could become a gap event.
 		for level, factor := scopeDepth-1, int64(shareFactor*shareFactor); level >= 0 && line.level == kept; level, factor = level-1, factor/shareFactor {
-			if scope := line.scopes[level]; scope != 0 && used[scope]*factor+line.weight > ofKind {
+			if scope := line.scopes[level]; scope != 0 && (level == 0 || used[scope] > 0) && used[scope]*factor+line.weight > ofKind {
 				line.level, full[scope] = level, true
+				total += line.weight // for the gap event
 			}
 		}
 		if line.level == kept {

@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -49,7 +48,11 @@ func (f *Forwarder) Timeline(ctx context.Context, addr string, after, through ui
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
-		return nil, fmt.Errorf("ask %s: %s", addr, responseError(resp))
+		code := catalog.Unavailable
+		if resp.StatusCode == http.StatusForbidden {
+			code = catalog.Denied
+		}
+		return nil, catalog.Errorf(code, "ask %s: %w", addr, responseError(resp))
 	}
 	return resp.Body, nil
 }

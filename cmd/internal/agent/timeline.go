@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/catalog/timeline"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -31,22 +32,29 @@ func (a *Agent) startTimeline() {
 	})
 }
 
-// recordLeaders records each leader that this server follows. The log cannot show the times without one.
+// leaderCheckInterval is how often a server notes that its leader works. A much longer pause means that it was frozen.
+const leaderCheckInterval = time.Second
+
+// recordLeaders tells the timeline about each leader that this server follows.
 func (a *Agent) recordLeaders(ctx context.Context) {
-	for started := false; ; {
-		addr, changed := a.node.Replica.LeaderWatch()
-		members := a.node.LAN.Changed()
-		name := a.node.ServerNamed(addr)
+	replica, tick := a.node.Replica, time.NewTicker(leaderCheckInterval)
+	defer tick.Stop()
+	confirmed := replica.CurrentBeforeStart()
+	for started, last := false, time.Now(); ; last = time.Now() {
+		addr, changed := replica.LeaderWatch()
 		// A server that starts has not lost its leader. Gossip may learn a leader's name later than raft its address.
+		name := a.node.ServerNamed(addr)
 		if started = started || name != ""; started && (name != "" || addr == "") {
-			a.timeline.LeaderIs(name)
-			members = nil
+			a.timeline.Follow(timeline.Leadership{Node: name, Term: replica.Term(), Confirmed: confirmed})
 		}
 		select {
 		case <-changed:
-		case <-members:
+		case <-tick.C:
 		case <-ctx.Done():
 			return
+		}
+		if name != "" && time.Since(last) < 2*leaderCheckInterval {
+			confirmed = time.Now().Add(-replica.Age())
 		}
 	}
 }

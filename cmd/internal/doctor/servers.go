@@ -135,7 +135,7 @@ func checkHistories(ctx context.Context, c *agentInfo) []Finding {
 func evaluateHistories(members []api.AgentMember) []Finding {
 	groups := client.Histories(members)
 	if len(groups) < 2 {
-		return ok("all servers have the same history")
+		return ok("all servers have the same raft history")
 	}
 	var others []string
 	for _, g := range groups[1:] {

@@ -139,7 +139,7 @@ const lateAfter = 3 * time.Second
 
 func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now time.Time) {
 	if which.Since.Before(h.Begins) {
-		fmt.Fprintf(w, "The history begins at %s.\n", clock(h.Begins, now))
+		fmt.Fprintf(w, "The history of %s begins at %s.\n", h.Server, clock(h.Begins, now))
 	}
 	var rows [][]string
 	for i := range h.Events {
@@ -239,24 +239,34 @@ func (s *commandSet) whyAt(c *cli.Context, agent *client.Client, e *api.Explanat
 	if err != nil {
 		return explainMissingHistory(err)
 	}
-	why := make([]string, len(past.Instances)) // empty: the instance was healthy
-	healthy := 0
+	why := make([]string, len(past.Instances)) // empty: the instance was in DNS
+	registered, healthy, answered := 0, 0, false
 	for i, p := range past.Instances {
 		switch {
+		case p.Status == api.StatusDeregistered:
+			why[i] = withAuthor(p.Status, p.By)
+			continue
 		case name.Tag != "" && p.Registration != nil && !slices.ContainsFunc(p.Registration.Tags, func(tag string) bool { return catalog.EqualFold(tag, name.Tag) }):
 			why[i] = fmt.Sprintf("lacks the tag %q", name.Tag)
-		case !catalog.Status(p.Status).Healthy():
-			why[i] = withAuthor(p.Why, p.By)
-		default:
+		case catalog.Status(p.Status).Healthy():
 			healthy++
+		case !p.Kept:
+			why[i] = withAuthor(p.Why, p.By)
 		}
+		registered, answered = registered+1, answered || why[i] == ""
 	}
 	err = s.Show(c, past, func(w io.Writer) {
-		now := time.Now()
-		fmt.Fprintf(w, "%s at %s: %d of %s healthy\n", e.Name, clock(at, now), healthy, terminal.Count(len(past.Instances), "instance"))
+		now, doubts := time.Now(), past.Doubts
+		if agent.ResultsHidden() {
+			doubts = append(doubts, "ACLs hide some instances or authors from this token")
+		}
+		fmt.Fprintf(w, "%s at %s: %d of %s healthy\n", e.Name, clock(at, now), healthy, terminal.Count(registered, "instance"))
+		for _, doubt := range doubts {
+			fmt.Fprintf(w, "This is not certain: %s.\n", doubt)
+		}
 		printPast(w, past, why, now)
 	})
-	if err == nil && healthy == 0 {
+	if err == nil && !answered {
 		return console.ErrReported
 	}
 	return err
@@ -284,15 +294,7 @@ func printPast(w io.Writer, past *api.PastService, why []string, now time.Time) 
 		fmt.Fprintln(w)
 		console.Table(w, dropEmptyColumns(rows))
 	}
-	var notes [][]string
 	if past.Braked {
-		notes = append(notes, []string{"Brake:", "engaged, so DNS also returned the instances that failed together"})
-	}
-	for _, doubt := range past.Doubts {
-		notes = append(notes, []string{"Doubt:", doubt})
-	}
-	if len(notes) > 0 {
-		fmt.Fprintln(w)
-		console.Table(w, notes)
+		fmt.Fprintln(w, "\nA brake kept the instances in DNS that failed together.")
 	}
 }

@@ -48,7 +48,7 @@ func TestPrintHistory(t *testing.T) {
 		{Time: at, Kind: api.HistoryNode, Action: api.ActionRegistered, Node: "host3", By: &api.HistoryAuthor{Accessor: "a", Agent: "host3"}},
 		{Time: at, Kind: api.HistoryLeader, Action: api.ActionLost},
 	}}
-	want := `The history begins at 2026-02-28 11:00:00.
+	want := `The history of s1 begins at 2026-02-28 11:00:00.
 11:00:00  web-2 on host7     gap         older events are dropped (9)
 11:00:00  a1 (web) on host3  left DNS    maintenance  [2J, by token deploy from 10.0.0.8 at host3
 11:00:00  web                outage      no healthy instance for 41 s
@@ -76,17 +76,21 @@ func TestHistoryCommands(t *testing.T) {
 			{"Node": "n1", "ID": "w1", "Status": "warning", "Why": "slow", "Registration": {"Address": "192.0.2.1", "Port": 80, "Tags": ["V1"]}},
 			{"Node": "n1", "ID": "w2", "Status": "passing", "Registration": {"Address": "192.0.2.2"}},
 			{"Node": "n2", "ID": "w3", "Status": "maintenance", "Why": "kernel", "By": {"Accessor": "d1"}, "Registration": {"Address": "192.0.2.3", "Tags": ["v1"]}},
-			{"Node": "n2", "ID": "w4", "Status": "unknown", "Why": "dropped"}]}`}, Stdout: `
-v1.web.service.consul. at ` + at + `: 1 of 4 instances healthy
+			{"Node": "n2", "ID": "w4", "Status": "unknown", "Why": "dropped"},
+			{"Node": "n3", "ID": "w5", "Status": "critical", "Why": "refused", "Kept": true},
+			{"Node": "n3", "ID": "w6", "Status": "deregistered"}]}`}, Stdout: `
+v1.web.service.consul. at ` + at + `: 1 of 5 instances healthy
+This is not certain: a gap.
 
-     Instance  Node  Address    Port  Status       Tags  Why
-in   w1        n1    192.0.2.1  80    warning      V1    slow
-out  w2        n1    192.0.2.2        passing            lacks the tag "v1"
-out  w3        n2    192.0.2.3        maintenance  v1    kernel, by token d1
-?    w4        n2                     unknown            dropped
+     Instance  Node  Address    Port  Status        Tags  Why
+in   w1        n1    192.0.2.1  80    warning       V1    slow
+out  w2        n1    192.0.2.2        passing             lacks the tag "v1"
+out  w3        n2    192.0.2.3        maintenance   v1    kernel, by token d1
+?    w4        n2                     unknown             dropped
+in   w5        n3                     critical            refused
+out  w6        n3                     deregistered        deregistered
 
-Brake:  engaged, so DNS also returned the instances that failed together
-Doubt:  a gap
+A brake kept the instances in DNS that failed together.
 `},
 		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {}`}, Stdout: "v1.web.service.consul. at " + at + ": 0 of 0 instances healthy\n", Code: 1},
 		{Args: why, Requests: explain, Responses: map[string]string{explain: `200 {"Name": "n1.node.consul.", "Names": [{"Node": "n1"}]}`}, Stderr: "history -node NAME", Code: 1},
