@@ -147,5 +147,5 @@ func unknownCheck(id string) error {
 }
 
 func unknownService(id string) error {
-	return catalog.Errorf(catalog.NotFound, "Unknown service ID %q: this agent has none by that id; a service's name is not its id", id)
+	return catalog.Errorf(catalog.NotFound, "Unknown service ID %q: this agent has none by that id. Ask the agent on the instance's host; a service's name is not its id", id)
 }

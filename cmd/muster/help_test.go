@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/urfave/cli/v2"
+
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/console/consoletest"
 )
@@ -27,6 +29,21 @@ func TestHelpListsEveryCommandInOneGroup(t *testing.T) {
 			t.Errorf("the help lists %s %d times, want %d: correct helpGroups", c.Name, got, want)
 		}
 	}
+}
+
+// The library finds a repeated flag only when the command runs, and then panics.
+func TestEveryCommandShowsItsHelp(t *testing.T) {
+	var visit func(path []string, list []*cli.Command)
+	visit = func(path []string, list []*cli.Command) {
+		for _, c := range list {
+			args := append(slices.Clone(path), c.Name)
+			if out, _, code := consoletest.Run(t, program, "", nil, append(slices.Clone(args), "-help")...); code != 0 || !strings.Contains(out, c.Name) {
+				t.Errorf("%v -help: exit code %d:\n%s", args, code, out)
+			}
+			visit(args, c.Subcommands)
+		}
+	}
+	visit(nil, commands(&console.Console{}))
 }
 
 func TestCompletionWords(t *testing.T) {

@@ -121,13 +121,14 @@ func (r *reader) fail(path string, err error) {
 	r.problems = append(r.problems, decode.Problem{File: path, Message: message})
 }
 
-// permissionHint returns commands that let this process read a file without making it world-readable.
+// permissionHint says how to read a file without making it world-readable. Another group than the agent's would lock
+// the agent out.
 func permissionHint(path string) string {
 	group, err := user.LookupGroupId(strconv.Itoa(os.Getegid()))
 	if err != nil || os.Geteuid() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; as root: chgrp %s %s && chmod g+r %s", group.Name, shellWord(path), shellWord(path))
+	return fmt.Sprintf("; run this command with sudo. Only if the agent itself runs with the group %s, do this as root: chgrp %[1]s %s && chmod g+r %s", group.Name, shellWord(path), shellWord(path))
 }
 
 // shellWord quotes a path for a shell if necessary.

@@ -124,7 +124,7 @@ func needsSettings(c *agentInfo) string {
 
 func needsConfigFiles(c *agentInfo) string {
 	if len(c.Paths) == 0 {
-		return "-config-dir is not set"
+		return "add -config-dir, such as /etc/muster.d, to check the files"
 	}
 	return ""
 }

@@ -23,7 +23,7 @@ func TestPlan(t *testing.T) {
 		refused   string // a substring; empty if the plan is not refused
 		says      string // a substring of the notes or steps
 	}{
-		"resolved":                     {Resolved, map[string]string{library + "252.so": ""}, defaultTarget(), nil, "write " + resolvedPath, "", "no link has a server for"},
+		"resolved":                     {Resolved, map[string]string{library + "252.so": ""}, defaultTarget(), nil, "write " + resolvedPath, "", "no network interface has a DNS server"},
 		"resolved, no version":         {Resolved, nil, defaultTarget(), nil, "write " + resolvedPath, "", ""},
 		"resolved with delegates":      {Resolved, map[string]string{library + "258.so": ""}, defaultTarget(), nil, "write " + delegatePath, "", ""},
 		"resolved without ports":       {Resolved, map[string]string{library + "245.so": ""}, defaultTarget(), nil, "", "only on port 53", `{"dns": 53}`},

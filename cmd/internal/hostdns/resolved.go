@@ -96,7 +96,7 @@ func (p *Plan) resolvedGlobal(h *Host) error {
 	text, c := resolvedText(&p.Target, "Resolve"), h.resolvedConf(p.Server)
 	if len(c.servers) == 0 {
 		if !p.forwards() {
-			p.note("systemd-resolved will also ask muster for names that no link has a server for. muster refuses them unless it has recursors")
+			p.note("if no network interface has a DNS server, systemd-resolved asks muster for other names too. muster refuses those unless the agent has \"recursors\"")
 		}
 		return p.addFile(h, resolvedPath, text)
 	}

@@ -136,7 +136,7 @@ func statusName(status int) string { return api.MemberStatus(status).String() }
 func (s *commandSet) joinCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "join",
-		Usage:       "make the agent join a cluster",
+		Usage:       "make the agent join a cluster that was set up without init",
 		ArgsUsage:   "ADDRESS...",
 		Description: "ADDRESS is the gossip address of any member, host or host:port. One that answers is enough.",
 		Flags:       console.AgentFlags(console.SwitchFlag("wan", "connect to another datacenter; for servers")),

@@ -92,7 +92,7 @@ func (con *Console) NoResults(text string) string {
 	if con.client == nil || !con.client.ResultsHidden() {
 		return text
 	}
-	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or CONSUL_HTTP_TOKEN."
+	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or MUSTER_HTTP_TOKEN." + con.tokenHint
 }
 
 // unreachableMessage explains what to do about an agent that cannot be reached.
@@ -115,6 +115,7 @@ func (con *Console) token(c *cli.Context) (string, error) {
 	token, _ := con.Setting(c, "token", "HTTP_TOKEN")
 	if addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR"); file == "" && token == "" && addr == "" {
 		file, from = OwnTokenFile(ConfigDir), "the token of this host"
+		con.tokenHint = tokenHint(file)
 	}
 	if file == "" {
 		return token, nil
@@ -128,6 +129,17 @@ func (con *Console) token(c *cli.Context) (string, error) {
 		return "", fmt.Errorf("%s: %s does not hold one line with a token", from, file)
 	}
 	return token, nil
+}
+
+// tokenHint returns advice for a refusal, if the command has chosen the token file by itself. "" means no file.
+func tokenHint(file string) string {
+	switch file {
+	case "":
+		return "\nNo token was sent. On an enrolled host, run the command with sudo."
+	case filepath.Join(ConfigDir, HostTokenFile):
+		return "\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file."
+	}
+	return ""
 }
 
 // ConfigDir is the package's config directory.

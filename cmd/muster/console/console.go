@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -31,13 +32,14 @@ type Program struct {
 
 // Console gives commands their streams and environment. Tests supply their own.
 type Console struct {
-	Stdin  io.Reader
-	Stdout io.Writer
-	Stderr io.Writer
-	Env    func(string) string
-	Name   string         // the name that the program was called by
-	client *client.Client // the last client that Agent returned, or nil
-	log    logWriter      // replaces standard error, or nil
+	Stdin     io.Reader
+	Stdout    io.Writer
+	Stderr    io.Writer
+	Env       func(string) string
+	Name      string         // the name that the program was called by
+	client    *client.Client // the last client that Agent returned, or nil
+	tokenHint string         // see tokenHint
+	log       logWriter      // replaces standard error, or nil
 }
 
 // logWriter may buffer writes. Close flushes them.
@@ -196,7 +198,11 @@ func (con *Console) exit(err error) int {
 		con.printError("%s", unreachableMessage(u))
 		return exitFailure
 	}
-	con.printError("%v%s", err, UntrustedHint(err))
+	hint := UntrustedHint(err)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusForbidden {
+		hint = con.tokenHint
+	}
+	con.printError("%v%s", err, hint)
 	if _, ok := errors.AsType[*ChildError](err); ok {
 		return exitChild
 	}

@@ -23,7 +23,7 @@ func Command(c *console.Console) *cli.Command {
 	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "snapshot",
-		Usage: "save, restore and inspect the state of the cluster",
+		Usage: "back up the cluster, restore it, and inspect backups",
 		Subcommands: []*cli.Command{
 			s.inspectCommand(), s.restoreCommand(), s.saveCommand(), s.verifyCommand(),
 		},
