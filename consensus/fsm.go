@@ -120,7 +120,7 @@ func (f *fsm) applySteps(logs []*raft.Log, steps []state.LogEntry) []state.Apply
 func decode(logs []*raft.Log) ([]state.LogEntry, error) {
 	steps := make([]state.LogEntry, 0, len(logs))
 	for _, l := range logs {
-		step := state.LogEntry{Index: l.Index, Time: l.AppendedAt, Author: l.Extensions}
+		step := state.LogEntry{Index: l.Index, Term: l.Term, Time: l.AppendedAt, Author: l.Extensions}
 		if l.Type == raft.LogCommand {
 			c, err := command.Decode(l.Data)
 			if err != nil {

@@ -140,9 +140,10 @@ func (s *State) Snapshot() *Snapshot { return s.current.Load() }
 type LogEntry struct {
 	Index   uint64
 	Command command.Command // nil for an entry without a command
-	// Time is when the leader appended the entry, and Author is an encoded command.Author. Only a [Recorder] reads them.
-	Time   time.Time
-	Author []byte
+	// Only a [Recorder] reads the rest.
+	Term   uint64
+	Time   time.Time // when the leader appended it
+	Author []byte    // an encoded command.Author
 }
 
 // ApplyResult is the outcome of one log entry.

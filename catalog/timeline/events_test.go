@@ -13,6 +13,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/state"
 )
 
 const (
@@ -174,7 +175,7 @@ func TestQueries(t *testing.T) {
 		s.commit(agent, status("n1", "web-1", catalog.Critical, ""))
 		s.commit(deploy, &command.DeleteKey{Key: []byte("app/"), Tree: true}, &command.SetAutopilot{Config: catalog.DefaultAutopilot()})
 		s.commit(deploy, &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID}}})
-		s.Follow(Leadership{Node: "n2", Term: 1})
+		s.Follow("n2", 1)
 		s.commit(agent, status("n1", "web-1", catalog.Passing, ""))
 		at := func(second time.Duration) time.Time { return start.Add(second * time.Second) }
 		for _, tt := range []struct {
@@ -211,9 +212,11 @@ func TestLeaders(t *testing.T) {
 		s.commit(nil, register("n1", "web-1"))
 		var doubted, sure []time.Time
 		follow := func(node string, term uint64, after time.Duration) {
-			confirmed := time.Now()
+			if s.at.Leader != "" {
+				s.Confirm(time.Now())
+			}
 			time.Sleep(after)
-			s.Follow(Leadership{Node: node, Term: term, Confirmed: confirmed})
+			s.Follow(node, term)
 		}
 		follow("n1", 1, time.Second)
 		follow("n1", 1, time.Minute) // a restart without an election
@@ -228,9 +231,16 @@ func TestLeaders(t *testing.T) {
 		s.state.ApplyAll(s.log)
 		doubted = append(doubted, time.Now().Add(time.Second))
 		follow("n2", 4, time.Minute) // all servers were stopped
-		const gap = "cluster: gap | s1 knew no leader. Without one, agents drop failed instances by themselves, and the events come later\n"
+		sure = append(sure, time.Now().Add(time.Second), time.Now().Add(2*time.Minute))
+		for term := range uint64(2) { // the log shows a short election while this server was away
+			time.Sleep(time.Minute*time.Duration(1-term) + time.Second)
+			s.state.ApplyAll([]state.LogEntry{{Index: 2 + term, Term: 4 + term, Time: time.Now(), Command: &command.Batch{}}})
+		}
+		time.Sleep(time.Minute)
+		s.Follow("n1", 5)
+		const gap = "cluster: gap | s1 knows of no leader in this time. Without one, agents drop failed instances by themselves, and the events come later\n"
 		const lost = "leader: lost | no leader is known\n"
-		s.expect(Query{Since: sure[0]}, nil, lost+"leader n2: elected\n"+lost+gap+"leader n2: elected\n"+gap+"leader n2: elected")
+		s.expect(Query{Since: sure[0]}, nil, lost+"leader n2: elected\n"+lost+gap+"leader n2: elected\n"+gap+"leader n1: elected")
 		for want, times := range [][]time.Time{sure, doubted} {
 			for _, when := range times {
 				if _, past := s.instancesAt(when); len(past.Doubts) != want {

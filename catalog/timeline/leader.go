@@ -6,44 +6,43 @@ import (
 	"muster/catalog/api"
 )
 
-// Leadership is what a server knows about its leader. The log cannot show the times without one.
-type Leadership struct {
-	Node string // empty: no leader is known
-	Term uint64
-	// Confirmed is when the server last knew that the previous leader was working. It is zero if it never did.
-	Confirmed time.Time
+// Confirm notes a time at which the leader was working. An idle cluster has no log entries that would show it.
+func (t *Timeline) Confirm(when time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.confirmed = when.UTC()
+}
+
+// Follow records the leader's node and term, once this server has caught up with it. An empty node means that no leader
+// is known.
+func (t *Timeline) Follow(node string, term uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer t.notifyWriter()
+	e := api.HistoryEvent{Time: time.Now().UTC(), Index: t.at.Index, Kind: api.HistoryLeader, Action: api.ActionLost, Detail: "no leader is known"}
+	if node != "" {
+		t.enterTerm(term, e.Time)
+		e.Action, e.Node, e.Detail = api.ActionElected, node, ""
+	}
+	if node != t.at.Leader {
+		t.at.Leader = node
+		t.queue.add(e)
+	}
 }
 
 // longElection is the time without a leader from which the history has a gap. A usual election is shorter.
 const longElection = 3 * time.Second
 
-// Follow records a change of the leader. A new term means that there was an election, even if this server did not see
-// it because it was stopped or frozen.
-func (t *Timeline) Follow(l Leadership) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	defer t.notifyWriter()
-	if l.Node == t.at.Leader && (l.Node == "" || l.Term == t.at.Term) {
+// enterTerm takes the first sign of a term's leader. A new term means that there was an election, even if this server
+// was stopped or frozen and did not see it. It began after the last sign of the previous leader: a log entry, or this
+// server's own contact.
+func (t *Timeline) enterTerm(term uint64, when time.Time) {
+	if term <= t.at.Term {
 		return
 	}
-	now := time.Now().UTC()
-	add := func(e api.HistoryEvent) {
-		e.Index = t.at.Index
-		t.queue.add(e)
+	if since := latest(t.at.Time, t.confirmed); t.at.Term > 0 && when.Sub(since) >= longElection {
+		t.queue.add(api.HistoryEvent{From: since.Truncate(time.Millisecond), Time: when, Index: t.at.Index, Kind: api.HistoryCluster, Action: api.ActionGap,
+			Detail: t.cfg.Server + " knows of no leader in this time. Without one, agents drop failed instances by themselves, and the events come later"})
 	}
-	if t.at.Leader != "" {
-		t.at.Leaderless = l.Confirmed.UTC()
-		if l.Node == "" {
-			add(api.HistoryEvent{Time: now, Kind: api.HistoryLeader, Action: api.ActionLost, Detail: "no leader is known"})
-		}
-	}
-	if l.Node != "" {
-		if since := t.at.Leaderless; !since.IsZero() && now.Sub(since) >= longElection {
-			add(api.HistoryEvent{From: since.Truncate(time.Millisecond), Time: now, Kind: api.HistoryCluster, Action: api.ActionGap,
-				Detail: t.cfg.Server + " knew no leader. Without one, agents drop failed instances by themselves, and the events come later"})
-		}
-		add(api.HistoryEvent{Time: now, Kind: api.HistoryLeader, Action: api.ActionElected, Node: l.Node})
-		t.at.Leaderless = time.Time{}
-	}
-	t.at.Leader, t.at.Term = l.Node, l.Term
+	t.at.Term = term
 }

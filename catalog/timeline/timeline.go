@@ -50,12 +50,13 @@ type Timeline struct {
 	cfg Config
 
 	// mu guards what the state's goroutine uses. It is never held during I/O.
-	mu      sync.Mutex
-	at      position
-	queue   queue
-	healthy healthyCounts
-	wake    chan struct{} // capacity 1: the queue is not empty
-	missing chan struct{} // capacity 1: there is a new span to fill
+	mu        sync.Mutex
+	at        position
+	queue     queue
+	healthy   healthyCounts
+	confirmed time.Time     // see Confirm
+	wake      chan struct{} // capacity 1: the queue is not empty
+	missing   chan struct{} // capacity 1: there is a new span to fill
 
 	// fileMu guards the file, and is taken before mu. Queries hold it too, so only one runs at a time.
 	fileMu   longlock.Mutex
@@ -65,13 +66,12 @@ type Timeline struct {
 
 // position says how far the timeline reaches. It is stored after each group of events.
 type position struct {
-	Index      uint64    // the last log entry that was recorded
-	Time       time.Time // the latest time of any entry
-	Begins     time.Time // zero before the first entry
-	Leader     string    `json:",omitempty"` // the last one that was recorded; empty: none
-	Term       uint64    `json:",omitempty"`
-	Leaderless time.Time `json:",omitzero"`  // since when there is no leader
-	Missing    []Span    `json:",omitempty"` // entries that this server never applied
+	Index   uint64    // the last log entry that was recorded
+	Time    time.Time // the latest time of any entry
+	Begins  time.Time // zero before the first entry
+	Leader  string    `json:",omitempty"` // the last one that was recorded; empty: none
+	Term    uint64    `json:",omitempty"` // the highest one that had a leader
+	Missing []Span    `json:",omitempty"` // entries that this server never applied
 }
 
 // Open loads the timeline. A file that cannot be read never keeps a server from starting: it is set aside or left alone,
@@ -94,11 +94,13 @@ func (t *Timeline) Applied(entry *state.LogEntry, wrote *state.Writes, now *stat
 			return // a restart applies the log again
 		}
 		t.lose(entry.Index, when) // the raft log is another one than before
+		t.at.Term = 0
 	}
 	if t.at.Begins.IsZero() || when.Before(t.at.Begins) && t.queue.undated {
 		t.at.Begins = when.Truncate(time.Millisecond)
 	}
 	t.queue.date(when)
+	t.enterTerm(entry.Term, when)
 	t.at.Index = entry.Index
 	if when.After(t.at.Time) {
 		t.at.Time = when

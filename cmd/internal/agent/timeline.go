@@ -39,13 +39,14 @@ const leaderCheckInterval = time.Second
 func (a *Agent) recordLeaders(ctx context.Context) {
 	replica, tick := a.node.Replica, time.NewTicker(leaderCheckInterval)
 	defer tick.Stop()
-	confirmed := replica.CurrentBeforeStart()
-	for started, last := false, time.Now(); ; last = time.Now() {
+	a.timeline.Confirm(replica.CurrentBeforeStart())
+	for started := false; ; {
 		addr, changed := replica.LeaderWatch()
-		// A server that starts has not lost its leader. Gossip may learn a leader's name later than raft its address.
-		name := a.node.ServerNamed(addr)
-		if started = started || name != ""; started && (name != "" || addr == "") {
-			a.timeline.Follow(timeline.Leadership{Node: name, Term: replica.Term(), Confirmed: confirmed})
+		// Gossip may learn a leader's name later than raft its address. A server that starts has not lost its leader.
+		name, looked := a.node.ServerNamed(addr), time.Now()
+		following := name != "" && replica.Ready() && replica.Age() < 2*leaderCheckInterval
+		if started = started || following; following || started && addr == "" {
+			a.timeline.Follow(name, replica.Term())
 		}
 		select {
 		case <-changed:
@@ -53,8 +54,8 @@ func (a *Agent) recordLeaders(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if name != "" && time.Since(last) < 2*leaderCheckInterval {
-			confirmed = time.Now().Add(-replica.Age())
+		if following && time.Since(looked) < 2*leaderCheckInterval {
+			a.timeline.Confirm(time.Now().Add(-replica.Age()))
 		}
 	}
 }
