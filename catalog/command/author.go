@@ -2,54 +2,61 @@ package command
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net"
+	"strings"
 )
 
 // Author says who asked for a command. It travels beside the command, in the extensions of its log entry. The state
 // never reads it, and releases without a timeline ignore it. api.HistoryAuthor explains the fields.
 type Author struct {
-	Accessor string   `json:"t,omitempty"`
-	Address  string   `json:"a,omitempty"`
-	Agent    string   `json:"n,omitempty"`
-	Via      []string `json:"v,omitempty"`
-	SentWith string   `json:"s,omitempty"`
+	Accessor, SentWith string
+	Address            string
+	Via                []string
+	Agent              string
 }
 
-// maxClaimBytes is far above the size of an honest author.
-const maxClaimBytes = 1 << 10
+// authorVersion is the first field of an encoded author.
+const authorVersion = "1"
 
-// Encode returns the author as JSON, or nil for nil.
+// Encode returns the version and the fields, separated by "|", or nil for nil. The agent comes last, because its name
+// may hold a separator. Every write encodes an author, so JSON would cost a percent of their throughput.
 func (a *Author) Encode() []byte {
 	if a == nil {
 		return nil
 	}
-	data, _ := json.Marshal(a) // cannot fail: it holds only strings
-	return data
+	data := make([]byte, 0, 64+len(a.Accessor)+len(a.SentWith))
+	for _, field := range [...]string{authorVersion, a.Accessor, a.SentWith, a.Address, strings.Join(a.Via, ",")} {
+		data = append(append(data, field...), '|')
+	}
+	return append(data, a.Agent...)
 }
 
-// DecodeAuthor is the inverse of Encode.
-func DecodeAuthor(data []byte) (*Author, error) {
-	if len(data) == 0 {
-		return nil, nil
+// DecodeAuthor is the inverse of Encode. It returns nil for text in another format.
+func DecodeAuthor(text string) *Author {
+	f := strings.SplitN(text, "|", 6)
+	if len(f) < 6 || f[0] != authorVersion {
+		return nil
 	}
-	a := new(Author)
-	if err := json.Unmarshal(data, a); err != nil {
-		return nil, fmt.Errorf("decode author: %w", err)
+	a := &Author{Accessor: f[1], SentWith: f[2], Address: f[3], Agent: f[5]}
+	if f[4] != "" {
+		a.Via = strings.Split(f[4], ",")
 	}
-	return a, nil
+	return a
 }
 
-// maxHops is how many addresses of Via are kept: a client agent, a server, one of another datacenter, and a relay.
-const maxHops = 4
+const (
+	// maxClaimBytes is far above the size of an honest author.
+	maxClaimBytes = 1 << 10
+	// maxHops is how many addresses of Via are kept: a client agent, a server, one of another datacenter, and a relay.
+	maxHops = 4
+)
 
 // Received returns the author that another agent claims, as received from the peer at host:port. A claim that cannot be
 // read counts as none, because attribution must not fail a write.
 func Received(claim, peer string) *Author {
-	a := new(Author)
-	if len(claim) > maxClaimBytes || json.Unmarshal([]byte(claim), a) != nil {
-		*a = Author{}
+	a := DecodeAuthor(claim)
+	if a == nil || len(claim) > maxClaimBytes {
+		a = new(Author)
 	}
 	if host, _, err := net.SplitHostPort(peer); err == nil {
 		a.Via = append(a.Via[max(0, len(a.Via)-maxHops+1):], host)

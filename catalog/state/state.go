@@ -30,6 +30,7 @@ type State struct {
 	digests        digestLog
 	recorder       Recorder // may be nil
 	writes         Writes   // of the entry being applied
+	unpublished    Snapshot // the rows after that entry
 
 	advance notify.Notifier // fires when applied changes
 }
@@ -201,8 +202,9 @@ func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
 	t.writes.begin(t.tables)
 	res, err := t.run(entry.Command)
 	t.writes.end(t.tables)
-	s.recorder.Applied(entry, t.writes, &Snapshot{tables: t.tables, Index: entry.Index, generation: Generation{state: s}})
-	s.writes = Writes{} // releases the old rows
+	s.unpublished = Snapshot{tables: t.tables, Index: entry.Index, generation: Generation{state: s}}
+	s.recorder.Applied(entry, t.writes, &s.unpublished)
+	s.writes, s.unpublished = Writes{}, Snapshot{} // releases the rows
 	return res, err
 }
 

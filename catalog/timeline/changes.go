@@ -108,10 +108,10 @@ func describeDatacenters(list *catalog.Datacenters) string {
 
 // keys derives one event for each recursive delete, and one for each other write.
 func (d *deriver) keys(writes []state.Write[catalog.Pair]) {
-	if len(writes) == 0 {
-		return
+	var trees []string
+	if slices.ContainsFunc(writes, func(w state.Write[catalog.Pair]) bool { return w.New == nil }) {
+		trees = deletedTrees(d.command)
 	}
-	trees := deletedTrees(d.command)
 	for len(writes) > 0 {
 		w := writes[0]
 		e := api.HistoryEvent{Time: d.time, Index: d.now.Index, Kind: api.HistoryKey, Action: actionOf(w), Name: w.Row().Key, By: d.by()}

@@ -300,8 +300,8 @@ func (d *deriver) by() *api.HistoryAuthor {
 	if by := d.queue.authors[string(d.author)]; by != nil {
 		return by
 	}
-	a, err := command.DecodeAuthor(d.author)
-	if err != nil {
+	a := command.DecodeAuthor(string(d.author))
+	if a == nil {
 		return nil // a later release may use the entry's extensions differently
 	}
 	by := &api.HistoryAuthor{Accessor: a.Accessor, Address: a.Address, Agent: a.Agent, Via: a.Via, SentWith: a.SentWith}

@@ -58,7 +58,7 @@ func TestHistoryNamesAuthors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forged.Header.Set(command.AuthorHeader, `{"t": "other", "a": "192.0.2.1"}`)
+	forged.Header.Set(command.AuthorHeader, "1|other||192.0.2.1||elsewhere")
 	forged.Close = true
 	if resp, err := http.DefaultClient.Do(forged); err != nil || resp.Body.Close() != nil {
 		t.Fatal(err)
