@@ -40,6 +40,7 @@ type Writes struct {
 	Instances   []Write[catalog.Instance]
 	Checks      []Write[catalog.Check]
 	Brakes      []Write[catalog.Brake]
+	Transitions []Write[catalog.HealthTransition]
 	Keys        []Write[catalog.Pair]
 	Queries     []Write[catalog.PreparedQuery]
 	Records     []Write[dynamic.Record]
@@ -77,6 +78,8 @@ func noteWrite[T any](w *Writes, old, row *T) {
 		w.Checks = append(w.Checks, write)
 	case Write[catalog.Brake]:
 		w.Brakes = append(w.Brakes, write)
+	case Write[catalog.HealthTransition]:
+		w.Transitions = append(w.Transitions, write)
 	case Write[catalog.Pair]:
 		w.Keys = append(w.Keys, write)
 	case Write[catalog.PreparedQuery]:

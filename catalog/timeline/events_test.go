@@ -73,15 +73,23 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: deregistered | by d1
 			service web: no healthy instance | none is registered`},
 		{"a brake", agent, []command.Command{
-			braking("n1", "web-1"), braking("n2", "web-2"), status("n1", "web-1", catalog.Critical, ""), status("n2", "web-2", catalog.Critical, ""), &command.LiftBrake{Service: "web"},
+			braking("n1", "web-1"), braking("n2", "web-2"), status("n1", "web-1", catalog.Critical, ""), status("n2", "web-2", catalog.Critical, ""),
+			braking("n3", "web-3"), status("n3", "web-3", catalog.Critical, ""), maintain("n3", "web-3", "x"), &command.Deregister{Node: "n3", CheckID: catalog.ServiceMaintenancePrefix + "web-3"},
+			&command.LiftBrake{Service: "web"},
 		}, `
 			instance web n1 web-1: changed | new settings | by n1
 			instance web n2 web-2: changed | new settings | by n1
 			instance web n1 web-1: left DNS | check "web-1" critical
 			instance web n2 web-2: failed | check "web-2" critical; the brake keeps it in DNS
-			service web: no healthy instance
+			service web: no healthy instance for 1s
 			brake web: engaged | 2 of 2 instances failed, and stay in DNS
 			instance web n1 web-1: entered DNS | the brake is engaged; check "web-1" critical
+			node n3: registered | 10.0.0.3 | by n1
+			instance web n3 web-3: registered | 10.0.0.3:80 | by n1
+			instance web n3 web-3: failed | check "web-3" critical; the brake keeps it in DNS
+			service web: no healthy instance
+			instance web n3 web-3: left DNS | maintenance "x" | by n1
+			instance web n3 web-3: changed | maintenance ended; check "web-3" critical | by n1
 			brake web: lifted | by n1
 			instance web n1 web-1: left DNS | the brake is lifted; check "web-1" critical
 			instance web n2 web-2: left DNS | the brake is lifted; check "web-2" critical`},

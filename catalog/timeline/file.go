@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,12 +28,11 @@ const fileName = "events.v1"
 // milliseconds, the log index, the three parts of the scope, and an event or a position as JSON. Scans read the first
 // fields without decoding the JSON.
 type line struct {
-	text    []byte // all of it, with the newline; valid until the next line is read
-	time    time.Time
-	index   uint64
-	scope   [scopeDepth][]byte
-	body    []byte
-	damaged bool // it stands for damaged lines, and is not in the file
+	text  []byte // all of it, with the newline; valid until the next line is read
+	time  time.Time
+	index uint64
+	scope [scopeDepth][]byte
+	body  []byte
 }
 
 // scopeDepth is the number of levels in a scope: the kind, a group such as a service, and a subject such as an
@@ -115,9 +113,10 @@ func parseLine(text []byte) (l line, ok bool) {
 
 // scanLines calls visit for each line, with the offset of its end. Damaged lines appear as one gap event before the next
 // intact line, so that no reader takes the events around them for complete.
-func scanLines(r io.Reader, visit func(l *line, end int64) error) error {
+func (f *file) scanLines(r io.Reader, visit func(l *line, end int64) error) error {
 	in := bufio.NewReaderSize(r, 256<<10)
 	var offset int64
+	var before uint64 // index of the last intact line
 	var l line
 	for damaged := false; ; {
 		text, err := in.ReadSlice('\n')
@@ -135,14 +134,15 @@ func scanLines(r io.Reader, visit func(l *line, end int64) error) error {
 		offset += int64(len(text))
 		intact, ok := parseLine(text)
 		if ok && damaged {
+			f.damaged = append(f.damaged, Span{After: max(before, 1) - 1, Through: intact.index, Time: intact.time.UTC()})
 			gap := lost(intact.index, intact.time.UTC(), "the file of the history is damaged here")
 			l, _ = parseLine(appendEvent(nil, &gap))
-			l.damaged = true
 			if err := visit(&l, offset-int64(len(text))); err != nil {
 				return err
 			}
 		}
 		if l, damaged = intact, !ok; ok {
+			before = l.index
 			if err := visit(&l, offset); err != nil {
 				return err
 			}
@@ -156,6 +156,7 @@ type file struct {
 	size      int64  // of the lines on disk
 	unwritten []byte
 	oldest    time.Time // of all events; zero without any
+	damaged   []Span    // found by scans
 }
 
 // openFile returns the file and its last position. Whatever follows that position is from an unfinished write, and the
@@ -165,7 +166,7 @@ func openFile(dir string, log *slog.Logger) (*file, position) {
 		return &file{}, position{}
 	}
 	f := &file{path: filepath.Join(dir, fileName)}
-	at, err := f.load(dir, log)
+	at, err := f.load(dir)
 	switch {
 	case err == nil:
 		return f, at
@@ -179,7 +180,7 @@ func openFile(dir string, log *slog.Logger) (*file, position) {
 	return &file{path: f.path}, position{}
 }
 
-func (f *file) load(dir string, log *slog.Logger) (at position, err error) {
+func (f *file) load(dir string) (at position, err error) {
 	if err := errors.Join(atomicfile.Dir(dir), atomicfile.Sweep(dir)); err != nil {
 		return at, err
 	}
@@ -189,13 +190,8 @@ func (f *file) load(dir string, log *slog.Logger) (at position, err error) {
 	}
 	defer in.Close()
 	var last []byte
-	var damaged []Span
-	var intact uint64
-	err = scanLines(in, func(l *line, end int64) error {
-		if l.damaged {
-			damaged = append(damaged, Span{After: max(intact, 1) - 1, Through: l.index, Time: l.time.UTC()})
-		}
-		if intact = l.index; l.is(positionKind) {
+	err = f.scanLines(in, func(l *line, end int64) error {
+		if l.is(positionKind) {
 			last, f.size = append(last[:0], l.body...), end
 		} else {
 			f.noteTime(l.time)
@@ -205,14 +201,7 @@ func (f *file) load(dir string, log *slog.Logger) (at position, err error) {
 	if err != nil || last == nil {
 		return at, err
 	}
-	err = json.Unmarshal(last, &at)
-	for _, s := range damaged {
-		if s.Through <= at.Index && !slices.Contains(at.Missing, s) {
-			log.Warn("the file of the history is damaged; another server may have the missing events", "file", f.path, "before", s.Time)
-			at.Missing = append(at.Missing, s)
-		}
-	}
-	return at, err
+	return at, json.Unmarshal(last, &at)
 }
 
 func (f *file) noteTime(when time.Time) {
@@ -282,7 +271,7 @@ func (f *file) scan(visit func(*line) error) error {
 		defer in.Close()
 		lines = io.MultiReader(io.LimitReader(in, f.size), lines)
 	}
-	return scanLines(lines, func(l *line, _ int64) error {
+	return f.scanLines(lines, func(l *line, _ int64) error {
 		if l.is(positionKind) {
 			return nil
 		}

@@ -52,14 +52,14 @@ func TestNoiseKeepsTheRest(t *testing.T) {
 						t.Fatalf("the file has %d bytes", s.file.len())
 					}
 				}
-				if events := s.events(Query{Limit: 1}, nil); len(events) > 5 {
+				if events := s.events(Query{Limit: 1}, nil); len(events) > 5 || events[len(events)-1].Action == api.ActionGap && events[len(events)-2].Action == api.ActionGap {
 					t.Errorf("limit 1:\n%s", describe(events))
 				}
 				for _, limit := range []int{10_000, 20} {
 					events := s.events(Query{Limit: limit}, nil)
 					got := describe(events)
 					for _, want := range append(strings.Split(describe(quiet), "\n"), tt.gap) {
-						if !strings.Contains(got, want) || len(events) > limit || events[len(events)-1].Index != s.state.Applied() {
+						if !strings.Contains(got, want) || len(events) > limit+2 || events[len(events)-1].Index != s.state.Applied() {
 							t.Fatalf("limit %d: want %q and the newest event:\n%s", limit, want, got)
 						}
 					}
@@ -172,14 +172,47 @@ func (s *server) fill(ctx context.Context, from ...*server) {
 	})
 }
 
+func changeLine(t *testing.T, path string) {
+	data, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.WriteFile(path, bytes.Replace(data, []byte(`"Name":"c"`), []byte(`"Name":"x"`), 1), 0o600))
+}
+
+// A new server that applies the whole log sees long pauses before elections. The others know what these were.
+func TestNewServerCopiesElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		witness, fresh := newServer(t, ""), newServer(t, "")
+		for term, withoutLeader := range []time.Duration{0, 0, time.Minute} {
+			time.Sleep(time.Hour)
+			witness.Confirm(time.Now())
+			witness.Confirm(time.Now().Add(-time.Hour)) // a leader that has just stepped down last followed one long ago
+			time.Sleep(withoutLeader)
+			witness.Follow("n1", uint64(term+1))
+			witness.commit(nil, set("k", fmt.Sprint(term)))
+			witness.flush()
+			witness.log[term].Term = uint64(term + 1)
+		}
+		fresh.state.ApplyAll(witness.log)
+		fresh.Follow("n1", 3)
+		go fresh.fill(t.Context(), witness)
+		time.Sleep(time.Minute)
+		want := describe(witness.events(Query{}, nil))
+		if fresh.expect(Query{}, nil, want); strings.Count(want, "gap") != 1 {
+			t.Errorf("want one gap:\n%s", want)
+		}
+	})
+}
+
 func TestDamageIsRepairedFromAnotherServer(t *testing.T) {
 	for name, damage := range map[string]func(t *testing.T, s *server, path string){
 		"deleted": func(t *testing.T, s *server, _ string) { must(t, os.RemoveAll(s.dir)) },
 		"emptied": func(t *testing.T, _ *server, path string) { must(t, os.Truncate(path, 0)) },
+		"changed while running": func(t *testing.T, s *server, path string) {
+			changeLine(t, path)
+			s.events(Query{}, nil)
+		},
 		"changed while stopped": func(t *testing.T, s *server, path string) {
-			data, err := os.ReadFile(path)
-			must(t, err)
-			must(t, os.WriteFile(path, bytes.Replace(data, []byte(`"Name":"c"`), []byte(`"Name":"x"`), 1), 0o600))
+			changeLine(t, path)
 			s.open()
 		},
 	} {

@@ -25,6 +25,28 @@ func (s Span) holds(index uint64) bool {
 	return index <= s.Through && (index > s.After || s.After == 0)
 }
 
+// lack notes a span for Fill, and reports whether it is new. The caller holds mu.
+func (t *Timeline) lack(s Span) bool {
+	if slices.Contains(t.at.Missing, s) {
+		return false
+	}
+	t.at.Missing = append(t.at.Missing, s)
+	signal(t.missing)
+	return true
+}
+
+// noticeDamage turns the damage that scans have found into spans. The caller holds fileMu.
+func (t *Timeline) noticeDamage() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.file.damaged {
+		if s.Through <= t.at.Index && t.lack(s) {
+			t.cfg.Logger.Warn("the file of the history is damaged; another server may have the missing events", "file", t.file.path, "before", s.Time)
+		}
+	}
+	t.file.damaged = nil
+}
+
 // Export returns the events of a span, for another server that lacks them. The error is NotFound if this server lacks
 // some too. A span from the beginning gets whatever this server has, with its gaps.
 func (t *Timeline) Export(after, through uint64) ([]byte, error) {
@@ -132,7 +154,7 @@ func (t *Timeline) splice(s Span, exported []byte) error {
 	}
 	filled := func(at *position) {
 		at.Missing = append(slices.DeleteFunc(at.Missing, func(own Span) bool { return own == s }), theirs.Missing...)
-		if s.After == 0 && theirs.Begins.Before(at.Begins) {
+		if s.After == 0 {
 			at.Begins = theirs.Begins
 		}
 	}

@@ -98,21 +98,25 @@ func describeCheck(c *catalog.Check) string {
 // earlier gives the rows before a list of writes. The state changes its tables in place while it applies a batch, so
 // there is no snapshot of that moment.
 type earlier struct {
-	now       *state.Snapshot
-	brakes    []state.Write[catalog.Brake]
-	nodes     map[ref]*catalog.Node // nil: it did not exist
-	instances map[ref]*catalog.Instance
-	written   map[ref]bool             // checks by ID
-	checks    map[ref][]*catalog.Check // by owner; it has a key for each owner of a written check
+	now         *state.Snapshot
+	brakes      []state.Write[catalog.Brake]
+	nodes       map[ref]*catalog.Node // nil: it did not exist
+	transitions map[ref]*catalog.HealthTransition
+	instances   map[ref]*catalog.Instance
+	written     map[ref]bool             // checks by ID
+	checks      map[ref][]*catalog.Check // by owner; it has a key for each owner of a written check
 }
 
 func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
-	b := &earlier{now, w.Brakes, map[ref]*catalog.Node{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
+	b := &earlier{now, w.Brakes, map[ref]*catalog.Node{}, map[ref]*catalog.HealthTransition{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
 	for _, n := range slices.Backward(w.Nodes) { // the first write of a row wins
 		b.nodes[refTo(n.Row().Name, "")] = n.Old
 	}
 	for _, i := range slices.Backward(w.Instances) {
 		b.instances[refTo(i.Row().Node, i.Row().ID)] = i.Old
+	}
+	for _, t := range slices.Backward(w.Transitions) {
+		b.transitions[refTo(t.Row().Node, t.Row().ID)] = t.Old
 	}
 	for _, c := range w.Checks {
 		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) {
@@ -234,15 +238,17 @@ func (d *deriver) instance(at ref, before *earlier, services map[string]serviceC
 		i := cmp.Or(now.instance, was.instance)
 		e.Kind, e.Service, e.Name = api.HistoryInstance, i.Name, i.ID
 		e.Kept = now.node != nil && d.failedRecently(i) && braked(d.now, i.Name)
+		wasIn, isIn := was.healthy() || was.node != nil && before.kept(was.instance), now.healthy() || e.Kept
 		switch {
-		case e.Action == api.ActionDeregistered && d.now.Node(at.node) == nil:
+		case now.node == nil && d.now.Node(at.node) == nil:
 			e.Detail = "with its node"
-		case e.Action == api.ActionFailed && e.Kept:
-			e.Detail += "; the brake keeps it in DNS"
-		case e.Action == api.ActionFailed:
+		case was.node == nil || now.node == nil:
+		case wasIn && !isIn:
 			e.Action = api.ActionLeftDNS
-		case e.Action == api.ActionRecovered && !(e.Was.Status != maintenance && i.Guard != nil && before.braked(i.Name)):
+		case !wasIn && isIn:
 			e.Action = api.ActionEnteredDNS
+		case e.Action == api.ActionFailed:
+			e.Detail += "; the brake keeps it in DNS"
 		}
 		d.add(e)
 		if was.healthy() != now.healthy() {
@@ -261,6 +267,18 @@ func (d *deriver) failedRecently(i *catalog.Instance) bool {
 }
 
 func holds(b *catalog.Brake) bool { return b != nil && !b.Lifted }
+
+// kept reports whether a brake kept an instance in DNS.
+func (b *earlier) kept(i *catalog.Instance) bool {
+	if i.Guard == nil {
+		return false
+	}
+	failure, written := b.transitions[refTo(i.Node, i.ID)]
+	if !written {
+		failure = b.now.Transition(i.Node, i.ID)
+	}
+	return failure != nil && failure.Failed && b.braked(i.Name)
+}
 
 func (b *earlier) braked(service string) bool {
 	for _, w := range b.brakes {
@@ -330,10 +348,10 @@ const maintenance = string(catalog.Maintenance)
 func describeHealth(was, now subject) string {
 	cause := was.cause()
 	switch {
+	case catalog.Worst(was.checks) == catalog.Maintenance && catalog.Worst(now.checks) != catalog.Maintenance:
+		return join("maintenance ended", describeCheck(now.cause()))
 	case now.cause() != nil:
 		return describeCheck(now.cause())
-	case cause.IsMaintenance():
-		return "maintenance ended"
 	case !slices.ContainsFunc(now.checks, func(c *catalog.Check) bool { return c.ID == cause.ID }):
 		return "no check fails"
 	case cause.ServiceID == "":

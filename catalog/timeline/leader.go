@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"slices"
 	"time"
 
 	"muster/catalog/api"
@@ -10,7 +11,7 @@ import (
 func (t *Timeline) Confirm(when time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.confirmed = when.UTC()
+	t.confirmed = latest(t.confirmed, when.UTC())
 }
 
 // Follow records the leader's node and term, once this server has caught up with it. An empty node means that no leader
@@ -23,6 +24,10 @@ func (t *Timeline) Follow(node string, term uint64) {
 	if node != "" {
 		t.enterTerm(term, e.Time)
 		e.Action, e.Node, e.Detail = api.ActionElected, node, ""
+		if t.guessed && !slices.ContainsFunc(t.at.Missing, func(s Span) bool { return s.After == 0 }) {
+			t.lack(Span{Through: t.at.Index, Time: e.Time})
+		}
+		t.guessed = false
 	}
 	if node != t.at.Leader {
 		t.at.Leader = node
@@ -43,6 +48,8 @@ func (t *Timeline) enterTerm(term uint64, when time.Time) {
 	if since := latest(t.at.Time, t.confirmed); t.at.Term > 0 && when.Sub(since) >= longElection {
 		t.queue.add(api.HistoryEvent{From: since.Truncate(time.Millisecond), Time: when, Index: t.at.Index, Kind: api.HistoryCluster, Action: api.ActionGap,
 			Detail: t.cfg.Server + " knows of no leader in this time. Without one, agents drop failed instances by themselves, and the events come later"})
+		// A new server knows the earlier elections only from the log. The others have seen them.
+		t.guessed = t.guessed || t.at.Leader == "" && t.confirmed.IsZero()
 	}
 	t.at.Term = term
 }

@@ -116,6 +116,7 @@ func (t *Timeline) extent() (begins, ends time.Time) {
 func (t *Timeline) Events(q Query, reader *Reader) (*api.History, error) {
 	t.fileMu.Lock()
 	defer t.fileMu.Unlock()
+	defer t.noticeDamage()
 	h := &api.History{Server: t.cfg.Server, Events: []api.HistoryEvent{}}
 	h.Begins, h.Ends = t.extent()
 	since, group := latest(q.Since, h.Begins), groupOf(q.Service)
@@ -138,7 +139,7 @@ func (t *Timeline) Events(q Query, reader *Reader) (*api.History, error) {
 		}
 		return e, !early && q.matches(&e) && reader.admit(&e), nil
 	}
-	err = t.file.thin(thinning{budget: int64(q.Limit), why: "left out to stay within the limit", weigh: func(l *line) (int, error) {
+	err = t.file.thin(thinning{budget: int64(q.Limit), why: "left out; a higher limit shows them", weigh: func(l *line) (int, error) {
 		if _, selected, err := read(l); !selected {
 			return 0, err
 		}
@@ -191,6 +192,7 @@ const (
 func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.PastService, error) {
 	t.fileMu.Lock()
 	defer t.fileMu.Unlock()
+	defer t.noticeDamage()
 	now := t.cfg.Snapshot() // first, so that the file has all events up to it
 	begins, ends := t.extent()
 	switch {

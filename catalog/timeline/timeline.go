@@ -55,6 +55,7 @@ type Timeline struct {
 	queue     queue
 	healthy   healthyCounts
 	confirmed time.Time     // see Confirm
+	guessed   bool          // see enterTerm
 	wake      chan struct{} // capacity 1: the queue is not empty
 	missing   chan struct{} // capacity 1: there is a new span to fill
 
@@ -80,6 +81,7 @@ func Open(cfg Config) *Timeline {
 	t := &Timeline{cfg: cfg, healthy: healthyCounts{}, wake: make(chan struct{}, 1), missing: make(chan struct{}, 1)}
 	t.warnings.Interval = time.Minute
 	t.file, t.at = openFile(cfg.Dir, cfg.Logger)
+	t.noticeDamage()
 	return t
 }
 
@@ -157,9 +159,8 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {
 		missed.Time = when
-		t.at.Missing = append(t.at.Missing, missed)
+		t.lack(missed)
 		t.queue.leaveUndated(queued)
-		signal(t.missing)
 	}
 	signal(t.wake)
 }
@@ -220,8 +221,8 @@ func (t *Timeline) flush() position {
 	t.mu.Lock()
 	if vanished {
 		t.at.Begins = time.Now().UTC().Truncate(time.Millisecond)
-		t.at.Missing = []Span{{Through: t.at.Index, Time: t.at.Begins}}
-		signal(t.missing)
+		t.at.Missing = nil
+		t.lack(Span{Through: t.at.Index, Time: t.at.Begins})
 	}
 	events, dropped, led, at := t.queue.events, t.queue.dropped, t.queue.led, t.at
 	at.Missing = slices.Clone(at.Missing)

@@ -23,8 +23,9 @@ func (t *Timeline) trim() error {
 	at := t.flush()
 	err := t.file.rewrite(at, func(keep func(*line) error) error {
 		return t.file.thin(thinning{
-			budget: int64(t.cfg.MaxBytes) * 3 / 4, // so that the file is not rewritten for each event
-			why:    "dropped to stay within history.max_bytes",
+			budget:    int64(t.cfg.MaxBytes) * 3 / 4, // so that the file is not rewritten for each event
+			gapWeight: 512,
+			why:       "dropped to stay within history.max_bytes",
 			weigh: func(l *line) (int, error) {
 				if l.time.Before(at.Begins) && expired {
 					return 0, nil
@@ -51,8 +52,9 @@ func latest(a, b time.Time) time.Time {
 type thinning struct {
 	budget int64
 	// weigh returns what a line takes of the budget. 0 skips the line without a trace.
-	weigh func(*line) (int, error)
-	why   string // the detail of the gap events
+	weigh     func(*line) (int, error)
+	gapWeight int64  // what a gap event takes of it
+	why       string // the detail of the gap events
 }
 
 // shareFactor is how much more a scope may keep than each scope within it.
@@ -70,8 +72,9 @@ const kept = -1
 
 // contest holds the candidates of one thinning, oldest first.
 type contest struct {
-	lines  []candidate
-	scopes map[string]int32
+	lines     []candidate
+	scopes    map[string]int32
+	gapWeight int64
 }
 
 func (c *contest) add(l *line, number, weight int) {
@@ -100,7 +103,7 @@ func (c *contest) share(ofKind int64) (total int64) {
 		for level, factor := scopeDepth-1, int64(shareFactor*shareFactor); level >= 0 && line.level == kept; level, factor = level-1, factor/shareFactor {
 			if scope := line.scopes[level]; scope != 0 && (level == 0 || used[scope] > 0) && used[scope]*factor+line.weight > ofKind {
 				line.level, full[scope] = level, true
-				total += line.weight // for the gap event
+				total += c.gapWeight
 			}
 		}
 		if line.level == kept {
@@ -126,14 +129,23 @@ func (c *contest) decide(budget int64) {
 			tooMuch = middle
 		}
 	}
-	c.share(fits)
+	// What is left goes to the newest lines, so that a budget below the number of kinds still keeps some.
+	left := budget - c.share(fits)
+	for i := range slices.Backward(c.lines) {
+		if line := &c.lines[i]; line.level != kept {
+			if left -= line.weight; left < 0 {
+				return
+			}
+			line.level = kept
+		}
+	}
 }
 
 // thin passes lines to keep, within the budget. It drops the oldest lines of the busiest scopes first: those of one
 // flapping instance, then those of a busy service, and only then the oldest of a whole kind. Each scope that loses lines
 // gets a gap event in the place of the newest one.
 func (f *file) thin(by thinning, keep func(*line) error) error {
-	all, number := contest{scopes: map[string]int32{}}, 0
+	all, number := contest{scopes: map[string]int32{}, gapWeight: by.gapWeight}, 0
 	err := f.scan(func(l *line) error {
 		number++
 		weight, err := by.weigh(l)

@@ -79,6 +79,9 @@ func serviceHint(service string) string {
 	if before, _, is := strings.Cut(service, ".service."); is {
 		return fmt.Sprintf(" Name the service, not its DNS name: %s.", before[strings.LastIndexByte(before, '.')+1:])
 	}
+	if service != "" {
+		return fmt.Sprintf(" `why %s` shows the service as it is. For a node, use -node; for an instance, name its service.", service)
+	}
 	return ""
 }
 
