@@ -119,7 +119,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),
-		history.Routes(d.Timeline),
+		history.Routes(d.Timeline, d.ACL),
 		kv.Routes(kv.Deps{Node: cfg.Node, Sessions: d.Sessions, ACL: d.ACL, Closing: closing}),
 		operator.Routes(operator.Deps{
 			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,

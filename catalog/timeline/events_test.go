@@ -258,3 +258,13 @@ func TestLeaders(t *testing.T) {
 		}
 	})
 }
+
+func TestKeyListPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		s.commit(nil, set("read/a", ""), set("list/a", ""))
+		reader := readerWith(t, `key_prefix "read/" { policy = "read" } key_prefix "list/" { policy = "list" }`)
+		reader.KeyListPolicy = true
+		s.expect(Query{}, reader, "key list/a: created")
+	})
+}

@@ -23,7 +23,8 @@ type Query struct {
 // Reader is the caller of a query. Without an authorizer it reads everything.
 type Reader struct {
 	acl.Caller
-	Filtered bool // set if something was withheld
+	KeyListPolicy bool // the names of keys need the level list, as with acl.enable_key_list_policy
+	Filtered      bool // set if something was withheld
 }
 
 func (r *Reader) may(level acl.Level, resource acl.Resource, name string) bool {
@@ -44,6 +45,9 @@ func (r *Reader) mayTouch(level acl.Level, e *api.HistoryEvent) bool {
 	case api.HistoryNode:
 		return r.may(level, acl.Node, e.Node)
 	case api.HistoryKey:
+		if r.KeyListPolicy {
+			level = max(level, acl.List)
+		}
 		return r.may(level, acl.Key, e.Name) || e.Prefix && r.AllowsAnyBelow(acl.Key, level, e.Name)
 	case api.HistoryToken, api.HistoryPolicy, api.HistoryRole, api.HistoryEnrolment:
 		return r.may(level, acl.ACL, "")

@@ -72,7 +72,7 @@ type position struct {
 	Begins  time.Time // zero before the first entry
 	Leader  string    `json:",omitempty"` // the last one that was recorded; empty: none
 	Term    uint64    `json:",omitempty"` // the highest one that had a leader
-	Missing []Span    `json:",omitempty"` // entries that this server never applied
+	Missing []Span    `json:",omitempty"` // see Fill
 }
 
 // Open loads the timeline. A file that cannot be read never keeps a server from starting: it is set aside or left alone,

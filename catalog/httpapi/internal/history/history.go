@@ -19,13 +19,14 @@ type Timeline interface {
 
 type handlers struct {
 	timeline Timeline
+	acl      *endpoint.ACL // nil: ACLs are disabled
 	// turn admits one query at a time. The others wait here, where they can be cancelled and delay no write of the file.
 	turn chan struct{}
 }
 
 // Routes returns the routes of this package. The timeline is nil on client agents, which forward the requests.
-func Routes(t Timeline) []endpoint.Route {
-	h := handlers{t, make(chan struct{}, 1)}
+func Routes(t Timeline, a *endpoint.ACL) []endpoint.Route {
+	h := handlers{t, a, make(chan struct{}, 1)}
 	return []endpoint.Route{
 		endpoint.NewRoute("/v1/history", endpoint.OnServer, endpoint.Get(endpoint.PerObject, h.events)),
 		endpoint.NewRoute("/v1/history/service/{name}", endpoint.OnServer, endpoint.Get(endpoint.PerObject, h.serviceAt)),
@@ -62,7 +63,7 @@ func (h handlers) events(r *endpoint.Request) (endpoint.Response, error) {
 		}
 		q.Limit = int(limit)
 	}
-	return read(r, h.turn, func(reader *timeline.Reader) (*api.History, error) { return h.timeline.Events(q, reader) })
+	return read(h, r, func(reader *timeline.Reader) (*api.History, error) { return h.timeline.Events(q, reader) })
 }
 
 func (h handlers) serviceAt(r *endpoint.Request) (endpoint.Response, error) {
@@ -80,21 +81,21 @@ func (h handlers) serviceAt(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.Authorize(acl.Service, acl.Read, name); err != nil {
 		return endpoint.Response{}, err
 	}
-	return read(r, h.turn, func(reader *timeline.Reader) (*api.PastService, error) { return h.timeline.At(name, at, reader) })
+	return read(h, r, func(reader *timeline.Reader) (*api.PastService, error) { return h.timeline.At(name, at, reader) })
 }
 
 // read runs a query with the caller's rights.
-func read[T any](r *endpoint.Request, turn chan struct{}, query func(*timeline.Reader) (T, error)) (endpoint.Response, error) {
+func read[T any](h handlers, r *endpoint.Request, query func(*timeline.Reader) (T, error)) (endpoint.Response, error) {
 	r.CatchUp()
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
 	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
 	case <-ctx.Done():
 		return endpoint.Response{}, catalog.Errorf(catalog.Unavailable, "this server is busy with other queries of the history; try again")
 	}
-	reader := &timeline.Reader{Caller: r.Caller()}
+	reader := &timeline.Reader{Caller: r.Caller(), KeyListPolicy: h.acl != nil && h.acl.Config().EnableKeyListPolicy}
 	result, err := query(reader)
 	if err == nil && reader.Filtered {
 		if r.Filtered = !r.WaiveFiltering(); !r.Filtered {
