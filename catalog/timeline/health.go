@@ -237,7 +237,7 @@ func (d *deriver) instance(at ref, before *earlier, services map[string]serviceC
 		}
 		i := cmp.Or(now.instance, was.instance)
 		e.Kind, e.Service, e.Name = api.HistoryInstance, i.Name, i.ID
-		e.Kept = now.node != nil && d.failedRecently(i) && braked(d.now, i.Name)
+		e.Kept = now.node != nil && failed(d.now.Transition(i.Node, i.ID)) && braked(d.now, i.Name)
 		wasIn, isIn := was.healthy() || was.node != nil && before.kept(was.instance), now.healthy() || e.Kept
 		switch {
 		case now.node == nil && d.now.Node(at.node) == nil:
@@ -261,10 +261,7 @@ func (d *deriver) instance(at ref, before *earlier, services map[string]serviceC
 	}
 }
 
-func (d *deriver) failedRecently(i *catalog.Instance) bool {
-	failure := d.now.Transition(i.Node, i.ID)
-	return failure != nil && failure.Failed
-}
+func failed(t *catalog.HealthTransition) bool { return t != nil && t.Failed }
 
 func holds(b *catalog.Brake) bool { return b != nil && !b.Lifted }
 
@@ -277,7 +274,7 @@ func (b *earlier) kept(i *catalog.Instance) bool {
 	if !written {
 		failure = b.now.Transition(i.Node, i.ID)
 	}
-	return failure != nil && failure.Failed && b.braked(i.Name)
+	return failed(failure) && b.braked(i.Name)
 }
 
 func (b *earlier) braked(service string) bool {
@@ -290,8 +287,8 @@ func (b *earlier) braked(service string) bool {
 }
 
 func braked(s *state.Snapshot, service string) bool {
-	brakes, _ := s.Brakes()
-	return slices.ContainsFunc(brakes, func(b *catalog.Brake) bool { return holds(b) && catalog.EqualFold(b.Service, service) })
+	brake, _ := s.WatchBrake(service)
+	return holds(brake)
 }
 
 // compare returns the event that leads from one state of a subject to another, without its kind.
@@ -322,11 +319,10 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	default:
 		from.Registration = nil
 	}
-	if edits == "" && sameHealth(was, now) {
-		return e, false
-	}
 	if !sameHealth(was, now) {
 		e.Detail = describeHealth(was, now)
+	} else if edits == "" {
+		return e, false
 	}
 	switch {
 	case was.healthy() && !now.healthy():
@@ -467,8 +463,8 @@ func (d *deriver) brake(w state.Write[catalog.Brake]) {
 	}
 	d.add(e)
 	for _, i := range d.now.InstancesOf(e.Service) {
-		if !d.failedRecently(i) || d.now.Transition(i.Node, i.ID).Index == d.now.Index {
-			continue // it has its own event
+		if failure := d.now.Transition(i.Node, i.ID); !failed(failure) || failure.Index == d.now.Index {
+			continue // the brake does not hold it, or it has its own event
 		}
 		is := subjectIn(d.now, refTo(i.Node, i.ID)).state()
 		is.Registration = nil

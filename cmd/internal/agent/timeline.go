@@ -40,11 +40,16 @@ func (a *Agent) recordLeaders(ctx context.Context) {
 	replica, tick := a.node.Replica, time.NewTicker(leaderCheckInterval)
 	defer tick.Stop()
 	a.timeline.Confirm(replica.CurrentBeforeStart())
+	var named, name string // the last address that was looked up, and its server
 	for started := false; ; {
 		addr, changed := replica.LeaderWatch()
-		// Gossip may learn a leader's name later than raft its address. A server that starts has not lost its leader.
-		name, looked := a.node.ServerNamed(addr), time.Now()
+		// The lookup copies all members. Gossip may learn a leader's name later than raft its address.
+		if addr != named || addr != "" && name == "" {
+			named, name = addr, a.node.ServerNamed(addr)
+		}
+		looked := time.Now()
 		following := name != "" && replica.Ready() && replica.Age() < 2*leaderCheckInterval
+		// A server that starts has not lost its leader.
 		if started = started || following; following || started && addr == "" {
 			a.timeline.Follow(name, replica.Term())
 		}
