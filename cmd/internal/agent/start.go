@@ -11,12 +11,12 @@ import (
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/federation"
-	"muster/cmd/internal/agent/internal/overlay"
 	"muster/cmd/internal/agent/internal/remoteexec"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/liveness"
+	"muster/consensus/overlay"
 )
 
 // Start starts all components. Call it once. After an error, only Close may be called.

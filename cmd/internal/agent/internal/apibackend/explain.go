@@ -11,7 +11,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
-	"muster/cmd/internal/agent/internal/overlay"
+	"muster/consensus/overlay"
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/update"
