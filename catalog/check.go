@@ -14,14 +14,15 @@ type Check struct {
 	ID          string // unique on its node
 	Name        string // free text
 	Status      Status
-	Notes       string   `json:",omitempty"` // free text
-	Output      string   `json:",omitempty"` // output of the last probe, at most MaxCheckOutput bytes
-	ServiceID   string   `json:",omitempty"` // empty for a check of the node itself
-	ServiceName string   `json:",omitempty"` // copied from the instance
-	ServiceTags []string `json:",omitempty"` // copied from the instance
-	Type        string   `json:",omitempty"` // kind of probe, one of [Kinds] or ""
-	Interval    string   `json:",omitempty"` // a Go duration, for display
-	Timeout     string   `json:",omitempty"` // a Go duration, for display
+	Condition   Condition `json:",omitempty"`
+	Notes       string    `json:",omitempty"` // free text
+	Output      string    `json:",omitempty"` // output of the last probe, at most MaxCheckOutput bytes
+	ServiceID   string    `json:",omitempty"` // empty for a check of the node itself
+	ServiceName string    `json:",omitempty"` // copied from the instance
+	ServiceTags []string  `json:",omitempty"` // copied from the instance
+	Type        string    `json:",omitempty"` // kind of probe, one of [Kinds] or ""
+	Interval    string    `json:",omitempty"` // a Go duration, for display
+	Timeout     string    `json:",omitempty"` // a Go duration, for display
 	// Definition tells remote observers how to probe; see [CheckDefinition.Probe]. It is nil for a check that only its
 	// owner probes. It must not be modified.
 	Definition   *CheckDefinition `json:",omitempty"`
@@ -29,6 +30,10 @@ type Check struct {
 	CreateIndex  uint64
 	ModifyIndex  uint64
 }
+
+// Condition refines a check's status; package health has the values. Followers of older releases drop it, so it is part of
+// no digest, and a change of it alone moves no index. The HTTP API's checks do not show it.
+type Condition string
 
 // MaxCheckOutput is how many bytes of a probe's output are kept.
 const MaxCheckOutput = 4096
@@ -38,12 +43,12 @@ func (c *Check) IsMaintenance() bool {
 	return c.ID == NodeMaintenance || strings.HasPrefix(c.ID, ServiceMaintenancePrefix)
 }
 
-// SameAs reports whether two checks are equal apart from their indexes.
+// SameAs reports whether two checks are equal apart from their indexes and condition.
 func (c *Check) SameAs(o *Check) bool {
 	return c.Output == o.Output && c.SameButOutput(o)
 }
 
-// SameButOutput reports whether two checks are equal apart from their indexes and output.
+// SameButOutput reports whether two checks are equal apart from their indexes, condition and output.
 func (c *Check) SameButOutput(o *Check) bool {
 	return c.Node == o.Node && c.ID == o.ID && c.Name == o.Name && c.Status == o.Status && c.Notes == o.Notes &&
 		c.ServiceID == o.ServiceID && c.ServiceName == o.ServiceName && slices.Equal(c.ServiceTags, o.ServiceTags) &&
@@ -93,25 +98,14 @@ func (s Status) Rank() int {
 	}
 }
 
-// IDs and outputs of built-in checks. The IDs are Consul's.
+// IDs of built-in checks. The IDs are Consul's.
 const (
 	// SerfHealth is the node check that reports whether its agent is alive.
 	SerfHealth = "serfHealth"
-	// NoServerOutput is that check's output for a live agent that cannot reach a server. The check passes, but the
-	// node's other checks may be stale.
-	NoServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
-	// AnnouncesNotes and LostLockNotes are that check's notes for such an agent if it announces its failures by gossip.
-	// An older release has none.
-	AnnouncesNotes = "It announces failed instances by gossip."
-	LostLockNotes  = "It announces failed instances by gossip. It has lost a lock, so its tags may be outdated."
 	// NodeMaintenance is the check that takes a whole node out of service.
 	NodeMaintenance = "_node_maintenance"
 	// ServiceMaintenancePrefix, followed by a service id, is the check that takes one instance out of service.
 	ServiceMaintenancePrefix = "_service_maintenance:"
-	// UncommittedPrefix and HostDownPrefix, followed by a service id, are checks that exist only in an agent's DNS. They
-	// carry evidence that the catalog lacks: from the instance's agent, or from gossip about its host.
-	UncommittedPrefix = "_uncommitted:"
-	HostDownPrefix    = "_host_down:"
 	// ServersService is the service that lists the servers.
 	ServersService = "consul"
 )

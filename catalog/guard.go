@@ -100,3 +100,6 @@ type Brake struct {
 	// cannot engage another one.
 	Lifted bool `json:",omitempty"`
 }
+
+// Holds reports whether the brake keeps failed instances in the answers. It is false for nil.
+func (b *Brake) Holds() bool { return b != nil && !b.Lifted }

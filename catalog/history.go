@@ -35,7 +35,11 @@ import (
 //   - a new node ID for a name that no live agent has
 //   - a transaction may delete a service or check of a node that is gone
 //   - a query that is no template keeps RemoveEmptyTags
-const Level = 4
+//
+// Level 5 adds:
+//   - the condition of a check; an unconfirmed failure ends no session, and lets new ones start
+//   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
+const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
 // records.
@@ -46,6 +50,9 @@ const LevelDNS = 3
 
 // LevelEnrolment is the level that adds the cluster's CA, invitations and enrolled hosts.
 const LevelEnrolment = 4
+
+// LevelHealth is the level that adds the conditions of checks.
+const LevelHealth = 5
 
 // KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
 func KnowsACL(level int) bool { return level >= LevelACL }

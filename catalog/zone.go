@@ -31,6 +31,9 @@ func (s ZoneSettings) Equal(o ZoneSettings) bool {
 	return s.OnlyPassing == o.OnlyPassing && s.Meta == o.Meta && maps.Equal(s.Sums, o.Sums)
 }
 
+// OnlyPassing reports whether the zones omit instances in warning. It is false for nil.
+func (z *Zone) OnlyPassing() bool { return z != nil && z.Settings.OnlyPassing }
+
 // Serial returns the serial of the zones' SOA records.
 func (z *Zone) Serial() uint32 { return uint32(z.Index) + z.Offset }
 

@@ -8,11 +8,18 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
 // aliasRetry is the delay before an alias check repeats a report that failed.
 const aliasRetry = time.Second
+
+// aliasResult is the status of an alias's target.
+type aliasResult struct {
+	Result
+	unconfirmed bool // the target is critical only by unconfirmed failures
+}
 
 // runAlias mirrors the status that another node or instance has in the catalog. It waits for changes of that node and
 // does not poll.
@@ -25,15 +32,19 @@ func runAlias(ctx context.Context, c *check) {
 		}
 	}
 	node := cmp.Or(c.def.AliasNode, c.runner.cfg.Node)
-	var reported *Result // the last result that was reported; nil: report again
+	var reported *aliasResult // the last result that was reported; nil: report again
 	for {
 		start := time.Now()
 		snap := c.runner.cfg.Snapshot()
 		changed, rules := snap.NodeIndex(node).Changed, snap.ACLChanged()
-		res := c.recoverPanic(func() Result { return c.aliasResult(snap, node) })
+		var res aliasResult
+		res.Result = c.recoverPanic(func() Result {
+			res = c.resolveAlias(snap, node)
+			return res.Result
+		})
 		var retry <-chan time.Time
 		if reported == nil || *reported != res {
-			c.recordMetrics(res, time.Since(start))
+			c.recordMetrics(res.Result, time.Since(start))
 			reported = &res
 			if !c.setStatus(res, time.Now()) {
 				reported, retry = nil, time.After(aliasRetry)
@@ -51,9 +62,9 @@ func runAlias(ctx context.Context, c *check) {
 	}
 }
 
-// aliasResult returns the target's status regardless of the check's token, so that a missing permission does not take a
+// resolveAlias returns the target's status regardless of the check's token, so that a missing permission does not take a
 // service out of DNS. The output describes the target only if the token may read it.
-func (c *check) aliasResult(snap *state.Snapshot, node string) Result {
+func (c *check) resolveAlias(snap *state.Snapshot, node string) aliasResult {
 	cfg := &c.runner.cfg
 	res := aliasTargetResult(snap, node, cfg.Node, &c.def)
 	if cfg.Visible == nil {
@@ -69,16 +80,16 @@ func (c *check) aliasResult(snap *state.Snapshot, node string) Result {
 // aliasTargetResult returns the worst status among the checks of node and, if the alias names one, of its instance.
 // self is the node of the alias. The alias ignores itself and the node-level aliases of the target, because two aliases
 // could otherwise keep each other critical forever.
-func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) Result {
+func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) aliasResult {
 	if s.Node(node) == nil {
-		return Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}
+		return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}}
 	}
 	checks := slices.DeleteFunc(s.ChecksOfInstance(node, ""), func(k *catalog.Check) bool {
 		return k.Type == string(catalog.KindAlias)
 	})
 	if id := def.AliasService; id != "" {
 		if s.Instance(node, id) == nil {
-			return Result{catalog.Critical, fmt.Sprintf("node %q has no service with id %q", node, id)}
+			return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("node %q has no service with id %q", node, id)}}
 		}
 		checks = append(checks, s.ChecksOfInstance(node, id)...)
 	}
@@ -88,12 +99,15 @@ func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckD
 	for _, bad := range []catalog.Status{catalog.Critical, catalog.Warning} {
 		for _, k := range checks {
 			if k.Status == bad {
-				return Result{bad, fmt.Sprintf("check %q of the target is %s: %s", k.Name, bad, k.Output)}
+				return aliasResult{
+					Result:      Result{bad, fmt.Sprintf("check %q of the target is %s: %s", k.Name, bad, k.Output)},
+					unconfirmed: bad == catalog.Critical && !slices.ContainsFunc(checks, health.Confirmed),
+				}
 			}
 		}
 	}
 	if len(checks) == 0 {
-		return Result{catalog.Passing, "the target has no checks"}
+		return aliasResult{Result: Result{catalog.Passing, "the target has no checks"}}
 	}
-	return Result{catalog.Passing, fmt.Sprintf("all %d checks of the target pass", len(checks))}
+	return aliasResult{Result: Result{catalog.Passing, fmt.Sprintf("all %d checks of the target pass", len(checks))}}
 }

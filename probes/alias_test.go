@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -165,6 +166,25 @@ func TestAliasWaitsForTheCatalog(t *testing.T) {
 		advance(time.Second)
 		if got := o.statuses(); got != "passing" {
 			t.Errorf("by the current one: %s", got)
+		}
+	})
+}
+
+// An alias is unconfirmed while all failures of its target are. A confirmation alone reaches it too.
+func TestAliasFollowsAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, o := newTestCatalog(t), &recorder{}
+		w.apply(t, &command.SetLevel{Level: catalog.Level})
+		newRunner(t, o, w.State, nil).Reconcile([]catalog.CheckDefinition{{ID: "alias", AliasService: "web"}}, nil)
+		for i, step := range []struct {
+			check    string
+			is, want catalog.Condition
+		}{{"http", health.Unconfirmed, health.Unconfirmed}, {"http", "", ""}, {"http", health.Unconfirmed, health.Unconfirmed}, {"port", "", ""}} {
+			w.apply(t, &command.SetStatus{Node: "n1", CheckID: step.check, Status: catalog.Critical, Condition: step.is})
+			synctest.Wait()
+			if got := o.take(); len(got) == 0 || got[len(got)-1].status != catalog.Critical || got[len(got)-1].condition != step.want {
+				t.Errorf("step %d: reported %+v, want the condition %q", i, got, step.want)
+			}
 		}
 	})
 }

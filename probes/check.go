@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -40,12 +41,13 @@ type check struct {
 	mu           sync.Mutex
 	stopped      bool
 	state        checkState
-	saved        savedCheck     // the state last written to the journal
-	succeeded    bool           // at least one probe has succeeded
-	reported     catalog.Status // the last status that Report accepted; empty before the first
-	reportFailed bool           // the last report failed, and the error was logged
-	ttl          ttlState       // TTL checks only
-	next         atomic.Int64   // when the next probe is due, in Unix nanoseconds; 0 if unknown
+	saved        savedCheck        // the state last written to the journal
+	succeeded    bool              // at least one probe has succeeded
+	reported     catalog.Status    // the last status that Report accepted; empty before the first
+	reportedAs   catalog.Condition // the condition of that report
+	reportFailed bool              // the last report failed, and the error was logged
+	ttl          ttlState          // TTL checks only
+	next         atomic.Int64      // when the next probe is due, in Unix nanoseconds; 0 if unknown
 }
 
 func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *check {
@@ -92,37 +94,37 @@ func (c *check) syncStatus(held catalog.Status) {
 
 // applyResult updates the state with a probe result and reports the new status. It returns whether the result counted
 // toward the thresholds, which that of an extra probe may not.
-func (c *check) applyResult(res Result, seen time.Time, extra bool) (counted bool) {
+func (c *check) applyResult(res Result, seen time.Time, by trigger) (counted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		return false
 	}
-	if extra {
-		c.state, counted = c.state.applyExtra(res.Status, seen, c.thresholds)
-	} else {
-		c.state, counted = c.state.apply(res.Status, seen, c.thresholds), true
-	}
+	c.state, counted = c.state.next(res.Status, seen, by, c.thresholds)
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	c.save()
 	c.reportOrLog(c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
 	return counted
 }
 
-func (c *check) status() catalog.Status {
+// current returns a copy of the check's state.
+func (c *check) current() checkState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.state.status
+	return c.state
 }
 
 // setStatus sets and reports a status without applying thresholds. It returns false if the report must be repeated.
-func (c *check) setStatus(res Result, seen time.Time) bool {
+func (c *check) setStatus(res aliasResult, seen time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		return true
 	}
 	c.state = checkState{status: res.Status}
+	if res.unconfirmed {
+		c.state.gapSince = seen
+	}
 	return c.reportOrLog(res.Output, seen)
 }
 
@@ -141,17 +143,21 @@ func (c *check) reportOrLog(output string, seen time.Time) bool {
 func (c *check) report(output string, seen time.Time) error {
 	s := c.state.status
 	output = truncate(output, outputLimit(&c.def))
-	if err := c.runner.cfg.Report(c.def.ID, s, output, seen); err != nil {
+	res := health.Result{Status: s, Output: output, Seen: seen}
+	if c.state.unconfirmed() {
+		res.Condition = health.Unconfirmed
+	}
+	if err := c.runner.cfg.Report(c.def.ID, res); err != nil {
 		return err
 	}
 	switch {
-	case s == c.reported:
+	case s == c.reported && res.Condition == c.reportedAs:
 	case s == catalog.Passing:
 		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
 	default:
 		c.log.Warn("check does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
 	}
-	c.reported = s
+	c.reported, c.reportedAs = s, res.Condition
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/sockets"
 )
 
 const (
@@ -78,6 +79,31 @@ func (t *listenTarget) update(id socketID) bool {
 func newListenerPoller(table socketTable, log *slog.Logger) *listenerPoller {
 	return &listenerPoller{log: log, addresses: net.InterfaceAddrs, table: table, targets: map[netip.AddrPort]*listenTarget{}}
 }
+
+// pollerFor returns the poller of a network, or nil if its sockets cannot be watched.
+func pollerFor(network sockets.Network, log *slog.Logger) *listenerPoller {
+	if own, has := network.(sockets.ListenerTable); has {
+		l := newListenerPoller(networkTable{own}, log)
+		l.addresses = own.InterfaceAddrs
+		return l
+	}
+	if table := newSocketTable(); table != nil {
+		return newListenerPoller(table, log)
+	}
+	return nil
+}
+
+// networkTable is the socketTable of a network other than the host's.
+type networkTable struct{ sockets.ListenerTable }
+
+func (t networkTable) lookup(addresses []netip.AddrPort, ids []socketID) error {
+	for i, at := range addresses {
+		ids[i] = socketID(t.ListenerAt(at))
+	}
+	return nil
+}
+
+func (networkTable) close() {}
 
 // poll looks up all targets and rearms the timer while there are any.
 func (l *listenerPoller) poll() {

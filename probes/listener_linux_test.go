@@ -85,7 +85,7 @@ func TestClosedListenerIsNoticed(t *testing.T) {
 			r.Reconcile([]catalog.CheckDefinition{def}, nil)
 			await := func(status catalog.Status, listener catalog.ListenerState) {
 				t.Helper()
-				testwait.Until(t, string(status)+" and "+string(listener), func() bool { return r.check("c").status() == status && r.Listener("c") == listener })
+				testwait.Until(t, string(status)+" and "+string(listener), func() bool { return r.check("c").current().status == status && r.Listener("c") == listener })
 			}
 			await(catalog.Passing, catalog.ListenerWatched)
 			l.Close()

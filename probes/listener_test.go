@@ -1,11 +1,13 @@
 package probes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -86,16 +88,18 @@ func TestListenerTranscripts(t *testing.T) {
 		steps               []step
 	}{
 		{"a healthy service gets no extra probe", 1, 1, []step{{1, P, 55 * time.Second, P, 0}}},
-		{"killed and restarted", 1, 1, []step{{0, C, 210 * ms, C, 1}, {0, C, 40 * time.Second, C, 0}, {2, P, 210 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
+		{"killed and restarted", 1, 1, []step{{0, C, 210 * ms, C, 1}, {0, C, 3 * time.Second, C, 8}, {0, C, 40 * time.Second, C, 0}, {2, P, 210 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
 		{"the probe decides", 1, 1, []step{{0, P, time.Second, P, 1}}},
-		{"listens before it is ready", 1, 1, []step{{0, C, time.Second, C, 1}, {2, C, 20 * time.Second, C, 81}, {2, P, 260 * ms, P, 1}, {2, P, 50 * time.Second, P, 0}}},
-		{"never gets ready", 1, 1, []step{{2, C, 31 * time.Second, C, 121}, {2, C, 25 * time.Second, C, 0}}},
-		{"dies while it starts", 1, 1, []step{{2, C, time.Second, C, 5}, {0, C, 40 * time.Second, C, 2}}},
+		{"listens before it is ready", 1, 1, []step{{0, C, time.Second, C, 4}, {2, C, 20 * time.Second, C, 82}, {2, P, 260 * ms, P, 1}, {2, P, 50 * time.Second, P, 1}}},
+		{"is ready after 33 s", 1, 1, []step{{2, C, 33 * time.Second, C, 130}, {2, P, 700 * ms, P, 1}}},
+		{"is ready after 90 s", 1, 1, []step{{2, C, 90 * time.Second, C, 155}, {2, P, 8 * time.Second, P, 1}}},
+		{"never gets ready", 1, 1, []step{{2, C, 10 * time.Minute, C, 175}, {2, C, 10 * time.Minute, C, 10}}},
+		{"dies while it starts", 1, 1, []step{{2, C, 3 * time.Second, C, 13}, {0, C, 40 * time.Second, C, 2}}},
 		{"replaced between two lookups", 1, 1, []step{{2, C, 210 * ms, C, 1}, {3, P, 210 * ms, P, 1}}},
 		{"failures count an interval apart", 3, 1, []step{
-			{0, C, time.Second, P, 1}, {2, C, time.Second, P, 5}, {0, C, time.Second, P, 2}, {3, C, 116 * time.Second, P, 123}, {3, C, 2 * time.Second, C, 1}}},
+			{0, C, time.Second, P, 1}, {2, C, time.Second, P, 5}, {0, C, time.Second, P, 2}, {3, C, 116 * time.Second, P, 160}, {3, C, 2 * time.Second, C, 1}}},
 		{"successes count an interval apart", 1, 2, []step{
-			{0, C, time.Second, C, 1}, {2, P, time.Second, C, 1}, {3, P, 58 * time.Second, C, 1}, {3, P, 2 * time.Second, P, 1}}},
+			{0, C, 3 * time.Second, C, 9}, {2, P, time.Second, C, 1}, {3, P, 58 * time.Second, C, 1}, {3, P, 2 * time.Second, P, 1}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -106,8 +110,70 @@ func TestListenerTranscripts(t *testing.T) {
 					h.set(s.answer, s.socket)
 					advance(s.lasts)
 					probes, _ := h.counts()
-					if got := r.check("c").status(); got != s.want || probes > s.probes {
+					if got := r.check("c").current().status; got != s.want || probes > s.probes {
 						t.Errorf("step %d: %s after %d probes, want %s after at most %d", i, got, probes, s.want, s.probes)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Each step is what the service does, or a duration and the state after it. The check's interval is a minute, and its last
+// regular probe was a second before the first step.
+func TestGaps(t *testing.T) {
+	type def = catalog.CheckDefinition
+	const restart = "closes; 300ms unconfirmed; opens; 300ms passing; "
+	for _, c := range []struct {
+		name   string
+		def    def
+		script string
+	}{
+		{"a restart", def{}, restart},
+		{"a failure that lasts", def{}, "closes; 1900ms unconfirmed; 400ms critical; opens; 300ms passing"},
+		{"a restart that answers with errors", def{}, "closes; 300ms unconfirmed; errs; 1500ms unconfirmed; 800ms critical"},
+		{"a regular probe hits the gap", def{}, "58500ms passing; closes; 400ms unconfirmed; 200ms critical"},
+		{"gaps do not move the regular probe", def{}, restart + "57900ms passing; closes; 400ms unconfirmed; 200ms critical"},
+		{"a new registration confirms nothing", def{}, "closes; 300ms unconfirmed; registers; 1s unconfirmed; opens; 300ms passing"},
+		{"the process exits", def{}, "closes; exits; 1ms critical"},
+		{"the watch is faster than the exit", def{}, "closes; 300ms unconfirmed; exits; 1ms critical"},
+		{"one success undoes a gap", def{SuccessBeforePassing: 3}, restart + restart},
+		{"but no failure that has lasted", def{SuccessBeforePassing: 2}, "closes; 3s critical; opens; 59s critical; 2s passing"},
+		{"a threshold of failures is as it was", def{FailuresBeforeCritical: 2}, "closes; 59s passing; 2s critical"},
+		{"four restarts are no flapping", def{FlapLimit: 3}, strings.Repeat(restart, 4)},
+		{"five are a crash loop", def{FlapLimit: 3, FlapWindow: 3 * time.Minute},
+			strings.Repeat(restart, 4) + "closes; 300ms unconfirmed; opens; 300ms critical; 100s critical; 80s passing; " + restart},
+		{"unless the limit allows them", def{FlapLimit: 12}, strings.Repeat(restart, 6) + "closes; 300ms unconfirmed; opens; 300ms critical"},
+		{"or they are far apart", def{FlapLimit: 3, FlapWindow: 3 * time.Minute}, strings.Repeat(restart+"59400ms passing; ", 8)},
+		{"or there is no limit", def{}, strings.Repeat(restart, 20)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h, socket := &fakeHost{status: catalog.Passing, sockets: []socketID{1}}, socketID(1)
+				c.def.ID, c.def.ServiceID, c.def.TCP, c.def.Interval = "c", "web", "127.0.0.1:1", time.Minute
+				r := h.run(t, c.def)
+				for i, step := range strings.Split(strings.TrimSuffix(c.script, "; "), "; ") {
+					switch socket++; step {
+					case "closes":
+						h.set(catalog.Critical, 0)
+					case "opens":
+						h.set(catalog.Passing, socket)
+					case "errs":
+						h.set(catalog.Critical, socket)
+					case "registers":
+						r.Registered("web")
+					case "exits":
+						r.check("c").wake(wokenByProcess)
+					default:
+						text, want, _ := strings.Cut(step, " ")
+						lasts, err := time.ParseDuration(text)
+						advance(lasts)
+						r.check("c").mu.Lock()
+						got := cmp.Or(string(r.check("c").reportedAs), string(r.check("c").reported))
+						r.check("c").mu.Unlock()
+						if err != nil || got != want {
+							t.Fatalf("step %d, %s: the check is %s (%v)", i, step, got, err)
+						}
 					}
 				}
 			})
@@ -134,8 +200,8 @@ func TestListenerStates(t *testing.T) {
 				def := tcpCheck("c", 10*time.Second)
 				def.TCP = c.target
 				r := c.host.run(t, def)
-				if got := r.Listener("c"); got != c.want || r.check("c").status() != c.host.status {
-					t.Errorf("listener %q, status %s, want %q", got, r.check("c").status(), c.want)
+				if got := r.Listener("c"); got != c.want || r.check("c").current().status != c.host.status {
+					t.Errorf("listener %q, status %s, want %q", got, r.check("c").current().status, c.want)
 				}
 				r.Reconcile(nil, nil)
 				advance(time.Minute)

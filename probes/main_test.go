@@ -24,6 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/metrics"
@@ -52,10 +53,11 @@ func slow(t *testing.T) {
 
 // report is one call of Config.Report.
 type report struct {
-	id     string
-	status catalog.Status
-	output string
-	seen   time.Time
+	id        string
+	status    catalog.Status
+	output    string
+	seen      time.Time
+	condition catalog.Condition
 }
 
 // recorder records reports, and returns err for each.
@@ -65,10 +67,10 @@ type recorder struct {
 	err     error
 }
 
-func (o *recorder) report(id string, s catalog.Status, output string, seen time.Time) error {
+func (o *recorder) report(id string, res health.Result) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.reports = append(o.reports, report{id, s, output, seen})
+	o.reports = append(o.reports, report{id, res.Status, res.Output, res.Seen, res.Condition})
 	return o.err
 }
 

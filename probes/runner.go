@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
@@ -30,10 +31,10 @@ func (r *Runner) Registered(serviceID string) {
 // Config configures a Runner. Report, Snapshot, Logger and Metrics are required.
 type Config struct {
 	// Report receives the status after every probe, heartbeat and change of an alias target, even if the status is
-	// unchanged. output is valid UTF-8 within the check's limit, and seen is the time of the observation. Calls for
+	// unchanged. The output is valid UTF-8 within the check's limit. Calls for
 	// different checks are concurrent; calls for one check are not. Report must not call the Runner. After an error,
 	// the status is reported again at the next probe, after a second (alias) or after a TTL.
-	Report func(checkID string, s catalog.Status, output string, seen time.Time) error
+	Report func(checkID string, result health.Result) error
 	// Snapshot returns the current catalog. The change channels of an older snapshot must close when the data changes.
 	Snapshot func() *state.Snapshot
 	// Visible returns the part of a snapshot that a check's token may read. Nil means all of it.
@@ -98,8 +99,8 @@ func New(cfg Config) *Runner {
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	if table := newSocketTable(); cfg.WatchListeners && table != nil {
-		r.listeners = newListenerPoller(table, cfg.Logger)
+	if cfg.WatchListeners {
+		r.listeners = pollerFor(cfg.Network, cfg.Logger)
 	}
 	return r
 }

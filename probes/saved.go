@@ -28,6 +28,8 @@ type savedCheck struct {
 	Failures  int            `json:",omitempty"`
 	Succeeded bool           `json:",omitempty"` // at least once
 	Turns     []time.Time    `json:",omitempty"`
+	Gaps      []time.Time    `json:",omitempty"`
+	GapSince  time.Time      `json:",omitzero"`
 	Failed    time.Time      `json:",omitzero"`
 	Held      bool           `json:",omitempty"`
 	Output    string         `json:",omitempty"` // of the last heartbeat; TTL checks only
@@ -35,7 +37,8 @@ type savedCheck struct {
 
 func (p *savedCheck) equal(q *savedCheck) bool {
 	return p.Probe == q.Probe && p.Status == q.Status && p.Earned == q.Earned && p.Successes == q.Successes && p.Failures == q.Failures &&
-		p.Succeeded == q.Succeeded && slices.Equal(p.Turns, q.Turns) && p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output
+		p.Succeeded == q.Succeeded && slices.Equal(p.Turns, q.Turns) && slices.Equal(p.Gaps, q.Gaps) && p.GapSince.Equal(q.GapSince) &&
+		p.Failed.Equal(q.Failed) && p.Held == q.Held && p.Output == q.Output
 }
 
 // savedHeartbeat holds the deadline of a TTL check. Its field names are JSON keys on disk.
@@ -54,9 +57,13 @@ func (c *check) restore(status catalog.Status) {
 	c.saved = p
 	c.succeeded = p.Succeeded
 	c.ttl.output = p.Output
-	if p.Status == status {
+	// The caller may not have taken the status of a gap.
+	if p.Status == status || !p.GapSince.IsZero() && p.Earned == status {
 		c.state.undamped, c.state.successes, c.state.failures = p.Earned, p.Successes, p.Failures
-		c.state.flaps = flapState{transitions: p.Turns, lastFailure: p.Failed, held: p.Held}
+		c.state.flaps = flapState{transitions: p.Turns, gaps: p.Gaps, lastFailure: p.Failed, held: p.Held}
+		if status == catalog.Critical {
+			c.state.gapSince = p.GapSince
+		}
 	}
 }
 
@@ -67,7 +74,7 @@ func (c *check) save() {
 		Probe: c.fingerprint, Status: v.status, Earned: v.undamped, Succeeded: c.succeeded,
 		// Counts above the thresholds have no effect. Capping them avoids a write per probe.
 		Successes: min(v.successes, c.thresholds.successes), Failures: min(v.failures, max(c.thresholds.criticals, c.thresholds.warnings)),
-		Turns: v.flaps.transitions, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
+		Turns: v.flaps.transitions, Gaps: v.flaps.gaps, GapSince: v.gapSince, Failed: v.flaps.lastFailure, Held: v.flaps.held, Output: c.ttl.output,
 	}
 	if !p.equal(&c.saved) {
 		c.saved = p

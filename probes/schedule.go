@@ -14,10 +14,12 @@ import (
 )
 
 const (
-	// A service often listens before it is ready. During startupWindow after its socket opens, a failed probe is
-	// retried after startupRetry.
-	startupWindow = 30 * time.Second
-	startupRetry  = 250 * time.Millisecond
+	// A service often listens before it is ready. After its socket opens, a failed probe is retried after quickRetry. So
+	// is one during a gap.
+	quickRetry = 250 * time.Millisecond
+	// After startupWindow, the delay grows by a startupBackoff-th of the time beyond it, until it reaches the interval.
+	startupWindow  = 30 * time.Second
+	startupBackoff = 8
 )
 
 // periodic returns the runFunc of a kind that probes its target at an interval. fallback is the default timeout.
@@ -30,14 +32,14 @@ func periodic(fallback time.Duration, open opener) runFunc {
 		s := newSchedule(c)
 		defer s.timer.Stop()
 		for s.wait(ctx) {
-			extra := time.Now().Before(s.due)
-			start, res, ok := c.probeOnce(ctx, run, fallback, extra)
+			by := s.trigger()
+			start, res, ok := c.probeOnce(ctx, run, fallback, by != byInterval)
 			if !ok {
 				return
 			}
-			counted := !extra
+			counted := by == byInterval
 			if !c.handleInconclusive(res) {
-				counted = c.applyResult(res, time.Now(), extra)
+				counted = c.applyResult(res, time.Now(), by)
 				c.waker.observe(res.Status)
 			}
 			s.probed(start, res.Status, counted)
@@ -48,15 +50,15 @@ func periodic(fallback time.Duration, open opener) runFunc {
 // schedule decides when a check is probed. The probing goroutine owns it, so probes never overlap.
 //
 // A regular probe starts one interval after the start of the last counted probe, or at once if that one took longer.
-// Delays are shorter until the first success; see [pacer]. Extra probes run in between, after a wake-up and while the
-// service starts.
+// Delays are shorter until the first success; see [pacer]. Extra probes run in between, after a wake-up, during a gap and
+// while the service starts.
 type schedule struct {
 	check      *check
 	pace       pacer
 	limit      *rate.Limiter // limits probes caused by wake-ups
 	timer      *time.Timer
 	due        time.Time      // time of the next regular probe
-	starting   time.Time      // end of the startup window
+	opened     time.Time      // when the socket opened; zero once a probe has succeeded
 	lastResult catalog.Status // of the last probe; empty if inconclusive
 }
 
@@ -89,13 +91,13 @@ func (s *schedule) wait(ctx context.Context) bool {
 		case <-c.waker.woken:
 			return s.limit.Wait(ctx) == nil
 		case <-c.listener.changes():
-			s.starting = time.Time{}
+			s.opened = time.Time{}
 			if c.listener.state() == catalog.ListenerWatched {
-				s.starting = time.Now().Add(startupWindow)
+				s.opened = time.Now()
 			}
 			c.wake(wokenByListener)
 		case <-c.reregistered:
-			if s.lastResult == catalog.Critical {
+			if s.lastResult == catalog.Critical && !c.current().unconfirmed() { // an early probe would confirm a gap
 				s.pace.retry, s.due = initialRetry, s.soon()
 				s.arm(time.Now())
 			}
@@ -103,26 +105,48 @@ func (s *schedule) wait(ctx context.Context) bool {
 	}
 }
 
+// trigger returns why the probe runs that starts now.
+func (s *schedule) trigger() trigger {
+	switch requested := s.check.waker.requested.Swap(false); {
+	case !time.Now().Before(s.due):
+		return byInterval
+	case requested:
+		return byRequest
+	}
+	return byListener
+}
+
 // probed schedules the probe after one that began at start.
 func (s *schedule) probed(start time.Time, result catalog.Status, counted bool) {
 	s.lastResult = result
 	if counted {
-		s.due = start.Add(s.pace.nextDelay(result, s.check.status()))
+		s.due = start.Add(s.pace.nextDelay(result, s.check.current().status))
 	}
 	if succeeded(result) {
-		s.starting = time.Time{}
+		s.opened = time.Time{}
 	}
 	s.arm(start)
 }
 
-// arm sets the timer to the next regular probe or, during the startup window, to a retry after last.
+// arm sets the timer to the next regular probe, or to an earlier retry of the one that began at last.
 func (s *schedule) arm(last time.Time) {
 	next := s.due
-	if retry := last.Add(startupRetry); retry.Before(s.starting) && retry.Before(next) {
-		next = retry
+	if delay := s.retryDelay(last); delay > 0 && last.Add(delay).Before(next) {
+		next = last.Add(delay)
 	}
 	s.check.next.Store(next.UnixNano())
 	s.timer.Reset(time.Until(next))
+}
+
+// retryDelay returns the time from the probe that began at last to an extra one, or 0 if there is none.
+func (s *schedule) retryDelay(last time.Time) time.Duration {
+	switch {
+	case s.check.current().unconfirmed():
+		return quickRetry
+	case s.opened.IsZero():
+		return 0
+	}
+	return quickRetry + max(0, last.Sub(s.opened)-startupWindow)/startupBackoff
 }
 
 // probeOnce waits for a slot and runs one probe. ok is false if ctx ended, in which case the result is meaningless.
@@ -227,9 +251,10 @@ const (
 
 // waker requests probes between intervals. A wake-up never changes the status by itself.
 type waker struct {
-	woken   chan struct{}
-	healthy chan struct{} // signals a result that was not critical
-	failed  atomic.Bool   // set by a critical result
+	woken     chan struct{}
+	healthy   chan struct{} // signals a result that was not critical
+	failed    atomic.Bool   // set by a critical result
+	requested atomic.Bool   // set by the wake-ups that the definition asks for
 }
 
 func newWaker() *waker {
@@ -238,6 +263,9 @@ func newWaker() *waker {
 
 // wake requests a probe now, or right after the running one.
 func (c *check) wake(by string) {
+	if by != wokenByListener {
+		c.waker.requested.Store(true)
+	}
 	select {
 	case c.waker.woken <- struct{}{}:
 		c.runner.cfg.Metrics.Woken(by)

@@ -2,6 +2,7 @@ package probes
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -35,7 +36,48 @@ type checkState struct {
 	successes int            // consecutive
 	failures  int            // consecutive
 	flaps     flapState
+	// gapSince is when an unconfirmed failure began, or zero. The status is critical meanwhile, and the other fields keep
+	// their values from before it.
+	gapSince time.Time
 }
+
+// trigger says why a probe ran.
+type trigger int
+
+const (
+	byInterval trigger = iota
+	byRequest          // hold, pid or pid_file
+	byListener         // the listener watch, or a retry that follows from it
+)
+
+// maxGap is how long a failure that only the listener watch has seen stays unconfirmed. Most restarts are shorter.
+const maxGap = 2 * time.Second
+
+// next returns the state after a probe, and whether its result counted toward the thresholds.
+//
+// A failure that only the listener watch has seen is a gap, which the probes at the interval would probably have missed.
+// The first success ends it as if nothing had failed. It becomes an ordinary failure when it lasts, or when another
+// probe fails.
+func (v checkState) next(result catalog.Status, at time.Time, by trigger, t thresholds) (_ checkState, counted bool) {
+	failed, inGap := result == catalog.Critical, v.unconfirmed()
+	switch {
+	case failed && by == byListener && inGap && at.Sub(v.gapSince) < maxGap:
+		return v, false
+	case failed && by == byListener && v.status != catalog.Critical && t.criticals == 1:
+		v.status, v.gapSince = catalog.Critical, at
+		return v, false
+	case !failed && inGap:
+		v.flaps = v.flaps.afterGap(at, t.damping)
+	}
+	v.gapSince = time.Time{}
+	if by == byInterval {
+		return v.apply(result, at, t), true
+	}
+	return v.applyExtra(result, at, t)
+}
+
+// unconfirmed reports whether the check is critical only because of a gap.
+func (v checkState) unconfirmed() bool { return !v.gapSince.IsZero() }
 
 // initialState returns the state of a check that has a status but no results. A passing check starts at its success
 // threshold, so that a first warning takes effect at once.
@@ -104,6 +146,8 @@ func (v checkState) output(result Result, t thresholds, limit int) string {
 // thresholdNote describes the progress toward a threshold. It is empty if the status matches the result.
 func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
 	switch {
+	case v.unconfirmed():
+		return "\n(unconfirmed: this may be a restart, so sessions and the node's other services are not affected yet)"
 	case v.undamped == result:
 		return ""
 	case result == catalog.Critical:
@@ -127,9 +171,13 @@ func dampingOf(def *catalog.CheckDefinition) damping {
 	return d
 }
 
-// flapState is the history that flap detection needs.
+// crashLoopGaps is the number of gaps within the window from which they count as flapping, each as two transitions.
+const crashLoopGaps = 5
+
+// flapState is the history that flap detection needs. Its slices are replaced, never modified.
 type flapState struct {
-	transitions []time.Time // the latest limit+1; replaced, never modified
+	transitions []time.Time // the latest limit+1
+	gaps        []time.Time // when the latest gaps ended
 	lastFailure time.Time
 	held        bool
 }
@@ -148,10 +196,41 @@ func (f flapState) apply(was, is, result catalog.Status, at time.Time, d damping
 	case f.held || (was == catalog.Critical) == (is == catalog.Critical):
 		return f
 	}
-	kept := f.transitions[max(0, len(f.transitions)-d.limit):]
-	f.transitions = append(append(make([]time.Time, 0, len(kept)+1), kept...), at)
-	f.held = len(f.transitions) > d.limit && at.Sub(f.transitions[0]) <= d.window
+	f.transitions = appendLatest(f.transitions, at, d.limit+1)
+	f.held = f.flapping(at, d)
 	return f
+}
+
+// afterGap returns the state after a gap has ended.
+func (f flapState) afterGap(at time.Time, d damping) flapState {
+	if d.limit == 0 {
+		return f
+	}
+	f.gaps, f.lastFailure = appendLatest(f.gaps, at, max(crashLoopGaps, d.limit/2+1)), at
+	f.held = f.flapping(at, d)
+	return f
+}
+
+// flapping reports whether the window that ends now holds too many transitions.
+func (f flapState) flapping(now time.Time, d damping) bool {
+	inWindow := func(times []time.Time) (n int) {
+		for _, at := range times {
+			if now.Sub(at) <= d.window {
+				n++
+			}
+		}
+		return n
+	}
+	transitions := inWindow(f.transitions)
+	if gaps := inWindow(f.gaps); gaps >= crashLoopGaps {
+		transitions += 2 * gaps
+	}
+	return transitions > d.limit
+}
+
+// appendLatest returns a copy of times with one more, and at most n in all.
+func appendLatest(times []time.Time, at time.Time, n int) []time.Time {
+	return append(slices.Clone(times[max(0, len(times)-n+1):]), at)
 }
 
 // note returns the output prefix of a flapping check, or "".

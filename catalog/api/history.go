@@ -31,14 +31,24 @@ type HistoryEvent struct {
 
 	// Status is the health of an instance or node after the event. It is empty once that is deregistered.
 	Status string `json:",omitempty"`
-	// Kept means that a brake keeps the instance in DNS after the event, although it is critical.
+	// Kept means that a guard keeps the instance in DNS after the event, although it is critical.
 	Kept bool `json:",omitempty"`
 	// Was is the instance or node before the event. It is nil if that was not registered.
 	Was *HistoryState `json:",omitempty"`
+	// EndedBy is the check that ended the session of a key. It is nil if there is none, or the reader may not see it.
+	EndedBy *HistoryCheck `json:",omitempty"`
 	// From is the start of a gap, which ends at Time. It is zero if the gap reaches back to the beginning.
 	From time.Time `json:",omitzero"`
 	// Until is the end of an outage. It is zero while the outage lasts.
 	Until time.Time `json:",omitzero"`
+}
+
+// HistoryCheck is a check that failed or was removed.
+type HistoryCheck struct {
+	Node    string
+	CheckID string
+	Service string `json:",omitempty"` // empty for a check of the node
+	Removed bool   `json:",omitempty"`
 }
 
 // HistoryKind says what an event is about.
@@ -94,6 +104,11 @@ const (
 type HistoryState struct {
 	Status string // passing, warning, critical or maintenance
 	Why    string `json:",omitempty"` // the check or maintenance behind any status but passing
+	// Agent is "announcing", "lost-lock" or "unheard" while the node's agent cannot reach a server.
+	Agent string `json:",omitempty"`
+	// WhenAllCritical is that key of the instance's guard. Failed means that the guard still counts its failure.
+	WhenAllCritical string `json:",omitempty"`
+	Failed          bool   `json:",omitempty"`
 	// Registration is nil in an event that did not change it.
 	Registration *HistoryRegistration `json:",omitempty"`
 }
@@ -124,8 +139,12 @@ type PastService struct {
 	Service   string
 	At        time.Time
 	Instances []PastInstance
-	Braked    bool     // a brake kept failed instances in DNS
-	Doubts    []string // why the result may differ from what DNS answered; empty if there is no reason
+	Braked    bool // a brake kept failed instances in DNS
+	// OnlyPassing is the servers' setting at that moment. The verdicts follow it, and no agent's own.
+	OnlyPassing bool
+	// EmptyMs is for how many milliseconds of the requested span no listed instance was in DNS.
+	EmptyMs int64    `json:",omitempty"`
+	Doubts  []string // why the result may differ from what DNS answered; empty if there is no reason
 }
 
 // Further statuses of past instances.
@@ -139,7 +158,13 @@ type PastInstance struct {
 	Node string
 	ID   string
 	HistoryState
-	Kept  bool           `json:",omitempty"` // in DNS by a brake, although critical
-	Since time.Time      `json:",omitzero"`  // its last event before that moment, if the timeline has one
-	By    *HistoryAuthor `json:",omitempty"` // of that event
+	// Verdict says why the instance was in DNS or not: "healthy", a guard, or a verdict of an explanation. It is empty if the
+	// status is unknown, and from servers of release 8318bdb5.
+	Verdict string `json:",omitempty"`
+	// OutMs is for how many milliseconds of the requested span it was not in DNS, and OutWhy the last reason.
+	OutMs  int64          `json:",omitempty"`
+	OutWhy string         `json:",omitempty"`
+	Kept   bool           `json:",omitempty"` // in DNS by a guard, although critical
+	Since  time.Time      `json:",omitzero"`  // its last event before that moment, if the timeline has one
+	By     *HistoryAuthor `json:",omitempty"` // of that event
 }

@@ -42,7 +42,27 @@ func (c *Client) History(ctx context.Context, which HistoryFilter, q Query) (*ap
 
 // ServiceAt returns the instances that a service had at a moment, with their health.
 func (c *Client) ServiceAt(ctx context.Context, service string, at time.Time, q Query) (*api.PastService, error) {
+	return c.NameAt(ctx, PastName{Service: service, At: at}, q)
+}
+
+// PastName selects a name of a service in the past.
+type PastName struct {
+	Service string
+	Tag     string // the part of the name left of the service; may be empty
+	At      time.Time
+	// Span asks for how long instances were out of DNS during that time before At. It is at most a second.
+	Span time.Duration
+}
+
+// NameAt is like ServiceAt, with the verdicts for one name of the service.
+func (c *Client) NameAt(ctx context.Context, name PastName, q Query) (*api.PastService, error) {
 	query := q.values()
-	query.Set("at", at.Format(time.RFC3339Nano))
-	return get[*api.PastService](ctx, c, "/v1/history/service/", service, query)
+	query.Set("at", name.At.Format(time.RFC3339Nano))
+	if name.Tag != "" {
+		query.Set("tag", name.Tag)
+	}
+	if name.Span != 0 {
+		query.Set("span", name.Span.String())
+	}
+	return get[*api.PastService](ctx, c, "/v1/history/service/", name.Service, query)
 }

@@ -75,6 +75,8 @@ func readSetStatus(r *rowjson.Reader, c *SetStatus) {
 			c.CheckID = r.Text()
 		case "Status":
 			c.Status = catalog.Status(r.Text())
+		case "Condition":
+			c.Condition = catalog.Condition(r.Text())
 		case "Output":
 			c.Output = r.Text()
 		default:

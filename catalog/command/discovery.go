@@ -29,10 +29,11 @@ type Deregister struct {
 
 // SetStatus records a probe's result. It fails with NotFound if the check is not registered.
 type SetStatus struct {
-	Node    string
-	CheckID string
-	Status  catalog.Status
-	Output  string `json:",omitempty"`
+	Node      string
+	CheckID   string
+	Status    catalog.Status
+	Condition catalog.Condition `json:",omitempty"`
+	Output    string            `json:",omitempty"`
 }
 
 // Observe replaces an observer's result for a check. If Defined differs from the check's DefinedIndex, the result is

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -43,6 +44,9 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 	row.Status = c.def.InitialStatus()
 	if old != nil {
 		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
+		if row.Definition == nil {
+			row.Condition = old.row.Condition
+		}
 	}
 	st.check, st.row = c, &row
 	if old == nil || old.check != c {
@@ -58,30 +62,33 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 		row.Status, row.Output, st.criticalSince = catalog.Critical, notRunReason(c), now
 		return &st
 	}
-	return st.withResult(catalog.Critical, notRunReason(c), now)
+	return st.withResult(health.Result{Status: catalog.Critical, Output: notRunReason(c), Seen: now})
 }
 
 // withResult returns the state after a result.
-func (old *trackedCheck) withResult(status catalog.Status, output string, seen time.Time) *trackedCheck {
+func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 	row := *old.row
 	st := *old
 	st.row, st.reported = &row, true
-	if row.Status != status {
-		st.seen, st.criticalSince = seen, time.Time{}
-		st.history = catalog.AppendTransition(old.history, seen, row.Status, status, output)
-		if status == catalog.Critical {
-			st.criticalSince = seen
+	if row.Status != res.Status {
+		st.seen, st.criticalSince = res.Seen, time.Time{}
+		st.history = catalog.AppendTransition(old.history, res.Seen, row.Status, res.Status, res.Output)
+		if res.Status == catalog.Critical {
+			st.criticalSince = res.Seen
 		}
 	}
-	row.Status, row.Output = status, output
+	row.Status, row.Condition, row.Output = res.Status, res.Condition, res.Output
 	return &st
 }
 
-// Report records a check result that was seen at the given time, and truncates the output to the definition's limit. It
-// returns NotFound for an unknown ID, and Invalid for an unknown status or a maintenance check.
-func (s *Store) Report(checkID string, status catalog.Status, output string, seen time.Time) error {
-	if !status.Valid() {
-		return catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", checkID, status)
+// Report records a check's result if it applies, and truncates the output to the definition's limit. It returns NotFound
+// for an unknown ID, and Invalid for an unknown status or a maintenance check.
+func (s *Store) Report(checkID string, res health.Result) error {
+	if !res.Status.Valid() {
+		return catalog.Errorf(catalog.Invalid, "check %q: status %q is not one of passing, warning, critical", checkID, res.Status)
+	}
+	if s.cfg.DiscardOutput != nil && s.cfg.DiscardOutput() {
+		res.Output = ""
 	}
 	s.mu.Lock()
 	old := s.states[checkID]
@@ -93,9 +100,14 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 		s.mu.Unlock()
 		return catalog.Errorf(catalog.Invalid, "check %q is not probed, so it accepts no result", checkID)
 	}
-	st := old.withResult(status, capOutput(output, old.check.def.OutputMaxSize), seen)
+	if !res.AppliesTo(old.row) {
+		s.mu.Unlock()
+		return nil
+	}
+	res.Output = capOutput(res.Output, old.check.def.OutputMaxSize)
+	st := old.withResult(res)
 	s.states[checkID] = st
-	statusChanged := st.row.Status != old.row.Status
+	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition
 	if statusChanged || st.row.Output != old.row.Output {
 		s.journal.save(st, statusChanged)
 	}
@@ -105,7 +117,7 @@ func (s *Store) Report(checkID string, status catalog.Status, output string, see
 		s.changed.Notify()
 	}
 	switch {
-	case statusChanged && old.isUrgent(status, seen):
+	case statusChanged && old.isUrgent(res.Status, res.Seen):
 		s.urgent.Notify()
 	case statusChanged || st.row.Explains(old.row) || s.cfg.UpdateInterval == 0 && st.row.Output != old.row.Output:
 		s.routine.Notify()

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 func TestOutputIsCapped(t *testing.T) {
@@ -32,7 +33,7 @@ func TestOutputIsCapped(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := open(t, "")
 			must(t, s.RegisterCheck(catalog.CheckDefinition{ID: "c", TTL: time.Minute, OutputMaxSize: tt.limit}))
-			must(t, s.Report("c", catalog.Passing, tt.in, time.Now()))
+			must(t, s.Report("c", health.Result{Status: catalog.Passing, Output: tt.in, Seen: time.Now()}))
 			if got := s.Checks()[0].Output; got != tt.want || !utf8.ValidString(got) {
 				t.Errorf("%.20q, want %.20q", got, tt.want)
 			}
@@ -60,10 +61,10 @@ func TestTransitionsAreKept(t *testing.T) {
 		t.Errorf("registration counted as a transition: %q", got)
 	}
 	must(t,
-		s.Report("c", catalog.Passing, "\n 200 OK \nbody", at(1)),
-		s.Report("c", catalog.Passing, "201 Created", at(2)), // no change
-		s.Report("c", catalog.Warning, "", at(3)),
-		s.Report("c", catalog.Critical, "refused", at(4)),
+		s.Report("c", health.Result{Status: catalog.Passing, Output: "\n 200 OK \nbody", Seen: at(1)}),
+		s.Report("c", health.Result{Status: catalog.Passing, Output: "201 Created", Seen: at(2)}),
+		s.Report("c", health.Result{Status: catalog.Warning, Seen: at(3)}),
+		s.Report("c", health.Result{Status: catalog.Critical, Output: "refused", Seen: at(4)}),
 	)
 	want := []string{"1 c-p 200 OK", "3 p-w ", "4 w-c refused"}
 	if got := transitions(s, "c", start); !slices.Equal(got, want) {
@@ -94,7 +95,7 @@ func TestTransitionsAreBounded(t *testing.T) {
 			before = st.Transitions
 		}
 		status := []catalog.Status{catalog.Passing, catalog.Critical}[i%2]
-		must(t, s.Report("c", status, strings.Repeat("ü", reasonBytes), start.Add(time.Duration(i)*time.Minute)))
+		must(t, s.Report("c", health.Result{Status: status, Output: strings.Repeat("ü", reasonBytes), Seen: start.Add(time.Duration(i) * time.Minute)}))
 	}
 	st, _ := s.CheckState("c")
 	if n := len(st.Transitions); n != catalog.MaxTransitions {
@@ -130,14 +131,14 @@ func TestUnproven(t *testing.T) {
 	}
 	expect("script", "tcp")
 	changed := s.Changed()
-	must(t, s.Report("tcp", catalog.Passing, "", time.Now())) // confirms the initial status
+	must(t, s.Report("tcp", health.Result{Status: catalog.Passing, Seen: time.Now()})) // confirms the initial status
 	expect("script")
 	select {
 	case <-changed:
 	default:
 		t.Error("the first result did not notify")
 	}
-	must(t, s.Report("script", catalog.Critical, "", time.Now()))
+	must(t, s.Report("script", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 	expect()
 }
 
@@ -162,11 +163,11 @@ func TestCheckState(t *testing.T) {
 
 		time.Sleep(time.Minute) // virtual time
 		passed := time.Now()
-		must(t, s.Report("c", catalog.Passing, "up", passed))
+		must(t, s.Report("c", health.Result{Status: catalog.Passing, Output: "up", Seen: passed}))
 		time.Sleep(time.Minute)
-		must(t, s.Report("c", catalog.Passing, "still up", time.Now()))
+		must(t, s.Report("c", health.Result{Status: catalog.Passing, Output: "still up", Seen: time.Now()}))
 		wantState("c", catalog.CheckState{Status: catalog.Passing, Output: "still up", Since: passed})
-		must(t, s.Report("c", catalog.Critical, "down", time.Now()))
+		must(t, s.Report("c", health.Result{Status: catalog.Critical, Output: "down", Seen: time.Now()}))
 		wantState("c", catalog.CheckState{Status: catalog.Critical, Output: "down", Since: time.Now()})
 
 		// After a restart the time of the transition is unknown, and the state says that it may be earlier.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 func TestLoadConfigReplaces(t *testing.T) {
@@ -32,7 +33,7 @@ func TestLoadConfigReplaces(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := open(t, t.TempDir())
 			load(t, s, tt.first)
-			must(t, s.Report("c", catalog.Passing, "", time.Now()))
+			must(t, s.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 			if got := load(t, s, tt.then, tt.checks...); got != tt.diff {
 				t.Errorf("diff %q, want %q", got, tt.diff)
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // CheckResult is the result of a check that a source evaluates itself.
@@ -68,7 +69,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, results []Check
 	s.writeMu.Unlock()
 	now := time.Now()
 	for _, v := range results {
-		if err := s.Report(v.CheckID, v.Status, v.Output, now); err != nil && catalog.CodeOf(err) != catalog.NotFound { // NotFound: its service was skipped
+		if err := s.Report(v.CheckID, health.Result{Status: v.Status, Output: v.Output, Seen: now}); err != nil && catalog.CodeOf(err) != catalog.NotFound { // NotFound: its service was skipped
 			return refused, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // containerCheck returns a check that the source evaluates, with its initial status.
@@ -25,7 +26,7 @@ func TestCopies(t *testing.T) {
 		}
 	}
 	report := func(id string, st catalog.Status) op {
-		return func(s *Store) error { return s.Report(id, st, "", time.Now()) }
+		return func(s *Store) error { return s.Report(id, health.Result{Status: st, Seen: time.Now()}) }
 	}
 	register := func(id string) op { return func(s *Store) error { return s.Register(svc(id), false) } }
 	gone := func(id string) op { return func(s *Store) error { return s.Deregister(id) } }
@@ -84,7 +85,7 @@ func TestCopiesAfterRestart(t *testing.T) {
 	first := startProcess(t, dir, "boot")
 	begin(first)
 	_, err := first.LoadCopies(copies, nil)
-	must(t, err, first.Report("c", catalog.Passing, "", time.Now()), first.SetMaintenance("a", true, "", 0), first.SetMaintenance("b", true, "", 0))
+	must(t, err, first.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}), first.SetMaintenance("a", true, "", 0), first.SetMaintenance("b", true, "", 0))
 	must(t, first.journal.Close())
 	second := startProcess(t, first.killed(t), "boot")
 	begin(second)

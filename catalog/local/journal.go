@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
 )
@@ -16,6 +17,7 @@ const maxResumeAge = time.Minute
 type savedState struct {
 	Definition    string // fingerprint
 	Status        catalog.Status
+	Condition     catalog.Condition    `json:",omitempty"`
 	Output        string               `json:",omitempty"`
 	Seen          time.Time            `json:",omitzero"`
 	Since         time.Time            `json:",omitzero"`
@@ -61,6 +63,9 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 		row.Output = k.Output
 	} else {
 		row.Status, row.Output = k.Status, k.Output
+		if row.Definition == nil {
+			row.Condition = k.Condition
+		}
 		next.seen, next.since, next.resumed = k.Seen, k.Since, now
 	}
 	next.criticalSince = time.Time{}
@@ -81,7 +86,7 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 		write = m.states.Keep
 	}
 	write(st.check.def.ID, savedState{
-		Definition: st.fingerprint, Status: st.row.Status, Output: st.row.Output,
+		Definition: st.fingerprint, Status: st.row.Status, Condition: st.row.Condition, Output: st.row.Output,
 		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, History: st.history,
 	})
 }
@@ -129,7 +134,7 @@ func (s *Store) failOutdated(now time.Time) {
 	due := outdated(s.states, now)
 	s.mu.Unlock()
 	for _, id := range due {
-		err := s.Report(id, catalog.Critical, "no result since the agent was restarted", now)
+		err := s.Report(id, health.Result{Status: catalog.Critical, Output: "no result since the agent was restarted", Seen: now})
 		if err != nil && catalog.CodeOf(err) != catalog.NotFound {
 			s.cfg.Logger.Error("cannot mark an outdated check critical", "check", id, "error", err)
 		}

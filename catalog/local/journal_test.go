@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -60,9 +61,9 @@ func TestStateSurvivesRestart(t *testing.T) {
 				must(t, a.Register(svc("web", tcp("tcp"), ttl("ttl"), alias), false), a.RegisterCheck(tcp("node")),
 					a.SetMaintenance("cfg", true, "", 0))
 				for _, id := range []string{"cfgttl", "tcp", "ttl", "alias"} {
-					must(t, a.Report(id, catalog.Passing, "fine", time.Now()))
+					must(t, a.Report(id, health.Result{Status: catalog.Passing, Output: "fine", Seen: time.Now()}))
 				}
-				must(t, a.Report("node", catalog.Warning, "so so", time.Now()))
+				must(t, a.Report("node", health.Result{Status: catalog.Warning, Output: "so so", Seen: time.Now()}))
 				time.Sleep(30 * time.Millisecond)
 				synctest.Wait()
 				if got := summary(a.Store); got != all {
@@ -83,7 +84,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 func TestHistorySurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startProcess(t, t.TempDir(), "boot1")
-		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", catalog.Passing, "up", time.Now()))
+		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", health.Result{Status: catalog.Passing, Output: "up", Seen: time.Now()}))
 		passed := time.Now()
 		time.Sleep(time.Hour)
 		b := startProcess(t, a.killed(t), "boot1")
@@ -100,7 +101,7 @@ func TestEditedWhileTheAgentIsDown(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			a := startProcess(t, t.TempDir(), "boot1")
 			load(t, a.Store, nil, ttl("a"), ttl("b"))
-			must(t, a.Report("a", catalog.Passing, "", time.Now()), a.Report("b", catalog.Passing, "", time.Now()))
+			must(t, a.Report("a", health.Result{Status: catalog.Passing, Seen: time.Now()}), a.Report("b", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 			<-time.After(time.Second)
 			dir := a.killed(t)
 			<-time.After(downtime)
@@ -151,11 +152,11 @@ func TestStatusWithoutANewResultIsDropped(t *testing.T) {
 		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", tcp("heard"), tcp("not"), ttl("ttl")), false))
 		for _, id := range []string{"heard", "not", "ttl"} {
-			must(t, a.Report(id, catalog.Passing, "", time.Now()))
+			must(t, a.Report(id, health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		}
 		time.Sleep(time.Second)
 		b := startProcess(t, a.killed(t), "boot1")
-		must(t, b.Report("heard", catalog.Passing, "", time.Now()))
+		must(t, b.Report("heard", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		time.Sleep(maxResumeAge - time.Second)
 		b.Reap(time.Now())
 		if got := summary(b.Store); got != "web | heard=p not=p ttl=p" {
@@ -172,7 +173,7 @@ func TestStatusWithoutANewResultIsDropped(t *testing.T) {
 func TestDeregisteredCheckStartsAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startProcess(t, t.TempDir(), "boot1")
-		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", catalog.Passing, "", time.Now()))
+		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		time.Sleep(time.Second)
 		must(t, a.Deregister("web"))
 		b := startProcess(t, a.killed(t), "boot1") // before the journal was written
@@ -180,6 +181,17 @@ func TestDeregisteredCheckStartsAnew(t *testing.T) {
 		must(t, b.Register(svc("web", ttl("c")), false))
 		if got := summary(b.Store); got != "web | c=c" {
 			t.Error(got)
+		}
+	})
+}
+
+func TestGapSurvivesRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := startProcess(t, t.TempDir(), "boot1")
+		must(t, a.Register(svc("web", tcp("c")), false), a.Report("c", health.Result{Status: catalog.Critical, Condition: health.Unconfirmed, Seen: time.Now()}))
+		time.Sleep(time.Second)
+		if c := startProcess(t, a.killed(t), "boot1").Checks()[0]; c.Condition != health.Unconfirmed {
+			t.Errorf("after the restart: %+v", c)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // inMaintenance lists the ids of maintenance checks with their notes.
@@ -135,7 +136,7 @@ func TestReap(t *testing.T) {
 				}
 				slices.Sort(times)
 				for _, at := range times {
-					must(t, s.Report("c", tt.reports[at], "", start.Add(at)))
+					must(t, s.Report("c", health.Result{Status: tt.reports[at], Seen: start.Add(at)}))
 				}
 				got := s.Reap(start.Add(tt.at))
 				if want := map[bool]int{true: 1}[tt.gone]; len(got) != want || len(s.Instances()) != 2-want {

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -52,7 +53,7 @@ func (b *fixture) flood(t *testing.T, n int) (ids []string) {
 	}
 	must(t, b.store.Register(svc("many", defs...), false))
 	for _, id := range ids {
-		must(t, b.store.Report(id, catalog.Passing, "", time.Now()))
+		must(t, b.store.Report(id, health.Result{Status: catalog.Passing, Seen: time.Now()}))
 	}
 	pause(soon + flapWindow)
 	return ids
@@ -69,7 +70,7 @@ func TestFlappingIsRateLimited(t *testing.T) {
 				now = catalog.Passing
 			}
 			for _, id := range ids {
-				must(t, b.store.Report(id, now, "", time.Now()))
+				must(t, b.store.Report(id, health.Result{Status: now, Seen: time.Now()}))
 				pause(10 * time.Millisecond)
 			}
 		}
@@ -89,11 +90,11 @@ func TestStableCheckFailsUrgentlyAmidFlapping(t *testing.T) {
 		ids := b.flood(t, 100)
 		steady, ids := ids[0], ids[1:]
 		for i := range 300 { // flapping from the third transition on
-			must(t, b.store.Report(ids[i%10], []catalog.Status{catalog.Critical, catalog.Passing}[i/10%2], "", time.Now()))
+			must(t, b.store.Report(ids[i%10], health.Result{Status: []catalog.Status{catalog.Critical, catalog.Passing}[i/10%2], Seen: time.Now()}))
 			pause(10 * time.Millisecond)
 		}
 		failed := time.Now()
-		must(t, b.store.Report(steady, catalog.Critical, "", failed))
+		must(t, b.store.Report(steady, health.Result{Status: catalog.Critical, Seen: failed}))
 		pause(urgentGap)
 		b.want(t, steady, catalog.Critical)
 	})
@@ -143,7 +144,9 @@ func TestOneCommandAtATimeAndFailuresFirst(t *testing.T) {
 	inBubble(t, withLatency(50*time.Millisecond), func(b *fixture) {
 		b.flood(t, 5)
 		before := b.applied()
-		report := func(id string, s catalog.Status) { must(t, b.store.Report(id, s, "", time.Now())) }
+		report := func(id string, s catalog.Status) {
+			must(t, b.store.Report(id, health.Result{Status: s, Seen: time.Now()}))
+		}
 		report("c004", catalog.Critical)
 		pause(flapWindow)
 		report("c003", catalog.Critical)
@@ -174,7 +177,7 @@ func TestFailureOvertakesALongPass(t *testing.T) {
 		before := b.applied()
 		load(t, b.store, many)
 		pause(coalesceDelay + each/2)
-		must(t, b.store.Report("c000", catalog.Critical, "", time.Now()))
+		must(t, b.store.Report("c000", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 		pause(2 * each)
 		b.want(t, "c000", catalog.Critical)
 		if n := len(b.state.Snapshot().InstancesOn("n1")); n >= len(many) {
@@ -204,7 +207,7 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 		t.Run(fmt.Sprintf("lost=%t", lost), func(t *testing.T) {
 			inBubble(t, nil, func(b *fixture) {
 				b.flood(t, 3)
-				must(t, b.store.Register(svc("a", ttl("a")), false), b.store.Report("c001", catalog.Critical, "", time.Now()))
+				must(t, b.store.Register(svc("a", ttl("a")), false), b.store.Report("c001", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 				pause(soon + flapWindow)
 				down := catalog.Errorf(catalog.Unavailable, "no leader")
 				b.with(func() {
@@ -214,9 +217,9 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 						b.before = func(command.Command) error { return down }
 					}
 				})
-				must(t, b.store.Report("c001", catalog.Passing, "", time.Now()), b.store.Report("c002", catalog.Critical, "", time.Now()))
+				must(t, b.store.Report("c001", health.Result{Status: catalog.Passing, Seen: time.Now()}), b.store.Report("c002", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 				pause(soon)
-				must(t, b.store.Report("a", catalog.Passing, "", time.Now()), b.store.Register(svc("0"), false))
+				must(t, b.store.Report("a", health.Result{Status: catalog.Passing, Seen: time.Now()}), b.store.Register(svc("0"), false))
 				b.with(func() { b.before, b.lost = nil, nil })
 				before := b.applied()
 				pause(2 * maxPause)
@@ -262,7 +265,7 @@ func TestSyncStateIsReported(t *testing.T) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		pause(soon)
 		b.with(func() { b.before = down })
-		must(t, b.store.Report("c", catalog.Passing, "", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		pause(outOfSyncAfter - maxPause)
 		expect("an election is over soon", true)
 		pause(3 * maxPause)
@@ -322,7 +325,7 @@ func TestResultWithSeveralObservers(t *testing.T) {
 		b.addObserver(t, "n2")
 		b.addObserver(t, "n3")
 		b.addObserver(t, "n1")
-		must(t, b.store.Register(svc("a", check), false), b.store.Report("c", catalog.Passing, "mine", time.Now()))
+		must(t, b.store.Register(svc("a", check), false), b.store.Report("c", health.Result{Status: catalog.Passing, Output: "mine", Seen: time.Now()}))
 		pause(soon)
 		b.want(t, "c", catalog.Critical) // this node is one of three
 		b.see(t, "n2", catalog.Critical)
@@ -339,14 +342,14 @@ func TestResultWithSeveralObservers(t *testing.T) {
 		}
 		b.see(t, "n2", catalog.Passing)
 		b.want(t, "c", catalog.Passing)
-		must(t, b.store.Report("c", catalog.Critical, "mine again", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Output: "mine again", Seen: time.Now()}))
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 
 		// The other observers leave, and this node decides again.
 		b.Apply(t.Context(), &command.Deregister{Node: "n2"})
 		b.Apply(t.Context(), &command.Deregister{Node: "n3"})
-		must(t, b.store.Report("c", catalog.Passing, "", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		pause(soon)
 		b.want(t, "c", catalog.Passing)
 		if strays := b.state.Snapshot().ObservationsBy("n2"); len(strays) != 0 {
@@ -373,7 +376,7 @@ func TestEditKeepsTheStatusOfObservers(t *testing.T) {
 					b.addObserver(t, node)
 				}
 				check := catalog.CheckDefinition{ID: "c", TCP: "10.0.0.1:80", Interval: time.Second, Observers: tc.observers, Status: tc.initial}
-				must(t, b.store.Register(svc("a", check), false), b.store.Report("c", tc.own, "", time.Now()))
+				must(t, b.store.Register(svc("a", check), false), b.store.Report("c", health.Result{Status: tc.own, Seen: time.Now()}))
 				pause(driftDelay)
 				if tc.observers > 0 {
 					b.see(t, "n2", tc.majority)

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -198,7 +199,7 @@ func (d *planner) checkSteps(p *plan, registers map[registrationKey]*command.Reg
 			r := d.register(registers, registrationKey{want.ServiceID, d.secrets.check(want)})
 			r.Checks = append(r.Checks, d.checkToRegister(want))
 			r.Own = r.Own || want.Definition != nil
-		case want.Status != have.Status, want.Explains(have), want.Output != have.Output && d.sendOutputs:
+		case !sameStatus(want, have), want.Explains(have), want.Output != have.Output && d.sendOutputs:
 			p.steps = append(p.steps, d.statusStep(want).withToken(d.secrets.service("")))
 		case want.Output != have.Output:
 			p.outputsDeferred = true
@@ -236,7 +237,7 @@ func (d *planner) statusStep(c *catalog.Check) step {
 	w := newRows()
 	w.checks[c.ID] = c
 	s := step{rank: rankRecovery, key: c.ID, service: c.ServiceID, secret: d.secrets.check(c), writes: w, command: &command.SetStatus{
-		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Output: c.Output,
+		Node: d.node.Name, CheckID: c.ID, Status: c.Status, Condition: c.Condition, Output: c.Output,
 	}}
 	if c.Definition != nil {
 		s.command = &command.Observe{Node: d.node.Name, CheckID: c.ID, Observer: d.node.Name, Status: c.Status, Output: c.Output}
@@ -328,6 +329,12 @@ func sameInstance(want, have *catalog.Instance) bool {
 	return w.SameAs(have)
 }
 
+// sameStatus reports whether the catalog has a check's status, and its confirmation. A catalog below
+// [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
+func sameStatus(want, have *catalog.Check) bool {
+	return want.Status == have.Status && (health.Confirmed(have) || !health.Confirmed(want))
+}
+
 // sameDefinition compares everything except status and output.
 func sameDefinition(want, have *catalog.Check) bool {
 	w := *want
@@ -369,5 +376,5 @@ func (r rows) contains(some rows) bool {
 }
 
 func sameCheck(want, have *catalog.Check) bool {
-	return want.Status == have.Status && want.Output == have.Output && sameDefinition(want, have)
+	return sameStatus(want, have) && want.Output == have.Output && sameDefinition(want, have)
 }

@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	_ "muster/catalog/pkg/testseed"
 )
 
@@ -66,7 +67,7 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 		"deregister": func(t *rapid.T) { expected(t, m.store.Deregister(serviceIDs.Draw(t, "service"))) },
 		"uncheck":    func(t *rapid.T) { expected(t, m.store.DeregisterCheck(checkIDs.Draw(t, "check"))) },
 		"report": func(t *rapid.T) {
-			expected(t, m.store.Report(checkIDs.Draw(t, "check"), statuses.Draw(t, "status"), rapid.StringN(0, 3, 9).Draw(t, "output"), time.Now()))
+			expected(t, m.store.Report(checkIDs.Draw(t, "check"), health.Result{Status: statuses.Draw(t, "status"), Output: rapid.StringN(0, 3, 9).Draw(t, "output"), Seen: time.Now()}))
 		},
 		"maintenance": func(t *rapid.T) {
 			expected(t, m.store.SetMaintenance(rapid.SampledFrom([]string{"", "a"}).Draw(t, "service"), rapid.Bool().Draw(t, "on"), "r", 0))

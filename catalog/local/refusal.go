@@ -118,9 +118,9 @@ func (d *planner) healthFallback(key registrationKey, r *command.Register) []ste
 				return []step{s}
 			}
 		case have.ServiceID != want.ServiceID:
-		case want.Status != have.Status || d.sendOutputs && want.Output != have.Output || d.mustRewrite(want.ID):
+		case !sameStatus(want, have) || d.sendOutputs && want.Output != have.Output || d.mustRewrite(want.ID):
 			row := *have
-			row.Status, row.Output = want.Status, want.Output
+			row.Status, row.Condition, row.Output = want.Status, want.Condition, want.Output
 			s := d.statusStep(&row)
 			s.secret, s.isFallback = d.secrets.service(""), true
 			steps = append(steps, s)

@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -52,7 +53,7 @@ func withACLs(t *testing.T, f func(b *fixture, grant func(secret, rules string))
 
 func (b *fixture) report(t *testing.T, id string, status catalog.Status) {
 	t.Helper()
-	must(t, b.store.Report(id, status, "", time.Now()))
+	must(t, b.store.Report(id, health.Result{Status: status, Seen: time.Now()}))
 	pause(soon)
 }
 

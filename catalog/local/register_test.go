@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 func TestRegister(t *testing.T) {
@@ -14,7 +15,7 @@ func TestRegister(t *testing.T) {
 	replace := func(d catalog.ServiceDefinition) op { return func(s *Store) error { return s.Register(d, true) } }
 	check := func(d catalog.CheckDefinition) op { return func(s *Store) error { return s.RegisterCheck(d) } }
 	report := func(id string, st catalog.Status) op {
-		return func(s *Store) error { return s.Report(id, st, "", time.Now()) }
+		return func(s *Store) error { return s.Report(id, health.Result{Status: st, Seen: time.Now()}) }
 	}
 	gone := func(id string) op { return func(s *Store) error { return s.Deregister(id) } }
 	uncheck := func(id string) op { return func(s *Store) error { return s.DeregisterCheck(id) } }
@@ -99,9 +100,15 @@ func TestRefused(t *testing.T) {
 		{"unknown service", func(s *Store) error { return s.Deregister("nope") }, catalog.NotFound, "nope"},
 		{"unknown check", func(s *Store) error { return s.DeregisterCheck("nope") }, catalog.NotFound, "nope"},
 		{"maintenance of an unknown service", func(s *Store) error { return s.SetMaintenance("nope", true, "", 0) }, catalog.NotFound, "nope"},
-		{"result on an unknown check", func(s *Store) error { return s.Report("nope", catalog.Passing, "", time.Now()) }, catalog.NotFound, "nope"},
-		{"result of an unknown kind", func(s *Store) error { return s.Report("c", "fine", "", time.Now()) }, catalog.Invalid, "fine"},
-		{"result on maintenance", func(s *Store) error { return s.Report(catalog.NodeMaintenance, catalog.Passing, "", time.Now()) }, catalog.Invalid, "not probed"},
+		{"result on an unknown check", func(s *Store) error {
+			return s.Report("nope", health.Result{Status: catalog.Passing, Seen: time.Now()})
+		}, catalog.NotFound, "nope"},
+		{"result of an unknown kind", func(s *Store) error {
+			return s.Report("c", health.Result{Status: "fine", Seen: time.Now()})
+		}, catalog.Invalid, "fine"},
+		{"result on maintenance", func(s *Store) error {
+			return s.Report(catalog.NodeMaintenance, health.Result{Status: catalog.Passing, Seen: time.Now()})
+		}, catalog.Invalid, "not probed"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -163,12 +170,16 @@ func TestChanged(t *testing.T) {
 		}
 	}
 	register := func() error { return s.Register(svc("a", ttl("c")), false) }
-	pass := func() error { return s.Report("c", catalog.Passing, "ok", time.Now()) }
+	pass := func() error {
+		return s.Report("c", health.Result{Status: catalog.Passing, Output: "ok", Seen: time.Now()})
+	}
 	fires("register", true, register)
 	fires("the same again", false, register)
 	fires("result", true, pass)
 	fires("the same result", false, pass)
-	fires("other output", true, func() error { return s.Report("c", catalog.Passing, "still ok", time.Now()) })
+	fires("other output", true, func() error {
+		return s.Report("c", health.Result{Status: catalog.Passing, Output: "still ok", Seen: time.Now()})
+	})
 	fires("deregister", true, func() error { return s.Deregister("a") })
 }
 

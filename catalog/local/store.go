@@ -29,6 +29,8 @@ type Config struct {
 	// UpdateInterval is how often a check's output is synced while its status is unchanged. Zero syncs every change, at
 	// the cost of up to one raft entry per probe.
 	UpdateInterval time.Duration
+	// DiscardOutput reports whether results lose their output. Nil keeps it.
+	DiscardOutput func() bool
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -93,10 +94,10 @@ func TestChangesArriveAtOnce(t *testing.T) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
-		must(t, b.store.Report("c", catalog.Passing, "ok", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Output: "ok", Seen: time.Now()}))
 		pause(soon)
 		b.want(t, "c", catalog.Passing)
-		must(t, b.store.Report("c", catalog.Critical, "no", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Output: "no", Seen: time.Now()}))
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 		b.with(func() {
@@ -122,7 +123,7 @@ func TestManyChangesAreFewCommands(t *testing.T) {
 		pause(soon)
 		before := b.applied()
 		for _, c := range checks {
-			must(t, b.store.Report(c.ID, catalog.Passing, "", time.Now()))
+			must(t, b.store.Report(c.ID, health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		}
 		pause(soon)
 		if n := b.applied() - before; n != 1 {
@@ -135,11 +136,11 @@ func TestOutputsWait(t *testing.T) {
 	for _, every := range []time.Duration{0, 5 * time.Minute} {
 		t.Run(every.String(), func(t *testing.T) {
 			inBubble(t, func(c *Config, _ *SyncConfig, _ *fixture) { c.UpdateInterval = every }, func(b *fixture) {
-				must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "0", time.Now()))
+				must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", health.Result{Status: catalog.Passing, Output: "0", Seen: time.Now()}))
 				pause(soon)
 				pushed := 0
 				for i := range 20 * 60 {
-					must(t, b.store.Report("c", catalog.Passing, strings.Repeat("x", i+1), time.Now()))
+					must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Output: strings.Repeat("x", i+1), Seen: time.Now()}))
 					before := b.applied()
 					pause(time.Second)
 					pushed += b.applied() - before
@@ -182,7 +183,7 @@ func TestDriftIsRepaired(t *testing.T) {
 
 func TestResultForVanishedRow(t *testing.T) {
 	inBubble(t, nil, func(b *fixture) {
-		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
+		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		pause(soon)
 		// The row is removed between the comparison and the status update.
 		b.with(func() {
@@ -193,7 +194,7 @@ func TestResultForVanishedRow(t *testing.T) {
 				return err
 			}
 		})
-		must(t, b.store.Report("c", catalog.Critical, "", time.Now()))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 		pause(time.Second)
 		b.want(t, "c", catalog.Critical)
 	})
@@ -207,7 +208,7 @@ func TestFailuresAreRetriedQuietly(t *testing.T) {
 	}, func(b *fixture) {
 		must(t, b.store.Register(svc("a", ttl("c")), false))
 		for range 600 { // changes do not shorten the backoff
-			must(t, b.store.Report("c", catalog.Passing, "", time.Now()), b.store.Report("c", catalog.Critical, "", time.Now()))
+			must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}), b.store.Report("c", health.Result{Status: catalog.Critical, Seen: time.Now()}))
 			pause(100 * time.Millisecond)
 		}
 		b.with(func() {
@@ -279,13 +280,13 @@ func TestStaleSnapshot(t *testing.T) {
 	// A client's snapshot lags. The syncer must undo its own write even though the snapshot does not show it yet.
 	var copied *state.Snapshot
 	inBubble(t, lagging(&copied), func(b *fixture) {
-		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", catalog.Passing, "", time.Now()))
+		must(t, b.store.Register(svc("a", ttl("c")), false), b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		pause(soon)
 		copied = b.state.Snapshot()
-		must(t, b.store.Report("c", catalog.Critical, "", time.Now()), b.store.Register(svc("late"), false))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Seen: time.Now()}), b.store.Register(svc("late"), false))
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
-		must(t, b.store.Report("c", catalog.Passing, "", time.Now()), b.store.Deregister("late"))
+		must(t, b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}), b.store.Deregister("late"))
 		pause(soon)
 		b.want(t, "c", catalog.Passing)
 		if b.state.Snapshot().Instance("n1", "late") != nil {
@@ -301,7 +302,7 @@ func TestOldSnapshotOfAVanishedRow(t *testing.T) {
 		pause(soon)
 		copied = b.state.Snapshot()
 		_, err := b.Apply(t.Context(), &command.Deregister{Node: "n1", ServiceID: "a"})
-		must(t, err, b.store.Report("c", catalog.Passing, "", time.Now()))
+		must(t, err, b.store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
 		pause(time.Second)
 		b.want(t, "c", catalog.Passing)
 		b.want(t, "d", catalog.Critical)
@@ -342,5 +343,37 @@ func TestIntervalScalesWithClusterSize(t *testing.T) {
 		if got := scaleInterval(time.Minute, agents); got != want {
 			t.Errorf("%d agents: %v, want %v", agents, got, want)
 		}
+	}
+}
+
+// A gap reaches the catalog only for a check of an instance. Its confirmation follows, although nothing else changes. A
+// catalog that cannot store a gap causes no repeated writes.
+func TestGapsAreSynced(t *testing.T) {
+	for level, want := range map[int]catalog.Condition{catalog.LevelHealth - 1: "", catalog.LevelHealth: health.Unconfirmed} {
+		inBubble(t, nil, func(b *fixture) {
+			_, err := b.Apply(t.Context(), &command.SetLevel{Level: level})
+			must(t, err, b.store.Register(svc("a", tcp("own")), false), b.store.RegisterCheck(tcp("node")))
+			report := func(res health.Result) (own, node *catalog.Check, writes int) {
+				before := b.applied()
+				must(t, b.store.Report("own", res), b.store.Report("node", res))
+				time.Sleep(5 * time.Minute)
+				return b.state.Snapshot().Check(self.Name, "own"), b.state.Snapshot().Check(self.Name, "node"), b.applied() - before
+			}
+			report(health.Result{Status: catalog.Passing})
+			gap := health.Result{Status: catalog.Critical, Condition: health.Unconfirmed}
+			if own, node, writes := report(gap); own.Status != catalog.Critical || own.Condition != want || node.Status != catalog.Passing || writes != 1 {
+				t.Errorf("level %d, in a gap: %+v and %+v after %d writes", level, own, node, writes)
+			}
+			edited := tcp("own")
+			edited.Notes = "new"
+			must(t, b.store.Register(svc("a", edited), false))
+			time.Sleep(time.Second)
+			if own := b.state.Snapshot().Check(self.Name, "own"); own.Notes != "new" || own.Condition != want {
+				t.Errorf("level %d, after an edit: %+v", level, own)
+			}
+			if own, node, _ := report(health.Result{Status: catalog.Critical}); !health.Confirmed(own) || !health.Confirmed(node) {
+				t.Errorf("level %d, after the confirmation: %+v and %+v", level, own, node)
+			}
+		})
 	}
 }

@@ -82,6 +82,11 @@ func (h *hasher) hash(row any) (audience, uint64) {
 	case *catalog.Instance:
 		return allFollowers, hashFields(h, recordInstance, r, rowjson.WriteInstance)
 	case *catalog.Check:
+		if r.Condition != "" { // followers of older releases drop it
+			plain := *r
+			plain.Condition = ""
+			r = &plain
+		}
 		return allFollowers, hashFields(h, recordCheck, r, rowjson.WriteCheck)
 	case *version:
 		return audienceOf(r.Resource), h.binary(recordVersion, r.Resource, r.Index)

@@ -177,10 +177,7 @@ func (t *tables) countHealthy(service string, limit int) int {
 }
 
 // braked reports whether a service has a brake that no operator has lifted.
-func (t *tables) braked(service string) bool {
-	b := t.brake(service)
-	return b != nil && !b.Lifted
-}
+func (t *tables) braked(service string) bool { return t.brake(service).Holds() }
 
 // failurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (t *tables) failurePinned(failure *catalog.HealthTransition) bool {

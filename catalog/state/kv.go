@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 )
 
 // maxTombstones bounds how many deleted keys are remembered. Older tombstones are dropped, and the newest dropped one
@@ -181,7 +182,7 @@ func applyCreateSession(t *tx, c *command.CreateSession) (command.Result, error)
 		switch k := t.check(s.Node, id); {
 		case k == nil:
 			return command.Result{}, catalog.Errorf(catalog.NotFound, "Missing check '%s' registration", id)
-		case k.Status == catalog.Critical:
+		case health.Confirmed(k):
 			return command.Result{}, catalog.Errorf(catalog.Conflict, "Check '%s' is in critical state", id)
 		}
 	}
@@ -239,10 +240,11 @@ func (t *tx) endSessionsOn(node string) {
 	}
 }
 
-// endSessionsOfFailed ends the sessions that depend on a critical check. From level 1 on, serfHealth is exempt, so that
-// an agent can restart without losing its locks. The leader ends those sessions by command after a grace period.
+// endSessionsOfFailed ends the sessions that depend on a check whose failure is confirmed. From level 1 on, serfHealth
+// is exempt, so that an agent can restart without losing its locks. The leader ends those sessions by command after a
+// grace period.
 func (t *tx) endSessionsOfFailed(c *catalog.Check) {
-	if c.Status == catalog.Critical && (c.ID != catalog.SerfHealth || t.level < 1) {
+	if health.Confirmed(c) && (c.ID != catalog.SerfHealth || t.level < 1) {
 		t.endSessionsWith(c)
 	}
 }

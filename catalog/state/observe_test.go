@@ -59,7 +59,7 @@ func agent(name, observes string) command.Command {
 		Checks: []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing}}}
 }
 
-func health(name string, s catalog.Status) command.Command {
+func setHealth(name string, s catalog.Status) command.Command {
 	return &command.SetStatus{Node: name, CheckID: catalog.SerfHealth, Status: s}
 }
 
@@ -94,10 +94,10 @@ func TestObserve(t *testing.T) {
 		"one of one":                    {1, []command.Command{sees("a2", p)}, p, "a2", "a2 says passing"},
 		"five asked for, three there":   {5, []command.Command{sees("a1", p), sees("a2", p)}, p, "a1 a2", "a1"},
 		"two asked for, a tie":          {2, []command.Command{sees("a1", p), sees("a2", p), sees("a2", c)}, p, "a1 a2", "a1"},
-		"a dead one has no say":         {3, []command.Command{sees("a1", p), sees("a2", p), sees("a3", c), sees("a2", c), health("a3", c), health("a2", c)}, p, "a1", "a1"},
-		"what a dead one says is late":  {3, []command.Command{health("a1", c), sees("a1", p)}, c, "", ""},
+		"a dead one has no say":         {3, []command.Command{sees("a1", p), sees("a2", p), sees("a3", c), sees("a2", c), setHealth("a3", c), setHealth("a2", c)}, p, "a1", "a1"},
+		"what a dead one says is late":  {3, []command.Command{setHealth("a1", c), sees("a1", p)}, c, "", ""},
 		"a removed one has no say":      {1, []command.Command{sees("a1", p), sees("a2", c), &command.Deregister{Node: "a2"}, sees("a1", p)}, p, "a1", "a1"},
-		"one who came back has a say":   {1, []command.Command{health("a1", c), health("a1", p), sees("a1", p)}, p, "a1", "a1"},
+		"one who came back has a say":   {1, []command.Command{setHealth("a1", c), setHealth("a1", p), sees("a1", p)}, p, "a1", "a1"},
 		"one who is willing no more":    {1, []command.Command{sees("a1", p), agent("a1", "0"), sees("a1", c)}, p, "", "a1"},
 		"a stranger":                    {1, []command.Command{sees("nobody", p)}, c, "", ""},
 		"all abstain":                   {3, []command.Command{sees("a1", ""), sees("a2", ""), sees("a3", "")}, c, "a1 a2 a3", ""},
@@ -145,8 +145,8 @@ func TestOwnerObserves(t *testing.T) {
 	}{
 		{by("a2", catalog.Critical), catalog.Critical}, {by("a3", catalog.Passing), catalog.Passing},
 		{&command.Observe{Node: "a1", CheckID: "up", Observer: "a1", Status: catalog.Critical}, catalog.Critical}, {own(catalog.Passing), catalog.Passing},
-		{health("a2", catalog.Critical), catalog.Passing}, {by("a3", catalog.Critical), catalog.Passing}, // two are left, and a tie
-		{health("a3", catalog.Critical), catalog.Passing}, {own(catalog.Critical), catalog.Critical}, // it is the only one left
+		{setHealth("a2", catalog.Critical), catalog.Passing}, {by("a3", catalog.Critical), catalog.Passing}, // two are left, and a tie
+		{setHealth("a3", catalog.Critical), catalog.Passing}, {own(catalog.Critical), catalog.Critical}, // it is the only one left
 	} {
 		if _, err := s.Apply(uint64(10+i), step.command); err != nil {
 			t.Fatal(err)
@@ -174,9 +174,9 @@ func TestNeedsAggregation(t *testing.T) {
 		}
 	}
 	apply(10, sees("a1", catalog.Passing))
-	apply(11, health("a2", catalog.Critical))
+	apply(11, setHealth("a2", catalog.Critical))
 	if _, changed := s.Snapshot().Observed(); true {
-		apply(12, health("a3", catalog.Critical))
+		apply(12, setHealth("a3", catalog.Critical))
 		select {
 		case <-changed:
 		default:
@@ -275,7 +275,7 @@ func TestAggregatedCheckIsTouched(t *testing.T) {
 	apply(t, s, &command.SetKey{Key: []byte("k")}, agent("a1", "9"), agent("a2", "9"), agent("a3", "9"), external(3))
 	apply(t, s, sees("a1", catalog.Passing), sees("a2", catalog.Passing), sees("a3", catalog.Critical), sees("a2", catalog.Critical))
 	at := s.Applied()
-	apply(t, s, sees("a2", catalog.Passing), &command.Deregister{Node: "a1"}, health("a2", catalog.Critical))
+	apply(t, s, sees("a2", catalog.Passing), &command.Deregister{Node: "a1"}, setHealth("a2", catalog.Critical))
 	steps, _, _ := s.Changes().Since(at)
 	var touched []RowRef
 	for _, step := range steps[1:] {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // ExclusionKind says why an instance must not be answered.
@@ -17,7 +18,9 @@ type ExclusionKind int
 const (
 	// Failed is a critical check. Guards apply.
 	Failed ExclusionKind = iota
-	// Removed is maintenance, or a deregistration. No guard keeps the instance.
+	// Maintenance is a maintenance check. No guard keeps the instance.
+	Maintenance
+	// Removed is Maintenance for a registration that is gone.
 	Removed
 	// Untagged takes the instance out of the answers for one tag.
 	Untagged
@@ -102,14 +105,6 @@ func (o *Overlay) Snapshot() *Snapshot {
 	return &with
 }
 
-// evidenceName is the name of the checks that an overlay adds.
-const evidenceName = "Not yet in the catalog"
-
-// Adds reports whether a check of the overlay's snapshot carries evidence, and is no row of the state.
-func (o *Overlay) Adds(c *catalog.Check) bool {
-	return c.Name == evidenceName && o.state.Snapshot().Check(c.Node, c.ID) == nil
-}
-
 // overlayBatch is the batch of all derived rows. Each derivation starts from committed rows, which never have it.
 const overlayBatch = math.MaxUint64
 
@@ -149,18 +144,22 @@ func (t *tx) expireFailure(x Exclusion, now time.Time) bool {
 
 // exclude gives an instance a check that carries the evidence.
 func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
-	c := catalog.Check{Node: i.Node, ServiceID: i.ID, Name: evidenceName, Status: catalog.Passing, Output: x.Evidence}
+	c := catalog.Check{
+		Node: i.Node, ID: "_uncommitted:" + i.ID, ServiceID: i.ID, Name: "Not yet in the catalog",
+		Status: catalog.Passing, Condition: health.Uncommitted, Output: x.Evidence,
+	}
 	switch x.Kind {
-	case Failed:
-		c.ID = catalog.UncommittedPrefix + i.ID
 	case HostDown:
-		c.ID = catalog.HostDownPrefix + i.ID
+		c.ID, c.Condition = "_host_down:"+i.ID, health.HostDown
 	case Removed:
+		c.Condition = health.Removed
+		fallthrough
+	case Maintenance:
 		c.ID, c.Notes = catalog.ServiceMaintenancePrefix+i.ID, x.Evidence
 	case Untagged:
 		i.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return tag == x.Tag })
 		t.putInstance(i)
-		c.ID = catalog.UncommittedPrefix + i.ID + ":" + x.Tag
+		c.ID += ":" + x.Tag
 	}
 	passing := c
 	t.putCheck(&passing) // guards do not count a check that starts as critical

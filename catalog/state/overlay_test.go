@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // An overlay follows its state, and tells caches when their answers are void.
@@ -18,7 +19,7 @@ func TestOverlayFollowsState(t *testing.T) {
 	o.Set(failA())
 	first := o.Snapshot()
 	entries, changed := first.WatchEntries("web")
-	if evidence := entries[0].Checks[1]; entries[0].Status() != catalog.Critical || evidence.Output != "it fails" || !o.Adds(evidence) || o.Adds(entries[0].Checks[0]) {
+	if evidence := entries[0].Checks[1]; entries[0].Status() != catalog.Critical || evidence.Output != "it fails" || !health.FromOverlay(evidence) || health.FromOverlay(entries[0].Checks[0]) {
 		t.Errorf("a is %s, with the check %+v", entries[0].Status(), evidence)
 	}
 	if first.Generation().SameState(s.Snapshot().Generation()) || first.Version() != s.Snapshot().Version() {

@@ -347,6 +347,7 @@ func packCheck(c *catalog.Check) *checkRow {
 	}
 	w.Prose(c.Name)
 	w.Prose(c.Output)
+	w.Text(string(c.Condition))
 	w.Texts(c.ServiceTags)
 	w.Uint(c.ModifyIndex)
 	w.Uint(c.ModifyIndex - c.CreateIndex)
@@ -361,7 +362,8 @@ func unpackCheck(row *checkRow) *catalog.Check {
 	r := row.Read()
 	c := &catalog.Check{
 		Node: r.Text(), ID: r.Text(), ServiceID: r.Text(), ServiceName: r.Text(), Status: catalog.Status(r.Text()),
-		Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(), Name: r.Prose(), Output: r.Prose(), ServiceTags: r.Texts(),
+		Type: r.Text(), Interval: r.Text(), Timeout: r.Text(), Notes: r.Text(), Name: r.Prose(), Output: r.Prose(),
+		Condition: catalog.Condition(r.Text()), ServiceTags: r.Texts(),
 	}
 	c.ModifyIndex = r.Uint()
 	c.CreateIndex = c.ModifyIndex - r.Uint()

@@ -42,6 +42,7 @@ type Writes struct {
 	Brakes      []Write[catalog.Brake]
 	Transitions []Write[catalog.HealthTransition]
 	Keys        []Write[catalog.Pair]
+	Sessions    []Write[catalog.Session]
 	Queries     []Write[catalog.PreparedQuery]
 	Records     []Write[dynamic.Record]
 	TSIGKeys    []Write[dynamic.Key]
@@ -50,6 +51,7 @@ type Writes struct {
 
 	Autopilot   Write[catalog.Autopilot]
 	Datacenters Write[catalog.Datacenters]
+	Zone        Write[catalog.Zone]
 	ZoneKeys    Write[zonekeys.Set]
 	Trust       Write[enrolment.Trust]
 	ACL         struct{ Old, New acl.Tables }
@@ -58,10 +60,12 @@ type Writes struct {
 // begin starts the list of a log entry.
 func (w *Writes) begin(t *tables) {
 	w.Autopilot.Old, w.Datacenters.Old, w.ZoneKeys.Old, w.Trust.Old, w.ACL.Old = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
+	w.Zone.Old = t.zone
 }
 
 func (w *Writes) end(t *tables) {
 	w.Autopilot.New, w.Datacenters.New, w.ZoneKeys.New, w.Trust.New, w.ACL.New = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
+	w.Zone.New = t.zone
 }
 
 // noteWrite adds a change to the list for its kind of row, if there is one. w may be nil.
@@ -82,6 +86,8 @@ func noteWrite[T any](w *Writes, old, row *T) {
 		w.Transitions = append(w.Transitions, write)
 	case Write[catalog.Pair]:
 		w.Keys = append(w.Keys, write)
+	case Write[catalog.Session]:
+		w.Sessions = append(w.Sessions, write)
 	case Write[catalog.PreparedQuery]:
 		w.Queries = append(w.Queries, write)
 	case Write[dynamic.Record]:
@@ -95,7 +101,7 @@ func noteWrite[T any](w *Writes, old, row *T) {
 	}
 }
 
-// DiffDiscovery returns the writes of nodes, instances, checks and brakes that lead from one snapshot to another.
+// DiffDiscovery returns the writes of the rows that decide health, from one snapshot to another.
 func DiffDiscovery(was, now *Snapshot) *Writes {
 	return &Writes{
 		Nodes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Node] { return &s.nodes },
@@ -106,6 +112,12 @@ func DiffDiscovery(was, now *Snapshot) *Writes {
 			func(s *Snapshot, c *catalog.Check) *catalog.Check { return s.check(c.Node, c.ID) }, (*catalog.Check).SameAs),
 		Brakes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Brake] { return &s.brakes },
 			func(s *Snapshot, b *catalog.Brake) *catalog.Brake { return s.brake(b.Service) }, func(a, b *catalog.Brake) bool { return *a == *b }),
+		Transitions: diffRows(was, now, func(s *Snapshot) anyTable[catalog.HealthTransition] { return &s.transitions },
+			func(s *Snapshot, t *catalog.HealthTransition) *catalog.HealthTransition {
+				return s.transition(t.Node, t.ID)
+			},
+			func(a, b *catalog.HealthTransition) bool { return *a == *b }),
+		Zone: Write[catalog.Zone]{was.zone, now.zone},
 	}
 }
 

@@ -157,6 +157,7 @@ func (t *tx) putCheck(c *catalog.Check) {
 	c.CreateIndex, c.ModifyIndex = t.index, t.index
 	if old != nil {
 		if c.SameAs(old) {
+			t.setCondition(old, c.Condition)
 			return
 		}
 		c.CreateIndex = old.CreateIndex
@@ -194,7 +195,7 @@ func applySetStatus(t *tx, c *command.SetStatus) (command.Result, error) {
 		return command.Result{}, catalog.Errorf(catalog.NotFound, "node %q has no check with id %q", c.Node, c.CheckID)
 	}
 	k := *old
-	k.Status, k.Output = c.Status, c.Output
+	k.Status, k.Condition, k.Output = c.Status, c.Condition, c.Output
 	t.putCheck(&k)
 	return command.Result{OK: true}, nil
 }

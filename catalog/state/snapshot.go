@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // Snapshot is a consistent read-only view of a State. It is safe for concurrent use. The rows that it returns must not
@@ -136,6 +137,11 @@ func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 // Check returns one check of a node or of an instance on it, or nil.
 func (s *Snapshot) Check(node, id string) *catalog.Check {
 	return ifVisible(s, s.check(node, id))
+}
+
+// NodeCondition returns the condition of a node's agent. It is empty for a node without one.
+func (s *Snapshot) NodeCondition(node string) catalog.Condition {
+	return health.NodeCondition(s.Check(node, catalog.SerfHealth))
 }
 
 // ChecksOn returns all checks on a node, including those of its instances, sorted by ID.

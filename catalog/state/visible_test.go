@@ -43,6 +43,7 @@ var queries = map[string]func(*Snapshot) []any{
 	"ChecksOfInstance":      func(s *Snapshot) []any { return all(s.ChecksOfInstance("n1", "a")) },
 	"WatchChecksOfInstance": func(s *Snapshot) []any { return all(s.WatchChecksOfInstance("n1", "a")) },
 	"ChecksOfService":       func(s *Snapshot) []any { return all(s.ChecksOfService("web")) },
+	"NodeCondition":         func(s *Snapshot) []any { return all(s.NodeCondition("n1")) },
 	"ChecksIn":              func(s *Snapshot) []any { return all(s.ChecksIn("any")) },
 	"Observed":              func(s *Snapshot) []any { return all(s.Observed()) },
 	"Observation":           func(s *Snapshot) []any { return all(s.Observation("n1", "up", "n2")) },
@@ -89,7 +90,7 @@ var unfiltered = map[string][]string{
 		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "HistoryChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks",
+		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks",
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "RequireEnrolmentLevel", "CarryEnrolment",

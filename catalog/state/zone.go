@@ -58,6 +58,9 @@ func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
 	return s.zone.Serial(), true
 }
 
+// OnlyPassing reports whether the servers leave instances in warning out of answers. An agent's own setting may differ.
+func (s *Snapshot) OnlyPassing() bool { return s.zone.OnlyPassing() }
+
 // HasTSIGKeys reports whether there is any TSIG key.
 func (s *Snapshot) HasTSIGKeys() bool { return s.tsigKeys.len() > 0 }
 

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/health"
 )
 
 // zoneBefore remembers the DNS-relevant state of each row before a log entry writes it. Comparing afterwards shows
@@ -22,9 +23,10 @@ type zoneBefore struct {
 type dnsView struct {
 	*catalog.Instance // nil: not in the answers
 	node              *catalog.Node
-	status            catalog.Status
-	outdated          bool
-	claims            *catalog.Instance // the stored row, answered or not; it shadows dynamic records
+	health            health.Instance
+	// healthy says that it passes or warns, answered or not. That keeps when_all_critical of the others from applying.
+	healthy bool
+	claims  *catalog.Instance // the stored row, answered or not; it shadows dynamic records
 }
 
 // ZoneDelta names the rows whose DNS records may have changed.
@@ -65,7 +67,7 @@ func beforeNodeWrite(t *tx, n *catalog.Node, gone bool) {
 // beforeCheckWrite runs before a check is written or removed.
 func beforeCheckWrite(t *tx, c *catalog.Check, gone bool) {
 	old := t.check(c.Node, c.ID)
-	if old != nil && !gone && old.Status == c.Status && old.ServiceID == c.ServiceID && noServer(old) == noServer(c) {
+	if old != nil && !gone && old.Status == c.Status && old.ServiceID == c.ServiceID && health.NodeCondition(old) == health.NodeCondition(c) {
 		return
 	}
 	for _, k := range []*catalog.Check{old, c} {
@@ -103,10 +105,6 @@ func sameData(a, b *dynamic.Record) bool { return a == b || a.TTL == b.TTL && a.
 
 func beforeBrakeWrite(t *tx, b *catalog.Brake, _ bool) { t.noteService(b.Service) }
 
-func noServer(c *catalog.Check) bool {
-	return c.ID == catalog.SerfHealth && c.Output == catalog.NoServerOutput
-}
-
 func (t *tx) noteService(name string) {
 	if t.zoneBefore.services == nil {
 		t.zoneBefore.services = map[string]struct{}{}
@@ -132,23 +130,28 @@ func (t *tx) noteInstance(node, id string) {
 	t.zoneBefore.instances[key] = t.dnsViewOf(node, id)
 }
 
+// dnsViewOf reads only committed rows and replicated settings, so that all servers move the serial at the same entries.
+// The guards' rows are left out: their writes mark the whole service.
 func (t *tables) dnsViewOf(node, id string) dnsView {
 	i := t.instance(node, id)
 	if i == nil {
 		return dnsView{}
 	}
-	s := dnsView{Instance: i, node: t.node(node), status: catalog.Passing, claims: i}
+	checks := make([]*catalog.Check, 0, 4)
 	for _, owner := range [...]string{"", id} {
-		for c := range t.checks.rows(checksByOwner, checksOf(node, owner)) {
-			if of := catalog.Worst([]*catalog.Check{c}); of.Rank() > s.status.Rank() {
-				s.status = of
-			}
-			s.outdated = s.outdated || noServer(c)
+		checks = slices.AppendSeq(checks, t.checks.rows(checksByOwner, checksOf(node, owner)))
+	}
+	is := health.Of(i, checks, nil)
+	s := dnsView{claims: i, healthy: is.Status.Healthy()}
+	if t.level < catalog.LevelHealth { // older servers compare less
+		s.healthy = false
+		if is.Agent != "" {
+			is.Agent = health.Unheard
 		}
 	}
-	passing := t.zone.Settings.OnlyPassing && !catalog.EqualFold(i.Name, catalog.ServersService)
-	if s.status == catalog.Maintenance || i.Guard == nil && (s.status == catalog.Critical || s.status == catalog.Warning && passing) {
-		return dnsView{claims: i}
+	// A server in warning stays in the NS records.
+	if health.MayBeIn(is, health.Settings{OnlyPassing: t.zone.Settings.OnlyPassing && !catalog.EqualFold(i.Name, catalog.ServersService)}) {
+		s.Instance, s.node, s.health = i, t.node(node), is
 	}
 	return s
 }
@@ -157,11 +160,11 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 func (s dnsView) sameRecords(o dnsView, settings *catalog.ZoneSettings) bool {
 	a, b := s.Instance, o.Instance
 	if a == nil || b == nil {
-		return a == b
+		return a == b && s.healthy == o.healthy && (!s.healthy || catalog.EqualFold(s.claims.Name, o.claims.Name))
 	}
 	// With only_passing, a server in warning is still in the NS records, but not in the answers for its service.
 	byStatus := settings.Sums == nil || settings.OnlyPassing || a.Guard != nil || b.Guard != nil
-	if s.outdated != o.outdated || s.weight() != o.weight() || s.status != o.status && byStatus {
+	if s.health.Agent != o.health.Agent || s.weight() != o.weight() || s.health.Status != o.health.Status && byStatus {
 		return false
 	}
 	if a == b && s.node == o.node {
@@ -182,7 +185,7 @@ func (s dnsView) sameClaims(o dnsView) bool {
 }
 
 func (s dnsView) weight() int {
-	if s.status == catalog.Warning {
+	if s.health.Status == catalog.Warning {
 		return s.Weights.Warning
 	}
 	return s.Weights.Passing

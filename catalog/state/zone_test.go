@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 )
 
 // zoneState returns a state at catalog.LevelDNS with some rows.
@@ -45,7 +46,7 @@ func TestSerial(t *testing.T) {
 		{"a key", &command.SetKey{Key: []byte("k"), Value: []byte("v")}, false},
 		{"a coordinate", &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1", Coord: place(1)}}}, false},
 		{"the output of a check", output("web", "all is well"), false},
-		{"an agent that reaches no server", output(catalog.SerfHealth, catalog.NoServerOutput), true},
+		{"an agent that reaches no server", output(catalog.SerfHealth, health.NodeCheck("n1", health.Unheard).Output), true},
 		{"a failed check", &command.SetStatus{Node: "n1", CheckID: "web", Status: catalog.Critical, Output: ""}, true},
 		{"a warning that changes no weight", &command.SetStatus{Node: "n1", CheckID: "web", Status: catalog.Warning, Output: ""}, false},
 		{"a warning that changes a weight", &command.SetStatus{Node: "n2", CheckID: "lb", Status: catalog.Warning, Output: ""}, true},

@@ -12,12 +12,13 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
 // changes derives the events of everything but health. They hold names, and never a secret or a key's value.
 func (d *deriver) changes(w *state.Writes) {
-	d.keys(w.Keys)
+	d.keys(w.Keys, d.endedSessions(w))
 	if w.ACL.Old != w.ACL.New {
 		d.acl(w.ACL.Old, w.ACL.New)
 	}
@@ -107,7 +108,7 @@ func describeDatacenters(list *catalog.Datacenters) string {
 }
 
 // keys derives one event for each recursive delete, and one for each other write.
-func (d *deriver) keys(writes []state.Write[catalog.Pair]) {
+func (d *deriver) keys(writes []state.Write[catalog.Pair], ended map[string]*api.HistoryCheck) {
 	var trees []string
 	if slices.ContainsFunc(writes, func(w state.Write[catalog.Pair]) bool { return w.New == nil }) {
 		trees = deletedTrees(d.command)
@@ -129,8 +130,10 @@ func (d *deriver) keys(writes []state.Write[catalog.Pair]) {
 		} else if held && w.New != nil && w.New.Session == "" {
 			e.Action = api.ActionUnlocked
 		}
-		if w.Old != nil && w.Old.Session != "" && !writesKeys(d.command) {
-			e.Detail = "its session ended"
+		if w.Old != nil {
+			if check, is := ended[w.Old.Session]; is {
+				e.Detail, e.EndedBy = "its session ended", check
+			}
 		}
 		d.queue.addKey(e)
 	}
@@ -159,14 +162,36 @@ func deletedTrees(c command.Command) (prefixes []string) {
 	return prefixes
 }
 
-func writesKeys(c command.Command) bool {
-	return slices.ContainsFunc(command.Parts(c), func(part command.Command) bool {
-		switch part.(type) {
-		case *command.SetKey, *command.DeleteKey, *command.Txn:
-			return true
+// endedSessions returns the sessions that an entry ended, by ID. Each has the check that ended it, or nil.
+func (d *deriver) endedSessions(w *state.Writes) map[string]*api.HistoryCheck {
+	if len(w.Sessions) == 0 {
+		return nil
+	}
+	removed := map[ref]*catalog.Check{}
+	for _, c := range w.Checks {
+		if c.New == nil {
+			removed[refTo(c.Old.Node, c.Old.ID)] = c.Old
 		}
-		return false
-	})
+	}
+	ended := map[string]*api.HistoryCheck{}
+	for _, s := range w.Sessions {
+		if s.New != nil {
+			delete(ended, s.New.ID) // it has moved with its node
+			continue
+		}
+		ended[s.Old.ID] = nil
+		// A critical serfHealth ends sessions only after a grace period, so any other check comes first.
+		for _, id := range slices.Concat(s.Old.ServiceChecks, s.Old.NodeChecks) {
+			gone := removed[refTo(s.Old.Node, id)]
+			if c := cmp.Or(gone, d.now.Check(s.Old.Node, id)); c != nil && (gone != nil || health.Confirmed(c)) {
+				ended[s.Old.ID] = &api.HistoryCheck{Node: c.Node, CheckID: c.ID, Service: c.ServiceName, Removed: gone != nil}
+				if id != catalog.SerfHealth {
+					break
+				}
+			}
+		}
+	}
+	return ended
 }
 
 // acl derives the events of tokens, policies and roles. A changed row is both removed and added.

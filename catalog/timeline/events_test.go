@@ -13,6 +13,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -26,6 +27,11 @@ func TestEvents(t *testing.T) {
 		r := register(on, id)
 		r.Instance.Guard = &catalog.Guard{BrakePercent: 50}
 		return r
+	}
+	always := register("n1", "web-1")
+	always.Instance.Guard = &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
+	onlyPassing := func(on bool) command.Command {
+		return &command.SetZone{Settings: catalog.ZoneSettings{OnlyPassing: on}}
 	}
 	moved := register("n1", "web-1")
 	moved.Instance.Name = "api"
@@ -93,6 +99,34 @@ func TestEvents(t *testing.T) {
 			brake web: lifted | by n1
 			instance web n1 web-1: left DNS | the brake is lifted; check "web-1" critical
 			instance web n2 web-2: left DNS | the brake is lifted; check "web-2" critical`},
+		{"when_all_critical", nil, []command.Command{
+			always, status("n1", "web-1", catalog.Critical, ""), status("n2", "web-2", catalog.Critical, ""), status("n2", "web-2", catalog.Passing, ""),
+		}, `
+			instance web n1 web-1: changed | new settings
+			instance web n1 web-1: left DNS | check "web-1" critical
+			instance web n2 web-2: left DNS | check "web-2" critical
+			service web: no healthy instance for 1s | when_all_critical keeps critical instances in DNS
+			instance web n1 web-1: entered DNS | all are critical, and it is to be answered then; check "web-1" critical
+			instance web n2 web-2: entered DNS | check "web-2" passing
+			instance web n1 web-1: left DNS | another instance is healthy; check "web-1" critical`},
+		{"only_passing", nil, []command.Command{
+			status("n1", "web-1", catalog.Warning, ""), onlyPassing(true), status("n2", "web-2", catalog.Warning, ""), status("n2", "web-2", catalog.Critical, ""), onlyPassing(false),
+		}, `
+			instance web n1 web-1: changed | check "web-1" warning
+			setting dns_config.only_passing: changed | true
+			instance web n1 web-1: left DNS | only_passing is now true; check "web-1" warning
+			instance web n2 web-2: left DNS | check "web-2" warning; only_passing is set
+			service web: no healthy instance for 2s | only_passing leaves out those in warning
+			instance web n2 web-2: failed | check "web-2" critical
+			setting dns_config.only_passing: changed | false
+			instance web n1 web-1: entered DNS | only_passing is now false; check "web-1" warning`},
+		{"an agent without a server", nil, []command.Command{
+			addCheck("n1", *health.NodeCheck("n1", health.LostLock)), addCheck("n1", *health.NodeCheck("n1", health.Alive)),
+		}, `
+			node n1: changed | its agent cannot reach a server, and has lost a lock
+			instance web n1 web-1: changed | its agent cannot reach a server, and has lost a lock
+			node n1: changed | its agent is no longer cut off from the servers
+			instance web n1 web-1: changed | its agent is no longer cut off from the servers`},
 		{"keys", deploy, []command.Command{
 			set("app/a", "5ec5"), set("app/a", "5ec5"), set("app/a", "2"), set("app/a", "3"), set("app/b\tc", "1"), &command.DeleteKey{Key: []byte("app/"), Tree: true},
 			&command.DeleteKey{Key: []byte("none")},
@@ -141,6 +175,35 @@ func TestEvents(t *testing.T) {
 					t.Errorf("a secret is stored or logged: %v\n%s", err, all)
 				}
 			})
+		})
+	}
+}
+
+// The event of a key names the check that ended its session, to readers who may see that check.
+func TestEndOfASession(t *testing.T) {
+	const key = `key "l" { policy = "read" } `
+	const all = key + `node "n1" { policy = "read" } service "web" { policy = "read" }`
+	failure := status("n1", "web-1", catalog.Critical, "refused")
+	for _, c := range []struct {
+		end         command.Command
+		rules, want string
+	}{
+		{failure, all, `: check "web-1" on n1 is critical`},
+		{&command.Deregister{Node: "n1", ServiceID: "web-1"}, all, `: check "web-1" on n1 was deregistered`},
+		{&command.Batch{Commands: []command.Command{addCheck("n1", *health.NodeCheck("n1", health.Dead)), &command.DestroySession{ID: secretID}}}, all, `: check "serfHealth" on n1 is critical`},
+		{&command.DestroySession{ID: secretID}, all, ""},
+		{failure, key + `node "n1" { policy = "read" }`, ""},
+		{failure, key + `service "web" { policy = "read" }`, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, "")
+			session := catalog.Session{ID: secretID, Node: "n1", Behavior: "release", NodeChecks: []string{catalog.SerfHealth}, ServiceChecks: []string{"web-1"}}
+			s.commit(nil, &command.SetLevel{Level: catalog.Level}, register("n1", "web-1"), addCheck("n1", *health.NodeCheck("n1", health.Alive)),
+				&command.CreateSession{Session: session}, &command.SetKey{Key: []byte("l"), Acquire: secretID}, c.end)
+			events := s.events(Query{Key: new("l")}, readerWith(t, c.rules))
+			if e := events[len(events)-1]; e.Detail != "its session ended"+c.want || (e.EndedBy == nil) != (c.want == "") {
+				t.Errorf("%T with %s: %+v", c.end, c.rules, e)
+			}
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -23,20 +24,27 @@ func compareRefs(a, b ref) int { return cmp.Or(cmp.Compare(a.node, b.node), cmp.
 
 // subject is an instance with its node and all their checks, or a node alone. Its node is nil if it is not registered.
 type subject struct {
-	node     *catalog.Node
-	instance *catalog.Instance
-	checks   []*catalog.Check
+	node       *catalog.Node
+	instance   *catalog.Instance
+	checks     []*catalog.Check
+	transition *catalog.HealthTransition
 }
 
 func subjectIn(s *state.Snapshot, at ref) subject {
-	sub := subject{node: s.Node(at.node), checks: s.ChecksOfInstance(at.node, "")}
 	if at.id == "" {
-		return sub
+		return subject{node: s.Node(at.node), checks: s.ChecksOfInstance(at.node, "")}
 	}
-	if sub.instance = s.Instance(at.node, at.id); sub.instance == nil {
-		return subject{}
+	if i := s.Instance(at.node, at.id); i != nil {
+		return subjectOf(s, s.EntryOf(i))
 	}
-	sub.checks = append(sub.checks, s.ChecksOfInstance(at.node, at.id)...)
+	return subject{}
+}
+
+func subjectOf(s *state.Snapshot, e catalog.Entry) subject {
+	sub := subject{node: e.Node, instance: e.Instance, checks: e.Checks}
+	if e.Instance.Guard != nil {
+		sub.transition = s.Transition(e.Node.Name, e.Instance.ID)
+	}
 	return sub
 }
 
@@ -55,14 +63,23 @@ func (s subject) cause() *catalog.Check {
 	return first
 }
 
-func (s subject) healthy() bool { return s.node != nil && catalog.Worst(s.checks).Healthy() }
+func (s subject) health() health.Instance { return health.Of(s.instance, s.checks, s.transition) }
 
 func (s subject) state() api.HistoryState {
 	at := &api.HistoryRegistration{Address: s.node.Address}
 	if i := s.instance; i != nil {
 		at.Address, at.Port, at.Tags = cmp.Or(i.Address, at.Address), i.Port, i.Tags
 	}
-	return api.HistoryState{Status: string(catalog.Worst(s.checks)), Why: describeCheck(s.cause()), Registration: at}
+	is := s.health()
+	return api.HistoryState{
+		Status: string(is.Status), Why: describeCheck(s.cause()), Registration: at,
+		Agent: string(is.Agent), WhenAllCritical: string(is.WhenAllCritical), Failed: is.Failed,
+	}
+}
+
+// healthOf is the inverse of [subject.state], as far as verdicts need it.
+func healthOf(s *api.HistoryState) health.Instance {
+	return health.Instance{Status: catalog.Status(s.Status), Agent: catalog.Condition(s.Agent), WhenAllCritical: catalog.AllCritical(s.WhenAllCritical), Failed: s.Failed}
 }
 
 // sameHealth reports whether the status and the check behind it are the same.
@@ -99,7 +116,6 @@ func describeCheck(c *catalog.Check) string {
 // there is no snapshot of that moment.
 type earlier struct {
 	now         *state.Snapshot
-	brakes      []state.Write[catalog.Brake]
 	nodes       map[ref]*catalog.Node // nil: it did not exist
 	transitions map[ref]*catalog.HealthTransition
 	instances   map[ref]*catalog.Instance
@@ -108,7 +124,7 @@ type earlier struct {
 }
 
 func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
-	b := &earlier{now, w.Brakes, map[ref]*catalog.Node{}, map[ref]*catalog.HealthTransition{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
+	b := &earlier{now, map[ref]*catalog.Node{}, map[ref]*catalog.HealthTransition{}, map[ref]*catalog.Instance{}, map[ref]bool{}, map[ref][]*catalog.Check{}}
 	for _, n := range slices.Backward(w.Nodes) { // the first write of a row wins
 		b.nodes[refTo(n.Row().Name, "")] = n.Old
 	}
@@ -116,10 +132,12 @@ func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
 		b.instances[refTo(i.Row().Node, i.Row().ID)] = i.Old
 	}
 	for _, t := range slices.Backward(w.Transitions) {
-		b.transitions[refTo(t.Row().Node, t.Row().ID)] = t.Old
+		if failed(t.Old) || failed(t.New) { // a slow start changes no verdict
+			b.transitions[refTo(t.Row().Node, t.Row().ID)] = t.Old
+		}
 	}
 	for _, c := range w.Checks {
-		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) {
+		if c.Old != nil && c.New != nil && sameResult(c.Old, c.New) && health.NodeCondition(c.Old) == health.NodeCondition(c.New) {
 			continue
 		}
 		if id := refTo(c.Row().Node, c.Row().ID); !b.written[id] {
@@ -140,7 +158,7 @@ func rowsBefore(w *state.Writes, now *state.Snapshot) *earlier {
 // subject returns what a subject was, given what it is.
 func (b *earlier) subject(at ref, now subject) subject {
 	host := ref{node: at.node}
-	was := subject{node: now.node, instance: now.instance, checks: slices.Clone(b.checks[host])}
+	was := subject{node: now.node, instance: now.instance, checks: slices.Clone(b.checks[host]), transition: now.transition}
 	if at.id != "" {
 		if i, written := b.instances[at]; written {
 			was.instance = i
@@ -149,6 +167,9 @@ func (b *earlier) subject(at ref, now subject) subject {
 			return subject{}
 		}
 		was.checks = append(was.checks, b.checks[at]...)
+		if t, written := b.transitions[at]; written {
+			was.transition = t
+		}
 		if now.node == nil {
 			now = subjectIn(b.now, host)
 			was.node = now.node
@@ -165,44 +186,53 @@ func (b *earlier) subject(at ref, now subject) subject {
 	return was
 }
 
-// healthyCounts holds the number of healthy instances of each service that has any, once it was needed. Counting them
-// at each event would make a mass failure quadratic.
-type healthyCounts map[string]int
+func failed(t *catalog.HealthTransition) bool { return t != nil && t.Failed }
 
-// serviceChange is how one log entry changed a service.
-type serviceChange struct {
-	name    string
-	healthy int // instances that became healthy, minus those that no longer are
-}
+// step is how one log entry changed an instance within one service.
+type step struct{ was, now subject }
+
+func (s step) instance() *catalog.Instance { return cmp.Or(s.now.instance, s.was.instance) }
 
 // health derives the events of nodes, instances, services and brakes.
-func (d *deriver) health(w *state.Writes, counts healthyCounts) {
-	if len(w.Nodes)+len(w.Instances)+len(w.Checks) > 0 {
-		before := rowsBefore(w, d.now)
-		touched := slices.Concat(slices.Collect(maps.Keys(before.nodes)), slices.Collect(maps.Keys(before.instances)), slices.Collect(maps.Keys(before.checks)))
-		slices.SortFunc(touched, compareRefs)
-		var instances []ref
-		for _, at := range slices.Compact(touched) {
-			if at.id != "" {
-				instances = append(instances, at)
-			} else if d.node(at, before) {
-				for _, i := range d.now.InstancesOn(at.node) {
-					instances = append(instances, ref{at.node, i.ID})
-				}
+func (d *deriver) health(w *state.Writes, known censuses) {
+	flipped := w.Zone.Old.OnlyPassing() != w.Zone.New.OnlyPassing()
+	if len(w.Nodes)+len(w.Instances)+len(w.Checks)+len(w.Transitions)+len(w.Brakes) == 0 && !flipped {
+		return
+	}
+	before := rowsBefore(w, d.now)
+	var steps []step
+	for _, at := range d.nodes(before) {
+		now := subjectIn(d.now, at)
+		switch was := before.subject(at, now); {
+		case was.node == nil && now.node == nil:
+		case was.node != nil && now.node != nil && !catalog.EqualFold(was.instance.Name, now.instance.Name):
+			steps = append(steps, step{was: was}, step{now: now}) // its ID has moved to another service
+		default:
+			steps = append(steps, step{was, now})
+		}
+	}
+	if flipped {
+		d.add(api.HistoryEvent{Kind: api.HistorySetting, Action: api.ActionChanged, Name: onlyPassingKey, Detail: strconv.FormatBool(d.now.OnlyPassing())})
+	}
+	d.answers(steps, d.survey(w, steps, known), w.Brakes)
+}
+
+// nodes derives the events of nodes. It returns the instances that the entry may have changed, sorted.
+func (d *deriver) nodes(before *earlier) (instances []ref) {
+	touched := slices.Concat(slices.Collect(maps.Keys(before.nodes)), slices.Collect(maps.Keys(before.instances)),
+		slices.Collect(maps.Keys(before.checks)), slices.Collect(maps.Keys(before.transitions)))
+	slices.SortFunc(touched, compareRefs)
+	for _, at := range slices.Compact(touched) {
+		if at.id != "" {
+			instances = append(instances, at)
+		} else if d.node(at, before) {
+			for _, i := range d.now.InstancesOn(at.node) {
+				instances = append(instances, ref{at.node, i.ID})
 			}
 		}
-		slices.SortFunc(instances, compareRefs)
-		services := map[string]serviceChange{}
-		for _, at := range slices.Compact(instances) {
-			d.instance(at, before, services)
-		}
-		for _, key := range slices.Sorted(maps.Keys(services)) {
-			d.service(key, services[key], counts)
-		}
 	}
-	for _, b := range w.Brakes {
-		d.brake(b)
-	}
+	slices.SortFunc(instances, compareRefs)
+	return slices.Compact(instances)
 }
 
 // node derives a node's event, and reports whether there is one.
@@ -220,75 +250,6 @@ func (d *deriver) node(at ref, before *earlier) bool {
 	}
 	d.add(e)
 	return true
-}
-
-func (d *deriver) instance(at ref, before *earlier, services map[string]serviceChange) {
-	now := subjectIn(d.now, at)
-	was := before.subject(at, now)
-	steps := [][2]subject{{was, now}}
-	if was.node != nil && now.node != nil && !catalog.EqualFold(was.instance.Name, now.instance.Name) {
-		steps = [][2]subject{{was, {}}, {{}, now}} // its ID has moved to another service
-	}
-	for _, step := range steps {
-		was, now := step[0], step[1]
-		e, changed := d.compare(was, now)
-		if !changed {
-			continue
-		}
-		i := cmp.Or(now.instance, was.instance)
-		e.Kind, e.Service, e.Name = api.HistoryInstance, i.Name, i.ID
-		e.Kept = now.node != nil && failed(d.now.Transition(i.Node, i.ID)) && braked(d.now, i.Name)
-		wasIn, isIn := was.healthy() || was.node != nil && before.kept(was.instance), now.healthy() || e.Kept
-		switch {
-		case now.node == nil && d.now.Node(at.node) == nil:
-			e.Detail = "with its node"
-		case was.node == nil || now.node == nil:
-		case wasIn && !isIn:
-			e.Action = api.ActionLeftDNS
-		case !wasIn && isIn:
-			e.Action = api.ActionEnteredDNS
-		case e.Action == api.ActionFailed:
-			e.Detail += "; the brake keeps it in DNS"
-		}
-		d.add(e)
-		if was.healthy() != now.healthy() {
-			key, by := catalog.Fold(i.Name), 1
-			if was.healthy() {
-				by = -1
-			}
-			services[key] = serviceChange{i.Name, services[key].healthy + by}
-		}
-	}
-}
-
-func failed(t *catalog.HealthTransition) bool { return t != nil && t.Failed }
-
-func holds(b *catalog.Brake) bool { return b != nil && !b.Lifted }
-
-// kept reports whether a brake kept an instance in DNS.
-func (b *earlier) kept(i *catalog.Instance) bool {
-	if i.Guard == nil {
-		return false
-	}
-	failure, written := b.transitions[refTo(i.Node, i.ID)]
-	if !written {
-		failure = b.now.Transition(i.Node, i.ID)
-	}
-	return failed(failure) && b.braked(i.Name)
-}
-
-func (b *earlier) braked(service string) bool {
-	for _, w := range b.brakes {
-		if catalog.EqualFold(w.Row().Service, service) {
-			return holds(w.Old)
-		}
-	}
-	return braked(b.now, service)
-}
-
-func braked(s *state.Snapshot, service string) bool {
-	brake, _ := s.WatchBrake(service)
-	return holds(brake)
 }
 
 // compare returns the event that leads from one state of a subject to another, without its kind.
@@ -321,13 +282,18 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	}
 	if !sameHealth(was, now) {
 		e.Detail = describeHealth(was, now)
-	} else if edits == "" {
+	}
+	// An agent that fails or returns needs no second remark.
+	if from.Agent != is.Agent && (is.Agent != "" || e.Detail == "") {
+		e.Detail = join(e.Detail, agentTexts[catalog.Condition(is.Agent)])
+	}
+	if e.Detail+edits == "" {
 		return e, false
 	}
-	switch {
-	case was.healthy() && !now.healthy():
+	switch wasHealthy, isHealthy := catalog.Status(from.Status).Healthy(), catalog.Status(is.Status).Healthy(); {
+	case wasHealthy && !isHealthy:
 		e.Action = api.ActionFailed
-	case !was.healthy() && now.healthy():
+	case !wasHealthy && isHealthy:
 		e.Action = api.ActionRecovered
 	}
 	e.Detail = join(e.Detail, edits)
@@ -339,6 +305,14 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 }
 
 const maintenance = string(catalog.Maintenance)
+
+// agentTexts describes each value of [health.Instance.Agent].
+var agentTexts = map[catalog.Condition]string{
+	"":                "its agent is no longer cut off from the servers",
+	health.Announcing: "its agent cannot reach a server",
+	health.LostLock:   "its agent cannot reach a server, and has lost a lock",
+	health.Unheard:    "its agent cannot reach a server, and is too old to announce failures",
+}
 
 // describeHealth gives the reason for a change of health.
 func describeHealth(was, now subject) string {
@@ -405,73 +379,4 @@ func describePlace(r *api.HistoryRegistration) string {
 // join joins the parts that are not empty.
 func join(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), "; ")
-}
-
-// service derives the start and the end of an outage.
-func (d *deriver) service(key string, change serviceChange, counts healthyCounts) {
-	if change.healthy == 0 {
-		return
-	}
-	healthy, known := counts[key]
-	healthy += change.healthy
-	if !known {
-		healthy = 0
-		for _, e := range d.now.Entries(key) {
-			if e.Status().Healthy() {
-				healthy++
-			}
-		}
-	}
-	counts[key] = healthy
-	e := api.HistoryEvent{Kind: api.HistoryService, Service: change.name}
-	switch healthy {
-	case 0:
-		delete(counts, key)
-		e.Action, e.Detail = api.ActionOutage, describeOutage(d.now.InstancesOf(key))
-		d.add(e)
-	case change.healthy:
-		e.Action = api.ActionRecovered
-		d.add(e)
-	}
-}
-
-func describeOutage(instances []*catalog.Instance) string {
-	switch {
-	case len(instances) == 0:
-		return "none is registered"
-	case slices.ContainsFunc(instances, answersWhenAllCritical):
-		return "when_all_critical keeps critical instances in DNS"
-	}
-	return ""
-}
-
-func answersWhenAllCritical(i *catalog.Instance) bool {
-	return i.Guard != nil && cmp.Or(i.Guard.WhenAllCritical, catalog.AnswerNone) != catalog.AnswerNone
-}
-
-func (d *deriver) brake(w state.Write[catalog.Brake]) {
-	e := api.HistoryEvent{Kind: api.HistoryBrake, Service: w.Row().Service}
-	switch was, is := holds(w.Old), holds(w.New); {
-	case was == is:
-		return
-	case is:
-		e.Action, e.Detail = api.ActionEngaged, fmt.Sprintf("%d of %d instances failed, and stay in DNS", w.New.Failed, w.New.Of)
-	case w.New != nil:
-		e.Action, e.By = api.ActionLifted, d.by()
-	default:
-		e.Action = api.ActionReleased
-	}
-	d.add(e)
-	for _, i := range d.now.InstancesOf(e.Service) {
-		if failure := d.now.Transition(i.Node, i.ID); !failed(failure) || failure.Index == d.now.Index {
-			continue // the brake does not hold it, or it has its own event
-		}
-		is := subjectIn(d.now, refTo(i.Node, i.ID)).state()
-		is.Registration = nil
-		moved := api.HistoryEvent{Kind: api.HistoryInstance, Action: api.ActionLeftDNS, Service: i.Name, Node: i.Node, Name: i.ID, Status: is.Status, Was: &is, Kept: holds(w.New)}
-		if moved.Detail = "the brake is " + string(e.Action) + "; " + is.Why; moved.Kept {
-			moved.Action = api.ActionEnteredDNS
-		}
-		d.add(moved)
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	_ "muster/catalog/pkg/testseed"
 	"muster/catalog/state"
 )
@@ -26,7 +27,14 @@ func drawCommand(t *rapid.T) command.Command {
 	changed.Instance.Name, changed.Node.Address = "WEB", "10.1.1.1"
 	renamed := &command.Register{Node: node(on)}
 	renamed.Node.ID = tokenID
+	guarded := register(on, id, "primary")
+	guarded.Instance.Guard = rapid.SampledFrom([]*catalog.Guard{
+		{WhenAllCritical: catalog.AnswerAll}, {WhenAllCritical: catalog.AnswerLastPassing}, {BrakePercent: 30, SlowStart: time.Second},
+	}).Draw(t, "guard")
+	is := rapid.SampledFrom([]catalog.Condition{health.Alive, health.LostLock, health.Unheard, health.Dead}).Draw(t, "condition")
 	return rapid.SampledFrom([]command.Command{
+		guarded, guarded, status(on, id, catalog.Critical, ""), addCheck(on, *health.NodeCheck(on, is)), &command.LiftBrake{Service: "web"},
+		&command.SetZone{Settings: catalog.ZoneSettings{OnlyPassing: to == catalog.Warning}},
 		register(on, id), register(on, id), changed, renamed, status(on, id, to, ""), status(on, id, to, ""), maintain(on, id, string(to)),
 		addCheck(on, catalog.Check{ID: "disk", Status: to}), addCheck(on, catalog.Check{ID: "disk", ServiceID: id, Status: to}),
 		&command.Deregister{Node: on, CheckID: catalog.ServiceMaintenancePrefix + id}, &command.Deregister{Node: on, CheckID: "disk"},
@@ -37,15 +45,45 @@ func drawCommand(t *rapid.T) command.Command {
 // instancesIn returns the instances of web as text, sorted.
 func instancesIn(snap *state.Snapshot) (all []string) {
 	for _, e := range snap.Entries("web") {
-		is := subject{e.Node, e.Instance, e.Checks}.state()
+		is := subjectOf(snap, e).state()
 		all = append(all, fmt.Sprint(catalog.Fold(e.Node.Name), " ", e.Instance.ID, " ", is.Status, is.Why, *is.Registration))
+	}
+	return all
+}
+
+// verdictsIn returns the verdicts for a name of web, as a resolver with the servers' settings has them.
+func verdictsIn(snap *state.Snapshot, tag string) (all []health.Verdict) {
+	var facts []health.Instance
+	for _, e := range snap.Entries("web") {
+		is := health.Of(e.Instance, e.Checks, snap.Transition(e.Node.Name, e.Instance.ID))
+		is.Unselected = tag != "" && !e.Instance.HasTag(tag)
+		facts = append(facts, is)
+	}
+	brake, _ := snap.WatchBrake("web")
+	service := health.Survey(health.Each(facts), brake.Holds(), health.Settings{OnlyPassing: snap.OnlyPassing(), ByTag: tag != ""})
+	for _, is := range facts {
+		all = append(all, service.Decide(is))
+	}
+	return all
+}
+
+func (s *server) verdictsAt(when time.Time, tag string) (all []health.Verdict) {
+	s.t.Helper()
+	past, err := s.At(Moment{Service: "web", Tag: tag, At: when}, &Reader{})
+	if err != nil {
+		s.t.Fatalf("%v", err)
+	}
+	for _, i := range past.Instances {
+		if i.Status != api.StatusDeregistered {
+			all = append(all, health.Verdict(i.Verdict))
+		}
 	}
 	return all
 }
 
 func (s *server) instancesAt(when time.Time) (all []string, past *api.PastService) {
 	s.t.Helper()
-	past, err := s.At("web", when, &Reader{})
+	past, err := s.At(Moment{Service: "web", At: when}, &Reader{})
 	if err != nil {
 		s.t.Fatalf("%v", err)
 	}
@@ -62,7 +100,7 @@ func (s *server) instancesAt(when time.Time) (all []string, past *api.PastServic
 	return all, past
 }
 
-// At gives the state of every moment, whatever the batches, crashes and snapshots in between. Outages are exactly the
+// At gives the state and the verdicts of every moment, whatever the batches, crashes and snapshots in between. Outages are exactly the
 // moments without a healthy instance. After trimming, whatever At does not call unknown or doubtful is still right.
 func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -73,6 +111,10 @@ func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 			states := map[time.Time]*state.Snapshot{}
 			for range rapid.IntRange(1, 30).Draw(t, "steps") {
 				commands := rapid.SliceOfN(rapid.Custom(drawCommand), 1, 4).Draw(t, "commands")
+				if failures, _ := s.state.Snapshot().Transitions(); len(failures) > 0 && rapid.Bool().Draw(t, "a failure expires") {
+					f := rapid.SampledFrom(failures).Draw(t, "failure")
+					commands = append(commands, &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: f.Node, ID: f.ID, Index: f.Index}}})
+				}
 				if rapid.Bool().Draw(t, "one entry") {
 					commands = []command.Command{&command.Batch{Commands: commands}}
 				}
@@ -93,7 +135,7 @@ func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 			}
 			events, wasHealthy := s.events(Query{Service: "web"}, nil), time.Now().Add(time.Second)
 			healthy := func(snap *state.Snapshot) bool {
-				return slices.ContainsFunc(snap.Entries("web"), func(e catalog.Entry) bool { return e.Status().Healthy() })
+				return slices.Contains(verdictsIn(snap, ""), health.Healthy)
 			}
 			for when, snap := range states {
 				if healthy(snap) && when.Before(wasHealthy) {
@@ -103,6 +145,11 @@ func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 			for when, snap := range states {
 				if got, past := s.instancesAt(when); !reflect.DeepEqual(got, instancesIn(snap)) || len(past.Doubts) > 0 {
 					t.Fatalf("at %v: %q %q, want %q\n%s", when, got, past.Doubts, instancesIn(snap), describe(events))
+				}
+				for _, tag := range []string{"", "primary"} {
+					if got, want := s.verdictsAt(when, tag), verdictsIn(snap, tag); !slices.Equal(got, want) {
+						t.Fatalf("at %v with the tag %q: %v, want %v\n%s", when, tag, got, want, describe(s.events(Query{}, nil)))
+					}
 				}
 				inOutage := slices.ContainsFunc(events, func(e api.HistoryEvent) bool {
 					return e.Action == api.ActionOutage && !e.Time.After(when) && (e.Until.IsZero() || e.Until.After(when))
@@ -143,13 +190,54 @@ func TestPastHasLimits(t *testing.T) {
 			start:                "at: the history of s1 begins at 2000-01-01T00:00:01Z; another server may reach further back",
 			start.Add(time.Hour): "at: 2000-01-01T01:00:00Z is in the future",
 		} {
-			if _, err := s.At("web", when.UTC(), &Reader{}); catalog.CodeOf(err) != catalog.Invalid || err.Error() != want {
+			if _, err := s.At(Moment{Service: "web", At: when.UTC()}, &Reader{}); catalog.CodeOf(err) != catalog.Invalid || err.Error() != want {
 				t.Errorf("%v, want %s", err, want)
 			}
 		}
-		past, err := s.At("web", time.Now(), readerWith(t, `service "web" { policy = "read" } node "n1" { policy = "read" }`))
+		past, err := s.At(Moment{Service: "web", At: time.Now()}, readerWith(t, `service "web" { policy = "read" } node "n1" { policy = "read" }`))
 		if err != nil || len(past.Instances) != 1 || past.Instances[0].Why != `maintenance "kernel"` || past.Instances[0].By != nil || !strings.Contains(past.Doubts[0], "no leader") {
 			t.Errorf("%+v, %v", past, err)
 		}
 	})
+}
+
+// Each case takes steps 100 ms apart from the start of a second, and asks for that second.
+func TestTimeOutWithinASpan(t *testing.T) {
+	down, up := status("n1", "web-1", catalog.Critical, "refused"), status("n1", "web-1", catalog.Passing, "")
+	for _, c := range []struct {
+		name, tag string
+		steps     []command.Command
+		want      string
+	}{
+		{"nothing", "", nil, "empty 0; healthy 0 ; healthy 0 "},
+		{"a restart", "", []command.Command{down, nil, up}, `empty 0; healthy 200 check "web-1" critical: refused; healthy 0 `},
+		{"of the only instance of a name", "primary", []command.Command{down, nil, up}, `empty 200; healthy 200 check "web-1" critical: refused; not-selected 999 the name selects other instances`},
+		{"two restarts", "primary", []command.Command{down, up, nil, down, up}, `empty 200; healthy 200 check "web-1" critical: refused; not-selected 999 the name selects other instances`},
+		{"a failure that lasts", "", []command.Command{nil, nil, down}, `empty 0; critical 699 check "web-1" critical: refused; healthy 0 `},
+		{"a new registration", "", []command.Command{&command.Deregister{Node: "n1", ServiceID: "web-1"}, register("n1", "web-1")}, "empty 0; healthy 100 not registered; healthy 0 "},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, "")
+			s.commit(nil, &command.SetLevel{Level: catalog.Level}, register("n1", "web-1", "primary"), register("n2", "web-2"))
+			time.Sleep(time.Second)
+			const span = time.Second - time.Millisecond
+			end := time.Now().Add(span)
+			for _, step := range c.steps {
+				time.Sleep(100 * time.Millisecond)
+				s.state.ApplyAll([]state.LogEntry{{Index: s.state.Applied() + 1, Command: step, Time: time.Now()}})
+			}
+			s.commit(nil, status("n2", "web-2", catalog.Warning, ""))
+			past, err := s.At(Moment{Service: "web", Tag: c.tag, At: end, Span: span}, &Reader{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := fmt.Sprint("empty ", past.EmptyMs)
+			for _, i := range past.Instances {
+				got += fmt.Sprintf("; %s %d %s", i.Verdict, i.OutMs, i.OutWhy)
+			}
+			if got != c.want {
+				t.Errorf("%s: %s, want %s", c.name, got, c.want)
+			}
+		})
+	}
 }

@@ -2,8 +2,7 @@ package timeline
 
 import (
 	"cmp"
-	"maps"
-	"slices"
+	"fmt"
 	"strings"
 	"time"
 
@@ -70,6 +69,16 @@ func (r *Reader) admit(e *api.HistoryEvent) bool {
 		if e.By.Token = ""; !r.mayTouch(acl.Write, e) && !r.may(acl.Read, acl.Operator, "") {
 			e.By, r.Filtered = nil, true
 		}
+	}
+	// The stored Detail does not name the check, because the key's readers may not know it.
+	switch c := e.EndedBy; {
+	case c == nil:
+	case !r.may(acl.Read, acl.Node, c.Node) || c.Service != "" && !r.may(acl.Read, acl.Service, c.Service):
+		e.EndedBy, r.Filtered = nil, true
+	case c.Removed:
+		e.Detail += fmt.Sprintf(": check %q on %s was deregistered", c.CheckID, c.Node)
+	default:
+		e.Detail += fmt.Sprintf(": check %q on %s is critical", c.CheckID, c.Node)
 	}
 	if e.Prefix && r.Authorizer != nil && !r.DecideBelow(acl.Key, e.Name).Allows(acl.Read) {
 		e.Count = 0 // it includes keys that are hidden
@@ -182,126 +191,4 @@ func (t *Timeline) outageEnds(q *Query, group string) (map[outage]time.Time, err
 		}
 		return err
 	})
-}
-
-const (
-	// maxClockLead is how far a caller's clock may be ahead.
-	maxClockLead = time.Minute
-	// recentlyGone is how long At still lists an instance after its deregistration, which may be what the caller looks for.
-	recentlyGone = 10 * time.Minute
-)
-
-// At returns a service as it was at a moment. It starts from the present, and undoes the events after that moment. The
-// error is Invalid for a moment that the timeline does not reach.
-func (t *Timeline) At(service string, when time.Time, reader *Reader) (*api.PastService, error) {
-	t.fileMu.Lock()
-	defer t.fileMu.Unlock()
-	defer t.noticeDamage()
-	now := t.cfg.Snapshot() // first, so that the file has all events up to it
-	begins, ends := t.extent()
-	switch {
-	case when.Before(begins):
-		return nil, catalog.Errorf(catalog.Invalid, "at: the history of %s begins at %s; another server may reach further back", t.cfg.Server, begins.Format(time.RFC3339))
-	case time.Until(when) > maxClockLead:
-		return nil, catalog.Errorf(catalog.Invalid, "at: %s is in the future", when.Format(time.RFC3339))
-	}
-	r := rewind{when: when, reader: reader, instances: map[ref]*rewound{}}
-	group := groupOf(service)
-	err := t.file.scan(func(l *line) error {
-		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) {
-			return nil
-		}
-		e, err := l.event()
-		r.see(&e)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range now.Entries(service) {
-		present := subject{e.Node, e.Instance, e.Checks}.state()
-		r.instance(e.Node.Name, e.Instance.ID).undoTo(&present)
-	}
-	past := &api.PastService{Server: t.cfg.Server, Service: service, At: when.UTC(), Instances: []api.PastInstance{}, Doubts: []string{}}
-	past.Braked = *cmp.Or(r.braked, new(braked(now, service)))
-	for _, at := range slices.SortedFunc(maps.Keys(r.instances), compareRefs) {
-		i := r.instances[at]
-		if i.Status == "" && i.deregistered && when.Sub(i.Since) < recentlyGone {
-			i.Status = api.StatusDeregistered
-		}
-		if i.Status != "" && reader.admit(&api.HistoryEvent{Kind: api.HistoryInstance, Service: service, Node: i.Node}) {
-			past.Instances = append(past.Instances, i.PastInstance)
-		}
-	}
-	if when.After(ends.Add(time.Second)) {
-		r.doubt(t.cfg.Server + " knows no leader. Without one, agents drop failed instances by themselves, and the events come later")
-	}
-	past.Doubts = append(past.Doubts, r.doubts...)
-	return past, nil
-}
-
-// rewind collects what the events say about one moment.
-type rewind struct {
-	when      time.Time
-	reader    *Reader
-	instances map[ref]*rewound
-	braked    *bool // nil: no later event
-	doubts    []string
-}
-
-// rewound is an instance at that moment. Its Status is empty if it was not registered.
-type rewound struct {
-	api.PastInstance
-	deregistered bool // by its last event before the moment
-	decided      bool // the first later event has been seen
-}
-
-// undoTo takes the state before a later event. The first one has the health, and the first that changes the
-// registration has that.
-func (i *rewound) undoTo(was *api.HistoryState) {
-	switch {
-	case was == nil:
-	case !i.decided:
-		i.HistoryState = *was
-	case i.Registration == nil:
-		i.Registration = was.Registration
-	}
-	i.decided = true
-}
-
-func (r *rewind) instance(node, id string) *rewound {
-	at := refTo(node, id)
-	if r.instances[at] == nil {
-		r.instances[at] = &rewound{PastInstance: api.PastInstance{Node: node, ID: id}}
-	}
-	return r.instances[at]
-}
-
-func (r *rewind) doubt(text string) {
-	if !slices.Contains(r.doubts, text) {
-		r.doubts = append(r.doubts, text)
-	}
-}
-
-// see takes the next event.
-func (r *rewind) see(e *api.HistoryEvent) {
-	later := e.Time.After(r.when)
-	switch {
-	case e.Action == api.ActionGap:
-		if !later || e.From.After(r.when) {
-			return
-		}
-		if e.Kind == api.HistoryInstance && e.Name != "" {
-			r.instance(e.Node, e.Name).undoTo(&api.HistoryState{Status: api.StatusUnknown, Why: e.Detail})
-		} else {
-			r.doubt("the history has a gap: " + e.Detail)
-		}
-	case e.Kind == api.HistoryBrake && later && r.braked == nil:
-		r.braked = new(e.Action != api.ActionEngaged)
-	case e.Kind == api.HistoryInstance && later:
-		r.instance(e.Node, e.Name).undoTo(e.Was)
-	case e.Kind == api.HistoryInstance && r.reader.admit(e):
-		i := r.instance(e.Node, e.Name)
-		i.Since, i.By, i.Kept, i.deregistered = e.Time, e.By, e.Kept, e.Action == api.ActionDeregistered
-	}
 }

@@ -59,7 +59,7 @@ func (q *queue) addKey(e api.HistoryEvent) {
 	if q.lastOfKey == nil {
 		q.lastOfKey, q.keyEvents, q.overflow = map[string]int{}, map[*api.HistoryAuthor]int{}, map[overflowKey]int{}
 	}
-	if i, has := q.lastOfKey[e.Name]; has && q.events[i].By == e.By && q.events[i].Action == e.Action {
+	if i, has := q.lastOfKey[e.Name]; has && q.events[i].By == e.By && q.events[i].Action == e.Action && e.EndedBy == nil && q.events[i].EndedBy == nil {
 		q.events[i].Count = max(q.events[i].Count, 1) + 1
 		return
 	}
@@ -80,7 +80,7 @@ func (q *queue) addKey(e api.HistoryEvent) {
 		return
 	}
 	shared := &q.events[i]
-	shared.Count = max(shared.Count, 1) + 1
+	shared.Count, shared.EndedBy = max(shared.Count, 1)+1, nil
 	if shared.Name != e.Name {
 		shared.Name, shared.Prefix, shared.Detail = commonPrefix(shared.Name, e.Name), true, "too many writes to list"
 	}

@@ -53,7 +53,7 @@ type Timeline struct {
 	mu        sync.Mutex
 	at        position
 	queue     queue
-	healthy   healthyCounts
+	censuses  censuses
 	confirmed time.Time     // see Confirm
 	guessed   bool          // see enterTerm
 	wake      chan struct{} // capacity 1: the queue is not empty
@@ -78,7 +78,7 @@ type position struct {
 // Open loads the timeline. A file that cannot be read never keeps a server from starting: it is set aside or left alone,
 // with a warning.
 func Open(cfg Config) *Timeline {
-	t := &Timeline{cfg: cfg, healthy: healthyCounts{}, wake: make(chan struct{}, 1), missing: make(chan struct{}, 1)}
+	t := &Timeline{cfg: cfg, censuses: censuses{}, wake: make(chan struct{}, 1), missing: make(chan struct{}, 1)}
 	t.warnings.Interval = time.Minute
 	t.file, t.at = openFile(cfg.Dir, cfg.Logger)
 	t.noticeDamage()
@@ -108,7 +108,7 @@ func (t *Timeline) Applied(entry *state.LogEntry, wrote *state.Writes, now *stat
 		t.at.Time = when
 	}
 	d := deriver{queue: &t.queue, now: now, time: when, command: entry.Command, author: entry.Author, recordText: t.cfg.RecordText}
-	d.health(wrote, t.healthy)
+	d.health(wrote, t.censuses)
 	d.changes(wrote)
 	t.queue.led = t.queue.led || t.cfg.Leads()
 	t.notifyWriter()
@@ -119,7 +119,7 @@ func (t *Timeline) survive(index uint64) {
 	if cause := recover(); cause != nil {
 		t.cfg.Logger.Error("cannot record a change in the history; please report this bug", "index", index, "error", cause, "stack", string(debug.Stack()))
 		t.queue.add(lost(index, t.at.Time, t.cfg.Server+" could not record a change"))
-		clear(t.healthy)
+		clear(t.censuses)
 	}
 }
 
@@ -131,7 +131,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.survive(now.Index)
-	clear(t.healthy)
+	clear(t.censuses)
 	current := was.Index >= t.at.Index
 	if !current && now.Index <= t.at.Index {
 		return // a restart loads a snapshot
@@ -154,7 +154,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 		if restored {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
 		}
-		d.health(state.DiffDiscovery(was, now), t.healthy)
+		d.health(state.DiffDiscovery(was, now), t.censuses)
 	}
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {

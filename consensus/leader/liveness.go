@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 	"muster/consensus/liveness"
@@ -40,12 +41,11 @@ func newMonitor(c Config) *liveness.Monitor {
 // recordedState returns the earlier verdict that a new leader continues from. It is Unknown for a node that passes,
 // because that needs new evidence.
 func recordedState(snap *state.Snapshot, m liveness.Member) liveness.State {
-	node, health := snap.Node(m.Name), snap.Check(m.Name, catalog.SerfHealth)
-	switch {
-	case health == nil || !catalog.EqualFold(node.ID, m.ID):
-	case agentDead(snap, m.Name):
+	switch node, is := snap.Node(m.Name), snap.NodeCondition(m.Name); {
+	case is == "" || !catalog.EqualFold(node.ID, m.ID):
+	case is == health.Dead:
 		return liveness.Failed
-	case health.Output == catalog.NoServerOutput:
+	case !health.Reports(is):
 		return liveness.NotReporting
 	}
 	return liveness.Unknown

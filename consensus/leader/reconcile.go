@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -43,8 +44,8 @@ type clusterState struct {
 
 // plan lists the changes to make, in this order.
 type plan struct {
-	// unmark clears the marks of nodes that do not report, where commands sets another such mark. The zone serial
-	// follows only whether there is a mark, so this needs its own log entry.
+	// unmark moves the zone serial below catalog.LevelHealth, where it follows only whether a node reports. It needs its
+	// own log entry.
 	unmark   []command.Command
 	commands []command.Command  // changes to the catalog
 	expel    []string           // members to force-leave, by name
@@ -110,7 +111,7 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 		d.commands = append(d.commands, &command.Deregister{Node: node.Name})
 	case m.Status == gossip.Left, m.Status == gossip.Leaving, verdict.State == liveness.Unknown:
 	case verdict.State == liveness.Failed:
-		if ours && (recorded == nil || !recorded.SameAs(deadCheck(node.Name))) {
+		if ours && (recorded == nil || !recorded.SameAs(health.NodeCheck(node.Name, health.Dead))) {
 			d.commands = append(d.commands, failure(node))
 		}
 	case !ours && m.Status != gossip.Alive: // wait for gossip's current record of it
@@ -118,24 +119,32 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 		if otherID {
 			d.commands, recorded = append(d.commands, s.freeName(node)), nil
 		}
-		health := aliveCheck(m.Name)
-		switch {
-		case verdict.State == liveness.NotReporting:
-			// A node that had failed has lost its locks too.
-			yields := s.lostLock[m.Name] || recorded != nil && (recorded.Status == catalog.Critical || recorded.Notes == catalog.LostLockNotes)
-			health = notReportingCheck(m, yields)
-		case !otherID && s.awaitsSync(m, verdict):
-			health = unsyncedCheck(m.Name)
-		}
-		if !otherID && s.registered(m, node, health) {
+		was := health.NodeCondition(recorded)
+		is := s.conditionOf(m, verdict, was, otherID)
+		if !otherID && s.registered(m, node, is) {
 			return
 		}
 		keep := ours && node.ID != "" && node.Address == m.Addr.String()
-		if recorded != nil && recorded.Output == catalog.NoServerOutput && health.Output == recorded.Output && health.Notes != recorded.Notes {
-			d.unmark = append(d.unmark, registration(m, s.datacenter, s.version, aliveCheck(m.Name), keep))
+		if s.catalog.Level() < catalog.LevelHealth && was != is && !health.Reports(was) && !health.Reports(is) {
+			d.unmark = append(d.unmark, registration(m, s.datacenter, s.version, health.Alive, keep))
 		}
-		d.commands = append(d.commands, registration(m, s.datacenter, s.version, health, keep))
+		d.commands = append(d.commands, registration(m, s.datacenter, s.version, is, keep))
 	}
+}
+
+// conditionOf returns the condition of a member that has not failed. newID means that it takes over the name of another node.
+func (s *clusterState) conditionOf(m *gossip.Member, v liveness.Verdict, was catalog.Condition, newID bool) catalog.Condition {
+	switch notReporting := v.State == liveness.NotReporting; {
+	case notReporting && !m.Announces:
+		return health.Unheard
+	case notReporting && (s.lostLock[m.Name] || was == health.LostLock || was == health.Dead || was == health.Unsynced):
+		return health.LostLock // a node that had failed has lost its locks too
+	case notReporting:
+		return health.Announcing
+	case !newID && s.awaitsSync(m, v):
+		return health.Unsynced
+	}
+	return health.Alive
 }
 
 // freeName frees a node's name for a member with another ID. Gossip allows that only when the former owner is dead. A
@@ -148,13 +157,11 @@ func (s *clusterState) freeName(node *catalog.Node) command.Command {
 }
 
 // registered reports whether a live member's rows are up to date.
-func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, want *catalog.Check) bool {
+func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, is catalog.Condition) bool {
 	if node == nil || node.ID == "" || node.Address != m.Addr.String() {
 		return false
 	}
-	health, as := s.catalog.Check(m.Name, catalog.SerfHealth), *want
-	as.Node = node.Name
-	if health == nil || !health.SameAs(&as) {
+	if c := s.catalog.Check(m.Name, catalog.SerfHealth); c == nil || !c.SameAs(health.NodeCheck(node.Name, is)) {
 		return false
 	}
 	have := s.catalog.Instance(m.Name, catalog.ServersService)
@@ -190,11 +197,11 @@ func (s *clusterState) awaitsSync(m *gossip.Member, v liveness.Verdict) bool {
 
 // registration returns the leader's registration of a member. The agent owns the rest of its node row, so keep leaves
 // an existing row unchanged.
-func registration(m *gossip.Member, datacenter, version string, health *catalog.Check, keep bool) *command.Register {
+func registration(m *gossip.Member, datacenter, version string, is catalog.Condition, keep bool) *command.Register {
 	r := &command.Register{
 		Node:           memberNode(m, datacenter),
 		SkipNodeUpdate: keep,
-		Checks:         []*catalog.Check{health},
+		Checks:         []*catalog.Check{health.NodeCheck(m.Name, is)},
 	}
 	if m.Server {
 		r.Instance = serverInstance(m, version)
@@ -221,37 +228,9 @@ func serverInstance(m *gossip.Member, version string) *catalog.Instance {
 	}
 }
 
-func aliveCheck(node string) *catalog.Check {
-	return serfHealth(node, catalog.Passing, "Agent alive and reachable")
-}
-
-func notReportingCheck(m *gossip.Member, lostLock bool) *catalog.Check {
-	c := serfHealth(m.Name, catalog.Passing, catalog.NoServerOutput)
-	switch {
-	case !m.Announces:
-	case lostLock:
-		c.Notes = catalog.LostLockNotes
-	default:
-		c.Notes = catalog.AnnouncesNotes
-	}
-	return c
-}
-
-func unsyncedCheck(node string) *catalog.Check {
-	return serfHealth(node, catalog.Critical, "Agent is back and has not reported its services yet")
-}
-
-func deadCheck(node string) *catalog.Check {
-	return serfHealth(node, catalog.Critical, "Agent not live or unreachable")
-}
-
-func serfHealth(node string, status catalog.Status, output string) *catalog.Check {
-	return &catalog.Check{Node: node, ID: catalog.SerfHealth, Name: "Serf Health Status", Status: status, Output: output}
-}
-
 // failure marks a node as dead.
 func failure(node *catalog.Node) command.Command {
-	return &command.Register{Node: *node, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck(node.Name)}}
+	return &command.Register{Node: *node, SkipNodeUpdate: true, Checks: []*catalog.Check{health.NodeCheck(node.Name, health.Dead)}}
 }
 
 // planUnknownNodes handles nodes that have a serfHealth check, and so once had an agent, but that gossip does not know.

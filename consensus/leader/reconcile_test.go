@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -235,15 +236,16 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 			continue
 		}
 		m := member(t, words, now)
-		apply(registration(&m, "dc1", "", aliveCheck(m.Name), false))
+		apply(registration(&m, "dc1", "", health.Alive, false))
 		if strings.Contains(words, "services") {
 			apply(&command.Register{Node: catalog.Node{Name: m.Name, Address: m.Addr.String()}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
 		}
 		if strings.Contains(words, "waiting") {
-			apply(registration(&m, "dc1", "", unsyncedCheck(m.Name), true))
+			apply(registration(&m, "dc1", "", health.Unsynced, true))
 		}
 		if yields := strings.Contains(words, "yields"); yields || strings.Contains(words, "outdated") {
-			apply(registration(&m, "dc1", "", notReportingCheck(&m, yields), true))
+			is := (&clusterState{lostLock: map[string]bool{m.Name: yields}}).conditionOf(&m, liveness.Verdict{State: liveness.NotReporting}, "", false)
+			apply(registration(&m, "dc1", "", is, true))
 		}
 		if m.Status == gossip.Failed {
 			apply(failure(state.Snapshot().Node(m.Name)))
@@ -290,12 +292,9 @@ func (d *plan) words() []string {
 				out = append(out, "register "+c.Node.Name)
 				continue
 			}
-			how := string(c.Checks[0].Status)
-			if c.Checks[0].SameAs(unsyncedCheck(c.Node.Name)) {
-				how = "back"
-			} else if c.Checks[0].Output == catalog.NoServerOutput {
-				how = map[string]string{"": "outdated", catalog.AnnouncesNotes: "announces", catalog.LostLockNotes: "yields"}[c.Checks[0].Notes]
-			}
+			how := map[catalog.Condition]string{
+				health.Alive: "passing", health.Dead: "critical", health.Unsynced: "back", health.Unheard: "outdated", health.Announcing: "announces", health.LostLock: "yields",
+			}[c.Checks[0].Condition]
 			out = append(out, fmt.Sprintf("register %s %s", c.Node.Name, how))
 		case *command.Deregister:
 			out = append(out, "deregister "+c.Node)
@@ -411,4 +410,16 @@ func TestLockWatch(t *testing.T) {
 	expect("later", true)
 	verdicts["cut"] = liveness.Verdict{State: liveness.Alive, Leased: true}
 	expect("with a lease", false)
+}
+
+// From level 5 on, the zone serial follows each condition by itself.
+func TestLostLockNeedsOneEntry(t *testing.T) {
+	m := member(t, "c4 lost new", time.Now())
+	rows := state.New()
+	rows.ApplyAll([]state.LogEntry{{Index: 1, Command: &command.SetLevel{Level: catalog.LevelHealth}}, {Index: 2, Command: registration(&m, "dc1", "", health.Announcing, false)}})
+	s := &clusterState{catalog: rows.Snapshot(), verdicts: map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}, lostLock: map[string]bool{"c4": true}}
+	var d plan
+	if s.planRows(&d, &m); !slices.Equal(d.words(), []string{"register c4 yields"}) {
+		t.Errorf("the plan is %q", d.words())
+	}
 }

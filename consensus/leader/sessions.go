@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
@@ -206,7 +207,7 @@ func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Co
 	died, grace := map[string]time.Time{}, c.grace()
 	sessions, _ := snap.Sessions()
 	for _, s := range sessions {
-		if !s.Needs(catalog.SerfHealth) || !agentDead(snap, s.Node) {
+		if !s.Needs(catalog.SerfHealth) || snap.NodeCondition(s.Node) != health.Dead {
 			continue
 		}
 		node := catalog.Fold(s.Node)
@@ -223,12 +224,6 @@ func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Co
 	}
 	c.died = died
 	return over, next
-}
-
-// agentDead reports whether a node's agent is dead. An agent that is back but has not reported its services is alive.
-func agentDead(snap *state.Snapshot, node string) bool {
-	health := snap.Check(node, catalog.SerfHealth)
-	return health != nil && health.Status == catalog.Critical && health.Output != unsyncedCheck(node).Output
 }
 
 // delayClock ends lock delays while this server leads.

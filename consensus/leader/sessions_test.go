@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -29,9 +30,9 @@ func TestGraceCountsFromSilence(t *testing.T) {
 		r.stop()
 		r.silentSince = time.Now().Add(-3 * time.Second)
 		r.elect()
-		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
+		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health.NodeCheck("n1", health.Alive)}})
 		r.do(&command.CreateSession{Session: catalog.Session{ID: "s", Node: "n1", Behavior: catalog.ReleaseKeys, NodeChecks: []string{catalog.SerfHealth}}})
-		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{deadCheck("n1")}})
+		r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health.NodeCheck("n1", health.Dead)}})
 		if took := r.endsIn("s", time.Minute); took != nodeGrace-3*time.Second {
 			r.Errorf("the session ended after %v", took)
 		}
@@ -330,15 +331,15 @@ func TestSessionsOutliveTheirAgent(t *testing.T) {
 		steps []*catalog.Check // serfHealth results, 3 s apart
 		ends  time.Duration    // after the last step; 0: never
 	}{
-		"dead":                          {[]*catalog.Check{deadCheck("n1")}, nodeGrace},
-		"back in time":                  {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1")}, 0},
-		"back, services not known yet":  {[]*catalog.Check{deadCheck("n1"), unsyncedCheck("n1")}, 0},
-		"back and dead again":           {[]*catalog.Check{deadCheck("n1"), aliveCheck("n1"), deadCheck("n1")}, nodeGrace},
-		"said to be dead by two checks": {[]*catalog.Check{deadCheck("n1"), serfHealth("n1", catalog.Critical, "unplugged")}, nodeGrace - 3*time.Second},
+		"dead":                          {[]*catalog.Check{health.NodeCheck("n1", health.Dead)}, nodeGrace},
+		"back in time":                  {[]*catalog.Check{health.NodeCheck("n1", health.Dead), health.NodeCheck("n1", health.Alive)}, 0},
+		"back, services not known yet":  {[]*catalog.Check{health.NodeCheck("n1", health.Dead), health.NodeCheck("n1", health.Unsynced)}, 0},
+		"back and dead again":           {[]*catalog.Check{health.NodeCheck("n1", health.Dead), health.NodeCheck("n1", health.Alive), health.NodeCheck("n1", health.Dead)}, nodeGrace},
+		"said to be dead by two checks": {[]*catalog.Check{health.NodeCheck("n1", health.Dead), {ID: catalog.SerfHealth, Status: catalog.Critical, Output: "unplugged"}}, nodeGrace - 3*time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTerm(t, func(r *clockRig) {
-				r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{aliveCheck("n1")}})
+				r.do(&command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Checks: []*catalog.Check{health.NodeCheck("n1", health.Alive)}})
 				r.do(&command.CreateSession{Session: catalog.Session{ID: "a", Node: "n1", NodeChecks: []string{catalog.SerfHealth}, Behavior: catalog.ReleaseKeys}})
 				r.open("unchecked", 0, 0)
 				for i, health := range tc.steps {

@@ -190,7 +190,7 @@ func (a *agent) do(verb, arg string) {
 			a.t.Fatal(err)
 		}
 	case "explains":
-		if got := fmt.Sprint(ShowsDeregistration(a.keeper.cfg.Overlay.Exclusions()[0].Evidence)); got != fmt.Sprint(arg == "deregistration") {
+		if got := fmt.Sprint(a.keeper.cfg.Overlay.Exclusions()[0].Kind == state.Removed); got != fmt.Sprint(arg == "deregistration") {
 			a.t.Errorf("%s shows a deregistration: %s, want %s", a.name, got, arg)
 		}
 	case "commits":

@@ -7,9 +7,9 @@ import (
 	"hash/fnv"
 	"slices"
 	"strconv"
-	"strings"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
@@ -34,18 +34,6 @@ const (
 // endpoint returns the name, address and port that answers give for an instance on a node.
 func endpoint(i *catalog.Instance, nodeAddress string) string {
 	return catalog.Fold(i.Name) + " " + cmp.Or(i.Address, nodeAddress) + " " + strconv.Itoa(i.Port)
-}
-
-// These end the evidence for a row whose registration is gone.
-const (
-	isDeregistered = "it is deregistered"
-	isReplaced     = "it is registered with another name, address or port"
-)
-
-// ShowsDeregistration reports whether the evidence of an exclusion says that the row's registration is gone. The
-// resolver sees such a row as one in maintenance.
-func ShowsDeregistration(evidence string) bool {
-	return strings.HasSuffix(evidence, isDeregistered+".") || strings.HasSuffix(evidence, isReplaced+".")
 }
 
 // hash is the form in which a fact travels. A receiver tests the facts that are possible for the rows in its copy.
@@ -122,8 +110,7 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 // supersededIn reports whether a current copy shows that the sender has committed since. The notice was withdrawn or
 // replaced then, and this agent has missed that.
 func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
-	health := snap.Check(node, catalog.SerfHealth)
-	return (health == nil || health.Output != catalog.NoServerOutput) && commitIndex(snap, node) > n.index
+	return health.Reports(snap.NodeCondition(node)) && commitIndex(snap, node) > n.index
 }
 
 // exclusions returns what a node's facts change in a copy of the catalog. It calls has for each fact that would change
@@ -141,13 +128,13 @@ func exclusions(snap *state.Snapshot, node, source string, has func(fact) bool) 
 		case status == catalog.Maintenance:
 			continue
 		case has(fact{kind: deregistered, id: i.ID}):
-			add(state.Removed, "", isDeregistered)
+			add(state.Removed, "", "it is deregistered")
 			continue
 		case has(fact{replaced, i.ID, endpoint(i, e.Node.Address)}):
-			add(state.Removed, "", isReplaced)
+			add(state.Removed, "", "it is registered with another name, address or port")
 			continue
 		case has(fact{kind: inMaintenance, id: i.ID}), has(fact{kind: inMaintenance}):
-			add(state.Removed, "", "it is in maintenance")
+			add(state.Maintenance, "", "it is in maintenance")
 			continue
 		case !status.Healthy():
 		case has(fact{kind: failed, id: i.ID}):

@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/dynamic"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -188,7 +189,7 @@ type tagSet struct {
 	suffixes map[string]struct{} // suffixes of dotted tags, which are empty non-terminals
 }
 
-// mightExist reports false if a service name with this tag part certainly does not exist; see [tagMatcher]. Both
+// mightExist reports false if a service name with this tag part certainly does not exist; see [health.TagMatcher]. Both
 // arguments are lower case.
 func (t *serviceTags) mightExist(s *state.Snapshot, service, tag string) bool {
 	set := t.of(s, service)
@@ -237,7 +238,7 @@ func (t *tagSet) valid(s *state.Snapshot) bool {
 func newTagSet(s *state.Snapshot, service string) *tagSet {
 	t := &tagSet{service: service, moment: s.Generation(), changed: s.ServiceIndex(service).Changed, tags: map[string]struct{}{}, suffixes: map[string]struct{}{}}
 	for _, i := range s.InstancesOf(service) {
-		for tag := range selectors(i) {
+		for tag := range health.Selectors(i) {
 			tag = catalog.Fold(tag)
 			t.tags[tag] = struct{}{}
 			addSuffixes(t.suffixes, tag)

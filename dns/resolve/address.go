@@ -7,6 +7,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // Names of tagged addresses that DNS reads.
@@ -275,15 +276,11 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 	tally.OnlyPassing = l.cfg.OnlyPassing
 	for _, i := range l.snap.InstancesAt(a) {
 		checks := append(slices.Clone(l.snap.ChecksOfInstance(i.Node, "")), l.snap.ChecksOfInstance(i.Node, i.ID)...)
-		status := catalog.Worst(checks)
-		tally.add(status)
-		seen := l.considerInstance(i, checks, status)
-		if status == catalog.Passing || status == catalog.Warning && !l.cfg.OnlyPassing {
-			if catalog.ValidServiceName(i.Name) == nil {
-				add(i.Name, "service", l.serviceTTL(i.Name, []candidate{{Entry: &catalog.Entry{Instance: i}}}), seen)
-			}
-		} else if status == catalog.Warning {
-			seen.setVerdict(NotPassing)
+		is := health.Of(i, checks, nil)
+		verdict := health.Alone(is, health.Settings{OnlyPassing: l.cfg.OnlyPassing})
+		tally.add(is)
+		if seen := l.considerInstance(i, checks, is, verdict); verdict.In() && catalog.ValidServiceName(i.Name) == nil {
+			add(i.Name, "service", l.serviceTTL(i.Name, []candidate{{Entry: &catalog.Entry{Instance: i}}}), seen)
 		}
 	}
 	unifyTTL(out)

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/dynamic"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/update"
@@ -48,7 +49,7 @@ func (l *lookup) catalogOwner(q request) string {
 	case formService, formInstance:
 		entries, changed := s.WatchEntries(q.service)
 		l.snap.watch(changed)
-		carries := tagMatcher(entries, q.tag)
+		carries := health.TagMatcher(entries, q.tag)
 		for _, e := range entries {
 			if carries(e.Instance) {
 				return "service " + q.service

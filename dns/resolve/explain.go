@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/dns/internal/wire"
 )
 
@@ -246,6 +248,7 @@ func (s *Step) consider(c Considered, at addresses) *Considered {
 	if s == nil {
 		return nil
 	}
+	c.Verdict = cmp.Or(c.Verdict, Unused)
 	for _, ip := range at.all() {
 		c.Addresses = append(c.Addresses, ip.String())
 	}
@@ -260,20 +263,23 @@ func (s *Step) consider(c Considered, at addresses) *Considered {
 }
 
 // considerEntry records an instance with the verdict that its health gives.
-func (s *Step) considerEntry(e *catalog.Entry, status catalog.Status, name string) *Considered {
+func (s *Step) considerEntry(e *catalog.Entry, is health.Instance, v health.Verdict, name string) *Considered {
 	if s == nil {
 		return nil
 	}
-	c := Considered{Node: e.Node, Instance: e.Instance, Checks: e.Checks, Status: status, Verdict: byHealth(status)}
+	c := Considered{Node: e.Node, Instance: e.Instance, Checks: e.Checks, Status: is.Status, Health: v}
+	if !v.In() {
+		c.Verdict = Verdict(v)
+	}
 	return s.consider(c, instanceAddresses(e, name))
 }
 
 // considerInstance is considerEntry for an instance that was found by its address.
-func (l *lookup) considerInstance(i *catalog.Instance, checks []*catalog.Check, status catalog.Status) *Considered {
+func (l *lookup) considerInstance(i *catalog.Instance, checks []*catalog.Check, is health.Instance, v health.Verdict) *Considered {
 	if l.step == nil {
 		return nil
 	}
-	return l.step.considerEntry(&catalog.Entry{Node: l.snap.Node(i.Node), Instance: i, Checks: checks}, status, l.name)
+	return l.step.considerEntry(&catalog.Entry{Node: l.snap.Node(i.Node), Instance: i, Checks: checks}, is, v, l.name)
 }
 
 // considerNode records a node, which is answered whatever its health.

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
@@ -318,7 +319,7 @@ func (p *zoneWriter) writeService(name string) {
 	p.writeSelector(entries, folded, "")
 	seen := map[string]bool{}
 	for _, e := range entries {
-		for selector := range selectors(e.Instance) {
+		for selector := range health.Selectors(e.Instance) {
 			if selector = catalog.Fold(selector); selector != "" && !seen[selector] {
 				seen[selector] = true
 				p.writeSelector(entries, folded, selector)

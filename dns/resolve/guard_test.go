@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -191,10 +192,10 @@ func TestGuardsAreExplained(t *testing.T) {
 	if b := step.Brake; b == nil || b.Failed != 2 || b.Of != 3 {
 		t.Errorf("brake %+v", b)
 	}
-	for i, want := range []resolve.KeepReason{resolve.ByBrake, resolve.NotKept, resolve.ByBrake} {
+	for i, want := range []health.Verdict{health.ByBrake, health.Healthy, health.ByBrake} {
 		c := step.Considered[i]
-		if c.Kept != want || !c.Verdict.In() {
-			t.Errorf("%s: kept %v, %v", c.Node.Name, c.Kept, c.Verdict)
+		if c.Health != want || !c.Verdict.In() {
+			t.Errorf("%s: kept %v, %v", c.Node.Name, c.Health, c.Verdict)
 		}
 	}
 }
@@ -232,11 +233,11 @@ func TestInstancesWhoseStatusMayBeOutdated(t *testing.T) {
 	} {
 		s := guardedFleet(t, "a b c", nil)
 		for _, n := range []string{"a", "b", "c"} {
-			health := &catalog.Check{ID: catalog.SerfHealth, Status: catalog.Passing}
+			is := health.Alive
 			if strings.Contains(tc.cutOff, n) {
-				health.Output = catalog.NoServerOutput
+				is = health.Unheard
 			}
-			dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health}})
+			dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{health.NodeCheck(n, is)}})
 			if strings.Contains(tc.critical, n) {
 				statuses(t, s, n+" critical")
 			}

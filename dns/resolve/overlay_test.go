@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -68,27 +69,51 @@ func TestOverlay(t *testing.T) {
 	}
 }
 
-// All nodes have the tag "primary". Some do not report, and their check has notes.
+// All nodes have the tag "primary". Some do not report.
 func TestNodesThatDoNotReport(t *testing.T) {
-	for _, tc := range []struct{ name, nodes, notes, web, primary string }{
-		{"one that announces stays", "a", catalog.AnnouncesNotes, "abcd", "abcd"},
-		{"so do most", "a b c", catalog.AnnouncesNotes, "abcd", "abcd"},
-		{"one that lost a lock yields its role", "a", catalog.LostLockNotes, "abcd", "bcd"},
-		{"but not to nobody", "a b c d", catalog.LostLockNotes, "abcd", "abcd"},
-		{"a minority of older agents goes", "a", "", "bcd", "bcd"},
-		{"half of them stay, but yield their roles", "a b", "", "abcd", "cd"},
+	for _, tc := range []struct {
+		name, nodes  string
+		is           catalog.Condition
+		web, primary string
+	}{
+		{"one that announces stays", "a", health.Announcing, "abcd", "abcd"},
+		{"so do most", "a b c", health.Announcing, "abcd", "abcd"},
+		{"one that lost a lock yields its role", "a", health.LostLock, "abcd", "bcd"},
+		{"but not to nobody", "a b c d", health.LostLock, "abcd", "abcd"},
+		{"a minority of older agents goes", "a", health.Unheard, "bcd", "bcd"},
+		{"half of them stay, but yield their roles", "a b", health.Unheard, "abcd", "cd"},
 	} {
 		s := guardedFleet(t, "a b c d", nil)
 		for _, i := range s.Snapshot().InstancesOf("web") {
 			i.Tags = []string{"primary"}
 			r := &command.Register{Node: catalog.Node{Name: i.Node}, SkipNodeUpdate: true, Instance: i}
 			if strings.Contains(tc.nodes, i.Node) {
-				r.Checks = []*catalog.Check{{ID: catalog.SerfHealth, Status: catalog.Passing, Output: catalog.NoServerOutput, Notes: tc.notes}}
+				r.Checks = []*catalog.Check{health.NodeCheck(i.Node, tc.is)}
 			}
 			dnstest.Apply(t, s, r)
 		}
 		if web, primary := nodesIn(t, s.Snapshot(), "web"), nodesIn(t, s.Snapshot(), "primary.web"); web != tc.web || primary != tc.primary {
 			t.Errorf("%s: %q and by tag %q, want %q and %q", tc.name, web, primary, tc.web, tc.primary)
+		}
+	}
+}
+
+// An explanation tells a deregistration from maintenance, although both are a maintenance check in the overlay.
+func TestOverlayIsExplained(t *testing.T) {
+	r, err := resolve.NewResolver(resolve.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, want := range map[state.ExclusionKind]string{
+		state.Removed:     "deregistered; 1 instance: 1 deregistered or in maintenance",
+		state.Maintenance: "in maintenance; 1 instance: 1 in maintenance",
+		state.Failed:      "critical; 1 instance: 1 critical",
+	} {
+		o := state.NewOverlay(guardedFleet(t, "a", nil))
+		o.Set([]state.Exclusion{{Node: "a", ID: "web", Kind: kind, Evidence: "It says that it is deregistered."}})
+		e := r.Explain(resolve.Question{Name: "web.service.consul.", Type: mdns.TypeA}, resolve.View{Snapshot: o.Snapshot(), Ready: true}, rand.New(rand.NewPCG(1, 2)))
+		if got := e.Steps[0].Considered[0].Verdict.String() + "; " + e.Answer.Reason.String(); got != want {
+			t.Errorf("%s, want %s", got, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	}
 	var tally Tally
 	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
-		matches: q.Service.Matches, mismatch: Unwanted, byTag: len(q.Service.Tags) > 0, status: q.Service.Status, onlyPassing: q.Service.OnlyPassing,
+		matches: q.Service.Matches, mismatch: Unwanted, byTag: len(q.Service.Tags) > 0, ignored: q.Service.IgnoreCheckIDs, onlyPassing: q.Service.OnlyPassing,
 	}), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:

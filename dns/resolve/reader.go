@@ -167,8 +167,11 @@ func (r reader) Brake(service string) *catalog.Brake {
 	return b
 }
 
-// Transition returns an instance's last health transition. Call Brake first, which adds the watch.
+// Transition returns an instance's last health transition, or nil. Call Brake first, which adds the watch.
 func (r reader) Transition(i *catalog.Instance) *catalog.HealthTransition {
+	if i.Guard == nil {
+		return nil
+	}
 	return r.snap.Transition(i.Node, i.ID)
 }
 

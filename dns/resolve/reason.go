@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/dns/internal/wire"
 )
 
@@ -61,10 +62,12 @@ type Reason struct {
 type Tally struct {
 	Passing, Warning, Critical, Maintenance int
 	OnlyPassing                             bool // instances in warning were left out
+	Removed                                 bool // some of Maintenance are deregistered, which the catalog lacks yet
 }
 
-func (t *Tally) add(s catalog.Status) {
-	switch s {
+func (t *Tally) add(i health.Instance) {
+	t.Removed = t.Removed || i.Evidence == health.Removed
+	switch i.Status {
 	case catalog.Maintenance:
 		t.Maintenance++
 	case catalog.Critical:
@@ -82,11 +85,15 @@ func (t Tally) Total() int { return t.Passing + t.Warning + t.Critical + t.Maint
 // String returns a text like "3 instances: 2 critical, 1 in maintenance".
 func (t Tally) String() string {
 	var parts []string
+	out := "in maintenance"
+	if t.Removed {
+		out = "deregistered or in maintenance"
+	}
 	for _, p := range []struct {
 		n    int
 		text string
 	}{
-		{t.Passing, "passing"}, {t.Warning, "in warning"}, {t.Critical, "critical"}, {t.Maintenance, "in maintenance"},
+		{t.Passing, "passing"}, {t.Warning, "in warning"}, {t.Critical, "critical"}, {t.Maintenance, out},
 	} {
 		if p.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.text))

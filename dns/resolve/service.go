@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/dns/balance"
 )
 
@@ -25,19 +25,19 @@ type candidate struct {
 // instanceFilter selects the instances of a service, and says how healthy they must be.
 type instanceFilter struct {
 	matches     func(*catalog.Entry) bool
-	byTag       bool    // matches depends on tags
-	mismatch    Verdict // verdict for instances that do not match
-	status      func(*catalog.Entry) catalog.Status
+	byTag       bool     // matches depends on tags
+	mismatch    Verdict  // verdict for instances that do not match
+	ignored     []string // IDs of checks that do not count
 	onlyPassing bool
 	rank        func(*catalog.Entry) int // takes precedence over the priority; may be nil
 }
 
-// tagFilter selects the instances that match a name's tag part; see [tagMatcher].
+// tagFilter selects the instances that match a name's tag part; see [health.TagMatcher].
 func (l *lookup) tagFilter(entries []catalog.Entry, tag string) instanceFilter {
-	carries := tagMatcher(entries, tag)
+	carries := health.TagMatcher(entries, tag)
 	return instanceFilter{
 		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag, byTag: tag != "",
-		status: (*catalog.Entry).Status, onlyPassing: l.cfg.OnlyPassing,
+		onlyPassing: l.cfg.OnlyPassing,
 	}
 }
 
@@ -96,7 +96,7 @@ func (l *lookup) serve(r request, live []candidate, ttl uint32, qtype uint16) (a
 
 // affectsOthers reports whether an instance can change the records of other instances.
 func affectsOthers(e catalog.Entry) bool {
-	return e.Instance.Guard != nil || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || e.Outdated() || e.HostDown()
+	return e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || !health.Of(e.Instance, e.Checks, nil).Independent()
 }
 
 // filterCandidates returns the candidates that match. The result may be the argument itself, so it must not be
@@ -122,51 +122,44 @@ func filterCandidates(live []candidate, has func(*candidate) bool) []candidate {
 
 func (c candidate) hasIP() bool { return c.at.v4.IsValid() || c.at.v6.IsValid() }
 
-// candidates returns the instances that match a filter and are healthy enough. It counts all that match in tally.
+// candidates returns the instances that match a filter and are in the answer. It counts all that match in tally.
 func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Tally) []candidate {
-	live := make([]candidate, 0, len(entries))
 	tally.OnlyPassing = w.onlyPassing
-	guards := l.guards(entries)
-	hostsDown := w.onlyHostsDown(entries)
+	braked := l.braked(entries)
+	var few [16]health.Instance // most services need no allocation
+	facts := slices.Grow(few[:0], len(entries))
 	for i := range entries {
 		e := &entries[i]
-		status := w.status(e)
-		seen := l.step.considerEntry(e, status, l.name)
-		if !w.matches(e) {
+		is := health.Of(e.Instance, w.counted(e.Checks), l.snap.Transition(e.Instance))
+		is.Unselected = !w.matches(e)
+		facts = append(facts, is)
+	}
+	service := health.Survey(health.Each(facts), braked, health.Settings{OnlyPassing: w.onlyPassing, ByTag: w.byTag})
+	l.stale = l.stale || service.Stale()
+	live := make([]candidate, 0, len(entries))
+	for i, is := range facts {
+		e, verdict := &entries[i], service.Decide(is)
+		seen := l.step.considerEntry(e, is, verdict, l.name)
+		if is.Unselected {
 			seen.setVerdict(w.mismatch)
 			continue
 		}
-		tally.add(status)
-		weight, ramp := e.Instance.Weights.Passing, catalog.RampSteps
-		kept := NotKept
-		if status == catalog.Critical {
-			if kept = guards.keeps(e.Instance); kept == NotKept && hostsDown && e.HostDown() {
-				kept = LastOfName
-			}
-		}
-		switch {
-		case kept != NotKept:
-			seen.setKept(kept)
-		case status == catalog.Warning && !w.onlyPassing:
-			weight = e.Instance.Weights.Warning
-		case status != catalog.Passing:
-			if status == catalog.Warning {
-				seen.setVerdict(NotPassing)
-			}
+		if tally.add(is); !verdict.In() {
 			continue
 		}
-		if kept == NotKept {
-			ramp = guards.rampOf(e.Instance)
+		c := candidate{Entry: e, weight: e.Instance.Weights.Passing, ramp: catalog.RampSteps, at: instanceAddresses(e, l.name), seen: seen}
+		if is.Status == catalog.Warning {
+			c.weight = e.Instance.Weights.Warning
 		}
-		weight = min(max(weight, 0), maxWeight)
-		c := candidate{Entry: e, weight: weight, ramp: ramp, at: instanceAddresses(e, l.name), seen: seen}
-		c.order = c.priority()
+		if !verdict.Kept() {
+			c.ramp = rampOf(l.snap.Transition(e.Instance))
+		}
+		c.weight, c.order = min(max(c.weight, 0), maxWeight), c.priority()
 		if w.rank != nil {
 			c.order += w.rank(e) << 16
 		}
 		live = append(live, c)
 	}
-	live = l.dropOutdated(live, w.byTag)
 	slowStart(live)
 	for _, c := range live {
 		c.seen.setWeight(c.weight, c.ramp)
@@ -174,55 +167,20 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 	return live
 }
 
-// onlyHostsDown reports whether gossip's opinion of their hosts would take the last instances that match out of an
-// answer.
-func (w instanceFilter) onlyHostsDown(entries []catalog.Entry) (some bool) {
-	for i := range entries {
-		if e := &entries[i]; w.matches(e) {
-			if s := w.status(e); s == catalog.Passing || s == catalog.Warning && !w.onlyPassing {
-				return false
-			}
-			some = some || e.HostDown()
-		}
+// counted returns the checks that the filter does not ignore.
+func (w instanceFilter) counted(checks []*catalog.Check) []*catalog.Check {
+	if len(w.ignored) == 0 {
+		return checks
 	}
-	return some
-}
-
-// dropOutdated drops two kinds of instances whose agents cannot reach a server. Those of agents that cannot announce
-// go while they are a minority. An answer by tag drops them always, and those of nodes that have lost a lock, because
-// the tag may name a role that has moved. If all instances are outdated, they stay and the answer is marked stale.
-func (l *lookup) dropOutdated(live []candidate, byTag bool) []candidate {
-	outdated, unheard := 0, 0
-	for _, c := range live {
-		if c.Outdated() {
-			outdated++
-			if c.Unheard() {
-				unheard++
-			}
-		}
-	}
-	if outdated == 0 {
-		return live
-	}
-	if outdated == len(live) {
-		l.stale = true
-		return live
-	}
-	minority := 2*unheard < len(live)
-	return slices.DeleteFunc(live, func(c candidate) bool {
-		drop := c.Unheard() && (minority || byTag) || c.LostLock() && byTag
-		if drop {
-			c.seen.setVerdict(NotReporting)
-		}
-		return drop
-	})
+	// Ignoring serfHealth ignores its failure. A node that does not report still yields.
+	return slices.DeleteFunc(slices.Clone(checks), func(c *catalog.Check) bool { return c.Status != catalog.Passing && slices.Contains(w.ignored, c.ID) })
 }
 
 // noInstance answers a service name that has no healthy instance with the tag.
 func (l *lookup) noInstance(entries []catalog.Entry, r request, tally Tally) Answer {
 	if r.tag != "" {
 		for _, c := range l.untraced().candidates(entries, l.tagFilter(nil, ""), new(Tally)) {
-			for tag := range selectors(c.Instance) {
+			for tag := range health.Selectors(c.Instance) {
 				if strings.HasSuffix(catalog.Fold(tag), "."+catalog.Fold(r.tag)) {
 					return l.nodata(Reason{Kind: EmptyNonTerminal}) // a.b.NAME.service exists below b.NAME.service
 				}
@@ -312,62 +270,10 @@ func (l *lookup) limit(n, ofType int) int {
 	return n
 }
 
-// tagMatcher returns the filter for a name's tag part. If any instance, healthy or not, has the whole part as one tag,
-// that tag is required. Otherwise each label is a required tag. An empty part matches all instances.
-func tagMatcher(entries []catalog.Entry, tag string) func(*catalog.Instance) bool {
-	if tag == "" {
-		return func(*catalog.Instance) bool { return true }
-	}
-	whole := func(i *catalog.Instance) bool { return hasSelector(i, tag) }
-	if strings.IndexByte(tag, '.') < 0 ||
-		slices.ContainsFunc(entries, func(e catalog.Entry) bool { return whole(e.Instance) }) {
-		return whole
-	}
-	all := strings.Split(tag, ".")
-	return func(i *catalog.Instance) bool {
-		return !slices.ContainsFunc(all, func(t string) bool { return !i.HasTag(t) })
-	}
-}
-
-// portKeyword selects a named port in the position of a tag: PORT.port.SERVICE.service.
-const portKeyword = ".port"
-
-// selectors yields what can select an instance left of its service's name: its tags, and its named ports as NAME.port.
-func selectors(i *catalog.Instance) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for _, tag := range i.Tags {
-			if !yield(tag) {
-				return
-			}
-		}
-		for _, p := range i.Ports {
-			if !yield(p.Name + portKeyword) {
-				return
-			}
-		}
-	}
-}
-
-func hasSelector(i *catalog.Instance, selector string) bool {
-	return i.HasTag(selector) || portOf(i, selector) != 0
-}
-
-// portOf returns the port that a selector names, or 0.
-func portOf(i *catalog.Instance, selector string) int {
-	if len(i.Ports) == 0 {
-		return 0
-	}
-	name, ok := strings.CutSuffix(catalog.Fold(selector), portKeyword)
-	if !ok {
-		return 0
-	}
-	return i.NamedPort(name)
-}
-
 // useNamedPort replaces the candidates' ports by the one that a selector names.
 func useNamedPort(live []candidate, selector string) {
 	for n := range live {
-		port := portOf(live[n].Instance, selector)
+		port := health.PortOf(live[n].Instance, selector)
 		if port == 0 || port == live[n].Instance.Port {
 			continue
 		}

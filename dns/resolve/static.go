@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
 )
@@ -375,7 +376,7 @@ func (n RecordNames) OfService(def *catalog.ServiceDefinition) []int {
 	i := &catalog.Instance{Tags: def.Tags}
 	entries := []catalog.Entry{{Instance: i}}
 	return n.where(func(r recordName) bool {
-		return r.form == formService && catalog.EqualFold(r.service, def.Name) && tagMatcher(entries, r.tag)(i)
+		return r.form == formService && catalog.EqualFold(r.service, def.Name) && health.TagMatcher(entries, r.tag)(i)
 	})
 }
 

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -8,64 +9,46 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
-// Verdict says whether an instance or node is in the answer, and if not, why.
-type Verdict int
+// Verdict says whether the answer has a record for an instance or node, and if not, why. Beside the values below, it is
+// the [health.Verdict] of an instance that is out. The API shows the values, so they are fixed.
+type Verdict string
 
 // The verdicts.
 const (
-	Unused        Verdict = iota // healthy, but has no records of the query type
-	Answered                     // in the answer
-	IsCritical                   // one of its checks or its node's checks is critical
-	InMaintenance                // it or its node is in maintenance
-	NotPassing                   // in warning, and only_passing is set
-	LacksTag                     // does not have the tag
-	OtherFamily                  // has addresses only of the other family
-	NoAddress                    // has no address that is valid in DNS
-	Superseded                   // has a host name while others have addresses; a CNAME must stand alone
-	NotLocal                     // too far away, and enough instances are near
-	NotReporting                 // its agent cannot reach a server; see dropOutdated
-	Unwanted                     // lacks the tags or meta that a prepared query requires
-	NotDrawn                     // left out by a limit; the selection differs between answers
+	Unused      Verdict = "no-such-type"
+	Answered    Verdict = "answered"
+	LacksTag    Verdict = "lacks-tag"
+	OtherFamily Verdict = "other-family"
+	NoAddress   Verdict = "no-address"
+	Superseded  Verdict = "superseded"
+	NotLocal    Verdict = "not-local"
+	Unwanted    Verdict = "not-wanted"
+	NotDrawn    Verdict = "not-drawn"
 )
 
-// verdicts holds the code and the description of each Verdict.
-var verdicts = map[Verdict]struct{ code, text string }{
-	Unused:        {"no-such-type", "has no records of this type"},
-	Answered:      {"answered", "in the answer"},
-	IsCritical:    {"critical", "critical"},
-	InMaintenance: {"maintenance", "in maintenance"},
-	NotPassing:    {"not-passing", "in warning, and only_passing is set"},
-	LacksTag:      {"lacks-tag", "does not have the tag"},
-	OtherFamily:   {"other-family", "has only addresses of the other family"},
-	NoAddress:     {"no-address", "has no address that is valid in DNS"},
-	Superseded:    {"superseded", "has a host name, and a CNAME cannot stand beside addresses"},
-	NotLocal:      {"not-local", "outside the agent's zone or region, which has enough instances"},
-	NotReporting:  {"not-reporting", "its agent cannot reach a server, so its status or its role may be outdated, and there are other instances"},
-	Unwanted:      {"not-wanted", "does not have the tags and meta that the query requires"},
-	NotDrawn:      {"not-drawn", "left out by a limit, by chance and weight"},
+var verdictTexts = map[Verdict]string{
+	Unused:      "has no records of this type",
+	Answered:    "in the answer",
+	LacksTag:    "does not have the tag",
+	OtherFamily: "has only addresses of the other family",
+	NoAddress:   "has no address that is valid in DNS",
+	Superseded:  "has a host name, and a CNAME cannot stand beside addresses",
+	NotLocal:    "outside the agent's zone or region, which has enough instances",
+	Unwanted:    "does not have the tags and meta that the query requires",
+	NotDrawn:    "left out by a limit, by chance and weight",
 }
 
 // Code returns a stable identifier of lower-case letters and dashes.
-func (v Verdict) Code() string { return verdicts[v].code }
+func (v Verdict) Code() string { return string(v) }
 
 // String returns a description for people.
-func (v Verdict) String() string { return verdicts[v].text }
+func (v Verdict) String() string { return cmp.Or(verdictTexts[v], health.Verdict(v).Describe()) }
 
 // In reports whether the answer has a record for the instance or node.
 func (v Verdict) In() bool { return v == Answered }
-
-// byHealth returns the verdict that follows from a status alone.
-func byHealth(s catalog.Status) Verdict {
-	switch s {
-	case catalog.Critical:
-		return IsCritical
-	case catalog.Maintenance:
-		return InMaintenance
-	}
-	return Unused
-}
 
 // Considered is an instance or node that a lookup examined, with the verdict. The rows belong to the catalog and must
 // not be modified.
@@ -76,10 +59,10 @@ type Considered struct {
 	Status   catalog.Status    // the worst of them
 	// Addresses are its IPv4 and IPv6 addresses, or else its host name.
 	Addresses []string
-	Weight    int  // effective weight for its status
-	Weighed   bool // Weight is set
-	Ramp      int  // percentage of its weight during slow start; otherwise 0
-	Kept      KeepReason
+	Weight    int            // effective weight for its status
+	Weighed   bool           // Weight is set
+	Ramp      int            // percentage of its weight during slow start; otherwise 0
+	Health    health.Verdict // empty for a node
 	// RTT is the estimated round trip time from this agent's node. It is nil if it is unknown or was not used.
 	RTT     *time.Duration
 	Verdict Verdict
@@ -100,13 +83,6 @@ func (c *Considered) setWeight(w, ramp int) {
 	c.Weight, c.Weighed = w, true
 	if ramp < catalog.RampSteps {
 		c.Ramp = 100 * ramp / catalog.RampSteps
-	}
-}
-
-// setKept records that a guard keeps a critical instance, which then counts as healthy.
-func (c *Considered) setKept(k KeepReason) {
-	if c != nil {
-		c.Kept, c.Verdict = k, Unused
 	}
 }
 

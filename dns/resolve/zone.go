@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/dns/dnssec"
 	"muster/dns/internal/wire"
@@ -169,12 +170,14 @@ func (l *lookup) servers(tally *Tally) []candidate {
 	entries := l.snap.Servers()
 	for i := range entries {
 		e := &entries[i]
-		status := e.Status()
-		tally.add(status)
-		at, seen := instanceAddresses(e, l.name), l.step.considerEntry(e, status, l.name)
-		if status != catalog.Critical && status != catalog.Maintenance && len(at.all()) > 0 {
+		is := health.Of(e.Instance, e.Checks, nil)
+		verdict := health.Alone(is, health.Settings{})
+		tally.add(is)
+		switch at, seen := instanceAddresses(e, l.name), l.step.considerEntry(e, is, verdict, l.name); {
+		case !verdict.In():
+		case len(at.all()) > 0:
 			out = append(out, candidate{Entry: e, at: at, seen: seen})
-		} else if len(at.all()) == 0 && byHealth(status) == Unused {
+		default:
 			seen.setVerdict(NoAddress)
 		}
 	}

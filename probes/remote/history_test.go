@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -24,7 +25,7 @@ func TestHistory(t *testing.T) {
 		}
 		report := func(s catalog.Status, output string) {
 			b.advance(time.Minute)
-			if err := o.Report(b.probers["a1"].watched()[0], s, output, time.Now()); err != nil {
+			if err := o.Report(b.probers["a1"].watched()[0], health.Result{Status: s, Output: output, Seen: time.Now()}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
@@ -26,7 +27,7 @@ type Prober interface {
 	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
 }
 
-// Config configures an Observer. Permit, UpdateInterval and Journal are optional.
+// Config configures an Observer. Permit, UpdateInterval, DiscardOutput and Journal are optional.
 type Config struct {
 	Node     string // name of this agent's node
 	Prober   Prober
@@ -37,6 +38,8 @@ type Config struct {
 	// UpdateInterval is how often output changes are sent while the status stays the same. With 0 they are sent at
 	// once.
 	UpdateInterval time.Duration
+	// DiscardOutput reports whether results lose their output.
+	DiscardOutput func() bool
 	// Journal keeps the history of targets across agent restarts. It may be nil.
 	Journal *restartstate.Journal
 	Logger  *slog.Logger
@@ -99,8 +102,11 @@ func New(cfg Config) *Observer {
 }
 
 // Report receives a result from the prober. It always returns nil.
-func (o *Observer) Report(id string, status catalog.Status, output string, seen time.Time) error {
-	o.record(id, result{status, output}, seen)
+func (o *Observer) Report(id string, res health.Result) error {
+	if o.cfg.DiscardOutput != nil && o.cfg.DiscardOutput() {
+		res.Output = ""
+	}
+	o.record(id, result{res.Status, res.Output}, res.Seen)
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
 	"muster/metrics"
@@ -134,7 +135,7 @@ func (b *testCluster) observersOf(node string) (names []string) {
 func (b *testCluster) report(name, node string, s catalog.Status) {
 	for _, id := range b.probers[name].watched() {
 		if strings.HasPrefix(id, node+"/") {
-			b.by[name].Report(id, s, name+" says so", time.Now())
+			b.by[name].Report(id, health.Result{Status: s, Output: name + " says so", Seen: time.Now()})
 		}
 	}
 }

@@ -90,6 +90,8 @@ func ReadCheck(r *Reader, c *catalog.Check) {
 			c.Name = r.Text()
 		case "Status":
 			c.Status = catalog.Status(r.Text())
+		case "Condition":
+			c.Condition = catalog.Condition(r.Text())
 		case "Notes":
 			c.Notes = r.Text()
 		case "Output":
@@ -187,6 +189,7 @@ func WriteCheck(w *Writer, c *catalog.Check) {
 	w.Text("ID", c.ID)
 	w.Text("Name", c.Name)
 	w.Text("Status", string(c.Status))
+	w.OptionalText("Condition", string(c.Condition))
 	w.OptionalText("Notes", c.Notes)
 	w.OptionalText("Output", c.Output)
 	w.OptionalText("ServiceID", c.ServiceID)

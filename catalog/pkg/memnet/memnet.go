@@ -52,13 +52,14 @@ func (n *Network) SetFaults(f Faults) {
 
 // Host is a machine with one address and loopback.
 type Host struct {
-	net       *Network
-	addr      netip.Addr
-	off       bool
-	lastPort  uint16
-	processes []*Process
-	listeners map[netip.AddrPort]*listener
-	udp       map[netip.AddrPort]*udpConn
+	net          *Network
+	addr         netip.Addr
+	off          bool
+	lastPort     uint16
+	lastListener uint64
+	processes    []*Process
+	listeners    map[netip.AddrPort]*listener
+	udp          map[netip.AddrPort]*udpConn
 }
 
 // AddHost adds a host that is powered on.

@@ -98,6 +98,7 @@ func (p *Process) dialTCP(ctx context.Context, to netip.AddrPort) (*tcpConn, err
 
 type listener struct {
 	endpoint
+	id      uint64
 	backlog []*tcpConn
 }
 
@@ -112,9 +113,25 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	if at, err = p.bind(at, func(at netip.AddrPort) bool { return p.host.listeners[at] != nil }); err != nil {
 		return nil, opError("listen", network, at, err)
 	}
-	l := &listener{endpoint: p.endpoint("tcp", at, at)}
+	p.host.lastListener++
+	l := &listener{endpoint: p.endpoint("tcp", at, at), id: p.host.lastListener}
 	p.host.listeners[at], p.sockets[l] = l, struct{}{}
 	return l, nil
+}
+
+// InterfaceAddrs implements sockets.ListenerTable.
+func (p *Process) InterfaceAddrs() ([]net.Addr, error) {
+	return []net.Addr{&net.IPNet{IP: p.host.addr.AsSlice()}}, nil
+}
+
+// ListenerAt implements sockets.ListenerTable.
+func (p *Process) ListenerAt(at netip.AddrPort) uint64 {
+	p.host.net.mu.Lock()
+	defer p.host.net.mu.Unlock()
+	if l := p.host.listeners[at]; l != nil {
+		return l.id
+	}
+	return 0
 }
 
 func (l *listener) Addr() net.Addr { return l.LocalAddr() }

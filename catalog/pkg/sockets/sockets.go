@@ -32,6 +32,14 @@ type SilenceLimiter interface {
 	LimitSilence(limit time.Duration) error
 }
 
+// ListenerTable is a network that shows its host's listening sockets, as the kernel does for [System].
+type ListenerTable interface {
+	// InterfaceAddrs is net.InterfaceAddrs.
+	InterfaceAddrs() ([]net.Addr, error)
+	// ListenerAt identifies the socket that accepts connections to an address of the host. 0 means none.
+	ListenerAt(netip.AddrPort) uint64
+}
+
 // OrSystem returns n, or the host's network if n is nil.
 func OrSystem(n Network) Network {
 	if n == nil {

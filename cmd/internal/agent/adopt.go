@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/atomicfile"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
@@ -68,7 +69,7 @@ func (a *Agent) resumeHeartbeats(heartbeats []consuldata.Heartbeat) error {
 	now, defs := time.Now(), a.store.Definitions()
 	for _, h := range heartbeats {
 		if h.Valid(now) && slices.ContainsFunc(defs, func(d catalog.CheckDefinition) bool { return d.ID == h.CheckID && d.Kind() == catalog.KindTTL }) {
-			if err := a.registrar.report(h.CheckID, h.Status, h.Output, now); err != nil {
+			if err := a.registrar.Report(h.CheckID, health.Result{Status: h.Status, Output: h.Output, Seen: now}); err != nil {
 				return fmt.Errorf("check %q: %w", h.CheckID, err)
 			}
 		}

@@ -108,12 +108,11 @@ type Agent struct {
 	journal        *restartstate.Journal // saves the state of checks for the next start
 	store          *local.Store
 	adopted        bool // this start has taken over a Consul agent's registrations
-	registrar      *registrar
+	registrar      *local.Registrar
 	syncer         *local.Syncer
 	sync           pausable // runs the syncer
 	syncState      cluster.SyncState
 	runner         *probes.Runner
-	failures       *failureTimer
 	observer       *remote.Observer
 	containers     *containerSync // nil: containers are not watched
 	sourceRegistry source.Registry

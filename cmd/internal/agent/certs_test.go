@@ -16,6 +16,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/health"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -259,7 +260,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	forgotten.setup.files = nil
 	forgotten = c.restartInPlace(forgotten)
 	testwait.NoError(t, "the leader knows", func() error {
-		if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); h.Output != catalog.NoServerOutput {
+		if h := server.node.State.Snapshot().Check("c1", catalog.SerfHealth); health.Reports(health.NodeCondition(h)) {
 			return fmt.Errorf("%s: %s", h.Status, h.Output)
 		}
 		return nil

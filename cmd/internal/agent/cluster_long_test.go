@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
 	"muster/consensus"
@@ -175,7 +175,7 @@ func TestLongExpiredCertificate(t *testing.T) {
 		client.resolves("after the expiry", "web.service.consul", "192.0.2.1")
 	}
 	lockedOut()
-	testwait.Equal(t, "the catalog reports it", catalog.NoServerOutput, func() string { return server.node.State.Snapshot().Check("c1", catalog.SerfHealth).Output })
+	testwait.Equal(t, "the catalog reports it", false, func() bool { return health.Reports(server.node.State.Snapshot().NodeCondition("c1")) })
 
 	if err := client.Close(); err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func TestLongExpiredLeaderCertificate(t *testing.T) {
 		return nil
 	})
 	old.shows("/v1/health/ready", 503, "expired")
-	testwait.Equal(t, "another leader marks its node", catalog.NoServerOutput, func() string { return c.by["c1"].node.State.Snapshot().Check("s1", catalog.SerfHealth).Output })
+	testwait.Equal(t, "another leader marks its node", false, func() bool { return health.Reports(c.by["c1"].node.State.Snapshot().NodeCondition("s1")) })
 	c.by["c1"].mustPut("/v1/kv/a", "1")
 
 	ca.issue("s1", certs.RoleServer)

@@ -29,7 +29,7 @@ const engineWait = 3 * time.Second
 type containerSync struct {
 	node      *cluster.Node
 	store     *local.Store
-	registrar *registrar
+	registrar *local.Registrar
 	log       *slog.Logger
 	source    *source.Source
 	rules     docker.Rules
@@ -123,11 +123,7 @@ func (c *containerSync) register() {
 	for i, s := range c.services {
 		defs[i] = s.ServiceDefinition
 		if h := s.Health; h != nil {
-			v := local.CheckResult(*h)
-			if c.node.Config().DiscardCheckOutput {
-				v.Output = ""
-			}
-			verdicts = append(verdicts, v)
+			verdicts = append(verdicts, local.CheckResult(*h))
 		}
 	}
 	refused, err := c.store.LoadCopies(defs, verdicts)
@@ -147,7 +143,7 @@ func (c *containerSync) register() {
 		}
 	}
 	c.problems = now
-	c.registrar.syncProbes()
+	c.registrar.SyncProbes()
 	c.source.SetServices(len(defs) - len(refused))
 	if c.current && c.source.MarkCurrent(len(defs)-len(refused)) {
 		c.log.Info("watching containers", "services", len(defs)-len(refused))

@@ -25,7 +25,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	undrain := func() {}
 	if a.config().DrainOnLeave {
 		began := time.Now()
-		since, err := a.registrar.drainNode(ctx)
+		since, err := a.registrar.DrainNode(ctx)
 		if err != nil {
 			return fmt.Errorf("drain: %w", err)
 		}
@@ -52,7 +52,7 @@ func (a *Agent) LeaveTime() time.Duration {
 	if !a.config().DrainOnLeave {
 		return 0
 	}
-	return a.registrar.drainTime("")
+	return a.registrar.DrainTime("")
 }
 
 func (a *Agent) leaveCluster(ctx context.Context) error {

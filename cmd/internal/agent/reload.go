@@ -75,7 +75,7 @@ func (a *Agent) Reload() (string, error) {
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.SetLevel(next.LogLevel)
 	a.containers.refresh() // a service ID may have become free
-	a.registrar.syncProbes()
+	a.registrar.SyncProbes()
 	a.watches.Set(next.Watches)
 	for _, w := range next.Warnings {
 		if !slices.Contains(old.Warnings, w) {

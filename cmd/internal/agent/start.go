@@ -50,7 +50,6 @@ func (a *Agent) Start() error {
 	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
-	a.background("failure timer", a.failures.run)
 	if a.dns != nil && a.enforcer != nil {
 		a.background("dns access", func(ctx context.Context) { a.dnsSource.logAccess(ctx, a.current) })
 	}
@@ -62,7 +61,7 @@ func (a *Agent) Start() error {
 	})
 	a.background("catalog watch", a.watchCurrent)
 	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
-	a.registrar.syncProbes()
+	a.registrar.SyncProbes()
 	if a.adopted { // the services have been running, and Consul saves no probe results
 		a.runner.PassAtFirstSuccess()
 	}
@@ -73,14 +72,14 @@ func (a *Agent) Start() error {
 			return
 		}
 		if a.journal.First() {
-			a.registrar.adoptStatuses(ctx, a.current)
+			a.registrar.AdoptStatuses(ctx, a.current)
 		}
 		var work sync.WaitGroup
 		defer work.Wait()
 		work.Go(func() { keeper.Run(ctx) })
 		a.sync.run(ctx, a.syncer.Run)
 	})
-	a.background("probe watch", a.registrar.followStore)
+	a.background("probe watch", a.registrar.Run)
 	a.background("observer", a.observer.Run)
 	a.closers.add("probes", func() error { a.runner.Close(); return nil })
 	if a.dns != nil {

@@ -3,12 +3,11 @@ package agent
 import (
 	"fmt"
 	"runtime"
-	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/archive"
 	"muster/catalog/client"
+	"muster/catalog/health"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
@@ -104,6 +103,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		ScriptsFromConfig: cfg.EnableScriptChecks || cfg.EnableLocalScriptChecks,
 		ScriptsFromHTTP:   cfg.EnableScriptChecks,
 		UpdateInterval:    cfg.CheckUpdateInterval,
+		DiscardOutput:     a.discardsOutput,
 		Copies:            len(cfg.Containers.Sockets()) > 0,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
@@ -124,19 +124,21 @@ func (a *Agent) build(cfg *config.Config) error {
 	})
 
 	// Probes report to the store through the registrar.
-	a.failures = newFailureTimer(cfg.NodeName, a.node.State.Snapshot, a.metrics.Checks.Answered)
-	a.registrar = &registrar{node: a.node, store: a.store, failures: a.failures, done: a.done, log: a.logs.Logger}
-	a.runner = probes.New(probes.Config{
-		Report:   a.registrar.report,
-		Snapshot: a.node.State.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
-		WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
-		Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
-	})
-
 	if err := a.buildObserver(cfg); err != nil {
 		return err
 	}
-	a.registrar.runner, a.registrar.observer = a.runner, a.observer
+	a.registrar = local.NewRegistrar(local.RegistrarConfig{
+		Store: a.store, Agent: a.node, Observer: a.observer, Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
+		NewProber: func(report func(string, health.Result) error) local.Prober {
+			a.runner = probes.New(probes.Config{
+				Report:   report,
+				Snapshot: a.node.State.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
+				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
+				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
+			})
+			return a.runner
+		},
+	})
 
 	// The listeners: DNS, then HTTP.
 	if err := a.buildSnapshots(cfg); err != nil {
@@ -170,12 +172,7 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	a.closers.add("observer's journal", seen.Close)
 	policy := remote.Policy{Networks: cfg.ExternalProbes.AllowNetworks}
 	prober := probes.New(probes.Config{
-		Report: func(id string, s catalog.Status, output string, seen time.Time) error {
-			if a.config().DiscardCheckOutput {
-				output = ""
-			}
-			return a.observer.Report(id, s, output, seen)
-		},
+		Report:             func(id string, res health.Result) error { return a.observer.Report(id, res) },
 		ReportInconclusive: func(id, reason string) { a.observer.ReportInconclusive(id, reason) },
 		Allow:              policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
 		Current: a.current, Journal: seen, Network: a.opts.Network,
@@ -184,11 +181,13 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	a.closers.add("external probes", func() error { prober.Close(); return nil })
 	a.observer = remote.New(remote.Config{
 		Node: cfg.NodeName, Prober: prober, Applier: agentApplier{a.node, a.enforcer}, Permit: a.enforcer.PredictRefusal, Snapshot: a.node.State.Snapshot,
-		UpdateInterval: cfg.CheckUpdateInterval, Journal: seen,
+		UpdateInterval: cfg.CheckUpdateInterval, DiscardOutput: a.discardsOutput, Journal: seen,
 		Logger: a.logs.With("component", "observer"), Metrics: a.metrics.Observers,
 	})
 	return nil
 }
+
+func (a *Agent) discardsOutput() bool { return a.config().DiscardCheckOutput }
 
 // maxExternalProbes limits the concurrent probes for other nodes.
 const maxExternalProbes = 128

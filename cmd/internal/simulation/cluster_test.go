@@ -120,6 +120,7 @@ var actions = map[string]func(*cluster, step) bool{
 	"register":    (*cluster).register,    // At, Instance and its fields; also edits
 	"deregister":  (*cluster).deregister,  // At, Instance
 	"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
+	"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
 	"maintenance": (*cluster).maintenance, // At, optionally Instance; Off ends it
 	"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
 	"lock":        (*cluster).lock,        // At

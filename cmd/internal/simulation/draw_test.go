@@ -35,6 +35,10 @@ var draws = []struct {
 		d.add(step{Do: "backend", At: at, Value: "critical"})
 		d.add(step{Do: "backend", At: at, Value: "passing"})
 	}},
+	{2, func(d *drawer) {
+		s := step{Do: "register", At: d.host(), Instance: one(d, services...) + one(d, "-file-slow", "-agent-slow"), fields: fields{Address: d.address()}}
+		d.add(s, step{Do: "restart", At: s.At, Instance: s.Instance, Time: duration(one(d, 300*time.Millisecond, time.Second, 4*time.Second))})
+	}},
 	{3, func(d *drawer) { d.onInstance(step{Do: "maintenance", Off: d.chance(2)}) }},
 	{1, func(d *drawer) { d.add(step{Do: "maintenance", At: d.host(), Off: d.chance(2)}) }},
 	{4, func(d *drawer) {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/api"
 	"muster/cmd/internal/simulation/model"
 )
 
@@ -328,6 +329,49 @@ func (c *cluster) backend(s step) bool {
 		}
 	}
 	return changed
+}
+
+// restart closes the port of an instance with a slow check for a while, between two regular probes. A session that uses
+// the check survives a short gap, and not a long one.
+func (c *cluster) restart(s step) bool {
+	h := c.homeAgent(s.At)
+	if h == nil || !c.mustSucceed(h) {
+		return false
+	}
+	r, exists := h.instances()[s.Instance]
+	if !exists || r.check != "slow" || r.Revocable || h.backends[r.ID].status == model.Critical {
+		return false
+	}
+	check := "service:" + r.ID
+	for began := time.Now(); !c.justPassed(h, check); c.observe(500 * time.Millisecond) {
+		if time.Since(began) > 3*r.Interval {
+			broken("checks run", "%s on %s does not pass", check, h.Name)
+		}
+	}
+	c.observe(model.ChangeTime)
+	created := h.call("PUT", "/v1/session/create", jsonOf(object{"NodeChecks": []string{}, "ServiceChecks": []object{{"ID": check}}}))
+	c.accepted(h, created, false)
+	session, err := decode[struct{ ID string }](created)
+	must(err)
+	c.backend(step{At: s.At, Instance: r.ID, Value: "critical"})
+	c.observe(time.Duration(s.Time))
+	c.backend(step{At: s.At, Instance: r.ID, Value: "passing"})
+	c.observe(time.Second)
+	info := h.call("GET", "/v1/session/info/"+session.ID, "")
+	if kept, short := strings.Contains(info.body, session.ID), time.Duration(s.Time) < 2*time.Second; kept != short {
+		broken("only a failure that lasts ends a session", "%s on %s was down for %v, and its session is %v", r.ID, h.Name, time.Duration(s.Time), info)
+	}
+	c.accepted(h, h.call("PUT", "/v1/session/destroy/"+session.ID, ""), false)
+	return true
+}
+
+// justPassed reports whether a slow check passes, and its next probe is far away.
+func (c *cluster) justPassed(h *host, check string) bool {
+	all, err := decode[[]api.CheckStanding](h.call("GET", "/v1/agent/checks/standing", ""))
+	must(err)
+	return slices.ContainsFunc(all, func(s api.CheckStanding) bool {
+		return s.CheckID == check && s.Status == "passing" && s.Next != nil && time.Until(*s.Next) > 7*time.Second
+	})
 }
 
 // registered tells the model what a running agent holds. Programs with TTL checks report their status.

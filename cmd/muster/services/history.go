@@ -137,6 +137,9 @@ func clock(t, now time.Time) string {
 	return t.Format(time.DateTime)
 }
 
+// judgedByServers is there because an agent with other settings may have answered differently.
+const judgedByServers = "The history judges by the servers' settings, not by an agent's own"
+
 // lateAfter is how far behind a server may be before the output says so.
 const lateAfter = 3 * time.Second
 
@@ -151,6 +154,11 @@ func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now t
 		rows = append(rows, []string{clock(e.Time, now), terminal.Printable(subjectOf(e)), action, terminal.Printable(withAuthor(detail, e.By))})
 	}
 	console.Table(w, rows)
+	if slices.ContainsFunc(h.Events, func(e api.HistoryEvent) bool {
+		return e.Action == api.ActionLeftDNS || e.Action == api.ActionEnteredDNS
+	}) {
+		fmt.Fprintln(w, judgedByServers+".")
+	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
 		fmt.Fprintf(w, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)
 	}
@@ -229,75 +237,4 @@ func withAuthor(detail string, by *api.HistoryAuthor) string {
 		who = append(who, "through "+by.Via[0])
 	}
 	return strings.Trim(detail+", "+strings.Join(who, " "), ", ")
-}
-
-// whyAt explains a service's name at a moment in the past. The present explanation says what the name stands for.
-func (s *commandSet) whyAt(c *cli.Context, agent *client.Client, e *api.Explanation, at time.Time) error {
-	i := slices.IndexFunc(e.Names, func(n api.ExplainedName) bool { return n.Service != "" && n.Query == "" })
-	if i < 0 {
-		return fmt.Errorf("-at explains the names of services, and %s is none. For a node, run: %s history -node NAME", e.Name, s.Name)
-	}
-	name := &e.Names[i]
-	past, err := agent.ServiceAt(c.Context, name.Service, at, client.Query{Datacenter: name.Datacenter})
-	if err != nil {
-		return explainMissingHistory(err)
-	}
-	why := make([]string, len(past.Instances)) // empty: the instance was in DNS
-	registered, healthy, answered := 0, 0, false
-	for i, p := range past.Instances {
-		switch {
-		case p.Status == api.StatusDeregistered:
-			why[i] = withAuthor(p.Status, p.By)
-			continue
-		case name.Tag != "" && p.Registration != nil && !slices.ContainsFunc(p.Registration.Tags, func(tag string) bool { return catalog.EqualFold(tag, name.Tag) }):
-			why[i] = fmt.Sprintf("lacks the tag %q", name.Tag)
-		case catalog.Status(p.Status).Healthy():
-			healthy++
-		case !p.Kept:
-			why[i] = withAuthor(p.Why, p.By)
-		}
-		registered, answered = registered+1, answered || why[i] == ""
-	}
-	err = s.Show(c, past, func(w io.Writer) {
-		now, doubts := time.Now(), past.Doubts
-		if agent.ResultsHidden() {
-			doubts = append(doubts, "ACLs hide some instances or authors from this token")
-		}
-		fmt.Fprintf(w, "%s at %s: %d of %s healthy\n", e.Name, clock(at, now), healthy, terminal.Count(registered, "instance"))
-		for _, doubt := range doubts {
-			fmt.Fprintf(w, "This is not certain: %s.\n", doubt)
-		}
-		printPast(w, past, why, now)
-	})
-	if err == nil && !answered {
-		return console.ErrReported
-	}
-	return err
-}
-
-func printPast(w io.Writer, past *api.PastService, why []string, now time.Time) {
-	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Status", "Last change", "Tags", "Why"}}
-	for i, p := range past.Instances {
-		at := cmp.Or(p.Registration, &api.HistoryRegistration{})
-		row := []string{"in", p.ID, p.Node, at.Address, "", p.Status, "", terminal.Printable(strings.Join(at.Tags, ",")), terminal.Printable(cmp.Or(why[i], p.Why))}
-		if p.Status == api.StatusUnknown {
-			row[0] = "?"
-		} else if why[i] != "" {
-			row[0] = "out"
-		}
-		if at.Port > 0 {
-			row[4] = strconv.Itoa(at.Port)
-		}
-		if !p.Since.IsZero() {
-			row[6] = clock(p.Since, now)
-		}
-		rows = append(rows, row)
-	}
-	if len(rows) > 1 {
-		fmt.Fprintln(w)
-		console.Table(w, dropEmptyColumns(rows))
-	}
-	if past.Braked {
-		fmt.Fprintln(w, "\nA brake kept the instances in DNS that failed together.")
-	}
 }

@@ -37,7 +37,8 @@ func (s *commandSet) why(c *cli.Context) error {
 	if err := console.CheckArgs(c, 1, 2, "NAME", "TYPE"); err != nil {
 		return err
 	}
-	at, err := timeFlag(c, "at", time.Now())
+	now := time.Now()
+	at, err := timeFlag(c, "at", now)
 	if err != nil {
 		return err
 	}
@@ -50,7 +51,8 @@ func (s *commandSet) why(c *cli.Context) error {
 		return err
 	}
 	if c.IsSet("at") {
-		return s.whyAt(c, agent, e, at)
+		start, _ := parseTime(c.String("at"), now, false) // timeFlag has accepted it
+		return s.whyAt(c, agent, e, at, at.Sub(start))
 	}
 	if err := s.Show(c, e, func(w io.Writer) { printExplanation(w, e, c.Bool("verbose")) }); err != nil {
 		return err

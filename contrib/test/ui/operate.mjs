@@ -50,6 +50,18 @@ export const steps = {
     await agent.put("/v1/catalog/deregister", { Node: "host7" });
   },
 
+  async "an instance that a guard keeps is marked as in DNS"({ view, agent }) {
+    const register = (id, status) => agent.put("/v1/catalog/register", { Node: "kept", Address: "192.0.2.8",
+      Service: { ID: id, Service: "kept", Port: 80, Guard: { WhenAllCritical: "all" } }, Check: { Name: id, ServiceID: id, Status: status } });
+    await register("kept-1", "critical");
+    await visit(view, agent.base, "#/services/kept");
+    const note = view.locator(".pane").getByText("in DNS: all are critical");
+    await note.waitFor();
+    await register("kept-2", "passing");
+    await note.waitFor({ state: "detached" });
+    await agent.put("/v1/catalog/deregister", { Node: "kept" });
+  },
+
   async "a service that is deregistered while it is shown"({ view, agent }) {
     await visit(view, agent.base, "#/services/queue");
     await view.locator(".pane h2", { hasText: "queue-1" }).waitFor();

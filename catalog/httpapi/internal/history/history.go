@@ -14,7 +14,7 @@ import (
 // Timeline answers for the past. See timeline.Timeline.
 type Timeline interface {
 	Events(timeline.Query, *timeline.Reader) (*api.History, error)
-	At(service string, when time.Time, reader *timeline.Reader) (*api.PastService, error)
+	At(m timeline.Moment, reader *timeline.Reader) (*api.PastService, error)
 }
 
 type handlers struct {
@@ -78,10 +78,16 @@ func (h handlers) serviceAt(r *endpoint.Request) (endpoint.Response, error) {
 	if at.IsZero() {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "at: is missing; write it as 10m or 2026-01-02T03:12:30Z")
 	}
+	m := timeline.Moment{Service: name, Tag: r.Query.Get("tag"), At: at}
+	if r.Has("span") {
+		if m.Span, err = time.ParseDuration(r.Query.Get("span")); err != nil {
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "span: %.40q is no duration; write it as 1s or 250ms", r.Query.Get("span"))
+		}
+	}
 	if err := r.Authorize(acl.Service, acl.Read, name); err != nil {
 		return endpoint.Response{}, err
 	}
-	return read(h, r, func(reader *timeline.Reader) (*api.PastService, error) { return h.timeline.At(name, at, reader) })
+	return read(h, r, func(reader *timeline.Reader) (*api.PastService, error) { return h.timeline.At(m, reader) })
 }
 
 // read runs a query with the caller's rights.

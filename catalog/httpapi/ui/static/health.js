@@ -19,22 +19,29 @@ export function worse(a, b) {
   return ranks.indexOf(statusOf(b)) > ranks.indexOf(statusOf(a)) ? b : a;
 }
 
-// answersOf returns the number of instances in DNS answers: those that pass or warn.
-export function answersOf(counts) { return counts.passing + counts.warning; }
+// healthyOf returns the number of instances that pass or warn. Only the agent decides which are in DNS; see dnsNote.
+export function healthyOf(counts) { return counts.passing + counts.warning; }
 
-// healthOf rates a service by its DNS answers. It is critical if they have no instance, and a warning if some instance
+// healthOf rates a service by its checks. It is critical if no instance is healthy, and a warning if some instance
 // is critical or warns.
 export function healthOf(counts) {
-  if (answersOf(counts) === 0 && counts.critical + counts.maintenance > 0) return "critical";
+  if (healthyOf(counts) === 0 && counts.critical + counts.maintenance > 0) return "critical";
   if (counts.critical + counts.warning > 0) return "warning";
   return counts.maintenance > 0 ? "maintenance" : "passing";
 }
 
 const urgency = ["passing", "maintenance", "warning", "critical"];
 
-// byAnswers sorts services without DNS answers first, then those with partial answers.
-export function byAnswers(a, b) {
+// byUrgency sorts services without a healthy instance first, then those with some trouble.
+export function byUrgency(a, b) {
   return urgency.indexOf(b.status) - urgency.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+}
+
+// dnsNote returns what the agent's explanation of an instance adds to its status, as {short, why}. It returns null if the
+// status tells whether the instance is in DNS.
+export function dnsNote(considered) {
+  if (considered.Status === "critical" && considered.Guard) return { short: "in DNS", why: considered.GuardWhy };
+  return ["not-passing", "not-reporting"].includes(considered.Verdict) ? { short: "not in DNS", why: considered.Why } : null;
 }
 
 // memberStatus returns the status of a member of gossip as a word.

@@ -2,7 +2,7 @@
 
 import { get, path, noResults } from "./api.js";
 import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
-import { address, matches, order, statusOf } from "./health.js";
+import { address, dnsNote, matches, order, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
 import { checkList, checkStates } from "./checks.js";
@@ -13,17 +13,19 @@ import { Timeline } from "./timeline.js";
 import { toolbar } from "./toolbar.js";
 import { hotspotLine } from "./trouble.js";
 
+const maxExplained = 1000; // instances; the explanation of a larger service takes megabytes
+
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
   const open = new Set();
-  let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map();
+  let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map(), notes = new Map();
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
     columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Node", class: "wide" }, { title: "Address", class: "wide" }],
     cells: (i) => [
       h("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i.id),
-      badge(i.status), i.node, address(i.at, i.port),
+      [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)], i.node, address(i.at, i.port),
     ],
   });
   const tools = toolbar(app, route, { placeholder: "instance, node, address or tag", failing: "Failing only", change: show });
@@ -32,7 +34,7 @@ export function servicePage(app, route) {
 
   function show() {
     const service = app.catalog.services().get(name.toLowerCase());
-    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id })).sort(order);
+    rows = (service?.instances ?? []).map((i) => ({ ...i, name: i.id, note: notes.get(`${i.node}/${i.id}`) })).sort(order);
     chosen = rows.find((i) => i.node === node && i.id === id) ?? (id === undefined ? rows[0] : null);
     redraw(heading, head(app, name, service));
     const wanted = rows.filter((i) => (!tools.failing || i.status !== "passing") && matches(tools.words, [i.id, i.node, address(i.at, i.port), ...i.tags]));
@@ -54,7 +56,7 @@ export function servicePage(app, route) {
     drawn = fingerprint;
     redraw(pane,
       h("h2", null, badge(chosen.status), " ", chosen.id),
-      facts([["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
+      facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
       checkList(app, checks, open, known),
@@ -78,26 +80,43 @@ export function servicePage(app, route) {
     } catch (error) { app.showError("instance", error); }
   });
 
+  // explain asks the agent where a guard or a setting overrides the statuses.
+  const explain = coalesce(500, async () => {
+    const asks = !datacenter && validInDNS(name) && rows.length <= maxExplained && rows.length > 0;
+    // DNS may be off, or the token may not read all instances. "What does DNS answer?" then shows the error.
+    const e = asks ? await get(`/v1/dns/explain?${question(app, name)}`).catch(() => null) : null;
+    const before = JSON.stringify([...notes]);
+    notes = new Map((e?.Names[0]?.Considered ?? []).map((i) => [`${i.Node}/${i.ID}`, dnsNote(i)]).filter(([, note]) => note));
+    if (JSON.stringify([...notes]) !== before) show();
+  });
+
   show();
+  explain();
   return {
-    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); timeline.close(); },
+    title: name, list, up: app.link("services"), close: () => { list.close(); load.stop(); explain.stop(); timeline.close(); },
     element: h("section", { class: "stack" }, heading, tools.element, hotspot, h("div", { class: "split" }, list.element, pane, timeline.element)),
     update(detail) {
       if (!detail.all && !detail.services.has(name.toLowerCase())) return;
       show();
+      explain();
       timeline.refresh();
       if (chosen && (detail.all || detail.nodes.has(chosen.node.toLowerCase()))) load();
     },
   };
 }
 
+function validInDNS(name) { return /^[-\w]{1,63}$/.test(name); }
+
+// question returns the parameters that explain a service. The agent reads a single label as a service in its own datacenter.
+function question(app, name) {
+  return new URLSearchParams({ name: datacenter ? `${name}.service.${datacenter}.${app.domain}` : name, type: "SRV" });
+}
+
 function head(app, name, service) {
-  // The agent reads a single label as a service in its own datacenter.
-  const dns = new URLSearchParams({ name: datacenter ? `${name}.service.${datacenter}.${app.domain}` : name, type: "SRV" });
   return [
     h("h1", null, h("a", { href: app.link("services") }, "Services"), h("span", { class: "dim" }, " / "), service?.name ?? name),
     service && badge(service.status), service && bar(service),
-    /^[-\w]{1,63}$/.test(name) ? h("a", { class: "button", href: `#/query?${dns}` }, "What does DNS answer?")
+    validInDNS(name) ? h("a", { class: "button", href: `#/query?${question(app, name)}` }, "What does DNS answer?")
       : h("p", { class: "dim" }, "This name is not valid in DNS. Programs can find the service over HTTP."),
   ];
 }

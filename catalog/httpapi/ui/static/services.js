@@ -2,7 +2,7 @@
 
 import { badge, h, redraw, tags } from "./dom.js";
 import { firstService } from "./first.js";
-import { answersOf, byAnswers, matches } from "./health.js";
+import { healthyOf, byUrgency, matches } from "./health.js";
 import { List } from "./list.js";
 import { toolbar } from "./toolbar.js";
 import { hotspotLine, Since, worstCheck } from "./trouble.js";
@@ -14,7 +14,7 @@ export function servicesPage(app, route) {
     cells: (s) => [
       [badge(s.status, ""), h("a", { href: app.link("services", s.name) }, s.name)],
       bar(s),
-      `${answersOf(s.counts)} of ${s.instances.length}`,
+      `${healthyOf(s.counts)} of ${s.instances.length}`,
       worstCheck(s.cause, since),
       tags([...s.tags].slice(0, 8)),
     ],
@@ -25,7 +25,7 @@ export function servicesPage(app, route) {
     const services = app.catalog.services(), all = [...services.values()];
     redraw(first, firstService(services), hotspotLine(app, all.flatMap((s) => s.instances)));
     const { words, failing } = tools;
-    const wanted = all.filter((s) => (!failing || s.status !== "passing") && (!words || matches(words, [s.name, ...s.tags, ...s.instances.map((i) => i.node)]))).sort(byAnswers);
+    const wanted = all.filter((s) => (!failing || s.status !== "passing") && (!words || matches(words, [s.name, ...s.tags, ...s.instances.map((i) => i.node)]))).sort(byUrgency);
     const down = all.filter((s) => s.status === "critical").length;
     tools.setCount(`${wanted.length} of ${all.length} services${down ? `, ${down} without a healthy instance` : ""}`);
     list.set(wanted);

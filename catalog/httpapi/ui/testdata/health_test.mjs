@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
-const { address, ago, answersOf, byAnswers, healthOf, matches, milliseconds, order, roundTrip, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
+const { address, ago, byUrgency, dnsNote, healthOf, healthyOf, matches, milliseconds, order, roundTrip, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
 
 assert.equal(worst([]), "passing");
 assert.equal(worst(["passing", "critical", "warning"]), "critical");
@@ -37,8 +37,8 @@ for (const [given, want] of [[counts(3, 0, 0, 0), "passing"], [counts(2, 0, 1, 0
   [counts(0, 0, 3, 0), "critical"], [counts(0, 0, 0, 1), "critical"], [counts(0, 1, 2, 0), "warning"], [counts(0, 0, 0, 0), "passing"]]) {
   assert.equal(healthOf(given), want, JSON.stringify(given));
 }
-assert.equal(answersOf(counts(2, 1, 4, 8)), 3);
-assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"]].map(([name, status]) => ({ name, status })).sort(byAnswers).map((s) => `${s.name} ${s.status}`),
+assert.equal(healthyOf(counts(2, 1, 4, 8)), 3);
+assert.deepEqual([["b", "warning"], ["a", "passing"], ["c", "critical"], ["d", "maintenance"], ["a", "warning"]].map(([name, status]) => ({ name, status })).sort(byUrgency).map((s) => `${s.name} ${s.status}`),
   ["c critical", "a warning", "b warning", "d maintenance", "a passing"]);
 
 const warns = { CheckID: "w", Status: "warning" }, fails = { CheckID: "f", Status: "critical" };
@@ -48,3 +48,9 @@ assert.equal(worse(undefined, warns), warns);
 assert.equal(worse(undefined, undefined), undefined);
 
 assert.deepEqual([0, 59, 60, 3599, 3600, 172799, 172800, -5].map((s) => ago(0, s * 1000)), ["0 s", "59 s", "1 min", "59 min", "1 h", "47 h", "2 days", "0 s"]);
+
+for (const [considered, want] of [
+  [{ Status: "passing", Verdict: "not-drawn" }, undefined], [{ Status: "passing", Verdict: "answered", Guard: "slow-start" }, undefined],
+  [{ Status: "critical", Verdict: "critical" }, undefined], [{ Status: "critical", Verdict: "answered", Guard: "brake" }, "in DNS"],
+  [{ Status: "warning", Verdict: "not-passing" }, "not in DNS"], [{ Status: "passing", Verdict: "not-reporting" }, "not in DNS"],
+]) assert.equal(dnsNote(considered)?.short, want);

@@ -7,11 +7,11 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/catalog/health"
 	"muster/catalog/httpapi"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
-	"muster/consensus/overlay"
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/update"
@@ -56,26 +56,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 	for i, s := range e.Steps {
 		out.Names[i] = x.name(s)
 	}
-	markDeregistered(&out)
 	return out, nil
-}
-
-// markDeregistered corrects what an explanation says of instances whose deregistration is not committed. The resolver
-// sees them as in maintenance.
-func markDeregistered(e *api.Explanation) {
-	const deregistered = "deregistered"
-	found := false
-	for _, n := range e.Names {
-		for i, c := range n.Considered {
-			if slices.ContainsFunc(c.Checks, func(k api.ExplainedCheck) bool { return k.Uncommitted && overlay.ShowsDeregistration(k.Output) }) {
-				c.Status, c.Verdict, c.Why = deregistered, deregistered, deregistered
-				n.Considered[i], found = c, true
-			}
-		}
-	}
-	if found {
-		e.Reason = strings.Replace(e.Reason, " in maintenance", " deregistered or in maintenance", 1)
-	}
 }
 
 func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
@@ -117,8 +98,10 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		Checks: make([]api.ExplainedCheck, len(c.Checks)),
 	}
 	switch {
-	case c.Kept != resolve.NotKept:
-		out.Guard, out.GuardWhy = c.Kept.Code(), c.Kept.String()
+	case c.Health == health.Deregistered:
+		out.Status = api.StatusDeregistered
+	case c.Health.Kept():
+		out.Guard, out.GuardWhy = string(c.Health), c.Health.Describe()
 	case c.Ramp > 0:
 		out.Guard, out.GuardWhy = "slow-start", fmt.Sprintf("came back lately, has %d %% of its weight", c.Ramp)
 	}
@@ -160,7 +143,7 @@ func (x *Explainer) check(c *catalog.Check, against bool) api.ExplainedCheck {
 		Output: c.Output, Notes: c.Notes, ModifyIndex: c.ModifyIndex,
 		Observers: convert.Observers(x.Node.State.Snapshot(), c),
 	}
-	out.Uncommitted = x.Node.Overlay.Adds(c)
+	out.Uncommitted = health.FromOverlay(c)
 	own := catalog.EqualFold(c.Node, x.Node.Config().NodeName)
 	now, ok := x.Observer.CheckState(c)
 	if own {

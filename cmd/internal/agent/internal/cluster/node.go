@@ -65,6 +65,18 @@ func nodeMeta(cfg *config.Config) map[string]string {
 	return meta
 }
 
+// Snapshot returns this agent's catalog as committed.
+func (n *Node) Snapshot() *state.Snapshot { return n.State.Snapshot() }
+
+// HasLeader reports whether this agent knows where to send writes.
+func (n *Node) HasLeader() bool { return n.Forwarder.Leader() != "" }
+
+// LongestTTL returns the longest TTL of this agent's DNS answers with an instance.
+func (n *Node) LongestTTL(i *catalog.Instance) time.Duration {
+	cfg := n.Config().DNSConfig()
+	return cfg.LongestTTL(i)
+}
+
 // Ready reports whether this agent has a catalog to answer from.
 func (n *Node) Ready() bool {
 	if n.Replica != nil {

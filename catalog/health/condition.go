@@ -1,0 +1,130 @@
+// Package health decides which instances are in an answer, and why the others are not.
+//
+// [Of] reduces an instance's rows to what the decision reads. [Survey] adds what the other instances of the service
+// contribute, and [Service.Decide] gives the [Verdict]. All three are pure. The resolver, the zone's serial and the
+// history differ only in the rows and the settings that they pass.
+package health
+
+import (
+	"time"
+
+	"muster/catalog"
+)
+
+// The conditions of a node. The leader stores them in its check serfHealth.
+const (
+	// Alive means that the node's agent reports to a server.
+	Alive catalog.Condition = "alive"
+	// Announcing means that the agent is alive, cannot reach a server, and announces its failures by gossip.
+	Announcing catalog.Condition = "announcing"
+	// LostLock is Announcing for a node that has lost a lock since. A tag of its instances may name a role that has moved.
+	LostLock catalog.Condition = "lost-lock"
+	// Unheard means that the agent is alive, cannot reach a server, and is too old to announce its failures.
+	Unheard catalog.Condition = "unheard"
+	// Unsynced means that the agent is back after a failure, and has not reported its services yet.
+	Unsynced catalog.Condition = "unsynced"
+	// Dead means that nobody reaches the agent.
+	Dead catalog.Condition = "dead"
+)
+
+// Unconfirmed is the condition of a critical check whose failure may be a short restart. It takes the check's own
+// instance out, and ends no session.
+const Unconfirmed catalog.Condition = "unconfirmed"
+
+// The conditions of the checks that an overlay adds. The catalog never stores them.
+const (
+	// Uncommitted carries a change that the instance's agent knows, and the catalog lacks.
+	Uncommitted catalog.Condition = "uncommitted"
+	// Removed is Uncommitted for a registration that is gone.
+	Removed catalog.Condition = "removed"
+	// HostDown carries gossip's opinion that the instance's host is dead.
+	HostDown catalog.Condition = "host-down"
+)
+
+const noServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
+
+// nodeChecks holds the status and the texts of serfHealth in each condition. Releases up to 8318bdb5 compare these
+// texts, so they must not change.
+var nodeChecks = map[catalog.Condition]catalog.Check{
+	Alive:      {Status: catalog.Passing, Output: "Agent alive and reachable"},
+	Announcing: {Status: catalog.Passing, Output: noServerOutput, Notes: "It announces failed instances by gossip."},
+	LostLock:   {Status: catalog.Passing, Output: noServerOutput, Notes: "It announces failed instances by gossip. It has lost a lock, so its tags may be outdated."},
+	Unheard:    {Status: catalog.Passing, Output: noServerOutput},
+	Unsynced:   {Status: catalog.Critical, Output: "Agent is back and has not reported its services yet"},
+	Dead:       {Status: catalog.Critical, Output: "Agent not live or unreachable"},
+}
+
+// NodeCheck returns the check serfHealth of a node in a condition.
+func NodeCheck(node string, is catalog.Condition) *catalog.Check {
+	c := nodeChecks[is]
+	c.Node, c.ID, c.Name, c.Condition = node, catalog.SerfHealth, "Serf Health Status", is
+	return &c
+}
+
+// NodeCondition returns the condition that a check serfHealth records. It is empty for nil and for any other check.
+func NodeCondition(c *catalog.Check) catalog.Condition {
+	switch {
+	case c == nil || c.ID != catalog.SerfHealth:
+		return ""
+	case c.Condition != "":
+		return c.Condition
+	}
+	return fromTexts(c)
+}
+
+// fromTexts translates a check serfHealth that was written below [catalog.LevelHealth], or relayed by an older release.
+// Nothing else reads its texts.
+func fromTexts(c *catalog.Check) catalog.Condition {
+	switch noServer := c.Output == noServerOutput; {
+	case noServer && c.Notes == "":
+		return Unheard
+	case noServer && c.Notes == nodeChecks[LostLock].Notes:
+		return LostLock
+	case noServer:
+		return Announcing
+	case c.Status != catalog.Critical:
+		return Alive
+	case c.Output == nodeChecks[Unsynced].Output:
+		return Unsynced
+	}
+	return Dead
+}
+
+// Reports reports whether a node in a condition keeps its rows current, as far as the catalog knows. It is false for an
+// agent that is alive and cannot reach a server.
+func Reports(node catalog.Condition) bool {
+	return node != Announcing && node != LostLock && node != Unheard
+}
+
+// Confirmed reports whether a check is critical on evidence that allows steps which are hard to undo.
+func Confirmed(c *catalog.Check) bool {
+	return c.Status == catalog.Critical && c.Condition != Unconfirmed
+}
+
+// FromOverlay reports whether an overlay added a check.
+func FromOverlay(c *catalog.Check) bool {
+	return c.Condition == Uncommitted || c.Condition == Removed || c.Condition == HostDown
+}
+
+// Storable reports whether the catalog may store a check's condition at [catalog.LevelHealth]. This is a rule of the
+// replicated state, so a new condition needs a new level.
+func Storable(id string, status catalog.Status, is catalog.Condition) bool {
+	if id == catalog.SerfHealth {
+		return nodeChecks[is].Status == status
+	}
+	return is == Unconfirmed && status == catalog.Critical
+}
+
+// Result is a check's status after a probe or a heartbeat.
+type Result struct {
+	Status    catalog.Status
+	Condition catalog.Condition // Unconfirmed or empty
+	Output    string
+	Seen      time.Time
+}
+
+// AppliesTo reports whether a result may change a check. An unconfirmed failure takes only its own instance out. A check
+// of the node would take all instances out, and a check with observers has only a vote, so both wait for the confirmation.
+func (r Result) AppliesTo(c *catalog.Check) bool {
+	return r.Condition != Unconfirmed || c.ServiceID != "" && c.Definition == nil
+}

@@ -1,0 +1,320 @@
+package local
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
+)
+
+// Prober runs the checks of a store, and passes their results to [Registrar.Report]. probes.Runner implements it.
+type Prober interface {
+	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
+	Registered(serviceID string)
+	RestartTTL(checkID string)
+	Update(checkID string, s catalog.Status, output string) error
+	Listener(checkID string) catalog.ListenerState
+	Next(checkID string) time.Time
+}
+
+// Observer probes checks of other nodes. remote.Observer implements it.
+type Observer interface {
+	CheckState(*catalog.Check) (catalog.CheckState, bool)
+}
+
+// Agent is what a Registrar reads of its agent. Settings may change between two calls.
+type Agent interface {
+	// Snapshot returns the agent's copy of the catalog, as committed.
+	Snapshot() *state.Snapshot
+	HasLeader() bool
+	// LongestTTL returns the longest TTL of the agent's DNS answers with an instance.
+	LongestTTL(*catalog.Instance) time.Duration
+}
+
+// RegistrarConfig configures a Registrar. All fields are required.
+type RegistrarConfig struct {
+	Store    *Store
+	Agent    Agent
+	Observer Observer
+	// NewProber returns the prober that reports to the given function.
+	NewProber func(report func(checkID string, res health.Result) error) Prober
+	// Answered receives the time from a failed probe until this agent's copy has the failure.
+	Answered func(time.Duration)
+	Done     <-chan struct{} // closed when the agent must stop
+	Logger   *slog.Logger
+}
+
+// Registrar implements httpapi.Registrations. It keeps the probes in step with the store, so that a check accepts
+// updates as soon as its registration returns. It is safe for concurrent use.
+type Registrar struct {
+	node     string
+	agent    Agent
+	store    *Store
+	runner   Prober
+	observer Observer
+	failures *failureTimer
+	done     <-chan struct{}
+	log      *slog.Logger
+
+	probesMu sync.Mutex // serializes SyncProbes
+}
+
+// NewRegistrar returns a Registrar. Nothing is probed until SyncProbes or Run.
+func NewRegistrar(cfg RegistrarConfig) *Registrar {
+	r := &Registrar{node: cfg.Store.cfg.Node().Name, agent: cfg.Agent, store: cfg.Store, observer: cfg.Observer, done: cfg.Done, log: cfg.Logger}
+	r.failures = newFailureTimer(r.node, cfg.Agent.Snapshot, cfg.Answered)
+	r.runner = cfg.NewProber(r.Report)
+	return r
+}
+
+// Checks implements httpapi.Registrations.
+func (r *Registrar) Checks() []*catalog.Check { return r.store.Checks() }
+
+// Changed implements httpapi.Registrations.
+func (r *Registrar) Changed() <-chan struct{} { return r.store.Changed() }
+
+// Instances implements httpapi.Registrations. Instances with EnableTagOverride have the tags from the catalog.
+func (r *Registrar) Instances() []*catalog.Instance {
+	all := r.store.Instances()
+	snap := r.agent.Snapshot()
+	for n, i := range all {
+		if !i.EnableTagOverride {
+			continue
+		}
+		if have := snap.Instance(i.Node, i.ID); have != nil {
+			shown := *i
+			shown.Tags = have.Tags
+			all[n] = &shown
+		}
+	}
+	return all
+}
+
+// Register implements httpapi.Registrations.
+func (r *Registrar) Register(by *command.Author, def catalog.ServiceDefinition, replaceChecks bool) error {
+	if err := r.store.As(by).Register(def, replaceChecks); err != nil {
+		return err
+	}
+	r.SyncProbes()
+	def = def.Normalize()
+	r.runner.Registered(def.ID)
+	for _, c := range def.Checks {
+		r.runner.RestartTTL(c.ID)
+	}
+	r.awaitService(def.ID)
+	return nil
+}
+
+// RegisterCheck implements httpapi.Registrations.
+func (r *Registrar) RegisterCheck(by *command.Author, def catalog.CheckDefinition) error {
+	err := r.store.As(by).RegisterCheck(def)
+	r.SyncProbes()
+	if err == nil {
+		id := def.Normalize().ID
+		r.runner.RestartTTL(id)
+		r.awaitCheck(id)
+	}
+	return err
+}
+
+// Deregister implements httpapi.Registrations.
+func (r *Registrar) Deregister(by *command.Author, serviceID string) error {
+	err := r.store.As(by).Deregister(serviceID)
+	r.SyncProbes()
+	if err == nil {
+		r.awaitService(serviceID)
+	}
+	return err
+}
+
+// DeregisterCheck implements httpapi.Registrations.
+func (r *Registrar) DeregisterCheck(by *command.Author, checkID string) error {
+	err := r.store.As(by).DeregisterCheck(checkID)
+	r.SyncProbes()
+	if err == nil {
+		r.awaitCheck(checkID)
+	}
+	return err
+}
+
+// UpdateTTL implements httpapi.Registrations.
+func (r *Registrar) UpdateTTL(checkID string, status catalog.Status, output string) error {
+	err := r.runner.Update(checkID, status, output)
+	if err == nil {
+		r.awaitCheck(checkID)
+	}
+	return err
+}
+
+// SetMaintenance implements httpapi.Registrations.
+func (r *Registrar) SetMaintenance(by *command.Author, serviceID string, on bool, reason string, lasts time.Duration) error {
+	err := r.store.As(by).SetMaintenance(serviceID, on, reason, lasts)
+	if err == nil {
+		r.awaitService(serviceID)
+	}
+	return err
+}
+
+// Drain implements httpapi.Registrations.
+func (r *Registrar) Drain(by *command.Author, serviceID, reason string) (time.Duration, error) {
+	if _, err := r.store.As(by).Drain(serviceID, reason); err != nil {
+		return 0, err
+	}
+	r.awaitService(serviceID)
+	return r.DrainTime(serviceID), nil
+}
+
+// CheckState implements httpapi.Registrations.
+func (r *Registrar) CheckState(checkID string) (catalog.CheckState, bool) {
+	s, ok := r.store.CheckState(checkID)
+	s.Listener = r.runner.Listener(checkID)
+	return s, ok
+}
+
+// Observed implements httpapi.Registrations.
+func (r *Registrar) Observed(node, checkID string) (catalog.CheckState, bool) {
+	c := r.agent.Snapshot().Check(node, checkID)
+	if c == nil {
+		return catalog.CheckState{}, false
+	}
+	return r.observer.CheckState(c)
+}
+
+// Next implements httpapi.Registrations.
+func (r *Registrar) Next(checkID string) time.Time { return r.runner.Next(checkID) }
+
+// SyncProbes makes the runner probe the checks that the store defines now.
+func (r *Registrar) SyncProbes() {
+	r.probesMu.Lock()
+	defer r.probesMu.Unlock()
+	defs := r.store.Definitions()
+	last := make(map[string]catalog.Status, len(defs))
+	for _, c := range r.store.Checks() {
+		last[c.ID] = c.Status
+	}
+	r.runner.Reconcile(defs, last)
+}
+
+// followInterval is the minimum time between two passes of Run. The store also changes with every new probe
+// result.
+const followInterval = 100 * time.Millisecond
+
+// Run works until ctx ends. It updates the probes after store changes that bypass the registrar, such as reaping, and
+// measures how long failures take.
+func (r *Registrar) Run(ctx context.Context) {
+	var timer sync.WaitGroup
+	defer timer.Wait()
+	timer.Go(func() { r.failures.run(ctx) })
+	for {
+		changed := r.store.Changed()
+		r.SyncProbes()
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+		if wait.Sleep(ctx, followInterval) != nil {
+			return
+		}
+	}
+}
+
+// Report passes a probe's result to the store.
+func (r *Registrar) Report(checkID string, res health.Result) error {
+	r.failures.record(checkID, res)
+	return r.store.Report(checkID, res)
+}
+
+// ownWriteTimeout is how long a registration call waits for its change to appear in the catalog. After that the call
+// still succeeds: the change is saved locally and synced later.
+const ownWriteTimeout = 2 * time.Second
+
+// awaitService waits until this agent's catalog, and so its DNS, matches the local registration of a service. An empty
+// id means the node and its checks. Programs often query right after they register.
+func (r *Registrar) awaitService(id string) {
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.ServiceSynced(snap, id) })
+}
+
+func (r *Registrar) awaitCheck(id string) {
+	r.awaitCatalog(func(snap *state.Snapshot) bool { return r.store.CheckSynced(snap, id) })
+}
+
+func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
+	over := time.NewTimer(ownWriteTimeout)
+	defer over.Stop()
+	for r.agent.HasLeader() {
+		snap := r.agent.Snapshot()
+		changed := snap.NodeIndex(r.node).Changed
+		if shown(snap) {
+			return
+		}
+		r.store.SyncNow()
+		select {
+		case <-changed:
+		case <-over.C:
+			return
+		case <-r.done:
+			return
+		}
+	}
+}
+
+// drainMargin is the time for a change to reach all agents. It is added to the DNS TTL.
+const drainMargin = time.Second
+
+// DrainTime returns how long DNS answers may still name a service instance after its removal. An empty serviceID means
+// any instance of this node. It assumes that other agents have the same TTLs.
+func (r *Registrar) DrainTime(serviceID string) time.Duration {
+	var longest time.Duration
+	for _, i := range r.store.Instances() {
+		if serviceID == "" || i.ID == serviceID {
+			longest = max(longest, r.agent.LongestTTL(i))
+		}
+	}
+	return longest + drainMargin
+}
+
+// DrainNode removes this node from DNS answers and waits until cached answers have expired. It returns when the drain
+// began, which is earlier if an operator has already drained the node.
+func (r *Registrar) DrainNode(ctx context.Context) (since time.Time, err error) {
+	if since, err = r.store.Drain("", "leaving"); err != nil {
+		return since, err
+	}
+	left := time.Until(since.Add(r.DrainTime("")))
+	if left <= 0 {
+		return since, nil
+	}
+	r.log.Info("draining before leaving", "wait", left.Round(time.Millisecond))
+	_ = wait.Sleep(ctx, left)
+	return since, nil
+}
+
+// adoptTimeout limits how long the first sync after an upgrade waits for the current catalog.
+const adoptTimeout = 2 * time.Second
+
+// AdoptStatuses initializes the checks from the catalog after an upgrade from a release that saved no check state. It
+// does so only if the node's serfHealth still passes: then the host was not rebooted, and the programs still run.
+func (r *Registrar) AdoptStatuses(ctx context.Context, current <-chan struct{}) {
+	if len(r.store.Checks()) == 0 {
+		return
+	}
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(adoptTimeout):
+		return
+	case <-current:
+	}
+	snap := r.agent.Snapshot()
+	if node := snap.Check(r.node, catalog.SerfHealth); node == nil || node.Status != catalog.Passing {
+		return
+	}
+	r.store.Adopt(snap)
+	r.SyncProbes()
+}

@@ -1,0 +1,57 @@
+package state
+
+import (
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+)
+
+// withStorableConditions returns a command without the conditions that the current level does not know. Older servers
+// drop them when they decode it. A follower stores what its server stored.
+func (t *tx) withStorableConditions(cmd command.Command) command.Command {
+	unknown := func(id string, status catalog.Status, is catalog.Condition) bool {
+		return is != "" && !t.follower && (t.level < catalog.LevelHealth || !health.Storable(id, status, is))
+	}
+	switch c := cmd.(type) {
+	case *command.SetStatus:
+		if unknown(c.CheckID, c.Status, c.Condition) {
+			plain := *c
+			plain.Condition = ""
+			return &plain
+		}
+	case *command.Register:
+		// The status of a check with observers is not the registered one.
+		dropped := func(k *catalog.Check) bool {
+			return k != nil && (unknown(k.ID, k.Status, k.Condition) || k.Condition != "" && k.Definition != nil)
+		}
+		if !slices.ContainsFunc(c.Checks, dropped) {
+			return c
+		}
+		plain := *c
+		plain.Checks = slices.Clone(c.Checks)
+		for i, k := range plain.Checks {
+			if dropped(k) {
+				row := *k
+				row.Condition = ""
+				plain.Checks[i] = &row
+			}
+		}
+		return &plain
+	}
+	return cmd
+}
+
+// setCondition changes only the condition of a check. It moves no index, because followers of older releases see no
+// change and must keep the same indexes. It wakes the node's watchers, so that aliases follow.
+func (t *tx) setCondition(old *catalog.Check, is catalog.Condition) {
+	if old.Condition == is {
+		return
+	}
+	c := *old
+	c.Condition = is
+	put(t, &t.checks, &c)
+	t.notify(watchResource(resNode(c.Node)))
+	t.endSessionsOfFailed(&c)
+}

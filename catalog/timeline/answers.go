@@ -1,0 +1,254 @@
+package timeline
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/health"
+	"muster/catalog/state"
+)
+
+// onlyPassingKey names the event of the one setting that verdicts depend on.
+const onlyPassingKey = "dns_config.only_passing"
+
+// census counts a service's instances by their health. It has few classes, however many instances there are.
+type census []class
+
+type class struct {
+	health.Instance
+	count int
+}
+
+// censuses holds the census of each service by folded name, once it was needed. Counting at each event would make a mass
+// failure quadratic.
+type censuses map[string]census
+
+// add counts an instance n more times, if it is registered.
+func (c *census) add(s subject, n int) {
+	if s.node == nil {
+		return
+	}
+	is := s.health()
+	i := slices.IndexFunc(*c, func(k class) bool { return k.Instance == is })
+	if i < 0 {
+		*c = append(*c, class{is, n})
+	} else if (*c)[i].count += n; (*c)[i].count == 0 {
+		*c = slices.Delete(*c, i, i+1)
+	}
+}
+
+func (c census) all(yield func(health.Instance, int) bool) {
+	for _, k := range c {
+		if !yield(k.Instance, k.count) {
+			return
+		}
+	}
+}
+
+// hasHealthy reports whether an instance is in the answers without the help of a guard.
+func (c census) hasHealthy(s health.Service) bool {
+	return slices.ContainsFunc(c, func(k class) bool { return s.Decide(k.Instance) == health.Healthy })
+}
+
+// serviceChange is how one log entry changed a service.
+type serviceChange struct {
+	name                string
+	steps               []step
+	brake               state.Write[catalog.Brake] // from before the entry to after it, if it was written
+	wasCounts, isCounts census
+	was, is             health.Service
+}
+
+// survey returns the services whose verdicts an entry may have changed, by folded name. It judges by the servers' settings.
+func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[string]*serviceChange {
+	services := map[string]*serviceChange{}
+	of := func(name string) *serviceChange {
+		key := catalog.Fold(name)
+		if services[key] == nil {
+			brake, _ := d.now.WatchBrake(name)
+			services[key] = &serviceChange{name: name, brake: state.Write[catalog.Brake]{Old: brake, New: brake}}
+		}
+		return services[key]
+	}
+	for _, s := range steps {
+		c := of(s.instance().Name)
+		c.steps = append(c.steps, s)
+	}
+	for _, b := range slices.Backward(w.Brakes) { // the first write wins
+		of(b.Row().Service).brake.Old = b.Old
+	}
+	was, is := health.Settings{OnlyPassing: w.Zone.Old.OnlyPassing()}, health.Settings{OnlyPassing: w.Zone.New.OnlyPassing()}
+	if was != is {
+		for i := range d.now.Instances {
+			of(i.Name)
+		}
+	}
+	for key, c := range services {
+		c.count(d.now, known[key])
+		c.was, c.is = health.Survey(c.wasCounts.all, c.brake.Old.Holds(), was), health.Survey(c.isCounts.all, c.brake.New.Holds(), is)
+		if known[key] = c.isCounts; len(c.isCounts) == 0 {
+			delete(known, key)
+		}
+	}
+	return services
+}
+
+// count sets the census before and after the entry. before is nil if it is not known.
+func (c *serviceChange) count(now *state.Snapshot, before census) {
+	moved := func(from census, sign int) census {
+		to := slices.Clone(from)
+		for _, s := range c.steps {
+			to.add(s.now, sign)
+			to.add(s.was, -sign)
+		}
+		return to
+	}
+	if before != nil {
+		c.wasCounts, c.isCounts = before, moved(before, 1)
+		return
+	}
+	for _, e := range now.Entries(c.name) {
+		c.isCounts.add(subjectOf(now, e), 1)
+	}
+	c.wasCounts = moved(c.isCounts, -1)
+}
+
+// answers derives the events of instances, outages and brakes.
+func (d *deriver) answers(steps []step, services map[string]*serviceChange, brakes []state.Write[catalog.Brake]) {
+	for _, s := range steps {
+		d.instance(s, services[catalog.Fold(s.instance().Name)])
+	}
+	keys := slices.Sorted(maps.Keys(services))
+	for _, key := range keys {
+		d.outage(services[key])
+	}
+	for _, b := range brakes {
+		d.brake(b)
+	}
+	for _, key := range keys {
+		d.bystanders(services[key])
+	}
+}
+
+// instance derives an instance's event, if its rows or its verdict have changed.
+func (d *deriver) instance(s step, c *serviceChange) {
+	e, changed := d.compare(s.was, s.now)
+	var was, is health.Verdict
+	if s.was.node != nil {
+		was = c.was.Decide(s.was.health())
+	}
+	if s.now.node != nil {
+		is = c.is.Decide(s.now.health())
+	}
+	switch {
+	case !changed && was == is:
+		return
+	case !changed:
+		e.Detail = join(c.describeMove(was, is), e.Was.Why)
+	case is == "" && d.now.Node(s.was.node.Name) == nil:
+		e.Detail = "with its node"
+	case is == health.NotPassing && was != is:
+		e.Detail = join(e.Detail, "only_passing is set")
+	case is == health.ByBrake && e.Action == api.ActionFailed:
+		e.Detail = join(e.Detail, "the brake keeps it in DNS")
+	case is.Kept() && e.Action == api.ActionFailed:
+		e.Detail = join(e.Detail, "when_all_critical keeps it in DNS")
+	}
+	switch {
+	case was == "" || is == "":
+	case was.In() && !is.In():
+		e.Action = api.ActionLeftDNS
+	case !was.In() && is.In():
+		e.Action = api.ActionEnteredDNS
+	}
+	e.Kind, e.Service, e.Name, e.Kept = api.HistoryInstance, s.instance().Name, s.instance().ID, is.Kept()
+	d.add(e)
+}
+
+// bystanders derives the events of the instances whose verdict has changed, although the entry did not write their rows.
+func (d *deriver) bystanders(c *serviceChange) {
+	moves := func(k class) bool { return c.was.Decide(k.Instance) != c.is.Decide(k.Instance) }
+	if !slices.ContainsFunc(c.isCounts, moves) {
+		return
+	}
+	written := make(map[ref]bool, len(c.steps))
+	for _, s := range c.steps {
+		written[refTo(s.instance().Node, s.instance().ID)] = true
+	}
+	for _, e := range d.now.Entries(c.name) {
+		if s := subjectOf(d.now, e); !written[refTo(e.Node.Name, e.Instance.ID)] && moves(class{Instance: s.health()}) {
+			d.instance(step{s, s}, c)
+		}
+	}
+}
+
+// describeMove says what changed the verdict of an instance whose own health is the same.
+func (c *serviceChange) describeMove(was, is health.Verdict) string {
+	switch {
+	case was == health.NotPassing || is == health.NotPassing:
+		return fmt.Sprintf("only_passing is now %t", c.is.OnlyPassing)
+	case (was == health.ByBrake || is == health.ByBrake) && c.brake.Old.Holds() != c.brake.New.Holds():
+		return "the brake is " + string(brakeAction(c.brake))
+	case was == health.NotReporting:
+		return "too few other instances report"
+	case is == health.Critical:
+		return "another instance is healthy"
+	}
+	return is.Describe()
+}
+
+// outage derives the start and the end of a time without a healthy instance.
+func (d *deriver) outage(c *serviceChange) {
+	e := api.HistoryEvent{Kind: api.HistoryService, Service: c.name}
+	switch was, is := c.wasCounts.hasHealthy(c.was), c.isCounts.hasHealthy(c.is); {
+	case was == is:
+		return
+	case is:
+		e.Action = api.ActionRecovered
+	default:
+		e.Action, e.Detail = api.ActionOutage, c.describeOutage()
+	}
+	d.add(e)
+}
+
+func (c *serviceChange) describeOutage() string {
+	has := func(verdicts ...health.Verdict) bool {
+		return slices.ContainsFunc(c.isCounts, func(k class) bool { return slices.Contains(verdicts, c.is.Decide(k.Instance)) })
+	}
+	switch {
+	case len(c.isCounts) == 0:
+		return "none is registered"
+	case has(health.LastPassing, health.AllCritical):
+		return "when_all_critical keeps critical instances in DNS"
+	case has(health.NotPassing):
+		return "only_passing leaves out those in warning"
+	}
+	return ""
+}
+
+func (d *deriver) brake(w state.Write[catalog.Brake]) {
+	if w.Old.Holds() == w.New.Holds() {
+		return
+	}
+	e := api.HistoryEvent{Kind: api.HistoryBrake, Action: brakeAction(w), Service: w.Row().Service}
+	switch e.Action {
+	case api.ActionEngaged:
+		e.Detail = fmt.Sprintf("%d of %d instances failed, and stay in DNS", w.New.Failed, w.New.Of)
+	case api.ActionLifted:
+		e.By = d.by()
+	}
+	d.add(e)
+}
+
+func brakeAction(w state.Write[catalog.Brake]) api.HistoryAction {
+	switch {
+	case w.New.Holds():
+		return api.ActionEngaged
+	case w.New != nil:
+		return api.ActionLifted
+	}
+	return api.ActionReleased
+}

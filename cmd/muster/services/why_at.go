@@ -1,0 +1,123 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/client"
+	"muster/catalog/health"
+	"muster/cmd/internal/terminal"
+	"muster/cmd/muster/console"
+)
+
+// whyAt explains a service's name at a moment in the past. The present explanation says what the name stands for. span
+// is the part of a whole second that precedes at.
+func (s *commandSet) whyAt(c *cli.Context, agent *client.Client, e *api.Explanation, at time.Time, span time.Duration) error {
+	i := slices.IndexFunc(e.Names, func(n api.ExplainedName) bool { return n.Service != "" && n.Query == "" })
+	if i < 0 {
+		return fmt.Errorf("-at explains the names of services, and %s is none. For a node, run: %s history -node NAME", e.Name, s.Name)
+	}
+	name := client.PastName{Service: e.Names[i].Service, Tag: e.Names[i].Tag, At: at, Span: span}
+	past, err := agent.NameAt(c.Context, name, client.Query{Datacenter: e.Names[i].Datacenter})
+	if err != nil {
+		return explainMissingHistory(err)
+	}
+	err = s.Show(c, past, func(w io.Writer) { printPast(w, e.Name, name, past, agent.ResultsHidden(), time.Now()) })
+	if err == nil && !slices.ContainsFunc(past.Instances, func(p api.PastInstance) bool { return pastVerdict(&p, name.Tag).In() }) {
+		return console.ErrReported
+	}
+	return err
+}
+
+// pastVerdict returns the server's verdict. Release 8318bdb5 sends none, and does not know the tag.
+func pastVerdict(p *api.PastInstance, tag string) health.Verdict {
+	switch {
+	case p.Verdict != "" || p.Status == api.StatusUnknown:
+		return health.Verdict(p.Verdict)
+	case p.Status == api.StatusDeregistered:
+		return health.Deregistered
+	case tag != "" && p.Registration != nil && !(&catalog.Instance{Tags: p.Registration.Tags}).HasTag(tag):
+		return health.NotSelected
+	case p.Kept:
+		return health.ByBrake
+	}
+	return health.Alone(health.Instance{Status: catalog.Status(p.Status)}, health.Settings{})
+}
+
+func printPast(w io.Writer, qname string, name client.PastName, past *api.PastService, hidden bool, now time.Time) {
+	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Status", "Last change", "Tags", "Why"}}
+	registered, healthy := 0, 0
+	for i := range past.Instances {
+		p := &past.Instances[i]
+		verdict := pastVerdict(p, name.Tag)
+		if verdict != health.Deregistered {
+			registered++
+		}
+		if verdict == health.Healthy {
+			healthy++
+		}
+		rows = append(rows, pastRow(p, verdict, name, now))
+	}
+	fmt.Fprintf(w, "%s at %s: ", qname, clock(name.At, now))
+	if partOfSpan(past.EmptyMs, name.Span) {
+		fmt.Fprintf(w, "no instance in DNS for %d ms within this second; at its end ", past.EmptyMs)
+	}
+	fmt.Fprintf(w, "%d of %s healthy\n", healthy, terminal.Count(registered, "instance"))
+	doubts := past.Doubts
+	if hidden {
+		doubts = append(doubts, "ACLs hide some instances or authors from this token")
+	}
+	for _, doubt := range doubts {
+		fmt.Fprintf(w, "This is not certain: %s.\n", doubt)
+	}
+	if len(rows) == 1 {
+		return
+	}
+	fmt.Fprintln(w)
+	console.Table(w, dropEmptyColumns(rows))
+	fmt.Fprintln(w)
+	if past.Braked {
+		fmt.Fprintln(w, "A brake kept the instances in DNS that failed together.")
+	}
+	fmt.Fprintf(w, "%s: only_passing was %t.\n", judgedByServers, past.OnlyPassing)
+}
+
+// partOfSpan reports whether something held for some of a span, but not for all of it.
+func partOfSpan(ms int64, span time.Duration) bool { return ms > 0 && ms < span.Milliseconds() }
+
+func pastRow(p *api.PastInstance, verdict health.Verdict, name client.PastName, now time.Time) []string {
+	mark, why := "out", withAuthor(verdict.Explain(p.Why), p.By)
+	switch {
+	case verdict == "":
+		mark, why = "?", p.Why
+	case verdict == health.Deregistered:
+		why = withAuthor(p.Status, p.By)
+	case verdict == health.NotSelected:
+		why = fmt.Sprintf("lacks the tag %q", name.Tag)
+	case verdict.In():
+		mark, why = "in", verdict.Explain(p.Why)
+	}
+	if partOfSpan(p.OutMs, name.Span) {
+		if verdict.In() {
+			why = p.OutWhy
+		}
+		why = fmt.Sprintf("out for %d ms within this second: %s", p.OutMs, why)
+	}
+	at, port, since := cmp.Or(p.Registration, &api.HistoryRegistration{}), "", ""
+	if at.Port > 0 {
+		port = strconv.Itoa(at.Port)
+	}
+	if !p.Since.IsZero() {
+		since = clock(p.Since, now)
+	}
+	return []string{mark, p.ID, p.Node, at.Address, port, p.Status, since, terminal.Printable(strings.Join(at.Tags, ",")), terminal.Printable(why)}
+}

@@ -1,0 +1,116 @@
+#!/usr/bin/env bash
+# Restarts a real sshd, nginx and Redis on a client of a cluster from `muster init`. A short restart takes the instance out
+# of DNS while it lasts, and harms nothing else. A failure that lasts ends sessions and fails the node.
+# The intervals are long, so that no regular probe hits a gap.
+# Usage: contrib/test/restarts.sh [MUSTER-BINARY]
+. "$(dirname "$0")/lib.sh"
+require dig:bind9-dnsutils jq:jq curl:curl sshd:openssh-server nginx:nginx-light redis-server:redis-server
+setup "$@"
+
+net=$(random_net)
+server=$net.1 host=$net.2
+admin() { MUSTER_HTTP_ADDR=$host:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/server.d/tokens/management.token "$MUSTER" "$@"; }
+api() { curl -fsS -H "X-Consul-Token: $(<"$tmp/server.d/tokens/management.token")" "http://$host:8500$1" "${@:2}"; }
+query() { dig +short +tries=1 +time=2 -p 8600 "@$server" "$1.service.consul"; }
+answers() { poll "$1" "$3" query "$2" || fail "$2: got '$got', want '$3' within $1 s"; }
+set_up() {
+  mkdir -p "$tmp/$1.d"
+  echo "{\"client_addr\": \"$2\"}" >"$tmp/$1.d/local.json"
+  "$MUSTER" "$3" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "$2" -node "$1"
+}
+
+declare -A pid=()
+start_redis() {
+  spawn redis redis-server --bind "$host" --port 6379 --save '' --dir "$tmp"
+  pid[redis]=$!
+}
+# start_nginx NAME PORT: it answers 503 while the file $tmp/NAME.starting exists.
+start_nginx() {
+  cat >"$tmp/$1.conf" <<EOF
+daemon off; master_process off; pid $tmp/$1.pid; error_log stderr; events {}
+http { access_log off; server { listen $host:$2; if (-f $tmp/$1.starting) { return 503; } return 200; } }
+EOF
+  spawn "$1" nginx -e stderr -c "$tmp/$1.conf"
+  pid[$1]=$!
+}
+mkdir -p /run/sshd
+ssh-keygen -q -t ed25519 -N '' -f "$tmp/host-key"
+spawn sshd "$(type -P sshd)" -D -e -f /dev/null -h "$tmp/host-key" -o "ListenAddress=$host:2222" -o PidFile=none -o AllowUsers=nobody
+pid[sshd]=$!
+start_redis
+start_nginx web 8080
+start_nginx slow 8081
+
+step 'a server and a client'
+invitation=$(set_up server "$server" init | grep -o '^muster1_.*' | sed -n 2p)
+spawn server "$MUSTER" agent -config-dir "$tmp/server.d"
+await 30 'the server is ready' curl -fs "$server:8500/v1/health/ready"
+MUSTER_INVITATION=$invitation set_up host "$host" enroll >/dev/null
+cat >"$tmp/host.d/services.json" <<EOF
+{
+  "check": {"name": "sshd", "tcp": "$host:2222", "interval": "1h"},
+  "services": [
+    {"name": "bystander"},
+    {"name": "redis", "check": {"tcp": "$host:6379", "interval": "1h"}},
+    {"name": "slow", "check": {"http": "http://$host:8081/", "interval": "1h"}},
+    {"name": "web", "check": {"http": "http://$host:8080/", "interval": "1h", "status": "passing", "success_before_passing": 3, "flap_limit": 3}}
+  ]
+}
+EOF
+spawn host "$MUSTER" agent -config-dir "$tmp/host.d"
+for name in bystander redis slow web; do answers 30 $name "$host"; done
+watched() { api /v1/agent/checks/standing | jq '[.[] | select(.Listener == "watched")] | length'; }
+is 4 watched
+
+# This one starts now, and gets ready after the next steps.
+stop "${pid[slow]}"
+touch "$tmp/slow.starting"
+start_nginx slow 8081
+slow_since=$SECONDS
+
+# restart NAME COMMAND...: keeps a program down until DNS at the server lacks it, and waits until it is back.
+restart() {
+  stop "${pid[$1]}"
+  answers 10 "$1" ''
+  "${@:2}"
+  answers 10 "$1" "$host"
+}
+
+step 'Redis keeps its lock'
+session=$(api /v1/session/create -X PUT -d '{"ServiceChecks": [{"ID": "service:redis"}]}' | jq -r .ID)
+is true api "/v1/kv/redis/primary?acquire=$session" -X PUT
+holder() { api /v1/kv/redis/primary | jq -r '.[0].Session // "nobody"'; }
+for _ in 1 2 3 4 5 6 7 8; do restart redis start_redis; done
+[ "$(holder)" = "$session" ] || fail 'a short restart ended the session'
+back=$(admin history redis -format json | jq -r '[.Events[] | select(.Action == "entered DNS")][-1].Time | sub("\\.[0-9]+"; "")')
+left=$(admin history redis -format json | jq -r '[.Events[] | select(.Action == "left DNS")][-1].Time | sub("\\.[0-9]+"; "")')
+explain_gap() { for second in "$left" "$back"; do admin why redis -at "$second"; done; }
+await_match 0 'why -at tells the gap' '*out for * ms within this second: check "service:redis" critical*' explain_gap
+
+step 'nginx is out only while it is down, until it is in a crash loop'
+for _ in 1 2 3 4; do restart web start_nginx web 8080; done
+stop "${pid[web]}"
+answers 10 web ''
+start_nginx web 8080
+await_match 10 'the fifth restart is flapping' '*flapping: *' admin why web
+
+step 'sshd reloads, and no service leaves'
+for n in $(seq 2 21); do
+  kill -HUP "${pid[sshd]}"
+  is "$n" grep -c 'Server listening' "$tmp/sshd.log" >/dev/null
+  sleep 0.13 # the watch looks every 200 ms, at another moment of each reload
+done
+is 0 jq '[.Events[] | select(.Node == "host" and .Action == "failed")] | length' <(admin history -node host -format json)
+
+step 'a slow start is noticed soon'
+sleep $((slow_since + 33 > SECONDS ? slow_since + 33 - SECONDS : 0))
+answers 0 slow ''
+rm "$tmp/slow.starting"
+answers 15 slow "$host"
+
+step 'failures that last'
+stop "${pid[redis]}"
+is nobody holder
+await_match 10 'the history names the check' '*its session ended: check "service:redis" on host is critical*' admin history -key redis/
+stop "${pid[sshd]}"
+answers 10 bystander ''
