@@ -34,6 +34,7 @@ type check struct {
 	waker        *waker         // used by periodic checks only
 	listener     *listenerWatch // nil if the target's socket is not watched
 	inconclusive bool           // the last probe was inconclusive; owned by the probing goroutine
+	usual        time.Duration  // how long the last successful probe took; owned by the probing goroutine
 	fingerprint  string         // of the fields that affect probing
 	reregistered chan struct{}  // signals that the service was registered again
 
@@ -69,6 +70,16 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 	return c
 }
 
+// replace continues from the stopped check that had the same ID. A gap goes on, because a restart often comes with an
+// edited registration.
+func (c *check) replace(old *check) {
+	c.edited = true
+	if was := old.current(); was.unconfirmed() && old.def.Kind() == c.def.Kind() && c.def.Kind().Probing() {
+		c.state = initialState(was.undamped, c.thresholds)
+		c.state.status, c.state.gapSince = catalog.Critical, was.gapSince
+	}
+}
+
 // stop cancels the check. No report follows once it returns. The goroutine ends soon after.
 func (c *check) stop() {
 	c.cancel()
@@ -83,7 +94,7 @@ func (c *check) stop() {
 func (c *check) syncStatus(held catalog.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.reported == "" && c.state.status != held {
+	if c.reported == "" && c.state.status != held && !c.state.unconfirmed() {
 		c.state = initialState(held, c.thresholds)
 	}
 	if c.reported == "" || c.reported == held {
@@ -152,6 +163,8 @@ func (c *check) report(output string, seen time.Time) error {
 	}
 	switch {
 	case s == c.reported && res.Condition == c.reportedAs:
+	case c.state.unconfirmed():
+		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
 	case s == catalog.Passing:
 		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
 	default:

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/wait"
 )
 
 // fakeHost is a host at 192.0.2.1 with one service. It acts as the socket table and the probe of a Runner.
@@ -21,6 +22,7 @@ type fakeHost struct {
 	mu      sync.Mutex
 	sockets []socketID // lookups cycle through them; empty: nothing listens
 	status  catalog.Status
+	delay   time.Duration // before each answer
 	err     error
 	lookups int
 	probes  int
@@ -48,9 +50,13 @@ func (h *fakeHost) close() {}
 func (h *fakeHost) probe(ctx context.Context, def *catalog.CheckDefinition) Result {
 	watchOf(ctx).dialing(def.TCP)
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	h.probes++
-	return Result{Status: h.status}
+	status, delay := h.status, h.delay
+	h.mu.Unlock()
+	if status != catalog.Critical && delay > 0 && wait.Sleep(ctx, delay) != nil {
+		status = catalog.Critical
+	}
+	return Result{Status: status}
 }
 
 // counts returns the probes and lookups since the last call.
@@ -132,9 +138,13 @@ func TestGaps(t *testing.T) {
 		{"a restart", def{}, restart},
 		{"a failure that lasts", def{}, "closes; 1900ms unconfirmed; 400ms critical; opens; 300ms passing"},
 		{"a restart that answers with errors", def{}, "closes; 300ms unconfirmed; errs; 1500ms unconfirmed; 800ms critical"},
+		{"a restart that hangs", def{}, "closes; 300ms unconfirmed; hangs; opens; 1800ms unconfirmed; 500ms critical"},
+		{"a service that always answers slowly", def{}, "slows; 63s passing; closes; 300ms unconfirmed; opens; 3s unconfirmed; 400ms passing"},
 		{"a regular probe hits the gap", def{}, "58500ms passing; closes; 400ms unconfirmed; 200ms critical"},
 		{"gaps do not move the regular probe", def{}, restart + "57900ms passing; closes; 400ms unconfirmed; 200ms critical"},
 		{"a new registration confirms nothing", def{}, "closes; 300ms unconfirmed; registers; 1s unconfirmed; opens; 300ms passing"},
+		{"nor does an edit", def{SuccessBeforePassing: 3}, "closes; 300ms unconfirmed; edits; 1s unconfirmed; opens; 300ms passing"},
+		{"which does not prolong the gap", def{}, "closes; 1500ms unconfirmed; edits; 1s critical"},
 		{"the process exits", def{}, "closes; exits; 1ms critical"},
 		{"the watch is faster than the exit", def{}, "closes; 300ms unconfirmed; exits; 1ms critical"},
 		{"one success undoes a gap", def{SuccessBeforePassing: 3}, restart + restart},
@@ -160,8 +170,15 @@ func TestGaps(t *testing.T) {
 						h.set(catalog.Passing, socket)
 					case "errs":
 						h.set(catalog.Critical, socket)
+					case "hangs", "slows":
+						h.mu.Lock()
+						h.delay = map[string]time.Duration{"hangs": time.Hour, "slows": 3 * time.Second}[step]
+						h.mu.Unlock()
 					case "registers":
 						r.Registered("web")
+					case "edits":
+						c.def.Timeout = time.Second
+						r.Reconcile([]def{c.def}, map[string]catalog.Status{"c": catalog.Critical})
 					case "exits":
 						r.check("c").wake(wokenByProcess)
 					default:

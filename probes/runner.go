@@ -146,7 +146,9 @@ func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catal
 			c.stop()
 		}
 		kept[def.ID] = newCheck(r, *def, status)
-		kept[def.ID].edited = c != nil
+		if c != nil {
+			kept[def.ID].replace(c)
+		}
 		started = append(started, kept[def.ID])
 	}
 	for _, c := range r.checks {

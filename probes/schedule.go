@@ -71,6 +71,9 @@ func newSchedule(c *check) *schedule {
 		s.due = s.soon()
 	}
 	s.timer = time.NewTimer(time.Until(s.due))
+	if c.current().unconfirmed() { // the first probe continues a gap, so it is no regular one
+		s.due = s.due.Add(s.pace.interval)
+	}
 	return s
 }
 
@@ -160,6 +163,11 @@ func (c *check) probeOnce(ctx context.Context, run probe, fallback time.Duration
 	if c.def.Timeout == 0 && timeout < fallback {
 		note = " (the default timeout is cut to the interval; set timeout to wait longer)"
 	}
+	if v := c.current(); v.unconfirmed() { // a probe that hangs must not keep the gap open
+		if left := max(0, v.gapSince.Add(maxGap).Sub(start)) + max(quickRetry, 2*c.usual); left < timeout {
+			timeout, note = left.Round(time.Millisecond), fmt.Sprintf(" (the check has failed for %v)", maxGap)
+		}
+	}
 	timeoutCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v%s", timeout, note))
 	defer cancel()
 	res = c.recoverPanic(func() Result { return run(context.WithValue(timeoutCtx, listenerWatchKey{}, c.listener), &c.def) })
@@ -168,6 +176,9 @@ func (c *check) probeOnce(ctx context.Context, run probe, fallback time.Duration
 		return start, res, false
 	}
 	c.recordMetrics(res, time.Since(start))
+	if succeeded(res.Status) {
+		c.usual = time.Since(start)
+	}
 	c.listener.probed(res.Status)
 	return start, res, true
 }

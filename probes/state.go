@@ -147,7 +147,7 @@ func (v checkState) output(result Result, t thresholds, limit int) string {
 func (v checkState) thresholdNote(result catalog.Status, t thresholds) string {
 	switch {
 	case v.unconfirmed():
-		return "\n(unconfirmed: this may be a restart, so sessions and the node's other services are not affected yet)"
+		return "\n(unconfirmed: this may be a restart)"
 	case v.undamped == result:
 		return ""
 	case result == catalog.Critical:

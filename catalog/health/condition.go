@@ -3,6 +3,8 @@
 // [Of] reduces an instance's rows to what the decision reads. [Survey] adds what the other instances of the service
 // contribute, and [Service.Decide] gives the [Verdict]. All three are pure. The resolver, the zone's serial and the
 // history differ only in the rows and the settings that they pass.
+//
+// HTTP reads, and the choice of a prepared query's datacenter, follow the statuses alone.
 package health
 
 import (
@@ -44,7 +46,7 @@ const (
 const noServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
 
 // nodeChecks holds the status and the texts of serfHealth in each condition. Releases up to 8318bdb5 compare these
-// texts, so they must not change.
+// texts, so they must not change. [Storable] reads the table, so a new entry needs a new level.
 var nodeChecks = map[catalog.Condition]catalog.Check{
 	Alive:      {Status: catalog.Passing, Output: "Agent alive and reachable"},
 	Announcing: {Status: catalog.Passing, Output: noServerOutput, Notes: "It announces failed instances by gossip."},
@@ -73,7 +75,7 @@ func NodeCondition(c *catalog.Check) catalog.Condition {
 }
 
 // fromTexts translates a check serfHealth that was written below [catalog.LevelHealth], or relayed by an older release.
-// Nothing else reads its texts.
+// No other function interprets its texts.
 func fromTexts(c *catalog.Check) catalog.Condition {
 	switch noServer := c.Output == noServerOutput; {
 	case noServer && c.Notes == "":

@@ -44,7 +44,7 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 	row.Status = c.def.InitialStatus()
 	if old != nil {
 		st, row.Status, row.Output = *old, old.row.Status, old.row.Output
-		if row.Definition == nil {
+		if row.Definition == nil && row.Type == old.row.Type {
 			row.Condition = old.row.Condition
 		}
 	}

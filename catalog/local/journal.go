@@ -63,7 +63,7 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 		row.Output = k.Output
 	} else {
 		row.Status, row.Output = k.Status, k.Output
-		if row.Definition == nil {
+		if !edited {
 			row.Condition = k.Condition
 		}
 		next.seen, next.since, next.resumed = k.Seen, k.Since, now

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 )
 
 // Refusal is a registration that ACLs keep out of the catalog.
@@ -110,7 +110,7 @@ func (d *planner) healthFallback(key registrationKey, r *command.Register) []ste
 		switch {
 		case want.IsMaintenance():
 		case have == nil:
-			failed := want.Status == catalog.Critical && !d.seen[want.ID].IsZero()
+			failed := health.Confirmed(want) && !d.seen[want.ID].IsZero()
 			// If the service has a different token, the syncer would only register the instance again.
 			if failed && d.have.instances[key.service] != nil && key.secret == d.secrets.service(key.service) {
 				s := d.removeInstance(key.service)

@@ -95,6 +95,10 @@ func TestResultsOfARefusedRegistration(t *testing.T) {
 		b.want(t, "c", catalog.Passing)
 		b.want(t, "added", "")
 
+		must(t, b.store.Report("added", health.Result{Status: catalog.Critical, Condition: health.Unconfirmed, Seen: time.Now()}))
+		if pause(soon); !b.state.Snapshot().HasService("web") {
+			t.Error("a short restart deregisters the instance")
+		}
 		b.report(t, "added", catalog.Critical)
 		if b.state.Snapshot().HasService("web") {
 			t.Error("the instance stays, although a check fails that the catalog lacks")

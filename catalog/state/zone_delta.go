@@ -24,9 +24,9 @@ type dnsView struct {
 	*catalog.Instance // nil: not in the answers
 	node              *catalog.Node
 	health            health.Instance
-	// healthy says that it passes or warns, answered or not. That keeps when_all_critical of the others from applying.
-	healthy bool
-	claims  *catalog.Instance // the stored row, answered or not; it shadows dynamic records
+	// notCritical says that it passes or warns, answered or not. That keeps when_all_critical of the others from applying.
+	notCritical bool
+	claims      *catalog.Instance // the stored row, answered or not; it shadows dynamic records
 }
 
 // ZoneDelta names the rows whose DNS records may have changed.
@@ -142,9 +142,9 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 		checks = slices.AppendSeq(checks, t.checks.rows(checksByOwner, checksOf(node, owner)))
 	}
 	is := health.Of(i, checks, nil)
-	s := dnsView{claims: i, healthy: is.Status.Healthy()}
+	s := dnsView{claims: i, notCritical: is.Status.Healthy()}
 	if t.level < catalog.LevelHealth { // older servers compare less
-		s.healthy = false
+		s.notCritical = false
 		if is.Agent != "" {
 			is.Agent = health.Unheard
 		}
@@ -160,7 +160,7 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 func (s dnsView) sameRecords(o dnsView, settings *catalog.ZoneSettings) bool {
 	a, b := s.Instance, o.Instance
 	if a == nil || b == nil {
-		return a == b && s.healthy == o.healthy && (!s.healthy || catalog.EqualFold(s.claims.Name, o.claims.Name))
+		return a == b && s.notCritical == o.notCritical && (!s.notCritical || catalog.EqualFold(s.claims.Name, o.claims.Name))
 	}
 	// With only_passing, a server in warning is still in the NS records, but not in the answers for its service.
 	byStatus := settings.Sums == nil || settings.OnlyPassing || a.Guard != nil || b.Guard != nil

@@ -183,7 +183,7 @@ func (d *deriver) endedSessions(w *state.Writes) map[string]*api.HistoryCheck {
 		// A critical serfHealth ends sessions only after a grace period, so any other check comes first.
 		for _, id := range slices.Concat(s.Old.ServiceChecks, s.Old.NodeChecks) {
 			gone := removed[refTo(s.Old.Node, id)]
-			if c := cmp.Or(gone, d.now.Check(s.Old.Node, id)); c != nil && (gone != nil || health.Confirmed(c)) {
+			if c := cmp.Or(gone, d.now.Check(s.Old.Node, id)); c != nil && (gone != nil || health.Confirmed(c) && health.NodeCondition(c) != health.Unsynced) {
 				ended[s.Old.ID] = &api.HistoryCheck{Node: c.Node, CheckID: c.ID, Service: c.ServiceName, Removed: gone != nil}
 				if id != catalog.SerfHealth {
 					break

@@ -164,9 +164,7 @@ type pastRows struct {
 
 // decide returns the verdict of each instance for the name with a tag. It is empty for an unknown status.
 func (p *pastRows) decide(tag string) []health.Verdict {
-	var entries []catalog.Entry
-	var facts []health.Instance
-	var positions []int
+	facts, positions := make([]health.Instance, 0, len(p.states)), make([]int, 0, len(p.states))
 	verdicts := make([]health.Verdict, len(p.states))
 	for n := range p.states {
 		switch s := &p.states[n]; s.Status {
@@ -174,13 +172,21 @@ func (p *pastRows) decide(tag string) []health.Verdict {
 		case "":
 			verdicts[n] = health.Deregistered
 		default:
-			tags := cmp.Or(s.Registration, &api.HistoryRegistration{}).Tags
-			entries, facts, positions = append(entries, catalog.Entry{Instance: &catalog.Instance{Tags: tags}}), append(facts, healthOf(s)), append(positions, n)
+			facts, positions = append(facts, healthOf(s)), append(positions, n)
 		}
 	}
-	selects := health.TagMatcher(entries, tag)
-	for n := range facts {
-		facts[n].Unselected = !selects(entries[n].Instance)
+	if tag != "" {
+		instances, entries := make([]catalog.Instance, len(facts)), make([]catalog.Entry, len(facts))
+		for n := range facts {
+			if at := p.states[positions[n]].Registration; at != nil {
+				instances[n].Tags = at.Tags
+			}
+			entries[n].Instance = &instances[n]
+		}
+		selects := health.TagMatcher(entries, tag)
+		for n := range facts {
+			facts[n].Unselected = !selects(&instances[n])
+		}
 	}
 	service := health.Survey(health.Each(facts), p.braked, health.Settings{OnlyPassing: p.onlyPassing, ByTag: tag != ""})
 	for n, is := range facts {

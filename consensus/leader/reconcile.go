@@ -111,7 +111,7 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 		d.commands = append(d.commands, &command.Deregister{Node: node.Name})
 	case m.Status == gossip.Left, m.Status == gossip.Leaving, verdict.State == liveness.Unknown:
 	case verdict.State == liveness.Failed:
-		if ours && (recorded == nil || !recorded.SameAs(health.NodeCheck(node.Name, health.Dead))) {
+		if ours && !s.records(node, health.Dead) {
 			d.commands = append(d.commands, failure(node))
 		}
 	case !ours && m.Status != gossip.Alive: // wait for gossip's current record of it
@@ -161,7 +161,7 @@ func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, is catal
 	if node == nil || node.ID == "" || node.Address != m.Addr.String() {
 		return false
 	}
-	if c := s.catalog.Check(m.Name, catalog.SerfHealth); c == nil || !c.SameAs(health.NodeCheck(node.Name, is)) {
+	if !s.records(node, is) {
 		return false
 	}
 	have := s.catalog.Instance(m.Name, catalog.ServersService)
@@ -171,6 +171,13 @@ func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, is catal
 	server := serverInstance(m, s.version)
 	server.Node = node.Name
 	return have != nil && have.SameAs(server)
+}
+
+// records reports whether a node's check serfHealth is that of a condition. Rows from before catalog.LevelHealth lack the
+// typed one, and are written again.
+func (s *clusterState) records(node *catalog.Node, is catalog.Condition) bool {
+	c := s.catalog.Check(node.Name, catalog.SerfHealth)
+	return c != nil && c.SameAs(health.NodeCheck(node.Name, is)) && (c.Condition == is || s.catalog.Level() < catalog.LevelHealth)
 }
 
 // awaitsSync reports whether a member that had failed is alive again, but has not yet updated its service rows. A

@@ -207,7 +207,7 @@ func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Co
 	died, grace := map[string]time.Time{}, c.grace()
 	sessions, _ := snap.Sessions()
 	for _, s := range sessions {
-		if !s.Needs(catalog.SerfHealth) || snap.NodeCondition(s.Node) != health.Dead {
+		if snap.NodeCondition(s.Node) != health.Dead || !needsCriticalCheck(snap, s) {
 			continue
 		}
 		node := catalog.Fold(s.Node)
@@ -224,6 +224,15 @@ func (c *graceClock) due(snap *state.Snapshot, now time.Time) (over []command.Co
 	}
 	c.died = died
 	return over, next
+}
+
+// needsCriticalCheck reports whether a session uses a critical check. That is serfHealth, or a failure that a dead agent
+// cannot confirm. Any other has ended the session already.
+func needsCriticalCheck(snap *state.Snapshot, s *catalog.Session) bool {
+	return slices.ContainsFunc(slices.Concat(s.NodeChecks, s.ServiceChecks), func(id string) bool {
+		c := snap.Check(s.Node, id)
+		return c != nil && c.Status == catalog.Critical
+	})
 }
 
 // delayClock ends lock delays while this server leads.

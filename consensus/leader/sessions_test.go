@@ -463,3 +463,25 @@ func TestManyDelaysEndTogether(t *testing.T) {
 		}
 	})
 }
+
+// A session that does not use serfHealth outlives its agent, unless that has left a failure unconfirmed.
+func TestGapOfADeadAgent(t *testing.T) {
+	for status, want := range map[catalog.Status]int{catalog.Passing: 0, catalog.Critical: 1} {
+		rows := state.New()
+		for _, c := range []command.Command{
+			&command.SetLevel{Level: catalog.Level},
+			&command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}, Checks: []*catalog.Check{
+				health.NodeCheck("n1", health.Dead), {ID: "web", ServiceID: "web", Status: status, Condition: health.Unconfirmed},
+			}},
+			&command.CreateSession{Session: catalog.Session{ID: "11111111-1111-4111-8111-111111111111", Node: "n1", Behavior: "release", ServiceChecks: []string{"web"}}},
+		} {
+			if _, err := rows.Apply(rows.Applied()+1, c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		clock := graceClock{grace: func() time.Duration { return 0 }, silentSince: func(string) time.Time { return time.Time{} }}
+		if over, _ := clock.due(rows.Snapshot(), time.Now()); len(over) != want {
+			t.Errorf("with a %s check, %d sessions end", status, len(over))
+		}
+	}
+}

@@ -166,7 +166,7 @@ func (p *zoneWriter) writeTargetIfUsed(name string) {
 		if !catalog.EqualFold(p.target(c.Node, c.at), name) {
 			continue
 		}
-		if is := health.Of(i, e.Checks, nil); is.Status != catalog.Passing || !is.Independent() { // it may be answered, depending on the other instances
+		if is := health.Of(i, e.Checks, nil); is.Status != catalog.Passing || is.Agent != "" { // it may be answered, depending on the other instances
 			entries := s.Entries(i.Name)
 			if !slices.ContainsFunc(p.candidates(entries, p.tagFilter(entries, ""), new(Tally)), func(c candidate) bool {
 				return c.Instance.Node == i.Node && c.Instance.ID == i.ID // each read returns a new copy of a row

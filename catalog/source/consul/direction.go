@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/state"
 )
 
@@ -231,4 +232,9 @@ func (h *Host) health(i *catalog.Instance) catalog.Status {
 		}
 	}
 	return worst
+}
+
+// hasFailed reports whether a check that affects an instance is critical, and not just in a short restart.
+func (h *Host) hasFailed(i *catalog.Instance) bool {
+	return slices.ContainsFunc(h.Checks, func(c *catalog.Check) bool { return (c.ServiceID == "" || c.ServiceID == i.ID) && health.Confirmed(c) })
 }

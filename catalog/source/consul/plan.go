@@ -122,7 +122,7 @@ func (d *Direction) copyOf(h *Host, name, id string, taken map[endpoint]standing
 	with := map[string]bool{"": true}
 	for _, i := range h.Instances {
 		e := h.endpoint(i)
-		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && h.health(i) != catalog.Critical) {
+		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && !h.hasFailed(i)) {
 			out.Instances = append(out.Instances, d.instance(i, name))
 			with[i.ID] = true
 		}

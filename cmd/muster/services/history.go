@@ -138,7 +138,7 @@ func clock(t, now time.Time) string {
 }
 
 // judgedByServers is there because an agent with other settings may have answered differently.
-const judgedByServers = "The history judges by the servers' settings, not by an agent's own"
+const judgedByServers = "The history judges by the servers' settings, not by an agent's own."
 
 // lateAfter is how far behind a server may be before the output says so.
 const lateAfter = 3 * time.Second
@@ -157,7 +157,7 @@ func printHistory(w io.Writer, h *api.History, which client.HistoryFilter, now t
 	if slices.ContainsFunc(h.Events, func(e api.HistoryEvent) bool {
 		return e.Action == api.ActionLeftDNS || e.Action == api.ActionEnteredDNS
 	}) {
-		fmt.Fprintln(w, judgedByServers+".")
+		fmt.Fprintln(w, judgedByServers)
 	}
 	if cmp.Or(which.Until, now).Sub(h.Ends) > lateAfter && now.Sub(h.Ends) > lateAfter {
 		fmt.Fprintf(w, "The history ends at %s: %s has not heard from a leader since then.\n", clock(h.Ends, now), h.Server)

@@ -55,6 +55,7 @@ func TestPrintHistory(t *testing.T) {
 11:00:00  keys app/*         deleted     3 keys, recursively, through 10.0.0.9
 11:00:00  node host3         registered  by the agent on host3
 11:00:00  leader             lost
+The history judges by the servers' settings, not by an agent's own.
 The history ends at 11:59:00: s1 has not heard from a leader since then.
 `
 	var got strings.Builder
@@ -66,7 +67,7 @@ The history ends at 11:59:00: s1 has not heard from a leader since then.
 func TestHistoryCommands(t *testing.T) {
 	const (
 		explain = "GET /v1/dns/explain?name=v1.web.service.consul"
-		then    = "GET /v1/history/service/web?at=2020-01-02T03%3A12%3A30.999Z"
+		then    = "GET /v1/history/service/web?at=2020-01-02T03%3A12%3A30.999Z&span=999ms&tag=v1"
 		why     = "why v1.web.service.consul -at 2020-01-02T03:12:30Z"
 		parsed  = `200 {"Name": "v1.web.service.consul.", "Names": [{"Service": "web", "Tag": "v1"}]}`
 	)
@@ -79,18 +80,32 @@ func TestHistoryCommands(t *testing.T) {
 			{"Node": "n2", "ID": "w4", "Status": "unknown", "Why": "dropped"},
 			{"Node": "n3", "ID": "w5", "Status": "critical", "Why": "refused", "Kept": true},
 			{"Node": "n3", "ID": "w6", "Status": "deregistered"}]}`}, Stdout: `
-v1.web.service.consul. at ` + at + `: 1 of 5 instances healthy
+v1.web.service.consul. at ` + at + `: 1 of 5 instances healthy, 1 kept in DNS by a guard
 This is not certain: a gap.
+This is not certain: the server runs an older release, which ignores failures within the second, only_passing and when_all_critical.
 
      Instance  Node  Address    Port  Status        Tags  Why
 in   w1        n1    192.0.2.1  80    warning       V1    slow
 out  w2        n1    192.0.2.2        passing             lacks the tag "v1"
 out  w3        n2    192.0.2.3        maintenance   v1    kernel, by token d1
 ?    w4        n2                     unknown             dropped
-in   w5        n3                     critical            refused
+in   w5        n3                     critical            critical, kept by the brake; refused
 out  w6        n3                     deregistered        deregistered
 
 A brake kept the instances in DNS that failed together.
+The history judges by the servers' settings, not by an agent's own.
+`},
+		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {"OnlyPassing": true, "EmptyMs": 204, "Instances": [
+			{"Node": "n1", "ID": "w1", "Status": "passing", "Verdict": "healthy", "OutMs": 204, "OutWhy": "refused"},
+			{"Node": "n1", "ID": "w2", "Status": "warning", "Why": "slow", "Verdict": "not-passing", "OutMs": 999, "OutWhy": "slow"}]}`}, Stdout: `
+v1.web.service.consul. at ` + at + `: no instance in DNS for 204 ms within this second; at its end 1 of 2 instances healthy
+
+     Instance  Node  Status   Why
+in   w1        n1    passing  out for 204 ms within this second: refused
+out  w2        n1    warning  in warning, and only_passing is set; slow
+
+The servers had only_passing set.
+The history judges by the servers' settings, not by an agent's own.
 `},
 		{Args: why, Requests: explain + "\n" + then, Responses: map[string]string{explain: parsed, then: `200 {}`}, Stdout: "v1.web.service.consul. at " + at + ": 0 of 0 instances healthy\n", Code: 1},
 		{Args: why, Requests: explain, Responses: map[string]string{explain: `200 {"Name": "n1.node.consul.", "Names": [{"Node": "n1"}]}`}, Stderr: "history -node NAME", Code: 1},

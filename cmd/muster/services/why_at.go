@@ -55,7 +55,7 @@ func pastVerdict(p *api.PastInstance, tag string) health.Verdict {
 
 func printPast(w io.Writer, qname string, name client.PastName, past *api.PastService, hidden bool, now time.Time) {
 	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Status", "Last change", "Tags", "Why"}}
-	registered, healthy := 0, 0
+	registered, healthy, kept, older := 0, 0, 0, false
 	for i := range past.Instances {
 		p := &past.Instances[i]
 		verdict := pastVerdict(p, name.Tag)
@@ -64,15 +64,29 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 		}
 		if verdict == health.Healthy {
 			healthy++
+		} else if verdict.Kept() {
+			kept++
 		}
+		older = older || string(verdict) != p.Verdict
 		rows = append(rows, pastRow(p, verdict, name, now))
 	}
-	fmt.Fprintf(w, "%s at %s: ", qname, clock(name.At, now))
+	when := clock(name.At, now)
+	if name.Span == 0 { // a moment, and not its whole second
+		when += name.At.Format(".000")
+	}
+	fmt.Fprintf(w, "%s at %s: ", qname, when)
 	if partOfSpan(past.EmptyMs, name.Span) {
 		fmt.Fprintf(w, "no instance in DNS for %d ms within this second; at its end ", past.EmptyMs)
 	}
-	fmt.Fprintf(w, "%d of %s healthy\n", healthy, terminal.Count(registered, "instance"))
+	fmt.Fprintf(w, "%d of %s healthy", healthy, terminal.Count(registered, "instance"))
+	if kept > 0 {
+		fmt.Fprintf(w, ", %d kept in DNS by a guard", kept)
+	}
+	fmt.Fprintln(w)
 	doubts := past.Doubts
+	if older {
+		doubts = append(doubts, "the server runs an older release, which ignores failures within the second, only_passing and when_all_critical")
+	}
 	if hidden {
 		doubts = append(doubts, "ACLs hide some instances or authors from this token")
 	}
@@ -88,7 +102,10 @@ func printPast(w io.Writer, qname string, name client.PastName, past *api.PastSe
 	if past.Braked {
 		fmt.Fprintln(w, "A brake kept the instances in DNS that failed together.")
 	}
-	fmt.Fprintf(w, "%s: only_passing was %t.\n", judgedByServers, past.OnlyPassing)
+	if past.OnlyPassing {
+		fmt.Fprintln(w, "The servers had only_passing set.")
+	}
+	fmt.Fprintln(w, judgedByServers)
 }
 
 // partOfSpan reports whether something held for some of a span, but not for all of it.
@@ -107,7 +124,10 @@ func pastRow(p *api.PastInstance, verdict health.Verdict, name client.PastName, 
 		mark, why = "in", verdict.Explain(p.Why)
 	}
 	if partOfSpan(p.OutMs, name.Span) {
-		if verdict.In() {
+		switch {
+		case verdict.Kept():
+			why = p.OutWhy + "; then " + verdict.Describe()
+		case verdict.In():
 			why = p.OutWhy
 		}
 		why = fmt.Sprintf("out for %d ms within this second: %s", p.OutMs, why)
