@@ -55,7 +55,6 @@ func (c *cluster) writeConfig(h *host) {
 	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
 	cfg := object{
 		"node_name": h.Name, "datacenter": h.Datacenter, "bind_addr": h.Address, "server": h.Server, "dns_config": dns,
-		"disable_listener_watch": true, // it would look at the kernel's sockets
 	}
 	if h.Zone != "" {
 		cfg["locality"] = object{"region": "eu", "zone": h.Zone}
