@@ -10,9 +10,14 @@ type InvitationRequest struct {
 	// Uses is how many hosts may enroll. 0 means no limit. The default is 2 for servers, and no limit for clients.
 	Uses *int `json:",omitempty"`
 	// Node restricts the invitation to one host, which takes over that name.
-	Node     string   `json:",omitempty"`
-	Services []string `json:",omitempty"` // what its hosts may register; empty: any service
+	Node string `json:",omitempty"`
+	// Services is what its hosts may register. Empty means what the last holder of Node may, or else any service.
+	// [AnyService] alone means any service.
+	Services []string `json:",omitempty"`
 }
+
+// AnyService in [InvitationRequest.Services] lifts the limit that an invitation for a node would inherit.
+const AnyService = "*"
 
 // Invitation lets hosts enroll.
 type Invitation struct {
@@ -26,6 +31,8 @@ type Invitation struct {
 	Uses     int
 	// Text is what `muster enroll` asks for. Only the reply to the creation has it.
 	Text string `json:",omitempty"`
+	// Warning, in the reply to the creation, says that the limit of the node's last holder is not known.
+	Warning string `json:",omitempty"`
 }
 
 // EnrolledHost is a host that has its certificate from the servers.

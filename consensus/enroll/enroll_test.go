@@ -168,6 +168,50 @@ func TestAReleasedNameRevokesItsHolder(t *testing.T) {
 	})
 }
 
+func TestTheServicesOfALastHolder(t *testing.T) {
+	revoke := func(c *cluster) { c.apply(&command.ChangeEnrolment{RevokeHost: "web1"}) }
+	forgetInvitation := func(c *cluster) {
+		time.Sleep(enrolment.KeepExpired + day)
+		c.invite(enrolment.Invitation{Role: enrolment.Client})
+	}
+	setRules := func(rules string) func(*cluster) {
+		return func(c *cluster) {
+			policy, _ := c.state.Snapshot().ACL().Policy(LastHolder(c.state.Snapshot(), "web1").Policy)
+			policy.Rules = rules
+			c.apply(&command.ChangeACL{Change: acl.Change{SetPolicy: &policy}})
+		}
+	}
+	type steps = []func(*cluster)
+	limit := []string{"db", "web"}
+	for _, row := range []struct {
+		name, node string
+		invited    []string
+		then       steps
+		want       []string
+		known      bool
+	}{
+		{"a limit", "WEB1", limit, nil, limit, true},
+		{"no limit", "web1", nil, nil, nil, true},
+		{"a new name", "web2", limit, nil, nil, true},
+		{"no name", "", limit, nil, nil, true},
+		{"long after the invitation", "web1", limit, steps{forgetInvitation}, limit, true},
+		{"revoked", "web1", limit, steps{revoke}, limit, true},
+		{"revoked long after the invitation", "web1", limit, steps{forgetInvitation, revoke}, nil, false},
+		{"an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`)}, []string{"web"}, true},
+		{"an operator's prefix", "web1", nil, steps{setRules(`service_prefix "web" { policy = "write" }`)}, nil, false},
+	} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			must(c.enroll("web1", c.invite(enrolment.Invitation{Role: enrolment.Client, Services: row.invited})))
+			for _, step := range row.then {
+				step(c)
+			}
+			if got, known := ServicesOf(c.state.Snapshot(), row.node); !slices.Equal(got, row.want) || known != row.known {
+				t.Errorf("%s: %q, known %t", row.name, got, known)
+			}
+		})
+	}
+}
+
 // A server that is locked out keeps its vote. So no other machine gets the name of a running one. Requests come from
 // the address of s2, and s3 is down.
 func TestNamesOfServers(t *testing.T) {

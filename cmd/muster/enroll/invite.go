@@ -29,7 +29,7 @@ func (s *commandSet) inviteCommand() *cli.Command {
 					&cli.StringFlag{Name: "role", Usage: "`ROLE` of its hosts: client or server", Value: "client"},
 					&cli.DurationFlag{Name: "ttl", Usage: "valid for `TIME`", DefaultText: "24h, for servers 1h"},
 					&cli.IntFlag{Name: "uses", Usage: "for `N` hosts; 0 means any number", DefaultText: "0, for servers 2"},
-					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable)", DefaultText: "any service"},
+					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable); '*' means any", DefaultText: "any, or with -node those of that host"},
 					&cli.StringFlag{Name: "node", Usage: "for one host, which takes over the node `NAME`; a host that has enrolled under it is revoked then"},
 					console.FormatFlag(),
 				),
@@ -69,6 +69,9 @@ func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) erro
 	i, err := agent.Invite(c.Context, r)
 	if err != nil {
 		return err
+	}
+	if i.Warning != "" {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", console.Cell(i.Warning))
 	}
 	return s.Show(c, i, func(w io.Writer) {
 		fmt.Fprintf(s.Stderr, "Invitation %s: role %s, uses %s, services %s, until %s\n", i.ID, i.Role, usesOf(i), servicesOf(i), formatTime(i.Expires))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -51,6 +52,13 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	}
 	now := time.Now().UTC().Truncate(time.Second)
 	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now}
+	known := true
+	switch {
+	case slices.Equal(r.Services, []string{api.AnyService}):
+		i.Services = nil
+	case len(r.Services) == 0:
+		i.Services, known = enroll.ServicesOf(e.Node.State.Snapshot(), r.Node)
+	}
 	ttl := enroll.ClientTTL
 	if i.Role == enrolment.Server {
 		ttl, i.MaxUses = enroll.ServerTTL, enroll.ServerUses
@@ -75,6 +83,9 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	e.Logger.Info("invitation created", "invitation", i.ID, "role", i.Role, "expires", i.Expires.Format(time.RFC3339))
 	out := invitationOf(i)
 	out.Text = ticket.Text()
+	if !known {
+		out.Warning = fmt.Sprintf("the servers cannot tell which services %s could register, so this invitation permits any. For a limit, revoke it, and create one with -service", r.Node)
+	}
 	return out, nil
 }
 
@@ -119,8 +130,7 @@ func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHo
 	case e.Enforcer == nil:
 		return api.EnrolledHost{}, errNeedsACLs
 	case revoked: // a request that went through the revoked server loses its reply, and is sent again
-		former := slices.DeleteFunc(snap.Hosts(), func(h *enrolment.Host) bool { return !catalog.EqualFold(h.Node, node) })
-		return hostOf(slices.MaxFunc(former, func(a, b *enrolment.Host) int { return a.Enrolled.Compare(b.Enrolled) })), nil
+		return hostOf(enroll.LastHolder(snap, node)), nil
 	case host == nil:
 		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", node)
 	case catalog.EqualFold(node, e.Node.Config().NodeName):
