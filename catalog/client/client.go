@@ -29,6 +29,9 @@ type Config struct {
 	TLS *tls.Config
 	// Token is sent as X-Consul-Token. Empty: none is sent.
 	Token string
+	// TokenFor, if set, chooses the token for each new connection, and replaces Token. Nothing is sent before it returns.
+	// Its error closes the connection. It may be called concurrently.
+	TokenFor func(context.Context, net.Conn) (string, error)
 	// Timeout limits each request, from dialing to the last byte of the response. For a stream it covers only the
 	// response headers. 0: one minute.
 	Timeout time.Duration
@@ -82,6 +85,9 @@ func New(cfg Config) (*Client, error) {
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", socket)
 		}
+	}
+	if cfg.TokenFor != nil {
+		transport.DialContext, cfg.Token = withToken(transport.DialContext, cfg.TokenFor), ""
 	}
 	var trip http.RoundTripper = transport
 	if cfg.Via != nil {
@@ -164,7 +170,7 @@ func (c *Client) request(ctx context.Context, call apiCall, body io.Reader) (*ht
 		return nil, fmt.Errorf("request %s %s: %w", call.method, call.path, err)
 	}
 	if c.token != "" {
-		req.Header.Set("X-Consul-Token", c.token)
+		req.Header.Set(tokenHeader, c.token)
 	}
 	return req, nil
 }
@@ -172,11 +178,11 @@ func (c *Client) request(ctx context.Context, call apiCall, body io.Reader) (*ht
 // do sends a request with the given HTTP client. It turns a failure status into an Error.
 func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
-	resp, err := httpClient.Do(req)
+	resp, err := httpClient.Do(withTokenOfConnection(req))
 	if err != nil {
 		return nil, c.transportError(ctx, call, err)
 	}
-	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || c.token == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
+	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || req.Header.Get(tokenHeader) == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
 		c.hidden.Store(true)
 	}
 	if resp.StatusCode/100 == 2 || resp.StatusCode == call.okStatus {

@@ -53,19 +53,22 @@ func (con *Console) Agent(c *cli.Context) (*client.Client, error) { return con.A
 // AgentPool is like Agent, for a command with concurrent requests. The client reuses up to conns connections.
 func (con *Console) AgentPool(c *cli.Context, conns int) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
-	token, err := con.token(c)
-	if err != nil {
+	cfg := client.Config{Addr: addr, MaxConns: conns}
+	var err error
+	if cfg.Token, err = con.namedToken(c); err != nil {
 		return nil, err
 	}
-	secure, err := con.boolEnv(c, "HTTP_SSL", false)
-	if err != nil {
+	if cfg.Token == "" {
+		con.own = &ownToken{configDir: ConfigDir, addressNamed: addr != ""}
+		cfg.TokenFor = con.own.tokenFor
+	}
+	if cfg.Secure, err = con.boolEnv(c, "HTTP_SSL", false); err != nil {
 		return nil, err
 	}
-	tlsConfig, err := con.TLS(c)
-	if err != nil {
+	if cfg.TLS, err = con.TLS(c); err != nil {
 		return nil, err
 	}
-	api, err := client.New(client.Config{Addr: addr, Token: token, Secure: secure, TLS: tlsConfig, MaxConns: conns})
+	api, err := client.New(cfg)
 	if err != nil {
 		return nil, Usagef(c, "%s: %v", from, err)
 	}
@@ -92,7 +95,7 @@ func (con *Console) NoResults(text string) string {
 	if con.client == nil || !con.client.ResultsHidden() {
 		return text
 	}
-	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or MUSTER_HTTP_TOKEN." + con.tokenHint
+	return "ACLs hide results that this request may not read, and nothing else matches. Use a token that may read them: -token-file or MUSTER_HTTP_TOKEN." + con.own.hint()
 }
 
 // unreachableMessage explains what to do about an agent that cannot be reached.
@@ -108,59 +111,27 @@ func tokenFileFlag() cli.Flag {
 	return &cli.StringFlag{Name: "token-file", Usage: "read the token from `FILE`; overrides -token (or MUSTER_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE)"}
 }
 
-// token returns the token to send. As in Consul, a token file overrides a token, whether they come from flags or
-// variables. Without either, the agent at the default address gets this host's own token, if the user may read it.
-func (con *Console) token(c *cli.Context) (string, error) {
-	file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE")
+// namedToken returns the token that the user has named, or "". As in Consul, a token file overrides a token, whether they
+// come from flags or variables.
+func (con *Console) namedToken(c *cli.Context) (string, error) {
+	if file, from := con.Setting(c, "token-file", "HTTP_TOKEN_FILE"); file != "" {
+		return readToken(file, from)
+	}
 	token, _ := con.Setting(c, "token", "HTTP_TOKEN")
-	if addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR"); file == "" && token == "" && addr == "" {
-		file, from = OwnTokenFile(ConfigDir), "the token of this host"
-		con.tokenHint = tokenHint(file)
-	}
-	if file == "" {
-		return token, nil
-	}
+	return token, nil
+}
+
+// readToken returns the token in a file. Its errors begin with from.
+func readToken(file, from string) (string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", from, err)
 	}
-	token = strings.TrimSpace(string(text))
+	token := strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, "\r\n") {
 		return "", fmt.Errorf("%s: %s does not hold one line with a token", from, file)
 	}
 	return token, nil
-}
-
-// tokenHint returns advice for a refusal, if the command has chosen the token file by itself. "" means no file.
-func tokenHint(file string) string {
-	switch file {
-	case "":
-		return "\nNo token was sent. On an enrolled host, run the command with sudo."
-	case filepath.Join(ConfigDir, HostTokenFile):
-		return "\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file."
-	}
-	return ""
-}
-
-// ConfigDir is the package's config directory.
-const ConfigDir = "/etc/muster.d"
-
-// Files in a config directory that `muster init` and `muster enroll` write.
-const (
-	ManagementTokenFile = "tokens/management.token" // on the first server
-	HostTokenFile       = "tokens/host.token"
-)
-
-// OwnTokenFile returns the path of the strongest token in a config directory that the user can reach, or "".
-func OwnTokenFile(configDir string) string {
-	for _, name := range []string{ManagementTokenFile, HostTokenFile} {
-		path := filepath.Join(configDir, name)
-		if f, err := os.Open(path); err == nil {
-			_ = f.Close() // read-only
-			return path
-		}
-	}
-	return ""
 }
 
 // ControlEnv is the environment variable with the path of the control socket. The agent serves reload and readiness

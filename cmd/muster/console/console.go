@@ -32,14 +32,14 @@ type Program struct {
 
 // Console gives commands their streams and environment. Tests supply their own.
 type Console struct {
-	Stdin     io.Reader
-	Stdout    io.Writer
-	Stderr    io.Writer
-	Env       func(string) string
-	Name      string         // the name that the program was called by
-	client    *client.Client // the last client that Agent returned, or nil
-	tokenHint string         // see tokenHint
-	log       logWriter      // replaces standard error, or nil
+	Stdin  io.Reader
+	Stdout io.Writer
+	Stderr io.Writer
+	Env    func(string) string
+	Name   string         // the name that the program was called by
+	client *client.Client // the last client that Agent returned, or nil
+	own    *ownToken      // of that client; nil if the user has named a token
+	log    logWriter      // replaces standard error, or nil
 }
 
 // logWriter may buffer writes. Close flushes them.
@@ -200,7 +200,7 @@ func (con *Console) exit(err error) int {
 	}
 	hint := UntrustedHint(err)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusForbidden {
-		hint = con.tokenHint
+		hint = con.own.hint()
 	}
 	con.printError("%v%s", err, hint)
 	if _, ok := errors.AsType[*ChildError](err); ok {

@@ -31,12 +31,6 @@ import (
 	"muster/consensus/gossip"
 )
 
-// packageDataDir is where the package's unit keeps the agent's state.
-const packageDataDir = "/var/lib/muster"
-
-// settingsFile is in the config directory.
-const settingsFile = "enrolment.json"
-
 // Files in the data directory. They are not in the config directory, because the agent replaces some of them.
 const (
 	caFile   = "tls/ca.pem"
@@ -46,7 +40,7 @@ const (
 	doneFile = "tls/invitation"
 )
 
-// settings is the content of settingsFile.
+// settings is the content of console.SettingsFile.
 type settings struct {
 	NodeName   string   `json:"node_name"`
 	Datacenter string   `json:"datacenter"`
@@ -87,7 +81,7 @@ type settings struct {
 func hostFlags(own ...cli.Flag) []cli.Flag {
 	return append(own,
 		&cli.StringFlag{Name: "config-dir", Usage: "write the configuration to `DIR`. With another one than the default, the agent is not started", Value: console.ConfigDir},
-		&cli.StringFlag{Name: "data-dir", Usage: "the agent's state is in `DIR`", DefaultText: packageDataDir + ", or with -config-dir its data_dir"},
+		&cli.StringFlag{Name: "data-dir", Usage: "the agent's state is in `DIR`", DefaultText: console.DataDir + ", or with -config-dir its data_dir"},
 		&cli.StringFlag{Name: "node", Usage: "`NAME` of this node", DefaultText: "the host's name"},
 		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the host's private address"},
 		&cli.StringFlag{Name: "advertise", Usage: "`IP` address at which other agents reach this one", DefaultText: "-bind"},
@@ -129,17 +123,17 @@ func (h *host) close() {
 	_ = h.data.Close()
 }
 
-// load reads the configuration without settingsFile, whose certificates may be gone, and opens the data directory.
+// load reads the configuration without console.SettingsFile, whose certificates may be gone, and opens the data directory.
 func (h *host) load(c *cli.Context) error {
 	var earlier settings
-	if text, err := h.conf.ReadFile(settingsFile); err == nil {
+	if text, err := h.conf.ReadFile(console.SettingsFile); err == nil {
 		_ = json.Unmarshal(text, &earlier) // an operator may have rewritten it with comments; it only supplies defaults
 	}
 	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
 	h.gossipKey = earlier.Encrypt
 	dataDir := cmp.Or(c.String("data-dir"), earlier.DataDir)
 	if h.conf.Name() == console.ConfigDir {
-		dataDir = cmp.Or(dataDir, packageDataDir)
+		dataDir = cmp.Or(dataDir, console.DataDir)
 	}
 	o := config.LoadOptions{Flags: map[string]any{}}
 	for key, value := range map[string]string{
@@ -155,7 +149,7 @@ func (h *host) load(c *cli.Context) error {
 		return withSudoHint(err)
 	}
 	for _, e := range entries {
-		if name := e.Name(); config.IsConfigFile(name) && name != settingsFile && !e.IsDir() {
+		if name := e.Name(); config.IsConfigFile(name) && name != console.SettingsFile && !e.IsDir() {
 			o.Paths = append(o.Paths, filepath.Join(h.conf.Name(), name))
 		}
 	}
@@ -179,7 +173,7 @@ func (h *host) load(c *cli.Context) error {
 // done returns the content of doneFile, if an earlier run was completed.
 func (h *host) done() (invitation string, is bool) {
 	id, err := h.data.ReadFile(doneFile)
-	return string(id), err == nil && h.conf.has(settingsFile)
+	return string(id), err == nil && h.conf.has(console.SettingsFile)
 }
 
 // hasState reports whether an agent of some cluster has used the data directory.
@@ -249,7 +243,7 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 	if h.data.owner != caller { // the agent reads it through its group
 		forAgent.owner, mode = owner{caller.uid, h.data.owner.gid}, 0o640
 	}
-	if err := forAgent.write(settingsFile, append(text, '\n'), mode); err != nil {
+	if err := forAgent.write(console.SettingsFile, append(text, '\n'), mode); err != nil {
 		return err
 	}
 	return h.data.write(doneFile, []byte(invitation), 0o600)
@@ -274,7 +268,7 @@ func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settin
 
 // configuration returns what the agent will read. It fails if a later file undoes a setting that secures the agent.
 func (h *host) configuration() (config.Config, error) {
-	own := filepath.Join(h.conf.Name(), settingsFile)
+	own := filepath.Join(h.conf.Name(), console.SettingsFile)
 	got, err := config.Load(config.LoadOptions{Paths: []string{h.conf.Name()}})
 	if err != nil {
 		return got, fmt.Errorf("the configuration cannot be used. Correct it, and run this command again:\n%w", err)
@@ -294,7 +288,7 @@ func (h *host) configuration() (config.Config, error) {
 	}
 	if len(undone) > 0 {
 		slices.Sort(undone)
-		return got, fmt.Errorf("another file in %s overrides %s of %s. Remove these keys there, and run this command again", h.conf.Name(), strings.Join(undone, ", "), settingsFile)
+		return got, fmt.Errorf("another file in %s overrides %s of %s. Remove these keys there, and run this command again", h.conf.Name(), strings.Join(undone, ", "), console.SettingsFile)
 	}
 	return got, nil
 }
@@ -305,7 +299,7 @@ const readyTimeout = 30 * time.Second
 // start starts the package's service and waits until the agent has the catalog. Without that service it prints how to
 // run the agent. changed restarts an agent that is running.
 func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, changed bool) error {
-	if h.conf.Name() != console.ConfigDir || h.data.Name() != packageDataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
+	if h.conf.Name() != console.ConfigDir || h.data.Name() != console.DataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
 		fmt.Fprintf(s.Stdout, "Start the agent with: %s agent -config-dir %s\n", s.Name, h.conf.Name())
 		if h.conf.Name() != console.ConfigDir {
 			fmt.Fprintf(s.Stdout, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))

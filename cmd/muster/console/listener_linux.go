@@ -1,0 +1,158 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"debug/buildinfo"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
+
+// peer is the other end of a connection within this host.
+type peer struct {
+	uid     int
+	process func() string // returns its directory in /proc, or "" if this process cannot see it
+}
+
+// Users that run many programs. Root runs the proxies that publish the ports of containers. Nobody also stands for all
+// users outside a user namespace.
+const (
+	root   = 0
+	nobody = 65534
+)
+
+// checkListener returns an error unless the kernel shows that the other end of a connection is the agent.
+func checkListener(ctx context.Context, conn net.Conn, dataDir string) error {
+	p, err := peerOf(ctx, conn)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(dataDir)
+	if err != nil {
+		return fmt.Errorf("the agent's user is not known: %w", err)
+	}
+	return p.check(dataDir, int(info.Sys().(*syscall.Stat_t).Uid))
+}
+
+// check accepts the owner of the data directory, who can read the agent's secrets anyway. That needs no access to the
+// process, which may be in another PID namespace. A process of root or nobody must also be seen to run muster.
+func (p peer) check(dataDir string, owner int) error {
+	switch {
+	case p.uid != owner && p.uid != root:
+		return fmt.Errorf("the listener belongs to user %d, and the agent's directory %s to user %d", p.uid, dataDir, owner)
+	case (p.uid == root || p.uid == nobody) && !runsMuster(p.process()):
+		return fmt.Errorf("the listener is a program of user %d that is not seen to be muster", p.uid)
+	}
+	return nil
+}
+
+// runsMuster reports whether a process runs any release of this program, under any name.
+func runsMuster(process string) bool {
+	own, known := debug.ReadBuildInfo()
+	if process == "" || !known {
+		return false
+	}
+	other, err := buildinfo.ReadFile(filepath.Join(process, "exe"))
+	return err == nil && other.Main.Path == own.Main.Path
+}
+
+func peerOf(ctx context.Context, conn net.Conn) (peer, error) {
+	if unix, is := conn.(*net.UnixConn); is {
+		return unixPeer(unix)
+	}
+	return tcpPeer(ctx, conn.LocalAddr().(*net.TCPAddr).AddrPort(), conn.RemoteAddr().(*net.TCPAddr).AddrPort())
+}
+
+func unixPeer(conn *net.UnixConn) (peer, error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return peer{}, err
+	}
+	var cred *syscall.Ucred
+	failed := raw.Control(func(fd uintptr) {
+		cred, err = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+	})
+	if err := cmp.Or(failed, err); err != nil {
+		return peer{}, fmt.Errorf("the listener's user is not known: %w", err)
+	}
+	return peer{int(cred.Uid), func() string { return fmt.Sprintf("/proc/%d", cred.Pid) }}, nil
+}
+
+// acceptTimeout is how long a listener may take to accept a connection.
+const acceptTimeout = 5 * time.Second
+
+// tcpPeer finds the other end of this very connection, because the port may have a new listener since the dial. That end
+// has an owner only after the listener has accepted it.
+func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
+	if !remote.Addr().IsLoopback() && remote.Addr() != local.Addr() {
+		return peer{}, errors.New("the listener is on another host")
+	}
+	backoff := wait.Backoff{Min: time.Millisecond, Max: 200 * time.Millisecond}
+	for began := time.Now(); time.Since(began) < acceptTimeout; {
+		for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+			table, err := os.ReadFile(name)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // tcp6 is missing without IPv6
+				return peer{}, fmt.Errorf("the listener's user is not known: %w", err)
+			}
+			if uid, inode, found := acceptedSocket(string(table), remote, local); found {
+				return peer{uid, func() string { return holderOf(inode) }}, nil
+			}
+		}
+		if err := wait.Sleep(ctx, backoff.Next()); err != nil {
+			return peer{}, err
+		}
+	}
+	return peer{}, fmt.Errorf("no program on this host has accepted the connection in %v", acceptTimeout)
+}
+
+// acceptedSocket looks for the established socket at one address that is connected to another. The table has the form
+// of /proc/net/tcp; see proc_net(5). A socket without an inode belongs to no process, and may show root as its owner.
+func acceptedSocket(table string, at, to netip.AddrPort) (uid int, inode string, found bool) {
+	const established = "01"
+	own, other := spellings(at), spellings(to)
+	for line := range strings.Lines(table) {
+		if f := strings.Fields(line); len(f) > 9 && slices.Contains(own, f[1]) && slices.Contains(other, f[2]) && f[3] == established && f[9] != "0" {
+			uid, err := strconv.Atoi(f[7])
+			return uid, f[9], err == nil
+		}
+	}
+	return 0, "", false
+}
+
+// spellings returns an address as the tables of IPv4 and IPv6 print it: in words of the host's byte order.
+func spellings(at netip.AddrPort) (all []string) {
+	long := at.Addr().As16()
+	for _, raw := range [][]byte{at.Addr().Unmap().AsSlice(), long[:]} {
+		var text []byte
+		for word := range slices.Chunk(raw, 4) {
+			text = fmt.Appendf(text, "%08X", binary.NativeEndian.Uint32(word))
+		}
+		all = append(all, fmt.Sprintf("%s:%04X", text, at.Port()))
+	}
+	return all
+}
+
+// holderOf returns the directory in /proc of a process that holds a socket, or "" if none is visible.
+func holderOf(inode string) string {
+	links, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	for _, link := range links {
+		if target, err := os.Readlink(link); err == nil && target == "socket:["+inode+"]" {
+			return filepath.Dir(filepath.Dir(link))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,89 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+)
+
+// The package's directories.
+const (
+	ConfigDir = "/etc/muster.d"
+	DataDir   = "/var/lib/muster"
+)
+
+// Files in a config directory that `muster init` and `muster enroll` write.
+const (
+	SettingsFile        = "enrolment.json"
+	ManagementTokenFile = "tokens/management.token" // on the first server
+	HostTokenFile       = "tokens/host.token"
+)
+
+// OwnTokenFile returns the path of the strongest token in a config directory that the user can reach, or "".
+func OwnTokenFile(configDir string) string {
+	for _, name := range []string{ManagementTokenFile, HostTokenFile} {
+		path := filepath.Join(configDir, name)
+		if f, err := os.Open(path); err == nil {
+			_ = f.Close() // read-only
+			return path
+		}
+	}
+	return ""
+}
+
+// ownToken gives this host's token to this host's agent, when the user has named no token. Every user can listen on the
+// agent's port while the agent is down, so each connection is checked.
+type ownToken struct {
+	configDir    string
+	addressNamed bool
+	advice       atomic.Value // a string about the last connection
+}
+
+// tokenFor implements [client.Config.TokenFor]. An address that the user has named may be that of any agent, so it is
+// used without a token. At the default address the user expects this host's agent, so no other listener gets a request.
+func (o *ownToken) tokenFor(ctx context.Context, conn net.Conn) (string, error) {
+	file := OwnTokenFile(o.configDir)
+	if file == "" {
+		if !o.addressNamed {
+			o.advice.Store("\nNo token was sent. On an enrolled host, run the command with sudo.")
+		}
+		return "", nil
+	}
+	switch err := checkListener(ctx, conn, o.dataDir()); {
+	case err != nil && o.addressNamed:
+		o.advice.Store(fmt.Sprintf("\nNo token was sent, because %v. Name one with -token-file.", err))
+		return "", nil
+	case err != nil:
+		return "", fmt.Errorf("nothing was sent, because %w. Check that the agent runs, and who holds its port. If you trust that listener, add -token-file %s", err, file)
+	case file == filepath.Join(o.configDir, HostTokenFile):
+		o.advice.Store("\nThe token of this host was sent. The management token is on the first server: run the command there, or pass a copy with -token-file.")
+	default:
+		o.advice.Store("")
+	}
+	return readToken(file, "the token of this host")
+}
+
+// dataDir returns the data directory of this host's agent.
+func (o *ownToken) dataDir() string {
+	var settings struct {
+		DataDir string `json:"data_dir"`
+	}
+	if text, err := os.ReadFile(filepath.Join(o.configDir, SettingsFile)); err == nil {
+		_ = json.Unmarshal(text, &settings) // an operator may have rewritten it with comments; a refusal names the directory
+	}
+	return cmp.Or(settings.DataDir, DataDir)
+}
+
+// hint returns advice for a request that the agent has refused. o may be nil.
+func (o *ownToken) hint() string {
+	if o == nil {
+		return ""
+	}
+	text, _ := o.advice.Load().(string) // empty before the first connection
+	return text
+}
