@@ -47,7 +47,7 @@ type Host struct {
 	Dial Dial
 }
 
-// Enroll presents a ticket to its servers. It may be repeated with the same key.
+// Enroll presents a ticket to its servers, and to the others that they know. It may be repeated with the same key.
 func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	own, err := selfSigned(h.Key)
 	if err != nil {
@@ -58,9 +58,10 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 		c.cas = fingerprints(h.CAs)
 	}
 	q := request{Secret: t.Secret, Node: h.Node, Role: t.Role}
+	servers := t.Servers
 	for began := time.Now(); ; {
-		r, err := c.askLeader(ctx, t.Servers, q)
-		if err == nil {
+		var r reply
+		if r, servers, err = c.askAll(ctx, servers, q); err == nil {
 			return r.Grant, r.Certificates.check(KeyOf(own.Leaf))
 		}
 		if r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, 500*time.Millisecond) != nil {
@@ -69,24 +70,28 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	}
 }
 
-// askLeader asks the first server that answers, and then the leader if that is another one.
-func (c client) askLeader(ctx context.Context, servers []string, q request) (reply, error) {
+// askAll asks one server after the other, until the leader grants or refuses the request. It returns the servers with
+// those that the replies have named. The reply's code is Unavailable if a server has answered, but none has decided.
+func (c client) askAll(ctx context.Context, servers []string, q request) (_ reply, known []string, _ error) {
+	var undecided reply
 	var errs []error
-	for _, addr := range servers {
-		r, err := c.ask(ctx, addr, q)
-		if r.Leader != "" {
-			r, err = c.ask(ctx, r.Leader, q)
-			if err != nil && r.Error == "" { // the leader may just have failed
-				r.Code = catalog.Unavailable
-				return r, err
-			}
+	for queue := servers; len(queue) > 0; {
+		addr := queue[0]
+		if queue = queue[1:]; addr == "" || slices.Contains(known, addr) {
+			continue
 		}
-		if err == nil || r.Error != "" {
-			return r, err
+		known = append(known, addr)
+		r, err := c.ask(ctx, addr, q)
+		switch {
+		case r.Code == catalog.Unavailable:
+			undecided, err = r, fmt.Errorf("%s: %w", addr, err)
+			queue = slices.Concat([]string{r.Leader}, queue, r.Servers)
+		case err == nil || r.Error != "":
+			return r, known, err
 		}
 		errs = append(errs, err)
 	}
-	return reply{}, errors.Join(errs...)
+	return undecided, known, errors.Join(errs...)
 }
 
 // ask sends one request. If the server refuses it, the reply has the error too.

@@ -229,6 +229,38 @@ func TestNamesOfServers(t *testing.T) {
 	})
 }
 
+func TestTheHostFindsTheLeader(t *testing.T) {
+	const other, gone = "10.0.0.3:8300", "10.0.0.9:8300"
+	for _, row := range []struct {
+		name    string
+		ticket  []string
+		other   follower
+		refusal string
+	}{
+		{"the first server is gone", []string{gone, serverAddr}, follower{}, ""},
+		{"the first server has no leader", []string{other, serverAddr}, follower{}, ""},
+		{"the first server names a leader that is gone", []string{other, serverAddr}, follower{leader: gone}, ""},
+		{"the leader is newer than the invitation", []string{other}, follower{leader: serverAddr}, ""},
+		{"a server without a leader knows a newer one", []string{other}, follower{knows: []string{other, gone, serverAddr}}, ""},
+		{"no leader is known", []string{other}, follower{knows: []string{other}}, other + ": this server has no leader"},
+		{"the leader is out of reach", []string{other}, follower{leader: gone}, "cannot reach " + gone},
+		{"all servers are gone", []string{gone}, follower{}, "cannot reach " + gone},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				c.addFollower(other, row.other)
+				ticket := c.founding.Clients
+				ticket.Servers = row.ticket
+				if _, err := c.enroll("web1", ticket); row.refusal == "" {
+					c.check(err)
+				} else {
+					c.refused(err, row.refusal)
+				}
+			})
+		})
+	}
+}
+
 func TestFailuresAreLimited(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		wrong := c.founding.Clients

@@ -31,6 +31,7 @@ const serverAddr = "10.0.0.1:8300"
 // cluster is a founded cluster of one server, with a real server port on a virtual network. Use it within synctest.
 type cluster struct {
 	t        *testing.T
+	network  *memnet.Network
 	state    *state.State
 	issuer   Issuer
 	founding Founding
@@ -64,7 +65,7 @@ func newKey() (crypto.Signer, []byte) {
 func newCluster(t *testing.T) *cluster {
 	network := memnet.New(1)
 	server, other := network.AddHost(netip.MustParseAddr("10.0.0.1")).Start(), network.AddHost(netip.MustParseAddr("10.0.0.2")).Start()
-	c := &cluster{t: t, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: "dc1", Domain: "consul."}}
+	c := &cluster{t: t, network: network, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: "dc1", Domain: "consul."}}
 	c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return other.Dial(ctx, new(net.Dialer), network, addr)
 	}
@@ -84,11 +85,7 @@ func newCluster(t *testing.T) *cluster {
 		}
 		return CheckPeer(c.state.Snapshot(), s.PeerCertificates[0])
 	}}))
-	s := &Server{
-		Raft: c, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
-		Cluster:    func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
-		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
-	}
+	s := c.server(c, nil)
 	port, rpc := c.mux.Layer(transport.ProtoEnroll), c.mux.Layer(transport.ProtoRPC)
 	c.mux.Start()
 	c.run(func(ctx context.Context) { s.Serve(ctx, port) })
@@ -99,6 +96,36 @@ func newCluster(t *testing.T) *cluster {
 	})
 	t.Cleanup(func() { c.mux.Close() })
 	return c
+}
+
+// server returns a server with the cluster's state, which knows the given other servers.
+func (c *cluster) server(raft Raft, others []string) *Server {
+	return &Server{
+		Raft: raft, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
+		Cluster:    func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
+		Servers:    func() []string { return others },
+		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
+	}
+}
+
+// follower is a server that does not lead.
+type follower struct {
+	Raft
+	leader string
+	knows  []string
+}
+
+func (f follower) IsLeader() bool { return false }
+func (f follower) Leader() string { return f.leader }
+
+// addFollower starts a follower at a host:port.
+func (c *cluster) addFollower(addr string, f follower) {
+	machine := c.network.AddHost(netip.MustParseAddrPort(addr).Addr()).Start()
+	mux := must(transport.Listen(transport.Config{Addr: addr, Network: machine, TLS: c.first.store}))
+	port := mux.Layer(transport.ProtoEnroll)
+	mux.Start()
+	c.run(func(ctx context.Context) { c.server(f, f.knows).Serve(ctx, port) })
+	c.t.Cleanup(func() { mux.Close() })
 }
 
 // run runs f until the test ends.

@@ -35,9 +35,10 @@ type request struct {
 // reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
 type reply struct {
 	Grant
-	Error  string       `json:",omitempty"`
-	Code   catalog.Code `json:",omitempty"`
-	Leader string       `json:",omitempty"` // where to ask instead
+	Error   string       `json:",omitempty"`
+	Code    catalog.Code `json:",omitempty"`
+	Leader  string       `json:",omitempty"` // where to ask instead
+	Servers []string     `json:",omitempty"` // where else to ask, if that fails
 }
 
 // Grant is what a host gets when it enrolls.
@@ -77,6 +78,7 @@ type Server struct {
 	Snapshot func() *state.Snapshot
 	Issuer   func() Issuer
 	Cluster  func() Cluster
+	Servers  func() []string // host:port of the server ports
 	// LiveServer returns the IP address of the live server with a name, or "".
 	LiveServer func(node string) string
 	Logger     *slog.Logger
@@ -141,7 +143,11 @@ func (s *Server) answer(ctx context.Context, q request, peer *x509.Certificate, 
 		r.Certificates, err = s.Issuer().Renew(s.Snapshot(), peer)
 		return r, err
 	case !s.Raft.IsLeader():
-		return reply{Error: "the cluster has no leader: run `muster doctor` on a server", Code: catalog.Unavailable, Leader: s.Raft.Leader()}, nil
+		r = reply{Error: "this server has no leader: run `muster doctor` there", Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Servers()}
+		if r.Leader != "" {
+			r.Error = "the leader is " + r.Leader
+		}
+		return r, nil
 	case s.failures.exhausted(source):
 		return r, catalog.Errorf(catalog.Denied, "too many attempts from %s have failed: wait a minute", source)
 	}

@@ -76,7 +76,7 @@ func (a *Agent) startEnrolment() error {
 	}
 	server := &enroll.Server{
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Issuer: a.issuer, Cluster: a.settingsForHosts, LiveServer: a.liveServer,
-		Logger: a.logs.With("component", "enrolment"),
+		Servers: a.node.ServerAddrs, Logger: a.logs.With("component", "enrolment"),
 	}
 	a.background("enrolment", func(ctx context.Context) { server.Serve(ctx, a.enrolmentPort) })
 	a.background("revocations", a.watchRevocations)

@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -143,7 +144,10 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Usage: "join a secured cluster with an invitation",
 		Description: "It asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
 			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing.",
-		Flags:  hostFlags(&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"}),
+		Flags: hostFlags(
+			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
+			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
+		),
 		Action: s.withHost(s.enroll),
 	}
 }
@@ -201,6 +205,9 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if err != nil {
 		return err
 	}
+	if t.Servers, err = withNamedServers(c, t.Servers); err != nil {
+		return err
+	}
 	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: new(net.Dialer).DialContext}
 	server := h.before.Server
 	invitation, done := h.done()
@@ -226,7 +233,9 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		return err
 	}
 	grant, err := me.Enroll(c.Context, t)
-	if err != nil {
+	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
+		return fmt.Errorf("%w\nIf the servers have other addresses now, name one with -server-addr", err)
+	} else if err != nil {
 		return err
 	}
 	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
@@ -243,6 +252,25 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		_ = h.data.Remove(name) // a leftover does no harm
 	}
 	return s.finish(c, h, true, "%s has enrolled as a %s of %s.")
+}
+
+// withNamedServers returns the addresses of -server-addr, followed by those of an invitation. The port defaults to that
+// of the invitation's first server.
+func withNamedServers(c *cli.Context, invited []string) ([]string, error) {
+	var named []string
+	for _, addr := range c.StringSlice("server-addr") {
+		name, port, err := net.SplitHostPort(addr)
+		if err != nil {
+			name = strings.Trim(addr, "[]")
+			_, port, _ = net.SplitHostPort(invited[0]) // a damaged one fails below
+		}
+		_, notIP := netip.ParseAddr(name)
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil || name == "" || notIP != nil && strings.ContainsAny(name, ":/ ") {
+			return nil, console.Usagef(c, "-server-addr %.60q is no address: write HOST or HOST:PORT, such as 10.0.0.4:8300", addr)
+		}
+		named = append(named, net.JoinHostPort(name, port))
+	}
+	return append(named, invited...), nil
 }
 
 // trusted returns the CAs of the cluster that this host belongs to, or nil if it has none.

@@ -4,11 +4,15 @@ package enroll
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v2"
 
 	"muster/catalog/acl"
 	"muster/cmd/internal/config"
@@ -94,6 +98,21 @@ func TestRefusals(t *testing.T) {
 		{"enroll", "", "conf/a.json", `{}`, "not an invitation"},
 	} {
 		newMachine(t, map[string]string{row.file: row.text}).run(row.command, row.stdin, 1, row.want)
+	}
+}
+
+func TestNamedServers(t *testing.T) {
+	for addr, want := range map[string]string{
+		"10.0.0.4": "10.0.0.4:8400", "10.0.0.4:1": "10.0.0.4:1", "s4.example": "s4.example:8400",
+		"fd00::4": "[fd00::4]:8400", "[fd00::4]": "[fd00::4]:8400", "[fd00::4]:1": "[fd00::4]:1",
+		"": "", ":8300": "", "s4:http": "", "s4:70000": "", "http://s4:8300": "",
+	} {
+		flags := flag.NewFlagSet("", flag.ContinueOnError)
+		flags.Var(cli.NewStringSlice(addr), "server-addr", "")
+		got, err := withNamedServers(cli.NewContext(cli.NewApp(), flags, nil), []string{"10.0.0.1:8400"})
+		if (err != nil) != (want == "") || err == nil && !slices.Equal(got, []string{want, "10.0.0.1:8400"}) {
+			t.Errorf("%q: %q, %v", addr, got, err)
+		}
 	}
 }
 
