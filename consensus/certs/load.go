@@ -23,13 +23,14 @@ type material struct {
 	cas      []*x509.Certificate // the contents of pool
 	own      *tls.Certificate    // nil if no certificate is configured
 	expiry   time.Time
-	expired  error // names the files that had expired when loaded; nil if none
+	start    time.Time // when own becomes valid
+	expired  error     // names the files that had expired when loaded; nil if none
 	warnings []string
 	sum      [sha256.Size]byte // hash of all files, to detect changes
 }
 
-// load reads and validates the files as of now. Expiry is not an error, because an agent must still start and answer
-// DNS with expired certificates.
+// load reads and validates the files as of now. A certificate that has expired or is not valid yet is no error. The agent
+// must still start and answer DNS, which its time service may need.
 func load(cfg Config, now time.Time) (*material, error) {
 	m := &material{cfg: cfg.withDefaults()}
 	if err := m.cfg.check(); err != nil {
@@ -43,6 +44,7 @@ func load(cfg Config, now time.Time) (*material, error) {
 	if m.expired != nil {
 		return m, nil
 	}
+	now = later(now, m.start)
 	if m.own != nil && m.pool != nil {
 		m.checkChain(now)
 	}
@@ -60,6 +62,14 @@ func (m *material) expire(at time.Time, format string, args ...any) {
 		m.expiry = at
 	}
 	m.expired = errors.Join(m.expired, fmt.Errorf(format, args...))
+}
+
+// untimely names the files that had expired at the time of loading, or were not valid yet.
+func (m *material) untimely(loaded time.Time) error {
+	if loaded.Before(m.start) {
+		return errors.Join(m.expired, fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, formatTime(m.start)))
+	}
+	return m.expired
 }
 
 // loadCAs reads ca_file and ca_path.
@@ -160,17 +170,14 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	if now.After(leaf.NotAfter) {
 		m.expire(leaf.NotAfter, "cert_file %s: expired at %s", m.cfg.CertFile, formatTime(leaf.NotAfter))
 	}
-	switch name := m.ownServerName(); {
-	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, formatTime(leaf.NotBefore))
-	case m.cfg.Server && m.cfg.VerifyServerHostname && !hasName(leaf, name):
+	if name := m.ownServerName(); m.cfg.Server && m.cfg.VerifyServerHostname && !hasName(leaf, name) {
 		return fmt.Errorf("cert_file %s: a server needs the DNS name %s with verify_server_hostname; the certificate has %s",
 			m.cfg.CertFile, name, orNone(leaf.DNSNames))
 	}
 	if info, err := os.Stat(m.cfg.KeyFile); err == nil && info.Mode().Perm()&0o007 != 0 {
 		m.warn("key_file %s: everyone on this machine may read it (mode %#o)", m.cfg.KeyFile, info.Mode().Perm())
 	}
-	m.own = &own
+	m.own, m.start = &own, leaf.NotBefore
 	return nil
 }
 

@@ -80,7 +80,7 @@ func TestLoadRefuses(t *testing.T) {
 		tc.edit(&cfg)
 		m, err := load(cfg, time.Now().Add(tc.in))
 		if err == nil {
-			err = m.expired
+			err = m.untimely(time.Now().Add(tc.in))
 		}
 		if (err == nil) != (tc.want == nil) {
 			t.Errorf("%s: %v", tc.name, err)

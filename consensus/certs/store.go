@@ -17,8 +17,8 @@ type Store struct {
 	current atomic.Pointer[material]
 }
 
-// New loads and validates the files. The error lists every bad setting or file. Expired certificates are accepted; see
-// Expired. A configuration that is not On is refused.
+// New loads and validates the files. The error lists every bad setting or file. Certificates outside their time are
+// accepted; see Expired and Early. A configuration that is not On is refused.
 func New(cfg Config) (*Store, error) {
 	s := &Store{}
 	change, err := s.Prepare(cfg)
@@ -35,18 +35,19 @@ type Change struct {
 	next  *material
 }
 
-// Prepare loads and validates a configuration, which may name different files. Nothing changes until Commit. Expired
-// certificates never replace valid ones.
+// Prepare loads and validates a configuration, which may name different files. Nothing changes until Commit. Certificates
+// that have expired or are not valid yet never replace valid ones.
 func (s *Store) Prepare(cfg Config) (*Change, error) {
 	if !cfg.On() {
 		return nil, errors.New("tls: nothing is set")
 	}
-	next, err := load(cfg, time.Now())
+	now := time.Now()
+	next, err := load(cfg, now)
 	if err != nil {
 		return nil, err
 	}
-	if next.expired != nil && s.current.Load() != nil && !s.Expired() {
-		return nil, next.expired
+	if err := next.untimely(now); err != nil && s.current.Load() != nil && !s.Expired() && !s.Early() {
+		return nil, err
 	}
 	return &Change{store: s, next: next}, nil
 }
@@ -82,6 +83,12 @@ func (s *Store) Expiry() time.Time { return s.current.Load().expiry }
 
 // Expired reports whether Expiry has passed.
 func (s *Store) Expired() bool { return time.Now().After(s.Expiry()) }
+
+// Start returns when this agent's certificate becomes valid. It is zero without a certificate.
+func (s *Store) Start() time.Time { return s.current.Load().start }
+
+// Early reports whether Start is still to come. Usually the clock is wrong then.
+func (s *Store) Early() bool { return time.Now().Before(s.Start()) }
 
 // VerifyIncoming reports whether incoming connections without TLS must be refused.
 func (s *Store) VerifyIncoming() bool { return s.current.Load().cfg.VerifyIncoming }

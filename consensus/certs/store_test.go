@@ -120,6 +120,32 @@ func TestExpiredCertificateOnlyAtStart(t *testing.T) {
 	})
 }
 
+// An agent starts with a certificate that is not valid yet, and needs no reload when its time comes.
+func TestEarlyCertificateOnlyAtStart(t *testing.T) {
+	b := newFixtures(t)
+	present := time.Now()
+	synctest.Test(t, func(t *testing.T) { // the clock says 2000
+		early, err := New(b.config("ca", "server"))
+		if err != nil || !early.Early() || early.Expired() || len(early.Warnings()) > 0 {
+			t.Fatalf("at the start: %v", err)
+		}
+		if err := early.Reload(); err != nil {
+			t.Errorf("a reload of the same files: %v", err)
+		}
+		valid, err := New(newFixtures(t).config("ca", "server"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := valid.Prepare(b.config("ca", "server")); err == nil {
+			t.Error("it replaces a valid one")
+		}
+		time.Sleep(time.Until(present))
+		if _, err := handshake(early.ServerConfig(), early.ClientConfig("")); err != nil || early.Early() {
+			t.Errorf("when the clock is right: %v", err)
+		}
+	})
+}
+
 // handshake connects client and server over a pipe. The client also reads a byte, because in TLS 1.3 it learns only
 // then that its certificate was refused.
 func handshake(server, client *tls.Config) (tls.ConnectionState, error) {

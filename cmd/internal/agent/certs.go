@@ -81,7 +81,7 @@ func (s certStores) prepare(next *config.Config, log *slog.Logger) ([]*certs.Cha
 // logged every hour.
 const expiryWarning = 30 * 24 * time.Hour
 
-// watchExpiry logs certificates that expire soon or have expired, until ctx ends. enrolled means that the agent
+// watchExpiry logs certificates that expire soon, have expired or are not valid yet, until ctx ends. enrolled means that the agent
 // renews the certificate of the server port.
 func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger, enrolled bool) {
 	notices := make([]expiryNotice, len(tlsListeners))
@@ -91,7 +91,7 @@ func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger, enrolled 
 	for ctx.Err() == nil {
 		for i, store := range s.all() {
 			if store != nil {
-				notices[i].log(log, tlsListeners[i].name, store.Expiry(), time.Now())
+				notices[i].log(log, tlsListeners[i].name, store.Start(), store.Expiry(), time.Now())
 			}
 		}
 		_ = wait.Sleep(ctx, 10*time.Second)
@@ -101,20 +101,23 @@ func (s certStores) watchExpiry(ctx context.Context, log *slog.Logger, enrolled 
 // expiryNotice records the last log line about one certificate.
 type expiryNotice struct {
 	at      time.Time
-	expired bool
+	invalid bool
 	hint    string // empty: cluster.RenewHint
 }
 
 // log writes a line about a certificate if one is due.
-func (n *expiryNotice) log(log *slog.Logger, listener string, expiry, now time.Time) {
+func (n *expiryNotice) log(log *slog.Logger, listener string, start, expiry, now time.Time) {
 	left, since, when := expiry.Sub(now), now.Sub(n.at), expiry.UTC().Format(time.RFC3339)
-	switch {
-	case left < 0 && (!n.expired || since >= time.Hour):
+	early := now.Before(start)
+	switch errorDue := !n.invalid || since >= time.Hour; {
+	case early && errorDue:
+		log.Error("the certificate is not valid yet", "of", listener, "valid_from", start.UTC().Format(time.RFC3339), "next", cluster.ClockHint+cmp.Or(n.hint, cluster.RenewHint))
+	case left < 0 && errorDue:
 		log.Error("the certificate has expired", "of", listener, "expired", when, "next", cmp.Or(n.hint, cluster.RenewHint))
 	case left >= 0 && left < expiryWarning && since >= 24*time.Hour:
 		log.Warn("the certificate expires soon", "of", listener, "expires", when, "next", cmp.Or(n.hint, cluster.RenewHint))
 	default:
 		return
 	}
-	n.at, n.expired = now, left < 0
+	n.at, n.invalid = now, early || left < 0
 }
