@@ -3,6 +3,7 @@ package enroll
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
@@ -178,7 +179,7 @@ func TestTheServicesOfALastHolder(t *testing.T) {
 		return func(c *cluster) {
 			policy, _ := c.state.Snapshot().ACL().Policy(LastHolder(c.state.Snapshot(), "web1").Policy)
 			policy.Rules = rules
-			c.apply(&command.ChangeACL{Change: acl.Change{SetPolicy: &policy}})
+			c.apply(&command.ChangeACL{Change: acl.Change{SetPolicy: &policy, Update: true}})
 		}
 	}
 	type steps = []func(*cluster)
@@ -334,10 +335,36 @@ func TestAnExpiredCertificatePermitsOnlyItsRenewal(t *testing.T) {
 		}
 		time.Sleep(2 * time.Hour)
 		c.refused(c.renew(late), "renewal_grace is over")
+		c.refused(c.renew(late), `set enrolment.renewal_grace to "2208h"`)
 		// The host cannot sign itself a later expiry.
 		me := client{dial: c.dial, name: "server.dc1.consul", cas: []string{c.founding.Clients.CA}, own: must(selfSigned(late.key))}
 		_, err := me.ask(t.Context(), serverAddr, request{Renew: true})
 		c.refused(err, "is from no CA of this cluster")
+		c.issuer.Grace = 2208 * time.Hour
+		c.check(c.renew(late))
+	})
+}
+
+// A server with a wrong clock has issued the certificates. A server replaces its own only through another.
+func TestACertificateThatIsNotValidYetIsRenewed(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		web := must(c.enroll("web1", c.founding.Clients))
+		signer := c.state.Snapshot().Trust().Signer
+		ca := must(tls.X509KeyPair([]byte(signer.Cert), []byte(signer.Key)))
+		postdate := func(h *host) {
+			leaf := *h.store.Own().Leaf
+			leaf.NotBefore, leaf.NotAfter = leaf.NotBefore.Add(300*day), leaf.NotAfter.Add(300*day)
+			c.check(os.WriteFile(h.cfg.CertFile, certs.Encode(must(x509.CreateCertificate(rand.Reader, &leaf, ca.Leaf, leaf.PublicKey, ca.PrivateKey))), 0o600))
+			h.store = must(certs.New(h.cfg))
+		}
+		postdate(web)
+		c.run(c.renewer(web).Run)
+		time.Sleep(time.Second)
+		if web.store.Early() || !c.admits(web) {
+			t.Errorf("valid from %v", web.store.Start())
+		}
+		postdate(c.first)
+		c.refused(c.renew(c.first), "no server")
 	})
 }
 

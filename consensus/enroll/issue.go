@@ -136,8 +136,11 @@ func (i Issuer) Renew(snap *state.Snapshot, old *x509.Certificate) (Certificates
 	case !slices.ContainsFunc(trust.Known(), func(a enrolment.Authority) bool { return signedBy(old, a) }):
 		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %s is from no CA of this cluster", host.Node)
 	case time.Since(old.NotAfter) > i.Grace:
-		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %[1]s expired at %[2]s, and enrolment.renewal_grace is over: enroll it again with `muster invite create -role %[3]s -node %[1]s`",
-			host.Node, old.NotAfter.UTC().Format(time.RFC3339), host.Role)
+		enough := time.Since(old.NotAfter).Truncate(day) + 2*day
+		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %[1]s expired at %[2]s, and enrolment.renewal_grace is over. "+
+			"If the cluster has a leader, enroll the host again with `muster invite create -role %[3]s -node %[1]s`. "+
+			"If not, set enrolment.renewal_grace to \"%[4]dh\" on the servers and reload them, until the hosts are back",
+			host.Node, old.NotAfter.UTC().Format(time.RFC3339), host.Role, enough/time.Hour)
 	}
 	return i.Issue(trust, host.Role, old.PublicKey)
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ type Renewer struct {
 	cfg        RenewerConfig
 	generation atomic.Uint64
 	changes    notify.Notifier
+	failure    atomic.Pointer[error]
 }
 
 // NewRenewer returns a renewer for the files that the store has loaded.
@@ -71,6 +73,14 @@ func (r *Renewer) Generation() (uint64, <-chan struct{}) {
 	return r.generation.Load(), changed
 }
 
+// Failure returns why the renewal that is due has failed, or nil.
+func (r *Renewer) Failure() error {
+	if err := r.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 const (
 	// minPause separates two attempts.
 	minPause = 250 * time.Millisecond
@@ -80,8 +90,8 @@ const (
 	maxPause = time.Minute
 )
 
-// Run renews after a quarter of the certificate's lifetime, and whenever a server has a newer generation, until ctx
-// ends.
+// Run renews after a quarter of the certificate's lifetime, while the certificate is not valid yet, and whenever a server
+// has a newer generation, until ctx ends.
 func (r *Renewer) Run(ctx context.Context) {
 	backoff := wait.Backoff{Min: minPause, Max: maxPause}
 	failures := throttle.Log{Interval: time.Minute, MaxInterval: time.Hour}
@@ -91,8 +101,11 @@ func (r *Renewer) Run(ctx context.Context) {
 		own, wanted := r.cfg.Store.Own().Leaf, r.newest(members)
 		issued := certs.IssuedAt(own)
 		pause := time.Until(issued.Add(own.NotAfter.Sub(issued) / 4))
-		if pause <= 0 || wanted > r.generation.Load() {
-			if err := r.renew(ctx, own, wanted, pause <= 0); err == nil {
+		if due := pause <= 0 || r.cfg.Store.Early(); !due && wanted <= r.generation.Load() {
+			r.failure.Store(nil)
+		} else {
+			err := r.renew(ctx, own, wanted, due)
+			if r.failure.Store(&err); err == nil {
 				backoff.Reset()
 				pause = 0
 			} else if pause = backoff.Next(); ctx.Err() == nil && failures.Allow() {
@@ -133,15 +146,17 @@ func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint6
 		if err == nil {
 			err = c.check(KeyOf(own))
 		}
-		if err != nil {
-			errs = append(errs, err)
-		} else if c.Generation > best.Generation {
+		switch {
+		case err == nil && c.Generation > best.Generation:
 			best = c
+		case err != nil && !slices.ContainsFunc(errs, func(e error) bool { return e.Error() == err.Error() }): // servers refuse alike
+			errs = append(errs, err)
 		}
 	}
 	have := r.generation.Load()
 	wanted = max(wanted, have, 1)
-	if snap := r.cfg.Snapshot(); snap.Trust() != nil {
+	// A server whose clock is behind would issue itself a certificate that has long expired. Others compare the clocks.
+	if snap := r.cfg.Snapshot(); snap.Trust() != nil && !r.cfg.Store.Early() {
 		offer(r.cfg.Issuer().Renew(snap, own))
 	}
 	servers := r.cfg.Servers()

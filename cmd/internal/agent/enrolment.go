@@ -26,7 +26,7 @@ func (a *Agent) buildRenewer(cfg *config.Config) (err error) {
 		Issuer: a.issuer, Snapshot: a.node.State.Snapshot, Members: a.node.Members, Servers: a.node.ServerAddrs, Dial: a.dial,
 		Logger: a.logs.With("component", "enrolment"),
 	})
-	a.tags.Renewer = a.renewer
+	a.tags.Renewer, a.node.Renewer = a.renewer, a.renewer
 	return err
 }
 

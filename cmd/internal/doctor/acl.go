@@ -56,7 +56,8 @@ func evaluateRefusals(stats map[string]string) []Finding {
 	}
 	var out []Finding
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration",
+		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration. "+
+			"An enrolled host's own token writes only the services of its invitation",
 			"ACLs refuse the registration of %s: %s", shortList(byReason[reason]), reason)...)
 	}
 	return out
@@ -64,7 +65,7 @@ func evaluateRefusals(stats map[string]string) []Finding {
 
 func (t ownToken) evaluate(stats map[string]string, now time.Time) []Finding {
 	if why := stats[t.name+"_error"]; why != "" {
-		return fail("set a token that is valid", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
+		return fail("set a token that is valid. An enrolled host gets a new one when it enrolls again, with `muster invite create -node NODE`", "%s: the token in %s cannot be used: %s", t.consequence, t.keys, why)
 	}
 	var out []Finding
 	accessor := stats[t.name+"_accessor"]

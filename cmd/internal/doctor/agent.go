@@ -149,6 +149,11 @@ func (c *agentInfo) stat(group, name string) string {
 	return c.self.Stats[group][name]
 }
 
+// enrolled reports whether the agent has its certificate and its token from the servers.
+func (c *agentInfo) enrolled() bool {
+	return c.stat("tls", "renews") == "true" || c.cfg != nil && c.cfg.Enrolment.Renew
+}
+
 func checkAgent(_ context.Context, c *agentInfo) []Finding {
 	if c.self != nil {
 		cfg, role := &c.self.Config, "client"
@@ -179,7 +184,7 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 	}
 	if refusal, is := errors.AsType[*client.Error](agentErr); is && refusal.Status == http.StatusForbidden {
 		why, _, _ := strings.Cut(refusal.Message, ". ")
-		return fail("give doctor a token with agent:read, in -token or CONSUL_HTTP_TOKEN", "it runs, but refuses the request: %s", why)
+		return fail("give doctor a token with agent:read, in -token-file or MUSTER_HTTP_TOKEN. On an enrolled host, sudo does that until the host is revoked", "it runs, but refuses the request: %s", why)
 	}
 	unreachable, isThat := errors.AsType[*client.UnreachableError](agentErr)
 	if isThat && errors.Is(unreachable, syscall.ECONNREFUSED) {

@@ -54,7 +54,7 @@ func checkKeyring(ctx context.Context, c *agentInfo) []Finding {
 		out = append(out, evaluateRing(r, c.settings.Datacenter)...)
 	}
 	out = append(out, evaluateRings(rings)...)
-	if c.cfg != nil {
+	if c.cfg != nil && !c.enrolled() { // new hosts get the keys from the servers
 		out = append(out, evaluateConfiguredKey(c.cfg.Gossip.Key, rings)...)
 	}
 	return out
@@ -169,7 +169,8 @@ var mismatchRemedies = map[gossip.Mismatch]string{
 	gossip.PlainSent:  relaxVerifyRemedy,
 	gossip.PlainRefused: "set encrypt_verify_outgoing to true, and restart. Until all agents send encrypted gossip, the others need " +
 		"encrypt_verify_incoming: false",
-	gossip.OtherKey: "set encrypt to the key that `muster keyring -list` shows on most agents, remove gossip/keyring.json from the data directory, and restart",
+	gossip.OtherKey: "on the agent with the old key, set encrypt to the key that `muster keyring -list` shows on a server, " +
+		"remove gossip/keyring.json and gossip-wan/keyring.json from the data directory, and restart. On an enrolled host, encrypt is in enrolment.json",
 }
 
 const relaxVerifyRemedy = "set encrypt_verify_incoming and encrypt_verify_outgoing to false on all agents that have a key, and restart them, until the others have it"
@@ -226,17 +227,22 @@ type tlsPort struct {
 	// fileExpiry is when the chain in the configured files expires. It is zero if there are none, or if they are
 	// unknown.
 	fileExpiry time.Time
-	loadErr    error // why the files cannot be used
+	notBefore  string // when the certificate becomes valid; empty if it has
+	loadErr    error  // why the files cannot be used
 	warnings   []string
+	renews     bool   // the agent renews the certificate
+	renewalErr string // why that fails
 }
 
 func checkCertificates(_ context.Context, c *agentInfo) []Finding {
 	server, https, dns := tlsPort{name: "server port"}, tlsPort{name: "https"}, tlsPort{name: "dns"}
+	server.renews, server.renewalErr = c.enrolled(), c.stat("tls", "renewal_error")
 	for _, d := range []struct {
 		*tlsPort
 		stat string
-	}{{&server, "server_port_expires"}, {&https, "https_expires"}, {&dns, "dns_expires"}} {
-		if text := c.stat("tls", d.stat); text != "" {
+	}{{&server, "server_port"}, {&https, "https"}, {&dns, "dns"}} {
+		d.notBefore = c.stat("tls", d.stat+"_not_before")
+		if text := c.stat("tls", d.stat+"_expires"); text != "" {
 			at, err := time.Parse(time.RFC3339, text)
 			if err != nil {
 				return fail("", "%s: the agent reports %q as the expiry of its certificate", d.name, text)
@@ -267,6 +273,9 @@ func (d *tlsPort) load(cfg certs.Config) {
 		return
 	}
 	d.fileExpiry, d.warnings = store.Expiry(), store.Warnings()
+	if store.Early() {
+		d.notBefore = store.Start().UTC().Format(time.RFC3339)
+	}
 }
 
 const (
@@ -287,7 +296,13 @@ func evaluateTLSPorts(ports []tlsPort, now time.Time) []Finding {
 }
 
 func (d tlsPort) evaluate(now time.Time) []Finding {
-	const renew = "create new ones (`muster tls cert create`), replace the old files, and run `muster reload`"
+	renew := "create new ones (`muster tls cert create`), replace the old files, and run `muster reload`"
+	switch {
+	case d.renewalErr != "":
+		renew = "the renewal fails: " + d.renewalErr
+	case d.renews:
+		renew = "a running agent renews it as soon as it reaches a server"
+	}
 	var out []Finding
 	for _, w := range d.warnings {
 		out = append(out, warn("", "%s: %s", d.name, w)...)
@@ -311,11 +326,15 @@ func (d tlsPort) evaluate(now time.Time) []Finding {
 	left := at.Sub(now)
 	day := at.UTC().Format(dayForm)
 	switch {
+	case d.notBefore != "":
+		return append(out, fail("set this machine's clock. If the clock is right, "+renew, "%s: not valid before %s", d.name, d.notBefore)...)
 	case left <= 0:
 		return append(out, fail(renew, "%s: expired on %s", d.name, day)...)
+	case d.renews && d.renewalErr == "":
+		return append(out, ok("%s: until %s, and the agent renews it", d.name, day)...)
 	case left < expiryFailure:
 		return append(out, fail(renew, "%s: expires in %s, on %s", d.name, left.Round(time.Minute), day)...)
-	case left < expiryWarning:
+	case left < expiryWarning, d.renewalErr != "":
 		return append(out, warn(renew, "%s: expires on %s, in %s", d.name, day, terminal.Count(int(left.Hours()/24), "day"))...)
 	}
 	return append(out, ok("%s: until %s", d.name, day)...)

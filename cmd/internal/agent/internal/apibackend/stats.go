@@ -109,6 +109,15 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	for listener, store := range map[string]*certs.Store{"server_port": rp.Node.Certs, "https": rp.HTTPSCerts, "dns": rp.DNSCerts} {
 		if store != nil {
 			tls[listener+"_expires"] = store.Expiry().UTC().Format(time.RFC3339)
+			if store.Early() {
+				tls[listener+"_not_before"] = store.Start().UTC().Format(time.RFC3339)
+			}
+		}
+	}
+	if r := rp.Node.Renewer; r != nil {
+		tls["renews"] = "true"
+		if err := r.Failure(); err != nil {
+			tls["renewal_error"] = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
 	}
 	if len(tls) > 0 {

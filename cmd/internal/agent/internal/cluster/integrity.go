@@ -121,7 +121,7 @@ func (in *Integrity) Unfit() error {
 	if in.sidelined() || in.outsider.Load() {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
-	return in.Node.CertError()
+	return errors.Join(in.Node.CertError(), in.Node.GossipError())
 }
 
 // CanAnswerDNS reports whether this agent has a catalog, and no sign that it differs from the cluster's.

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
 )
@@ -35,7 +37,8 @@ type Node struct {
 	View      *view.View         // nil on servers
 	RaftAddr  netip.AddrPort     // the advertised server port; zero on clients
 	Forwarder *rpc.Forwarder
-	Certs     *certs.Store // of the server port; nil: plaintext
+	Certs     *certs.Store    // of the server port; nil: plaintext
+	Renewer   *enroll.Renewer // nil unless the agent has enrolled
 
 	LAN *gossip.Pool
 	WAN *gossip.Pool // nil on clients, and where it is off
@@ -135,18 +138,20 @@ func (n *Node) AwaitsRemoval() bool {
 	return !n.IsLastVoter() && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == n.ID })
 }
 
-// What an operator does about a certificate that expires.
+// What an operator does about a certificate that is outside its time.
 const (
 	RenewHint = "create a new one with muster tls cert create, replace the files, and run muster reload"
 	// EnrolledHint is for the server port of an enrolled agent.
-	EnrolledHint = "the agent renews it by itself, and its log says why that fails"
+	EnrolledHint = "the agent renews it by itself, and `muster doctor` says why that fails"
+	// ClockHint is for a certificate that is not valid yet.
+	ClockHint = "set this machine's clock. If the clock is right, "
 )
 
-// CertError returns an error if an expired certificate prevents this agent from reaching the servers.
+// CertError returns an error if a certificate outside its time prevents this agent from reaching the servers.
 func (n *Node) CertError() error {
 	c := n.Certs
 	switch {
-	case c == nil, !c.Expired(), !c.VerifyOutgoing() && !c.VerifyIncoming():
+	case c == nil, !c.Expired() && !c.Early(), !c.VerifyOutgoing() && !c.VerifyIncoming():
 		return nil
 	case n.View != nil && n.View.Status().Connected: // servers without verify_incoming do not ask for the certificate
 		return nil
@@ -155,5 +160,37 @@ func (n *Node) CertError() error {
 	if n.Config().Enrolment.Renew {
 		hint = EnrolledHint
 	}
+	if c.Early() {
+		return fmt.Errorf("the certificate of the server port is not valid before %s; %s", c.Start().UTC().Format(time.RFC3339), ClockHint+hint)
+	}
 	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
+}
+
+// GossipError returns an error if this agent's gossip keys keep it out of the cluster. The others then see it as failed,
+// although its copy of the catalog may be current.
+func (n *Node) GossipError() error {
+	if n.IsLeader() {
+		return nil
+	}
+	if why := shutOut(n.ID, n.LAN.Members(), n.LAN.JoinError()); why != "" {
+		return fmt.Errorf("this agent cannot gossip with the servers, so its services are out of DNS: %s. Run `muster doctor` here", why)
+	}
+	return nil
+}
+
+// shutOut returns why the running servers do not understand the agent with an ID. It is empty if one of them does.
+func shutOut(id string, members []gossip.Member, joinErr error) (why gossip.Mismatch) {
+	if joinErr != nil {
+		why = gossip.MismatchIn(joinErr.Error())
+	}
+	for _, m := range members {
+		switch {
+		case !m.Server || m.ID == id:
+		case m.Status == gossip.Alive && !m.Remembered:
+			return ""
+		case m.Status == gossip.Failed:
+			why = cmp.Or(why, m.Mismatch)
+		}
+	}
+	return why
 }
