@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Runs a cluster from `muster init` and `muster enroll`, with certificates that last seconds. Under DNS load it goes through renewals, a new CA,
-# revocations and a restore. Then the cluster comes back after all certificates have expired. A second cluster hands its own CA to the servers.
+# revocations, a restore and a new gossip key. Then the cluster comes back after all certificates have expired. A second cluster hands its own CA to the servers.
 # Usage: contrib/test/enrolment.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl
 setup "$@"
 
 net=$(random_net) lifetime=8
-declare -A ip=([s1]=$net.1 [s2]=$net.2 [s3]=$net.3 [web1]=$net.11 [web2]=$net.12 [web3]=$net.13 [own]=$net.21 [new]=$net.22) pid=()
+declare -A ip=([s1]=$net.1 [s2]=$net.2 [s3]=$net.3 [web1]=$net.11 [web2]=$net.12 [web3]=$net.13 [web4]=$net.14 [own]=$net.21 [new]=$net.22) pid=()
 
 # set_up NAME COMMAND: runs init or enroll for a host.
 set_up() {
@@ -31,8 +31,8 @@ has_renewed() { [ "$(renewals "$1")" -ge "$2" ]; }
 add_service() { echo "{\"service\": {\"name\": \"$2\"}}" >"$tmp/$1.d/$2.json" && as_host "$1" reload >/dev/null; }
 
 step 'one command for each host'
-set_up s1 init >"$tmp/init.out"
-servers=$(grep ^muster1_ "$tmp/init.out" | sed -n 1p) clients=$(grep ^muster1_ "$tmp/init.out" | sed -n 2p)
+set_up s1 init -format json >"$tmp/init.json" 2>/dev/null
+servers=$(jq -r .ServerInvitation "$tmp/init.json") clients=$(jq -r .ClientInvitation "$tmp/init.json")
 refused 'firewalls' enroll web1 "$clients"
 start s1
 await 30 'the first server is ready' curl -fs "${ip[s1]}:8500/v1/health/ready"
@@ -72,6 +72,21 @@ is '' query web1 on-web2.service.consul
 refused 'ACL not found' with_token s2 web2.d/tokens/host.token catalog services
 await 30 'its renewal is refused' grep 'cannot renew.*the host web2 is revoked' "$tmp/web2.log"
 await 30 'a host that is newer than the snapshot registers a service' add_service web3 on-web3
+is "${ip[web3]}" query web1 on-web3.service.consul
+
+step 'a host misses a new gossip key'
+stop "${pid[web3]}"
+crash "${pid[web2]}"
+alive() { admin members | awk '$3 == "alive" { print $1 }'; }
+is 's1 s2 s3 web1' alive
+key=$("$MUSTER" keygen)
+for change in "-install=$key" "-use=$key" "-remove=$(jq -r .encrypt "$tmp/s1.d/enrolment.json")"; do await 30 "keyring ${change%%=*}" admin keyring "$change"; done
+echo "{\"encrypt\": \"$key\"}" >"$tmp/web3.d/key.json"
+start web3
+patience=30 refused 'the gossip keys differ' as_host web3 ready
+stop "${pid[web3]}"
+enroll web3 "$(admin invite create -node web3 2>/dev/null)" >/dev/null
+start web3
 is "${ip[web3]}" query web1 on-web3.service.consul
 
 step 'the leader is revoked'
@@ -115,6 +130,7 @@ start new
 await 30 'the new host registers a service' add_service new db
 is "${ip[new]}" query own db.service.consul
 refused "lacks permission 'service:write'" as_host new services register -name other
+await_match 0 'its successor inherits the limit' '*services db,*' own invite create -node new
 refused 'have not enrolled' own tls ca replace
 refused 'holds the state of a cluster' env MUSTER_INVITATION="$servers" "$MUSTER" enroll -config-dir "$tmp/own.d"
 own invite create -role server -node own 2>/dev/null | "$MUSTER" enroll -config-dir "$tmp/own.d" >/dev/null
@@ -122,9 +138,15 @@ stop "${pid[own]}"
 start own
 await 30 'the enrolled server replaces the CA' own tls ca replace
 
-step 'the first cluster comes back'
+step 'the first cluster comes back, after its grace'
 has_expired() { [ "$(now_ms)" -gt $expired ]; }
 await 30 'the expiry' has_expired
+set_grace() { echo "{\"enrolment\": {\"renewal_grace\": \"$2\"}}" >"$tmp/$1.d/strict.json"; }
+for host in s2 s3; do set_grace $host 0s; done
 for host in web1 s2 s3; do start $host; done
-await 60 'a write through a client' admin kv put color green
+patience=30 refused 'set enrolment.renewal_grace to "48h"' as_host s2 doctor
+for host in s2 s3; do set_grace $host 48h && await 30 "$host reloads without a leader" as_host $host reload; done
+await 90 'a write through a client' admin kv put color green
+refused 'name one with -server-addr' enroll web4 "$clients" # it names only s1
+MUSTER_INVITATION=$clients set_up web4 enroll -server-addr "${ip[s3]}" >/dev/null
 echo 'enrolment passed'

@@ -58,18 +58,38 @@ func (s *commandSet) withHost(action func(*cli.Context, *host) error) cli.Action
 			return err
 		}
 		defer h.close()
+		if h.out = s.Stdout; c.String("format") == "json" {
+			h.out = s.Stderr
+		}
 		return action(c, h)
 	}
 }
 
-// finish checks the configuration, prints a line about the host, and starts its agent.
-func (s *commandSet) finish(c *cli.Context, h *host, changed bool, format string) error {
+// outcome is what init and enroll print with -format json.
+type outcome struct {
+	Node, Datacenter string
+	Role             enrolment.Role
+	Changed          bool // false in a second run
+	// The other fields come only from the run of init that founds the cluster.
+	ServerInvitation, ClientInvitation, ManagementTokenFile string `json:",omitempty"`
+}
+
+// finish checks the configuration, prints a line about the host, starts its agent, and prints the outcome.
+func (s *commandSet) finish(c *cli.Context, h *host, o outcome, format string) error {
 	cfg, err := h.configuration()
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, format+"\n", cfg.NodeName, roleOf(cfg.Server), cfg.Datacenter)
-	return s.start(c.Context, h, &cfg, changed)
+	o.Node, o.Role, o.Datacenter = cfg.NodeName, roleOf(cfg.Server), cfg.Datacenter
+	fmt.Fprintf(h.out, format+"\n", o.Node, o.Role, o.Datacenter)
+	if err := s.start(c.Context, h, &cfg, o.Changed); err != nil {
+		return err
+	}
+	return s.Show(c, o, func(w io.Writer) {
+		if o.ManagementTokenFile != "" {
+			fmt.Fprintf(w, nextSteps, s.Name, o.ServerInvitation, o.ClientInvitation, o.ManagementTokenFile, enroll.PrometheusPolicy, enroll.UIPolicy)
+		}
+	})
 }
 
 func roleOf(server bool) enrolment.Role {
@@ -83,7 +103,7 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 	cfg := &h.before
 	switch invitation, done := h.done(); {
 	case done && invitation == "":
-		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
 	case done || h.hasState():
 		return h.errHasState()
 	case len(cfg.Gossip.LAN.Join) > 0:
@@ -107,7 +127,7 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 		Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: acl.Mode{Enabled: true, DefaultDeny: true}.String(),
 		GossipKeys: [][]byte{gossipKey}, Join: []string{at(cfg.Ports.SerfLAN)},
 	}}
-	if err := h.setAsideManagementToken(s.Stdout, grant.Cluster); err != nil {
+	if err := h.setAsideManagementToken(grant.Cluster); err != nil {
 		return err
 	}
 	if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {
@@ -119,10 +139,12 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, ""); err != nil {
 		return err
 	}
-	if err := s.finish(c, h, true, "%s is the first %s of %s."); err != nil {
-		return err
-	}
-	fmt.Fprintf(s.Stdout, `
+	return s.finish(c, h, outcome{
+		Changed: true, ServerInvitation: f.Servers.Text(), ClientInvitation: f.Clients.Text(), ManagementTokenFile: filepath.Join(h.conf.Name(), console.ManagementTokenFile),
+	}, "%s is the first %s of %s.")
+}
+
+const nextSteps = `
 Run "sudo %[1]s enroll" on each other host, and paste its invitation.
 
 For 2 more servers, within 1 hour:
@@ -134,9 +156,7 @@ For any number of clients, within 1 day. They may register any service:
 The management token is in %[4]s. Keep a copy in a safe place.
 A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s
 A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s
-`, s.Name, f.Servers.Text(), f.Clients.Text(), filepath.Join(h.conf.Name(), console.ManagementTokenFile), enroll.PrometheusPolicy, enroll.UIPolicy)
-	return nil
-}
+`
 
 func (s *commandSet) enrollCommand() *cli.Command {
 	return &cli.Command{
@@ -219,11 +239,11 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	sameCA := slices.ContainsFunc(me.CAs, func(ca *x509.Certificate) bool { return enroll.Fingerprint(ca) == t.CA })
 	switch {
 	case done && invitation == t.ID():
-		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed.")
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed.")
 	case server && t.Role != enrolment.Server:
 		return errors.New("this host is a server by its files, and the invitation is for a client")
 	case done && sameCA && t.Node == "":
-		return s.finish(c, h, false, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`.")
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`.")
 	case (done || h.hasState()) && (t.Node == "" || len(me.CAs) == 0):
 		return fmt.Errorf("%w. To enroll it in the same cluster, use `%s invite create -role %s -node %s`", h.errHasState(), s.Name, t.Role, me.Node)
 	}
@@ -240,7 +260,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	}
 	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
 	if len(me.CAs) == 0 {
-		if err := h.setAsideManagementToken(s.Stdout, grant.Cluster); err != nil {
+		if err := h.setAsideManagementToken(grant.Cluster); err != nil {
 			return err
 		}
 	}
@@ -251,7 +271,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	for _, name := range unused {
 		_ = h.data.Remove(name) // a leftover does no harm
 	}
-	return s.finish(c, h, true, "%s has enrolled as a %s of %s.")
+	return s.finish(c, h, outcome{Changed: true}, "%s has enrolled as a %s of %s.")
 }
 
 // withNamedServers returns the addresses of -server-addr, followed by those of an invitation. The port defaults to that

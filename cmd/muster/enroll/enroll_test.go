@@ -4,6 +4,7 @@ package enroll
 
 import (
 	"bytes"
+	"encoding/json"
 	"flag"
 	"os"
 	"path/filepath"
@@ -17,6 +18,8 @@ import (
 	"muster/catalog/acl"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
+	"muster/cmd/muster/console/consoletest"
+	"muster/consensus/enroll"
 )
 
 // machine is a directory with a config directory and a data directory.
@@ -71,6 +74,34 @@ func TestInitWritesASecuredServer(t *testing.T) {
 	if after, _ := os.ReadFile(m.dir + "/data/founding"); !bytes.Equal(before, after) {
 		t.Error("the second run made a new cluster")
 	}
+}
+
+func TestInitPrintsJSON(t *testing.T) {
+	dir := t.TempDir()
+	run := func() (o outcome) {
+		stdout, stderr, code := consoletest.Run(t, console.Program{Commands: Commands}, "", nil,
+			"init", "-format", "json", "-config-dir", dir+"/conf", "-data-dir", dir+"/data", "-bind", "127.0.0.1", "-node", "n1")
+		if err := json.Unmarshal([]byte(stdout), &o); err != nil || code != 0 || strings.Contains(stderr, enroll.TicketPrefix) {
+			t.Fatalf("exit code %d, %v:\n%s%s", code, err, stdout, stderr)
+		}
+		return o
+	}
+	first := run()
+	servers, _ := enroll.ParseTicket(first.ServerInvitation)
+	clients, _ := enroll.ParseTicket(first.ClientInvitation)
+	if !first.Changed || servers.Role != "server" || clients.Role != "client" || first.ManagementTokenFile != dir+"/conf/tokens/management.token" {
+		t.Errorf("the first run: %+v", first)
+	}
+	if got, want := run(), (outcome{Node: "n1", Datacenter: "dc1", Role: "server"}); got != want {
+		t.Errorf("the second run: %+v, want %+v", got, want)
+	}
+}
+
+// After a change of the gossip key, another file may set encrypt. That matters only without a keyring file.
+func TestAnotherFileSetsEncrypt(t *testing.T) {
+	const key = `"encrypt": "fW3WYVb7MoYh7EP29ecgY3BCetd+KY/SiTmRHtK5TQo="`
+	newMachine(t, map[string]string{"conf/z.json": `{` + key + `}`}).run("init", "", 0, "is the first server")
+	newMachine(t, map[string]string{"conf/z.json": `{"disable_keyring_file": true, ` + key + `}`}).run("init", "", 1, "overrides encrypt")
 }
 
 // A snapshot of the earlier cluster works only with its token.

@@ -33,9 +33,10 @@ import (
 
 // Files in the data directory. They are not in the config directory, because the agent replaces some of them.
 const (
-	caFile   = "tls/ca.pem"
-	certFile = "tls/agent.pem"
-	keyFile  = "tls/agent-key.pem"
+	caFile      = "tls/ca.pem"
+	certFile    = "tls/agent.pem"
+	keyFile     = "tls/agent-key.pem"
+	keyringFile = "gossip/keyring.json"
 	// doneFile holds the ID of the invitation, or nothing on the first server. It is written last.
 	doneFile = "tls/invitation"
 )
@@ -85,6 +86,7 @@ func hostFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "node", Usage: "`NAME` of this node", DefaultText: "the host's name"},
 		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the host's private address"},
 		&cli.StringFlag{Name: "advertise", Usage: "`IP` address at which other agents reach this one", DefaultText: "-bind"},
+		console.FormatFlag(),
 	)
 }
 
@@ -93,8 +95,9 @@ type host struct {
 	conf, data *directory
 	// before is the configuration that the flags and the other files give.
 	before          config.Config
-	bind, advertise string // from the flags, or else from an earlier run
-	gossipKey       string // of an earlier run
+	bind, advertise string    // from the flags, or else from an earlier run
+	gossipKey       string    // of an earlier run
+	out             io.Writer // for messages to people
 }
 
 func openHost(c *cli.Context) (*host, error) {
@@ -198,7 +201,7 @@ func (h *host) checkFresh() error {
 
 // setAsideManagementToken renames a management token that may be of another cluster, and says so. Commands would prefer
 // it to the host's token, and a snapshot of that cluster needs it.
-func (h *host) setAsideManagementToken(out io.Writer, joined enroll.Cluster) error {
+func (h *host) setAsideManagementToken(joined enroll.Cluster) error {
 	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.gossipKey })
 	if sameCluster || !h.conf.has(console.ManagementTokenFile) {
 		return nil
@@ -207,7 +210,7 @@ func (h *host) setAsideManagementToken(out io.Writer, joined enroll.Cluster) err
 	if err := h.conf.Rename(console.ManagementTokenFile, aside); err != nil {
 		return withSudoHint(err)
 	}
-	fmt.Fprintf(out, "The management token on this host may be of another cluster. It is now in %s.\n", filepath.Join(h.conf.Name(), aside))
+	fmt.Fprintf(h.out, "The management token on this host may be of another cluster. It is now in %s.\n", filepath.Join(h.conf.Name(), aside))
 	return nil
 }
 
@@ -223,7 +226,7 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 		if err != nil {
 			return err
 		}
-		if files = append(files, file{"gossip/keyring.json", ring}); role == enrolment.Server {
+		if files = append(files, file{keyringFile, ring}); role == enrolment.Server {
 			files = append(files, file{"gossip-wan/keyring.json", ring})
 		}
 	}
@@ -277,10 +280,12 @@ func (h *host) configuration() (config.Config, error) {
 	if err != nil {
 		return got, err
 	}
+	// The agent prefers its keyring file to encrypt, which another file may set since a change of the key.
+	sameKey := bytes.Equal(got.Gossip.Key, want.Gossip.Key) || len(got.Gossip.Key) > 0 && !got.Gossip.DisableKeyringFile && h.data.has(keyringFile)
 	var undone []string
 	for key, same := range map[string]bool{
 		"node_name": got.NodeName == want.NodeName, "datacenter": got.Datacenter == want.Datacenter, "server": got.Server == want.Server,
-		"encrypt": bytes.Equal(got.Gossip.Key, want.Gossip.Key), "tls": got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
+		"encrypt": sameKey, "tls": got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
 	} {
 		if !same {
 			undone = append(undone, key)
@@ -300,9 +305,9 @@ const readyTimeout = 30 * time.Second
 // run the agent. changed restarts an agent that is running.
 func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, changed bool) error {
 	if h.conf.Name() != console.ConfigDir || h.data.Name() != console.DataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
-		fmt.Fprintf(s.Stdout, "Start the agent with: %s agent -config-dir %s\n", s.Name, h.conf.Name())
+		fmt.Fprintf(h.out, "Start the agent with: %s agent -config-dir %s\n", s.Name, h.conf.Name())
 		if h.conf.Name() != console.ConfigDir {
-			fmt.Fprintf(s.Stdout, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))
+			fmt.Fprintf(h.out, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))
 		}
 		return nil
 	}
@@ -314,10 +319,10 @@ func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, cha
 		return fmt.Errorf("%w\nSee `journalctl -u muster`, and run this command again", err)
 	}
 	if err := awaitReady(ctx); err != nil {
-		return fmt.Errorf("the agent runs, but has not reached the cluster: check that firewalls let port %d through, TCP and UDP, in both directions. `sudo %s doctor` says more (%w)",
-			cfg.Ports.SerfLAN, s.Name, err)
+		return fmt.Errorf("the agent runs, but has not reached the cluster: %w\nFirewalls must let port %d through, TCP and UDP, in both directions. `sudo %s doctor` says more",
+			err, cfg.Ports.SerfLAN, s.Name)
 	}
-	fmt.Fprintln(s.Stdout, "The agent runs.")
+	fmt.Fprintln(h.out, "The agent runs.")
 	return nil
 }
 
