@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -178,19 +177,26 @@ func (n *Node) GossipError() error {
 	return nil
 }
 
-// shutOut returns why the running servers do not understand the agent with an ID. It is empty if one of them does.
+// shutOut returns why the running servers do not understand the agent with an ID, if that is so for most of them. A
+// server that has missed the same change of keys does understand it.
 func shutOut(id string, members []gossip.Member, joinErr error) (why gossip.Mismatch) {
 	if joinErr != nil {
 		why = gossip.MismatchIn(joinErr.Error())
 	}
+	self, with, against := 0, 0, 0
 	for _, m := range members {
 		switch {
-		case !m.Server || m.ID == id:
+		case !m.Server:
+		case m.ID == id:
+			self++
 		case m.Status == gossip.Alive && !m.Remembered:
-			return ""
-		case m.Status == gossip.Failed:
-			why = cmp.Or(why, m.Mismatch)
+			with++
+		case m.Status == gossip.Failed && m.Mismatch != "":
+			against, why = against+1, m.Mismatch
 		}
+	}
+	if with > 0 && self+with >= against {
+		return ""
 	}
 	return why
 }

@@ -27,6 +27,7 @@ func TestShutOut(t *testing.T) {
 		{"off during the change", []gossip.Member{self, remembered}, otherKey, gossip.OtherKey},
 		{"cut off during the change, with a client", []gossip.Member{self, client, odd, dead}, nil, gossip.OtherKey},
 		{"one server has missed the change", []gossip.Member{self, odd, server}, otherKey, ""},
+		{"cut off during the change, with a server", []gossip.Member{server, odd, odd}, nil, gossip.OtherKey},
 		{"a client has missed the change", []gossip.Member{self, oddClient}, nil, ""},
 		{"the servers are down", []gossip.Member{self, dead}, errors.New("connection refused"), ""},
 	} {
