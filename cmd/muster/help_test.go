@@ -46,6 +46,59 @@ func TestEveryCommandShowsItsHelp(t *testing.T) {
 	visit(nil, commands(&console.Console{}))
 }
 
+// A wrong number of arguments is a usage error, and nothing is sent to the agent.
+func TestEveryCommandCountsItsArguments(t *testing.T) {
+	const many = -1
+	// The keys are the arguments as the help shows them.
+	counts := map[string]struct{ least, most int }{
+		"": {0, 0},
+
+		"DATACENTER": {1, 1}, "FILE": {1, 1}, "ID": {1, 1}, "KEY": {1, 1}, "NODE": {1, 1}, "PREFIX": {1, 1}, "SERVICE": {1, 1},
+		"SNAPSHOT-FILE | -from ADDRESS": {1, 1}, "[JSON, @FILE or - for standard input]": {1, 1},
+
+		"[FILE]": {0, 1}, "[KEY or PREFIX]": {0, 1}, "[NAME]": {0, 1}, "[PREFIX]": {0, 1}, "[SERVICE]": {0, 1},
+		"[PAYLOAD, @FILE or - for standard input]": {0, 1},
+
+		"KEY [VALUE, @FILE or - for standard input]": {1, 2}, "NAME [TYPE]": {1, 2}, "NODE1 [NODE2]": {1, 2}, "KIND TOKEN": {2, 2},
+
+		"-- WORD...": {0, many}, "[FILE...]": {0, many}, "[HANDLER [ARGUMENT ...]]": {0, many}, "ADDRESS...": {1, many}, "PATH...": {1, many},
+		"COMMAND [ARGUMENT ...], or - for a script from standard input": {1, many}, "PREFIX COMMAND [ARGUMENT ...]": {2, many},
+	}
+	agent := consoletest.NewAgent(t, nil)
+	refuses := func(path []string, n int) {
+		args := slices.Concat(path, slices.Repeat([]string{"a"}, n))
+		if _, stderr, code := consoletest.Run(t, program, "", map[string]string{"MUSTER_HTTP_ADDR": agent.Addr}, args...); code != 2 {
+			t.Errorf("%v: exit code %d, want 2: %s", args, code, stderr)
+		}
+	}
+	var visit func(parent []string, list []*cli.Command)
+	visit = func(parent []string, list []*cli.Command) {
+		for _, c := range list {
+			path := append(slices.Clone(parent), c.Name)
+			usage := c.ArgsUsage
+			if _, written, is := strings.Cut(c.UsageText, "[options] "); is {
+				usage = written
+			}
+			count, known := counts[usage]
+			if !known {
+				t.Errorf("%v: add %q to the table", path, usage)
+				continue
+			}
+			for n := range count.least {
+				refuses(path, n)
+			}
+			if count.most != many {
+				refuses(path, count.most+1)
+			}
+			visit(path, c.Subcommands)
+		}
+	}
+	visit(nil, commands(&console.Console{}))
+	if len(agent.Requests) > 0 {
+		t.Errorf("the agent was asked: %q", agent.Requests)
+	}
+}
+
 func TestCompletionWords(t *testing.T) {
 	for line, want := range map[string]string{
 		"snap":                       "snapshot",

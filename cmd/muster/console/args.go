@@ -174,8 +174,12 @@ func didYouMean(prefix, typed string, known []string) string {
 	return fmt.Sprintf(" (did you mean %q?)", prefix+near)
 }
 
-// CheckArgs returns a usage error if a command has too few or too many arguments. what names them in order.
+// CheckArgs returns a usage error if a command has too few or too many arguments. what names them in order. Without
+// it, they have the names of the command's help.
 func CheckArgs(c *cli.Context, minArgs, maxArgs int, what ...string) error {
+	if len(what) == 0 {
+		what = strings.Fields(c.Command.ArgsUsage)
+	}
 	n := c.NArg()
 	switch {
 	case n < minArgs:
