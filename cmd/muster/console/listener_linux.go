@@ -63,7 +63,7 @@ func (p peer) check(dataDir string, owner int) error {
 // runsMuster reports whether a process runs any release of this program, under any name.
 func runsMuster(process string) bool {
 	own, known := debug.ReadBuildInfo()
-	if process == "" || !known {
+	if process == "" || !known || own.Main.Path == "" {
 		return false
 	}
 	other, err := buildinfo.ReadFile(filepath.Join(process, "exe"))
@@ -98,8 +98,8 @@ const acceptTimeout = 5 * time.Second
 // tcpPeer finds the other end of this very connection, because the port may have a new listener since the dial. That end
 // has an owner only after the listener has accepted it.
 func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
-	if !remote.Addr().IsLoopback() && remote.Addr() != local.Addr() {
-		return peer{}, errors.New("the listener is on another host")
+	if err := checkLocal(remote.Addr()); err != nil {
+		return peer{}, err
 	}
 	backoff := wait.Backoff{Min: time.Millisecond, Max: 200 * time.Millisecond}
 	for began := time.Now(); time.Since(began) < acceptTimeout; {
@@ -117,6 +117,23 @@ func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
 		}
 	}
 	return peer{}, fmt.Errorf("no program on this host has accepted the connection in %v", acceptTimeout)
+}
+
+// checkLocal returns an error for the address of another host, whose sockets this kernel never lists.
+func checkLocal(addr netip.Addr) error {
+	if addr.IsLoopback() {
+		return nil
+	}
+	own, err := net.InterfaceAddrs()
+	if err != nil {
+		return fmt.Errorf("the addresses of this host are not known: %w", err)
+	}
+	for _, a := range own {
+		if n, is := a.(*net.IPNet); is && n.IP.Equal(addr.AsSlice()) {
+			return nil
+		}
+	}
+	return errors.New("the listener is on another host")
 }
 
 // acceptedSocket looks for the established socket at one address that is connected to another. The table has the form
