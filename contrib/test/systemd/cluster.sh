@@ -44,7 +44,7 @@ from_page web1 'muster reload'
 on web1 muster services register -name exporter -port 9100 -tag metrics
 on server1 sed -i 's/scrape_interval: *15s/scrape_interval: 1s/' /etc/prometheus/prometheus.yml # to save time
 from_page server1 'install -m 600'
-from_page server1 'job_name: muster'
+from_page server1 'job_name: services'
 for host in "${hosts[@]}"; do
   is "${hosts[*]}" alive "$host"
   is "$address" on "$host" dig @127.0.0.1 -p 8600 web.service.consul +short
@@ -71,7 +71,25 @@ is 200 status_of web1 /metrics -H "Authorization: Bearer $token"
 is 200 status_of server2 /ui/
 ! on web1 runuser -u nobody muster reload 2>/dev/null || fail 'another user has the token of the host'
 
+step 'the token of a host goes only to its agent'
+on server1 muster host list -http-addr localhost:8500 | has web1 || fail 'a named local address gets no token'
+on web1 systemctl stop muster
+on web1 systemd-run -q --unit other --uid nobody python3 -m http.server -b 127.0.0.1 -d /usr/share/muster 8500
+await_match 30 "another user's listener" '*nothing was sent*belongs to user 65534*' on web1 muster members
+on web1 systemctl stop other
+
+step 'Prometheus scrapes all hosts'
+for host in "${hosts[@]}"; do
+  from_page "$host" scrape.json
+  await 30 "$host is ready" on "$host" muster ready
+done
+instances() { on server1 dig @127.0.0.1 -p 8600 muster.service.consul +short | wc -l; }
+is 4 instances # Prometheus asks only once a minute
+from_page server1 'sd?service=muster'
+await_match 60 'four agents are scraped' '*=> 4 @*' on server1 promtool query instant http://127.0.0.1:9090 'sum(up{job="muster", instance!~"127.*"})'
+
 step 'a purge removes the credentials'
+on server1 rm /etc/muster.d/scrape.json # a purge keeps the operator's files
 on server1 dpkg --purge muster >/dev/null 2>&1
 on server1 test ! -e /etc/muster.d || fail 'purge left files behind'
 podman rm -f -t 0 "${hosts[@]}" >/dev/null
