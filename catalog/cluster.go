@@ -5,7 +5,7 @@ import "time"
 // Autopilot configures how the leader manages the servers. It is replicated, so every leader behaves alike. The names
 // are Consul's.
 type Autopilot struct {
-	// CleanupDeadServers removes a failed server once a healthy one has replaced it.
+	// CleanupDeadServers removes a failed server once another one has taken its seat.
 	CleanupDeadServers bool `key:"cleanup_dead_servers"`
 	// LastContactThreshold is how long a server may go without leader contact and still count as healthy.
 	LastContactThreshold time.Duration `key:"last_contact_threshold" least:"1ms"`

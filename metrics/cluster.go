@@ -31,7 +31,7 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 	}
 	c.healthy = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_healthy",
-		Help: "1 if the leader finds all servers healthy, else 0. NaN except on the leader.",
+		Help: "1 if the leader finds all servers healthy and all vote, else 0. NaN except on the leader.",
 	})
 	c.tolerance = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_autopilot_failure_tolerance",

@@ -16,6 +16,7 @@ type RaftPeer struct {
 	Leader          bool
 	ProtocolVersion string // of hashicorp/raft: "3"
 	Voter           bool
+	Dead            bool   `json:",omitempty"` // it has failed, and keeps its seat
 	LastIndex       uint64 // of its log; 0: unknown
 }
 
@@ -40,7 +41,7 @@ type AutopilotConfig struct {
 
 // AutopilotHealth is the leader's view of the servers' health.
 type AutopilotHealth struct {
-	Healthy          bool // all servers are healthy
+	Healthy          bool // all servers are healthy and vote
 	FailureTolerance int  // healthy voters that can fail without losing the quorum
 	Servers          []AutopilotServerHealth
 }

@@ -108,6 +108,13 @@ type Leader struct {
 // ServerHealth returns the last known health of a server, if it was polled.
 func (d *Leader) ServerHealth(id string) (ServerHealth, bool) { return d.health.get(id) }
 
+// Dead reports whether a server in raft is dead. m is its member, or nil if gossip knows none. Gossip's opinion does not
+// count while the server keeps up with this leader.
+func (d *Leader) Dead(id string, m *gossip.Member) bool {
+	k, _ := d.health.get(id)
+	return !k.Healthy && (m == nil || m.Status == gossip.Failed)
+}
+
 // Run runs the duties during each term that leading announces, until ctx ends.
 func (d *Leader) Run(ctx context.Context, leading <-chan bool) {
 	stop := background(ctx, d.assistOlderLeader)
@@ -244,9 +251,9 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 	known := Holders(members)
 	for _, r := range s.servers {
 		m := known[catalog.Fold(r.ID)]
-		if m == nil {
+		if k, _ := d.health.get(r.ID); d.Dead(r.ID, m) {
 			missing[r.ID] = true
-		} else if k, _ := d.health.get(r.ID); k.Healthy && m.Status == gossip.Alive {
+		} else if k.Healthy && m != nil && m.Status == gossip.Alive {
 			s.healthy[r.ID] = k.Since
 		}
 	}

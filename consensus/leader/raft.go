@@ -52,7 +52,8 @@ func (s *clusterState) raftMembers() map[string]*gossip.Member {
 }
 
 // planServer adds a live server to raft as a non-voter, updates a changed address, and promotes a server that has been
-// healthy for long enough.
+// healthy for long enough. No server is promoted while a dead voter is about to be removed, so each new voter replaces
+// one dead voter.
 func (s *clusterState) planServer(d *plan, m *gossip.Member, listed []consensus.Server, members map[string]*gossip.Member) {
 	address := m.RPC.String()
 	var in *consensus.Server
@@ -70,7 +71,8 @@ func (s *clusterState) planServer(d *plan, m *gossip.Member, listed []consensus.
 	promote := false
 	if !in.Voter {
 		since, healthy := s.healthy[in.ID]
-		promote = healthy && s.now.Sub(since) >= s.autopilot.ServerStabilizationTime
+		promote = healthy && s.now.Sub(since) >= s.autopilot.ServerStabilizationTime &&
+			!slices.ContainsFunc(listed, func(r consensus.Server) bool { return r.Voter && s.replaced(r, listed) })
 		d.wait = true
 	}
 	if promote || in.Address != address {
@@ -96,10 +98,9 @@ func (s *clusterState) freeAddress(d *plan, address string, in *consensus.Server
 	}
 }
 
-// planRemovals removes servers that left from raft, and failed ones once enough others are alive.
+// planRemovals removes servers that left from raft, and dead ones that another has replaced.
 func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) {
-	var failed []consensus.Server
-	alive := 0
+	var replaced []consensus.Server
 	for _, r := range s.servers {
 		m := members[catalog.Fold(r.ID)]
 		switch {
@@ -107,37 +108,46 @@ func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) 
 		case s.leaving[catalog.Fold(r.ID)]:
 			d.wait = true // it still serves its clients
 		case r.ID == s.self, m != nil && m.Status == gossip.Alive:
-			if r.Voter {
-				alive++
-			}
 		case m != nil && m.Status == gossip.Left:
 			d.remove = append(d.remove, r.ID)
 		case m == nil || m.Status == gossip.Failed:
-			failed = append(failed, r)
-		}
-	}
-	if len(failed) == 0 {
-		return
-	}
-	d.wait = true
-	least := max(s.expect, int(s.autopilot.MinQuorum), 1)
-	if !s.autopilot.CleanupDeadServers || alive < least || len(d.remove) > 0 {
-		return
-	}
-	for _, r := range failed {
-		since, noted := s.missing[r.ID]
-		m := members[catalog.Fold(r.ID)]
-		if m != nil {
-			since, noted = m.Since, true
-		}
-		if noted && s.now.Sub(since) >= max(s.autopilot.ServerStabilizationTime, missingIsFailed) {
-			d.remove = append(d.remove, r.ID)
-			if m != nil {
-				d.expel = append(d.expel, m.Name)
+			d.wait = true
+			if s.replaced(r, s.servers) {
+				replaced = append(replaced, r)
 			}
-			return // one per pass, so that each removal sees the result of the last
 		}
 	}
+	if len(replaced) == 0 || len(d.remove) > 0 {
+		return
+	}
+	// A pass removes one server, so that each removal sees the result of the last.
+	r := slices.MinFunc(replaced, func(a, b consensus.Server) int { return s.missing[a.ID].Compare(s.missing[b.ID]) })
+	if s.now.Sub(s.missing[r.ID]) < max(s.autopilot.ServerStabilizationTime, missingIsFailed) {
+		return
+	}
+	d.remove = append(d.remove, r.ID)
+	if m := members[catalog.Fold(r.ID)]; m != nil {
+		d.expel = append(d.expel, m.Name)
+	}
+}
+
+// replaced reports whether a server is dead, and the others fill all seats without it.
+//
+// A cluster has an odd number of seats, unless bootstrap_expect or min_quorum asks for an even one. So an even number of
+// voters means that a new server has come. The rule needs no stored size, and it never costs a quorum: every majority of
+// four voters contains a majority of any three of them.
+func (s *clusterState) replaced(r consensus.Server, servers []consensus.Server) bool {
+	if _, dead := s.missing[r.ID]; !dead || !s.autopilot.CleanupDeadServers {
+		return false
+	}
+	others := 0
+	for _, other := range servers {
+		if other.Voter && other.ID != r.ID {
+			others++
+		}
+	}
+	least := max(s.expect, int(s.autopilot.MinQuorum))
+	return others >= least && others%2 == 1 || others == least && least > 2
 }
 
 // foreign reports whether a server has the data of another cluster. A server that only missed a restore or a recovery

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,90 @@ func TestForeignServerStaysOutOfRaft(t *testing.T) {
 			t.Errorf("%s: deeds %+v", tc.name, d)
 		}
 	}
+}
+
+// Each letter of servers is one of s1, s2 and so on in raft:
+//
+//	V  votes                    N  has no vote, and has kept up for long enough
+//	D  votes, and is dead       n  has no vote, and is dead
+//	d  votes, and has just died O  votes, and died before the others
+//	G  votes and keeps up, but gossip lists it as failed
+func TestSeats(t *testing.T) {
+	for _, tc := range []struct {
+		name, servers string
+		least         uint // min_quorum
+		keepDead      bool
+		want          string // the servers after the last change
+	}{
+		{name: "one of three keeps its seat", servers: "VVD", want: "VVD"},
+		{name: "two of five keep theirs", servers: "VVVDD", want: "VVVDD"},
+		{name: "also if the cluster began with three", servers: "VVVVD", least: 3, want: "VVVVD"},
+		{name: "a new server takes the seat", servers: "VVDN", want: "VV-V"},
+		{name: "also if it came first", servers: "VVDV", want: "VV-V"},
+		{name: "but not at once", servers: "VVdV", want: "VVdV"},
+		{name: "and not on gossip's word alone", servers: "VVGV", want: "VVGV"},
+		{name: "one new server takes one seat", servers: "VVVDON", want: "VVVD-V"},
+		{name: "two take two", servers: "VVVDDNN", want: "VVV--VV"},
+		{name: "also with a minimum", servers: "VVVDDNN", least: 5, want: "VVV--VV"},
+		{name: "the second waits for the first removal", servers: "VVVddNN", want: "VVVddVN"},
+		{name: "a cluster grows", servers: "VVVNN", want: "VVVVV"},
+		{name: "four seats by choice", servers: "VVVD", least: 4, want: "VVVD"},
+		{name: "are filled again", servers: "VVVDN", least: 4, want: "VVV-V"},
+		{name: "a cluster that began with two keeps three", servers: "VVD", least: 2, want: "VVD"},
+		{name: "a new server that dies is dropped", servers: "VVVn", want: "VVV-"},
+		{name: "unless a seat is free for it", servers: "VVn", want: "VVn"},
+		{name: "without clean-up all stay", servers: "VVDNN", keepDead: true, want: "VVDVV"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			servers := []byte(tc.servers)
+			for range len(servers) {
+				s := seats(t, servers)
+				s.autopilot.MinQuorum, s.autopilot.CleanupDeadServers = tc.least, !tc.keepDead
+				var d plan
+				s.planRaft(&d)
+				for _, id := range d.remove {
+					servers[id[len(id)-1]-'1'] = '-'
+				}
+				for _, r := range d.put {
+					servers[r.ID[len(r.ID)-1]-'1'] = 'V'
+				}
+			}
+			if string(servers) != tc.want {
+				t.Errorf("%s becomes %s, want %s", tc.servers, servers, tc.want)
+			}
+		})
+	}
+}
+
+// fixedServers is a raft configuration that refuses changes.
+type fixedServers struct {
+	threeVoters
+	servers []consensus.Server
+}
+
+func (f fixedServers) Servers() []consensus.Server { return f.servers }
+
+// seats returns what a leader observes of the servers of TestSeats.
+func seats(t *testing.T, letters []byte) *clusterState {
+	now := time.Now()
+	d := &Leader{health: &healthMonitor{last: map[string]ServerHealth{}}, missing: map[string]time.Time{}}
+	var members []gossip.Member
+	var servers []consensus.Server
+	for i, letter := range string(letters) {
+		if letter == '-' {
+			continue
+		}
+		m := member(t, fmt.Sprintf("s%d server", i+1), now)
+		deadFor, dead := map[rune]time.Duration{'d': time.Second, 'D': time.Minute, 'n': time.Minute, 'G': time.Minute, 'O': time.Hour}[letter]
+		if dead {
+			m.Status, d.missing[m.ID] = gossip.Failed, now.Add(-deadFor)
+		}
+		d.health.last[m.ID] = ServerHealth{Healthy: !dead || letter == 'G', Since: m.Since}
+		members = append(members, m)
+		servers = append(servers, consensus.Server{ID: m.ID, Address: m.RPC.String(), Voter: letter != 'N' && letter != 'n'})
+	}
+	d.cfg = Config{Datacenter: "dc1", Node: "id-s1", Raft: fixedServers{servers: servers}}
+	return d.observe(members, state.New().Snapshot(), now)
 }
 
 func TestMayLeave(t *testing.T) {

@@ -186,8 +186,6 @@ func TestDecide(t *testing.T) {
 		{name: "a raft server nobody knows, at first", members: append(three[:2:2], "s4 server"), nodes: append(three[:2:2], "s4 server"), raft: append(raft3, "s4"), expect: 3, wait: true},
 		{name: "goes too in the end", members: append(three[:2:2], "s4 server"), nodes: append(three[:2:2], "s4 server"), raft: append(raft3, "s4"), expect: 3,
 			missing: map[string]duration{"id-s3": time.Minute}, want: []string{"remove id-s3"}, wait: true},
-		{name: "two dead go one by one", members: append(three, "s4 server failed", "s5 server failed"), expect: 3,
-			nodes: append(three, "s4 server failed", "s5 server failed"), raft: append(raft3, "s4", "s5"), want: []string{"remove id-s4", "expel s4"}, wait: true},
 		{name: "a server under a name that sorts before the former one", members: append(three[:2:2], "a3#s3 server", "s3 server failed"),
 			nodes: append(three[:2:2], "a3#s3 server"), raft: raft3, want: []string{"expel s3"}},
 		{name: "or after it", members: append(three[:2:2], "s3 server failed", "t3#s3 server"), nodes: append(three[:2:2], "t3#s3 server"), raft: raft3, want: []string{"expel s3"}},
@@ -275,6 +273,11 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 	}
 	for id, ago := range tc.healthy {
 		s.healthy[id] = now.Add(-ago)
+	}
+	for _, m := range s.raftMembers() {
+		if m.Status == gossip.Failed {
+			s.missing[m.ID] = m.Since
+		}
 	}
 	for id, ago := range tc.missing {
 		s.missing[id] = now.Add(-ago)

@@ -35,6 +35,18 @@ groups:
           description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
+      - alert: MusterFailureTolerance
+        # Fewer servers may fail than the number of voters allows, or none may. A single server is taken as intended.
+        expr: >-
+          min by (job, cluster, datacenter) (muster_autopilot_failure_tolerance < floor((muster_raft_peers - 1) / 2)
+          or (muster_autopilot_failure_tolerance == 0 unless muster_raft_peers == 1))
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A server is missing: {{ $value }} more may fail before writes stop"
+          description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+
       - alert: MusterLeaderChanges
         # Servers that restarted do not count: a planned replacement changes the leader, too.
         expr: max by (job, cluster, datacenter) (increase(muster_raft_leader_changes_total[15m]) and resets(muster_raft_leader_changes_total[15m]) == 0) > 3

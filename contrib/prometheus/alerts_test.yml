@@ -28,6 +28,42 @@ tests:
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
+  - name: a server is missing
+    interval: 15s
+    input_series:
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="one", instance="a"}', values: '0x20'}
+      - {series: 'muster_raft_peers{job="muster", cluster="one", instance="a"}', values: '1x20'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="three", instance="a"}', values: '1x4 0x16'}
+      - {series: 'muster_raft_peers{job="muster", cluster="three", instance="a"}', values: '3x20'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="five", instance="a"}', values: '2x4 1x16'}
+      - {series: 'muster_raft_peers{job="muster", cluster="five", instance="a"}', values: '5x20'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="two", instance="a"}', values: '1x4 0x16'}
+      - {series: 'muster_raft_peers{job="muster", cluster="two", instance="a"}', values: '3x4 2x16'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="restart", instance="a"}', values: '1x4 0x4 1x12'}
+      - {series: 'muster_raft_peers{job="muster", cluster="restart", instance="a"}', values: '3x20'}
+      - {series: 'muster_autopilot_failure_tolerance{job="muster", cluster="follower", instance="a"}', values: 'NaN NaN NaN'}
+      - {series: 'muster_raft_peers{job="muster", cluster="follower", instance="a"}', values: '3x20'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: MusterFailureTolerance}
+      - eval_time: 4m
+        alertname: MusterFailureTolerance
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, cluster: three}
+            exp_annotations:
+              summary: "A server is missing: 0 more may fail before writes stop"
+              description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+          - exp_labels: {severity: warning, job: muster, cluster: five}
+            exp_annotations:
+              summary: "A server is missing: 1 more may fail before writes stop"
+              description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+          - exp_labels: {severity: warning, job: muster, cluster: two}
+            exp_annotations:
+              summary: "A server is missing: 0 more may fail before writes stop"
+              description: "muster operator autopilot health shows the servers. Start the missing one, or add another."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterfailuretolerance"
+
   - name: one of two datacenters in a job has no leader
     interval: 15s
     input_series:

@@ -29,8 +29,8 @@ func (c *cluster) heal(step) bool {
 		}
 		return nil
 	})
-	// Autopilot removes a failed server while there are more than bootstrap_expect.
-	c.votersKnown = len(c.named("servers")) == c.Servers
+	// Autopilot removes a dead server from an even number of voters.
+	c.votersKnown = len(c.named("servers"))%2 == 1
 	for _, h := range c.hosts {
 		c.registered(h) // programs repeat the reports that failed
 	}

@@ -154,6 +154,7 @@ var actions = map[string]func(*cluster, step) bool{
 	"recover":    (*cluster).recover,   // At continues alone by peers.json, and the other servers lose their data
 	"wipe":       (*cluster).wipe,      // At loses its data
 	"add-server": (*cluster).addServer, //
+	"outlast":    (*cluster).outlast,   // the server At is dead for long, and returns when another has died
 	"retire":     (*cluster).retire,    // the server At leaves for good; with Off it dies
 }
 

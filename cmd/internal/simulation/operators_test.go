@@ -180,7 +180,30 @@ func (c *cluster) addServer(step) bool {
 	return true
 }
 
-// retire removes a server for good, once another has replaced it.
+// outlast cuts the power of one server for longer than autopilot waits. Then a second one dies, and the first returns.
+func (c *cluster) outlast(s step) bool {
+	first := c.answering(s.At)
+	if first == nil || !first.homeServer() || !c.audited || !c.votersKnown || len(c.named("servers")) < 3 {
+		return false
+	}
+	others := slices.DeleteFunc(c.named("servers"), func(h *host) bool { return h == first })
+	c.stop(step{Do: "power-cut", At: first.Name})
+	c.observe(30 * time.Second)
+	if r := others[0].call("GET", "/v1/operator/autopilot/health", ""); r.status != http.StatusTooManyRequests {
+		broken("a dead server keeps its seat", "the health without %s is %v", first.Name, r)
+	}
+	c.stop(step{Do: "power-cut", At: others[1].Name})
+	c.start(step{At: first.Name})
+	c.await("a dead server keeps its seat", formTime, func() error {
+		if r := others[0].call("GET", "/v1/catalog/nodes?consistent", ""); r.status != http.StatusOK {
+			return fmt.Errorf("a majority runs, but has no leader: %v", r)
+		}
+		return nil
+	})
+	return true
+}
+
+// retire removes a server for good, once another has joined. A dead one needs a command only among an odd number of servers.
 func (c *cluster) retire(s step) bool {
 	h, servers := c.answering(s.At), len(c.named("servers"))
 	if h == nil || !h.homeServer() || !c.audited || servers <= c.Servers || s.Off && servers < 3 {
@@ -195,5 +218,10 @@ func (c *cluster) retire(s step) bool {
 	}
 	c.hosts = slices.DeleteFunc(c.hosts, func(other *host) bool { return other == h })
 	c.disturbed()
+	if s.Off && servers%2 == 1 {
+		if r := c.named("servers")[0].call("PUT", "/v1/agent/force-leave/"+h.Name, ""); r.status != http.StatusOK {
+			broken("an operator can remove a dead server", "%s: %v", h.Name, r)
+		}
+	}
 	return c.heal(s)
 }

@@ -108,13 +108,15 @@ func (s *commandSet) autopilotHealthCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "health",
 		Usage:       "print the health of the servers as the leader sees it",
-		Description: "The exit code is 0 when all are healthy, 1 when some are not.",
+		Description: "The exit code is 0 when all are healthy and vote, and 1 otherwise.",
 		Flags:       console.ReadFlags(),
 		Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 			health, err := agent.AutopilotHealth(c.Context, console.Query(c))
 			if err != nil {
 				return err
 			}
+			// The leader of an older release ignores votes, and it is upgraded last.
+			health.Healthy = health.Healthy && !slices.ContainsFunc(health.Servers, func(h api.AutopilotServerHealth) bool { return !h.Voter })
 			if err := s.Show(c, health, func(w io.Writer) { printHealth(w, health) }); err != nil {
 				return err
 			}
@@ -137,8 +139,11 @@ func printHealth(w io.Writer, health *api.AutopilotHealth) {
 	}
 	console.Table(w, rows)
 	for _, h := range health.Servers {
-		if h.Problem != "" {
+		switch {
+		case h.Problem != "":
 			fmt.Fprintf(w, "\n%s is not healthy: %s\n", h.Name, h.Problem)
+		case h.Healthy && !h.Voter:
+			fmt.Fprintf(w, "\n%s has no vote yet\n", h.Name)
 		}
 	}
 }

@@ -149,7 +149,10 @@ func peerRows(peers []api.RaftPeer) [][]string {
 	rows := [][]string{{"Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By"}}
 	for _, p := range peers {
 		state, index := "follower", "-"
-		if p.Leader {
+		switch {
+		case p.Dead:
+			state = "dead"
+		case p.Leader:
 			state = "leader"
 		}
 		if p.LastIndex > 0 {
@@ -163,7 +166,7 @@ func peerRows(peers []api.RaftPeer) [][]string {
 // formatLag prints how many entries a server's log is behind the leader's.
 func formatLag(p api.RaftPeer, leader uint64) string {
 	switch {
-	case p.Leader || p.LastIndex == 0 || leader == 0:
+	case p.Leader || p.Dead || p.LastIndex == 0 || leader == 0:
 		return "-"
 	case leader == p.LastIndex+1:
 		return "1 commit"

@@ -14,7 +14,8 @@ func TestOperatorRaft(t *testing.T) {
 		{"ID":"id-1","Node":"alice","Address":"127.0.0.1:8300","ProtocolVersion":"3","Voter":true,"LastIndex":1166},
 		{"ID":"id-2","Node":"bob","Address":"127.0.0.2:8300","Leader":true,"ProtocolVersion":"3","Voter":true,"LastIndex":1167},
 		{"ID":"id-3","Node":"(unknown)","Address":"127.0.0.3:8300","ProtocolVersion":"3","LastIndex":1159},
-		{"ID":"id-4","Node":"dave","Address":"127.0.0.4:8300","ProtocolVersion":"3","Voter":true}],"Index":7}`
+		{"ID":"id-4","Node":"dave","Address":"127.0.0.4:8300","ProtocolVersion":"3","Voter":true},
+		{"ID":"id-5","Node":"erin","Address":"127.0.0.5:8300","ProtocolVersion":"3","Voter":true,"Dead":true,"LastIndex":1167}],"Index":7}`
 	for _, e := range []consoletest.Example{
 		{Args: "operator raft list-peers", Responses: map[string]string{path: servers}, Requests: path, Stdout: `
 Node       ID    Address         State     Voter  RaftProtocol  Commit Index  Trails Leader By
@@ -22,6 +23,7 @@ alice      id-1  127.0.0.1:8300  follower  true   3             1166          1 
 bob        id-2  127.0.0.2:8300  leader    true   3             1167          -
 (unknown)  id-3  127.0.0.3:8300  follower  false  3             1159          8 commits
 dave       id-4  127.0.0.4:8300  follower  true   3             -             -
+erin       id-5  127.0.0.5:8300  dead      true   3             1167          -
 `},
 		{Args: "operator raft list-peers -stale -datacenter dc2 -format=json", Responses: map[string]string{path + "?dc=dc2&stale=": `200 {"Servers":[],"Index":7}`},
 			Requests: path + "?dc=dc2&stale=", Stdout: "{\n    \"Servers\": [],\n    \"Index\": 7\n}\n"},
@@ -76,15 +78,19 @@ func TestOperatorAutopilotHealth(t *testing.T) {
 	const health, state = "GET /v1/operator/autopilot/health", "GET /v1/operator/autopilot/state"
 	const servers = `"Servers":[
 		{"ID":"id-1","Name":"n1","Address":"10.0.0.1:8300","SerfStatus":"alive","Leader":true,"LastContact":"0s","Healthy":true,"Voter":true,"StableSince":"2026-11-01T12:00:00Z"},
-		{"ID":"id-2","Name":"n2","Address":"10.0.0.2:8300","SerfStatus":"failed","LastContact":"-1ns","StableSince":"2026-11-01T12:00:01Z"}]`
+		{"ID":"id-2","Name":"n2","Address":"10.0.0.2:8300","SerfStatus":"failed","LastContact":"-1ns","StableSince":"2026-11-01T12:00:01Z"},
+		{"ID":"id-3","Name":"n3","Address":"10.0.0.3:8300","SerfStatus":"alive","LastContact":"9ms","Healthy":true,"StableSince":"2026-11-01T12:00:02Z"}]`
 	for _, e := range []consoletest.Example{
-		{Args: "operator autopilot health", Responses: map[string]string{health: `200 {"Healthy":true,"FailureTolerance":1,` + servers + `}`}, Requests: health, Stdout: `
-Healthy:            true
+		{Args: "operator autopilot health", Responses: map[string]string{health: `200 {"Healthy":true,"FailureTolerance":1,` + servers + `}`}, Requests: health, Code: 1, Stdout: `
+Healthy:            false
 Failure Tolerance:  1
 
 Node  ID    Address        Status  Leader  Voter  Healthy  Last Contact  Stable Since
 n1    id-1  10.0.0.1:8300  alive   true    true   true     0s            2026-11-01T12:00:00Z
 n2    id-2  10.0.0.2:8300  failed  false   false  false    never         2026-11-01T12:00:01Z
+n3    id-3  10.0.0.3:8300  alive   false   false  true     9ms           2026-11-01T12:00:02Z
+
+n3 has no vote yet
 `},
 		{Args: "operator autopilot health -format json", Responses: map[string]string{health: `429 {"Healthy":false,"Servers":null}`}, Requests: health, Code: 1, Stdout: `
 {

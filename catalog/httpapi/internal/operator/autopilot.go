@@ -136,12 +136,12 @@ func (h *handlers) serverHealth() ([]ServerHealth, error) {
 	return reported, err
 }
 
-// Tolerance reports whether all servers are healthy, and how many healthy voters can fail without losing the quorum.
+// Tolerance reports whether all servers are healthy and vote, and how many healthy voters can fail without losing the quorum.
 func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 	voters, healthyVoters := 0, 0
 	healthy = len(servers) > 0
 	for _, h := range servers {
-		healthy = healthy && h.Healthy
+		healthy = healthy && h.Healthy && h.Voter
 		if h.Voter {
 			voters++
 			if h.Healthy {

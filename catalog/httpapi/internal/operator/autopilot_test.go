@@ -9,7 +9,7 @@ func TestTolerance(t *testing.T) {
 		spare   int
 	}{
 		"": {false, 0}, "V": {true, 0}, "VV": {true, 0}, "VVV": {true, 1}, "VVv": {false, 0}, "Vvv": {false, 0},
-		"VVVN": {true, 1}, "VVVn": {false, 1}, "VVVVV": {true, 2}, "VVVVv": {false, 1}, "VVVVVV": {true, 2},
+		"VVN": {false, 0}, "VVVN": {false, 1}, "VVVn": {false, 1}, "VVVVV": {true, 2}, "VVVVv": {false, 1}, "VVVVVV": {true, 2},
 	} {
 		var list []ServerHealth
 		for i := range len(servers) {

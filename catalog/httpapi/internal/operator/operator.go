@@ -107,6 +107,7 @@ type RaftServer struct {
 	Address   string // host:port
 	Leader    bool
 	Voter     bool
+	Dead      bool
 	LastIndex uint64 // of its log, as known to this server; 0: unknown
 }
 

@@ -17,7 +17,7 @@ func convertRaftServer(r RaftServer) api.RaftPeer {
 		name = "(unknown)" // Consul's text; tools match it
 	}
 	return api.RaftPeer{
-		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, LastIndex: r.LastIndex,
+		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, Dead: r.Dead, LastIndex: r.LastIndex,
 	}
 }
 

@@ -30,6 +30,7 @@ func (o *Operator) RaftServers() ([]httpapi.RaftServer, uint64, error) {
 	index := o.Node.Replica.ServersIndex()
 	for _, s := range o.Node.Replica.Servers() {
 		shown := httpapi.RaftServer{ID: s.ID, Name: o.Node.NameOf(s.ID), Address: s.Address, Leader: s.Leader, Voter: s.Voter}
+		shown.Dead = o.Leader().Dead(s.ID, o.Node.MemberByID(s.ID))
 		if s.ID == o.Node.ID {
 			shown.LastIndex = o.Node.Replica.LastIndex()
 		} else if k, known := o.Leader().ServerHealth(s.ID); known {
