@@ -66,39 +66,57 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) erro
 	sup := &supervisor{signals: signals, leaves: func(sig os.Signal) bool {
 		return sig == os.Interrupt && !cfg.SkipLeaveOnInt || sig == syscall.SIGTERM && cfg.LeaveOnTerm
 	}}
-	var a *agent.Agent
-	err = sup.start(func() (d daemon, err error) {
-		a, err = s.startAgent(cfg, load, colour)
-		return a, err
-	})
-	if err != nil {
-		return err
-	}
-	sup.log = a.Logger()
-	sup.manager = newServiceManager(sup.log)
-	if cfg.DevMode {
-		s.printHints(a, &cfg)
-	}
-	if !cfg.Server {
-		defer shrinkHeapAfterStartup().Stop()
-	}
-	return errors.Join(sup.run(ctx), pidFile(cfg.PidFile).remove())
-}
-
-// startAgent starts an agent and writes its pid file. On error no agent is left running.
-func (s *commandSet) startAgent(cfg config.Config, load func() (config.Config, error), colour bool) (*agent.Agent, error) {
-	build := readBuildInfo()
+	// The sockets stay open, so that queries wait in them while the agent moves.
 	sockets := activation.Files(true) // unsets LISTEN_*, so that child processes do not claim the sockets
 	defer func() {
 		for _, f := range sockets {
 			_ = f.Close()
 		}
 	}()
-	a, err := agent.New(cfg, agent.Options{
+	build := readBuildInfo()
+	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
 		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LoadConfig: load, Sockets: sockets,
-		ControlSocket: s.Env(console.ControlEnv),
-	})
+		ControlSocket: s.Env(console.ControlEnv), HostAddrs: config.HostPrefixes,
+	}
+	if cfg.DevMode {
+		opts.HostAddrs = nil // a restart would lose its data
+	}
+	var a *agent.Agent
+	begin := func() (d daemon, err error) {
+		a, err = startAgent(cfg, opts)
+		return a, err
+	}
+	if err := sup.start(begin); err != nil {
+		return err
+	}
+	sup.manager = newServiceManager(a.Logger())
+	if cfg.DevMode {
+		s.printHints(a, &cfg)
+	}
+	if !cfg.Server {
+		defer shrinkHeapAfterStartup().Stop()
+	}
+	for err == nil {
+		sup.log, sup.moves = a.Logger(), a.Moves()
+		var moved *moveError
+		if err = sup.run(ctx); !errors.As(err, &moved) {
+			break
+		}
+		opts.FormerAddr, cfg = cfg.AdvertiseAddr, moved.next
+		err = sup.start(func() (daemon, error) {
+			if err := a.Close(); err != nil {
+				return nil, fmt.Errorf("stop at the old address: %w", err)
+			}
+			return begin()
+		})
+	}
+	return errors.Join(err, pidFile(cfg.PidFile).remove())
+}
+
+// startAgent starts an agent and writes its pid file. On error no agent is left running.
+func startAgent(cfg config.Config, opts agent.Options) (*agent.Agent, error) {
+	a, err := agent.New(cfg, opts)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
+
+	"muster/cmd/internal/config"
 )
 
 const (
@@ -42,6 +44,7 @@ type daemon interface {
 type supervisor struct {
 	daemon  daemon // nil before start
 	signals <-chan os.Signal
+	moves   <-chan config.Config // see [agent.Agent.Moves]
 	pending []os.Signal          // signals received during startup
 	leaves  func(os.Signal) bool // reports whether a stop signal also means leaving the cluster
 	log     *slog.Logger
@@ -50,6 +53,13 @@ type supervisor struct {
 
 // errSecondSignal means that a second stop signal cut the shutdown short.
 var errSecondSignal = errors.New("stopped immediately by a second signal")
+
+// moveError means that the daemon must start again with another configuration. It still runs, and the service manager
+// has heard of no stop.
+type moveError struct{ next config.Config }
+
+// Error implements error.
+func (*moveError) Error() string { return "the agent must move to another address" }
 
 // start calls begin, which may be slow. Signals that arrive meanwhile are queued for run. If start returns
 // errSecondSignal, begin may still be running.
@@ -78,7 +88,7 @@ func (s *supervisor) start(begin func() (daemon, error)) error {
 }
 
 // run handles signals until the daemon has stopped. It also stops the daemon when ctx ends. After an error the daemon
-// may still be stopping, and the process must exit.
+// may still be stopping, and the process must exit, unless it is a moveError.
 func (s *supervisor) run(ctx context.Context) error {
 	s.manager.ready()
 	stop := make(chan struct{}) // ends reportStatus; run does not wait for it, because it may hang
@@ -94,6 +104,8 @@ func (s *supervisor) run(ctx context.Context) error {
 				return s.stop(nil)
 			case <-s.daemon.Done():
 				return s.stop(nil)
+			case next := <-s.moves:
+				return &moveError{next}
 			case sig = <-s.signals:
 			}
 		}

@@ -43,6 +43,9 @@ type Config struct {
 	Bind      netip.AddrPort // port 0 picks a free port
 	Advertise netip.AddrPort // the address defaults to Bind's, the port to the bound one
 	Dev       bool           // allows a public address without a key
+	// FormerAddr is an address that this agent has certainly given up. It leaves from there without waiting until the
+	// others have found it dead. Zero means none.
+	FormerAddr netip.Addr
 
 	// NoCoordinates stops this agent from computing and sharing a network coordinate.
 	NoCoordinates bool

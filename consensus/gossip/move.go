@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -17,6 +19,8 @@ const (
 	// maxVacates limits how often an agent vacates its old address after a start. If others still report the address
 	// then, another agent runs there with a copy of the data directory.
 	maxVacates = 5
+	// vacateClients is how many clients an agent tells directly that it leaves its old address. They tell the others.
+	vacateClients = 16
 	// proxyLeaveTimeout limits how long leaveAs waits for its broadcast.
 	proxyLeaveTimeout = 2 * time.Second
 )
@@ -40,16 +44,46 @@ func (p *Pool) mayVacate(old netip.AddrPort) bool {
 // address only after its probes have found the old one dead. That takes seconds, and never happens if the old one still
 // leads here, as behind a NAT. So the agent leaves from the old address, and then joins again to learn who still has it.
 func (p *Pool) vacate(old netip.AddrPort, others []Member) error {
-	var addresses []string
-	for _, m := range others {
-		addresses = append(addresses, netip.AddrPortFrom(m.Addr, m.Port).String())
-	}
-	if err := p.leaveAs(p.cfg.Name, old, &delegate{p}, addresses); err != nil {
+	if err := p.leaveAs(p.cfg.Name, old, &delegate{p}, gossipAddrs(p.answering(others))); err != nil {
 		return err
 	}
 	p.staleAddr.Store(nil)
-	_, err := p.Join(p.ctx, addresses)
+	_, err := p.Join(p.ctx, gossipAddrs(others))
 	return err
+}
+
+// answering returns some of the members that answer a ping, or all members if none does. It prefers servers, because the
+// catalog follows the leader's view. leaveAs contacts one member after the other, and each that has moved too would cost
+// it a timeout.
+func (p *Pool) answering(members []Member) []Member {
+	servers := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Server })
+	clients := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Server })
+	asked := slices.Concat(servers, clients[:min(len(clients), vacateClients)])
+	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.Timing.ProbeTimeout)
+	defer cancel()
+	reached := make([]bool, len(asked))
+	var pings sync.WaitGroup
+	for i, m := range asked {
+		pings.Go(func() { reached[i] = p.pinger.reach(ctx, m) })
+	}
+	pings.Wait()
+	var out []Member
+	for i, m := range asked {
+		if reached[i] {
+			out = append(out, m)
+		}
+	}
+	if len(out) == 0 {
+		return members
+	}
+	return out
+}
+
+func gossipAddrs(members []Member) (addresses []string) {
+	for _, m := range members {
+		addresses = append(addresses, netip.AddrPortFrom(m.Addr, m.Port).String())
+	}
+	return addresses
 }
 
 // leaveAs announces that the member with a name and address leaves. It runs a second memberlist that sends through the

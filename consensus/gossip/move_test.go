@@ -12,29 +12,42 @@ import (
 // An agent that restarts with another advertised address is soon known by it, although the old one still reaches it.
 func TestAdvertisedAddressChanges(t *testing.T) {
 	t.Parallel()
-	wan := func(dc string) func(*Config) {
-		return func(c *Config) {
-			server(c)
-			c.WAN, c.Datacenter, c.Timing = true, dc, Timing{}
-			c.Bind = netip.MustParseAddrPort("0.0.0.0:0")
-			c.Advertise = netip.MustParseAddrPort("127.0.0.1:0")
-			c.Keys = [][]byte{bytes.Repeat([]byte{1}, 16)}
-		}
-	}
-	moves := agent("moves", wan("dc1"), withDir(t.TempDir()))
-	pools := form(t, moves, agent("b", wan("dc2")), agent("c", wan("dc3")))
-	old := pools[0].Addr()
-	stop(t, pools[0])
-	moves.Bind = netip.AddrPortFrom(moves.Bind.Addr(), old.Port())
-	moves.Advertise = netip.MustParseAddrPort("127.0.0.2:0")
-	back := start(t, moves)
-	began := time.Now()
-	for _, p := range append(pools[1:], back) {
-		await(t, p, "the new address", func(m map[string]Member) bool {
-			return len(m) == 3 && all(m, Alive) && m["moves.dc1"].Addr == moves.Advertise.Addr()
+	for _, tc := range []struct {
+		name, member string
+		wan          bool
+		former       netip.Addr
+	}{
+		{name: "between datacenters", member: "moves.dc1", wan: true},
+		{name: "the host has lost the old one", member: "moves", former: netip.MustParseAddr("127.0.0.1")},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			in := func(dc string) func(*Config) {
+				return func(c *Config) {
+					if server(c); tc.wan {
+						c.WAN, c.Datacenter, c.Timing = true, dc, Timing{}
+					}
+					c.Bind = netip.MustParseAddrPort("0.0.0.0:0")
+					c.Advertise = netip.MustParseAddrPort("127.0.0.1:0")
+					c.Keys = [][]byte{bytes.Repeat([]byte{1}, 16)}
+				}
+			}
+			moves := agent("moves", in("dc1"), withDir(t.TempDir()))
+			pools := form(t, moves, agent("b", in("dc2")), agent("c", in("dc3")))
+			old := pools[0].Addr()
+			stop(t, pools[0])
+			moves.Bind = netip.AddrPortFrom(moves.Bind.Addr(), old.Port())
+			moves.Advertise, moves.FormerAddr = netip.MustParseAddrPort("127.0.0.2:0"), tc.former
+			back := start(t, moves)
+			began := time.Now()
+			for _, p := range append(pools[1:], back) {
+				await(t, p, "the new address", func(m map[string]Member) bool {
+					return len(m) == 3 && all(m, Alive) && m[tc.member].Addr == moves.Advertise.Addr()
+				})
+			}
+			t.Logf("after %v", time.Since(began))
 		})
 	}
-	t.Logf("after %v", time.Since(began))
 }
 
 // Until memberlist knows this agent, messages about its earlier runs are refused.

@@ -123,6 +123,9 @@ func New(cfg Config) (*Pool, error) {
 	if err := p.bind(); err != nil {
 		return nil, err
 	}
+	if cfg.FormerAddr.IsValid() {
+		p.failedAddr.Store(new(netip.AddrPortFrom(cfg.FormerAddr, p.addr.Port())))
+	}
 	go p.log.run()
 	return p, nil
 }

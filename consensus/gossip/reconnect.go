@@ -48,10 +48,10 @@ func (p *Pool) maintainLoop() {
 	}
 }
 
-// reconnectLoop first contacts the saved members. Then it contacts restarted and failed members, one at a time, and
+// reconnectLoop contacts the saved members once. It also contacts restarted and failed members, one at a time, and
 // gets this agent's new address accepted.
 func (p *Pool) reconnectLoop() {
-	p.rejoin()
+	p.launch(p.rejoin) // a saved member that is gone must not delay the rest
 	for retries, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
 		list := p.running()
 		if list == nil || p.leaving.Load() {

@@ -63,6 +63,10 @@ type Options struct {
 	Sockets []*os.File
 	// ControlSocket is [httpapi.Config.ControlSocket]. Empty means none.
 	ControlSocket string
+	// HostAddrs lists the host's addresses for [Agent.Moves]. It needs LoadConfig. If it is nil, the agent does not watch them.
+	HostAddrs func() ([]netip.Prefix, error)
+	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
+	FormerAddr netip.Addr
 
 	// Network carries all traffic of DNS, HTTP, probes and the cluster. Nil means the host's network.
 	Network sockets.Network
@@ -129,6 +133,7 @@ type Agent struct {
 	closeOnce  sync.Once
 	closeErr   error
 	done       chan struct{}
+	moves      chan config.Config // has room for the only move
 	finishOnce sync.Once
 	failure    error       // why the agent must stop; set before done is closed
 	crashed    atomic.Bool // set by abandon
@@ -138,7 +143,7 @@ type Agent struct {
 // opened.
 func New(cfg config.Config, opts Options) (*Agent, error) {
 	opts.Network = sockets.OrSystem(opts.Network)
-	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{})}
+	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{}), moves: make(chan config.Config, 1)}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {
 		_ = a.closers.closeAll() // the build error is the one that matters

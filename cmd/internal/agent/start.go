@@ -93,6 +93,9 @@ func (a *Agent) Start() error {
 	a.closers.add("watches", func() error { a.watches.Close(); return nil })
 	a.watches.Set(a.config().Watches)
 	a.background("remote execution", a.runRemoteExec)
+	if a.opts.HostAddrs != nil {
+		a.background("address watch", a.watchAddress)
+	}
 	for _, addr := range a.HTTPAddrs() {
 		a.logs.Info("listening", "protocol", "http", "address", addr.String())
 	}

@@ -186,7 +186,7 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	c := gossip.Config{
 		WAN: wan, Name: cfg.NodeName, ID: a.node.ID, Datacenter: cfg.Datacenter, Server: cfg.Server,
 		RPCPort: a.node.RaftAddr.Port(), Build: a.opts.Version, Level: catalog.Level, Expect: bootstrapExpect(cfg), Tags: a.tags.Current(false),
-		Bind: cfg.SerfLANListen(), Advertise: netip.AddrPortFrom(cfg.AdvertiseAddr, 0),
+		Bind: cfg.SerfLANListen(), Advertise: netip.AddrPortFrom(cfg.AdvertiseAddr, 0), FormerAddr: a.opts.FormerAddr,
 		Dev: cfg.DevMode, Dir: datadir.Path(cfg.DataDir, "gossip"),
 		KeepKeys: !cfg.Gossip.DisableKeyringFile, RejoinAfterLeave: cfg.Gossip.RejoinAfterLeave,
 		Network:       a.opts.Network,

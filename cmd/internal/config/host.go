@@ -166,19 +166,26 @@ func ofFamily(host []netip.Addr, match, family func(netip.Addr) bool) []netip.Ad
 // isPrivate reports whether an address is in a private or carrier NAT range.
 func isPrivate(a netip.Addr) bool { return a.IsPrivate() || carrierNAT.Contains(a) }
 
-// hostAddrs returns the addresses of the host's network interfaces.
-func hostAddrs() ([]netip.Addr, error) {
+// HostPrefixes returns the addresses of the host's network interfaces, each with the length of its subnet.
+func HostPrefixes() ([]netip.Prefix, error) {
 	nets, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, err
-	}
-	var out []netip.Addr
+	var out []netip.Prefix
 	for _, n := range nets {
 		if p, err := netip.ParsePrefix(n.String()); err == nil {
-			out = append(out, p.Addr())
+			out = append(out, p)
 		}
 	}
-	return out, nil
+	return out, err
+}
+
+// hostAddrs is HostPrefixes without the subnets.
+func hostAddrs() ([]netip.Addr, error) {
+	prefixes, err := HostPrefixes()
+	var out []netip.Addr
+	for _, p := range prefixes {
+		out = append(out, p.Addr())
+	}
+	return out, err
 }
 
 // expand evaluates a go-sockaddr template such as {{ GetPrivateIP }}, and returns other text unchanged. known is false

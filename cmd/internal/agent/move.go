@@ -1,0 +1,62 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/cmd/internal/agent/internal/address"
+	"muster/cmd/internal/config"
+)
+
+// Moves delivers a configuration when the host has replaced this agent's address. The caller then closes the agent, and
+// starts another with that configuration and [Options.FormerAddr].
+func (a *Agent) Moves() <-chan config.Config { return a.moves }
+
+// watchAddress follows the host's addresses until the agent must move, or ctx ends.
+func (a *Agent) watchAddress(ctx context.Context) {
+	w := &address.Watcher{
+		Running: a.config(), Host: a.opts.HostAddrs, Load: a.opts.LoadConfig, Bind: a.tryBind, Stranded: a.setStranded,
+		Logger: a.logs.With("component", "address"),
+	}
+	if next := w.Run(ctx); next != nil {
+		a.moves <- *next
+	}
+}
+
+func (a *Agent) tryBind(at netip.Addr) error {
+	c, err := a.opts.Network.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at, 0)))
+	if err != nil {
+		return err
+	}
+	return c.Close()
+}
+
+// strandedReason begins the reason of the maintenance that setStranded starts.
+const strandedReason = "the host has lost the address "
+
+// setStranded keeps this node in maintenance while its address is gone, and ends that for the zero Addr. Maintenance
+// carries a reason, is exempt from guards, and also holds in this agent's own answers without a server. An operator's
+// maintenance stays as it is.
+func (a *Agent) setStranded(gone netip.Addr) error {
+	if !gone.IsValid() {
+		ours := func(c *catalog.Check) bool {
+			return c.ID == catalog.NodeMaintenance && strings.HasPrefix(c.Notes, strandedReason)
+		}
+		if !slices.ContainsFunc(a.store.Checks(), ours) {
+			return nil
+		}
+		return a.store.SetMaintenance("", false, "", 0)
+	}
+	if _, err := a.store.Drain("", strandedReason+gone.String()); err != nil {
+		return fmt.Errorf("start maintenance: %w", err)
+	}
+	if a.node.Replica == nil || a.node.IsLastVoter() {
+		return nil
+	}
+	return a.handOver() // a leader still reaches its followers, but they cannot forward writes to it
+}

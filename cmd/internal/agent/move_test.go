@@ -1,0 +1,26 @@
+package agent
+
+import (
+	"net/netip"
+	"testing"
+)
+
+// An agent without its address leaves the answers and says why. It does not end an operator's maintenance.
+func TestStranded(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"name": "web", "address": "192.0.2.1"}}`})
+	set := func(gone netip.Addr, answer, checks string) {
+		t.Helper()
+		if err := a.setStranded(gone); err != nil {
+			t.Fatal(err)
+		}
+		a.resolves("the answer follows the address", "web.service.consul", answer)
+		a.want("GET", "/v1/agent/checks", "", 200, checks)
+	}
+	gone, back := netip.MustParseAddr("10.0.0.5"), netip.Addr{}
+	set(back, "192.0.2.1", "{}")
+	set(gone, "", "the host has lost the address 10.0.0.5")
+	set(back, "192.0.2.1", "{}")
+	a.want("PUT", "/v1/agent/maintenance?enable=true&reason=repair", "", 200, "")
+	set(gone, "", "repair")
+	set(back, "", "repair")
+}
