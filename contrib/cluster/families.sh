@@ -9,7 +9,8 @@
 #
 #   1. while the servers advertise IPv4 addresses,
 #   2. after a rolling restart in which they advertise IPv6 addresses,
-#   3. after b has lost its IPv4 address.
+#   3. after b has lost its IPv4 address,
+#   4. after four has got another address while its agent runs.
 #
 # Then a client and the leader each hang with open connections, and each silently lose their network.
 # The script prints how long the others kept returning them. It sets session_node_grace to 0, because the service's port
@@ -140,6 +141,11 @@ stop "${pid[b]}"
 on b ip addr del "$(v4 b)/24" dev eth0
 start b "\"server\": true, \"bootstrap_expect\": 3, \"retry_join\": [\"$(v6 a)\", \"$(v6 c)\"],"
 check_all 'b has no IPv4 any more' 'a c four' 'a b c six'
+
+on four ip addr del "$(v4 four)/24" dev eth0
+number[four]=14
+on four ip addr add "$(v4 four)/24" dev eth0
+check_all 'four has a new address' 'a c four' 'a b c six'
 
 # omits AGENT-HOST ADDRESS: succeeds if an agent answers for web without the address.
 omits() {

@@ -14,7 +14,7 @@ func TestStranded(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.resolves("the answer follows the address", "web.service.consul", answer)
-		a.want("GET", "/v1/agent/checks", "", 200, checks)
+		a.shows("/v1/agent/checks", 200, checks)
 	}
 	gone, back := netip.MustParseAddr("10.0.0.5"), netip.Addr{}
 	set(back, "192.0.2.1", "{}")
