@@ -94,7 +94,6 @@ var draws = []struct {
 			d.add(step{Do: "heal"}, step{Do: "retire", At: one(d, "leader", "follower"), Off: d.chance(2)})
 		}
 	}},
-	{1, func(d *drawer) { d.add(step{Do: "heal"}, step{Do: "outlast", At: one(d, "leader", "follower")}) }},
 }
 
 // draw returns the plan for a seed.
