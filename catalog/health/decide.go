@@ -1,8 +1,6 @@
 package health
 
 import (
-	"iter"
-
 	"muster/catalog"
 )
 
@@ -14,6 +12,7 @@ type Instance struct {
 	// Evidence is Removed if an overlay knows that it is deregistered, and HostDown if only gossip's opinion makes it
 	// critical. Otherwise it is empty.
 	Evidence catalog.Condition
+	Warns    bool // with HostDown: it is in warning apart from that
 
 	Guarded         bool
 	WhenAllCritical catalog.AllCritical
@@ -25,7 +24,7 @@ type Instance struct {
 // Of reduces an instance's rows. checks are those of its node and its own. transition may be nil.
 func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.HealthTransition) Instance {
 	is := Instance{Status: catalog.Worst(checks)}
-	hostDown, otherFailure := false, false
+	hostDown, others := false, catalog.Passing
 	for _, c := range checks {
 		if node := NodeCondition(c); !Reports(node) {
 			is.Agent = node
@@ -35,12 +34,12 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 			is.Evidence = Removed
 		case c.Condition == HostDown:
 			hostDown = true
-		case c.Status == catalog.Critical:
-			otherFailure = true
+		case c.Status.Rank() > others.Rank():
+			others = c.Status
 		}
 	}
-	if hostDown && !otherFailure && is.Evidence == "" {
-		is.Evidence = HostDown
+	if hostDown && others.Healthy() && is.Evidence == "" {
+		is.Evidence, is.Warns = HostDown, others == catalog.Warning
 	}
 	if i != nil && i.Guard != nil {
 		is.Guarded, is.WhenAllCritical, is.Failed = true, i.Guard.WhenAllCritical, transition != nil && transition.Failed
@@ -70,12 +69,17 @@ type Service struct {
 	stale                     bool
 }
 
-// Survey looks at all instances of a service. It iterates twice at most. Each value comes with the number of instances
-// that have it.
-func Survey(instances iter.Seq2[Instance, int], braked bool, settings Settings) Service {
+// Group is a number of instances that the decision cannot tell apart.
+type Group struct {
+	Instance
+	Count int
+}
+
+// Survey looks at all instances of a service.
+func Survey(instances []Group, braked bool, settings Settings) Service {
 	s := Service{Settings: settings, braked: braked, allCritical: true, noneLeft: true}
 	allReport := true
-	for i := range instances {
+	for _, i := range instances {
 		s.allCritical = s.allCritical && !i.Status.Healthy()
 		s.noneLeft = s.noneLeft && (i.Unselected || !s.accepts(i.Status))
 		allReport = allReport && i.Agent == ""
@@ -84,15 +88,15 @@ func Survey(instances iter.Seq2[Instance, int], braked bool, settings Settings) 
 		return s
 	}
 	in, reporting, unheard := 0, 0, 0
-	for i, n := range instances {
-		if !s.Decide(i).In() {
+	for _, i := range instances {
+		if !s.Decide(i.Instance).In() {
 			continue
 		}
-		switch in += n; i.Agent {
+		switch in += i.Count; i.Agent {
 		case "":
-			reporting += n
+			reporting += i.Count
 		case Unheard:
-			unheard += n
+			unheard += i.Count
 		}
 	}
 	// Nobody yields to nobody. Otherwise a role must not show two holders, and a minority that cannot announce its
@@ -133,7 +137,7 @@ func (s Service) byStatus(i Instance) Verdict {
 		return LastPassing
 	case s.allCritical && i.WhenAllCritical == catalog.AnswerAll:
 		return AllCritical
-	case s.noneLeft && i.Evidence == HostDown:
+	case s.noneLeft && i.Evidence == HostDown && !(i.Warns && s.OnlyPassing): // gossip must not bring an instance in
 		return LastOfName
 	}
 	return Critical
@@ -149,15 +153,4 @@ func Alone(i Instance, settings Settings) Verdict { return Service{Settings: set
 // MayBeIn reports whether an instance is in by its own status, or has a guard that may keep it. It needs no survey.
 func MayBeIn(i Instance, settings Settings) bool {
 	return Alone(i, settings).In() || i.Guarded && i.Status != catalog.Maintenance
-}
-
-// Each yields each instance with the count one, for [Survey].
-func Each(instances []Instance) iter.Seq2[Instance, int] {
-	return func(yield func(Instance, int) bool) {
-		for _, i := range instances {
-			if !yield(i, 1) {
-				return
-			}
-		}
-	}
 }

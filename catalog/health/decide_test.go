@@ -50,6 +50,7 @@ func TestDecide(t *testing.T) {
 		{"no guard keeps what is deregistered", "braked", "removed all failed", "deregistered"},
 		{"gossip takes a host out", "", "host-down, passing", "critical healthy"},
 		{"but not the last of a name", "by_tag", "host-down, host-down critical, passing other", "last-of-name critical not-selected"},
+		{"nor does it bring a warning in", "only_passing", "host-down warning, host-down passing", "critical last-of-name"},
 		{"agents that announce stay", "", "announcing, lost-lock, alive", "healthy healthy healthy"},
 		{"a lost lock yields its role", "by_tag", "announcing, lost-lock, alive", "healthy not-reporting healthy"},
 		{"a minority that cannot announce goes", "", "unheard, alive, alive", "not-reporting healthy healthy"},
@@ -57,16 +58,16 @@ func TestDecide(t *testing.T) {
 		{"but yield their roles", "by_tag", "unheard, alive", "not-reporting healthy"},
 		{"nobody yields to nobody", "by_tag", "unheard, lost-lock, alive critical", "healthy healthy critical stale"},
 	} {
-		var instances []Instance
+		var instances []Group
 		for words := range strings.SplitSeq(c.instances, ",") {
-			instances = append(instances, parse(t, words))
+			instances = append(instances, Group{parse(t, words), 1})
 		}
-		s := Survey(Each(instances), c.given == "braked", Settings{OnlyPassing: c.given == "only_passing", ByTag: c.given == "by_tag"})
+		s := Survey(instances, c.given == "braked", Settings{OnlyPassing: c.given == "only_passing", ByTag: c.given == "by_tag"})
 		var got []string
 		for _, i := range instances {
-			got = append(got, string(s.Decide(i)))
-			if s.Decide(i).Describe() == "" {
-				t.Errorf("%s has no description", s.Decide(i))
+			got = append(got, string(s.Decide(i.Instance)))
+			if s.Decide(i.Instance).Describe() == "" {
+				t.Errorf("%s has no description", s.Decide(i.Instance))
 			}
 		}
 		if s.Stale() {

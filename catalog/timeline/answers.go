@@ -14,13 +14,8 @@ import (
 // onlyPassingKey names the event of the one setting that verdicts depend on.
 const onlyPassingKey = "dns_config.only_passing"
 
-// census counts a service's instances by their health. It has few classes, however many instances there are.
-type census []class
-
-type class struct {
-	health.Instance
-	count int
-}
+// census counts a service's instances by their health. It has few groups, however many instances there are.
+type census []health.Group
 
 // censuses holds the census of each service by folded name, once it was needed. Counting at each event would make a mass
 // failure quadratic.
@@ -32,25 +27,17 @@ func (c *census) add(s subject, n int) {
 		return
 	}
 	is := s.health()
-	i := slices.IndexFunc(*c, func(k class) bool { return k.Instance == is })
+	i := slices.IndexFunc(*c, func(k health.Group) bool { return k.Instance == is })
 	if i < 0 {
-		*c = append(*c, class{is, n})
-	} else if (*c)[i].count += n; (*c)[i].count == 0 {
+		*c = append(*c, health.Group{Instance: is, Count: n})
+	} else if (*c)[i].Count += n; (*c)[i].Count == 0 {
 		*c = slices.Delete(*c, i, i+1)
-	}
-}
-
-func (c census) all(yield func(health.Instance, int) bool) {
-	for _, k := range c {
-		if !yield(k.Instance, k.count) {
-			return
-		}
 	}
 }
 
 // hasHealthy reports whether an instance is in the answers without the help of a guard.
 func (c census) hasHealthy(s health.Service) bool {
-	return slices.ContainsFunc(c, func(k class) bool { return s.Decide(k.Instance) == health.Healthy })
+	return slices.ContainsFunc(c, func(k health.Group) bool { return s.Decide(k.Instance) == health.Healthy })
 }
 
 // serviceChange is how one log entry changed a service.
@@ -88,7 +75,7 @@ func (d *deriver) survey(w *state.Writes, steps []step, known censuses) map[stri
 	}
 	for key, c := range services {
 		c.count(d.now, known[key])
-		c.was, c.is = health.Survey(c.wasCounts.all, c.brake.Old.Holds(), was), health.Survey(c.isCounts.all, c.brake.New.Holds(), is)
+		c.was, c.is = health.Survey(c.wasCounts, c.brake.Old.Holds(), was), health.Survey(c.isCounts, c.brake.New.Holds(), is)
 		if known[key] = c.isCounts; len(c.isCounts) == 0 {
 			delete(known, key)
 		}
@@ -170,7 +157,7 @@ func (d *deriver) instance(s step, c *serviceChange) {
 
 // bystanders derives the events of the instances whose verdict has changed, although the entry did not write their rows.
 func (d *deriver) bystanders(c *serviceChange) {
-	moves := func(k class) bool { return c.was.Decide(k.Instance) != c.is.Decide(k.Instance) }
+	moves := func(k health.Group) bool { return c.was.Decide(k.Instance) != c.is.Decide(k.Instance) }
 	if !slices.ContainsFunc(c.isCounts, moves) {
 		return
 	}
@@ -179,7 +166,7 @@ func (d *deriver) bystanders(c *serviceChange) {
 		written[refTo(s.instance().Node, s.instance().ID)] = true
 	}
 	for _, e := range d.now.Entries(c.name) {
-		if s := subjectOf(d.now, e); !written[refTo(e.Node.Name, e.Instance.ID)] && moves(class{Instance: s.health()}) {
+		if s := subjectOf(d.now, e); !written[refTo(e.Node.Name, e.Instance.ID)] && moves(health.Group{Instance: s.health()}) {
 			d.instance(step{s, s}, c)
 		}
 	}
@@ -216,7 +203,7 @@ func (d *deriver) outage(c *serviceChange) {
 
 func (c *serviceChange) describeOutage() string {
 	has := func(verdicts ...health.Verdict) bool {
-		return slices.ContainsFunc(c.isCounts, func(k class) bool { return slices.Contains(verdicts, c.is.Decide(k.Instance)) })
+		return slices.ContainsFunc(c.isCounts, func(k health.Group) bool { return slices.Contains(verdicts, c.is.Decide(k.Instance)) })
 	}
 	switch {
 	case len(c.isCounts) == 0:

@@ -164,7 +164,7 @@ type pastRows struct {
 
 // decide returns the verdict of each instance for the name with a tag. It is empty for an unknown status.
 func (p *pastRows) decide(tag string) []health.Verdict {
-	facts, positions := make([]health.Instance, 0, len(p.states)), make([]int, 0, len(p.states))
+	facts, positions := make([]health.Group, 0, len(p.states)), make([]int, 0, len(p.states))
 	verdicts := make([]health.Verdict, len(p.states))
 	for n := range p.states {
 		switch s := &p.states[n]; s.Status {
@@ -172,7 +172,7 @@ func (p *pastRows) decide(tag string) []health.Verdict {
 		case "":
 			verdicts[n] = health.Deregistered
 		default:
-			facts, positions = append(facts, healthOf(s)), append(positions, n)
+			facts, positions = append(facts, health.Group{Instance: healthOf(s), Count: 1}), append(positions, n)
 		}
 	}
 	if tag != "" {
@@ -188,9 +188,9 @@ func (p *pastRows) decide(tag string) []health.Verdict {
 			facts[n].Unselected = !selects(&instances[n])
 		}
 	}
-	service := health.Survey(health.Each(facts), p.braked, health.Settings{OnlyPassing: p.onlyPassing, ByTag: tag != ""})
+	service := health.Survey(facts, p.braked, health.Settings{OnlyPassing: p.onlyPassing, ByTag: tag != ""})
 	for n, is := range facts {
-		verdicts[positions[n]] = service.Decide(is)
+		verdicts[positions[n]] = service.Decide(is.Instance)
 	}
 	return verdicts
 }

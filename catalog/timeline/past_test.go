@@ -53,16 +53,16 @@ func instancesIn(snap *state.Snapshot) (all []string) {
 
 // verdictsIn returns the verdicts for a name of web, as a resolver with the servers' settings has them.
 func verdictsIn(snap *state.Snapshot, tag string) (all []health.Verdict) {
-	var facts []health.Instance
+	var facts []health.Group
 	for _, e := range snap.Entries("web") {
 		is := health.Of(e.Instance, e.Checks, snap.Transition(e.Node.Name, e.Instance.ID))
 		is.Unselected = tag != "" && !e.Instance.HasTag(tag)
-		facts = append(facts, is)
+		facts = append(facts, health.Group{Instance: is, Count: 1})
 	}
 	brake, _ := snap.WatchBrake("web")
-	service := health.Survey(health.Each(facts), brake.Holds(), health.Settings{OnlyPassing: snap.OnlyPassing(), ByTag: tag != ""})
+	service := health.Survey(facts, brake.Holds(), health.Settings{OnlyPassing: snap.OnlyPassing(), ByTag: tag != ""})
 	for _, is := range facts {
-		all = append(all, service.Decide(is))
+		all = append(all, service.Decide(is.Instance))
 	}
 	return all
 }

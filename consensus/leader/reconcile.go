@@ -29,7 +29,7 @@ type clusterState struct {
 	lineage   catalog.Lineage   // random; used if the catalog has none yet
 	// healthy holds since when each healthy server has been alive and caught up, by node ID.
 	healthy map[string]time.Time
-	// missing holds since when gossip has not known a catalog node (by name) or a raft server (by ID).
+	// missing holds since when gossip has not known a catalog node (by name), and since when a raft server is dead (by ID).
 	missing map[string]time.Time
 	// gossipConverged is set once this agent has had time to meet all members. A node that gossip does not know then
 	// comes from a restored snapshot, and counts as failed.

@@ -126,19 +126,20 @@ func (c candidate) hasIP() bool { return c.at.v4.IsValid() || c.at.v6.IsValid() 
 func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Tally) []candidate {
 	tally.OnlyPassing = w.onlyPassing
 	braked := l.braked(entries)
-	var few [16]health.Instance // most services need no allocation
+	var few [8]health.Group // most services need no allocation
 	facts := slices.Grow(few[:0], len(entries))
 	for i := range entries {
 		e := &entries[i]
 		is := health.Of(e.Instance, w.counted(e.Checks), l.snap.Transition(e.Instance))
 		is.Unselected = !w.matches(e)
-		facts = append(facts, is)
+		facts = append(facts, health.Group{Instance: is, Count: 1})
 	}
-	service := health.Survey(health.Each(facts), braked, health.Settings{OnlyPassing: w.onlyPassing, ByTag: w.byTag})
+	service := health.Survey(facts, braked, health.Settings{OnlyPassing: w.onlyPassing, ByTag: w.byTag})
 	l.stale = l.stale || service.Stale()
 	live := make([]candidate, 0, len(entries))
-	for i, is := range facts {
-		e, verdict := &entries[i], service.Decide(is)
+	for i := range facts {
+		e, is := &entries[i], facts[i].Instance
+		verdict := service.Decide(is)
 		seen := l.step.considerEntry(e, is, verdict, l.name)
 		if is.Unselected {
 			seen.setVerdict(w.mismatch)
@@ -148,7 +149,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 			continue
 		}
 		c := candidate{Entry: e, weight: e.Instance.Weights.Passing, ramp: catalog.RampSteps, at: instanceAddresses(e, l.name), seen: seen}
-		if is.Status == catalog.Warning {
+		if is.Status == catalog.Warning || is.Warns {
 			c.weight = e.Instance.Weights.Warning
 		}
 		if !verdict.Kept() {
