@@ -21,7 +21,7 @@ func newMonitor(c Config) *liveness.Monitor {
 		Members: func() (out []liveness.Member, changed <-chan struct{}) {
 			members, changed := c.Members()
 			for _, m := range members {
-				if m.Status != gossip.Alive && m.Status != gossip.Failed {
+				if m.Status == gossip.Left { // one that is leaving may die first, or be dead already after a force-leave
 					continue
 				}
 				is := liveness.Member{

@@ -109,7 +109,7 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 	switch verdict := s.verdicts[m.Name]; {
 	case m.Status == gossip.Left && ours:
 		d.commands = append(d.commands, &command.Deregister{Node: node.Name})
-	case m.Status == gossip.Left, m.Status == gossip.Leaving, verdict.State == liveness.Unknown:
+	case m.Status == gossip.Left, m.Status == gossip.Leaving && verdict.State != liveness.Failed, verdict.State == liveness.Unknown:
 	case verdict.State == liveness.Failed:
 		if ours && !s.records(node, health.Dead) {
 			d.commands = append(d.commands, failure(node))
