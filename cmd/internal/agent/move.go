@@ -11,6 +11,7 @@ import (
 	"muster/catalog"
 	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/config"
+	"muster/consensus/gossip"
 )
 
 // Moves delivers a configuration when the host has replaced this agent's address. The caller then closes the agent, and
@@ -20,7 +21,7 @@ func (a *Agent) Moves() <-chan config.Config { return a.moves }
 // watchAddress follows the host's addresses until the agent must move, or ctx ends.
 func (a *Agent) watchAddress(ctx context.Context) {
 	w := &address.Watcher{
-		Running: a.config(), Host: a.opts.HostAddrs, Load: a.opts.LoadConfig, Bind: a.tryBind, Stranded: a.setStranded,
+		Running: a.config(), Host: a.opts.HostAddrs, Load: a.opts.LoadConfig, Bind: a.tryBind, Routed: a.routesFrom, Stranded: a.setStranded,
 		Logger: a.logs.With("component", "address"),
 	}
 	if next := w.Run(ctx); next != nil {
@@ -34,6 +35,20 @@ func (a *Agent) tryBind(at netip.Addr) error {
 		return err
 	}
 	return c.Close()
+}
+
+// routesFrom reports whether the host sends from an address to another member, or there is none. Connecting a UDP socket
+// only looks up the route.
+func (a *Agent) routesFrom(source netip.Addr) bool {
+	others := slices.DeleteFunc(a.node.LAN.Members(), func(m gossip.Member) bool { return m.ID == a.node.ID || m.Status == gossip.Left })
+	return len(others) == 0 || slices.ContainsFunc(others, func(m gossip.Member) bool {
+		c, err := a.opts.Network.Dial(context.Background(), &net.Dialer{}, "udp", netip.AddrPortFrom(m.Addr, m.Port).String())
+		if err != nil {
+			return false // there is no route
+		}
+		defer c.Close()
+		return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() == source
+	})
 }
 
 // strandedReason begins the reason of the maintenance that setStranded starts.

@@ -30,6 +30,8 @@ type Watcher struct {
 	Load func() (config.Config, error)
 	// Bind returns an error unless a socket can be bound to an address. A new IPv6 address is listed before that works.
 	Bind func(netip.Addr) error
+	// Routed reports whether the host sends from an address to another member, or there is no other member.
+	Routed func(netip.Addr) bool
 	// Stranded is called at each look while an address is gone and the agent cannot move. It is called once with the
 	// zero Addr when the address is back.
 	Stranded func(gone netip.Addr) error
@@ -103,9 +105,14 @@ func (w *Watcher) detect(gone []netip.Prefix) (*config.Config, error) {
 	}
 	for _, a := range clusterAddrs(&next) {
 		// Without its real address, a host detects loopback or the bridge of its containers, and would stay there.
-		sameSubnet := slices.ContainsFunc(gone, func(p netip.Prefix) bool { return p.Contains(a) })
-		if has(w.before, a) && !sameSubnet && !slices.Contains(clusterAddrs(w.Running), a) {
+		switch sameSubnet := slices.ContainsFunc(gone, func(p netip.Prefix) bool { return p.Contains(a) }); {
+		case sameSubnet || slices.Contains(clusterAddrs(w.Running), a):
+		case a.IsLoopback():
+			return nil, errors.New("the host has no new address")
+		case has(w.before, a):
 			return nil, fmt.Errorf("the host has no new address: restart the agent if %s is the right one", a)
+		case !w.Routed(a):
+			return nil, fmt.Errorf("no route to another agent starts at %s: restart the agent if that address is the right one", a)
 		}
 	}
 	if err := w.Bind(next.BindAddr); err != nil {

@@ -19,11 +19,12 @@ import (
 func TestWatcher(t *testing.T) {
 	const old, moved, bridge = "10.0.0.5/24", "10.0.1.9/24", "172.17.0.1/16"
 	for _, tc := range []struct {
-		name   string
-		config string
-		looks  []string // the host's addresses besides loopback, one look after the other
-		want   string
-		logged string
+		name     string
+		config   string
+		looks    []string // the host's addresses besides loopback, one look after the other
+		want     string
+		logged   string
+		problems int // different ones, if more than one
 	}{
 		{name: "nothing changes", looks: []string{old, old, old}},
 		{name: "another address comes and goes", looks: []string{old, old + " " + bridge, old, old}},
@@ -36,6 +37,7 @@ func TestWatcher(t *testing.T) {
 		{name: "a short gap", looks: []string{old, "", old, "", old}},
 		{name: "a long gap", looks: []string{old, "", "", "", old, old}, want: "out, in", logged: "has this agent's address again"},
 		{name: "a bridge is no new address", looks: []string{old, old + " " + bridge, bridge, bridge}, want: "out", logged: "if 172.17.0.1 is the right one"},
+		{name: "nor is one that comes meanwhile", looks: []string{old, "", "", bridge, old + " " + bridge}, want: "out, in", logged: "no route to another agent starts at 172.17.0.1", problems: 2},
 		{name: "several new ones", looks: []string{old, moved + " " + bridge, moved + " " + bridge}, want: "out", logged: "several private addresses"},
 		{name: "a fixed address", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, moved, moved}, want: "out", logged: "the configuration names 10.0.0.5"},
 		{name: "a fixed address for DNS", config: `{"addresses": {"dns": "10.0.0.5"}}`, looks: []string{old, moved, moved}, want: "out", logged: "the configuration names 10.0.0.5"},
@@ -76,6 +78,7 @@ func TestWatcher(t *testing.T) {
 					Bind: func(a netip.Addr) error {
 						return map[string]error{"fd00::bad": errors.New("tentative")}[a.String()]
 					},
+					Routed: func(a netip.Addr) bool { return !netip.MustParsePrefix(bridge).Contains(a) },
 					Stranded: func(gone netip.Addr) error {
 						did = append(did, map[bool]string{true: "out", false: "in"}[gone.IsValid()])
 						return nil
@@ -89,7 +92,7 @@ func TestWatcher(t *testing.T) {
 				if got := strings.Join(slices.Compact(did), ", "); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
-				if !strings.Contains(log.String(), tc.logged) || tc.logged+tc.want == "" && log.Len() > 0 || strings.Count(log.String(), "level=ERROR") > 1 {
+				if !strings.Contains(log.String(), tc.logged) || tc.logged+tc.want == "" && log.Len() > 0 || strings.Count(log.String(), "level=ERROR") > max(1, tc.problems) {
 					t.Errorf("logged %q, want %q", &log, tc.logged)
 				}
 			})
