@@ -95,12 +95,16 @@ start_nginx web 8080
 await_match 10 'the fifth restart is flapping' '*flapping: *' admin why web
 
 step 'sshd reloads, and no service leaves'
-for n in $(seq 2 21); do
+departures() { admin history bystander -format json | jq '[.Events[] | select(.Action == "left DNS")] | length'; }
+# The watch looks every 200 ms, so it sees another moment of each reload.
+reload_sshd() {
   kill -HUP "${pid[sshd]}"
-  is "$n" grep -c 'Server listening' "$tmp/sshd.log" >/dev/null
-  sleep 0.13 # the watch looks every 200 ms, at another moment of each reload
-done
-is 0 jq '[.Events[] | select(.Node == "host" and .Action == "failed")] | length' <(admin history -node host -format json)
+  sleep 0.13
+  [ "$(grep -c 'Server listening' "$tmp/sshd.log")" -gt 20 ]
+}
+before=$(departures) # a new check of the node is critical at first
+await 60 'twenty reloads' reload_sshd
+is "$before" departures
 
 step 'a slow start is noticed soon'
 sleep $((slow_since + 33 > SECONDS ? slow_since + 33 - SECONDS : 0))
