@@ -54,6 +54,9 @@ const LevelEnrolment = 4
 // LevelHealth is the level that adds the conditions of checks.
 const LevelHealth = 5
 
+// LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
+const LevelHosts = 5
+
 // KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
 func KnowsACL(level int) bool { return level >= LevelACL }
 

@@ -1,0 +1,68 @@
+package enrolment
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// Host is a machine that has enrolled. Its key identifies it, and stays the same when its certificate is renewed. The
+// row of a revoked host is never deleted.
+type Host struct {
+	Key        string // SHA-256 of its public key, in hex
+	Node       string
+	Role       Role
+	Invitation string `json:",omitempty"` // its ID; empty for the first server
+	Token      string // accessor of its token
+	Policy     string // ID of that token's policy
+	Enrolled   time.Time
+	Revoked    bool `json:",omitempty"`
+}
+
+// ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.
+func ErrNameOfServer(node string) error {
+	return catalog.Errorf(catalog.Conflict, "%[1]s is a server, so only an invitation with `-role server -node %[1]s` releases its name. For a client, choose another name with -node, or first run `muster host revoke %[1]s`", node)
+}
+
+// Admission enrolls a host and creates its token.
+type Admission struct {
+	Host   Host
+	Policy acl.Policy
+	Token  acl.Token
+}
+
+// NewAdmission returns the admission of a host that may register the given services, or any if there are none. The
+// names must be valid. newID returns random UUIDs.
+func NewAdmission(h Host, services []string, newID func() string) *Admission {
+	h.Token, h.Policy = newID(), newID()
+	var rules strings.Builder
+	rule := func(resource, name, level string) {
+		fmt.Fprintf(&rules, "%s %q { policy = %q }\n", resource, name, level)
+	}
+	rule("node", h.Node, "write")
+	rule("agent", h.Node, "write")
+	rule("node_prefix", "", "read")
+	rule("query_prefix", "", "read")
+	if len(services) == 0 {
+		rule("service_prefix", "", "write")
+	} else {
+		rule("service_prefix", "", "read")
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(services))) {
+		rule("service", name, "write")
+	}
+	rules.WriteString("operator = \"read\"\n")
+	about := "enrolled host " + h.Node
+	return &Admission{
+		Host:   h,
+		Policy: acl.Policy{ID: h.Policy, Name: "host-" + h.Policy, Description: about, Rules: rules.String()},
+		Token: acl.Token{
+			AccessorID: h.Token, SecretID: newID(), Description: about, CreateTime: h.Enrolled,
+			Grants: acl.Grants{Policies: []acl.Link{{ID: h.Policy}}},
+		},
+	}
+}

@@ -1,0 +1,111 @@
+package enrolment
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
+
+// Invitation lets hosts enroll. It holds only the hash of its secret.
+type Invitation struct {
+	ID         string
+	SecretHash acl.SecretHash
+	Role       Role
+	// Node, if set, is the only name that the invitation enrolls. It releases that name from its present holder.
+	Node     string   `json:",omitempty"`
+	Services []string `json:",omitempty"` // what its hosts may register; empty: any service
+	Created  time.Time
+	Expires  time.Time
+	MaxUses  int  `json:",omitempty"` // 0: no limit
+	Uses     int  `json:",omitempty"`
+	Revoked  bool `json:",omitempty"`
+}
+
+// Limits of invitations.
+const (
+	MaxInvitations = 1000
+	MaxServices    = 256
+	// KeepExpired is how long an expired invitation stays, so that its holder is told why it is refused.
+	KeepExpired = 7 * 24 * time.Hour
+)
+
+// InvitationID returns the public name of the invitation with a secret.
+func InvitationID(secret string) string {
+	sum := sha256.Sum256([]byte("invitation " + secret))
+	return hex.EncodeToString(sum[:6])
+}
+
+// Matches reports whether secret is the invitation's.
+func (i *Invitation) Matches(secret string) bool {
+	hash := acl.HashSecret(secret)
+	return subtle.ConstantTimeCompare(hash[:], i.SecretHash[:]) == 1
+}
+
+// Validate returns an Invalid error for a new invitation that cannot be used.
+func (i *Invitation) Validate() error {
+	switch {
+	case i.Role != Server && i.Role != Client:
+		return catalog.Errorf(catalog.Invalid, "Role: %.40q is neither server nor client", i.Role)
+	case !i.Expires.After(i.Created):
+		return catalog.Errorf(catalog.Invalid, "TTL: must be positive")
+	case i.MaxUses < 0:
+		return catalog.Errorf(catalog.Invalid, "Uses: %d is negative", i.MaxUses)
+	case i.Node != "" && i.MaxUses != 1:
+		return catalog.Errorf(catalog.Invalid, "Uses: an invitation for one node has one use")
+	case len(i.Services) > MaxServices:
+		return catalog.Errorf(catalog.Invalid, "Services: %d names, the limit is %d", len(i.Services), MaxServices)
+	}
+	if err := catalog.ValidNodeName(i.Node); i.Node != "" && err != nil {
+		return catalog.Errorf(catalog.Invalid, "Node: %w", err)
+	}
+	for _, name := range i.Services {
+		if err := catalog.ValidServiceName(name); err != nil {
+			return catalog.Errorf(catalog.Invalid, "Services: %w", err)
+		}
+	}
+	return nil
+}
+
+// The states of an invitation.
+const (
+	StateOpen    = "open"
+	StateUsed    = "used"
+	StateExpired = "expired"
+	StateRevoked = "revoked"
+)
+
+// State says whether the invitation can be used at a time, or why not.
+func (i *Invitation) State(now time.Time) string {
+	switch {
+	case i.Revoked:
+		return StateRevoked
+	case !now.Before(i.Expires):
+		return StateExpired
+	case i.MaxUses > 0 && i.Uses >= i.MaxUses:
+		return StateUsed
+	}
+	return StateOpen
+}
+
+// Admits returns a Denied error unless the invitation enrolls the host, at the time of its enrolment.
+func (i *Invitation) Admits(h *Host) error {
+	cure := fmt.Sprintf("create a new one with `muster invite create -role %s`", h.Role)
+	switch state := i.State(h.Enrolled); {
+	case state == StateRevoked:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is revoked: %s", i.ID, cure)
+	case state == StateExpired:
+		return catalog.Errorf(catalog.Denied, "the invitation %s expired at %s: %s", i.ID, i.Expires.Format(time.RFC3339), cure)
+	case state == StateUsed:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is used up: %s", i.ID, cure)
+	case i.Role != h.Role:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is for a %s, not for a %s: %s", i.ID, i.Role, h.Role, cure)
+	case i.Node != "" && !catalog.EqualFold(i.Node, h.Node):
+		return catalog.Errorf(catalog.Denied, "the invitation %s is for the node %s, not for %s", i.ID, i.Node, h.Node)
+	}
+	return nil
+}
