@@ -39,6 +39,7 @@ import (
 // Level 5 adds:
 //   - the condition of a check; an unconfirmed failure ends no session, and lets new ones start
 //   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
+//   - a node of an open cluster enrolls under its own name
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

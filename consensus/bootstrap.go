@@ -3,10 +3,14 @@ package consensus
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/state"
 	"muster/consensus/disk"
 	"muster/consensus/internal/raftlog"
 	"muster/consensus/logstore"
@@ -47,6 +51,41 @@ func bootstrap(cfg Config, s *logstore.Backend) error {
 		cfg.Logger.Info("new cluster bootstrapped", "id", cfg.ID, "address", cfg.Address)
 		return nil
 	})
+}
+
+// bootstrapFromSeed writes the state in cfg.Seed as raft's first snapshot. No port is open yet, so no agent ever sees an
+// empty catalog. The snapshot appears atomically, and only then is the seed deleted.
+func bootstrapFromSeed(cfg Config, s *logstore.Backend) error {
+	seed, err := os.Open(cfg.Seed)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer seed.Close()
+	existing, err := s.HasState()
+	if err != nil {
+		return err
+	}
+	if !existing {
+		st := state.New()
+		if err := st.Restore(seed); err != nil {
+			return err
+		}
+		alone := configurationOf([]Server{{ID: cfg.ID, Address: cfg.Address, Voter: true}})
+		if err := writeSnapshot(s.Snapshots, st, logstore.Position{Index: st.Applied(), Term: 1}, alone, cfg.Address); err != nil {
+			return err
+		}
+		cfg.Logger.Info("cluster founded from a snapshot", "id", cfg.ID, "address", cfg.Address, "index", st.Applied())
+	}
+	if term, err := s.Number(keyRaftTerm); err != nil {
+		return err
+	} else if term == 0 {
+		if err := s.Stable.SetUint64([]byte(keyRaftTerm), 1); err != nil {
+			return err
+		}
+	}
+	return atomicfile.Remove(cfg.Seed)
 }
 
 // withBootstrapMarks runs bootstrap between two marks in the stable store. Raft bootstraps with two writes, term and

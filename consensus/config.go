@@ -40,6 +40,9 @@ type Config struct {
 	BeforeSnapshot func()
 	// Bootstrap makes this replica the first member of a new cluster. It is ignored if Dir already holds state.
 	Bootstrap bool
+	// Seed is the path of a persisted state. If that file exists, this replica becomes the only member of a cluster with
+	// that state, unless Dir already holds one. The file is deleted.
+	Seed string
 	// Logger may be nil, which discards the log.
 	Logger *slog.Logger
 	// Metrics may be nil, which discards the metrics.

@@ -119,6 +119,9 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		GrowthBytes: cfg.LogBytes,
 		OpenBackend: cfg.OpenBackend,
 		Prepare: func(b *logstore.Backend) error {
+			if err := bootstrapFromSeed(cfg, b); err != nil {
+				return fmt.Errorf("start from %s: %w", cfg.Seed, err)
+			}
 			if err := bootstrap(cfg, b); err != nil {
 				return fmt.Errorf("bootstrap: %w", err)
 			}

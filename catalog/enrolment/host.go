@@ -17,10 +17,12 @@ type Host struct {
 	Node       string
 	Role       Role
 	Invitation string `json:",omitempty"` // its ID; empty for the first server
-	Token      string // accessor of its token
-	Policy     string // ID of that token's policy
-	Enrolled   time.Time
-	Revoked    bool `json:",omitempty"`
+	// Adopted means that the host was a node of an open cluster, and has enrolled under that name.
+	Adopted  bool   `json:",omitempty"`
+	Token    string // accessor of its token
+	Policy   string // ID of that token's policy
+	Enrolled time.Time
+	Revoked  bool `json:",omitempty"`
 }
 
 // ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.

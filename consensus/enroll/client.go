@@ -40,7 +40,11 @@ const (
 // Host is a machine that wants to enroll.
 type Host struct {
 	Node string
-	Key  crypto.Signer
+	// ID is the node ID of an agent that has run without certificates. With HasData, it has the state of some cluster, so the
+	// servers check that they know it.
+	ID      string
+	HasData bool
+	Key     crypto.Signer
 	// CAs are those that the host trusts already, as a member of a cluster. If it is set, the servers must prove that
 	// they hold one of these, instead of the ticket's.
 	CAs  []*x509.Certificate
@@ -57,7 +61,7 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	if len(h.CAs) > 0 {
 		c.cas = fingerprints(h.CAs)
 	}
-	q := request{Secret: t.Secret, Node: h.Node, Role: t.Role}
+	q := request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData}
 	servers := t.Servers
 	for began := time.Now(); ; {
 		var r reply

@@ -61,8 +61,7 @@ func (i Issuer) Found(node string, key crypto.Signer, addr string) (Founding, er
 	now := time.Now().UTC().Truncate(time.Second)
 	trust := &enrolment.Trust{Generation: 1, Signer: ca}
 	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Enrolled: now}, nil, uuid.NewString)
-	servers := &enrolment.Invitation{Role: enrolment.Server, Created: now, Expires: now.Add(ServerTTL), MaxUses: ServerUses}
-	clients := &enrolment.Invitation{Role: enrolment.Client, Created: now, Expires: now.Add(ClientTTL)}
+	servers, clients := firstInvitations(now)
 
 	f := Founding{Token: first.Token.SecretID, ManagementToken: uuid.NewString()}
 	var errs [4]error
@@ -82,6 +81,12 @@ func (i Issuer) Found(node string, key crypto.Signer, addr string) (Founding, er
 		policy(UIPolicy, "reads everything but keys and secrets", readCatalog+"query_prefix \"\" { policy = \"read\" }\noperator = \"read\"\n"),
 	}})
 	return f, errors.Join(errs[:]...)
+}
+
+// firstInvitations returns those that `muster init` prints.
+func firstInvitations(now time.Time) (servers, clients *enrolment.Invitation) {
+	return &enrolment.Invitation{Role: enrolment.Server, Created: now, Expires: now.Add(ServerTTL), MaxUses: ServerUses},
+		&enrolment.Invitation{Role: enrolment.Client, Created: now, Expires: now.Add(ClientTTL)}
 }
 
 // CommitFounding waits until this server leads, commits the rows of a founding file, and deletes the file. If the state

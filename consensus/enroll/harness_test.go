@@ -39,7 +39,8 @@ type cluster struct {
 	mux      *transport.Mux
 	dial     Dial // from another machine
 	follower atomic.Bool
-	mu       sync.Mutex // held while a command is applied
+	step     atomic.Int64 // the server's Step
+	mu       sync.Mutex   // held while a command is applied
 }
 
 // host is an enrolled machine with its files.
@@ -102,7 +103,9 @@ func newCluster(t *testing.T) *cluster {
 func (c *cluster) server(raft Raft, others []string) *Server {
 	return &Server{
 		Raft: raft, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
-		Cluster:    func() Cluster { return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}} },
+		Cluster: func() Cluster {
+			return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}, Step: Step(c.step.Load())}
+		},
 		Servers:    func() []string { return others },
 		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
 	}

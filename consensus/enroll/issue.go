@@ -20,6 +20,8 @@ import (
 type Config struct {
 	// Renew makes the agent keep ca_file and cert_file of the server port up to date.
 	Renew bool `key:"renew" reload:"no"`
+	// Step is how far this agent has come while an open cluster enrolls in place, or 0 if it is secured.
+	Step Step `key:"step" reload:"no"`
 	// Lifetime is how long the certificates that a server issues are valid.
 	Lifetime time.Duration `key:"certificate_lifetime" least:"5s"`
 	// Grace is how long after its expiry a server still renews a certificate.

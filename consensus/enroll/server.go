@@ -26,10 +26,12 @@ import (
 
 // request is what a host sends after the handshake.
 type request struct {
-	Renew  bool           `json:",omitempty"` // the other fields are for enrolment
-	Secret string         `json:",omitempty"`
-	Node   string         `json:",omitempty"`
-	Role   enrolment.Role `json:",omitempty"`
+	Renew   bool           `json:",omitempty"` // the other fields are for enrolment
+	Secret  string         `json:",omitempty"`
+	Node    string         `json:",omitempty"`
+	Role    enrolment.Role `json:",omitempty"`
+	ID      string         `json:",omitempty"` // as in [Host]
+	HasData bool           `json:",omitempty"`
 }
 
 // reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
@@ -54,6 +56,8 @@ type Cluster struct {
 	ACL                string   // see [acl.Mode.String]
 	GossipKeys         [][]byte // the first one encrypts
 	Join               []string // gossip addresses of the servers
+	Step               Step     `json:",omitempty"` // the leader's
+	PlainGossip        bool     `json:",omitempty"` // the leader accepts gossip in plain text
 }
 
 const (
@@ -172,6 +176,9 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 	}
 	host := enrolment.Host{Key: KeyOf(peer), Node: q.Node, Role: q.Role, Invitation: invitation.ID, Enrolled: time.Now().UTC().Truncate(time.Second)}
 	if !repeats(snap.Host(host.Key), &host, invitation) {
+		if err := s.checkInPlace(snap, &host, q, invitation); err != nil {
+			return Grant{}, err
+		}
 		if err := snap.MayEnroll(&host); err != nil {
 			return Grant{}, err
 		}
@@ -186,6 +193,12 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 			return Grant{}, err
 		}
 		s.Logger.Info("host enrolled", "node", host.Node, "role", host.Role, "invitation", invitation.ID, "remote", source)
+		// The former holder may still run, and answer the leader's pings. An agent that enrolls again keeps its node.
+		if node := snap.Node(host.Node); holder != nil && node != nil && node.Address != source {
+			if _, err := s.Raft.Apply(ctx, &command.Deregister{Node: node.Name}); err != nil {
+				return Grant{}, err
+			}
+		}
 		snap = s.Snapshot()
 	}
 	return s.grant(snap, peer)

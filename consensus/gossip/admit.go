@@ -90,6 +90,50 @@ func (t *memberTable) holders(n candidate) []holder {
 	return list
 }
 
+// noteContest records that another agent was refused because of a member.
+func (t *memberTable) noteContest(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.byName[name]; e != nil && t.now().Sub(e.Contested) >= time.Second { // refusals come in bursts
+		e.Contested = t.now()
+		t.markChanged()
+	}
+}
+
+// evictionTime is how long an evicted member stays out. It covers the other agent's next attempts to join, and then that
+// agent holds the name.
+const evictionTime = time.Minute
+
+var errEvicted = errors.New("the member was evicted, so that another agent can have its name")
+
+// Evict frees the name of a live member for another agent. It takes effect at this agent only, because the member refutes
+// its departure to all others.
+func (p *Pool) Evict(name string) {
+	if m, is := p.members.markEvicted(name); is {
+		p.log.log(slog.LevelWarn, "member evicted: it has not shown a certificate, and another agent claims its name", "member", name, "id", m.ID, "address", m.Addr.String())
+		p.launch(func() { p.leaveFor(m) })
+	}
+}
+
+// markEvicted reports whether it has evicted a member.
+func (t *memberTable) markEvicted(name string) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[name]
+	if e == nil || name == t.self || t.now().Before(e.evictedUntil) {
+		return Member{}, false
+	}
+	e.evictedUntil = t.now().Add(evictionTime)
+	return e.Member, true
+}
+
+func (t *memberTable) isEvicted(c candidate) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.byName[c.name]
+	return e != nil && e.ID == c.meta.ID && netip.AddrPortFrom(e.Addr, e.Port) == c.addr && t.now().Before(e.evictedUntil)
+}
+
 // maxMemberName is the length limit of NODE.DATACENTER.
 const maxMemberName = 2*maxName + 1
 

@@ -1,9 +1,11 @@
 package gossip
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 )
 
 var at1, at2 = netip.MustParseAddrPort("10.0.0.1:8301"), netip.MustParseAddrPort("10.0.0.2:8301")
@@ -122,4 +124,24 @@ func TestConfig(t *testing.T) {
 	if _, err := New(agent("n", withKeys([]byte("short")))); err == nil {
 		t.Error("a key of 5 bytes was accepted")
 	}
+}
+
+func TestEvictionFreesAName(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, n *memoryNet) {
+		pools := form(t, n.agent("s1", server), n.agent("web1", func(c *Config) { c.ID = "thief" }), n.agent("web2"))
+		leader, owner := pools[0], start(t, n.agent("web1"))
+		via := []string{leader.Addr().String()}
+		if _, err := owner.Join(t.Context(), via); !errors.Is(err, ErrNameTaken) {
+			t.Fatalf("the first join: %v", err)
+		}
+		await(t, leader, "the contest", func(m map[string]Member) bool { return !m["web1"].Contested.IsZero() })
+		leader.Evict("web1")
+		if err := owner.JoinForever(t.Context(), func() []string { return via }, 2*time.Second, 5); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * evictionTime)
+		if m := byName(leader)["web1"]; m.ID != "id-of-web1" || m.Status != Alive {
+			t.Errorf("the leader knows %+v", m)
+		}
+	})
 }

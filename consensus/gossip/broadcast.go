@@ -203,7 +203,7 @@ func (p *Pool) DeclareFailed(name string, run uint64) {
 	}
 	f := departure{Name: name, ID: m.ID, Run: run, Failed: true}
 	if _, older := p.members.sample(0, func(o *Member) bool { return !o.Announces && o.Name != name }); older > 0 {
-		p.launch(func() { p.declareToOlder(m) })
+		p.launch(func() { p.leaveFor(m) })
 	} else if p.members.applyFailure(f) {
 		p.broadcast(f, nil)
 	}

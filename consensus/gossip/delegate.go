@@ -147,8 +147,12 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if d.isEarlierSelf(c) {
 		return errEarlierSelf
 	}
+	if d.members.isEvicted(c) {
+		return errEvicted
+	}
 	for _, h := range d.members.holders(c) {
 		if r := checkHolder(h, c); r != nil {
+			d.members.noteContest(h.name)
 			return d.refuse(r)
 		}
 	}

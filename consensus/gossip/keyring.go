@@ -180,6 +180,16 @@ func (p *Pool) Keys() [][]byte {
 // KeyringFile returns the content of keyring.json for the given keys.
 func KeyringFile(keys [][]byte) ([]byte, error) { return encodeFile(keyFile{keys}) }
 
+// ReadKeyring returns the keys in a keyring.json. The first one encrypts.
+func ReadKeyring(path string) ([][]byte, error) {
+	var saved keyFile
+	err := readFile(path, &saved)
+	if err == nil && len(saved.Keys) == 0 {
+		err = errors.New("it holds no keys")
+	}
+	return saved.Keys, err
+}
+
 func (c *Config) encryption(hasKey bool) Encryption {
 	switch {
 	case !hasKey:

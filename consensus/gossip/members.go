@@ -48,6 +48,8 @@ type Member struct {
 	Announces bool
 	// Declared means that it counts as failed by the leader's verdict, and not only by gossip's own probes.
 	Declared bool
+	// Contested is when this agent last refused the member's name to another agent.
+	Contested time.Time
 	// Remembered means that the member is known only from disk. Its status is that of the last run, and is corrected
 	// within seconds of the start.
 	Remembered bool
@@ -88,6 +90,8 @@ type entry struct {
 	endedRun  uint64 // runs up to this one ended with a leave
 	failedRun uint64 // runs up to this one were declared failed; they are not alive, whatever memberlist says
 	pruned    bool   // hidden once it has left
+
+	evictedUntil time.Time // until then, its claims to be alive are refused
 
 	restarted bool // it restarted and may not know any member
 	tries     int  // reconnect attempts since it failed
@@ -341,6 +345,7 @@ func (t *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d depar
 			delete(t.nameByID, e.ID)
 		}
 		e.endedRun, e.failedRun, e.pruned, e.Status = 0, 0, false, ""
+		e.Contested, e.evictedUntil = time.Time{}, time.Time{}
 	}
 	e.setMeta(at, m)
 	e.alive, e.Remembered = e.failedRun == 0 || m.Run > e.failedRun, false

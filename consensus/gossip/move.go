@@ -40,6 +40,20 @@ func (p *Pool) mayVacate(old netip.AddrPort) bool {
 	return p.cfg.WAN || failed != nil && *failed == old
 }
 
+// examineOldAddr permits vacating an old address that leads back to this agent. Others would never find it dead.
+func (p *Pool) examineOldAddr(old netip.AddrPort) {
+	ctx, cancel := context.WithTimeout(p.ctx, p.cfg.Timing.StreamTimeout)
+	defer cancel()
+	if !p.pinger.reach(ctx, p.selfAt(old)) && ctx.Err() == nil {
+		p.failedAddr.Store(&old)
+	}
+}
+
+// selfAt returns a member with this agent's name and another address.
+func (p *Pool) selfAt(at netip.AddrPort) Member {
+	return Member{Name: p.cfg.Name, Addr: at.Addr(), Port: at.Port(), Level: pingRequestLevel, Announces: true}
+}
+
 // vacate makes the other members forget the address that this agent had before its restart. memberlist accepts a new
 // address only after its probes have found the old one dead. That takes seconds, and never happens if the old one still
 // leads here, as behind a NAT. So the agent leaves from the old address, and then joins again to learn who still has it.
@@ -144,9 +158,9 @@ func (e *sendOnlyTransport) StreamCh() <-chan net.Conn { return nil }
 // Shutdown implements Transport. It does nothing, because the pool owns the sockets.
 func (e *sendOnlyTransport) Shutdown() error { return nil }
 
-// declareToOlder is DeclareFailed for a pool with older releases, which know no failure message. memberlist accepts a
-// death only from the member itself, so this agent leaves in its name.
-func (p *Pool) declareToOlder(m Member) {
+// leaveFor makes memberlist consider a member dead. It accepts a death only from the member itself, so this agent leaves
+// in its name.
+func (p *Pool) leaveFor(m Member) {
 	last, known := p.members.metaOf(m.Name)
 	if !known || last.Run != m.Run || !p.members.isAlive(m.Name) {
 		return // it restarted, or others declared it dead first and would see it alive for a moment

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"context"
 	"net/netip"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ func TestAdvertisedAddressChanges(t *testing.T) {
 		former       netip.Addr
 	}{
 		{name: "between datacenters", member: "moves.dc1", wan: true},
+		{name: "the old one still leads here", member: "moves"},
 		{name: "the host has lost the old one", member: "moves", former: netip.MustParseAddr("127.0.0.1")},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -76,4 +78,22 @@ func TestEarlierSelfIsRefused(t *testing.T) {
 	if err := alive(run-1, earlier); err != nil {
 		t.Errorf("after startup the decision is left to memberlist: %v", err)
 	}
+}
+
+func TestTwins(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, n *memoryNet) {
+		at := func(ip string) func(*Config) {
+			return func(c *Config) { c.Bind = netip.MustParseAddrPort(ip + ":8301") }
+		}
+		start(t, n.agent("web1", at("10.0.0.1")))
+		start(t, n.agent("other", at("10.0.0.2")))
+		copied := start(t, n.agent("web1", at("10.0.0.3")))
+		for ip, want := range map[string]bool{"10.0.0.1": true, "10.0.0.2": false, "10.0.0.3": false, "10.0.0.4": false} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if got := copied.HasTwinAt(ctx, netip.MustParseAddr(ip)); got != want {
+				t.Errorf("a twin at %s: %t, want %t", ip, got, want)
+			}
+			cancel()
+		}
+	})
 }

@@ -190,6 +190,9 @@ func (p *Pool) Start() error {
 	return nil
 }
 
+// Recall lists the members that the last run saved, for an agent that must not gossip. Call it instead of Start.
+func (p *Pool) Recall() { p.restore(p.saved) }
+
 func (p *Pool) memberlistConfig(transport Transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	p.cfg.Timing.apply(c)
@@ -214,6 +217,19 @@ func (p *Pool) Members() []Member { return p.members.list(false) }
 
 // MembersAndPruned is like Members, but includes pruned members that are not yet forgotten. Their status is Left.
 func (p *Pool) MembersAndPruned() []Member { return p.members.list(true) }
+
+// Servers is like Members, but copies only the servers.
+func (p *Pool) Servers() []Member {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
+	var list []Member
+	for _, e := range p.members.byName {
+		if e.Server && !e.hidden() {
+			list = append(list, e.Member)
+		}
+	}
+	return list
+}
 
 // Member returns the member with a name, even if it is pruned.
 func (p *Pool) Member(name string) (Member, bool) {

@@ -52,6 +52,7 @@ func (p *Pool) maintainLoop() {
 // gets this agent's new address accepted.
 func (p *Pool) reconnectLoop() {
 	p.launch(p.rejoin) // a saved member that is gone must not delay the rest
+	var examined netip.AddrPort
 	for retries, vacated := 0, 0; p.waitForContact(maintainInterval / 2); {
 		list := p.running()
 		if list == nil || p.leaving.Load() {
@@ -61,6 +62,10 @@ func (p *Pool) reconnectLoop() {
 		var others []Member
 		if old != nil {
 			others = p.members.alivePeers()
+		}
+		if old != nil && *old != examined {
+			examined = *old
+			p.launch(func() { p.examineOldAddr(*old) })
 		}
 		switch {
 		case old == nil:

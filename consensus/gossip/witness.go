@@ -81,6 +81,12 @@ func (g *pinger) reach(ctx context.Context, m Member) bool {
 	}
 }
 
+// HasTwinAt reports whether another agent with this agent's name answers at an address before ctx ends. An address that
+// leads back to this agent has none.
+func (p *Pool) HasTwinAt(ctx context.Context, at netip.Addr) bool {
+	return p.pinger.reach(ctx, p.selfAt(netip.AddrPortFrom(at, p.addr.Port())))
+}
+
 // CanWitness reports whether the member's release answers ping requests.
 func (m *Member) CanWitness() bool { return m.Level >= pingRequestLevel }
 
@@ -172,7 +178,7 @@ func (g *pinger) serve(q pingRequest) {
 		}
 	}
 	if q.Name == g.cfg.Name {
-		reply(true)
+		reply(q.From != g.cfg.Name || q.At != g.addr) // see HasTwinAt
 	} else if m, _, known := g.members.find(q.Name); known && !q.Direct {
 		g.limited(g.witnessing, func() {
 			ctx, cancel := context.WithTimeout(g.ctx, witnessTime)

@@ -33,6 +33,8 @@ type Config struct {
 	Members func() ([]gossip.Member, <-chan struct{})
 	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
 	Expel func(name string) error
+	// Evict frees the name of a live member for another agent.
+	Evict func(name string)
 	// Status returns this server's status, and Ask that of the server at an address.
 	Status      func() rpc.ServerStatus
 	Ask         func(ctx context.Context, address string) (rpc.ServerStatus, error)
@@ -238,13 +240,16 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 	}
 	rand.Read(s.lineage[:]) // never fails
 	missing := map[string]bool{}
-	named := map[string]bool{}
+	present := map[string]bool{}
 	for _, m := range members {
-		named[catalog.Fold(m.Name)] = true
+		// Without enrolment, the leader takes ID and address from gossip.
+		if snap.Trust() == nil || describes(snap.Node(m.Name), &m) {
+			present[catalog.Fold(m.Name)] = true
+		}
 	}
 	nodes, _ := snap.Nodes()
 	for _, n := range nodes {
-		if !named[catalog.Fold(n.Name)] {
+		if !present[catalog.Fold(n.Name)] {
 			missing[catalog.Fold(n.Name)] = true
 		}
 	}
@@ -292,6 +297,9 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 		if err := d.cfg.Expel(name); err != nil {
 			return fmt.Errorf("expel %s: %w", name, err)
 		}
+	}
+	for _, name := range todo.evict {
+		d.cfg.Evict(name)
 	}
 	for _, id := range todo.remove {
 		d.cfg.Logger.Info("removing a server from raft", "id", id)

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -29,7 +30,8 @@ type clusterState struct {
 	lineage   catalog.Lineage   // random; used if the catalog has none yet
 	// healthy holds since when each healthy server has been alive and caught up, by node ID.
 	healthy map[string]time.Time
-	// missing holds since when gossip has not known a catalog node (by name), and since when a raft server is dead (by ID).
+	// missing holds since when gossip has not known a catalog node with its ID and address (by name), and since when a raft
+	// server is dead (by ID).
 	missing map[string]time.Time
 	// gossipConverged is set once this agent has had time to meet all members. A node that gossip does not know then
 	// comes from a restored snapshot, and counts as failed.
@@ -49,6 +51,7 @@ type plan struct {
 	unmark   []command.Command
 	commands []command.Command  // changes to the catalog
 	expel    []string           // members to force-leave, by name
+	evict    []string           // members that must yield their name to another agent
 	remove   []string           // raft servers, by ID
 	put      []consensus.Server // raft servers to add, move or promote
 	foreign  []string           // servers that stay out of raft because they have another cluster's data, by name
@@ -61,6 +64,8 @@ const (
 	// missingIsFailed is how long a new leader may take to meet all members. After that, a node unknown to gossip
 	// counts as failed.
 	missingIsFailed = 10 * time.Second
+	// clientsTellOthers is how long gossip takes to learn all members from the first client.
+	clientsTellOthers = 3 * time.Second
 	// missingIsGone is when such a node's rows are removed. Gossip keeps failed members for much longer.
 	missingIsGone = 10 * time.Minute
 )
@@ -115,6 +120,8 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 			d.commands = append(d.commands, failure(node))
 		}
 	case !ours && m.Status != gossip.Alive: // wait for gossip's current record of it
+	case !describes(node, m) && !s.certified(m):
+		s.planUncertified(d, m, node)
 	default:
 		if otherID {
 			d.commands, recorded = append(d.commands, s.freeName(node)), nil
@@ -243,16 +250,20 @@ func failure(node *catalog.Node) command.Command {
 // planUnknownNodes handles nodes that have a serfHealth check, and so once had an agent, but that gossip does not know.
 func (s *clusterState) planUnknownNodes(d *plan, members map[string]*gossip.Member) {
 	nodes, _ := s.catalog.Nodes()
+	// Servers that were founded from a snapshot know nothing of the clients until one has joined and told them the others.
+	metClients := slices.ContainsFunc(s.members, func(m gossip.Member) bool { return !m.Server && s.now.Sub(m.Since) >= clientsTellOthers })
 	for _, n := range nodes {
 		health := s.catalog.Check(n.Name, catalog.SerfHealth)
 		if members[catalog.Fold(n.Name)] != nil || health == nil {
 			continue
 		}
+		host, _ := s.catalog.HostNamed(n.Name)
 		since, noted := s.missing[catalog.Fold(n.Name)]
 		d.wait = true
 		switch gone := s.now.Sub(since); {
 		case noted && gone >= missingIsGone:
 			d.commands = append(d.commands, &command.Deregister{Node: n.Name})
+		case host != nil && !metClients:
 		case noted && (gone >= missingIsFailed || s.gossipConverged) && health.Status != catalog.Critical:
 			d.commands = append(d.commands, failure(n))
 		}

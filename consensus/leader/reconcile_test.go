@@ -10,8 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/enrolment"
 	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus"
@@ -49,6 +52,8 @@ func member(t *testing.T, words string, now time.Time) gossip.Member {
 			m.Status = gossip.Left
 		case w == "now":
 			m.Since = now
+		case w == "contested":
+			m.Contested = now
 		case w == "run2":
 			m.Run = 2
 		case w == "lost":
@@ -80,6 +85,7 @@ type scenario struct {
 	missing    map[string]duration
 	expect     int
 	keepDead   bool
+	enrolled   string // a host of a cluster with enrolment
 	acquainted bool
 	verdicts   map[string]liveness.Verdict // by default they follow gossip
 	lostLock   string
@@ -94,7 +100,24 @@ func TestDecide(t *testing.T) {
 	three := []string{"s1 server", "s2 server", "s3 server"}
 	raft3 := []string{"s1", "s2", "s3"}
 	notReporting := map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}
+	unleased := map[string]liveness.Verdict{"c4": {State: liveness.Alive}, "s4": {State: liveness.Alive}}
 	for _, tc := range []scenario{
+		{name: "with enrolment, a lease brings a node in", enrolled: "c4", members: append(three, "c4"), nodes: three, raft: raft3, want: []string{"register c4 passing"}},
+		{name: "and moves it", enrolled: "c4", members: append(three, "c4@9"), nodes: append(three, "c4"), raft: raft3, want: []string{"register c4 passing"}},
+		{name: "gossip alone adds no node", enrolled: "c4", members: append(three, "c4"), nodes: three, raft: raft3, verdicts: unleased},
+		{name: "and no server", enrolled: "c4", members: append(three, "s4 server"), nodes: three, raft: raft3, verdicts: unleased},
+		{name: "nor does another server's lease", enrolled: "c4", members: append(three, "s4@3 server"), nodes: three, raft: raft3, wait: true},
+		{name: "it takes no name", enrolled: "c4", members: append(three, "c4#thief"), nodes: append(three, "c4 failed"), raft: raft3, verdicts: unleased},
+		{name: "and no address", enrolled: "c4", members: append(three, "c4@9"), nodes: append(three, "c4"), raft: raft3, verdicts: unleased, wait: true},
+		{name: "but the node at the old one fails", enrolled: "c4", members: append(three, "c4@9"), nodes: append(three, "c4"), raft: raft3, verdicts: unleased,
+			missing: map[string]duration{"c4": certifyTime}, want: []string{"register c4 critical"}, wait: true},
+		{name: "a thief yields to the owner", enrolled: "c4", members: append(three, "c4#thief contested"), nodes: append(three, "c4 failed"), raft: raft3, verdicts: unleased,
+			want: []string{"evict c4"}},
+		{name: "the owner does not yield, even without a lease", enrolled: "c4", members: append(three, "c4 contested"), nodes: append(three, "c4"), raft: raft3, verdicts: unleased},
+		{name: "servers from a snapshot wait for the first client", enrolled: "c4", members: append(three, "c5 now"), nodes: append(three, "c4", "c5"), raft: raft3,
+			acquainted: true, missing: map[string]duration{"c4": time.Minute}, wait: true},
+		{name: "which would have known the others", enrolled: "c4", members: append(three, "c5"), nodes: append(three, "c4", "c5"), raft: raft3,
+			acquainted: true, missing: map[string]duration{"c4": time.Minute}, want: []string{"register c4 critical"}, wait: true},
 		{name: "all is well", members: append(three, "c4"), nodes: append(three, "c4"), raft: raft3},
 		{name: "newcomers are registered", members: append(three, "c4"), nodes: []string{"s1 server"}, raft: raft3,
 			want: []string{"register c4 passing", "register s2 passing", "register s3 passing"}},
@@ -250,6 +273,11 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 		}
 	}
 	apply(&command.SetLineage{Lineage: catalog.Lineage{1}})
+	if name := tc.enrolled; name != "" {
+		apply(&command.SetLevel{Level: catalog.LevelEnrolment, Lineage: catalog.Lineage{1}})
+		apply(&command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1}})
+		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: name, Node: name, Role: enrolment.Client}, nil, uuid.NewString)})
+	}
 	s := &clusterState{
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),
 		autopilot: catalog.Autopilot{CleanupDeadServers: !tc.keepDead, ServerStabilizationTime: 10 * time.Second},
@@ -260,6 +288,7 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 	s.initial = s.autopilot
 	for _, words := range tc.members {
 		m := member(t, words, now)
+		m.Level = s.catalog.Level()
 		s.members, s.verdicts[m.Name] = append(s.members, m), liveness.Verdict{State: liveness.Alive, Leased: true}
 		if m.Status == gossip.Failed {
 			s.verdicts[m.Name] = liveness.Verdict{State: liveness.Failed}
@@ -308,6 +337,9 @@ func (d *plan) words() []string {
 	}
 	for _, name := range d.expel {
 		out = append(out, "expel "+name)
+	}
+	for _, name := range d.evict {
+		out = append(out, "evict "+name)
 	}
 	for _, s := range d.put {
 		vote := map[bool]string{true: "vote", false: "novote"}[s.Voter]

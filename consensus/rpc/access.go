@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"sync"
@@ -167,6 +168,8 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 type credentials interface {
 	// Certified reports whether the peer showed a certificate of the CA.
 	Certified() bool
+	// Certificate returns that certificate, or nil.
+	Certificate() *x509.Certificate
 	// CertifiedServer reports whether that certificate names a server of this datacenter.
 	CertifiedServer() bool
 	// MaySpeakRaft reports whether the port would accept the peer as a server.
@@ -176,9 +179,10 @@ type credentials interface {
 // plaintextPeer is a peer of a port without TLS.
 type plaintextPeer struct{}
 
-func (plaintextPeer) Certified() bool       { return false }
-func (plaintextPeer) CertifiedServer() bool { return false }
-func (plaintextPeer) MaySpeakRaft() bool    { return true }
+func (plaintextPeer) Certified() bool                { return false }
+func (plaintextPeer) Certificate() *x509.Certificate { return nil }
+func (plaintextPeer) CertifiedServer() bool          { return false }
+func (plaintextPeer) MaySpeakRaft() bool             { return true }
 
 func peerOf(ctx context.Context) credentials {
 	if c, has := ctx.Value(connKey{}).(credentials); has {

@@ -56,7 +56,7 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	s.cfg.Metrics.FeedBegan()
 	defer s.cfg.Metrics.FeedEnded()
 	member, acked := memberOf(query), func() {}
-	if member != "" {
+	if by := peerOf(ctx).Certificate(); member != "" && (by == nil || s.cfg.MayLease == nil || s.cfg.MayLease(member, by)) {
 		holder := liveness.HolderOf(member, query.Get(addressParam))
 		acked = func() { s.leases.Renew(holder) }
 	}

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -57,6 +58,8 @@ type ServerConfig struct {
 	Relay func() *Forwarder
 	// Access checks tokens. If it is nil, ACLs are off and nobody may change tokens and policies.
 	Access *Access
+	// MayLease reports whether a certificate may hold the lease of a member. If it is nil, all may.
+	MayLease func(member string, by *x509.Certificate) bool
 	// DNS answers the DNS messages that agents forward. If it is nil, they are refused.
 	DNS Answerer
 	// API serves all other requests, except /v1/agent/.

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"slices"
 	"sync"
@@ -51,6 +52,14 @@ func (c *conn) secure(t *tls.Conn) error {
 func (c *conn) Certified() bool {
 	secure, is := c.Conn.(*tls.Conn)
 	return is && len(secure.ConnectionState().VerifiedChains) > 0
+}
+
+// Certificate returns the peer's verified certificate, or nil.
+func (c *conn) Certificate() *x509.Certificate {
+	if !c.Certified() {
+		return nil
+	}
+	return c.Conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
 }
 
 // CertifiedServer reports whether the peer presented a verified certificate of a server in this datacenter.

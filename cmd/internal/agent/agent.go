@@ -83,6 +83,7 @@ type Agent struct {
 	metrics      *metrics.Registry
 	certs        certStores
 	renewer      *enroll.Renewer // nil: the agent has not enrolled
+	copied       bool            // the data directory is a copy of another host's, so this agent only reads
 	recheckPeers func()          // aborts the connections that checkPeer refuses
 	enforcer     *auth.Enforcer  // nil: ACLs are off
 	announced    *auth.Announced // set instead of enforcer on a client whose own ACLs are off

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 	"muster/consensus/enroll"
@@ -38,6 +40,9 @@ func (a *Agent) checkPeer(peer tls.ConnectionState) error {
 	if len(peer.PeerCertificates) == 0 { // verify_incoming is off
 		return nil
 	}
+	if a.node.Revoked.Load() {
+		return a.node.Refusal()
+	}
 	if a.config().Enrolment.Renew {
 		if err := a.certs.rpc.CheckIssuer(peer.PeerCertificates); err != nil {
 			return err
@@ -61,7 +66,9 @@ const foundingTimeout = time.Minute
 // startEnrolment starts renewal, and on a server the enrolment of others. Gossip must be running. HTTP must not be
 // open yet, because anyone could bootstrap the ACLs of a cluster that has not been founded.
 func (a *Agent) startEnrolment() error {
-	if path := foundingFile(a.config()); path != "" {
+	if a.config().Server && a.config().Enrolment.Step == enroll.Accepts { // its cluster is open anyway, and DNS must not wait
+		a.background("enrolment in place", a.leadEnrolment)
+	} else if path := foundingFile(a.config()); path != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), foundingTimeout)
 		defer cancel()
 		if err := enroll.CommitFounding(ctx, path, a.node.Replica, a.node.State.Snapshot); err != nil {
@@ -70,6 +77,9 @@ func (a *Agent) startEnrolment() error {
 	}
 	if a.renewer != nil {
 		a.background("renewal", a.renewer.Run)
+	}
+	if a.renewer != nil && !a.copied {
+		a.background("refusals", a.watchRefusals)
 	}
 	if a.node.Replica == nil {
 		return nil
@@ -83,10 +93,43 @@ func (a *Agent) startEnrolment() error {
 	return nil
 }
 
+// leadEnrolment takes the leadership from servers that have not enrolled, until ctx ends. Only an enrolled leader can
+// commit the CA, and knows the settings for other hosts.
+func (a *Agent) leadEnrolment(ctx context.Context) {
+	log, failures := a.logs.With("component", "enrolment"), throttle.Log{Interval: time.Minute}
+	for wait.Sleep(ctx, 250*time.Millisecond) == nil {
+		var err error
+		leader, known := a.node.LAN.Member(a.node.ServerNamed(a.node.Replica.Leader()))
+		if path := foundingFile(a.config()); path != "" && a.node.IsLeader() {
+			err = enroll.CommitFounding(ctx, path, a.node.Replica, a.node.State.Snapshot)
+		} else if known && leader.Tags[enroll.Tag] == "" {
+			err = a.takeLeadership(ctx)
+		}
+		if err != nil && ctx.Err() == nil && failures.Allow() {
+			log.Warn("other hosts cannot enroll yet, trying again", "error", err)
+		}
+	}
+}
+
+func (a *Agent) takeLeadership(ctx context.Context) error {
+	self, err := a.selfClient("")
+	if err != nil {
+		return err
+	}
+	defer self.Close()
+	if err := self.TransferLeader(ctx, a.node.ID, ""); err != nil {
+		return fmt.Errorf("this server must lead, so run `muster operator raft transfer-leader -id %s`: %w", a.node.ID, err)
+	}
+	return nil
+}
+
 // settingsForHosts returns what a new host needs to join.
 func (a *Agent) settingsForHosts() enroll.Cluster {
 	cfg := a.config()
 	c := enroll.Cluster{Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: cfg.ACL.Mode().String(), GossipKeys: a.node.LAN.Keys()}
+	if c.Step, c.PlainGossip = cfg.Enrolment.Step, !cfg.Gossip.VerifyIncoming; a.certs.rpc == nil {
+		c.Step = enroll.Open
+	}
 	members, _ := a.admittedMembers()
 	for _, m := range members {
 		if m.Server && m.Status == gossip.Alive {

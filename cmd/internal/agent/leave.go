@@ -17,6 +17,10 @@ import (
 // gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
 // rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
 func (a *Agent) Leave(ctx context.Context) error {
+	if a.copied || a.node.Revoked.Load() { // the node is not this agent's
+		a.finish()
+		return nil
+	}
 	if a.node.Replica != nil {
 		if err := a.leaveRaft(ctx, rpc.LeaveAsk); err != nil {
 			return fmt.Errorf("leave: %w", err)

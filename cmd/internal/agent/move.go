@@ -14,8 +14,9 @@ import (
 	"muster/consensus/gossip"
 )
 
-// Moves delivers a configuration when the host has replaced this agent's address. The caller then closes the agent, and
-// starts another with that configuration and [Options.FormerAddr].
+// Moves delivers a configuration when the host has replaced this agent's address, or the agent has found that it is a
+// copy. The caller then closes the agent, and starts another
+// with that configuration and [Options.FormerAddr].
 func (a *Agent) Moves() <-chan config.Config { return a.moves }
 
 // watchAddress follows the host's addresses until the agent must move, or ctx ends.
@@ -25,7 +26,15 @@ func (a *Agent) watchAddress(ctx context.Context) {
 		Logger: a.logs.With("component", "address"),
 	}
 	if next := w.Run(ctx); next != nil {
-		a.moves <- *next
+		a.restart(*next)
+	}
+}
+
+// restart asks the caller of [Agent.Moves] to replace this agent.
+func (a *Agent) restart(next config.Config) {
+	select {
+	case a.moves <- next:
+	default: // it has been asked already
 	}
 }
 

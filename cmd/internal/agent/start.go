@@ -36,7 +36,6 @@ func (a *Agent) Start() error {
 	if err := a.startGossip(); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
 	if a.node.Replica != nil {
 		a.startBootstrap()
 		a.startTimeline()
@@ -68,7 +67,7 @@ func (a *Agent) Start() error {
 	containersKnown := a.startContainers()
 	keeper := a.newOverlayKeeper()
 	a.background("local sync", func(ctx context.Context) {
-		if wait.SleepOrWake(ctx, engineWait, containersKnown) != nil {
+		if a.copied || wait.SleepOrWake(ctx, engineWait, containersKnown) != nil {
 			return
 		}
 		if a.journal.First() {
@@ -77,10 +76,14 @@ func (a *Agent) Start() error {
 		var work sync.WaitGroup
 		defer work.Wait()
 		work.Go(func() { keeper.Run(ctx) })
-		a.sync.run(ctx, a.syncer.Run)
+		if a.awaitOwnNode(ctx) {
+			a.sync.run(ctx, a.syncer.Run)
+		}
 	})
 	a.background("probe watch", a.registrar.Run)
-	a.background("observer", a.observer.Run)
+	if !a.copied {
+		a.background("observer", a.observer.Run)
+	}
 	a.closers.add("probes", func() error { a.runner.Close(); return nil })
 	if a.dns != nil {
 		a.background("dns start", a.startDNS)
@@ -92,7 +95,9 @@ func (a *Agent) Start() error {
 	a.http.Start()
 	a.closers.add("watches", func() error { a.watches.Close(); return nil })
 	a.watches.Set(a.config().Watches)
-	a.background("remote execution", a.runRemoteExec)
+	if !a.copied {
+		a.background("remote execution", a.runRemoteExec)
+	}
 	if a.opts.HostAddrs != nil {
 		a.background("address watch", a.watchAddress)
 	}
@@ -164,7 +169,7 @@ func (a *Agent) leaderConfig() leader.Config {
 	return leader.Config{
 		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run, ReplaceCA: a.replaceCA,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
-		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel,
+		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel, Evict: a.node.LAN.Evict,
 		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,
 		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions,
 		Gossip: a.node.LAN, Leases: a.leasesOf, Limits: a.livenessLimits, LeaderWatch: a.node.Replica.LeaderWatch,
@@ -189,6 +194,10 @@ func (a *Agent) livenessLimits() liveness.Limits {
 
 // startGossip starts the pools and joins the configured addresses in the background.
 func (a *Agent) startGossip() error {
+	if a.copied {
+		a.node.LAN.Recall() // so that it finds the servers
+		return nil
+	}
 	cfg := a.config()
 	for _, p := range []struct {
 		pool *gossip.Pool
@@ -222,6 +231,7 @@ func (a *Agent) startGossip() error {
 	if a.node.WAN != nil {
 		a.background("wan flood", func(ctx context.Context) { federation.FloodJoin(ctx, a.node, a.logs.Logger) })
 	}
+	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
 	return nil
 }
 

@@ -60,6 +60,9 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 
+	if err := a.checkCopy(); err != nil {
+		return err
+	}
 	a.buildACL(cfg)
 
 	// The catalog comes from raft on servers and from a view on clients. It is closed last, because other components may

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 	"muster/consensus"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
@@ -44,6 +46,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		Locate:            a.node.ServerAddr,
 		Level:             a.node.LevelOf,
 		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg) || foundingFile(cfg) != "",
+		Seed:              datadir.Path(cfg.DataDir, enroll.SeedFile),
 		Logger:            a.logs.With("component", "raft"),
 		Metrics:           a.metrics.Raft,
 		SnapshotThreshold: cfg.RaftSnapshotThreshold,
@@ -65,6 +68,9 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
 		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
 		DNS: a.answerMessage, Timeline: a.timeline.Export,
+		MayLease: func(member string, by *x509.Certificate) bool {
+			return enroll.MayUseName(a.node.State.Snapshot(), member, by)
+		},
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	})
 	a.closers.add("rpc", a.rpc.Close)

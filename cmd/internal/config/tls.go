@@ -2,6 +2,7 @@ package config
 
 import (
 	"crypto/tls"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -54,7 +55,16 @@ func (b *builder) tls() {
 	if rpc.VerifyIncoming && !rpc.VerifyOutgoing && !rpc.VerifyServerHostname {
 		b.warn(rpc.keyOf["verify_incoming"] + " without verify_outgoing: this agent refuses plain text, and speaks it to servers")
 	}
-	if b.cfg.Enrolment.Renew && (rpc.CAFile == "" || rpc.CertFile == "" || !rpc.VerifyIncoming || !rpc.VerifyServerHostname) && !b.invalidTLS() {
+	step := b.cfg.Enrolment.Step
+	switch step {
+	case enroll.Secured:
+	case enroll.Accepts, enroll.Sends:
+		b.warn(fmt.Sprintf("enrolment.step: this agent is still open to anyone. When all agents are at step %d, run `muster enroll -step %d` here", step, step+1))
+	default:
+		b.problem("enrolment.step", "must be 1 or 2, or absent on an agent that is secured")
+	}
+	verifies := rpc.VerifyIncoming && rpc.VerifyServerHostname || step != enroll.Secured
+	if b.cfg.Enrolment.Renew && (rpc.CAFile == "" || rpc.CertFile == "" || !verifies) && !b.invalidTLS() {
 		b.problem("enrolment.renew", "needs ca_file, cert_file, verify_incoming and verify_server_hostname for the server port, as `muster enroll` writes them")
 	}
 	if b.cfg.Ports.HTTPS >= 0 {

@@ -154,7 +154,7 @@ func (c *agentInfo) enrolled() bool {
 	return c.stat("tls", "renews") == "true" || c.cfg != nil && c.cfg.Enrolment.Renew
 }
 
-func checkAgent(_ context.Context, c *agentInfo) []Finding {
+func checkAgent(ctx context.Context, c *agentInfo) []Finding {
 	if c.self != nil {
 		cfg, role := &c.self.Config, "client"
 		if cfg.Server {
@@ -165,7 +165,16 @@ func checkAgent(_ context.Context, c *agentInfo) []Finding {
 		if waiting := c.settings.RestartNeededFor; len(waiting) > 0 {
 			found = append(found, warn("restart the agent at a convenient time", "the config files have new values that need a restart: %s", strings.Join(waiting, ", "))...)
 		}
+		if why := c.stat("tls", "refusal"); why != "" {
+			found = append(found, fail("", "%s", why)...)
+		}
 		return found
+	}
+	// The token of a revoked host is gone, but the agent's readiness needs none.
+	if _, answers := errors.AsType[*client.Error](c.agentErr); answers {
+		if why, is := errors.AsType[*client.Error](c.Agent.Ready(ctx)); is && why.Status == http.StatusServiceUnavailable {
+			return append(fail("", "it is not ready: %s", why.Message), evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)...)
+		}
 	}
 	return evaluateAgentError(c.agentErr, c.Agent.Addr(), len(c.Paths) > 0, c.settings.HTTPAddrs)
 }

@@ -5,7 +5,6 @@ import (
 	"bufio"
 	"cmp"
 	"crypto"
-	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -23,8 +22,6 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
-	"muster/catalog"
-	"muster/catalog/acl"
 	"muster/catalog/enrolment"
 	"muster/cmd/muster/console"
 	"muster/consensus/certs"
@@ -38,17 +35,6 @@ type commandSet struct{ *console.Console }
 func Commands(c *console.Console) []*cli.Command {
 	s := &commandSet{c}
 	return []*cli.Command{s.initCommand(), s.enrollCommand(), s.inviteCommand(), s.hostCommand()}
-}
-
-func (s *commandSet) initCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "init",
-		Usage: "start a secured cluster with this host as its first server",
-		Description: "Gossip is encrypted, the server port needs certificates, and ACLs deny by default.\n" +
-			"Other hosts join with `muster enroll` and one of the invitations that init prints. It overwrites no cluster.",
-		Flags:  hostFlags(&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1"}),
-		Action: s.withHost(s.found),
-	}
 }
 
 func (s *commandSet) withHost(action func(*cli.Context, *host) error) cli.ActionFunc {
@@ -89,6 +75,9 @@ func (s *commandSet) finish(c *cli.Context, h *host, o outcome, format string) e
 		if o.ManagementTokenFile != "" {
 			fmt.Fprintf(w, nextSteps, s.Name, o.ServerInvitation, o.ClientInvitation, o.ManagementTokenFile, enroll.PrometheusPolicy, enroll.UIPolicy)
 		}
+		if step := cfg.Enrolment.Step; step != enroll.Secured {
+			fmt.Fprintf(w, "The cluster is still open. When all agents are at step %d, run \"sudo %s enroll -step %d\" on each, servers one at a time.\n", step, s.Name, step+1)
+		}
 	})
 }
 
@@ -99,65 +88,6 @@ func roleOf(server bool) enrolment.Role {
 	return enrolment.Client
 }
 
-func (s *commandSet) found(c *cli.Context, h *host) error {
-	cfg := &h.before
-	switch invitation, done := h.done(); {
-	case done && invitation == "":
-		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
-	case done || h.hasState():
-		return h.errHasState()
-	case len(cfg.Gossip.LAN.Join) > 0:
-		return fmt.Errorf("a file in %s names a cluster to join: remove retry_join there, or run `%s enroll`", h.conf.Name(), s.Name)
-	}
-	if err := cmp.Or(h.checkFresh(), catalog.ValidNodeName(cfg.NodeName)); err != nil {
-		return err
-	}
-	at := func(port int) string { return netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port)).String() }
-	key, keyPEM, err := certs.NewKey()
-	if err != nil {
-		return err
-	}
-	f, err := cfg.Issuer().Found(cfg.NodeName, key, at(cfg.Ports.Server))
-	if err != nil {
-		return err
-	}
-	gossipKey := make([]byte, 32)
-	rand.Read(gossipKey) // never fails
-	grant := enroll.Grant{Certificates: f.Certificates, Token: f.Token, Cluster: enroll.Cluster{
-		Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: acl.Mode{Enabled: true, DefaultDeny: true}.String(),
-		GossipKeys: [][]byte{gossipKey}, Join: []string{at(cfg.Ports.SerfLAN)},
-	}}
-	if err := h.setAsideManagementToken(grant.Cluster); err != nil {
-		return err
-	}
-	if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {
-		return err
-	}
-	if err := h.data.write(enroll.FoundingFile, f.File, 0o600); err != nil {
-		return err
-	}
-	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, ""); err != nil {
-		return err
-	}
-	return s.finish(c, h, outcome{
-		Changed: true, ServerInvitation: f.Servers.Text(), ClientInvitation: f.Clients.Text(), ManagementTokenFile: filepath.Join(h.conf.Name(), console.ManagementTokenFile),
-	}, "%s is the first %s of %s.")
-}
-
-const nextSteps = `
-Run "sudo %[1]s enroll" on each other host, and paste its invitation.
-
-For 2 more servers, within 1 hour:
-%[2]s
-
-For any number of clients, within 1 day. They may register any service:
-%[3]s
-
-The management token is in %[4]s. Keep a copy in a safe place.
-A token for Prometheus:  sudo %[1]s acl token create -policy-name %[5]s
-A token for the UI:      sudo %[1]s acl token create -policy-name %[6]s
-`
-
 func (s *commandSet) enrollCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "enroll",
@@ -167,6 +97,7 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
+			&cli.IntFlag{Name: "step", Usage: "take step `N`, 2 or 3, of a cluster that enrolls in place. It needs no invitation", DefaultText: "none"},
 		),
 		Action: s.withHost(s.enroll),
 	}
@@ -221,6 +152,9 @@ func readPasted(readLine func() (string, error)) (text string, err error) {
 }
 
 func (s *commandSet) enroll(c *cli.Context, h *host) error {
+	if c.IsSet("step") {
+		return s.takeStep(c, h)
+	}
 	t, err := s.readTicket(c)
 	if err != nil {
 		return err
@@ -231,20 +165,34 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: new(net.Dialer).DialContext}
 	server := h.before.Server
 	invitation, done := h.done()
-	if done || h.hasState() {
+	switch {
+	case h.copied != "" && h.data.has("raft"):
+		return fmt.Errorf("this machine is a copy of a server: %s. Stop its agent, and empty %s", h.copied, h.data.Name())
+	case h.copied != "":
+		me.CAs = h.trusted(done)
+	case done || h.hasState():
 		me.Node, me.CAs, server = h.before.NodeName, h.trusted(done), server || h.data.has("raft")
-	} else if err := h.checkFresh(); err != nil {
-		return err
+	default:
+		if err := h.checkFresh(); err != nil {
+			return err
+		}
+	}
+	if !done && len(me.CAs) == 0 {
+		me.ID, me.HasData = h.nodeID(), h.hasState()
 	}
 	sameCA := slices.ContainsFunc(me.CAs, func(ca *x509.Certificate) bool { return enroll.Fingerprint(ca) == t.CA })
 	switch {
+	case h.copied != "":
+		fmt.Fprintf(h.out, "This machine is a copy of the host %s: %s. It enrolls as a host of its own.\n", h.earlier.NodeName, h.copied)
 	case done && invitation == t.ID():
-		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed.")
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed."+h.doubt())
 	case server && t.Role != enrolment.Server:
 		return errors.New("this host is a server by its files, and the invitation is for a client")
+	case me.HasData && !server && t.Role == enrolment.Server:
+		return errors.New("this host is a client by its files, and the invitation is for a server")
 	case done && sameCA && t.Node == "":
-		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`.")
-	case (done || h.hasState()) && (t.Node == "" || len(me.CAs) == 0):
+		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`."+h.doubt())
+	case (done || h.hasState()) && me.ID == "" && (t.Node == "" || len(me.CAs) == 0):
 		return fmt.Errorf("%w. To enroll it in the same cluster, use `%s invite create -role %s -node %s`", h.errHasState(), s.Name, t.Role, me.Node)
 	}
 	pending := "tls/pending-" + t.ID() + ".pem"
@@ -258,7 +206,12 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	} else if err != nil {
 		return err
 	}
-	_ = h.data.Remove(enroll.FoundingFile) // of an init that was interrupted; usually there is none
+	h.dropFounding()
+	if h.copied != "" {
+		if err := h.data.Remove("node-id"); err != nil && !errors.Is(err, fs.ErrNotExist) { // the agent then draws another
+			return withSudoHint(err)
+		}
+	}
 	if len(me.CAs) == 0 {
 		if err := h.setAsideManagementToken(grant.Cluster); err != nil {
 			return err

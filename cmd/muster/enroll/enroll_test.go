@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -46,7 +47,7 @@ func newMachine(t *testing.T, files map[string]string) machine {
 func (m machine) run(command, stdin string, code int, want string) string {
 	m.t.Helper()
 	var out bytes.Buffer
-	args := []string{"muster", command, "-config-dir", m.dir + "/conf", "-data-dir", m.dir + "/data", "-bind", "127.0.0.1", "-node", "n1"}
+	args := slices.Concat([]string{"muster"}, strings.Fields(command), []string{"-config-dir", m.dir + "/conf", "-data-dir", m.dir + "/data", "-bind", "127.0.0.1", "-node", "n1"})
 	got := console.Program{Commands: Commands}.Run(m.t.Context(), args, strings.NewReader(stdin), &out, &out, func(string) string { return "" })
 	if got != code || !strings.Contains(out.String(), want) {
 		m.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, &out)
@@ -113,11 +114,39 @@ func TestInitKeepsAnEarlierManagementToken(t *testing.T) {
 	}
 }
 
+func TestANewStartKeepsTheNamesOfTheCluster(t *testing.T) {
+	m := newMachine(t, nil)
+	m.run("init -datacenter fra1", "", 0, "of fra1")
+	if err := os.RemoveAll(m.dir + "/data"); err != nil {
+		t.Fatal(err)
+	}
+	m.run("init", "", 0, "is the first server of fra1")
+}
+
+func TestSteps(t *testing.T) {
+	for step, want := range map[enroll.Step]string{
+		enroll.Accepts: "gossip false false, tls false false", enroll.Sends: "gossip true false, tls true false", enroll.Secured: "gossip true true, tls true true",
+	} {
+		var s settings
+		s.setStep(step, true)
+		on := func(b *bool) bool { return b == nil || *b }
+		if got := fmt.Sprintf("gossip %t %t, tls %t %t", on(s.GossipOutgoing), on(s.GossipIncoming), s.TLS.RPC.Outgoing, s.TLS.RPC.Incoming); got != want {
+			t.Errorf("step %d sends and demands encryption: %s, want %s", step, got, want)
+		}
+		if s.setStep(step, false); !on(s.GossipIncoming) || !on(s.GossipOutgoing) {
+			t.Errorf("step %d weakens gossip that was encrypted", step)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	first := newMachine(t, map[string]string{"conf/a.json": `{"ports": {"server": 1}}`})
 	clients := regexp.MustCompile(`muster1_\S+`).FindAllString(first.run("init", "", 0, ""), -1)[1]
 	for _, row := range []struct{ command, stdin, file, text, want string }{
-		{"init", "", "data/raft/log", "x", "holds the state of a cluster"},
+		{"init", "", "data/raft/log", "x", "add -in-place"},
+		{"init -snapshot none", "", "data/raft/log", "x", "holds the state of a cluster"},
+		{"init -snapshot enroll_test.go", "", "conf/a.json", `{}`, "enroll_test.go: "},
+		{"enroll -step 2", "", "conf/a.json", `{}`, "has not taken step 1"},
 		{"init", "", "data/view/dc1", "x", "holds the state of a cluster"},
 		{"init", "", "conf/a.json", `{"retry_join": ["127.0.0.2"]}`, "names a cluster to join"},
 		{"init", "", "conf/z.json", `{"acl": {"default_policy": "allow"}}`, "overrides acl of enrolment.json"},

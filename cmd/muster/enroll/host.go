@@ -43,18 +43,20 @@ const (
 
 // settings is the content of console.SettingsFile.
 type settings struct {
-	NodeName   string   `json:"node_name"`
-	Datacenter string   `json:"datacenter"`
-	Domain     string   `json:"domain"`
-	DataDir    string   `json:"data_dir"`
-	Bind       string   `json:"bind_addr,omitempty"`
-	Advertise  string   `json:"advertise_addr,omitempty"`
-	Server     bool     `json:"server"`
-	UI         bool     `json:"ui,omitempty"`
-	Join       []string `json:"retry_join"`
-	Rejoin     bool     `json:"rejoin_after_leave"` // Join has only the servers of the day of the enrolment
-	Encrypt    string   `json:"encrypt,omitempty"`
-	TLS        struct {
+	NodeName       string   `json:"node_name"`
+	Datacenter     string   `json:"datacenter"`
+	Domain         string   `json:"domain"`
+	DataDir        string   `json:"data_dir"`
+	Bind           string   `json:"bind_addr,omitempty"`
+	Advertise      string   `json:"advertise_addr,omitempty"`
+	Server         bool     `json:"server"`
+	UI             bool     `json:"ui,omitempty"`
+	Join           []string `json:"retry_join"`
+	Rejoin         bool     `json:"rejoin_after_leave"` // Join has only the servers of the day of the enrolment
+	Encrypt        string   `json:"encrypt,omitempty"`
+	GossipIncoming *bool    `json:"encrypt_verify_incoming,omitempty"`
+	GossipOutgoing *bool    `json:"encrypt_verify_outgoing,omitempty"`
+	TLS            struct {
 		RPC struct {
 			CA       string `json:"ca_file"`
 			Cert     string `json:"cert_file"`
@@ -65,7 +67,8 @@ type settings struct {
 		} `json:"internal_rpc"`
 	} `json:"tls"`
 	Enrolment struct {
-		Renew bool `json:"renew"`
+		Renew bool        `json:"renew"`
+		Step  enroll.Step `json:"step,omitempty"`
 	} `json:"enrolment"`
 	ACL struct {
 		Enabled    bool   `json:"enabled"`
@@ -96,8 +99,13 @@ type host struct {
 	// before is the configuration that the flags and the other files give.
 	before          config.Config
 	bind, advertise string    // from the flags, or else from an earlier run
-	gossipKey       string    // of an earlier run
 	out             io.Writer // for messages to people
+
+	earlier    settings // of an earlier run
+	earlierErr error    // why the file holds more than that
+	// differences lists how this machine differs from the one that enrolled. copied is the evidence that it is a copy, or "".
+	differences []string
+	copied      string
 }
 
 func openHost(c *cli.Context) (*host, error) {
@@ -128,19 +136,24 @@ func (h *host) close() {
 
 // load reads the configuration without console.SettingsFile, whose certificates may be gone, and opens the data directory.
 func (h *host) load(c *cli.Context) error {
-	var earlier settings
+	earlier := &h.earlier
 	if text, err := h.conf.ReadFile(console.SettingsFile); err == nil {
-		_ = json.Unmarshal(text, &earlier) // an operator may have rewritten it with comments; it only supplies defaults
+		strict := json.NewDecoder(bytes.NewReader(text))
+		strict.DisallowUnknownFields()
+		h.earlierErr = strict.Decode(earlier) // an operator may have edited it; most runs only take defaults from it
 	}
-	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
-	h.gossipKey = earlier.Encrypt
 	dataDir := cmp.Or(c.String("data-dir"), earlier.DataDir)
 	if h.conf.Name() == console.ConfigDir {
 		dataDir = cmp.Or(dataDir, console.DataDir)
 	}
+	if h.compareMachine(c, dataDir); h.copied != "" { // the name and the addresses are the original's
+		earlier = &settings{}
+	}
+	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
 	o := config.LoadOptions{Flags: map[string]any{}}
 	for key, value := range map[string]string{
-		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "datacenter": c.String("datacenter"), "bind_addr": h.bind, "advertise_addr": h.advertise,
+		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "bind_addr": h.bind, "advertise_addr": h.advertise,
+		"datacenter": c.String("datacenter"),
 		"encrypt": base64.StdEncoding.EncodeToString(make([]byte, 32)), // a public address needs a key, and the real one comes later
 	} {
 		if value != "" {
@@ -159,6 +172,10 @@ func (h *host) load(c *cli.Context) error {
 	if h.before, err = config.Load(o); err != nil {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
+	// A host that starts anew keeps the names of its cluster, unless a flag or a file changes them.
+	if usual := config.DefaultConfig(); !c.IsSet("datacenter") && h.before.Datacenter == usual.Datacenter && h.before.DNS.Domain == usual.DNS.Domain {
+		h.before.Datacenter, h.before.DNS.Domain = cmp.Or(h.earlier.Datacenter, usual.Datacenter), cmp.Or(h.earlier.Domain, usual.DNS.Domain)
+	}
 	if dataDir, err = filepath.Abs(h.before.DataDir); err != nil {
 		return err
 	}
@@ -171,6 +188,25 @@ func (h *host) load(c *cli.Context) error {
 	}
 	h.data.owner = agentOwner(info)
 	return nil
+}
+
+// compareMachine finds out whether the data directory was copied from another machine. An operator who gives another name
+// to a machine that differs says so too.
+func (h *host) compareMachine(c *cli.Context, dataDir string) {
+	file, _ := os.ReadFile(filepath.Join(dataDir, enroll.MachineFile)) // most hosts have not enrolled yet
+	enrolled, now := enroll.ParseMachine(file), enroll.ThisMachine()
+	h.differences, h.copied = enrolled.Differences(now), enrolled.CopiedTo(now)
+	if h.copied == "" && len(h.differences) > 0 && c.IsSet("node") && c.String("node") != h.earlier.NodeName {
+		h.copied = h.differences[0]
+	}
+}
+
+// doubt returns a sentence for a format, if this machine may be a copy.
+func (h *host) doubt() string {
+	if len(h.differences) == 0 {
+		return ""
+	}
+	return "\nThis machine may be a copy of that host: " + strings.ReplaceAll(h.differences[0], "%", "%%") + ". If it is, add -node with a name of its own."
 }
 
 // done returns the content of doneFile, if an earlier run was completed.
@@ -202,7 +238,7 @@ func (h *host) checkFresh() error {
 // setAsideManagementToken renames a management token that may be of another cluster, and says so. Commands would prefer
 // it to the host's token, and a snapshot of that cluster needs it.
 func (h *host) setAsideManagementToken(joined enroll.Cluster) error {
-	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.gossipKey })
+	sameCluster := slices.ContainsFunc(joined.GossipKeys, func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == h.earlier.Encrypt })
 	if sameCluster || !h.conf.has(console.ManagementTokenFile) {
 		return nil
 	}
@@ -220,7 +256,7 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 		name string
 		data []byte
 	}
-	files := []file{{keyFile, key}, {certFile, []byte(g.Certificates.Cert)}, {caFile, g.Certificates.CAFile()}}
+	files := []file{{keyFile, key}, {certFile, []byte(g.Certificates.Cert)}, {caFile, g.Certificates.CAFile()}, {enroll.MachineFile, enroll.ThisMachine().File()}}
 	if len(g.Cluster.GossipKeys) > 0 {
 		ring, err := gossip.KeyringFile(g.Cluster.GossipKeys)
 		if err != nil {
@@ -238,7 +274,14 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 	if err := h.conf.write(console.HostTokenFile, []byte(g.Token+"\n"), 0o600); err != nil {
 		return err
 	}
-	text, err := json.MarshalIndent(h.settings(node, role, g), "", "  ")
+	if err := h.writeSettings(h.settings(node, role, g)); err != nil {
+		return err
+	}
+	return h.data.write(doneFile, []byte(invitation), 0o600)
+}
+
+func (h *host) writeSettings(s settings) error {
+	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		return err
 	}
@@ -246,10 +289,7 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 	if h.data.owner != caller { // the agent reads it through its group
 		forAgent.owner, mode = owner{caller.uid, h.data.owner.gid}, 0o640
 	}
-	if err := forAgent.write(console.SettingsFile, append(text, '\n'), mode); err != nil {
-		return err
-	}
-	return h.data.write(doneFile, []byte(invitation), 0o600)
+	return forAgent.write(console.SettingsFile, append(text, '\n'), mode)
 }
 
 func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settings {
@@ -262,7 +302,8 @@ func (h *host) settings(node string, role enrolment.Role, g enroll.Grant) settin
 	}
 	rpc := &s.TLS.RPC
 	rpc.CA, rpc.Cert, rpc.Key = filepath.Join(s.DataDir, caFile), filepath.Join(s.DataDir, certFile), filepath.Join(s.DataDir, keyFile)
-	rpc.Incoming, rpc.Outgoing, rpc.Hostname, s.Enrolment.Renew = true, true, true, true
+	s.Enrolment.Renew = true
+	s.setStep(g.Cluster.Step, g.Cluster.PlainGossip)
 	mode := acl.ParseMode(g.Cluster.ACL).Config()
 	s.ACL.Enabled, s.ACL.Policy, s.ACL.ReportOnly = mode.Enabled, mode.DefaultPolicy, mode.ReportOnly
 	s.ACL.Tokens.Agent, s.ACL.Tokens.Services = g.Token, g.Token
@@ -285,7 +326,8 @@ func (h *host) configuration() (config.Config, error) {
 	var undone []string
 	for key, same := range map[string]bool{
 		"node_name": got.NodeName == want.NodeName, "datacenter": got.Datacenter == want.Datacenter, "server": got.Server == want.Server,
-		"encrypt": sameKey, "tls": got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
+		"encrypt": sameKey && got.Gossip.VerifyIncoming == want.Gossip.VerifyIncoming && got.Gossip.VerifyOutgoing == want.Gossip.VerifyOutgoing,
+		"tls":     got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
 	} {
 		if !same {
 			undone = append(undone, key)
@@ -305,7 +347,11 @@ const readyTimeout = 30 * time.Second
 // run the agent. changed restarts an agent that is running.
 func (s *commandSet) start(ctx context.Context, h *host, cfg *config.Config, changed bool) error {
 	if h.conf.Name() != console.ConfigDir || h.data.Name() != console.DataDir || systemctl(ctx, "show", "--property=Version") != nil || systemctl(ctx, "cat", "muster") != nil {
-		fmt.Fprintf(h.out, "Start the agent with: %s agent -config-dir %s\n", s.Name, h.conf.Name())
+		verb := "Start"
+		if changed && h.hasState() {
+			verb = "Restart"
+		}
+		fmt.Fprintf(h.out, "%s the agent with: %s agent -config-dir %s\n", verb, s.Name, h.conf.Name())
 		if h.conf.Name() != console.ConfigDir {
 			fmt.Fprintf(h.out, "Commands need a token: export MUSTER_HTTP_TOKEN_FILE=%s\n", console.OwnTokenFile(h.conf.Name()))
 		}

@@ -13,6 +13,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/httpapi"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -80,7 +81,7 @@ func (a *Agent) Members(wan bool) ([]httpapi.Member, error) {
 // apiMember converts a member and adds the tags that Consul's clients expect.
 func apiMember(m *gossip.Member) httpapi.Member {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
-	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL} {
+	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL, enroll.Tag} {
 		if m.Tags[own] != "" {
 			tags[own] = m.Tags[own]
 		}

@@ -116,6 +116,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	}
 	if r := rp.Node.Renewer; r != nil {
 		tls["renews"] = "true"
+		if err := rp.Node.Refusal(); err != nil {
+			tls["refusal"] = err.Error()
+		}
 		if err := r.Failure(); err != nil {
 			tls["renewal_error"] = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}

@@ -23,6 +23,10 @@ const maxPeers = 9
 // withdrawnSuffix ends the history tag of a server that other agents must not use.
 const withdrawnSuffix = ".withdrawn"
 
+func isWithdrawn(m gossip.Member) bool {
+	return strings.HasSuffix(m.Tags[leader.TagHistory], withdrawnSuffix)
+}
+
 // addHistoryTags adds the gossip tags that describe this server's history.
 func (in *Integrity) addHistoryTags(tags map[string]string) {
 	if in.sidelined() { // a history of its own, so agents of every release avoid this server
@@ -69,7 +73,7 @@ func sameHistory(servers []gossip.Member, own string) []gossip.Member {
 		if h != "" || m.Tags[leader.TagState] == "1" {
 			groups[h]++
 		}
-		if strings.HasSuffix(h, withdrawnSuffix) {
+		if isWithdrawn(m) {
 			groups[h] = 0 // never the largest
 		}
 	}

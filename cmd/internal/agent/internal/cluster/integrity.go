@@ -118,6 +118,9 @@ func (in *Integrity) sidelined() bool {
 
 // Unfit returns why this agent should get no traffic even though it has a catalog, or nil.
 func (in *Integrity) Unfit() error {
+	if err := in.Node.Refusal(); err != nil {
+		return err
+	}
 	if in.sidelined() || in.outsider.Load() {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
@@ -126,7 +129,8 @@ func (in *Integrity) Unfit() error {
 
 // CanAnswerDNS reports whether this agent has a catalog, and no sign that it differs from the cluster's.
 func (in *Integrity) CanAnswerDNS() bool {
-	return in.Node.Ready() && !in.outsider.Load() && !in.sidelined()
+	revokedServer := in.Node.Replica != nil && in.Node.Revoked.Load()
+	return in.Node.Ready() && !in.outsider.Load() && !in.sidelined() && !revokedServer
 }
 
 // Difference describes how this server's data differs from that of the other servers. It is "" if the data is the same,

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
+	"muster/consensus"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -32,18 +33,33 @@ func (n *Node) ServerAddrs() []string {
 	known := slices.DeleteFunc(n.LAN.Members(), func(m gossip.Member) bool {
 		return !m.Server || !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
 	})
+	// A revoked or lost server may still run and gossip, but the leader has removed its node.
+	listed := func(m gossip.Member) bool { return n.State.Snapshot().NodeByID(m.ID) != nil }
+	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return isAlive(m) && listed(m) && !isWithdrawn(m) }) {
+		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !listed(m) })
+	}
 	known = sameHistory(known, own)
 	if slices.ContainsFunc(known, isAlive) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
 	}
-	// A revoked server may still run and gossip, but the leader has removed its node.
-	unlisted := func(m gossip.Member) bool { return n.State.Snapshot().Node(m.Name) == nil }
-	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return !unlisted(m) }) {
-		known = slices.DeleteFunc(known, unlisted)
-	}
 	var ports []string
 	for _, m := range known {
 		ports = append(ports, m.RPC.String())
+	}
+	return ports
+}
+
+// Strangers returns the RPC addresses of the live servers that this agent does not work with. These are all of them if it
+// is not served, and otherwise those outside its raft configuration.
+func (n *Node) Strangers() (ports []string) {
+	served := n.IsServed()
+	if served && n.Replica == nil {
+		return nil
+	}
+	for _, m := range n.LAN.Servers() {
+		if m.ID != n.ID && isAlive(m) && !(served && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == m.ID })) {
+			ports = append(ports, m.RPC.String())
+		}
 	}
 	return ports
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -41,6 +42,9 @@ type Node struct {
 
 	LAN *gossip.Pool
 	WAN *gossip.Pool // nil on clients, and where it is off
+
+	Revoked atomic.Bool // set when the servers have repeatedly said so
+	refusal atomic.Pointer[error]
 }
 
 // Row returns this node's catalog row as the configuration defines it.
@@ -163,6 +167,29 @@ func (n *Node) CertError() error {
 		return fmt.Errorf("the certificate of the server port is not valid before %s; %s", c.Start().UTC().Format(time.RFC3339), ClockHint+hint)
 	}
 	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
+}
+
+// Refusal returns why this enrolled host is out of the cluster, or nil.
+func (n *Node) Refusal() error {
+	if err := n.refusal.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// SetRefusal sets the result of Refusal, and reports whether that has changed.
+func (n *Node) SetRefusal(err error) bool {
+	was := n.Refusal()
+	n.refusal.Store(&err)
+	return fmt.Sprint(was) != fmt.Sprint(err)
+}
+
+// IsServed reports whether this agent gets the catalog from a server, or leads.
+func (n *Node) IsServed() bool {
+	if n.Replica == nil {
+		return n.View.Status().Connected
+	}
+	return n.Replica.Leader() != ""
 }
 
 // GossipError returns an error if this agent's gossip keys keep it out of the cluster. The others then see it as failed,

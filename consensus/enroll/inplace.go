@@ -1,0 +1,40 @@
+package enroll
+
+import (
+	"muster/catalog"
+	"muster/catalog/enrolment"
+	"muster/catalog/state"
+)
+
+// Step is a stage of an open cluster that enrolls in place. Agents that are one step apart understand each other.
+type Step int
+
+// The steps, in their order. The last one is the zero value, so that other clusters need no setting.
+const (
+	// Open is an agent that has not enrolled.
+	Open Step = -1
+	// Accepts means that the agent has its keys and its token. It accepts encrypted traffic, and sends plain text.
+	Accepts Step = 1
+	// Sends means that it encrypts what it sends, and still accepts plain text.
+	Sends Step = 2
+	// Secured means that it refuses plain text, and enforces ACLs.
+	Secured Step = 0
+)
+
+// checkInPlace checks that a host with data has that of this cluster. While the server port is
+// open to anyone, such a host needs no invitation of its own to keep its name.
+func (s *Server) checkInPlace(snap *state.Snapshot, h *enrolment.Host, q request, i *enrolment.Invitation) error {
+	step, node := s.Cluster().Step, snap.Node(h.Node)
+	known := node != nil && q.ID != "" && catalog.EqualFold(node.ID, q.ID)
+	switch {
+	case step == Open:
+		return catalog.Errorf(catalog.Unavailable, "the leader has not enrolled. An enrolled server takes over by itself: see its log")
+	case q.HasData && !known && (i.Node == "" || h.Role == enrolment.Server):
+		return catalog.Errorf(catalog.Conflict, "the cluster has no node %s with this host's ID, so its data directory may be of another cluster. "+
+			"Start its agent first, or empty that directory", h.Node)
+	case known && step != Secured && snap.Level() < catalog.LevelHosts:
+		return catalog.Errorf(catalog.Conflict, "a node enrolls in place only when every server has this version of muster: upgrade them first")
+	}
+	h.Adopted = known && step != Secured
+	return nil
+}
