@@ -40,6 +40,7 @@ import (
 //   - the condition of a check; an unconfirmed failure ends no session, and lets new ones start
 //   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
 //   - a node of an open cluster enrolls under its own name
+//   - a revoked host keeps its service limit
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

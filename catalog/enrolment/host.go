@@ -23,6 +23,8 @@ type Host struct {
 	Policy   string // ID of that token's policy
 	Enrolled time.Time
 	Revoked  bool `json:",omitempty"`
+	// Services is what a revoked host could register, as [ServicesIn] returns it. Until the revocation its policy says so.
+	Services []string `json:",omitempty"`
 }
 
 // ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.

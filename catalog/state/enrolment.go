@@ -164,13 +164,16 @@ func (s *Snapshot) MayEnroll(h *enrolment.Host) error {
 	return s.mayEnroll(h, s.invitation(h.Invitation))
 }
 
-// revokeHost marks a host as revoked, and deletes its token and policy.
+// revokeHost marks a host as revoked, and deletes its token and policy. The row keeps the policy's service limit.
 func (t *tx) revokeHost(h *enrolment.Host) {
+	revoked := *h
+	revoked.Revoked = true
+	if policy, exists := t.acl.Policy(h.Policy); exists && t.level >= catalog.LevelHosts {
+		revoked.Services = enrolment.ServicesIn(policy)
+	}
 	for _, change := range []acl.Change{{DeleteToken: h.Token}, {DeletePolicy: h.Policy}} {
 		_, _ = applyChangeACL(t, &command.ChangeACL{Change: change}) // fails only if an operator has deleted the row
 	}
-	revoked := *h
-	revoked.Revoked = true
 	put(t, &t.hosts, &revoked)
 }
 

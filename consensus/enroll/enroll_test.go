@@ -197,7 +197,10 @@ func TestTheServicesOfALastHolder(t *testing.T) {
 		{"no name", "", limit, nil, nil, true},
 		{"long after the invitation", "web1", limit, steps{forgetInvitation}, limit, true},
 		{"revoked", "web1", limit, steps{revoke}, limit, true},
-		{"revoked long after the invitation", "web1", limit, steps{forgetInvitation, revoke}, nil, false},
+		{"revoked long after the invitation", "web1", limit, steps{forgetInvitation, revoke}, limit, true},
+		{"revoked long ago", "web1", limit, steps{revoke, forgetInvitation}, limit, true},
+		{"revoked long ago without a limit", "web1", nil, steps{revoke, forgetInvitation}, nil, true},
+		{"revoked with an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`), revoke}, []string{"web"}, true},
 		{"an operator's limit", "web1", nil, steps{setRules(`service "web" { policy = "write" }`)}, []string{"web"}, true},
 		{"an operator's prefix", "web1", nil, steps{setRules(`service_prefix "web" { policy = "write" }`)}, nil, false},
 	} {

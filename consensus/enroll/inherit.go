@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"muster/catalog"
-	"muster/catalog/acl"
 	"muster/catalog/enrolment"
 	"muster/catalog/state"
 )
@@ -20,35 +19,24 @@ func LastHolder(snap *state.Snapshot, node string) *enrolment.Host {
 }
 
 // ServicesOf returns the services that the last holder of a node name may register. None means any service. A host's
-// policy says so, with the changes of operators. A revocation deletes that policy, and leaves only the invitation.
+// policy says so, with the changes of operators. A revocation moves the limit into the host's row. Below
+// [catalog.LevelHosts] it does not, and leaves only the invitation.
 func ServicesOf(snap *state.Snapshot, node string) (services []string, known bool) {
 	h := LastHolder(snap, node)
 	if h == nil {
 		return nil, true
 	}
+	services = h.Services
 	if policy, exists := snap.ACL().Policy(h.Policy); exists {
-		return writableServices(policy)
-	}
-	if i := snap.Invitation(h.Invitation); i != nil {
-		return i.Services, true
-	}
-	return nil, h.Invitation == "" // the first server has no limit
-}
-
-// writableServices is the inverse of [enrolment.NewAdmission]. known is false for a limit that no list of names gives.
-func writableServices(policy acl.Policy) (services []string, known bool) {
-	rules, err := acl.ParseRules(policy.Rules)
-	if err != nil {
-		return nil, false
-	}
-	may := acl.Compile(acl.Deny, rules)
-	if may.DecideBelow(acl.Service, "").Allows(acl.Write) {
-		return nil, true
-	}
-	for _, r := range rules {
-		if r.Resource == acl.Service && !r.Prefix && may.Decide(acl.Service, r.Name).Allows(acl.Write) {
-			services = append(services, r.Name)
+		services = enrolment.ServicesIn(policy)
+	} else if len(services) == 0 {
+		if i := snap.Invitation(h.Invitation); i != nil {
+			return i.Services, true
 		}
+		return nil, h.Invitation == "" // the first server has no limit
+	}
+	if slices.Equal(services, []string{enrolment.AnyService}) {
+		return nil, true
 	}
 	return services, len(services) > 0
 }
