@@ -41,6 +41,7 @@ import (
 //   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
 //   - a node of an open cluster enrolls under its own name
 //   - a revoked host keeps its service limit
+//   - short-lived hosts
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

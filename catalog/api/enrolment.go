@@ -14,6 +14,8 @@ type InvitationRequest struct {
 	// Services is what its hosts may register. Empty means what the last holder of Node may, or else any service.
 	// [AnyService] alone means any service.
 	Services []string `json:",omitempty"`
+	// RevokeAfter makes its clients short-lived. The servers revoke each when it has been gone for this long.
+	RevokeAfter time.Duration `json:",omitempty"`
 }
 
 // AnyService in [InvitationRequest.Services] lifts the limit that an invitation for a node would inherit.
@@ -21,14 +23,15 @@ const AnyService = "*"
 
 // Invitation lets hosts enroll.
 type Invitation struct {
-	ID       string
-	Role     string
-	State    string // open, used, expired or revoked
-	Node     string `json:",omitempty"`
-	Services []string
-	Expires  time.Time
-	MaxUses  int // 0: no limit
-	Uses     int
+	ID          string
+	Role        string
+	State       string // open, used, expired or revoked
+	Node        string `json:",omitempty"`
+	Services    []string
+	Expires     time.Time
+	MaxUses     int // 0: no limit
+	Uses        int
+	RevokeAfter time.Duration `json:",omitempty"`
 	// Text is what `muster enroll` asks for. Only the reply to the creation has it.
 	Text string `json:",omitempty"`
 	// Warning, in the reply to the creation, says that the limit of the node's last holder is not known.
@@ -43,6 +46,8 @@ type EnrolledHost struct {
 	Token      string // accessor ID
 	Enrolled   time.Time
 	Revoked    bool
+	// RevokeAfter is how long a short-lived host may be gone. It is 0 for other hosts.
+	RevokeAfter time.Duration `json:",omitempty"`
 }
 
 // ClusterCA describes the CA with which the servers issue certificates.

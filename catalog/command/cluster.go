@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -74,4 +75,13 @@ type ChangeEnrolment struct {
 	RevokeInvitation string                `json:",omitempty"` // by ID
 	Admit            *enrolment.Admission  `json:",omitempty"`
 	RevokeHost       string                `json:",omitempty"` // by node name
+	// The other fields require level 5.
+	EndHosts    *EndHosts `json:",omitempty"`
+	ForgetHosts []string  `json:",omitempty"` // deletes the rows of revoked, short-lived hosts, by key
+}
+
+// EndHosts revokes short-lived hosts. It names them by key, because a successor may have the name already.
+type EndHosts struct {
+	Keys []string
+	At   time.Time
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Host is a machine that has enrolled. Its key identifies it, and stays the same when its certificate is renewed. The
-// row of a revoked host is never deleted.
+// row of a revoked host stays, unless the host is short-lived.
 type Host struct {
 	Key        string // SHA-256 of its public key, in hex
 	Node       string
@@ -25,7 +25,16 @@ type Host struct {
 	Revoked  bool `json:",omitempty"`
 	// Services is what a revoked host could register, as [ServicesIn] returns it. Until the revocation its policy says so.
 	Services []string `json:",omitempty"`
+	// RevokeAfter is that of its invitation. Ended is when the leader found a short-lived host revoked, or revoked it.
+	RevokeAfter time.Duration `json:",omitempty"`
+	Ended       time.Time     `json:",omitzero"`
 }
+
+// KeepEnded is how long the row of a short-lived host stays after its revocation.
+const KeepEnded = 7 * 24 * time.Hour
+
+// ShortLived reports whether the leader revokes the host when it stays away.
+func (h *Host) ShortLived() bool { return h.RevokeAfter > 0 }
 
 // ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.
 func ErrNameOfServer(node string) error {

@@ -24,6 +24,8 @@ type Invitation struct {
 	MaxUses  int  `json:",omitempty"` // 0: no limit
 	Uses     int  `json:",omitempty"`
 	Revoked  bool `json:",omitempty"`
+	// RevokeAfter, if set, makes its hosts short-lived. The leader revokes each when it has been gone for this long.
+	RevokeAfter time.Duration `json:",omitempty"`
 }
 
 // Limits of invitations.
@@ -32,6 +34,8 @@ const (
 	MaxServices    = 256
 	// KeepExpired is how long an expired invitation stays, so that its holder is told why it is refused.
 	KeepExpired = 7 * 24 * time.Hour
+	// MinRevokeAfter leaves time for the restart of an agent.
+	MinRevokeAfter = 5 * time.Second
 )
 
 // InvitationID returns the public name of the invitation with a secret.
@@ -57,6 +61,10 @@ func (i *Invitation) Validate() error {
 		return catalog.Errorf(catalog.Invalid, "Uses: %d is negative", i.MaxUses)
 	case i.Node != "" && i.MaxUses != 1:
 		return catalog.Errorf(catalog.Invalid, "Uses: an invitation for one node has one use")
+	case i.RevokeAfter != 0 && i.Role != Client:
+		return catalog.Errorf(catalog.Invalid, "RevokeAfter: only clients can be short-lived")
+	case i.RevokeAfter != 0 && i.RevokeAfter < MinRevokeAfter:
+		return catalog.Errorf(catalog.Invalid, "RevokeAfter: %v is too short for a restart, the least is %v", i.RevokeAfter, MinRevokeAfter)
 	case len(i.Services) > MaxServices:
 		return catalog.Errorf(catalog.Invalid, "Services: %d names, the limit is %d", len(i.Services), MaxServices)
 	}

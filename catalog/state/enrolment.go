@@ -48,7 +48,7 @@ func invitationsLayout() *layout[enrolment.Invitation] {
 func watchTrust() watchKey { return watchResource("trust") }
 
 func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, error) {
-	err := t.requireEnrolmentLevel()
+	err := t.requireLevelFor(c)
 	switch {
 	case err != nil:
 	case c.SetTrust != nil:
@@ -59,6 +59,10 @@ func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, er
 		err = t.revokeInvitation(c.RevokeInvitation)
 	case c.Admit != nil:
 		err = t.admit(c.Admit)
+	case c.EndHosts != nil:
+		t.endHosts(c.EndHosts)
+	case len(c.ForgetHosts) > 0:
+		t.forgetHosts(c.ForgetHosts)
 	case t.hostNamed(c.RevokeHost) == nil:
 		err = catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", c.RevokeHost)
 	default:
@@ -135,6 +139,7 @@ func (t *tx) admit(a *enrolment.Admission) error {
 		used := *invitation
 		used.Uses++
 		put(t, &t.invitations, &used)
+		h.RevokeAfter = invitation.RevokeAfter
 	}
 	put(t, &t.hosts, &h)
 	return nil
@@ -246,8 +251,8 @@ func (s *Snapshot) persistEnrolment(p *persister) {
 
 // CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,
 // invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
-// Hosts that only the persisted state knows are kept, unless their name is taken. A persisted state without ACLs gets
-// all those of s, because otherwise anyone could bootstrap them and read the CA's key.
+// Hosts that only the persisted state knows are kept, unless they are short-lived or their name is taken. A persisted
+// state without ACLs gets all those of s, because otherwise anyone could bootstrap them and read the CA's key.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
 	c := carrier{now: s, skip: map[string]bool{}}
 	for h := range s.hosts.all() {
@@ -289,6 +294,10 @@ func (c *carrier) copy(k recordKind, body []byte) {
 	case recordHost:
 		var h enrolment.Host
 		if json.Unmarshal(body, &h) != nil || c.now.host(h.Key) != nil {
+			return
+		}
+		if h.ShortLived() { // it was revoked, and is forgotten
+			c.skip[h.Token], c.skip[h.Policy] = true, true
 			return
 		}
 		if c.now.hostNamed(h.Node) != nil {

@@ -40,7 +40,12 @@ func (d *deriver) changes(w *state.Writes) {
 	}
 	for _, h := range w.Hosts {
 		detail := "enrolled as " + string(h.Row().Role)
-		if h.Row().Revoked {
+		switch row := h.Row(); {
+		case h.Old != nil && h.Old.Revoked: // the leader dates or deletes the row of a short-lived host
+			continue
+		case !row.Ended.IsZero():
+			detail = "revoked: gone for " + row.RevokeAfter.String()
+		case row.Revoked:
 			detail = "revoked"
 		}
 		d.change(api.HistoryEnrolment, actionOf(h), "host "+h.Row().Node, detail)

@@ -57,6 +57,11 @@ func ServerName(datacenter, domain string) string {
 	return roleName("server", datacenter, domain)
 }
 
+// ClientName returns the DNS name in the certificates of a datacenter's clients.
+func ClientName(datacenter, domain string) string {
+	return roleName("client", datacenter, domain)
+}
+
 func roleName(role, datacenter, domain string) string {
 	return role + "." + strings.ToLower(datacenter) + "." + bareDomain(domain)
 }

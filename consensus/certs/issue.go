@@ -190,8 +190,9 @@ const (
 // IssueOptions describes a new certificate.
 type IssueOptions struct {
 	Role               Role
-	Datacenter, Domain string // required
-	Node               string // optional, for servers: adds the name NODE.server.DATACENTER.DOMAIN
+	Datacenter, Domain string   // required
+	Node               string   // optional, for servers: adds the name NODE.server.DATACENTER.DOMAIN
+	Units              []string // optional: the organizational units of the subject
 	DNSNames           []string
 	Addresses          []netip.Addr
 	Lifetime           time.Duration // counted from now; must end before the CA expires
@@ -208,7 +209,7 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	now := time.Now()
 	name := roleName(string(o.Role), o.Datacenter, o.Domain)
 	t := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: name},
+		Subject:               pkix.Name{CommonName: name, OrganizationalUnit: o.Units},
 		NotBefore:             now.Add(-Skew),
 		NotAfter:              now.Add(o.Lifetime),
 		KeyUsage:              x509.KeyUsageDigitalSignature,

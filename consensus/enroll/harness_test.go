@@ -84,6 +84,9 @@ func newCluster(t *testing.T) *cluster {
 		if err := c.first.store.CheckIssuer(s.PeerCertificates); err != nil {
 			return err
 		}
+		if err := c.issuer.CheckClient(c.state.Snapshot(), s.PeerCertificates[0]); err != nil {
+			return err
+		}
 		return CheckPeer(c.state.Snapshot(), s.PeerCertificates[0])
 	}}))
 	s := c.server(c, nil)

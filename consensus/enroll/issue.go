@@ -95,8 +95,12 @@ func (i Issuer) ServerName() string { return certs.ServerName(i.Datacenter, i.Do
 
 // sign returns a certificate that ends no later than its CA. A nil key means a new one.
 func (i Issuer) sign(by *certs.Authority, role enrolment.Role, key crypto.PublicKey, lifetime time.Duration) (certs.PEM, error) {
+	var units []string
+	if role == enrolment.Client {
+		units = []string{clientUnit}
+	}
 	return by.Issue(certs.IssueOptions{
-		Role: certs.Role(role), Datacenter: i.Datacenter, Domain: i.Domain, PublicKey: key,
+		Role: certs.Role(role), Units: units, Datacenter: i.Datacenter, Domain: i.Domain, PublicKey: key,
 		Lifetime: min(lifetime, time.Until(by.Expiry())-time.Second),
 	})
 }

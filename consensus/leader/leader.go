@@ -57,8 +57,8 @@ type Config struct {
 	Zones func(context.Context)
 	// Mirror keeps the catalog in sync with a running Consul until its context ends. It may be nil.
 	Mirror func(context.Context)
-	// ReplaceCA completes replacements of the cluster's CA until its context ends. It may be nil.
-	ReplaceCA func(context.Context)
+	// Enrolment runs the leader's tasks for the CA and the enrolled hosts until its context ends. It may be nil.
+	Enrolment func(context.Context)
 
 	// InitialManagement returns the secret of the management token that the leader creates, or "". It is nil if ACLs
 	// are off.
@@ -166,8 +166,8 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	if d.cfg.Zones != nil {
 		work.Go(func() { d.cfg.Zones(ctx) })
 	}
-	if d.cfg.ReplaceCA != nil {
-		work.Go(func() { d.cfg.ReplaceCA(ctx) })
+	if d.cfg.Enrolment != nil {
+		work.Go(func() { d.cfg.Enrolment(ctx) })
 	}
 	if d.cfg.Mirror != nil {
 		work.Go(func() { d.cfg.Mirror(ctx) })

@@ -167,7 +167,7 @@ func (a *Agent) leaderConfig() leader.Config {
 		initial = func() string { return string(a.enforcer.Tokens().InitialManagement) }
 	}
 	return leader.Config{
-		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run, ReplaceCA: a.replaceCA,
+		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run, Enrolment: a.leadTrust,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel, Evict: a.node.LAN.Evict,
 		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,

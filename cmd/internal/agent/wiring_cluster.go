@@ -223,7 +223,7 @@ func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Confi
 		MaxPerSource: cfg.Limits.RPCMaxConnsPerClient, Dial: a.dial,
 	}
 	if a.certs.rpc != nil {
-		c.TLS, c.CheckPeer = a.certs.rpc, a.checkPeer
+		c.TLS, c.CheckPeer = a.certs.rpc, a.checkCertificate
 	}
 	return c
 }

@@ -2,6 +2,7 @@ package enroll
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -31,6 +32,7 @@ func (s *commandSet) inviteCommand() *cli.Command {
 					&cli.IntFlag{Name: "uses", Usage: "for `N` hosts; 0 means any number", DefaultText: "0, for servers 2"},
 					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable); '*' means any", DefaultText: "any, or with -node those of that host"},
 					&cli.StringFlag{Name: "node", Usage: "for one host, which takes over the node `NAME`; a host that has enrolled under it is revoked then"},
+					&cli.DurationFlag{Name: "revoke-after", Usage: "revoke each of its clients when it has been gone for `TIME`, which frees its name", DefaultText: "never"},
 					console.FormatFlag(),
 				),
 				Action: s.AgentAction(s.createInvitation),
@@ -63,6 +65,9 @@ func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) erro
 	if c.IsSet("ttl") && r.TTL <= 0 {
 		return console.Usagef(c, "-ttl %v is not positive", r.TTL)
 	}
+	if r.RevokeAfter = c.Duration("revoke-after"); c.IsSet("revoke-after") && r.RevokeAfter < enrolment.MinRevokeAfter {
+		return console.Usagef(c, "-revoke-after %v is too short for a restart, the least is %v", r.RevokeAfter, enrolment.MinRevokeAfter)
+	}
 	if c.IsSet("uses") {
 		r.Uses = new(c.Int("uses"))
 	}
@@ -70,11 +75,17 @@ func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) erro
 	if err != nil {
 		return err
 	}
+	if i.RevokeAfter != r.RevokeAfter { // an older leader ignores the field, and has created an ordinary invitation
+		return errors.Join(errors.New("-revoke-after needs a newer version of muster on every server"), agent.RevokeInvitation(c.Context, i.ID))
+	}
 	if i.Warning != "" {
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", console.Cell(i.Warning))
 	}
 	return s.Show(c, i, func(w io.Writer) {
 		fmt.Fprintf(s.Stderr, "Invitation %s: role %s, uses %s, services %s, until %s\n", i.ID, i.Role, usesOf(i), servicesOf(i), formatTime(i.Expires))
+		if i.RevokeAfter != 0 {
+			fmt.Fprintf(s.Stderr, "Each of its hosts is revoked when it has been gone for %v.\n", i.RevokeAfter)
+		}
 		fmt.Fprintln(w, i.Text)
 	})
 }
@@ -88,6 +99,13 @@ func usesOf(i api.Invitation) string {
 
 func servicesOf(i api.Invitation) string { return cmp.Or(strings.Join(i.Services, ","), "any") }
 
+func formatRevokeAfter(d time.Duration) string {
+	if d == 0 {
+		return "never"
+	}
+	return d.String()
+}
+
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func (s *commandSet) listInvitations(c *cli.Context, agent *client.Client) error {
@@ -96,9 +114,9 @@ func (s *commandSet) listInvitations(c *cli.Context, agent *client.Client) error
 		return err
 	}
 	return s.Show(c, all, func(w io.Writer) {
-		rows := [][]string{{"ID", "Role", "State", "Uses", "Expires", "Node", "Services"}}
+		rows := [][]string{{"ID", "Role", "State", "Uses", "Expires", "Node", "Services", "RevokeAfter"}}
 		for _, i := range all {
-			rows = append(rows, []string{i.ID, i.Role, i.State, usesOf(i), formatTime(i.Expires), cmp.Or(i.Node, "any"), servicesOf(i)})
+			rows = append(rows, []string{i.ID, i.Role, i.State, usesOf(i), formatTime(i.Expires), cmp.Or(i.Node, "any"), servicesOf(i), formatRevokeAfter(i.RevokeAfter)})
 		}
 		console.Table(w, rows)
 	})
@@ -132,13 +150,13 @@ func (s *commandSet) listHosts(c *cli.Context, agent *client.Client) error {
 		return err
 	}
 	return s.Show(c, all, func(w io.Writer) {
-		rows := [][]string{{"Node", "Role", "State", "Enrolled", "Invitation"}}
+		rows := [][]string{{"Node", "Role", "State", "Enrolled", "Invitation", "RevokeAfter"}}
 		for _, h := range all {
 			state := "active"
 			if h.Revoked {
 				state = "revoked"
 			}
-			rows = append(rows, []string{h.Node, h.Role, state, formatTime(h.Enrolled), cmp.Or(h.Invitation, "-")})
+			rows = append(rows, []string{h.Node, h.Role, state, formatTime(h.Enrolled), cmp.Or(h.Invitation, "-"), formatRevokeAfter(h.RevokeAfter)})
 		}
 		console.Table(w, rows)
 	})

@@ -34,7 +34,7 @@ func (e *Enrolment) commit(ctx context.Context, c *command.ChangeEnrolment) erro
 	if e.Enforcer == nil {
 		return errNeedsACLs
 	}
-	if err := e.Node.State.Snapshot().RequireEnrolmentLevel(); err != nil {
+	if err := e.Node.State.Snapshot().RequireLevelFor(c); err != nil {
 		return err
 	}
 	_, err := e.Node.Replica.Apply(ctx, c)
@@ -51,7 +51,7 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 		return api.Invitation{}, enrolment.ErrNameOfServer(holder.Node)
 	}
 	now := time.Now().UTC().Truncate(time.Second)
-	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now}
+	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now, RevokeAfter: r.RevokeAfter}
 	known := true
 	switch {
 	case slices.Equal(r.Services, []string{api.AnyService}):
@@ -92,7 +92,7 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 func invitationOf(i *enrolment.Invitation) api.Invitation {
 	return api.Invitation{
 		ID: i.ID, Role: string(i.Role), State: i.State(time.Now()), Node: i.Node, Services: convert.NonNil(i.Services),
-		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses,
+		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses, RevokeAfter: i.RevokeAfter,
 	}
 }
 
@@ -113,7 +113,7 @@ func (e *Enrolment) RevokeInvitation(ctx context.Context, id string) error {
 }
 
 func hostOf(h *enrolment.Host) api.EnrolledHost {
-	return api.EnrolledHost{Node: h.Node, Role: string(h.Role), Invitation: h.Invitation, Token: h.Token, Enrolled: h.Enrolled, Revoked: h.Revoked}
+	return api.EnrolledHost{Node: h.Node, Role: string(h.Role), Invitation: h.Invitation, Token: h.Token, Enrolled: h.Enrolled, Revoked: h.Revoked, RevokeAfter: h.RevokeAfter}
 }
 
 // Hosts implements httpapi.Enrolment.

@@ -1,0 +1,160 @@
+package enroll
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/enrolment"
+	"muster/catalog/health"
+	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
+	"muster/consensus/gossip"
+)
+
+const (
+	// lookInterval separates two looks at the hosts. A look adds only that much to an absence, however late it is. So
+	// a frozen leader and a jump of the clock revoke nobody.
+	lookInterval = time.Second
+	// minCutOff is the least number of silent clients that can mean that the servers are cut off.
+	minCutOff = 2
+	// maxCutOff is how long the servers count as cut off. After that, the clients count as really gone.
+	maxCutOff = day
+	// maxHostsAtOnce limits the hosts in one log entry.
+	maxHostsAtOnce = 200
+)
+
+// AbsenceWatch revokes short-lived hosts that stay away, while this server leads. All exported fields are required.
+//
+// It keeps the absences only in memory. Each term starts them at zero, so time without a leader never counts.
+type AbsenceWatch struct {
+	Raft     Raft
+	Snapshot func() *state.Snapshot
+	Members  func() ([]gossip.Member, <-chan struct{})
+	Logger   *slog.Logger
+
+	absent map[string]time.Duration // by key
+	cutOff time.Duration            // how long nearly all clients have been silent
+}
+
+// Run works for one term, until ctx ends.
+func (w AbsenceWatch) Run(ctx context.Context) {
+	failures := throttle.Log{Interval: time.Minute}
+	for wait.Sleep(ctx, lookInterval) == nil {
+		if err := w.look(ctx); err != nil && ctx.Err() == nil && failures.Allow() {
+			w.Logger.Warn("cannot revoke or forget short-lived hosts, trying again", "error", err)
+		}
+	}
+}
+
+// look counts the absences once, and commits what is due.
+func (w *AbsenceWatch) look(ctx context.Context) error {
+	snap, now := w.Snapshot(), time.Now().UTC().Truncate(time.Second)
+	var away, end []*enrolment.Host
+	var forget []string
+	for _, h := range snap.Hosts() {
+		switch {
+		case !h.ShortLived():
+		case h.Revoked && h.Ended.IsZero(): // by an operator
+			end = append(end, h)
+		case h.Revoked && now.Sub(h.Ended) > enrolment.KeepEnded:
+			forget = append(forget, h.Key)
+		case !h.Revoked && !lives(snap, h.Node):
+			away = append(away, h)
+		}
+	}
+	if end = append(end, w.count(snap, away)...); len(end) > 0 {
+		return w.end(ctx, snap, end[:min(len(end), maxHostsAtOnce)], now)
+	}
+	if len(forget) == 0 {
+		return nil
+	}
+	_, err := w.Raft.Apply(ctx, &command.ChangeEnrolment{ForgetHosts: forget[:min(len(forget), maxHostsAtOnce)]})
+	return err
+}
+
+// lives reports whether the catalog has a node whose agent the leader has not found dead.
+func lives(snap *state.Snapshot, node string) bool {
+	agent := snap.Check(node, catalog.SerfHealth)
+	return agent != nil && health.NodeCondition(agent) != health.Dead
+}
+
+// count adds one look to the absences of the hosts that the catalog misses, and returns those whose time is over. A host
+// starts again at zero if gossip sees it, or if its silence may be the servers' fault.
+func (w *AbsenceWatch) count(snap *state.Snapshot, away []*enrolment.Host) (due []*enrolment.Host) {
+	before := w.absent
+	if w.absent = map[string]time.Duration{}; len(away) == 0 {
+		w.cutOff = 0
+		return nil
+	}
+	members, _ := w.Members()
+	status := map[string]gossip.Status{}
+	for _, m := range members {
+		status[catalog.Fold(m.Name)] = m.Status
+	}
+	cutOff := w.isCutOff(snap, status)
+	for _, h := range away {
+		is := status[catalog.Fold(h.Node)]
+		if is == gossip.Alive || is == gossip.Leaving || cutOff && is != gossip.Left {
+			continue
+		}
+		// The first look finds an absence that may have just begun, so it counts as nothing.
+		if w.absent[h.Key] = before[h.Key] + lookInterval; before[h.Key] >= h.RevokeAfter {
+			due = append(due, h)
+		}
+	}
+	return due
+}
+
+// isCutOff reports whether the servers have probably lost their network: nine in ten enrolled clients are silent, and
+// have not left.
+func (w *AbsenceWatch) isCutOff(snap *state.Snapshot, status map[string]gossip.Status) bool {
+	clients, silent := 0, 0
+	for _, h := range snap.Hosts() {
+		if h.Revoked || h.Role != enrolment.Client || status[catalog.Fold(h.Node)] == gossip.Left {
+			continue
+		}
+		if clients++; !lives(snap, h.Node) {
+			silent++
+		}
+	}
+	if silent < minCutOff || 10*silent < 9*clients {
+		w.cutOff = 0
+		return false
+	}
+	if w.cutOff += lookInterval; w.cutOff == enrolment.MinRevokeAfter {
+		w.Logger.Warn("nearly all clients are silent, so the servers may be cut off; no silent host is revoked for now", "silent", silent, "at_most", maxCutOff)
+	}
+	return w.cutOff <= maxCutOff
+}
+
+// end revokes hosts. It removes their nodes in the same log entry, so that their names are free at once.
+func (w *AbsenceWatch) end(ctx context.Context, snap *state.Snapshot, hosts []*enrolment.Host, now time.Time) error {
+	end := &command.EndHosts{At: now}
+	batch := &command.Batch{Commands: []command.Command{&command.ChangeEnrolment{EndHosts: end}}}
+	for _, h := range hosts {
+		end.Keys = append(end.Keys, h.Key)
+	}
+	hosts = slices.DeleteFunc(hosts, func(h *enrolment.Host) bool { return h.Revoked })
+	for _, h := range hosts {
+		if snap.Check(h.Node, catalog.SerfHealth) != nil { // a node without an agent is not the host's
+			batch.Commands = append(batch.Commands, &command.Deregister{Node: h.Node})
+		}
+	}
+	res, err := w.Raft.Apply(ctx, batch)
+	for _, part := range res.Batch {
+		err = errors.Join(err, part.Err)
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		w.Logger.Info("short-lived host revoked", "node", h.Node, "gone_for", h.RevokeAfter)
+	}
+	return nil
+}
