@@ -54,12 +54,16 @@ func (i Issuer) Found(node string, key crypto.Signer, addr string) (Founding, er
 	if err != nil {
 		return Founding{}, err
 	}
+	return i.foundOn(&enrolment.Trust{Generation: 1, Signer: ca}, node, key, addr)
+}
+
+// foundOn is Found with a given trust.
+func (i Issuer) foundOn(trust *enrolment.Trust, node string, key crypto.Signer, addr string) (Founding, error) {
 	own, err := selfSigned(key)
 	if err != nil {
 		return Founding{}, err
 	}
 	now := time.Now().UTC().Truncate(time.Second)
-	trust := &enrolment.Trust{Generation: 1, Signer: ca}
 	first := enrolment.NewAdmission(enrolment.Host{Key: KeyOf(own.Leaf), Node: node, Role: enrolment.Server, Enrolled: now}, nil, uuid.NewString)
 	servers, clients := firstInvitations(now)
 
