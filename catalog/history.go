@@ -42,6 +42,7 @@ import (
 //   - a node of an open cluster enrolls under its own name
 //   - a revoked host keeps its service limit
 //   - short-lived hosts
+//   - links to other datacenters, and invitations for new ones
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

@@ -4,8 +4,8 @@ import "time"
 
 // InvitationRequest asks for an invitation.
 type InvitationRequest struct {
-	Role string // server or client
-	// TTL defaults to an hour for servers, and to a day for clients.
+	Role string // server, client or datacenter
+	// TTL defaults to an hour for servers and datacenters, and to a day for clients.
 	TTL time.Duration `json:",omitempty"`
 	// Uses is how many hosts may enroll. 0 means no limit. The default is 2 for servers, and no limit for clients.
 	Uses *int `json:",omitempty"`
@@ -16,6 +16,8 @@ type InvitationRequest struct {
 	Services []string `json:",omitempty"`
 	// RevokeAfter makes its clients short-lived. The servers revoke each when it has been gone for this long.
 	RevokeAfter time.Duration `json:",omitempty"`
+	// Datacenter names the new datacenter that the invitation starts. It goes with the role datacenter.
+	Datacenter string `json:",omitempty"`
 }
 
 // AnyService in [InvitationRequest.Services] lifts the limit that an invitation for a node would inherit.
@@ -32,6 +34,7 @@ type Invitation struct {
 	MaxUses     int // 0: no limit
 	Uses        int
 	RevokeAfter time.Duration `json:",omitempty"`
+	Datacenter  string        `json:",omitempty"`
 	// Text is what `muster enroll` asks for. Only the reply to the creation has it.
 	Text string `json:",omitempty"`
 	// Warning, in the reply to the creation, says that the limit of the node's last holder is not known.
@@ -57,8 +60,25 @@ type ClusterCA struct {
 	Certificate string // PEM
 	Expires     time.Time
 	Replacing   bool
-	Lagging     []string // live hosts that do not have this generation yet
+	Lagging     []string           // live hosts that do not have this generation yet
+	Datacenters []LinkedDatacenter `json:",omitempty"`
 }
+
+// LinkedDatacenter is another datacenter whose servers this one trusts, or has revoked.
+type LinkedDatacenter struct {
+	Name        string
+	Fingerprint string `json:",omitempty"` // of the CA with which it signs
+	State       string
+	Reason      string `json:",omitempty"` // why it is behind or failing
+}
+
+// The states of a [LinkedDatacenter].
+const (
+	LinkCurrent = "current" // it trusts this datacenter's CA, and no replaced one
+	LinkBehind  = "behind"
+	LinkFailing = "failing" // the leader's last exchange with it has failed
+	LinkRevoked = "revoked"
+)
 
 // ImportedCA is a CA that an operator hands to the servers, in PEM.
 type ImportedCA struct{ Certificate, Key string }

@@ -46,12 +46,18 @@ func (c *Client) RevokeHost(ctx context.Context, node string) (host api.Enrolled
 	return host, err
 }
 
+// RevokeDatacenter ends the trust in the servers of a linked datacenter.
+func (c *Client) RevokeDatacenter(ctx context.Context, name string) error {
+	_, err := c.call(ctx, apiCall{method: http.MethodDelete, path: enrolmentPath + "datacenter/", name: name})
+	return err
+}
+
 // ClusterCA describes the servers' CA.
 func (c *Client) ClusterCA(ctx context.Context) (api.ClusterCA, error) {
 	return get[api.ClusterCA](ctx, c, enrolmentPath+"ca", "", nil)
 }
 
-// ImportCA hands a CA to servers that have none.
+// ImportCA hands a CA to the servers. If they have another one, it starts to replace that.
 func (c *Client) ImportCA(ctx context.Context, ca api.ImportedCA) (api.ClusterCA, error) {
 	return exchange[api.ClusterCA](ctx, c, http.MethodPut, enrolmentPath+"ca", ca)
 }

@@ -69,7 +69,7 @@ type ChangeACL struct {
 // ChangeEnrolment changes the cluster's CA, its invitations or its hosts. Exactly one field is set. It requires level 4.
 // The leader commits it after its own checks, and accepts it from no other agent.
 type ChangeEnrolment struct {
-	// SetTrust must have the generation after the stored one, or 1 if there is none.
+	// SetTrust must have the generation after the stored one, or 1 if there is none. Stored links stay as they are.
 	SetTrust         *enrolment.Trust      `json:",omitempty"`
 	Invite           *enrolment.Invitation `json:",omitempty"`
 	RevokeInvitation string                `json:",omitempty"` // by ID
@@ -78,6 +78,9 @@ type ChangeEnrolment struct {
 	// The other fields require level 5.
 	EndHosts    *EndHosts `json:",omitempty"`
 	ForgetHosts []string  `json:",omitempty"` // deletes the rows of revoked, short-lived hosts, by key
+	// SetLink and AdmitDatacenter must have the version after the stored one. AdmitDatacenter uses up an invitation.
+	SetLink         *enrolment.Link `json:",omitempty"`
+	AdmitDatacenter *enrolment.Link `json:",omitempty"`
 }
 
 // EndHosts revokes short-lived hosts. It names them by key, because a successor may have the name already.

@@ -11,6 +11,8 @@ type Role string
 const (
 	Server Role = "server"
 	Client Role = "client"
+	// Datacenter is only for invitations. Their holder starts a new datacenter, and becomes no host of this one.
+	Datacenter Role = "datacenter"
 )
 
 // Authority is a CA's certificate and private key, in PEM.
@@ -25,6 +27,8 @@ type Trust struct {
 	Previous   *Authority `json:",omitempty"` // trusted, and signs no more
 	// Retired CAs are not trusted. Servers keep them to prove their identity to hosts that missed a replacement.
 	Retired []Authority `json:",omitempty"`
+	// Links are the other datacenters that this one trusts, or has revoked. They change within a generation.
+	Links []Link `json:",omitempty"`
 }
 
 // maxRetired is how many replacements a host may miss.
@@ -32,6 +36,14 @@ const maxRetired = 8
 
 // Replacing reports whether a replacement of the CA is under way.
 func (t *Trust) Replacing() bool { return t.Next != nil || t.Previous != nil }
+
+// Newest returns the CA that signs when a replacement has ended.
+func (t *Trust) Newest() Authority {
+	if t.Next != nil {
+		return *t.Next
+	}
+	return t.Signer
+}
 
 // Trusted returns the CAs whose certificates are accepted, the signer first.
 func (t *Trust) Trusted() []Authority {

@@ -26,6 +26,8 @@ type Invitation struct {
 	Revoked  bool `json:",omitempty"`
 	// RevokeAfter, if set, makes its hosts short-lived. The leader revokes each when it has been gone for this long.
 	RevokeAfter time.Duration `json:",omitempty"`
+	// Datacenter is the name of the datacenter that it starts, in lower case. It is set with the role [Datacenter].
+	Datacenter string `json:",omitempty"`
 }
 
 // Limits of invitations.
@@ -53,7 +55,13 @@ func (i *Invitation) Matches(secret string) bool {
 // Validate returns an Invalid error for a new invitation that cannot be used.
 func (i *Invitation) Validate() error {
 	switch {
-	case i.Role != Server && i.Role != Client:
+	case (i.Role == Datacenter) != (i.Datacenter != ""):
+		return catalog.Errorf(catalog.Invalid, "Datacenter: it goes with the role datacenter, and that role needs it")
+	case i.Role == Datacenter && (i.MaxUses != 1 || i.Node != "" || len(i.Services) > 0):
+		return catalog.Errorf(catalog.Invalid, "Datacenter: such an invitation has one use, and names no node and no services")
+	case i.Role == Datacenter && catalog.ValidServiceName(i.Datacenter) != nil:
+		return catalog.Errorf(catalog.Invalid, "Datacenter: %.80q is no DNS label, such as fra1", i.Datacenter)
+	case i.Role != Server && i.Role != Client && i.Role != Datacenter:
 		return catalog.Errorf(catalog.Invalid, "Role: %.40q is neither server nor client", i.Role)
 	case !i.Expires.After(i.Created):
 		return catalog.Errorf(catalog.Invalid, "TTL: must be positive")
@@ -100,20 +108,42 @@ func (i *Invitation) State(now time.Time) string {
 	return StateOpen
 }
 
+// checkOpen returns a Denied error unless the invitation can be used at a time.
+func (i *Invitation) checkOpen(now time.Time, cure string) error {
+	switch i.State(now) {
+	case StateRevoked:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is revoked: %s", i.ID, cure)
+	case StateExpired:
+		return catalog.Errorf(catalog.Denied, "the invitation %s expired at %s: %s", i.ID, i.Expires.Format(time.RFC3339), cure)
+	case StateUsed:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is used up: %s", i.ID, cure)
+	}
+	return nil
+}
+
 // Admits returns a Denied error unless the invitation enrolls the host, at the time of its enrolment.
 func (i *Invitation) Admits(h *Host) error {
 	cure := fmt.Sprintf("create a new one with `muster invite create -role %s`", h.Role)
-	switch state := i.State(h.Enrolled); {
-	case state == StateRevoked:
-		return catalog.Errorf(catalog.Denied, "the invitation %s is revoked: %s", i.ID, cure)
-	case state == StateExpired:
-		return catalog.Errorf(catalog.Denied, "the invitation %s expired at %s: %s", i.ID, i.Expires.Format(time.RFC3339), cure)
-	case state == StateUsed:
-		return catalog.Errorf(catalog.Denied, "the invitation %s is used up: %s", i.ID, cure)
+	switch err := i.checkOpen(h.Enrolled, cure); {
+	case i.Role == Datacenter:
+		return catalog.Errorf(catalog.Denied, "the invitation %s starts the datacenter %s, and enrolls no host here: upgrade muster on the new host", i.ID, i.Datacenter)
+	case err != nil:
+		return err
 	case i.Role != h.Role:
 		return catalog.Errorf(catalog.Denied, "the invitation %s is for a %s, not for a %s: %s", i.ID, i.Role, h.Role, cure)
 	case i.Node != "" && !catalog.EqualFold(i.Node, h.Node):
 		return catalog.Errorf(catalog.Denied, "the invitation %s is for the node %s, not for %s", i.ID, i.Node, h.Node)
 	}
 	return nil
+}
+
+// AdmitsDatacenter returns a Denied error unless the invitation starts the datacenter, at the time of the link.
+func (i *Invitation) AdmitsDatacenter(l *Link) error {
+	switch {
+	case i.Role != Datacenter:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is for a %s, not for a datacenter: create one with `muster invite create -datacenter NAME`", i.ID, i.Role)
+	case i.Datacenter != l.Datacenter:
+		return catalog.Errorf(catalog.Denied, "the invitation %s is for the datacenter %s, not for %.80q", i.ID, i.Datacenter, l.Datacenter)
+	}
+	return i.checkOpen(l.Invited, "a new datacenter needs one from `muster invite create -datacenter NAME`, and more hosts of "+i.Datacenter+" need one from there")
 }

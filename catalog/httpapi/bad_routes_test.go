@@ -351,6 +351,7 @@ POST /v1/operator/enrolment/invitations < {"TTL": "soon"} => 400
 DELETE /v1/operator/enrolment/invitation/ => 400
 GET /v1/operator/enrolment/hosts?a;b => 400 the query string is malformed
 DELETE /v1/operator/enrolment/host/ => 400
+DELETE /v1/operator/enrolment/datacenter/ => 400
 GET /v1/operator/enrolment/ca?a;b => 400 the query string is malformed
 PUT /v1/operator/enrolment/ca < {"Key": 1} => 400
 POST /v1/operator/enrolment/ca/replace?a;b => 400 the query string is malformed

@@ -264,6 +264,7 @@ func (fakeEnrolment) Invitations() []api.Invitation                    { return 
 func (fakeEnrolment) Hosts() []api.EnrolledHost                        { return []api.EnrolledHost{} }
 func (fakeEnrolment) CA() (api.ClusterCA, error)                       { return api.ClusterCA{}, nil }
 func (fakeEnrolment) RevokeInvitation(context.Context, string) error   { return nil }
+func (fakeEnrolment) RevokeDatacenter(context.Context, string) error   { return nil }
 func (fakeEnrolment) ReplaceCA(context.Context) (api.ClusterCA, error) { return api.ClusterCA{}, nil }
 
 func (fakeEnrolment) Invite(context.Context, api.InvitationRequest) (api.Invitation, error) {

@@ -422,6 +422,7 @@ const matrix = `
 --------. DELETE /v1/operator/enrolment/invitation/x
 ---.----. GET /v1/operator/enrolment/hosts
 --------. DELETE /v1/operator/enrolment/host/x
+--------. DELETE /v1/operator/enrolment/datacenter/x
 ---..---. GET /v1/operator/enrolment/ca
 --------. PUT /v1/operator/enrolment/ca < {}
 --------. POST /v1/operator/enrolment/ca/replace

@@ -63,6 +63,10 @@ func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, er
 		t.endHosts(c.EndHosts)
 	case len(c.ForgetHosts) > 0:
 		t.forgetHosts(c.ForgetHosts)
+	case c.SetLink != nil:
+		err = t.setLink(c.SetLink)
+	case c.AdmitDatacenter != nil:
+		err = t.admitDatacenter(c.AdmitDatacenter)
 	case t.hostNamed(c.RevokeHost) == nil:
 		err = catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", c.RevokeHost)
 	default:
@@ -75,7 +79,11 @@ func (t *tx) setTrust(next *enrolment.Trust) error {
 	if t.trust == nil && next.Generation != 1 || t.trust != nil && next.Generation != t.trust.Generation+1 {
 		return catalog.Errorf(catalog.Conflict, "the cluster's CA has just changed; look at it and try again")
 	}
-	t.trust = next
+	stored := *next
+	if t.trust != nil { // a link may have changed since the leader read them
+		stored.Links = t.trust.Links
+	}
+	t.trust = &stored
 	t.notify(watchTrust())
 	return nil
 }
@@ -217,7 +225,7 @@ func (t *tables) hostNamed(node string) *enrolment.Host {
 // Trust returns the cluster's CAs with their private keys. It is nil if the servers have none, and on client agents.
 func (s *Snapshot) Trust() *enrolment.Trust { return s.trust }
 
-// TrustChanged returns a channel that closes when the CAs may have changed, or a host may have been revoked.
+// TrustChanged returns a channel that closes when the CAs or the links may have changed, or a host may have been revoked.
 func (s *Snapshot) TrustChanged() <-chan struct{} { return s.watch(watchTrust()) }
 
 // Invitation returns the invitation with an ID, or nil.

@@ -7,8 +7,9 @@ import (
 
 // needsHostsLevel reports whether a change uses anything that [catalog.LevelHosts] adds.
 func needsHostsLevel(c *command.ChangeEnrolment) bool {
-	return c.EndHosts != nil || len(c.ForgetHosts) > 0 ||
-		c.Invite != nil && c.Invite.RevokeAfter != 0
+	return c.EndHosts != nil || len(c.ForgetHosts) > 0 || c.SetLink != nil || c.AdmitDatacenter != nil ||
+		c.SetTrust != nil && len(c.SetTrust.Links) > 0 ||
+		c.Invite != nil && (c.Invite.RevokeAfter != 0 || c.Invite.Datacenter != "")
 }
 
 func (t *tables) requireLevelFor(c *command.ChangeEnrolment) error {

@@ -50,8 +50,18 @@ func (d *deriver) changes(w *state.Writes) {
 		}
 		d.change(api.HistoryEnrolment, actionOf(h), "host "+h.Row().Node, detail)
 	}
-	if w.Trust.Changed() {
-		d.change(api.HistorySetting, actionOf(w.Trust), "CA", "")
+	if trust := w.Trust; trust.Changed() && trust.New != nil {
+		if trust.Old == nil || trust.Old.Generation != trust.New.Generation {
+			d.change(api.HistorySetting, actionOf(trust), "CA", "")
+		}
+		for _, link := range trust.New.Links {
+			switch was := trust.Old.Link(link.Datacenter).Active(); {
+			case !was && !link.Revoked:
+				d.change(api.HistoryEnrolment, api.ActionCreated, "datacenter "+link.Datacenter, "linked")
+			case was && link.Revoked:
+				d.change(api.HistoryEnrolment, api.ActionChanged, "datacenter "+link.Datacenter, "revoked")
+			}
+		}
 	}
 	if keys := w.ZoneKeys; keys.Changed() {
 		var states []string

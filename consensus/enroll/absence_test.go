@@ -160,6 +160,7 @@ func TestNothingNewBelowLevelHosts(t *testing.T) {
 		c.apply(must(command.Decode(c.founding.File)))
 		for _, change := range []*command.ChangeEnrolment{
 			{Invite: &enrolment.Invitation{RevokeAfter: time.Minute}}, {EndHosts: &command.EndHosts{}}, {ForgetHosts: []string{"key"}},
+			{Invite: &enrolment.Invitation{Datacenter: "dc2"}}, {SetLink: &enrolment.Link{}}, {AdmitDatacenter: &enrolment.Link{}},
 		} {
 			c.refused(c.state.Snapshot().RequireLevelFor(change), "newer version of muster on every server")
 			_, err := c.Apply(t.Context(), change)

@@ -61,15 +61,19 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	if len(h.CAs) > 0 {
 		c.cas = fingerprints(h.CAs)
 	}
-	q := request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData}
-	servers := t.Servers
+	r, err := c.askLeader(ctx, t.Servers, request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData})
+	if err != nil {
+		return Grant{}, err
+	}
+	return r.Grant, r.Certificates.check(KeyOf(own.Leaf))
+}
+
+// askLeader repeats askAll while the servers have no leader.
+func (c client) askLeader(ctx context.Context, servers []string, q request) (r reply, err error) {
 	for began := time.Now(); ; {
-		var r reply
-		if r, servers, err = c.askAll(ctx, servers, q); err == nil {
-			return r.Grant, r.Certificates.check(KeyOf(own.Leaf))
-		}
-		if r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, 500*time.Millisecond) != nil {
-			return Grant{}, err
+		r, servers, err = c.askAll(ctx, servers, q)
+		if err == nil || r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, 500*time.Millisecond) != nil {
+			return r, err
 		}
 	}
 }

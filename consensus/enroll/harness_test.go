@@ -2,9 +2,11 @@ package enroll
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -17,6 +19,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/memnet"
@@ -32,6 +35,7 @@ const serverAddr = "10.0.0.1:8300"
 type cluster struct {
 	t        *testing.T
 	network  *memnet.Network
+	addr     string // of the server
 	state    *state.State
 	issuer   Issuer
 	founding Founding
@@ -65,13 +69,37 @@ func newKey() (crypto.Signer, []byte) {
 
 func newCluster(t *testing.T) *cluster {
 	network := memnet.New(1)
-	server, other := network.AddHost(netip.MustParseAddr("10.0.0.1")).Start(), network.AddHost(netip.MustParseAddr("10.0.0.2")).Start()
-	c := &cluster{t: t, network: network, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: "dc1", Domain: "consul."}}
-	c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+	other := network.AddHost(netip.MustParseAddr("10.0.0.2")).Start()
+	c := (&cluster{t: t, network: network, dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return other.Dial(ctx, new(net.Dialer), network, addr)
-	}
+	}}).sibling("dc1", serverAddr)
 	key, keyPEM := newKey()
-	c.founding = must(c.issuer.Found("s1", key, serverAddr))
+	c.start(must(c.issuer.Found("s1", key, serverAddr)), key, keyPEM)
+	return c
+}
+
+// sibling returns a cluster on the same network that has not started yet.
+func (c *cluster) sibling(datacenter, addr string) *cluster {
+	return &cluster{t: c.t, network: c.network, dial: c.dial, addr: addr, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: datacenter, Domain: "consul."}}
+}
+
+func (c *cluster) port(h *host) Port {
+	return Port{Store: h.store, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }}
+}
+
+// checkPeer is what an agent checks after a handshake.
+func (c *cluster) checkPeer(s tls.ConnectionState) error {
+	snap, chain := c.state.Snapshot(), s.PeerCertificates
+	if linked, err := c.issuer.CheckLinked(snap.Trust(), chain); linked || err != nil {
+		return err
+	}
+	return cmp.Or(c.issuer.CheckClient(snap, chain[0]), CheckPeer(snap, chain[0]))
+}
+
+// start starts the first server.
+func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
+	t, server := c.t, c.network.AddHost(netip.MustParseAddrPort(c.addr).Addr()).Start()
+	c.founding = f
 	c.apply(&command.SetLevel{Level: catalog.Level})
 	path := filepath.Join(t.TempDir(), FoundingFile)
 	c.check(os.WriteFile(path, c.founding.File, 0o600))
@@ -80,14 +108,11 @@ func newCluster(t *testing.T) *cluster {
 		t.Error("the founding file, which holds the CA's key, is still there")
 	}
 	c.first = c.install(key, keyPEM, Grant{Certificates: c.founding.Certificates, Token: c.founding.Token})
-	c.mux = must(transport.Listen(transport.Config{Addr: serverAddr, Network: server, TLS: c.first.store, CheckPeer: func(s tls.ConnectionState) error {
-		if err := c.first.store.CheckIssuer(s.PeerCertificates); err != nil {
-			return err
+	c.mux = must(transport.Listen(transport.Config{Addr: c.addr, Network: server, TLS: c.port(c.first), CheckPeer: func(s tls.ConnectionState) error {
+		if len(c.state.Snapshot().Trust().Links) == 0 { // with links, the tests rely on Port alone
+			return cmp.Or(c.first.store.CheckIssuer(s.PeerCertificates), c.checkPeer(s))
 		}
-		if err := c.issuer.CheckClient(c.state.Snapshot(), s.PeerCertificates[0]); err != nil {
-			return err
-		}
-		return CheckPeer(c.state.Snapshot(), s.PeerCertificates[0])
+		return c.checkPeer(s)
 	}}))
 	s := c.server(c, nil)
 	port, rpc := c.mux.Layer(transport.ProtoEnroll), c.mux.Layer(transport.ProtoRPC)
@@ -96,10 +121,13 @@ func newCluster(t *testing.T) *cluster {
 	c.run(func(context.Context) {
 		for conn, err := rpc.Accept(); err == nil; conn, err = rpc.Accept() {
 			_, _ = conn.Write([]byte{1}) // tells the peer that it was admitted
+			go func() {
+				_, _ = io.Copy(io.Discard, conn)
+				conn.Close()
+			}()
 		}
 	})
 	t.Cleanup(func() { c.mux.Close() })
-	return c
 }
 
 // server returns a server with the cluster's state, which knows the given other servers.
@@ -109,7 +137,11 @@ func (c *cluster) server(raft Raft, others []string) *Server {
 		Cluster: func() Cluster {
 			return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}, Step: Step(c.step.Load())}
 		},
-		Servers:    func() []string { return others },
+		Servers: func() []string { return others },
+		WAN: WAN{
+			Gossip:  func() ([][]byte, []string) { return [][]byte{{1}}, nil },
+			Keyring: func(context.Context, KeyringRequest) ([]api.Keyring, error) { return nil, nil },
+		},
 		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
 	}
 }
@@ -196,7 +228,7 @@ func (c *cluster) enroll(node string, t Ticket) (*host, error) {
 func (c *cluster) install(key crypto.Signer, keyPEM []byte, g Grant) *host {
 	dir := c.t.TempDir()
 	cfg := certs.Config{
-		CAFile: dir + "/ca.pem", CertFile: dir + "/agent.pem", KeyFile: dir + "/key.pem", VerifyIncoming: true, VerifyServerHostname: true, Datacenter: "dc1", Domain: "consul",
+		CAFile: dir + "/ca.pem", CertFile: dir + "/agent.pem", KeyFile: dir + "/key.pem", VerifyIncoming: true, VerifyServerHostname: true, Datacenter: c.issuer.Datacenter, Domain: "consul",
 	}
 	for path, data := range map[string][]byte{cfg.CAFile: g.Certificates.CAFile(), cfg.CertFile: []byte(g.Certificates.Cert), cfg.KeyFile: keyPEM} {
 		c.check(os.WriteFile(path, data, 0o600))

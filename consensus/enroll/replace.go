@@ -31,7 +31,9 @@ type Replacer struct {
 	Raft     Raft
 	Snapshot func() *state.Snapshot
 	Members  func() ([]gossip.Member, <-chan struct{})
-	Logger   *slog.Logger
+	// Behind returns the other datacenters that a step waits for.
+	Behind func() []string
+	Logger *slog.Logger
 }
 
 // Run works for one term, until ctx ends.
@@ -50,7 +52,7 @@ func (r Replacer) Run(ctx context.Context) {
 	}
 }
 
-// step waits for the hosts, and commits the next generation.
+// step waits for the hosts and the linked datacenters, and commits the next generation.
 func (r Replacer) step(ctx context.Context) error {
 	trust := r.Snapshot().Trust()
 	for began := time.Now(); trust != nil && trust.Replacing(); {
@@ -58,15 +60,15 @@ func (r Replacer) step(ctx context.Context) error {
 			return err
 		}
 		snap := r.Snapshot()
-		if snap.Trust() != trust { // after a restore
+		if now := snap.Trust(); now == nil || now.Generation != trust.Generation {
 			return nil
 		}
 		members, _ := r.Members()
-		if late := Lagging(snap, members); len(late) == 0 || time.Since(began) > stepTimeout {
+		if late, behind := Lagging(snap, members), r.Behind(); len(late)+len(behind) == 0 || time.Since(began) > stepTimeout {
 			next := trust.Advance()
 			_, err := r.Raft.Apply(ctx, &command.ChangeEnrolment{SetTrust: next})
 			if err == nil {
-				r.Logger.Info("the replacement of the CA took a step", "generation", next.Generation, "done", !next.Replacing(), "hosts_left_behind", len(late))
+				r.Logger.Info("the replacement of the CA took a step", "generation", next.Generation, "done", !next.Replacing(), "hosts_left_behind", len(late), "datacenters_left_behind", behind)
 			}
 			return err
 		}

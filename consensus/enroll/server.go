@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/throttle"
@@ -26,12 +27,17 @@ import (
 
 // request is what a host sends after the handshake.
 type request struct {
-	Renew   bool           `json:",omitempty"` // the other fields are for enrolment
-	Secret  string         `json:",omitempty"`
-	Node    string         `json:",omitempty"`
-	Role    enrolment.Role `json:",omitempty"`
-	ID      string         `json:",omitempty"` // as in [Host]
-	HasData bool           `json:",omitempty"`
+	Renew bool `json:",omitempty"`
+	// Describe and Keyring come from the servers of other datacenters.
+	Describe bool            `json:",omitempty"`
+	Keyring  *KeyringRequest `json:",omitempty"`
+	// The other fields are for the enrolment of a host, or of a new datacenter.
+	Datacenter string         `json:",omitempty"`
+	Secret     string         `json:",omitempty"`
+	Node       string         `json:",omitempty"`
+	Role       enrolment.Role `json:",omitempty"`
+	ID         string         `json:",omitempty"` // as in [Host]
+	HasData    bool           `json:",omitempty"`
 }
 
 // reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
@@ -41,6 +47,10 @@ type reply struct {
 	Code    catalog.Code `json:",omitempty"`
 	Leader  string       `json:",omitempty"` // where to ask instead
 	Servers []string     `json:",omitempty"` // where else to ask, if that fails
+	// The other fields are for other datacenters.
+	Description *description     `json:",omitempty"`
+	Links       []enrolment.Link `json:",omitempty"`
+	Keyrings    []api.Keyring    `json:",omitempty"`
 }
 
 // Grant is what a host gets when it enrolls.
@@ -85,6 +95,7 @@ type Server struct {
 	Servers  func() []string // host:port of the server ports
 	// LiveServer returns the IP address of the live server with a name, or "".
 	LiveServer func(node string) string
+	WAN        WAN
 	Logger     *slog.Logger
 
 	failures failures
@@ -133,7 +144,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 	if err := json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&q); err != nil {
 		return fmt.Errorf("no request: %w", err)
 	}
-	r, err := s.answer(ctx, q, conn.ConnectionState().PeerCertificates[0], source)
+	r, err := s.answer(ctx, q, conn.ConnectionState().PeerCertificates, source)
 	if err != nil {
 		r = reply{Error: err.Error(), Code: catalog.CodeOf(err)}
 	}
@@ -141,21 +152,32 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 	return err
 }
 
-func (s *Server) answer(ctx context.Context, q request, peer *x509.Certificate, source string) (r reply, err error) {
+const errNoLeader = "this server has no leader: run `muster doctor` there"
+
+func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificate, source string) (r reply, err error) {
+	peer := chain[0]
 	switch {
+	case q.Describe:
+		return s.describe(chain), nil
+	case q.Keyring != nil:
+		return s.changeKeys(ctx, *q.Keyring, chain)
 	case q.Renew:
 		r.Certificates, err = s.Issuer().Renew(s.Snapshot(), peer)
 		return r, err
 	case !s.Raft.IsLeader():
-		r = reply{Error: "this server has no leader: run `muster doctor` there", Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Servers()}
+		r = reply{Error: errNoLeader, Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Servers()}
 		if r.Leader != "" {
 			r.Error = "the leader is " + r.Leader
 		}
 		return r, nil
 	case s.failures.exhausted(source):
 		return r, catalog.Errorf(catalog.Denied, "too many attempts from %s have failed: wait a minute", source)
+	case q.Datacenter != "":
+		r, err = s.admitDatacenter(ctx, q, peer, source)
+	default:
+		r.Grant, err = s.enroll(ctx, q, peer, source)
 	}
-	if r.Grant, err = s.enroll(ctx, q, peer, source); err != nil && catalog.CodeOf(err) != catalog.Unavailable {
+	if err != nil && catalog.CodeOf(err) != catalog.Unavailable {
 		s.failures.add(source)
 	}
 	return r, err
@@ -164,9 +186,9 @@ func (s *Server) answer(ctx context.Context, q request, peer *x509.Certificate, 
 // enroll admits a host, unless the same request has admitted it before.
 func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, source string) (Grant, error) {
 	snap := s.Snapshot()
-	invitation := snap.Invitation(enrolment.InvitationID(q.Secret))
-	if invitation == nil || !invitation.Matches(q.Secret) {
-		return Grant{}, catalog.Errorf(catalog.Denied, "the invitation is not known, or expired long ago: create a new one with `muster invite create`")
+	invitation, err := invitationWith(snap, q.Secret)
+	if err != nil {
+		return Grant{}, err
 	}
 	if key, is := peer.PublicKey.(*ecdsa.PublicKey); !is || key.Curve != elliptic.P256() {
 		return Grant{}, catalog.Errorf(catalog.Invalid, "the host's key must be a P-256 key")
@@ -202,6 +224,14 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 		snap = s.Snapshot()
 	}
 	return s.grant(snap, peer)
+}
+
+func invitationWith(snap *state.Snapshot, secret string) (*enrolment.Invitation, error) {
+	invitation := snap.Invitation(enrolment.InvitationID(secret))
+	if invitation == nil || !invitation.Matches(secret) {
+		return nil, catalog.Errorf(catalog.Denied, "the invitation is not known, or expired long ago: create a new one with `muster invite create`")
+	}
+	return invitation, nil
 }
 
 // repeats reports whether a request is the one that enrolled a stored host. Its invitation may be used up since.

@@ -18,12 +18,13 @@ import (
 
 // Ticket is an invitation as its holder has it.
 type Ticket struct {
-	Servers []string       `json:"s"` // host:port of the server ports
-	Name    string         `json:"n"` // the name in the certificates of servers
-	CA      string         `json:"c"` // see [Fingerprint]
-	Role    enrolment.Role `json:"r"`
-	Node    string         `json:"h,omitempty"` // as in [enrolment.Invitation]
-	Secret  string         `json:"k"`
+	Servers    []string       `json:"s"` // host:port of the server ports
+	Name       string         `json:"n"` // the name in the certificates of servers
+	CA         string         `json:"c"` // see [Fingerprint]
+	Role       enrolment.Role `json:"r"`
+	Node       string         `json:"h,omitempty"` // as in [enrolment.Invitation]
+	Datacenter string         `json:"d,omitempty"` // as in [enrolment.Invitation]
+	Secret     string         `json:"k"`
 }
 
 // TicketPrefix starts the text of a ticket, and names its format.
@@ -40,7 +41,7 @@ func Invite(i *enrolment.Invitation, trust *enrolment.Trust, name string, server
 	}
 	secret := rand.Text()
 	i.ID, i.SecretHash = enrolment.InvitationID(secret), acl.HashSecret(secret)
-	return Ticket{Servers: servers, Name: name, CA: Fingerprint(ca.Certificate()), Role: i.Role, Node: i.Node, Secret: secret}, nil
+	return Ticket{Servers: servers, Name: name, CA: Fingerprint(ca.Certificate()), Role: i.Role, Node: i.Node, Datacenter: i.Datacenter, Secret: secret}, nil
 }
 
 // ID returns the ID of the ticket's invitation.

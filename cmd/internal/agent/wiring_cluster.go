@@ -91,7 +91,7 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}
 	if a.enforcer != nil {
-		f.Secret = a.enforcer.Secret
+		f.Secret = a.secretFor
 	} else if a.announced != nil {
 		f.Announced = a.announced.Set
 	}
@@ -223,7 +223,7 @@ func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Confi
 		MaxPerSource: cfg.Limits.RPCMaxConnsPerClient, Dial: a.dial,
 	}
 	if a.certs.rpc != nil {
-		c.TLS, c.CheckPeer = a.certs.rpc, a.checkCertificate
+		c.TLS, c.CheckPeer = a.portTLS(), a.checkCertificate
 	}
 	return c
 }

@@ -125,7 +125,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler(), Series: a.metrics, Logs: a.logs,
 		Logger: a.logs.With("component", "http"),
 	}
-	deps.Enrolment = &apibackend.Enrolment{Operator: operator, Logger: a.logs.With("component", "enrolment")}
+	deps.Enrolment = a.buildEnrolment(operator)
 	deps.RecordText = update.Text
 	if a.sessions != nil {
 		deps.Sessions = a.sessions

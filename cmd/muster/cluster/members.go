@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -152,7 +153,7 @@ func (s *commandSet) join(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	joined := 0
+	joined, failure := 0, "no node joined: check that a member runs there, on its gossip port, with the same key"
 	for _, address := range c.Args().Slice() {
 		err := agent.Join(c.Context, address, c.Bool("wan"))
 		if _, unreachable := errors.AsType[*client.UnreachableError](err); unreachable {
@@ -160,12 +161,15 @@ func (s *commandSet) join(c *cli.Context) error {
 		}
 		if err != nil {
 			fmt.Fprintf(s.Stderr, "Error joining address '%s': %v\n", address, err)
+			if e, answered := errors.AsType[*client.Error](err); answered && e.Status == http.StatusConflict {
+				failure = "the datacenters do not work together yet"
+			}
 			continue
 		}
 		joined++
 	}
 	if joined == 0 {
-		return errors.New("no node joined: check that a member runs there, on its gossip port, with the same key")
+		return errors.New(failure)
 	}
 	fmt.Fprintf(s.Stdout, "Successfully joined cluster by contacting %d nodes.\n", joined)
 	return nil

@@ -28,11 +28,12 @@ func (s *commandSet) inviteCommand() *cli.Command {
 				Description: "Only the invitation goes to standard output. The servers cannot show it again.",
 				Flags: console.AgentFlags(
 					&cli.StringFlag{Name: "role", Usage: "`ROLE` of its hosts: client or server", Value: "client"},
-					&cli.DurationFlag{Name: "ttl", Usage: "valid for `TIME`", DefaultText: "24h, for servers 1h"},
+					&cli.DurationFlag{Name: "ttl", Usage: "valid for `TIME`", DefaultText: "24h, for servers and datacenters 1h"},
 					&cli.IntFlag{Name: "uses", Usage: "for `N` hosts; 0 means any number", DefaultText: "0, for servers 2"},
 					&cli.StringSliceFlag{Name: "service", Usage: "its hosts may register the service `NAME` (repeatable); '*' means any", DefaultText: "any, or with -node those of that host"},
 					&cli.StringFlag{Name: "node", Usage: "for one host, which takes over the node `NAME`; a host that has enrolled under it is revoked then"},
 					&cli.DurationFlag{Name: "revoke-after", Usage: "revoke each of its clients when it has been gone for `TIME`, which frees its name", DefaultText: "never"},
+					&cli.StringFlag{Name: "datacenter", Usage: "for one host, which starts the new datacenter `NAME` and joins it to this one"},
 					console.FormatFlag(),
 				),
 				Action: s.AgentAction(s.createInvitation),
@@ -68,11 +69,19 @@ func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) erro
 	if r.RevokeAfter = c.Duration("revoke-after"); c.IsSet("revoke-after") && r.RevokeAfter < enrolment.MinRevokeAfter {
 		return console.Usagef(c, "-revoke-after %v is too short for a restart, the least is %v", r.RevokeAfter, enrolment.MinRevokeAfter)
 	}
+	if c.IsSet("datacenter") {
+		if slices.ContainsFunc([]string{"role", "uses", "service", "node", "revoke-after"}, c.IsSet) {
+			return console.Usagef(c, "-datacenter goes only with -ttl: the new datacenter invites its own hosts")
+		}
+		r.Role, r.Datacenter = string(enrolment.Datacenter), c.String("datacenter")
+	}
 	if c.IsSet("uses") {
 		r.Uses = new(c.Int("uses"))
 	}
 	i, err := agent.Invite(c.Context, r)
-	if err != nil {
+	if err != nil && r.Datacenter != "" && strings.Contains(err.Error(), "is neither server nor client") { // from an older leader
+		return errors.New("-datacenter needs a newer version of muster on every server")
+	} else if err != nil {
 		return err
 	}
 	if i.RevokeAfter != r.RevokeAfter { // an older leader ignores the field, and has created an ordinary invitation
@@ -82,7 +91,11 @@ func (s *commandSet) createInvitation(c *cli.Context, agent *client.Client) erro
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", console.Cell(i.Warning))
 	}
 	return s.Show(c, i, func(w io.Writer) {
-		fmt.Fprintf(s.Stderr, "Invitation %s: role %s, uses %s, services %s, until %s\n", i.ID, i.Role, usesOf(i), servicesOf(i), formatTime(i.Expires))
+		if i.Datacenter != "" {
+			fmt.Fprintf(s.Stderr, "Invitation %s: datacenter %s, uses %s, until %s\nRun `%s enroll` with it on the first server there.\n", i.ID, i.Datacenter, usesOf(i), formatTime(i.Expires), s.Name)
+		} else {
+			fmt.Fprintf(s.Stderr, "Invitation %s: role %s, uses %s, services %s, until %s\n", i.ID, i.Role, usesOf(i), servicesOf(i), formatTime(i.Expires))
+		}
 		if i.RevokeAfter != 0 {
 			fmt.Fprintf(s.Stderr, "Each of its hosts is revoked when it has been gone for %v.\n", i.RevokeAfter)
 		}
@@ -116,7 +129,7 @@ func (s *commandSet) listInvitations(c *cli.Context, agent *client.Client) error
 	return s.Show(c, all, func(w io.Writer) {
 		rows := [][]string{{"ID", "Role", "State", "Uses", "Expires", "Node", "Services", "RevokeAfter"}}
 		for _, i := range all {
-			rows = append(rows, []string{i.ID, i.Role, i.State, usesOf(i), formatTime(i.Expires), cmp.Or(i.Node, "any"), servicesOf(i), formatRevokeAfter(i.RevokeAfter)})
+			rows = append(rows, []string{i.ID, strings.TrimSuffix(i.Role+":"+i.Datacenter, ":"), i.State, usesOf(i), formatTime(i.Expires), cmp.Or(i.Node, "any"), servicesOf(i), formatRevokeAfter(i.RevokeAfter)})
 		}
 		console.Table(w, rows)
 	})
@@ -138,7 +151,13 @@ func (s *commandSet) hostCommand() *cli.Command {
 			{Name: "list", Usage: "list the enrolled hosts", Flags: console.AgentFlags(console.FormatFlag()), Action: s.AgentAction(s.listHosts)},
 			{
 				Name: "revoke", Usage: "end a host's certificate and token, and remove its node", ArgsUsage: "NODE",
-				Flags: console.AgentFlags(console.YesFlag()), Action: s.withArgument(s.revokeHost),
+				Flags: console.AgentFlags(console.YesFlag(), &cli.StringFlag{Name: "datacenter", Usage: "instead of a node, revoke all servers of the linked datacenter `NAME`"}),
+				Action: func(c *cli.Context) error {
+					if c.IsSet("datacenter") {
+						return s.AgentAction(s.revokeDatacenter)(c)
+					}
+					return s.withArgument(s.revokeHost)(c)
+				},
 			},
 		},
 	}
@@ -181,6 +200,21 @@ It still has the gossip key, with which it can take instances out of DNS. Stop i
 	if h.Role == string(enrolment.Server) {
 		fmt.Fprintf(s.Stdout, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
 	}
+	return nil
+}
+
+func (s *commandSet) revokeDatacenter(c *cli.Context, agent *client.Client) error {
+	name := c.String("datacenter")
+	if err := s.Confirm(c, fmt.Sprintf("This locks the servers of %s out. Neither datacenter then learns the changes of the other.", name)); err != nil {
+		return err
+	}
+	if err := agent.RevokeDatacenter(c.Context, name); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, `The datacenter %[2]s is revoked here. Run this command in each other datacenter too.
+It still has the gossip key. Stop or block its servers, run "%[1]s operator datacenter remove %[2]s", and replace the key.
+If it shared this datacenter's CA, first run "%[1]s tls ca replace".
+`, s.Name, name)
 	return nil
 }
 

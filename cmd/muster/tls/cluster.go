@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +21,9 @@ import (
 func (s *commandSet) clusterCACommands() []*cli.Command {
 	return []*cli.Command{
 		{
-			Name: "import", Usage: "hand the cluster's own CA to the servers, so that hosts can enroll",
-			Description: "The servers need ACLs, verify_incoming and verify_server_hostname. From then on their data and snapshots contain the key.",
+			Name: "import", Usage: "hand your own CA to the servers, so that hosts can enroll or datacenters can join",
+			Description: "The servers need ACLs, verify_incoming and verify_server_hostname. From then on their data and snapshots contain the key.\n" +
+				"Servers that have a CA replace it by this one, as with `tls ca replace`.",
 			Flags: console.AgentFlags(
 				&cli.StringFlag{Name: "ca", Usage: "`FILE` of the CA", Value: "muster-agent-ca.pem"},
 				&cli.StringFlag{Name: "key", Usage: "`FILE` of the CA's key", Value: "muster-agent-ca-key.pem"},
@@ -36,7 +38,7 @@ func (s *commandSet) clusterCACommands() []*cli.Command {
 			Action:      s.AgentAction(s.replaceCA),
 		},
 		{
-			Name: "status", Usage: "show the servers' CA",
+			Name: "status", Usage: "show the servers' CA, and the linked datacenters",
 			Flags: console.AgentFlags(console.FormatFlag()),
 			Action: s.AgentAction(func(c *cli.Context, agent *client.Client) error {
 				ca, err := agent.ClusterCA(c.Context)
@@ -59,6 +61,20 @@ func (s *commandSet) showCA(c *cli.Context, ca api.ClusterCA) error {
 			{"Fingerprint:", ca.Fingerprint}, {"Expires:", ca.Expires.UTC().Format(time.DateOnly)}, {"State:", state},
 			{"Hosts behind:", cmp.Or(strings.Join(ca.Lagging, ", "), "none")},
 		})
+		if len(ca.Datacenters) == 0 {
+			return
+		}
+		rows := [][]string{{"Datacenter", "Fingerprint", "State"}}
+		for _, d := range ca.Datacenters {
+			rows = append(rows, []string{d.Name, cmp.Or(d.Fingerprint, "-"), d.State})
+		}
+		fmt.Fprintln(w)
+		console.Table(w, rows)
+		for _, d := range ca.Datacenters {
+			if d.Reason != "" {
+				fmt.Fprintf(w, "%s: %s\n", d.Name, d.Reason)
+			}
+		}
 	})
 }
 
@@ -75,10 +91,10 @@ func (s *commandSet) importCA(c *cli.Context, agent *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return s.showCA(c, ca)
+	return s.awaitCA(c, agent, ca)
 }
 
-// settleTime is how long replaceCA waits for hosts after the last step, and for an agent that does not answer.
+// settleTime is how long awaitCA waits for hosts and datacenters after the last step, and for an agent that does not answer.
 const settleTime = 15 * time.Second
 
 func (s *commandSet) replaceCA(c *cli.Context, agent *client.Client) error {
@@ -86,7 +102,13 @@ func (s *commandSet) replaceCA(c *cli.Context, agent *client.Client) error {
 	if err != nil {
 		return err
 	}
-	for replacing := time.Now(); ca.Replacing || len(ca.Lagging) > 0 && time.Since(replacing) < settleTime; {
+	return s.awaitCA(c, agent, ca)
+}
+
+// awaitCA waits for the end of a replacement, and shows the CA.
+func (s *commandSet) awaitCA(c *cli.Context, agent *client.Client, ca api.ClusterCA) error {
+	behind := func(d api.LinkedDatacenter) bool { return d.State == api.LinkBehind }
+	for replacing := time.Now(); ca.Replacing || (len(ca.Lagging) > 0 || slices.ContainsFunc(ca.Datacenters, behind)) && time.Since(replacing) < settleTime; {
 		if err := wait.Sleep(c.Context, 250*time.Millisecond); err != nil {
 			return err
 		}
@@ -99,6 +121,11 @@ func (s *commandSet) replaceCA(c *cli.Context, agent *client.Client) error {
 			ca, replacing = now, time.Now()
 		default:
 			ca = now
+		}
+	}
+	for _, d := range ca.Datacenters {
+		if d.Reason != "" {
+			fmt.Fprintf(s.Stderr, "Warning: the datacenter %s may still trust an older CA. It follows by itself, and `%s tls ca status` shows when.\n", console.Cell(d.Name), s.Name)
 		}
 	}
 	return s.showCA(c, ca)

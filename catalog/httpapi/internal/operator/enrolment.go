@@ -16,6 +16,7 @@ type Enrolment interface {
 	RevokeInvitation(ctx context.Context, id string) error
 	Hosts() []api.EnrolledHost
 	RevokeHost(ctx context.Context, node string) (api.EnrolledHost, error)
+	RevokeDatacenter(ctx context.Context, name string) error
 	CA() (api.ClusterCA, error)
 	ImportCA(context.Context, api.ImportedCA) (api.ClusterCA, error)
 	ReplaceCA(context.Context) (api.ClusterCA, error)
@@ -30,6 +31,7 @@ func (h *handlers) enrolmentRoutes() []endpoint.Route {
 		endpoint.NewRoute(prefix+"invitation/{id}", endpoint.OnLeader, endpoint.Delete(write, h.revokeInvitation)),
 		endpoint.NewRoute(prefix+"hosts", endpoint.OnLeader, endpoint.Get(read, h.listHosts)),
 		endpoint.NewRoute(prefix+"host/{node}", endpoint.OnLeader, endpoint.Delete(write, h.revokeHost)),
+		endpoint.NewRoute(prefix+"datacenter/{name}", endpoint.OnLeader, endpoint.Delete(write, h.revokeDatacenter)),
 		endpoint.NewRoute(prefix+"ca", endpoint.OnLeader, endpoint.Get(endpoint.OperatorRead, h.clusterCA), endpoint.Put(write, h.importCA)),
 		endpoint.NewRoute(prefix+"ca/replace", endpoint.OnLeader, endpoint.Post(write, h.replaceCA)),
 	}
@@ -87,6 +89,16 @@ func (h *handlers) revokeHost(r *endpoint.Request) (endpoint.Response, error) {
 	defer cancel()
 	host, err := h.Enrolment.RevokeHost(ctx, node)
 	return endpoint.JSON(host), err
+}
+
+func (h *handlers) revokeDatacenter(r *endpoint.Request) (endpoint.Response, error) {
+	name, err := r.PathName("name")
+	if err != nil {
+		return endpoint.Response{}, err
+	}
+	ctx, cancel := r.WithHoldTimeout()
+	defer cancel()
+	return endpoint.JSON(true), h.Enrolment.RevokeDatacenter(ctx, name)
 }
 
 func (h *handlers) replaceCA(r *endpoint.Request) (endpoint.Response, error) {

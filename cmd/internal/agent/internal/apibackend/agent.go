@@ -122,6 +122,10 @@ func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
 		return err
 	}
 	switch _, err := pool.Join(ctx, []string{address}); {
+	case err == nil && wan:
+		return checkJoined(ctx, a.Node, address)
+	case wan && gossip.MismatchIn(err.Error()) != "":
+		return catalog.Errorf(catalog.Conflict, "join %s: %s, and all datacenters need the same key. %s", address, gossip.MismatchIn(err.Error()), joinHelp)
 	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // joining oneself succeeds, as in Consul
 		return nil
 	default:

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/catalog"
@@ -18,7 +17,6 @@ import (
 	"muster/consensus"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
-	"muster/consensus/gossip"
 )
 
 // Enrolment implements httpapi.Enrolment. Only the leader calls it.
@@ -51,7 +49,7 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 		return api.Invitation{}, enrolment.ErrNameOfServer(holder.Node)
 	}
 	now := time.Now().UTC().Truncate(time.Second)
-	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now, RevokeAfter: r.RevokeAfter}
+	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now, RevokeAfter: r.RevokeAfter, Datacenter: catalog.Fold(r.Datacenter)}
 	known := true
 	switch {
 	case slices.Equal(r.Services, []string{api.AnyService}):
@@ -60,8 +58,11 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 		i.Services, known = enroll.ServicesOf(e.Node.State.Snapshot(), r.Node)
 	}
 	ttl := enroll.ClientTTL
-	if i.Role == enrolment.Server {
+	switch i.Role {
+	case enrolment.Server:
 		ttl, i.MaxUses = enroll.ServerTTL, enroll.ServerUses
+	case enrolment.Datacenter:
+		ttl, i.MaxUses = enroll.ServerTTL, 1
 	}
 	i.Expires = now.Add(cmp.Or(r.TTL, ttl))
 	if r.Uses != nil {
@@ -69,9 +70,9 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	} else if r.Node != "" {
 		i.MaxUses = 1
 	}
-	var servers []string
-	for _, s := range e.Node.Replica.Servers() {
-		servers = append(servers, s.Address)
+	servers, err := e.serversFor(i)
+	if err != nil {
+		return api.Invitation{}, err
 	}
 	ticket, err := enroll.Invite(i, trust, e.Node.Config().Issuer().ServerName(), servers)
 	if err == nil {
@@ -89,10 +90,21 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	return out, nil
 }
 
+// serversFor returns the server ports at which the holder of an invitation presents it.
+func (e *Enrolment) serversFor(i *enrolment.Invitation) (servers []string, _ error) {
+	if i.Datacenter != "" {
+		return e.serversForDatacenter(i.Datacenter)
+	}
+	for _, s := range e.Node.Replica.Servers() {
+		servers = append(servers, s.Address)
+	}
+	return servers, nil
+}
+
 func invitationOf(i *enrolment.Invitation) api.Invitation {
 	return api.Invitation{
 		ID: i.ID, Role: string(i.Role), State: i.State(time.Now()), Node: i.Node, Services: convert.NonNil(i.Services),
-		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses, RevokeAfter: i.RevokeAfter,
+		Expires: i.Expires, MaxUses: i.MaxUses, Uses: i.Uses, RevokeAfter: i.RevokeAfter, Datacenter: i.Datacenter,
 	}
 }
 
@@ -170,12 +182,12 @@ func (e *Enrolment) CA() (api.ClusterCA, error) {
 	members, _ := e.Node.Members()
 	return api.ClusterCA{
 		Generation: trust.Generation, Fingerprint: enroll.Fingerprint(ca[0]), Certificate: trust.Signer.Cert, Expires: ca[0].NotAfter,
-		Replacing: trust.Replacing(), Lagging: convert.NonNil(enroll.Lagging(snap, members)),
+		Replacing: trust.Replacing(), Lagging: convert.NonNil(enroll.Lagging(snap, members)), Datacenters: e.Linker.Status(),
 	}, nil
 }
 
-// ImportCA implements httpapi.Enrolment. It accepts only the CA that the cluster uses, so that enrolled hosts and the
-// others trust each other.
+// ImportCA implements httpapi.Enrolment. Servers without a CA accept only the one that the cluster uses, so that enrolled
+// hosts and the others trust each other. Servers with a CA replace it by the imported one.
 func (e *Enrolment) ImportCA(ctx context.Context, in api.ImportedCA) (api.ClusterCA, error) {
 	ca, err := certs.ParseAuthority(in.Certificate, in.Key)
 	if err != nil {
@@ -183,49 +195,47 @@ func (e *Enrolment) ImportCA(ctx context.Context, in api.ImportedCA) (api.Cluste
 	}
 	cert := ca.Certificate()
 	trust := &enrolment.Trust{Generation: 1, Signer: enrolment.Authority{Cert: string(certs.Encode(cert.Raw)), Key: in.Key}}
-	switch old, rpc := e.Node.State.Snapshot().Trust(), e.Node.Config().TLS.RPC; {
-	case old != nil && old.Signer.Cert == trust.Signer.Cert:
+	old := e.Node.State.Snapshot().Trust()
+	switch rpc := e.Node.Config().TLS.RPC; {
+	case old != nil && old.Newest().Cert == trust.Signer.Cert:
 		return e.CA()
-	case old != nil:
-		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the servers have a CA already: `muster tls ca replace` replaces it")
 	case !rpc.VerifyIncoming || !rpc.VerifyServerHostname:
 		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the server port needs verify_incoming and verify_server_hostname first, or others could read the CA's key")
 	}
 	own := e.Node.Certs.Own().Leaf
-	if own.CheckSignatureFrom(cert) != nil || e.Node.Certs.CheckIssuer([]*x509.Certificate{cert}) != nil {
+	if old == nil && (own.CheckSignatureFrom(cert) != nil || e.Node.Certs.CheckIssuer([]*x509.Certificate{cert}) != nil) {
 		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "this is not the CA that signed the leader's certificate, or the leader does not trust it")
 	}
-	if _, err := e.Node.Config().Issuer().Issue(trust, enrolment.Client, own.PublicKey); err != nil {
-		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "%w", err)
+	for _, role := range []enrolment.Role{enrolment.Client, enrolment.Server} {
+		if _, err := e.Node.Config().Issuer().Issue(trust, role, own.PublicKey); err != nil {
+			return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "%w", err)
+		}
+	}
+	if old != nil {
+		return e.replaceBy(ctx, trust.Signer)
 	}
 	return e.setTrust(ctx, trust, "CA imported")
 }
 
-// ReplaceCA implements httpapi.Enrolment. It refuses to cut off agents that cannot follow.
+// ReplaceCA implements httpapi.Enrolment.
 func (e *Enrolment) ReplaceCA(ctx context.Context) (api.ClusterCA, error) {
-	snap := e.Node.State.Snapshot()
-	trust := snap.Trust()
+	next, err := enroll.NewAuthority()
+	if err != nil {
+		return api.ClusterCA{}, err
+	}
+	return e.replaceBy(ctx, next)
+}
+
+// replaceBy begins a replacement of the CA. It refuses to cut off agents and datacenters that cannot follow.
+func (e *Enrolment) replaceBy(ctx context.Context, next enrolment.Authority) (api.ClusterCA, error) {
+	trust := e.Node.State.Snapshot().Trust()
 	switch {
 	case trust == nil:
 		return api.ClusterCA{}, enroll.ErrNoCA
 	case trust.Replacing():
 		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the CA is being replaced: wait until `muster tls ca status` no longer says so")
-	case len(e.Node.Datacenters()) > 1:
-		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "other datacenters share this CA, and would not learn the new one")
 	}
-	var outsiders []string
-	members, _ := e.Node.Members()
-	for _, m := range members {
-		if h, revoked := snap.HostNamed(m.Name); h == nil && !revoked && m.Status == gossip.Alive {
-			outsiders = append(outsiders, m.Name)
-		}
-	}
-	if len(outsiders) > 0 {
-		slices.Sort(outsiders)
-		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "these agents have not enrolled, and would not learn the new CA: %.200s. Enroll or stop them first", strings.Join(outsiders, ", "))
-	}
-	next, err := enroll.NewAuthority()
-	if err != nil {
+	if err := e.checkFollowers(ctx); err != nil {
 		return api.ClusterCA{}, err
 	}
 	return e.setTrust(ctx, trust.Replace(next), "the replacement of the CA has begun")

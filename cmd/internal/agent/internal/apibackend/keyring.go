@@ -67,7 +67,7 @@ func (o *Operator) pools(localOnly bool) []*gossip.Pool {
 // keyChange is a keyring operation, for a local pool and for a remote datacenter.
 type keyChange struct {
 	local  func(*gossip.Pool, context.Context, []byte) (gossip.KeyReport, error)
-	remote func(*client.Client, context.Context, string, client.KeyringOptions) error
+	remote func(remoteKeyring, context.Context, string, client.KeyringOptions) error
 	// blocker returns why a pool is not ready for the change, or "" if it is. It is nil if members may safely miss the
 	// change.
 	blocker func(r *httpapi.KeyRing, key string) string
@@ -75,12 +75,12 @@ type keyChange struct {
 
 // InstallKey implements httpapi.Operator.
 func (o *Operator) InstallKey(ctx context.Context, key string, localOnly bool) error {
-	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).InstallKey, (*client.Client).InstallKey, nil})
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).InstallKey, remoteKeyring.InstallKey, nil})
 }
 
 // UseKey implements httpapi.Operator.
 func (o *Operator) UseKey(ctx context.Context, key string, localOnly bool) error {
-	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).UseKey, (*client.Client).UseKey, func(r *httpapi.KeyRing, key string) string {
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).UseKey, remoteKeyring.UseKey, func(r *httpapi.KeyRing, key string) string {
 		if n := r.Keys[key]; n < r.Members {
 			return fmt.Sprintf("%d of %d members have the key: install it first", n, r.Members)
 		}
@@ -90,7 +90,7 @@ func (o *Operator) UseKey(ctx context.Context, key string, localOnly bool) error
 
 // RemoveKey implements httpapi.Operator.
 func (o *Operator) RemoveKey(ctx context.Context, key string, localOnly bool) error {
-	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).RemoveKey, (*client.Client).RemoveKey, func(r *httpapi.KeyRing, key string) string {
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).RemoveKey, remoteKeyring.RemoveKey, func(r *httpapi.KeyRing, key string) string {
 		if n := r.Primary[key]; n > 0 {
 			return fmt.Sprintf("%d of %d members encrypt with the key: use another first", n, r.Members)
 		}
@@ -157,12 +157,12 @@ func keyError(err error) error {
 }
 
 // eachRemote calls ask concurrently for every remote datacenter, and returns the results ordered by datacenter name.
-func eachRemote[T any](o *Operator, ask func(dc string, keys *client.Client) T) []T {
+func eachRemote[T any](o *Operator, ask func(dc string, keys remoteKeyring) T) []T {
 	names := slices.Sorted(slices.Values(o.Directory.Nearest()[1:]))
 	out := make([]T, len(names))
 	var wg sync.WaitGroup
 	for i, dc := range names {
-		wg.Go(func() { out[i] = ask(dc, o.keyringClient(dc)) })
+		wg.Go(func() { out[i] = ask(dc, o.keyringOf(dc)) })
 	}
 	wg.Wait()
 	return out
@@ -184,7 +184,7 @@ func (o *Operator) keyringClient(dc string) *client.Client {
 
 // remoteRings lists the keys that the agents of remote datacenters hold.
 func (o *Operator) remoteRings(ctx context.Context) []httpapi.KeyRing {
-	return slices.Concat(eachRemote(o, func(dc string, keys *client.Client) (out []httpapi.KeyRing) {
+	return slices.Concat(eachRemote(o, func(dc string, keys remoteKeyring) (out []httpapi.KeyRing) {
 		rings, err := keys.GossipKeys(ctx, client.KeyringOptions{LocalOnly: true})
 		if err != nil {
 			return []httpapi.KeyRing{o.failedRing(dc, err)}
@@ -229,7 +229,7 @@ func remoteMessage(err error) string {
 
 // changeRemote applies a change in all remote datacenters, and returns one message for each failure.
 func (o *Operator) changeRemote(ctx context.Context, key string, change keyChange) []string {
-	failures := eachRemote(o, func(dc string, keys *client.Client) string {
+	failures := eachRemote(o, func(dc string, keys remoteKeyring) string {
 		if err := change.remote(keys, ctx, key, client.KeyringOptions{}); err != nil {
 			return "datacenter " + dc + ": " + remoteMessage(err)
 		}

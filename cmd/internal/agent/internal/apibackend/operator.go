@@ -9,6 +9,7 @@ import (
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -19,6 +20,7 @@ type Operator struct {
 	Directory *federation.Directory
 	Enforcer  *auth.Enforcer        // nil: ACLs are off
 	Leader    func() *leader.Leader // only called on servers, after the agent has started
+	Linker    *enroll.Linker        // nil on clients
 }
 
 // RaftServers implements httpapi.Operator.

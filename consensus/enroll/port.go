@@ -1,0 +1,146 @@
+package enroll
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/catalog/enrolment"
+	"muster/catalog/state"
+	"muster/consensus/certs"
+)
+
+// Port is the TLS policy of a server port. It adds the servers of linked datacenters to those that the store trusts.
+type Port struct {
+	*certs.Store
+	Snapshot func() *state.Snapshot
+	Issuer   func() Issuer
+}
+
+// ServerConfig implements transport.TLS.
+func (p Port) ServerConfig() *tls.Config {
+	c, trust := p.Store.ServerConfig(), p.Snapshot().Trust()
+	if c == nil || c.ClientCAs == nil || trust == nil || len(trust.Links) == 0 {
+		return c
+	}
+	c.ClientCAs = c.ClientCAs.Clone()
+	for i := range trust.Links {
+		addCAs(c.ClientCAs, &trust.Links[i])
+	}
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if linked, err := p.Issuer().CheckLinked(trust, s.PeerCertificates); linked || err != nil {
+			return err
+		}
+		return p.CheckIssuer(s.PeerCertificates) // the CA of another datacenter vouches for nothing else
+	}
+	return c
+}
+
+// ClientConfig implements transport.TLS.
+func (p Port) ClientConfig(datacenter string) *tls.Config {
+	c, link := p.Store.ClientConfig(datacenter), p.Snapshot().Trust().Link(datacenter)
+	if !link.Active() {
+		return c
+	}
+	byOwnCA := c.VerifyConnection
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if p.Issuer().namesServerOf(link, s.PeerCertificates[0]) && vouches(link, s.PeerCertificates) {
+			return nil
+		}
+		return byOwnCA(s)
+	}
+	return c
+}
+
+// CheckLinked reports whether a certificate, followed by its intermediates, is that of a server of a linked datacenter.
+// The error says that the server or its datacenter is revoked, which counts also if the CA is shared.
+func (i Issuer) CheckLinked(trust *enrolment.Trust, chain []*x509.Certificate) (linked bool, err error) {
+	link, err := i.linkOf(trust, chain)
+	return link != nil, err
+}
+
+// linkOf is [Issuer.CheckLinked], and returns the link.
+func (i Issuer) linkOf(trust *enrolment.Trust, chain []*x509.Certificate) (*enrolment.Link, error) {
+	if trust == nil {
+		return nil, nil
+	}
+	for n := range trust.Links {
+		switch link := &trust.Links[n]; {
+		case !i.namesServerOf(link, chain[0]):
+		case link.Revoked:
+			return nil, fmt.Errorf("the datacenter %s is revoked", link.Datacenter)
+		case slices.Contains(link.RevokedServers, KeyOf(chain[0])):
+			return nil, fmt.Errorf("this server of %s is revoked", link.Datacenter)
+		case vouches(link, chain):
+			return link, nil
+		}
+	}
+	return nil, nil
+}
+
+// namesServerOf reports whether a certificate names a server of another datacenter. It must not also name one of this
+// datacenter, which could speak raft.
+func (i Issuer) namesServerOf(link *enrolment.Link, c *x509.Certificate) bool {
+	has := func(name string) bool {
+		return slices.ContainsFunc(c.DNSNames, func(n string) bool { return strings.EqualFold(n, name) })
+	}
+	return has(certs.ServerName(link.Datacenter, i.Domain)) && !has(i.ServerName())
+}
+
+func vouches(link *enrolment.Link, chain []*x509.Certificate) bool {
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	addCAs(o.Roots, link)
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(o)
+	return err == nil
+}
+
+func addCAs(pool *x509.CertPool, link *enrolment.Link) {
+	for _, ca := range link.CAs {
+		pool.AppendCertsFromPEM([]byte(ca)) // checkCAs has parsed it
+	}
+}
+
+// Limits of what another datacenter can make this one store.
+const (
+	maxCAs     = 3
+	maxCABytes = 8 << 10
+)
+
+// checkCAs returns an error unless each text that another datacenter has sent is the certificate of one CA.
+func checkCAs(cas []string) error {
+	if len(cas) == 0 || len(cas) > maxCAs {
+		return fmt.Errorf("it has %d CAs, and needs 1 to %d", len(cas), maxCAs)
+	}
+	for _, text := range cas {
+		found, err := certs.Parse([]byte(text))
+		if err != nil {
+			return fmt.Errorf("its CA: %w", err)
+		}
+		if len(found) != 1 || !found[0].IsCA || len(text) > maxCABytes {
+			return errors.New("its certificate is not that of one CA")
+		}
+	}
+	return nil
+}
+
+// FingerprintsOf returns the fingerprints of CAs in PEM.
+func FingerprintsOf(cas []string) (out []string) {
+	for _, text := range cas {
+		found, _ := certs.Parse([]byte(text)) // it was parsed before it was stored
+		out = append(out, fingerprints(found)...)
+	}
+	return out
+}
+
+func certsOf(all []enrolment.Authority) (out []string) {
+	for _, a := range all {
+		out = append(out, a.Cert)
+	}
+	return out
+}
