@@ -86,7 +86,7 @@ func (a *Agent) startEnrolment() error {
 	}
 	server := &enroll.Server{
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Issuer: a.issuer, Cluster: a.settingsForHosts, LiveServer: a.liveServer,
-		Servers: a.node.ServerAddrs, Logger: a.logs.With("component", "enrolment"),
+		Servers: a.node.ServerAddrs, WAN: a.wanForEnrolment(), Logger: a.logs.With("component", "enrolment"),
 	}
 	a.background("enrolment", func(ctx context.Context) { server.Serve(ctx, a.enrolmentPort) })
 	a.background("revocations", a.watchRevocations)
@@ -176,9 +176,4 @@ func (a *Agent) admittedMembers() ([]gossip.Member, <-chan struct{}) {
 		}
 	}
 	return members, changed
-}
-
-// replaceCA completes replacements of the CA while this server leads.
-func (a *Agent) replaceCA(ctx context.Context) {
-	enroll.Replacer{Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.node.Members, Logger: a.logs.With("component", "enrolment")}.Run(ctx)
 }

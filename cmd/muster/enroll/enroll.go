@@ -162,6 +162,9 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if t.Servers, err = withNamedServers(c, t.Servers); err != nil {
 		return err
 	}
+	if t.Datacenter != "" {
+		return s.foundInvited(c, h, t)
+	}
 	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: new(net.Dialer).DialContext}
 	server := h.before.Server
 	invitation, done := h.done()
