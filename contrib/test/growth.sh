@@ -1,0 +1,132 @@
+#!/usr/bin/env bash
+# Grows a cluster from `muster init`. The datacenter ams starts from an invitation, and lon from its own init. Under DNS load they go through new CAs,
+# a new gossip key, an outage and revocations. Meanwhile short-lived hosts come and go.
+# Usage: contrib/test/growth.sh [MUSTER-BINARY]
+. "$(dirname "$0")/lib.sh"
+require dig:bind9-dnsutils jq:jq curl:curl
+setup "$@"
+
+net=$(random_net)
+declare -A ip=([fra]=$net.1 [ams]=$net.2 [lon]=$net.3 [ams2]=$net.4 [web]=$net.11 [dies]=$net.12 [leaves]=$net.13 [next]=$net.14) pid=()
+
+# set_up HOST COMMAND: runs init or enroll for a host. The first server of a datacenter has the name of the datacenter.
+set_up() {
+  mkdir -p "$tmp/$1.d"
+  echo "{\"client_addr\": \"${ip[$1]}\", \"leave_on_terminate\": false, \"service\": {\"name\": \"on-$1\"}}" >"$tmp/$1.d/local.json"
+  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" "${@:3}"
+}
+start() {
+  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
+  pid[$1]=$!
+}
+ready() { await 30 "$1 is ready" curl -fs "${ip[$1]}:8500/v1/health/ready"; }
+enroll() { MUSTER_INVITATION=$2 set_up "$1" enroll "${@:3}"; }
+with_token() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/$1.d/tokens/$2.token "$MUSTER" "${@:3}"; }
+admin() { with_token "$1" management "${@:2}"; }
+invite() { admin "$1" invite create "${@:2}" 2>/dev/null; }
+query() { dig +short +tries=1 +time=5 -p 8600 "@${ip[$1]}" "$2.consul"; }
+refused() { await_match "${patience:-0}" "refused: $1" "*$1*" "${@:2}"; }
+ca() { admin "$1" tls ca status -format json | jq -r "$2"; }
+links() { ca "$1" '.Datacenters[] | .Name + ":" + .State'; }
+revoked() { admin fra host list -format json | jq -r '.[] | select(.Revoked).Node'; }
+key_of() { jq -r .encrypt "$tmp/$1.d/enrolment.json"; }
+# change_key DATACENTER NEW OLD
+change_key() { for change in "-install=$2" "-use=$2" "-remove=$3"; do await 30 "keyring ${change%%=*}" admin "$1" keyring "$change"; done; }
+# follows READER DATACENTER: a new node of a datacenter reaches the DNS of a host in another one.
+nodes=0
+follows() {
+  nodes=$((nodes + 1))
+  await 30 "a write in $2" curl -fsS -X PUT -H "X-Consul-Token: $(<"$tmp/$2.d/tokens/management.token")" \
+    -d "{\"Node\": \"n$nodes\", \"Address\": \"192.0.2.$nodes\"}" "${ip[$2]}:8500/v1/catalog/register"
+  is "192.0.2.$nodes" query "$1" "n$nodes.node.$2"
+}
+
+step 'a datacenter starts from an invitation'
+for dc in fra lon; do set_up $dc init -datacenter $dc >/dev/null && start $dc; done
+ready fra
+refused "lacks permission 'acl:write'" with_token fra host invite create -datacenter ams
+refused 'is this datacenter' admin fra invite create -datacenter fra
+short=$(invite fra -revoke-after 10s -service on-dies -service on-leaves) for_ams=$(invite fra -datacenter ams)
+enroll web "$(invite fra)" >/dev/null && start web
+for host in dies leaves; do enroll $host "$short" >/dev/null && start $host; done
+enroll ams "$for_ams" -format json >"$tmp/ams.json" 2>/dev/null
+start ams
+await_match 0 'a second run' '*ams is a server of ams already*' enroll ams "$for_ams"
+refused 'is used up' enroll ams2 "$for_ams"
+refused 'is linked already' admin fra invite create -datacenter ams
+is "${ip[ams]}" query web on-ams.service.ams
+is "${ip[web]}" query ams on-web.service.fra
+[ "$(ca fra .Fingerprint)" != "$(ca ams .Fingerprint)" ] || fail 'the invitation has given away the CA'
+
+load() { while [ ! -e "$tmp/done" ]; do echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; done >"$tmp/answers"; }
+load &
+client=$!
+
+step 'short-lived hosts go'
+for host in dies leaves; do is "${ip[$host]}" query fra "on-$host.service"; done
+refused 'has a node called dies' enroll next "$(invite fra)" -node dies
+crash "${pid[dies]}"
+with_token leaves host leave >/dev/null &
+
+step 'a datacenter from its own init joins'
+ready lon
+refused 'the gossip keys differ' admin lon join -wan "${ip[fra]}"
+change_key lon "$(key_of fra)" "$(key_of lon)"
+refused 'tls ca import' admin lon join -wan "${ip[fra]}"
+(cd "$tmp" && "$MUSTER" tls ca create) >/dev/null
+import() { admin "$1" tls ca import -ca "$tmp/muster-agent-ca.pem" -key "$tmp/muster-agent-ca-key.pem" >/dev/null; }
+import lon &
+import fra
+wait $!
+await 30 'join -wan' admin lon join -wan "${ip[fra]}"
+follows web lon
+is 'ams:current fra:current' links lon
+follows ams lon
+
+step 'the names of the short-lived hosts are free'
+is 'dies leaves' revoked
+enroll next "$(invite fra)" -node dies >/dev/null
+start next
+is "${ip[next]}" query web dies.node
+await_match 0 'the limit outlasts the revocation' '*services on-dies,on-leaves,*' admin fra invite create -node leaves
+
+step 'one gossip key for all'
+new_key=$("$MUSTER" keygen)
+change_key ams "$new_key" "$(key_of fra)"
+keys() { admin lon keyring -list | awk '/\[/ { print $1 }' | uniq; }
+is "$new_key" keys
+
+step 'the shared CA is replaced while ams is off'
+shared=$(ca fra .Fingerprint)
+stop "${pid[ams]}"
+admin fra force-leave -wan -prune ams.ams >/dev/null # as gossip forgets it after days
+uses_shared() { ca "$1" ".Replacing or .Fingerprint == \"$shared\""; }
+alive() { admin fra members -wan | awk '$3 == "alive" { print $1 }'; }
+is 'fra.fra lon.lon' alive
+await_match 0 'replace' '*the datacenter ams may still trust an older CA*' admin fra tls ca replace
+for dc in fra lon; do is false uses_shared $dc; done
+follows web lon
+rm -f "$tmp/ams/gossip-wan/members.json"
+start ams
+follows ams fra
+follows web ams
+follows lon ams
+is 'ams:current lon:current' links fra
+
+step 'revocations reach the other datacenters'
+enroll ams2 "$(jq -r .ServerInvitation "$tmp/ams.json")" >/dev/null
+start ams2
+is 'ams.ams ams2.ams fra.fra lon.lon' alive
+is "${ip[web]}" query ams2 on-web.service.fra
+await 30 'revoke ams2' admin ams host revoke ams2
+await 60 'fra refuses it' grep 'this server of ams is revoked' "$tmp/fra.log"
+follows web ams
+admin fra host revoke -datacenter lon >/dev/null
+is 'ams:current lon:revoked' links fra
+is 'ams:current fra:behind' links lon
+
+touch "$tmp/done"
+wait $client
+[ "$(sort -u "$tmp/answers")" = "answer: ${ip[ams]}" ] || fail "queries failed: $(sort "$tmp/answers" | uniq -c)"
+echo "ok: $(wc -l <"$tmp/answers") queries, 0 failed"
+echo 'growth passed'
