@@ -116,7 +116,8 @@ func (w *AbsenceWatch) count(snap *state.Snapshot, away []*enrolment.Host) (due 
 func (w *AbsenceWatch) isCutOff(snap *state.Snapshot, status map[string]gossip.Status) bool {
 	clients, silent := 0, 0
 	for _, h := range snap.Hosts() {
-		if h.Revoked || h.Role != enrolment.Client || status[catalog.Fold(h.Node)] == gossip.Left {
+		discarded := !h.ShortLived() && snap.Node(h.Node) == nil // long ago, and nobody has revoked it
+		if h.Revoked || discarded || h.Role != enrolment.Client || status[catalog.Fold(h.Node)] == gossip.Left {
 			continue
 		}
 		if clients++; !lives(snap, h.Node) {

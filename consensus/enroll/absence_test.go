@@ -94,6 +94,7 @@ func TestWhenAShortLivedHostIsRevoked(t *testing.T) {
 		"a dies, b dies, fixed dies, 10m":                  "",
 		"a dies, b dies, fixed dies, 10m, fixed runs, 50s": "",
 		"a dies, b dies, fixed dies, 10m, b runs, 61s":     "a",
+		"a dies, b leaves, fixed never started, 61s":       "a b",
 		"a leaves, b dies, fixed dies, 10m":                "a",
 		"a dies, b dies, fixed dies, 24h2m":                "a b",
 	} {

@@ -1,5 +1,5 @@
-// Package enroll gives hosts their certificates: the protocol between a host and a server, renewal, and the replacement
-// of the CA. DESIGN.md explains it.
+// Package enroll gives hosts their certificates: the protocol between a host and a server, renewal, the replacement
+// of the CA, and the links to other datacenters. DESIGN.md explains it.
 package enroll
 
 import (
