@@ -131,6 +131,7 @@ POST /v1/operator/enrolment/invitations         here      leader    server
 DELETE /v1/operator/enrolment/invitation/x      here      leader    server
 GET /v1/operator/enrolment/hosts                here      leader    server
 DELETE /v1/operator/enrolment/host/x            here      leader    server
+DELETE /v1/operator/enrolment/datacenter/x      here      leader    server
 GET /v1/operator/enrolment/ca                   here      leader    server
 PUT /v1/operator/enrolment/ca                   here      leader    server
 POST /v1/operator/enrolment/ca/replace          here      leader    server

@@ -40,9 +40,9 @@ func TestInvitationsOfOtherKinds(t *testing.T) {
 			Args: "invite create -datacenter ams", Responses: responses{create: `400 Role: "datacenter" is neither server nor client`},
 			Requests: datacenter, Stderr: "needs a newer version of muster on every server", Code: 1,
 		},
-		{Args: "invite create -revoke-after 0s", Stderr: "too short for a restart", Code: 1},
-		{Args: "invite create -datacenter ams -uses 2", Stderr: "-datacenter goes only with -ttl", Code: 1},
-		{Args: "host revoke -datacenter ams web1", Stderr: `unexpected argument "web1"`, Code: 1},
+		{Args: "invite create -revoke-after 0s", Stderr: "too short for a restart", Code: 2},
+		{Args: "invite create -datacenter ams -uses 2", Stderr: "-datacenter goes only with -ttl", Code: 2},
+		{Args: "host revoke -datacenter ams web1", Stderr: `unexpected argument "web1"`, Code: 2},
 	} {
 		e.Check(t, console.Program{Commands: Commands})
 	}
