@@ -93,7 +93,7 @@ var unfiltered = map[string][]string{
 		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks",
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
-		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "RequireEnrolmentLevel", "CarryEnrolment",
+		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
 	},
 	"refuses a filtered snapshot":               {"ChangedInstances"},
 	"orders rows that the caller has":           {"Arrange", "Near", "NearNode", "WatchNear"},
