@@ -15,24 +15,22 @@ import (
 	"muster/consensus/certs"
 )
 
-// FoundInvited creates the datacenter of a ticket, with the host as its first server at addr. The inviting datacenter
-// learns only the certificate of the new CA. It may be repeated with the same CA. The Cluster has the gossip keys.
-func (h Host) FoundInvited(ctx context.Context, t Ticket, cfg Config, ca enrolment.Authority, addr string) (Founding, Cluster, error) {
+// LinkDatacenter presents the ticket for a new datacenter, and returns the trust and the settings to found it with. The
+// inviting datacenter learns only the certificate of the new CA. It may be repeated with the same CA.
+func LinkDatacenter(ctx context.Context, dial Dial, t Ticket, ca enrolment.Authority) (*enrolment.Trust, Cluster, error) {
 	own, err := tls.X509KeyPair([]byte(ca.Cert), []byte(ca.Key)) // the handshake proves that the CA is this host's
 	if err != nil {
-		return Founding{}, Cluster{}, fmt.Errorf("the new CA: %w", err)
+		return nil, Cluster{}, fmt.Errorf("the new CA: %w", err)
 	}
-	c := client{dial: h.Dial, name: t.Name, cas: []string{t.CA}, own: &own}
+	c := client{dial: dial, name: t.Name, cas: []string{t.CA}, own: &own}
 	r, err := c.askLeader(ctx, t.Servers, request{Secret: t.Secret, Role: enrolment.Datacenter, Datacenter: t.Datacenter})
 	if err != nil {
-		return Founding{}, Cluster{}, err
+		return nil, Cluster{}, err
 	}
 	if len(r.Links) == 0 {
-		return Founding{}, Cluster{}, errors.New("the server has named no datacenter to trust: see its log")
+		return nil, Cluster{}, errors.New("the server has named no datacenter to trust: see its log")
 	}
-	issuer := Issuer{Config: cfg, Datacenter: r.Cluster.Datacenter, Domain: r.Cluster.Domain}
-	f, err := issuer.foundOn(&enrolment.Trust{Generation: 1, Signer: ca, Links: r.Links}, h.Node, h.Key, addr)
-	return f, r.Cluster, err
+	return &enrolment.Trust{Generation: 1, Signer: ca, Links: r.Links}, r.Cluster, nil
 }
 
 // admitDatacenter links a new datacenter, unless the same request has linked it before. ca is the certificate of the

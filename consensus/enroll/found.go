@@ -54,11 +54,11 @@ func (i Issuer) Found(node string, key crypto.Signer, addr string) (Founding, er
 	if err != nil {
 		return Founding{}, err
 	}
-	return i.foundOn(&enrolment.Trust{Generation: 1, Signer: ca}, node, key, addr)
+	return i.FoundOn(&enrolment.Trust{Generation: 1, Signer: ca}, node, key, addr)
 }
 
-// foundOn is Found with a given trust.
-func (i Issuer) foundOn(trust *enrolment.Trust, node string, key crypto.Signer, addr string) (Founding, error) {
+// FoundOn is Found with a given trust.
+func (i Issuer) FoundOn(trust *enrolment.Trust, node string, key crypto.Signer, addr string) (Founding, error) {
 	own, err := selfSigned(key)
 	if err != nil {
 		return Founding{}, err

@@ -92,8 +92,7 @@ func (s *site) inviteDatacenter(name string) Ticket {
 }
 
 func (s *site) present(t Ticket, ca enrolment.Authority) error {
-	key, _ := newKey()
-	_, _, err := Host{Node: "s1", Key: key, Dial: s.dial}.FoundInvited(s.t.Context(), t, DefaultConfig(), ca, "10.0.9.1:8300")
+	_, _, err := LinkDatacenter(s.t.Context(), s.dial, t, ca)
 	return err
 }
 
@@ -101,9 +100,9 @@ func (s *site) present(t Ticket, ca enrolment.Authority) error {
 func (w *world) invited(by *site, name string) *site {
 	c := by.sibling(name, w.nextAddr())
 	key, keyPEM := newKey()
-	f, _, err := Host{Node: "s1", Key: key, Dial: by.dial}.FoundInvited(c.t.Context(), by.inviteDatacenter(name), DefaultConfig(), must(NewAuthority()), c.addr)
+	trust, _, err := LinkDatacenter(c.t.Context(), by.dial, by.inviteDatacenter(name), must(NewAuthority()))
 	c.check(err)
-	c.start(f, key, keyPEM)
+	c.start(must(c.issuer.FoundOn(trust, "s1", key, c.addr)), key, keyPEM)
 	return w.add(c)
 }
 
@@ -224,6 +223,9 @@ func TestALinkedCAVouchesOnlyForItsServers(t *testing.T) {
 			if got := dc1.accepts(dc2, h); got != row.want || (keysErr == nil) != row.want || (len(told.Links) > 0) != row.want {
 				t.Errorf("%s: admitted %t, keyring %v, learns of %d datacenters", name, got, keysErr, len(told.Links))
 			}
+		}
+		if c.issuer.MayLease(c.state.Snapshot(), "web1", dc2.first.store.Own().Leaf) || !c.issuer.MayLease(c.state.Snapshot(), "s1", c.first.store.Own().Leaf) {
+			t.Error("only our own hosts may bring a node into the catalog")
 		}
 		if key := strings.Split(ca.Key, "\n")[2]; bytes.Contains(dc1.snapshot(), []byte(key)) {
 			t.Error("the key of a CA has left its datacenter")

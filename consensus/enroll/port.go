@@ -81,6 +81,14 @@ func (i Issuer) linkOf(trust *enrolment.Trust, chain []*x509.Certificate) (*enro
 	return nil, nil
 }
 
+// MayLease is [MayUseName], except for the servers of linked datacenters. They have no node here, and would otherwise
+// pass for agents with certificates of their own.
+func (i Issuer) MayLease(snap *state.Snapshot, node string, cert *x509.Certificate) bool {
+	trust := snap.Trust()
+	linked := trust != nil && slices.ContainsFunc(trust.Links, func(l enrolment.Link) bool { return i.namesServerOf(&l, cert) })
+	return !linked && MayUseName(snap, node, cert)
+}
+
 // namesServerOf reports whether a certificate names a server of another datacenter. It must not also name one of this
 // datacenter, which could speak raft.
 func (i Issuer) namesServerOf(link *enrolment.Link, c *x509.Certificate) bool {

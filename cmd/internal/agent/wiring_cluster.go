@@ -69,7 +69,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
 		DNS: a.answerMessage, Timeline: a.timeline.Export,
 		MayLease: func(member string, by *x509.Certificate) bool {
-			return enroll.MayUseName(a.node.State.Snapshot(), member, by)
+			return a.issuer().MayLease(a.node.State.Snapshot(), member, by)
 		},
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	})

@@ -2,21 +2,17 @@ package enroll
 
 import (
 	"cmp"
+	"crypto"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
-	"net/netip"
-	"path/filepath"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog"
-	"muster/catalog/acl"
 	"muster/catalog/enrolment"
-	"muster/cmd/muster/console"
-	"muster/consensus/certs"
 	"muster/consensus/enroll"
 )
 
@@ -24,7 +20,7 @@ import (
 func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) error {
 	cfg := &h.before
 	switch invitation, done := h.done(); {
-	case done && invitation == t.ID():
+	case done && invitation == t.ID() && h.copied == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. `muster invite create` prints new invitations.")
 	case done || h.hasState():
 		return fmt.Errorf("the invitation starts the new datacenter %s, but %w. To join a datacenter that exists, see \"Adding a datacenter\" in topology.md", t.Datacenter, h.errHasState())
@@ -41,37 +37,25 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	if err != nil {
 		return err
 	}
-	key, keyPEM, err := certs.NewKey()
-	if err != nil {
-		return err
-	}
-	at := func(port int) string { return netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port)).String() }
-	me := enroll.Host{Node: cfg.NodeName, Key: key, Dial: new(net.Dialer).DialContext}
-	f, cluster, err := me.FoundInvited(c.Context, t, cfg.Enrolment, ca, at(cfg.Ports.Server))
+	trust, cluster, err := enroll.LinkDatacenter(c.Context, new(net.Dialer).DialContext, t, ca)
 	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
 		return fmt.Errorf("%w\nIf the servers have other addresses from here, name one with -server-addr", err)
 	} else if err != nil {
 		return err
 	}
-	cluster.ACL, cluster.Join = acl.Mode{Enabled: true, DefaultDeny: true}.String(), []string{at(cfg.Ports.SerfLAN)}
-	if err := h.setAsideManagementToken(enroll.Cluster{}); err != nil { // the gossip key is that of all datacenters, and proves nothing
-		return err
+	from := newCluster(cfg)
+	from.cluster.Datacenter, from.cluster.Domain, from.cluster.GossipKeys = cluster.Datacenter, cluster.Domain, cluster.GossipKeys
+	from.invitation, from.result = t.ID(), from.result+" It joins the other datacenters when its agent runs."
+	from.found = func(i enroll.Issuer, node string, key crypto.Signer, addr string) (enroll.Founding, error) {
+		return i.FoundOn(trust, node, key, addr)
 	}
-	if err := h.conf.write(console.ManagementTokenFile, []byte(f.ManagementToken+"\n"), 0o600); err != nil {
-		return err
+	err = s.foundFrom(c, h, from)
+	if _, done := h.done(); done { // also if the agent has not started
+		if err := h.data.Remove(pending); err != nil {
+			fmt.Fprintf(s.Stderr, "Warning: delete this copy of the CA's key: %v\n", err)
+		}
 	}
-	if err := h.data.write(enroll.FoundingFile, f.File, 0o600); err != nil {
-		return err
-	}
-	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, enroll.Grant{Certificates: f.Certificates, Token: f.Token, Cluster: cluster}, t.ID()); err != nil {
-		return err
-	}
-	if err := h.data.Remove(pending); err != nil {
-		fmt.Fprintf(s.Stderr, "Warning: delete this copy of the CA's key: %v\n", err)
-	}
-	return s.finish(c, h, outcome{
-		Changed: true, ServerInvitation: f.Servers.Text(), ClientInvitation: f.Clients.Text(), ManagementTokenFile: filepath.Join(h.conf.Name(), console.ManagementTokenFile),
-	}, "%s is the first %s of %s. It joins the other datacenters when its agent runs.")
+	return err
 }
 
 // pendingCA returns the CA of the new datacenter. It is saved before its first use, so that an interrupted run can be

@@ -38,10 +38,11 @@ func (s *commandSet) initCommand() *cli.Command {
 
 // origin is what a first server starts from.
 type origin struct {
-	found   func(i enroll.Issuer, node string, key crypto.Signer, addr string) (enroll.Founding, error)
-	file    string         // where the agent finds [enroll.Founding.File]
-	cluster enroll.Cluster // without Join
-	result  string         // a format for node, role and datacenter
+	found      func(i enroll.Issuer, node string, key crypto.Signer, addr string) (enroll.Founding, error)
+	file       string         // where the agent finds [enroll.Founding.File]
+	cluster    enroll.Cluster // without Join
+	result     string         // a format for node, role and datacenter
+	invitation string         // its ID, if one starts the datacenter
 }
 
 // newCluster returns the origin of a cluster that has nothing yet.
@@ -122,7 +123,7 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	if err := h.data.write(from.file, f.File, 0o600); err != nil {
 		return err
 	}
-	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, ""); err != nil {
+	if err := h.install(cfg.NodeName, enrolment.Server, keyPEM, grant, from.invitation); err != nil {
 		return err
 	}
 	return s.finish(c, h, outcome{

@@ -22,6 +22,8 @@ func (e *Enrolment) serversForDatacenter(name string) ([]string, error) {
 		return nil, catalog.Errorf(catalog.Invalid, "Datacenter: %s is this datacenter, and the invitation is for a new one", name)
 	case e.Node.State.Snapshot().Trust().Link(name).Active():
 		return nil, enrolment.ErrLinked(name)
+	case e.Node.Config().Enrolment.Step != enroll.Secured:
+		return nil, catalog.Errorf(catalog.Conflict, "the cluster is still open: first finish its enrolment with `muster enroll -step 3` on all agents")
 	case e.Node.WAN == nil:
 		return nil, catalog.Errorf(catalog.Conflict, "the leader is in no WAN pool: remove ports.serf_wan from the servers' configuration, and restart them")
 	default:
