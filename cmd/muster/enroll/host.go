@@ -154,7 +154,7 @@ func (h *host) load(c *cli.Context) error {
 	for key, value := range map[string]string{
 		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "bind_addr": h.bind, "advertise_addr": h.advertise,
 		"datacenter": c.String("datacenter"),
-		"encrypt": base64.StdEncoding.EncodeToString(make([]byte, 32)), // a public address needs a key, and the real one comes later
+		"encrypt":    base64.StdEncoding.EncodeToString(make([]byte, 32)), // a public address needs a key, and the real one comes later
 	} {
 		if value != "" {
 			o.Flags[key] = value
