@@ -133,12 +133,20 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	switch {
 	case untrusted != nil:
 		return r, fmt.Errorf("%s: %w", addr, untrusted)
+	case isAlert(err):
+		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s has no CA yet: after `muster init -in-place`, restart that server, and see its log", addr)
 	case err != nil:
 		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
 	case r.Error != "":
 		return r, catalog.Errorf(r.Code, "%s", r.Error)
 	}
 	return r, nil
+}
+
+// isAlert reports whether the server has ended the handshake. It does so when it cannot prove who it is.
+func isAlert(err error) bool {
+	op, is := errors.AsType[*net.OpError](err)
+	return is && op.Op == "remote error"
 }
 
 // verify checks what [Issuer.proof] returns.

@@ -3,6 +3,7 @@ package enroll
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -23,6 +24,7 @@ func TestCopies(t *testing.T) {
 		{"the same machine", enrolled, enrolled, ""},
 		{"a new container", enrolled, Machine{ID: "a", Hostname: "3f2a"}, ""},
 		{"a new ID at each boot", enrolled, Machine{ID: "b", Hostname: "web1"}, ""},
+		{"one change after the other", enrolled.Accept(Machine{ID: "a", Hostname: "web2"}, netip.MustParseAddr("10.0.0.2")), Machine{ID: "b", Hostname: "web2"}, ""},
 		{"no ID", enrolled, Machine{Hostname: "web2"}, ""},
 		{"an earlier release", Machine{}, enrolled, ""},
 		{"an image", enrolled, Machine{ID: "b", Hostname: "web2"}, `the host name was "web1", and /etc/machine-id has changed`},

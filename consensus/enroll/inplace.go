@@ -30,8 +30,8 @@ func (s *Server) checkInPlace(snap *state.Snapshot, h *enrolment.Host, q request
 	case step == Open:
 		return catalog.Errorf(catalog.Unavailable, "the leader has not enrolled. An enrolled server takes over by itself: see its log")
 	case q.HasData && !known && (i.Node == "" || h.Role == enrolment.Server):
-		return catalog.Errorf(catalog.Conflict, "the cluster has no node %s with this host's ID, so its data directory may be of another cluster. "+
-			"Start its agent first, or empty that directory", h.Node)
+		return catalog.Errorf(catalog.Conflict, "the cluster has no node %[1]s with this host's ID, so its data directory may be of another cluster. "+
+			"If it is not, start its agent, or for a client use `muster invite create -node %[1]s`. Otherwise empty that directory", h.Node)
 	case known && step != Secured && snap.Level() < catalog.LevelHosts:
 		return catalog.Errorf(catalog.Conflict, "a node enrolls in place only when every server has this version of muster: upgrade them first")
 	}

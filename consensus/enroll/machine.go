@@ -2,8 +2,10 @@ package enroll
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 )
@@ -16,6 +18,10 @@ const MachineFile = "tls/machine.json"
 type Machine struct {
 	ID       string `json:",omitempty"` // a hash of /etc/machine-id, which is not meant to be shown
 	Hostname string `json:",omitempty"`
+	// Address is where the agent has last run.
+	Address netip.Addr `json:",omitzero"`
+	// Doubt is how the machine changed when its address did, which was too little to be sure of a copy.
+	Doubt string `json:",omitempty"`
 	// Twin is an address at which an agent with the same key was running, while this one was too.
 	Twin string `json:",omitempty"`
 }
@@ -43,8 +49,8 @@ func (m Machine) File() []byte {
 	return append(text, '\n')
 }
 
-// Differences lists how the machine of now differs from m.
-func (m Machine) Differences(now Machine) (list []string) {
+// differences lists how the machine of now differs from m.
+func (m Machine) differences(now Machine) (list []string) {
 	if m.Hostname != "" && now.Hostname != "" && m.Hostname != now.Hostname {
 		list = append(list, fmt.Sprintf("the host name was %.64q", m.Hostname))
 	}
@@ -54,10 +60,24 @@ func (m Machine) Differences(now Machine) (list []string) {
 	return list
 }
 
+// Accept returns the description of the machine of now, whose agent runs at an address and is no copy of m. Otherwise two
+// changes that are years apart would add up.
+func (m Machine) Accept(now Machine, at netip.Addr) Machine {
+	if now.Address, now.Doubt = at, m.Doubt; at != m.Address {
+		now.Doubt = m.DoubtAbout(now)
+	}
+	return now
+}
+
+// DoubtAbout returns a sign that the machine of now may be a copy, or "".
+func (m Machine) DoubtAbout(now Machine) string {
+	return cmp.Or(strings.Join(m.differences(now), ", and "), m.Doubt)
+}
+
 // CopiedTo returns the evidence that the machine of now has a copy of m's data directory, or "". One difference is not
 // enough: containers get a new host name at each start, and some systems a new ID.
 func (m Machine) CopiedTo(now Machine) string {
-	switch differences := m.Differences(now); {
+	switch differences := m.differences(now); {
 	case m.Twin != "":
 		return fmt.Sprintf("an agent with the same key ran at %.64s at the same time", m.Twin)
 	case len(differences) > 1:

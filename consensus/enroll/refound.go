@@ -62,6 +62,24 @@ func (r *Recovery) Revoke(node string) error {
 	return r.apply(&command.ChangeEnrolment{RevokeHost: node}, &command.Deregister{Node: node})
 }
 
+// KeepRevocations revokes the clients that are revoked in the [SeedFile] of an earlier attempt.
+func (r *Recovery) KeepRevocations(seed io.Reader) error {
+	earlier := state.New()
+	err := earlier.Restore(seed)
+	for _, h := range r.Clients() {
+		if was := earlier.Snapshot().Host(h.Key); err == nil && was != nil && was.Revoked {
+			err = r.Revoke(h.Node)
+		}
+	}
+	return err
+}
+
+// Zone returns the snapshot's zone, or nil.
+func (r *Recovery) Zone() *catalog.Zone {
+	zone, _ := r.state.Snapshot().Zone()
+	return zone
+}
+
 func (r *Recovery) apply(commands ...command.Command) error {
 	for _, c := range commands {
 		if _, err := r.state.Apply(r.state.Applied()+1, c); err != nil {

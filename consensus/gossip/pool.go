@@ -165,7 +165,7 @@ func (p *Pool) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.list != nil {
-		return errors.New("gossip: started already, or closed")
+		return ErrStarted
 	}
 	p.restore(p.saved)
 	in := &inspector{
@@ -276,6 +276,9 @@ func (c *core) launch(f func()) bool {
 	c.work.Go(f)
 	return true
 }
+
+// ErrStarted is the error of a second Start.
+var ErrStarted = errors.New("gossip: started already, or closed")
 
 var errNotRunning = errors.New("gossip: not started, or closed")
 

@@ -115,6 +115,8 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 	case m.Status == gossip.Left && ours:
 		d.commands = append(d.commands, &command.Deregister{Node: node.Name})
 	case m.Status == gossip.Left, m.Status == gossip.Leaving && verdict.State != liveness.Failed, verdict.State == liveness.Unknown:
+	case verdict.State == liveness.Failed && ours && s.catalog.Trust() != nil && !describes(node, m): // the agent has registered a new address
+		s.planUncertified(d, m, node)
 	case verdict.State == liveness.Failed:
 		if ours && !s.records(node, health.Dead) {
 			d.commands = append(d.commands, failure(node))

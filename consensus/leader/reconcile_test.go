@@ -104,6 +104,8 @@ func TestDecide(t *testing.T) {
 	for _, tc := range []scenario{
 		{name: "with enrolment, a lease brings a node in", enrolled: "c4", members: append(three, "c4"), nodes: three, raft: raft3, want: []string{"register c4 passing"}},
 		{name: "and moves it", enrolled: "c4", members: append(three, "c4@9"), nodes: append(three, "c4"), raft: raft3, want: []string{"register c4 passing"}},
+		{name: "a former holder's lease does not", enrolled: "c4 now", members: append(three, "c4"), nodes: three, raft: raft3, wait: true},
+		{name: "a node that has moved does not fail with its old address", enrolled: "c4", members: append(three, "c4 failed"), nodes: append(three, "c4@9"), raft: raft3, wait: true},
 		{name: "gossip alone adds no node", enrolled: "c4", members: append(three, "c4"), nodes: three, raft: raft3, verdicts: unleased},
 		{name: "and no server", enrolled: "c4", members: append(three, "s4 server"), nodes: three, raft: raft3, verdicts: unleased},
 		{name: "nor does another server's lease", enrolled: "c4", members: append(three, "s4@3 server"), nodes: three, raft: raft3, wait: true},
@@ -273,10 +275,11 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 		}
 	}
 	apply(&command.SetLineage{Lineage: catalog.Lineage{1}})
-	if name := tc.enrolled; name != "" {
+	if tc.enrolled != "" {
+		m := member(t, tc.enrolled, now)
 		apply(&command.SetLevel{Level: catalog.LevelEnrolment, Lineage: catalog.Lineage{1}})
 		apply(&command.ChangeEnrolment{SetTrust: &enrolment.Trust{Generation: 1}})
-		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: name, Node: name, Role: enrolment.Client}, nil, uuid.NewString)})
+		apply(&command.ChangeEnrolment{Admit: enrolment.NewAdmission(enrolment.Host{Key: m.Name, Node: m.Name, Role: enrolment.Client, Enrolled: m.Since}, nil, uuid.NewString)})
 	}
 	s := &clusterState{
 		datacenter: "dc1", self: "id-s1", expect: tc.expect, now: now, catalog: state.Snapshot(),

@@ -150,6 +150,7 @@ says 'without the gossip key' 'a snapshot has no gossip key' set_up s5 init -nod
 found() { set_up s5 init -node s5 -snapshot "$tmp/backup.snap" -gossip-key-file "$tmp/web1/gossip/keyring.json" "$@"; }
 says 'it lists the hosts' 'clone*web1*web2*web3*s5 is the first server of fra1 again' found
 found -revoke clone >/dev/null
+says 'a third run keeps that' 'stay revoked' found
 start s5
 is "${ip[web2]}" query s5 steady.service
 as_host web2 join "${ip[s5]}"
@@ -160,6 +161,12 @@ says 'the host that was left out' 'the host clone is revoked' readiness heir
 place new 16
 says 'an old invitation' 'is revoked' enroll new "$clients" -node new -server-addr "${ip[s5]}"
 (($(index) > index && ($(serial s5) - serial + (1 << 32)) % (1 << 32) < 1 << 31)) || fail "the index fell from $index to $(index), or the serial from $serial to $(serial s5)"
+
+step 'a copy of the only server does not start'
+cp -a "$tmp/s5" "$tmp/twin" && cp -a "$tmp/s5.d" "$tmp/twin.d"
+sed -i "s|$tmp/s5|$tmp/twin|" "$tmp/twin.d"/*.json
+place twin 6
+says 'it is told' 'is a copy of the enrolled host s5' timeout 20 "$MUSTER" agent -config-dir "$tmp/twin.d"
 
 step 'two lost servers return'
 for host in s1 s2; do launch $host; done

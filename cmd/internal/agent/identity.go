@@ -59,14 +59,48 @@ func (a *Agent) setRefusal(err error) {
 // twinTimeout is how long an agent at this node's recorded address has to answer.
 const twinTimeout = 800 * time.Millisecond
 
+// checkServerTwin returns an error if this server has a twin at its last address. It must come before raft, because the copy
+// of an only server would elect itself. It starts gossip if it has to ask.
+func (a *Agent) checkServerTwin() error {
+	last := a.savedMachine().Address
+	if a.renewer == nil || !last.IsValid() || last == a.config().AdvertiseAddr || last == a.opts.FormerAddr {
+		return nil
+	}
+	if err := a.node.LAN.Start(); err != nil {
+		return err
+	}
+	return a.checkTwin(context.Background(), last)
+}
+
+// checkTwin returns an error if an agent with this one's name answers at an address, and records that.
+func (a *Agent) checkTwin(ctx context.Context, at netip.Addr) error {
+	ctx, cancel := context.WithTimeout(ctx, twinTimeout)
+	defer cancel()
+	if !a.node.LAN.HasTwinAt(ctx, at) {
+		return nil
+	}
+	machine := a.savedMachine()
+	machine.Twin = at.String()
+	if err := a.saveMachine(machine); err != nil {
+		return fmt.Errorf("an agent with the same key runs at %s, so this machine is a copy: %w", at, err)
+	}
+	return a.copyError()
+}
+
+func (a *Agent) saveMachine(m enroll.Machine) error {
+	if m == a.savedMachine() {
+		return nil
+	}
+	return errors.Join(atomicfile.Dir(filepath.Dir(a.machineFile())), atomicfile.Replace(a.machineFile(), m.File()))
+}
+
 // awaitOwnNode returns true when this agent may register its node. It must not move the node of an agent that still runs.
-// If it finds one, it records that, and ends this agent.
+// If it finds one, it ends this agent.
 func (a *Agent) awaitOwnNode(ctx context.Context) bool {
 	if a.renewer == nil {
 		return true
 	}
-	twin, asked := netip.Addr{}, a.opts.FormerAddr
-	for current := false; !current && !twin.IsValid(); { // the saved catalog counts too: a copy of a server gets no other
+	for asked, current := a.opts.FormerAddr, false; !current; { // the saved catalog counts too: a copy of a server gets no other
 		select {
 		case <-ctx.Done():
 			return false
@@ -74,42 +108,32 @@ func (a *Agent) awaitOwnNode(ctx context.Context) bool {
 			current = true
 		case <-time.After(250 * time.Millisecond):
 		}
-		if at := a.otherAddressOfNode(); at.IsValid() && at != asked {
-			within, cancel := context.WithTimeout(ctx, twinTimeout)
-			if asked = at; a.node.LAN.HasTwinAt(within, at) {
-				twin = at
-			}
-			cancel()
+		at := a.otherAddressOfNode()
+		if !at.IsValid() || at == asked {
+			continue
 		}
+		asked = at
+		switch err := a.checkTwin(ctx, at); {
+		case err == nil:
+			continue
+		case a.config().Server || a.copyError() == nil:
+			a.fail(err)
+		default:
+			a.restart(*a.config()) // gossip cannot stop by itself, and a leave would remove the original
+		}
+		return false
 	}
-	machine := a.savedMachine()
-	if twin.IsValid() {
-		machine.Twin = twin.String()
-	} else if !asked.IsValid() { // after a move, a difference remains a reason for doubt
-		machine = enroll.ThisMachine()
-	}
-	var err error
-	if machine != a.savedMachine() {
-		err = errors.Join(atomicfile.Dir(filepath.Dir(a.machineFile())), atomicfile.Replace(a.machineFile(), machine.File()))
-	}
-	switch {
-	case twin.IsValid() && err != nil:
-		a.fail(fmt.Errorf("an agent with the same key runs at %s, so this machine is a copy: %w", twin, err))
-	case twin.IsValid() && a.config().Server:
-		a.fail(a.copyError())
-	case twin.IsValid():
-		a.restart(*a.config()) // gossip cannot stop by itself, and a leave would remove the original
-	case err != nil:
+	if err := a.saveMachine(a.savedMachine().Accept(enroll.ThisMachine(), a.config().AdvertiseAddr)); err != nil {
 		a.logs.Warn("cannot record which machine this is", "component", "enrolment", "error", err)
 	}
-	return !twin.IsValid()
+	return true
 }
 
 // otherAddressOfNode returns this node's address in the catalog, if that is not the agent's, and the agent there may have
 // the same key. Operators give a copy a new node ID, but a host that has just enrolled has one too.
 func (a *Agent) otherAddressOfNode() netip.Addr {
 	node := a.node.State.Snapshot().Node(a.config().NodeName)
-	if node == nil || !catalog.EqualFold(node.ID, a.node.ID) && len(a.savedMachine().Differences(enroll.ThisMachine())) == 0 {
+	if node == nil || !catalog.EqualFold(node.ID, a.node.ID) && a.savedMachine().DoubtAbout(enroll.ThisMachine()) == "" {
 		return netip.Addr{}
 	}
 	if at, err := netip.ParseAddr(node.Address); err == nil && at != a.config().AdvertiseAddr {

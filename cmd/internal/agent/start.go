@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"sync"
@@ -26,6 +27,9 @@ func (a *Agent) Start() error {
 	start := a.startClient
 	if a.node.Replica != nil {
 		start = a.startServer
+		if err := a.checkServerTwin(); err != nil {
+			return err
+		}
 		if err := a.integrity.Resume(); err != nil {
 			return err
 		}
@@ -206,7 +210,7 @@ func (a *Agent) startGossip() error {
 		if p.pool == nil {
 			continue
 		}
-		if err := p.pool.Start(); err != nil {
+		if err := p.pool.Start(); err != nil && !errors.Is(err, gossip.ErrStarted) { // by checkServerTwin
 			return err
 		}
 		if len(p.Join) == 0 {

@@ -48,7 +48,7 @@ var samples = map[string]any{
 	"node_id": "11111111-2222-3333-4444-555555555555", "bind_addr": "10.0.0.9", "advertise_addr": "10.0.0.9",
 	"advertise_addr_ipv4": "10.0.0.9", "advertise_addr_ipv6": "fd00::9", "advertise_addr_wan_ipv4": "10.0.0.9", "advertise_addr_wan_ipv6": "fd00::9",
 	"client_addr": "10.0.0.9", "addresses.http": "10.0.0.9", "addresses.dns": "10.0.0.9", "log_level": "debug",
-	"recursors": []string{"10.0.0.9"}, "dns_config.recursor_strategy": "random", "bootstrap_expect": 3,
+	"recursors": []string{"10.0.0.9"}, "dns_config.recursor_strategy": "random", "bootstrap_expect": 3, "enrolment.step": 1,
 	"serf_lan": "10.0.0.9", "serf_wan": "10.0.0.9", "advertise_addr_wan": "10.0.0.9", "addresses.https": "10.0.0.9", "addresses.dns_tls": "10.0.0.9", "addresses.dns_https": "10.0.0.9", "addresses.dns_quic": "10.0.0.9",
 	"encrypt": "MDEyMzQ1Njc4OWFiY2RlZg==", "reconnect_timeout": "77h", "reconnect_timeout_wan": "77h",
 	"gossip_lan.probe_timeout": "7ms", "gossip_wan.probe_timeout": "7ms", "performance.raft_multiplier": 7, "raft_protocol": 3, "limits.kv_max_value_size": 524288,

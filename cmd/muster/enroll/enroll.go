@@ -77,6 +77,8 @@ func (s *commandSet) finish(c *cli.Context, h *host, o outcome, format string) e
 		}
 		if step := cfg.Enrolment.Step; step != enroll.Secured {
 			fmt.Fprintf(w, "The cluster is still open. When all agents are at step %d, run \"sudo %s enroll -step %d\" on each, servers one at a time.\n", step, s.Name, step+1)
+		} else if !cfg.ACL.Mode().DefaultDeny {
+			fmt.Fprintln(w, "HTTP is still open to anyone, because acl.default_policy is allow. Set it to deny on all agents when your programs have tokens.")
 		}
 	})
 }

@@ -103,9 +103,8 @@ type host struct {
 
 	earlier    settings // of an earlier run
 	earlierErr error    // why the file holds more than that
-	// differences lists how this machine differs from the one that enrolled. copied is the evidence that it is a copy, or "".
-	differences []string
-	copied      string
+	// copied is the evidence that this machine is a copy of the one that enrolled, and sign a weaker one. Both may be empty.
+	copied, sign string
 }
 
 func openHost(c *cli.Context) (*host, error) {
@@ -195,18 +194,18 @@ func (h *host) load(c *cli.Context) error {
 func (h *host) compareMachine(c *cli.Context, dataDir string) {
 	file, _ := os.ReadFile(filepath.Join(dataDir, enroll.MachineFile)) // most hosts have not enrolled yet
 	enrolled, now := enroll.ParseMachine(file), enroll.ThisMachine()
-	h.differences, h.copied = enrolled.Differences(now), enrolled.CopiedTo(now)
-	if h.copied == "" && len(h.differences) > 0 && c.IsSet("node") && c.String("node") != h.earlier.NodeName {
-		h.copied = h.differences[0]
+	h.sign, h.copied = enrolled.DoubtAbout(now), enrolled.CopiedTo(now)
+	if h.copied == "" && c.IsSet("node") && c.String("node") != h.earlier.NodeName {
+		h.copied = h.sign
 	}
 }
 
 // doubt returns a sentence for a format, if this machine may be a copy.
 func (h *host) doubt() string {
-	if len(h.differences) == 0 {
+	if h.sign == "" {
 		return ""
 	}
-	return "\nThis machine may be a copy of that host: " + strings.ReplaceAll(h.differences[0], "%", "%%") + ". If it is, add -node with a name of its own."
+	return "\nThis machine may be a copy of that host: " + strings.ReplaceAll(h.sign, "%", "%%") + ". If it is, add -node with a name of its own."
 }
 
 // done returns the content of doneFile, if an earlier run was completed.
@@ -323,11 +322,14 @@ func (h *host) configuration() (config.Config, error) {
 	}
 	// The agent prefers its keyring file to encrypt, which another file may set since a change of the key.
 	sameKey := bytes.Equal(got.Gossip.Key, want.Gossip.Key) || len(got.Gossip.Key) > 0 && !got.Gossip.DisableKeyringFile && h.data.has(keyringFile)
+	sameTokens := got.ACL.Tokens == want.ACL.Tokens || h.hasState() // the tokens of a cluster that had ACLs stay valid
+	modes := got.ACL
+	modes.Tokens = want.ACL.Tokens
 	var undone []string
 	for key, same := range map[string]bool{
 		"node_name": got.NodeName == want.NodeName, "datacenter": got.Datacenter == want.Datacenter, "server": got.Server == want.Server,
 		"encrypt": sameKey && got.Gossip.VerifyIncoming == want.Gossip.VerifyIncoming && got.Gossip.VerifyOutgoing == want.Gossip.VerifyOutgoing,
-		"tls":     got.TLS.RPC == want.TLS.RPC, "acl": got.ACL == want.ACL,
+		"tls":     got.TLS.RPC == want.TLS.RPC, "acl": modes == want.ACL, "acl.tokens": sameTokens,
 	} {
 		if !same {
 			undone = append(undone, key)

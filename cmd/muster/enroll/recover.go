@@ -35,6 +35,16 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 	if c.IsSet("datacenter") && !catalog.EqualFold(c.String("datacenter"), r.Meta.Datacenter) {
 		return console.Usagef(c, "the snapshot is of the datacenter %q, and its hosts accept no other: remove -datacenter", r.Meta.Datacenter)
 	}
+	if zone, dns := r.Zone(), h.before.DNSConfig(); zone != nil && slices.Contains(zone.Settings.Differing(dns.ZoneSettings()), "domain") && len(zone.Settings.Sums) > 0 {
+		return fmt.Errorf("the snapshot's cluster has another domain than %q, and its hosts accept no other: set domain in a file in %s, as in their %s", dns.Domain, h.conf.Name(), console.SettingsFile)
+	}
+	if earlier, err := h.data.Open(enroll.SeedFile); err == nil {
+		defer earlier.Close()
+		fmt.Fprintln(h.out, "This run replaces the last one, whose invitations no longer work. The hosts that it revoked stay revoked.")
+		if err := r.KeepRevocations(earlier); err != nil {
+			return fmt.Errorf("%s: %w", earlier.Name(), err)
+		}
+	}
 	if from.cluster.GossipKeys, err = h.survivingKeys(c.String("gossip-key-file")); err != nil {
 		return err
 	}
