@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"maps"
 )
 
@@ -95,6 +97,17 @@ func (n *Node) Copied() bool { return n.Meta[MetaCopy] != "" }
 
 // Copied reports whether an instance is a copy.
 func (i *Instance) Copied() bool { return i.Meta[MetaCopy] != "" }
+
+// CopiedSerfHealth is the ID that [SerfHealth] has on the copy of a node with an agent of Consul.
+const CopiedSerfHealth = SerfHealth + "-consul"
+
+// CopyID returns the ID of the copy of one of Consul's nodes. It survives a rename of the copy. The hashed text
+// determines stored IDs and must not change.
+func CopyID(name string) string {
+	id := sha256.Sum256([]byte("muster copy of a node from consul: " + Fold(name)))
+	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // UUID version 8 (custom), RFC 9562
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
+}
 
 // Aside returns a copied node under the name that it gets when an agent with its name joins.
 func (n *Node) Aside() Node {

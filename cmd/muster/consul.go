@@ -88,11 +88,12 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 		Name:  "remove-copies",
 		Usage: "remove from Consul all that muster has copied to it",
 		Description: "This changes only Consul, and muster need not run. First remove consul.address from the configuration of muster's servers. Otherwise the copies come back.\n" +
-			"With -in muster, Consul's services are removed from muster instead.",
+			"With -in muster, Consul's services are removed from muster instead. The command asks first if muster would lose any, and without a terminal it then needs -yes.",
 		Flags: consulFlags(
 			&cli.StringFlag{Name: "in", Usage: "remove copies from `SIDE`: consul or muster", Value: "consul"},
 			&cli.StringFlag{Name: "origin", Usage: "remove only the copies of one cluster: nodes whose meta muster-copy is `ID`"},
 			console.DatacenterFlag(),
+			console.YesFlag(),
 		),
 		Action: func(c *cli.Context) error {
 			if err := console.CheckArgs(c, 0, 0); err != nil {
@@ -106,7 +107,12 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			names, err := consul.RemoveCopies(c.Context, api.In(c.String("datacenter")), c.String("datacenter"), c.String("origin"))
+			if api = api.In(c.String("datacenter")); c.String("in") == consul.OwnerMuster {
+				if err := s.confirmRemoval(c, api); err != nil {
+					return err
+				}
+			}
+			names, err := consul.RemoveCopies(c.Context, api, c.String("datacenter"), c.String("origin"))
 			for _, name := range names {
 				fmt.Fprintf(s.Stdout, "Removed: %s\n", terminal.Printable(name))
 			}
@@ -116,4 +122,27 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			return err
 		},
 	}
+}
+
+// confirmRemoval asks before muster loses what it has only as a copy.
+func (s *commandSet) confirmRemoval(c *cli.Context, muster *client.Client) error {
+	owners, err := consul.ReadOwners(c.Context, muster)
+	if err != nil {
+		return err
+	}
+	var lines []string
+	if owners.Syncing {
+		lines = append(lines, "The sync still runs, so the copies come back. Remove consul.address from the configuration of muster's servers, and reload them.")
+	}
+	if lost := owners.OnlyCopied(c.String("origin")); len(lost) > 0 {
+		lines = append(lines, "Nobody has taken these over, so muster would lose them:")
+		for _, what := range lost {
+			lines = append(lines, "  "+terminal.Printable(what))
+		}
+		lines = append(lines, "To keep them, move the hosts, and import external nodes with: muster consul import -take-over")
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return s.ConfirmLoss(c, strings.Join(lines, "\n"))
 }

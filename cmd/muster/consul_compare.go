@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -104,12 +103,22 @@ func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, 
 			return nil, "", fmt.Errorf("%s: %w", side.api.Addr(), err)
 		}
 	}
+	owners, err := consul.ReadOwners(ctx, ours.api)
+	if err != nil {
+		return nil, "", err
+	}
+	if owners.Hidden != nil {
+		fmt.Fprintf(s.Stderr, "Owners are not shown: %s\n", terminal.Printable(owners.Hidden.Error()))
+	}
+	for _, warning := range owners.AllDoubled(theirs.hosts) {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.Printable(warning))
+	}
 	for _, part := range []string{"queries", "acls"} {
 		if slices.Contains(skip, part) {
 			continue
 		}
 		err := cmp.Or(theirs.readPart(ctx, part), ours.readPart(ctx, part))
-		if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusForbidden || errors.Is(err, client.ErrFiltered) {
+		if consul.IsDenied(err) {
 			fmt.Fprintf(s.Stderr, "Not compared: %s. That needs a management token of each side (%s).\n", part, terminal.Printable(err.Error()))
 			theirs.dropPart(part)
 			ours.dropPart(part)
@@ -134,7 +143,7 @@ func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, 
 	}
 	return slices.Concat(
 		consul.CompareServices(theirs.hosts, ours.hosts),
-		consul.Compare("key ", theirs.keys, ours.keys),
+		owners.CompareKeys(theirs.keys, ours.keys),
 		consul.Compare("query ", theirs.queries, ours.queries),
 		consul.CompareACLs(theirs.acls, ours.acls),
 		consul.Compare("dns ", answers[0], answers[1]),
@@ -146,9 +155,14 @@ func printDifferences(w io.Writer, all []consul.Difference, compared string) {
 		fmt.Fprintf(w, "No difference: %s\n", compared)
 		return
 	}
-	rows := [][]string{{"What", "Consul", "muster"}}
+	rows := [][]string{{"What", "Consul", "muster", "Owner"}}
 	for _, d := range all {
-		rows = append(rows, []string{terminal.Printable(d.What), terminal.Printable(d.Consul), terminal.Printable(d.Muster)})
+		rows = append(rows, []string{terminal.Printable(d.What), terminal.Printable(d.Consul), terminal.Printable(d.Muster), d.Owner})
+	}
+	if !slices.ContainsFunc(all, func(d consul.Difference) bool { return d.Owner != "" }) {
+		for i := range rows {
+			rows[i] = rows[i][:3]
+		}
 	}
 	console.Table(w, rows)
 }

@@ -22,13 +22,15 @@ func (s *commandSet) consulImportCommand() *cli.Command {
 		Usage:     "copy keys, ACLs, prepared queries and external nodes from Consul",
 		ArgsUsage: "SNAPSHOT-FILE | -from ADDRESS",
 		Description: "Reads a file of \"consul snapshot save\", or takes a snapshot of a running Consul. IDs and secrets stay the same.\n" +
-			"The import adds what muster lacks, and can be repeated. The exit code is 1 if a row differs or is refused.",
+			"The import adds what muster lacks, and can be repeated. It skips what the sync copies, and keys that have moved to muster.\n" +
+			"The exit code is 1 if a row differs or is refused.",
 		Flags: console.AgentFlags(
 			&cli.StringFlag{Name: "from", Usage: "read from the Consul agent at `ADDRESS` instead of a file"},
 			&cli.StringFlag{Name: "consul-token-file", Usage: "with -from: a management token of Consul is in `FILE`"},
 			console.SwitchFlag("dry-run", "print what would happen, and change nothing"),
 			console.SwitchFlag("overwrite", "replace rows that differ in muster, except locked keys"),
 			console.SwitchFlag("without-acls", "leave out policies, roles and tokens"),
+			console.SwitchFlag("take-over", "after the sync: import only the external nodes that it has copied"),
 			console.FormatFlag(),
 		),
 		Action: s.consulImport,
@@ -58,7 +60,7 @@ func (s *commandSet) consulImport(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	plan, err := consulimport.NewPlan(ctx, muster, snap, consulimport.Options{Overwrite: c.Bool("overwrite"), WithoutACLs: c.Bool("without-acls")})
+	plan, err := consulimport.NewPlan(ctx, muster, snap, consulimport.Options{Overwrite: c.Bool("overwrite"), WithoutACLs: c.Bool("without-acls"), TakeOver: c.Bool("take-over")})
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/command"
 	"muster/cmd/internal/consuldata"
 	"muster/cmd/internal/consulimport"
 	"muster/cmd/muster/console/consoletest"
@@ -186,13 +188,20 @@ func (m importer) apply(snap *consuldata.Snapshot) *consulimport.Plan {
 func TestConsulImportNamesNodesThatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	node := func(name, check string) *consuldata.Node {
-		return &consuldata.Node{Node: name, Services: []consuldata.Service{{ID: "web"}, {ID: "consul"}, {ID: "db"}}, Checks: []consuldata.Check{{CheckID: "serfHealth", Name: check}}}
+		return &consuldata.Node{Node: name, Address: "192.0.2.1", Services: []consuldata.Service{{ID: "web", Service: "web"}, {ID: "consul"}, {ID: "db"}}, Checks: []consuldata.Check{{CheckID: "serfHealth", Name: check}}}
 	}
-	rows := startImporter(t).apply(&consuldata.Snapshot{Nodes: []*consuldata.Node{node("agent", "Serf Health Status"), node("by-hand", "up")}}).Rows
+	m := startImporter(t)
+	rows := m.apply(&consuldata.Snapshot{Nodes: []*consuldata.Node{node("agent", "Serf Health Status"), node("by-hand", "up")}}).Rows
 	for i, want := range []consulimport.Outcome{consulimport.LeftOut, consulimport.Refused} {
 		if len(rows) != 2 || rows[i].Outcome != want || !strings.HasSuffix(rows[i].Reason, "Services not imported: db, web") {
 			t.Errorf("%+v: want row %d to be %s, with its services", rows, i, want)
 		}
+	}
+	if _, body := m.get("/v1/health/service/web"); !strings.Contains(body, "wait for an agent") {
+		t.Errorf("the instance that waits for its agent: %s", body)
+	}
+	if got, err := resolveName(t.Context(), m.dns, "web.service.consul."); got != "" || err != nil {
+		t.Errorf("DNS answers %q, %v before the agent has started", got, err)
 	}
 }
 
@@ -252,4 +261,75 @@ func TestConsulImportChangesNothingOnError(t *testing.T) {
 		t.Errorf("import -from: exit code %d\n%s%s", code, stdout, stderr)
 	}
 	m.holds("app/color", "blue")
+}
+
+// Another agent of muster plays Consul for the sync. The imports get its rows as data.
+func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
+	t.Parallel()
+	other, ctx := startImporter(t, "-node", "other"), t.Context()
+	const id = "33333333-0000-4000-8000-000000000003"
+	rds := &consuldata.Node{ID: id, Node: "rds", Address: "192.0.2.1"}
+	for i := range command.MaxTxnOps + 1 { // more than one transaction holds
+		rds.Services = append(rds.Services, consuldata.Service{ID: fmt.Sprint("db", i), Service: "db"})
+	}
+	for _, service := range []string{"db0", "gone"} {
+		other.must(other.root.Submit(ctx, "/v1/catalog/register", map[string]any{"Node": "rds", "Address": "192.0.2.1", "Service": map[string]string{"ID": service, "Service": "db"}}))
+	}
+	snap := &consuldata.Snapshot{Nodes: []*consuldata.Node{rds}}
+	for _, key := range []string{"ours/set", "ours/deleted", "theirs/a", "free"} {
+		snap.Keys = append(snap.Keys, api.Pair{Key: key, Value: []byte("old")})
+	}
+	settings := filepath.Join(t.TempDir(), "sync.hcl")
+	other.must(os.WriteFile(settings, nil, 0o600))
+	m := startImporter(t, "-config-file", settings)
+	reload := func(text string) {
+		m.must(os.WriteFile(settings, []byte(text), 0o600))
+		_, err := m.root.Reload(ctx)
+		m.must(err)
+	}
+	imports := func(opts consulimport.Options, want string) {
+		t.Helper()
+		plan, err := consulimport.NewPlan(ctx, m.root, snap, opts)
+		got := fmt.Sprint(err)
+		if err == nil {
+			m.must(plan.Apply(ctx, func() {}))
+			got = ""
+			for _, r := range plan.Rows {
+				got += fmt.Sprintf("%s: %s; ", r.Name, r.Outcome)
+			}
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Fatalf("%+v: %s, want %s", opts, got, want)
+		}
+	}
+	removeCopies := func() (stderr string, code int) {
+		_, stderr, code = consoletest.Run(t, program, "", nil, "consul", "remove-copies", "-in", "muster", "-http-addr", m.http)
+		return stderr, code
+	}
+
+	reload(fmt.Sprintf(`consul { address = %q, keys_of_consul = ["theirs/"], keys_of_muster = ["ours/"] }`, other.http))
+	for _, key := range []string{"ours/set", "free"} {
+		_, err := m.root.SetKey(ctx, key, []byte("new"), 0, client.Write{})
+		m.must(err)
+	}
+	imports(consulimport.Options{Overwrite: true}, "ours/: left out; theirs/: left out; free: replaced; rds: left out; ")
+	imports(consulimport.Options{TakeOver: true}, "the sync still runs")
+	eventually(t, "the copy", func() (bool, string) {
+		_, body := m.get("/v1/catalog/node/rds")
+		return strings.Contains(body, "db0") && strings.Contains(body, "gone") && strings.Contains(body, "muster-copy"), body
+	})
+
+	reload("")
+	if stderr, code := removeCopies(); code != 1 || !strings.Contains(stderr, "external node rds: db0, gone") {
+		t.Errorf("remove-copies before the import: exit code %d\n%s", code, stderr)
+	}
+	imports(consulimport.Options{TakeOver: true}, "rds: added; ")
+	imports(consulimport.Options{Overwrite: true}, "ours/: left out; theirs/a: added; free: same; rds: same; ")
+	m.holds("ours/set", "new")
+	m.holds("ours/deleted", "nothing")
+	if _, body := m.get("/v1/catalog/node/rds"); strings.Contains(body, "muster-copy") || strings.Contains(body, "gone") || !strings.Contains(body, id) {
+		t.Errorf("the node that was a copy: %.300s", body)
+	}
+	m.must(m.root.Submit(ctx, "/v1/catalog/deregister", map[string]string{"Node": "rds"}))
+	imports(consulimport.Options{TakeOver: true}, "rds: left out; ")
 }

@@ -68,7 +68,7 @@ declare -A port=([consul]=8500 [muster]=8510)
 # on SIDE METHOD PATH [BODY]: sends a request to a server.
 on() { curl -sSf -X "$2" -H "X-Consul-Token: ${secret[$1]}" ${4:+-d "$4"} "http://$net.1:${port[$1]}/v1/$3"; }
 put() { on "$1" PUT "$2" "$3" >/dev/null; }
-keys() { on "$1" GET "kv/$2?recurse" | jq -r '.[] | "\(.Key)=\(.Value | @base64d)"'; }
+keys() { on "$1" GET "kv/$2?recurse" | jq -r '.[] | select(.Key | startswith("muster/") | not) | "\(.Key)=\(.Value | @base64d)"'; }
 field() { on "$1" GET "$2" | jq -r ".[].$3"; }
 checks_pass() { curl -sf -H "X-Consul-Token: ${secret[consul]}" "http://$net.$1:8500/v1/agent/checks" | jq -e 'map(.Status) == ["passing"]'; }
 has_failed() { on consul GET "health/node/$1" | jq -e 'any(.CheckID == "serfHealth" and .Status == "critical")'; }
@@ -223,7 +223,7 @@ adopt 3
 leave consul 2 8500
 await 60 'Consul finds h3 failed' has_failed h3
 "$consul" force-leave -http-addr "$net.1:8500" -token-file consul.token h3
-is 0 sync_status .Services
+is 2 sync_status .Services # those of ext
 await 60 'the program writes a key with its old token' as_program kv/app/size 4
 await 60 'both sides agree' compare -skip nodes
 if compare >output; then fail 'compare misses that h2 has no name in Consul'; fi
@@ -231,6 +231,7 @@ has 'dns h2.node' output || fail "$(<output)"
 
 phase '5 switch Consul off'
 reload
+muster consul import -take-over -from "$net.1:8500" -consul-token-file consul.token
 muster consul remove-copies -in muster
 stop_agents consul1
 put muster kv/app/color 5

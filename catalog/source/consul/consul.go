@@ -59,8 +59,7 @@ func (c *consulSide) apply(ctx context.Context, changes []Change) error {
 	var errs []error
 	for _, part := range [][]Change{changes[:removals], changes[removals:]} {
 		errs = append(errs, parallel(len(part), func(i int) error {
-			route, body := part[i].request(c.datacenter)
-			return c.api.Submit(ctx, route, body)
+			return part[i].Submit(ctx, c.api, c.datacenter)
 		})...)
 	}
 	c.mu.Lock()

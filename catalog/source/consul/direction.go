@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/state"
@@ -70,16 +68,12 @@ func ToConsul(snap *state.Snapshot) Direction {
 	}
 }
 
-// nodeID returns the ID of a copied node, which survives a rename of the copy. Copies in Consul have no ID. The hashed
-// text determines stored IDs and must not change.
+// nodeID returns the ID of a copied node. Copies in Consul have none.
 func (d *Direction) nodeID(name string) string {
 	if d.AlwaysRename {
 		return ""
 	}
-	sum := sha256.Sum256([]byte("muster copy of a node from " + d.From + ": " + catalog.Fold(name)))
-	id := uuid.UUID(sum[:16])
-	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // UUID version 8 (custom), RFC 9562
-	return id.String()
+	return catalog.CopyID(name)
 }
 
 // place returns the name and ID for the copy of a node: the first candidate name that is free or already belongs to the

@@ -9,4 +9,7 @@
 //
 // Keys have no room for a mark. A [record] for each prefix tells the next leader that the receiver's keys are copies.
 // Without a valid record, nothing is overwritten or deleted until the operator confirms.
+//
+// Each key and node has one owner. The commands that work beside the sync ask [Owners], which reads the records and the
+// marks.
 package consul

@@ -19,7 +19,22 @@ import (
 )
 
 // Difference is something that clients see differently on the two sides. A side that lacks it has "-".
-type Difference struct{ What, Consul, Muster string }
+type Difference struct {
+	What, Consul, Muster string
+	Owner                string `json:",omitempty"` // of a key: the side whose version counts
+}
+
+// CompareKeys returns the differences in the results of [ReadKeys], with their owners.
+func (o *Owners) CompareKeys(consul, muster map[string]string) []Difference {
+	const what = "key "
+	out := Compare(what, consul, muster)
+	for i := range out {
+		if p := o.Key(out[i].What[len(what):]); p != nil {
+			out[i].Owner = p.Owner
+		}
+	}
+	return out
+}
 
 // CompareServices returns the differences in services, wherever they were registered.
 func CompareServices(consul, muster []Host) []Difference {
@@ -88,7 +103,7 @@ func Compare(what string, consul, muster map[string]string) []Difference {
 	maps.Copy(names, muster)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if c, m := consul[name], muster[name]; c != m {
-			out = append(out, Difference{what + name, cmp.Or(c, "-"), cmp.Or(m, "-")})
+			out = append(out, Difference{What: what + name, Consul: cmp.Or(c, "-"), Muster: cmp.Or(m, "-")})
 		}
 	}
 	return out
@@ -260,7 +275,7 @@ func describeGrants(g acl.Grants, roles []acl.Link) string {
 func CompareACLs(consul, muster map[string]string) []Difference {
 	if (consul == nil) != (muster == nil) {
 		state := map[bool]string{true: "on", false: "off"}
-		return []Difference{{"acls", state[consul != nil], state[muster != nil]}}
+		return []Difference{{What: "acls", Consul: state[consul != nil], Muster: state[muster != nil]}}
 	}
 	return slices.DeleteFunc(Compare("", consul, muster), func(d Difference) bool { return consul[d.What] == "" })
 }

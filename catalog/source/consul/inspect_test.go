@@ -28,10 +28,10 @@ func TestCompareServicesAndAgents(t *testing.T) {
 		consul.set(c.then)
 		converge(t, muster, consul)
 		theirs, ours := HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot())
-		if got := fmt.Sprint(CompareServices(theirs, ours)); got != c.all {
+		if got := brief(CompareServices(theirs, ours)); got != c.all {
 			t.Errorf("%s: services %s, want %s", c.name, got, c.all)
 		}
-		if got, _ := CompareAgents(theirs, ours, "h"); fmt.Sprint(got) != c.agents {
+		if got, _ := CompareAgents(theirs, ours, "h"); brief(got) != c.agents {
 			t.Errorf("%s: agents %s, want %s", c.name, got, c.agents)
 		}
 	}
@@ -52,7 +52,7 @@ func TestChecksOfTheAgentCount(t *testing.T) {
 	if err := ApplyAgentChecks(t.Context(), agent, hosts); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(CompareServices(hosts, HostsOf(consul.state.Snapshot()))), "[{service api 10.0.0.1:80 critical passing}]"; got != want {
+	if got, want := brief(CompareServices(hosts, HostsOf(consul.state.Snapshot()))), "[{service api 10.0.0.1:80 critical passing}]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
@@ -78,8 +78,16 @@ func TestCompareACLs(t *testing.T) {
 		{map[string]string{}, nil, "[{acls on off}]"},
 		{map[string]string{"token a": "x", "token b": "x"}, map[string]string{"token a": "y", "token c": "x"}, "[{token a x y} {token b x -}]"},
 	} {
-		if got := fmt.Sprint(CompareACLs(c.consul, c.muster)); got != c.want {
+		if got := brief(CompareACLs(c.consul, c.muster)); got != c.want {
 			t.Errorf("%v and %v: %s, want %s", c.consul, c.muster, got, c.want)
 		}
 	}
+}
+
+func brief(all []Difference) string {
+	var out []struct{ what, consul, muster string }
+	for _, d := range all {
+		out = append(out, struct{ what, consul, muster string }{d.What, d.Consul, d.Muster})
+	}
+	return fmt.Sprint(out)
 }

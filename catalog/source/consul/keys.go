@@ -122,7 +122,7 @@ func (n *keyName) UnmarshalJSON(raw []byte) error {
 
 func (s *keySet) add(name keyName, v value) {
 	switch {
-	case isRecord(name.text):
+	case IsRecord(name.text):
 	case name.garbled:
 		s.garbled = append(s.garbled, namedValue{name.text, v})
 	default:
@@ -155,7 +155,7 @@ func ourKeys(snap *state.Snapshot, prefix string) keySet {
 		return gone.Index > never.Index
 	}}
 	for _, p := range pairs {
-		if !isRecord(p.Key) {
+		if !IsRecord(p.Key) {
 			out.add(keyName{p.Key, !utf8.ValidString(p.Key)}, value{p.Value, p.Flags, p.Session, p.ModifyIndex})
 			out.index = max(out.index, p.ModifyIndex)
 		}
@@ -308,7 +308,7 @@ func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
 		return "", false
 	}
 	in := func(key []byte, tree bool) {
-		if isRecord(string(key)) {
+		if IsRecord(string(key)) {
 			return
 		}
 		i := slices.IndexFunc(prefixes, func(p string) bool {

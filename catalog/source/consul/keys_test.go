@@ -77,7 +77,7 @@ func (r *keyRig) step(line string) {
 		r.copier = nil
 	case "off":
 		r.copier = nil
-		Off(r.Context(), ours.raft, ours.snapshot, slog.New(slog.DiscardHandler))
+		ours.keepRecords(r.Context(), nil, false, func(err error) { r.Fatal(err) })
 	case "upgrade":
 		r.muster.apply(&command.Register{Node: catalog.Node{Name: "c1", Address: "10.0.0.1", Meta: map[string]string{catalog.MetaCopy: "consul"}}})
 	case "wipe":

@@ -106,22 +106,33 @@ func (m *Mirror) Run(ctx context.Context) {
 	work.Wait()
 }
 
-// Off runs on a leader that does not sync, until ctx ends or nothing is left to do. It forgets which prefixes were being
-// copied, because both sides may now be written.
+// offPause limits the CPU use of Off while the catalog changes.
+const offPause = time.Second
+
+// Off runs on a leader that does not sync, until ctx ends. It ends the copying of all prefixes, because both sides may
+// now be written. It also removes the copies that waited for an agent, once that agent has registered them.
 func Off(ctx context.Context, raft applier, snapshot func() *state.Snapshot, log *slog.Logger) {
 	ours := &musterSide{raft, snapshot}
-	report := func(err error) { log.Warn("cannot end the sync with Consul, retrying", "error", err) }
+	report := func(err error) { log.Warn("cannot tidy up after the move from Consul, retrying", "error", err) }
 	for {
-		_, nodes := snapshot().Nodes()
+		snap := snapshot()
+		nodes, index := snap.Nodes()
 		if !ours.keepRecords(ctx, nil, false, report) {
 			return
 		}
-		if version, _ := snapshot().Pair(versionKey); version == nil {
-			return
+		if slices.ContainsFunc(nodes, (*catalog.Node).Copied) {
+			index = snap.RowsIndex()
 		}
-		select {
-		case <-nodes.Changed:
-		case <-ctx.Done():
+		if err := ours.apply(ctx, planHandOver(snap, nodes)); err == nil {
+			select {
+			case <-index.Changed:
+			case <-ctx.Done():
+			}
+		} else if ctx.Err() == nil {
+			report(err)
+		}
+		if wait.Sleep(ctx, offPause) != nil {
+			return
 		}
 	}
 }

@@ -138,7 +138,7 @@ func keysOf(b *table) string {
 	pairs, _ := b.state.Snapshot().Pairs("")
 	var out []string
 	for _, p := range pairs {
-		if !isRecord(p.Key) {
+		if !IsRecord(p.Key) {
 			out = append(out, p.Key+"="+string(p.Value))
 		}
 	}

@@ -33,10 +33,7 @@ func (c *Change) node() string {
 // endpoint that is registered on both sides is copied only while the copy knows better. Failures come first and removals
 // last. copies counts the existing copies, and lost those that would be removed without a replacement.
 func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
-	there := make(map[string]*Host, len(to))
-	for n := range to {
-		there[catalog.Fold(to[n].Node.Name)] = &to[n]
-	}
+	there := byName(to)
 	taken := d.ownEndpoints(to)
 	offered := make(map[endpoint]bool, len(taken))
 	for e := range taken {
@@ -56,7 +53,7 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 	wanted := make(map[string]bool, len(from))
 	for n := range from {
 		h := &from[n]
-		if h.copied(nil) {
+		if h.owner() == TheOther {
 			continue
 		}
 		name, id := d.place(h.Node, there)

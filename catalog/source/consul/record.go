@@ -22,7 +22,22 @@ const recordPrefix = "muster/consul-sync/"
 // records.
 const versionKey = recordPrefix + "version"
 
-func recordKey(prefix string) string { return recordPrefix + "prefix:" + url.PathEscape(prefix) }
+// endedKey exists beside versionKey while no sync keeps the copies current.
+const endedKey = recordPrefix + "ended"
+
+const prefixRecords = recordPrefix + "prefix:"
+
+func recordKey(prefix string) string { return prefixRecords + url.PathEscape(prefix) }
+
+// parseRecord returns the prefix and the record in a key. ok is false for any other key.
+func parseRecord(key string, text []byte) (prefix string, r record, ok bool) {
+	escaped, is := strings.CutPrefix(key, prefixRecords)
+	prefix, err := url.PathUnescape(escaped)
+	if !is || err != nil || json.Unmarshal(text, &r) != nil {
+		return "", record{}, false
+	}
+	return prefix, r, true
+}
 
 // phase says how far the copying of a prefix has come. The values are stored.
 type phase string
@@ -31,6 +46,7 @@ const (
 	waiting   phase = "waiting"   // the receiver has keys of its own, or nobody has looked yet
 	inherited phase = "inherited" // a release without records may have copied the prefix
 	copying   phase = "copying"
+	moved     phase = "moved" // muster owns the prefix, and no longer copies it. The record keeps imports away
 )
 
 // record is what one leader tells the next about a prefix. It is stored as JSON under [recordKey].
@@ -56,14 +72,20 @@ func (r *record) consulIndex() uint64 {
 	return r.ReceiverIndex
 }
 
-// loadRecord returns the record of a prefix and the index of its key. A record that is missing, unreadable, or about
-// another owner or history counts as waiting.
-func loadRecord(snap *state.Snapshot, p KeyPrefix) (r record, index uint64) {
-	pair, _ := snap.Pair(recordKey(p.Prefix))
-	if pair != nil {
+// storedRecord returns the record of a prefix as it is, and the index of its key. Both are zero if it is missing.
+func storedRecord(snap *state.Snapshot, prefix string) (r record, index uint64) {
+	if pair, _ := snap.Pair(recordKey(prefix)); pair != nil {
+		_, r, _ = parseRecord(pair.Key, pair.Value)
 		index = pair.ModifyIndex
 	}
-	if pair == nil || json.Unmarshal(pair.Value, &r) != nil || r.Owner != p.Owner || r.Lineage != snap.Lineage() {
+	return r, index
+}
+
+// loadRecord is storedRecord for a prefix that is copied. A record that is missing, unreadable, or about another owner,
+// history or run of the sync counts as waiting.
+func loadRecord(snap *state.Snapshot, p KeyPrefix) (r record, index uint64) {
+	r, index = storedRecord(snap, p.Prefix)
+	if r.Owner != p.Owner || r.Lineage != snap.Lineage() || r.Phase == moved {
 		r = record{Owner: p.Owner, Lineage: snap.Lineage(), Phase: waiting}
 	}
 	return r, index
@@ -75,30 +97,60 @@ func (r *record) store(prefix string, index uint64) *command.SetKey {
 	return &command.SetKey{Key: []byte(recordKey(prefix)), Value: text, CAS: true, Index: index}
 }
 
-// planRecords returns the commands that leave records only for the configured prefixes. A prefix that is configured
-// again later therefore starts over.
+// planRecords returns the commands that make the records say what is configured. Of a prefix that leaves the lists, they
+// keep only that muster owns it. A prefix that is configured again later therefore starts over.
 func planRecords(snap *state.Snapshot, prefixes []KeyPrefix, syncing bool) (out []command.Command) {
 	nodes, _ := snap.Nodes()
-	copies := slices.ContainsFunc(nodes, (*catalog.Node).Copied)
-	keep := map[string]bool{versionKey: syncing || copies}
-	version, _ := snap.Pair(versionKey)
-	if version == nil && keep[versionKey] {
-		out = append(out, &command.SetKey{Key: []byte(versionKey), Value: []byte("1")})
+	copies := slices.ContainsFunc(nodes, func(n *catalog.Node) bool {
+		return n.Copied() && !awaitsAgent(snap.Check(n.Name, catalog.CopiedSerfHealth))
+	})
+	keep := map[string]bool{versionKey: syncing || copies, endedKey: !syncing && copies}
+	for _, key := range []string{versionKey, endedKey} {
+		if pair, _ := snap.Pair(key); pair == nil && keep[key] {
+			out = append(out, &command.SetKey{Key: []byte(key), Value: []byte("1")})
+		}
 	}
+	version, _ := snap.Pair(versionKey)
 	for _, p := range prefixes {
 		keep[recordKey(p.Prefix)] = true
-		if r, index := loadRecord(snap, p); version == nil && copies && index == 0 {
+		r, index := loadRecord(snap, p)
+		if version == nil && copies && index == 0 {
 			r.Phase = inherited
-			out = append(out, r.store(p.Prefix, 0))
+		}
+		if stored, _ := storedRecord(snap, p.Prefix); r != stored {
+			out = append(out, r.store(p.Prefix, index))
 		}
 	}
 	pairs, _ := snap.Pairs(recordPrefix)
-	for _, p := range pairs {
-		if !keep[p.Key] {
-			out = append(out, &command.DeleteKey{Key: []byte(p.Key)})
+	for _, pair := range pairs {
+		prefix, r, _ := parseRecord(pair.Key, pair.Value)
+		listed := slices.ContainsFunc(prefixes, func(p KeyPrefix) bool { return strings.HasPrefix(prefix, p.Prefix) })
+		switch {
+		case keep[pair.Key]:
+		case r.Owner != OwnerMuster || listed || r.Phase == waiting && len(ourKeys(snap, prefix).keys) == 0: // the last was in the wrong list
+			out = append(out, &command.DeleteKey{Key: []byte(pair.Key)})
+		case r.Phase != moved:
+			out = append(out, (&record{Owner: OwnerMuster, Lineage: r.Lineage, Phase: moved}).store(prefix, pair.ModifyIndex))
 		}
 	}
 	return out
+}
+
+// AwaitRecords waits until the leader has recorded a configuration, so that [Owners] knows it. It returns false if ctx
+// ends first.
+func AwaitRecords(ctx context.Context, snapshot func() *state.Snapshot, prefixes []KeyPrefix, syncing bool) bool {
+	for {
+		snap := snapshot()
+		_, records := snap.Pairs(recordPrefix)
+		if len(planRecords(snap, prefixes, syncing)) == 0 {
+			return true
+		}
+		select {
+		case <-records.Changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // Confirm lets the owner of a prefix overwrite and delete the other side's keys, once. api is an agent of muster. It
@@ -129,4 +181,5 @@ func Confirm(ctx context.Context, api *client.Client, p KeyPrefix) (question str
 	}
 }
 
-func isRecord(key string) bool { return strings.HasPrefix(key, recordPrefix) }
+// IsRecord reports whether a key is one of the sync's own.
+func IsRecord(key string) bool { return strings.HasPrefix(key, recordPrefix) }

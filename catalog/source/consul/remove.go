@@ -17,16 +17,19 @@ const reappearWindow = 3 * time.Second
 // ErrReturned is returned by RemoveCopies if the copies are recreated.
 var ErrReturned = errors.New("the copies come back, because muster's servers still create them. Remove consul.address from their configuration, reload them, and try again")
 
+func copiedBy(n *catalog.Node, origin string) bool {
+	return n.Copied() && (origin == "" || n.Meta[catalog.MetaCopy] == origin)
+}
+
 // RemoveCopies removes copied nodes from an agent's catalog, and returns their names. It relies only on their marks. If
 // origin is not empty, it removes only those with that [catalog.MetaCopy] value.
 func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin string) (names []string, err error) {
-	chosen := func(n *catalog.Node) bool { return n.Copied() && (origin == "" || n.Meta[catalog.MetaCopy] == origin) }
 	hosts, err := Read(ctx, api)
 	if err != nil {
 		return nil, err
 	}
 	for _, h := range hosts {
-		if chosen(h.Node) {
+		if copiedBy(h.Node, origin) {
 			names = append(names, h.Node.Name)
 		}
 	}
@@ -41,7 +44,7 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin st
 			return names, err
 		}
 		for _, h := range hosts {
-			if chosen(h.Node) {
+			if copiedBy(h.Node, origin) {
 				return names, fmt.Errorf("%s: %w", h.Node.Name, ErrReturned)
 			}
 		}

@@ -75,6 +75,7 @@ func clip(output string) string {
 
 // wireRegister is the body of catalog/register.
 type wireRegister struct {
+	ID                        string `json:",omitempty"`
 	Datacenter, Node, Address string
 	TaggedAddresses           map[string]string
 	NodeMeta                  map[string]string
@@ -94,7 +95,7 @@ func (c *Change) request(datacenter string) (route string, body any) {
 		return "/v1/catalog/deregister", wireDeregister{datacenter, r.Node, r.ServiceID, r.CheckID}
 	}
 	r := c.Register
-	out := wireRegister{Datacenter: datacenter, Node: r.Node.Name, Address: r.Node.Address, TaggedAddresses: r.Node.TaggedAddresses, NodeMeta: r.Node.Meta}
+	out := wireRegister{ID: r.Node.ID, Datacenter: datacenter, Node: r.Node.Name, Address: r.Node.Address, TaggedAddresses: r.Node.TaggedAddresses, NodeMeta: r.Node.Meta}
 	if i := r.Instance; i != nil {
 		out.Service = &wireService{
 			ID: i.ID, Service: i.Name, Tags: i.Tags, Address: i.Address, Port: i.Port, TaggedAddresses: i.TaggedAddresses,

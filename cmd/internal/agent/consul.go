@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/client"
@@ -37,7 +38,31 @@ func (s *consulSync) reconfigure(old, next *config.Config) bool {
 		return false
 	}
 	s.settings.Notify()
+	if s.node.IsLeader() { // an import that follows the reload must find the new owners
+		ctx, cancel := context.WithTimeout(context.Background(), recordsTimeout)
+		defer cancel()
+		if !consul.AwaitRecords(ctx, s.node.State.Snapshot, prefixesOf(&next.Consul), next.Consul.Address != "") {
+			s.log.Warn("the new settings of the sync with Consul are not in effect yet; see muster doctor before you import")
+		}
+	}
 	return true
+}
+
+// recordsTimeout is how long a reload waits for the sync to record its settings.
+const recordsTimeout = 5 * time.Second
+
+// prefixesOf returns the prefixes that the sync copies.
+func prefixesOf(c *config.Consul) (keys []consul.KeyPrefix) {
+	if c.Address == "" {
+		return nil
+	}
+	for _, p := range c.KeysOfConsul {
+		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerConsul})
+	}
+	for _, p := range c.KeysOfMuster {
+		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerMuster})
+	}
+	return keys
 }
 
 // run synchronizes for one term of leadership.
@@ -72,16 +97,9 @@ func (s *consulSync) mirror(ctx context.Context, cfg *config.Config) {
 		return
 	}
 	defer api.Close()
-	var keys []consul.KeyPrefix
-	for _, p := range cfg.Consul.KeysOfConsul {
-		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerConsul})
-	}
-	for _, p := range cfg.Consul.KeysOfMuster {
-		keys = append(keys, consul.KeyPrefix{Prefix: p, Owner: consul.OwnerMuster})
-	}
 	consul.New(consul.Config{
 		Consul: api, ConsulDatacenter: cfg.Consul.Datacenter, Datacenter: cfg.Datacenter, Raft: s.node.Replica, Snapshot: s.node.State.Snapshot,
-		Keep: cfg.Consul.Keep, Keys: keys, Source: src, Logger: s.log,
+		Keep: cfg.Consul.Keep, Keys: prefixesOf(&cfg.Consul), Source: src, Logger: s.log,
 	}).Run(ctx)
 }
 

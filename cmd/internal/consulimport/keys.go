@@ -2,54 +2,85 @@ package consulimport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
 
-// planKeys treats Consul's sessions as ended: their keys are released or deleted, as each session asks.
+// planKeys treats Consul's sessions as ended: their keys are released or deleted, as each session asks. It reads muster's
+// keys one by one, because a server builds a whole list in its memory.
 func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	p.noteLeftOut("sessions and their locks", len(snap.Sessions), "programs create new ones")
-	if len(snap.Keys) == 0 {
-		return nil
-	}
-	pairs, err := p.muster.Keys(ctx, "", client.Query{})
-	if err != nil {
-		return fmt.Errorf("read muster's keys: %w", err)
-	}
-	have := index(pairs, func(p *api.Pair) string { return p.Key })
+	var free []*api.Pair
+	owned := map[consul.OwnedPrefix]int{}
 	for i := range snap.Keys {
 		want := &snap.Keys[i]
-		switch {
+		switch prefix := p.owners.Key(want.Key); {
+		case consul.IsRecord(want.Key):
+		case prefix != nil:
+			owned[*prefix]++
 		case snap.Sessions[want.Session].Behavior == catalog.DeleteKeys:
 			p.skip(keyKind, want.Key, LeftOut, "it ends with its session")
-			continue
 		case len(want.Key) > catalog.MaxKeyBytes || len(want.Value) > catalog.MaxValueBytes:
 			p.skip(keyKind, want.Key, Refused, fmt.Sprintf("it has %d bytes and its value %d, the limits are %d and %d", len(want.Key), len(want.Value), catalog.MaxKeyBytes, catalog.MaxValueBytes))
-			continue
+		default:
+			free = append(free, want)
 		}
-		is := have[want.Key]
-		if !utf8.ValidString(want.Key) { // JSON cannot hold the name, so the list has another one
-			if is, err = p.muster.Key(ctx, want.Key, client.Query{}); err != nil && !client.IsNotFound(err) {
-				return fmt.Errorf("read muster's key %q: %w", want.Key, err)
-			}
-			if is != nil && strings.Count(is.Key, "/") != strings.Count(want.Key, "/") { // a read of a//b finds a/b
-				is = nil
-			}
-		}
-		p.planKey(want, is)
 	}
-	return nil
+	for _, prefix := range slices.SortedFunc(maps.Keys(owned), func(a, b consul.OwnedPrefix) int { return cmp.Compare(a.Prefix, b.Prefix) }) {
+		p.planOwned(prefix, owned[prefix])
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	rows := make([]Row, len(free))
+	concurrently(len(free), func(i int) {
+		is, err := p.readKey(ctx, free[i].Key)
+		rows[i] = p.planKey(free[i], is)
+		if err != nil {
+			rows[i].write = nil
+		}
+		if err := rows[i].fail(err); err != nil {
+			stop(fmt.Errorf("read muster's key %q: %w", free[i].Key, err))
+		}
+	})
+	p.Rows = append(p.Rows, rows...)
+	return context.Cause(ctx)
+}
+
+// planOwned adds one row for all keys below a prefix that has an owner.
+func (p *Plan) planOwned(prefix consul.OwnedPrefix, count int) {
+	outcome, why := LeftOut, "the sync copies them from Consul"
+	switch {
+	case prefix.Held != "":
+		outcome, why = Differs, "the sync does not copy them, because "+prefix.Held+". See muster doctor on the leader"
+	case prefix.Moved:
+		why = fmt.Sprintf("they have moved to muster. If Consul's are to count again, first run muster kv delete %q", prefix.Record)
+	case prefix.Owner == consul.OwnerMuster:
+		why = "muster owns them (consul.keys_of_muster)"
+	}
+	p.skip(keyKind, prefix.Prefix, outcome, fmt.Sprintf("all keys with this prefix (%d): %s", count, why))
+}
+
+// readKey returns muster's version of a key, or nil.
+func (p *Plan) readKey(ctx context.Context, key string) (*api.Pair, error) {
+	is, err := p.muster.Key(ctx, key, client.Query{})
+	if client.IsNotFound(err) || is != nil && strings.Count(is.Key, "/") != strings.Count(key, "/") { // a read of a//b finds a/b
+		return nil, nil
+	}
+	return is, err
 }
 
 // planKey plans one key. is may be nil. The write fails if the key changes meanwhile, which includes a new lock.
-func (p *Plan) planKey(want, is *api.Pair) {
+func (p *Plan) planKey(want, is *api.Pair) Row {
 	unchanged := client.Write{CAS: true}
 	write := func(ctx context.Context) error {
 		written, err := p.muster.SetKey(ctx, want.Key, want.Value, want.Flags, unchanged)
@@ -59,13 +90,11 @@ func (p *Plan) planKey(want, is *api.Pair) {
 		return err
 	}
 	if is == nil {
-		p.add(keyKind, want.Key, write)
-		return
+		return Row{Kind: keyKind, Name: want.Key, Outcome: Added, write: write}
 	}
 	unchanged.Index = is.ModifyIndex
 	if same := is.Flags == want.Flags && bytes.Equal(is.Value, want.Value); same || is.Session == "" {
-		p.replace(keyKind, want.Key, same, write)
-	} else {
-		p.skip(keyKind, want.Key, Differs, "a session holds its lock in muster")
+		return p.replacement(keyKind, want.Key, same, write)
 	}
+	return Row{Kind: keyKind, Name: want.Key, Outcome: Differs, Reason: "a session holds its lock in muster"}
 }

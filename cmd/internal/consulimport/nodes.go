@@ -15,10 +15,11 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
+	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
 
-// planNodes plans the external nodes, which have no agent to register them.
+// planNodes plans the external nodes, which have no agent to register them, and what agents need to adopt the others.
 func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 	var have []api.NodeInfo
 	body, _, err := p.muster.Blocking(ctx, client.Read{Path: "/v1/internal/ui/nodes", Whole: true}, 0)
@@ -33,20 +34,31 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 	for _, n := range snap.Nodes {
 		is, twin := byName[catalog.Fold(n.Node)], byID[catalog.Fold(n.ID)]
 		serf := slices.IndexFunc(n.Checks, func(c consuldata.Check) bool { return c.CheckID == catalog.SerfHealth })
-		switch {
+		switch owner := p.owners.Node(n.Node); {
 		case n.PeerName != "":
 			p.skip(nodeKind, n.Node, LeftOut, fmt.Sprintf("it belongs to the peer %q, and muster has no peers", n.PeerName))
 		case n.NodeMeta[catalog.MetaCopy] != "": // it came from muster
 		case serf >= 0 && n.Checks[serf].Name == agentCheckName:
-			datacenter = n.Datacenter
-			p.skip(nodeKind, n.Node, LeftOut, "its agent registers it"+listServices(n))
+			if !p.opts.TakeOver {
+				datacenter = n.Datacenter
+				p.planAgent(n)
+			}
 		case serf >= 0:
 			p.skip(nodeKind, n.Node, Refused, "it has no agent, and muster removes such a node if it has the check serfHealth; give that check another ID"+listServices(n))
-		case is != nil && slices.ContainsFunc(is.Checks, func(c *api.HealthCheck) bool { return c.CheckID == catalog.SerfHealth }):
+		case owner == consul.ItsAgent:
 			p.skip(nodeKind, n.Node, Refused, "an agent of muster has this name, and would remove the services")
+		case p.owners.Syncing && owner != consul.Programs:
+			p.skip(nodeKind, n.Node, LeftOut, "the sync keeps its copy current. After the sync, -take-over imports it")
+		case p.opts.TakeOver && owner == consul.Programs:
+			p.skip(nodeKind, n.Node, LeftOut, "muster owns it already")
+		case p.opts.TakeOver && owner == consul.Nobody:
+			p.skip(nodeKind, n.Node, LeftOut, "muster has no copy of it: it is newer than the sync, or was deregistered in muster")
 		case n.ID != "" && twin != nil && twin != is:
 			p.skip(nodeKind, n.Node, Refused, fmt.Sprintf("node %q of muster has its ID; deregister that one", twin.Node))
 		default:
+			if warning := p.owners.Doubled(n.Node); warning != "" {
+				p.Notes = append(p.Notes, "Warning: "+warning)
+			}
 			p.planNode(n, is)
 		}
 	}
@@ -57,6 +69,29 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 		p.Notes = append(p.Notes, "Services on the nodes of agents return with service files and muster agent -adopt-consul, except those that were written to /v1/catalog/register")
 	}
 	return nil
+}
+
+// planAgent leaves a node to its agent. Unless the sync does so, it keeps the node's services for the adoption.
+func (p *Plan) planAgent(n *consuldata.Node) {
+	row := Row{Kind: nodeKind, Name: n.Node, Outcome: LeftOut, Reason: "its agent registers it" + listServices(n)}
+	h := consul.Host{Node: &catalog.Node{Name: n.Node, Address: n.Address}}
+	for i := range n.Services {
+		if def := n.Services[i].Definition(); def.Validate().Err() == nil { // no agent adopts the others
+			def = def.Normalize()
+			h.Instances = append(h.Instances, def.Instance())
+		}
+	}
+	if changes := p.owners.Standby(h); len(changes) > 0 && !p.owners.Syncing {
+		row.write = func(ctx context.Context) error {
+			for i := range changes {
+				if err := changes[i].Submit(ctx, p.muster, ""); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	}
+	p.Rows = append(p.Rows, row)
 }
 
 // agentCheckName is the name that Consul's leader gives to the check serfHealth of a gossip member.
@@ -96,6 +131,7 @@ type nodeDiff struct {
 	// ops holds the operations by service ID, and those of the node under "". A service is written together with its
 	// checks, so that a dead one is never in the answers.
 	ops      map[string][]txnOp
+	last     []txnOp
 	replaces bool
 }
 
@@ -115,10 +151,10 @@ func (d *nodeDiff) verb(exists bool, same func() bool) string {
 func (p *Plan) planNode(n *consuldata.Node, is *api.NodeInfo) {
 	d := nodeDiff{ops: map[string][]txnOp{}}
 	want := api.Node{ID: n.ID, Node: n.Node, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.NodeMeta, Locality: n.Locality}
-	if is != nil && is.Meta[catalog.MetaCopy] != "" { // the original takes the place of the sync's copy
-		d.ops[""], is = []txnOp{{Node: &txnRow{Verb: "delete", Node: encode(api.Node{Node: n.Node})}}}, nil
-	}
-	if verb := d.verb(is != nil, func() bool { return sameNode(&want, is) }); verb != "" {
+	copied := is != nil && is.Meta[catalog.MetaCopy] != ""
+	if copied {
+		d.replaceCopy(n, want, is)
+	} else if verb := d.verb(is != nil, func() bool { return sameNode(&want, is) }); verb != "" {
 		d.ops[""] = append(d.ops[""], txnOp{Node: &txnRow{Verb: verb, Node: encode(want)}})
 	}
 	is = cmp.Or(is, &api.NodeInfo{})
@@ -142,25 +178,48 @@ func (p *Plan) planNode(n *consuldata.Node, is *api.NodeInfo) {
 			d.ops[c.ServiceID] = append(d.ops[c.ServiceID], txnOp{Check: &txnRow{Verb: verb, Check: c}})
 		}
 	}
-	if len(d.ops) > 0 && !d.replaces {
-		p.add(nodeKind, n.Node, p.transact(d.ops))
-	} else {
-		p.replace(nodeKind, n.Node, len(d.ops) == 0, p.transact(d.ops))
+	var groups [][]txnOp
+	for _, key := range slices.Sorted(maps.Keys(d.ops)) {
+		groups = append(groups, d.ops[key])
 	}
+	if write := p.transact(append(groups, d.last)); copied || len(d.ops) > 0 && !d.replaces {
+		p.add(nodeKind, n.Node, write)
+	} else {
+		p.replace(nodeKind, n.Node, len(d.ops) == 0, write)
+	}
+}
+
+// replaceCopy removes the rows of a copy that the original lacks, and then its mark. The other rows are overwritten in
+// place, so none is missing for a moment. After an interruption the node is still a copy.
+func (d *nodeDiff) replaceCopy(n *consuldata.Node, want api.Node, is *api.NodeInfo) {
+	services := index(n.Services, func(s *consuldata.Service) string { return s.ID })
+	checks := index(n.Checks, func(c *consuldata.Check) string { return c.CheckID })
+	for _, s := range is.Services {
+		if services[s.ID] == nil {
+			d.ops[s.ID] = append(d.ops[s.ID], txnOp{Service: &txnRow{Verb: "delete", Node: encode(n.Node), Service: &api.NodeService{ID: s.ID}}})
+		}
+	}
+	for _, c := range is.Checks {
+		if checks[c.CheckID] == nil && (c.ServiceID == "" || services[c.ServiceID] != nil) {
+			d.ops[c.ServiceID] = append(d.ops[c.ServiceID], txnOp{Check: &txnRow{Verb: "delete", Check: &api.HealthCheck{Node: n.Node, CheckID: c.CheckID}}})
+		}
+	}
+	unmarked := want
+	unmarked.ID = is.ID // only a node without the mark may get another ID
+	d.last = []txnOp{{Node: &txnRow{Verb: "set", Node: encode(unmarked)}}, {Node: &txnRow{Verb: "set", Node: encode(want)}}}
 }
 
 // maxTxnBytes is well below the limit of a request, so that one more group always fits.
 const maxTxnBytes = catalog.MaxValueBytes / 2
 
-// transact writes groups of operations in the order of their keys. It uses few transactions, and splits no group.
-func (p *Plan) transact(groups map[string][]txnOp) writeFunc {
+// transact writes groups of operations in order. It uses few transactions, and splits no group.
+func (p *Plan) transact(groups [][]txnOp) writeFunc {
 	return func(ctx context.Context) error {
 		var txn []txnOp
 		size := 0
-		for _, key := range slices.Sorted(maps.Keys(groups)) {
-			group := groups[key]
+		for _, group := range groups {
 			more := len(encode(group))
-			if len(txn) > 0 && (len(txn)+len(group) > command.MaxTxnOps || size+more > maxTxnBytes) {
+			if len(txn) > 0 && len(group) > 0 && (len(txn)+len(group) > command.MaxTxnOps || size+more > maxTxnBytes) {
 				if err := p.muster.Submit(ctx, "/v1/txn", txn); err != nil {
 					return err
 				}

@@ -1,7 +1,8 @@
 // Package consulimport writes the rows of a Consul snapshot into muster, through the HTTP API.
 //
 // An import first compares every row with muster's, and then writes what is missing. It deletes no row of muster's own.
-// So it can be repeated, and a second run completes one that was interrupted.
+// So it can be repeated, and a second run completes one that was interrupted. It leaves alone what has another owner; see
+// [consul.Owners].
 package consulimport
 
 import (
@@ -12,8 +13,10 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"muster/catalog/client"
+	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
 
@@ -24,6 +27,7 @@ const Conns = 32
 type Options struct {
 	Overwrite   bool // replace rows that differ
 	WithoutACLs bool // leave out policies, roles and tokens
+	TakeOver    bool // import only the external nodes of which a sync has left copies
 }
 
 // Outcome says what an import does with a row.
@@ -71,12 +75,25 @@ type Plan struct {
 	Notes []string // what the operator should know besides
 
 	muster *client.Client
+	owners *consul.Owners
 	opts   Options
 }
 
 // NewPlan compares a snapshot with muster. It changes nothing.
 func NewPlan(ctx context.Context, muster *client.Client, snap *consuldata.Snapshot, opts Options) (*Plan, error) {
-	p := &Plan{muster: muster, opts: opts, Rows: []Row{}, Notes: []string{}}
+	owners, err := consul.ReadOwners(ctx, muster)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{muster: muster, owners: owners, opts: opts, Rows: []Row{}, Notes: []string{}}
+	switch {
+	case owners.Hidden != nil:
+		return nil, owners.Hidden
+	case opts.TakeOver && owners.Syncing:
+		return nil, errors.New("the sync still runs, so Consul owns its external nodes: first remove consul.address from the configuration of muster's servers, and reload them")
+	case opts.TakeOver:
+		return p, p.planNodes(ctx, snap)
+	}
 	for _, plan := range []func(context.Context, *consuldata.Snapshot) error{p.planACLs, p.planKeys, p.planNodes, p.planQueries} {
 		if err := plan(ctx, snap); err != nil {
 			return nil, err
@@ -106,14 +123,17 @@ func (p *Plan) add(kind, name string, write writeFunc) {
 
 // replace adds a row of which muster has a version.
 func (p *Plan) replace(kind, name string, same bool, write writeFunc) {
+	p.Rows = append(p.Rows, p.replacement(kind, name, same, write))
+}
+
+func (p *Plan) replacement(kind, name string, same bool, write writeFunc) Row {
 	switch {
 	case same:
-		p.skip(kind, name, Same, "")
+		return Row{Kind: kind, Name: name, Outcome: Same}
 	case p.opts.Overwrite:
-		p.Rows = append(p.Rows, Row{Kind: kind, Name: name, Outcome: Replaced, write: write})
-	default:
-		p.skip(kind, name, Differs, "muster has another version; -overwrite replaces it")
+		return Row{Kind: kind, Name: name, Outcome: Replaced, write: write}
 	}
+	return Row{Kind: kind, Name: name, Outcome: Differs, Reason: "muster has another version; -overwrite replaces it"}
 }
 
 // Writes returns the number of rows that Apply writes.
@@ -140,27 +160,30 @@ func (p *Plan) Apply(ctx context.Context, done func()) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	for _, kind := range Kinds {
-		queue := make(chan *Row)
-		var workers sync.WaitGroup
-		for range Conns {
-			workers.Go(func() {
-				for r := range queue {
-					if err := r.apply(ctx); err != nil {
-						stop(fmt.Errorf("%s %q: %w", r.Kind, r.Name, err))
-					}
-					done()
-				}
-			})
-		}
-		for i := range p.Rows {
+		concurrently(len(p.Rows), func(i int) {
 			if r := &p.Rows[i]; r.Kind == kind && r.write != nil {
-				queue <- r
+				if err := r.apply(ctx); err != nil {
+					stop(fmt.Errorf("%s %q: %w", r.Kind, r.Name, err))
+				}
+				done()
 			}
-		}
-		close(queue)
-		workers.Wait()
+		})
 	}
 	return context.Cause(ctx)
+}
+
+// concurrently calls do for each index below n, roughly in order, in Conns goroutines.
+func concurrently(n int, do func(int)) {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range Conns {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				do(i)
+			}
+		})
+	}
+	workers.Wait()
 }
 
 // apply writes a row. It returns an error only if the failure is not about this row.
@@ -169,6 +192,11 @@ func (r *Row) apply(ctx context.Context) error {
 	if err == nil {
 		err = r.write(ctx)
 	}
+	return r.fail(err)
+}
+
+// fail records the error of a request, which may be nil. It returns an error that is not about this row.
+func (r *Row) fail(err error) error {
 	answer, answered := errors.AsType[*client.Error](err)
 	switch {
 	case err == nil:

@@ -39,9 +39,9 @@ func TestApply(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &Plan{muster: muster}
-		p.planKey(&api.Pair{Key: key}, nil)
+		p.Rows = append(p.Rows, p.planKey(&api.Pair{Key: key}, nil))
 		for i := range 3 * Conns {
-			p.planKey(&api.Pair{Key: fmt.Sprintf("%d/200 true", i)}, nil)
+			p.Rows = append(p.Rows, p.planKey(&api.Pair{Key: fmt.Sprintf("%d/200 true", i)}, nil))
 		}
 		p.add(queryKind, "later", p.Rows[1].write)
 		var done atomic.Int64

@@ -162,6 +162,15 @@ func (con *Console) Confirm(c *cli.Context, what string) error {
 	return errDeclined
 }
 
+// ConfirmLoss is Confirm for a loss that the command line does not name. So a script must pass -yes.
+func (con *Console) ConfirmLoss(c *cli.Context, what string) error {
+	if !c.Bool("yes") && (!isTerminal(con.Stdin) || !isTerminal(con.Stdout)) {
+		fmt.Fprintln(con.Stderr, what)
+		return fmt.Errorf("%w: to go on anyway, add -yes", errDeclined)
+	}
+	return con.Confirm(c, what)
+}
+
 func isTerminal(stream any) bool {
 	if sticky, is := stream.(*stickyErrWriter); is {
 		stream = sticky.w
