@@ -186,12 +186,12 @@ use_resolver 1 8610
 
 phase 'a restore of Consul, followed by a write'
 "$consul" snapshot save -http-addr "$net.1:8500" -token-file consul.token consul.snap
-put consul kv/app/color newer
-is 'app/color=newer app/size=1' keys muster app/
+put consul kv/app/newer 1
+is 'app/color=1 app/newer=1 app/size=1' keys muster app/
 "$consul" snapshot restore -http-addr "$net.1:8500" -token-file consul.token consul.snap
 put consul kv/app/size 2
 await_sync '*"app/": muster has keys of its own*'
-is 'app/color=newer app/size=1' keys muster app/
+is 'app/color=1 app/newer=1 app/size=1' keys muster app/
 put consul kv/app/size 1
 muster consul confirm -owner consul app/
 await_sync current

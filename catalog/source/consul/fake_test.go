@@ -29,6 +29,7 @@ type fakeConsul struct {
 	rows     *table
 	restored notify.Notifier
 	refuse   bool           // refuse all writes
+	oldToken bool           // refuse the sync's own keys
 	sent     map[string]int // bytes of responses, by path
 	lost     bool           // serve an empty catalog
 	// faults lists the outcomes of the next requests: an HTTP status, or 0 for a slow response.
@@ -113,7 +114,7 @@ func (f *fakeConsul) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(f.faults) > 0 {
 		status, f.faults = f.faults[0], f.faults[1:]
 	}
-	if f.refuse && r.Method != http.MethodGet {
+	if f.refuse && r.Method != http.MethodGet || f.oldToken && strings.HasPrefix(r.URL.Path, kvRoute+recordPrefix) {
 		status = http.StatusForbidden
 	}
 	f.mu.Unlock()
@@ -174,6 +175,9 @@ func (f *fakeConsul) find(r *http.Request) (any, state.QueryIndex) {
 	switch key, isKey := strings.CutPrefix(r.URL.Path, kvRoute); {
 	case isKey && len(r.URL.Query()) == 0:
 		_, all := s.Pairs("")
+		if p, _ := s.Pair(key); p != nil {
+			return []*catalog.Pair{p}, all
+		}
 		return nil, all
 	case isKey:
 		return s.Pairs(key)

@@ -29,6 +29,8 @@ type keyCopier struct {
 	api    *client.Client
 	log    *slog.Logger
 	report func(error)
+
+	witnessDenied time.Time // when Consul last refused the witness
 }
 
 func (k *keyCopier) run(ctx context.Context) {
@@ -172,9 +174,13 @@ func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) 
 	snap := k.snapshot()
 	stored, index := loadRecord(snap, k.KeyPrefix)
 	r := stored
+	witness, err := k.readWitness(ctx, r.Lineage) // after the keys, so that it shows each restore that they show
+	if err != nil {
+		return nil, err
+	}
 	if lost, err := k.consulLostData(ctx, theirs.index, r.consulIndex()); err != nil {
 		return nil, err
-	} else if lost {
+	} else if lost || witness != nil && witness.time < r.Witness {
 		r = record{Owner: r.Owner, Lineage: r.Lineage, Phase: waiting}
 	}
 	owner, receiver, write := theirs, ourKeys(snap, k.Prefix), k.writeOurs
@@ -182,6 +188,12 @@ func (k *keyCopier) round(ctx context.Context, now time.Time) (held, err error) 
 		owner, receiver, write = receiver, owner, k.writeTheirs
 	}
 	p := k.plan(r, owner, receiver, now)
+	adds := slices.ContainsFunc(p.write, func(key string) bool { return receiver.keys[key].ModifyIndex == 0 })
+	if witness != nil && p.record.Phase == copying && (adds || p.record.Witness == 0) {
+		if p.record.Witness, err = k.advanceWitness(ctx, witness, now); err != nil {
+			return nil, err
+		}
+	}
 	if p.record != stored {
 		if res, err := k.raft.Apply(ctx, p.record.store(k.Prefix, index)); err != nil {
 			return nil, fmt.Errorf("write %s: %w", recordKey(k.Prefix), err)

@@ -33,6 +33,7 @@ type keyRig struct {
 //	owner a=1 -b +c     write a, delete b and lock c at the owner; "receiver" likewise. 20*x=1 stands for 20 keys
 //	sync                two rounds
 //	elsewhere           Consul gets a key outside the prefix
+//	old-token           Consul refuses the witness
 //	leader              a new leader takes over
 //	off                 the sync is configured off
 //	upgrade             the keys were copied by a release that kept no records
@@ -106,6 +107,8 @@ func (r *keyRig) step(line string) {
 			}
 			b.index = reached
 		})
+	case "old-token":
+		r.consul.do(func(*table) { r.consul.oldToken = true })
 	case "elsewhere":
 		r.consul.do(func(b *table) { b.apply(&command.SetKey{Key: []byte("other")}) })
 	case "confirm":
@@ -223,6 +226,17 @@ func TestRestoredConsul(t *testing.T) {
 		{"the operator confirms", saved + "owner a=new n=new; sync; rewind; owner c=2; sync; confirm; sync; owner -b; sync", "a=old c=2", ""},
 		{"the prefix had not changed", saved + "elsewhere; sync; rewind; owner c=2; sync", "a=old b=1 c=2", ""},
 		{"a write that waits for a lock is no restore", saved + "receiver +a=old; owner a=new; sync; owner b=2; sync; leader; sync", "a=old b=2 c=1", "hold 1 key"},
+	} {
+		c.run(t, OwnerConsul)
+		c.name, c.script = c.name+", without a witness", "old-token; "+c.script
+		c.run(t, OwnerConsul)
+	}
+	for _, c := range []keyCase{ // only the witness shows these
+		{"a new key vanishes, and a write follows", saved + "owner n=new; sync; rewind; owner c=2; sync", "a=old b=1 c=1 n=new", "delete 1 key"},
+		{"or a deletion", saved + "owner n=new; sync; rewind; owner -c; sync", "a=old b=1 c=1 n=new", "delete 2 keys"},
+		{"under the next leader", saved + "owner n=new; sync; leader; rewind; owner m=1; sync", "a=old b=1 c=1 n=new", "delete 1 key"},
+		{"the snapshot has no keys there", "elsewhere; save; owner a=1; sync; rewind; elsewhere; sync", "a=1", "delete 1 key"},
+		{"deletions go on after the confirmation", saved + "owner n=new; sync; rewind; owner c=2; sync; confirm; sync; owner m=1; sync; owner -m -a; sync", "b=1 c=2", ""},
 	} {
 		c.run(t, OwnerConsul)
 	}

@@ -60,6 +60,7 @@ type record struct {
 	ReceiverIndex uint64 `json:",omitempty"`
 	// CopiedIndex is set if Consul is the owner. muster has every value that Consul wrote up to this index.
 	CopiedIndex uint64 `json:",omitempty"`
+	Witness     int64  `json:",omitempty"` // the last time in the [witness]
 	Question    string `json:",omitempty"` // what the operator is asked to confirm
 	Confirmed   bool   `json:",omitempty"` // set by [Confirm], and valid for one round
 }

@@ -36,6 +36,9 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin st
 	err = summarize(parallel(len(names), func(i int) error {
 		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
 	}))
+	if err == nil {
+		err = removeWitnesses(ctx, api, origin)
+	}
 	if err != nil || len(names) == 0 {
 		return names, err
 	}
