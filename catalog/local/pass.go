@@ -17,7 +17,7 @@ import (
 // rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
-	d := planner{node: node, done: newRows(), refused: y.refused}
+	d := planner{node: node, done: newRows(), refused: y.refused, denies: y.cfg.Denies}
 	defer y.publishRefusals(&d)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err

@@ -45,6 +45,7 @@ type rank int
 const (
 	rankFailure rank = iota
 	rankRemoval
+	rankInheritance
 	rankRegistration
 	rankRecovery
 )
@@ -90,7 +91,8 @@ type planner struct {
 	// overrides any external change.
 	syncedTags map[string][]string
 	secrets    *secrets
-	refused    refusedRows // also written again
+	denies     func(snap *state.Snapshot, secret, service string) bool // see [SyncConfig.Denies]
+	refused    refusedRows                                             // also written again
 	// done holds the rows already sent in this pass. They get no further step.
 	done rows
 }
@@ -101,6 +103,7 @@ func (d *planner) plan() plan {
 	registers := d.instanceSteps()
 	d.checkSteps(&p, registers)
 	d.removalSteps(&p)
+	d.inheritSteps(&p)
 	for key, r := range registers {
 		w := newRows()
 		if r.Instance != nil {
@@ -119,7 +122,7 @@ func (d *planner) plan() plan {
 			fallback: d.healthFallback(key, r),
 		})
 	}
-	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.contains(s.writes) })
+	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.contains(s.writes) || d.awaitsTags(s) })
 	slices.SortFunc(p.steps, func(a, b step) int {
 		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.key, b.key), compareBool(a.checksOnly, b.checksOnly), cmp.Compare(a.secret, b.secret))
 	})
@@ -145,9 +148,9 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 	out := map[registrationKey]*command.Register{}
 	for id, want := range d.want.instances {
 		have := d.have.instances[id]
-		if have != nil && want.EnableTagOverride && !d.retagged(want) {
+		if want.EnableTagOverride && !d.retagged(want) {
 			kept := *want
-			kept.Tags = have.Tags
+			kept.Tags = cmp.Or(d.catalogTags(id), want).Tags
 			want = &kept
 		}
 		_, unconfirmed := d.unconfirmed.instances[id]

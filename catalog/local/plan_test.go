@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // describe summarizes a step.
@@ -132,13 +133,24 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+// onlySelf returns a catalog with this node and nothing else.
+func onlySelf(t *testing.T) *state.Snapshot {
+	r := newReplica()
+	_, err := r.Apply(t.Context(), &command.Register{Node: self})
+	must(t, err)
+	return r.state.Snapshot()
+}
+
 func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
-	d := planner{node: self,
+	d := planner{node: self, snapshot: onlySelf(t),
 		want: rows{instances: instances(catalog.Instance{ID: "a", Port: 2, EnableTagOverride: true, Tags: []string{"mine"}})},
 		have: rows{instances: instances(catalog.Instance{ID: "a", Port: 1, EnableTagOverride: true, Tags: []string{"theirs"}})}}
 	got := d.plan().steps[0].command.(*command.Register).Instance
 	if got.Port != 2 || got.Tags[0] != "theirs" {
 		t.Errorf("sent %+v", got)
+	}
+	if d.snapshot = newReplica().state.Snapshot(); len(d.plan().steps) > 0 {
+		t.Error("a snapshot that lacks the node decides the tags")
 	}
 }
 
@@ -160,7 +172,7 @@ func TestTagOverrideEndsWithNewTags(t *testing.T) {
 		{key("master"), key("master"), nil},
 		{key("master"), key("theirs"), nil},
 	} {
-		d := planner{node: self, want: step.want, have: step.have, syncedTags: synced}
+		d := planner{node: self, snapshot: onlySelf(t), want: step.want, have: step.have, syncedTags: synced}
 		var sent []string
 		for _, s := range d.plan().steps {
 			sent = s.command.(*command.Register).Instance.Tags

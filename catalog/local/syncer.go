@@ -29,6 +29,8 @@ type SyncConfig struct {
 	Snapshot func() *state.Snapshot
 	// Tokens returns the tokens for registrations that have none of their own. Nil means that ACLs are off.
 	Tokens func() acl.AgentTokens
+	// Denies reports whether a snapshot's ACLs keep a token from writing a service. It may be nil.
+	Denies func(snap *state.Snapshot, secret, service string) bool
 	// Interval is the time between periodic passes, with 10% jitter. Zero means one minute. It grows with the cluster,
 	// because all agents use the same few servers; see Agents.
 	Interval time.Duration

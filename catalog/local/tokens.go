@@ -38,6 +38,9 @@ func (s *Store) secrets(own acl.AgentTokens) *secrets {
 	return out
 }
 
+// ServiceTokens returns, by service ID, the tokens that were given at registration.
+func (s *Store) ServiceTokens() map[string]string { return s.secrets(acl.AgentTokens{}).services }
+
 // service returns the token for a service, or for the node if id is empty.
 func (s *secrets) service(id string) string {
 	switch {

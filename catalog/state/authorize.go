@@ -44,7 +44,11 @@ func (p authorizer) command(c command.Command) error {
 	case *command.Txn:
 		return p.txn(c)
 	case *command.Register:
-		return p.register(c)
+		err := p.register(c)
+		if err != nil && p.inherits(c) {
+			return nil
+		}
+		return err
 	case *command.Deregister:
 		return p.deregister(c)
 	case *command.SetStatus:

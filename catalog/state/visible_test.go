@@ -95,9 +95,10 @@ var unfiltered = map[string][]string{
 	"is about enrolment, and its route asks for a permission or a secret": {
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
 	},
-	"refuses a filtered snapshot":               {"ChangedInstances"},
-	"orders rows that the caller has":           {"Arrange", "Near", "NearNode", "WatchNear"},
-	"adds to a row that the caller already has": {"AsSeenBy", "EntryOf", "FailurePinned", "NeedsAggregation"},
+	"is for the agent's own registrations, and on no route": {"Inherited"},
+	"refuses a filtered snapshot":                           {"ChangedInstances"},
+	"orders rows that the caller has":                       {"Arrange", "Near", "NearNode", "WatchNear"},
+	"adds to a row that the caller already has":             {"AsSeenBy", "EntryOf", "FailurePinned", "NeedsAggregation"},
 	"is for those who execute a query, which needs permissions on what it finds": {
 		"FindPreparedQuery", "HasPreparedQuery", "HasPreparedQueryBelow", "WatchPreparedQueryBelow",
 	},

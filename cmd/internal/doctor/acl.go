@@ -49,12 +49,19 @@ func evaluateTokens(stats map[string]string, now time.Time) []Finding {
 // evaluateRefusals lists the registrations that ACLs refuse, grouped by reason.
 func evaluateRefusals(stats map[string]string) []Finding {
 	byReason := map[string][]string{}
+	var gone []string
 	for _, key := range slices.Sorted(maps.Keys(stats)) {
-		if what, is := strings.CutPrefix(key, "refused "); is {
+		if what, is := strings.CutPrefix(key, "refused "); is && stats["gone token of "+strings.TrimPrefix(what, "service ")] == "" {
 			byReason[stats[key]] = append(byReason[stats[key]], what)
+		} else if id, is := strings.CutPrefix(key, "gone token of "); is {
+			gone = append(gone, id)
 		}
 	}
 	var out []Finding
+	if len(gone) > 0 {
+		out = fail("register them again with a valid token. Until then they stay and their checks count, but they cannot change, or return after this agent leaves",
+			"the token of these services is gone: %s", shortList(gone))
+	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		out = append(out, fail("register it again with a token that may write it; for services in files, set token or acl.tokens.config_file_service_registration. "+
 			"An enrolled host's own token writes only the services of its invitation",

@@ -49,3 +49,10 @@ func evaluateModes(all ...string) []Finding {
 	members[0].Tags["role"] = "consul"
 	return evaluateACLModes(members)
 }
+
+func TestServiceWhoseTokenIsGone(t *testing.T) {
+	got := evaluateTokens(map[string]string{"gone token of web": "ACL not found", "refused service web": "ACL not found", "gone token of db": "ACL not found"}, time.Now())
+	if len(got) != 1 || got[0].Text != "the token of these services is gone: db, web" {
+		t.Errorf("%+v", got)
+	}
+}

@@ -101,6 +101,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	}
 	if rp.Enforcer != nil {
 		out["acl"] = rp.Enforcer.Stats(rp.Node.State.Snapshot(), cfg.NodeName, rp.Syncer.Refusals())
+		rp.Enforcer.NoteGoneTokens(out["acl"], rp.Node.State.Snapshot(), cfg.NodeName, rp.Store.ServiceTokens())
 	}
 	if rp.Node.WAN != nil {
 		out["serf_wan"] = memberStats(rp.Node.WAN)

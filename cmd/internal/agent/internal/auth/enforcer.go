@@ -186,6 +186,16 @@ func (x *Enforcer) PredictRefusal(snap *state.Snapshot, c command.Command) error
 	return nil
 }
 
+// DeniesService reports whether the servers would refuse to let a token write a service. It returns false if ACLs are
+// off (x is nil) or only reported.
+func (x *Enforcer) DeniesService(snap *state.Snapshot, secret, service string) bool {
+	if x == nil || x.settings.ReportOnly {
+		return false
+	}
+	who, err := x.resolver.Resolve(snap.ACL(), secret, time.Now())
+	return err != nil || who.Require(acl.Service, acl.Write, service) != nil
+}
+
 // Visible returns the catalog as a token may read it, regardless of down_policy. An invalid token reads nothing.
 func (x *Enforcer) Visible(snap *state.Snapshot, secret string) *state.Snapshot {
 	if x.settings.ReportOnly {

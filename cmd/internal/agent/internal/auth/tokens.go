@@ -187,6 +187,16 @@ func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal
 	return out
 }
 
+// NoteGoneTokens adds to the result of Stats the services that are in the catalog, although their tokens are not valid
+// any more. tokens is by service ID.
+func (x *Enforcer) NoteGoneTokens(stats map[string]string, s *state.Snapshot, node string, tokens map[string]string) {
+	for id, secret := range tokens {
+		if _, err := x.resolver.Resolve(s.ACL(), secret, time.Now()); err != nil && s.Instance(node, id) != nil {
+			stats["gone token of "+id] = err.Error()
+		}
+	}
+}
+
 // missingPermissions lists the needs that a caller does not meet.
 func missingPermissions(who acl.Caller, needs []need) string {
 	var out []string
