@@ -43,6 +43,7 @@ import (
 //   - a revoked host keeps its service limit
 //   - short-lived hosts
 //   - links to other datacenters, and invitations for new ones
+//   - a host may enroll under the name of the copy of an agent of Consul
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

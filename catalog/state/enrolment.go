@@ -166,7 +166,7 @@ func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) 
 	case holder != nil && holder.Role == enrolment.Server && h.Role != enrolment.Server:
 		return enrolment.ErrNameOfServer(holder.Node)
 	case h.Adopted && holder == nil && t.level >= catalog.LevelHosts:
-	case invitation.Node == "" && (t.node(h.Node) != nil || holder != nil):
+	case invitation.Node == "" && (t.reservesName(h.Node) || holder != nil):
 		return catalog.Errorf(catalog.Conflict, "the cluster has a node called %[1]s: choose another name with -node, or release this one with `muster invite create -role %[2]s -node %[1]s`", h.Node, h.Role)
 	}
 	return nil

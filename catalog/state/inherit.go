@@ -19,6 +19,16 @@ func (t *tables) copyOfAgent(name string) *catalog.Node {
 	return nil
 }
 
+// reservesName reports whether a node keeps an ordinary invitation from using its name. The copy of an agent of Consul
+// does not, because that host is expected to move. It steps aside when the new agent joins.
+func (t *tables) reservesName(name string) bool {
+	n := t.node(name)
+	if copied := t.copyOfAgent(name); n != nil && copied != nil && t.level >= catalog.LevelHosts {
+		return copied.Name != n.Name
+	}
+	return n != nil
+}
+
 // Inherited returns an instance as Consul's catalog has it on the node of an agent, without the marks of a copy. It
 // returns nil if there is no such copy. It ignores ACLs.
 func (s *Snapshot) Inherited(node, id string) *catalog.Instance { return s.inherited(node, id) }
