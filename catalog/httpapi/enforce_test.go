@@ -82,6 +82,11 @@ func TestACLFilteringComesFirst(t *testing.T) {
 			t.Errorf("%s: %d %s, want %s", path, r.status, r.body, want)
 		}
 	}
+	for who, want := range map[string]int{"manager": 200, "service": 404} {
+		if r := g.as(who, "GET", "/v1/kv/app/?keys", ""); r.status != want {
+			t.Errorf("?keys as %s: %d %s, want %d", who, r.status, r.body, want)
+		}
+	}
 }
 
 // A denied operation is reported at any position in a transaction, and nothing is applied.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/health"
 )
 
@@ -115,7 +116,7 @@ func (s *Snapshot) Instances(yield func(*catalog.Instance) bool) {
 // HasService reports whether a service has any instance.
 func (s *Snapshot) HasService(service string) bool {
 	i := s.instances.packed.first(instancesByService, instancesOf(service))
-	return i != nil && !s.hidesService(i.Key(instanceName))
+	return i != nil && !s.hides(acl.Service, i.Key(instanceName))
 }
 
 // Services maps each service name to the sorted tags of all its instances. Names that differ only in case are separate
@@ -124,7 +125,7 @@ func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 	out := map[string][]string{}
 	tags := tagSets{}
 	for i := range s.instances.packed.all() {
-		if name := i.Key(instanceName); !s.hidesService(name) {
+		if name := i.Key(instanceName); !s.hides(acl.Service, name) && !s.hides(acl.Node, i.Key(instanceNode)) {
 			tags.add(name, tagsOf(i))
 		}
 	}
@@ -262,7 +263,7 @@ func (s *Snapshot) ServiceNames(limit int) ([]string, QueryIndex) {
 			break
 		}
 		last = i.Key(instanceName)
-		if !s.hidesService(last) {
+		if !s.hides(acl.Service, last) {
 			out = append(out, last)
 		}
 	}

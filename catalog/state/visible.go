@@ -30,9 +30,9 @@ func (s *Snapshot) As(who acl.Caller) *Snapshot {
 // Omitted reports whether ACLs have filtered anything from this snapshot's queries.
 func (s *Snapshot) Omitted() bool { return s.reader != nil && s.reader.omitted.Load() }
 
-// hidesService is hidden for a service name. It needs no permission on the instances' nodes.
-func (s *Snapshot) hidesService(name string) bool {
-	if s.reader == nil || s.canRead(acl.Service, name) {
+// hides is hidden for one name, without its row.
+func (s *Snapshot) hides(r acl.Resource, name string) bool {
+	if s.reader == nil || s.canRead(r, name) {
 		return false
 	}
 	s.reader.omitted.Store(true)
@@ -103,11 +103,8 @@ func readable[P protectedRow](s *Snapshot, row P) bool {
 	case *catalog.Event:
 		return s.canRead(acl.Event, r.Name)
 	case *catalog.PreparedQuery:
-		// The ID of a query without a name is its secret, so lists show it only to management tokens.
-		if !hasRule(r) {
-			return s.reader.Decide(acl.ACL, "").Allows(acl.Write)
-		}
-		return s.canRead(acl.Query, r.Name)
+		// Management tokens see all queries. The ID of one without a name is its secret, so lists show it to nobody else.
+		return s.reader.Decide(acl.ACL, "").Allows(acl.Write) || hasRule(r) && s.canRead(acl.Query, r.Name)
 	case *catalog.HealthTransition:
 		return s.canRead(acl.Service, r.Service) && s.canRead(acl.Node, r.Node) || s.canRead(acl.Operator, "")
 	case *catalog.Brake:

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -191,6 +192,8 @@ func TestPermissionsOfRows(t *testing.T) {
 		{"node n1 read", checks, []string{catalog.SerfHealth}},
 		{"node n1 read, service web read", checks, []string{catalog.SerfHealth, "up"}},
 		{"service web read", checks, nil},
+		{"service web read", serviceList, nil},
+		{"service web read, node n2 read", serviceList, []string{"web"}},
 	} {
 		if got := tt.see(fullState(t).Snapshot().As(callerWith(t, shorthand(tt.rules)))); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: sees %q, want %q", tt.rules, got, tt.want)
@@ -200,7 +203,7 @@ func TestPermissionsOfRows(t *testing.T) {
 
 // A query without a name is protected only by its ID, so lists show it only to management tokens.
 func TestQueriesWithoutAName(t *testing.T) {
-	for rules, listed := range map[string]int{"query_prefix '' read": 1, "acl write": 1, "acl read": 0, "query_prefix '' read, acl write": 2} {
+	for rules, listed := range map[string]int{"query_prefix '' read": 1, "acl write": 2, "acl read": 0, "query_prefix '' read, acl write": 2} {
 		s := guardedState(t).Snapshot().As(callerWith(t, shorthand(rules)))
 		if all, _ := s.PreparedQueries(); len(all) != listed {
 			t.Errorf("%s: %d are listed, want %d", rules, len(all), listed)
@@ -248,4 +251,9 @@ func TestEveryProtectedRowIsReadable(t *testing.T) {
 			t.Errorf("row %d is hidden from a caller with every permission", i)
 		}
 	}
+}
+
+func serviceList(s *Snapshot) []string {
+	services, _ := s.Services()
+	return slices.Sorted(maps.Keys(services))
 }

@@ -48,7 +48,7 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		separator := r.Query.Get("separator")
 		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, index := snap.Keys(key, separator)
-			return endpoint.Result{Value: convert.NonNil(keys), Index: index, Missing: len(keys) == 0 && key != "" && !snap.Omitted()}, h.checkList(r, key)
+			return endpoint.Result{Value: convert.NonNil(keys), Index: index, Missing: len(keys) == 0 && key != ""}, h.checkList(r, key)
 		}))
 	case r.Has("recurse"):
 		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
