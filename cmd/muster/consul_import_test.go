@@ -333,3 +333,34 @@ func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
 	m.must(m.root.Submit(ctx, "/v1/catalog/deregister", map[string]string{"Node": "rds"}))
 	imports(consulimport.Options{TakeOver: true}, "rds: left out; ")
 }
+
+// Both sides have a policy and a role called ui, and each token keeps its own.
+func TestConsulImportKeepsBothRowsOfAName(t *testing.T) {
+	t.Parallel()
+	m, ctx := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "deny", tokens { initial_management = "`+consulRoot+`" } }`), t.Context()
+	_, err := m.root.Policies().Create(ctx, acl.Policy{Name: "ui", Rules: `key "muster" { policy = "write" }`}, client.Query{})
+	m.must(err)
+	_, err = m.root.Roles().Create(ctx, acl.Role{Name: "ui", Grants: acl.Grants{Policies: []acl.Link{{Name: "ui"}}}}, client.Query{})
+	m.must(err)
+	own, err := m.root.Tokens().Create(ctx, acl.Token{Roles: []acl.Link{{Name: "ui"}}}, client.Query{})
+	m.must(err)
+	id := func(n int) string { return fmt.Sprintf("44444444-0000-4000-8000-%012d", n) }
+	snap := &consuldata.Snapshot{
+		Policies: []acl.Policy{{ID: id(1), Name: "ui", Rules: `key "consul" { policy = "write" }`}, {ID: id(2), Name: "ui-muster"}},
+		Roles:    []acl.Role{{ID: id(3), Name: "ui", Grants: acl.Grants{Policies: []acl.Link{{ID: id(1)}}}}},
+		Tokens:   []consuldata.Token{{AccessorID: id(4), SecretID: consulApp, Roles: []acl.Link{{ID: id(3)}}}},
+	}
+	if plan := m.apply(snap); !plan.Complete() || !strings.Contains(plan.Rows[0].Reason, `becomes "ui-muster2"`) {
+		t.Errorf("the import: %+v", plan.Rows)
+	}
+	if plan := m.apply(snap); !plan.Complete() || plan.Writes() > 0 {
+		t.Errorf("the second import: %+v", plan.Rows)
+	}
+	for side, secret := range map[string]string{"muster": own.SecretID, "consul": consulApp} {
+		for _, key := range []string{"muster", "consul"} {
+			if _, err := m.as(secret).SetKey(ctx, key, nil, 0, client.Write{}); (err == nil) != (key == side) {
+				t.Errorf("the token of %s writes the key %s: %v", side, key, err)
+			}
+		}
+	}
+}

@@ -20,10 +20,9 @@ import (
 type aclPlanner struct {
 	*Plan
 	// valid holds the policies and roles that will exist in muster. Creating a row in it predicts a refusal.
-	valid acl.Tables
-	// These hold the names of the snapshot's policies and roles, by ID.
-	policyNames, roleNames map[string]string
-	resolver               *acl.Resolver // decides as muster's agent does
+	valid           acl.Tables
+	policies, roles *nameBook
+	resolver        *acl.Resolver // decides as muster's agent does
 }
 
 func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
@@ -42,13 +41,14 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 	if err != nil {
 		return fmt.Errorf("read muster's tokens (the import needs a management token of muster): %w", err)
 	}
-	a := &aclPlanner{Plan: p, valid: acl.New(), policyNames: map[string]string{}, roleNames: map[string]string{}}
+	a := &aclPlanner{Plan: p, valid: acl.New()}
 	if a.resolver, err = resolverOf(ctx, p.muster); err != nil {
 		return fmt.Errorf("read muster's default policy: %w", err)
 	}
 	if err := a.planPolicies(ctx, snap.Policies); err != nil {
 		return fmt.Errorf("read muster's policies: %w", err)
 	}
+	p.noteCase(snap)
 	if err := a.planRoles(ctx, snap.Roles); err != nil {
 		return fmt.Errorf("read muster's roles: %w", err)
 	}
@@ -89,25 +89,21 @@ func (a *aclPlanner) accept(c acl.Change, err error) error {
 	return err
 }
 
-func nameTaken(kind, id string) string {
-	return fmt.Sprintf("%s %s of muster has this name; rename or delete that one", kind, id)
-}
-
 func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error {
 	api := a.muster.Policies()
 	have, err := api.List(ctx, client.Query{})
 	if err != nil {
 		return err
 	}
-	byID, byName := index(have, func(p *acl.Policy) string { return p.ID }), index(have, func(p *acl.Policy) string { return catalog.Fold(p.Name) })
+	byID := index(have, func(p *acl.Policy) string { return p.ID })
+	a.policies = newNameBook(have, rows, func(p *acl.Policy) (id, name string) { return p.ID, p.Name })
 	for _, row := range rows {
-		a.policyNames[row.ID] = row.Name
 		if row.ID == acl.GlobalManagementID || row.ID == acl.GlobalReadOnlyID {
 			continue
 		}
 		want := acl.Policy{ID: row.ID, Name: row.Name, Description: row.Description, Rules: row.Rules, Datacenters: row.Datacenters}
-		if other := byName[catalog.Fold(want.Name)]; other != nil && byID[want.ID] == nil {
-			a.skip(policyKind, want.Name, Refused, nameTaken(policyKind, other.ID))
+		if why := a.policies.clash(policyKind, want.Name); why != "" && byID[want.ID] == nil {
+			a.skip(policyKind, want.Name, Refused, why)
 			continue
 		}
 		err := a.accept(a.valid.CreatePolicy(want, acl.Fresh{}))
@@ -120,7 +116,7 @@ func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error 
 			continue
 		}
 		if byID[want.ID] == nil {
-			a.add(policyKind, want.Name, create(api, want))
+			a.Rows = append(a.Rows, addNamed(a.policies, policyKind, want.Name, api, want, func(p acl.Policy, name string) acl.Policy { p.Name = name; return p }))
 			continue
 		}
 		is, err := api.Read(ctx, want.ID, client.Query{}) // lists omit the rules
@@ -139,22 +135,22 @@ func (a *aclPlanner) planRoles(ctx context.Context, rows []acl.Role) error {
 	if err != nil {
 		return err
 	}
-	byID, byName := index(have, func(r *acl.Role) string { return r.ID }), index(have, func(r *acl.Role) string { return catalog.Fold(r.Name) })
+	byID := index(have, func(r *acl.Role) string { return r.ID })
+	a.roles = newNameBook(have, rows, func(r *acl.Role) (id, name string) { return r.ID, r.Name })
 	for _, row := range rows {
-		a.roleNames[row.ID] = row.Name
 		want, is := acl.Role{ID: row.ID, Name: row.Name, Description: row.Description, Grants: row.Grants}, byID[row.ID]
-		if other := byName[catalog.Fold(want.Name)]; other != nil && is == nil {
-			a.skip(roleKind, want.Name, Refused, nameTaken(roleKind, other.ID))
+		if why := a.roles.clash(roleKind, want.Name); why != "" && is == nil {
+			a.skip(roleKind, want.Name, Refused, why)
 			continue
 		}
-		if want.Policies, err = links(row.Policies, policyKind, a.policyNames, a.valid.Policy); err == nil {
+		if want.Policies, err = links(row.Policies, policyKind, a.policies.consul, a.valid.Policy); err == nil {
 			err = a.accept(a.valid.CreateRole(want, acl.Fresh{}))
 		}
 		switch {
 		case err != nil:
 			a.skip(roleKind, want.Name, Refused, err.Error())
 		case is == nil:
-			a.add(roleKind, want.Name, create(api, want))
+			a.Rows = append(a.Rows, addNamed(a.roles, roleKind, want.Name, api, want, func(r acl.Role, name string) acl.Role { r.Name = name; return r }))
 		default:
 			same := is.Name == want.Name && is.Description == want.Description && slices.Equal(permissions(is.Grants, nil), permissions(want.Grants, nil))
 			a.replace(roleKind, want.Name, same, update(api, want.ID, want))
@@ -262,8 +258,8 @@ func (a *aclPlanner) token(row *consuldata.Token) (t acl.Token, err error) {
 		return t, errors.New("it has rules of its own, as before Consul 1.4; give it a policy in Consul")
 	}
 	t = acl.Token{AccessorID: row.AccessorID, SecretID: row.SecretID, Description: row.Description, Grants: row.Grants, Local: row.Local, ExpirationTime: row.ExpirationTime}
-	if t.Policies, err = links(row.Policies, policyKind, a.policyNames, a.valid.Policy); err == nil {
-		t.Roles, err = links(row.Roles, roleKind, a.roleNames, a.valid.Role)
+	if t.Policies, err = links(row.Policies, policyKind, a.policies.consul, a.valid.Policy); err == nil {
+		t.Roles, err = links(row.Roles, roleKind, a.roles.consul, a.valid.Role)
 	}
 	return t, err
 }

@@ -32,7 +32,7 @@ func (p *Plan) planQueries(ctx context.Context, snap *consuldata.Snapshot) error
 		case !supported:
 			p.skip(queryKind, name, Refused, "it needs the mesh or a peered cluster")
 		case other != nil && other != is:
-			p.skip(queryKind, name, Refused, nameTaken(queryKind, other.ID))
+			p.skip(queryKind, name, Refused, fmt.Sprintf("query %s of muster has this name; rename or delete that one", other.ID))
 		case is == nil:
 			p.add(queryKind, name, func(ctx context.Context) error {
 				_, err := p.muster.CreatePreparedQuery(ctx, want)
