@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -26,8 +27,7 @@ func (a *Agent) warnOfConsulData(cfg *config.Config) {
 // adoptConsul takes over the registrations and tokens of a stopped Consul agent, once. The ports must be bound already:
 // while Consul still has them, its files may change.
 func (a *Agent) adoptConsul(cfg *config.Config) error {
-	marker := datadir.Path(cfg.DataDir, consuldata.AdoptedFile)
-	if _, err := os.Stat(marker); marker != "" && !errors.Is(err, fs.ErrNotExist) {
+	if done, err := hasAdopted(cfg); done || err != nil {
 		return err
 	}
 	old, err := consuldata.ReadAgent(cfg.AdoptConsul)
@@ -35,12 +35,10 @@ func (a *Agent) adoptConsul(cfg *config.Config) error {
 		return err
 	}
 	log := a.logs.With("component", "local", "directory", cfg.AdoptConsul)
-	switch {
-	case a.enforcer == nil || len(old.Tokens) == 0:
-	case !cfg.ACL.EnableTokenPersistence:
-		log.Warn("the saved tokens of Consul's agent are not adopted, because acl.enable_token_persistence is off")
-	default:
-		if err := a.enforcer.AdoptTokens(old.Tokens); err != nil {
+	if tokens, loss := tokensToAdopt(cfg, old); loss != "" {
+		log.Warn(loss)
+	} else if len(tokens) > 0 {
+		if err := a.enforcer.AdoptTokens(tokens); err != nil {
 			return err
 		}
 	}
@@ -54,7 +52,7 @@ func (a *Agent) adoptConsul(cfg *config.Config) error {
 	if err := a.resumeHeartbeats(old.Heartbeats); err != nil {
 		return err
 	}
-	if marker != "" {
+	if marker := datadir.Path(cfg.DataDir, config.AdoptedFile); marker != "" {
 		if err := atomicfile.Replace(marker, []byte(cfg.AdoptConsul+"\n")); err != nil {
 			return err
 		}
@@ -62,6 +60,27 @@ func (a *Agent) adoptConsul(cfg *config.Config) error {
 	a.adopted = true
 	log.Info("adopted Consul's agent", "services", len(old.Services), "checks", len(old.Checks), "left_out", len(leftOut))
 	return nil
+}
+
+func hasAdopted(cfg *config.Config) (bool, error) {
+	_, err := os.Stat(datadir.Path(cfg.DataDir, config.AdoptedFile)) // an agent in memory has no path
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// tokensToAdopt returns the saved tokens of Consul's agent that this one takes, or says why they are lost. An enrolled
+// host keeps its own token, so that its invitation limits it, and revoking the host ends it.
+func tokensToAdopt(cfg *config.Config, old *consuldata.Agent) (tokens map[string]string, loss string) {
+	tokens = maps.Clone(old.Tokens)
+	maps.DeleteFunc(tokens, func(kind, secret string) bool {
+		return secret == "" || !cfg.ACL.Enabled || cfg.Enrolment.Renew && (kind == "agent" || kind == "config_file_service_registration")
+	})
+	if len(tokens) > 0 && !cfg.ACL.EnableTokenPersistence {
+		return nil, "the saved tokens of Consul's agent are not adopted, because acl.enable_token_persistence is off"
+	}
+	return tokens, ""
 }
 
 // resumeHeartbeats gives TTL checks the status that their programs last sent to Consul, unless it has expired.

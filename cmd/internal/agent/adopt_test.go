@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
+	"muster/cmd/internal/config"
 	"muster/cmd/internal/consuldata"
 )
 
@@ -96,7 +97,16 @@ func TestAdoptConsulStopsAtDamage(t *testing.T) {
 	if saved, _ := filepath.Glob(filepath.Join(s.dataDir, "local/services/*")); len(saved) > 0 {
 		t.Errorf("adopted %v", saved)
 	}
-	if _, err := os.Stat(filepath.Join(s.dataDir, consuldata.AdoptedFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(s.dataDir, config.AdoptedFile)); err == nil {
 		t.Error("the adoption counts as done")
+	}
+}
+
+func TestEnrolledHostKeepsItsOwnToken(t *testing.T) {
+	cfg := config.DefaultConfig()
+	cfg.ACL.Enabled, cfg.ACL.EnableTokenPersistence, cfg.Enrolment.Renew = true, true, true
+	got, loss := tokensToAdopt(&cfg, &consuldata.Agent{Tokens: map[string]string{"agent": "a", "config_file_service_registration": "b", "default": "c"}})
+	if fmt.Sprint(got) != "map[default:c]" || loss != "" {
+		t.Errorf("adopts %v, loses %q", got, loss)
 	}
 }

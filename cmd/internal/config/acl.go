@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"muster/catalog/acl"
@@ -23,6 +25,9 @@ func (b *builder) acl() {
 	if defaults := acl.DefaultConfig(); !c.Enabled { // with ACLs on, an empty policy is an error and never means "allow"
 		c.DefaultPolicy, c.DownPolicy = cmp.Or(c.DefaultPolicy, defaults.DefaultPolicy), cmp.Or(c.DownPolicy, defaults.DownPolicy)
 	}
+	if b.cfg.Enrolment.Renew && !b.given("acl.enable_token_persistence") && b.cfg.adopts() {
+		c.EnableTokenPersistence = true // muster enroll writes the acl block, and cannot know that Consul's agent saved tokens
+	}
 	if err := c.Validate(); err != nil {
 		key, message, _ := strings.Cut(err.Error(), ": ")
 		b.problem(key, "%s", message)
@@ -36,4 +41,14 @@ func (b *builder) acl() {
 		p.Tolerated = true // earlier releases ignored it
 		b.problems = append(b.problems, p)
 	}
+}
+
+// AdoptedFile, in the data directory, names the directory of Consul that was adopted. A second adoption would bring back
+// services that have deregistered since.
+const AdoptedFile = "consul-adopted"
+
+// adopts reports whether the agent takes the place of an agent of Consul, or has done so.
+func (c *Config) adopts() bool {
+	_, err := os.Stat(filepath.Join(c.DataDir, AdoptedFile))
+	return c.AdoptConsul != "" || c.DataDir != "" && err == nil
 }

@@ -1,6 +1,9 @@
 package config
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -49,5 +52,24 @@ func TestACLTokens(t *testing.T) {
 	}
 	if next.ACL.Tokens.Agent != "two" || next.ACL.Tokens.Default != "three" {
 		t.Error("the new tokens are not there")
+	}
+}
+
+func TestEnrolledHostSavesAdoptedTokens(t *testing.T) {
+	adopted := t.TempDir()
+	if err := os.WriteFile(filepath.Join(adopted, AdoptedFile), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const enrolled = `enrolment { renew = true }, `
+	for text, want := range map[string]bool{
+		enrolled + `adopt_consul = "/opt/consul"`:                                           true,
+		enrolled + fmt.Sprintf(`data_dir = %q`, adopted):                                    true,
+		enrolled + fmt.Sprintf(`data_dir = %q`, t.TempDir()):                                false,
+		enrolled + `adopt_consul = "/opt/consul", acl { enable_token_persistence = false }`: false,
+		`adopt_consul = "/opt/consul"`:                                                      false,
+	} {
+		if got := validateText(text).cfg.ACL.EnableTokenPersistence; got != want {
+			t.Errorf("%s: tokens are saved: %t", text, got)
+		}
 	}
 }

@@ -3,11 +3,9 @@ package consuldata
 import (
 	"os"
 	"path/filepath"
-)
 
-// AdoptedFile, in muster's data directory, names the directory that was adopted. A second adoption would bring back
-// services that have deregistered since.
-const AdoptedFile = "consul-adopted"
+	"muster/cmd/internal/config"
+)
 
 // imageDir is the data directory of Consul's container image.
 const imageDir = "/consul/data"
@@ -30,7 +28,7 @@ func StateFile(dir string) string {
 func Unused(dataDir string) (dir, remedy string) {
 	places := []string{imageDir}
 	if dataDir != "" {
-		if _, err := os.Stat(filepath.Join(dataDir, AdoptedFile)); err == nil {
+		if _, err := os.Stat(filepath.Join(dataDir, config.AdoptedFile)); err == nil {
 			return "", ""
 		}
 		places = []string{filepath.Join(dataDir, ".."), imageDir}

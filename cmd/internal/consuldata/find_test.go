@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/cmd/internal/config"
 )
 
 func TestUnused(t *testing.T) {
@@ -16,7 +18,7 @@ func TestUnused(t *testing.T) {
 		{"no Consul", []string{"muster/node-id", "node-id"}, false, false},
 		{"a client", []string{"serf/local.snapshot"}, true, false},
 		{"a server", []string{"serf/local.snapshot", "raft/raft.db"}, true, true},
-		{"adopted", []string{"raft/raft.db", "muster/" + AdoptedFile}, false, false},
+		{"adopted", []string{"raft/raft.db", "muster/" + config.AdoptedFile}, false, false},
 	} {
 		volume := t.TempDir()
 		for _, name := range tc.files {
