@@ -41,7 +41,11 @@ func (s *commandSet) agentCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return s.runAgent(c.Context, config.LoadOptions{Dev: c.Bool("dev"), Paths: *paths, Texts: c.StringSlice("hcl"), Flags: flags})
+			from := config.LoadOptions{Dev: c.Bool("dev"), Paths: *paths, Texts: c.StringSlice("hcl"), Flags: flags}
+			if c.Bool("dry-run") {
+				return s.rehearseAdoption(c, from)
+			}
+			return s.runAgent(c.Context, from)
 		},
 	}
 }
@@ -147,6 +151,7 @@ func (p *pathList) String() string { return strings.Join(*p, " ") }
 func agentFlags(paths *pathList) []cli.Flag {
 	flags := []cli.Flag{
 		console.SwitchFlag("dev", "run a server on loopback that keeps everything in memory, with the UI"),
+		console.SwitchFlag("dry-run", "with -adopt-consul, while Consul still runs: list what the adoption would lose, and start nothing"),
 		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
 		&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "read the *.json and *.hcl files of `DIR` in alphabetical order (repeatable)"},
 		&cli.GenericFlag{Name: "conf-dir", Value: paths, Usage: "the same as -config-dir", Hidden: true},

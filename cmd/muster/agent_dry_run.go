@@ -1,0 +1,73 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"muster/catalog/client"
+	"muster/cmd/internal/agent"
+	"muster/cmd/internal/config"
+	"muster/cmd/internal/terminal"
+	"muster/cmd/muster/console"
+)
+
+// rehearseAdoption prints what an agent with this configuration would lose when it adopts Consul's.
+func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) error {
+	cfg, err := config.Load(from)
+	if err != nil {
+		return fmt.Errorf("the configuration cannot be used:\n%w", err)
+	}
+	if cfg.AdoptConsul == "" {
+		return console.Usagef(c, "-dry-run needs -adopt-consul DIR. To check only the configuration, use muster validate")
+	}
+	consul, err := s.consulOfThisHost(c, &cfg)
+	if err != nil {
+		return err
+	}
+	defer consul.Close()
+	r, err := agent.RehearseAdoption(c.Context, &cfg, consul)
+	if r == nil {
+		return err
+	}
+	for _, loss := range r.Losses {
+		fmt.Fprintln(s.Stdout, terminal.Printable(loss))
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Dry run: the agent would have %s and %s. Losses: %d\n", terminal.Count(r.Services, "service"), terminal.Count(r.Checks, "check"), len(r.Losses))
+	if len(r.Losses) > 0 {
+		return console.ErrReported
+	}
+	return nil
+}
+
+// consulOfThisHost returns a client for the agent that Consul's variables name. By default that is the one whose HTTP
+// address cfg takes over.
+func (s *commandSet) consulOfThisHost(c *cli.Context, cfg *config.Config) (*client.Client, error) {
+	tlsConfig, err := s.TLS(c)
+	if err != nil {
+		return nil, err
+	}
+	var own string
+	if listen := cfg.HTTPListen(); len(listen) > 0 {
+		own = listen[0]
+	}
+	if at, err := netip.ParseAddrPort(own); err == nil {
+		own = localAddr(at).String()
+	}
+	token := s.Env("CONSUL_HTTP_TOKEN")
+	if file := s.Env("CONSUL_HTTP_TOKEN_FILE"); file != "" {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("CONSUL_HTTP_TOKEN_FILE: %w", err)
+		}
+		token = strings.TrimSpace(string(text))
+	}
+	return client.New(client.Config{Addr: cmp.Or(s.Env("CONSUL_HTTP_ADDR"), own), Token: token, TLS: tlsConfig})
+}
