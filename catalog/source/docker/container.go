@@ -53,7 +53,7 @@ type HostConfig struct {
 
 // NetworkSettings holds the addresses and ports of a container.
 type NetworkSettings struct {
-	Network                       // on the default network
+	Network                       // on the default network; Docker omits it from version 29 on
 	Ports    map[string][]Binding // by container port; a port without bindings is exposed but not published
 	Networks map[string]Network
 }

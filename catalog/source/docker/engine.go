@@ -23,6 +23,7 @@ type Engine struct {
 	socket  string // for error messages
 	sockets []string
 	chosen  atomic.Pointer[string] // one of sockets; nil until the first connection
+	prefix  atomic.Pointer[string] // of paths, such as "/v1.44"; nil until the engine has been asked
 	http    *http.Client
 }
 
@@ -77,10 +78,12 @@ func (e *Engine) dial(ctx context.Context) (net.Conn, error) {
 // Close closes idle connections.
 func (e *Engine) Close() { e.http.CloseIdleConnections() }
 
+const listPath = "/containers/json"
+
 // List returns the IDs of the running containers, and the engine's name: "docker" or "podman".
 func (e *Engine) List(ctx context.Context) (ids []string, name string, err error) {
 	var list []struct{ ID string }
-	name, err = e.getJSON(ctx, "/containers/json", &list)
+	name, err = e.getJSON(ctx, listPath, &list)
 	for _, c := range list {
 		ids = append(ids, c.ID)
 	}
@@ -151,7 +154,53 @@ func (e *Engine) getJSON(ctx context.Context, path string, into any) (engine str
 	return engine, nil
 }
 
+// get sends a request in a version of the API that both sides know. After a failure it asks for the versions again,
+// because the engine may have been upgraded.
 func (e *Engine) get(ctx context.Context, path string) (*http.Response, error) {
+	prefix := e.prefix.Load()
+	if prefix == nil {
+		agreed, err := e.negotiate(ctx)
+		if err != nil {
+			return nil, err
+		}
+		prefix = &agreed
+		e.prefix.Store(prefix)
+	}
+	r, err := e.send(ctx, *prefix+path)
+	if _, gone := errors.AsType[notFoundError](err); err != nil && (!gone || path == listPath) {
+		e.prefix.Store(nil)
+	}
+	return r, err
+}
+
+// knownAPI is the newest version of the API whose fields this package knows: 1.52, that of Docker 29.0.
+const knownAPI = 52
+
+// negotiate returns the prefix for the engine's version that is closest to knownAPI. It is empty for a proxy, which does
+// not tell its versions.
+func (e *Engine) negotiate(ctx context.Context) (prefix string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r, err := e.send(ctx, "/version")
+	if _, silent := errors.AsType[*url.Error](err); silent {
+		return "", err
+	} else if err != nil {
+		return "", nil
+	}
+	defer r.Body.Close()
+	var about struct{ APIVersion, MinAPIVersion string }
+	_ = json.NewDecoder(io.LimitReader(r.Body, maxResponseBytes)).Decode(&about) // another answer tells no versions
+	minor := func(version string) int {
+		n, _ := strconv.Atoi(strings.TrimPrefix(version, "1.")) // 0 for any other form
+		return n
+	}
+	if minor(about.APIVersion) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("/v1.%d", max(min(knownAPI, minor(about.APIVersion)), minor(about.MinAPIVersion))), nil
+}
+
+func (e *Engine) send(ctx context.Context, path string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://engine"+path, nil)
 	if err != nil {
 		return nil, err

@@ -26,14 +26,16 @@ type engine struct {
 	t      *testing.T
 	socket string
 
-	mu         sync.Mutex
-	server     *http.Server // nil while down
-	containers map[string]*Container
-	events     []sentEvent
-	changed    notify.Notifier // notified at each event
-	requests   map[string]int
-	failures   int           // number of inspections that will fail
-	gate       chan struct{} // inspections of "slow" wait until it is closed
+	mu             sync.Mutex
+	server         *http.Server // nil while down
+	containers     map[string]*Container
+	events         []sentEvent
+	changed        notify.Notifier // notified at each event
+	requests       map[string]int
+	oldest, newest string        // the versions of its API
+	agreed         string        // the prefix that requests must have
+	failures       int           // number of inspections that will fail
+	gate           chan struct{} // inspections of "slow" wait until it is closed
 }
 
 // sentEvent is an encoded event with its time.
@@ -44,6 +46,7 @@ type sentEvent struct {
 
 func newEngine(t *testing.T) *engine {
 	e := &engine{t: t, socket: filepath.Join(t.TempDir(), "s"), containers: map[string]*Container{}, requests: map[string]int{}}
+	e.oldest, e.newest, e.agreed = "1.44", "1.52", "/v1.52"
 	e.up()
 	t.Cleanup(e.down)
 	return e
@@ -107,6 +110,17 @@ func (e *engine) emitFor(kind, action, id, attributes string) {
 
 func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.mu.Lock()
+	if r.URL.Path == "/version" {
+		defer e.mu.Unlock()
+		fmt.Fprintf(w, `{"ApiVersion": %q, "MinAPIVersion": %q}`, e.newest, e.oldest)
+		return
+	}
+	var versioned bool
+	if r.URL.Path, versioned = strings.CutPrefix(r.URL.Path, e.agreed); !versioned {
+		defer e.mu.Unlock()
+		http.Error(w, "the client's version is not "+e.agreed, http.StatusBadRequest)
+		return
+	}
 	e.requests[r.Method+" "+r.URL.Path]++
 	list := slices.Collect(maps.Keys(e.containers))
 	id, _ := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/containers/"), "/json")

@@ -106,10 +106,13 @@ func (r *Rules) bind(p *port, bindings []Binding) bool {
 	return true
 }
 
+// defaultNetwork is the name of Docker's default network.
+const defaultNetwork = "bridge"
+
 // network returns the container's addresses on the default network, or else on the first one by name. A network with
 // IPv4 comes before one without.
 func (c *Container) network() Network {
-	networks := []Network{c.NetworkSettings.Network}
+	networks := []Network{c.NetworkSettings.Network, c.NetworkSettings.Networks[defaultNetwork]}
 	for _, name := range slices.Sorted(maps.Keys(c.NetworkSettings.Networks)) {
 		networks = append(networks, c.NetworkSettings.Networks[name])
 	}

@@ -227,6 +227,7 @@ func TestServicesOfUnusualContainers(t *testing.T) {
 func TestInternalAddresses(t *testing.T) {
 	for _, tc := range []struct{ settings, want string }{
 		{`"IPAddress": "10.1.0.2", "GlobalIPv6Address": "fd01::2"`, "10.1.0.2:80 and fd01::2"},
+		{`"Networks": {"app": {"IPAddress": "10.2.0.2"}, "bridge": {"IPAddress": "10.1.0.2"}}`, "10.1.0.2:80"},
 		{`"Networks": {"a": {"GlobalIPv6Address": "fd01::2"}}`, "fd01::2:80"},
 		{`"Networks": {"a": {"GlobalIPv6Address": "fd01::2"}, "b": {"IPAddress": "10.2.0.2"}, "c": {"IPAddress": "10.3.0.2"}}`, "10.2.0.2:80"},
 	} {
