@@ -51,7 +51,7 @@ func (s *commandSet) agentCommand() *cli.Command {
 }
 
 // runAgent runs an agent until it gets a signal, is told over HTTP to leave, or ctx ends.
-func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) error {
+func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err error) {
 	if runtime.GOOS == "windows" {
 		return errors.New("agents run on Linux, macOS and FreeBSD; on Windows, muster talks to an agent elsewhere: set -http-addr")
 	}
@@ -62,6 +62,9 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) erro
 	}
 	colour := s.Colour(s.Stderr)
 	s.LogTo(logging.NewBuffer(s.Stderr)) // the fatal error also goes to the log
+	copies, warnings := logging.OpenCopies(cfg.LogCopies, cfg.LogJSON, s.Name)
+	defer func() { copies.Close(err) }()
+	cfg.Warnings = append(cfg.Warnings, warnings...)
 	// Ignore SIGPIPE, so that the agent survives when the reader of its log exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := make(chan os.Signal, 4)
@@ -80,7 +83,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) erro
 	build := readBuildInfo()
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
-		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LoadConfig: load, Sockets: sockets,
+		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load, Sockets: sockets,
 		ControlSocket: s.Env(console.ControlEnv), HostAddrs: config.HostPrefixes,
 	}
 	if cfg.DevMode {

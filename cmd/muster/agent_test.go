@@ -266,7 +266,7 @@ func TestConsulFlags(t *testing.T) {
 	if cfg.NodeName != "b" || cfg.LogLevel != slog.LevelWarn {
 		t.Errorf("-hcl made node %q, log level %v", cfg.NodeName, cfg.LogLevel)
 	}
-	if got := strings.Join(cfg.Warnings, "\n"); !strings.Contains(got, "disable_host_node_id, ports.grpc, protocol") || !strings.Contains(got, "enable_syslog") {
+	if got := strings.Join(cfg.Warnings, "\n"); !strings.Contains(got, "disable_host_node_id, ports.grpc, protocol") || !cfg.LogCopies.Syslog {
 		t.Errorf("warnings %q", got)
 	}
 	if _, err := config.Load(config.LoadOptions{Dev: true, Texts: []string{`prots = 1`}}); err == nil || !strings.HasPrefix(err.Error(), `-hcl:1:1: prots: unknown key`) {

@@ -56,6 +56,8 @@ type Options struct {
 	LogColour bool
 	// LogJournal is set when journald reads the log.
 	LogJournal bool
+	// LogCopies also receive the log. It may be nil.
+	LogCopies *logging.Copies
 	// LoadConfig reads the configuration again for Reload. If it is nil, Reload fails.
 	LoadConfig func() (config.Config, error)
 	// Sockets are DNS sockets from the service manager; see [dns.Deps]. The caller owns them and may close them after

@@ -28,7 +28,7 @@ import (
 // build creates the components in dependency order. Closers run in the reverse order.
 func (a *Agent) build(cfg *config.Config) error {
 	// The log comes first, because everything else writes to it.
-	a.logs = logging.New(a.opts.LogOutput, logging.Options{Level: cfg.LogLevel, JSON: cfg.LogJSON, Colour: a.opts.LogColour, Journal: a.opts.LogJournal})
+	a.logs = logging.New(a.opts.LogOutput, logging.Options{Level: cfg.LogLevel, JSON: cfg.LogJSON, Colour: a.opts.LogColour, Journal: a.opts.LogJournal, Copies: a.opts.LogCopies})
 	for _, w := range cfg.Warnings {
 		a.logs.Warn("configuration", "warning", w)
 	}
@@ -40,6 +40,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	if b, is := a.opts.LogOutput.(*logging.Buffer); is {
 		b.ReportTo(a.logs.Logger, a.metrics.Log)
 	}
+	a.opts.LogCopies.ReportTo(a.logs.Logger, a.metrics.Log)
 
 	// The components below get the node now, and it is filled in as they are built.
 	a.node = &cluster.Node{Config: a.config}

@@ -20,6 +20,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/timeline"
+	"muster/cmd/internal/logging"
 	"muster/consensus/enroll"
 	"muster/dns/resolve"
 )
@@ -66,9 +67,10 @@ type Config struct {
 	UI     bool         `key:"ui" reload:"no"`     // serve /ui/
 	UIDir  string       `key:"ui_dir" reload:"no"` // served instead of the built-in UI, if set
 
-	LogLevel slog.Level `key:"log_level"`            // LevelTrace..slog.LevelError
-	LogJSON  bool       `key:"log_json" reload:"no"` // JSON lines instead of text
-	PidFile  string     `key:"pid_file" reload:"no"` // optional
+	LogLevel  slog.Level         `key:"log_level"`            // LevelTrace..slog.LevelError
+	LogJSON   bool               `key:"log_json" reload:"no"` // JSON lines instead of text
+	LogCopies logging.CopyConfig `key:"*" reload:"no"`
+	PidFile   string             `key:"pid_file" reload:"no"` // optional
 
 	// ConsulMetrics adds series under the names that Consul dashboards use.
 	ConsulMetrics bool `key:"telemetry.consul_names" reload:"no"` // not in Consul

@@ -128,10 +128,9 @@ type foreignGroup struct {
 }
 
 const (
-	logsToStderr = "the log goes to standard error, where journald and containers keep it"
-	hasMetrics   = "metrics are for Prometheus to fetch, at /v1/agent/metrics?format=prometheus"
-	oneAddress   = "set advertise_addr, or advertise_addr_wan for other datacenters"
-	oneUI        = "the UI is at /ui/"
+	hasMetrics = "metrics are for Prometheus to fetch, at /v1/agent/metrics?format=prometheus"
+	oneAddress = "set advertise_addr, or advertise_addr_wan for other datacenters"
+	oneUI      = "the UI is at /ui/"
 )
 
 // foreignGroups lists the keys of all Consul versions, except those that muster has or maps to another (see
@@ -167,7 +166,6 @@ var foreignGroups = []foreignGroup{
 		CHECK.shell CHECK.h2ping_use_tls`},
 
 	// Features that muster provides differently.
-	{keys: `enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`, advice: logsToStderr},
 	{keys: `telemetry.statsd_address telemetry.statsite_address telemetry.dogstatsd_addr telemetry.dogstatsd_tags
 		telemetry.circonus_api_app telemetry.circonus_api_token telemetry.circonus_api_url telemetry.circonus_broker_id
 		telemetry.circonus_broker_select_tag telemetry.circonus_check_display_name telemetry.circonus_check_force_metric_activation
@@ -239,7 +237,15 @@ var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy
 	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
 	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
 	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
-	service.ports service.token check.token watch.token`)
+	service.ports service.token check.token watch.token
+	enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
+
+// onceIgnored are keys that a release accepted with any value. A wrong one does not keep the agent from starting.
+var onceIgnored = strings.Fields(`primary_datacenter enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
+
+func wasIgnored(key string) bool {
+	return slices.ContainsFunc(onceIgnored, func(name string) bool { return decode.Fold(name) == decode.Fold(key) })
+}
 
 // wasForeign implements decode.Options.Lenient.
 func wasForeign(key decode.ForeignKey) bool {

@@ -91,7 +91,7 @@ func (r *reader) decode(name string, data []byte) {
 	opts.Positions = &s.pos
 	s.problems = decode.Decode(name, data, &s.keys, opts)
 	for _, p := range s.problems {
-		p.Tolerated = p.Tolerated || p.Key == "primary_datacenter" // earlier releases ignored its value
+		p.Tolerated = p.Tolerated || wasIgnored(p.Key)
 		if name == "" {
 			p = decode.Problem{Key: flagOf(p.Key), Message: p.Message}
 		}

@@ -1,5 +1,5 @@
 // Package logging provides the agent's logger. It writes text, JSON or journald lines, redacts tokens in URLs, feeds
-// `muster monitor`, and keeps a blocked reader from stalling the agent.
+// `muster monitor`, a file and syslog, and keeps a blocked reader from stalling the agent.
 package logging
 
 import (
@@ -28,9 +28,10 @@ type Logger struct {
 // Options configures a Logger.
 type Options struct {
 	Level   slog.Level
-	JSON    bool // JSON lines instead of text
-	Colour  bool // coloured text, for a terminal
-	Journal bool // prefix each line with its priority, for journald; overrides Colour
+	JSON    bool    // JSON lines instead of text
+	Colour  bool    // coloured text, for a terminal
+	Journal bool    // prefix each line with its priority, for journald; overrides Colour
+	Copies  *Copies // further outputs; may be nil
 }
 
 // New returns a Logger that writes to w.
@@ -40,6 +41,9 @@ func New(w io.Writer, opts Options) *Logger {
 	out := lineHandler(w, &l.level, opts.JSON, opts.Colour)
 	if opts.Journal {
 		out = newJournalHandler(w, &l.level, opts.JSON)
+	}
+	if more := opts.Copies.handlers(&l.level); len(more) > 0 {
+		out = slog.NewMultiHandler(append(more, out)...)
 	}
 	l.Logger = slog.New(&fanout{logger: l, out: out})
 	return l
