@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 )
 
@@ -52,6 +53,9 @@ func (s *commandSet) versionCommand() *cli.Command {
 func printVersion(s *console.Console, c *cli.Context) error {
 	b := readBuildInfo()
 	return s.Show(c, b, func(w io.Writer) {
+		if s.Name == "consul" { // tools that install Consul read the first line, and would replace this program
+			fmt.Fprintf(w, "Consul v%s\n", config.ConsulVersion)
+		}
 		fmt.Fprintf(w, "muster v%s\n", b.Version)
 		if b.Revision != "" {
 			fmt.Fprintf(w, "Revision %s\nBuild Date %s\n", b.Revision, b.BuildDate)

@@ -51,3 +51,11 @@ func TestVersion(t *testing.T) {
 		t.Errorf("%s: %v", stdout, err)
 	}
 }
+
+func TestVersionUnderTheNameConsul(t *testing.T) {
+	var out strings.Builder
+	code := program.Run(t.Context(), []string{"/usr/local/bin/consul", "--version"}, nil, &out, &out, func(string) string { return "" })
+	if code != 0 || !strings.HasPrefix(out.String(), "Consul v1.22.0\nmuster v") {
+		t.Errorf("exit code %d, %q. With another version, Ansible installs Consul again on every host", code, out.String())
+	}
+}

@@ -98,6 +98,8 @@ type Config struct {
 	LeaveOnTerm    bool `key:"leave_on_terminate" reload:"no"`      // leave the cluster on SIGTERM
 	DrainOnLeave   bool `key:"drain_on_leave"`                      // wait until cached DNS answers for this node have expired before leaving
 	SkipLeaveOnInt bool `key:"skip_leave_on_interrupt" reload:"no"` // stay a member on SIGINT
+	// LeavesAtRestart is set if a service manager seems to run the agent, and LeaveOnTerm is on only by default.
+	LeavesAtRestart bool
 	// LeaveDrainTime is how long an agent keeps serving after it has announced that it leaves. It may be 0.
 	LeaveDrainTime time.Duration `key:"performance.leave_drain_time" least:"0s" reload:"no"`
 	// SessionNodeGrace is how long sessions survive the failure of their node's agent. With 0 they end at once.
@@ -153,8 +155,8 @@ type Limits struct {
 	RPCHandshakeTimeout time.Duration `key:"rpc_handshake_timeout"`
 }
 
-// consulVersion is the Consul release whose API muster follows. Programs such as Nomad require a minimum version.
-const consulVersion = "1.22.0"
+// ConsulVersion is the Consul release whose API muster follows. Programs such as Nomad require a minimum version.
+const ConsulVersion = "1.22.0"
 
 // LevelTrace is the log level below debug.
 const LevelTrace = slog.LevelDebug - 4
@@ -175,7 +177,7 @@ func DefaultConfig() Config {
 		ACL:                   acl.DefaultConfig(),
 		Enrolment:             enroll.DefaultConfig(),
 		DNS:                   resolve.DefaultConfig(),
-		HTTP:                  HTTPSettings{ConsulVersion: consulVersion, Sockets: SocketSettings{Mode: 0o600}},
+		HTTP:                  HTTPSettings{ConsulVersion: ConsulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,
 		ExternalProbes:        ExternalProbes{MaxTargets: defaultExternalTargets},

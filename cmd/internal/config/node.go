@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 
 	"github.com/google/uuid"
@@ -168,6 +169,7 @@ func (b *builder) signals() {
 	c := &b.cfg
 	if !b.given("leave_on_terminate") {
 		c.LeaveOnTerm = !c.Server
+		c.LeavesAtRestart = c.LeaveOnTerm && (c.PidFile != "" || os.Getenv("INVOCATION_ID") != "" && os.Getppid() == 1) // systemd sets it
 	}
 	if !b.given("skip_leave_on_interrupt") {
 		c.SkipLeaveOnInt = c.Server

@@ -51,3 +51,16 @@ func TestSettings(t *testing.T) {
 		t.Errorf("expects %d", c.shownBootstrapExpect())
 	}
 }
+
+func TestLeavesAtRestart(t *testing.T) {
+	for text, want := range map[string]bool{
+		`pid_file = "a"`:                             true,
+		`pid_file = "a", server = true`:              false,
+		`pid_file = "a", leave_on_terminate = true`:  false,
+		`pid_file = "a", leave_on_terminate = false`: false,
+	} {
+		if got := validateText(text).cfg.Settings("")["LeavesAtRestart"]; got != want {
+			t.Errorf("%s: %v", text, got)
+		}
+	}
+}
