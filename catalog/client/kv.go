@@ -27,6 +27,28 @@ func (c *Client) Key(ctx context.Context, key string, q Query) (*api.Pair, error
 	return &pairs[0], nil
 }
 
+// KeysNamed reads up to 128 keys at one index. A key that does not exist has the ModifyIndex 0. One that the token may not
+// read is left out. The names must be UTF-8.
+func (c *Client) KeysNamed(ctx context.Context, names []string, q Query) ([]api.Pair, error) {
+	ops := make([]struct{ KV struct{ Verb, Key string } }, len(names))
+	for i, name := range names {
+		ops[i].KV.Verb, ops[i].KV.Key = "get-or-empty", name
+	}
+	body, err := json.Marshal(ops)
+	if err != nil {
+		return nil, err
+	}
+	var answer struct{ Results []struct{ KV api.Pair } }
+	if err := c.decode(ctx, apiCall{method: http.MethodPut, path: "/v1/txn", query: q.values(), body: body}, &answer); err != nil {
+		return nil, err
+	}
+	pairs := make([]api.Pair, len(answer.Results))
+	for i, r := range answer.Results {
+		pairs[i] = r.KV
+	}
+	return pairs, nil
+}
+
 // Keys returns all keys with the prefix, in order. An empty result is not an error.
 func (c *Client) Keys(ctx context.Context, prefix string, q Query) ([]api.Pair, error) {
 	pairs := []api.Pair{}

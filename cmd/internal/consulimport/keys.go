@@ -8,16 +8,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/command"
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
 
 // planKeys treats Consul's sessions as ended: their keys are released or deleted, as each session asks. It reads muster's
-// keys one by one, because a server builds a whole list in its memory.
+// keys in small batches, because a server builds a whole list in its memory.
 func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	p.noteLeftOut("sessions and their locks", len(snap.Sessions), "programs create new ones")
 	var free []*api.Pair
@@ -41,19 +43,62 @@ func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	rows := make([]Row, len(free))
-	concurrently(len(free), func(i int) {
-		is, err := p.readKey(ctx, free[i].Key)
-		rows[i] = p.planKey(free[i], is)
-		if err != nil {
+	batches := batchesOf(free)
+	rows := make([][]Row, len(batches))
+	concurrently(len(batches), func(n int) {
+		var err error
+		if rows[n], err = p.planBatch(ctx, batches[n]); err != nil {
+			stop(err)
+		}
+	})
+	p.Rows = append(p.Rows, slices.Concat(rows...)...)
+	return context.Cause(ctx)
+}
+
+// maxBatchBytes bounds the values that one read is expected to return.
+const maxBatchBytes = 128 << 10
+
+// batchesOf splits keys into reads. A name that JSON cannot hold is read alone.
+func batchesOf(keys []*api.Pair) (batches [][]*api.Pair) {
+	size := 0
+	for i, key := range keys {
+		size += len(key.Key) + len(key.Value)
+		if last := len(batches) - 1; last >= 0 && size <= maxBatchBytes && len(batches[last]) < command.MaxTxnOps && utf8.ValidString(key.Key) && utf8.ValidString(keys[i-1].Key) {
+			batches[last] = append(batches[last], key)
+		} else {
+			batches, size = append(batches, []*api.Pair{key}), len(key.Key)+len(key.Value)
+		}
+	}
+	return batches
+}
+
+// planBatch plans some keys. If muster does not return them together, it reads each alone, which tells why.
+func (p *Plan) planBatch(ctx context.Context, batch []*api.Pair) ([]Row, error) {
+	names := make([]string, len(batch))
+	for i, want := range batch {
+		names[i] = want.Key
+	}
+	var together []api.Pair
+	if len(batch) > 1 {
+		together, _ = p.muster.KeysNamed(ctx, names, client.Query{})
+	}
+	rows := make([]Row, len(batch))
+	for i, want := range batch {
+		var is *api.Pair
+		var err error
+		if len(together) != len(batch) {
+			is, err = p.readKey(ctx, want.Key)
+		} else if together[i].ModifyIndex != 0 {
+			is = &together[i]
+		}
+		if rows[i] = p.planKey(want, is); err != nil {
 			rows[i].write = nil
 		}
 		if err := rows[i].fail(err); err != nil {
-			stop(fmt.Errorf("read muster's key %q: %w", free[i].Key, err))
+			return nil, fmt.Errorf("read muster's key %q: %w", want.Key, err)
 		}
-	})
-	p.Rows = append(p.Rows, rows...)
-	return context.Cause(ctx)
+	}
+	return rows, nil
 }
 
 // planOwned adds one row for all keys below a prefix that has an owner.

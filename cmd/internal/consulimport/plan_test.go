@@ -57,3 +57,17 @@ func TestApply(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchesOfKeys(t *testing.T) {
+	keys := []*api.Pair{{Key: "a"}, {Key: "b"}, {Key: "c\xff"}, {Key: "d"}, {Key: "e", Value: make([]byte, maxBatchBytes)}}
+	for range 130 {
+		keys = append(keys, &api.Pair{Key: "f"})
+	}
+	var sizes []int
+	for _, batch := range batchesOf(keys) {
+		sizes = append(sizes, len(batch))
+	}
+	if got, want := fmt.Sprint(sizes), "[2 1 1 1 128 2]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
