@@ -24,6 +24,10 @@ const (
 	TooLarge Code = "too_large"
 	// Unavailable is a temporary condition: no leader, not ready, shutting down. The caller may retry.
 	Unavailable Code = "unavailable"
+	// Busy means that others keep the agent busy. Nothing was written, and the caller may retry.
+	Busy Code = "busy"
+	// Full means that the cluster stores as much as it may. Nothing was written.
+	Full Code = "full"
 )
 
 // Error is an error with a code.
@@ -68,6 +72,10 @@ func (c Code) HTTPStatus() int {
 		return 409
 	case TooLarge:
 		return 413
+	case Busy:
+		return 429
+	case Full:
+		return 507
 	default: // Unavailable, Internal
 		return 500
 	}

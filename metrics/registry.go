@@ -31,6 +31,7 @@ type Registry struct {
 	Log       *Log
 	ACL       *ACL
 	Cluster   *Cluster
+	Load      *Load
 
 	Datacenters *Datacenters
 	Secondaries *Secondaries
@@ -69,6 +70,7 @@ func New(build Build) *Registry {
 		Sources:   newSources(reg),
 		Log:       newLog(reg),
 		ACL:       newACL(reg),
+		Load:      newLoad(reg),
 		Cluster:   newCluster(reg, build.Datacenter),
 
 		Datacenters: newDatacenters(reg, build.Datacenter),

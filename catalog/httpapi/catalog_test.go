@@ -337,7 +337,7 @@ func (f *fixture) decodeText(text string, into any) (err error) {
 		err = r.Decode(into)
 		return endpoint.Response{}, nil
 	}))
-	f.dispatcher.Serve(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", strings.NewReader(text)), &rt, nil)
+	f.dispatcher.Serve(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", strings.NewReader(text)), &rt, nil, new(recorder).sent)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/catalog"
+	"muster/catalog/admission"
 	"muster/catalog/api"
 	"muster/catalog/dynamic"
 	"muster/catalog/httpapi/internal/acl"
@@ -24,6 +25,7 @@ import (
 type Deps struct {
 	State          State
 	Consensus      Consensus
+	Admission      *admission.Control // nil: one of its own, without a limit on data
 	Registrations  Registrations
 	Agent          Agent
 	Sources        func() []api.AgentSource                   // where this agent's services come from; may be nil
@@ -96,7 +98,11 @@ const DefaultHoldTimeout = endpoint.DefaultHoldTimeout
 func Tolerance(servers []ServerHealth) (healthy bool, spare int) { return operator.Tolerance(servers) }
 
 func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispatcher {
+	if d.Admission == nil {
+		d.Admission = admission.New(func() int { return 0 }, d.Logger)
+	}
 	return &endpoint.Dispatcher{
+		Admission:  d.Admission,
 		Datacenter: cfg.Datacenter, Node: cfg.Node, ControlSocket: cfg.ControlSocket, TranslateWAN: cfg.TranslateWAN, HoldTimeout: cfg.HoldTimeout,
 		State: d.State, Consensus: d.Consensus, Cluster: d.Places, ACL: d.ACL, Log: d.Logger, Closing: closing,
 	}

@@ -37,12 +37,12 @@ func TestRoutesDeclarePermission(t *testing.T) {
 	r := httptest.NewRequest("GET", "/forgotten", nil)
 	r.Header.Set("X-Consul-Token", g.tokens["manager"].SecretID)
 	w := httptest.NewRecorder()
-	if g.dispatcher.Serve(w, r, &forgotten, nil); w.Code != http.StatusForbidden {
+	if g.dispatcher.Serve(w, r, &forgotten, nil, new(recorder).sent); w.Code != http.StatusForbidden {
 		t.Errorf("a route without a permission: %d %s", w.Code, w.Body)
 	}
 	off := newFixture(t, nil)
 	w = httptest.NewRecorder()
-	if off.dispatcher.Serve(w, r, &forgotten, nil); w.Code != http.StatusOK {
+	if off.dispatcher.Serve(w, r, &forgotten, nil, new(recorder).sent); w.Code != http.StatusOK {
 		t.Errorf("without ACLs: %d %s", w.Code, w.Body)
 	}
 }

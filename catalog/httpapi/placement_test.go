@@ -176,7 +176,7 @@ func doNothing(*endpoint.Request) (endpoint.Response, error) { return endpoint.T
 func (f *fixture) servedAt(p endpoint.Placement, method, target string) string {
 	rt := endpoint.NewRoute("/", p, endpoint.Method{Name: strings.Replace(method, "HEAD", "GET", 1), Permission: endpoint.Public, Handler: doNothing})
 	w := httptest.NewRecorder()
-	f.dispatcher.Serve(w, httptest.NewRequest(method, target, nil), &rt, nil)
+	f.dispatcher.Serve(w, httptest.NewRequest(method, target, nil), &rt, nil, new(recorder).sent)
 	return w.Body.String()
 }
 

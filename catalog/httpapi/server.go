@@ -262,7 +262,7 @@ func (s *Server) panicked(w *recorder, template string, p any) {
 }
 
 // serve answers a request and reports whether it blocked or streamed.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *endpoint.Route, args map[string]string) (blocked bool) {
+func (s *Server) serve(w *recorder, r *http.Request, rt *endpoint.Route, args map[string]string) (blocked bool) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	endpoint.SetDeadlines(w, r)
 	var err error
@@ -278,13 +278,14 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *endpoint.Rout
 		s.dispatcher.Reject(w, r, err)
 		return false
 	}
-	return s.dispatcher.Serve(w, r, rt, args)
+	return s.dispatcher.Serve(w, r, rt, args, w.sent)
 }
 
 // recorder records the status code that was sent.
 type recorder struct {
 	http.ResponseWriter
 	status  int  // 0: nothing has been sent yet
+	bytes   int  // of the body
 	aborted bool // the connection must not be reused
 }
 
@@ -301,8 +302,11 @@ func (w *recorder) Write(b []byte) (int, error) {
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}
+	w.bytes += len(b)
 	return w.ResponseWriter.Write(b)
 }
+
+func (w *recorder) sent() (status, bytes int) { return w.code(), w.bytes }
 
 // Unwrap lets http.ResponseController reach deadlines and flushing.
 func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }

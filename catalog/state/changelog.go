@@ -74,6 +74,19 @@ func (c *ChangeLog) Follow(index uint64) (steps []*Change, head *Snapshot, ok bo
 	return slices.Clone(c.changes[from:]), c.head, true
 }
 
+// Needed returns the index that a follower must reach to have every change up to index. Writes of keys lie between the two.
+func (c *ChangeLog) Needed(index uint64) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch n := len(c.changes); {
+	case c.ended || c.head.Index < index:
+		return index
+	case n > 0:
+		return min(index, c.changes[n-1].Index)
+	}
+	return min(index, c.floor)
+}
+
 // Changed returns a channel that the next change or restore closes. Call it before Since. An index that advances
 // without a change does not close it; see [State.Reached].
 func (c *ChangeLog) Changed() <-chan struct{} {

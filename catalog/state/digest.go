@@ -35,12 +35,39 @@ const (
 	serversOnly  audience = catalog.Level + 1
 )
 
-// rowSums holds the sum of row hashes for each audience.
-type rowSums [serversOnly + 1]uint64
+// rowSums holds the sum of row hashes for each audience, and the size of the rows.
+type rowSums struct {
+	hashes [serversOnly + 1]uint64
+	stored Stored
+}
+
+// Stored is about how many bytes the rows take. It leaves out the rows that the state bounds by itself.
+type Stored struct {
+	Services int // nodes, instances and checks
+	Keys     int // keys, and the other rows that programs write
+}
+
+// Stored returns the size of the rows. A client has no keys.
+func (s *Snapshot) Stored() Stored { return s.sums.stored }
+
+// rowOverhead is the memory that a row takes besides its canonical form.
+const rowOverhead = 100
+
+// count adds the size of a row, whose canonical form has n bytes, times sign.
+func (s *Stored) count(row any, n, sign int) {
+	switch r := row.(type) {
+	case *catalog.Node, *catalog.Instance, *catalog.Check:
+		s.Services += sign * n
+	case *catalog.Pair:
+		s.Keys += sign * (n + len(r.Value) + rowOverhead)
+	case *catalog.Session, *catalog.PreparedQuery, *dynamic.Record, *acl.Token, *acl.Policy, *acl.Role:
+		s.Keys += sign * (n + rowOverhead)
+	}
+}
 
 // upTo returns the sum over all rows that an audience holds.
 func (s *rowSums) upTo(last audience) (sum uint64) {
-	for _, part := range s[:last+1] {
+	for _, part := range s.hashes[:last+1] {
 		sum += part
 	}
 	return sum
@@ -60,7 +87,8 @@ type hasher struct {
 func (h *hasher) add(to *rowSums, row any) {
 	if h != nil {
 		who, hash := h.hash(row)
-		to[who] += hash
+		to.hashes[who] += hash
+		to.stored.count(row, len(h.w.Data), 1)
 	}
 }
 
@@ -68,7 +96,8 @@ func (h *hasher) add(to *rowSums, row any) {
 func (h *hasher) drop(from *rowSums, row any) {
 	if h != nil {
 		who, hash := h.hash(row)
-		from[who] -= hash
+		from.hashes[who] -= hash
+		from.stored.count(row, len(h.w.Data), -1)
 	}
 }
 
@@ -175,7 +204,7 @@ func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
 		return
 	}
 	now.Diff(was, func(row acl.Row) { h.drop(sums, row) }, func(row acl.Row) { h.add(sums, row) })
-	sums[catalog.LevelACL] += now.Bootstrapped() - was.Bootstrapped()
+	sums.hashes[catalog.LevelACL] += now.Bootstrapped() - was.Bootstrapped()
 }
 
 // sumOf returns the sums over all rows of a table.
@@ -188,15 +217,17 @@ func sumOf[T any](table anyTable[T]) (sums rowSums) {
 }
 
 func (s *rowSums) add(other rowSums) {
-	for who := range s {
-		s[who] += other[who]
+	for who := range s.hashes {
+		s.hashes[who] += other.hashes[who]
 	}
+	s.stored = Stored{s.stored.Services + other.stored.Services, s.stored.Keys + other.stored.Keys}
 }
 
 func (s *rowSums) drop(other rowSums) {
-	for who := range s {
-		s[who] -= other[who]
+	for who := range s.hashes {
+		s.hashes[who] -= other.hashes[who]
 	}
+	s.stored = Stored{s.stored.Services - other.stored.Services, s.stored.Keys - other.stored.Keys}
 }
 
 // sumOfUnpacked returns the sums over all rows except nodes, instances and checks. A restore hashes those before it

@@ -132,6 +132,9 @@ func (s *Snapshot) Generation() Generation { return s.generation }
 // SameState reports whether two generations belong to the same State, with the same exclusions laid over it.
 func (m Generation) SameState(o Generation) bool { return m.state == o.state && m.layer == o.layer }
 
+// AtLeast reports whether m is o, or a later generation of the same state.
+func (m Generation) AtLeast(o Generation) bool { return m.SameState(o) && m.version >= o.version }
+
 func (m Generation) next() Generation { return Generation{state: m.state, version: m.version + 1} }
 
 // Snapshot returns a consistent view of all rows. It is one atomic load and needs no release.

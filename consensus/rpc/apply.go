@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/command"
 )
 
@@ -27,7 +28,7 @@ type write struct {
 // retries when that is safe, until ctx ends, or for 10 s if ctx has no deadline. It then waits up to a second for the
 // local state to show the write.
 //
-// An error that is not the command's own is Unavailable, and wraps command.ErrNothingWritten or
+// An error that is not the command's own is Busy, Full or Unavailable. The last wraps command.ErrNothingWritten or
 // command.ErrOutcomeUnknown.
 func (f *Forwarder) Apply(ctx context.Context, c command.Command) (command.Result, error) {
 	ctx, cancel := withDefaultTimeout(ctx)
@@ -49,7 +50,16 @@ func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error
 		leader, changed := f.leader()
 		addr, relay := f.target(leader, attempt)
 		res, eff, err := f.try(ctx, addr, relay, w)
-		if eff == effectFinal {
+		switch code := catalog.CodeOf(err); {
+		case code == catalog.Busy && !w.outcomeUnknown:
+			// An attempt that the deadline cuts short has an unknown outcome, so the last one must have time.
+			if end, _ := ctx.Deadline(); time.Until(end) < f.cfg.Attempt || !f.pause(ctx, changed, attempt) {
+				return res, err
+			}
+			continue
+		case code == catalog.Busy, code == catalog.Full && w.outcomeUnknown: // it says nothing of the earlier attempt
+			eff = effectNone
+		case eff == effectFinal:
 			return res, err
 		}
 		again := eff != effectTooLate || !w.outcomeUnknown && w.rewrap()

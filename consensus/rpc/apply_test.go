@@ -373,6 +373,29 @@ func TestUnknownOutcomeSticks(t *testing.T) {
 	})
 }
 
+// A leader without room says that nothing was written. That does not hold for an earlier attempt.
+func TestRefusalsForLoad(t *testing.T) {
+	busy, full, lost := catalog.Errorf(catalog.Busy, "busy"), catalog.Errorf(catalog.Full, "full"), effectUnknown.err("leadership was lost")
+	for _, row := range []struct {
+		first, later error
+		want         catalog.Code
+	}{{busy, nil, ""}, {busy, busy, catalog.Busy}, {full, nil, catalog.Full}, {lost, busy, catalog.Unavailable}, {lost, full, catalog.Unavailable}} {
+		inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+			var tried atomic.Bool
+			c.nodes[0].fault(faults{before: func(context.Context) error {
+				if tried.Swap(true) {
+					return row.later
+				}
+				return row.first
+			}})
+			_, err := c.agent(nil).Apply(t.Context(), set("k"))
+			if catalog.CodeOf(err) != row.want || errors.Is(err, command.ErrOutcomeUnknown) != (row.first == lost) {
+				t.Errorf("%v, then %v: %v", row.first, row.later, err)
+			}
+		})
+	}
+}
+
 // The leader gets the writer's deadline.
 func TestDeadlinePropagates(t *testing.T) {
 	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {

@@ -259,6 +259,8 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 		return position{}, fmt.Errorf("%s is not the leader", addr)
 	case r.Code != "":
 		return position{}, errors.New(r.Text)
+	case f.cfg.Member == nil && r.Needed > 0: // a feed passes on the index of other writes only ten times a second
+		return position{r.Lineage, r.Needed}, nil
 	}
 	return position{r.Lineage, r.Index}, nil
 }

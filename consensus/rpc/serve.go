@@ -99,7 +99,7 @@ func (s *Server) index(q *request) reply {
 	if err != nil {
 		return reply{Effect: effectNone, outcome: outcomeOf(false, err)}
 	}
-	return reply{Index: at.index, Lineage: at.lineage}
+	return reply{Index: at.index, Needed: s.cfg.State().Changes().Needed(at.index), Lineage: at.lineage}
 }
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}

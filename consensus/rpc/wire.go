@@ -53,10 +53,12 @@ const (
 
 // reply is the body of every response under /rpc/, except a feed. Its field names are JSON keys.
 type reply struct {
-	Effect   effect          `json:"Fate,omitempty"` // the key is that of the first release
-	Leader   string          `json:",omitempty"`     // "" if none is known
-	Index    uint64          `json:",omitempty"`     // the state must reach this index to show the result
-	Lineage  catalog.Lineage `json:",omitzero"`      // the history of Index; older servers do not send it
+	Effect  effect          `json:"Fate,omitempty"` // the key is that of the first release
+	Leader  string          `json:",omitempty"`     // "" if none is known
+	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
+	Lineage catalog.Lineage `json:",omitzero"`      // the history of Index; older servers do not send it
+	// Needed is the Index for a client, whose copy has no keys. Older servers do not send it.
+	Needed   uint64          `json:",omitempty"`
 	Peers    []string        `json:",omitempty"`
 	Standing *ServerStatus   `json:",omitempty"`
 	Leases   liveness.Leases `json:",omitzero"`
@@ -86,7 +88,7 @@ func (o outcome) err() error {
 	switch o.Code {
 	case "":
 		return nil
-	case catalog.Internal, catalog.Invalid, catalog.NotFound, catalog.Conflict, catalog.Denied, catalog.TooLarge, catalog.Unavailable:
+	case catalog.Internal, catalog.Invalid, catalog.NotFound, catalog.Conflict, catalog.Denied, catalog.TooLarge, catalog.Unavailable, catalog.Busy, catalog.Full:
 		return catalog.Errorf(o.Code, "%s", o.Text)
 	}
 	return catalog.Errorf(catalog.Internal, "%s (%.20q)", o.Text, o.Code)

@@ -88,6 +88,15 @@ groups:
           description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
 
+      - alert: MusterDataLimit
+        expr: max by (job, cluster, datacenter, kind) (muster_data_bytes / ignoring (kind) group_left (muster_data_limit_bytes > 0)) >= 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} take {{ $value | humanizePercentage }} of what the cluster may store"
+          description: "At the limit, writes that add data are refused. Delete some, or give the servers more memory."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatalimit"
+
       - alert: MusterBackupFails
         expr: muster_backup_failed == 1
         for: 15m

@@ -141,6 +141,18 @@ tests:
     promql_expr_test:
       - {expr: 'count by (cluster) (ALERTS{alertname="MusterChecksCritical"})', eval_time: 5m, exp_samples: [{labels: '{cluster="small"}', value: 1}]}
 
+  - name: keys approach their limit, and a cluster of an earlier release has none
+    interval: 1m
+    input_series:
+      - {series: 'muster_data_bytes{job="muster", instance="a", kind="keys"}', values: '70x5 80x10'}
+      - {series: 'muster_data_bytes{job="muster", instance="a", kind="services"}', values: '10x15'}
+      - {series: 'muster_data_limit_bytes{job="muster", instance="a"}', values: '100x15'}
+      - {series: 'muster_data_bytes{job="old", instance="b", kind="services"}', values: '10x15'}
+      - {series: 'muster_data_limit_bytes{job="old", instance="b"}', values: '0x15'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="MusterDataLimit"}', eval_time: 5m}
+      - {expr: 'count by (job, kind) (ALERTS{alertname="MusterDataLimit", alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{job="muster", kind="keys"}', value: 1}]}
+
   - name: backups fail, and one that failed once was made soon after
     interval: 1m
     input_series:

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/admission"
 	"muster/catalog/archive"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
@@ -83,6 +84,7 @@ type Agent struct {
 	cfg          atomic.Pointer[config.Config] // replaced by Reload
 	logs         *logging.Logger
 	metrics      *metrics.Registry
+	admission    *admission.Control
 	certs        certStores
 	renewer      *enroll.Renewer // nil: the agent has not enrolled
 	copied       bool            // the data directory is a copy of another host's, so this agent only reads

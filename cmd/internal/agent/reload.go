@@ -72,6 +72,8 @@ func (a *Agent) Reload() (string, error) {
 		a.enforcer.ConfigureTokens(next.ACL.Tokens)
 		a.store.SyncNow() // refused registrations may be allowed now
 	}
+	a.admission.Rates.Set(next.RequestLimits)
+	a.tags.Reloaded.Notify()
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.SetLevel(next.LogLevel)
 	a.containers.refresh() // a service ID may have become free
@@ -109,6 +111,9 @@ func (a *Agent) Reload() (string, error) {
 	}
 	if !slices.Equal(old.HTTP.AllowedHosts, next.HTTP.AllowedHosts) {
 		changed = append(changed, "allowed hosts")
+	}
+	if old.RequestLimits != next.RequestLimits || old.MaxDataBytes != next.MaxDataBytes {
+		changed = append(changed, "limits")
 	}
 	if old.LogLevel != next.LogLevel {
 		changed = append(changed, "log level")

@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"muster/catalog/acl"
+	"muster/catalog/admission"
 	"muster/catalog/archive"
 	"muster/catalog/client"
 	"muster/catalog/health"
@@ -47,6 +48,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	a.integrity = &cluster.Integrity{Node: a.node, Logger: a.logs.Logger}
 	a.tags = &cluster.Tags{Node: a.node, Integrity: a.integrity, Logger: a.logs.Logger}
 	a.directory = &federation.Directory{Node: a.node}
+	a.admission = admission.New((&cluster.DataLimit{Node: a.node}).Bytes, a.logs.With("component", "http"))
+	a.admission.Rates.Set(cfg.RequestLimits)
 
 	// Raft and gossip need the node ID.
 	dir := cfg.DataDir

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/admission"
+	"muster/catalog/command"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -63,7 +65,7 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	a.promises.HasState = a.node.Replica.HasState
 	layer := mux.Layer(transport.ProtoRPC)
 	a.rpc = rpc.NewServer(rpc.ServerConfig{
-		Listener: layer, Address: a.node.RaftAddr.String(), Member: consulKeyFilter{a.node.Replica, a.config},
+		Listener: layer, Address: a.node.RaftAddr.String(), Member: a.member(),
 		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
 		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
 		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
@@ -77,6 +79,22 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 	a.buildForwarder(cfg, layer.DialContext)
 	mux.Start()
 	return nil
+}
+
+// member returns the raft member that takes the writes of other agents and of programs.
+func (a *Agent) member() rpc.Member {
+	return admittedMember{consulKeyFilter{a.node.Replica, a.config}, a.admission, a.node.State}
+}
+
+// admittedMember lets commands wait for room before they reach raft.
+type admittedMember struct {
+	rpc.Member
+	admission *admission.Control
+	state     *state.State
+}
+
+func (m admittedMember) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	return m.admission.Commit(ctx, c, m.state.Snapshot, func() (command.Result, error) { return m.Member.Apply(ctx, c) })
 }
 
 // heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.
@@ -96,7 +114,7 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 		f.Announced = a.announced.Set
 	}
 	if a.node.Replica != nil {
-		f.Member, f.Address, f.Remote, f.DNS = consulKeyFilter{a.node.Replica, a.config}, a.node.RaftAddr.String(), a.directory.Servers, a.answerMessage
+		f.Member, f.Address, f.Remote, f.DNS = a.member(), a.node.RaftAddr.String(), a.directory.Servers, a.answerMessage
 	} else {
 		f.Leader, f.Stale = a.node.LeaderFromView, func() (catalog.Freshness, bool) {
 			s := a.node.View.Status()

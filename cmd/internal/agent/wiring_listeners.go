@@ -115,6 +115,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		HTTPSCerts: a.certs.https,
 		DNSCerts:   a.certs.dns,
 		Metrics:    a.metrics,
+		Admission:  a.admission,
 	}
 	if a.dns != nil {
 		a.reporter.DNS = a.dns.Handler
@@ -126,7 +127,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Logger: a.logs.With("component", "http"),
 	}
 	deps.Enrolment = a.buildEnrolment(operator)
-	deps.RecordText = update.Text
+	deps.RecordText, deps.Admission = update.Text, a.admission
 	if a.sessions != nil {
 		deps.Sessions = a.sessions
 	}

@@ -19,6 +19,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/admission"
 	"muster/catalog/timeline"
 	"muster/cmd/internal/logging"
 	"muster/consensus/enroll"
@@ -62,10 +63,13 @@ type Config struct {
 	// DNS holds the zones, recursors and dns_config. [Config.DNSConfig] adds the addresses and the datacenter.
 	DNS resolve.Config `key:"*"`
 
-	HTTP   HTTPSettings `key:"*"`
-	Limits Limits       `key:"limits.*" reload:"no"`
-	UI     bool         `key:"ui" reload:"no"`     // serve /ui/
-	UIDir  string       `key:"ui_dir" reload:"no"` // served instead of the built-in UI, if set
+	HTTP          HTTPSettings         `key:"*"`
+	Limits        Limits               `key:"limits.*" reload:"no"`
+	RequestLimits admission.RateConfig `key:"limits.request_limits.*"`
+	// MaxDataBytes is what this server can store, of keys and of services each. 0 follows its memory. Not in Consul.
+	MaxDataBytes int    `key:"limits.max_data_bytes" least:"0"`
+	UI           bool   `key:"ui" reload:"no"`     // serve /ui/
+	UIDir        string `key:"ui_dir" reload:"no"` // served instead of the built-in UI, if set
 
 	LogLevel  slog.Level         `key:"log_level"`            // LevelTrace..slog.LevelError
 	LogJSON   bool               `key:"log_json" reload:"no"` // JSON lines instead of text
@@ -178,6 +182,7 @@ func DefaultConfig() Config {
 		Enrolment:             enroll.DefaultConfig(),
 		DNS:                   resolve.DefaultConfig(),
 		HTTP:                  HTTPSettings{ConsulVersion: ConsulVersion, Sockets: SocketSettings{Mode: 0o600}},
+		RequestLimits:         admission.RateConfig{Mode: admission.Disabled, Reads: -1, Writes: -1},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,
 		ExternalProbes:        ExternalProbes{MaxTargets: defaultExternalTargets},

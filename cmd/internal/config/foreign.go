@@ -187,7 +187,6 @@ var foreignGroups = []foreignGroup{
 	{refused: true, keys: `tls_cipher_suites tls.defaults.tls_cipher_suites tls.internal_rpc.tls_cipher_suites tls.https.tls_cipher_suites`,
 		advice: `cannot be chosen; tls_min_version "TLSv1_3" leaves only strong ones`},
 	{refused: true, keys: `enable_agent_tls_for_checks tls.enable_agent_tls_for_checks`, advice: "set the certificate in each check that needs it: tls_ca_file, tls_cert_file, tls_key_file"},
-	{refused: true, keys: `limits.request_limits`, advice: "requests cannot be limited by rate; limits.http_max_conns_per_client and limits.rpc_max_conns_per_client limit connections"},
 	{refused: true, keys: `SERVICE.socket_path`, advice: "set an address and a port: DNS cannot return a socket"},
 	{refused: true, keys: `CHECK.docker_container_id`, advice: `write "args": ["docker", "exec", CONTAINER, COMMAND...], or probe the container by http or tcp`},
 	{refused: true, keys: `CHECK.h2ping`, advice: `write "http": "https://HOST:PORT/", "http2": true`},
@@ -237,7 +236,7 @@ var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy
 	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
 	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
 	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
-	service.ports service.token check.token watch.token
+	service.ports service.token check.token watch.token limits.request_limits
 	enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
 
 // onceIgnored are keys that a release accepted with any value. A wrong one does not keep the agent from starting.

@@ -8,12 +8,14 @@ import (
 	"os"
 	"os/user"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
 
 	"muster/catalog"
+	"muster/catalog/admission"
 	"muster/catalog/httpapi"
 )
 
@@ -57,6 +59,9 @@ func (b *builder) limits() {
 	b.connections(&c.RPCMaxConnsPerClient, "limits.rpc_max_conns_per_client", math.MaxInt)
 	if c.RPCHandshakeTimeout <= 0 {
 		b.problem("limits.rpc_handshake_timeout", "must be more than 0")
+	}
+	if mode := b.cfg.RequestLimits.Mode; !slices.Contains([]string{"", admission.Disabled, admission.Permissive, admission.Enforcing}, mode) {
+		b.problem("limits.request_limits.mode", "%.40q is not one of disabled, permissive, enforcing", mode)
 	}
 	if b.extra.KVMaxValueSize != catalog.MaxValueBytes {
 		b.problem("limits.kv_max_value_size", "is %d and cannot be changed in this version", catalog.MaxValueBytes)

@@ -65,6 +65,7 @@ var samples = map[string]any{
 	"dns_config.recursor_networks":     []string{"10.0.0.0/8"},
 	"dns_config.unfragmented_networks": []string{"10.0.0.0/8"},
 	"history.max_bytes":                1 << 20, "history.max_age": "77h",
+	"limits.request_limits.mode": "enforcing",
 	"guard.when_all_critical":   "all",
 	"containers.meta_variables": []string{"SERVICE_X"},
 	"containers.socket":         "/run/docker.sock",

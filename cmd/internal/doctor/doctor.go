@@ -68,6 +68,8 @@ var allChecks = []check{
 	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
 	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkCatalog},
 	{name: "connections", needs: []precondition{needsAgent}, diagnose: checkConnections},
+	{name: "callers", needs: []precondition{needsAgent}, diagnose: checkCallers},
+	{name: "storage", needs: []precondition{needsAgent}, diagnose: checkStorage},
 	{name: "services", needs: []precondition{needsAgent}, diagnose: checkServices},
 	{name: "sources", needs: []precondition{needsAgent}, diagnose: checkSources},
 	{name: "checks", needs: []precondition{needsAgent}, diagnose: checkHealthChecks},

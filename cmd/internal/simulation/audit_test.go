@@ -36,6 +36,9 @@ func (c *cluster) heal(step) bool {
 	}
 	if last := c.stopHistory(); last != nil {
 		last.ReadAll(c.named("servers")[0].endpoint())
+		if err := last.CheckWatches(c.endpoints()); err != nil {
+			broken("a watch sees the last state", "%v", err)
+		}
 	}
 	c.audit()
 	if len(c.histories) == 0 {

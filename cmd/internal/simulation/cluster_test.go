@@ -198,14 +198,18 @@ func (c *cluster) shutDown() {
 	time.Sleep(3 * time.Minute) // memberlist's last timers
 }
 
-func (c *cluster) startHistory() {
-	var endpoints []history.Endpoint
+// endpoints returns the HTTP APIs of dc1's full members.
+func (c *cluster) endpoints() (endpoints []history.Endpoint) {
 	for _, h := range c.hosts {
 		if h.Datacenter == model.Home && !h.open() {
 			endpoints = append(endpoints, h.endpoint())
 		}
 	}
-	c.histories, c.busy = append(c.histories, history.Start(c.Seed, len(c.histories), endpoints, "ext-"+anchor)), true
+	return endpoints
+}
+
+func (c *cluster) startHistory() {
+	c.histories, c.busy = append(c.histories, history.Start(c.Seed, len(c.histories), c.endpoints(), "ext-"+anchor)), true
 }
 
 // stopHistory returns the history that it has stopped, or nil.

@@ -32,6 +32,7 @@ type ReportedAgent struct {
 	CatalogIndex              uint64
 	CatalogAge                float64 // seconds since the catalog was last known to be current
 	CatalogBehind             uint64  // log entries
+	HeaviestCaller            string  `json:",omitempty"`
 }
 
 // ReportedDNS describes the DNS queries between two samples.
@@ -78,7 +79,7 @@ const printWidth = 100
 // Print writes the header and all services as plain text.
 func (m *Model) Print(w io.Writer) {
 	m.arrange()
-	for _, segments := range [][]segment{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.dns(), m.failingNodes()} {
+	for _, segments := range [][]segment{m.shown.agent(), append(m.shown.cluster(), m.shown.catalog()...), m.shown.caller(), m.dns(), m.failingNodes()} {
 		for _, line := range m.paint.flow(segments, printWidth, math.MaxInt) {
 			fmt.Fprintln(w, line)
 		}
@@ -108,6 +109,7 @@ func (m *Model) Report() *Report {
 			FailedServers: append([]string{}, s.FailedServers...),
 			Term:          uint64(f.Term), LastIndex: uint64(f.LastIndex), Alive: int(f.Alive), Failed: int(f.Failed),
 			CatalogIndex: uint64(f.CatalogIndex), CatalogAge: f.BehindSeconds, CatalogBehind: uint64(f.BehindEntries),
+			HeaviestCaller: s.Self.Stats["callers"]["1"],
 		},
 		DNS:      ReportedDNS{ByRcode: map[string]float64{}},
 		Services: []ReportedHealth{}, FailingNodes: []ReportedHealth{},

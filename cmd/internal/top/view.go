@@ -162,7 +162,7 @@ func (m *Model) header() []segment {
 	if m.shown == nil {
 		return segments
 	}
-	return slices.Concat(segments, m.shown.agent(), m.shown.cluster(), m.shown.catalog())
+	return slices.Concat(segments, m.shown.agent(), m.shown.cluster(), m.shown.catalog(), m.shown.caller())
 }
 
 // connectionStatus says whether the display is live, stale, paused or disconnected.
@@ -270,6 +270,19 @@ func (s *Sample) catalog() []segment {
 		p.text += fmt.Sprintf(", %.0f entries behind", f.BehindEntries)
 	}
 	if f.BehindEntries > 0 || f.BehindSeconds > staleSeconds {
+		p.style = caution
+	}
+	return []segment{p}
+}
+
+// caller names the program that asks the most of the agent, if there is a heavy one.
+func (s *Sample) caller() []segment {
+	callers := s.Self.Stats["callers"]
+	p := segment{"heaviest caller: " + terminal.OneLine(callers["1"]), normal}
+	switch {
+	case callers["1"] == "":
+		return nil
+	case callers["refused"] != "0":
 		p.style = caution
 	}
 	return []segment{p}

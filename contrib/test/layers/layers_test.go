@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"catalog/command", "catalog/api"},
 	{"catalog/state", "catalog/client", "catalog/watch"},
 	// Copies and sources of the state.
-	{"catalog/archive", "catalog/local", "catalog/source", "catalog/timeline", "catalog/view"},
+	{"catalog/admission", "catalog/archive", "catalog/local", "catalog/source", "catalog/timeline", "catalog/view"},
 	// Network protocols. Only the layers above connect them.
 	{"catalog/httpapi", "consensus", "dns", "probes"},
 	// Configuration and diagnostics, the agent, and programs.

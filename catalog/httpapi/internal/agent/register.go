@@ -46,7 +46,7 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	for i := range def.Checks {
 		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
 	}
-	if err := h.authorizeRegisterService(r, def); err != nil {
+	if err := cmp.Or(h.authorizeRegisterService(r, def), r.CheckRoom(h.Node, def.Normalize().ID)); err != nil {
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)
@@ -75,7 +75,7 @@ func (h *handlers) agentRegisterCheck(r *endpoint.Request) (endpoint.Response, e
 		return endpoint.Response{}, err
 	}
 	unsupported.mark("", &def)
-	if err := h.authorizeRegisterCheck(r, def); err != nil {
+	if err := cmp.Or(h.authorizeRegisterCheck(r, def), r.CheckRoom(h.Node, "", def.Normalize().ID)); err != nil {
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)

@@ -41,7 +41,7 @@ func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, index := snap.Nodes()
 		nodes := []*api.Node{}
 		for _, n := range rows {
@@ -64,7 +64,7 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 	}
 	meta := nodeMeta(r)
 	if rowFilter == nil && meta == nil {
-		return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+		return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 			services, _ := snap.Services()
 			for name, tags := range services {
 				services[name] = convert.NonNil(tags)
@@ -72,7 +72,7 @@ func (h *handlers) catalogServices(r *endpoint.Request) (endpoint.Response, erro
 			return endpoint.Result{Value: services, Index: snap.InstancesIndex()}, nil
 		})
 	}
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		_, nodes := snap.Nodes()
 		result := endpoint.Result{Index: snap.InstancesIndex(), AlsoIndex: nodes}
 		rows := []*api.CatalogService{}
@@ -109,7 +109,7 @@ func (h *handlers) catalogService(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, err
 	}
 	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows := []*api.CatalogService{}
 		for _, i := range snap.InstancesOf(service) {
 			if n := snap.Node(i.Node); hasTags(i, tags) && hasMeta(n, meta) {
@@ -153,7 +153,7 @@ func (h *handlers) readNode(r *endpoint.Request, format func(*api.Node, []*api.N
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		name, result := nameOrID, endpoint.Result{}
 		if catalog.IsUUID(nameOrID) && snap.Node(nameOrID) == nil {
 			_, result.AlsoIndex = snap.Nodes() // the ID may appear, or move to another name
@@ -223,7 +223,7 @@ func (h *handlers) internalUINodes(r *endpoint.Request) (endpoint.Response, erro
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, _ := snap.Nodes()
 		nodes := []*api.NodeInfo{}
 		for _, n := range rows {
@@ -252,7 +252,7 @@ func (h *handlers) catalogObservers(r *endpoint.Request) (endpoint.Response, err
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		if err := r.Check(acl.Node, acl.Read, name); err != nil {
 			return endpoint.Result{}, err
 		}

@@ -25,7 +25,7 @@ func convertCoordinate(c *catalog.NodeCoordinate) api.CoordinateEntry {
 
 // coordinateNodes lists the coordinates of this datacenter's nodes.
 func (h *handlers) coordinateNodes(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, index := snap.Coordinates()
 		if r.Query.Get("segment") != "" { // only the default segment exists
 			rows = nil
@@ -40,7 +40,7 @@ func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		if err := r.Check(acl.Node, acl.Read, node); err != nil {
 			return endpoint.Result{}, err
 		}

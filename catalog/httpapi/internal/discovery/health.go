@@ -60,7 +60,7 @@ func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([
 		return endpoint.Response{}, err
 	}
 	meta, near := nodeMeta(r), r.Near()
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		rows, index := find(snap)
 		result := endpoint.Result{Index: index}
 		if meta != nil {
@@ -95,7 +95,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 		return endpoint.Response{}, err
 	}
 	tags, meta, near := r.Query["tag"], nodeMeta(r), r.Near()
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		entries := []*api.ServiceEntry{}
 		for _, e := range snap.Entries(service) {
 			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {

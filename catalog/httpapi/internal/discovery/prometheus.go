@@ -32,16 +32,12 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	opts, err := r.ReadOptions()
-	if err != nil {
+	if _, err := r.ReadOptions(); err != nil {
 		return endpoint.Response{}, err
 	}
-	fresh, err := r.WaitFresh(opts.Mode)
-	if err != nil {
-		return endpoint.Response{}, err
-	}
+	r.Query.Del("index")
 	names, tags, meta := r.Query["service"], r.Query["tag"], nodeMeta(r)
-	result, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		groups := []targetGroup{}
 		for i := range snap.Instances {
 			e := snap.EntryOf(i)
@@ -58,10 +54,6 @@ func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) 
 		}
 		return endpoint.Result{Value: groups, Index: state.QueryIndex{Index: snap.Index}}, nil
 	})
-	if err != nil {
-		return endpoint.Response{}, err
-	}
-	return endpoint.Response{JSON: result.Value, Meta: &endpoint.QueryMeta{Index: result.Index.Index, Freshness: fresh}}, nil
 }
 
 // inServices reports whether an instance belongs to one of the services. An empty list matches all.

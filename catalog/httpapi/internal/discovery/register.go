@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/httpapi/internal/registration"
 )
@@ -81,7 +82,13 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	i := cmd.Instance
+	i, serviceID := cmd.Instance, ""
+	if i != nil {
+		serviceID = i.ID
+	}
+	if err := r.CheckRoom(cmd.Node.Name, serviceID, convert.Each(cmd.Checks, func(c *catalog.Check) string { return c.ID })...); err != nil {
+		return endpoint.Response{}, err
+	}
 	mistyped := i != nil && registration.NewlyMistyped(r.UnfilteredSnapshot(), cmd.Node.Name, i.ID, i.Address)
 	res, err := r.ApplyAndReply(cmd)
 	if err == nil && mistyped {

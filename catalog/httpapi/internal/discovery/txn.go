@@ -98,6 +98,9 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	if c.ReadOnly() && !h.ClientAgent {
 		return h.readTxn(r, c)
 	}
+	if err := checkRoom(r, c); err != nil {
+		return endpoint.Response{}, err
+	}
 	res, err := r.ApplyAuthorized(c)
 	if err != nil {
 		return endpoint.Response{}, err
@@ -109,6 +112,22 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	rows = h.readableRows(r, rows)
 	r.Filtered = r.Filtered || r.Enforced() && res.Omitted()
 	return txnReply(rows, errs), nil
+}
+
+// checkRoom returns an error if the catalog has no room for a transaction's new nodes, instances or checks.
+func checkRoom(r *endpoint.Request, c *command.Txn) (err error) {
+	for _, op := range c.Ops {
+		switch verb := op.Verb(); {
+		case err != nil || verb != "set" && verb != "cas":
+		case op.Node != nil:
+			err = r.CheckRoom(op.Node.Node.Name, "")
+		case op.Service != nil:
+			err = r.CheckRoom(op.Service.Instance.Node, op.Service.Instance.ID)
+		case op.Check != nil:
+			err = r.CheckRoom(op.Check.Check.Node, "", op.Check.Check.ID)
+		}
+	}
+	return err
 }
 
 // readableRows removes the results that the caller may not read.

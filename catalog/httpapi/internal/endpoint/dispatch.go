@@ -6,7 +6,7 @@
 //  1. Find the route's method and parse the query string.
 //  2. Forward the request if another agent must serve it (see Placement).
 //  3. Resolve the token and check the Permission that the route declares.
-//  4. Read the body, with limits on size and time.
+//  4. Read the body, with limits on size and time. A large one first waits for room.
 //  5. Call the Handler, and send its Response or error.
 //
 // Handlers reach the catalog through their Request. Request.Read shows only what the caller may read, and
@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/admission"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/pkg/decode"
@@ -67,15 +68,29 @@ type Dispatcher struct {
 	Consensus Consensus
 	Cluster   Cluster
 	ACL       *ACL // nil: ACLs are disabled
+	Admission *admission.Control
 	Log       *slog.Logger
 	Closing   <-chan struct{} // closed when blocking queries and streams must end
 
 	shapes decode.Shapes // caches the layout of the types that bodies decode into
+	lists  sharedLists
+	feed   feedWatch
 }
 
-// Serve answers a request for a route. It reports whether the request blocked or streamed.
-func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string) (blocked bool) {
-	res, req, err := d.dispatch(w, r, rt, args)
+// Serve answers a request for a route. It reports whether the request blocked or streamed. sent returns the status and
+// the size of the response.
+func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string, sent func() (status, bytes int)) (blocked bool) {
+	m, err := rt.method(r.Method)
+	var req *Request
+	if err == nil {
+		req, err = d.newRequest(w, r, args)
+	}
+	if err != nil {
+		d.Reject(w, r, err)
+		return false
+	}
+	defer func() { req.end(sent()) }()
+	res, err := d.dispatch(w, req, rt, m)
 	switch {
 	case err != nil:
 		d.Reject(w, r, err)
@@ -88,23 +103,15 @@ func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, ar
 }
 
 // dispatch returns the response of the route's handler, or one that forwards the request.
-func (d *Dispatcher) dispatch(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string) (Response, *Request, error) {
-	m, err := rt.method(r.Method)
-	if err != nil {
-		return Response{}, nil, err
-	}
-	req, err := d.newRequest(w, r, args)
-	if err != nil {
-		return Response{}, nil, err
-	}
+func (d *Dispatcher) dispatch(w http.ResponseWriter, req *Request, rt *Route, m Method) (Response, error) {
 	if err := rejectScopes(req); err != nil {
-		return Response{}, nil, err
+		return Response{}, err
 	}
 	req.cached = req.wantsCached(rt.Placement)
-	req.route, req.permission = rt.Template, m.Permission
+	req.route, req.placement, req.permission = rt.Template, rt.Placement, m.Permission
 	if d.ACL != nil {
 		req.auth.secret = d.secretOf(req)
-		req.auth.enforced = m.Permission.kind != public && !d.OverControlSocket(r)
+		req.auth.enforced = m.Permission.kind != public && !d.OverControlSocket(req.Request)
 		if !d.ACL.Configured() {
 			req.auth.enforced, req.auth.followsServers = false, req.auth.enforced && rt.servesCatalog(m)
 			req.FollowACLMode()
@@ -112,17 +119,22 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, r *http.Request, rt *Route,
 	}
 	res, forwarded, err := req.Forward(rt.Placement, req.Query.Get("dc"))
 	if forwarded || err != nil {
-		return res, req, err
+		return res, err
 	}
 	if err := d.authenticate(req); err != nil {
 		if rt.Placement != Local {
 			res, err = d.forwardIfBehind(req, res, err)
 		}
-		return res, req, err
+		return res, err
+	}
+	if rt.Placement != Local && req.isRead() && m.Permission.kind == perObject {
+		if err := d.Admission.Rates.Read(req.Context(), req.caller()); err != nil {
+			return Response{}, err
+		}
 	}
 	if !rt.StreamsBody {
-		if req.Body, err = readBody(w, r); err != nil {
-			return Response{}, nil, err
+		if req.Body, err = req.readBody(w); err != nil {
+			return Response{}, err
 		}
 	}
 	res, err = m.Handler(req)
@@ -135,8 +147,7 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, r *http.Request, rt *Route,
 	if wantsWANAddresses(req) {
 		convert.UseWANAddresses(res.JSON)
 	}
-	res, err = d.forwardIfBehind(req, res, err)
-	return res, req, err
+	return d.forwardIfBehind(req, res, err)
 }
 
 // Reject answers a request with an error. If the client has disconnected, that is reported as the cause instead.
@@ -163,6 +174,9 @@ func (d *Dispatcher) SendError(w http.ResponseWriter, err error) {
 		res.Status, text = http.StatusInternalServerError, InternalErrorText
 	default:
 		res.Status, text = catalog.CodeOf(err).HTTPStatus(), errorText(err)
+		if catalog.CodeOf(err) == catalog.Busy {
+			res.Header = http.Header{"Retry-After": {"1"}}
+		}
 	}
 	d.setDefaultPolicyHeader(w.Header())
 	res.write(w, []byte(text), PlainText, false)

@@ -17,7 +17,7 @@ func TestDeadlines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if body, err := readBody(w, r); err != nil || string(body) != "body" {
+	if body, err := q.readBody(w); err != nil || string(body) != "body" {
 		t.Fatalf("%q, %v", body, err)
 	}
 	if len(w.read) != 2 || w.read[0].Before(begin.Add(BodyTimeout)) || !w.read[1].IsZero() {

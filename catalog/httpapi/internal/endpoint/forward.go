@@ -32,8 +32,8 @@ type Placement int
 const (
 	// Local is about the agent that was asked. It ignores ?dc, as in Consul.
 	Local Placement = iota
-	// ViewData is data that every agent holds: nodes, services and checks. A client agent's view lags, so it serves only
-	// ?stale and ?cached reads. Any agent submits writes as commands.
+	// ViewData is data that every agent holds: nodes, services and checks. A client agent serves reads while its copy follows a
+	// server, and otherwise only ?stale and ?cached ones. Any agent submits writes as commands.
 	ViewData
 	// ServerData is data that only servers hold. Any agent submits writes as commands.
 	ServerData
@@ -50,6 +50,8 @@ const (
 type Cluster struct {
 	// ToServer forwards to a server of this datacenter. It is set on client agents and nil on servers.
 	ToServer http.Handler
+	// Following reports whether a client agent's copy follows a server, and equals that server's. If it is nil, it never does.
+	Following func() bool
 	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it for reads while its
 	// own state is behind. It may be nil.
 	ToCurrentServer http.Handler
@@ -156,6 +158,9 @@ func (d *Dispatcher) nextHop(r *Request, p Placement, dc string) (hop, http.Hand
 	case !r.IsLocalDatacenter(dc):
 		return remoteDatacenter, d.remote(dc)
 	case client && (p == ViewData && stale || !read && p <= ServerData):
+		return thisAgent, nil
+	case client && p == ViewData && r.placement == ViewData && d.Cluster.Following != nil && d.Cluster.Following():
+		r.needsFeed = true
 		return thisAgent, nil
 	case client:
 		return anyServer, d.Cluster.ToServer

@@ -96,6 +96,10 @@ type Result struct {
 	AlsoIndex state.QueryIndex // the same for a second resource; zero: none
 	Missing   bool             // answer 404 with an empty body
 	Raw       []byte           // if not nil, sent as it is instead of Value
+	// Bytes is about the size of Value's JSON, if it is a slice that shares its memory with the state. See [Request.ReadList].
+	Bytes int
+
+	answer *answer // instead of Value
 }
 
 func (res *Result) maxIndex() uint64 { return max(res.Index.Index, res.AlsoIndex.Index, 1) }
@@ -107,6 +111,13 @@ type QueryFunc func(*state.Snapshot) (Result, error)
 // blocks until the result's index is greater, ?wait passes, the server closes or the client disconnects. It starts no
 // goroutine.
 func (r *Request) Read(query QueryFunc) (Response, error) {
+	return r.read(func(uint64) (Result, error) { return r.RunQuery(query) })
+}
+
+// A finder returns the present result of a read. It may leave the content out unless the index is above after.
+type finder func(after uint64) (Result, error)
+
+func (r *Request) read(find finder) (Response, error) {
 	opts, err := r.ReadOptions()
 	if err != nil {
 		return Response{}, err
@@ -121,11 +132,14 @@ func (r *Request) Read(query QueryFunc) (Response, error) {
 		if err != nil {
 			return res, err
 		}
-		result, err := r.RunQuery(query)
+		if done {
+			opts.index = 0
+		}
+		result, err := find(opts.index)
 		if err != nil {
 			return res, err
 		}
-		if done || result.maxIndex() > opts.index {
+		if result.answer != nil || result.maxIndex() > opts.index {
 			return res.withResult(result, meta), nil
 		}
 		result.Value, result.Raw = nil, nil // thousands of requests may wait, so do not hold data that will not be sent
@@ -142,6 +156,8 @@ func (res Response) withResult(result Result, meta QueryMeta) Response {
 	switch {
 	case result.Missing:
 		res.Status = http.StatusNotFound
+	case result.answer != nil:
+		res.answer = result.answer
 	case result.Raw != nil:
 		res.Raw, res.ContentType = result.Raw, "application/octet-stream"
 	default:
@@ -272,6 +288,12 @@ func (w *Waiter) Wait(changed, alsoChanged <-chan struct{}) (done bool, err erro
 	}
 	token := tokenWatch{r: r}
 	defer token.stop()
+	var feedLost <-chan struct{}
+	if r.needsFeed {
+		var stop func()
+		feedLost, stop = r.d.feed.watch(r.d.Cluster.Following)
+		defer stop()
+	}
 	for {
 		before := r.auth.caller.Authorizer
 		if err = token.recheck(); err != nil || r.auth.caller.Authorizer != before {
@@ -284,6 +306,8 @@ func (w *Waiter) Wait(changed, alsoChanged <-chan struct{}) (done bool, err erro
 			continue
 		case <-changed:
 		case <-alsoChanged:
+		case <-feedLost:
+			err = catalog.Errorf(catalog.Unavailable, "%w", catalog.ErrBehind)
 		case <-w.timer.C:
 			done = true
 		case <-r.d.Closing:

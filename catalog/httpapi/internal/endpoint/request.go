@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -36,7 +37,10 @@ type Request struct {
 	d          *Dispatcher
 	control    *http.ResponseController
 	route      string // the route's template
+	placement  Placement
 	permission Permission
+	needsFeed  bool     // a client serves the read only while its copy follows a server
+	leaves     []func() // give back the room that the request holds at gates
 	auth       authState
 	recorded   bool      // its change reaches the timeline
 	cached     bool      // see wantsCached
@@ -113,17 +117,37 @@ func ValidName(field, value string) error {
 func isControl(c rune) bool { return c < ' ' || c == 0x7f }
 
 // readBody reads the whole body and clears the read deadline. net/http notices a disconnected client only after the
-// body has been read.
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+// body has been read. A large body waits for room.
+func (r *Request) readBody(w http.ResponseWriter) ([]byte, error) {
 	if r.ContentLength == 0 {
 		return nil, nil
 	}
 	if r.ContentLength > MaxBodyBytes {
 		return nil, errBodyTooLarge
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBodyBytes))
+	in := http.MaxBytesReader(w, r.Request.Body, MaxBodyBytes)
+	// An HTTP/2 stream that is not read would use up the window of its connection, and block the streams that have room.
+	first := int64(smallBytes)
+	if r.ProtoMajor > 1 {
+		first = MaxBodyBytes
+	}
+	body, err := io.ReadAll(io.LimitReader(in, first+1))
+	if err == nil && len(body) > smallBytes {
+		size := int(r.ContentLength)
+		if size < 0 {
+			size = MaxBodyBytes
+		}
+		if err := r.enter(&r.d.Admission.Bodies, size, r.d.holdTimeout()); err != nil {
+			return nil, err
+		}
+		_ = r.control.SetReadDeadline(time.Now().Add(BodyTimeout))
+		all := bytes.NewBuffer(body)
+		all.Grow(size - len(body) + bytes.MinRead)
+		_, err = all.ReadFrom(in)
+		body = all.Bytes()
+	}
 	if err == nil {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+		_ = r.control.SetReadDeadline(time.Time{})
 		return body, nil
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {

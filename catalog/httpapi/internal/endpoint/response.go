@@ -23,6 +23,8 @@ const (
 	PlainText = "text/plain; charset=utf-8"
 	// InternalErrorText is all that a client learns about an internal error.
 	InternalErrorText = "internal error; see the agent's log"
+	jsonType          = "application/json"
+	indent            = "    " // of ?pretty
 	// minGzipBytes is the smallest body that is worth compressing.
 	minGzipBytes = 1 << 10
 )
@@ -38,7 +40,8 @@ type Response struct {
 	Handler     http.Handler // if set, writes the whole response instead of the fields above
 	Blocked     bool         // the request blocked or streams, so its duration is no latency
 
-	forwarded bool // another agent serves and authorizes the request
+	forwarded bool    // another agent serves and authorizes the request
+	answer    *answer // the body of a list
 }
 
 // JSON returns a response with a JSON body.
@@ -91,6 +94,10 @@ func (r *Request) send(w http.ResponseWriter, res *Response, gzipOK bool) {
 	if r.Filtered && r.auth.secret != "" {
 		w.Header().Set("X-Consul-Results-Filtered-By-Acls", "true")
 	}
+	if res.answer != nil {
+		res.answer.send(w, res, r.Has("pretty"), gzipOK)
+		return
+	}
 	res.write(w, body, contentType, gzipOK)
 }
 
@@ -101,12 +108,12 @@ func (res *Response) encode(pretty bool) (body []byte, contentType string, err e
 	body, err = json.Marshal(res.JSON)
 	if err == nil && pretty {
 		var b bytes.Buffer
-		if err = json.Indent(&b, body, "", "    "); err == nil {
+		if err = json.Indent(&b, body, "", indent); err == nil {
 			b.WriteByte('\n')
 			body = b.Bytes()
 		}
 	}
-	return body, "application/json", err
+	return body, jsonType, err
 }
 
 func (res *Response) write(w http.ResponseWriter, body []byte, contentType string, gzipOK bool) {

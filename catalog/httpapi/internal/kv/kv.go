@@ -2,6 +2,7 @@
 package kv
 
 import (
+	"encoding/base64"
 	"net/http"
 	"slices"
 	"strings"
@@ -46,14 +47,22 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	switch {
 	case r.Has("keys"):
 		separator := r.Query.Get("separator")
-		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
+		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			keys, index := snap.Keys(key, separator)
-			return endpoint.Result{Value: convert.NonNil(keys), Index: index, Missing: len(keys) == 0 && key != ""}, h.checkList(r, key)
+			size := 0
+			for _, k := range keys {
+				size += len(k)
+			}
+			return endpoint.Result{Value: convert.NonNil(keys), Bytes: size, Index: index, Missing: len(keys) == 0 && key != ""}, h.checkList(r, key)
 		}))
 	case r.Has("recurse"):
-		return r.Read(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
+		return r.ReadList(withSlashFallback(key, func(snap *state.Snapshot, key string) (endpoint.Result, error) {
 			pairs, index := snap.Pairs(key)
-			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Index: index, Missing: len(pairs) == 0}, h.checkList(r, key)
+			size := 0
+			for _, p := range pairs {
+				size += pairBytes + len(p.Key) + base64.StdEncoding.EncodedLen(len(p.Value))
+			}
+			return endpoint.Result{Value: convert.Each(pairs, convert.Pair), Bytes: size, Index: index, Missing: len(pairs) == 0}, h.checkList(r, key)
 		}))
 	case key == "":
 		return endpoint.Response{}, errNoKey
@@ -78,6 +87,9 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	return res, err
 }
+
+// pairBytes is the size of a key's JSON without its name and value.
+const pairBytes = 100
 
 // withSlashFallback looks up a key or prefix. "/a//b" falls back to "a/b" if it is missing or unreadable. Consul
 // redirects to the path without the extra slashes, and templates rely on that.

@@ -148,14 +148,14 @@ func (h *handlers) getSessionsOn(r *endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, index := snap.SessionsOn(node)
 		return endpoint.Result{Value: convert.Each(sessions, convertSession), Index: index}, nil
 	})
 }
 
 func (h *handlers) getSessions(r *endpoint.Request) (endpoint.Response, error) {
-	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
+	return r.ReadList(func(snap *state.Snapshot) (endpoint.Result, error) {
 		sessions, index := snap.Sessions()
 		return endpoint.Result{Value: convert.Each(sessions, convertSession), Index: index}, nil
 	})

@@ -24,6 +24,8 @@ import (
 type buggyTransport struct {
 	agent  http.RoundTripper
 	inject func(p *buggyTransport, r *http.Request) (*http.Response, error)
+	// ofCatalog injects it into the requests for the catalog, instead of those for keys and locks.
+	ofCatalog bool
 
 	mu   sync.Mutex
 	n    int
@@ -32,7 +34,12 @@ type buggyTransport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (p *buggyTransport) RoundTrip(r *http.Request) (*http.Response, error) { return p.inject(p, r) }
+func (p *buggyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if p.ofCatalog != (strings.HasPrefix(r.URL.Path, "/v1/health/") || r.URL.Path == "/v1/txn") {
+		return p.pass(r)
+	}
+	return p.inject(p, r)
+}
 
 // every returns true on every nth call.
 func (p *buggyTransport) every(n int) bool {
@@ -173,6 +180,9 @@ var lockBugs = []struct {
 	{"the lock index does not rise", []string{"index"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		return p.rewritten(r, func(row map[string]any) { row["LockIndex"] = float64(1) })
 	}},
+	{"a copy of the catalog lags", []string{"catalog"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
+		return p.rewritten(r, func(row map[string]any) { row["ModifyIndex"] = row["ModifyIndex"].(float64) - 1 })
+	}},
 	{"the lock index falls", []string{"index"}, func(p *buggyTransport, r *http.Request) (*http.Response, error) {
 		return p.rewritten(r, func(row map[string]any) { row["LockIndex"] = 1e6 - row["LockIndex"].(float64) })
 	}},
@@ -264,7 +274,8 @@ func TestInjectedBugs(t *testing.T) {
 				var run *Run
 				synctest.Test(t, func(t *testing.T) {
 					via := &buggyTransport{agent: startAgent(t), inject: bug.inject, kept: map[string]*http.Request{}, body: map[string][]byte{}}
-					run = Start(seed, 0, slices.Repeat([]Endpoint{{"n1", via}}, 6), "n1")
+					via.ofCatalog = slices.Contains(bug.by, "catalog")
+					run = Start(seed, 0, slices.Repeat([]Endpoint{{"n1", via}}, 6), "external")
 					run.Hurry(time.Minute)
 					time.Sleep(time.Second)
 					run.Stop()
@@ -305,7 +316,12 @@ func startAgent(t *testing.T) http.RoundTripper {
 		t.Fatal(err)
 	}
 	time.Sleep(3 * time.Second)
-	return &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		return process.Dial(ctx, new(net.Dialer), network, address)
 	}}
+	c := client{Endpoint: Endpoint{"n1", transport}}
+	if status, text, err := c.send(time.Second, http.MethodPut, "/v1/catalog/register", `{"Node": "external", "Address": "10.9.0.1"}`); status != http.StatusOK {
+		t.Fatal(status, text, err)
+	}
+	return transport
 }

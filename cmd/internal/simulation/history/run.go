@@ -1,4 +1,4 @@
-// Package history has concurrent clients use keys and locks over HTTP, and checks what they were told: reads and writes
+// Package history has concurrent clients use keys, locks and the catalog over HTTP, and checks what they were told: reads and writes
 // are linearizable, and a lock has one holder. It imports nothing from the agent.
 package history
 
@@ -51,6 +51,7 @@ type Run struct {
 	working     sync.WaitGroup
 	keys        []*keyClient
 	contenders  []*contender
+	catalog     []*catalogClient
 	complete    bool // ReadAll has run
 }
 
@@ -72,6 +73,11 @@ func Start(seed uint64, number int, endpoints []Endpoint, lastingNode string) *R
 		}
 		c := &contender{client: next(e)}
 		r.contenders = append(r.contenders, c)
+		r.working.Go(func() { c.work(ctx) })
+	}
+	for _, e := range endpoints {
+		c := &catalogClient{client: next(e)}
+		r.catalog = append(r.catalog, c)
 		r.working.Go(func() { c.work(ctx) })
 	}
 	return r
@@ -145,6 +151,11 @@ func (r *Run) violations(lease time.Duration) map[string][]string {
 	}
 	found := locks.violations(lease)
 	found["responses"], found["facts"] = locks.unexpected, contradictions(ops)
+	var sightings []sighting
+	for _, c := range r.catalog {
+		sightings = append(sightings, c.sightings...)
+	}
+	found["catalog"] = outdatedReads(sightings, lease)
 	if r.complete {
 		_, found["chain"] = brokenChains(ops, isChain)
 	}

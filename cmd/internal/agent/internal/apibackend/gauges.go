@@ -17,6 +17,7 @@ func (rp *Reporter) UpdateGauges() {
 	n := snap.Counts()
 	rp.Metrics.Catalog.Set(n.Nodes, n.Instances, n.Checks, n.Keys, snap.Index)
 	rp.Metrics.Catalog.Behind(rp.Node.Behind(), rp.Node.Age())
+	rp.Metrics.Load.Set(snap.Stored().Keys, snap.Stored().Services, rp.Admission.Limit(), rp.Admission.Callers.Refused())
 	rp.Metrics.Datacenters.Set(rp.ages())
 	rp.updateSecondaryGauges()
 	rp.Metrics.Cluster.LeaderKnown(rp.Node.KnowsLeader())

@@ -14,7 +14,7 @@ import (
 func Places(node *cluster.Node, dir *federation.Directory, views *federation.Views) httpapi.Places {
 	p := httpapi.Places{Datacenters: dir.Nearest, ReplicaStatus: views.Freshness}
 	if node.Replica == nil {
-		p.ToServer = node.Forwarder.Proxy()
+		p.ToServer, p.Following = node.Forwarder.Proxy(), node.Following
 		return p
 	}
 	p.ToCurrentServer, p.Coordinates = node.Forwarder.ProxyRead(), dir.Coordinates

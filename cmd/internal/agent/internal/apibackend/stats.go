@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/admission"
 	"muster/catalog/api"
 	"muster/catalog/local"
 	"muster/catalog/state"
@@ -40,6 +41,7 @@ type Reporter struct {
 	Enforcer             *auth.Enforcer   // nil: ACLs are off
 	HTTPSCerts, DNSCerts *certs.Store     // nil: none
 	Metrics              *metrics.Registry
+	Admission            *admission.Control
 }
 
 // Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
@@ -64,6 +66,8 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			"ready": strconv.FormatBool(rp.Node.Ready()),
 			"age":   rp.Node.Age().Round(time.Millisecond).String(),
 		},
+		"callers":     rp.callerStats(),
+		"storage":     rp.storageStats(),
 		"differences": rp.differenceStats(),
 		"serf_lan":    memberStats(rp.Node.LAN),
 		"runtime": {

@@ -101,6 +101,12 @@ func (n *Node) IsCurrent() bool {
 	return n.Replica.Ready() && n.Replica.Leader() != "" && n.Replica.Behind() == 0
 }
 
+// Following reports whether a client's copy follows a current server, and equals that server's.
+func (n *Node) Following() bool {
+	s := n.View.Status()
+	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != ""
+}
+
 // Age returns the time since this agent's catalog was last known to be current.
 func (n *Node) Age() time.Duration {
 	if n.Replica == nil {

@@ -46,6 +46,7 @@ type Tags struct {
 	Integrity *Integrity
 	Renewer   *enroll.Renewer // nil: the agent has not enrolled
 	Logger    *slog.Logger
+	Reloaded  notify.Notifier // of the configuration
 }
 
 // Publish keeps the LAN gossip tags up to date until ctx ends.
@@ -68,6 +69,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		if tg.Renewer != nil {
 			_, renewed = tg.Renewer.Generation()
 		}
+		reloaded := tg.Reloaded.Changed()
 		inSync, changed := synced.Get()
 		trusted, progress := p.open(inSync, time.Now())
 		var retry <-chan time.Time
@@ -94,6 +96,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		case <-withdrawn:
 		case <-wanChanged:
 		case <-renewed:
+		case <-reloaded:
 		case <-changed:
 		case <-progress:
 		case <-retry:
@@ -136,6 +139,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 		t[TagWAN] = tg.Node.WAN.Addr().String()
 	}
 	if tg.Node.Replica != nil {
+		t[tagRoom] = strconv.Itoa(tg.Node.ownRoom())
 		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:]); others != "" {
 			t[tagDatacenters] = others
 		}

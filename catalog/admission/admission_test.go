@@ -1,0 +1,196 @@
+package admission
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"log/slog"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+)
+
+var greedy, modest = Caller{Address: "greedy"}, Caller{Address: "modest"}
+
+func TestTheCallerWithTheLeastGoesNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &Gate{Size: 10}
+		var mu sync.Mutex
+		var order []string
+		var work sync.WaitGroup
+		for _, who := range []Caller{greedy, greedy, greedy, greedy, greedy, modest} {
+			work.Go(func() {
+				leave, err := g.Enter(t.Context(), who, 5, time.Minute)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				mu.Lock()
+				order = append(order, who.Address)
+				mu.Unlock()
+				time.Sleep(time.Second)
+				leave()
+			})
+			time.Sleep(time.Millisecond)
+		}
+		work.Wait()
+		if got := strings.Join(order, " "); got != "greedy greedy modest greedy greedy greedy" || g.used != 0 || len(g.shares) != 0 {
+			t.Errorf("%s; %d is still used by %d callers", got, g.used, len(g.shares))
+		}
+	})
+}
+
+func TestGateLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &Gate{Size: 10, PerCaller: 4, MaxWaiting: 4}
+		enter := func(who Caller, size int) (catalog.Code, time.Duration) {
+			began := time.Now()
+			_, err := g.Enter(t.Context(), who, size, time.Minute)
+			return catalog.CodeOf(err), time.Since(began)
+		}
+		expect := func(what string, who Caller, size int, want catalog.Code, after time.Duration) {
+			if got, took := enter(who, size); got != want || took != after {
+				t.Errorf("%s: %q after %v, want %q after %v", what, got, took, want, after)
+			}
+		}
+		expect("a request larger than the gate", greedy, 1000, "", 0)
+		expect("more than a share", greedy, 1, catalog.Busy, time.Minute)
+		go enter(greedy, 4)
+		synctest.Wait()
+		expect("a queue that is full", greedy, 1, catalog.Busy, 0)
+		expect("another caller", modest, 4, "", 0)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestHeaviestCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Callers
+		c.Count(greedy, 100*mib, true)
+		for n := range 3 * maxCallers {
+			c.Count(Caller{Address: strconv.Itoa(n)}, 0, false)
+		}
+		time.Sleep(40 * time.Second)
+		c.Count(greedy, 1, false)
+		if uses, span := c.Heaviest(1); uses[0] != (Use{greedy, 2, 100*mib + 1, 1}) || span != 40*time.Second {
+			t.Errorf("%+v in %v", uses, span)
+		}
+		time.Sleep(time.Minute)
+		if uses, _ := c.Heaviest(1); len(uses) > 0 || c.Refused() != 1 {
+			t.Errorf("a minute later: %+v, %d refused", uses, c.Refused())
+		}
+	})
+}
+
+func TestRates(t *testing.T) {
+	for config, want := range map[RateConfig]int{
+		{Disabled, 1, 1}: 100, {Permissive, 1, 1}: 100, {Enforcing, -1, 0}: 100, {Enforcing, 0, -1}: 0, {Enforcing, 2, -1}: 100,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := Rates{Logger: slog.New(slog.DiscardHandler)}
+			r.Set(config)
+			began, passed := time.Now(), 0
+			for range 100 {
+				if r.Read(t.Context(), greedy) == nil {
+					passed++
+				}
+			}
+			if slowed := time.Since(began) == 40*time.Second; passed != want || slowed != (config.Reads == 2) {
+				t.Errorf("%+v: %d pass in %v, want %d", config, passed, time.Since(began), want)
+			}
+		})
+	}
+}
+
+// store is a state that is past its limit of 1 MiB.
+type store struct {
+	*Control
+	state *state.State
+}
+
+func newFullStore(t *testing.T) store {
+	limit := 0
+	s := store{New(func() int { return limit }, nil), state.New()}
+	for _, c := range []command.Command{set("small", 10), set("a", 500_000), set("b", 500_000), set("c", 500_000), &command.Register{Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}}} {
+		if err := s.commit(t, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	limit = mib
+	return s
+}
+
+func (s store) commit(t *testing.T, c command.Command) error {
+	_, err := s.Commit(t.Context(), c, s.state.Snapshot, func() (command.Result, error) { return s.state.Apply(s.state.Applied()+1, c) })
+	return err
+}
+
+func set(key string, size int) *command.SetKey {
+	return &command.SetKey{Key: []byte(key), Value: make([]byte, size)}
+}
+
+func TestWritesPastTheLimit(t *testing.T) {
+	txn := func(verb string) *command.Txn {
+		return &command.Txn{Ops: []command.TxnOp{{KV: &command.TxnKV{Verb: verb, Key: []byte("new")}}}}
+	}
+	for name, row := range map[string]struct {
+		command command.Command
+		want    catalog.Code
+	}{
+		"a new key":            {set("new", 0), catalog.Full},
+		"in a transaction":     {txn("set"), catalog.Full},
+		"retried":              {&command.Once{Command: set("new", 0)}, catalog.Full},
+		"a larger value":       {set("a", 500_001), catalog.Full},
+		"a value of that size": {set("a", 500_000), ""},
+		"a small one grows":    {set("small", 100), ""},
+		"a key as a lock":      {&command.SetKey{Key: []byte("new"), CAS: true}, ""},
+		"a delete":             {txn("delete"), ""},
+		"a session":            {&command.CreateSession{Session: catalog.Session{ID: "11111111-1111-4111-8111-111111111111", Node: "n1", Behavior: "release"}}, ""},
+		"a service":            {&command.Register{Node: catalog.Node{Name: "n2", Address: "10.0.0.2"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}, ""},
+	} {
+		if err := newFullStore(t).commit(t, row.command); catalog.CodeOf(err) != row.want || err != nil && !strings.Contains(err.Error(), LimitKey) {
+			t.Errorf("%s: %v, want %q", name, err, row.want)
+		}
+	}
+}
+
+func TestTheReserveIsBounded(t *testing.T) {
+	s, locks := newFullStore(t), 0
+	for ; locks < 1000 && s.commit(t, &command.SetKey{Key: fmt.Append(nil, "lock", locks), Value: make([]byte, 10_000), CAS: true}) == nil; locks++ {
+	}
+	if locks < 100 || locks > 105 || s.CheckServices(s.state.Snapshot()) != nil {
+		t.Errorf("1 MiB holds %d locks of 10 kB; services: %v", locks, s.CheckServices(s.state.Snapshot()))
+	}
+	if err := cmp.Or(s.commit(t, &command.DeleteKey{Tree: true}), s.commit(t, set("new", 1000))); err != nil || s.state.Snapshot().Stored().Keys > 1200 {
+		t.Errorf("after a delete: %v, %+v", err, s.state.Snapshot().Stored())
+	}
+}
+
+func TestARestoreCountsTheSameSize(t *testing.T) {
+	s, copied := newFullStore(t).state.Snapshot(), state.New()
+	var file bytes.Buffer
+	if err := cmp.Or(s.Persist(&file), copied.Restore(&file)); err != nil || copied.Snapshot().Stored() != s.Stored() || s.Stored().Services == 0 {
+		t.Errorf("%+v becomes %+v: %v", s.Stored(), copied.Snapshot().Stored(), err)
+	}
+}
+
+func TestHealthPassesAFullGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFullStore(t)
+		if _, err := s.Commits.Enter(t.Context(), greedy, math.MaxInt, 0); err != nil {
+			t.Fatal(err)
+		}
+		key, health := s.commit(t, set("small", 1)), s.commit(t, &command.Deregister{Node: "n1"})
+		if catalog.CodeOf(key) != catalog.Busy || health != nil {
+			t.Errorf("a key: %v; a deregistration: %v", key, health)
+		}
+	})
+}

@@ -1,0 +1,119 @@
+package admission
+
+import (
+	"math"
+	"sync/atomic"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
+)
+
+// LimitKey is the configuration key of the limit.
+const LimitKey = "limits.max_data_bytes"
+
+// LimitFor returns the default limit of a server with so many bytes of memory. The server holds the data twice while it
+// loads a snapshot, and needs room for garbage.
+func LimitFor(memory uint64) int { return int(min(memory/3, math.MaxInt)) }
+
+// needs is what a command asks of the leader.
+type needs struct {
+	size int  // about its bytes; 0 for health and the leader's own commands
+	bulk bool // it waits at the gate
+	// growth is how much data it adds. urgent is how much it adds that may use the reserve.
+	growth, urgent int
+}
+
+const (
+	// commandBytes is what a command costs besides its keys and values.
+	commandBytes = 512
+	// smallValue is the largest value of a lock or of a changed key that may use the reserve.
+	smallValue = 16 << 10
+)
+
+// needsOf compares keys with those in snap. If that is nil, it finds only size and bulk.
+func needsOf(c command.Command, snap *state.Snapshot) (n needs) {
+	for _, part := range command.Parts(c) {
+		switch part := part.(type) {
+		case *command.SetKey:
+			n.setKey(snap, part.Key, part.Value, part.Acquire != "" || part.CAS && part.Index == 0)
+		case *command.Txn:
+			n.txn(snap, part)
+		case *command.DeleteKey, *command.FireEvent: // the number of events is bounded
+			n.size, n.bulk = n.size+commandBytes, true
+		case *command.SetPreparedQuery:
+			n.size, n.bulk, n.growth = n.size+commandBytes, true, n.growth+commandBytes
+		case *command.CreateSession:
+			n.size, n.urgent = n.size+commandBytes, n.urgent+commandBytes
+		case *command.ChangeACL:
+			if part.SetToken != nil || part.SetPolicy != nil || part.SetRole != nil {
+				n.size, n.urgent = n.size+commandBytes, n.urgent+commandBytes
+			}
+		}
+	}
+	return n
+}
+
+func (n *needs) txn(snap *state.Snapshot, t *command.Txn) {
+	n.bulk = true
+	for _, op := range t.Ops {
+		if n.size += commandBytes; op.Action() == command.TxnSetKey {
+			n.setKey(snap, op.KV.Key, op.KV.Value, op.KV.Verb == "lock" || op.KV.Verb == "cas" && op.KV.Index == 0)
+		}
+	}
+}
+
+// setKey adds a write of a key. Programs take a lock with a session, or by creating a key that must not exist.
+func (n *needs) setKey(snap *state.Snapshot, key, value []byte, locks bool) {
+	size := commandBytes + len(key) + len(value)
+	n.size, n.bulk = n.size+size, true
+	if snap == nil {
+		return
+	}
+	old, _ := snap.Pair(string(key))
+	if old != nil {
+		size = len(value) - len(old.Value)
+	}
+	if len(value) <= smallValue && (old != nil || locks) {
+		n.urgent += max(size, 0)
+	} else {
+		n.growth += max(size, 0)
+	}
+}
+
+// reserve is the room above the limit. It starts at the data that this server first found there, so a cluster that is far
+// past its limit has it too.
+type reserve struct{ start atomic.Int64 }
+
+// admits reports whether there is a reserve left.
+func (r *reserve) admits(used, limit int) bool {
+	r.start.CompareAndSwap(0, int64(used))
+	return used < int(r.start.Load())+max(limit/16, mib)
+}
+
+// checkRoom returns a Full error for a command that adds data past the limit.
+func (c *Control) checkRoom(snap *state.Snapshot, cmd command.Command) error {
+	used, limit := snap.Stored().Keys, c.limit()
+	if limit == 0 || used < limit {
+		c.reserve.start.Store(0)
+		return nil
+	}
+	if n := needsOf(cmd, snap); n.growth > 0 || n.urgent > 0 && !c.reserve.admits(used, limit) {
+		return full("keys and other data", used, limit)
+	}
+	return nil
+}
+
+// CheckServices returns a Full error if the catalog has no room for a new node, instance or check. The agent that takes
+// the registration asks, and not the leader: a refused batch of an agent would hold back its health too.
+func (c *Control) CheckServices(snap *state.Snapshot) error {
+	if used, limit := snap.Stored().Services, c.limit(); limit > 0 && used >= limit {
+		return full("services", used, limit)
+	}
+	return nil
+}
+
+func full(what string, used, limit int) error {
+	return catalog.Errorf(catalog.Full, "the cluster stores %.1f MiB of %s, and its limit is %.1f MiB, so nothing was written: delete some, or give the servers more memory, or raise %s on them",
+		float64(used)/mib, what, float64(limit)/mib, LimitKey)
+}

@@ -1,0 +1,91 @@
+package endpoint
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog/admission"
+)
+
+// smallBytes is the largest body or answer that needs no room at a gate. The limit on connections bounds these.
+const smallBytes = 32 << 10
+
+// readPatience is how long a read waits for room. It holds no memory meanwhile.
+const readPatience = 30 * time.Second
+
+func (r *Request) caller() admission.Caller { return admission.CallerOf(r.Author()) }
+
+// enter waits for room at a gate. The request keeps it until its response is sent.
+func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) error {
+	leave, err := g.Enter(r.Context(), r.caller(), size, patience)
+	if err == nil {
+		r.leaves = append(r.leaves, leave)
+	}
+	return err
+}
+
+// end gives the request's room back, and counts it for its caller.
+func (r *Request) end(status, sent int) {
+	for _, leave := range r.leaves {
+		leave()
+	}
+	who := r.caller()
+	if who.Accessor == "" && r.auth.secret != "" { // a forwarded request is not authenticated here
+		if token, err := r.d.resolve(r.auth.secret, r.d.State.Snapshot().ACL()); err == nil {
+			who.Accessor = token.AccessorID
+		}
+	}
+	r.d.Admission.Callers.Count(who, len(r.Body)+sent, status == http.StatusTooManyRequests || status == http.StatusInsufficientStorage)
+}
+
+// CheckRoom returns a Full error if a registration adds a row that the catalog has no room for. An empty ID names no row.
+func (r *Request) CheckRoom(node, serviceID string, checkIDs ...string) error {
+	snap := r.d.State.Snapshot()
+	err := r.d.Admission.CheckServices(snap)
+	if err == nil || snap.Node(node) != nil && (serviceID == "" || snap.Instance(node, serviceID) != nil) &&
+		!slices.ContainsFunc(checkIDs, func(id string) bool { return snap.Check(node, id) == nil }) {
+		return nil
+	}
+	return err
+}
+
+// feedWatch tells the watchers at a client agent when its copy no longer follows a server. They then wait at one.
+type feedWatch struct {
+	mu      sync.Mutex
+	waiting int
+	lost    chan struct{} // nil while no check is scheduled
+}
+
+// feedCheck is the time between two checks. A copy that changes its server is back sooner.
+const feedCheck = time.Second
+
+// watch returns a channel that is closed if following is false twice in a row before done is called.
+func (f *feedWatch) watch(following func() bool) (lost <-chan struct{}, done func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.waiting++; f.lost == nil {
+		f.lost = make(chan struct{})
+		f.schedule(following, false)
+	}
+	return f.lost, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.waiting--
+	}
+}
+
+func (f *feedWatch) schedule(following func() bool, missed bool) {
+	time.AfterFunc(feedCheck, func() {
+		follows := following()
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.waiting > 0 && (follows || !missed) {
+			f.schedule(following, !follows)
+			return
+		}
+		close(f.lost)
+		f.lost = nil
+	})
+}
