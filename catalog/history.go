@@ -44,6 +44,7 @@ import (
 //   - short-lived hosts
 //   - links to other datacenters, and invitations for new ones
 //   - a host may enroll under the name of the copy of an agent of Consul
+//   - the address records of a zone transfer leave out stand-bys
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
@@ -58,6 +59,9 @@ const LevelEnrolment = 4
 
 // LevelHealth is the level that adds the conditions of checks.
 const LevelHealth = 5
+
+// LevelAddresses is the level that changes which instances are in address records.
+const LevelAddresses = 5
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5

@@ -210,18 +210,23 @@ func TestPreparedQueriesInOrder(t *testing.T) {
 node n1 10.0.0.1
 node n2 10.0.0.2
 node n3 10.0.0.3
-service n1 web port=1 priority=7
-service n2 web port=1 priority=9
+service n1 ranked port=1 priority=7
+service n2 ranked port=1 priority=9
+service n3 ranked port=1
+service n1 web port=1
+service n2 web port=1
 service n3 web port=1`)
 	at := func(x float64) catalog.Coordinate { return catalog.Coordinate{Vec: []float64{x, 0, 0, 0, 0, 0, 0, 0}} }
 	near := func(node string) catalog.ServiceQuery { q := dnstest.QueryFor("web"); q.Near = node; return q }
+	ranked := func(node string) catalog.ServiceQuery { q := near(node); q.Service = "ranked"; return q }
 	if _, err := state.Apply(state.Applied()+1, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{
 		{Node: "n1", Coord: at(1)}, {Node: "n2", Coord: at(2)}, {Node: "n3", Coord: at(4)},
 	}}); err != nil {
 		t.Fatal(err)
 	}
 	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "n3", Service: near("n3")}, catalog.PreparedQuery{Name: "agent", Service: near("_agent")},
-		catalog.PreparedQuery{Name: "me", Service: near("_ip")}, catalog.PreparedQuery{Name: "nobody", Service: near("nobody")})
+		catalog.PreparedQuery{Name: "me", Service: near("_ip")}, catalog.PreparedQuery{Name: "nobody", Service: ranked("nobody")},
+		catalog.PreparedQuery{Name: "ranked", Service: ranked("_agent")})
 	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Node: "n2"}
 	d, h := newMeteredCache(t, src, nil)
 	order := func(answer string) string {
@@ -234,9 +239,10 @@ service n3 web port=1`)
 	}
 	for range 20 {
 		for ask, want := range map[string]string{
-			"n3.query.consul. A":      "10.0.0.3 10.0.0.2 10.0.0.1",
-			"agent.query.consul. A":   "10.0.0.2 10.0.0.1 10.0.0.3",
-			"agent.query.consul. SRV": "n2.node.dc1.consul. n1.node.dc1.consul. n3.node.dc1.consul.",
+			"n3.query.consul. A":       "10.0.0.3 10.0.0.2 10.0.0.1",
+			"agent.query.consul. A":    "10.0.0.2 10.0.0.1 10.0.0.3",
+			"ranked.query.consul. A":   "10.0.0.3",
+			"ranked.query.consul. SRV": "n2.node.dc1.consul. n1.node.dc1.consul. n3.node.dc1.consul.",
 		} {
 			if got, path := d.ask(ask); order(got) != want || path == "" {
 				t.Errorf("%s: %q by %q, want %s", ask, got, path, want)
@@ -260,7 +266,7 @@ service n3 web port=1`)
 	if first, o := reply.Answer[0].String(), reply.IsEdns0(); !strings.HasSuffix(first, "10.0.0.3") || !strings.Contains(o.String(), "10.0.0.3/32/32") {
 		t.Errorf("on behalf of n3: %s\n%s", first, o)
 	}
-	if got, _ := d.ask("nobody.query.consul. A"); order(got) != "10.0.0.3 10.0.0.1 10.0.0.2" {
+	if got, _ := d.ask("nobody.query.consul. SRV"); order(got) != "n3.node.dc1.consul. n1.node.dc1.consul. n2.node.dc1.consul." {
 		t.Errorf("near nobody, priorities decide: %s", got)
 	}
 }

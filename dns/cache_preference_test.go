@@ -113,7 +113,7 @@ func TestPreferLocal(t *testing.T) {
 	for _, c := range []struct {
 		name, world, zone string
 		min               int
-		want              string // sorted by distance, so the order is fixed
+		want              string // sorted by distance, so the order is fixed; only SRV has those after a semicolon
 	}{
 		{"zone", places, "eu/a", 1, "1 4"},
 		{"as many as there are", places, "eu/a", 2, "1 4"},
@@ -123,15 +123,19 @@ func TestPreferLocal(t *testing.T) {
 		{"nobody near", places, "asia/x", 1, "1 3 4 2 7 5"},
 		{"no locality", places, "/", 1, "1 3 4 2 7 5"},
 		{"a warning does not count", "me - 0 passing -\nn2 eu/a 9 warning -\nn3 eu/b 5 passing -", "eu/a", 1, "2 3"},
-		{"each priority by itself", "me us/a 0 passing 1\nn2 us/a 1 passing 1\nn3 eu/a 2 passing 2\nn4 us/a 3 passing 2", "eu/a", 1, "1 2 3"},
+		{"each priority by itself", "me us/a 0 passing 1\nn2 us/a 1 passing 1\nn3 eu/a 2 passing 2\nn4 us/a 3 passing 2", "eu/a", 1, "1 2; 3"},
 	} {
 		h := dnstest.NewHandler(t, dnstest.LiveSource{State: spread(t, c.world)}, func(cfg *resolve.Config) {
 			cfg.SortByRTT, cfg.Node, cfg.PreferLocal, cfg.PreferLocalMin = true, "me", true, c.min
 			cfg.Locality.Region, cfg.Locality.Zone, _ = strings.Cut(c.zone, "/")
 		})
 		for _, qtype := range []uint16{mdns.TypeA, mdns.TypeSRV} {
-			if got := lastOctets(t, h, qtype); got != c.want {
-				t.Errorf("%s, %s: %s, want %s", c.name, mdns.TypeToString[qtype], got, c.want)
+			want, standBys, _ := strings.Cut(c.want, ";")
+			if qtype == mdns.TypeSRV {
+				want += standBys
+			}
+			if got := lastOctets(t, h, qtype); got != want {
+				t.Errorf("%s, %s: %s, want %s", c.name, mdns.TypeToString[qtype], got, want)
 			}
 		}
 	}

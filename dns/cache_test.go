@@ -386,26 +386,26 @@ func chiSquaredEven(counts []int, total int) float64 {
 }
 
 // TestHitsAreDrawnByWeight checks the order under a limit. The first place goes by weight, and the second by weight
-// among the rest. Lower priorities come first and weight 0 comes last.
+// among the rest. Weight 0 comes last, and a stand-by never.
 func TestHitsAreDrawnByWeight(t *testing.T) {
 	s := state.New()
-	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 0}} {
+	for i, w := range []struct{ weight, priority int }{{6, 1}, {3, 1}, {0, 1}, {1, 1}, {0, 1}, {9, 2}} {
 		dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n", Address: "10.0.0.1", Datacenter: "dc1"}, Instance: &catalog.Instance{
 			ID: fmt.Sprint(i), Name: "s0", Address: fmt.Sprintf("10.0.0.%d", i), Weights: catalog.Weights{Passing: w.weight},
 			DNS: &catalog.InstanceDNS{Priority: w.priority},
 		}})
 	}
-	h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 5 })
+	h := dnstest.NewHandler(t, dnstest.LiveSource{State: s}, func(cfg *resolve.Config) { cfg.ARecordLimit = 4 })
 	cache, out, query := h.NewCacheDriver(true, 1).Seed(), make([]byte, 1232), dnstest.PackQuery(t, "s0.service.consul.", mdns.TypeA, 0)
 	const draws = 40000
 	pairs, last := map[[2]int]int{}, map[int]int{}
 	for client := range draws {
 		got := addressesOf(t, cache, out, query, client)
-		if len(got) != 5 || got[0] != 5 {
-			t.Fatalf("drew %v: the lowest priority comes first", got)
+		if len(got) != 4 {
+			t.Fatalf("drew %v", got)
 		}
-		pairs[[2]int{got[1], got[2]}]++
-		last[got[4]]++
+		pairs[[2]int{got[0], got[1]}]++
+		last[got[3]]++
 	}
 	x, classes := 0.0, 0
 	for a, wa := range map[int]float64{0: 6, 1: 3, 3: 1} {

@@ -342,7 +342,7 @@ func TestOmissions(t *testing.T) {
 		counts[key]++
 	}
 	for key, want := range map[string]int{
-		"big.service.consul. SRV 1": 100, "big.service.consul. SRV 2": 1296, "big.service.consul. A": 2000,
+		"big.service.consul. SRV 1": 100, "big.service.consul. SRV 2": 1296, "big.service.consul. A": 100,
 		longTag + ".web.service.consul. A": 1, "mail.consul. A": 1, "mail.consul. MX": 0, "host.consul. SSHFP": 0,
 	} {
 		if counts[key] != want {

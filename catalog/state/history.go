@@ -19,9 +19,12 @@ func applySetLevel(t *tx, c *command.SetLevel) (command.Result, error) {
 	if t.level == 0 {
 		t.mixTag = t.computeMixTag()
 	}
+	reshapes := reshapesZones(t.level, c.Level)
 	t.level, t.lineage = c.Level, c.Lineage
 	if t.zone == nil && t.level >= catalog.LevelDNS {
 		t.setZone(&catalog.Zone{})
+	} else if t.zone != nil && reshapes {
+		t.setZone(new(*t.zone))
 	}
 	t.notify(watchHistory())
 	return command.Result{OK: true}, nil

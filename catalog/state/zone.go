@@ -36,6 +36,11 @@ func (t *tx) setZone(z *catalog.Zone) {
 	t.notify(watchZone())
 }
 
+// reshapesZones reports whether the same rows give other records after a change of level.
+func reshapesZones(from, to int) bool {
+	return from < catalog.LevelAddresses && to >= catalog.LevelAddresses
+}
+
 // resetZoneIndex makes index the zones' last change, if the state's level has a zone row.
 func (t *tables) resetZoneIndex(index uint64) {
 	if t.level < catalog.LevelDNS {
@@ -131,6 +136,7 @@ type zoneRecorder struct {
 	kept     bool
 	before   *Snapshot
 	zone     *catalog.Zone // the latest zone row
+	level    int           // at that row
 	versions []ZoneVersion
 }
 
@@ -138,7 +144,7 @@ type zoneRecorder struct {
 func (j *ZoneJournal) begin(before *Snapshot) zoneRecorder {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: before.zone}
+	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: before.zone, level: before.level}
 	if z.kept && len(j.versions) == 0 && before.zone != nil {
 		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: before.zone.Serial()})
 	}
@@ -159,8 +165,8 @@ func (z *zoneRecorder) afterEntry(t *tx) {
 	if t.zone == z.zone {
 		return
 	}
-	reshaped := z.zone == nil || !z.zone.Settings.Equal(t.zone.Settings)
-	z.zone = t.zone
+	reshaped := z.zone == nil || !z.zone.Settings.Equal(t.zone.Settings) || reshapesZones(z.level, t.level)
+	z.zone, z.level = t.zone, t.level
 	if !z.kept {
 		return
 	}

@@ -91,8 +91,11 @@ func (s *Signer) otherAgents(qtype uint16, metaKeys [][]string) iter.Seq[*Signer
 			for _, r.cfg.TranslateWAN = range []bool{false, true} {
 				for _, r.cfg.OnlyPassing = range []bool{false, true} {
 					for _, r.metaKeys = range metaKeys {
-						if !yield(&other) {
-							return
+						// An agent answers with a stand-by if it is of an older release, or may not read the others.
+						for _, r.withStandBys = range []bool{false, true} {
+							if !yield(&other) {
+								return
+							}
 						}
 					}
 				}

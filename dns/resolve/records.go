@@ -152,14 +152,12 @@ func (r *Resolver) ExternalTargets(a *Answer) []string {
 // are none, or if the name is a CNAME; a client then asks at the CNAME's target.
 func (l *lookup) bindings(live []candidate, ttl uint32, qtype uint16) (a Answer, ok bool) {
 	var set []candidate
-	addressed := false
 	for _, c := range live {
-		addressed = addressed || len(c.at.all()) > 0
 		if c.protocols() != nil && !c.at.none() {
 			set = append(set, c)
 		}
 	}
-	if !addressed || len(set) == 0 {
+	if len(set) == 0 || !slices.ContainsFunc(l.active(live), candidate.hasIP) {
 		return Answer{}, false
 	}
 	set = l.prefer(set)

@@ -114,8 +114,7 @@ func TestPriorities(t *testing.T) {
 		dnstest.Run(t, limited, []dnstest.Case{
 			{Ask: "db.service.consul. SRV", Answer: srv(3), Extra: glue(3)},
 			{Ask: "db.service.consul. A", Answer: `db.service.consul. A 10.1.0.1
-				db.service.consul. A 10.1.0.2
-				db.service.consul. A 10.1.0.3`},
+				db.service.consul. A 10.1.0.2`},
 		})
 	}
 }

@@ -72,6 +72,8 @@ type Resolver struct {
 	maxAge    time.Duration
 	maxAgeOf  map[string]time.Duration // overrides maxAge for other datacenters, by lower-case name
 	metaKeys  []string
+	// withStandBys gives address answers the instances of all priorities, as older releases do.
+	withStandBys bool
 }
 
 // NewResolver validates a configuration and returns its resolver. The caller must not modify the configuration's slices

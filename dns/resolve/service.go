@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -88,10 +89,27 @@ func (l *lookup) serve(r request, live []candidate, ttl uint32, qtype uint16) (a
 			return a
 		}
 	}
-	if r.noAlias && !slices.ContainsFunc(live, candidate.hasIP) {
+	active := l.active(live)
+	if r.noAlias && !slices.ContainsFunc(active, candidate.hasIP) {
 		return l.nodata(Reason{Kind: NoSuchType})
 	}
-	return l.addressAnswer(live, ttl, qtype)
+	return l.addressAnswer(active, ttl, qtype)
+}
+
+// active returns the candidates without the stand-bys. An address record has no priority, and programs sort addresses
+// in their own way. So only the best priority is answered, and it is the same for both families and for host names.
+func (l *lookup) active(live []candidate) []candidate {
+	best, worst := math.MaxInt, 0
+	for i := range live {
+		if c := &live[i]; c.Instance != nil && !c.at.none() {
+			best, worst = min(best, c.priority()), max(worst, c.priority())
+		}
+	}
+	if best >= worst || l.withStandBys {
+		return live
+	}
+	l.snap.markCoupled(true)
+	return filterCandidates(live, func(c *candidate) bool { return c.priority() == best })
 }
 
 // affectsOthers reports whether an instance can change the records of other instances.

@@ -329,3 +329,69 @@ func TestStaticOrder(t *testing.T) {
 		first[reply.Answer[0].String()] = true
 	}
 }
+
+func TestStandBy(t *testing.T) {
+	state := dnstest.Catalog(t, `
+		node n1 10.0.0.1
+		service n1 db id=a addr=10.1.0.1 port=1
+		service n1 db id=b addr=10.1.0.2 port=1 priority=5 lan_ipv6=2001:db8::2 tags=spare
+		service n1 db id=c addr=10.1.0.3 port=1 priority=9 tags=spare
+		service n1 failed id=d addr=10.2.0.1 status=critical
+		service n1 failed id=e addr=10.2.0.2 priority=5
+		service n1 failed id=f addr=10.2.0.3 priority=9
+		service n1 hosted id=g addr=db.example.com
+		service n1 hosted id=h addr=10.3.0.2 priority=5
+		service n1 unusable id=i addr=http://example.com/
+		service n1 unusable id=j addr=10.4.0.2 priority=5`)
+	h := dnstest.NewHandler(t, dnstest.SourceOf(state), nil)
+	dnstest.Run(t, h, []dnstest.Case{
+		{Ask: "db.service.consul. A", Answer: "db.service.consul. A 10.1.0.1"},
+		{Ask: "db.service.consul. ANY", TCP: true, Answer: "db.service.consul. A 10.1.0.1"},
+		{Name: "the other family is no way in", Ask: "db.service.consul. AAAA", Ns: dnstest.SOA("consul.", "consul.", state)},
+		{Name: "the best of the tag", Ask: "spare.db.service.consul. A", Answer: "spare.db.service.consul. A 10.1.0.2"},
+		{Name: "the next takes over", Ask: "failed.service.consul. A", Answer: "failed.service.consul. A 10.2.0.2"},
+		{Ask: "hosted.service.consul. A", Answer: "hosted.service.consul. CNAME db.example.com."},
+		{Name: "no address, no priority", Ask: "unusable.service.consul. A", Answer: "unusable.service.consul. A 10.4.0.2"},
+	})
+	if reply, _ := dnstest.Ask(t, h, dnstest.Case{Ask: "db.service.consul. SRV"}); len(reply.Answer) != 3 {
+		t.Errorf("SRV has %v", reply.Answer)
+	}
+	var verdicts []resolve.Verdict
+	for _, c := range h.Explain(resolve.Question{Name: "db.service.consul.", Type: mdns.TypeA}).Steps[0].Considered {
+		verdicts = append(verdicts, c.Verdict)
+	}
+	if got := fmt.Sprintf("%s", verdicts); got != fmt.Sprint([]resolve.Verdict{resolve.Answered, resolve.StandBy, resolve.StandBy}) {
+		t.Errorf("why says %s", got)
+	}
+}
+
+// A secondary keeps a stand-by's address until all servers know the rule. Then it must get a new serial and a whole zone.
+func TestStandByInTransfers(t *testing.T) {
+	s := dnstest.Catalog(t, `
+		node n1 10.0.0.1
+		service n1 db id=a addr=10.1.0.1
+		service n1 db id=b addr=10.1.0.2 priority=5`)
+	s.ZoneJournal().Keep(10)
+	exporter, err := resolve.NewZoneExporter(resolve.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	raise := func(level int) (addresses int, serial uint32) {
+		if _, err := s.Apply(s.Applied()+1, &command.SetLevel{Level: level}); err != nil {
+			t.Fatal(err)
+		}
+		exporter.Zone("consul.").Records(s.Snapshot(), func(rr mdns.RR) bool {
+			if h := rr.Header(); h.Name == "db.service.consul." && h.Rrtype == mdns.TypeA {
+				addresses++
+			}
+			return true
+		})
+		serial, _ = s.Snapshot().ZoneSerial()
+		return addresses, serial
+	}
+	before, was := raise(catalog.LevelAddresses - 1)
+	after, is := raise(catalog.LevelAddresses)
+	if _, incremental := s.ZoneJournal().Since(was); before != 2 || after != 1 || is == was || incremental {
+		t.Errorf("%d addresses at serial %d, %d at %d, incremental: %t", before, was, after, is, incremental)
+	}
+}

@@ -25,6 +25,7 @@ const (
 	NoAddress   Verdict = "no-address"
 	Superseded  Verdict = "superseded"
 	NotLocal    Verdict = "not-local"
+	StandBy     Verdict = "stand-by"
 	Unwanted    Verdict = "not-wanted"
 	NotDrawn    Verdict = "not-drawn"
 )
@@ -37,6 +38,7 @@ var verdictTexts = map[Verdict]string{
 	NoAddress:   "has no address that is valid in DNS",
 	Superseded:  "has a host name, and a CNAME cannot stand beside addresses",
 	NotLocal:    "outside the agent's zone or region, which has enough instances",
+	StandBy:     "a stand-by: another instance has a lower dns.priority",
 	Unwanted:    "does not have the tags and meta that the query requires",
 	NotDrawn:    "left out by a limit, by chance and weight",
 }
@@ -110,8 +112,12 @@ func (l *lookup) recordVerdicts(live []candidate, records []dns.RR, qtype uint16
 			alias = alias || rr.Header().Rrtype == dns.TypeCNAME
 		}
 	}
+	best := l.active(live)
+	byAddress := alias || qtype == dns.TypeA || qtype == dns.TypeAAAA
 	for _, c := range live {
 		switch {
+		case byAddress && len(best) < len(live) && !c.at.none() && c.priority() > best[0].priority():
+			c.seen.setVerdict(StandBy)
 		case slices.ContainsFunc(l.recordKeys(c), func(k string) bool { return have[k] }):
 			c.seen.setVerdict(Answered)
 		case c.seen.Verdict == NotLocal:

@@ -192,6 +192,19 @@ func (w *World) expect(in view, at Settings, guard Guard, q Question) Expectatio
 			surely = anyState
 		}
 	}
+	if q.Type != "SRV" {
+		// An address is left out if an instance with a better priority is in, whatever its family.
+		better := func(s, standBy state) bool {
+			return s.record(Question{Service: q.Service, Tag: q.Tag, Admin: q.Admin, Type: "SRV"}) != "" && standBy.Definition != nil && s.Priority < standBy.Priority
+		}
+		sure, possible := surely, possibly
+		surely = func(standBy state) bool {
+			return sure(standBy) && !oneSometimes(instances, func(s state) bool { return better(s, standBy) && possible(s) })
+		}
+		possibly = func(standBy state) bool {
+			return possible(standBy) && !oneAlways(instances, func(s state) bool { return better(s, standBy) && sure(s) })
+		}
+	}
 	if at.PreferLocal {
 		// An instance is left out if a nearer one with the same priority is passing. All zones are in one region.
 		distance := func(s state) int { return map[string]int{at.Zone: -1, "": 1}[cmp.Or(s.Zone, s.node.Zone)] }
