@@ -45,6 +45,7 @@ import (
 //   - links to other datacenters, and invitations for new ones
 //   - a host may enroll under the name of the copy of an agent of Consul
 //   - the address records of a zone transfer leave out stand-bys
+//   - the address limit of an instance
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot

@@ -55,7 +55,7 @@ func (i *Instance) HasTag(tag string) bool {
 	return slices.ContainsFunc(i.Tags, func(t string) bool { return EqualFold(t, tag) })
 }
 
-// SameAs reports whether two instances are equal apart from their indexes.
+// SameAs reports whether two instances are equal apart from their indexes and their address limits.
 func (i *Instance) SameAs(o *Instance) bool {
 	return i.Node == o.Node && i.ID == o.ID && i.Name == o.Name && slices.Equal(i.Tags, o.Tags) &&
 		i.Address == o.Address && i.Port == o.Port && slices.Equal(i.Ports, o.Ports) && maps.Equal(i.TaggedAddresses, o.TaggedAddresses) &&
@@ -136,12 +136,15 @@ type InstanceDNS struct {
 	// ALPN lists the protocols at the instance's port, such as "h2" (RFC 7301). An instance with any gets HTTPS and
 	// SVCB records (RFC 9460).
 	ALPN []string `key:"alpn" json:",omitempty"`
+	// AddressLimit is the maximum number of A records, and of AAAA records, in an answer with this instance. Each reply
+	// draws them anew. 0 means no limit. Followers of older releases drop it, so a change of it alone moves no index.
+	AddressLimit int `key:"address_limit" json:",omitempty"`
 }
 
 // Preset sets the default priority before decoding.
 func (d *InstanceDNS) Preset() { *d = InstanceDNS{Priority: DefaultPriority} }
 
-// Equal reports whether both have the same settings. Nil equals only nil.
+// Equal reports whether both have the same settings, apart from AddressLimit. Nil equals only nil.
 func (d *InstanceDNS) Equal(o *InstanceDNS) bool {
 	if d == nil || o == nil {
 		return d == o
@@ -164,6 +167,21 @@ func (i *Instance) Priority() int {
 	return i.DNS.Priority
 }
 
+// AddressLimit returns [InstanceDNS.AddressLimit].
+func (i *Instance) AddressLimit() int {
+	if i.DNS == nil {
+		return 0
+	}
+	return i.DNS.AddressLimit
+}
+
+// WithoutAddressLimit returns a copy of the instance as older releases decode it. It must have DNS settings.
+func (i *Instance) WithoutAddressLimit() *Instance {
+	plain, dns := *i, *i.DNS
+	plain.DNS, dns.AddressLimit = &dns, 0
+	return &plain
+}
+
 // Limits of an instance's DNS settings.
 const (
 	maxDNSTTL = (1<<31 - 1) * time.Second // RFC 2181 section 8
@@ -174,6 +192,9 @@ func (d *InstanceDNS) validate() Problems {
 	var p Problems
 	if d.Priority < 0 || d.Priority > 65535 {
 		p.add("priority", "priority %d is outside 0..65535", d.Priority)
+	}
+	if d.AddressLimit < 0 || d.AddressLimit > 65535 {
+		p.add("address_limit", "%d is outside 0..65535", d.AddressLimit)
 	}
 	if t := d.TTL; t != nil {
 		switch {

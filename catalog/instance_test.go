@@ -15,10 +15,10 @@ func TestValidateDNS(t *testing.T) {
 		dns  InstanceDNS
 		want string // fields with problems
 	}{
-		{"everything", InstanceDNS{65535, ttl(30 * time.Second), []string{"h2", "h3", "http/1.1"}}, ""},
-		{"zeros", InstanceDNS{0, ttl(0), nil}, ""},
+		{"everything", InstanceDNS{65535, ttl(30 * time.Second), []string{"h2", "h3", "http/1.1"}, 1}, ""},
+		{"zeros", InstanceDNS{0, ttl(0), nil, 0}, ""},
 		{"priorities", InstanceDNS{Priority: 65536}, "dns.priority"},
-		{"negative", InstanceDNS{-1, ttl(-time.Second), nil}, "dns.priority dns.ttl"},
+		{"negative", InstanceDNS{-1, ttl(-time.Second), nil, -1}, "dns.priority dns.address_limit dns.ttl"},
 		{"half a second", InstanceDNS{TTL: ttl(1500 * time.Millisecond)}, "dns.ttl"},
 		{"no TTL", InstanceDNS{TTL: ttl(1 << 31 * time.Second)}, "dns.ttl"},
 		{"protocols", InstanceDNS{ALPN: []string{"h2", "", "h 3", "h\xc3\xa4", strings.Repeat("x", 256), "h2"}}, "dns.alpn dns.alpn dns.alpn dns.alpn dns.alpn"},

@@ -237,7 +237,7 @@ func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.D
 			return false
 		}
 	}
-	resp.keep = uint32(c.Keep)
+	resp.keep, resp.anew = uint32(c.Keep), from.Anew
 	c.at = append(c.at, uint32(len(resp.data)))
 	if from.Keep >= len(records) && len(resp.data)-int(resp.text) > dns.MaxMsgSize {
 		glue = nil // it would never fit

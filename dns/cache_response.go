@@ -26,6 +26,7 @@ type packedResponse struct {
 	name                uint8  // length of the query name
 	slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
+	anew                bool   // each reply draws its own selection
 	selection           *selection
 	cell                int // metrics cell
 	instances           int // as in resolve.Answer
@@ -87,6 +88,9 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 	n += copy(msg[n:], resp.data[n:resp.fixed])
 	if resp.serial > 0 {
 		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
+	}
+	if resp.anew {
+		to.seed = balance.Seed(p.Rand.Uint64())
 	}
 	if resp.selection != nil {
 		n = resp.writeSelection(msg, n, n+space, to, p)

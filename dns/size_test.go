@@ -10,6 +10,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog"
+	"muster/catalog/command"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -184,19 +186,18 @@ func TestClientsKeepTheirRecords(t *testing.T) {
 func testClientsKeepTheirRecords(t *testing.T) {
 	src := dnstest.LiveSource{State: dnstest.LargeCatalogOf(t, 60)}
 	for _, c := range []struct {
-		ask           string
-		size          uint16
-		aLimit, limit int
-		records       int // 0: as many as fit
+		ask     string
+		size    uint16
+		aLimit  int
+		records int // 0: as many as fit
 	}{
-		{"s60.service.consul. SRV", 1232, 0, 0, 0},
-		{"s60.service.consul. AAAA", 1232, 0, 0, 0},
-		{"s60.service.consul. A", 0, 0, 0, 0},
-		{"s60.service.consul. SRV", 0, 0, 3, 3},
-		{"s60.service.consul. A", 1232, 5, 0, 5},
-		{"s60.service.consul. A", 1232, 20, 0, 20},
+		{"s60.service.consul. SRV", 1232, 0, 0},
+		{"s60.service.consul. AAAA", 1232, 0, 0},
+		{"s60.service.consul. A", 0, 0, 0},
+		{"s60.service.consul. A", 1232, 5, 5},
+		{"s60.service.consul. A", 1232, 20, 20},
 	} {
-		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.limit })
+		h := dnstest.NewHandler(t, src, func(cfg *resolve.Config) { cfg.ARecordLimit = c.aLimit })
 		cache, choices := h.NewCacheDriver(true, 1), map[string]bool{}
 		for client := range 10 {
 			from := netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})
@@ -242,5 +243,59 @@ func testClientsKeepTheirRecords(t *testing.T) {
 		if len(choices) < 5 {
 			t.Errorf("%+v: %d choices for 10 clients", c, len(choices))
 		}
+	}
+}
+
+// TestDrawnLimits counts the addresses that one client sees in 300 replies, on both paths.
+func TestDrawnLimits(t *testing.T) {
+	rows := dnstest.Catalog(t, "node n1 10.0.0.1")
+	dnstest.Apply(t, rows, &command.SetLevel{Level: catalog.Level})
+	for name, limit := range map[string]int{"plain": 0, "one": 1, "two": 2} {
+		for i := range 10 {
+			dnstest.Apply(t, rows, &command.Register{Node: *rows.Snapshot().Node("n1"), Instance: &catalog.Instance{
+				ID: fmt.Sprint(name, i), Name: name, Address: fmt.Sprint("10.1.0.", i), Weights: catalog.DefaultWeights,
+				DNS: &catalog.InstanceDNS{AddressLimit: limit * (i % 3)}, // the lowest limit counts
+			}})
+		}
+	}
+	for _, c := range []struct {
+		name, service    string
+		aLimit, udpLimit int
+		edns             bool
+		each, seen       int
+	}{
+		{"no limit", "plain", 0, 0, false, 10, 10},
+		{"udp_answer_limit", "plain", 0, 3, false, 3, 10},
+		{"udp_answer_limit with EDNS", "plain", 0, 3, true, 10, 10},
+		{"a_record_limit is stable", "plain", 4, 3, true, 4, 4},
+		{"the service's limit", "one", 0, 0, true, 1, 10},
+		{"the service's limit of two", "two", 4, 0, true, 2, 10},
+	} {
+		synctest.Test(t, func(t *testing.T) { // the clock stands still, so a stable selection stays
+			h := dnstest.NewHandler(t, dnstest.SourceOf(rows), func(cfg *resolve.Config) { cfg.ARecordLimit, cfg.UDPAnswerLimit = c.aLimit, c.udpLimit })
+			m := new(mdns.Msg).SetQuestion(c.service+".service.consul.", mdns.TypeA)
+			if c.edns {
+				m.SetEdns0(1232, false)
+			}
+			query, _ := m.Pack()
+			cache, out := h.NewCacheDriver(true, 1), make([]byte, 1232)
+			for path, exchange := range map[string]func() []byte{
+				"slow path": func() []byte { return dnstest.Exchange(h, query, true) },
+				"cache":     func() []byte { n, _ := cache.Answer(out, query, dnstest.Localhost); return out[:n] },
+			} {
+				seen := map[string]bool{}
+				for range 300 { // an address is missed by chance: under 10^-12
+					if err := m.Unpack(exchange()); err != nil || len(m.Answer) != c.each || m.Truncated {
+						t.Fatalf("%s, %s: %v\n%s", c.name, path, err, m)
+					}
+					for _, rr := range m.Answer {
+						seen[rr.String()] = true
+					}
+				}
+				if len(seen) != c.seen {
+					t.Errorf("%s, %s: %d addresses, want %d", c.name, path, len(seen), c.seen)
+				}
+			}
+		})
 	}
 }

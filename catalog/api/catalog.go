@@ -34,6 +34,8 @@ type ServiceDNS struct {
 	Priority int      // of the SRV record
 	TTL      string   `json:",omitempty"` // such as "30s"; empty: the agent's configuration applies
 	ALPN     []string `json:",omitempty"` // protocols, such as "h2"
+
+	AddressLimit int `json:",omitempty"` // of A records, and of AAAA records, in an answer; 0: none
 }
 
 // ServiceGuard holds an instance's settings for mass check failures. It is omitted if there are none.

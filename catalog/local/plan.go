@@ -154,7 +154,8 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 			want = &kept
 		}
 		_, unconfirmed := d.unconfirmed.instances[id]
-		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
+		// A catalog below [catalog.LevelAddresses] drops the address limit. Each pass offers it again, until it is stored.
+		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) || want.AddressLimit() != have.AddressLimit() {
 			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
 	}

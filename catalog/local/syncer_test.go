@@ -377,3 +377,26 @@ func TestGapsAreSynced(t *testing.T) {
 		})
 	}
 }
+
+// An address limit that the servers cannot store yet causes one write in each pass, and arrives after their upgrade.
+func TestAddressLimitIsSynced(t *testing.T) {
+	inBubble(t, nil, func(b *fixture) {
+		stored := func(level, limit int) int {
+			_, err := b.Apply(t.Context(), &command.SetLevel{Level: level})
+			def := svc("a")
+			def.DNS = &catalog.InstanceDNS{Priority: 1, AddressLimit: limit}
+			if limit > 0 {
+				must(t, b.store.Register(def, false))
+			}
+			must(t, err)
+			time.Sleep(5 * time.Minute)
+			return b.state.Snapshot().Instance(self.Name, "a").AddressLimit()
+		}
+		if got := stored(4, 1); got != 0 || b.applied() > 15 {
+			t.Errorf("level 4 has the limit %d after %d writes", got, b.applied())
+		}
+		if upgraded, edited := stored(5, 0), stored(5, 2); upgraded != 1 || edited != 2 {
+			t.Errorf("the limit is %d after the upgrade, and %d after an edit", upgraded, edited)
+		}
+	})
+}

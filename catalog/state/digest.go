@@ -89,6 +89,7 @@ func (h *hasher) add(to *rowSums, row any) {
 		who, hash := h.hash(row)
 		to.hashes[who] += hash
 		to.stored.count(row, len(h.w.Data), 1)
+		to.hashes[catalog.LevelAddresses] += h.hashAddressLimit(row)
 	}
 }
 
@@ -98,6 +99,7 @@ func (h *hasher) drop(from *rowSums, row any) {
 		who, hash := h.hash(row)
 		from.hashes[who] -= hash
 		from.stored.count(row, len(h.w.Data), -1)
+		from.hashes[catalog.LevelAddresses] -= h.hashAddressLimit(row)
 	}
 }
 
@@ -109,6 +111,9 @@ func (h *hasher) hash(row any) (audience, uint64) {
 	case *catalog.Node:
 		return allFollowers, hashFields(h, recordNode, r, rowjson.WriteNode)
 	case *catalog.Instance:
+		if r.AddressLimit() != 0 { // see hashAddressLimit
+			r = r.WithoutAddressLimit()
+		}
 		return allFollowers, hashFields(h, recordInstance, r, rowjson.WriteInstance)
 	case *catalog.Check:
 		if r.Condition != "" { // followers of older releases drop it

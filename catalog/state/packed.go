@@ -284,6 +284,7 @@ func packOptional(i *catalog.Instance, w *packed.Writer) {
 	if has&withDNS != 0 {
 		w.Int(i.DNS.Priority)
 		w.Texts(i.DNS.ALPN)
+		w.Int(i.DNS.AddressLimit)
 	}
 	if has&withTTL != 0 {
 		w.Int(int(*i.DNS.TTL))
@@ -316,7 +317,7 @@ func unpackOptional(i *catalog.Instance, r *packed.Reader, has int) {
 		}
 	}
 	if has&withDNS != 0 {
-		i.DNS = &catalog.InstanceDNS{Priority: r.Int(), ALPN: r.Texts()}
+		i.DNS = &catalog.InstanceDNS{Priority: r.Int(), ALPN: r.Texts(), AddressLimit: r.Int()}
 	}
 	if has&withTTL != 0 {
 		ttl := time.Duration(r.Int())

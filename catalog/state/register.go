@@ -112,6 +112,7 @@ func (t *tx) putInstance(i *catalog.Instance) {
 	i.CreateIndex, i.ModifyIndex = t.index, t.index
 	if old != nil {
 		if i.SameAs(old) {
+			t.setAddressLimit(old, i)
 			return
 		}
 		i.CreateIndex = old.CreateIndex

@@ -213,7 +213,7 @@ func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
 
 // run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c command.Command) (command.Result, error) {
-	c = t.withStorableConditions(c)
+	c = t.withStorableLimit(t.withStorableConditions(c))
 	res, err := dispatch(t, c)
 	if err != nil {
 		return res, err

@@ -16,7 +16,7 @@ import (
 //
 //	node NAME ADDRESS [lan_ipv4=A] [lan_ipv6=A] [locality=REGION/ZONE] [meta.KEY=VALUE ...]
 //	service NODE NAME [id=ID] [addr=A] [port=N] [tags=T,T] [weights=P/W] [status=S] [lan_ipv4=A] [lan_ipv6=A] [meta.KEY=VALUE ...]
-//	        [priority=N] [ttl=DURATION] [alpn=P,P]
+//	        [priority=N] [ttl=DURATION] [alpn=P,P] [limit=N]
 //	check NODE ID STATUS
 //
 // status is passing, warning, critical or maintenance; a service gets a check of that
@@ -103,6 +103,7 @@ func (b *builder) dnsOptions(o parsed) *catalog.InstanceDNS {
 	set := false
 	for key, take := range map[string]func(string) error{
 		"priority": func(v string) (err error) { d.Priority, err = strconv.Atoi(v); return err },
+		"limit":    func(v string) (err error) { d.AddressLimit, err = strconv.Atoi(v); return err },
 		"ttl":      func(v string) error { ttl, err := time.ParseDuration(v); d.TTL = &ttl; return err },
 		"alpn":     func(v string) error { d.ALPN = strings.Split(v, ","); return nil },
 	} {

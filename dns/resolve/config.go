@@ -56,8 +56,8 @@ type Config struct {
 	// ARecordLimit is the maximum number of A records, and of AAAA records, in an answer for a service, over any
 	// transport. The subset is a weighted selection and does not set TC. 0 means no limit.
 	ARecordLimit int `key:"dns_config.a_record_limit"`
-	// UDPAnswerLimit is the maximum number of A, AAAA or SRV records in a UDP answer to a client without EDNS. The
-	// subset is a weighted selection and does not set TC. 0 means no limit.
+	// UDPAnswerLimit is the maximum number of A, AAAA or SRV records in a UDP answer to a client without EDNS. Each
+	// reply draws its subset by weight, and does not set TC. 0 means no limit.
 	UDPAnswerLimit int `key:"dns_config.udp_answer_limit"`
 	// EnableTruncate sets TC when an answer record does not fit a UDP reply. Turn it off for clients that cannot use
 	// TCP: they then get what fits, without TC. TC is always set when nothing fits.

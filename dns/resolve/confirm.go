@@ -86,7 +86,7 @@ func (s *Signer) otherAgents(qtype uint16, metaKeys [][]string) iter.Seq[*Signer
 	}
 	return func(yield func(*Signer) bool) {
 		r, other := *s.Resolver, *s
-		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, other.Resolver = 0, false, false, &r
+		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, r.unlimited, other.Resolver = 0, false, false, true, &r
 		for _, other.View.Access = range accesses {
 			for _, r.cfg.TranslateWAN = range []bool{false, true} {
 				for _, r.cfg.OnlyPassing = range []bool{false, true} {

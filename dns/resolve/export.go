@@ -35,6 +35,7 @@ func NewZoneExporter(cfg Config) (*ZoneExporter, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.unlimited = true
 	p := &ZoneExporter{r: r, networks: map[*zone]netip.Prefix{}, static: map[*zone][]dns.RR{}}
 	for _, z := range r.zones {
 		for _, n := range cfg.ReverseNetworks {

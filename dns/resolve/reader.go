@@ -64,7 +64,7 @@ func (w *Dependencies) markUncacheable() {
 type Draw struct {
 	Owner  string // owner of the records
 	Shares []balance.Share
-	Keep   int // number of records per reply
+	Quota
 }
 
 func (w *Dependencies) watch(changed <-chan struct{}) {
@@ -183,7 +183,11 @@ func (r reader) Near(node string) state.Near {
 
 // pick returns the indexes of the records to answer, in order, as [balance.Choose] does. For a tracked lookup it
 // returns all records in catalog order and adds a Draw. An answer that uses randomness in any other way is not cached.
-func (l *lookup) pick(shares []balance.Share, keep int) []int {
+func (l *lookup) pick(shares []balance.Share, q Quota) []int {
+	keep, seed := q.Keep, l.seed
+	if q.Anew {
+		seed = 0
+	}
 	if l.signed && keep == 1 && len(shares) > 1 { // a signature for each record is affordable, and spreads the load
 		l.snap.markUncacheable()
 		return balance.Choose(l.rng, shares, keep, 0, false)
@@ -192,9 +196,9 @@ func (l *lookup) pick(shares []balance.Share, keep int) []int {
 		return balance.Choose(l.rng, shares, keep, signedSeed, true)
 	}
 	if l.snap.Dependencies == nil || len(shares) < 2 && l.snap.only == nil {
-		return balance.Choose(l.rng, shares, keep, l.seed, l.stableOrder)
+		return balance.Choose(l.rng, shares, keep, seed, l.stableOrder)
 	}
-	l.snap.Draws = append(l.snap.Draws, Draw{l.name, shares, keep})
+	l.snap.Draws = append(l.snap.Draws, Draw{l.name, shares, q})
 	all := make([]int, len(shares))
 	for i := range all {
 		all[i] = i

@@ -43,7 +43,7 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 		at[key] = len(set)
 		set, targets, shares = append(set, c), append(targets, t), append(shares, c.share())
 	}
-	picks := l.pick(shares, l.limit(len(set), 0))
+	picks := l.pick(shares, l.limit(len(set), 0, 0))
 	answer, records := make([]dns.RR, len(picks)), make([]dns.SRV, len(picks))
 	g := glue{lookup: l, ttl: ttl, seen: map[string]bool{}}
 	bare := l.noGlue || len(picks) > dns.MaxMsgSize/minSRVSize // glue would never fit
@@ -163,7 +163,7 @@ func (l *lookup) bindings(live []candidate, ttl uint32, qtype uint16) (a Answer,
 	set = l.prefer(set)
 	ranks := ranksOf(set)
 	g := glue{lookup: l, ttl: ttl, seen: map[string]bool{}}
-	for _, i := range l.pick(shares(set), l.limit(len(set), 0)) {
+	for _, i := range l.pick(shares(set), l.limit(len(set), 0, 0)) {
 		target := l.target(set[i].Node, set[i].at)
 		a.Answer = append(a.Answer, l.binding(set[i], target, ranks[i], ttl, qtype))
 		g.add(target, set[i])

@@ -74,6 +74,8 @@ type Resolver struct {
 	metaKeys  []string
 	// withStandBys gives address answers the instances of all priorities, as older releases do.
 	withStandBys bool
+	// unlimited ignores the address limits of instances.
+	unlimited bool
 }
 
 // NewResolver validates a configuration and returns its resolver. The caller must not modify the configuration's slices

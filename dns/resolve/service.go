@@ -228,7 +228,7 @@ func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answe
 			return l.found(all, NoSuchType)
 		}
 		hosts = l.prefer(hosts)
-		pick := l.pick(shares(hosts), 1)[0]
+		pick := l.pick(shares(hosts), Quota{Keep: 1})[0]
 		return l.alias(hosts[pick].at.host, ttl, qtype)
 	}
 	lacking := WrongFamily
@@ -268,7 +268,7 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 		at[a] = len(addrs)
 		addrs, w = append(addrs, a), append(w, c.share())
 	}
-	picks := l.pickAddresses(w, l.limit(len(addrs), l.cfg.ARecordLimit))
+	picks := l.pickAddresses(w, l.limit(len(addrs), l.cfg.ARecordLimit, l.addressLimit(in)))
 	out := make([]dns.RR, 0, len(picks))
 	for _, i := range picks {
 		out = append(out, addressRecord(l.name, addrs[i], ttl))
@@ -276,17 +276,47 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 	return out
 }
 
-// limit returns how many of n records may be answered. ofType is the limit for their type, or 0.
-func (l *lookup) limit(n, ofType int) int {
-	of := n
-	if ofType > 0 {
-		n = min(n, ofType)
+// addressLimit returns the lowest limit that the candidates set for their address records, or 0.
+func (l *lookup) addressLimit(of []candidate) (lowest int) {
+	if l.unlimited {
+		return 0
 	}
-	if l.limited && l.cfg.UDPAnswerLimit > 0 {
-		n = min(n, l.cfg.UDPAnswerLimit)
+	for i := range of {
+		if n := of[i].Instance.AddressLimit(); n > 0 && (lowest == 0 || n < lowest) {
+			lowest = n
+		}
 	}
-	l.step.limit(n, of)
-	return n
+	l.snap.markCoupled(lowest > 0)
+	if l.signed && lowest > 0 && lowest < len(of) {
+		return 1 // all clients would share a signed selection of several, and the other instances would get no traffic
+	}
+	return lowest
+}
+
+// Quota says how many records a reply has.
+type Quota struct {
+	Keep int
+	Anew bool // each reply draws them; otherwise a client keeps its selection for a while
+}
+
+// limit returns the quota for n records. stable is a limit that keeps a client's selection, and drawn one that does not.
+// 0 means none.
+func (l *lookup) limit(n, stable, drawn int) Quota {
+	q := Quota{Keep: n}
+	if stable > 0 {
+		q.Keep = min(n, stable)
+	}
+	withoutEDNS := 0
+	if l.limited {
+		withoutEDNS = l.cfg.UDPAnswerLimit
+	}
+	for _, limit := range [...]int{drawn, withoutEDNS} {
+		if limit > 0 && limit < n {
+			q.Keep, q.Anew = min(q.Keep, limit), true
+		}
+	}
+	l.step.limit(q.Keep, n)
+	return q
 }
 
 // useNamedPort replaces the candidates' ports by the one that a selector names.

@@ -28,8 +28,8 @@ const (
 
 // pickAddresses is pick for A and AAAA records, whose order decides which instance a client uses. A signature does not
 // cover the order, so the selection of a signed answer is shuffled like any other.
-func (l *lookup) pickAddresses(shares []balance.Share, keep int) []int {
-	picks := l.pick(shares, keep)
+func (l *lookup) pickAddresses(shares []balance.Share, q Quota) []int {
+	picks := l.pick(shares, q)
 	mayBeCut := len(picks)*(len(l.name)+1+wire.RecordFixed+net.IPv6len) > maxSetSize-MaxAliases*2*wire.MaxName
 	if !l.signed || mayBeCut { // a set that is cut must keep the order of selection
 		return picks
@@ -40,7 +40,7 @@ func (l *lookup) pickAddresses(shares []balance.Share, keep int) []int {
 	}
 	unsigned := *l
 	unsigned.signed, unsigned.stableOrder = false, false
-	order := unsigned.pick(selected, len(selected))
+	order := unsigned.pick(selected, Quota{Keep: len(selected)})
 	for n, i := range order {
 		order[n] = picks[i]
 	}

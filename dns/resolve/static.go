@@ -118,7 +118,7 @@ func (l *lookup) shuffled(records []dns.RR) []dns.RR {
 	if len(records) > 0 && isAddress(records[0]) {
 		pick = l.pickAddresses
 	}
-	for _, i := range pick(make([]balance.Share, len(records)), len(records)) {
+	for _, i := range pick(make([]balance.Share, len(records)), Quota{Keep: len(records)}) {
 		out = append(out, records[i])
 	}
 	return out

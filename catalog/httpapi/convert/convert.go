@@ -76,7 +76,7 @@ func ServiceDNS(d *catalog.InstanceDNS) *api.ServiceDNS {
 	if d == nil {
 		return nil
 	}
-	out := &api.ServiceDNS{Priority: d.Priority, ALPN: d.ALPN}
+	out := &api.ServiceDNS{Priority: d.Priority, ALPN: d.ALPN, AddressLimit: d.AddressLimit}
 	if d.TTL != nil {
 		out.TTL = d.TTL.String()
 	}
