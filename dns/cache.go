@@ -227,7 +227,8 @@ func (c *Cache) forward(msg []byte, client netip.Addr) (size int, ok bool) {
 	if !to.recursion || msg[2]&wire.BitRD == 0 || c.set.cfg.DisableCompression || room < q.end() {
 		return 0, false
 	}
-	if size, ok = c.set.recursor.AnswerCached(msg[:room], q.wireKey(), q.edns.DO, c.now); !ok {
+	aliases := !c.set.resolver.FollowsFromWire(q.key[:q.name]) // otherwise an alias may lead into our zones
+	if size, ok = c.set.recursor.AnswerCached(msg[:room], q.wireKey(), q.edns.DO, aliases, c.now); !ok {
 		return 0, false
 	}
 	rcode := int(msg[3] & 0xf)

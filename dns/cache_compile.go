@@ -100,6 +100,8 @@ func (c *Cache) cacheable(a *resolve.Answer) bool {
 		return false
 	case a.Reason.Kind == resolve.NotInZone:
 		return true // with recursors, the response only says that the name is theirs
+	case a.Private && c.set.cfg.HostsFile != "":
+		return false // the file may have the address
 	case a.Outside != "", a.AskParent:
 		return c.set.recursor == nil // a recursor's answer has its own TTL
 	}

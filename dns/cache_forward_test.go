@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -123,7 +124,7 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 					client := netip.MustParseAddr(rapid.SampledFrom([]string{"127.0.0.1", "10.0.0.5", "::ffff:10.0.0.5", "192.0.2.1"}).Draw(t, "client"))
 					out := make([]byte, mdns.MaxMsgSize)
 					n, fast := caches[udp].Answer(out, query, client)
-					got, want := inLower(out[:n]), inLower(exchange(&dnstest.Writer{From: client, OverUDP: udp}, h, query))
+					got, want := unrotated(inLower(out[:n])), unrotated(inLower(exchange(&dnstest.Writer{From: client, OverUDP: udp}, h, query)))
 					synctest.Wait() // for a refresh
 					if fast && (!bytes.Equal(got, want) || !bytes.Equal(questionIn(out), questionIn(query))) {
 						t.Fatalf("cache says\n%s\nslow path\n%s", unpack(t, out[:n]), unpack(t, want))
@@ -145,6 +146,20 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 			t.Errorf("the fast path never forwarded %s, only %v", name, forwarded)
 		}
 	}
+}
+
+// unrotated sorts the addresses of upstreamReply within a reply.
+func unrotated(reply []byte) []byte {
+	parts := bytes.Split(reply, []byte{0, 4, 192, 0, 2})[1:] // each begins with the last byte of an address
+	var hosts []byte
+	for _, p := range parts {
+		hosts = append(hosts, p[0])
+	}
+	slices.Sort(hosts)
+	for i, p := range parts {
+		p[0] = hosts[i]
+	}
+	return reply
 }
 
 func drawOutsideQuery(t *rapid.T) []byte {

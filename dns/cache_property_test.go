@@ -358,7 +358,7 @@ func questionIn(msg []byte) []byte {
 	return msg[12 : end+5]
 }
 
-func unpack(t *rapid.T, msg []byte) *mdns.Msg {
+func unpack(t rapid.TB, msg []byte) *mdns.Msg {
 	m := new(mdns.Msg)
 	if err := m.Unpack(msg); err != nil {
 		t.Fatalf("%x: %v", msg, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/catalog"
+	"muster/dns/internal/wire"
 	"muster/dns/resolve"
 	"muster/dns/upstream"
 )
@@ -27,22 +28,64 @@ func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal 
 		refusal.Reason.Kind = resolve.Prohibited
 		return refusal
 	}
-	a := h.askRecursors(ctx, set, q, q.question)
+	a := h.askRecursors(ctx, set, q, q.question, whole)
 	a.Validated = a.Validated && (q.ad || q.edns.DO)
-	return a
+	return h.comeBack(ctx, set, q, q.question.Name, a)
+}
+
+// comeBack completes the recursors' answer for a name whose aliases lead into our zones. Whatever the recursors say about
+// our names is dropped. Each alias on the way must be in a domain that the operator names, or any site could point at
+// internal services.
+func (h *Handler) comeBack(ctx context.Context, set *settings, q *query, name string, a resolve.Answer) resolve.Answer {
+	qtype := q.question.Qtype
+	if qtype == dns.TypeCNAME || qtype == dns.TypeANY || len(set.cfg.RecursorAliasDomains) == 0 {
+		return a
+	}
+	var chain []dns.RR
+	for _, rr := range chainFrom(name, dns.TypeNone, a.Answer) {
+		if set.resolver.Owns(rr.Header().Name) {
+			break
+		}
+		if !set.resolver.FollowsFrom(rr.Header().Name) {
+			return a
+		}
+		chain = append(chain, rr)
+	}
+	for _, rr := range chain {
+		if alias, is := rr.(*dns.CNAME); is {
+			name = alias.Target
+		}
+	}
+	if len(chain) == 0 || !set.resolver.Owns(name) {
+		return a
+	}
+	if q.returns++; q.returns >= resolve.MaxAliases {
+		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: resolve.Reason{Kind: resolve.AliasLoop, Subject: name}}
+	}
+	ours := h.resolveOwn(ctx, set, q, name)
+	if ours.Outside != "" {
+		ours = h.follow(ctx, set, q, ours)
+	}
+	if ours.Rcode != dns.RcodeSuccess && ours.Rcode != dns.RcodeNameError {
+		return ours
+	}
+	ours.Answer, ours.Stale = append(chain, ours.Answer...), ours.Stale || a.Stale
+	ours.Authoritative, ours.Instances = false, 0 // both describe the name that was asked
+	return ours
 }
 
 // follow completes an answer whose last CNAME leaves our zones. The added records keep the recursor's TTLs.
 func (h *Handler) follow(ctx context.Context, set *settings, q *query, a resolve.Answer) resolve.Answer {
-	rest := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET})
+	rest := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET}, part)
+	rest = h.comeBack(ctx, set, q, a.Outside, rest)
 	switch rest.Rcode {
-	case dns.RcodeRefused: // the target has no recursors, so the client follows the alias itself
+	case dns.RcodeRefused: // the target has no recursors or is hidden, so the client follows the alias itself
 		return a
 	case dns.RcodeServerFailure:
 		return rest
 	}
 	chain := chainFrom(a.Outside, q.question.Qtype, rest.Answer)
-	a.Rcode, a.Truncated, a.Stale = rest.Rcode, rest.Truncated, a.Stale || rest.Stale
+	a.Rcode, a.Truncated, a.Stale, a.Passed = rest.Rcode, rest.Truncated, a.Stale || rest.Stale, rest.Passed
 	a.Answer = append(a.Answer, chain...)
 	if !hasType(chain, q.question.Qtype) {
 		a.Ns = rest.Ns // has the TTL for negative caching
@@ -94,31 +137,48 @@ func hasType(records []dns.RR, t uint16) bool {
 	return false
 }
 
+// purpose says what a recursor's reply is for.
+type purpose bool
+
+const (
+	whole purpose = true  // it answers the client's own question, and may be passed on without parsing
+	part  purpose = false // its records go into another answer
+)
+
 // askRecursors returns the recursors' answer, from their cache if possible. It is SERVFAIL if they fail or too many
 // queries are waiting, and REFUSED if the name has no recursors.
-func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question) resolve.Answer {
+func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, question dns.Question, use purpose) resolve.Answer {
 	asked, err := upstream.NewQuestion(question, q.edns.DO, q.msg.CheckingDisabled)
-	switch {
-	case err != nil:
+	if err != nil {
 		h.log.Error("cannot encode the query for the recursors", "error", err)
 		return resolve.Failed(resolve.InternalError)
-	case !set.recursor.Forwards(asked):
+	}
+	if m, _, ok := set.recursor.Local(asked); ok {
+		return resolve.Answer{Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns}
+	}
+	rule, alone := set.recursor.Rule(asked)
+	switch {
+	case rule == "":
 		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.NotInZone}}
 	case set.recursor.IsLoop(asked):
 		return resolve.Answer{Rcode: dns.RcodeRefused, Reason: resolve.Reason{Kind: resolve.ForwardLoop}}
 	}
 	reply, ok := set.recursor.Cached(asked)
 	if !ok {
-		select {
-		case h.forwards <- struct{}{}:
-			defer func() { <-h.forwards }()
-		default:
+		if !h.forwards.take(rule, alone) {
 			return resolve.Failed(resolve.Overloaded)
 		}
+		defer h.forwards.release(rule)
 		reply = set.recursor.Resolve(ctx, asked, q.client)
 	}
 	if err := reply.Err(); err != nil {
-		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}}
+		why := resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}
+		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why, Passed: reply.ExtendedErrors()}
+	}
+	if use == whole && !(reply.HasAlias() && set.resolver.FollowsFrom(question.Name)) {
+		if packed := set.passOn(q, &reply); packed != nil {
+			return resolve.Answer{Rcode: int(packed[3] & 0xf), Packed: packed}
+		}
 	}
 	m, err := reply.Message(asked)
 	if err != nil {
@@ -127,14 +187,85 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 	}
 	return resolve.Answer{
 		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
-		Truncated: m.Truncated, Validated: m.AuthenticatedData, Stale: reply.Stale(),
+		Truncated: m.Truncated, Validated: m.AuthenticatedData, Stale: reply.Stale(), Passed: reply.ExtendedErrors(),
+	}
+}
+
+// passOn returns the packed reply to a query, or nil if the recursor's reply does not fit or has to be edited.
+func (s *settings) passOn(q *query, reply *upstream.Reply) []byte {
+	if reply.Stale() || len(reply.ExtendedErrors()) > 0 || s.cfg.DisableCompression {
+		return nil
+	}
+	var options []byte
+	size := reply.Size()
+	if q.edns.Present {
+		options = s.appendOptions(nil, &q.edns, &q.cookie, q.udp, false)
+		size += wire.EmptyOPTSize + len(options)
+	}
+	if size > q.limit() {
+		return nil
+	}
+	msg := make([]byte, reply.Size(), size)
+	copy(msg, q.head)
+	if reply.Write(msg, q.edns.DO); q.edns.Present {
+		addCount(msg[10:], 1)
+		msg = wire.AppendOPT(msg, q.edns.DO, options, nil)
+	}
+	return msg
+}
+
+// answerLocally replaces the answer for a name that is not ours, if the hosts file has it or its domain is special. It
+// also returns the source.
+func (s *settings) answerLocally(question dns.Question, a resolve.Answer) (resolve.Answer, string) {
+	if s.recursor == nil || a.Reason.Kind != resolve.NotInZone && !a.Private {
+		return a, ""
+	}
+	asked, err := upstream.NewQuestion(question, false, false)
+	if err != nil { // there is no such name
+		return a, ""
+	}
+	if m, source, ok := s.recursor.Local(asked); ok {
+		return resolve.Answer{Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns}, source
+	}
+	return a, ""
+}
+
+// waitSlots limits the queries that wait for recursors or for a signing server. It is safe for concurrent use.
+type waitSlots struct {
+	mu   sync.Mutex
+	free int
+	held map[string]int // by the domain of a rule, or signingSlots
+}
+
+// signingSlots holds the slots of queries that wait for signatures. It is no domain.
+const signingSlots = "signing"
+
+// take takes a slot. Unless a holder is alone, it may have only as many as are still free. So recursors that are silent
+// fill half of the slots, the next such ones a third, and all others still find some.
+func (s *waitSlots) take(holder string, alone bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.free == 0 || !alone && s.held[holder] >= s.free {
+		return false
+	}
+	s.free--
+	s.held[holder]++
+	return true
+}
+
+func (s *waitSlots) release(holder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free++
+	if s.held[holder]--; s.held[holder] == 0 {
+		delete(s.held, holder)
 	}
 }
 
 // reloadRecursors passes a configuration on to the recursors. It returns nil if no name is forwarded.
 func (h *Handler) reloadRecursors(c *resolve.Config) *upstream.Resolver {
 	h.upstream.Reload(upstream.Config{
-		Rules: c.RecursorRules(), File: c.RecursorFile, Random: c.RecursorStrategy == resolve.Random,
+		Rules: c.RecursorRules(), File: c.RecursorFile, HostsFile: c.HostsFile, Random: c.RecursorStrategy == resolve.Random,
 		Timeout: c.RecursorTimeout, CacheBytes: c.RecursorCache, MaxStale: c.RecursorMaxStale,
 	})
 	if !c.Forwards() {
@@ -175,7 +306,7 @@ func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a res
 	for i, target := range targets {
 		for k, qtype := range types {
 			asking.Go(func() {
-				rest := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET})
+				rest := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}, part)
 				found[i*len(types)+k] = chainFrom(target, qtype, rest.Answer)
 			})
 		}

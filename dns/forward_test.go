@@ -144,7 +144,7 @@ func TestRecursorsFail(t *testing.T) {
 	remote.From, remote.EDE = "10.9.9.9", "23"
 	h := forwarder(t, src, dnstest.WithRecursors(broken.addr, refuses.addr))
 	dnstest.Run(t, h, []dnstest.Case{fails, viaAlias, remote, fails})
-	if n := broken.asked.Load(); n != 3 { // the last two came from the failure cache
+	if n := broken.asked.Load(); n != 4 { // the last came from the failure cache
 		t.Errorf("asked %d times for what failed just now", n)
 	}
 	h = forwarder(t, src, func(c *resolve.Config) {
@@ -430,7 +430,6 @@ func TestRecursorsWithoutEDNS(t *testing.T) {
 			m.Response, m.Rcode, m.Question = true, mdns.RcodeFormatError, nil
 			_ = w.WriteMsg(m)
 		}, 1},
-		"silence": {func(mdns.ResponseWriter, *mdns.Msg) {}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -80,7 +80,7 @@ type Handler struct {
 	upstream        *upstream.Resolver
 	rng             *rand.Rand
 	current         atomic.Pointer[settings]
-	forwards        chan struct{} // one token per query that waits for a recursor or a signing server
+	forwards        waitSlots
 	cookies         *cookie.Checker
 	rates           *ratelimit.Table
 	paths           pathmtu.Paths
@@ -111,7 +111,7 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 	if err := h.Reload(cfg); err != nil {
 		return nil, err
 	}
-	h.forwards = make(chan struct{}, cfg.Limits.Forwards)
+	h.forwards.free, h.forwards.held = cfg.Limits.Forwards, map[string]int{}
 	if deps.Servers != nil {
 		h.fetcher = newFetcher(h, deps.Servers, deps.SignatureFile)
 	}
@@ -202,13 +202,16 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 		return r
 	}
 	a := h.answerQuestion(ctx, set, q)
+	qtype := dns.TypeToString[q.question.Qtype]
+	if a.Packed != nil {
+		return reply{msg: a.Packed, rcode: a.Rcode, qtype: qtype}
+	}
 	if a.Instances >= h.large.minInstances && !a.Signed {
 		if r, ok := h.answerLarge(set, msg, q, true); ok {
 			return r
 		}
 	}
 	m := set.compose(q, a)
-	qtype := dns.TypeToString[q.question.Qtype]
 	if a.Signed {
 		packed, err := wire.PackSigned(m, q.limit(), q.udp)
 		if err != nil {
@@ -257,19 +260,13 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 	if early, done := set.earlyAnswer(q); done {
 		return early
 	}
-	view, question := h.src.View(), resolve.Question{
-		Name: q.question.Name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
-		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), StableOrder: q.stableOrder,
-	}
-	if view.Signing != nil && q.edns.DO {
-		a = h.resolveSigned(ctx, set, question, view)
-	} else {
-		a = set.resolver.Resolve(question, view, h.rng)
-	}
+	a = h.resolveOwn(ctx, set, q, q.question.Name)
 	switch {
 	case a.Reason.Kind == resolve.NotInZone:
 		q.foreign = true
 		return h.forward(ctx, set, q, a)
+	case a.Private && set.recurses(q):
+		a, _ = set.answerLocally(q.question, a)
 	case a.AskParent && set.recurses(q):
 		// NXDOMAIN means that nobody delegates the zone. Passed on, it would deny all our names (RFC 8020).
 		if parent := h.forward(ctx, set, q, a); parent.Rcode == dns.RcodeSuccess || parent.Rcode == dns.RcodeServerFailure {
@@ -284,6 +281,18 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 		}
 	}
 	return a
+}
+
+// resolveOwn answers the query's type for a name from the catalog, with signatures if the client wants them.
+func (h *Handler) resolveOwn(ctx context.Context, set *settings, q *query, name string) resolve.Answer {
+	view, question := h.src.View(), resolve.Question{
+		Name: name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
+		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), StableOrder: q.stableOrder,
+	}
+	if view.Signing != nil && q.edns.DO {
+		return h.resolveSigned(ctx, set, question, view)
+	}
+	return set.resolver.Resolve(question, view, h.rng)
 }
 
 // earlyAnswer answers the queries that need no catalog.
@@ -392,6 +401,10 @@ func (h *Handler) Explain(question resolve.Question) resolve.Explanation {
 	}
 	if early, done := set.earlyAnswer(q); done {
 		e.Answer, e.Steps = early, nil
+	}
+	if local, source := set.answerLocally(q.question, e.Answer); source != "" {
+		e.Answer, e.Steps = local, nil
+		e.Answer.Reason = resolve.Reason{Kind: resolve.AnsweredLocally, Subject: source}
 	}
 	m := set.compose(q, e.Answer)
 	msg, _, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)

@@ -13,7 +13,8 @@ import (
 type query struct {
 	msg         *dns.Msg // header and question only
 	question    dns.Question
-	end         int // offset after the question
+	head        []byte // the header and the question as they were sent
+	end         int    // offset after the question
 	edns        wire.EDNS
 	ad          bool // as in wire.Header
 	client      netip.Addr
@@ -21,6 +22,7 @@ type query struct {
 	size        int  // size limit of a UDP reply
 	stableOrder bool // see resolve.Question
 	foreign     bool // the name turned out to be outside our zones
+	returns     int  // how often an alias has led back into our zones
 	cookie      checkedCookie
 }
 
@@ -58,7 +60,7 @@ func (q *query) readQuestion(msg []byte) bool {
 	}
 	q.question = dns.Question{Name: name, Qtype: binary.BigEndian.Uint16(msg[end:]), Qclass: binary.BigEndian.Uint16(msg[end+2:])}
 	q.msg.Question = []dns.Question{q.question}
-	q.end = end + 4
+	q.end, q.head = end+4, msg[:end+4]
 	return true
 }
 

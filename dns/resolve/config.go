@@ -106,6 +106,10 @@ type Config struct {
 	// RecursorDomains maps domains to the recursors that alone get the names at and below them. The longest domain
 	// applies. A network stands for its reverse names.
 	RecursorDomains map[string][]string `key:"dns_config.recursor_domains"`
+	// RecursorAliasDomains are the domains whose aliases are followed into our zones.
+	RecursorAliasDomains []string `key:"dns_config.recursor_alias_domains"`
+	// HostsFile has the format of /etc/hosts. It answers before the recursors, and is read again when it changes.
+	HostsFile string `key:"dns_config.hosts_file"`
 	// RecursorMaxStale is how long past its TTL a cached reply is used while the recursors fail (RFC 8767). 0 means
 	// never.
 	RecursorMaxStale time.Duration `key:"dns_config.recursor_max_stale"`

@@ -43,6 +43,7 @@ const (
 	UpstreamFailed         // no recursor answered; Subject is the error
 	Overloaded             // too many queries wait for recursors
 	ForwardLoop            // a recursor sent our own query back
+	AnsweredLocally        // Subject says why an outside name is not forwarded; only explanations have it
 	ClassRefused           // a class other than IN
 	TypeRefused            // AXFR, IXFR and other meta types
 	InternalError          // a bug in muster
@@ -138,7 +139,7 @@ func (r Reason) Append(b []byte) []byte {
 		}
 	case AliasLoop:
 		return appendQuoted(append(b, "aliases loop at "...), r.Subject)
-	case UpstreamFailed, NoPermission:
+	case UpstreamFailed, NoPermission, AnsweredLocally:
 		return append(b, r.Subject...)
 	}
 	return append(b, reasons[r.Kind].text...)
@@ -187,7 +188,8 @@ var reasons = map[Kind]struct {
 // Code returns the extended error code (RFC 8914). It has no meaning for OK.
 func (r Reason) Code() uint16 { return reasons[r.Kind].code }
 
-// ExtendedErrors returns an answer's extended errors (RFC 8914): staleness, the reason, and why signatures are missing.
+// ExtendedErrors returns an answer's extended errors (RFC 8914): staleness, the reason, why signatures are missing, and
+// those of a recursor.
 func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 	var out []dns.EDNS0
 	if a.Stale {
@@ -208,6 +210,13 @@ func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 		e := &dns.EDNS0_EDE{InfoCode: why.Code()}
 		if withText {
 			e.ExtraText = string(wire.Printable(why.Append(nil)))
+		}
+		out = append(out, e)
+	}
+	for code, text := range wire.Errors(a.Passed) {
+		e := &dns.EDNS0_EDE{InfoCode: code}
+		if withText {
+			e.ExtraText = string(text)
 		}
 		out = append(out, e)
 	}

@@ -35,8 +35,33 @@ func ParseRecursor(s string) (string, error) {
 // ForwardsAll reports whether every name outside the zones has recursors.
 func (c *Config) ForwardsAll() bool { return len(c.Recursors) > 0 || c.RecursorFile != "" }
 
-// Forwards reports whether any name has recursors.
-func (c *Config) Forwards() bool { return c.ForwardsAll() || len(c.RecursorDomains) > 0 }
+// Forwards reports whether any name outside the zones has recursors, or a hosts file.
+func (c *Config) Forwards() bool {
+	return c.ForwardsAll() || len(c.RecursorDomains) > 0 || c.HostsFile != ""
+}
+
+// Owns reports whether a name is in one of the configured zones.
+func (r *Resolver) Owns(name string) bool { return r.zoneOf(splitName(name)) != nil }
+
+// FollowsFrom reports whether a name is in Config.RecursorAliasDomains.
+func (r *Resolver) FollowsFrom(name string) bool {
+	return len(r.followed) > 0 && zoneAmong(r.followed, splitName(name)) != nil
+}
+
+// FollowsFromWire is FollowsFrom for a lower-case name in wire format. It allocates nothing.
+func (r *Resolver) FollowsFromWire(name []byte) bool {
+	for ; len(r.followed) > 0 && name[0] != 0; name = name[1+name[0]:] {
+		if slices.ContainsFunc(r.followed, func(z *zone) bool { return string(name) == z.wire }) {
+			return true
+		}
+	}
+	return false
+}
+
+// isDomain reports whether text is a domain below the root. It may have underscores, as _msdcs.corp.example has.
+func isDomain(text string) bool {
+	return catalog.ValidHostName(strings.ReplaceAll(text, "_", "x")) == nil && strings.Trim(text, "0123456789.") != ""
+}
 
 // RecursorRules returns the recursors as "host:port", by domain in lower case with a final dot. Those of Recursors are
 // under ".". It leaves out what Validate reports.
@@ -48,6 +73,11 @@ func (c *Config) RecursorRules() map[string][]string {
 func (c *Config) validateRecursors(p *problems) {
 	_, found := c.recursorRules()
 	p.list = append(p.list, found.list...)
+	for i, domain := range c.RecursorAliasDomains {
+		if !isDomain(domain) {
+			p.add(fmt.Sprintf("dns_config.recursor_alias_domains[%d]", i), "%q is not a domain such as corp.example", domain)
+		}
+	}
 }
 
 func (c *Config) recursorRules() (rules map[string][]string, p problems) {
@@ -114,7 +144,7 @@ func (c *Config) recursorDomains(key string) ([]string, error) {
 		domains = []string{reverseOrigin(n)}
 	case key == "." || key == "":
 		return nil, fmt.Errorf("%q is every name: write its recursors under recursors", key)
-	case catalog.ValidHostName(strings.ReplaceAll(key, "_", "x")) != nil || strings.Trim(key, "0123456789.") == "": // as in _msdcs.corp.example
+	case !isDomain(key):
 		return nil, fmt.Errorf("%q is neither a domain such as corp.example nor a network such as 10.1.0.0/16", key)
 	default:
 		domains = []string{originOf(key)}

@@ -48,6 +48,12 @@ type Answer struct {
 	Personal bool
 	// Truncated and Validated are the TC and AD flags of a recursor's reply. They are never set for our own answers.
 	Truncated, Validated bool
+	// Passed holds a recursor's extended errors, as packed options.
+	Passed []byte
+	// Packed is the whole reply, if a recursor's is passed on without parsing. The answer then has no records.
+	Packed []byte
+	// Private marks the answer for a private address that neither the catalog nor a recursor knows.
+	Private bool
 
 	// AskParent marks the answer to a DS query for a zone that may be delegated. Only the parent zone has the records
 	// (RFC 4035 section 3.1.4.1), so the caller should ask the recursors.
@@ -67,6 +73,7 @@ type Resolver struct {
 	zones     []*zone
 	private   []*zone // zones that are never forwarded; see [privateZones] and [designatedZone]
 	forwarded []*zone // domains with their own recursors, which take names from the private zones
+	followed  []*zone // see Config.RecursorAliasDomains
 	ttls      ttls
 	nodeTTL   uint32
 	maxAge    time.Duration
@@ -113,6 +120,9 @@ func NewResolver(cfg Config) (*Resolver, error) {
 		}
 	}
 	r.private = append(r.private, designatedZone())
+	for _, domain := range cfg.RecursorAliasDomains {
+		r.followed = append(r.followed, newZone(originOf(domain), false))
+	}
 	return r, nil
 }
 
@@ -164,6 +174,7 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Depe
 	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, stableOrder: q.StableOrder, signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias, trace: t}
 	a := l.in(z, labels, q.Name).answer(labels, q.Type)
 	a.Stale = a.Stale || v.Age > r.cfg.StaleAfter
+	a.Private = z == private && !z.designated
 	a.AskParent = q.Type == dns.TypeDS && len(labels) == len(z.labels) && len(labels) > 1 && r.zoneOf(labels) != nil && r.zoneOf(labels[1:]) == nil
 	return a
 }

@@ -35,7 +35,6 @@ func (r *Resolver) ask(ctx context.Context, f *flight) Reply {
 		return isDown
 	})
 	order = append(order, down...)
-	r.hedges.earn()
 
 	var got results
 	if f.routes.Random && len(order) > 1 {
@@ -61,13 +60,14 @@ func (r *Resolver) ask(ctx context.Context, f *flight) Reply {
 	if len(got.failures) == 0 {
 		got.failures = []string{"no recursor is known yet"}
 	}
-	return Reply{err: errors.New(strings.Join(got.failures, "; ")), negative: true, ttl: failureTTL}
+	return Reply{err: errors.New(strings.Join(got.failures, "; ")), negative: true, errors: got.errors}
 }
 
 // results collects the attempts for one question.
 type results struct {
 	best     Reply
 	failures []string
+	errors   []byte // the extended errors of the first failure that has any
 }
 
 // add records an attempt, and reports whether the search is over. A truncated reply yields to a complete answer, but not
@@ -76,6 +76,9 @@ func (s *results) add(f Reply) (done bool) {
 	switch {
 	case f.err != nil:
 		s.failures = append(s.failures, f.err.Error())
+		if s.errors == nil {
+			s.errors = f.errors
+		}
 		return false
 	case s.best.msg == nil, !f.truncated && !(f.negative && f.failover):
 		s.best = f
@@ -115,7 +118,7 @@ func (r *Resolver) race(ctx context.Context, f *flight, order []member, got *res
 				begin()
 			}
 		case <-late.C:
-			if hedged || next == len(order) || !r.hedges.spend() {
+			if hedged || next == len(order) || !order[next-1].hedges.spend() {
 				continue
 			}
 			hedged = true
@@ -134,6 +137,7 @@ func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 			reply = Reply{err: fmt.Errorf("recursor %s: internal error", u.addr)}
 		}
 	}()
+	u.hedges.earn()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	begun, replies, probed := time.Now(), u.state().replies, false
@@ -179,5 +183,5 @@ func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 		r.metrics.Tried("other")
 		r.unanswered(u, f.question, replies, err)
 	}
-	return Reply{err: fmt.Errorf("recursor %s: %w", u.addr, err)}
+	return Reply{err: fmt.Errorf("recursor %s: %w", u.addr, err), errors: reply.errors}
 }

@@ -11,7 +11,7 @@ import (
 
 const (
 	// entryOverhead is an entry's memory beyond its key and reply: structs, map slot and allocator slack.
-	entryOverhead = 320
+	entryOverhead = 352
 	// refreshShare is the last part of an entry's life, one in refreshShare, in which a hit starts a refresh.
 	refreshShare = 10
 	// flushBatch is how many entries a flush examines before it lets lookups in.
@@ -53,10 +53,15 @@ func (e *entry) failedLately(age time.Duration) bool {
 	return at > 0 && age-at < failureTTL
 }
 
+// repeats reports whether a failure of a query that begins now repeats the entry's. e may be nil.
+func (e *entry) repeats(now time.Time) bool {
+	return e != nil && e.reply.err != nil && now.Sub(e.put) < e.reply.ttl+failureTTL
+}
+
 // aged returns the reply at an age.
 func (e *entry) aged(age time.Duration) Reply {
 	f := e.reply
-	f.age, f.stale = wholeSeconds(age), age >= f.ttl
+	f.age, f.stale, f.cached = wholeSeconds(age), age >= f.ttl, true
 	return f
 }
 
@@ -64,7 +69,7 @@ func (e *entry) aged(age time.Duration) Reply {
 func wholeSeconds(age time.Duration) uint32 { return uint32((age + time.Second - 1) / time.Second) }
 
 func (e *entry) bytes() int {
-	n := entryOverhead + len(e.key) + cap(e.reply.msg) + 2*cap(e.reply.ttls)
+	n := entryOverhead + len(e.key) + cap(e.reply.msg) + 2*cap(e.reply.ttls) + cap(e.reply.errors)
 	if e.reply.err != nil {
 		n += len(e.reply.err.Error())
 	}
@@ -130,7 +135,7 @@ func (c *replyCache) put(key string, f Reply, epoch uint64, now time.Time, maxSt
 	}
 	e := &entry{key: key, reply: f, put: now}
 	p := c.partitionOf(e)
-	if f.ttl <= 0 || e.bytes() > p.max/8 { // one entry must not evict many
+	if f.ttl <= 0 && f.err == nil || e.bytes() > p.max/8 { // one entry must not evict many
 		return
 	}
 	for p.size+e.bytes() > p.max {
@@ -193,39 +198,29 @@ func (c *replyCache) size() int {
 	return c.positive.size + c.negative.size
 }
 
-// AnswerCached turns a query into its reply in place, if the cache has a fresh one, and returns the reply's size. It is
-// for the fast path: it allocates nothing and asks no upstream.
+// AnswerCached is [Reply.Write] for a fresh reply in the cache. It is for the fast path: it allocates nothing and asks no
+// upstream. key is the question's name in lower-case wire format, followed by its type.
 //
-// msg begins with the query's header and its one question, of class IN, and len(msg) limits the reply. key is that
-// question's name in lower-case wire format, followed by its type. do is the query's DO bit.
-//
-// The reply is compressed and has no OPT record: the caller appends its own and counts it. It keeps the query's ID, RD,
-// CD and letter case, and has RA. It has AD if the upstream set it and the query has AD or DO.
-//
-// If ok is false, msg is unchanged and the slow path must answer. That is so for a reply that does not fit, has expired
-// or is due for a refresh, and for a cached failure.
+// If ok is false, msg is unchanged and the slow path must answer. That is so for a reply that does not fit, has expired,
+// is due for a refresh or has extended errors, and for a cached failure. Unless aliases is set, it is also so for a reply
+// with a CNAME.
 //
 // The caller checks first that the query has RD, that its client may recurse, and that the name is not ours. A reverse
 // name becomes ours when its address enters the catalog.
-func (r *Resolver) AnswerCached(msg, key []byte, do bool, now time.Time) (size int, ok bool) {
-	const bitQR, bitAD, rcodeMask = 1 << 7, 1 << 5, 0xf
+func (r *Resolver) AnswerCached(msg, key []byte, do, aliases bool, now time.Time) (size int, ok bool) {
 	var buf [wire.MaxName + keySuffix]byte
-	e := r.routes.Load().cache.get(append(append(buf[:0], key...), keyFlags(do, msg[3]&wire.BitCD != 0)))
-	if e == nil {
+	rt := r.routes.Load()
+	e := rt.cache.get(append(append(buf[:0], key...), keyFlags(do, msg[3]&wire.BitCD != 0)))
+	if e == nil || rt.hosts.has(key[:len(key)-2]) {
 		return 0, false
 	}
 	// A worker reads the clock once for a batch, so an entry can be a moment younger than now.
 	f, age := &e.reply, max(now.Sub(e.put), 0)
-	if f.err != nil || !e.fresh(age) || e.due(age) || len(f.msg) > len(msg) {
+	if f.err != nil || !e.fresh(age) || e.due(age) || len(f.errors) > 0 || f.alias && !aliases {
 		return 0, false
 	}
-	passed := byte(rcodeMask)
-	if do || msg[3]&bitAD != 0 {
-		passed |= bitAD
+	if size = f.write(msg, do, wholeSeconds(age), true); size > 0 {
+		r.metrics.Hit()
 	}
-	msg[2] = bitQR | msg[2]&wire.BitRD
-	msg[3] = wire.BitRA | msg[3]&wire.BitCD | f.msg[3]&passed
-	f.writeRecords(msg, headerSize+len(key)+2, wholeSeconds(age))
-	r.metrics.Hit()
-	return len(f.msg), true
+	return size, size > 0
 }

@@ -62,7 +62,10 @@ func TestCacheTTL(t *testing.T) {
 		"alias without its target": {0, dns.TypeA, "a.example. 50 CNAME b.example.", 0, true},
 		"nothing":                  {0, dns.TypeA, "", 0, true},
 	} {
-		life, negative := cacheTTL(replyText(t, c.rcode, "a.example.", c.text), c.qtype)
+		q, m := question(t, "a.example."), replyText(t, c.rcode, "a.example.", c.text)
+		q.qtype, m.RecursionAvailable = c.qtype, true
+		f := keep(t, q, m)
+		life, negative := f.ttl, f.negative
 		if life != c.life || negative != c.negative {
 			t.Errorf("%s: %s, negative %t; want %s, %t", name, life, negative, c.life, c.negative)
 		}
@@ -141,7 +144,7 @@ func TestAnswerCached(t *testing.T) {
 		msg, size, hit := make([]byte, c.room), 0, false
 		allocs := testing.AllocsPerRun(10, func() {
 			copy(msg, packed)
-			size, hit = r.AnswerCached(msg, key, c.do, at(c.now))
+			size, hit = r.AnswerCached(msg, key, c.do, true, at(c.now))
 		})
 		if hit != c.hit || allocs > 0 || !hit && !bytes.HasPrefix(msg, packed) {
 			t.Errorf("%s: hit %t with %g allocations, message %x", name, hit, allocs, msg)

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -9,20 +10,13 @@ import (
 // TestEDNSState applies sequences of events and checks the resulting mode.
 func TestEDNSState(t *testing.T) {
 	for script, want := range map[string]ednsMode{
-		"":                                  ednsUnknown,
-		"answered":                          ednsOn,
-		"silent":                            ednsUnknown, // a packet may have been lost
-		"silent, silent":                    ednsOff,
-		"silent, answered, silent":          ednsOn,
-		"silent, silent, later":             ednsUnknown, // EDNS is tried again
-		"silent, silent, later, silent":     ednsOff,
-		"refused":                           ednsOff,
-		"refused, later":                    ednsUnknown,
-		"refused, later, answered":          ednsOn,
-		"answered, refused":                 ednsOff, // the software was replaced
-		"answered, unheard":                 ednsUnknown,
-		"answered, unheard, silent, silent": ednsOff,
-		"refused, later, answered, silent":  ednsOn,
+		"":                  ednsUnknown,
+		"answered":          ednsOn,
+		"refused":           ednsOff,
+		"refused, later":    ednsUnknown, // EDNS is tried again
+		"refused, answered": ednsOn,      // to a query with DO
+		"answered, refused": ednsOff,     // the software was replaced
+		"answered, unheard": ednsUnknown,
 	} {
 		var m ednsState
 		now := at(0)
@@ -31,10 +25,8 @@ func TestEDNSState(t *testing.T) {
 			switch event {
 			case "answered":
 				m.answered()
-			case "silent":
-				m.silent(now)
 			case "refused":
-				m.refused(now)
+				m.turnOff(now)
 			case "unheard":
 				m.timedOut()
 			case "later":
@@ -45,4 +37,21 @@ func TestEDNSState(t *testing.T) {
 			t.Errorf("%s: %d, want %d", script, got, want)
 		}
 	}
+}
+
+// Only silence for the whole timeout turns EDNS off, and a query with DO keeps it even then.
+func TestUpstreamDropsEDNS(t *testing.T) {
+	play(t, defaults(1), []server{company}, func(s *stage) {
+		s.dropsEDNS = true
+		s.want("a.", "10.1.1.1 ttl 100 in 210ms")
+		time.Sleep(2*time.Second + ms)
+		q, begun := question(s.t, "c."), time.Now()
+		if f := s.Resolve(s.t.Context(), q, netip.Addr{}); f.err != nil || time.Since(begun) != 10*ms {
+			t.Errorf("without DO: %v after %s", f.err, time.Since(begun))
+		}
+		q.do = true
+		if f := s.Resolve(s.t.Context(), q, netip.Addr{}); f.err == nil {
+			t.Error("a query with DO has fallen back")
+		}
+	})
 }

@@ -10,6 +10,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"muster/dns/internal/wire"
 )
 
 const (
@@ -34,6 +36,8 @@ type exchange struct {
 	// late is called when the reply is late, and with urgent set when half of the timeout has passed. It may be nil.
 	late func(urgent bool)
 
+	untested bool // silence may mean that the upstream drops EDNS, and the question can do without
+
 	rtt     time.Duration // of the reply over UDP
 	misses  int           // packets that were no reply to the query
 	noEDNS  []byte        // the query without EDNS, once it has been sent as a retry
@@ -43,25 +47,33 @@ type exchange struct {
 // ask queries over UDP, and again over TCP if the reply is truncated or may be forged. If TCP fails, it returns a
 // truncated reply rather than none.
 func (x *exchange) ask(ctx context.Context, q Question) (Reply, error) {
-	edns := x.to.edns.mode(time.Now()) != ednsOff
+	mode := x.to.edns.mode(time.Now())
+	edns := q.do || mode != ednsOff
+	x.untested = !q.do && mode == ednsUnknown
 	msg, err := x.overUDP(ctx, q.query(true, edns))
-	if err == nil && !isTruncated(msg) {
-		return readReply(msg, q)
-	}
 	if err != nil && !errors.Is(err, errMaybeForged) {
 		return Reply{}, err
 	}
-	if x.noEDNS != nil && (err != nil || matches(x.noEDNS, msg)) {
-		edns = false
+	fellBack := x.noEDNS != nil && (err != nil || matches(x.noEDNS, msg))
+	if fellBack && err == nil && !x.refused {
+		x.testEDNS(x.to, q, x.timeout)
 	}
-	whole, failed := x.overTCP(ctx, q.query(true, edns))
-	switch {
-	case failed == nil:
-		return readReply(whole, q)
-	case err == nil && ctx.Err() == nil:
+	if err != nil || isTruncated(msg) {
+		whole, failed := x.overTCP(ctx, q.query(true, edns && !fellBack))
+		switch {
+		case failed == nil:
+			msg = whole
+		case err != nil || ctx.Err() != nil:
+			return Reply{}, failed
+		}
+	}
+	if !edns || fellBack && x.refused { // a server without EDNS cannot have validated anything
+		msg[3] &^= wire.BitAD
+	}
+	if isTruncated(msg) {
 		return readTruncated(msg, q)
 	}
-	return Reply{}, failed
+	return readReply(msg, q)
 }
 
 // overTCP queries on a new connection.
@@ -120,8 +132,8 @@ func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
 	}
 	defer closeConn()
 	begun := time.Now()
-	delay, untested := x.delay(x.to, x.timeout), hasOPT(query) && x.to.edns.mode(begun) == ednsUnknown
-	if untested {
+	delay := x.delay(x.to, x.timeout)
+	if x.untested {
 		delay = min(max(delay, ednsTimeout), x.timeout/2)
 	}
 	if _, err := conn.Write(query); err != nil {
@@ -141,7 +153,7 @@ func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
 		if x.late != nil {
 			x.late(urgent)
 		}
-		if err := x.resend(conn, query, untested, urgent); err != nil {
+		if err := x.resend(conn, query, urgent); err != nil {
 			return nil, err
 		}
 		if wait = x.timeout / 2; urgent {
@@ -150,12 +162,12 @@ func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
 	}
 }
 
-// resend sends a query again whose reply is late. An upstream that has never answered with EDNS gets it without.
-func (x *exchange) resend(conn net.Conn, query []byte, untested, urgent bool) error {
-	if untested || x.refused {
+// resend sends a query again whose reply is late. An untested or refusing upstream gets it without EDNS.
+func (x *exchange) resend(conn net.Conn, query []byte, urgent bool) error {
+	if x.untested || x.refused {
 		return x.sendWithoutEDNS(conn, query)
 	}
-	if !urgent && !x.hedges.spend() {
+	if !urgent && !x.to.hedges.spend() {
 		return nil
 	}
 	x.metrics.Hedged()
@@ -179,7 +191,9 @@ func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, dea
 			return nil, err
 		case x.noEDNS != nil && matches(x.noEDNS, got):
 			x.heard(x.to)
-			x.recordNoEDNS()
+			if x.refused {
+				x.turnOffEDNS(x.to)
+			}
 			return bytes.Clone(got), nil
 		case !matches(query, got):
 			x.metrics.Tried("mismatch")
@@ -203,17 +217,6 @@ func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, dea
 		}
 	}
 	return nil, ctx.Err()
-}
-
-// recordNoEDNS records a reply to the retry without EDNS.
-func (x *exchange) recordNoEDNS() {
-	record := x.to.edns.silent
-	if x.refused {
-		record = x.to.edns.refused
-	}
-	if record(time.Now()) {
-		x.log.Info("recursor does not support EDNS, querying it without", "recursor", x.to.addr)
-	}
 }
 
 // sendWithoutEDNS sends the query again without OPT. It has a new ID, which tells the two replies apart.

@@ -35,11 +35,11 @@ type CachedReply struct {
 	Failover bool          // a preferred upstream gave no answer
 }
 
-// Explain returns nil if no rule applies. It asks no upstream and changes nothing.
+// Explain returns nil if no upstream would get the question. It asks no upstream and changes nothing.
 func (r *Resolver) Explain(q Question) *Explanation {
 	rt := r.routes.Load()
 	to := rt.ruleFor(q.name)
-	if to == nil {
+	if _, _, local := r.Local(q); local || to == nil {
 		return nil
 	}
 	out := &Explanation{Name: q.text(), Domain: to.domain, Random: rt.Random, Missing: to.missing}

@@ -25,11 +25,13 @@ const (
 
 // upstream is one recursor. All rules with its address share it.
 type upstream struct {
-	addr    netip.AddrPort
-	edns    ednsState
-	pinging atomic.Bool               // a ping is outstanding
-	probes  *rate.Limiter             // of loop probes
-	looped  atomic.Pointer[time.Time] // when it last sent a loop probe back
+	addr        netip.AddrPort
+	edns        ednsState
+	pinging     atomic.Bool               // a ping is outstanding
+	testingEDNS atomic.Bool               // see testEDNS
+	hedges      hedgeBudget               // for its late replies
+	probes      *rate.Limiter             // of loop probes
+	looped      atomic.Pointer[time.Time] // when it last sent a loop probe back
 
 	mu     sync.Mutex
 	health health

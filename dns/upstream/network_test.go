@@ -49,10 +49,11 @@ type stage struct {
 	t       *testing.T
 	serving sync.WaitGroup
 
-	mu      sync.Mutex
-	servers map[string]server
-	hosts   map[string][]netip.Addr
-	asked   []string // "N name" for each query with RD
+	mu        sync.Mutex
+	servers   map[string]server
+	hosts     map[string][]netip.Addr
+	dropsEDNS bool     // all upstreams ignore queries with an OPT record
+	asked     []string // "N name" for each query with RD
 }
 
 func addr(n int) string { return fmt.Sprintf("192.0.2.%d:53", n) }
@@ -120,6 +121,9 @@ func (s *stage) dialServer(_ context.Context, network, address string) (net.Conn
 // reply answers one query. Records have a TTL of 100 s.
 func (s *stage) reply(conn net.Conn, address string, serve server, query *dns.Msg) {
 	name := query.Question[0].Name
+	if s.dropsEDNS && query.IsEdns0() != nil {
+		return
+	}
 	if query.RecursionDesired {
 		s.mu.Lock()
 		s.asked = append(s.asked, fmt.Sprint(netip.MustParseAddrPort(address).Addr().As4()[3], " ", name))

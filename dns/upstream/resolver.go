@@ -33,6 +33,7 @@ type Config struct {
 	Rules map[string][]string
 	// File has the format of resolv.conf. Its name servers follow those of the rule for ".". It may be empty.
 	File       string
+	HostsFile  string        // has the format of /etc/hosts; it may be empty
 	Random     bool          // the upstreams of a rule are equals; otherwise an earlier one is preferred
 	Timeout    time.Duration // per attempt and transport
 	CacheBytes int           // 0 turns the cache off
@@ -58,7 +59,6 @@ type Resolver struct {
 
 	routes   atomic.Pointer[routes]
 	flights  flights
-	hedges   hedgeBudget
 	patient  atomic.Bool // see DisableHedging
 	probes   *loopProbes
 	loopLog  throttle.Log
@@ -97,7 +97,7 @@ func New(cfg Config, deps Deps) *Resolver {
 		r.lookup = new(net.Resolver).LookupNetIP
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.routes.Store(newRoutes(cfg, nil, &routes{}))
+	r.routes.Store(newRoutes(cfg, nil, nil, &routes{}))
 	return r
 }
 
@@ -118,8 +118,14 @@ func (r *Resolver) spawn(work func()) {
 	}
 }
 
-// Forwards reports whether a rule applies to a question.
-func (r *Resolver) Forwards(q Question) bool { return r.routes.Load().ruleFor(q.name) != nil }
+// Rule returns the domain of the rule that applies to a question, or "". alone is set if there is no other rule.
+func (r *Resolver) Rule(q Question) (domain string, alone bool) {
+	rt := r.routes.Load()
+	if to := rt.ruleFor(q.name); to != nil {
+		domain = to.domain
+	}
+	return domain, len(rt.rules) == 1
+}
 
 // Cached returns a reply that needs no wait: a fresh one, or an expired one while the upstreams are known to fail. A
 // fresh one that is about to expire is renewed in the background.
@@ -214,7 +220,12 @@ func (r *Resolver) renew(f *flight) <-chan Reply {
 // fly asks the upstreams and caches the result, or waits for an equal flight that does.
 func (r *Resolver) fly(ctx context.Context, f *flight) (reply Reply, shared bool) {
 	return r.flights.do(ctx, f, func() Reply {
+		// A first failure is only noted. Stub resolvers try again at once, and that try must reach the upstreams.
+		repeats := f.routes.cache.peek([]byte(f.key.question)).repeats(time.Now())
 		reply := r.ask(ctx, f)
+		if reply.err != nil && repeats {
+			reply.ttl = failureTTL
+		}
 		if cache := f.routes.cache; !errors.Is(reply.err, errCanceled) {
 			cache.put(f.key.question, reply, f.key.epoch, time.Now(), f.routes.MaxStale)
 			r.metrics.Cached(r.routes.Load().cache.size())

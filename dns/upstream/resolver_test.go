@@ -192,11 +192,11 @@ func TestStorm(t *testing.T) {
 		}
 		wg.Wait()
 		s.wantQueries("1 db.")
-		for range 4 {
+		for range 40 {
 			s.want("bad.", "recursor 192.0.2.1:53: says SERVFAIL in 0s")
-			time.Sleep(failureTTL / 2)
+			time.Sleep(failureTTL / 20)
 		}
-		s.wantQueries("1 bad., 1 bad.")
+		s.wantQueries("1 bad., 1 bad., 1 bad.") // the first, its retry, and one after failureTTL
 	})
 }
 
@@ -234,5 +234,23 @@ func TestFlightPanic(t *testing.T) {
 	}()
 	if reply, shared := do(func() Reply { return Reply{ttl: 1} }); shared || reply.ttl != 1 {
 		t.Errorf("found %+v, shared %t", reply, shared)
+	}
+}
+
+// TestRetryAfterFailure checks that the first retry of a stub resolver reaches the upstream.
+func TestRetryAfterFailure(t *testing.T) {
+	for failure, first := range map[string]server{
+		"says SERVFAIL in 1ms": says(ms, "SERVFAIL"), "no reply in 2s in 2s": company.except("db.", 2600*ms, "10.1.1.1"),
+	} {
+		play(t, defaults(1), nil, func(s *stage) {
+			for range 3 { // failures that are far apart are all first ones
+				s.set(1, first)
+				s.want("db.", "recursor 192.0.2.1:53: "+failure)
+				time.Sleep(5 * time.Second)
+			}
+			s.want("db.", "recursor 192.0.2.1:53: "+failure)
+			s.set(1, company)
+			s.want("db.", "10.1.1.1 ttl 100 in 10ms")
+		})
 	}
 }

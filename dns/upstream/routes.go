@@ -7,18 +7,15 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/miekg/dns"
 
 	"muster/catalog/pkg/wait"
 )
 
 const (
-	// fileInterval is how often Config.File is read. Polling also sees a link that changes its target.
+	// fileInterval is how often Config.File and Config.HostsFile are read. Polling also sees a link that changes its target.
 	fileInterval = time.Second
 	// hostInterval is how often a host name is looked up, and hostRetry how often after a failure.
 	hostInterval, hostRetry = 30 * time.Second, 2 * time.Second
@@ -33,6 +30,7 @@ type routes struct {
 	rules     map[string]*rule  // by domain, in wire format
 	upstreams map[netip.AddrPort]*upstream
 	cache     *replyCache
+	hosts     *hosts
 }
 
 // source is what is known of a file or a host name.
@@ -66,8 +64,8 @@ func (rt *routes) ruleFor(name []byte) *rule {
 }
 
 // newRoutes builds the rules. It takes the upstreams' health and the cache over from the routes before.
-func newRoutes(cfg Config, found map[string]source, before *routes) *routes {
-	rt := &routes{Config: cfg, found: found, rules: map[string]*rule{}, upstreams: map[netip.AddrPort]*upstream{}, cache: before.cache}
+func newRoutes(cfg Config, found map[string]source, names *hosts, before *routes) *routes {
+	rt := &routes{Config: cfg, found: found, hosts: names, rules: map[string]*rule{}, upstreams: map[netip.AddrPort]*upstream{}, cache: before.cache}
 	if rt.cache == nil || cfg.CacheBytes != before.CacheBytes {
 		rt.cache = newReplyCache(cfg.CacheBytes)
 	}
@@ -136,7 +134,7 @@ func (r *Resolver) Reload(cfg Config) {
 func (r *Resolver) reload(cfg Config) {
 	r.stopFollowing()
 	if !r.started {
-		r.install(r.ctx, cfg, nil)
+		r.install(r.ctx, cfg, nil, nil)
 		return
 	}
 	known := maps.Clone(r.routes.Load().found)
@@ -147,20 +145,25 @@ func (r *Resolver) reload(cfg Config) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	r.stopFollowing = cancel
 	known = r.readSources(ctx, &cfg, known)
-	r.install(ctx, cfg, known)
-	if len(known) == 0 {
+	var names *hosts
+	if was := r.routes.Load(); was.HostsFile == cfg.HostsFile {
+		names = was.hosts
+	}
+	names = r.readHosts(cfg.HostsFile, names)
+	r.install(ctx, cfg, known, names)
+	if len(known) == 0 && names == nil {
 		return
 	}
 	r.spawn(func() {
 		for wait.SleepOrWake(ctx, fileInterval, nil) == nil {
-			known = r.readSources(ctx, &cfg, known)
-			r.install(ctx, cfg, known)
+			known, names = r.readSources(ctx, &cfg, known), r.readHosts(cfg.HostsFile, names)
+			r.install(ctx, cfg, known, names)
 		}
 	})
 }
 
-// Start reads the file, looks up the host names, and follows both until Close. own are the addresses that this server
-// listens on, which are left out of both.
+// Start reads the files, looks up the host names, and follows them until Close. own are the addresses that this server
+// listens on, which are never upstreams.
 func (r *Resolver) Start(own []netip.AddrPort) {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
@@ -169,14 +172,14 @@ func (r *Resolver) Start(own []netip.AddrPort) {
 }
 
 // install makes a configuration the current one, unless ctx has ended because a later one is on its way.
-func (r *Resolver) install(ctx context.Context, cfg Config, found map[string]source) {
+func (r *Resolver) install(ctx context.Context, cfg Config, found map[string]source, names *hosts) {
 	r.mu.Lock()
 	if ctx.Err() != nil {
 		r.mu.Unlock()
 		return
 	}
 	before := r.routes.Load()
-	rt := newRoutes(cfg, found, before)
+	rt := newRoutes(cfg, found, names, before)
 	if !rt.sameUpstreams(before) {
 		rt.cache = newReplyCache(cfg.CacheBytes)
 	}
@@ -249,15 +252,16 @@ func (r *Resolver) readSource(ctx context.Context, name string, isFile bool, s s
 
 // readResolvConf returns the name servers of a file in the format of resolv.conf. An address may have a port.
 func readResolvConf(path string) ([]netip.AddrPort, error) {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
-		return nil, errors.New("is not a regular file")
-	}
-	conf, err := dns.ClientConfigFromFile(path)
+	text, err := readText(path)
 	if err != nil {
 		return nil, err
 	}
 	var addrs []netip.AddrPort
-	for _, server := range conf.Servers {
+	for words := range wordsByLine(text, "#;") {
+		if len(words) < 2 || words[0] != "nameserver" {
+			continue
+		}
+		server := words[1]
 		if a, err := netip.ParseAddrPort(server); err == nil {
 			addrs = append(addrs, a)
 		} else if a, err := netip.ParseAddr(server); err == nil {

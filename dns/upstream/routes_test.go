@@ -1,11 +1,14 @@
 package upstream
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/miekg/dns"
 )
 
 var numbered = []server{says(0, "10.0.0.1"), says(0, "10.0.0.2"), says(0, "10.0.0.3")}
@@ -27,7 +30,7 @@ func TestDomains(t *testing.T) {
 		cfg.Rules = map[string][]string{"corp.example.": {addr(3)}}
 		s.Reload(cfg)
 		s.want("db.corp.example.", "10.0.0.3 ttl 100 in 0s")
-		if q := question(t, "example."); s.Forwards(q) || s.Explain(q) != nil {
+		if q := question(t, "example."); s.forwards(q) || s.Explain(q) != nil {
 			t.Error("a name without a rule is forwarded")
 		}
 	})
@@ -109,4 +112,46 @@ func TestReaches(t *testing.T) {
 			t.Errorf("%s reaches %s: %t", c.to, c.listener, got)
 		}
 	}
+}
+
+func TestResolvConfSyntax(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "resolv.conf")
+	const text = "\ufeffnameserver 192.0.2.1#office\r\nnameserver 192.0.2.2;old\n#nameserver 192.0.2.3\nnameserver\n\tnameserver [2001:db8::1]:5353 # x"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := readResolvConf(file); err != nil || fmt.Sprint(got) != "[192.0.2.1:53 192.0.2.2:53 [2001:db8::1]:5353]" {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+// TestHostsFileIsFollowed changes the file while the name is cached, and then removes the file.
+func TestHostsFileIsFollowed(t *testing.T) {
+	cfg := defaults(1)
+	cfg.HostsFile = filepath.Join(t.TempDir(), "hosts")
+	play(t, cfg, []server{company}, func(s *stage) {
+		q := question(t, "db.")
+		s.want("db.", "10.1.1.1 ttl 100 in 10ms")
+		for _, c := range []struct{ text, want string }{{"10.0.0.1 db", "10.0.0.1"}, {"10.0.0.22 db", "10.0.0.22"}, {"", "10.0.0.22"}, {"# none", "cache"}} {
+			err := os.WriteFile(cfg.HostsFile, []byte(c.text), 0o600)
+			if c.text == "" {
+				err = os.Remove(cfg.HostsFile)
+			}
+			time.Sleep(fileInterval + ms)
+			got := "nothing"
+			if _, hit := s.AnswerCached(make([]byte, 512), q.key()[:len(q.name)+2], false, true, time.Now()); hit {
+				got = "cache"
+			} else if m, _, ok := s.Local(q); ok {
+				got = dns.Field(m.Answer[0], 1)
+			}
+			if err != nil || got != c.want {
+				t.Errorf("%q: %s, %v; want %s", c.text, got, err, c.want)
+			}
+		}
+	})
+}
+
+func (s *stage) forwards(q Question) bool {
+	domain, _ := s.Rule(q)
+	return domain != ""
 }

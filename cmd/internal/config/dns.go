@@ -26,6 +26,9 @@ func (b *builder) dns() {
 	if d.RecursorFile != "" && !filepath.IsAbs(d.RecursorFile) {
 		b.problem("dns_config.recursor_file", "%q is not an absolute path, such as /run/systemd/resolve/resolv.conf", d.RecursorFile)
 	}
+	if d.HostsFile != "" && !filepath.IsAbs(d.HostsFile) {
+		b.problem("dns_config.hosts_file", "%q is not an absolute path, such as /etc/hosts", d.HostsFile)
+	}
 	c := b.cfg.DNSConfig()
 	if c.PreferLocal && c.Locality.Region == "" {
 		b.warn("dns_config.prefer_local does nothing without locality.region")

@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
+	"iter"
 	"net/netip"
 	"time"
 
@@ -101,6 +103,34 @@ const ErrorSize = optionHeader + 2
 // AppendError appends an extended error (RFC 8914).
 func AppendError(b []byte, code uint16, text []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(appendOptionHeader(b, dns.EDNS0EDE, 2+len(text)), code), text...)
+}
+
+// maxPassedErrors limits the extended errors that are taken from another server.
+const maxPassedErrors = 3
+
+// AppendErrorsOf appends the first extended errors among another server's options, with printable texts.
+func AppendErrorsOf(b, options []byte) []byte {
+	n := 0
+	for code, text := range Errors(options) {
+		if n++; n > maxPassedErrors {
+			break
+		}
+		b = AppendError(b, code, Printable(bytes.Clone(bytes.TrimRight(text, "\x00"))))
+	}
+	return b
+}
+
+// Errors yields the code and the text of each extended error among packed options.
+func Errors(options []byte) iter.Seq2[uint16, []byte] {
+	return func(yield func(uint16, []byte) bool) {
+		for {
+			code, data, rest, ok := cutOption(options)
+			if !ok || code == dns.EDNS0EDE && len(data) >= 2 && !yield(binary.BigEndian.Uint16(data), data[2:]) {
+				return
+			}
+			options = rest
+		}
+	}
 }
 
 // AppendOPT appends the packed form of [NewOPT], with packed options and extended errors.

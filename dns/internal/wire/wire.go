@@ -127,8 +127,8 @@ func ReadHeader(b []byte) (h Header, ok bool) {
 
 // Flags in the third and fourth byte of a header.
 const (
-	BitRD, BitTC = 1 << 0, 1 << 1
-	BitCD, BitRA = 1 << 4, 1 << 7
+	BitRD, BitTC, BitAA = 1 << 0, 1 << 1, 1 << 2
+	BitCD, BitAD, BitRA = 1 << 4, 1 << 5, 1 << 7
 )
 
 // MaxTTL is the largest valid TTL (RFC 2181 section 8).
