@@ -24,8 +24,11 @@ type Checker struct {
 	FailsValidation func(ctx context.Context, server netip.AddrPort, name string) bool
 	// Lookup resolves a name as programs on this machine do, and names the method. A missing name is not an error.
 	Lookup func(ctx context.Context, name string) (addrs []netip.Addr, how string, err error)
+	// Bias is [Bias]. It may be nil.
+	Bias func([]netip.Addr) string
 
-	remedy string // for a resolver that fails to validate muster's answers
+	agrees func([]netip.Addr) bool // compares an answer with muster's
+	remedy string                  // for a resolver that fails to validate muster's answers
 }
 
 // Hop is the result of one step of a lookup.
@@ -40,6 +43,8 @@ type Report struct {
 	Name string
 	OK   bool // all hops are OK
 	Hops []Hop
+	// Bias says which address glibc prefers, if any. That is no failure.
+	Bias string `json:",omitempty"`
 }
 
 func (r *Report) add(hop string, ok bool, format string, args ...any) {
@@ -71,22 +76,28 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		return r, nil
 	}
 	r.add("muster", true, "muster at %s answers %s", t.Server, formatAddrs(ours.Addrs))
+	c.agrees = func(theirs []netip.Addr) bool {
+		return overlap(theirs, ours.Addrs) || c.draws(ctx, t.Server, name, ours)
+	}
 	if kind == Unbound {
 		c.unboundConfig(r, t)
 	}
 	first := rc.first()
 	if kind == Resolvconf {
-		c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks,", first, resolvConfPath), netip.AddrPortFrom(first, 53), ours)
+		c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks,", first, resolvConfPath), netip.AddrPortFrom(first, 53))
 	} else {
-		c.local(ctx, r, kind, resolver, ours)
+		c.local(ctx, r, kind, resolver)
 		if first == resolver.Addr() {
 			r.add("resolv.conf", true, "%s asks %s first", resolvConfPath, first)
 		} else {
-			c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks instead of %s,", first, resolvConfPath, resolver.Addr()), netip.AddrPortFrom(first, 53), ours)
+			c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks instead of %s,", first, resolvConfPath, resolver.Addr()), netip.AddrPortFrom(first, 53))
 		}
 	}
 	if c.Host.Live() {
-		c.program(ctx, r, ours)
+		c.program(ctx, r)
+		if c.Bias != nil {
+			r.Bias = c.Bias(ours.Addrs)
+		}
 	}
 	return r, nil
 }
@@ -103,14 +114,14 @@ func (c *Checker) unboundConfig(r *Report, t *Target) {
 }
 
 // local queries the resolver on this machine. The hop fails if another program listens at its address.
-func (c *Checker) local(ctx context.Context, r *Report, kind Kind, at netip.AddrPort, ours Reply) {
+func (c *Checker) local(ctx context.Context, r *Report, kind Kind, at netip.AddrPort) {
 	for _, l := range c.Port53 {
 		if l.PID != 0 && l.Addr.Port() == at.Port() && l.covers(at.Addr()) && !isKind(l.Program, kind) {
 			r.add("resolver", false, "%s should be %s, but is %s", at, kind.Title(), &l)
 			return
 		}
 	}
-	c.hop(ctx, r, "resolver", kind.Title()+" at "+at.String(), at, ours)
+	c.hop(ctx, r, "resolver", kind.Title()+" at "+at.String(), at)
 }
 
 // isKind reports whether program is the one that listens for the given kind of resolver.
@@ -123,7 +134,7 @@ func isKind(program string, kind Kind) bool {
 }
 
 // hop queries a server and compares its reply with muster's.
-func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server netip.AddrPort, ours Reply) {
+func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server netip.AddrPort) {
 	theirs, err := c.Query(ctx, server, r.Name)
 	switch {
 	case err != nil:
@@ -132,7 +143,7 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 		r.add(hop, false, "%s validates, and rejects muster's answer: %s", who, c.remedy)
 	case len(theirs.Addrs) == 0:
 		r.add(hop, false, "%s answers %s: it does not ask muster", who, theirs.Rcode)
-	case !overlap(theirs.Addrs, ours.Addrs):
+	case !c.agrees(theirs.Addrs):
 		r.add(hop, false, "%s answers %s: it asks another server", who, formatAddrs(theirs.Addrs))
 	default:
 		r.add(hop, true, "%s answers %s", who, formatAddrs(theirs.Addrs))
@@ -140,18 +151,35 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 }
 
 // program resolves the name as programs do.
-func (c *Checker) program(ctx context.Context, r *Report, ours Reply) {
+func (c *Checker) program(ctx context.Context, r *Report) {
 	addrs, how, err := c.Lookup(ctx, r.Name)
 	switch {
 	case err != nil:
 		r.add("program", false, "a lookup by %s fails: %v", how, err)
 	case len(addrs) == 0:
 		r.add("program", false, "a lookup by %s finds nothing", how)
-	case !overlap(addrs, ours.Addrs):
+	case !c.agrees(addrs):
 		r.add("program", false, "a lookup by %s finds %s, which is not muster's answer", how, formatAddrs(addrs))
 	default:
 		r.add("program", true, "a lookup by %s finds %s", how, formatAddrs(addrs))
 	}
+}
+
+// redraws is how often muster is asked again to see whether its answer changes.
+const redraws = 30
+
+// draws reports whether muster draws other addresses for each reply. Two right answers may then have none in common.
+func (c *Checker) draws(ctx context.Context, server netip.AddrPort, name string, first Reply) bool {
+	for range redraws {
+		again, err := c.Query(ctx, server, name)
+		if err != nil {
+			return false // the hop then fails with what it found
+		}
+		if slices.ContainsFunc(again.Addrs, func(a netip.Addr) bool { return !slices.Contains(first.Addrs, a) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // overlap reports whether two answers share an address. They need not be equal, because muster may pick a random subset

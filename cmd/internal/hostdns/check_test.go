@@ -97,3 +97,16 @@ func TestListenAddr(t *testing.T) {
 		}
 	}
 }
+
+// With dns.address_limit, each hop gets another address.
+func TestCheckOfDrawnAnswers(t *testing.T) {
+	next := netip.MustParseAddr("10.0.0.0")
+	c := Checker{Host: &Host{Root: t.TempDir()}, Query: func(context.Context, netip.AddrPort, string) (Reply, error) {
+		next = next.Next()
+		return Reply{Rcode: "NOERROR", Addrs: []netip.Addr{next}}, nil
+	}}
+	r, err := c.Check(t.Context(), &Target{}, Dnsmasq, netip.MustParseAddrPort("127.0.0.1:53"), "web.service.consul")
+	if err != nil || !r.OK {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

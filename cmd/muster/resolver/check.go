@@ -73,7 +73,7 @@ func newChecker(h *hostdns.Host, port53 []hostdns.Listener, t *hostdns.Target) *
 		r, err := queryAddresses(ctx, server, name, client.Options{Timeout: hopTimeout, Unvalidated: true})
 		return err == nil && len(r.Addrs) > 0
 	}
-	return &hostdns.Checker{Host: h, Port53: port53, Query: ask, FailsValidation: failsValidation, Lookup: hostdns.Lookup}
+	return &hostdns.Checker{Host: h, Port53: port53, Query: ask, FailsValidation: failsValidation, Lookup: hostdns.Lookup, Bias: hostdns.Bias}
 }
 
 // queryAddresses asks a server for the A and AAAA records of a name.
@@ -108,6 +108,9 @@ func printReport(w io.Writer, r *hostdns.Report) {
 			verdict = "FAIL"
 		}
 		rows = append(rows, []string{verdict, hop.Hop, terminal.OneLine(hop.Text)})
+	}
+	if r.Bias != "" {
+		rows = append(rows, []string{"note", "program", r.Bias})
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s\n", r.Name)

@@ -3,6 +3,7 @@ package services
 import (
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/api"
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
@@ -75,7 +77,24 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 		printName(w, &e.Names[i], i > 0, verbose)
 	}
 	fmt.Fprintln(w)
-	console.Table(w, slices.Concat(deliveryRows(e), recoveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+	console.Table(w, slices.Concat(deliveryRows(e), biasRows(e), recoveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+}
+
+// biasRows says which address of a service glibc on this host prefers.
+func biasRows(e *api.Explanation) [][]string {
+	if len(e.Names) == 0 || e.Names[len(e.Names)-1].Service == "" {
+		return nil
+	}
+	var addrs []netip.Addr
+	for _, record := range e.Answer { // NAME TTL CLASS TYPE DATA
+		if a, err := netip.ParseAddr(record[strings.LastIndexByte(record, ' ')+1:]); err == nil {
+			addrs = append(addrs, a)
+		}
+	}
+	if text := hostdns.Bias(addrs); text != "" {
+		return [][]string{{"Programs:", text}}
+	}
+	return nil
 }
 
 // recoveryRows says that a stale copy cannot show the end of a failure that it has.
