@@ -81,6 +81,29 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 	client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
 }
 
+// The servers' ACL mode decides a read, although clients serve reads from their copy.
+func TestAClientWithAnotherModeForwards(t *testing.T) {
+	scenario(t)
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+	server.awaitRoot()
+	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "x", "Address": "192.0.2.9", "Service": {"Service": "web"}}`)
+	for name, row := range map[string]struct {
+		settings string
+		follows  bool
+	}{
+		"same":   {`, "default_policy": "deny"`, true},
+		"allow":  {``, false},
+		"report": {`, "default_policy": "deny", "report_only": true`, false},
+	} {
+		client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(row.settings + `, "tokens": {"agent": "` + rootToken + `"}`)})
+		client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
+		testwait.Equal(t, name+" knows the leader", true, func() bool { return client.node.View.Status().Leader != "" })
+		testwait.Equal(t, name+" serves reads", row.follows, client.node.Following)
+		client.want("GET", "/v1/catalog/services", "", 200, "{}")
+	}
+}
+
 // A client without an acl block follows the servers when they turn ACLs on and off.
 func TestClientFollowsAnnouncedMode(t *testing.T) {
 	scenario(t)

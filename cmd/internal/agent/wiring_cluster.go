@@ -109,7 +109,7 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}
 	if a.enforcer != nil {
-		f.Secret = a.secretFor
+		f.Secret, f.Announced = a.secretFor, a.node.CompareACLMode
 	} else if a.announced != nil {
 		f.Announced = a.announced.Set
 	}

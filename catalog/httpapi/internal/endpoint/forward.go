@@ -50,7 +50,7 @@ const (
 type Cluster struct {
 	// ToServer forwards to a server of this datacenter. It is set on client agents and nil on servers.
 	ToServer http.Handler
-	// Following reports whether a client agent's copy follows a server, and equals that server's. If it is nil, it never does.
+	// Following reports whether a client agent's copy follows a server, and gives that server's answers. If it is nil, it never does.
 	Following func() bool
 	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it for reads while its
 	// own state is behind. It may be nil.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/config"
@@ -45,6 +46,8 @@ type Node struct {
 
 	Revoked atomic.Bool // set when the servers have repeatedly said so
 	refusal atomic.Pointer[error]
+	// otherACLMode is set on a client whose own ACL settings would give other answers than its server's.
+	otherACLMode atomic.Bool
 }
 
 // Row returns this node's catalog row as the configuration defines it.
@@ -101,11 +104,14 @@ func (n *Node) IsCurrent() bool {
 	return n.Replica.Ready() && n.Replica.Leader() != "" && n.Replica.Behind() == 0
 }
 
-// Following reports whether a client's copy follows a current server, and equals that server's.
+// Following reports whether a client answers as a current server does: it has the same catalog and the same ACL mode.
 func (n *Node) Following() bool {
 	s := n.View.Status()
-	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != ""
+	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != "" && !n.otherACLMode.Load()
 }
+
+// CompareACLMode takes the mode that a server announces to a client with ACLs of its own.
+func (n *Node) CompareACLMode(server acl.Mode) { n.otherACLMode.Store(server != n.Config().ACL.Mode()) }
 
 // Age returns the time since this agent's catalog was last known to be current.
 func (n *Node) Age() time.Duration {
