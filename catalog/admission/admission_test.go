@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
 )
@@ -92,7 +93,7 @@ func TestHeaviestCallers(t *testing.T) {
 
 func TestRates(t *testing.T) {
 	for config, want := range map[RateConfig]int{
-		{Disabled, 1, 1}: 100, {Permissive, 1, 1}: 100, {Enforcing, -1, 0}: 100, {Enforcing, 0, -1}: 0, {Enforcing, 2, -1}: 100,
+		{Disabled, 1, 1}: 100, {Permissive, 1, 1}: 100, {Enforcing, -1, 0}: 100, {Enforcing, 0, -1}: 0, {Enforcing, 2, -1}: 100, {Enforcing, 0.5, -1}: 5,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := Rates{Logger: slog.New(slog.DiscardHandler)}
@@ -163,13 +164,31 @@ func TestWritesPastTheLimit(t *testing.T) {
 }
 
 func TestTheReserveIsBounded(t *testing.T) {
-	s, locks := newFullStore(t), 0
-	for ; locks < 1000 && s.commit(t, &command.SetKey{Key: fmt.Append(nil, "lock", locks), Value: make([]byte, 10_000), CAS: true}) == nil; locks++ {
+	const session = "11111111-1111-4111-8111-111111111111"
+	s := newFullStore(t)
+	fill := func(prefix string, write command.SetKey) (n int) {
+		for ; n < 1000; n++ {
+			c := write
+			if c.Key, c.Value = fmt.Append(nil, prefix, n), make([]byte, 10_000); s.commit(t, &c) != nil {
+				break
+			}
+		}
+		return n
 	}
-	if locks < 100 || locks > 105 || s.CheckServices(s.state.Snapshot()) != nil {
-		t.Errorf("1 MiB holds %d locks of 10 kB; services: %v", locks, s.CheckServices(s.state.Snapshot()))
+	queued := fill("queue", command.SetKey{CAS: true})
+	if err := s.commit(t, &command.CreateSession{Session: catalog.Session{ID: session, Node: "n1", Behavior: "release"}}); err != nil {
+		t.Errorf("a session after a runaway queue: %v", err)
 	}
-	if err := cmp.Or(s.commit(t, &command.DeleteKey{Tree: true}), s.commit(t, set("new", 1000))); err != nil || s.state.Snapshot().Stored().Keys > 1200 {
+	locks := fill("lock", command.SetKey{Acquire: session})
+	if queued < 50 || queued > 53 || locks < 50 || locks > 53 || s.CheckServices(s.state.Snapshot()) != nil {
+		t.Errorf("1 MiB holds %d keys and %d locks of 10 kB; services: %v", queued, locks, s.CheckServices(s.state.Snapshot()))
+	}
+	for update, want := range map[bool]bool{false: true, true: false} {
+		if err := s.commit(t, &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{}, Update: update}}); IsRefusal(err) != want {
+			t.Errorf("a policy with Update %v: %v", update, err)
+		}
+	}
+	if err := cmp.Or(s.commit(t, &command.DeleteKey{Tree: true}), s.commit(t, set("new", 1000))); err != nil || s.state.Snapshot().Stored().Keys > 1500 {
 		t.Errorf("after a delete: %v, %+v", err, s.state.Snapshot().Stored())
 	}
 }
@@ -188,9 +207,10 @@ func TestHealthPassesAFullGate(t *testing.T) {
 		if _, err := s.Commits.Enter(t.Context(), greedy, math.MaxInt, 0); err != nil {
 			t.Fatal(err)
 		}
-		key, health := s.commit(t, set("small", 1)), s.commit(t, &command.Deregister{Node: "n1"})
+		check := &command.Txn{Ops: []command.TxnOp{{Check: &command.TxnCheck{Verb: "set", Check: catalog.Check{Node: "n1", ID: "up", Name: "up", Status: catalog.Critical}}}}}
+		key, health := s.commit(t, set("small", 1)), cmp.Or(s.commit(t, check), s.commit(t, &command.Deregister{Node: "n1"}))
 		if catalog.CodeOf(key) != catalog.Busy || health != nil {
-			t.Errorf("a key: %v; a deregistration: %v", key, health)
+			t.Errorf("a key: %v; a check and a deregistration: %v", key, health)
 		}
 	})
 }

@@ -17,6 +17,8 @@ type Control struct {
 	Rates   Rates
 	// Bodies and Answers bound the large ones of HTTP, and Lists the computation of lists.
 	Bodies, Answers, Lists Gate
+	// Streams bounds the number of answers that are encoded while they are sent. They last long, so no other waits for them.
+	Streams Gate
 	// Commits bounds what a leader has in raft's queue, apart from health.
 	Commits Gate
 
@@ -32,6 +34,7 @@ func New(limit func() int, log *slog.Logger) *Control {
 		Rates:   Rates{Logger: log},
 		Bodies:  Gate{Work: "large requests", Size: 8 * mib, PerCaller: 4 * mib},
 		Answers: Gate{Work: "large answers", Size: 32 * mib, PerCaller: 8 * mib},
+		Streams: Gate{Work: "large lists of keys", Size: 8, PerCaller: 2},
 		Lists:   Gate{Work: "reads of lists", Size: runtime.GOMAXPROCS(0)},
 		Commits: Gate{Work: "writes", Size: 2 * mib, MaxWaiting: 16 * mib},
 		limit:   limit,

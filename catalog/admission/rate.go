@@ -16,8 +16,8 @@ import (
 type RateConfig struct {
 	Mode string `key:"mode"`
 	// Reads and Writes are requests per second. A negative one has no limit.
-	Reads  int `key:"read_rate"`
-	Writes int `key:"write_rate"`
+	Reads  float64 `key:"read_rate"`
+	Writes float64 `key:"write_rate"`
 }
 
 // The modes.
@@ -49,11 +49,11 @@ const (
 
 // Set changes the limits.
 func (r *Rates) Set(c RateConfig) {
-	limiter := func(perSecond int) *rate.Limiter {
+	limiter := func(perSecond float64) *rate.Limiter {
 		if perSecond < 0 {
 			return rate.NewLimiter(rate.Inf, 0)
 		}
-		return rate.NewLimiter(rate.Limit(perSecond), min(perSecond, math.MaxInt32/burstSeconds)*burstSeconds)
+		return rate.NewLimiter(rate.Limit(perSecond), int(math.Ceil(min(perSecond*burstSeconds, math.MaxInt32))))
 	}
 	if now := r.limits.Load(); c.Mode != Permissive && c.Mode != Enforcing {
 		r.limits.Store(nil)

@@ -20,9 +20,21 @@ func LimitFor(memory uint64) int { return int(min(memory/3, math.MaxInt)) }
 type needs struct {
 	size int  // about its bytes; 0 for health and the leader's own commands
 	bulk bool // it waits at the gate
-	// growth is how much data it adds. urgent is how much it adds that may use the reserve.
-	growth, urgent int
+	// claim is the weakest claim among the parts that add data.
+	claim claim
 }
+
+// claim says how much of the reserve a write may use. A runaway program cannot use up the half that locks need.
+type claim int
+
+const (
+	addsNothing  claim = iota
+	wholeReserve       // sessions, their locks, and new tokens
+	halfReserve        // small values that replace a key, or create one that must not exist
+	noReserve
+)
+
+func (n *needs) adds(c claim) { n.claim = max(n.claim, c) }
 
 const (
 	// commandBytes is what a command costs besides its keys and values.
@@ -36,48 +48,52 @@ func needsOf(c command.Command, snap *state.Snapshot) (n needs) {
 	for _, part := range command.Parts(c) {
 		switch part := part.(type) {
 		case *command.SetKey:
-			n.setKey(snap, part.Key, part.Value, part.Acquire != "" || part.CAS && part.Index == 0)
+			n.setKey(snap, part.Key, part.Value, part.Acquire != "" || part.Release != "", part.CAS && part.Index == 0)
 		case *command.Txn:
 			n.txn(snap, part)
 		case *command.DeleteKey, *command.FireEvent: // the number of events is bounded
 			n.size, n.bulk = n.size+commandBytes, true
 		case *command.SetPreparedQuery:
-			n.size, n.bulk, n.growth = n.size+commandBytes, true, n.growth+commandBytes
+			n.size, n.bulk = n.size+commandBytes, true
+			n.adds(noReserve)
 		case *command.CreateSession:
-			n.size, n.urgent = n.size+commandBytes, n.urgent+commandBytes
-		case *command.ChangeACL:
-			if part.SetToken != nil || part.SetPolicy != nil || part.SetRole != nil {
-				n.size, n.urgent = n.size+commandBytes, n.urgent+commandBytes
+			n.size += commandBytes
+			n.adds(wholeReserve)
+		case *command.ChangeACL: // an update may take rights away, so it always passes
+			if !part.Update && (part.SetToken != nil || part.SetPolicy != nil || part.SetRole != nil) {
+				n.size += commandBytes
+				n.adds(wholeReserve)
 			}
 		}
 	}
 	return n
 }
 
+// txn adds a transaction's operations on keys. The others carry health, as those of consul-esm do.
 func (n *needs) txn(snap *state.Snapshot, t *command.Txn) {
-	n.bulk = true
 	for _, op := range t.Ops {
-		if n.size += commandBytes; op.Action() == command.TxnSetKey {
-			n.setKey(snap, op.KV.Key, op.KV.Value, op.KV.Verb == "lock" || op.KV.Verb == "cas" && op.KV.Index == 0)
+		if op.Action() == command.TxnSetKey {
+			n.setKey(snap, op.KV.Key, op.KV.Value, op.KV.Verb == "lock" || op.KV.Verb == "unlock", op.KV.Verb == "cas" && op.KV.Index == 0)
+		} else if op.KV != nil {
+			n.size, n.bulk = n.size+commandBytes, true
 		}
 	}
 }
 
 // setKey adds a write of a key. Programs take a lock with a session, or by creating a key that must not exist.
-func (n *needs) setKey(snap *state.Snapshot, key, value []byte, locks bool) {
-	size := commandBytes + len(key) + len(value)
-	n.size, n.bulk = n.size+size, true
+func (n *needs) setKey(snap *state.Snapshot, key, value []byte, withSession, mustBeNew bool) {
+	n.size, n.bulk = n.size+commandBytes+len(key)+len(value), true
 	if snap == nil {
 		return
 	}
-	old, _ := snap.Pair(string(key))
-	if old != nil {
-		size = len(value) - len(old.Value)
-	}
-	if len(value) <= smallValue && (old != nil || locks) {
-		n.urgent += max(size, 0)
-	} else {
-		n.growth += max(size, 0)
+	switch old, _ := snap.Pair(string(key)); {
+	case old != nil && len(value) <= len(old.Value):
+	case len(value) <= smallValue && withSession:
+		n.adds(wholeReserve)
+	case len(value) <= smallValue && (old != nil || mustBeNew):
+		n.adds(halfReserve)
+	default:
+		n.adds(noReserve)
 	}
 }
 
@@ -85,10 +101,11 @@ func (n *needs) setKey(snap *state.Snapshot, key, value []byte, locks bool) {
 // past its limit has it too.
 type reserve struct{ start atomic.Int64 }
 
-// admits reports whether there is a reserve left.
-func (r *reserve) admits(used, limit int) bool {
+// admits reports whether a claim finds room past the limit.
+func (r *reserve) admits(c claim, used, limit int) bool {
 	r.start.CompareAndSwap(0, int64(used))
-	return used < int(r.start.Load())+max(limit/16, mib)
+	taken, size := used-int(r.start.Load()), max(limit/16, mib)
+	return c == addsNothing || c == wholeReserve && taken < size || c == halfReserve && taken < size/2
 }
 
 // checkRoom returns a Full error for a command that adds data past the limit.
@@ -98,7 +115,7 @@ func (c *Control) checkRoom(snap *state.Snapshot, cmd command.Command) error {
 		c.reserve.start.Store(0)
 		return nil
 	}
-	if n := needsOf(cmd, snap); n.growth > 0 || n.urgent > 0 && !c.reserve.admits(used, limit) {
+	if !c.reserve.admits(needsOf(cmd, snap).claim, used, limit) {
 		return full("keys and other data", used, limit)
 	}
 	return nil
@@ -114,6 +131,6 @@ func (c *Control) CheckServices(snap *state.Snapshot) error {
 }
 
 func full(what string, used, limit int) error {
-	return catalog.Errorf(catalog.Full, "the cluster stores %.1f MiB of %s, and its limit is %.1f MiB, so nothing was written: delete some, or give the servers more memory, or raise %s on them",
+	return catalog.Errorf(catalog.Full, "the cluster stores %.1f MiB of %s, and its limit is %.1f MiB, so nothing was written: delete some, or give the servers more memory, or raise %s on them. The lowest limit applies, also that of a failed server",
 		float64(used)/mib, what, float64(limit)/mib, LimitKey)
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -45,6 +46,40 @@ func TestLargeListsStreamTheSameBytes(t *testing.T) {
 	}
 }
 
+// stalledWriter is a client that reads nothing until it is gone.
+type stalledWriter struct {
+	http.ResponseWriter
+	stalled *atomic.Int32
+	gone    <-chan struct{}
+}
+
+func (w stalledWriter) Write([]byte) (int, error) {
+	w.stalled.Add(1)
+	<-w.gone
+	return 0, io.ErrClosedPipe
+}
+
+func TestAStalledExportHoldsUpNoOtherList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, withoutNetwork)
+		for n := range 40 {
+			f.put(fmt.Sprint("/v1/kv/big/", n), strings.Repeat("x", 300_000))
+		}
+		var stalled atomic.Int32
+		for range 3 {
+			go f.ServeHTTP(stalledWriter{httptest.NewRecorder(), &stalled, t.Context().Done()}, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost/v1/kv/big/?recurse", nil))
+		}
+		if synctest.Wait(); stalled.Load() != 2 {
+			t.Errorf("one caller has %d exports under way", stalled.Load())
+		}
+		began := time.Now()
+		small := httptest.NewRecorder()
+		if f.ServeHTTP(small, httptest.NewRequest("GET", "http://localhost/v1/kv/big/39?recurse", nil)); small.Body.Len() < 300_000 || time.Since(began) > 0 {
+			t.Errorf("after %v: %.100s", time.Since(began), small.Body)
+		}
+	})
+}
+
 func TestWatchersShareAResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, runs := newFixture(t, withoutNetwork), atomic.Int64{}
@@ -78,7 +113,7 @@ func TestWatchersShareAResult(t *testing.T) {
 		if runs.Load() != 2 {
 			t.Errorf("the query ran %d times for one change", runs.Load())
 		}
-		waiting := f.begin(t.Context(), "/list?prefix=a&index=3&wait=1m")
+		waiting := f.begin(t.Context(), "/list?prefix=a&index=3&wait=5s")
 		time.Sleep(time.Second)
 		if got := f.get("/list?prefix=b") + f.get("/list?prefix=a") + (<-waiting).body; got != `["b1"]["a1","a2"]["a1","a2"]` {
 			t.Errorf("another list, the same one, and a watcher whose time has passed: %s", got)

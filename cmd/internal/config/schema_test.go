@@ -84,6 +84,8 @@ func (m *schemaMaker) value(t reflect.Type, at string) object {
 		return m.structure(t, at+".")
 	case reflect.Interface: // only the loader validates it
 		return object{}
+	case reflect.Float64:
+		return object{"type": []string{"number", "null"}}
 	case reflect.Uint, reflect.Uint32, reflect.Uint64:
 		return object{"type": []string{"integer", "null"}, "minimum": 0}
 	}

@@ -64,12 +64,15 @@ func (l *listReader) find(after uint64) (Result, error) {
 	if err != nil || result.answer == nil || result.answer.size <= smallBytes {
 		return result, err
 	}
-	answers := &l.r.d.Admission.Answers
-	if l.r.enter(answers, result.answer.size, 0) == nil {
+	gate, size := &l.r.d.Admission.Answers, result.answer.size
+	if result.answer.rows.IsValid() {
+		gate, size = &l.r.d.Admission.Streams, 1
+	}
+	if l.r.enter(gate, size, 0) == nil {
 		return result, nil
 	}
 	// The request lets go of its result while it waits. Otherwise all that wait could hold different ones.
-	if err := l.r.enter(answers, result.answer.size, readPatience); err != nil {
+	if err := l.r.enter(gate, size, readPatience); err != nil {
 		return Result{}, err
 	}
 	return l.result(0)
