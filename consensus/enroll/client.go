@@ -134,7 +134,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	case untrusted != nil:
 		return r, fmt.Errorf("%s: %w", addr, untrusted)
 	case isAlert(err):
-		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s has no CA yet: after `muster init -in-place`, restart that server, and see its log", addr)
+		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet: after `muster init -in-place`, restart that server, and see its log (%w)", addr, err)
 	case err != nil:
 		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
 	case r.Error != "":

@@ -319,7 +319,7 @@ func TestACallerWithoutCertificateReachesOnlyEnrolment(t *testing.T) {
 		// A host's certificate is public, and is worth nothing without its key.
 		me.own = &tls.Certificate{Certificate: c.first.store.Own().Certificate, PrivateKey: key}
 		_, err = me.ask(t.Context(), serverAddr, request{Renew: true})
-		c.refused(err, "does not answer")
+		c.refused(err, "refuses the handshake")
 	})
 }
 
