@@ -26,6 +26,7 @@ func TestAdoptionDryRun(t *testing.T) {
 		"GET /v1/agent/checks":   `200 {"job": {"ServiceID": "job"}, "disk": {}}`,
 	})
 	denying := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/self": "403 Permission denied"})
+	itself := consoletest.NewAgent(t, map[string]string{"GET /v1/agent/self": `200 {"Config": {"NodeName": "h1", "MusterVersion": "0.2.0"}}`})
 	const complete = `node_name = "h1", enable_script_checks = true, service { name = "web" }, check { name = "disk", ttl = "1m" }`
 	for _, c := range []struct {
 		consul, settings string
@@ -36,6 +37,7 @@ func TestAdoptionDryRun(t *testing.T) {
 		{running.Addr, `node_name = "h2", acl { enabled = true }`, 1, []string{
 			"saved tokens", `check "job" would be critical`, `called "h1" in Consul`, `service "web" would be missing`, `check "disk" would be missing`, "Losses: 5",
 		}},
+		{itself.Addr, complete, 1, []string{"an agent of muster answers there", "CONSUL_HTTP_ADDR"}},
 		{denying.Addr, complete, 1, []string{"CONSUL_HTTP_TOKEN"}},
 	} {
 		data := filepath.Join(t.TempDir(), "data")

@@ -79,9 +79,14 @@ func (r *Rehearsal) compare(ctx context.Context, node string, store *local.Store
 	if err != nil {
 		return err
 	}
-	var self struct{ Config struct{ NodeName string } }
+	var self struct {
+		Config struct{ NodeName, MusterVersion string }
+	}
 	if err := json.Unmarshal(answer.Body, &self); err != nil {
 		return err
+	}
+	if self.Config.MusterVersion != "" {
+		return errors.New("an agent of muster answers there")
 	}
 	if !catalog.EqualFold(self.Config.NodeName, node) {
 		r.lose("the node is called %q in Consul, and would be %q: set node_name", self.Config.NodeName, node)
