@@ -324,7 +324,7 @@ func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
 		t.Errorf("remove-copies before the import: exit code %d\n%s", code, stderr)
 	}
 	imports(consulimport.Options{TakeOver: true}, "rds: added; ")
-	imports(consulimport.Options{Overwrite: true}, "ours/: left out; theirs/a: added; free: same; rds: same; ")
+	imports(consulimport.Options{Overwrite: true}, "ours/: left out; theirs/a: added; free: same; rds: left out; ")
 	m.holds("ours/set", "new")
 	m.holds("ours/deleted", "nothing")
 	if _, body := m.get("/v1/catalog/node/rds"); strings.Contains(body, "muster-copy") || strings.Contains(body, "gone") || !strings.Contains(body, id) {
@@ -332,6 +332,7 @@ func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
 	}
 	m.must(m.root.Submit(ctx, "/v1/catalog/deregister", map[string]string{"Node": "rds"}))
 	imports(consulimport.Options{TakeOver: true}, "rds: left out; ")
+	imports(consulimport.Options{Overwrite: true}, "ours/: left out; theirs/a: same; free: same; rds: left out; ")
 }
 
 // Both sides have a policy and a role called ui, and each token keeps its own.

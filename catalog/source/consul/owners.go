@@ -93,6 +93,11 @@ func (o *Owners) Key(key string) *OwnedPrefix {
 	return nil
 }
 
+// MoveEnded reports whether muster keeps a prefix of a sync that has ended. Consul's external nodes are then outdated too.
+func (o *Owners) MoveEnded() bool {
+	return !o.Syncing && slices.ContainsFunc(o.prefixes, func(p OwnedPrefix) bool { return p.Moved })
+}
+
 // NodeOwner says who writes the rows of a node on one side.
 type NodeOwner int
 

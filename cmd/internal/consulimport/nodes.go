@@ -31,6 +31,7 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 	}
 	byID, byName := index(have, func(n *api.NodeInfo) string { return catalog.Fold(n.ID) }), index(have, func(n *api.NodeInfo) string { return catalog.Fold(n.Node) })
 	var datacenter string
+	onlyCopies := p.opts.TakeOver || p.owners.MoveEnded()
 	for _, n := range snap.Nodes {
 		is, twin := byName[catalog.Fold(n.Node)], byID[catalog.Fold(n.ID)]
 		serf := slices.IndexFunc(n.Checks, func(c consuldata.Check) bool { return c.CheckID == catalog.SerfHealth })
@@ -49,9 +50,9 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 			p.skip(nodeKind, n.Node, Refused, "an agent of muster has this name, and would remove the services")
 		case p.owners.Syncing && owner != consul.Programs:
 			p.skip(nodeKind, n.Node, LeftOut, "the sync keeps its copy current. After the sync, -take-over imports it")
-		case p.opts.TakeOver && owner == consul.Programs:
+		case onlyCopies && owner == consul.Programs:
 			p.skip(nodeKind, n.Node, LeftOut, "muster owns it already")
-		case p.opts.TakeOver && owner == consul.Nobody:
+		case onlyCopies && owner == consul.Nobody:
 			p.skip(nodeKind, n.Node, LeftOut, "muster has no copy of it: it is newer than the sync, or was deregistered in muster")
 		case n.ID != "" && twin != nil && twin != is:
 			p.skip(nodeKind, n.Node, Refused, fmt.Sprintf("node %q of muster has its ID; deregister that one", twin.Node))
