@@ -175,7 +175,8 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 		why := resolve.Reason{Kind: resolve.UpstreamFailed, Subject: err.Error()}
 		return resolve.Answer{Rcode: dns.RcodeServerFailure, Reason: why, Passed: reply.ExtendedErrors()}
 	}
-	if use == whole && !(reply.HasAlias() && set.resolver.FollowsFrom(question.Name)) {
+	exists := set.recursor.InHostsFile(asked)
+	if use == whole && !exists && !(reply.HasAlias() && set.resolver.FollowsFrom(question.Name)) {
 		if packed := set.passOn(q, &reply); packed != nil {
 			return resolve.Answer{Rcode: int(packed[3] & 0xf), Packed: packed}
 		}
@@ -184,6 +185,9 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 	if err != nil {
 		h.log.Error("cannot decode a recursor's reply", "error", err)
 		return resolve.Failed(resolve.InternalError)
+	}
+	if exists && m.Rcode == dns.RcodeNameError {
+		return resolve.Answer{}
 	}
 	return resolve.Answer{
 		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,

@@ -208,12 +208,13 @@ func TestSilentRuleLeavesSlots(t *testing.T) {
 
 func TestNamesThatAreNotForwarded(t *testing.T) {
 	u, file := newUpstream(t, always(t, "0")), filepath.Join(t.TempDir(), "hosts")
+	denying := newUpstream(t, func(_ string, m *mdns.Msg) { m.Rcode = mdns.RcodeNameError })
 	if err := os.WriteFile(file, []byte("\ufeff10.77.0.1 Printer.lan printer#old\r\nnonsense a\n10.77.0.2 printer web.service.consul\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	h := forwarder(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), func(c *resolve.Config) {
 		dnstest.WithRecursors()(c)
-		c.HostsFile, c.RecursorDomains = file, map[string][]string{"tor.onion": {u.addr}, "lan": {u.addr}}
+		c.HostsFile, c.RecursorDomains = file, map[string][]string{"tor.onion": {u.addr}, "lan": {u.addr}, "printer.lan": {denying.addr}}
 	})
 	h.Recursors().Start(nil)
 	defer h.Recursors().Close()
@@ -230,6 +231,7 @@ func TestNamesThatAreNotForwarded(t *testing.T) {
 		{Ask: "printer.LAN. A", With: "rd", Flags: "rd ra", Answer: "printer.LAN. A 10.77.0.1"},
 		{Ask: "printer. A", With: "rd", Flags: "rd ra", Answer: "printer. A 10.77.0.1\nprinter. A 10.77.0.2"},
 		{Name: "the other family is empty", Ask: "printer.lan. AAAA", With: "rd", Flags: "rd ra"},
+		{Name: "the name exists for other types", Ask: "printer.lan. HTTPS", With: "rd", Flags: "rd ra"},
 		{Ask: "1.0.77.10.in-addr.arpa. PTR", With: "rd", Flags: "rd ra", Answer: "1.0.77.10.in-addr.arpa. PTR Printer.lan."},
 		{Name: "our zones come first", Ask: "web.service.consul. A", With: "rd", Flags: "aa rd ra", Answer: webA},
 		{Name: "not for a stranger", Ask: "printer. A", From: dnstest.PublicClient, With: "rd", Rcode: "REFUSED", Flags: "rd"},

@@ -33,6 +33,9 @@ func (r *Resolver) Local(q Question) (answer *dns.Msg, source string, ok bool) {
 	return specialAnswer(q, string(top)+"."), "names in " + string(top) + " are never forwarded, unless dns_config.recursor_domains has them", true
 }
 
+// InHostsFile reports whether the hosts file has a question's name. The name then exists, whatever an upstream says.
+func (r *Resolver) InHostsFile(q Question) bool { return r.routes.Load().hosts.has(q.name) }
+
 // topLabel returns the last label of a name. It is empty for the root.
 func topLabel(name []byte) (label []byte) {
 	for ; name[0] != 0; name = name[1+name[0]:] {
