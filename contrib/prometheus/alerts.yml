@@ -89,7 +89,7 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
 
       - alert: MusterDataLimit
-        expr: max by (job, cluster, datacenter, kind) (muster_data_bytes / ignoring (kind) group_left (muster_data_limit_bytes > 0)) >= 0.75
+        expr: max by (job, cluster, datacenter, kind) (muster_data_bytes / ignoring (kind) group_left () (muster_data_limit_bytes > 0)) >= 0.75
         for: 5m
         labels: {severity: warning}
         annotations:
