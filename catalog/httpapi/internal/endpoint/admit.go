@@ -26,16 +26,21 @@ func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) err
 	return err
 }
 
-// end gives the request's room back, and counts it for its caller.
-func (r *Request) end(status, sent int) {
-	for _, leave := range r.leaves {
-		leave()
-	}
+// countedCaller is like caller, but also names the token of a forwarded request, which is not authenticated here.
+func (r *Request) countedCaller() admission.Caller {
 	who := r.caller()
-	if who.Accessor == "" && r.auth.secret != "" { // a forwarded request is not authenticated here
+	if who.Accessor == "" && r.auth.secret != "" {
 		if token, err := r.d.resolve(r.auth.secret, r.d.State.Snapshot().ACL()); err == nil {
 			who.Accessor = token.AccessorID
 		}
+	}
+	return who
+}
+
+// end gives the request's room back, and counts it for its caller.
+func (r *Request) end(who admission.Caller, status, sent int) {
+	for _, leave := range r.leaves {
+		leave()
 	}
 	r.d.Admission.Callers.Count(who, len(r.Body)+sent, status == http.StatusTooManyRequests || status == http.StatusInsufficientStorage)
 }

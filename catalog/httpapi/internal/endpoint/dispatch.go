@@ -89,8 +89,13 @@ func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, ar
 		d.Reject(w, r, err)
 		return false
 	}
-	defer func() { req.end(sent()) }()
+	var who admission.Caller
+	defer func() {
+		status, bytes := sent()
+		req.end(who, status, bytes)
+	}()
 	res, err := d.dispatch(w, req, rt, m)
+	who = req.countedCaller() // now, because the token may be gone when a long response ends
 	switch {
 	case err != nil:
 		d.Reject(w, r, err)
