@@ -194,9 +194,9 @@ func TestLoop(t *testing.T) {
 				for range 2 * probeBurst {
 					const want = "recursor 192.0.2.1:53: forwarding loop: it sends this name back to muster in 50ms"
 					if got := s.answer(s.t.Context(), name, client); got != want {
-						t.Fatalf("%s, want %s", got, want)
+						s.t.Fatalf("%s, want %s", got, want)
 					}
-					time.Sleep(failureTTL)
+					time.Sleep(2 * failureTTL) // the repeated query comes back too, and its failure may be cached later
 				}
 				if s.routes.Load().ruleFor([]byte{0}).allDown() {
 					t.Error("a loop for some names marked the upstream down")
