@@ -56,11 +56,11 @@ stop $!
 
 stop "$backend"
 shows '^> api +0 +0 +1 +[0-9]+ s ago' '[0-9:]{8} +api +web1/api-1 +api answers +passing → critical +TCP connect'
-# The manual shows this screen. Numbers and DNS rates may differ.
+# The manual shows this screen. Numbers, DNS rates and the heaviest caller may differ.
 : "${SHOT:=$tmp/documented}"
 sed -e 's/ *$//' -e "s/$at/127.0.0.1/g" "$shot" >"$SHOT"
 # Line breaks depend on the length of the version.
-normalize() { sed -E -e '/^DNS /d' -e 's/[0-9]+\.[0-9]+\.[0-9]+(-[^ ,]+)?/VERSION/g' -e 's/[0-9]+/N/g' | tr -s ' \n' '\n'; }
+normalize() { sed -E -e '/^DNS /d' -e 's/heaviest caller: .*//' -e 's/[0-9]+\.[0-9]+\.[0-9]+(-[^ ,]+)?/VERSION/g' -e 's/[0-9]+/N/g' | tr -s ' \n' '\n'; }
 # shellcheck disable=SC2016 # the backticks are Markdown
 diff <(sed '1,/^\$ muster top$/d; /^```$/,$d' contrib/docs/top.md | normalize) <(normalize <"$SHOT") || fail 'contrib/docs/top.md shows a different screen; SHOT=FILE saves the current one'
 

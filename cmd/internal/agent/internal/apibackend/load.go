@@ -18,11 +18,11 @@ func (rp *Reporter) storageStats() map[string]string {
 	return out
 }
 
-// A caller is listed from one of these rates on, per second, or if it was refused.
+// A caller is listed from one of these rates on, per second, or if it was refused. Monitoring such as `muster top` stays below them.
 const (
 	listedCallers  = 3
-	listedRequests = 10
-	listedBytes    = 100_000
+	listedRequests = 50
+	listedBytes    = 1_000_000
 )
 
 // callerStats describes the heaviest callers under the keys "1" to "3". The key "refused" counts their refusals.
