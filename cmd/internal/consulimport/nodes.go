@@ -75,6 +75,10 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 // planAgent leaves a node to its agent. Unless the sync does so, it keeps the node's services for the adoption.
 func (p *Plan) planAgent(n *consuldata.Node) {
 	row := Row{Kind: nodeKind, Name: n.Node, Outcome: LeftOut, Reason: "its agent registers it" + listServices(n)}
+	if p.owners.Syncing {
+		p.Rows = append(p.Rows, row)
+		return
+	}
 	h := consul.Host{Node: &catalog.Node{Name: n.Node, Address: n.Address}}
 	for i := range n.Services {
 		if def := n.Services[i].Definition(); def.Validate().Err() == nil { // no agent adopts the others
@@ -82,7 +86,7 @@ func (p *Plan) planAgent(n *consuldata.Node) {
 			h.Instances = append(h.Instances, def.Instance())
 		}
 	}
-	if changes := p.owners.Standby(h); len(changes) > 0 && !p.owners.Syncing {
+	if changes := p.owners.Standby(h); len(changes) > 0 {
 		row.write = func(ctx context.Context) error {
 			for i := range changes {
 				if err := changes[i].Submit(ctx, p.muster, ""); err != nil {

@@ -46,7 +46,8 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	for i := range def.Checks {
 		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
 	}
-	if err := cmp.Or(h.authorizeRegisterService(r, def), r.CheckRoom(h.Node, def.Normalize().ID)); err != nil {
+	id := cmp.Or(def.ID, def.Name)
+	if err := cmp.Or(h.authorizeRegisterService(r, def), r.CheckRoom(h.Node, id)); err != nil {
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)
@@ -56,7 +57,6 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	for i := range def.Checks {
 		def.Checks[i].Token = ""
 	}
-	id := cmp.Or(def.ID, def.Name)
 	mistyped := registration.NewlyMistyped(r.UnfilteredSnapshot(), h.Node, id, def.Address)
 	if err := h.Registrations.Register(r.Author(), def, replace); err != nil {
 		return endpoint.Response{}, err
