@@ -50,18 +50,18 @@ type Datacenter struct {
 	// RTT is the median round-trip time from the leader to the servers, or 0 if not measured yet. Small changes are
 	// ignored, which keeps the order stable.
 	RTT time.Duration `json:",omitempty"`
-	// Lineage identifies the history of its catalog. It is zero until a server reports it.
+	// Lineage is that of its catalog. It is zero until a server reports it.
 	Lineage Lineage
-	// Others lists servers that use the name but have a different history. They are neither followed nor queried.
+	// Others lists servers that use the name but have a different lineage. They are neither followed nor queried.
 	Others []OtherServer `json:",omitempty"`
 }
 
-// OtherServer is a server whose history differs from that of the datacenter it claims to belong to.
+// OtherServer is a server whose lineage differs from that of the datacenter it claims to belong to.
 type OtherServer struct {
 	Name    string
 	Lineage Lineage
 	// Leader is the host:port of the server's leader. With a leader, the server belongs to a second live cluster.
-	// Without one, it is left over from an earlier history.
+	// Without one, it is left over from an earlier lineage.
 	Leader string `json:",omitempty"`
 }
 

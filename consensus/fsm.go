@@ -234,7 +234,7 @@ func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
 		return f.state.RestoreAt(in, index)
 	case string(head) == continuedMagic:
 		in.Discard(len(head))
-		h, err := readHistory(in)
+		h, err := readAncestry(in)
 		if err != nil {
 			return fmt.Errorf("history of the snapshot: %w", err)
 		}

@@ -75,7 +75,7 @@ func recoveredIndex(last logstore.Position) uint64 {
 }
 
 // forceConfiguration replaces the raft state by a snapshot of its contents with configuration c. The snapshot starts a
-// new history, because entries that only the lost servers had may be missing. All servers recovered with the same
+// new lineage, because entries that only the lost servers had may be missing. All servers recovered with the same
 // members get the same lineage.
 func forceConfiguration(cfg Config, s *logstore.Backend, c raft.Configuration) error {
 	existing, err := s.HasState()
@@ -90,7 +90,7 @@ func forceConfiguration(cfg Config, s *logstore.Backend, c raft.Configuration) e
 	if err != nil {
 		return err
 	}
-	if h := st.Snapshot().History(); !justRecovered(h, last, c) {
+	if h := st.Snapshot().Ancestry(); !justRecovered(h, last, c) {
 		next := h.Branch(recoveredLineage(h.Lineage, c), last.Index)
 		last.Index = recoveredIndex(last)
 		if err := st.Continue(last.Index, next); err != nil {
@@ -104,9 +104,9 @@ func forceConfiguration(cfg Config, s *logstore.Backend, c raft.Configuration) e
 }
 
 // justRecovered reports whether the state comes from a recovery with the same members and has no later entries. That
-// happens when the agent crashed during the recovery, or the operator corrects an address. The history must then stay
+// happens when the agent crashed during the recovery, or the operator corrects an address. The lineage must then stay
 // the same, to match the other survivors.
-func justRecovered(h catalog.History, last logstore.Position, c raft.Configuration) bool {
+func justRecovered(h catalog.Ancestry, last logstore.Position, c raft.Configuration) bool {
 	if len(h.Origins) == 0 {
 		return false
 	}

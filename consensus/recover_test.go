@@ -179,7 +179,7 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 			c.put(nil, keys(round, 20)...)
 			written = append(written, keys(round, 20)...)
 			// Release dd41eac left this key after a recovery, and skipped the next recovery's snapshot if it was set.
-			if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.History().Lineage.String())); err != nil {
+			if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.Ancestry().Lineage.String())); err != nil {
 				t.Fatal(err)
 			}
 			c.stop(m)
@@ -195,7 +195,7 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 	})
 }
 
-// One survivor recovers twice, first with a wrong address for the other. Both must end up with the same history.
+// One survivor recovers twice, first with a wrong address for the other. Both must end up with the same lineage.
 func TestRecoveryIsRepeated(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 3)
@@ -225,7 +225,7 @@ func TestLostServerIsRefusedWhileItStarts(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := formOnDisk(t, 1)
 		m := c.members[0]
-		recovered := raftnet.Handshake{ID: "survivor", History: m.History().Branch(catalog.NewLineage(), m.state.Applied())}
+		recovered := raftnet.Handshake{ID: "survivor", Ancestry: m.Ancestry().Branch(catalog.NewLineage(), m.state.Applied())}
 		c.put(nil, keys("only-here", 20)...)
 		c.stop(m)
 		m.cfg.Transport = c.net.listen(m.cfg.Address)
@@ -294,8 +294,8 @@ func TestRecoveryComparesTerms(t *testing.T) {
 		c.put(rest[1:], "after")
 		c.expect(survivors, "acknowledged", "after")
 		c.expectNot(survivors, "never/00000")
-		// Both must agree on where the old history ended, to treat a returning server alike.
-		if got, want := old.History().Origins, rest[0].History().Origins; len(want) == 0 || !slices.Equal(got, want) {
+		// Both must agree on where the old lineage ended, to treat a returning server alike.
+		if got, want := old.Ancestry().Origins, rest[0].Ancestry().Origins; len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("the survivor with the older log left the old history at %v, the other at %v", got, want)
 		}
 	})

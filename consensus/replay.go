@@ -31,7 +31,7 @@ func (r *Replica) replayCommitted(machine *fsm) {
 	}
 	r.freshness.start(current)
 	r.currentBeforeStart = current
-	r.saveHistory()
+	r.saveAncestry()
 	if machine.trackApplied(r.saveApplied, known.Index == 0 || err != nil) || last != nil {
 		r.replayed.Store(true)
 		r.log.Info("state loaded from disk", "index", r.state.Applied(), "age", r.Age().Round(time.Millisecond), "took", time.Since(start).Round(time.Millisecond))

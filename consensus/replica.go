@@ -66,11 +66,11 @@ type Replica struct {
 	currentBeforeStart time.Time
 	ageLoopDone        chan struct{} // closed when saveAgeLoop has returned; nil before Start
 
-	// Histories.
-	history     atomic.Pointer[catalog.History] // as saved in the stable store
-	fence       atomic.Pointer[error]           // see Fence
+	// Lineages.
+	ancestry    atomic.Pointer[catalog.Ancestry] // as saved in the stable store
+	fence       atomic.Pointer[error]            // see Fence
 	conflictsMu sync.Mutex
-	conflicts   map[string]HistoryConflict // by node ID
+	conflicts   map[string]LineageConflict // by node ID
 
 	// Failure and shutdown.
 	failOnce  sync.Once
@@ -105,7 +105,7 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		stallChanged:  make(chan struct{}, 1),
 		leading:       make(chan bool, 1),
 		progress:      make(chan struct{}, 1),
-		conflicts:     map[string]HistoryConflict{},
+		conflicts:     map[string]LineageConflict{},
 		failed:        make(chan struct{}),
 		stop:          make(chan struct{}),
 		halted:        make(chan struct{}),
@@ -137,14 +137,14 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		return nil, err
 	}
 	r.watchdog = r.store.Watchdog()
-	history, err := loadHistory(r.store.Backend())
+	ancestry, err := loadAncestry(r.store.Backend())
 	if err == nil {
 		err = r.votes.loadLostIndex(r.store.Backend())
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.store.Close())
 	}
-	r.history.Store(history)
+	r.ancestry.Store(ancestry)
 	r.stream = raftnet.NewStream(raftnet.StreamConfig{
 		Port:       cfg.Transport,
 		ID:         cfg.ID,
@@ -268,7 +268,7 @@ func (r *Replica) newFSM() *fsm {
 		restoring:     r.isRestoring,
 		waitDurable:   r.store.WaitDurable,
 		onCommit:      r.transport.NotifyCommit,
-		onChange:      r.saveHistory,
+		onChange:      r.saveAncestry,
 		onSnapshot:    r.onSnapshotInstalled,
 		beforePersist: r.cfg.BeforeSnapshot,
 		checkSnapshot: func(index uint64) error {

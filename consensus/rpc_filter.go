@@ -84,11 +84,11 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 		return nil
 	}
 	leader := string(leaderID)
-	conflict := &HistoryConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entry.Index, commit)}
+	conflict := &LineageConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entry.Index, commit)}
 	f.recordConflict(conflict.Peer, conflict)
 	if f.isVoter(leader) {
 		f.Quarantine(conflict)
-	} else { // a recovery removed the sender; make it reconnect and compare histories again
+	} else { // a recovery removed the sender; make it reconnect and compare lineages again
 		f.stream.CloseInbound()
 	}
 	return conflict

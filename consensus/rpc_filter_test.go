@@ -77,7 +77,7 @@ func TestDivergedServerIsQuarantined(t *testing.T) {
 		c.put([]*member{holder}, keys("c", 50)...)
 		c.isolate(holder, false)
 		testwait.Until(t, "the history conflict", func() bool {
-			s := holder.HistoryConflicts()
+			s := holder.LineageConflicts()
 			return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
 		})
 		testwait.Until(t, "the quarantine", func() bool { return holder.Quarantined() != nil })

@@ -84,12 +84,12 @@ func (r *Replica) onSnapshotInstalled(snapshot uint64) error {
 // snapshot's index. Any other snapshot is loaded with its indexes unchanged.
 const restoredMagic = "muster restored\x01"
 
-// continuedMagic replaces restoredMagic from level 1 on. The new history precedes the state, as JSON prefixed by its
+// continuedMagic replaces restoredMagic from level 1 on. The new ancestry precedes the state, as JSON prefixed by its
 // length in two bytes.
 const continuedMagic = "muster restored\x02"
 
-// maxHistoryBytes is the size of the largest history that all releases can read there.
-const maxHistoryBytes = 16 << 10
+// maxAncestryBytes is the size of the largest ancestry that all releases can read there.
+const maxAncestryBytes = 16 << 10
 
 // maxRestoredIndex keeps a forged snapshot from exhausting raft's index space.
 const maxRestoredIndex = 1 << 62
@@ -105,7 +105,7 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 		return err
 	}
 	now := r.state.Snapshot()
-	head, err := restoreHeader(now.History().Branch(catalog.NewLineage(), 0))
+	head, err := restoreHeader(now.Ancestry().Branch(catalog.NewLineage(), 0))
 	if err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool,
 
 func (r *Replica) isRestoring() bool { return r.restoring.Load() > 0 }
 
-// restoreHeader returns the header of a raft snapshot that restores a state into history h.
-func restoreHeader(h catalog.History) ([]byte, error) {
+// restoreHeader returns the header of a raft snapshot that restores a state into lineage h.
+func restoreHeader(h catalog.Ancestry) ([]byte, error) {
 	if h.Level == 0 {
 		return []byte(restoredMagic), nil
 	}
@@ -169,14 +169,14 @@ func restoreHeader(h catalog.History) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(text) > maxHistoryBytes {
-		return nil, fmt.Errorf("the history has %d bytes, the limit is %d", len(text), maxHistoryBytes)
+	if len(text) > maxAncestryBytes {
+		return nil, fmt.Errorf("the history has %d bytes, the limit is %d", len(text), maxAncestryBytes)
 	}
 	return append(binary.BigEndian.AppendUint16([]byte(continuedMagic), uint16(len(text))), text...), nil
 }
 
-// readHistory reads the history that follows continuedMagic.
-func readHistory(in io.Reader) (h catalog.History, err error) {
+// readAncestry reads the ancestry that follows continuedMagic.
+func readAncestry(in io.Reader) (h catalog.Ancestry, err error) {
 	var size uint16
 	if err := binary.Read(in, binary.BigEndian, &size); err != nil {
 		return h, err

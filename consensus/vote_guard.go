@@ -28,7 +28,7 @@ type voteGuard struct {
 	allowed     chan struct{} // closed when this server may vote
 	isAllowed   bool          // allowed is closed
 	// excluded is set if, at startup, the cluster had been recovered without this server and had a leader. Without it,
-	// lost servers that return together would elect a second leader. A message from a leader with this server's history
+	// lost servers that return together would elect a second leader. A message from a leader with this server's lineage
 	// clears it.
 	excluded atomic.Bool
 }
@@ -187,10 +187,10 @@ func (r *Replica) queryVoters(node *raft.Raft) {
 			delete(missing, a.id)
 			peerHasLeader = peerHasLeader || a.handshake.Leader
 			own := r.handshake()
-			if compareHistories(own, *a.handshake) == nil {
+			if compareLineages(own, *a.handshake) == nil {
 				r.votes.require(a.id, a.handshake.Committed())
 				r.votes.observeTerm(a.handshake.Term)
-			} else if _, later := a.handshake.History.From(own.History.Lineage); later && a.handshake.Leader {
+			} else if _, later := a.handshake.Ancestry.From(own.Ancestry.Lineage); later && a.handshake.Leader {
 				r.votes.excluded.Store(true)
 				r.log.Warn(errExcluded.Error(), "id", a.id)
 			}
@@ -221,7 +221,7 @@ func (r *Replica) queryPeer(id, addr string) *raftnet.Handshake {
 	if err != nil {
 		return nil
 	}
-	r.recordConflict(id, compareHistories(own, peer))
+	r.recordConflict(id, compareLineages(own, peer))
 	return &peer
 }
 

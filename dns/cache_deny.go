@@ -26,7 +26,7 @@ type denier struct {
 	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
 }
 
-// reset drops the state that depends on the configuration or the catalog's history.
+// reset drops the state that depends on the configuration or the catalog's lineage.
 func (d *denier) reset() { d.templates, d.index = nil, new(resolve.NameIndex) }
 
 // deny replaces the query in msg by NXDOMAIN if the name certainly does not exist. The reply equals that of the slow

@@ -274,7 +274,7 @@ func (f *fetcher) fetchIfNeeded(ctx context.Context, u unsigned) error {
 	if view.Signing == nil {
 		return nil
 	}
-	u.index = min(u.index, view.Snapshot.Index) // a restore may have cut the history
+	u.index = min(u.index, view.Snapshot.Index) // a restore may have lowered the index
 	u.sets = slices.DeleteFunc(slices.Clone(u.sets), func(s dnssec.Set) bool {
 		signed := f.signatures.Lookup(view.Signing, s, now)
 		return signed != nil && now.Before(signed.Renew)

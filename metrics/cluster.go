@@ -171,7 +171,7 @@ func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(boolValue(stalled)) }
 // DiskFull records whether the disk has no space for the log.
 func (r *Raft) DiskFull(full bool) { r.full.Set(boolValue(full)) }
 
-// Separated records how many servers have a different cluster history.
+// Separated records how many servers have a different cluster lineage.
 func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }
 
 // LeaderChanged counts a change of leader.

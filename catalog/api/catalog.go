@@ -292,7 +292,7 @@ const EventHeartbeat = 15 * time.Second
 // deleted rows. Deleting a node implies deleting everything on it, and deleting a service implies its checks.
 type CatalogChange struct {
 	Index    uint64 // the catalog's index, which is also the message's ID
-	Lineage  string `json:",omitempty"` // ID of the history that Index belongs to; empty if it has none yet
+	Lineage  string `json:",omitempty"` // ID of the lineage that Index belongs to; empty if it has none yet
 	Nodes    []*Node
 	Services []StreamedService
 	Checks   []*HealthCheck

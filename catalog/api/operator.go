@@ -138,17 +138,17 @@ type Datacenter struct {
 	// Maintenance means that prepared queries do not fail over to the datacenter.
 	Maintenance       bool
 	MaintenanceReason string
-	// History is the start of the ID of that catalog's history. It is empty if unknown.
+	// History is the start of the ID of that catalog's lineage. It is empty if unknown.
 	History string
-	// Others are servers that use the datacenter's name but have another history. They are never queried.
+	// Others are servers that use the datacenter's name but have another lineage. They are never queried.
 	Others []OtherServer
 }
 
-// OtherServer is a server whose history differs from the rest of its datacenter.
+// OtherServer is a server whose lineage differs from the rest of its datacenter.
 type OtherServer struct {
 	Name    string
 	History string
-	Leader  string // host:port; empty if the server is left over from an earlier history and belongs to no running cluster
+	Leader  string // host:port; empty if the server is left over from an earlier lineage and belongs to no running cluster
 }
 
 // Usage holds the sizes of datacenters, by name.

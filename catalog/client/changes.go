@@ -25,10 +25,10 @@ const (
 
 var errSilence = fmt.Errorf("no data for %v", maxSilence)
 
-// Place is a position in a catalog's history, up to which a client has seen all changes. The zero value means none.
+// Place is a position in a catalog's lineage, up to which a client has seen all changes. The zero value means none.
 type Place struct {
 	Index   uint64
-	Lineage string // ID of the history; if it is empty, the agent trusts the index
+	Lineage string // ID of the lineage; if it is empty, the agent trusts the index
 }
 
 // Change is one message of the change stream.

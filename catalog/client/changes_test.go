@@ -66,7 +66,7 @@ func TestFollowsChanges(t *testing.T) {
 	}
 }
 
-// An index from another history cannot be resumed, even if it is not ahead of the catalog.
+// An index from another lineage cannot be resumed, even if it is not ahead of the catalog.
 func TestChangesOfAnotherCatalog(t *testing.T) {
 	a := newAgent(t, nil)
 	a.apply(register("n1", "web", catalog.Passing), register("n2", "web", catalog.Passing))

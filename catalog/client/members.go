@@ -72,7 +72,7 @@ func aliveWhere(members []api.AgentMember, match func(api.AgentMember) bool) []s
 	return names
 }
 
-// Histories groups the live servers by the history of their data, largest group first. More than one group means that
+// Histories groups the live servers by the lineage of their data, largest group first. More than one group means that
 // servers give different answers. Servers without data are omitted.
 func Histories(members []api.AgentMember) []HistoryGroup {
 	var groups []HistoryGroup
@@ -96,13 +96,13 @@ func Histories(members []api.AgentMember) []HistoryGroup {
 	return groups
 }
 
-// HistoryGroup is a set of servers with the same history.
+// HistoryGroup is a set of servers with the same lineage.
 type HistoryGroup struct {
 	ID      string
 	Servers []string
 }
 
-// String lists the group's servers, followed by the history ID in parentheses.
+// String lists the group's servers, followed by the lineage ID in parentheses.
 func (g HistoryGroup) String() string {
 	return fmt.Sprintf("%s (%s)", strings.Join(g.Servers, ", "), g.ID)
 }

@@ -13,7 +13,7 @@ import (
 // SetLevel raises the level of the state. If the state is at that level or higher, the Result is not OK.
 type SetLevel struct {
 	Level int
-	// Lineage is the leader's. Servers whose histories got mixed before level 1 apply the same log to different rows.
+	// Lineage is the leader's. Servers whose lineages got mixed before level 1 apply the same log to different rows.
 	// They adopt this lineage so that they can continue, and their digests then differ.
 	Lineage catalog.Lineage
 }
@@ -33,7 +33,7 @@ func (c *SetLevel) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// SetLineage sets the history's ID. Only the first one in a log takes effect; the Result of later ones is not OK.
+// SetLineage sets the lineage's ID. Only the first one in a log takes effect; the Result of later ones is not OK.
 type SetLineage struct{ Lineage catalog.Lineage }
 
 // SetAutopilot replaces the autopilot settings. The indexes in Config are ignored. With CAS, the stored ModifyIndex

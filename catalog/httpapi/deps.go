@@ -32,7 +32,7 @@ type Deps struct {
 	SourceOf       func(*catalog.Instance) string             // the source of one instance; may be nil
 	Operator       Operator                                   // nil on client agents
 	Enrolment      Enrolment                                  // used only on the leader
-	Places                                                    // the other agents; the zero value means none
+	Forwarding                                                // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
 	RemoteCatalog  RemoteCatalog                              // nil: there are no other datacenters
 	ACL            *ACL                                       // nil: ACLs are disabled
@@ -65,7 +65,7 @@ type RemoteCatalog func(dc string) (*state.Snapshot, error)
 // The packages that call these interfaces declare and document them.
 type (
 	State         = endpoint.State
-	Places        = endpoint.Cluster
+	Forwarding    = endpoint.Cluster
 	ReplicaStatus = endpoint.ReplicaStatus
 	ACL           = endpoint.ACL
 	Resolver      = endpoint.Resolver
@@ -104,7 +104,7 @@ func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispat
 	return &endpoint.Dispatcher{
 		Admission:  d.Admission,
 		Datacenter: cfg.Datacenter, Node: cfg.Node, ControlSocket: cfg.ControlSocket, TranslateWAN: cfg.TranslateWAN, HoldTimeout: cfg.HoldTimeout,
-		State: d.State, Consensus: d.Consensus, Cluster: d.Places, ACL: d.ACL, Log: d.Logger, Closing: closing,
+		State: d.State, Consensus: d.Consensus, Cluster: d.Forwarding, ACL: d.ACL, Log: d.Logger, Closing: closing,
 	}
 }
 

@@ -118,27 +118,27 @@ func TestHops(t *testing.T) {
 		noLeader  = "500 no leader is known; try again when one is elected"
 	)
 	for _, c := range []struct {
-		places Places
-		path   string
-		step   string // the request's hop header
-		want   string // prefix of status and body
+		forwarding Forwarding
+		path       string
+		step       string // the request's hop header
+		want       string // prefix of status and body
 	}{
-		{Places{ToServer: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
-		{Places{ToServer: here}, "/v1/kv/a", "1", misrouted},
-		{Places{ToServer: here}, "/v1/kv/a", "3", misrouted},
-		{Places{ToServer: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
-		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
-		{Places{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", misrouted},
-		{Places{Remote: func(string) (http.Handler, bool) { return nil, false }}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
-		{Places{}, "/v1/kv/a?dc=dc2", "", "500 No path to datacenter"},
-		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
-		{Places{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
-		{Places{Leader: func(context.Context) (http.Handler, bool) { return nobody, false }}, leader, "", noLeader},
-		{Places{ToServer: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
-		{Places{ToServer: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
-		{Places{ToServer: here}, "/v1/kv/a", "x", `400 X-Muster-Passed: "x" is not one of 1, 2, 3`},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "", "200 GET /v1/kv/a step=1"},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "1", misrouted},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "3", misrouted},
+		{Forwarding{ToServer: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
+		{Forwarding{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
+		{Forwarding{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", misrouted},
+		{Forwarding{Remote: func(string) (http.Handler, bool) { return nil, false }}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
+		{Forwarding{}, "/v1/kv/a?dc=dc2", "", "500 No path to datacenter"},
+		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
+		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
+		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return nobody, false }}, leader, "", noLeader},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "0", "400 X-Muster-Passed"},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "4", "400 X-Muster-Passed"},
+		{Forwarding{ToServer: here}, "/v1/kv/a", "x", `400 X-Muster-Passed: "x" is not one of 1, 2, 3`},
 	} {
-		f := newFixture(t, func(_ *Config, d *Deps) { d.Places = c.places })
+		f := newFixture(t, func(_ *Config, d *Deps) { d.Forwarding = c.forwarding })
 		var headers []string
 		if c.step != "" {
 			headers = append(headers, hopHeader+": "+c.step)
@@ -205,7 +205,7 @@ func TestWaitForALeader(t *testing.T) {
 	leaderless := func(hold time.Duration) *fixture {
 		return newFixture(t, func(c *Config, d *Deps) {
 			c.HoldTimeout = hold
-			d.Places = Places{Leader: func(ctx context.Context) (http.Handler, bool) {
+			d.Forwarding = Forwarding{Leader: func(ctx context.Context) (http.Handler, bool) {
 				waiting <- struct{}{}
 				<-ctx.Done()
 				return nil, false

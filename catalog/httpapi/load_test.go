@@ -126,7 +126,7 @@ func TestAClientServesTheCatalogWhileItFollows(t *testing.T) {
 		var follows atomic.Bool
 		f := newFixture(t, func(c *Config, d *Deps) {
 			withoutNetwork(c, d)
-			d.Places = Places{Following: follows.Load, ToServer: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "server") })}
+			d.Forwarding = Forwarding{Following: follows.Load, ToServer: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "server") })}
 		})
 		expect := func(what, got, want string) {
 			t.Helper()

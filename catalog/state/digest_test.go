@@ -112,7 +112,7 @@ func TestServersHaveEqualDigests(t *testing.T) {
 			case 1:
 				second = restored(t, first)
 			case 2:
-				at, h := first.Applied()+5, first.Snapshot().History().Branch(catalog.Lineage{byte(first.Applied())}, first.Applied())
+				at, h := first.Applied()+5, first.Snapshot().Ancestry().Branch(catalog.Lineage{byte(first.Applied())}, first.Applied())
 				if err := first.Continue(at, h); err != nil {
 					t.Fatal(err)
 				}

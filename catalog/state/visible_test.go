@@ -88,10 +88,10 @@ var queries = map[string]func(*Snapshot) []any{
 var unfiltered = map[string][]string{
 	"sets the caller": {"As", "Omitted"},
 	"is a query index, which is not filtered": {
-		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "HistoryChanged", "Version",
+		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "LineageChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "History", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
+		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",

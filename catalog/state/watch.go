@@ -116,7 +116,7 @@ func watchAutopilot() watchKey               { return watchKind('o') }
 func watchDatacenters() watchKey             { return watchKind('f') }
 func watchZoneKeys() watchKey                { return watchKind('z') }
 func watchZone() watchKey                    { return watchKind('s') }
-func watchHistory() watchKey                 { return watchKind('h') }
+func watchLineage() watchKey                 { return watchKind('h') }
 func watchObserving() watchKey               { return watchKind('w') }
 func watchDelays() watchKey                  { return watchKind('d') }
 func watchAnyGuard() watchKey                { return watchKind('g') }

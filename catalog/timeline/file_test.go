@@ -154,7 +154,7 @@ func TestRestore(t *testing.T) {
 		s.commit(nil, register("n1", "web-2"))
 		before := s.state.Snapshot()
 		time.Sleep(time.Hour)
-		must(t, s.state.RestoreAs(&saved, before.Index+1, before.History().Branch(catalog.NewLineage(), 0)))
+		must(t, s.state.RestoreAs(&saved, before.Index+1, before.Ancestry().Branch(catalog.NewLineage(), 0)))
 		s.expect(Query{Since: time.Now()}, nil, "cluster: restored | a snapshot replaced all data\ninstance web n1 web-2: deregistered")
 		if got, past := s.instancesAt(time.Now().Add(-time.Minute)); !slices.Equal(got, instancesIn(before)) || len(past.Doubts) > 0 {
 			t.Errorf("%q, %q", got, past.Doubts)

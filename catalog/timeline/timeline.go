@@ -144,7 +144,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	case !current:
 		t.lose(now.Index, when)
 	default:
-		branch, restored := now.History().From(was.Lineage())
+		branch, restored := now.Ancestry().From(was.Lineage())
 		if restored && branch == now.Index && branch <= was.Index+restoreSlack {
 			missed = Span{}
 		} else {

@@ -118,8 +118,8 @@ func TestSwitchesServers(t *testing.T) {
 	}
 }
 
-// The servers' state is replaced by one from another history.
-func TestOtherHistories(t *testing.T) {
+// The servers' state is replaced by one from another lineage.
+func TestOtherLineages(t *testing.T) {
 	of := func(lineage byte, count int) *state.State {
 		s := state.New()
 		if lineage > 0 {

@@ -284,6 +284,6 @@ func (c *cluster) restore(saved []byte) {
 	var merged bytes.Buffer
 	index := must(state.Inspect(bytes.NewReader(saved), nil)).Index
 	c.check(c.state.Snapshot().CarryEnrolment(&merged, bytes.NewReader(saved), index))
-	c.check(c.state.RestoreAs(&merged, c.state.Applied()+100, c.state.Snapshot().History()))
+	c.check(c.state.RestoreAs(&merged, c.state.Applied()+100, c.state.Snapshot().Ancestry()))
 	c.check(c.state.Restore(bytes.NewReader(c.snapshot())))
 }

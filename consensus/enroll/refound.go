@@ -127,8 +127,8 @@ func (r *Recovery) Found(i Issuer, node string, key crypto.Signer, addr, managem
 	if err := r.apply(changes...); err != nil {
 		return f, err
 	}
-	history := r.state.Snapshot().History().Branch(catalog.NewLineage(), r.Meta.Index)
-	if err := r.state.Continue(refoundedIndex(r.state.Applied(), r.Meta.Created, now), history); err != nil {
+	ancestry := r.state.Snapshot().Ancestry().Branch(catalog.NewLineage(), r.Meta.Index)
+	if err := r.state.Continue(refoundedIndex(r.state.Applied(), r.Meta.Created, now), ancestry); err != nil {
 		return f, err
 	}
 	var seed bytes.Buffer

@@ -35,8 +35,8 @@ func TestRecovery(t *testing.T) {
 		f, lost := must(r.Found(c.issuer, "s1", key, serverAddr, c.founding.ManagementToken)), c.state.Snapshot()
 		c.check(c.state.Restore(bytes.NewReader(f.File)))
 		now := c.state.Snapshot()
-		if _, branches := now.History().From(lost.Lineage()); !branches || f.ManagementToken != c.founding.ManagementToken || now.Node("s1") != nil {
-			t.Errorf("history %+v, the node of the lost server %v", now.History(), now.Node("s1"))
+		if _, branches := now.Ancestry().From(lost.Lineage()); !branches || f.ManagementToken != c.founding.ManagementToken || now.Node("s1") != nil {
+			t.Errorf("history %+v, the node of the lost server %v", now.Ancestry(), now.Node("s1"))
 		}
 		if got := [3]bool{c.admits(web1), c.admits(web2), c.admits(c.first)}; got != [3]bool{true, false, false} {
 			t.Errorf("web1, web2 and the lost server are admitted: %v", got)

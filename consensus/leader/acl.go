@@ -32,7 +32,7 @@ func (c *tokenClock) run(ctx context.Context) {
 	made := "" // once per term and secret, so that an operator can delete the token
 	for failing := false; ; {
 		snap := c.snapshot()
-		changed, history := snap.ACLChanged(), snap.HistoryChanged()
+		changed, lineage := snap.ACLChanged(), snap.LineageChanged()
 		next := time.Now().Add(idleInterval) // a reload may change the secret
 		if snap.RequireACLLevel() == nil {
 			secret := c.initial()
@@ -59,7 +59,7 @@ func (c *tokenClock) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-history:
+		case <-lineage:
 		case <-time.After(time.Until(next)):
 		}
 	}

@@ -108,7 +108,7 @@ func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
 		's': {voters: 3, same: 3, heard: true},                                             // same
 		'.': {voters: 3, same: 1},                                                          // nobody answers
 	}
-	for history, want := range map[string]string{
+	for lineage, want := range map[string]string{
 		"oo":    `"its data differs from that of B, C", <nil>`,
 		"ooo":   `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
 		"o.o.o": `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
@@ -119,11 +119,11 @@ func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
 	} {
 		c := &Comparison{Logger: slog.New(slog.DiscardHandler)}
 		var cause error
-		for _, r := range history {
+		for _, r := range lineage {
 			cause = c.evaluate(rounds[r])
 		}
 		if got := fmt.Sprintf("%q, %v", c.Difference(), cause); got != want {
-			t.Errorf("%s: %s, want %s", history, got, want)
+			t.Errorf("%s: %s, want %s", lineage, got, want)
 		}
 	}
 }

@@ -25,8 +25,8 @@ type WAN struct {
 	Members func() ([]gossip.Member, <-chan struct{})
 	// Distances returns the median round-trip time to each datacenter's servers, by folded name.
 	Distances func() map[string]time.Duration
-	// Held returns the history of this server's copy of a datacenter, or zero. It is used until the catalog records a
-	// history for that datacenter.
+	// Held returns the lineage of this server's copy of a datacenter, or zero. It is used until the catalog records a
+	// lineage for that datacenter.
 	Held func(dc string) catalog.Lineage
 	// Greet asks a server of another datacenter which catalog it holds.
 	Greet func(ctx context.Context, dc, addr string) (Greeting, error)
@@ -41,13 +41,13 @@ type datacenterSync struct {
 	snapshot func() *state.Snapshot
 	log      *slog.Logger
 
-	histories histories
+	lineages lineages
 }
 
 const (
 	// datacenterMinInterval is the minimum time between two passes, because member changes come in bursts.
 	datacenterMinInterval = 50 * time.Millisecond
-	// datacenterInterval is how often distances and histories are checked.
+	// datacenterInterval is how often distances and lineages are checked.
 	datacenterInterval = 10 * time.Second
 	// greetInterval is the minimum time between two polls of all servers.
 	greetInterval = time.Second
@@ -62,7 +62,7 @@ func (n *datacenterSync) run(ctx context.Context) {
 	for failing := false; ctx.Err() == nil; {
 		members, membersChanged := n.Members()
 		snap := n.snapshot()
-		historyChanged := snap.HistoryChanged()
+		lineageChanged := snap.LineageChanged()
 		now, queryIndex := snap.Datacenters()
 		pause := datacenterInterval
 		if snap.Level() >= datacentersLevel {
@@ -75,7 +75,7 @@ func (n *datacenterSync) run(ctx context.Context) {
 				failing = false
 			}
 		}
-		if len(n.histories.pending) > 0 { // a choice is waiting for historyDebounce
+		if len(n.lineages.pending) > 0 { // a choice is waiting for lineageDebounce
 			pause = min(pause, greetInterval)
 		}
 		if wait.Sleep(ctx, datacenterMinInterval) != nil {
@@ -84,15 +84,15 @@ func (n *datacenterSync) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-membersChanged:
-		case <-historyChanged:
+		case <-lineageChanged:
 		case <-queryIndex.Changed:
-		case n.histories.greetings = <-heard:
+		case n.lineages.greetings = <-heard:
 		case <-time.After(pause):
 		}
 	}
 }
 
-// poll collects the servers' histories at intervals. It has its own goroutine, so that silent servers do not delay run.
+// poll collects the servers' lineages at intervals. It has its own goroutine, so that silent servers do not delay run.
 func (n *datacenterSync) poll(ctx context.Context, heard chan<- map[string]Greeting) {
 	for ctx.Err() == nil {
 		members, membersChanged := n.Members()
@@ -180,7 +180,7 @@ func (n *datacenterSync) desired(was *catalog.Datacenters, members []gossip.Memb
 			d.Lineage = n.Held(d.Name)
 		}
 		d.RTT = stableRTT(d.RTT, distances[d.Name])
-		d.Lineage, d.Others = n.histories.resolve(&d, now)
+		d.Lineage, d.Others = n.lineages.resolve(&d, now)
 		list = append(list, d)
 	}
 	if was != nil {
@@ -256,17 +256,17 @@ func (s *gossipView) servers(was []string) []string {
 // Greeting is a remote server's description of its catalog.
 type Greeting = rpc.Greeting
 
-// historyDebounce is how long a change in a datacenter's histories must last before it is accepted. After a restore its
+// lineageDebounce is how long a change in a datacenter's lineages must last before it is accepted. After a restore its
 // servers change one by one.
-const historyDebounce = 10 * time.Second
+const lineageDebounce = 10 * time.Second
 
-// histories tells apart clusters that use the same datacenter name.
-type histories struct {
+// lineages tells apart clusters that use the same datacenter name.
+type lineages struct {
 	greetings map[string]Greeting // from the last poll, by server name
 	pending   map[string]choice   // by datacenter: choices that differ from the catalog
 }
 
-// choice is a decision that takes effect after historyDebounce.
+// choice is a decision that takes effect after lineageDebounce.
 type choice struct {
 	lineage catalog.Lineage
 	others  []catalog.OtherServer
@@ -295,9 +295,9 @@ func greetAll(ctx context.Context, home string, members []gossip.Member, greet f
 	return heard
 }
 
-// resolve returns a datacenter's history, and its servers that have another one. Both change only after
-// historyDebounce.
-func (h *histories) resolve(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
+// resolve returns a datacenter's lineage, and its servers that have another one. Both change only after
+// lineageDebounce.
+func (h *lineages) resolve(d *catalog.Datacenter, now time.Time) (catalog.Lineage, []catalog.OtherServer) {
 	c := h.choose(d)
 	c.since = now
 	if was, known := h.pending[d.Name]; known && was.lineage == c.lineage && slices.Equal(was.others, c.others) {
@@ -306,7 +306,7 @@ func (h *histories) resolve(d *catalog.Datacenter, now time.Time) (catalog.Linea
 	delete(h.pending, d.Name)
 	same := c.lineage == d.Lineage && slices.Equal(c.others, d.Others)
 	first := d.Lineage == catalog.Lineage{} && len(c.others) == 0
-	if same || first || now.Sub(c.since) >= historyDebounce {
+	if same || first || now.Sub(c.since) >= lineageDebounce {
 		return c.lineage, c.others
 	}
 	if h.pending == nil {
@@ -316,9 +316,9 @@ func (h *histories) resolve(d *catalog.Datacenter, now time.Time) (catalog.Linea
 	return d.Lineage, d.Others
 }
 
-// choose picks one of the histories that a datacenter's servers report. The current one stays while it has a leader. A
-// history that was rejected before does not replace it merely because it is unreachable.
-func (h *histories) choose(d *catalog.Datacenter) choice {
+// choose picks one of the lineages that a datacenter's servers report. The current one stays while it has a leader. A
+// lineage that was rejected before does not replace it merely because it is unreachable.
+func (h *lineages) choose(d *catalog.Datacenter) choice {
 	servers, led := map[catalog.Lineage]int{}, map[catalog.Lineage]bool{}
 	for _, name := range d.Servers {
 		if g, answered := h.greetings[name]; answered {

@@ -216,7 +216,7 @@ func TestDatacentersAreInOrder(t *testing.T) {
 	})
 }
 
-// Of two clusters with one name, the first stays until its history ends, and the second is reported.
+// Of two clusters with one name, the first stays until its lineage ends, and the second is reported.
 func TestTwoClustersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state, log := state.New(), &bytes.Buffer{}
@@ -246,7 +246,7 @@ func TestTwoClustersOfOneName(t *testing.T) {
 			}, "us [s8.us s9.us] 10 not s8.us 9 ", 1},
 		} {
 			step.do()
-			time.Sleep(2*datacenterInterval + historyDebounce)
+			time.Sleep(2*datacenterInterval + lineageDebounce)
 			if got := list(); got != step.want {
 				t.Fatalf("%s: %s, want %s", step.name, got, step.want)
 			}
@@ -271,7 +271,7 @@ func TestTwoClustersFromTheStart(t *testing.T) {
 		w.setGreeting("s2.us", 1, "a")
 		w.setGreeting("s9.us", 9, "b")
 		w.set("s1.us alive", "s2.us alive", "s9.us alive")
-		time.Sleep(2*datacenterInterval + historyDebounce)
+		time.Sleep(2*datacenterInterval + lineageDebounce)
 		if got, want := list(), "us [s1.us s2.us s9.us] 9 not s1.us 1 a not s2.us 1 a"; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

@@ -23,7 +23,7 @@ func (c *recordClock) run(ctx context.Context) {
 	for failing := false; ; {
 		snap := c.snapshot()
 		queryIndex := snap.RecordsQueryIndex()
-		history := snap.HistoryChanged()
+		lineage := snap.LineageChanged()
 		over, at, ok := snap.ExpiredRecords(time.Now())
 		next := time.Now().Add(idleInterval)
 		if ok {
@@ -48,7 +48,7 @@ func (c *recordClock) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-queryIndex.Changed:
-		case <-history:
+		case <-lineage:
 		case <-time.After(time.Until(next)):
 		}
 	}

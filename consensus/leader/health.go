@@ -153,8 +153,8 @@ func followerProblem(s, leader rpc.ServerStatus, settings catalog.Autopilot) str
 		return fmt.Sprintf("it is in term %d, the leader in %d", s.Term, leader.Term)
 	case s.LastIndex+settings.MaxTrailingLogs < leader.LastIndex:
 		return fmt.Sprintf("its log is %d entries behind", leader.LastIndex-s.LastIndex)
-	case s.History != "" && leader.History != "" && s.History != leader.History:
-		return fmt.Sprintf("it holds other data than the leader: its history is %s, the leader's %s", s.History, leader.History)
+	case s.Lineage != "" && leader.Lineage != "" && s.Lineage != leader.Lineage:
+		return fmt.Sprintf("it holds other data than the leader: its history is %s, the leader's %s", s.Lineage, leader.Lineage)
 	}
 	return ""
 }

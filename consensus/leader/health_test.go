@@ -63,9 +63,9 @@ func TestServerHealth(t *testing.T) {
 		expect("b", true, 50*time.Millisecond, 990, 4*time.Second)
 
 		// Followers that are caught up, but have other data or are stuck.
-		leader.Applied, leader.History = 900, "1.a"
+		leader.Applied, leader.Lineage = 900, "1.a"
 		stuck, other := fine, fine
-		stuck.Applied, other.Applied, other.History = 890, 900, "2.a"
+		stuck.Applied, other.Applied, other.Lineage = 890, 900, "2.a"
 		says["a"], says["b"] = stuck, other
 		round()
 		expect("a", true, 50*time.Millisecond, 990, 0)

@@ -339,15 +339,15 @@ const (
 	// TagNoServer is "1" if the client has reached no server for [liveness.NoServerTime]. Its services in the catalog may be
 	// outdated.
 	TagNoServer = "no-server"
-	// TagHistory identifies a server's data: the lineage, a dot, and the snapshot's MixTag or "withdrawn". A server
+	// TagLineage identifies a server's data: the lineage, a dot, and the snapshot's MixTag or "withdrawn". A server
 	// whose data differs from that of its datacenter gets no requests and is not added to raft.
-	TagHistory = "history"
-	// TagPeers lists the ID prefixes of the servers in the raft configuration. It is set with an unknown history.
+	TagLineage = "history"
+	// TagPeers lists the ID prefixes of the servers in the raft configuration. It is set with an unknown lineage.
 	TagPeers = "peers"
 )
 
-// UnknownHistory is the history of a server whose data predates level 1. It learns its history from its leader.
-const UnknownHistory = "?"
+// UnknownLineage is the lineage of a server whose data predates level 1. It learns its lineage from its leader.
+const UnknownLineage = "?"
 
 // PeerName returns the form of an ID in [TagPeers].
 func PeerName(id string) string { return fmt.Sprintf("%.8s", catalog.Fold(id)) }

@@ -154,12 +154,12 @@ func (s *clusterState) replaced(r consensus.Server, servers []consensus.Server) 
 // foreign reports whether a server has the data of another cluster. A server that only missed a restore or a recovery
 // does not.
 func (s *clusterState) foreign(m *gossip.Member) bool {
-	theirs, _, _ := strings.Cut(m.Tags[TagHistory], ".")
-	ours := s.catalog.History()
+	theirs, _, _ := strings.Cut(m.Tags[TagLineage], ".")
+	ours := s.catalog.Ancestry()
 	switch {
 	case theirs == "" || ours.Level == 0:
 		return false
-	case theirs == UnknownHistory:
+	case theirs == UnknownLineage:
 		return !s.formerPeer(m)
 	}
 	return !ours.Includes(theirs)

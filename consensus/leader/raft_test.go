@@ -22,11 +22,11 @@ func TestForeignServerStaysOutOfRaft(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := state.Continue(100, state.Snapshot().History().Branch(now, 2)); err != nil {
+	if err := state.Continue(100, state.Snapshot().Ancestry().Branch(now, 2)); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
-		name, history, peers string
+		name, lineage, peers string
 		added                bool
 	}{
 		{"empty", "", "", true},
@@ -37,7 +37,7 @@ func TestForeignServerStaysOutOfRaft(t *testing.T) {
 		{"removed from this cluster before it had a history", "?", "id-s1 id-s4", true},
 	} {
 		m := member(t, "s4 server", time.Now())
-		m.Level, m.Tags = catalog.Level, map[string]string{TagHistory: tc.history, TagPeers: tc.peers}
+		m.Level, m.Tags = catalog.Level, map[string]string{TagLineage: tc.lineage, TagPeers: tc.peers}
 		s := &clusterState{datacenter: "dc1", self: "id-s1", servers: []consensus.Server{{ID: "id-s1", Address: "1", Voter: true}}, catalog: state.Snapshot(), members: []gossip.Member{m}, now: time.Now()}
 		var d plan
 		s.planRaft(&d)

@@ -35,12 +35,12 @@ const MaxIDLength = 255
 //
 // The field names are JSON keys on the wire.
 type Handshake struct {
-	ID      string
-	History catalog.History
-	Last    uint64 // index of the last log entry
-	Commit  uint64 // highest index known to be committed
-	Term    uint64
-	Leader  bool // the sender knows a live leader, or is the leader
+	ID       string
+	Ancestry catalog.Ancestry `json:"History"`
+	Last     uint64           // index of the last log entry
+	Commit   uint64           // highest index known to be committed
+	Term     uint64
+	Leader   bool // the sender knows a live leader, or is the leader
 
 	// Older releases omit these two fields.
 	CommitTerm uint64 `json:",omitempty"` // term of the entry at Commit
@@ -73,8 +73,8 @@ type hello struct {
 
 // helloReply answers a version 2 hello. The field names are JSON keys on the wire.
 type helloReply struct {
-	Refused string    `json:",omitempty"` // why RPCs are refused; empty if they are accepted
-	Card    Handshake // the replying server's handshake; the name is fixed by the protocol
+	Refused   string    `json:",omitempty"` // why RPCs are refused; empty if they are accepted
+	Responder Handshake `json:"Card"`       // the replying server's handshake
 }
 
 // helloBody is the JSON part of a version 2 hello.

@@ -30,18 +30,18 @@ func TestReadHello(t *testing.T) {
 // Released versions read these keys, so renaming a field must not change them.
 func TestHelloWireFormat(t *testing.T) {
 	own := Handshake{ID: "a", Last: 1, Commit: 2, Term: 3, Leader: true, CommitTerm: 4, Leads: true}
-	history, err := json.Marshal(own.History)
+	ancestry, err := json.Marshal(own.Ancestry)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fields := `"ID":"a","History":` + string(history) + `,"Last":1,"Commit":2,"Term":3,"Leader":true,"CommitTerm":4,"Leads":true`
+	fields := `"ID":"a","History":` + string(ancestry) + `,"Last":1,"Commit":2,"Term":3,"Leader":true,"CommitTerm":4,"Leads":true`
 	sized := func(text string) string { return string([]byte{byte(len(text) >> 8), byte(len(text))}) + text }
 
 	got, err := hello{to: "b", handshake: &own, queryOnly: true}.encode()
 	if want := "\xa2\x01b" + sized(`{`+fields+`,"Ask":true}`); err != nil || string(got) != want {
 		t.Errorf("hello is %q, %v; want %q", got, err, want)
 	}
-	got, err = appendSized(nil, helloReply{Refused: "no", Card: own})
+	got, err = appendSized(nil, helloReply{Refused: "no", Responder: own})
 	if want := sized(`{"Refused":"no","Card":{` + fields + `}}`); err != nil || string(got) != want {
 		t.Errorf("reply is %q, %v; want %q", got, err, want)
 	}

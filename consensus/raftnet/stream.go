@@ -102,7 +102,7 @@ func (s *Stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Con
 	own := s.cfg.Handshaker.Local()
 	reply, err := exchangeHello(c, hello{to: id, handshake: &own}, timeout)
 	if err == nil {
-		if _, conflict := s.cfg.Handshaker.Verify(reply.Card); conflict != nil {
+		if _, conflict := s.cfg.Handshaker.Verify(reply.Responder); conflict != nil {
 			err = conflict
 		} else if reply.Refused != "" {
 			err = fmt.Errorf("the peer refuses raft traffic from this server: %s", reply.Refused)
@@ -123,7 +123,7 @@ func (s *Stream) Query(id, addr string, own Handshake, timeout time.Duration) (H
 	}
 	defer c.Close()
 	reply, err := exchangeHello(c, hello{to: id, handshake: &own, queryOnly: true}, timeout)
-	return reply.Card, err
+	return reply.Responder, err
 }
 
 // connect dials the server with the given ID. It prefers the address from Locate, because raft's may be outdated.
@@ -271,7 +271,7 @@ func (c *peerConn) acceptHello() error {
 		return c.stream.cfg.Handshaker.CheckLegacyPeer()
 	}
 	own, conflict := c.stream.cfg.Handshaker.Verify(*g.handshake)
-	reply := helloReply{Card: own}
+	reply := helloReply{Responder: own}
 	if conflict != nil {
 		reply.Refused = conflict.Error()
 	}

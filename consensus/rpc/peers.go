@@ -27,10 +27,10 @@ type ServerStatus struct {
 	LastContact time.Duration // since it last heard from the leader; 0 on the leader, negative if never
 	Ready       bool          // it has loaded its catalog
 	// Servers of 46c727c leave the remaining fields empty.
-	Applied uint64 `json:",omitempty"` // index of its catalog
-	History string `json:",omitempty"` // identifies its data
-	Apart   string `json:",omitempty"` // why it follows no leader, or whose data differs from its own
-	Clock   int64  `json:",omitempty"` // its time, in Unix milliseconds
+	Applied uint64 `json:",omitempty"`        // index of its catalog
+	Lineage string `json:"History,omitempty"` // identifies its data
+	Apart   string `json:",omitempty"`        // why it follows no leader, or whose data differs from its own
+	Clock   int64  `json:",omitempty"`        // its time, in Unix milliseconds
 	// SlowDisk is the duration of a disk write, if that is slow. Releases up to dd41eac do not send it.
 	SlowDisk time.Duration `json:",omitempty"`
 	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.
@@ -63,7 +63,7 @@ func (s *Server) status(q *request) reply {
 			now.Digest = &d
 		}
 	}
-	return reply{Standing: &now}
+	return reply{Status: &now}
 }
 
 // Promise asks the server at addr to join the new cluster of a founder, given by node ID, and no other cluster for a
@@ -76,10 +76,10 @@ func (f *Forwarder) Promise(ctx context.Context, addr, founder string) (bool, er
 // Status returns the status of the server at addr.
 func (f *Forwarder) Status(ctx context.Context, addr string) (ServerStatus, error) {
 	r, _, err := f.call(ctx, addr, query{path: pathStatus})
-	if err != nil || r.Standing == nil {
+	if err != nil || r.Status == nil {
 		return ServerStatus{LastContact: -1}, cmp.Or(err, r.outcome.err())
 	}
-	return *r.Standing, nil
+	return *r.Status, nil
 }
 
 // Digest returns the digest that the server at addr had at an index. ok is false if the server does not provide it.
@@ -88,10 +88,10 @@ func (f *Forwarder) Digest(ctx context.Context, addr string, index uint64) (d st
 	if err = cmp.Or(err, r.outcome.err()); err != nil {
 		f.cfg.Logger.Debug("cannot get the digest of a server", "error", err)
 	}
-	if err != nil || r.Standing == nil || r.Standing.Digest == nil {
+	if err != nil || r.Status == nil || r.Status.Digest == nil {
 		return d, false
 	}
-	return *r.Standing.Digest, true
+	return *r.Status.Digest, true
 }
 
 // knownParam is the version of the leases that the caller has.

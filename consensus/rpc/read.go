@@ -131,13 +131,13 @@ func (w *stateWaiter) catchUp(ctx context.Context, index uint64) {
 	_ = w.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
 }
 
-// position is an index in one history. A zero lineage is unknown and matches any.
+// position is an index in one lineage. A zero lineage is unknown and matches any.
 type position struct {
 	lineage catalog.Lineage
 	index   uint64
 }
 
-// reachedBy reports whether a state holds everything up to the position. A higher index in another history does not
+// reachedBy reports whether a state holds everything up to the position. A higher index in another lineage does not
 // count.
 func (p position) reachedBy(s *state.Snapshot) bool {
 	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())

@@ -254,11 +254,11 @@ func TestReadOfStuckState(t *testing.T) {
 	}
 }
 
-// A server's state serves a fresh read only if it has the leader's history, however high its index is.
-func TestReadOfAnotherHistory(t *testing.T) {
+// A server's state serves a fresh read only if it has the leader's lineage, however high its index is.
+func TestReadOfAnotherLineage(t *testing.T) {
 	for name, differ := range map[string]func(*testing.T, *node){
 		"a restore that the cluster never got": func(t *testing.T, n *node) {
-			if err := n.state.Continue(300, n.state.Snapshot().History().Branch(catalog.Lineage{2}, 300)); err != nil {
+			if err := n.state.Continue(300, n.state.Snapshot().Ancestry().Branch(catalog.Lineage{2}, 300)); err != nil {
 				t.Fatal(err)
 			}
 		},

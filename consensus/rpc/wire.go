@@ -56,13 +56,13 @@ type reply struct {
 	Effect  effect          `json:"Fate,omitempty"` // the key is that of the first release
 	Leader  string          `json:",omitempty"`     // "" if none is known
 	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
-	Lineage catalog.Lineage `json:",omitzero"`      // the history of Index; older servers do not send it
+	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index; older servers do not send it
 	// Needed is the Index for a client, whose copy has no keys. Older servers do not send it.
-	Needed   uint64          `json:",omitempty"`
-	Peers    []string        `json:",omitempty"`
-	Standing *ServerStatus   `json:",omitempty"`
-	Leases   liveness.Leases `json:",omitzero"`
-	Message  []byte          `json:",omitempty"` // a DNS response
+	Needed  uint64          `json:",omitempty"`
+	Peers   []string        `json:",omitempty"`
+	Status  *ServerStatus   `json:"Standing,omitempty"`
+	Leases  liveness.Leases `json:",omitzero"`
+	Message []byte          `json:",omitempty"` // a DNS response
 	outcome
 	Batch []outcome       `json:",omitempty"`
 	Data  json.RawMessage `json:",omitempty"` // command.Result.Data

@@ -44,7 +44,7 @@ func (a *Access) permits(q request) bool {
 }
 
 // NameIndex lets [Resolver.Absent] answer without scanning all nodes or instances. The zero value is ready to use. It
-// belongs to one goroutine and one catalog history.
+// belongs to one goroutine and one catalog lineage.
 type NameIndex struct {
 	below  nodeSuffixes
 	tags   serviceTags

@@ -43,7 +43,7 @@ const maxMarkedServers = 32
 
 // ToConsul returns the direction from a cluster to Consul.
 func ToConsul(snap *state.Snapshot) Direction {
-	h := snap.History()
+	h := snap.Ancestry()
 	var servers []string
 	for _, e := range snap.Entries(catalog.ServersService) {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", catalog.Fold(e.Node.Name), e.Node.Address, e.Instance.Port))

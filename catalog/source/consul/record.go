@@ -83,7 +83,7 @@ func storedRecord(snap *state.Snapshot, prefix string) (r record, index uint64) 
 }
 
 // loadRecord is storedRecord for a prefix that is copied. A record that is missing, unreadable, or about another owner,
-// history or run of the sync counts as waiting.
+// lineage or run of the sync counts as waiting.
 func loadRecord(snap *state.Snapshot, p KeyPrefix) (r record, index uint64) {
 	r, index = storedRecord(snap, p.Prefix)
 	if r.Owner != p.Owner || r.Lineage != snap.Lineage() || r.Phase == moved {

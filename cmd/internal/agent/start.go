@@ -43,7 +43,7 @@ func (a *Agent) Start() error {
 	if a.node.Replica != nil {
 		a.startBootstrap()
 		a.startTimeline()
-		a.background("histories", a.integrity.WatchHistories)
+		a.background("lineages", a.integrity.WatchLineages)
 		if !a.integrity.Withdrawn() {
 			a.background("comparison", a.integrity.Compare)
 		}

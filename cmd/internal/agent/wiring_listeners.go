@@ -122,7 +122,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	}
 	deps := httpapi.Deps{
 		State: a.node.State, Consensus: a.node.Forwarder, Registrations: a.registrar, Agent: &apibackend.Agent{Node: a.node, Reporter: a.reporter, OnReload: a.Reload, OnLeave: a.Leave}, Sources: sources.List, SourceOf: sources.Of,
-		Operator: operator, Zones: &apibackend.ZoneSigner{Config: a.config}, Places: apibackend.Places(a.node, a.directory, a.remoteViews), RemoteCatalog: a.remoteViews.Snapshot, Snapshots: a.snapshotter(), Ready: a.node.Ready, NotReady: a.integrity.Unfit,
+		Operator: operator, Zones: &apibackend.ZoneSigner{Config: a.config}, Forwarding: apibackend.Forwarding(a.node, a.directory, a.remoteViews), RemoteCatalog: a.remoteViews.Snapshot, Snapshots: a.snapshotter(), Ready: a.node.Ready, NotReady: a.integrity.Unfit,
 		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler(), Series: a.metrics, Logs: a.logs,
 		Logger: a.logs.With("component", "http"),
 	}

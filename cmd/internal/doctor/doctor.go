@@ -76,7 +76,7 @@ var allChecks = []check{
 	{name: "names", needs: []precondition{needsAgent}, diagnose: checkNames},
 	{name: "quorum", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkQuorum},
 	{name: "members", needs: []precondition{needsAgent}, diagnose: checkMembers},
-	{name: "histories", needs: []precondition{needsAgent}, diagnose: checkHistories},
+	{name: "histories", needs: []precondition{needsAgent}, diagnose: checkLineages},
 	{name: "copies", needs: []precondition{needsAgent}, diagnose: checkCopies},
 	{name: "datacenters", needs: []precondition{needsAgent}, diagnose: checkDatacenters},
 	{name: "versions", needs: []precondition{needsAgent}, diagnose: checkVersions},

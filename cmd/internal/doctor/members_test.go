@@ -19,7 +19,7 @@ func member(name string, status api.MemberStatus, build string) api.AgentMember 
 	return m
 }
 
-// server returns an alive member that advertises a history.
+// server returns an alive member that advertises a lineage.
 func server(name, history string) api.AgentMember {
 	m := member(name, api.MemberAlive, "1")
 	m.Tags["history"] = history
@@ -36,8 +36,8 @@ func TestEvaluateMembers(t *testing.T) {
 	const alive, failed, left = api.MemberAlive, api.MemberFailed, api.MemberLeft
 	for _, v := range []findingsCase{
 		{"well", evaluateMembers([]api.AgentMember{member("s1", alive, "1"), member("c1", alive, "1"), member("c2", left, "1")}, nil), "ok 2 alive, 1 server among them"},
-		{"one history", evaluateHistories([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same raft history"},
-		{"a stranger", evaluateHistories([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
+		{"one history", evaluateLineages([]api.AgentMember{server("s1", "1.a"), server("s2", "1.a"), server("new", "")}), "ok all servers have the same raft history"},
+		{"a stranger", evaluateLineages([]api.AgentMember{server("s3", "2.b"), server("s1", "1.a"), server("s2", "1.a")}), "FAIL servers hold different data: s1, s2 (1.a), but s3 (2.b)"},
 		{"forgotten in the change to TLS", evaluateMembers([]api.AgentMember{tagged(member("s1", alive, "1"), "tls", "1"), tagged(member("c1", alive, "1"), "no-server", "1"), member("c2", alive, "0")}, nil),
 			"warn alive, but without a connection to any server, so the catalog may have outdated health for their services: c1\n" +
 				"warn some agents use TLS to reach servers, these do not: c1"},

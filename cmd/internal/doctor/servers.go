@@ -123,16 +123,16 @@ func lastHeard(ago string) string {
 	return fmt.Sprintf(", last heard %s ago", d.Round(time.Millisecond))
 }
 
-func checkHistories(ctx context.Context, c *agentInfo) []Finding {
+func checkLineages(ctx context.Context, c *agentInfo) []Finding {
 	members, err := c.Agent.Members(ctx, false, "")
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return evaluateHistories(members)
+	return evaluateLineages(members)
 }
 
-// evaluateHistories finds servers whose raft history differs from the cluster's.
-func evaluateHistories(members []api.AgentMember) []Finding {
+// evaluateLineages finds servers whose raft lineage differs from the cluster's.
+func evaluateLineages(members []api.AgentMember) []Finding {
 	groups := client.Histories(members)
 	if len(groups) < 2 {
 		return ok("all servers have the same raft history")

@@ -53,7 +53,7 @@ func resumeAt(r *endpoint.Request) (uint64, error) {
 	return index, nil
 }
 
-// lineageOf returns the history that the client's index belongs to, or zero if the client does not say.
+// lineageOf returns the lineage that the client's index belongs to, or zero if the client does not say.
 func lineageOf(r *endpoint.Request) (l catalog.Lineage, err error) {
 	if text := r.Query.Get("lineage"); text != "" && l.UnmarshalText([]byte(text)) != nil {
 		return l, catalog.Errorf(catalog.Invalid, "lineage: %.40q is not a history ID", text)
@@ -127,7 +127,7 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 	}
 }
 
-// cannotResume reports whether the client's index comes from another history, or from an agent that is ahead of this
+// cannotResume reports whether the client's index comes from another lineage, or from an agent that is ahead of this
 // one.
 func cannotResume(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
@@ -228,7 +228,7 @@ func (e *eventWriter) sendPosition(event string, snap *state.Snapshot) error {
 	return e.send(event, at.Index, string(data))
 }
 
-// lineageText returns the ID of the catalog's history, or "" if it has none yet.
+// lineageText returns the ID of the catalog's lineage, or "" if it has none yet.
 func lineageText(snap *state.Snapshot) string {
 	if snap.Lineage() == (catalog.Lineage{}) {
 		return ""

@@ -178,7 +178,7 @@ func (w *World) Restored(s Snapshot) {
 		h.up.tolerate(StartTime+DeathTime+GraceTime, true)
 		h.maintenance.tolerate(0, false, true)
 	}
-	w.newHistory()
+	w.newLineage()
 }
 
 // Recovered says that one current server has become the whole cluster. The changes that it may not have had are lost.
@@ -192,11 +192,11 @@ func (w *World) Recovered() {
 	for _, f := range slices.Concat(slices.Collect(maps.Values(w.records)), slices.Collect(maps.Values(w.keys))) {
 		f.mayRevert()
 	}
-	w.newHistory()
+	w.newLineage()
 }
 
-// newHistory makes every agent load the catalog again.
-func (w *World) newHistory() {
+// newLineage makes every agent load the catalog again.
+func (w *World) newLineage() {
 	w.Election()
 	for _, h := range w.hosts {
 		h.current = false

@@ -98,8 +98,8 @@ func apiMember(m *gossip.Member) httpapi.Member {
 		if m.Expect > 0 {
 			tags["expect"] = strconv.Itoa(m.Expect)
 		}
-		if h := m.Tags[leader.TagHistory]; strings.Contains(h, ".") { // otherwise the server is still loading its data
-			tags[leader.TagHistory] = h
+		if h := m.Tags[leader.TagLineage]; strings.Contains(h, ".") { // otherwise the server is still loading its data
+			tags[leader.TagLineage] = h
 		}
 		if _, port, err := net.SplitHostPort(m.Tags[cluster.TagWAN]); err == nil {
 			tags["wan_join_port"] = port

@@ -20,7 +20,7 @@ import (
 // Integrity keeps a server whose data differs from the cluster's from serving it. A server is taken out in three ways:
 //   - It withdraws when raft or the comparison of digests finds a difference. This survives restarts.
 //   - It is superseded when the cluster was recovered without it.
-//   - It is an outsider while most servers have another cluster's history. This ends by itself.
+//   - It is an outsider while most servers have another cluster's lineage. This ends by itself.
 //
 // On a client, nothing ever differs.
 type Integrity struct {
@@ -149,7 +149,7 @@ func (in *Integrity) Difference() string {
 func (in *Integrity) LogPosition() rpc.ServerStatus {
 	return rpc.ServerStatus{
 		Term: in.Node.Replica.Term(), LastIndex: in.Node.Replica.LastIndex(), LastContact: in.Node.Replica.LastContact(), Ready: in.Node.Replica.Ready(),
-		Applied: in.Node.State.Applied(), History: historyID(in.Node.State.Snapshot()), Apart: in.Difference(),
+		Applied: in.Node.State.Applied(), Lineage: lineageID(in.Node.State.Snapshot()), Apart: in.Difference(),
 		Clock: time.Now().UnixMilli(), SlowDisk: in.Node.Replica.SlowDisk(),
 	}
 }

@@ -24,11 +24,11 @@ func (n *Node) Members() ([]gossip.Member, <-chan struct{}) {
 
 // ServerAddrs returns the RPC addresses of the local servers that gossip considers alive. If none is alive, it returns
 // the failed ones: this agent may be the one that was cut off, and gossip is slow to recover from a partition. Servers
-// with another history are left out.
+// with another lineage are left out.
 func (n *Node) ServerAddrs() []string {
 	own := "" // a client follows the majority of the servers
 	if n.Replica != nil {
-		own = historyID(n.State.Snapshot())
+		own = lineageID(n.State.Snapshot())
 	}
 	known := slices.DeleteFunc(n.LAN.Members(), func(m gossip.Member) bool {
 		return !m.Server || !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
@@ -38,7 +38,7 @@ func (n *Node) ServerAddrs() []string {
 	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return isAlive(m) && listed(m) && !isWithdrawn(m) }) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !listed(m) })
 	}
-	known = sameHistory(known, own)
+	known = sameLineage(known, own)
 	if slices.ContainsFunc(known, isAlive) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
 	}

@@ -57,7 +57,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		var leaderChanged, wanChanged, restored, withdrawn <-chan struct{} // nil on clients
 		if tg.Node.Replica != nil {
 			_, leaderChanged = tg.Node.Replica.LeaderWatch()
-			restored = tg.Node.State.Snapshot().HistoryChanged()
+			restored = tg.Node.State.Snapshot().LineageChanged()
 			if tg.Node.Replica.Err() == nil {
 				withdrawn = tg.Node.Replica.Failed()
 			}
@@ -117,7 +117,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	t := map[string]string{api.TagACL: tg.Node.Config().ACL.Mode().String()}
 	if tg.Node.Replica != nil && tg.Node.Replica.HasState() {
 		t[leader.TagState] = "1"
-		tg.Integrity.addHistoryTags(t)
+		tg.Integrity.addLineageTags(t)
 	}
 	if inSync {
 		t[leader.TagSynced] = "1"

@@ -26,11 +26,11 @@ func applySetLevel(t *tx, c *command.SetLevel) (command.Result, error) {
 	} else if t.zone != nil && reshapes {
 		t.setZone(new(*t.zone))
 	}
-	t.notify(watchHistory())
+	t.notify(watchLineage())
 	return command.Result{OK: true}, nil
 }
 
-// levelRecord is the persisted form of a server's history.
+// levelRecord is the persisted form of a server's ancestry.
 type levelRecord struct {
 	Level   int
 	MixTag  uint64           `json:"Digest"`
@@ -84,38 +84,38 @@ func applySetLineage(t *tx, c *command.SetLineage) (command.Result, error) {
 // Lineage returns the state's lineage, or zero if none is set.
 func (s *Snapshot) Lineage() catalog.Lineage { return s.lineage }
 
-// branchLineage derives the lineage of a history that branches from l at index. The result is never zero, even if l is.
+// branchLineage derives the lineage that branches from l at index. The result is never zero, even if l is.
 func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(l[:], index))
 	return catalog.Lineage(sum[:len(l)])
 }
 
-// History returns the history of the state.
-func (s *Snapshot) History() catalog.History { return s.tables.history() }
+// Ancestry returns the lineage of the state and its origins.
+func (s *Snapshot) Ancestry() catalog.Ancestry { return s.tables.ancestry() }
 
-// HistoryChanged returns a channel that closes when the history may have changed.
-func (s *Snapshot) HistoryChanged() <-chan struct{} { return s.watch(watchHistory()) }
+// LineageChanged returns a channel that closes when the lineage may have changed.
+func (s *Snapshot) LineageChanged() <-chan struct{} { return s.watch(watchLineage()) }
 
-func (t *tables) history() catalog.History {
-	return catalog.History{Level: t.level, Lineage: t.lineage, Origins: t.origins}
+func (t *tables) ancestry() catalog.Ancestry {
+	return catalog.Ancestry{Level: t.level, Lineage: t.lineage, Origins: t.origins}
 }
 
-func (t *tables) setHistory(h catalog.History) {
+func (t *tables) setAncestry(h catalog.Ancestry) {
 	t.level, t.lineage, t.origins = h.Level, h.Lineage, h.Origins
 }
 
-// RestoreAs is like [State.RestoreAt], but sets the given history. If its newest origin has index 0, the history
+// RestoreAs is like [State.RestoreAt], but sets the given ancestry. If its newest origin has index 0, the lineage
 // branches at index.
-func (s *State) RestoreAs(r io.Reader, index uint64, h catalog.History) error {
+func (s *State) RestoreAs(r io.Reader, index uint64, h catalog.Ancestry) error {
 	h.Origins = slices.Clone(h.Origins)
 	if n := len(h.Origins); n > 0 && h.Origins[n-1].Index == 0 {
 		h.Origins[n-1].Index = index
 	}
-	return s.restoreAt(r, index, func(t *tables) { t.setHistory(h) })
+	return s.restoreAt(r, index, func(t *tables) { t.setAncestry(h) })
 }
 
-// Continue starts a new history from the current rows at a higher index. All query indexes rise to it.
-func (s *State) Continue(index uint64, h catalog.History) error {
+// Continue starts a new lineage from the current rows at a higher index. All query indexes rise to it.
+func (s *State) Continue(index uint64, h catalog.Ancestry) error {
 	if index < s.Applied() {
 		return fmt.Errorf("continue history: index %d is below %d", index, s.Applied())
 	}
@@ -125,7 +125,7 @@ func (s *State) Continue(index uint64, h catalog.History) error {
 		t.versions.put(t.batch, &version{v.Resource, v.Index})
 	}
 	t.raiseIndexes(index)
-	t.setHistory(h)
+	t.setAncestry(h)
 	t.resetZoneIndex(index)
 	s.replace(t.tables, index, func() { s.watches.notifyAll(t.batch) })
 	return nil

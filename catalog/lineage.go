@@ -70,9 +70,9 @@ const LevelHosts = 5
 // KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
 func KnowsACL(level int) bool { return level >= LevelACL }
 
-// Lineage is the ID of a state's history. Two states with the same lineage and index are equal. Indexes of different
-// lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is not mistaken for an
-// earlier version of the new one. Zero means not set yet.
+// Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
+// Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is
+// not mistaken for an earlier version of the new one. Zero means not set yet.
 type Lineage [16]byte
 
 // String returns the lineage in hex.
@@ -103,32 +103,32 @@ func ParseID(text string) (id [16]byte, err error) {
 	return [16]byte(b), nil
 }
 
-// History says where a state's rows come from. Indexes of two histories cannot be compared. A server must not follow a
-// leader whose history lacks entries that the server holds.
-type History struct {
-	Level   int // see [Level]; servers compare histories from level 1 on
+// Ancestry is a state's lineage, and the lineages that it branched from. A server must not follow a leader whose
+// ancestry lacks entries that the server holds.
+type Ancestry struct {
+	Level   int // see [Level]; servers compare lineages from level 1 on
 	Lineage Lineage
-	// Origins lists the histories that this one branched from, newest last. At most maxOrigins are kept.
+	// Origins lists the lineages that this one branched from, newest last. At most maxOrigins are kept.
 	Origins []Origin `json:",omitempty"`
 }
 
-// Origin is the point at which a history branched from an earlier one.
+// Origin is the point at which a lineage branched from an earlier one.
 type Origin struct {
 	Lineage Lineage
-	Index   uint64 // both histories share the entries up to here
+	Index   uint64 // both lineages share the entries up to here
 }
 
 // maxOrigins bounds how many restores and recoveries a server may miss.
 const maxOrigins = 32
 
-// Branch returns a history with a new lineage that branches from h at index.
-func (h History) Branch(to Lineage, index uint64) History {
+// Branch returns the ancestry of a new lineage that branches from h at index.
+func (h Ancestry) Branch(to Lineage, index uint64) Ancestry {
 	origins := append(slices.Clone(h.Origins), Origin{h.Lineage, index})
-	return History{Level: h.Level, Lineage: to, Origins: origins[max(0, len(origins)-maxOrigins):]}
+	return Ancestry{Level: h.Level, Lineage: to, Origins: origins[max(0, len(origins)-maxOrigins):]}
 }
 
 // From returns the last index that h shares with an earlier lineage.
-func (h History) From(l Lineage) (index uint64, ok bool) {
+func (h Ancestry) From(l Lineage) (index uint64, ok bool) {
 	for _, o := range slices.Backward(h.Origins) {
 		if o.Lineage == l {
 			return o.Index, true
@@ -138,7 +138,7 @@ func (h History) From(l Lineage) (index uint64, ok bool) {
 }
 
 // Includes reports whether h or one of its origins has a lineage with the given hex prefix.
-func (h History) Includes(prefix string) bool {
+func (h Ancestry) Includes(prefix string) bool {
 	return strings.HasPrefix(h.Lineage.String(), prefix) || slices.ContainsFunc(h.Origins, func(o Origin) bool { return strings.HasPrefix(o.Lineage.String(), prefix) })
 }
 

@@ -13,41 +13,41 @@ import (
 	"muster/consensus/raftnet"
 )
 
-// keyHistory holds the state's history in the stable store. A server needs it before its state is loaded, because it
+// keyAncestry holds the state's ancestry in the stable store. A server needs it before its state is loaded, because it
 // can be asked for its vote earlier.
-const keyHistory = "muster/history"
+const keyAncestry = "muster/history"
 
-func loadHistory(b *logstore.Backend) (*catalog.History, error) {
-	text, err := b.Value(keyHistory)
+func loadAncestry(b *logstore.Backend) (*catalog.Ancestry, error) {
+	text, err := b.Value(keyAncestry)
 	if err != nil || text == "" {
-		return &catalog.History{}, err
+		return &catalog.Ancestry{}, err
 	}
-	h := &catalog.History{}
+	h := &catalog.Ancestry{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
 		return nil, fmt.Errorf("history in the stable store: %w", err)
 	}
 	return h, nil
 }
 
-// History returns the last history that this replica saved. After a restart, the state may not have reached it yet.
-func (r *Replica) History() catalog.History { return *r.history.Load() }
+// Ancestry returns the last ancestry that this replica saved. After a restart, the state may not have reached it yet.
+func (r *Replica) Ancestry() catalog.Ancestry { return *r.ancestry.Load() }
 
-// saveHistory saves the state's history if it has changed. The FSM calls it after each change. Origins are compared
+// saveAncestry saves the state's ancestry if it has changed. The FSM calls it after each change. Origins are compared
 // too: survivors of a recovery share a lineage, but each has its own origin until it installs the leader's snapshot.
-func (r *Replica) saveHistory() {
-	now := r.state.Snapshot().History()
-	if was := r.history.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage && slices.Equal(was.Origins, now.Origins) {
+func (r *Replica) saveAncestry() {
+	now := r.state.Snapshot().Ancestry()
+	if was := r.ancestry.Load(); now.Level == 0 || was != nil && was.Level == now.Level && was.Lineage == now.Lineage && slices.Equal(was.Origins, now.Origins) {
 		return
 	}
 	text, err := json.Marshal(now)
 	if err == nil {
-		err = r.store.SetValue("write history", keyHistory, text)
+		err = r.store.SetValue("write history", keyAncestry, text)
 	}
 	if err != nil {
 		r.log.Error("cannot save the history", "error", err) // the store has already stopped or paused the replica
 		return
 	}
-	r.history.Store(&now)
+	r.ancestry.Store(&now)
 }
 
 // isVoter reports whether id is a voter in this server's raft configuration.
@@ -56,7 +56,7 @@ func (r *Replica) isVoter(id string) bool {
 }
 
 // recordConflict records a conflict with a peer, or clears it if conflict is nil. It logs each change.
-func (r *Replica) recordConflict(peer string, conflict *HistoryConflict) {
+func (r *Replica) recordConflict(peer string, conflict *LineageConflict) {
 	r.conflictsMu.Lock()
 	was := r.conflicts[peer]
 	if conflict == nil {
@@ -75,15 +75,15 @@ func (r *Replica) recordConflict(peer string, conflict *HistoryConflict) {
 	}
 }
 
-// ConflictRemedy tells an operator how a server with another history can join the cluster.
+// ConflictRemedy tells an operator how a server with another lineage can join the cluster.
 const ConflictRemedy = "on the server whose data you can do without: save what you need (muster snapshot save -stale FILE, muster kv export -stale), " +
 	"stop the agent, move the directory raft out of its data directory, start the agent; it then joins with the cluster's data"
 
-// HistoryConflicts returns the peers that this server exchanges no raft RPCs with, and why.
-func (r *Replica) HistoryConflicts() []HistoryConflict {
+// LineageConflicts returns the peers that this server exchanges no raft RPCs with, and why.
+func (r *Replica) LineageConflicts() []LineageConflict {
 	r.conflictsMu.Lock()
 	defer r.conflictsMu.Unlock()
-	var all []HistoryConflict
+	var all []LineageConflict
 	for _, s := range r.conflicts {
 		all = append(all, s)
 	}
@@ -92,7 +92,7 @@ func (r *Replica) HistoryConflicts() []HistoryConflict {
 
 // Fence makes this replica refuse writes and non-stale reads with the given error. Fence(nil) lifts that. Raft keeps
 // running, and stale reads still work so that the data can be exported. The agent calls it while most servers have
-// another history.
+// another lineage.
 func (r *Replica) Fence(reason error) {
 	if reason == nil {
 		r.fence.Store(nil)
@@ -109,9 +109,9 @@ func (r *Replica) fenceErr() error {
 	return nil
 }
 
-// supportsHandshake reports whether a peer understands the handshake with histories.
+// supportsHandshake reports whether a peer understands the handshake with lineages.
 func (r *Replica) supportsHandshake(id string) bool {
-	return r.cfg.Level(id) > 0 || r.history.Load().Level > 0
+	return r.cfg.Level(id) > 0 || r.ancestry.Load().Level > 0
 }
 
 // handshaker is the replica's policy for new raft connections.
@@ -123,23 +123,23 @@ func (h handshaker) Supported(id string) bool { return h.supportsHandshake(id) }
 // Local implements [raftnet.Handshaker].
 func (h handshaker) Local() raftnet.Handshake { return h.handshake() }
 
-// Verify implements [raftnet.Handshaker]. It also records the result for HistoryConflicts.
+// Verify implements [raftnet.Handshaker]. It also records the result for LineageConflicts.
 func (h handshaker) Verify(peer raftnet.Handshake) (raftnet.Handshake, error) {
 	own := h.handshake()
-	conflict := compareHistories(own, peer)
+	conflict := compareLineages(own, peer)
 	h.recordConflict(peer.ID, conflict)
 	if conflict == nil {
 		return own, nil
 	}
 	if restoreWasLost(own, peer) && h.isVoter(peer.ID) {
-		h.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.History.Lineage))
+		h.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.Ancestry.Lineage))
 	}
 	return own, conflict
 }
 
 // CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
 func (h handshaker) CheckLegacyPeer() error {
-	if h.history.Load().Level == 0 {
+	if h.ancestry.Load().Level == 0 {
 		return nil
 	}
 	return fmt.Errorf("the peer runs an older release that does not send its history")
@@ -160,25 +160,25 @@ func (r *Replica) Quarantined() error {
 	return nil
 }
 
-// restoreWasLost reports whether the peer was elected leader after this server's restore, but has the history from
+// restoreWasLost reports whether the peer was elected leader after this server's restore, but has the lineage from
 // before that restore.
 func restoreWasLost(own, peer raftnet.Handshake) bool {
-	_, left := own.History.From(peer.History.Lineage)
+	_, left := own.Ancestry.From(peer.Ancestry.Lineage)
 	return left && peer.Leads && peer.Term > own.Committed().Term
 }
 
-// HistoryConflict is the reason why this server must not exchange raft RPCs with a peer.
-type HistoryConflict struct {
+// LineageConflict is the reason why this server must not exchange raft RPCs with a peer.
+type LineageConflict struct {
 	Peer   string // node ID
 	Reason string
 }
 
-func (s *HistoryConflict) Error() string { return s.Reason }
+func (s *LineageConflict) Error() string { return s.Reason }
 
-// compareHistories returns nil if two servers share a history, or if one of them merely missed a restore or recovery.
-// Histories exist from level 1 on, so servers at level 0 never conflict.
-func compareHistories(own, peer raftnet.Handshake) *HistoryConflict {
-	ours, theirs := own.History, peer.History
+// compareLineages returns nil if two servers share a lineage, or if one of them merely missed a restore or recovery.
+// Lineages exist from level 1 on, so servers at level 0 never conflict.
+func compareLineages(own, peer raftnet.Handshake) *LineageConflict {
+	ours, theirs := own.Ancestry, peer.Ancestry
 	if ours.Level == 0 || theirs.Level == 0 || ours.Lineage == theirs.Lineage {
 		return nil
 	}
@@ -186,26 +186,26 @@ func compareHistories(own, peer raftnet.Handshake) *HistoryConflict {
 		if own.Commit <= at {
 			return nil
 		}
-		return &HistoryConflict{peer.ID, fmt.Sprintf("the cluster was restored or recovered (history %.8s) without committed entries %d to %d, which only this server holds (history %.8s)",
+		return &LineageConflict{peer.ID, fmt.Sprintf("the cluster was restored or recovered (history %.8s) without committed entries %d to %d, which only this server holds (history %.8s)",
 			theirs.Lineage, at+1, own.Commit, ours.Lineage)}
 	}
 	if at, ok := ours.From(theirs.Lineage); ok {
 		if peer.Commit <= at {
 			return nil
 		}
-		return &HistoryConflict{peer.ID, fmt.Sprintf("it holds committed entries %d to %d of history %.8s, which the cluster has lost (history %.8s)",
+		return &LineageConflict{peer.ID, fmt.Sprintf("it holds committed entries %d to %d of history %.8s, which the cluster has lost (history %.8s)",
 			at+1, peer.Commit, theirs.Lineage, ours.Lineage)}
 	}
-	return &HistoryConflict{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
+	return &LineageConflict{peer.ID, fmt.Sprintf("it has the data of another cluster: its history is %.8s, that of this server is %.8s", theirs.Lineage, ours.Lineage)}
 }
 
 // handshake returns what this server tells its peers. It waits until the state is loaded. Before that, the server would claim to
-// have no committed entries, and the leader of a later history would overwrite them.
+// have no committed entries, and the leader of a later lineage would overwrite them.
 func (r *Replica) handshake() raftnet.Handshake {
 	<-r.launched
 	c := raftnet.Handshake{ID: r.cfg.ID}
-	if h := r.history.Load(); h != nil {
-		c.History = *h
+	if h := r.ancestry.Load(); h != nil {
+		c.Ancestry = *h
 	}
 	node := r.raft.Load()
 	if node == nil {

@@ -11,24 +11,24 @@ import (
 	"muster/consensus/raftnet"
 )
 
-func TestCompareHistories(t *testing.T) {
-	ours := catalog.History{Level: 1, Lineage: catalog.Lineage{1}}
+func TestCompareLineages(t *testing.T) {
+	ours := catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{1}}
 	restored := ours.Branch(catalog.Lineage{2}, 100)
 	for _, tc := range []struct {
 		name      string
 		own, peer raftnet.Handshake
 		want      string // expected reason; "" for no conflict
 	}{
-		{"same history", raftnet.Handshake{History: ours}, raftnet.Handshake{History: ours}, ""},
-		{"an empty server", raftnet.Handshake{History: ours}, raftnet.Handshake{}, ""},
-		{"another cluster", raftnet.Handshake{History: ours}, raftnet.Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
-		{"another cluster, before level 1", raftnet.Handshake{History: ours}, raftnet.Handshake{History: catalog.History{Lineage: catalog.Lineage{3}}}, ""},
-		{"the peer missed a restore", raftnet.Handshake{History: restored}, raftnet.Handshake{History: ours, Commit: 100}, ""},
-		{"we missed a restore", raftnet.Handshake{History: ours, Commit: 90}, raftnet.Handshake{History: restored}, ""},
-		{"the peer has entries that were lost", raftnet.Handshake{History: restored}, raftnet.Handshake{History: ours, Commit: 105}, "entries 101 to 105"},
-		{"we have entries that were lost", raftnet.Handshake{History: ours, Commit: 101}, raftnet.Handshake{History: restored}, "entries 101 to 101"},
+		{"same history", raftnet.Handshake{Ancestry: ours}, raftnet.Handshake{Ancestry: ours}, ""},
+		{"an empty server", raftnet.Handshake{Ancestry: ours}, raftnet.Handshake{}, ""},
+		{"another cluster", raftnet.Handshake{Ancestry: ours}, raftnet.Handshake{Ancestry: catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{3}}}, "data of another cluster"},
+		{"another cluster, before level 1", raftnet.Handshake{Ancestry: ours}, raftnet.Handshake{Ancestry: catalog.Ancestry{Lineage: catalog.Lineage{3}}}, ""},
+		{"the peer missed a restore", raftnet.Handshake{Ancestry: restored}, raftnet.Handshake{Ancestry: ours, Commit: 100}, ""},
+		{"we missed a restore", raftnet.Handshake{Ancestry: ours, Commit: 90}, raftnet.Handshake{Ancestry: restored}, ""},
+		{"the peer has entries that were lost", raftnet.Handshake{Ancestry: restored}, raftnet.Handshake{Ancestry: ours, Commit: 105}, "entries 101 to 105"},
+		{"we have entries that were lost", raftnet.Handshake{Ancestry: ours, Commit: 101}, raftnet.Handshake{Ancestry: restored}, "entries 101 to 101"},
 	} {
-		conflict := compareHistories(tc.own, tc.peer)
+		conflict := compareLineages(tc.own, tc.peer)
 		if (conflict == nil) != (tc.want == "") || conflict != nil && !strings.Contains(conflict.Reason, tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, conflict, tc.want)
 		}
@@ -36,17 +36,17 @@ func TestCompareHistories(t *testing.T) {
 }
 
 func TestRestoreWasLost(t *testing.T) {
-	before := catalog.History{Level: 1, Lineage: catalog.Lineage{1}}
-	restored := raftnet.Handshake{History: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
+	before := catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{1}}
+	restored := raftnet.Handshake{Ancestry: before.Branch(catalog.Lineage{2}, 300), Commit: 300, CommitTerm: 2, Term: 3}
 	for _, tc := range []struct {
 		name string
 		peer raftnet.Handshake
 		want bool
 	}{
-		{"leader of a later term without the restore", raftnet.Handshake{History: before, Term: 3, Leads: true}, true},
-		{"its follower", raftnet.Handshake{History: before, Term: 3, Leader: true}, false},
-		{"leader from before the restore", raftnet.Handshake{History: before, Term: 1, Leads: true}, false},
-		{"leader of another cluster", raftnet.Handshake{History: catalog.History{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
+		{"leader of a later term without the restore", raftnet.Handshake{Ancestry: before, Term: 3, Leads: true}, true},
+		{"its follower", raftnet.Handshake{Ancestry: before, Term: 3, Leader: true}, false},
+		{"leader from before the restore", raftnet.Handshake{Ancestry: before, Term: 1, Leads: true}, false},
+		{"leader of another cluster", raftnet.Handshake{Ancestry: catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{3}}, Term: 9, Leads: true}, false},
 	} {
 		if got := restoreWasLost(restored, tc.peer); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
@@ -86,7 +86,7 @@ func TestServerOfAnotherCluster(t *testing.T) {
 		}
 		for _, m := range []*member{leader, foreign} {
 			testwait.Until(t, "the history conflict", func() bool {
-				s := m.HistoryConflicts()
+				s := m.LineageConflicts()
 				return len(s) == 1 && strings.Contains(s[0].Reason, "data of another cluster")
 			})
 			if !strings.Contains(m.log.String(), "move the directory raft") {

@@ -9,7 +9,7 @@ import (
 	"muster/consensus/leader"
 )
 
-func TestSameHistory(t *testing.T) {
+func TestSameLineage(t *testing.T) {
 	for _, tc := range []struct{ name, servers, own, want string }{
 		{"one history", "a=1 b=1 c=1", "1", "a b c"},
 		{"a new server has none yet", "a=1 b=1 c=0", "1", "a b c"},
@@ -29,10 +29,10 @@ func TestSameHistory(t *testing.T) {
 	} {
 		var servers []gossip.Member
 		for _, words := range strings.Fields(tc.servers) {
-			name, history, _ := strings.Cut(words, "=")
-			history, failed := strings.CutSuffix(history, "-")
-			history, empty := strings.CutSuffix(history, "0")
-			m := gossip.Member{Name: name, Status: gossip.Alive, Tags: map[string]string{leader.TagHistory: history}}
+			name, lineage, _ := strings.Cut(words, "=")
+			lineage, failed := strings.CutSuffix(lineage, "-")
+			lineage, empty := strings.CutSuffix(lineage, "0")
+			m := gossip.Member{Name: name, Status: gossip.Alive, Tags: map[string]string{leader.TagLineage: lineage}}
 			if !empty {
 				m.Tags[leader.TagState] = "1"
 			}
@@ -42,7 +42,7 @@ func TestSameHistory(t *testing.T) {
 			servers = append(servers, m)
 		}
 		var got []string
-		for _, m := range sameHistory(servers, tc.own) {
+		for _, m := range sameLineage(servers, tc.own) {
 			got = append(got, m.Name)
 		}
 		if strings.Join(got, " ") != tc.want {
@@ -52,7 +52,7 @@ func TestSameHistory(t *testing.T) {
 }
 
 func TestOutnumbered(t *testing.T) {
-	own := catalog.History{Level: 1, Lineage: catalog.Lineage{0xbb}}
+	own := catalog.Ancestry{Level: 1, Lineage: catalog.Lineage{0xbb}}
 	own.Origins = []catalog.Origin{{Lineage: catalog.Lineage{0xaa}, Index: 9}}
 	for _, tc := range []struct{ name, servers, want string }{
 		{"a healthy cluster", "a=bb000000.1 b=bb000000.1 c=bb000000.1", ""},
@@ -65,8 +65,8 @@ func TestOutnumbered(t *testing.T) {
 	} {
 		var members []gossip.Member
 		for _, words := range strings.Fields(tc.servers) {
-			name, history, _ := strings.Cut(words, "=")
-			members = append(members, gossip.Member{Name: name, Server: true, Datacenter: "dc1", Status: gossip.Alive, Tags: map[string]string{leader.TagHistory: history}})
+			name, lineage, _ := strings.Cut(words, "=")
+			members = append(members, gossip.Member{Name: name, Server: true, Datacenter: "dc1", Status: gossip.Alive, Tags: map[string]string{leader.TagLineage: lineage}})
 		}
 		if got := outnumbered(members, "dc1", own); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)

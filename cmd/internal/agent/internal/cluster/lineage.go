@@ -17,29 +17,29 @@ import (
 	"muster/consensus/leader"
 )
 
-// maxPeers limits how many peers a server with an unknown history lists in its tags.
+// maxPeers limits how many peers a server with an unknown lineage lists in its tags.
 const maxPeers = 9
 
-// withdrawnSuffix ends the history tag of a server that other agents must not use.
+// withdrawnSuffix ends the lineage tag of a server that other agents must not use.
 const withdrawnSuffix = ".withdrawn"
 
 func isWithdrawn(m gossip.Member) bool {
-	return strings.HasSuffix(m.Tags[leader.TagHistory], withdrawnSuffix)
+	return strings.HasSuffix(m.Tags[leader.TagLineage], withdrawnSuffix)
 }
 
-// addHistoryTags adds the gossip tags that describe this server's history.
-func (in *Integrity) addHistoryTags(tags map[string]string) {
-	if in.sidelined() { // a history of its own, so agents of every release avoid this server
-		tags[leader.TagHistory] = fmt.Sprintf("%.8s%s", in.Node.State.Snapshot().Lineage(), withdrawnSuffix)
+// addLineageTags adds the gossip tags that describe this server's lineage.
+func (in *Integrity) addLineageTags(tags map[string]string) {
+	if in.sidelined() { // a lineage of its own, so agents of every release avoid this server
+		tags[leader.TagLineage] = fmt.Sprintf("%.8s%s", in.Node.State.Snapshot().Lineage(), withdrawnSuffix)
 		return
 	}
-	if id := historyID(in.Node.State.Snapshot()); id != "" {
-		tags[leader.TagHistory] = id
+	if id := lineageID(in.Node.State.Snapshot()); id != "" {
+		tags[leader.TagLineage] = id
 		return
 	}
 	// After a start, the state may still lag behind the raft log.
-	if h := in.Node.Replica.History(); h.Level > 0 {
-		tags[leader.TagHistory] = fmt.Sprintf("%.8s", h.Lineage)
+	if h := in.Node.Replica.Ancestry(); h.Level > 0 {
+		tags[leader.TagLineage] = fmt.Sprintf("%.8s", h.Lineage)
 		return
 	}
 	servers := in.Node.Replica.Servers()
@@ -50,25 +50,25 @@ func (in *Integrity) addHistoryTags(tags map[string]string) {
 	for _, s := range servers[:min(len(servers), maxPeers)] {
 		peers = append(peers, leader.PeerName(s.ID))
 	}
-	tags[leader.TagHistory], tags[leader.TagPeers] = leader.UnknownHistory, strings.Join(peers, " ")
+	tags[leader.TagLineage], tags[leader.TagPeers] = leader.UnknownLineage, strings.Join(peers, " ")
 }
 
-// historyID identifies the history of a server's data, or is "" before level 1. The part before the dot is the lineage
+// lineageID identifies the lineage of a server's data, or is "" before level 1. The part before the dot is the lineage
 // as logs show it. The part after it distinguishes servers whose data got mixed under an older release.
-func historyID(s *state.Snapshot) string {
+func lineageID(s *state.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%.8s.%04x", s.Lineage(), uint16(s.MixTag()))
 }
 
-// sameHistory returns the servers whose history is own. If there is none, because the cluster was restored or the agent
-// has no data yet, it returns the largest group with a common history and a live server. Servers without data belong to
-// every group. So do older servers that publish no history, unless they are the largest group.
-func sameHistory(servers []gossip.Member, own string) []gossip.Member {
+// sameLineage returns the servers whose lineage is own. If there is none, because the cluster was restored or the agent
+// has no data yet, it returns the largest group with a common lineage and a live server. Servers without data belong to
+// every group. So do older servers that publish no lineage, unless they are the largest group.
+func sameLineage(servers []gossip.Member, own string) []gossip.Member {
 	groups, alive := map[string]int{}, map[string]bool{}
 	for _, m := range servers {
-		h := m.Tags[leader.TagHistory]
+		h := m.Tags[leader.TagLineage]
 		alive[h] = alive[h] || m.Status == gossip.Alive
 		if h != "" || m.Tags[leader.TagState] == "1" {
 			groups[h]++
@@ -89,28 +89,28 @@ func sameHistory(servers []gossip.Member, own string) []gossip.Member {
 		})
 	}
 	return slices.DeleteFunc(slices.Clone(servers), func(m gossip.Member) bool {
-		h := m.Tags[leader.TagHistory]
+		h := m.Tags[leader.TagLineage]
 		return h != "" && h != own
 	})
 }
 
 const (
-	// outsiderDelay is how long most servers must have had another history before this one steps aside. After a
-	// restore, servers publish their new history one by one.
+	// outsiderDelay is how long most servers must have had another lineage before this one steps aside. After a
+	// restore, servers publish their new lineage one by one.
 	outsiderDelay    = 5 * time.Second
 	outsiderInterval = time.Second
 )
 
-// WatchHistories sets this server aside while most local servers have the data of another cluster, because its answers
+// WatchLineages sets this server aside while most local servers have the data of another cluster, because its answers
 // would differ from those of all other agents. DNS then fails, consistent reads and writes are refused, and stale reads
 // still work. It returns when ctx ends.
-func (in *Integrity) WatchHistories(ctx context.Context) {
+func (in *Integrity) WatchLineages(ctx context.Context) {
 	defer in.Node.Replica.Fence(nil)
 	since := time.Time{}
 	for ctx.Err() == nil {
 		changed := in.Node.LAN.Changed() // before the read, so that no change is missed
 		snap := in.Node.State.Snapshot()
-		others := outnumbered(in.Node.LAN.Members(), in.Node.Config().Datacenter, snap.History())
+		others := outnumbered(in.Node.LAN.Members(), in.Node.Config().Datacenter, snap.Ancestry())
 		switch {
 		case others == "":
 			if in.outsider.Swap(false) {
@@ -131,22 +131,22 @@ func (in *Integrity) WatchHistories(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 			case <-changed:
-			case <-snap.HistoryChanged():
+			case <-snap.LineageChanged():
 			}
 		}
 	}
 }
 
-// outnumbered names the servers with another cluster's data if they outnumber those with this history, and returns ""
+// outnumbered names the servers with another cluster's data if they outnumber those with this lineage, and returns ""
 // otherwise. Servers that only missed a restore or a recovery do not count.
-func outnumbered(members []gossip.Member, datacenter string, own catalog.History) string {
+func outnumbered(members []gossip.Member, datacenter string, own catalog.Ancestry) string {
 	if own.Level == 0 {
 		return ""
 	}
 	groups := map[string][]string{}
 	for _, m := range members {
-		lineage, _, _ := strings.Cut(m.Tags[leader.TagHistory], ".")
-		if m.Server && m.Status == gossip.Alive && lineage != "" && lineage != leader.UnknownHistory && catalog.EqualFold(m.Datacenter, datacenter) {
+		lineage, _, _ := strings.Cut(m.Tags[leader.TagLineage], ".")
+		if m.Server && m.Status == gossip.Alive && lineage != "" && lineage != leader.UnknownLineage && catalog.EqualFold(m.Datacenter, datacenter) {
 			groups[lineage] = append(groups[lineage], m.Name)
 		}
 	}

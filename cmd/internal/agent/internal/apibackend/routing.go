@@ -10,9 +10,9 @@ import (
 	"muster/cmd/internal/agent/internal/federation"
 )
 
-// Places returns how the HTTP API forwards requests to other agents.
-func Places(node *cluster.Node, dir *federation.Directory, views *federation.Views) httpapi.Places {
-	p := httpapi.Places{Datacenters: dir.Nearest, ReplicaStatus: views.Freshness}
+// Forwarding returns how the HTTP API forwards requests to other agents.
+func Forwarding(node *cluster.Node, dir *federation.Directory, views *federation.Views) httpapi.Forwarding {
+	p := httpapi.Forwarding{Datacenters: dir.Nearest, ReplicaStatus: views.Freshness}
 	if node.Replica == nil {
 		p.ToServer, p.Following = node.Forwarder.Proxy(), node.Following
 		return p

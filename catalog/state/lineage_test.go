@@ -10,11 +10,11 @@ import (
 	"muster/catalog/command"
 )
 
-// Continue raises every query index, so no index of the old history passes for one of the new.
+// Continue raises every query index, so no index of the old lineage passes for one of the new.
 func TestContinue(t *testing.T) {
 	s := filled(t)
 	was := s.Snapshot()
-	h := was.History().Branch(catalog.Lineage{9}, was.Index)
+	h := was.Ancestry().Branch(catalog.Lineage{9}, was.Index)
 	if err := s.Continue(1000, h); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestContinue(t *testing.T) {
 		if p, queryIndex := now.Pair("held"); now.Index != 1000 || nodes.Index != 1000 || queryIndex.Index != 1000 || p == nil {
 			t.Errorf("at %d: nodes %d, key %d, pair %v", now.Index, nodes.Index, queryIndex.Index, p)
 		}
-		if got := now.History(); !reflect.DeepEqual(got, h) || now.MixTag() != was.MixTag() {
+		if got := now.Ancestry(); !reflect.DeepEqual(got, h) || now.MixTag() != was.MixTag() {
 			t.Errorf("history %+v, want %+v", got, h)
 		}
 	}
@@ -110,7 +110,7 @@ func TestLineage(t *testing.T) {
 }
 
 // RestoreAt starts a new lineage, whose indexes cannot be compared with the old ones.
-func TestRestoreAtIsAnotherHistory(t *testing.T) {
+func TestRestoreAtIsAnotherLineage(t *testing.T) {
 	saved := filled(t)
 	data := persistedBytes(t, saved)
 	at := func(index uint64) *Snapshot {
