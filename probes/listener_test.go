@@ -175,7 +175,7 @@ func TestGaps(t *testing.T) {
 						h.delay = map[string]time.Duration{"hangs": time.Hour, "slows": 3 * time.Second}[step]
 						h.mu.Unlock()
 					case "registers":
-						r.Registered("web")
+						r.Registered("c")
 					case "edits":
 						c.def.Timeout = time.Second
 						r.Reconcile([]def{c.def}, map[string]catalog.Status{"c": catalog.Critical})

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,15 +18,11 @@ import (
 	"muster/metrics"
 )
 
-// Registered tells the Runner that a service was registered again, which usually means that it restarted. Its failing
-// checks are probed soon, like new ones.
-func (r *Runner) Registered(serviceID string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.checks {
-		if c.def.ServiceID == serviceID {
-			signal(c.reregistered)
-		}
+// Registered tells the Runner that a check's service was registered again, which usually means that it restarted. If the
+// check fails, it is probed soon, like a new one.
+func (r *Runner) Registered(checkID string) {
+	if c := r.check(checkID); c != nil {
+		signal(c.reregistered)
 	}
 }
 
@@ -123,39 +121,57 @@ func (r *Runner) check(id string) *check {
 func (r *Runner) Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	gone := maps.Clone(r.checks)
+	for i := range defs {
+		if r.kinds[defs[i].Kind()] != nil {
+			delete(gone, defs[i].ID)
+		}
+	}
+	r.change(defs, last, slices.Collect(maps.Keys(gone)))
+}
+
+// Change is like Reconcile, but leaves other checks alone. It stops only those whose IDs are in gone.
+func (r *Runner) Change(defs []catalog.CheckDefinition, last map[string]catalog.Status, gone []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.change(defs, last, gone)
+}
+
+// change is Change for a caller that holds mu.
+func (r *Runner) change(defs []catalog.CheckDefinition, last map[string]catalog.Status, gone []string) {
 	if r.checks == nil {
 		return
 	}
-	kept := make(map[string]*check, len(defs))
+	for _, id := range gone {
+		if c := r.checks[id]; c != nil {
+			c.stop()
+			c.deleteSaved()
+			delete(r.checks, id)
+		}
+	}
+	seen := make(map[string]bool, len(defs))
 	var started []*check
 	for i := range defs {
 		def := &defs[i]
-		_, ok := r.kinds[def.Kind()]
-		if _, twice := kept[def.ID]; twice || !ok {
+		if seen[def.ID] || r.kinds[def.Kind()] == nil {
 			continue
 		}
+		seen[def.ID] = true
 		status := cmp.Or(last[def.ID], def.InitialStatus())
-		c := r.checks[def.ID]
-		if c != nil {
-			delete(r.checks, def.ID)
-			if sameProbe(&c.def, def) {
-				c.syncStatus(status)
-				kept[def.ID] = c
+		old := r.checks[def.ID]
+		if old != nil {
+			if sameProbe(&old.def, def) {
+				old.syncStatus(status)
 				continue
 			}
-			c.stop()
+			old.stop()
 		}
-		kept[def.ID] = newCheck(r, *def, status)
-		if c != nil {
-			kept[def.ID].replace(c)
+		c := newCheck(r, *def, status)
+		if old != nil {
+			c.replace(old)
 		}
-		started = append(started, kept[def.ID])
+		r.checks[def.ID], started = c, append(started, c)
 	}
-	for _, c := range r.checks {
-		c.stop()
-		c.deleteSaved()
-	}
-	r.checks = kept
 	for _, c := range started {
 		c.startedWith = len(started) - 1
 		r.wg.Go(func() { r.kinds[c.def.Kind()](c.ctx, c) })

@@ -269,14 +269,14 @@ func TestRegisteredAgainIsProbedSoon(t *testing.T) {
 		r.Registered("other")
 		advance(5 * time.Second)
 		if got := o.statuses(); got != "" {
-			t.Errorf("after another service came: %s", got)
+			t.Errorf("after another check came: %s", got)
 		}
-		r.Registered("web")
+		r.Registered("c")
 		advance(1600 * time.Millisecond)
 		if got := o.statuses(); got != "critical passing" {
 			t.Errorf("after it was registered again: %s", got)
 		}
-		r.Registered("web")
+		r.Registered("c")
 		advance(5 * time.Second)
 		if got := o.statuses(); got != "" {
 			t.Errorf("a passing check was probed early: %s", got)

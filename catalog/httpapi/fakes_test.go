@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -55,6 +56,21 @@ func (a *fakeAgent) Checks() []*catalog.Check {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.checks
+}
+
+func (a *fakeAgent) Instance(id string) *catalog.Instance {
+	return firstWith(a.Instances(), func(i *catalog.Instance) bool { return i.ID == id })
+}
+
+func (a *fakeAgent) Check(id string) *catalog.Check {
+	return firstWith(a.Checks(), func(c *catalog.Check) bool { return c.ID == id })
+}
+
+func firstWith[T any](rows []*T, is func(*T) bool) *T {
+	if n := slices.IndexFunc(rows, is); n >= 0 {
+		return rows[n]
+	}
+	return nil
 }
 
 func (a *fakeAgent) Changed() <-chan struct{} { return a.changed.Changed() }

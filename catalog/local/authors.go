@@ -30,10 +30,10 @@ type authors map[rowKey]*command.Author
 
 // note records the author of an edit.
 func (a authors) note(e *edit) {
-	for id := range e.dirtyServices {
+	for id := range e.dirty.services {
 		a[rowKey{instance: id}] = e.by
 	}
-	for id := range e.dirtyChecks {
+	for id := range e.dirty.checks {
 		a[rowKey{check: id}] = e.by
 	}
 }

@@ -20,7 +20,7 @@ type trackedCheck struct {
 	criticalSince time.Time      // zero unless critical
 	reported      bool           // a result arrived, even if it changed nothing
 	resumed       time.Time      // when the status was restored from the previous process, or zero
-	history       []catalog.Transition
+	transitions   []catalog.Transition
 }
 
 // notRunReason returns the output of a check that is critical because it may not run.
@@ -34,7 +34,7 @@ func notRunReason(c *check) string {
 	return "not run: script checks are switched off until this agent is restarted with enable_local_script_checks"
 }
 
-// redefine returns the state after the check is registered as c. A check keeps its status, output and history as long
+// redefine returns the state after the check is registered as c. A check keeps its status, output and transitions as long
 // as its ID and service are unchanged. old is nil for a new check.
 func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now time.Time) *trackedCheck {
 	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
@@ -72,7 +72,7 @@ func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 	st.row, st.reported = &row, true
 	if row.Status != res.Status {
 		st.seen, st.criticalSince = res.Seen, time.Time{}
-		st.history = catalog.AppendTransition(old.history, res.Seen, row.Status, res.Status, res.Output)
+		st.transitions = catalog.AppendTransition(old.transitions, res.Seen, row.Status, res.Status, res.Output)
 		if res.Status == catalog.Critical {
 			st.criticalSince = res.Seen
 		}
@@ -110,6 +110,7 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition
 	if statusChanged || st.row.Output != old.row.Output {
 		s.journal.save(st, statusChanged)
+		s.markCheck(st.row)
 	}
 	s.mu.Unlock()
 
@@ -128,7 +129,7 @@ func (s *Store) Report(checkID string, res health.Result) error {
 // isUrgent reports whether a result degrades a check that is not flapping.
 func (old *trackedCheck) isUrgent(status catalog.Status, seen time.Time) bool {
 	const before = 2 // the last transition may be just the check's first result
-	stable := len(old.history) < before || seen.Sub(old.history[len(old.history)-before].At) >= flapWindow
+	stable := len(old.transitions) < before || seen.Sub(old.transitions[len(old.transitions)-before].At) >= flapWindow
 	return stable && worse(status, old.row.Status)
 }
 

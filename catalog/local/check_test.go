@@ -41,7 +41,7 @@ func TestOutputIsCapped(t *testing.T) {
 	}
 }
 
-// transitions renders a check's history as "minutes from-to reason".
+// transitions renders a check's transitions as "minutes from-to reason".
 func transitions(s *Store, id string, start time.Time) []string {
 	st, _ := s.CheckState(id)
 	var out []string

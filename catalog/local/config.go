@@ -26,21 +26,20 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 	var d Diff
 	var lost, waiting []*check
 	err = s.change(func(e *edit) error {
-		old := s.table
 		if err := e.load(wanted); err != nil {
 			return err
 		}
-		d = diff(old, e)
+		d = diff(e)
 		for _, c := range s.waiting {
 			switch {
-			case e.checks[c.def.ID] != nil:
-				e.dirtyChecks[c.def.ID] = true
-			case e.services[c.def.ServiceID] != nil:
+			case e.check(c.def.ID) != nil:
+				e.markCheck(c.def.ID)
+			case e.service(c.def.ServiceID) != nil:
 				e.putCheck(c)
 			case s.disk.mayReturn(c.def.ServiceID), s.cfg.Copies && !s.journal.sourceLoaded:
 				waiting = append(waiting, c)
 			default:
-				e.dirtyChecks[c.def.ID] = true // deletes its file
+				e.markCheck(c.def.ID) // deletes its file
 				lost = append(lost, c)
 			}
 		}
@@ -72,8 +71,8 @@ func (s *Store) finishStartup(waiting []*check) {
 }
 
 // admitConfig validates definitions and returns them as a table. The error lists every problem.
-func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (table, error) {
-	t := table{services: map[string]*service{}, checks: map[string]*check{}}
+func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (*table, error) {
+	t := newTable()
 	var errs []error
 	addCheck := func(d catalog.CheckDefinition, attached bool) {
 		if first := t.checks[d.ID]; first != nil {
@@ -81,7 +80,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 				d.ID, owner(d.ServiceID), owner(first.def.ServiceID)))
 			return
 		}
-		t.checks[d.ID] = &check{def: d, from: fromConfig, attached: attached}
+		t.setCheck(d.ID, &check{def: d, from: fromConfig, attached: attached})
 	}
 	for _, def := range services {
 		n, err := s.admitService(def, fromConfig)
@@ -116,14 +115,14 @@ func joinErrors(errs []error) error {
 	return catalog.Errorf(catalog.CodeOf(errs[0]), "%w", errors.Join(errs...))
 }
 
-// load replaces everything that came from config files with wanted.
-func (e *edit) load(wanted table) error {
-	for id, v := range e.services {
+// load replaces everything that came from config files with wanted. It is the first change of its edit.
+func (e *edit) load(wanted *table) error {
+	for id, v := range e.base.services {
 		if v.from == fromConfig && wanted.services[id] == nil {
 			e.dropService(id)
 		}
 	}
-	for id, c := range e.checks {
+	for id, c := range e.base.checks {
 		now := wanted.checks[id]
 		switch {
 		case now != nil: // replaced below
@@ -139,7 +138,7 @@ func (e *edit) load(wanted table) error {
 	}
 	var errs []error
 	for _, c := range wanted.checks {
-		if c.def.ServiceID != "" && e.services[c.def.ServiceID] == nil {
+		if c.def.ServiceID != "" && e.service(c.def.ServiceID) == nil {
 			errs = append(errs, catalog.Errorf(catalog.Invalid, "check %q: service_id %q is not registered", c.def.ID, c.def.ServiceID))
 			continue
 		}
@@ -183,15 +182,15 @@ func (d Diff) String() string {
 }
 
 // diff compares a table before and after an edit.
-func diff(old table, e *edit) Diff {
+func diff(e *edit) Diff {
 	var d Diff
-	for id := range e.dirtyServices {
-		before, after := old.services[id], e.services[id]
+	for id := range e.dirty.services {
+		before, after := e.base.services[id], e.service(id)
 		count(before, after, func() bool { return reflect.DeepEqual(before.def, after.def) },
 			&d.ServicesAdded, &d.ServicesChanged, &d.ServicesRemoved)
 	}
-	for id := range e.dirtyChecks {
-		before, after := old.checks[id], e.checks[id]
+	for id := range e.dirty.checks {
+		before, after := e.base.checks[id], e.check(id)
 		count(before, after, func() bool { return reflect.DeepEqual(before.def, after.def) },
 			&d.ChecksAdded, &d.ChecksChanged, &d.ChecksRemoved)
 	}

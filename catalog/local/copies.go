@@ -35,7 +35,7 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, results []Check
 	}
 	var copies map[string]catalog.ServiceDefinition
 	err = s.change(func(e *edit) error {
-		for id, v := range e.services {
+		for id, v := range e.base.services {
 			if _, keep := wanted[id]; v.from == fromSource && !keep {
 				e.dropService(id)
 			}
@@ -79,8 +79,8 @@ func (s *Store) LoadCopies(services []catalog.ServiceDefinition, results []Check
 // dropWaiting deletes the saved checks that wait for a service that the source does not have.
 func (s *Store) dropWaiting(e *edit) {
 	for _, c := range s.waiting {
-		if id := c.def.ID; e.checks[id] == nil && !s.disk.mayReturn(c.def.ServiceID) {
-			e.dirtyChecks[id] = true // deletes its file
+		if id := c.def.ID; e.check(id) == nil && !s.disk.mayReturn(c.def.ServiceID) {
+			e.markCheck(id) // deletes its file
 			s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", id, "service", c.def.ServiceID)
 		}
 	}
@@ -104,7 +104,7 @@ func (e *edit) copyService(n catalog.ServiceDefinition) {
 func (e *edit) keepInitialStatus(n catalog.ServiceDefinition) catalog.ServiceDefinition {
 	for i := range n.Checks { // Normalize copied the slice
 		c := &n.Checks[i]
-		if old := e.checks[c.ID]; c.Kind() == catalog.KindContainer && old != nil && old.def.Kind() == catalog.KindContainer {
+		if old := e.check(c.ID); c.Kind() == catalog.KindContainer && old != nil && old.def.Kind() == catalog.KindContainer {
 			c.Status = old.def.Status
 		}
 	}
@@ -114,7 +114,7 @@ func (e *edit) keepInitialStatus(n catalog.ServiceDefinition) catalog.ServiceDef
 // mayCopy returns an error if the service's ID belongs to a config file or an HTTP registration, or one of its check
 // IDs to another owner.
 func (e *edit) mayCopy(n catalog.ServiceDefinition) error {
-	if old := e.services[n.ID]; old != nil && old.from != fromSource {
+	if old := e.service(n.ID); old != nil && old.from != fromSource {
 		return catalog.Errorf(catalog.Conflict, "service id %q is already registered by a file or over HTTP", n.ID)
 	}
 	for _, c := range n.Checks {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -103,9 +104,8 @@ func (d *disk) each(dir string, accept func(record) bool) error {
 // save writes the changes of an edit. Services go first, for crash safety: a check's own file may be deleted only after
 // its service's file includes it, and a check file left without its service is recognized as an orphan.
 func (d *disk) save(e *edit) error {
-	for id := range e.dirtyServices {
+	for id, v := range e.dirty.services {
 		path := fileOf(d.services, id)
-		v := e.services[id]
 		if v == nil || v.from != fromHTTP {
 			if err := d.remove(path); err != nil {
 				return err
@@ -122,10 +122,10 @@ func (d *disk) save(e *edit) error {
 			return err
 		}
 	}
-	for id := range e.dirtyChecks {
+	for id := range e.dirty.checks {
 		path := fileOf(d.checks, id)
 		var err error
-		if c := e.checks[id]; c != nil && c.from == fromHTTP && !c.attached {
+		if c := e.check(id); c != nil && c.from == fromHTTP && !c.attached {
 			err = d.write(path, record{Check: &c.def, Until: c.until})
 		} else {
 			err = d.remove(path)
@@ -263,13 +263,12 @@ func (s *Store) keepMaintenance(e *edit) {
 	if s.disk == nil || len(s.disk.unusable) == 0 {
 		return
 	}
-	ids := []string{""}
-	for id := range e.services {
-		ids = append(ids, id)
-	}
-	for _, id := range ids {
+	for _, id := range slices.AppendSeq([]string{""}, maps.Keys(union(e.base.services, e.dirty.services))) {
+		if id != "" && e.service(id) == nil {
+			continue
+		}
 		def := maintenanceCheck(id, "The saved maintenance file was damaged. Maintenance lasts until you turn it off.", time.Time{})
-		if e.checks[def.ID] == nil && s.disk.unusable[fileOf(s.disk.checks, def.ID)] {
+		if e.check(def.ID) == nil && s.disk.unusable[fileOf(s.disk.checks, def.ID)] {
 			e.putCheck(&check{def: def, from: fromHTTP})
 			s.cfg.Logger.Warn("maintenance has no end time: its file was damaged", "check", def.ID)
 		}
@@ -279,7 +278,7 @@ func (s *Store) keepMaintenance(e *edit) {
 // attachWaiting adds the checks that waited for a service that is now registered again.
 func (s *Store) attachWaiting(e *edit, serviceID string) {
 	for _, c := range s.waiting {
-		if c.def.ServiceID == serviceID && e.checks[c.def.ID] == nil {
+		if c.def.ServiceID == serviceID && e.check(c.def.ID) == nil {
 			e.putCheck(c)
 		}
 	}

@@ -40,7 +40,7 @@ func TestRestart(t *testing.T) {
 	if a, b := s.Instances()[0], back.Instances()[0]; !a.SameAs(b) {
 		t.Errorf("%+v came back as %+v", a, b)
 	}
-	if d := diff(s.table, &edit{table: back.table, dirtyServices: map[string]bool{fullDefinition().ID: true}, dirtyChecks: map[string]bool{"h": true, "al": true}}); d != (Diff{}) {
+	if d := diff(&edit{base: s.table, dirty: back.table}); d != (Diff{}) {
 		t.Errorf("came back different: %v", d)
 	}
 	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

@@ -14,5 +14,9 @@
 // The syncer has one command in flight at a time and sends failures first. Its snapshot may be stale, so it rewrites a
 // row until a snapshot shows the last write.
 //
+// A change costs the same however many services the node has. An edit holds only what it changes, and each registration
+// has its own file. The syncer and the probes read the store's [Changes]. A service stays in the syncer's comparison
+// until both sides agree on it.
+//
 // Rows returned by a Store are shared and must not be modified.
 package local

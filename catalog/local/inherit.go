@@ -34,7 +34,7 @@ func (d *planner) awaitsTags(s step) bool {
 // no longer write it. From then on it is like any instance that outlives its token.
 func (d *planner) inheritSteps(p *plan) {
 	for id, want := range d.want.instances {
-		if d.denies == nil || d.have.instances[id] != nil {
+		if d.acls == nil || d.have.instances[id] != nil {
 			continue
 		}
 		row := d.snapshot.Inherited(d.node.Name, id)
@@ -44,11 +44,11 @@ func (d *planner) inheritSteps(p *plan) {
 		if source, has := want.Meta[catalog.MetaSource]; has {
 			row.Meta[catalog.MetaSource] = source
 		}
-		w, denied := newRows(), d.denies(d.snapshot, d.secrets.service(id), want.Name)
+		w, denied := newRows(), d.acls.DeniesService(d.snapshot, d.secrets.service(id), want.Name)
 		w.instances[id] = row
 		for _, c := range d.want.checks {
 			if c.ServiceID == id {
-				w.checks[c.ID], denied = c, denied || d.denies(d.snapshot, d.secrets.check(c), want.Name)
+				w.checks[c.ID], denied = c, denied || d.acls.DeniesService(d.snapshot, d.secrets.check(c), want.Name)
 			}
 		}
 		if denied {

@@ -36,8 +36,7 @@ func TestFirstRegistrationKeepsConsulsAnswer(t *testing.T) {
 			g := &aclReplica{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
 			inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 				g.replica, sc.Applier = b.replica, g
-				sc.Tokens = func() acl.AgentTokens { return acl.AgentTokens{Agent: "node"} }
-				sc.Denies = func(_ *state.Snapshot, secret, _ string) bool { return secret != "web" }
+				sc.ACLs = onlyToken("web")
 			}, func(b *fixture) {
 				b.consulServes(t)
 				def := svc(c.id, ttl("c"))

@@ -6,7 +6,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/health"
 	"muster/catalog/pkg/restartstate"
-	"muster/catalog/state"
 )
 
 // maxResumeAge limits how long a probe result stays valid across an agent restart. The result is discarded if the agent
@@ -22,7 +21,7 @@ type savedState struct {
 	Seen          time.Time            `json:",omitzero"`
 	Since         time.Time            `json:",omitzero"`
 	CriticalSince time.Time            `json:",omitzero"`
-	History       []catalog.Transition `json:",omitempty"`
+	Transitions   []catalog.Transition `json:"History,omitempty"`
 }
 
 // stateJournal saves check states across agent restarts.
@@ -58,7 +57,7 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 		return st
 	}
 	next, row := *st, *st.row
-	next.row, next.history = &row, k.History
+	next.row, next.transitions = &row, k.Transitions
 	if st.check.def.Kind().Probing() && downtime >= maxResumeAge {
 		row.Output = k.Output
 	} else {
@@ -87,33 +86,8 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 	}
 	write(st.check.def.ID, savedState{
 		Definition: st.fingerprint, Status: st.row.Status, Condition: st.row.Condition, Output: st.row.Output,
-		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, History: st.history,
+		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, Transitions: st.transitions,
 	})
-}
-
-// Adopt copies the catalog's status into checks that have no result yet. It is for the first start after an upgrade
-// from a release that saved no check states.
-func (s *Store) Adopt(snap *state.Snapshot) {
-	node, now := s.cfg.Node().Name, time.Now()
-	s.mu.Lock()
-	for id, st := range s.states {
-		have := snap.Check(node, id)
-		if st.reported || st.row.Status != catalog.Critical || st.check.def.Kind() == catalog.KindNone || !s.mayRun(st.check) ||
-			have == nil || !sameDefinition(st.row, have) {
-			continue
-		}
-		next, row := *st, *st.row
-		seen := snap.AsSeenBy(node, have)
-		row.Status, row.Output = seen.Status, seen.Output
-		next.row, next.resumed = &row, now
-		if row.Status != catalog.Critical {
-			next.criticalSince = time.Time{}
-		}
-		s.states[id] = &next
-		s.journal.save(&next, true)
-	}
-	s.mu.Unlock()
-	s.changed.Notify()
 }
 
 // outdated returns the checks whose status was restored from the previous process and is now too old.

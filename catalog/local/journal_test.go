@@ -81,7 +81,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 	}
 }
 
-func TestHistorySurvivesRestart(t *testing.T) {
+func TestTransitionsSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startProcess(t, t.TempDir(), "boot1")
 		must(t, a.Register(svc("web", ttl("c")), false), a.Report("c", health.Result{Status: catalog.Passing, Output: "up", Seen: time.Now()}))

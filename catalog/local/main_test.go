@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
 )
@@ -43,7 +44,7 @@ func svc(id string, checks ...catalog.CheckDefinition) catalog.ServiceDefinition
 	return catalog.ServiceDefinition{ID: id, Name: "web", Port: 80, Checks: checks}
 }
 
-func must(t *testing.T, errs ...error) {
+func must(t testing.TB, errs ...error) {
 	t.Helper()
 	for _, err := range errs {
 		if err != nil {
@@ -70,6 +71,15 @@ func summary(s *Store) string {
 		out += " " + c.ID + "=" + string(c.Status[:1])
 	}
 	return out
+}
+
+// onlyToken implements ACLs. It is the one token that is predicted to write services.
+type onlyToken string
+
+func (onlyToken) Tokens() acl.AgentTokens { return acl.AgentTokens{Agent: "node"} }
+
+func (t onlyToken) DeniesService(_ *state.Snapshot, secret, _ string) bool {
+	return secret != string(t)
 }
 
 // replica is a single-node catalog with fault injection. Access its fields inside with; state needs no lock.

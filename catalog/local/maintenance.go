@@ -20,13 +20,13 @@ func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, durati
 	}
 	def := maintenanceCheck(serviceID, reason, until)
 	return ed.change(func(e *edit) error {
-		if serviceID != "" && e.services[serviceID] == nil {
+		if serviceID != "" && e.service(serviceID) == nil {
 			return unknownService(serviceID)
 		}
 		switch {
 		case on:
 			e.putCheck(&check{def: def, from: fromHTTP, until: until})
-		case e.checks[def.ID] != nil:
+		case e.check(def.ID) != nil:
 			e.dropCheck(def.ID)
 		}
 		return nil
@@ -39,10 +39,10 @@ func (ed Editor) Drain(serviceID, reason string) (since time.Time, err error) {
 	s := ed.store
 	def := maintenanceCheck(serviceID, reason, time.Time{})
 	err = ed.change(func(e *edit) error {
-		if serviceID != "" && e.services[serviceID] == nil {
+		if serviceID != "" && e.service(serviceID) == nil {
 			return unknownService(serviceID)
 		}
-		if e.checks[def.ID] == nil {
+		if e.check(def.ID) == nil {
 			e.putCheck(&check{def: def, from: fromDrain})
 		}
 		return nil
@@ -70,7 +70,7 @@ func (s *Store) expireMaintenance(now time.Time) {
 	s.mu.Unlock()
 	for _, id := range due {
 		err := s.change(func(e *edit) error {
-			if over(e.checks[id]) { // it may have been extended meanwhile
+			if over(e.check(id)) { // it may have been extended meanwhile
 				e.dropCheck(id)
 			}
 			return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"maps"
-	"slices"
 	"time"
 
 	"muster/catalog"
@@ -13,11 +12,11 @@ import (
 	"muster/catalog/command"
 )
 
-// pass compares all rows once and sends the differences. sent reports whether the catalog answered every command. If it
-// rejected one, sent is true and err is the first rejection.
+// pass sends the differences between the store and the catalog. sent reports whether the catalog answered every
+// command. If it rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
-	d := planner{node: node, done: newRows(), refused: y.refused, denies: y.cfg.Denies}
+	d := planner{node: node, done: newRows(), refused: y.refused, acls: y.cfg.ACLs}
 	defer y.publishRefusals(&d)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err
@@ -27,6 +26,9 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 		y.flushed = now
 	}
 	d.rewriteAll, d.rewriteChecks, d.sendOutputs = y.rewriteAll, y.rewriteChecks, outputs
+	if d.rewriteAll || d.rewriteChecks || outputs && y.outputsDeferred {
+		y.compareAllAt, y.outputsDeferred = time.Time{}, false
+	}
 	y.rewriteAll = false
 	var refused error
 	for more := true; more; {
@@ -78,22 +80,17 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 // returns more, so that the next round sends that change first.
 func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more bool, err error) {
 	urgent := y.cfg.Store.urgent.Changed()
-	_, d.want, d.seen = y.cfg.Store.desired(y.authors)
-	d.snapshot = y.cfg.Snapshot()
-	d.have = rowsOn(d.snapshot, d.node.Name)
+	part := y.compare(d)
 	y.confirm(d.have)
-	d.unconfirmed, d.syncedTags, d.secrets = y.sent, y.syncedTags, y.secrets()
-	d.secrets.inherit(y.tokens, d.want, d.have)
-	y.tokens = d.secrets
+	d.unconfirmed, d.syncedTags = y.sent, y.syncedTags
 	p := d.plan()
+	y.differing, y.outputsDeferred = p.differing, y.outputsDeferred || p.outputsDeferred
 	y.authors.assign(p.steps)
 	p.steps = y.denied.due(p.steps, y.cfg.Snapshot().ACLIndex(), time.Now())
-	y.syncedTags = d.nextSyncedTags()
-	if tags := d.overriddenTags(); !maps.EqualFunc(tags, y.overriddenTags, slices.Equal) {
-		y.overriddenTags = tags
+	part.update(y.syncedTags, d.nextSyncedTags())
+	if part.update(y.overriddenTags, d.overriddenTags()) {
 		y.cfg.Store.changed.Notify() // readers of this agent's API see the catalog's tags
 	}
-	y.outputsDeferred = p.outputsDeferred
 	for steps := range batches(p.steps) {
 		if more {
 			return refused, true, nil
@@ -114,6 +111,47 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 		}
 	}
 	return refused, false, nil
+}
+
+// compare gives the planner the rows that may differ, with their tokens and the times of their statuses.
+func (y *Syncer) compare(d *planner) *comparison {
+	store, snap, node := y.cfg.Store, y.cfg.Snapshot(), d.node.Name
+	c := &comparison{services: map[string]bool{}, want: newRows(), have: newRows()}
+	drifted, known := snap.ChangedOn(node, y.version)
+	all := !known || !time.Now().Before(y.compareAllAt)
+	if all {
+		c.have.addStored(snap, node, snap.InstancesOn(node), snap.ChecksOn(node))
+		y.compareAllAt = time.Now().Add(y.cfg.Interval - y.cfg.Interval/10)
+	}
+	y.version = snap.Version()
+	d.snapshot, d.want, d.have, d.secrets = snap, c.want, c.have, y.secrets()
+
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	keys := y.changes.take()
+	maps.Copy(keys, y.differing)
+	y.sent.addKeys(keys)
+	for key := range y.refused {
+		keys[key] = true
+	}
+	for _, id := range drifted {
+		keys[rowKey{instance: id}] = true
+	}
+	if all {
+		c.addAll(store)
+	}
+	for key := range keys {
+		c.add(store, snap, node, key)
+	}
+	d.seen = make(map[string]time.Time, len(c.want.checks))
+	for id := range c.want.checks {
+		d.seen[id] = store.states[id].seen
+	}
+	d.secrets.collect(store, c, y.tokens)
+	y.tokens = d.secrets
+	maps.Copy(y.authors, store.authors)
+	store.authors, store.droppedTokens = authors{}, map[string]string{}
+	return c
 }
 
 // confirm forgets the sent rows that the snapshot now shows.
@@ -140,7 +178,7 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 		batch.Commands = append(batch.Commands, s.command)
 	}
 	res, err := y.apply(ctx, &step{command: batch, secret: steps[0].secret, by: steps[0].by})
-	denied := y.cfg.Tokens != nil && catalog.CodeOf(err) == catalog.Denied
+	denied := y.cfg.ACLs != nil && catalog.CodeOf(err) == catalog.Denied
 	tooLarge := catalog.CodeOf(err) == catalog.TooLarge // the agent started with it; see Store.checkSize
 	switch {
 	case tooLarge && len(steps) == 1:
@@ -205,7 +243,7 @@ func (y *Syncer) recordSent(steps []step, accepted bool) {
 
 // recordDenial reports whether err is an ACL denial. If so, it starts the step's backoff.
 func (y *Syncer) recordDenial(s *step, err error) bool {
-	if y.cfg.Tokens == nil || catalog.CodeOf(err) != catalog.Denied {
+	if y.cfg.ACLs == nil || catalog.CodeOf(err) != catalog.Denied {
 		return false
 	}
 	y.denied.add(s, y.cfg.Snapshot().ACLIndex(), time.Now())
@@ -215,19 +253,19 @@ func (y *Syncer) recordDenial(s *step, err error) bool {
 	return true
 }
 
-// secrets returns the tokens to write with, or nil if ACLs are off.
+// secrets returns the agent's own tokens, or nil if ACLs are off.
 func (y *Syncer) secrets() *secrets {
-	if y.cfg.Tokens == nil {
+	if y.cfg.ACLs == nil {
 		return nil
 	}
-	return y.cfg.Store.secrets(y.cfg.Tokens())
+	return &secrets{own: y.cfg.ACLs.Tokens(), services: map[string]string{}, checks: map[string]string{}}
 }
 
 func (y *Syncer) apply(ctx context.Context, s *step) (command.Result, error) {
 	y.pacer.record(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
-	if y.cfg.Tokens != nil {
+	if y.cfg.ACLs != nil {
 		ctx = acl.WithSecret(ctx, s.secret)
 	}
 	return y.cfg.Applier.Apply(command.WithAuthor(ctx, s.by), s.command)

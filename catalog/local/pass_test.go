@@ -346,6 +346,14 @@ func TestResultWithSeveralObservers(t *testing.T) {
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 
+		// Someone withdraws this node's result, which changes no other row.
+		_, err := b.Apply(t.Context(), &command.Observe{Node: "n1", CheckID: "c", Observer: "n1", Withdraw: true})
+		must(t, err, b.store.Register(svc("other"), false))
+		pause(soon)
+		if got := b.state.Snapshot().Observation("n1", "c", "n1"); got == nil || got.Output != "mine again" {
+			t.Errorf("restored as %+v", got)
+		}
+
 		// The other observers leave, and this node decides again.
 		b.Apply(t.Context(), &command.Deregister{Node: "n2"})
 		b.Apply(t.Context(), &command.Deregister{Node: "n3"})

@@ -22,21 +22,29 @@ func newRows() rows {
 	return rows{instances: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}}
 }
 
-// rowsOn returns a node's rows in the catalog, except those that the leader owns. A check with several observers has
-// this node's result, not the aggregate.
-func rowsOn(snap *state.Snapshot, node string) rows {
-	r := newRows()
-	for _, i := range snap.InstancesOn(node) {
-		if i.ID != catalog.ServersService {
+// addStored adds rows of the catalog, except nil ones and those that the leader owns. A check with several observers
+// gets this node's result, not the aggregate.
+func (r rows) addStored(snap *state.Snapshot, node string, instances []*catalog.Instance, checks []*catalog.Check) {
+	for _, i := range instances {
+		if i != nil && i.ID != catalog.ServersService {
 			r.instances[i.ID] = i
 		}
 	}
-	for _, c := range snap.ChecksOn(node) {
+	for _, c := range checks {
 		if c.ID != catalog.SerfHealth && c.ServiceID != catalog.ServersService {
 			r.checks[c.ID] = snap.AsSeenBy(node, c)
 		}
 	}
-	return r
+}
+
+// addKeys adds the names of the rows to a set.
+func (r rows) addKeys(to rowSet) {
+	for id := range r.instances {
+		to[rowKey{instance: id}] = true
+	}
+	for id := range r.checks {
+		to[rowKey{check: id}] = true
+	}
 }
 
 // rank orders the commands of a pass. Those that take instances out of answers go first, recoveries last.
@@ -69,11 +77,13 @@ type step struct {
 // plan lists the commands that make the catalog match the store.
 type plan struct {
 	steps []step
+	// differing holds the rows that need a write, even if their step was left out.
+	differing rowSet
 	// outputsDeferred is set if some outputs differ but are not due yet.
 	outputsDeferred bool
 }
 
-// planner holds the inputs of a plan.
+// planner holds the inputs of a plan. want and have are those of a [comparison].
 type planner struct {
 	node catalog.Node
 	want rows
@@ -91,15 +101,15 @@ type planner struct {
 	// overrides any external change.
 	syncedTags map[string][]string
 	secrets    *secrets
-	denies     func(snap *state.Snapshot, secret, service string) bool // see [SyncConfig.Denies]
-	refused    refusedRows                                             // also written again
+	acls       ACLs        // nil: they are off
+	refused    refusedRows // also written again
 	// done holds the rows already sent in this pass. They get no further step.
 	done rows
 }
 
 // plan compares the wanted rows with the catalog's.
 func (d *planner) plan() plan {
-	var p plan
+	p := plan{differing: rowSet{}}
 	registers := d.instanceSteps()
 	d.checkSteps(&p, registers)
 	d.removalSteps(&p)
@@ -121,6 +131,9 @@ func (d *planner) plan() plan {
 			rank: rank, key: key.service, service: key.service, secret: key.secret, command: r, writes: w, checksOnly: r.Instance == nil,
 			fallback: d.healthFallback(key, r),
 		})
+	}
+	for _, s := range p.steps {
+		s.writes.addKeys(p.differing)
 	}
 	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return d.done.contains(s.writes) || d.awaitsTags(s) })
 	slices.SortFunc(p.steps, func(a, b step) int {

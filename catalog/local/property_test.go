@@ -87,9 +87,10 @@ func (m *machine) actions(tt *testing.T) map[string]func(*rapid.T) {
 		"sabotage check":   func(t *rapid.T) { behind(t, &command.Deregister{Node: "n1", CheckID: checkIDs.Draw(t, "check")}) },
 		"sabotage node":    func(t *rapid.T) { behind(t, &command.Deregister{Node: "n1"}) },
 		"sabotage rows": func(t *rapid.T) {
+			id := serviceIDs.Draw(t, "service")
 			behind(t, &command.Register{Node: catalog.Node{ID: self.ID, Name: "n1", Address: "9.9.9.9"},
-				Instance: &catalog.Instance{ID: serviceIDs.Draw(t, "service"), Name: "evil"},
-				Checks:   []*catalog.Check{{ID: checkIDs.Draw(t, "check"), Status: statuses.Draw(t, "status")}}})
+				Instance: &catalog.Instance{ID: id, Name: "evil"},
+				Checks:   []*catalog.Check{{ID: checkIDs.Draw(t, "check"), ServiceID: rapid.SampledFrom([]string{"", id}).Draw(t, "of"), Status: statuses.Draw(t, "status")}}})
 		},
 		"": m.inSync,
 	}

@@ -30,9 +30,6 @@ func (y *Syncer) Refusals() []Refusal {
 // refusal stays visible while the node's token keeps their status current.
 type refusedRows map[rowKey]Refusal
 
-// rowKey names an instance or a check. The zero value is the node.
-type rowKey struct{ instance, check string }
-
 func (r refusedRows) has(key rowKey) bool {
 	_, has := r[key]
 	return has

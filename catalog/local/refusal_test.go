@@ -40,7 +40,7 @@ func withACLs(t *testing.T, f func(b *fixture, grant func(secret, rules string))
 	g := &aclReplica{rules: map[string]string{"node": `node "n1" { policy = "write" }`, "web": writesWeb}}
 	inBubble(t, func(_ *Config, sc *SyncConfig, b *fixture) {
 		g.replica, sc.Applier = b.replica, g
-		sc.Tokens = func() acl.AgentTokens { return acl.AgentTokens{Agent: "node"} }
+		sc.ACLs = onlyToken("")
 	}, func(b *fixture) {
 		def := svc("a", ttl("c"))
 		def.Token = "web"

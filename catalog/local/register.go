@@ -54,14 +54,14 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 		return err
 	}
 	return ed.change(func(e *edit) error {
-		if n.ServiceID != "" && e.services[n.ServiceID] == nil {
+		if n.ServiceID != "" && e.service(n.ServiceID) == nil {
 			return catalog.Errorf(catalog.NotFound, "ServiceID %q does not exist: this agent has no such service for the check %q", n.ServiceID, n.ID)
 		}
 		if err := e.mayOwn(n); err != nil {
 			return err
 		}
 		// An attached check is replaced in its service's file. Two files for one check could disagree after a crash.
-		old, owner := e.checks[n.ID], e.services[n.ServiceID]
+		old, owner := e.check(n.ID), e.service(n.ServiceID)
 		attached := old != nil && old.attached && owner != nil && owner.from == fromHTTP
 		e.putCheck(&check{def: n, from: fromHTTP, attached: attached})
 		return nil
@@ -72,7 +72,7 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 // LoadConfig.
 func (ed Editor) Deregister(serviceID string) error {
 	return ed.change(func(e *edit) error {
-		if e.services[serviceID] == nil {
+		if e.service(serviceID) == nil {
 			return unknownService(serviceID)
 		}
 		e.dropService(serviceID)
@@ -83,7 +83,7 @@ func (ed Editor) Deregister(serviceID string) error {
 // DeregisterCheck removes a check, or returns NotFound. A check from a config file returns with the next LoadConfig.
 func (ed Editor) DeregisterCheck(checkID string) error {
 	return ed.change(func(e *edit) error {
-		if e.checks[checkID] == nil {
+		if e.check(checkID) == nil {
 			return unknownCheck(checkID)
 		}
 		e.dropCheck(checkID)
@@ -171,7 +171,7 @@ func (s *Store) checkAllowed(c *catalog.CheckDefinition, from origin) error {
 // mayOwn refuses to move a check to another owner. Two services that use the same check ID would take the check from
 // each other, and the one without it would look healthy.
 func (e *edit) mayOwn(c catalog.CheckDefinition) error {
-	if old := e.checks[c.ID]; old != nil && old.def.ServiceID != c.ServiceID {
+	if old := e.check(c.ID); old != nil && old.def.ServiceID != c.ServiceID {
 		return catalog.Errorf(catalog.Conflict, "check id %q already belongs to %s; give one of the checks another id", c.ID, owner(old.def.ServiceID))
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 
 // Prober runs the checks of a store, and passes their results to [Registrar.Report]. probes.Runner implements it.
 type Prober interface {
-	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
-	Registered(serviceID string)
+	Change(defs []catalog.CheckDefinition, last map[string]catalog.Status, gone []string)
+	Registered(checkID string)
 	RestartTTL(checkID string)
 	Update(checkID string, s catalog.Status, output string) error
 	Listener(checkID string) catalog.ListenerState
@@ -63,11 +63,13 @@ type Registrar struct {
 	log      *slog.Logger
 
 	probesMu sync.Mutex // serializes SyncProbes
+	unprobed *Changes   // what the runner has not got yet
 }
 
 // NewRegistrar returns a Registrar. Nothing is probed until SyncProbes or Run.
 func NewRegistrar(cfg RegistrarConfig) *Registrar {
 	r := &Registrar{node: cfg.Store.cfg.Node().Name, agent: cfg.Agent, store: cfg.Store, observer: cfg.Observer, done: cfg.Done, log: cfg.Logger}
+	r.unprobed = cfg.Store.Follow()
 	r.failures = newFailureTimer(r.node, cfg.Agent.Snapshot, cfg.Answered)
 	r.runner = cfg.NewProber(r.Report)
 	return r
@@ -76,24 +78,36 @@ func NewRegistrar(cfg RegistrarConfig) *Registrar {
 // Checks implements httpapi.Registrations.
 func (r *Registrar) Checks() []*catalog.Check { return r.store.Checks() }
 
+// Check implements httpapi.Registrations.
+func (r *Registrar) Check(id string) *catalog.Check { return r.store.Check(id) }
+
 // Changed implements httpapi.Registrations.
 func (r *Registrar) Changed() <-chan struct{} { return r.store.Changed() }
 
-// Instances implements httpapi.Registrations. Instances with EnableTagOverride have the tags from the catalog.
+// Instances implements httpapi.Registrations.
 func (r *Registrar) Instances() []*catalog.Instance {
 	all := r.store.Instances()
-	snap := r.agent.Snapshot()
 	for n, i := range all {
-		if !i.EnableTagOverride {
-			continue
-		}
-		if have := snap.Instance(i.Node, i.ID); have != nil {
-			shown := *i
-			shown.Tags = have.Tags
-			all[n] = &shown
-		}
+		all[n] = r.shown(i)
 	}
 	return all
+}
+
+// Instance implements httpapi.Registrations.
+func (r *Registrar) Instance(id string) *catalog.Instance { return r.shown(r.store.Instance(id)) }
+
+// shown returns an instance with the catalog's tags if it has EnableTagOverride. i may be nil.
+func (r *Registrar) shown(i *catalog.Instance) *catalog.Instance {
+	if i == nil || !i.EnableTagOverride {
+		return i
+	}
+	have := r.agent.Snapshot().Instance(i.Node, i.ID)
+	if have == nil {
+		return i
+	}
+	shown := *i
+	shown.Tags = have.Tags
+	return &shown
 }
 
 // Register implements httpapi.Registrations.
@@ -103,7 +117,9 @@ func (r *Registrar) Register(by *command.Author, def catalog.ServiceDefinition, 
 	}
 	r.SyncProbes()
 	def = def.Normalize()
-	r.runner.Registered(def.ID)
+	for _, c := range r.store.ChecksOf(def.ID) {
+		r.runner.Registered(c.ID)
+	}
 	for _, c := range def.Checks {
 		r.runner.RestartTTL(c.ID)
 	}
@@ -193,12 +209,7 @@ func (r *Registrar) Next(checkID string) time.Time { return r.runner.Next(checkI
 func (r *Registrar) SyncProbes() {
 	r.probesMu.Lock()
 	defer r.probesMu.Unlock()
-	defs := r.store.Definitions()
-	last := make(map[string]catalog.Status, len(defs))
-	for _, c := range r.store.Checks() {
-		last[c.ID] = c.Status
-	}
-	r.runner.Reconcile(defs, last)
+	r.runner.Change(r.unprobed.probes())
 }
 
 // followInterval is the minimum time between two passes of Run. The store also changes with every new probe
@@ -293,28 +304,4 @@ func (r *Registrar) DrainNode(ctx context.Context) (since time.Time, err error) 
 	r.log.Info("draining before leaving", "wait", left.Round(time.Millisecond))
 	_ = wait.Sleep(ctx, left)
 	return since, nil
-}
-
-// adoptTimeout limits how long the first sync after an upgrade waits for the current catalog.
-const adoptTimeout = 2 * time.Second
-
-// AdoptStatuses initializes the checks from the catalog after an upgrade from a release that saved no check state. It
-// does so only if the node's serfHealth still passes: then the host was not rebooted, and the programs still run.
-func (r *Registrar) AdoptStatuses(ctx context.Context, current <-chan struct{}) {
-	if len(r.store.Checks()) == 0 {
-		return
-	}
-	select {
-	case <-ctx.Done():
-		return
-	case <-time.After(adoptTimeout):
-		return
-	case <-current:
-	}
-	snap := r.agent.Snapshot()
-	if node := snap.Check(r.node, catalog.SerfHealth); node == nil || node.Status != catalog.Passing {
-		return
-	}
-	r.store.Adopt(snap)
-	r.SyncProbes()
 }

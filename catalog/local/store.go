@@ -59,11 +59,14 @@ type Store struct {
 	copies map[string]catalog.ServiceDefinition
 
 	mu        sync.Mutex
-	table     table                        // replaced as a whole, under both locks
+	table     *table                       // changed under both locks
 	instances map[string]*catalog.Instance // rows of table.services
 	states    map[string]*trackedCheck     // states of table.checks
 	guard     *catalog.Guard               // default for services without a guard
-	authors   authors                      // of the changes since the last call of desired
+	readers   []*Changes
+	// The syncer takes these together with its changes.
+	authors       authors
+	droppedTokens map[string]string // of removed checks, by ID
 }
 
 // New returns a store with the registrations saved in cfg.Dir. A damaged file loses only its own registration, and is
@@ -79,12 +82,13 @@ func New(cfg Config) (*Store, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{
-		cfg:       cfg,
-		journal:   newStateJournal(cfg.Journal),
-		table:     table{services: map[string]*service{}, checks: map[string]*check{}},
-		instances: map[string]*catalog.Instance{},
-		states:    map[string]*trackedCheck{},
-		authors:   authors{},
+		cfg:           cfg,
+		journal:       newStateJournal(cfg.Journal),
+		table:         newTable(),
+		instances:     map[string]*catalog.Instance{},
+		states:        map[string]*trackedCheck{},
+		authors:       authors{},
+		droppedTokens: map[string]string{},
 	}
 	s.Editor = s.As(nil)
 	if cfg.Dir == "" {
@@ -117,16 +121,16 @@ func (s *Store) restore() error {
 	for _, c := range checks {
 		d := &c.def
 		switch {
-		case e.checks[d.ID] != nil:
+		case e.check(d.ID) != nil:
 			// The check moved into its service's file, and the agent crashed before it deleted the old file.
-			e.dirtyChecks[d.ID] = true
-		case d.ServiceID != "" && e.services[d.ServiceID] == nil:
+			e.markCheck(d.ID)
+		case d.ServiceID != "" && e.service(d.ServiceID) == nil:
 			s.waiting = append(s.waiting, c)
 		default:
 			e.putCheck(c)
 		}
 	}
-	for _, c := range e.checks {
+	for _, c := range e.dirty.checks {
 		if !s.mayRun(c) {
 			s.cfg.Logger.Warn("check is not run", "check", c.def.ID, "reason", notRunReason(c))
 		}
@@ -153,6 +157,38 @@ func (s *Store) Checks() []*catalog.Check {
 	return sorted(slices.Values(out), func(c *catalog.Check) string { return c.ID })
 }
 
+// Instance returns a registered instance, or nil.
+func (s *Store) Instance(id string) *catalog.Instance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.instances[id]
+}
+
+// Check returns a registered check with its latest result, or nil.
+func (s *Store) Check(id string) *catalog.Check {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if st := s.states[id]; st != nil {
+		return st.row
+	}
+	return nil
+}
+
+// ChecksOf returns the checks of a service, unsorted. An empty ID gives the node's own checks.
+func (s *Store) ChecksOf(serviceID string) []*catalog.Check {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.checksOf(serviceID)
+}
+
+// checksOf is ChecksOf for a caller that holds mu.
+func (s *Store) checksOf(serviceID string) (out []*catalog.Check) {
+	for id := range s.table.owned[serviceID] {
+		out = append(out, s.states[id].row)
+	}
+	return out
+}
+
 // Definitions returns the normalized definitions of the checks to probe, sorted by ID. It omits maintenance checks,
 // container checks and checks that are not allowed to run.
 func (s *Store) Definitions() []catalog.CheckDefinition {
@@ -160,7 +196,7 @@ func (s *Store) Definitions() []catalog.CheckDefinition {
 	defer s.mu.Unlock()
 	out := make([]catalog.CheckDefinition, 0, len(s.table.checks))
 	for _, c := range s.table.checks {
-		if c.def.Kind() != catalog.KindNone && c.def.Kind() != catalog.KindContainer && s.mayRun(c) {
+		if s.probed(c) {
 			out = append(out, c.def)
 		}
 	}
@@ -195,43 +231,53 @@ func (s *Store) change(f func(*edit) error) error {
 	return nil
 }
 
-// commit makes an edited table the current one.
+// commit publishes an edit.
 func (s *Store) commit(e *edit) {
-	node := s.cfg.Node().Name
+	node, now := s.cfg.Node().Name, time.Now()
 	s.mu.Lock()
-	s.table = e.table
+	s.table.apply(e)
 	s.authors.note(e)
-	for id := range e.dirtyServices {
+	checks := maps.Clone(e.dirty.checks)
+	for id, v := range e.dirty.services {
 		delete(s.instances, id)
-		if v := e.services[id]; v != nil {
+		if v != nil {
 			s.instances[id] = instanceRow(node, &v.def, s.guard)
 		}
+		s.markInstance(id)
+		maps.Copy(checks, s.table.owned[id]) // a check row repeats its service's name and tags
 	}
-	for id := range e.dirtyChecks {
-		if e.checks[id] == nil {
-			delete(s.states, id)
-			s.journal.states.Forget(id)
-		}
-	}
-	now := time.Now()
-	for id, c := range e.checks {
-		// A check row repeats its service's name and tags.
-		if e.dirtyChecks[id] || e.dirtyServices[c.def.ServiceID] {
-			old := s.states[id]
-			st := old.redefine(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
-			if old == nil {
-				st = s.journal.resume(st, s.mayRun(c), now)
-			}
-			s.states[id] = st
-			s.journal.save(st, false)
-		}
+	for id, c := range checks {
+		s.publishCheck(node, id, c, now)
 	}
 	s.mu.Unlock()
-	if len(e.dirtyServices)+len(e.dirtyChecks) > 0 {
+	if len(e.dirty.services)+len(e.dirty.checks) > 0 {
 		s.changed.Notify()
 	}
 	// Sync even if nothing changed: a client may register again because its row is missing from the catalog.
 	s.urgent.Notify()
+}
+
+// publishCheck gives a check the state for its definition, or removes it if c is nil. The caller holds mu.
+func (s *Store) publishCheck(node, id string, c *check, now time.Time) {
+	old := s.states[id]
+	if old != nil {
+		s.markCheck(old.row) // it may leave its service
+	}
+	if c == nil {
+		if old != nil && old.check.def.Token != "" {
+			s.droppedTokens[id] = string(old.check.def.Token)
+		}
+		delete(s.states, id)
+		s.journal.states.Forget(id)
+		return
+	}
+	st := old.redefine(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
+	if old == nil {
+		st = s.journal.resume(st, s.mayRun(c), now)
+	}
+	s.states[id] = st
+	s.journal.save(st, false)
+	s.markCheck(st.row)
 }
 
 // SetGuard sets the default guard for services that define none. Nil removes the default.
@@ -245,6 +291,7 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 	for id, v := range s.table.services {
 		if v.def.Guard == nil && !same {
 			s.instances[id] = instanceRow(node, &v.def, g)
+			s.markInstance(id)
 		}
 	}
 	s.mu.Unlock()
@@ -252,6 +299,11 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 		s.changed.Notify()
 		s.urgent.Notify()
 	}
+}
+
+// probed reports whether the agent's prober runs a check.
+func (s *Store) probed(c *check) bool {
+	return c.def.Kind() != catalog.KindNone && c.def.Kind() != catalog.KindContainer && s.mayRun(c)
 }
 
 // mayRun reports whether this agent supports a check and allows it to run, given its origin.
@@ -268,23 +320,6 @@ func (s *Store) scriptsAllowed(from origin) bool {
 
 func sorted[T any](seq func(func(T) bool), key func(T) string) []T {
 	return slices.SortedFunc(seq, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
-}
-
-// desired returns a consistent view of the rows that the catalog should have, and when each check's status was seen.
-// It moves the authors of the changes since its last call to changedBy.
-func (s *Store) desired(changedBy authors) (catalog.Node, rows, map[string]time.Time) {
-	node := s.cfg.Node()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.Copy(changedBy, s.authors)
-	clear(s.authors)
-	want := rows{instances: maps.Clone(s.instances), checks: make(map[string]*catalog.Check, len(s.states))}
-	seen := make(map[string]time.Time, len(s.states))
-	for id, st := range s.states {
-		want.checks[id] = st.row
-		seen[id] = st.seen
-	}
-	return node, want, seen
 }
 
 // Origins of a service, as the API reports them.
@@ -308,7 +343,7 @@ func (s *Store) Source(serviceID string) string {
 	return SourceHTTP
 }
 
-// CheckState returns the status and history of a check. ok is false if this agent has no such check.
+// CheckState returns the status and transitions of a check. ok is false if this agent has no such check.
 func (s *Store) CheckState(checkID string) (result catalog.CheckState, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -316,7 +351,7 @@ func (s *Store) CheckState(checkID string) (result catalog.CheckState, ok bool) 
 	if st == nil {
 		return catalog.CheckState{}, false
 	}
-	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.history}
+	result = catalog.CheckState{Status: st.row.Status, Output: st.row.Output, Since: st.seen, Transitions: st.transitions}
 	if st.seen.IsZero() {
 		result.Since, result.OrBefore = st.since, true
 	}
@@ -346,13 +381,7 @@ func (s *Store) SyncNow() { s.requested.Notify() }
 func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 	node := s.cfg.Node().Name
 	s.mu.Lock()
-	instance := s.instances[id]
-	var checks []*catalog.Check
-	for _, st := range s.states {
-		if st.row.ServiceID == id {
-			checks = append(checks, st.row)
-		}
-	}
+	instance, checks := s.instances[id], s.checksOf(id)
 	s.mu.Unlock()
 	if id != "" && !instanceSynced(instance, snap.Instance(node, id)) {
 		return false
@@ -363,13 +392,7 @@ func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 
 // CheckSynced is like ServiceSynced for one check.
 func (s *Store) CheckSynced(snap *state.Snapshot, id string) bool {
-	var want *catalog.Check
-	s.mu.Lock()
-	if st := s.states[id]; st != nil {
-		want = st.row
-	}
-	s.mu.Unlock()
-	return checkSynced(snap, s.cfg.Node().Name, id, want)
+	return checkSynced(snap, s.cfg.Node().Name, id, s.Check(id))
 }
 
 func instanceSynced(want, have *catalog.Instance) bool {

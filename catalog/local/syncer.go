@@ -21,17 +21,23 @@ type Applier interface {
 	Apply(ctx context.Context, c command.Command) (command.Result, error)
 }
 
+// ACLs is what a Syncer needs while ACLs are on.
+type ACLs interface {
+	// Tokens returns the tokens for registrations that have none of their own.
+	Tokens() acl.AgentTokens
+	// DeniesService reports whether a snapshot's ACLs keep a token from writing a service.
+	DeniesService(snap *state.Snapshot, secret, service string) bool
+}
+
 // SyncConfig configures a Syncer. Store, Applier and Snapshot are required.
 type SyncConfig struct {
 	Store   *Store
 	Applier Applier
 	// Snapshot returns this agent's view of the catalog, which may lag behind Applier.
 	Snapshot func() *state.Snapshot
-	// Tokens returns the tokens for registrations that have none of their own. Nil means that ACLs are off.
-	Tokens func() acl.AgentTokens
-	// Denies reports whether a snapshot's ACLs keep a token from writing a service. It may be nil.
-	Denies func(snap *state.Snapshot, secret, service string) bool
-	// Interval is the time between periodic passes, with 10% jitter. Zero means one minute. It grows with the cluster,
+	// ACLs is nil if they are off.
+	ACLs ACLs
+	// Interval is the time between passes that compare all rows, with 10% jitter. Zero means one minute. It grows with the cluster,
 	// because all agents use the same few servers; see Agents.
 	Interval time.Duration
 	// Agents returns the cluster size. Each doubling beyond 128 adds one Interval between passes. Nil means a small
@@ -62,6 +68,13 @@ const (
 // Syncer makes this node's rows in the catalog match a Store.
 type Syncer struct {
 	cfg SyncConfig
+	// A round compares the rows that changed in the store, those that changed in the catalog since version, and those
+	// that were differing in the last round.
+	changes   *Changes
+	version   uint64
+	differing rowSet
+	// compareAllAt is when the next round compares all rows. That repairs what the lists of changes should ever miss.
+	compareAllAt time.Time
 	// sent holds written rows that no snapshot has shown yet; a nil row was removed. For these rows, a snapshot that
 	// matches the store may simply be stale.
 	sent rows
@@ -76,7 +89,7 @@ type Syncer struct {
 	rewriteChecks bool
 	// flushed is when output-only changes were last sent.
 	flushed         time.Time
-	outputsDeferred bool
+	outputsDeferred bool // some outputs wait for the next flush
 	pacer           pacer
 	denied          deniedWrites
 	refused         refusedRows
@@ -110,6 +123,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	}
 	return &Syncer{
 		cfg: cfg, sent: newRows(), refused: refusedRows{}, authors: authors{}, rewriteChecks: true,
+		changes: cfg.Store.Follow(), syncedTags: map[string][]string{}, overriddenTags: map[string][]string{},
 		backoff: wait.Backoff{Min: minPause, Max: maxPause},
 	}
 }
@@ -125,7 +139,7 @@ func (y *Syncer) Run(ctx context.Context) {
 	for {
 		wake := triggers{requested: y.cfg.Store.requested.Changed(), urgent: y.cfg.Store.urgent.Changed(), routine: y.cfg.Store.routine.Changed(),
 			drift: y.cfg.Snapshot().NodeIndex(y.cfg.Store.cfg.Node().Name).Changed}
-		if y.cfg.Tokens != nil {
+		if y.cfg.ACLs != nil {
 			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
 		}
 		sent, err := y.pass(ctx, time.Now())
@@ -174,7 +188,7 @@ func (y *Syncer) nextPause(err error) time.Duration {
 		y.failures = 0
 		y.backoff.Reset()
 		interval := scaleInterval(y.cfg.Interval, y.cfg.Agents())
-		pause := interval - interval/10 + rand.N(interval/5+1)
+		pause := interval - interval/10 + rand.N(interval/5+1) // not before compareAllAt
 		if every := y.cfg.Store.cfg.UpdateInterval; y.outputsDeferred {
 			pause = min(pause, max(every-time.Since(y.flushed), coalesceDelay))
 		}

@@ -3,6 +3,7 @@ package local
 import (
 	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -35,60 +36,112 @@ type check struct {
 	until    time.Time // when maintenance expires; zero means never
 }
 
-// table holds all registrations by ID. A published table is immutable.
+// table holds registrations by ID.
 type table struct {
 	services map[string]*service
 	checks   map[string]*check
+	owned    map[string]map[string]*check // the checks by service ID, and then by their own
 }
 
-// edit is a modified copy of a table, with the IDs that changed.
-type edit struct {
-	table
-	dirtyServices map[string]bool
-	dirtyChecks   map[string]bool
-	by            *command.Author // nil: the agent
+func newTable() *table {
+	return &table{services: map[string]*service{}, checks: map[string]*check{}, owned: map[string]map[string]*check{}}
 }
 
-func (t table) edit() *edit {
-	return &edit{
-		table:         table{services: maps.Clone(t.services), checks: maps.Clone(t.checks)},
-		dirtyServices: map[string]bool{},
-		dirtyChecks:   map[string]bool{},
+// setCheck stores a check under an ID. c may be nil.
+func (t *table) setCheck(id string, c *check) {
+	if old := t.checks[id]; old != nil {
+		if delete(t.owned[old.def.ServiceID], id); len(t.owned[old.def.ServiceID]) == 0 {
+			delete(t.owned, old.def.ServiceID)
+		}
 	}
+	if t.checks[id] = c; c == nil {
+		return
+	}
+	if t.owned[c.def.ServiceID] == nil {
+		t.owned[c.def.ServiceID] = map[string]*check{}
+	}
+	t.owned[c.def.ServiceID][id] = c
+}
+
+// apply makes the changes of an edit.
+func (t *table) apply(e *edit) {
+	for id, v := range e.dirty.services {
+		if t.services[id] = v; v == nil {
+			delete(t.services, id)
+		}
+	}
+	for id, c := range e.dirty.checks {
+		if t.setCheck(id, c); c == nil {
+			delete(t.checks, id)
+		}
+	}
+}
+
+// edit holds changes to a table, and reads as if they were made.
+type edit struct {
+	base  *table
+	dirty *table          // what must be saved and published; nil entries are removed
+	by    *command.Author // nil: the agent
+}
+
+func (t *table) edit() *edit { return &edit{base: t, dirty: newTable()} }
+
+// service returns a service, or nil.
+func (e *edit) service(id string) *service {
+	if v, dirty := e.dirty.services[id]; dirty {
+		return v
+	}
+	return e.base.services[id]
+}
+
+// check returns a check, or nil.
+func (e *edit) check(id string) *check {
+	if c, dirty := e.dirty.checks[id]; dirty {
+		return c
+	}
+	return e.base.checks[id]
+}
+
+// checksOf returns the checks of a service, unsorted.
+func (e *edit) checksOf(serviceID string) []*check {
+	out := slices.Collect(maps.Values(e.dirty.owned[serviceID]))
+	for id, c := range e.base.owned[serviceID] {
+		if _, dirty := e.dirty.checks[id]; !dirty {
+			out = append(out, c)
+		}
+	}
+	return out
 }
 
 func (e *edit) putService(s *service) {
-	id := s.def.ID
-	if old := e.services[id]; old != nil && old.from == s.from && reflect.DeepEqual(old.def, s.def) {
-		return
+	if old := e.service(s.def.ID); old == nil || old.from != s.from || !reflect.DeepEqual(old.def, s.def) {
+		e.dirty.services[s.def.ID] = s
 	}
-	e.services[id] = s
-	e.dirtyServices[id] = true
 }
 
 func (e *edit) putCheck(c *check) {
-	id := c.def.ID
-	old := e.checks[id]
+	old := e.check(c.def.ID)
 	if old != nil && old.from == c.from && old.attached == c.attached && old.until.Equal(c.until) && reflect.DeepEqual(old.def, c.def) {
 		return
 	}
 	e.markOwner(old)
-	e.checks[id] = c
-	e.dirtyChecks[id] = true
+	e.dirty.setCheck(c.def.ID, c)
 	e.markOwner(c)
 }
 
 // markOwner marks the service whose file holds a check as dirty.
 func (e *edit) markOwner(c *check) {
 	if c != nil && c.attached {
-		e.dirtyServices[c.def.ServiceID] = true
+		e.dirty.services[c.def.ServiceID] = e.service(c.def.ServiceID)
 	}
 }
 
+// markCheck marks a check as dirty. Saving then deletes a file that the check no longer needs.
+func (e *edit) markCheck(id string) { e.dirty.setCheck(id, e.check(id)) }
+
 func (e *edit) dropCheck(id string) {
-	e.markOwner(e.checks[id])
-	delete(e.checks, id)
-	e.dirtyChecks[id] = true
+	e.markOwner(e.check(id))
+	e.dirty.setCheck(id, nil)
 }
 
 // dropService removes a service and all its checks, whatever their origin.
@@ -96,19 +149,7 @@ func (e *edit) dropService(id string) {
 	for _, c := range e.checksOf(id) {
 		e.dropCheck(c.def.ID)
 	}
-	delete(e.services, id)
-	e.dirtyServices[id] = true
-}
-
-// checksOf returns the checks of a service, unsorted.
-func (t table) checksOf(serviceID string) []*check {
-	var out []*check
-	for _, c := range t.checks {
-		if c.def.ServiceID == serviceID {
-			out = append(out, c)
-		}
-	}
-	return out
+	e.dirty.services[id] = nil
 }
 
 func withoutChecks(d catalog.ServiceDefinition) catalog.ServiceDefinition {

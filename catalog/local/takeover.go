@@ -19,7 +19,7 @@ func (s *Store) TakeOver(services []catalog.ServiceDefinition, checks []catalog.
 			switch {
 			case err != nil:
 				leftOut = append(leftOut, err)
-			case e.services[n.ID] == nil:
+			case e.service(n.ID) == nil:
 				e.putService(&service{def: n, from: fromHTTP})
 				added[n.ID] = true
 			}
@@ -29,12 +29,12 @@ func (s *Store) TakeOver(services []catalog.ServiceDefinition, checks []catalog.
 			if err != nil {
 				return err
 			}
-			owner, probed := e.services[c.ServiceID], c.Kind() != catalog.KindNone
+			owner, probed := e.service(c.ServiceID), c.Kind() != catalog.KindNone
 			switch {
 			case c.ServiceID != "" && owner == nil:
 				leftOut = append(leftOut, catalog.Errorf(catalog.NotFound, "check %q: its service %q is not registered", c.ID, c.ServiceID))
 			case probed && owner != nil && owner.from == fromHTTP && !added[c.ServiceID]: // the program has registered its current checks
-			case e.checks[c.ID] == nil:
+			case e.check(c.ID) == nil:
 				e.putCheck(&check{def: c, from: fromHTTP, attached: probed && added[c.ServiceID]})
 			default:
 				if err := e.mayOwn(c); err != nil {

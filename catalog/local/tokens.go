@@ -20,26 +20,38 @@ type secrets struct {
 	checks   map[string]string
 }
 
-// secrets collects the tokens of all registrations.
-func (s *Store) secrets(own acl.AgentTokens) *secrets {
-	out := &secrets{own: own, services: map[string]string{}, checks: map[string]string{}}
+// collect adds the tokens of the compared rows. Removing a check needs its token, so a check that only the catalog
+// still has keeps the one in earlier, or the one that it was dropped with. The caller holds store.mu.
+func (s *secrets) collect(store *Store, c *comparison, earlier *secrets) {
+	if s == nil {
+		return
+	}
+	for id := range c.want.instances {
+		s.services[id] = string(store.table.services[id].def.Token)
+	}
+	for id := range c.have.checks {
+		s.checks[id] = store.droppedTokens[id]
+		if earlier != nil {
+			s.checks[id] = cmp.Or(s.checks[id], earlier.checks[id])
+		}
+	}
+	for id := range c.want.checks {
+		s.checks[id] = string(store.table.checks[id].def.Token)
+	}
+}
+
+// ServiceTokens returns, by service ID, the tokens that were given at registration.
+func (s *Store) ServiceTokens() map[string]string {
+	out := map[string]string{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, v := range s.table.services {
 		if v.def.Token != "" {
-			out.services[id] = string(v.def.Token)
-		}
-	}
-	for id, c := range s.table.checks {
-		if c.def.Token != "" {
-			out.checks[id] = string(c.def.Token)
+			out[id] = string(v.def.Token)
 		}
 	}
 	return out
 }
-
-// ServiceTokens returns, by service ID, the tokens that were given at registration.
-func (s *Store) ServiceTokens() map[string]string { return s.secrets(acl.AgentTokens{}).services }
 
 // service returns the token for a service, or for the node if id is empty.
 func (s *secrets) service(id string) string {
@@ -58,18 +70,6 @@ func (s *secrets) check(c *catalog.Check) string {
 		return ""
 	}
 	return cmp.Or(s.checks[c.ID], s.service(c.ServiceID))
-}
-
-// inherit keeps the earlier tokens of checks that only the catalog still has, because removing a check needs its token.
-func (s *secrets) inherit(earlier *secrets, want, have rows) {
-	if s == nil || earlier == nil {
-		return
-	}
-	for id, secret := range earlier.checks {
-		if want.checks[id] == nil && have.checks[id] != nil {
-			s.checks[id] = secret
-		}
-	}
 }
 
 // ReadToken returns the token with which a check reads the catalog: the one that the check or its service was
@@ -97,7 +97,7 @@ func (s *Store) ReadToken(checkID string, own acl.AgentTokens) string {
 }
 
 // tokenFiles stores the tokens of registrations, in one file per record. They are not part of the records, because
-// older releases reject records with unknown fields.
+// a reader of record version 1 rejects unknown fields.
 type tokenFiles struct {
 	dir  string
 	have map[string]bool // names of the existing files

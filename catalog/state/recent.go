@@ -23,6 +23,7 @@ type recentRows struct {
 type recentRow struct {
 	batch    uint64
 	node, id string
+	observed string // if set, only the node's own observation of this check was written
 }
 
 // minRecentRows is how many rows are always kept. The list grows to twice that before it is trimmed.
@@ -54,6 +55,11 @@ func (r *recentRows) add(batch uint64, row any) {
 		at.node, at.id = row.Node, row.ServiceID
 	case *catalog.Node:
 		at.node = row.Name
+	case *catalog.Observation:
+		if !catalog.EqualFold(row.Node, row.Observer) {
+			return
+		}
+		at.node, at.observed = row.Node, row.CheckID
 	default:
 		return
 	}
@@ -106,6 +112,9 @@ func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (na
 		}
 	}
 	for _, r := range rows {
+		if r.observed != "" {
+			continue
+		}
 		if r.id != "" {
 			note(r.node, r.id)
 		} else {
@@ -120,4 +129,26 @@ func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (na
 		}
 	}
 	return names, true
+}
+
+// ChangedOn returns the IDs of a node's instances whose rows may have changed or been removed since a [Snapshot.Version].
+// That includes their checks, and the node's own observations of them. An empty ID stands for the node and its own
+// checks. IDs may repeat. ok is false if the version is too old, or if the snapshot is filtered by ACLs.
+func (s *Snapshot) ChangedOn(node string, since uint64) (ids []string, ok bool) {
+	rows, ok := s.generation.state.recent.since(since)
+	if !ok || s.reader != nil {
+		return nil, false
+	}
+	for _, r := range rows {
+		switch {
+		case !catalog.EqualFold(r.node, node):
+		case r.observed == "":
+			ids = append(ids, r.id)
+		default:
+			if c := s.check(node, r.observed); c != nil { // a removed check has its own entry
+				ids = append(ids, c.ServiceID)
+			}
+		}
+	}
+	return ids, true
 }

@@ -6,6 +6,7 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/local"
 	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
@@ -42,12 +43,12 @@ func (a *Agent) buildACL(cfg *config.Config) {
 	a.enforcer = auth.NewEnforcer(c)
 }
 
-// ownTokens returns the source of the tokens for this agent's registrations, or nil if ACLs are off.
-func (a *Agent) ownTokens() func() acl.AgentTokens {
+// syncACLs returns the ACLs for the syncer, or nil if they are off.
+func (a *Agent) syncACLs() local.ACLs {
 	if a.enforcer == nil {
 		return nil
 	}
-	return a.enforcer.Tokens
+	return a.enforcer
 }
 
 // visibleToCheck returns the catalog as the token of a check may read it.

@@ -123,7 +123,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.store.SetGuard(cfg.DefaultGuard())
 	a.syncer = local.NewSyncer(local.SyncConfig{
-		Store: a.store, Applier: agentApplier{a.node, a.enforcer}, Snapshot: a.node.State.Snapshot, Tokens: a.ownTokens(), Denies: a.enforcer.DeniesService,
+		Store: a.store, Applier: agentApplier{a.node, a.enforcer}, Snapshot: a.node.State.Snapshot, ACLs: a.syncACLs(),
 		Agents:      func() int { return len(a.node.LAN.Members()) },
 		Logger:      a.logs.With("component", "sync"),
 		Observe:     a.metrics.Checks.Applied,

@@ -98,6 +98,9 @@ func (h *handlers) agentRoutes() []endpoint.Route {
 type Registrations interface {
 	Instances() []*catalog.Instance
 	Checks() []*catalog.Check
+	// Instance and Check return nil for an unknown ID.
+	Instance(id string) *catalog.Instance
+	Check(id string) *catalog.Check
 	// Changed returns a channel that is closed when Instances or Checks change.
 	Changed() <-chan struct{}
 	// CheckState returns the agent's own state of a check. ok is false for an unknown ID.

@@ -276,7 +276,7 @@ func (h *handlers) authorizeInstanceWrite(r *endpoint.Request, id string) error 
 	if id == "" {
 		return r.Authorize(acl.Node, acl.Write, h.Node)
 	}
-	if i := h.registered(id); i != nil {
+	if i := h.Registrations.Instance(id); i != nil {
 		return r.Authorize(acl.Service, acl.Write, i.Name)
 	}
 	return nil
@@ -287,7 +287,7 @@ func (h *handlers) authorizeCheckWrite(r *endpoint.Request, id string) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
-	if c := h.registeredCheck(id); c != nil {
+	if c := h.Registrations.Check(id); c != nil {
 		return r.Enforce(checkAccess(r, acl.Write, c))
 	}
 	return nil
@@ -329,16 +329,6 @@ func (h *handlers) authorizeRegisterCheck(r *endpoint.Request, def catalog.Check
 		return err
 	}
 	return h.authorizeCheckWrite(r, def.Normalize().ID)
-}
-
-// registeredCheck returns the check with the ID, or nil.
-func (h *handlers) registeredCheck(id string) *catalog.Check {
-	for _, c := range h.Registrations.Checks() {
-		if c.ID == id {
-			return c
-		}
-	}
-	return nil
 }
 
 func readableInstances(r *endpoint.Request, all []*catalog.Instance) []*catalog.Instance {

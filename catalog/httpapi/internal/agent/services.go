@@ -65,7 +65,7 @@ func (h *handlers) agentService(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, err
 	}
 	return h.readByHash(r, func() (hashedResult, error) {
-		i := h.registered(id)
+		i := h.Registrations.Instance(id)
 		if i == nil {
 			return hashedResult{}, endpoint.Errorf(http.StatusNotFound, "unknown service ID: %.100s", id)
 		}
@@ -77,16 +77,6 @@ func (h *handlers) agentService(r *endpoint.Request) (endpoint.Response, error) 
 		service.ContentHash = hash
 		return hashedResult{service, hash}, err
 	})
-}
-
-// registered returns the instance with the ID, or nil.
-func (h *handlers) registered(id string) *catalog.Instance {
-	for _, i := range h.Registrations.Instances() {
-		if i.ID == id {
-			return i
-		}
-	}
-	return nil
 }
 
 // agentChecks returns the registered checks by ID, with their last results. It blocks on ?hash.
@@ -189,7 +179,7 @@ func (h *handlers) agentHealthByID(r *endpoint.Request) (endpoint.Response, erro
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	i := h.registered(id)
+	i := h.Registrations.Instance(id)
 	if i == nil {
 		unknown := api.AgentHealth{AggregatedStatus: string(catalog.Critical), Checks: []*api.HealthCheck{}}
 		return healthResponse(r, http.StatusNotFound, unknown, fmt.Sprintf("ServiceId %s not found", endpoint.OneLine(id)))
@@ -304,7 +294,7 @@ func (h *handlers) agentCheckHistory(r *endpoint.Request) (endpoint.Response, er
 	checkState, ok := h.Registrations.CheckState(id)
 	node := r.Query.Get("node")
 	remote := node != "" && !catalog.EqualFold(node, h.Node)
-	check := h.registeredCheck(id)
+	check := h.Registrations.Check(id)
 	if remote {
 		check = r.UnfilteredSnapshot().Check(node, id)
 	}
