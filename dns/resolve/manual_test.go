@@ -24,7 +24,7 @@ import (
 // manualInstance has everything that gives a service more names or record types.
 var manualInstance = catalog.Instance{
 	ID: "web-1", Name: "web", Tags: []string{"blue", "v1"}, Meta: map[string]string{"version": "1"}, Weights: catalog.DefaultWeights,
-	Port: 80, Ports: []catalog.ServicePort{{Name: "admin", Port: 81}}, DNS: &catalog.InstanceDNS{Priority: 1, ALPN: []string{"h2"}},
+	Ports: []catalog.ServicePort{{Name: "admin", Port: 81, Default: true}}, DNS: &catalog.InstanceDNS{Priority: 1, ALPN: []string{"h2"}},
 }
 
 // placeholders turns a name of the manual into one that TestManualNames has in its catalog.
@@ -63,6 +63,7 @@ func manualNames(t *testing.T) map[string]string {
 // TestManualNames asks for each name in the manual's table. It must have the stated record types, and no others.
 func TestManualNames(t *testing.T) {
 	s := dnstest.Catalog(t, "node n1 10.0.0.1 lan_ipv6=fd00::1 meta.rack=r1\nservice n1 consul port=8300")
+	dnstest.Apply(t, s, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
 	dnstest.Apply(t, s, &command.Register{Node: catalog.Node{Name: "n1"}, SkipNodeUpdate: true, Instance: &manualInstance})
 	dnstest.AddPreparedQueries(t, s, catalog.PreparedQuery{ID: dnstest.PreparedID(1), Name: "web", Service: dnstest.QueryFor("web")})
 	cfg := resolve.DefaultConfig()
