@@ -39,7 +39,8 @@ func binary(t *testing.T) string {
 		if built.dir, built.err = os.MkdirTemp("", "muster-test-"); built.err != nil {
 			return
 		}
-		out, err := exec.Command("go", "build", "-o", built.dir, "muster/cmd/muster").CombinedOutput()
+		// A test binary knows no commit. The program must report the same version.
+		out, err := exec.Command("go", "build", "-buildvcs=false", "-o", built.dir, "muster/cmd/muster").CombinedOutput()
 		if err != nil {
 			built.err = fmt.Errorf("%w: %s", err, out)
 		}
