@@ -48,6 +48,8 @@ scripts:
   postinstall: contrib/package/postinstall.sh
   preremove: contrib/package/preremove.sh
   postremove: contrib/package/postremove.sh
+rpm:
+  buildhost: localhost # the default is this machine's name, which would make each build differ
 overrides:
   deb:
     depends: [passwd]

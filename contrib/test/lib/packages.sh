@@ -29,8 +29,7 @@ build_old_packages() {
     tree=$tmp/release-$release
     mkdir -p "$tree" "$old_packages/$release.new"
     git archive "$release" | tar -C "$tree" -x
-    # The default flags reuse the dependencies that "go test" has compiled.
-    go build -C "$tree" -o "$tree/muster" ./cmd/muster
+    CGO_ENABLED=0 go build -C "$tree" -trimpath -o "$tree/muster" ./cmd/muster
     # An upgrade never runs muster-discover, so any file can replace it.
     MUSTER_DISCOVER=/bin/true "$tree/contrib/package/build.sh" "$tree/muster" "$tree/out" >/dev/null
     mv "$tree"/out/*.deb "$old_packages/$release.new"
