@@ -1,0 +1,63 @@
+# Runs each stage of .ci/run as a job of its own. A new stage needs no change here.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: .ci/run -l | jq -nRr '"stages=\([inputs | split(" ")[0]])"' >>"$GITHUB_OUTPUT"
+
+  stage:
+    name: ${{ matrix.stage }}
+    needs: list
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    # The stages install Debian's packages, and create namespaces as root.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # upgrades start from the commits of earlier releases
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/run "$STAGE"
+        env:
+          STAGE: ${{ matrix.stage }}
+
+  # The one check that a protected branch needs to require.
+  passed:
+    if: always()
+    needs: stage
+    runs-on: ubuntu-latest
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.stage.result }}
