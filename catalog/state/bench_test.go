@@ -3,6 +3,7 @@ package state_test
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"runtime"
 	"testing"
 
@@ -101,6 +102,18 @@ func BenchmarkRestore(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if err := state.New().Restore(bytes.NewReader(saved.Bytes())); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// BenchmarkPersist writes a catalog of 100,000 instances, as a server does for a raft snapshot.
+func BenchmarkPersist(b *testing.B) {
+	st := state.New()
+	register(b, st, 0, 100_000, 64)
+	b.ReportAllocs()
+	for b.Loop() {
+		if err := st.Snapshot().Persist(io.Discard); err != nil {
 			b.Fatal(err)
 		}
 	}
