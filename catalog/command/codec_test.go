@@ -116,10 +116,10 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// testdata/dd41eac.txt has one command of each kind as that release encodes it, with every field set. Each line is a
+// testdata/level3.txt has one command of each kind as servers of level 3 encode it, with every field set. Each line is a
 // kind and its JSON. This test fails if a rename changes a key.
 func TestReleasedCommandsKeepTheirBytes(t *testing.T) {
-	text, err := os.ReadFile("testdata/dd41eac.txt")
+	text, err := os.ReadFile("testdata/level3.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,8 @@
 package state
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
+	"iter"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -37,7 +36,7 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 		t.hasher.changeACL(&t.sums, t.acl, next)
 		t.acl = next
 		t.touch(resACL)
-		t.feed = append(t.feed, &command.ChangeACL{Change: c.Redact(), Checked: true})
+		t.sendToFollowers(tokensTable.audience(), &command.ChangeACL{Change: c.Redact(), Checked: true})
 	}
 	return command.Result{OK: true}, nil
 }
@@ -67,17 +66,6 @@ func wrapACLError(err error) error {
 	return err
 }
 
-func (t *tables) requireACLLevel() error {
-	if t.level < catalog.LevelACL {
-		return catalog.Errorf(catalog.Unavailable, "ACLs need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", catalog.LevelACL, t.level)
-	}
-	return nil
-}
-
-// RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
-// a server stops at a command that it does not know.
-func (s *Snapshot) RequireACLLevel() error { return s.requireACLLevel() }
-
 // ACL returns tokens, policies and roles. Client agents hold hashes instead of secrets.
 func (s *Snapshot) ACL() acl.Tables { return s.acl }
 
@@ -103,82 +91,100 @@ func (s *Snapshot) ACLIndex() uint64 {
 // then check their permissions again.
 func (s *Snapshot) ACLChanged() <-chan struct{} { return s.watch(watchResource(resACL)) }
 
-// Record kinds for ACLs.
-const (
-	recordToken     recordKind = 61
-	recordPolicy    recordKind = 62
-	recordRole      recordKind = 63
-	recordBootstrap recordKind = 64
-)
+// aclDescriptor describes tokens, policies or roles. Package acl stores them together, so the [bootstrapDescriptor]
+// creates and loads all three.
+type aclDescriptor[T any] struct {
+	rowType[T]
+	rows func(acl.Tables) iter.Seq[*T]
+}
 
-// persistACL writes tokens, policies and roles, with secrets or with their hashes. Older releases cannot read these
-// records, so none is written before the first ACL change, which requires [catalog.LevelACL].
-func (s *Snapshot) persistACL(p *persister, secrets bool) {
-	if s.ACLIndex() == 0 {
+var tokensTable = &aclDescriptor[acl.Token]{
+	rowType: rowType[acl.Token]{
+		kind: recordToken, name: "ACL tokens", copied: true, since: catalog.LevelACL, resources: aclPrefix,
+		redact: func(r *acl.Token) *acl.Token { return new(r.Redact()) },
+		hash:   func(h *hasher, r *acl.Token) uint64 { return h.json(recordToken, r.Canonical()) },
+		size:   sizeAsKey[acl.Token],
+	},
+	rows: acl.Tables.TokenRows,
+}
+
+var policiesTable = &aclDescriptor[acl.Policy]{
+	rowType: rowType[acl.Policy]{
+		kind: recordPolicy, name: "ACL policies", copied: true, since: catalog.LevelACL,
+		hash: func(h *hasher, r *acl.Policy) uint64 { return h.json(recordPolicy, r.Canonical()) },
+		size: sizeAsKey[acl.Policy],
+	},
+	rows: acl.Tables.PolicyRows,
+}
+
+var rolesTable = &aclDescriptor[acl.Role]{
+	rowType: rowType[acl.Role]{
+		kind: recordRole, name: "ACL roles", copied: true, since: catalog.LevelACL,
+		hash: func(h *hasher, r *acl.Role) uint64 { return h.json(recordRole, r.Canonical()) },
+		size: sizeAsKey[acl.Role],
+	},
+	rows: acl.Tables.RoleRows,
+}
+
+func (d *aclDescriptor[T]) create(*tables) {}
+
+func (d *aclDescriptor[T]) load(*loader, *tables) {}
+
+func (d *aclDescriptor[T]) persist(p *persister, t *tables, reader audience) {
+	if t.aclChanged() {
+		d.persistRows(p, d.rows(t.acl), reader)
+	}
+}
+
+// aclChanged reports whether there is more than the built-in rows. Until then no ACL record is written, because servers
+// below [catalog.LevelACL] cannot read it.
+func (t *tables) aclChanged() bool {
+	v := t.version(resACL)
+	return v != nil && v.Index > 0
+}
+
+// bootstrapDescriptor describes the index at which ACLs were bootstrapped.
+type bootstrapDescriptor struct{ rowType[uint64] }
+
+func bootstrapRow() descriptor {
+	return &bootstrapDescriptor{rowType[uint64]{kind: recordBootstrap, name: "ACL bootstrap", copied: true, since: catalog.LevelACL}}
+}
+
+func (d *bootstrapDescriptor) create(t *tables) { t.acl = acl.New() }
+
+func (d *bootstrapDescriptor) persist(p *persister, t *tables, reader audience) {
+	if t.aclChanged() {
+		d.persistRow(p, new(t.acl.Bootstrapped()), reader)
+	}
+}
+
+func (d *bootstrapDescriptor) load(l *loader, t *tables) {
+	var bootstrapped uint64
+	for _, index := range d.decodedRows(l) {
+		bootstrapped = max(bootstrapped, *index)
+	}
+	t.acl = acl.Load(bootstrapped, tokensTable.decodedRows(l), policiesTable.decodedRows(l), rolesTable.decodedRows(l))
+	l.addSums(func() (sums rowSums) {
+		new(hasher).changeACL(&sums, acl.Tables{}, t.acl)
+		return sums
+	})
+}
+
+// changeACL updates the sums with the rows that differ between two versions of the ACL tables.
+func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
+	if h == nil {
 		return
 	}
-	for row := range s.acl.TokenRows() {
-		if !secrets {
-			redacted := row.Redact()
-			row = &redacted
+	count := func(row acl.Row, sign int) {
+		switch row := row.(type) {
+		case *acl.Token:
+			tokensTable.count(h, sums, row, sign)
+		case *acl.Policy:
+			policiesTable.count(h, sums, row, sign)
+		case *acl.Role:
+			rolesTable.count(h, sums, row, sign)
 		}
-		p.record(recordToken, row)
 	}
-	for row := range s.acl.PolicyRows() {
-		p.record(recordPolicy, row)
-	}
-	for row := range s.acl.RoleRows() {
-		p.record(recordRole, row)
-	}
-	p.record(recordBootstrap, s.acl.Bootstrapped())
-}
-
-// aclRows holds decoded ACL records.
-type aclRows struct {
-	tokens       []*acl.Token
-	policies     []*acl.Policy
-	roles        []*acl.Role
-	bootstrapped uint64
-}
-
-// add decodes an ACL record. Any other kind is an error.
-func (p *aclRows) add(k recordKind, body []byte) error {
-	switch k {
-	case recordToken:
-		return addJSON(&p.tokens, body)
-	case recordPolicy:
-		return addJSON(&p.policies, body)
-	case recordRole:
-		return addJSON(&p.roles, body)
-	case recordBootstrap:
-		return json.Unmarshal(body, &p.bootstrapped)
-	}
-	return fmt.Errorf("unknown kind %d", k)
-}
-
-// loadACL builds the ACL tables from decoded chunks.
-func loadACL(chunks []*decodeChunk) acl.Tables {
-	var all aclRows
-	for _, p := range chunks {
-		all.tokens = append(all.tokens, p.rows.acl.tokens...)
-		all.policies = append(all.policies, p.rows.acl.policies...)
-		all.roles = append(all.roles, p.rows.acl.roles...)
-		all.bootstrapped = max(all.bootstrapped, p.rows.acl.bootstrapped)
-	}
-	return acl.Load(all.bootstrapped, all.tokens, all.policies, all.roles)
-}
-
-// aclRecordName returns the display name of an ACL record kind, or "" for other kinds.
-func aclRecordName(k recordKind) string {
-	switch k {
-	case recordToken:
-		return "ACL tokens"
-	case recordPolicy:
-		return "ACL policies"
-	case recordRole:
-		return "ACL roles"
-	case recordBootstrap:
-		return "ACL bootstrap"
-	}
-	return ""
+	now.Diff(was, func(row acl.Row) { count(row, -1) }, func(row acl.Row) { count(row, 1) })
+	sums.hashes[catalog.LevelACL] += now.Bootstrapped() - was.Bootstrapped()
 }

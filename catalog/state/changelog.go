@@ -1,15 +1,12 @@
 package state
 
 import (
-	"io"
 	"slices"
 	"sort"
 	"sync"
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/dynamic"
-	"muster/catalog/internal/rowjson"
 	"muster/catalog/pkg/notify"
 )
 
@@ -19,8 +16,8 @@ const (
 	maxChangeBytes = 16 << 20 // as estimated by sizeOf; see [State.KeepChanges]
 )
 
-// ChangeLog holds the recent commands that followers need: those that may have changed nodes, instances, checks,
-// events, prepared queries, ACLs or DNS records. Failed commands and KV writes are left out.
+// ChangeLog holds the recent commands that followers need: those that may have changed a table that is copied to
+// them. Failed commands and KV writes are left out.
 //
 // A [NewFollower] state that restores [Snapshot.PersistDiscovery] and applies these changes in order has the same rows
 // and query indexes at equal raft indexes. Readers never block the state. A ChangeLog is safe for concurrent use.
@@ -276,68 +273,40 @@ func appendTouched(into []RowRef, cmd command.Command) []RowRef {
 // An older follower stops at a command or row that it does not know. So each follower states its [catalog.Level], and
 // receives changes and rows without the later additions, at the same indexes.
 
-// storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
-// address.
-func (t *tx) storesLevel1() bool { return t.level >= 1 || t.follower }
-
-// stored returns a registration without the parts that the current level dropped.
-func (t *tx) stored(c *command.Register) *command.Register {
-	if t.storesLevel1() || c.Instance == nil {
-		return c
-	}
-	plain := *c
-	plain.Instance = withoutLevel1(c.Instance)
-	return &plain
+// feedCommand is a successful command, and the followers that understand it.
+type feedCommand struct {
+	command  command.Command
+	audience audience
 }
 
-// needsLevel1 reports whether a command may have a different result at level 0.
-func needsLevel1(cmd command.Command) bool {
-	c, is := cmd.(*command.Register)
-	return is && (c.Node.Address == "" || c.Instance != nil && (len(c.Instance.Ports) > 0 || c.Instance.Mesh != nil))
+// sendToFollowers queues a command for the [ChangeLog]. A follower that applies it must write the same rows.
+func (t *tx) sendToFollowers(to audience, c command.Command) {
+	t.feed = append(t.feed, feedCommand{c, to})
 }
 
-// WithLevel adapts a change for a follower of release dd41eac that has a lineage. That release applies changes at level
-// 0 by default, and forgets the level when it restarts or loads rows. So each change that needs level 1 starts with a
-// [command.SetLevel].
-func (c *Change) WithLevel(lineage catalog.Lineage) (*Change, error) {
-	if !c.level1 {
-		return c, nil
+// change returns the queued commands of the current entry, with what remains of them for each lower level.
+func (t *tx) change() *Change {
+	level := 0
+	for _, c := range t.feed {
+		level = max(level, int(c.audience))
 	}
-	cmd, err := c.decoded()
-	if err != nil {
-		return nil, err
+	c := t.changeFor(level)
+	c.level, c.aggregated = level, t.aggregated
+	for lower := range level {
+		c.without[lower] = t.changeFor(lower)
 	}
-	parts := []command.Command{cmd}
-	if b, is := cmd.(*command.Batch); is {
-		parts = b.Commands
-	}
-	return newChange(c.Index, append([]command.Command{&command.SetLevel{Level: 1, Lineage: lineage}}, parts...)), nil
+	return c
 }
 
-// feedLevel returns the lowest follower level that understands a command.
-func feedLevel(c command.Command) int {
-	switch c.(type) {
-	case *command.ChangeACL:
-		return catalog.LevelACL
-	case *command.ChangeRecords, *command.DropRecords:
-		return catalog.LevelDNS
+// changeFor returns the queued commands that a follower's level understands, or nil.
+func (t *tx) changeFor(level int) *Change {
+	done := make([]command.Command, 0, 4)
+	for _, c := range t.feed {
+		if c.audience <= audience(level) {
+			done = append(done, c.command)
+		}
 	}
-	return 0
-}
-
-// resourcePrefixByLevel holds the prefix of the resources that each level adds to the feed.
-var resourcePrefixByLevel = [catalog.Level + 1]string{catalog.LevelACL: aclPrefix, catalog.LevelDNS: recordsPrefix}
-
-// resourceByLevel holds the resource that changes with any row that a level adds to the feed.
-var resourceByLevel = [catalog.Level + 1]string{catalog.LevelACL: resACL, catalog.LevelDNS: resRecords}
-
-// ChangedIndex returns the index of the last change to the rows that a level adds to the feed, or 0. Followers of
-// release dd41eac compare it with their own, to detect a copy that an older release made without these rows.
-func (s *Snapshot) ChangedIndex(level int) uint64 {
-	if resourceByLevel[level] == "" {
-		return 0
-	}
-	return s.versionIndex(resourceByLevel[level])
+	return newChange(t.index, done)
 }
 
 // ForLevel returns the changes as a follower of the given level receives them.
@@ -354,49 +323,13 @@ func ForLevel(steps []*Change, level int) []*Change {
 	return kept
 }
 
-// split stores what remains of a change for each level that does not understand all of it.
-func (c *Change) split(done []command.Command) {
-	for _, command := range done {
-		c.level = max(c.level, feedLevel(command))
-	}
-	for level := range c.level {
-		c.without[level] = newChange(c.Index, slices.DeleteFunc(slices.Clone(done), func(c command.Command) bool { return feedLevel(c) > level }))
-	}
-}
-
 // RowsForLevel is [ChangeLog.Rows] for a follower of the given level. All levels share one stream while the higher ones
 // have no rows.
 func (c *ChangeLog) RowsForLevel(level int) *RowStream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for level = min(level, catalog.Level); level > 0 && c.head.ChangedIndex(level) == 0; {
+	for level = min(level, catalog.Level); level > 0 && c.head.sums.hashes[level] == 0; {
 		level--
 	}
 	return c.share(level)
-}
-
-// persistDiscovery is [Snapshot.PersistDiscovery] for a follower of the given level.
-func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
-	return s.persist(w, func(p *persister) {
-		s.persistRegistered(p)
-		persistRows(p, &s.queries, recordPreparedQuery, func(q *catalog.PreparedQuery) any { return q.Redact() })
-		if level >= catalog.LevelACL {
-			s.persistACL(p, false)
-		}
-		if level >= catalog.LevelDNS {
-			persistRows[dynamic.Record](p, &s.records, recordDNSRecord, nil)
-		}
-		for v := range s.versions.rows(byID, nil) {
-			if audienceOf(v.Resource) <= audience(level) {
-				p.fields(recordVersion, func(w *rowjson.Writer) { writeVersion(w, v) })
-			}
-		}
-	})
-}
-
-// withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
-func withoutLevel1(i *catalog.Instance) *catalog.Instance {
-	old := *i
-	old.Ports, old.Mesh = nil, nil
-	return &old
 }

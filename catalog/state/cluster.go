@@ -7,6 +7,14 @@ import (
 	"muster/catalog/command"
 )
 
+func autopilotRow() descriptor {
+	return &singleDescriptor[catalog.Autopilot]{
+		rowType: rowType[catalog.Autopilot]{kind: recordAutopilot, name: "autopilot"},
+		get:     func(t *tables) *catalog.Autopilot { return t.autopilot },
+		set:     func(t *tables, row *catalog.Autopilot) { t.autopilot = row },
+	}
+}
+
 func applySetAutopilot(t *tx, c *command.SetAutopilot) (command.Result, error) {
 	if c.Config.LastContactThreshold < 0 || c.Config.ServerStabilizationTime < 0 {
 		return command.Result{}, catalog.Errorf(catalog.Invalid, "autopilot: LastContactThreshold %v and ServerStabilizationTime %v must not be negative",
@@ -37,6 +45,14 @@ func (s *Snapshot) Autopilot() (catalog.Autopilot, QueryIndex) {
 	}
 	m.Index = max(m.Index, s.autopilot.ModifyIndex)
 	return *s.autopilot, m
+}
+
+func datacentersRow() descriptor {
+	return &singleDescriptor[catalog.Datacenters]{
+		rowType: rowType[catalog.Datacenters]{kind: recordDatacenters, name: "datacenters"},
+		get:     func(t *tables) *catalog.Datacenters { return t.datacenters },
+		set:     func(t *tables, row *catalog.Datacenters) { t.datacenters = row },
+	}
 }
 
 func applySetDatacenters(t *tx, c *command.SetDatacenters) (command.Result, error) {

@@ -10,6 +10,14 @@ import (
 	"muster/catalog/command"
 )
 
+func coordinatesTable() descriptor {
+	return &tableDescriptor[catalog.NodeCoordinate]{
+		rowType: rowType[catalog.NodeCoordinate]{kind: recordCoordinate, name: "coordinates", copied: true},
+		field:   func(t *tables) *table[catalog.NodeCoordinate] { return &t.coordinates },
+		indexes: []index[catalog.NodeCoordinate]{{order: func(a, b *catalog.NodeCoordinate) int { return catalog.CompareFold(a.Node, b.Node) }}},
+	}
+}
+
 func applyUpdateCoordinates(t *tx, c *command.UpdateCoordinates) (command.Result, error) {
 	if len(c.Updates) > catalog.MaxCoordinateUpdates {
 		return command.Result{}, catalog.Errorf(catalog.TooLarge, "%d coordinates at once, the limit is %d", len(c.Updates), catalog.MaxCoordinateUpdates)

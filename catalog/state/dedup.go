@@ -1,6 +1,8 @@
 package state
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 
@@ -35,6 +37,30 @@ type dedupEntry struct {
 	Index  uint64 // raft index of the latest attempt
 	Result command.Result
 	Err    error // the command's error: a *catalog.Error or nil
+}
+
+const dedupByAge = 1
+
+func dedupTable() descriptor {
+	byBytes := func(a, b *dedupEntry) int { return bytes.Compare(a.ID[:], b.ID[:]) }
+	return &tableDescriptor[dedupEntry]{
+		rowType: rowType[dedupEntry]{
+			kind: recordDedup, name: "outcomes", resources: resOnceFloor,
+			codec: recordCodec(encodeDedupEntry, (*dedupRecord).entry),
+			// The outcome is omitted, because error texts differ between releases.
+			hash: func(h *hasher, m *dedupEntry) uint64 { return h.binary(recordDedup, string(m.ID[:]), m.Index) },
+		},
+		field: func(t *tables) *table[dedupEntry] { return &t.dedup },
+		indexes: []index[dedupEntry]{
+			{order: byBytes},
+			{order: func(a, b *dedupEntry) int { return cmp.Or(cmp.Compare(a.Index, b.Index), byBytes(a, b)) }},
+		},
+		loaded: func(t *tables) {
+			for m := range t.dedup.all() {
+				t.dedupBytes += m.cost()
+			}
+		},
+	}
 }
 
 func applyOnce(t *tx, c *command.Once) (command.Result, error) {
@@ -105,7 +131,7 @@ type outcomeRecord struct {
 	Text string       `json:",omitempty"`
 }
 
-func encodeDedupEntry(m *dedupEntry) any {
+func encodeDedupEntry(m *dedupEntry) *dedupRecord {
 	r := &dedupRecord{ID: hex.EncodeToString(m.ID[:]), Index: m.Index, Whole: encodeOutcome(m.Result.OK, m.Err), Data: m.Result.Data}
 	for _, o := range m.Result.Batch {
 		r.Batch = append(r.Batch, encodeOutcome(o.OK, o.Err))
@@ -121,12 +147,12 @@ func encodeOutcome(ok bool, err error) outcomeRecord {
 	return r
 }
 
-func (r *dedupRecord) entry() (*dedupEntry, error) {
+func (r *dedupRecord) entry() (dedupEntry, error) {
 	id, err := catalog.ParseID(r.ID)
 	if err != nil {
-		return nil, err
+		return dedupEntry{}, err
 	}
-	m := &dedupEntry{ID: id, Index: r.Index, Result: command.Result{OK: r.Whole.OK, Data: r.Data}, Err: r.Whole.err()}
+	m := dedupEntry{ID: id, Index: r.Index, Result: command.Result{OK: r.Whole.OK, Data: r.Data}, Err: r.Whole.err()}
 	for _, o := range r.Batch {
 		m.Result.Batch = append(m.Result.Batch, command.Outcome{OK: o.OK, Err: o.err()})
 	}

@@ -4,24 +4,18 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"sort"
-	"strings"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
 	"muster/catalog"
-	"muster/catalog/acl"
-	"muster/catalog/dynamic"
-	"muster/catalog/enrolment"
 	"muster/catalog/internal/rowjson"
-	"muster/catalog/zonekeys"
 )
 
 // DigestVersion identifies how rows are hashed. Digests of different versions cannot be compared. Raise it whenever a
-// row that an earlier release can hold gets a different hash; TestDigestIsStable detects that.
+// row that an earlier release can hold gets a different hash; released_test.go detects that.
 const DigestVersion = 1
 
 // A digest is the sum of all row hashes. Row order does not matter, and a write costs one hash per added or removed
@@ -34,6 +28,9 @@ const (
 	allFollowers audience = 0
 	serversOnly  audience = catalog.Level + 1
 )
+
+// followersOf returns the audience of a follower that states its level.
+func followersOf(level int) audience { return audience(min(level, catalog.Level)) }
 
 // rowSums holds the sum of row hashes for each audience, and the size of the rows.
 type rowSums struct {
@@ -53,17 +50,11 @@ func (s *Snapshot) Stored() Stored { return s.sums.stored }
 // rowOverhead is the memory that a row takes besides its canonical form.
 const rowOverhead = 100
 
-// count adds the size of a row, whose canonical form has n bytes, times sign.
-func (s *Stored) count(row any, n, sign int) {
-	switch r := row.(type) {
-	case *catalog.Node, *catalog.Instance, *catalog.Check:
-		s.Services += sign * n
-	case *catalog.Pair:
-		s.Keys += sign * (n + len(r.Value) + rowOverhead)
-	case *catalog.Session, *catalog.PreparedQuery, *dynamic.Record, *acl.Token, *acl.Policy, *acl.Role:
-		s.Keys += sign * (n + rowOverhead)
-	}
-}
+// sizeAsService is the size of a node, an instance or a check.
+func sizeAsService[T any](_ *T, hashed int) Stored { return Stored{Services: hashed} }
+
+// sizeAsKey is the size of any other row that programs write.
+func sizeAsKey[T any](_ *T, hashed int) Stored { return Stored{Keys: hashed + rowOverhead} }
 
 // upTo returns the sum over all rows that an audience holds.
 func (s *rowSums) upTo(last audience) (sum uint64) {
@@ -75,7 +66,7 @@ func (s *rowSums) upTo(last audience) (sum uint64) {
 
 // FeedDigest returns the digest of the rows that a follower of the given level holds.
 func (s *Snapshot) FeedDigest(level int) uint64 {
-	return s.sums.upTo(audience(min(level, catalog.Level)))
+	return s.sums.upTo(followersOf(level))
 }
 
 // hasher hashes rows for one goroutine. A nil hasher does nothing, because trial batches need no digest.
@@ -83,98 +74,33 @@ type hasher struct {
 	w rowjson.Writer
 }
 
-// add includes a row in the sums.
-func (h *hasher) add(to *rowSums, row any) {
-	if h != nil {
-		who, hash := h.hash(row)
-		to.hashes[who] += hash
-		to.stored.count(row, len(h.w.Data), 1)
-		to.hashes[catalog.LevelAddresses] += h.hashAddressLimit(row)
+// count adds a row to the sums, or with sign -1 removes it.
+func (r *rowType[T]) count(h *hasher, sums *rowSums, row *T, sign int) {
+	if h == nil {
+		return
+	}
+	sums.hashes[r.audienceOf(row)] += uint64(sign) * r.hashOf(h, row)
+	if r.size != nil {
+		size := r.size(row, len(h.w.Data))
+		sums.stored.Services += sign * size.Services
+		sums.stored.Keys += sign * size.Keys
+	}
+	if r.hashLater != nil {
+		who, hash := r.hashLater(h, row)
+		sums.hashes[who] += uint64(sign) * hash
 	}
 }
 
-// drop removes a row from the sums.
-func (h *hasher) drop(from *rowSums, row any) {
-	if h != nil {
-		who, hash := h.hash(row)
-		from.hashes[who] -= hash
-		from.stored.count(row, len(h.w.Data), -1)
-		from.hashes[catalog.LevelAddresses] -= h.hashAddressLimit(row)
+// hashOf returns the hash of a row's canonical form. That form is the same in every release, after every snapshot, and
+// on servers and followers. It has hashes instead of secrets, and omits texts and derived values that may differ between
+// releases.
+func (r *rowType[T]) hashOf(h *hasher, row *T) uint64 {
+	if r.hash != nil {
+		return r.hash(h, row)
 	}
-}
-
-// hash returns a row's audience and the hash of its canonical form. That form is the same in every release, after every
-// snapshot, and on servers and followers. It has hashes instead of secrets, and omits texts and derived values that may
-// differ between releases.
-func (h *hasher) hash(row any) (audience, uint64) {
-	switch r := row.(type) {
-	case *catalog.Node:
-		return allFollowers, hashFields(h, recordNode, r, rowjson.WriteNode)
-	case *catalog.Instance:
-		if r.AddressLimit() != 0 { // see hashAddressLimit
-			r = r.WithoutAddressLimit()
-		}
-		return allFollowers, hashFields(h, recordInstance, r, rowjson.WriteInstance)
-	case *catalog.Check:
-		if r.Condition != "" { // followers of older releases drop it
-			plain := *r
-			plain.Condition = ""
-			r = &plain
-		}
-		return allFollowers, hashFields(h, recordCheck, r, rowjson.WriteCheck)
-	case *version:
-		return audienceOf(r.Resource), h.binary(recordVersion, r.Resource, r.Index)
-	case *catalog.NodeCoordinate:
-		return allFollowers, h.json(recordCoordinate, r)
-	case *catalog.Observation:
-		return allFollowers, h.json(recordObserved, r)
-	case *catalog.HealthTransition:
-		return allFollowers, h.json(recordTransition, r)
-	case *catalog.Brake:
-		return allFollowers, h.json(recordBrake, r)
-	case *catalog.Event:
-		return allFollowers, h.json(recordEvent, r)
-	case *catalog.PreparedQuery:
-		return allFollowers, h.json(recordPreparedQuery, r.Redact())
-	case *dynamic.Record:
-		return catalog.LevelDNS, h.json(recordDNSRecord, r)
-	case *catalog.Pair:
-		return serversOnly, h.binary(recordKey, r.Key, xxhash.Sum64(r.Value), r.Flags, r.LockIndex, xxhash.Sum64String(r.Session), r.CreateIndex, r.ModifyIndex)
-	case *tombstone:
-		return serversOnly, h.binary(recordTombstone, r.Key, r.Index)
-	case *catalog.LockDelay:
-		return serversOnly, h.binary(recordDelay, r.Key, uint64(r.Delay), r.Index)
-	case *dedupEntry: // the outcome is omitted, because error texts differ between releases
-		return serversOnly, h.binary(recordDedup, string(r.ID[:]), r.Index)
-	case *catalog.Session:
-		return serversOnly, h.json(recordSession, r)
-	case *dynamic.Key:
-		return serversOnly, h.json(recordTSIGKey, r)
-	case *enrolment.Invitation:
-		return serversOnly, h.json(recordInvitation, r)
-	case *enrolment.Host:
-		return serversOnly, h.json(recordHost, r)
-	case *acl.Token:
-		return catalog.LevelACL, h.json(recordToken, r.Canonical())
-	case *acl.Policy:
-		return catalog.LevelACL, h.json(recordPolicy, r.Canonical())
-	case *acl.Role:
-		return catalog.LevelACL, h.json(recordRole, r.Canonical())
-	}
-	panic(fmt.Sprintf("catalog: rows of type %T have no canonical form", row))
-}
-
-// audienceOf returns who holds a resource's version row.
-func audienceOf(resource string) audience {
-	if !inFeed(resource) {
-		return serversOnly
-	}
-	for level, prefix := range resourcePrefixByLevel {
-		if prefix != "" && strings.HasPrefix(resource, prefix) {
-			return audience(level)
-		}
-	}
-	return allFollowers
+	h.w.Data = append(h.w.Data[:0], byte(r.kind))
+	_ = r.codec.encode(&h.w, r.redacted(row)) // cannot fail, as in json
+	return xxhash.Sum64(h.w.Data)
 }
 
 // binary hashes arbitrary bytes and some numbers.
@@ -187,7 +113,7 @@ func (h *hasher) binary(k recordKind, text string, numbers ...uint64) uint64 {
 	return xxhash.Sum64(h.w.Data)
 }
 
-// json hashes a row in its snapshot encoding.
+// json hashes a row as JSON.
 func (h *hasher) json(k recordKind, row any) uint64 {
 	h.w.Data = append(h.w.Data[:0], byte(k))
 	_ = h.w.Any(row) // cannot fail: rows come from commands and snapshots, which are JSON
@@ -203,20 +129,11 @@ func hashFields[T any](h *hasher, k recordKind, row *T, write func(*rowjson.Writ
 	return xxhash.Sum64(h.w.Data)
 }
 
-// changeACL updates the sums with the rows that differ between two versions of the ACL tables.
-func (h *hasher) changeACL(sums *rowSums, was, now acl.Tables) {
-	if h == nil {
-		return
-	}
-	now.Diff(was, func(row acl.Row) { h.drop(sums, row) }, func(row acl.Row) { h.add(sums, row) })
-	sums.hashes[catalog.LevelACL] += now.Bootstrapped() - was.Bootstrapped()
-}
-
 // sumOf returns the sums over all rows of a table.
 func sumOf[T any](table anyTable[T]) (sums rowSums) {
 	var h hasher
 	for row := range table.all() {
-		h.add(&sums, row)
+		table.typeOfRows().count(&h, &sums, row, 1)
 	}
 	return sums
 }
@@ -233,20 +150,6 @@ func (s *rowSums) drop(other rowSums) {
 		s.hashes[who] -= other.hashes[who]
 	}
 	s.stored = Stored{s.stored.Services - other.stored.Services, s.stored.Keys - other.stored.Keys}
-}
-
-// sumOfUnpacked returns the sums over all rows except nodes, instances and checks. A restore hashes those before it
-// packs them.
-func (t *tables) sumOfUnpacked() (sums rowSums) {
-	for _, part := range []rowSums{
-		sumOf(&t.versions), sumOf(&t.coordinates), sumOf(&t.observations), sumOf(&t.transitions), sumOf(&t.brakes), sumOf(&t.events), sumOf(&t.queries),
-		sumOf(&t.records), sumOf(&t.keys), sumOf(&t.tombstones), sumOf(&t.delays), sumOf(&t.dedup), sumOf(&t.sessions), sumOf(&t.tsigKeys),
-		sumOf(&t.invitations), sumOf(&t.hosts),
-	} {
-		sums.add(part)
-	}
-	new(hasher).changeACL(&sums, acl.Tables{}, t.acl)
-	return sums
 }
 
 // Digest summarizes all replicated rows of a server at one index.
@@ -289,54 +192,27 @@ type digestLog struct {
 	newest  Digest
 	changes []digestChange // oldest first
 
-	// Cached hashes of the rows outside any table. Only the writer uses them.
-	autopilot   cachedHash[catalog.Autopilot]
-	datacenters cachedHash[catalog.Datacenters]
-	zoneKeys    cachedHash[zonekeys.Set]
-	trust       cachedHash[enrolment.Trust]
+	singles []cachedHash // one for each of the schema's; only the writer uses them
 }
 
 // digestChange is a sum and the first index at which it held.
 type digestChange struct{ index, sum uint64 }
 
 // cachedHash remembers the hash of one row.
-type cachedHash[T any] struct {
-	row  *T
+type cachedHash struct {
+	row  any // a pointer
 	hash uint64
-}
-
-func (c *cachedHash[T]) of(h *hasher, k recordKind, row *T) uint64 {
-	if row == nil {
-		return 0
-	}
-	if row != c.row {
-		c.row, c.hash = row, h.json(k, row)
-	}
-	return c.hash
-}
-
-// hashZone hashes the zone row. Most registrations change that row, so it avoids JSON.
-func hashZone(h *hasher, z *catalog.Zone) uint64 {
-	if z == nil {
-		return 0
-	}
-	var settings uint64
-	for key, sum := range z.Settings.Sums {
-		settings += h.binary(recordZone, key, xxhash.Sum64String(sum))
-	}
-	var switches uint64
-	for i, on := range [...]bool{z.Settings.OnlyPassing, z.Settings.Meta} {
-		if on {
-			switches |= 1 << i
-		}
-	}
-	return h.binary(recordZone, "", z.Index, uint64(z.Offset), settings, switches)
 }
 
 // record stores the digest at an index. restart discards the earlier digests.
 func (l *digestLog) record(h *hasher, t *tables, index uint64, restart bool) {
-	sum := t.sums.upTo(serversOnly) + hashZone(h, t.zone) + l.autopilot.of(h, recordAutopilot, t.autopilot) +
-		l.datacenters.of(h, recordDatacenters, t.datacenters) + l.zoneKeys.of(h, recordZoneKeys, t.zoneKeys) + l.trust.of(h, recordTrust, t.trust)
+	if l.singles == nil {
+		l.singles = make([]cachedHash, len(schema.singles))
+	}
+	sum := t.sums.upTo(serversOnly)
+	for i, row := range schema.singles {
+		sum += row.digest(h, t, &l.singles[i])
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

@@ -140,7 +140,7 @@ func TestFollowersHoldWhatWasStored(t *testing.T) {
 		level int
 		empty func() *State
 	}
-	kinds := []kind{{"client", catalog.Level, NewFollower}, {"other datacenter", 1, NewFollower}, {"client of dd41eac", catalog.Level, New}}
+	kinds := []kind{{"client", catalog.Level, NewFollower}, {"other datacenter", 1, NewFollower}, {"client of level 3", catalog.Level, New}}
 	rapid.Check(t, func(t *rapid.T) {
 		of := rapid.SampledFrom(kinds).Draw(t, "follower")
 		rows := func(s *State) []byte {

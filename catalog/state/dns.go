@@ -20,9 +20,22 @@ const (
 
 const recordsByKey, recordsByExpiry = 1, 2
 
-func recordsLayout() *layout[dynamic.Record] {
+func recordsTable() descriptor {
 	byName := func(a, b *dynamic.Record) int { return a.ID.Compare(&b.ID) }
-	return &layout[dynamic.Record]{
+	return &tableDescriptor[dynamic.Record]{
+		rowType: rowType[dynamic.Record]{
+			kind: recordDNSRecord, name: "DNS records", copied: true, since: catalog.LevelDNS, resources: recordsPrefix,
+			size: sizeAsKey[dynamic.Record],
+			watches: func(r *dynamic.Record, touch func(watchKey)) {
+				touch(watchRecords(r.Owner))
+				for above := range r.Owner.Above { // this record makes them empty non-terminals
+					touch(watchRecords(above))
+				}
+			},
+			beforeWrite: beforeRecordWrite,
+			writes:      func(w *Writes) *[]Write[dynamic.Record] { return &w.Records },
+		},
+		field: func(t *tables) *table[dynamic.Record] { return &t.records },
 		indexes: []index[dynamic.Record]{
 			{order: byName},
 			{order: func(a, b *dynamic.Record) int { return cmp.Or(strings.Compare(a.Key, b.Key), byName(a, b)) }},
@@ -31,21 +44,18 @@ func recordsLayout() *layout[dynamic.Record] {
 				includes: func(r *dynamic.Record) bool { return r.Lifetime > 0 },
 			},
 		},
-		watches: func(r *dynamic.Record, touch func(watchKey)) {
-			touch(watchRecords(r.Owner))
-			for above := range r.Owner.Above { // this record makes them empty non-terminals
-				touch(watchRecords(above))
+		loaded: func(t *tables) {
+			for r := range t.records.all() {
+				t.addUsage(r, 1)
 			}
 		},
-		beforeWrite: beforeRecordWrite,
 	}
 }
 
-func usageLayout() *layout[dynamic.Usage] {
-	return &layout[dynamic.Usage]{
-		indexes: []index[dynamic.Usage]{{order: func(a, b *dynamic.Usage) int { return strings.Compare(a.Key, b.Key) }}},
-		watches: func(*dynamic.Usage, func(watchKey)) {}, // changes only with the records
-	}
+// newUsages returns an empty table of usages. They derive from the records, so they have no descriptor.
+func newUsages() table[dynamic.Usage] {
+	byKey := func(a, b *dynamic.Usage) int { return strings.Compare(a.Key, b.Key) }
+	return table[dynamic.Usage]{layout: &layout[dynamic.Usage]{indexes: []index[dynamic.Usage]{{order: byKey}}}}
 }
 
 func watchRecords(owner dynamic.Name) watchKey { return watchKind('x').text(string(owner)) }
@@ -109,7 +119,7 @@ func applyChangeRecords(t *tx, c *command.ChangeRecords) (command.Result, error)
 		return command.Result{}, catalog.Errorf(catalog.TooLarge, "%w", refused)
 	}
 	t.touch(resRecords)
-	t.feed = append(t.feed, &command.ChangeRecords{Put: c.Put, Remove: c.Remove, Checked: true})
+	t.sendToFollowers(t.records.rowType.audience(), &command.ChangeRecords{Put: c.Put, Remove: c.Remove, Checked: true})
 	return command.Result{OK: true}, nil
 }
 
@@ -127,7 +137,7 @@ func applyDropRecords(t *tx, c *command.DropRecords) (command.Result, error) {
 	}
 	if len(dropped.Records) > 0 {
 		t.touch(resRecords)
-		t.feed = append(t.feed, dropped)
+		t.sendToFollowers(t.records.rowType.audience(), dropped)
 	}
 	return command.Result{OK: true}, nil
 }
@@ -231,10 +241,14 @@ func (t *tables) recordsIndex() uint64 {
 // resTSIGKeys is the resource of all TSIG keys. Followers do not receive it, because client agents need no secrets.
 const resTSIGKeys = "tsig-keys"
 
-func tsigKeysLayout() *layout[dynamic.Key] {
-	return &layout[dynamic.Key]{
+func tsigKeysTable() descriptor {
+	return &tableDescriptor[dynamic.Key]{
+		rowType: rowType[dynamic.Key]{
+			kind: recordTSIGKey, name: "TSIG keys", resources: resTSIGKeys,
+			writes: func(w *Writes) *[]Write[dynamic.Key] { return &w.TSIGKeys },
+		},
+		field:   func(t *tables) *table[dynamic.Key] { return &t.tsigKeys },
 		indexes: []index[dynamic.Key]{{order: func(a, b *dynamic.Key) int { return strings.Compare(a.Name, b.Name) }}},
-		watches: func(*dynamic.Key, func(watchKey)) {}, // watched through their resource
 	}
 }
 
@@ -287,17 +301,6 @@ func applyDeleteTSIGKey(t *tx, c *command.DeleteTSIGKey) (command.Result, error)
 	return command.Result{OK: true}, nil
 }
 
-func (t *tables) requireDNSLevel() error {
-	if t.level < catalog.LevelDNS {
-		return catalog.Errorf(catalog.Unavailable, "dynamic DNS updates need a newer version of muster on every server: they use rules of level %d, the cluster is at level %d", catalog.LevelDNS, t.level)
-	}
-	return nil
-}
-
-// RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log. Senders call
-// it first, because a server stops at a command that it does not know.
-func (s *Snapshot) RequireDNSLevel() error { return s.requireDNSLevel() }
-
 // TSIGKey returns the key with the given name, ignoring case, or nil. Client agents hold no keys.
 func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
 	return s.tsigKeys.first(byID, tsigKeyNamed(dynamic.KeyName(name)))
@@ -306,6 +309,14 @@ func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
 // TSIGKeys returns all keys with their secrets, sorted by name.
 func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, QueryIndex) {
 	return collect(s.tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
+}
+
+func zoneKeysRow() descriptor {
+	return &singleDescriptor[zonekeys.Set]{
+		rowType: rowType[zonekeys.Set]{kind: recordZoneKeys, name: "keys of the DNS zones"},
+		get:     func(t *tables) *zonekeys.Set { return t.zoneKeys },
+		set:     func(t *tables, row *zonekeys.Set) { t.zoneKeys = row },
+	}
 }
 
 func applySetZoneKeys(t *tx, c *command.SetZoneKeys) (command.Result, error) {
@@ -332,17 +343,6 @@ func applySetZoneKeys(t *tx, c *command.SetZoneKeys) (command.Result, error) {
 	t.notify(watchZoneKeys())
 	return command.Result{OK: true}, nil
 }
-
-func (t *tables) requireDNSSECLevel() error {
-	if t.level < catalog.LevelDNS {
-		return catalog.Errorf(catalog.Unavailable, "DNSSEC needs a newer version of muster on every server: it uses rules of level %d, the cluster is at level %d", catalog.LevelDNS, t.level)
-	}
-	return nil
-}
-
-// RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log. A server stops at a
-// command that it does not know.
-func (s *Snapshot) RequireDNSSECLevel() error { return s.requireDNSSECLevel() }
 
 // ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
 func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return s.zoneKeys }

@@ -13,35 +13,45 @@ import (
 	"muster/catalog/enrolment"
 )
 
-// Record kinds for enrolment.
-const (
-	recordTrust      recordKind = 90
-	recordInvitation recordKind = 91
-	recordHost       recordKind = 92
-)
-
 // hostsByNode indexes hosts by name. It includes the revoked ones.
 const hostsByNode = 1
 
-func hostsLayout() *layout[enrolment.Host] {
+func hostsTable() descriptor {
 	byKey := func(a, b *enrolment.Host) int { return strings.Compare(a.Key, b.Key) }
-	return &layout[enrolment.Host]{
+	return &tableDescriptor[enrolment.Host]{
+		rowType: rowType[enrolment.Host]{
+			kind: recordHost, name: "enrolled hosts",
+			watches: func(h *enrolment.Host, touch func(watchKey)) {
+				if h.Revoked {
+					touch(watchTrust())
+				}
+			},
+			writes: func(w *Writes) *[]Write[enrolment.Host] { return &w.Hosts },
+		},
+		field: func(t *tables) *table[enrolment.Host] { return &t.hosts },
 		indexes: []index[enrolment.Host]{
 			{order: byKey},
 			{order: func(a, b *enrolment.Host) int { return cmp.Or(catalog.CompareFold(a.Node, b.Node), byKey(a, b)) }},
 		},
-		watches: func(h *enrolment.Host, touch func(watchKey)) {
-			if h.Revoked {
-				touch(watchTrust())
-			}
-		},
 	}
 }
 
-func invitationsLayout() *layout[enrolment.Invitation] {
-	return &layout[enrolment.Invitation]{
+func invitationsTable() descriptor {
+	return &tableDescriptor[enrolment.Invitation]{
+		rowType: rowType[enrolment.Invitation]{
+			kind: recordInvitation, name: "invitations",
+			writes: func(w *Writes) *[]Write[enrolment.Invitation] { return &w.Invitations },
+		},
+		field:   func(t *tables) *table[enrolment.Invitation] { return &t.invitations },
 		indexes: []index[enrolment.Invitation]{{order: func(a, b *enrolment.Invitation) int { return strings.Compare(a.ID, b.ID) }}},
-		watches: func(*enrolment.Invitation, func(watchKey)) {}, // never watched
+	}
+}
+
+func trustRow() descriptor {
+	return &singleDescriptor[enrolment.Trust]{
+		rowType: rowType[enrolment.Trust]{kind: recordTrust, name: "keys of the CA"},
+		get:     func(t *tables) *enrolment.Trust { return t.trust },
+		set:     func(t *tables, row *enrolment.Trust) { t.trust = row },
 	}
 }
 
@@ -190,16 +200,6 @@ func (t *tx) revokeHost(h *enrolment.Host) {
 	put(t, &t.hosts, &revoked)
 }
 
-func (t *tables) requireEnrolmentLevel() error {
-	if t.level < catalog.LevelEnrolment {
-		return catalog.Errorf(catalog.Unavailable, "enrolment needs a newer version of muster on every server: it uses rules of level %d, the cluster is at level %d", catalog.LevelEnrolment, t.level)
-	}
-	return nil
-}
-
-// RequireEnrolmentLevel returns an error while a [command.ChangeEnrolment] must stay out of the log.
-func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLevel() }
-
 func (t *tables) invitation(id string) *enrolment.Invitation {
 	return t.invitations.first(byID, func(i *enrolment.Invitation) int { return strings.Compare(i.ID, id) })
 }
@@ -248,15 +248,6 @@ func (s *Snapshot) HostNamed(node string) (h *enrolment.Host, revoked bool) {
 // Hosts returns all hosts by name, including the revoked ones.
 func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hostsByNode, nil)) }
 
-// persistEnrolment writes the rows of enrolment. They must precede the tokens; see [Snapshot.CarryEnrolment].
-func (s *Snapshot) persistEnrolment(p *persister) {
-	if s.trust != nil {
-		p.record(recordTrust, s.trust)
-	}
-	persistRows[enrolment.Invitation](p, &s.invitations, recordInvitation, nil)
-	persistRows[enrolment.Host](p, &s.hosts, recordHost, nil)
-}
-
 // CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,
 // invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
 // Hosts that only the persisted state knows are kept, unless they are short-lived or their name is taken. A persisted
@@ -267,14 +258,19 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		c.skip[h.Token], c.skip[h.Policy] = h.Revoked, h.Revoked
 	}
 	var readErr error
+	keep := func(kinds ...recordKind) {
+		for _, k := range kinds {
+			schema.byKind[k].persist(c.out, s.tables, serversOnly)
+		}
+	}
 	err := (&Snapshot{Index: index}).persist(w, func(p *persister) {
 		c.out = p
-		s.persistEnrolment(p)
+		keep(recordTrust, recordInvitation, recordHost)
 		_, _, readErr = readPersisted(saved, newDecoder(true), c.copy)
 		if c.hasACL {
 			c.addTokens()
 		} else {
-			s.persistACL(p, true)
+			keep(recordToken, recordPolicy, recordRole, recordBootstrap)
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})
@@ -292,7 +288,8 @@ type carrier struct {
 	hasACL bool            // the persisted state has ACL records
 }
 
-// copy writes a record unless the present state overrides it. readPersisted reports records that do not decode.
+// copy writes a record unless the present state overrides it. readPersisted reports records that do not decode. A
+// snapshot has its hosts before their tokens.
 func (c *carrier) copy(k recordKind, body []byte) {
 	switch k {
 	case recordTrust, recordInvitation:

@@ -1,12 +1,24 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/command"
 )
+
+func eventsTable() descriptor {
+	return &tableDescriptor[catalog.Event]{
+		rowType: rowType[catalog.Event]{kind: recordEvent, name: "events", copied: true, decoded: (*catalog.Event).Compile},
+		field:   func(t *tables) *table[catalog.Event] { return &t.events },
+		indexes: []index[catalog.Event]{{order: func(a, b *catalog.Event) int {
+			return cmp.Or(cmp.Compare(a.Index, b.Index), strings.Compare(a.ID, b.ID))
+		}}},
+	}
+}
 
 func applyFireEvent(t *tx, c *command.FireEvent) (command.Result, error) {
 	if err := c.ValidateFields(); err != nil {

@@ -1,11 +1,52 @@
 package state
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/command"
 )
+
+const transitionsByService = 1
+
+func transitionsTable() descriptor {
+	place := func(a, b *catalog.HealthTransition) int {
+		return cmp.Or(catalog.CompareFold(a.Node, b.Node), strings.Compare(a.ID, b.ID))
+	}
+	return &tableDescriptor[catalog.HealthTransition]{
+		rowType: rowType[catalog.HealthTransition]{
+			kind: recordTransition, name: "turns of health", copied: true,
+			watches: func(r *catalog.HealthTransition, touch func(watchKey)) {
+				touch(watchAnyGuard())
+				touch(watchGuards(r.Service))
+			},
+			beforeWrite: beforeTransitionWrite,
+			writes:      func(w *Writes) *[]Write[catalog.HealthTransition] { return &w.Transitions },
+		},
+		field: func(t *tables) *table[catalog.HealthTransition] { return &t.transitions },
+		indexes: []index[catalog.HealthTransition]{
+			{order: place},
+			{order: func(a, b *catalog.HealthTransition) int {
+				return cmp.Or(catalog.CompareFold(a.Service, b.Service), place(a, b))
+			}},
+		},
+	}
+}
+
+func brakesTable() descriptor {
+	return &tableDescriptor[catalog.Brake]{
+		rowType: rowType[catalog.Brake]{
+			kind: recordBrake, name: "brakes", copied: true,
+			watches:     func(b *catalog.Brake, touch func(watchKey)) { touch(watchAnyGuard()); touch(watchGuards(b.Service)) },
+			beforeWrite: beforeBrakeWrite,
+			writes:      func(w *Writes) *[]Write[catalog.Brake] { return &w.Brakes },
+		},
+		field:   func(t *tables) *table[catalog.Brake] { return &t.brakes },
+		indexes: []index[catalog.Brake]{{order: func(a, b *catalog.Brake) int { return catalog.CompareFold(a.Service, b.Service) }}},
+	}
+}
 
 func applyAdvanceTransitions(t *tx, c *command.AdvanceTransitions) (command.Result, error) {
 	for _, of := range c.Transitions {

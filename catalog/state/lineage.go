@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"slices"
 
@@ -37,38 +36,36 @@ type levelRecord struct {
 	Origins []catalog.Origin `json:",omitempty"`
 }
 
-// computeMixTag hashes the rows as release dd41eac does.
-func (t *tables) computeMixTag() uint64 {
-	h := fnv.New64a()
-	add := func(index uint64, names ...string) {
-		h.Write(binary.BigEndian.AppendUint64(nil, index))
-		for _, n := range names {
-			h.Write(append([]byte(n), 0))
-		}
+func levelRow() descriptor {
+	return &singleDescriptor[levelRecord]{
+		rowType: rowType[levelRecord]{kind: recordLevel, name: "level"},
+		get: func(t *tables) *levelRecord {
+			if t.level <= 0 {
+				return nil
+			}
+			return &levelRecord{t.level, t.mixTag, t.origins}
+		},
+		set:      func(t *tables, r *levelRecord) { t.level, t.mixTag, t.origins = r.Level, r.MixTag, r.Origins },
+		unhashed: true, // a [Digest] names its level
 	}
-	h.Write(t.lineage[:])
-	for r := range t.nodes.rows(byID, nil) {
-		add(r.ModifyIndex, r.Name)
-	}
-	for r := range t.instances.rows(byID, nil) {
-		add(r.ModifyIndex, r.Node, r.ID)
-	}
-	for r := range t.checks.rows(byID, nil) {
-		add(r.ModifyIndex, r.Node, r.ID)
-	}
-	for r := range t.keys.rows(byID, nil) {
-		add(r.ModifyIndex, r.Key)
-	}
-	return h.Sum64()
 }
-
-// MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of release
-// dd41eac treat a server that gossips a different tag as having different data, so it must be computed as they do.
-// Later releases compare a [Digest].
-func (s *Snapshot) MixTag() uint64 { return s.mixTag }
 
 // Level returns the version of the rules in effect; see [catalog.Level].
 func (s *Snapshot) Level() int { return s.level }
+
+func lineageRow() descriptor {
+	return &singleDescriptor[catalog.Lineage]{
+		rowType: rowType[catalog.Lineage]{kind: recordLineage, name: "lineage", copied: true},
+		get: func(t *tables) *catalog.Lineage {
+			if (t.lineage == catalog.Lineage{}) {
+				return nil
+			}
+			return &t.lineage
+		},
+		set:      func(t *tables, l *catalog.Lineage) { t.lineage = *l },
+		unhashed: true, // a [Digest] names its lineage
+	}
+}
 
 func applySetLineage(t *tx, c *command.SetLineage) (command.Result, error) {
 	switch {

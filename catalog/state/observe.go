@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,6 +9,34 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/internal/btree"
 )
+
+const byObserver = 1
+
+func observationsTable() descriptor {
+	ofCheck := func(a, b *catalog.Observation) int {
+		return cmp.Or(catalog.CompareFold(a.Node, b.Node), strings.Compare(a.CheckID, b.CheckID))
+	}
+	byObserver := func(a, b *catalog.Observation) int { return catalog.CompareFold(a.Observer, b.Observer) }
+	return &tableDescriptor[catalog.Observation]{
+		rowType: rowType[catalog.Observation]{kind: recordObserved, name: "observations", copied: true},
+		field:   func(t *tables) *table[catalog.Observation] { return &t.observations },
+		indexes: []index[catalog.Observation]{
+			{order: func(a, b *catalog.Observation) int { return cmp.Or(ofCheck(a, b), byObserver(a, b)) }},
+			{order: func(a, b *catalog.Observation) int { return cmp.Or(byObserver(a, b), ofCheck(a, b)) }},
+		},
+		loaded: (*tables).shareObserverNames,
+	}
+}
+
+// shareObserverNames makes decoded observations share their node's name instead of holding copies. The rows are not
+// published yet, so they may be modified. Their order does not change.
+func (t *tables) shareObserverNames() {
+	for o := range t.observations.all() {
+		if n := t.node(o.Observer); n != nil {
+			o.Observer = n.Name
+		}
+	}
+}
 
 func applyObserve(t *tx, o *command.Observe) (command.Result, error) {
 	if o.Status != "" && !o.Status.Valid() {

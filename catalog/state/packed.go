@@ -3,13 +3,16 @@ package state
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/internal/btree"
 	"muster/catalog/internal/packed"
+	"muster/catalog/internal/rowjson"
 )
 
 type nodeRow = packed.Row[catalog.Node]
@@ -72,44 +75,58 @@ func unpackLocality(r *packed.Reader) *catalog.Locality {
 
 func nodeKey(key int) func(*nodeRow) string { return func(n *nodeRow) string { return n.Key(key) } }
 
-func nodesPacking() *packing[catalog.Node] {
-	return &packing[catalog.Node]{pack: packNode, unpack: unpackNode,
-		beforeWrite: beforeNodeWrite,
-		watches: func(n *catalog.Node, touch func(watchKey)) {
-			touch(watchAnyRow())
-			touch(watchNode(n.Name))
-			if a := addressOf(n.Address); a.IsValid() {
-				touch(watchNodesAt(a))
-			}
-			for _, tag := range [...]string{catalog.TaggedLANIPv4, catalog.TaggedLANIPv6} {
-				if a := extraAddress(n.Address, n.TaggedAddresses[tag]); a.IsValid() {
-					touch(watchNodesAt(a))
-				}
-			}
-		},
-	}
-}
+// Indexes of nodes.
+const (
+	nodesByUUID    = 1
+	nodesByAddress = 2
+	nodesObserving = 3
+	nodesByIPv4    = 4 // tagged addresses
+	nodesByIPv6    = 5
+)
 
-func nodesLayout() *layout[nodeRow] {
+func nodesTable() descriptor {
 	byName := func(a, b *nodeRow) int { return catalog.CompareFold(a.Key(nodeName), b.Key(nodeName)) }
 	address := nodeKey(nodeAddress)
-	return &layout[nodeRow]{indexes: []index[nodeRow]{
-		{order: byName},
-		{
-			order: func(a, b *nodeRow) int {
-				return cmp.Or(catalog.CompareFold(a.Key(nodeID), b.Key(nodeID)), byName(a, b))
+	return &packedDescriptor[catalog.Node]{
+		rowType: rowType[catalog.Node]{
+			kind: recordNode, name: "nodes", copied: true,
+			codec: fastCodec(rowjson.WriteNode, rowjson.ReadNode),
+			size:  sizeAsService[catalog.Node],
+			watches: func(n *catalog.Node, touch func(watchKey)) {
+				touch(watchAnyRow())
+				touch(watchNode(n.Name))
+				if a := addressOf(n.Address); a.IsValid() {
+					touch(watchNodesAt(a))
+				}
+				for _, tag := range [...]string{catalog.TaggedLANIPv4, catalog.TaggedLANIPv6} {
+					if a := extraAddress(n.Address, n.TaggedAddresses[tag]); a.IsValid() {
+						touch(watchNodesAt(a))
+					}
+				}
 			},
-			includes: func(n *nodeRow) bool { return n.Key(nodeID) != "" },
+			beforeWrite: beforeNodeWrite,
+			writes:      func(w *Writes) *[]Write[catalog.Node] { return &w.Nodes },
 		},
-		{
-			order:    func(a, b *nodeRow) int { return cmp.Or(compareAddresses(address(a), address(b)), byName(a, b)) },
-			includes: func(n *nodeRow) bool { return addressOf(address(n)).IsValid() },
-			address:  address,
+		field: func(t *tables) *packedTable[catalog.Node] { return &t.nodes },
+		pack:  packNode, unpack: unpackNode,
+		indexes: []index[nodeRow]{
+			{order: byName},
+			{
+				order: func(a, b *nodeRow) int {
+					return cmp.Or(catalog.CompareFold(a.Key(nodeID), b.Key(nodeID)), byName(a, b))
+				},
+				includes: func(n *nodeRow) bool { return n.Key(nodeID) != "" },
+			},
+			{
+				order:    func(a, b *nodeRow) int { return cmp.Or(compareAddresses(address(a), address(b)), byName(a, b)) },
+				includes: func(n *nodeRow) bool { return addressOf(address(n)).IsValid() },
+				address:  address,
+			},
+			{order: byName, includes: func(n *nodeRow) bool { limit, err := strconv.Atoi(n.Key(nodeObserves)); return err == nil && limit > 0 }},
+			taggedIndex(byName, address, nodeKey(nodeIPv4)),
+			taggedIndex(byName, address, nodeKey(nodeIPv6)),
 		},
-		{order: byName, includes: func(n *nodeRow) bool { limit, err := strconv.Atoi(n.Key(nodeObserves)); return err == nil && limit > 0 }},
-		taggedIndex(byName, address, nodeKey(nodeIPv4)),
-		taggedIndex(byName, address, nodeKey(nodeIPv6)),
-	}}
+	}
 }
 
 type instanceRow = packed.Row[catalog.Instance]
@@ -186,46 +203,61 @@ func instanceKey(key int) func(*instanceRow) string {
 	return func(i *instanceRow) string { return i.Key(key) }
 }
 
-func instancesPacking() *packing[catalog.Instance] {
-	return &packing[catalog.Instance]{pack: packInstance, unpack: unpackInstance,
-		beforeWrite: beforeInstanceWrite,
-		watches: func(i *catalog.Instance, touch func(watchKey)) {
-			touch(watchAnyRow())
-			touch(watchAnyInstance())
-			if a := addressOf(i.Address); a.IsValid() {
-				touch(watchInstancesAt(a))
-			}
-			for _, tag := range [...]string{catalog.TaggedLANIPv4, catalog.TaggedLANIPv6} {
-				if a := extraAddress(i.Address, i.TaggedAddresses[tag].Address); a.IsValid() {
-					touch(watchInstancesAt(a))
-				}
-			}
-		},
-	}
-}
+// Indexes of instances.
+const (
+	instancesByService = 1
+	instancesByAddress = 2
+	instancesByIPv4    = 3 // tagged addresses
+	instancesByIPv6    = 4
+)
 
-func instancesLayout() *layout[instanceRow] {
+func instancesTable() descriptor {
 	place := byNodeAndID[catalog.Instance]
 	address := instanceKey(instanceAddress)
-	return &layout[instanceRow]{indexes: []index[instanceRow]{
-		{order: place},
-		{
-			order: func(a, b *instanceRow) int {
-				if c := catalog.CompareFold(a.Key(instanceName), b.Key(instanceName)); c != 0 {
-					return c
+	return &packedDescriptor[catalog.Instance]{
+		rowType: rowType[catalog.Instance]{
+			kind: recordInstance, name: "services", copied: true,
+			codec:     fastCodec(rowjson.WriteInstance, rowjson.ReadInstance),
+			hash:      hashWithoutAddressLimit,
+			hashLater: hashAddressLimit,
+			size:      sizeAsService[catalog.Instance],
+			watches: func(i *catalog.Instance, touch func(watchKey)) {
+				touch(watchAnyRow())
+				touch(watchAnyInstance())
+				if a := addressOf(i.Address); a.IsValid() {
+					touch(watchInstancesAt(a))
 				}
-				return place(a, b)
+				for _, tag := range [...]string{catalog.TaggedLANIPv4, catalog.TaggedLANIPv6} {
+					if a := extraAddress(i.Address, i.TaggedAddresses[tag].Address); a.IsValid() {
+						touch(watchInstancesAt(a))
+					}
+				}
 			},
-			text: instanceKey(instanceName),
+			beforeWrite: beforeInstanceWrite,
+			writes:      func(w *Writes) *[]Write[catalog.Instance] { return &w.Instances },
 		},
-		{
-			order:    func(a, b *instanceRow) int { return cmp.Or(compareAddresses(address(a), address(b)), place(a, b)) },
-			includes: func(i *instanceRow) bool { return addressOf(address(i)).IsValid() },
-			address:  address,
+		field: func(t *tables) *packedTable[catalog.Instance] { return &t.instances },
+		pack:  packInstance, unpack: unpackInstance,
+		indexes: []index[instanceRow]{
+			{order: place},
+			{
+				order: func(a, b *instanceRow) int {
+					if c := catalog.CompareFold(a.Key(instanceName), b.Key(instanceName)); c != 0 {
+						return c
+					}
+					return place(a, b)
+				},
+				text: instanceKey(instanceName),
+			},
+			{
+				order:    func(a, b *instanceRow) int { return cmp.Or(compareAddresses(address(a), address(b)), place(a, b)) },
+				includes: func(i *instanceRow) bool { return addressOf(address(i)).IsValid() },
+				address:  address,
+			},
+			taggedIndex(place, address, instanceKey(instanceIPv4)),
+			taggedIndex(place, address, instanceKey(instanceIPv6)),
 		},
-		taggedIndex(place, address, instanceKey(instanceIPv4)),
-		taggedIndex(place, address, instanceKey(instanceIPv6)),
-	}}
+	}
 }
 
 // Bits for the optional fields that few instances have.
@@ -373,30 +405,76 @@ func unpackCheck(row *checkRow) *catalog.Check {
 	return c
 }
 
-func checksPacking() *packing[catalog.Check] {
-	return &packing[catalog.Check]{pack: packCheck, unpack: unpackCheck,
-		watches: func(c *catalog.Check, touch func(watchKey)) {
-			touch(watchAnyRow())
-			touch(watchChecksOf(c.Node, c.ServiceID))
+// Indexes of checks.
+const (
+	checksByOwner  = 1
+	checksObserved = 2
+)
+
+func checksTable() descriptor {
+	return &packedDescriptor[catalog.Check]{
+		rowType: rowType[catalog.Check]{
+			kind: recordCheck, name: "checks", copied: true,
+			codec: fastCodec(rowjson.WriteCheck, rowjson.ReadCheck),
+			hash:  hashWithoutCondition,
+			size:  sizeAsService[catalog.Check],
+			watches: func(c *catalog.Check, touch func(watchKey)) {
+				touch(watchAnyRow())
+				touch(watchChecksOf(c.Node, c.ServiceID))
+			},
+			beforeWrite: beforeCheckWrite,
+			writes:      func(w *Writes) *[]Write[catalog.Check] { return &w.Checks },
 		},
-		beforeWrite: beforeCheckWrite,
+		field: func(t *tables) *packedTable[catalog.Check] { return &t.checks },
+		pack:  packCheck, unpack: unpackCheck,
+		indexes: []index[checkRow]{
+			{order: byNodeAndID[catalog.Check]},
+			{order: func(a, b *checkRow) int {
+				inA, inB := a.Read(), b.Read()
+				if c := catalog.CompareFold(inA.Text(), inB.Text()); c != 0 {
+					return c
+				}
+				idA, idB := inA.Text(), inB.Text()
+				if c := strings.Compare(inA.Text(), inB.Text()); c != 0 {
+					return c
+				}
+				return strings.Compare(idA, idB)
+			}},
+			{order: byNodeAndID[catalog.Check], includes: func(c *checkRow) bool { return c.Extra() != nil }},
+		},
 	}
 }
 
-func checksLayout() *layout[checkRow] {
-	return &layout[checkRow]{indexes: []index[checkRow]{
-		{order: byNodeAndID[catalog.Check]},
-		{order: func(a, b *checkRow) int {
-			inA, inB := a.Read(), b.Read()
-			if c := catalog.CompareFold(inA.Text(), inB.Text()); c != 0 {
-				return c
-			}
-			idA, idB := inA.Text(), inB.Text()
-			if c := strings.Compare(inA.Text(), inB.Text()); c != 0 {
-				return c
-			}
-			return strings.Compare(idA, idB)
-		}},
-		{order: byNodeAndID[catalog.Check], includes: func(c *checkRow) bool { return c.Extra() != nil }},
-	}}
+// taggedIndex indexes rows whose tagged address differs from their main address. Few rows do, so it stays small.
+func taggedIndex[T any](place btree.Order[T], own, tagged func(*T) string) index[T] {
+	return index[T]{
+		order:    func(a, b *T) int { return cmp.Or(compareAddresses(tagged(a), tagged(b)), place(a, b)) },
+		includes: func(r *T) bool { return extraAddress(own(r), tagged(r)).IsValid() },
+		address:  tagged,
+	}
+}
+
+// extraAddress returns the tagged address if it differs from the row's main address.
+func extraAddress(own, tagged string) netip.Addr {
+	if tagged == "" || tagged == own {
+		return netip.Addr{}
+	}
+	if a := addressOf(tagged); a != addressOf(own) {
+		return a
+	}
+	return netip.Addr{}
+}
+
+// taggedAt selects the rows with a tagged address.
+func taggedAt[T any](a netip.Addr, tagged func(*T) string) btree.Span[T] {
+	a = canonicalAddr(a)
+	return func(r *T) int { return addressOf(tagged(r)).Compare(a) }
+}
+
+// byFamily returns v4 or v6, by the family of a.
+func byFamily(a netip.Addr, v4, v6 int) int {
+	if a.Unmap().Is4() {
+		return v4
+	}
+	return v6
 }

@@ -36,7 +36,7 @@ func applySetPreparedQuery(t *tx, c *command.SetPreparedQuery) (command.Result, 
 	q.Compile()
 	put(t, &t.queries, &q)
 	t.touch(resQueries)
-	t.feed = append(t.feed, &command.SetPreparedQuery{Query: q.Redact(), Checked: true})
+	t.sendToFollowers(allFollowers, &command.SetPreparedQuery{Query: q.Redact(), Checked: true})
 	return command.Result{OK: true}, nil
 }
 
@@ -77,7 +77,7 @@ func applyDeletePreparedQuery(t *tx, c *command.DeletePreparedQuery) (command.Re
 func (t *tx) removeQuery(q *catalog.PreparedQuery) {
 	remove(t, &t.queries, q)
 	t.touch(resQueries)
-	t.feed = append(t.feed, &command.DeletePreparedQuery{ID: q.ID})
+	t.sendToFollowers(allFollowers, &command.DeletePreparedQuery{ID: q.ID})
 }
 
 // removeQueriesOf deletes the queries of an ending session.
@@ -179,9 +179,17 @@ const (
 	queriesBySession = 4
 )
 
-func queriesLayout() *layout[catalog.PreparedQuery] {
+func queriesTable() descriptor {
 	byUUID := func(a, b *catalog.PreparedQuery) int { return catalog.CompareFold(a.ID, b.ID) }
-	return &layout[catalog.PreparedQuery]{
+	return &tableDescriptor[catalog.PreparedQuery]{
+		rowType: rowType[catalog.PreparedQuery]{
+			kind: recordPreparedQuery, name: "prepared queries", copied: true,
+			redact:  func(q *catalog.PreparedQuery) *catalog.PreparedQuery { return new(q.Redact()) },
+			decoded: (*catalog.PreparedQuery).Compile,
+			size:    sizeAsKey[catalog.PreparedQuery],
+			writes:  func(w *Writes) *[]Write[catalog.PreparedQuery] { return &w.Queries },
+		},
+		field: func(t *tables) *table[catalog.PreparedQuery] { return &t.queries },
 		indexes: []index[catalog.PreparedQuery]{
 			{order: byUUID},
 			{
@@ -209,7 +217,6 @@ func queriesLayout() *layout[catalog.PreparedQuery] {
 				includes: func(q *catalog.PreparedQuery) bool { return q.Session != "" },
 			},
 		},
-		watches: func(*catalog.PreparedQuery, func(watchKey)) {}, // watched through their resource
 	}
 }
 

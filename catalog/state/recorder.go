@@ -69,35 +69,10 @@ func (w *Writes) end(t *tables) {
 }
 
 // noteWrite adds a change to the list for its kind of row, if there is one. w may be nil.
-func noteWrite[T any](w *Writes, old, row *T) {
-	if w == nil {
-		return
-	}
-	switch write := any(Write[T]{old, row}).(type) {
-	case Write[catalog.Node]:
-		w.Nodes = append(w.Nodes, write)
-	case Write[catalog.Instance]:
-		w.Instances = append(w.Instances, write)
-	case Write[catalog.Check]:
-		w.Checks = append(w.Checks, write)
-	case Write[catalog.Brake]:
-		w.Brakes = append(w.Brakes, write)
-	case Write[catalog.HealthTransition]:
-		w.Transitions = append(w.Transitions, write)
-	case Write[catalog.Pair]:
-		w.Keys = append(w.Keys, write)
-	case Write[catalog.Session]:
-		w.Sessions = append(w.Sessions, write)
-	case Write[catalog.PreparedQuery]:
-		w.Queries = append(w.Queries, write)
-	case Write[dynamic.Record]:
-		w.Records = append(w.Records, write)
-	case Write[dynamic.Key]:
-		w.TSIGKeys = append(w.TSIGKeys, write)
-	case Write[enrolment.Invitation]:
-		w.Invitations = append(w.Invitations, write)
-	case Write[enrolment.Host]:
-		w.Hosts = append(w.Hosts, write)
+func (r *rowType[T]) noteWrite(w *Writes, old, row *T) {
+	if w != nil && r.writes != nil {
+		list := r.writes(w)
+		*list = append(*list, Write[T]{old, row})
 	}
 }
 

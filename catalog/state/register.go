@@ -219,7 +219,7 @@ func (t *tx) renameNode(old, now *catalog.Node) {
 		t.moveSessions(old.Name, now.Name)
 	}
 	t.removeNode(old)
-	t.feed = append(t.feed, &command.Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
+	t.sendToFollowers(allFollowers, &command.Deregister{Node: old.Name}) // readers of the change log cannot derive the old name
 	for _, r := range rows {
 		_, _ = t.run(r) // cannot fail: the state has accepted these rows before
 	}

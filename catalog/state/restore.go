@@ -224,61 +224,10 @@ const (
 
 // String returns the kind's display name.
 func (k RowKind) String() string {
-	switch recordKind(k) {
-	case recordNode:
-		return "nodes"
-	case recordInstance:
-		return "services"
-	case recordCheck:
-		return "checks"
-	case recordObserved:
-		return "observations"
-	case recordKey:
-		return "keys"
-	case recordTombstone:
-		return "deleted keys"
-	case recordVersion:
-		return "indexes"
-	case recordDedup:
-		return "outcomes"
-	case recordAutopilot:
-		return "autopilot"
-	case recordDatacenters:
-		return "datacenters"
-	case recordZoneKeys:
-		return "keys of the DNS zones"
-	case recordTrust:
-		return "keys of the CA"
-	case recordInvitation:
-		return "invitations"
-	case recordHost:
-		return "enrolled hosts"
-	case recordZone:
-		return "DNS zones"
-	case recordLineage:
-		return "lineage"
-	case recordLevel:
-		return "level"
-	case recordSession:
-		return "sessions"
-	case recordDelay:
-		return "lock delays"
-	case recordCoordinate:
-		return "coordinates"
-	case recordTransition:
-		return "turns of health"
-	case recordBrake:
-		return "brakes"
-	case recordEvent:
-		return "events"
-	case recordTSIGKey:
-		return "TSIG keys"
-	case recordDNSRecord:
-		return "DNS records"
-	case recordPreparedQuery:
-		return "prepared queries"
+	if d := schema.byKind[k]; d != nil {
+		return d.info().name
 	}
-	return cmp.Or(aclRecordName(recordKind(k)), fmt.Sprintf("kind %d", byte(k)))
+	return fmt.Sprintf("kind %d", byte(k))
 }
 
 // Key returns the key of a [RowKey] row, or "" for other kinds.
@@ -303,8 +252,8 @@ type Summary struct {
 func Inspect(r io.Reader, visit func(Row)) (Summary, error) {
 	var c Summary
 	in := bufio.NewReaderSize(r, 64<<10) // large enough that readPersisted reuses it instead of wrapping it
-	index, chunks, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
-		countRecord(&c.Counts, k)
+	index, _, err := readPersisted(in, newDecoder(true), func(k recordKind, body []byte) {
+		c.add(k, body)
 		if visit != nil {
 			visit(Row{Kind: RowKind(k), Bytes: 1 + 4 + len(body), body: body})
 		}
@@ -316,24 +265,25 @@ func Inspect(r io.Reader, visit func(Row)) (Summary, error) {
 		return Summary{}, fmt.Errorf("examine catalog: %w", err)
 	}
 	c.Index = index
-	for _, p := range chunks {
-		if p.rows.level != nil {
-			c.Level = p.rows.level.Level
-		}
-	}
 	return c, nil
 }
 
-func countRecord(c *catalog.Counts, k recordKind) {
+// add takes a record into account.
+func (c *Summary) add(k recordKind, body []byte) {
 	switch k {
 	case recordNode:
-		c.Nodes++
+		c.Counts.Nodes++
 	case recordInstance:
-		c.Instances++
+		c.Counts.Instances++
 	case recordCheck:
-		c.Checks++
+		c.Counts.Checks++
 	case recordKey:
-		c.Keys++
+		c.Counts.Keys++
+	case recordLevel:
+		var r levelRecord
+		if json.Unmarshal(body, &r) == nil { // otherwise the decoder reports the error
+			c.Level = r.Level
+		}
 	}
 }
 

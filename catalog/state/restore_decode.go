@@ -5,16 +5,11 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
-	"muster/catalog"
-	"muster/catalog/dynamic"
-	"muster/catalog/enrolment"
 	"muster/catalog/internal/packed"
 	"muster/catalog/internal/rowjson"
-	"muster/catalog/zonekeys"
 )
 
 // decodeChunkBytes is roughly how much of a persisted state one worker decodes at a time.
@@ -37,7 +32,7 @@ type decoder struct {
 type decodeChunk struct {
 	first   uint64        // number of the first record
 	records *recordBuffer // nil once decoded
-	rows    decodedRows
+	runs    []kindRun
 	err     error
 }
 
@@ -73,7 +68,7 @@ func (d *decoder) run() {
 			d.failed.Store(true)
 		}
 		if d.verifyOnly {
-			p.rows = decodedRows{level: p.rows.level}
+			p.runs = nil
 		}
 		r := p.records
 		p.records = nil
@@ -133,7 +128,7 @@ func (d *decoder) end() ([]*decodeChunk, error) {
 func (p *decodeChunk) decode(r *rowDecoder) error {
 	start := 0
 	for i, one := range p.records.list {
-		if err := p.rows.add(r, one.kind, p.records.data[start:one.end]); err != nil {
+		if err := p.add(r, one.kind, p.records.data[start:one.end]); err != nil {
 			return fmt.Errorf("row %d: %w", p.first+uint64(i), err)
 		}
 		start = one.end
@@ -141,120 +136,66 @@ func (p *decodeChunk) decode(r *rowDecoder) error {
 	return nil
 }
 
-// decodedRows holds rows in stream order.
-type decodedRows struct {
-	nodes        []*nodeRow
-	instances    []*instanceRow
-	checks       []*checkRow
-	keys         []*catalog.Pair
-	tombstones   []*tombstone
-	versions     []*version
-	dedup        []*dedupEntry
-	sessions     []*catalog.Session
-	delays       []*catalog.LockDelay
-	coordinates  []*catalog.NodeCoordinate
-	events       []*catalog.Event
-	queries      []*catalog.PreparedQuery
-	observations []*catalog.Observation
-	tsigKeys     []*dynamic.Key
-	records      []*dynamic.Record
-	transitions  []*catalog.HealthTransition
-	brakes       []*catalog.Brake
-	autopilot    *catalog.Autopilot
-	datacenters  *catalog.Datacenters
-	zoneKeys     *zonekeys.Set
-	trust        *enrolment.Trust
-	invitations  []*enrolment.Invitation
-	hosts        []*enrolment.Host
-	zone         *catalog.Zone
-	lineage      *catalog.Lineage
-	level        *levelRecord
-	acl          aclRows
-	sums         rowSums // of nodes, instances and checks
-}
-
 // add decodes one record.
-func (p *decodedRows) add(r *rowDecoder, k recordKind, body []byte) error {
-	switch k {
-	case recordNode:
-		return addPacked(&p.nodes, &p.sums, r, body, &r.node, rowjson.ReadNode, packNode)
-	case recordInstance:
-		return addPacked(&p.instances, &p.sums, r, body, &r.instance, rowjson.ReadInstance, packInstance)
-	case recordCheck:
-		return addPacked(&p.checks, &p.sums, r, body, &r.check, rowjson.ReadCheck, packCheck)
-	case recordVersion:
-		v := new(version)
-		p.versions = append(p.versions, v)
-		err := decodeRow(&r.json, body, v, readVersion)
-		v.Resource = strings.Clone(v.Resource)
-		return err
-	case recordObserved:
-		return addJSON(&p.observations, body)
-	case recordCoordinate:
-		return addJSON(&p.coordinates, body)
-	case recordTransition:
-		return addJSON(&p.transitions, body)
-	case recordBrake:
-		return addJSON(&p.brakes, body)
-	case recordEvent:
-		return addCompiled(&p.events, body, (*catalog.Event).Compile)
-	case recordPreparedQuery:
-		return addCompiled(&p.queries, body, (*catalog.PreparedQuery).Compile)
-	case recordTSIGKey:
-		return addJSON(&p.tsigKeys, body)
-	case recordDNSRecord:
-		return addJSON(&p.records, body)
-	case recordSession:
-		return addJSON(&p.sessions, body)
-	case recordKey:
-		return addKeyed(&p.keys, body, func(r *rowjson.Pair) (*catalog.Pair, []byte) { return r.Decode(), r.Key })
-	case recordTombstone:
-		return addKeyed(&p.tombstones, body, func(r *tombstoneRecord) (*tombstone, []byte) { return &tombstone{string(r.Key), r.Index}, r.Key })
-	case recordDelay:
-		return addKeyed(&p.delays, body, func(r *delayRecord) (*catalog.LockDelay, []byte) {
-			return &catalog.LockDelay{Key: string(r.Key), Delay: r.Delay, Index: r.Index}, r.Key
-		})
-	case recordDedup:
-		var r dedupRecord
-		if err := json.Unmarshal(body, &r); err != nil {
-			return err
+func (p *decodeChunk) add(r *rowDecoder, k recordKind, body []byte) error {
+	if len(p.runs) == 0 || p.runs[len(p.runs)-1].kind != k {
+		d := schema.byKind[k]
+		if d == nil {
+			return fmt.Errorf("unknown kind %d", k)
 		}
-		m, err := r.entry()
-		p.dedup = append(p.dedup, m)
-		return err
-	case recordAutopilot:
-		p.autopilot = &catalog.Autopilot{}
-		return json.Unmarshal(body, p.autopilot)
-	case recordDatacenters:
-		p.datacenters = &catalog.Datacenters{}
-		return json.Unmarshal(body, p.datacenters)
-	case recordTrust:
-		p.trust = &enrolment.Trust{}
-		return json.Unmarshal(body, p.trust)
-	case recordInvitation:
-		return addJSON(&p.invitations, body)
-	case recordHost:
-		return addJSON(&p.hosts, body)
-	case recordZoneKeys:
-		p.zoneKeys = &zonekeys.Set{}
-		return json.Unmarshal(body, p.zoneKeys)
-	case recordZone:
-		p.zone = &catalog.Zone{}
-		return json.Unmarshal(body, p.zone)
-	case recordLineage:
-		p.lineage = &catalog.Lineage{}
-		return json.Unmarshal(body, p.lineage)
-	case recordLevel:
-		p.level = &levelRecord{}
-		return json.Unmarshal(body, p.level)
+		p.runs = append(p.runs, kindRun{k, d.newRun()})
 	}
-	return p.acl.add(k, body)
+	return p.runs[len(p.runs)-1].rows.add(r, body)
 }
 
-func addJSON[T any](to *[]*T, body []byte) error {
+// decodedRun collects the rows of consecutive records of one kind.
+type decodedRun interface {
+	add(r *rowDecoder, body []byte) error
+}
+
+// kindRun is a run and the kind of its records.
+type kindRun struct {
+	kind recordKind
+	rows decodedRun
+}
+
+// plainRun is the run of every kind that is not packed.
+type plainRun[T any] struct {
+	of   *rowType[T]
+	rows []*T
+}
+
+func (r *rowType[T]) newRun() decodedRun { return &plainRun[T]{of: r} }
+
+func (run *plainRun[T]) add(r *rowDecoder, body []byte) error {
 	row := new(T)
-	*to = append(*to, row)
-	return json.Unmarshal(body, row)
+	if err := run.of.codec.decode(&r.json, body, row); err != nil {
+		return err
+	}
+	if run.of.decoded != nil {
+		run.of.decoded(row)
+	}
+	run.rows = append(run.rows, row)
+	return nil
+}
+
+// packedRun hashes rows before it packs them, so that a restore never unpacks.
+type packedRun[T any] struct {
+	of      *packedDescriptor[T]
+	rows    []*packed.Row[T]
+	sums    rowSums
+	scratch T // overwritten by each record; packing copies its strings
+}
+
+func (run *packedRun[T]) add(r *rowDecoder, body []byte) error {
+	row := &run.scratch
+	*row = *new(T)
+	err := run.of.codec.decode(&r.json, body, row)
+	if err == nil && !r.verifyOnly {
+		run.rows = append(run.rows, run.of.pack(row))
+		run.of.count(&r.hasher, &run.sums, row, 1)
+	}
+	return err
 }
 
 // rowDecoder holds one worker's reusable state.
@@ -262,45 +203,6 @@ type rowDecoder struct {
 	json       rowjson.Reader // its strings are valid only until the next row
 	verifyOnly bool           // decode rows but do not keep them
 	hasher     hasher
-
-	// Scratch rows, overwritten by each record of their kind.
-	node     catalog.Node
-	instance catalog.Instance
-	check    catalog.Check
-}
-
-// addPacked decodes a row of a [packedTable]. Packing copies its strings.
-func addPacked[T any](to *[]*packed.Row[T], sums *rowSums, r *rowDecoder, body []byte, row *T, read func(*rowjson.Reader, *T), pack func(*T) *packed.Row[T]) error {
-	*row = *new(T)
-	err := decodeRow(&r.json, body, row, read)
-	if err == nil && !r.verifyOnly {
-		*to = append(*to, pack(row))
-		r.hasher.add(sums, row)
-	}
-	return err
-}
-
-// addCompiled decodes a row and compiles its patterns.
-func addCompiled[T any](to *[]*T, body []byte, compile func(*T)) error {
-	err := addJSON(to, body)
-	if err == nil {
-		compile((*to)[len(*to)-1])
-	}
-	return err
-}
-
-// addKeyed decodes a row whose record holds the key as bytes.
-func addKeyed[R, T any](to *[]*T, body []byte, convert func(*R) (*T, []byte)) error {
-	var r R
-	if err := json.Unmarshal(body, &r); err != nil {
-		return err
-	}
-	row, key := convert(&r)
-	if len(key) == 0 {
-		return fmt.Errorf("key is empty")
-	}
-	*to = append(*to, row)
-	return nil
 }
 
 // decodeRow decodes into an empty row with a fast decoder. It falls back to encoding/json for an unknown field or
@@ -313,17 +215,4 @@ func decodeRow[T any](r *rowjson.Reader, body []byte, row *T, read func(*rowjson
 	}
 	*row = *new(T)
 	return json.Unmarshal(body, row)
-}
-
-func readVersion(r *rowjson.Reader, v *version) {
-	for name := r.Next(); name != nil; name = r.Next() {
-		switch string(name) {
-		case "Resource":
-			v.Resource = r.Text()
-		case "Index":
-			v.Index = r.Uint()
-		default:
-			r.Fail()
-		}
-	}
 }

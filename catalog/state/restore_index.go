@@ -7,119 +7,71 @@ import (
 	"sync"
 
 	"muster/catalog"
-	"muster/catalog/dynamic"
-	"muster/catalog/enrolment"
 	"muster/catalog/internal/btree"
 )
 
 // fill loads decoded rows into empty tables. Of duplicate rows, the last one wins.
 func (t *tables) fill(chunks []*decodeChunk) {
-	packed := 0 // records of nodes, instances and checks
+	l := loader{batch: t.batch, runs: map[recordKind][]decodedRun{}}
 	for _, p := range chunks {
-		t.sums.add(p.rows.sums)
-		packed += len(p.rows.nodes) + len(p.rows.instances) + len(p.rows.checks)
-		if p.rows.autopilot != nil {
-			t.autopilot = p.rows.autopilot
-		}
-		if p.rows.datacenters != nil {
-			t.datacenters = p.rows.datacenters
-		}
-		if p.rows.zoneKeys != nil {
-			t.zoneKeys = p.rows.zoneKeys
-		}
-		if p.rows.trust != nil {
-			t.trust = p.rows.trust
-		}
-		if p.rows.zone != nil {
-			t.zone = p.rows.zone
-		}
-		if p.rows.lineage != nil {
-			t.lineage = *p.rows.lineage
-		}
-		if p.rows.level != nil {
-			t.level, t.mixTag, t.origins = p.rows.level.Level, p.rows.level.MixTag, p.rows.level.Origins
+		for _, run := range p.runs {
+			l.runs[run.kind] = append(l.runs[run.kind], run.rows)
 		}
 	}
-	t.acl = loadACL(chunks)
-	b := indexBuilder{batch: t.batch, chunks: chunks}
-	loadTable(&b, &t.nodes.packed, func(p *decodedRows) []*nodeRow { return p.nodes })
-	loadTable(&b, &t.instances.packed, func(p *decodedRows) []*instanceRow { return p.instances })
-	loadTable(&b, &t.checks.packed, func(p *decodedRows) []*checkRow { return p.checks })
-	loadTable(&b, &t.coordinates, func(p *decodedRows) []*catalog.NodeCoordinate { return p.coordinates })
-	loadTable(&b, &t.observations, func(p *decodedRows) []*catalog.Observation { return p.observations })
-	loadTable(&b, &t.transitions, func(p *decodedRows) []*catalog.HealthTransition { return p.transitions })
-	loadTable(&b, &t.brakes, func(p *decodedRows) []*catalog.Brake { return p.brakes })
-	loadTable(&b, &t.events, func(p *decodedRows) []*catalog.Event { return p.events })
-	loadTable(&b, &t.queries, func(p *decodedRows) []*catalog.PreparedQuery { return p.queries })
-	loadTable(&b, &t.tsigKeys, func(p *decodedRows) []*dynamic.Key { return p.tsigKeys })
-	loadTable(&b, &t.records, func(p *decodedRows) []*dynamic.Record { return p.records })
-	loadTable(&b, &t.invitations, func(p *decodedRows) []*enrolment.Invitation { return p.invitations })
-	loadTable(&b, &t.hosts, func(p *decodedRows) []*enrolment.Host { return p.hosts })
-	loadTable(&b, &t.keys, func(p *decodedRows) []*catalog.Pair { return p.keys })
-	loadTable(&b, &t.tombstones, func(p *decodedRows) []*tombstone { return p.tombstones })
-	loadTable(&b, &t.versions, func(p *decodedRows) []*version { return p.versions })
-	for _, m := range loadTable(&b, &t.dedup, func(p *decodedRows) []*dedupEntry { return p.dedup }) {
-		t.dedupBytes += m.cost()
+	for _, d := range schema.all {
+		d.load(&l, t)
 	}
-	loadTable(&b, &t.sessions, func(p *decodedRows) []*catalog.Session { return p.sessions })
-	loadTable(&b, &t.delays, func(p *decodedRows) []*catalog.LockDelay { return p.delays })
-	t.shareStrings()                                              // needs only the primary indexes, and does not change the order of the others
-	if packed != t.nodes.len()+t.instances.len()+t.checks.len() { // there were duplicates
-		t.sums = sumOf(&t.nodes)
-		t.sums.add(sumOf(&t.instances))
-		t.sums.add(sumOf(&t.checks))
-	}
-	b.jobs = append(b.jobs, func() { t.sums.add(t.sumOfUnpacked()) })
-	b.run()
-	for r := range t.records.rows(byID, nil) {
-		t.addUsage(r, 1)
-	}
+	l.run()
+	t.sums.add(l.sums)
 }
 
-// shareStrings makes decoded observations share their node's name instead of holding copies. The rows are not published
-// yet, so they may be modified.
-func (t *tables) shareStrings() {
-	for o := range t.observations.rows(byID, nil) {
-		if n := t.node(o.Observer); n != nil {
-			o.Observer = n.Name
-		}
-	}
+// loader holds the decoded rows of a restore, and the work that runs in parallel once all primary indexes exist.
+type loader struct {
+	batch uint64
+	runs  map[recordKind][]decodedRun // in stream order
+	jobs  []func()
+
+	mu   sync.Mutex
+	sums rowSums
 }
 
-// indexBuilder builds indexes in parallel.
-type indexBuilder struct {
-	batch  uint64
-	chunks []*decodeChunk
-	jobs   []func()
+// decodedRows returns all rows of the type in stream order.
+func (r *rowType[T]) decodedRows(l *loader) []*T {
+	var parts [][]*T
+	for _, run := range l.runs[r.kind] {
+		parts = append(parts, run.(*plainRun[T]).rows)
+	}
+	return slices.Concat(parts...)
 }
 
 // loadTable builds a table's primary index, and queues its other indexes.
-func loadTable[T any](b *indexBuilder, t *table[T], of func(*decodedRows) []*T) []*T {
-	n := 0
-	for _, p := range b.chunks {
-		n += len(of(&p.rows))
-	}
-	rows := make([]*T, 0, n)
-	for _, p := range b.chunks {
-		rows = append(rows, of(&p.rows)...)
-	}
+func loadTable[T any](l *loader, t *table[T], rows []*T) {
 	rows = btree.SortUnique(rows, t.indexes[byID].order)
-	t.by[byID] = btree.Build(b.batch, rows)
+	t.by[byID] = btree.Build(l.batch, rows)
 	for i, x := range t.indexes[1:] {
-		b.jobs = append(b.jobs, func() { t.by[1+i] = btree.Build(b.batch, x.sorted(rows)) })
+		l.jobs = append(l.jobs, func() { t.by[1+i] = btree.Build(l.batch, x.sorted(rows)) })
 	}
-	return rows
 }
 
-// run builds the queued indexes.
-func (b *indexBuilder) run() {
-	work := make(chan func(), len(b.jobs))
-	for _, job := range b.jobs {
+// addSums queues the hashing of some rows.
+func (l *loader) addSums(hash func() rowSums) {
+	l.jobs = append(l.jobs, func() {
+		sums := hash()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sums.add(sums)
+	})
+}
+
+// run does the queued work.
+func (l *loader) run() {
+	work := make(chan func(), len(l.jobs))
+	for _, job := range l.jobs {
 		work <- job
 	}
 	close(work)
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(b.jobs)) {
+	for range min(runtime.GOMAXPROCS(0), len(l.jobs)) {
 		workers.Go(func() {
 			for job := range work {
 				job()

@@ -314,22 +314,3 @@ func TestInspectRefuses(t *testing.T) {
 		}
 	}
 }
-
-func TestRowKindsHaveNames(t *testing.T) {
-	seen := map[string]bool{}
-	for _, k := range []recordKind{
-		recordNode, recordInstance, recordCheck, recordKey, recordTombstone, recordVersion,
-		recordDedup, recordAutopilot, recordLineage, recordSession, recordDelay, recordCoordinate, recordObserved,
-		recordTransition, recordBrake, recordEvent, recordPreparedQuery,
-		recordToken, recordPolicy, recordRole, recordBootstrap,
-	} {
-		name := RowKind(k).String()
-		if name == fmt.Sprintf("kind %d", k) || seen[name] {
-			t.Errorf("kind %d is called %q", k, name)
-		}
-		seen[name] = true
-	}
-	if got := RowKind(200).String(); got != "kind 200" {
-		t.Errorf("an unknown kind is called %q", got)
-	}
-}

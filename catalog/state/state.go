@@ -184,10 +184,8 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 		out[i].Result, out[i].Err = s.runRecorded(t, &steps[i])
 		zones.afterEntry(t)
 		s.recordDigest(t.tables, step.Index, false)
-		if c := newChange(step.Index, t.feed); c != nil {
-			c.aggregated = t.aggregated
-			c.split(t.feed)
-			changes = append(changes, c)
+		if len(t.feed) > 0 {
+			changes = append(changes, t.change())
 		}
 	}
 	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.notify(t.batch, t.touched) })
@@ -220,9 +218,9 @@ func (t *tx) run(c command.Command) (command.Result, error) {
 	}
 	switch c := c.(type) {
 	case *command.Register:
-		t.feed = append(t.feed, t.stored(c))
+		t.sendToFollowers(allFollowers, t.stored(c))
 	case *command.Deregister, *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe, *command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
-		t.feed = append(t.feed, c)
+		t.sendToFollowers(allFollowers, c)
 	}
 	return res, nil
 }

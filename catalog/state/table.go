@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/command"
 	"muster/catalog/internal/btree"
 	"muster/catalog/internal/packed"
 )
@@ -15,11 +14,10 @@ type table[T any] struct {
 	by [maxIndexes]btree.Tree[T] // one per index of the layout
 }
 
-// layout describes how a table's rows are indexed and watched. It is immutable.
+// layout is the part of a table that all its versions share. It is immutable.
 type layout[T any] struct {
-	indexes     []index[T] // the first is the primary index, which holds every row under a unique key
-	watches     func(row *T, touch func(watchKey))
-	beforeWrite func(t *tx, row *T, gone bool) // see [zoneBefore]; nil if the rows yield no DNS records
+	indexes []index[T]
+	rowType *rowType[T] // nil for derived and packed rows, which [put] does not write
 }
 
 // anyTable is a [table] or a [packedTable].
@@ -27,17 +25,18 @@ type anyTable[T any] interface {
 	put(batch uint64, row *T) (old *T)
 	remove(batch uint64, row *T) (old *T)
 	all() func(yield func(*T) bool)
-	effects() (watches func(row *T, touch func(watchKey)), zoned func(t *tx, row *T, gone bool))
+	typeOfRows() *rowType[T]
 }
 
-func (l *layout[T]) effects() (func(*T, func(watchKey)), func(*tx, *T, bool)) {
-	return l.watches, l.beforeWrite
-}
+func (t *table[T]) typeOfRows() *rowType[T] { return t.rowType }
+
+// byID is the number of every table's primary index.
+const byID = 0
 
 const maxIndexes = 6
 
 // index is one order of a table's rows. A secondary index breaks ties by the primary key, so that each row has a unique
-// position.
+// position. Names are compared ignoring case where DNS or Consul's clients do so.
 type index[T any] struct {
 	order    btree.Order[T]
 	includes func(row *T) bool // selects the rows to index; nil: all
@@ -93,8 +92,8 @@ type tx struct {
 	index      uint64  // raft index of the command being applied
 	batches    *uint64 // the last batch number in use; nil for a read-only tx
 	touched    []watchKey
-	feed       []command.Command // the current entry's successful commands, for the ChangeLog
-	aggregated []RowRef          // for the current entry; see Change
+	feed       []feedCommand // the current entry's successful commands, for the ChangeLog
+	aggregated []RowRef      // for the current entry; see Change
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher
@@ -112,33 +111,38 @@ func (s *State) begin() *tx {
 
 // put writes a row, and queues notifications for its watchers and those of the row it replaces.
 func put[T any](t *tx, in anyTable[T], row *T) {
-	watches, zoned := in.effects()
-	if zoned != nil && t.zone != nil {
-		zoned(t, row, false)
+	r := in.typeOfRows()
+	if r.beforeWrite != nil && t.zone != nil {
+		r.beforeWrite(t, row, false)
 	}
 	old := in.put(t.batch, row)
-	noteWrite(t.writes, old, row)
+	r.noteWrite(t.writes, old, row)
 	if old != nil {
-		watches(old, t.notify)
-		t.recent.add(t.batch, old)
-		t.hasher.drop(&t.sums, old)
+		r.notify(t, old)
+		r.count(t.hasher, &t.sums, old, -1)
 	}
-	t.hasher.add(&t.sums, row)
-	t.recent.add(t.batch, row)
-	watches(row, t.notify)
+	r.count(t.hasher, &t.sums, row, 1)
+	r.notify(t, row)
 }
 
 // remove deletes a row that is known to exist.
 func remove[T any](t *tx, from anyTable[T], row *T) {
-	watches, zoned := from.effects()
-	if zoned != nil && t.zone != nil {
-		zoned(t, row, true)
+	r := from.typeOfRows()
+	if r.beforeWrite != nil && t.zone != nil {
+		r.beforeWrite(t, row, true)
 	}
 	if old := from.remove(t.batch, row); old != nil {
-		noteWrite(t.writes, old, nil)
-		t.hasher.drop(&t.sums, old)
+		r.noteWrite(t.writes, old, nil)
+		r.count(t.hasher, &t.sums, old, -1)
 	}
-	watches(row, t.notify)
+	r.notify(t, row)
+}
+
+// notify queues notifications for the readers of a row.
+func (r *rowType[T]) notify(t *tx, row *T) {
+	if r.watches != nil {
+		r.watches(row, t.notify)
+	}
 	t.recent.add(t.batch, row)
 }
 
@@ -155,20 +159,10 @@ func (t *tx) touch(resources ...string) {
 // a new one.
 type packedTable[T any] struct {
 	packed table[packed.Row[T]]
-	*packing[T]
+	of     *packedDescriptor[T]
 }
 
-// packing describes how rows are packed and what a write triggers. It is immutable.
-type packing[T any] struct {
-	pack        func(*T) *packed.Row[T]
-	unpack      func(*packed.Row[T]) *T
-	watches     func(row *T, touch func(watchKey)) // as in [layout]
-	beforeWrite func(t *tx, row *T, gone bool)
-}
-
-func (p *packing[T]) effects() (func(*T, func(watchKey)), func(*tx, *T, bool)) {
-	return p.watches, p.beforeWrite
-}
+func (t *packedTable[T]) typeOfRows() *rowType[T] { return &t.of.rowType }
 
 // packBufferBytes fits most rows, so packing needs no heap buffer.
 const packBufferBytes = 512
@@ -181,12 +175,12 @@ func (t *packedTable[T]) unpacked(row *packed.Row[T]) *T {
 	if row == nil {
 		return nil
 	}
-	return t.unpack(row)
+	return t.of.unpack(row)
 }
 
 func (t *packedTable[T]) rows(index int, s btree.Span[packed.Row[T]]) func(yield func(*T) bool) {
 	return func(yield func(*T) bool) {
-		t.packed.by[index].Walk(s, func(row *packed.Row[T]) bool { return yield(t.unpack(row)) })
+		t.packed.by[index].Walk(s, func(row *packed.Row[T]) bool { return yield(t.of.unpack(row)) })
 	}
 }
 
@@ -195,11 +189,11 @@ func (t *packedTable[T]) all() func(yield func(*T) bool) { return t.rows(byID, n
 func (t *packedTable[T]) len() int { return t.packed.len() }
 
 func (t *packedTable[T]) put(batch uint64, row *T) *T {
-	return t.unpacked(t.packed.put(batch, t.pack(row)))
+	return t.unpacked(t.packed.put(batch, t.of.pack(row)))
 }
 
 func (t *packedTable[T]) remove(batch uint64, row *T) *T {
-	return t.unpacked(t.packed.remove(batch, t.pack(row)))
+	return t.unpacked(t.packed.remove(batch, t.of.pack(row)))
 }
 
 // byNodeAndID orders rows whose first two keys are node and ID.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"muster/catalog"
+	"muster/catalog/internal/rowjson"
 )
 
 // watches notifies readers of writes. Watch keys are hashed into a fixed number of buckets, each with one channel. So a
@@ -185,11 +186,6 @@ const (
 func resSession(id string) string      { return "session/" + id }
 func resSessionsOn(node string) string { return "sessions-on/" + catalog.Fold(node) + "\x00" }
 
-// inFeed reports whether followers hold a resource.
-func inFeed(resource string) bool {
-	return resource != resTombstoneFloor && resource != resOnceFloor && resource != resTSIGKeys && !strings.HasPrefix(resource, sessionPrefix)
-}
-
 func resNode(name string) string    { return nodePrefix + catalog.Fold(name) + "\x00" }
 func resService(name string) string { return servicePrefix + catalog.Fold(name) + "\x00" }
 
@@ -212,4 +208,43 @@ func (t *tx) dropResource(resource, gone string) {
 		remove(t, &t.versions, v)
 	}
 	t.touch(gone)
+}
+
+// version is the raft index at which a resource last changed.
+type version struct {
+	Resource string
+	Index    uint64
+}
+
+func versionsTable(audienceOf func(resource string) audience) descriptor {
+	return &tableDescriptor[version]{
+		rowType: rowType[version]{
+			kind: recordVersion, name: "indexes", copied: true,
+			codec:       fastCodec(writeVersion, readVersion),
+			decoded:     func(v *version) { v.Resource = strings.Clone(v.Resource) },
+			hash:        func(h *hasher, v *version) uint64 { return h.binary(recordVersion, v.Resource, v.Index) },
+			rowAudience: func(v *version) audience { return audienceOf(v.Resource) },
+			watches:     func(v *version, touch func(watchKey)) { touch(watchResource(v.Resource)) },
+		},
+		field:   func(t *tables) *table[version] { return &t.versions },
+		indexes: []index[version]{{order: func(a, b *version) int { return strings.Compare(a.Resource, b.Resource) }}},
+	}
+}
+
+func writeVersion(w *rowjson.Writer, v *version) {
+	w.Text("Resource", v.Resource)
+	w.Uint("Index", v.Index)
+}
+
+func readVersion(r *rowjson.Reader, v *version) {
+	for name := r.Next(); name != nil; name = r.Next() {
+		switch string(name) {
+		case "Resource":
+			v.Resource = r.Text()
+		case "Index":
+			v.Index = r.Uint()
+		default:
+			r.Fail()
+		}
+	}
 }

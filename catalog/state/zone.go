@@ -3,9 +3,34 @@ package state
 import (
 	"sync"
 
+	"github.com/cespare/xxhash/v2"
+
 	"muster/catalog"
 	"muster/catalog/command"
 )
+
+func zoneRow() descriptor {
+	return &singleDescriptor[catalog.Zone]{
+		rowType: rowType[catalog.Zone]{kind: recordZone, name: "DNS zones", hash: hashZone},
+		get:     func(t *tables) *catalog.Zone { return t.zone },
+		set:     func(t *tables, row *catalog.Zone) { t.zone = row },
+	}
+}
+
+// hashZone hashes the zone row. Most registrations change that row, so it avoids JSON.
+func hashZone(h *hasher, z *catalog.Zone) uint64 {
+	var settings uint64
+	for key, sum := range z.Settings.Sums {
+		settings += h.binary(recordZone, key, xxhash.Sum64String(sum))
+	}
+	var switches uint64
+	for i, on := range [...]bool{z.Settings.OnlyPassing, z.Settings.Meta} {
+		if on {
+			switches |= 1 << i
+		}
+	}
+	return h.binary(recordZone, "", z.Index, uint64(z.Offset), settings, switches)
+}
 
 func applySetZone(t *tx, c *command.SetZone) (command.Result, error) {
 	if t.zone == nil {

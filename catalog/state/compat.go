@@ -1,0 +1,212 @@
+package state
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/internal/rowjson"
+)
+
+// This file has what exists only for agents and clusters of older levels; see [catalog.Level]. A rule that is one
+// comparison with the level stays in the function that applies it.
+
+// requireLevel returns an error while the cluster is below a level. needs and uses are parts of its text, such as "ACLs
+// need" and "they use".
+func (t *tables) requireLevel(level int, needs, uses string) error {
+	if t.level >= level {
+		return nil
+	}
+	return catalog.Errorf(catalog.Unavailable, "%s a newer version of muster on every server: %s rules of level %d, the cluster is at level %d", needs, uses, level, t.level)
+}
+
+func (t *tables) requireACLLevel() error {
+	return t.requireLevel(catalog.LevelACL, "ACLs need", "they use")
+}
+
+func (t *tables) requireDNSLevel() error {
+	return t.requireLevel(catalog.LevelDNS, "dynamic DNS updates need", "they use")
+}
+
+func (t *tables) requireDNSSECLevel() error {
+	return t.requireLevel(catalog.LevelDNS, "DNSSEC needs", "it uses")
+}
+
+func (t *tables) requireEnrolmentLevel() error {
+	return t.requireLevel(catalog.LevelEnrolment, "enrolment needs", "it uses")
+}
+
+func (t *tables) requireLevelFor(c *command.ChangeEnrolment) error {
+	if needsHostsLevel(c) {
+		return t.requireLevel(catalog.LevelHosts, "short-lived hosts and linked datacenters need", "they use")
+	}
+	return t.requireEnrolmentLevel()
+}
+
+// needsHostsLevel reports whether a change uses anything that [catalog.LevelHosts] adds.
+func needsHostsLevel(c *command.ChangeEnrolment) bool {
+	return c.EndHosts != nil || len(c.ForgetHosts) > 0 || c.SetLink != nil || c.AdmitDatacenter != nil ||
+		c.SetTrust != nil && len(c.SetTrust.Links) > 0 ||
+		c.Invite != nil && (c.Invite.RevokeAfter != 0 || c.Invite.Datacenter != "")
+}
+
+// RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
+// a server stops at a command that it does not know.
+func (s *Snapshot) RequireACLLevel() error { return s.requireACLLevel() }
+
+// RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log.
+func (s *Snapshot) RequireDNSLevel() error { return s.requireDNSLevel() }
+
+// RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log.
+func (s *Snapshot) RequireDNSSECLevel() error { return s.requireDNSSECLevel() }
+
+// RequireEnrolmentLevel returns an error while every [command.ChangeEnrolment] must stay out of the log.
+func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLevel() }
+
+// RequireLevelFor returns an error while a change must stay out of the log, because an older server would misread it.
+func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error { return s.requireLevelFor(c) }
+
+// Level 0 has no named ports, no mesh settings and no nodes without an address.
+
+// storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
+// address.
+func (t *tx) storesLevel1() bool { return t.level >= 1 || t.follower }
+
+// stored returns a registration without the parts that the current level dropped.
+func (t *tx) stored(c *command.Register) *command.Register {
+	if t.storesLevel1() || c.Instance == nil {
+		return c
+	}
+	plain := *c
+	plain.Instance = withoutLevel1(c.Instance)
+	return &plain
+}
+
+// withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
+func withoutLevel1(i *catalog.Instance) *catalog.Instance {
+	old := *i
+	old.Ports, old.Mesh = nil, nil
+	return &old
+}
+
+// needsLevel1 reports whether a command may have a different result at level 0.
+func needsLevel1(cmd command.Command) bool {
+	c, is := cmd.(*command.Register)
+	return is && (c.Node.Address == "" || c.Instance != nil && (len(c.Instance.Ports) > 0 || c.Instance.Mesh != nil))
+}
+
+// WithLevel adapts a change for a follower of level 3 that has a lineage. Such a follower applies changes at level 0 by
+// default, and forgets the level when it restarts or loads rows. So each change that needs level 1 starts with a
+// [command.SetLevel].
+func (c *Change) WithLevel(lineage catalog.Lineage) (*Change, error) {
+	if !c.level1 {
+		return c, nil
+	}
+	cmd, err := c.decoded()
+	if err != nil {
+		return nil, err
+	}
+	parts := []command.Command{cmd}
+	if b, is := cmd.(*command.Batch); is {
+		parts = b.Commands
+	}
+	return newChange(c.Index, append([]command.Command{&command.SetLevel{Level: 1, Lineage: lineage}}, parts...)), nil
+}
+
+// Agents of level 3 have no digests. They compare these values instead.
+
+// computeMixTag hashes the rows as servers of level 3 do.
+func (t *tables) computeMixTag() uint64 {
+	h := fnv.New64a()
+	add := func(index uint64, names ...string) {
+		h.Write(binary.BigEndian.AppendUint64(nil, index))
+		for _, n := range names {
+			h.Write(append([]byte(n), 0))
+		}
+	}
+	h.Write(t.lineage[:])
+	for r := range t.nodes.rows(byID, nil) {
+		add(r.ModifyIndex, r.Name)
+	}
+	for r := range t.instances.rows(byID, nil) {
+		add(r.ModifyIndex, r.Node, r.ID)
+	}
+	for r := range t.checks.rows(byID, nil) {
+		add(r.ModifyIndex, r.Node, r.ID)
+	}
+	for r := range t.keys.rows(byID, nil) {
+		add(r.ModifyIndex, r.Key)
+	}
+	return h.Sum64()
+}
+
+// MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of level 3
+// treat a server that gossips a different tag as having different data, so it must be computed as they do.
+// Later ones compare a [Digest].
+func (s *Snapshot) MixTag() uint64 { return s.mixTag }
+
+// ChangedIndex returns the index of the last change to the rows that level 2 or 3 adds to the feed, or 0. Followers of
+// level 3 compare it with their own, to detect a copy that an older release made without these rows.
+func (s *Snapshot) ChangedIndex(level int) uint64 {
+	switch level {
+	case catalog.LevelACL:
+		return s.versionIndex(resACL)
+	case catalog.LevelDNS:
+		return s.versionIndex(resRecords)
+	}
+	return 0
+}
+
+// Agents below level 5 drop an instance's address limit and a check's condition. They must keep our indexes and digests.
+
+// withStorableLimit returns a command without an address limit that the current level does not know. Older servers drop
+// it when they decode it. A follower stores what its server stored.
+func (t *tx) withStorableLimit(cmd command.Command) command.Command {
+	c, is := cmd.(*command.Register)
+	if !is || c.Instance == nil || c.Instance.AddressLimit() == 0 || t.follower || t.level >= catalog.LevelAddresses {
+		return cmd
+	}
+	plain := *c
+	plain.Instance = c.Instance.WithoutAddressLimit()
+	return &plain
+}
+
+// setAddressLimit stores an instance that differs from the old one at most in its address limit. It moves no index,
+// because followers of older releases see no change and must keep the same indexes.
+func (t *tx) setAddressLimit(old, i *catalog.Instance) {
+	if old.AddressLimit() == i.AddressLimit() {
+		return
+	}
+	i.CreateIndex, i.ModifyIndex = old.CreateIndex, old.ModifyIndex
+	put(t, &t.instances, i)
+	t.notify(watchResource(resNode(i.Node)))
+	t.notify(watchResource(resService(i.Name)))
+}
+
+// hashWithoutAddressLimit hashes an instance as followers of every level hold it.
+func hashWithoutAddressLimit(h *hasher, i *catalog.Instance) uint64 {
+	if i.AddressLimit() != 0 {
+		i = i.WithoutAddressLimit()
+	}
+	return hashFields(h, recordInstance, i, rowjson.WriteInstance)
+}
+
+// hashAddressLimit hashes an address limit apart from its instance, for the followers that know it. So a follower notices
+// a limit that it dropped before its upgrade. The hash is 0 if there is none.
+func hashAddressLimit(h *hasher, i *catalog.Instance) (audience, uint64) {
+	if i.AddressLimit() == 0 {
+		return catalog.LevelAddresses, 0
+	}
+	return catalog.LevelAddresses, h.binary(recordInstance, i.Node+"\x00"+i.ID, uint64(i.AddressLimit()))
+}
+
+// hashWithoutCondition hashes a check as followers of every level hold it.
+func hashWithoutCondition(h *hasher, c *catalog.Check) uint64 {
+	if c.Condition != "" {
+		plain := *c
+		plain.Condition = ""
+		c = &plain
+	}
+	return hashFields(h, recordCheck, c, rowjson.WriteCheck)
+}
