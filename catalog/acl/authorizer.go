@@ -8,27 +8,23 @@ import (
 
 // Authorizer decides what a token's policies allow. It is immutable.
 type Authorizer struct {
-	rules    [resourceCount]*radixNode
+	rules    [resourceCount]ruleTree
 	fallback Level
 }
 
 // Compile returns an authorizer for the rules of several policies. fallback applies where no rule matches: [Deny], or
 // [Write] for a default policy of allow. Among equal rules, decisions name the first.
 func Compile(fallback Level, policies ...[]Rule) *Authorizer {
-	var all [resourceCount][]namedRule
+	var all [resourceCount][]*Rule
 	for _, rules := range policies {
 		for i := range rules {
 			r := &rules[i]
-			name := r.Name
-			if r.Resource.folds() {
-				name = folded(name)
-			}
-			all[r.Resource] = append(all[r.Resource], namedRule{name, r})
+			all[r.Resource] = append(all[r.Resource], r)
 		}
 	}
 	a := &Authorizer{fallback: fallback}
 	for r, rules := range all {
-		a.rules[r] = buildTree(rules)
+		a.rules[r] = newRuleTree(rules, Resource(r).folds())
 	}
 	return a
 }
@@ -52,24 +48,31 @@ func (d Decision) String() string {
 
 // Decide returns the access to one name. Resources without names take "".
 func (a *Authorizer) Decide(r Resource, name string) Decision {
-	return a.decision(r, a.rules[r].find(name, r.folds()))
+	exact, prefix := a.rules[r].match(name)
+	return a.decision(r, cmp.Or(exact, prefix))
 }
 
 // DecideBelow returns the lowest access among all present and future names with a prefix. A recursive delete uses it,
 // so that it cannot bypass a stricter rule below the prefix.
 func (a *Authorizer) DecideBelow(r Resource, prefix string) Decision {
-	covering, subtree := a.rules[r].below(prefix, r.folds())
+	_, covering := a.rules[r].match(prefix)
 	d := a.decision(r, covering)
-	if subtree != nil && subtree.weakest.Level < d.Level {
-		return Decision{subtree.weakest.Level, subtree.weakest}
+	for rule := range a.rules[r].below(prefix) {
+		if rule.Level < d.Level {
+			d = Decision{rule.Level, rule}
+		}
 	}
 	return d
 }
 
 // AllowsAnyBelow reports whether a rule grants a level on a name with a prefix. It ignores rules for shorter prefixes.
 func (a *Authorizer) AllowsAnyBelow(r Resource, want Level, prefix string) bool {
-	_, subtree := a.rules[r].below(prefix, r.folds())
-	return subtree.grants(want)
+	for rule := range a.rules[r].below(prefix) {
+		if rule.Level >= want {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *Authorizer) decision(r Resource, rule *Rule) Decision {
@@ -101,14 +104,10 @@ func (c Caller) RequireBelow(r Resource, want Level, prefix string) error {
 
 // RequireAny is Require for at least one name.
 func (c Caller) RequireAny(r Resource, want Level) error {
-	root := c.rules[r]
-	if root.grants(want) {
+	if c.AllowsAnyBelow(r, want, "") {
 		return nil
 	}
-	var forAll *Rule // applies to names that no other rule matches
-	if root != nil && root.text == "" {
-		forAll = root.prefix
-	}
+	_, forAll := c.rules[r].match("") // applies to names that no other rule matches
 	return c.check(c.decision(r, forAll), r, want, "")
 }
 
