@@ -15,7 +15,7 @@ type Reading struct {
 	Observations []Observations // histograms and summaries
 }
 
-// Value is one gauge or counter.
+// Value is one sample, such as that of a gauge or counter.
 type Value struct {
 	Name   string
 	Labels map[string]string // nil without labels

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -9,12 +8,12 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
+	"muster/metrics"
 )
 
 // port is an address that the agent is configured to listen on.
@@ -135,12 +134,12 @@ func agentPID(wanted []port, all []hostdns.Listener) int {
 }
 
 func checkDescriptors(ctx context.Context, c *agentInfo) []Finding {
-	text, err := c.Agent.Metrics(ctx)
+	values, err := c.readMetrics(ctx)
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	open, known := metricValue(text, "process_open_fds")
-	limit, limited := metricValue(text, "process_max_fds")
+	open, known := metricValue(values, "process_open_fds", nil)
+	limit, limited := metricValue(values, "process_max_fds", nil)
 	if !known || !limited {
 		return skip("the agent's system does not report them")
 	}
@@ -163,15 +162,20 @@ func evaluateDescriptors(open, limit int) []Finding {
 	return ok("%d of %d are open", open, limit)
 }
 
-// metricValue finds the value of a series, given with its labels, in the Prometheus text format.
-func metricValue(text []byte, series string) (float64, bool) {
-	for line := range bytes.Lines(text) {
-		rest, found := bytes.CutPrefix(line, []byte(series+" "))
-		if !found {
-			continue
+func (c *agentInfo) readMetrics(ctx context.Context) ([]metrics.Value, error) {
+	text, err := c.Agent.Metrics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return metrics.ParseText(text)
+}
+
+// metricValue finds the value of the series with exactly these labels.
+func metricValue(values []metrics.Value, name string, labels map[string]string) (float64, bool) {
+	for _, v := range values {
+		if v.Name == name && maps.Equal(v.Labels, labels) {
+			return v.Value, true
 		}
-		value, err := strconv.ParseFloat(string(bytes.TrimSpace(rest)), 64)
-		return value, err == nil
 	}
 	return 0, false
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/hostdns"
+	"muster/metrics"
 )
 
 func listener(network, at string, pid int, program string) hostdns.Listener {
@@ -84,13 +85,12 @@ func TestEvaluateDescriptors(t *testing.T) {
 	} {
 		v.check(t)
 	}
-	text := []byte("# HELP a b\nprocess_max_fds 1.048576e+06\nx{pool=\"lan\"} 2\nx{pool=\"wan\"} 3\n")
-	for series, want := range map[string]float64{"process_max_fds": 1048576, `x{pool="wan"}`: 3} {
-		if got, known := metricValue(text, series); !known || got != want {
-			t.Errorf("%s is %v, %v", series, got, known)
-		}
+	lan, wan := map[string]string{"pool": "lan"}, map[string]string{"pool": "wan"}
+	values := []metrics.Value{{Name: "x", Labels: lan, Value: 2}, {Name: "x", Labels: wan, Value: 3}}
+	if got, known := metricValue(values, "x", wan); !known || got != 3 {
+		t.Errorf("x of the WAN pool is %v, %v", got, known)
 	}
-	if _, known := metricValue(text, "process_max"); known {
-		t.Error("a prefix of a metric name matched")
+	if _, known := metricValue(values, "x", nil); known {
+		t.Error("a series with other labels matched")
 	}
 }

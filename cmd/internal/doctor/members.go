@@ -275,8 +275,8 @@ func checkGossip(ctx context.Context, c *agentInfo) []Finding {
 	}
 	f.dialled = min(len(addresses), maxDialled)
 	f.unreachable = unreachableAddrs(ctx, addresses[:f.dialled])
-	if text, err := c.Agent.Metrics(ctx); err == nil {
-		f.lag, f.hasLag = metricValue(text, `muster_gossip_strain{pool="lan"}`)
+	if values, err := c.readMetrics(ctx); err == nil {
+		f.lag, f.hasLag = metricValue(values, "muster_gossip_strain", map[string]string{"pool": "lan"})
 	}
 	if at := c.self.Coord; at != nil {
 		f.udpAnswered, f.udpNeverAnswered = at.Error < initialCoordinateError, at.Error >= initialCoordinateError

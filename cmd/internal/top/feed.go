@@ -181,7 +181,10 @@ func TakeSample(ctx context.Context, agent Agent) Sample {
 		return Sample{At: time.Now(), Err: err}
 	}
 	text, err := agent.Metrics(ctx)
-	s := Sample{At: time.Now(), Self: self, Metrics: ParseMetrics(text), Err: err}
+	s := Sample{At: time.Now(), Self: self, Err: err}
+	if err == nil {
+		s.Metrics, s.Err = ParseMetrics(text)
+	}
 	if s.Metrics.Failed > 0 {
 		s.FailedServers, s.Err = failedServers(ctx, agent)
 	}

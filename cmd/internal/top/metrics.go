@@ -3,10 +3,10 @@ package top
 import (
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"muster/catalog/api"
+	"muster/metrics"
 )
 
 // Sample is an agent's status and metrics at one moment.
@@ -43,19 +43,20 @@ type Bucket struct {
 	Count   float64
 }
 
-// ParseMetrics parses the Prometheus text format. It skips lines that it does not understand.
-func ParseMetrics(text []byte) Metrics {
+// ParseMetrics picks the metrics that top shows from the Prometheus text format. A missing series counts as 0.
+func ParseMetrics(text []byte) (Metrics, error) {
+	values, err := metrics.ParseText(text)
+	if err != nil {
+		return Metrics{}, err
+	}
 	f := Metrics{Queries: map[string]float64{}}
 	single := map[string]*float64{
 		"muster_raft_term": &f.Term, "muster_raft_last_index": &f.LastIndex, "muster_catalog_index": &f.CatalogIndex,
 		"muster_catalog_behind_entries": &f.BehindEntries, "muster_catalog_behind_seconds": &f.BehindSeconds,
 	}
-	for line := range strings.Lines(string(text)) {
-		name, labels, value, ok := parseSeries(strings.TrimSuffix(line, "\n"))
-		if !ok {
-			continue
-		}
-		switch name {
+	for _, v := range values {
+		labels, value := v.Labels, v.Value
+		switch v.Name {
 		case "muster_dns_queries_total":
 			f.Queries[labels["rcode"]] += value
 			if labels["path"] == "hit" || labels["path"] == "negative" {
@@ -75,45 +76,12 @@ func ParseMetrics(text []byte) Metrics {
 				f.Failed = value
 			}
 		default:
-			if to := single[name]; to != nil {
+			if to := single[v.Name]; to != nil {
 				*to = value
 			}
 		}
 	}
-	return f
-}
-
-// parseSeries splits one line of metrics. It does not unescape label values, because muster's need no escapes.
-func parseSeries(line string) (name string, labels map[string]string, value float64, ok bool) {
-	if !strings.HasPrefix(line, "muster_") {
-		return "", nil, 0, false
-	}
-	head, number, ok := cutLast(line, " ")
-	if !ok {
-		return "", nil, 0, false
-	}
-	value, err := strconv.ParseFloat(number, 64)
-	if err != nil || math.IsNaN(value) {
-		return "", nil, 0, false
-	}
-	name, inner, labelled := strings.Cut(head, "{")
-	if !labelled {
-		return name, nil, value, true
-	}
-	labels = map[string]string{}
-	for pair := range strings.SplitSeq(strings.TrimSuffix(inner, "}"), ",") {
-		k, v, _ := strings.Cut(pair, "=")
-		labels[k] = strings.Trim(v, `"`)
-	}
-	return name, labels, value, true
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
+	return f, nil
 }
 
 // Rates describes the queries between two samples.

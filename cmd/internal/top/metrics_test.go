@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestParseMetrics parses the output of a real agent, with some malformed lines.
+// TestParseMetrics parses the output of a real agent.
 func TestParseMetrics(t *testing.T) {
 	text := `# HELP muster_raft_term Current raft term.
 # TYPE muster_raft_term gauge
@@ -22,16 +22,21 @@ muster_gossip_members{pool="wan",status="alive"} 9
 muster_dns_queries_total{path="hit",rcode="NOERROR",type="A"} 80
 muster_dns_queries_total{path="negative",rcode="NXDOMAIN",type="A"} 10
 muster_dns_queries_total{path="slow",rcode="NOERROR",type="SRV"} 10
+# TYPE muster_dns_query_duration_seconds histogram
 muster_dns_query_duration_seconds_bucket{le="1e-05"} 50
 muster_dns_query_duration_seconds_bucket{le="+Inf"} 100
 muster_dns_query_duration_seconds_sum 1
+muster_dns_query_duration_seconds_count 100
 muster_certificate_expiry_timestamp_seconds{door="https"} NaN
 go_goroutines 5
-muster_raft_term{
-muster_broken
-muster_raft_term x
 `
-	f := ParseMetrics([]byte(text))
+	if _, err := ParseMetrics([]byte(text + "muster_raft_term x\n")); err == nil {
+		t.Error("a malformed line is no error")
+	}
+	f, err := ParseMetrics([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
 	if f.Term != 3 || f.LastIndex != 1234000 || f.CatalogIndex != 1234 || f.BehindEntries != 2 || f.BehindSeconds != 0.25 || f.Alive != 5 || f.Failed != 1 || f.Cached != 90 {
 		t.Errorf("%+v", f)
 	}

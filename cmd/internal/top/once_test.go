@@ -66,7 +66,7 @@ a-very-long-name-of-a-service-that-is-not-cut-off [2J     1     0     0
 func TestOnceWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &fakeAgent{
-			metrics: `muster_leader_known{datacenter="dc1"} 0` + "\n" + `muster_gossip_members{pool="lan",status="failed"} 2`,
+			metrics: `muster_leader_known{datacenter="dc1"} 0` + "\n" + `muster_gossip_members{pool="lan",status="failed"} 2` + "\n",
 			servers: []api.AgentMember{{Name: "s3", Status: int(api.MemberFailed)}, {Name: "s2", Status: int(api.MemberAlive)}, {Name: "s1", Status: int(api.MemberFailed)}},
 			nodes: []api.NodeInfo{{
 				Node: "n1", Services: []*api.NodeService{{ID: "a", Service: "a"}, {ID: "b", Service: "b"}},

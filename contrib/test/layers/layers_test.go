@@ -44,6 +44,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/serf":           {"consensus/gossip"},
 	"github.com/miekg/dns":                {"dns", "probes", "contrib/bench/dns"},
 	"github.com/prometheus/client_golang": {"metrics"},
+	"github.com/prometheus/common":        {"metrics"},
 	"github.com/quic-go/quic-go":          {"dns"},
 	"github.com/schollz/progressbar/v3":   {"cmd/muster"},
 	"github.com/urfave/cli/v2":            {"cmd/muster"},
