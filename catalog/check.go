@@ -156,14 +156,14 @@ type Transition struct {
 // reasonBytes keeps a transition's reason to one readable line.
 const reasonBytes = 200
 
-// AppendTransition returns a copy of history with one more transition, dropping the oldest beyond MaxTransitions.
-func AppendTransition(history []Transition, at time.Time, from, to Status, output string) []Transition {
-	kept := history[max(0, len(history)-MaxTransitions+1):]
+// AppendTransition returns a copy of transitions with one more transition, dropping the oldest beyond MaxTransitions.
+func AppendTransition(transitions []Transition, at time.Time, from, to Status, output string) []Transition {
+	kept := transitions[max(0, len(transitions)-MaxTransitions+1):]
 	out := append(make([]Transition, 0, len(kept)+1), kept...)
 	return append(out, Transition{At: at, From: from, To: to, Reason: FirstLine(output)})
 }
 
-// FirstLine returns the first non-empty line of output, cut to a readable length. It copies the line, so that a history
+// FirstLine returns the first non-empty line of output, cut to a readable length. It copies the line, so that a transition
 // does not keep all of output alive.
 func FirstLine(output string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(output), "\n")

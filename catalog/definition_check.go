@@ -3,6 +3,7 @@ package catalog
 import (
 	"net/netip"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -84,7 +85,8 @@ type CheckDefinition struct {
 	// Foreign is set for a check that only Consul can run.
 	Foreign *ForeignCheck `key:"-" json:",omitempty"`
 
-	// Told marks a check whose status comes from a container engine. No agent probes it.
+	// Told marks a check whose status comes from a container engine; see [KindContainer]. No agent probes it. The name is
+	// part of the Go API of package client.
 	Told bool `key:"-" json:",omitempty"`
 
 	// DeregisterCriticalServiceAfter removes the service once the check has been
@@ -138,42 +140,131 @@ const (
 	KindNone Kind = ""
 )
 
-// kindKeys lists the keys that select a check's kind. A new kind needs a constant, a line here and a line in package
-// probes.
-var kindKeys = []struct {
-	key    string
-	kind   Kind
-	set    func(*CheckDefinition) bool
-	valid  func(*CheckDefinition) error // validates the key's value; may be nil
-	remote bool                         // remote observers can probe it
-}{
-	{"http", KindHTTP, func(d *CheckDefinition) bool { return d.HTTP != "" }, validURL, true},
-	{"tcp", KindTCP, func(d *CheckDefinition) bool { return d.TCP != "" }, func(d *CheckDefinition) error { return validHostPort(d.TCP) }, true},
-	{"udp", KindUDP, func(d *CheckDefinition) bool { return d.UDP != "" }, func(d *CheckDefinition) error { return validHostPort(d.UDP) }, true},
-	{"grpc", KindGRPC, func(d *CheckDefinition) bool { return d.GRPC != "" }, validGRPC, true},
-	{"dns", KindDNS, func(d *CheckDefinition) bool { return d.DNS != "" }, func(d *CheckDefinition) error { return validHostPort(d.DNS) }, true},
-	{"icmp", KindICMP, func(d *CheckDefinition) bool { return d.ICMP != "" }, validHost, true},
-	{"ttl", KindTTL, func(d *CheckDefinition) bool { return d.TTL != 0 }, nil, false},
-	{"args", KindScript, func(d *CheckDefinition) bool { return len(d.Args) > 0 }, nil, false},
-	{"os_service", KindOSService, func(d *CheckDefinition) bool { return d.OSService != "" }, validUnit, false},
-	{"file", KindFile, func(d *CheckDefinition) bool { return d.File != "" }, nil, false},
-	{"alias_service", KindAlias, func(d *CheckDefinition) bool { return d.AliasService != "" }, nil, false},
-	{"alias_node", KindAlias, func(d *CheckDefinition) bool { return d.AliasNode != "" }, nil, false},
+// kindSpec describes one kind of check that agents run.
+type kindSpec struct {
+	kind Kind
+	keys []string                    // any of these selects the kind
+	set  func(*CheckDefinition) bool // whether one of keys is set
+	// options are the keys that only kinds which list them accept. Keys that Consul or a release accepts on any check,
+	// such as method, are not listed.
+	options []string
+	// address returns the target of a kind whose key holds host:port. It may be nil.
+	address func(*CheckDefinition) string
+	// validate adds the problems that only this kind has. It may be nil.
+	validate func(*CheckDefinition, *Problems)
+
+	passive  bool // it is not probed at an interval
+	connects bool // it opens a TCP connection, so it also accepts connectionOptions
+	remote   bool // other agents can probe it
+}
+
+// connectionOptions are the options of all kinds that open a TCP connection.
+var connectionOptions = []string{"hold", "tls_ca_file", "tls_cert_file"}
+
+// kindSpecs lists every kind that agents run. A new kind needs its keys in [CheckDefinition], a constant, an entry here,
+// and a probe in package probes.
+var kindSpecs = []kindSpec{
+	{
+		kind: KindHTTP, keys: []string{"http"}, set: func(d *CheckDefinition) bool { return d.HTTP != "" },
+		options: []string{"expect_status", "expect_body", "http2"}, validate: (*CheckDefinition).validateURL, connects: true, remote: true,
+	},
+	{
+		kind: KindTCP, keys: []string{"tcp"}, set: func(d *CheckDefinition) bool { return d.TCP != "" },
+		options: []string{"send", "expect"}, address: func(d *CheckDefinition) string { return d.TCP }, connects: true, remote: true,
+	},
+	{
+		kind: KindUDP, keys: []string{"udp"}, set: func(d *CheckDefinition) bool { return d.UDP != "" },
+		options: []string{"send", "expect"}, address: func(d *CheckDefinition) string { return d.UDP }, remote: true,
+	},
+	{
+		kind: KindGRPC, keys: []string{"grpc"}, set: func(d *CheckDefinition) bool { return d.GRPC != "" },
+		address: func(d *CheckDefinition) string { at, _, _ := strings.Cut(d.GRPC, "/"); return at }, connects: true, remote: true,
+	},
+	{
+		kind: KindDNS, keys: []string{"dns"}, set: func(d *CheckDefinition) bool { return d.DNS != "" },
+		options: []string{"dns_name", "dns_type", "dns_rcode", "dns_records"}, address: func(d *CheckDefinition) string { return d.DNS },
+		validate: (*CheckDefinition).validateQuestion, remote: true,
+	},
+	{
+		kind: KindICMP, keys: []string{"icmp"}, set: func(d *CheckDefinition) bool { return d.ICMP != "" },
+		validate: (*CheckDefinition).validateHost, remote: true,
+	},
+	{kind: KindTTL, keys: []string{"ttl"}, set: func(d *CheckDefinition) bool { return d.TTL != 0 }, passive: true},
+	{kind: KindScript, keys: []string{"args"}, set: func(d *CheckDefinition) bool { return len(d.Args) > 0 }},
+	{
+		kind: KindOSService, keys: []string{"os_service"}, set: func(d *CheckDefinition) bool { return d.OSService != "" },
+		validate: (*CheckDefinition).validateUnit,
+	},
+	{kind: KindFile, keys: []string{"file"}, set: func(d *CheckDefinition) bool { return d.File != "" }, options: []string{"max_age"}},
+	{
+		kind: KindAlias, keys: []string{"alias_service", "alias_node"},
+		set: func(d *CheckDefinition) bool { return d.AliasService != "" || d.AliasNode != "" }, passive: true,
+	},
+}
+
+// accepts reports whether a key is an option of the kind.
+func (s *kindSpec) accepts(key string) bool {
+	return slices.Contains(s.options, key) || s.connects && slices.Contains(connectionOptions, key)
+}
+
+// spec returns the entry of a kind, or nil if no agent runs it.
+func (k Kind) spec() *kindSpec {
+	for i := range kindSpecs {
+		if kindSpecs[i].kind == k {
+			return &kindSpecs[i]
+		}
+	}
+	return nil
 }
 
 // Kinds returns every kind that has a probe.
 func Kinds() []Kind {
 	var out []Kind
-	for _, k := range kindKeys {
-		out = append(out, k.kind)
+	for _, s := range kindSpecs {
+		out = append(out, s.kind)
 	}
-	return slices.Compact(out)
+	return out
 }
 
 // Probing reports whether checks of this kind probe their target at an interval. TTL and alias checks, for example, do
 // not.
 func (k Kind) Probing() bool {
-	return k != KindNone && k != KindTTL && k != KindAlias && k != KindForeign && k != KindContainer
+	s := k.spec()
+	return s != nil && !s.passive
+}
+
+// Connects reports whether checks of this kind open a TCP connection to a listening socket.
+func (k Kind) Connects() bool {
+	s := k.spec()
+	return s != nil && s.connects
+}
+
+// Address returns the host:port that a check probes. It is empty if the target has another form, such as a URL.
+func (d *CheckDefinition) Address() string {
+	if s := d.Kind().spec(); s != nil && s.address != nil {
+		return s.address(d)
+	}
+	return ""
+}
+
+// checkKeys holds the key of each field of a CheckDefinition.
+var checkKeys = func() (keys []string) {
+	for f := range reflect.TypeFor[CheckDefinition]().Fields() {
+		key, _, _ := strings.Cut(f.Tag.Get("key"), ",")
+		keys = append(keys, key)
+	}
+	return keys
+}()
+
+// setKeys returns the keys that have a value.
+func (d *CheckDefinition) setKeys() (keys []string) {
+	fields := reflect.ValueOf(d).Elem()
+	for i, key := range checkKeys {
+		if f := fields.Field(i); !f.IsZero() && (f.Kind() != reflect.Slice || f.Len() > 0) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // Kind returns the kind of a valid definition.
@@ -184,9 +275,9 @@ func (d *CheckDefinition) Kind() Kind {
 	if d.Told {
 		return KindContainer
 	}
-	for _, k := range kindKeys {
-		if k.set(d) {
-			return k.kind
+	for i := range kindSpecs {
+		if s := &kindSpecs[i]; s.set(d) {
+			return s.kind
 		}
 	}
 	return KindNone
@@ -208,55 +299,53 @@ func (d *CheckDefinition) validateKind(p *Problems) {
 	}
 	if kind == KindNone {
 		var keys []string
-		for _, k := range kindKeys {
-			keys = append(keys, k.key)
+		for _, s := range kindSpecs {
+			keys = append(keys, s.keys...)
 		}
 		p.add("", "does not say what to probe: set one of %s", strings.Join(keys, ", "))
 		return
 	}
-	for _, k := range kindKeys {
-		switch {
-		case !k.set(d):
-		case k.kind != kind:
-			p.add(k.key, "a check can have only one kind, and this one is already %s", kind)
-			return
-		case k.valid != nil:
-			if err := k.valid(d); err != nil {
-				p.add(k.key, "%v", err)
+	spec, set := kind.spec(), d.setKeys()
+	if spec.address != nil {
+		if err := validHostPort(spec.address(d)); err != nil {
+			p.add(spec.keys[0], "%v", err)
+		}
+	}
+	if spec.validate != nil {
+		spec.validate(d, p)
+	}
+	for _, other := range kindSpecs {
+		for _, key := range other.keys {
+			if other.kind != kind && slices.Contains(set, key) {
+				p.add(key, "a check can have only one kind, and this one is already %s", kind)
+				return
 			}
 		}
 	}
-	if kind == KindDNS {
-		d.validateQuestion(p)
+	for _, key := range set {
+		if !spec.accepts(key) && slices.ContainsFunc(kindSpecs, func(other kindSpec) bool { return other.accepts(key) }) {
+			p.add(key, "has no effect on a %s check", kind)
+		}
 	}
-	d.validateUnusedKeys(p, kind)
 	d.validateExpected(p)
 	d.validateTLS(p)
 	d.validatePid(p)
 }
 
-func validURL(d *CheckDefinition) error {
+func (d *CheckDefinition) validateURL(p *Problems) {
 	if u, err := url.Parse(d.HTTP); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return Errorf(Invalid, "%q is not an http:// or https:// URL with a host", d.HTTP)
+		p.add("http", "%q is not an http:// or https:// URL with a host", d.HTTP)
 	}
-	return nil
 }
 
-func validGRPC(d *CheckDefinition) error {
-	at, _, _ := strings.Cut(d.GRPC, "/")
-	return validHostPort(at)
-}
-
-func validHost(d *CheckDefinition) error {
+func (d *CheckDefinition) validateHost(p *Problems) {
 	if _, err := netip.ParseAddr(d.ICMP); err != nil && ValidHostName(d.ICMP) != nil {
-		return Errorf(Invalid, "%q is neither an IP address nor a host name", d.ICMP)
+		p.add("icmp", "%q is neither an IP address nor a host name", d.ICMP)
 	}
-	return nil
 }
 
-func validUnit(d *CheckDefinition) error {
+func (d *CheckDefinition) validateUnit(p *Problems) {
 	if strings.ContainsAny(d.OSService, "/ ") || HasControl(d.OSService) || len(d.OSService) > 255 {
-		return Errorf(Invalid, "%q is not the name of a unit", d.OSService)
+		p.add("os_service", "%q is not the name of a unit", d.OSService)
 	}
-	return nil
 }

@@ -98,7 +98,7 @@ func TestValidateKinds(t *testing.T) {
 		{"unit path", CheckDefinition{OSService: "../a"}, "os_service"},
 		{"file", CheckDefinition{File: "/a", MaxAge: time.Hour}, ""},
 		{"file from the future", CheckDefinition{File: "/a", MaxAge: -1}, "max_age"},
-		{"keys of other kinds", CheckDefinition{ICMP: "h", ExpectBody: "a", HTTP2: true, Send: "a", DNSName: "a", MaxAge: 1, Hold: true, TLSCAFile: "a"}, "expect_body http2 send dns_name max_age hold tls_ca_file"},
+		{"keys of other kinds", CheckDefinition{ICMP: "h", ExpectBody: "a", HTTP2: true, Send: "a", DNSName: "a", MaxAge: 1, Hold: true, TLSCAFile: "a"}, "expect_body http2 send dns_name max_age tls_ca_file hold"},
 		{"half a certificate", CheckDefinition{TCP: "h:1", TLSKeyFile: "k"}, "tls_cert_file"},
 		{"pid", CheckDefinition{File: "/a", Pid: 1}, ""},
 		{"pid file", CheckDefinition{Args: []string{"a"}, PidFile: "/a"}, ""},

@@ -129,34 +129,6 @@ func joinKeys(names map[string]uint16) string {
 	return strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 }
 
-// validateUnusedKeys rejects keys that belong to another kind. Consul's keys and those that earlier releases accepted
-// stay allowed.
-func (d *CheckDefinition) validateUnusedKeys(p *Problems, k Kind) {
-	for _, f := range []struct {
-		key   string
-		set   bool
-		kinds []Kind
-	}{
-		{"expect_status", d.ExpectStatus != "", []Kind{KindHTTP}},
-		{"expect_body", d.ExpectBody != "", []Kind{KindHTTP}},
-		{"http2", d.HTTP2, []Kind{KindHTTP}},
-		{"send", d.Send != "", []Kind{KindTCP, KindUDP}},
-		{"expect", d.Expect != "", []Kind{KindTCP, KindUDP}},
-		{"dns_name", d.DNSName != "", []Kind{KindDNS}},
-		{"dns_type", d.DNSType != "", []Kind{KindDNS}},
-		{"dns_rcode", d.DNSRcode != "", []Kind{KindDNS}},
-		{"dns_records", len(d.DNSRecords) > 0, []Kind{KindDNS}},
-		{"max_age", d.MaxAge != 0, []Kind{KindFile}},
-		{"hold", d.Hold, []Kind{KindHTTP, KindTCP, KindGRPC}},
-		{"tls_ca_file", d.TLSCAFile != "", []Kind{KindHTTP, KindTCP, KindGRPC}},
-		{"tls_cert_file", d.TLSCertFile != "", []Kind{KindHTTP, KindTCP, KindGRPC}},
-	} {
-		if f.set && !slices.Contains(f.kinds, k) {
-			p.add(f.key, "has no effect on a %s check", k)
-		}
-	}
-}
-
 func (d *CheckDefinition) validateExpected(p *Problems) {
 	if _, err := ParseCodes(d.ExpectStatus); err != nil {
 		p.add("expect_status", "%v", err)
@@ -246,7 +218,7 @@ func (d *CheckDefinition) Flapping() (limit int, window, calm time.Duration) {
 	return d.FlapLimit, window, max(window/3, 2*interval)
 }
 
-// maxFlapLimit bounds the history that flap detection keeps for a check.
+// maxFlapLimit bounds the transitions that flap detection keeps for a check.
 const maxFlapLimit = 1000
 
 func (d *CheckDefinition) validateFlapping(p *Problems) {
@@ -290,30 +262,26 @@ func (d *CheckDefinition) Probe() *CheckDefinition {
 func (d *CheckDefinition) ValidateObserved() Problems {
 	var p Problems
 	var can []string
-	for _, k := range kindKeys {
-		if k.remote {
-			can = append(can, k.key)
+	for _, s := range kindSpecs {
+		if s.remote {
+			can = append(can, s.keys...)
 		}
 	}
-	for _, k := range kindKeys {
-		if k.set(d) && !k.remote {
-			p.add(k.key, "other agents cannot probe a %s check; they can probe %s", k.kind, strings.Join(can, ", "))
+	set := d.setKeys()
+	for _, s := range kindSpecs {
+		for _, key := range s.keys {
+			switch {
+			case !slices.Contains(set, key):
+			case !s.remote:
+				p.add(key, "other agents cannot probe a %s check; they can probe %s", s.kind, strings.Join(can, ", "))
+			case s.address != nil && strings.HasPrefix(s.address(d), ":"):
+				p.add(key, "%q has no host, so other agents would probe themselves; write host:port", s.address(d))
+			}
 		}
 	}
-	for _, t := range []struct{ key, target string }{{"tcp", d.TCP}, {"udp", d.UDP}, {"grpc", d.GRPC}, {"dns", d.DNS}} {
-		if strings.HasPrefix(t.target, ":") {
-			p.add(t.key, "%q has no host, so other agents would probe themselves; write host:port", t.target)
-		}
-	}
-	for _, f := range []struct {
-		key string
-		set bool
-	}{
-		{"pid", d.Pid != 0}, {"pid_file", d.PidFile != ""},
-		{"tls_ca_file", d.TLSCAFile != ""}, {"tls_cert_file", d.TLSCertFile != ""}, {"tls_key_file", d.TLSKeyFile != ""},
-	} {
-		if f.set {
-			p.add(f.key, "cannot be used in a check that other agents probe")
+	for _, key := range []string{"pid", "pid_file", "tls_ca_file", "tls_cert_file", "tls_key_file"} {
+		if slices.Contains(set, key) {
+			p.add(key, "cannot be used in a check that other agents probe")
 		}
 	}
 	return p

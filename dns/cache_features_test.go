@@ -23,9 +23,9 @@ func TestOtherDatacentersAreNotCached(t *testing.T) {
 	here := dnstest.Catalog(t, "node n1 10.0.0.1\nservice n1 away addr=web.service.dc2.consul")
 	there := dnstest.Catalog(t, "node far 10.9.0.1\nservice far web")
 	known := false
-	d, _ := newMeteredCache(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+	d, _ := newMeteredCache(t, &adjustable{resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: dnstest.Remote(func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, known
-	}}}, nil)
+	})}}, nil)
 	for _, name := range []string{"web.service.dc2.consul. A", "away.service.consul. A"} {
 		if got, path := d.ask(name); path == "hit" {
 			t.Errorf("%s: %s from the cache", name, got)

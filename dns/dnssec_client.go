@@ -28,9 +28,6 @@ type Servers interface {
 	Query(ctx context.Context, query []byte) (reply []byte, err error)
 }
 
-// ErrOldServers means that the servers run a release that signs only its own answers.
-var ErrOldServers = errors.New("the servers do not sign for other agents")
-
 var (
 	errNoServer     = errors.New("no server is in reach")
 	errNotConfirmed = errors.New("the servers do not confirm the records")
@@ -113,8 +110,7 @@ func (f *fetcher) sign(ctx context.Context, set *settings, q resolve.Question, v
 			return a, nil
 		case theirs != nil && theirs.Rcode != dns.RcodeServerFailure && view.Access.Unrestricted():
 			// Validators must not fail during an upgrade, so they get what an old server can sign.
-			extra := slices.DeleteFunc(theirs.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
-			return resolve.Answer{Rcode: theirs.Rcode, Authoritative: theirs.Authoritative, Answer: theirs.Answer, Ns: theirs.Ns, Extra: extra, Signed: true}, nil
+			return answerOfOldServer(theirs), nil
 		case failure == nil:
 			return a, errNotConfirmed
 		}
@@ -202,27 +198,6 @@ func (f *fetcher) fetch(ctx context.Context, keys *dnssec.Keys, u unsigned) (the
 		f.refusals.remove(u.sets)
 	}
 	return nil, err
-}
-
-func (f *fetcher) fetchFromOldServer(ctx context.Context, keys *dnssec.Keys, q resolve.Question) (*dns.Msg, error) {
-	m := new(dns.Msg).SetQuestion(q.Name, q.Type).SetEdns0(dns.MaxMsgSize, true)
-	m.RecursionDesired = false // this agent asks its own recursors for names outside our zones
-	query, err := m.Pack()
-	if err != nil {
-		return nil, err
-	}
-	reply, err := f.servers.Query(ctx, query)
-	if err == nil {
-		err = m.Unpack(reply)
-	}
-	if errors.Is(err, dnssec.ErrBusy) {
-		return nil, err
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNoServer, err)
-	}
-	f.signatures.Learn(keys, m, time.Now())
-	return m, nil
 }
 
 // refused records and logs RRsets that the servers do not sign.

@@ -16,6 +16,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"muster/catalog"
 	"muster/dns"
 	"muster/dns/dnstest"
 	"muster/dns/resolve"
@@ -84,30 +85,10 @@ func FuzzSimpleQuery(f *testing.F) {
 		if !ok {
 			return
 		}
-		if want := dnstest.Exchange(h, query, true); !equalFold(out[:n], want) {
+		if want := dnstest.Exchange(h, query, true); !catalog.EqualFold(string(out[:n]), string(want)) {
 			t.Fatalf("to %x cache says\n%x\nslow path\n%x", query, out[:n], want)
 		}
 	})
-}
-
-// equalFold compares messages without regard to ASCII case.
-func equalFold(a, b []byte) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		x, y := a[i], b[i]
-		if 'A' <= x && x <= 'Z' {
-			x |= 0x20
-		}
-		if 'A' <= y && y <= 'Z' {
-			y |= 0x20
-		}
-		if x != y {
-			return false
-		}
-	}
-	return true
 }
 
 // FuzzMessage checks that no message causes a panic, which would show as SERVFAIL. Only responses and fragments of a

@@ -23,14 +23,18 @@ import (
 	"muster/metrics"
 )
 
+// Applier writes a command to the raft log. When it returns, the server's state shows the change.
+type Applier interface {
+	Apply(context.Context, command.Command) (command.Result, error)
+}
+
 // Updater applies dynamic updates on the leader (RFC 2136). It verifies the signature, evaluates the update against the
 // latest rows, and commits the change.
 type Updater struct {
-	Handler  *Handler
-	Snapshot func() *state.Snapshot
-	// Commit writes a command to the raft log. When it returns, Snapshot shows the change.
-	Commit func(context.Context, command.Command) (command.Result, error)
-	Logger *slog.Logger
+	Handler *Handler
+	State   *state.State
+	Raft    Applier
+	Logger  *slog.Logger
 	// Metrics counts the updates. It may be nil.
 	Metrics *metrics.Updates
 
@@ -55,7 +59,7 @@ func (u *Updater) Answer(ctx context.Context, client netip.Addr, msg []byte) (re
 			reply, err = u.errorReply(head, msg, dns.RcodeServerFailure), nil
 		}
 	}()
-	rows := u.Snapshot()
+	rows := u.State.Snapshot()
 	if keys, _ := rows.TSIGKeys(); len(keys) == 0 {
 		return u.errorReply(head, msg, dns.RcodeNotImplemented), nil // without keys, updates are off
 	}
@@ -144,7 +148,7 @@ func (u *Updater) process(ctx context.Context, m *dns.Msg, signature *tsig.Signa
 func (u *Updater) commit(ctx context.Context, m *dns.Msg, signature *tsig.Signature) (*update.Refusal, error) {
 	set := u.Handler.current.Load()
 	for range maxTries {
-		rows := u.Snapshot()
+		rows := u.State.Snapshot()
 		z := set.resolver.UpdateZone(m.Question[0], u.Handler.src.View(), rows)
 		if z == nil {
 			return &update.Refusal{Rcode: dns.RcodeNotAuth, Text: m.Question[0].Name + " is not a zone of this server"}, nil
@@ -157,7 +161,7 @@ func (u *Updater) commit(ctx context.Context, m *dns.Msg, signature *tsig.Signat
 		if change == nil || refused != nil {
 			return refused, nil
 		}
-		res, err := u.Commit(ctx, change)
+		res, err := u.Raft.Apply(ctx, change)
 		switch {
 		case catalog.CodeOf(err) == catalog.TooLarge:
 			return &update.Refusal{Rcode: dns.RcodeRefused, Text: err.Error()}, nil

@@ -40,12 +40,16 @@ func (u *zoneUpdater) apply(c command.Command) {
 	}
 }
 
+// oneServer applies commands to a state, as a cluster of one server does.
+type oneServer struct{ state *state.State }
+
+func (s oneServer) Apply(_ context.Context, c command.Command) (command.Result, error) {
+	return s.state.Apply(s.state.Applied()+1, c)
+}
+
 func newZoneUpdater(t *testing.T, state *state.State, adjust func(*resolve.Config)) (*zoneUpdater, *dns.Handler) {
 	h := dnstest.NewHandler(t, dnstest.LiveSource{State: state}, adjust)
-	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, Snapshot: state.Snapshot, Logger: slog.New(slog.DiscardHandler)}}
-	u.Commit = func(_ context.Context, c command.Command) (command.Result, error) {
-		return state.Apply(state.Applied()+1, c)
-	}
+	u := &zoneUpdater{t: t, state: state, Updater: &dns.Updater{Handler: h, State: state, Raft: oneServer{state}, Logger: slog.New(slog.DiscardHandler)}}
 	return u, h
 }
 
@@ -214,9 +218,9 @@ func TestDatacenterHidesDynamicRecords(t *testing.T) {
 type remoteView struct{ own, dc2 *state.State }
 
 func (v *remoteView) View() resolve.View {
-	return resolve.View{Snapshot: v.own.Snapshot(), Ready: true, Remote: func(dc string) (resolve.View, bool) {
+	return resolve.View{Snapshot: v.own.Snapshot(), Ready: true, Remote: dnstest.Remote(func(dc string) (resolve.View, bool) {
 		return resolve.View{Snapshot: v.dc2.Snapshot(), Ready: true}, dc == "dc2"
-	}}
+	})}
 }
 
 // nsupdate finds the zone with a signed SOA query. A client agent has no keys, so a server must answer it.

@@ -9,16 +9,14 @@ import (
 // Checks counts this agent's probes, and measures how fast failures reach the catalog and DNS.
 type Checks struct {
 	states   map[string]prometheus.Gauge
-	duration map[string]prometheus.Observer
-	results  map[string]map[string]prometheus.Counter
+	duration *prometheus.HistogramVec
+	results  *prometheus.CounterVec
 	applied  prometheus.Observer
 	answered prometheus.Observer
 	woken    map[string]prometheus.Counter
-	kinds    labelSet
 }
 
 func newChecks(reg prometheus.Registerer) *Checks {
-	kinds := newLabelSet("http", "tcp", "udp", "grpc", "dns", "icmp", "script", "os_service", "file", "ttl", "alias")
 	states := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_checks",
 		Help: "Checks registered with this agent, by status.",
@@ -48,8 +46,7 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	}, []string{"by"})
 	reg.MustRegister(states, duration, results, applied, answered, woken)
 	c := &Checks{
-		states: map[string]prometheus.Gauge{}, duration: map[string]prometheus.Observer{},
-		results: map[string]map[string]prometheus.Counter{}, applied: applied, answered: answered, kinds: kinds,
+		states: map[string]prometheus.Gauge{}, duration: duration, results: results, applied: applied, answered: answered,
 		woken: map[string]prometheus.Counter{},
 	}
 	for _, by := range []string{"connection", "process", "listener"} {
@@ -58,14 +55,16 @@ func newChecks(reg prometheus.Registerer) *Checks {
 	for _, s := range []string{"passing", "warning", "critical"} {
 		c.states[s] = states.WithLabelValues(s)
 	}
-	for k := range kinds {
-		c.duration[k] = duration.WithLabelValues(k)
-		c.results[k] = map[string]prometheus.Counter{}
-		for _, s := range []string{"passing", "warning", "critical", "none"} {
-			c.results[k][s] = results.WithLabelValues(k, s)
-		}
-	}
+	c.Kind("other")
 	return c
+}
+
+// Kind creates the series of a kind of check.
+func (c *Checks) Kind(kind string) {
+	c.duration.WithLabelValues(kind)
+	for _, s := range []string{"passing", "warning", "critical", "none"} {
+		c.results.WithLabelValues(kind, s)
+	}
 }
 
 // Set records how many checks of this agent have each status.
@@ -77,11 +76,8 @@ func (c *Checks) Set(passing, warning, critical int) {
 
 // Probed records one probe: its kind, its status ("none" if inconclusive) and its duration.
 func (c *Checks) Probed(kind, status string, took time.Duration) {
-	kind = c.kinds.normalize(kind)
-	c.duration[kind].Observe(took.Seconds())
-	if n, ok := c.results[kind][status]; ok {
-		n.Inc()
-	}
+	c.duration.WithLabelValues(kind).Observe(took.Seconds())
+	c.results.WithLabelValues(kind, status).Inc()
 }
 
 // Woken counts a request for an extra probe. by is "connection", "process" or "listener".

@@ -133,7 +133,7 @@ func newRaft(reg prometheus.Registerer) *Raft {
 		peers:       gauge("muster_raft_peers", "Voting members of the raft configuration."),
 		contact:     gauge("muster_raft_last_contact_seconds", "Time since the leader was last heard; 0 on the leader."),
 		stalled:     gauge("muster_raft_disk_stalled", "1 while a write to disk is overdue and this server has withdrawn, else 0."),
-		separated:   gauge("muster_raft_separated_servers", "Servers with another history, with which this one exchanges no votes and no log entries."),
+		separated:   gauge("muster_raft_separated_servers", "Servers whose data has another lineage, with which this one exchanges no votes and no log entries."),
 		full:        gauge("muster_raft_disk_full", "1 while the disk has no space for the log and this server has left the cluster, else 0."),
 		elections:   counter("muster_raft_leader_changes_total", "Times this server saw the leader change."),
 		commitTime:  commitTime,

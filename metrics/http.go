@@ -52,7 +52,7 @@ func (h *HTTP) Served(template string, code int, took time.Duration, waits bool)
 	}
 }
 
-// httpCodes are the status codes that muster sends, sorted. Each route has a series for each from the start.
+// httpCodes are the status codes that muster sends, sorted. Each route has a counter for each.
 var httpCodes = []int{200, 204, 304, 307, 400, 403, 404, 405, 409, 413, 421, 429, 500, 503}
 
 // requests holds the counters of all routes and status codes as plain integers. A library counter for each would take a

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRead(t *testing.T) {
-	r := New(Build{Version: "v"})
+	r := withUnused()
 	r.DNS.Query(Slow, "A", "NOERROR", 3*time.Second)
 	r.DNS.Query(Hit, "A", "NOERROR", time.Second)
 	r.Catalog.Set(1, 2, 3, 4, 99)

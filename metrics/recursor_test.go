@@ -6,7 +6,7 @@ import (
 )
 
 func TestRecursor(t *testing.T) {
-	r := New(Build{})
+	r := withUnused()
 	var none *Recursor
 	for _, c := range []*Recursor{r.Recursor, none} {
 		c.Tried("ok")

@@ -1,7 +1,8 @@
 // Package metrics defines every time series that muster exports, grouped by component.
 //
-// Series exist from the start with all their label values. Labels come from fixed sets or the configuration, never from
-// a name, path or token that a client sent. Datacenter names are the one exception.
+// Every combination of labels is counted from the start, so counting allocates nothing. A scrape leaves out most of the
+// series that are still zero; see fromStart. Labels come from fixed sets or the configuration, never from a name, path
+// or token that a client sent. Datacenter names are the one exception.
 package metrics
 
 import (
@@ -40,6 +41,7 @@ type Registry struct {
 	reg    *prometheus.Registry
 	before []func()
 	consul *ConsulAgent // nil without Consul's names
+	unused bool         // export the series that have counted nothing
 }
 
 // Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
@@ -96,6 +98,9 @@ func (r *Registry) Handler() http.Handler {
 // before the first scrape.
 func (r *Registry) BeforeGather(f func()) { r.before = append(r.before, f) }
 
+// ExportUnused exports all combinations of labels, also those that have counted nothing. Call it before the first scrape.
+func (r *Registry) ExportUnused() { r.unused = true }
+
 // gatherer runs the BeforeGather functions and then collects the series.
 func (r *Registry) gatherer() prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
@@ -105,6 +110,11 @@ func (r *Registry) gatherer() prometheus.Gatherer {
 		families, err := r.reg.Gather()
 		if r.consul != nil {
 			families = r.consul.withAliases(families)
+		}
+		if !r.unused {
+			for _, f := range families {
+				dropUnused(f)
+			}
 		}
 		return families, err
 	})

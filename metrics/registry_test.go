@@ -15,6 +15,13 @@ import (
 // maxListedValues is the most label values that the manual lists.
 const maxListedValues = 12
 
+// withUnused returns a registry that exports every combination of labels.
+func withUnused() *Registry {
+	r := New(Build{})
+	r.ExportUnused()
+	return r
+}
+
 // row formats a metric family as a row of the manual's table.
 func row(f *dto.MetricFamily) string {
 	values := map[string][]string{}
@@ -41,7 +48,7 @@ func row(f *dto.MetricFamily) string {
 
 // TestEverySeriesIsDocumented keeps the table in contrib/docs/metrics.md equal to the registry.
 func TestEverySeriesIsDocumented(t *testing.T) {
-	families, err := New(Build{}).gatherer().Gather()
+	families, err := withUnused().gatherer().Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +89,7 @@ var (
 // knownSeries returns the registry's families by every name that a query may use.
 func knownSeries(t *testing.T) map[string]*dto.MetricFamily {
 	t.Helper()
-	families, err := New(Build{}).gatherer().Gather()
+	families, err := withUnused().gatherer().Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

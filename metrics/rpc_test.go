@@ -3,7 +3,7 @@ package metrics
 import "testing"
 
 func TestRPC(t *testing.T) {
-	r := New(Build{})
+	r := withUnused()
 	var none *RPC
 	for _, c := range []*RPC{r.RPC, none} {
 		c.Forwarded("ok")

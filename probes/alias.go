@@ -35,7 +35,7 @@ func runAlias(ctx context.Context, c *check) {
 	var reported *aliasResult // the last result that was reported; nil: report again
 	for {
 		start := time.Now()
-		snap := c.runner.cfg.Snapshot()
+		snap := c.runner.cfg.State.Snapshot()
 		changed, rules := snap.NodeIndex(node).Changed, snap.ACLChanged()
 		var res aliasResult
 		res.Result = c.recoverPanic(func() Result {

@@ -13,6 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/health"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
 )
 
@@ -63,7 +64,7 @@ func newCheck(r *Runner, def catalog.CheckDefinition, status catalog.Status) *ch
 		state:        initialState(status, t),
 	}
 	c.ctx, c.cancel = context.WithCancel(r.ctx)
-	if r.listeners != nil && hasListener(def.Kind()) {
+	if r.listeners != nil && def.Kind().Connects() {
 		c.listener = r.listeners.newWatch()
 	}
 	c.restore(status)
@@ -100,7 +101,7 @@ func (c *check) syncStatus(held catalog.Status) {
 	if c.reported == "" || c.reported == held {
 		return
 	}
-	signal(c.resend)
+	notify.Signal(c.resend)
 }
 
 // applyResult updates the state with a probe result and reports the new status. It returns whether the result counted

@@ -95,7 +95,7 @@ func interruptOnCancel(ctx context.Context, conn net.Conn) (release func() bool)
 // egress is where probes may connect. Nil allows all addresses of the host's network.
 type egress struct {
 	network sockets.Network
-	rule    func(netip.Addr) error // see [Config.Allow]
+	rule    Policy
 }
 
 // restricted reports whether some addresses are denied.
@@ -118,7 +118,7 @@ func (policy *egress) allow(a netip.Addr) error {
 	if !policy.restricted() {
 		return nil
 	}
-	if err := policy.rule(a.Unmap().WithZone("")); err != nil {
+	if err := policy.rule.Allow(a.Unmap().WithZone("")); err != nil {
 		return &deniedError{err}
 	}
 	return nil

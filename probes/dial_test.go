@@ -43,7 +43,7 @@ func TestEgressPolicy(t *testing.T) {
 				catalog.KindHTTP: openHTTP, catalog.KindTCP: openTCP, catalog.KindUDP: openUDP,
 				catalog.KindGRPC: openGRPC, catalog.KindDNS: openDNS, catalog.KindICMP: openICMP,
 			}[def.Kind()]
-			run, done := open(&def, &egress{rule: no})
+			run, done := open(&def, &egress{rule: policyFunc(no)})
 			defer done()
 			if res := run(t.Context(), &def); res.Status != "" || !strings.Contains(res.Output, "not allowed here") {
 				t.Errorf("%+v", res)
@@ -152,3 +152,8 @@ func TestBadTLS(t *testing.T) {
 		}
 	}
 }
+
+// policyFunc is a Policy made of a function.
+type policyFunc func(netip.Addr) error
+
+func (f policyFunc) Allow(a netip.Addr) error { return f(a) }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -121,8 +120,7 @@ func (c *check) dialHeld(ctx context.Context) (net.Conn, error) {
 func holdTarget(def *catalog.CheckDefinition) (address string, secure bool, protos []string) {
 	switch def.Kind() {
 	case catalog.KindGRPC:
-		address, _, _ = strings.Cut(def.GRPC, "/")
-		return address, def.GRPCUseTLS, []string{"h2"}
+		return def.Address(), def.GRPCUseTLS, []string{"h2"}
 	case catalog.KindHTTP:
 		u, err := url.Parse(def.HTTP)
 		if err != nil {
@@ -137,7 +135,7 @@ func holdTarget(def *catalog.CheckDefinition) (address string, secure bool, prot
 		}
 		return net.JoinHostPort(u.Hostname(), port), secure, protos
 	}
-	return def.TCP, def.TCPUseTLS, nil
+	return def.Address(), def.TCPUseTLS, nil
 }
 
 // connBudget limits how many connections the checks of a Runner hold open.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/sockets"
 )
 
@@ -150,7 +151,7 @@ func (l *listenerPoller) refresh(addresses []netip.AddrPort, ids []socketID) {
 		}
 		for w := range t.watches {
 			w.hidden = false
-			signal(w.changed)
+			notify.Signal(w.changed)
 		}
 	}
 }
@@ -321,17 +322,12 @@ func (w *listenerWatch) state() catalog.ListenerState {
 	return catalog.ListenerClosed
 }
 
-// hasListener reports whether checks of a kind connect to a listening socket.
-func hasListener(k catalog.Kind) bool {
-	return k == catalog.KindHTTP || k == catalog.KindTCP || k == catalog.KindGRPC
-}
-
 // Listener returns whether the listening socket of a check's target is watched. It is empty
 // for an unknown check, for kinds without such a socket, and until a probe has dialed an address.
 func (r *Runner) Listener(checkID string) catalog.ListenerState {
 	c := r.check(checkID)
 	switch {
-	case c == nil || !hasListener(c.def.Kind()):
+	case c == nil || !c.def.Kind().Connects():
 		return ""
 	case c.listener == nil:
 		return catalog.ListenerOff

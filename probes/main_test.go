@@ -108,7 +108,7 @@ func newRunner(t *testing.T, o *recorder, st *state.State, change func(*Config))
 		st = state.New()
 	}
 	cfg := Config{
-		Report: o.report, Snapshot: st.Snapshot, Node: "n1",
+		Report: o.report, State: st, Node: "n1",
 		Logger:  slog.New(slog.DiscardHandler),
 		Metrics: metrics.New(metrics.Build{}).Checks,
 	}

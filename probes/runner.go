@@ -12,6 +12,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/health"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
@@ -22,23 +23,29 @@ import (
 // check fails, it is probed soon, like a new one.
 func (r *Runner) Registered(checkID string) {
 	if c := r.check(checkID); c != nil {
-		signal(c.reregistered)
+		notify.Signal(c.reregistered)
 	}
 }
 
-// Config configures a Runner. Report, Snapshot, Logger and Metrics are required.
+// Policy restricts where probes go.
+type Policy interface {
+	// Allow returns an error for an address that probes must not contact. Such a probe is inconclusive.
+	Allow(netip.Addr) error
+}
+
+// Config configures a Runner. Report, State, Logger and Metrics are required.
 type Config struct {
 	// Report receives the status after every probe, heartbeat and change of an alias target, even if the status is
 	// unchanged. The output is valid UTF-8 within the check's limit. Calls for
 	// different checks are concurrent; calls for one check are not. Report must not call the Runner. After an error,
 	// the status is reported again at the next probe, after a second (alias) or after a TTL.
 	Report func(checkID string, result health.Result) error
-	// Snapshot returns the current catalog. The change channels of an older snapshot must close when the data changes.
-	Snapshot func() *state.Snapshot
+	// State is this agent's copy of the catalog, which aliases read.
+	State *state.State
 	// Visible returns the part of a snapshot that a check's token may read. Nil means all of it.
 	Visible func(snap *state.Snapshot, checkID string) *state.Snapshot
-	// Current is closed once Snapshot no longer returns data from before the agent started. Aliases wait for it. Nil
-	// means that Snapshot is always current.
+	// Current is closed once State no longer holds data from before the agent started. Aliases wait for it. Nil
+	// means that State is always current.
 	Current <-chan struct{}
 	// Node is the name of this agent's node, and the default target of aliases.
 	Node string
@@ -54,8 +61,8 @@ type Config struct {
 	// WatchListeners probes a check at once when the listening socket of its target on this host
 	// closes or opens. It has an effect only on Linux.
 	WatchListeners bool
-	// Allow returns an error for addresses that probes must not contact. Such a probe is inconclusive. Nil allows all.
-	Allow func(netip.Addr) error
+	// Policy restricts the addresses that probes contact. Nil allows all.
+	Policy Policy
 	// Network carries the TCP and UDP connections of probes. Nil means the host's network.
 	Network sockets.Network
 	// ReportInconclusive receives the reason for each inconclusive probe. The rules of Report apply. It may be nil.
@@ -92,9 +99,12 @@ func New(cfg Config) *Runner {
 		cfg.MaxHeld = defaultMaxHeld()
 	}
 	r := &Runner{
-		cfg: cfg, egress: &egress{cfg.Network, cfg.Allow}, kinds: kinds(), held: newConnBudget(cfg.MaxHeld), checks: map[string]*check{},
+		cfg: cfg, egress: &egress{cfg.Network, cfg.Policy}, kinds: kinds(), held: newConnBudget(cfg.MaxHeld), checks: map[string]*check{},
 		saved: newSavedState(cfg.Journal),
 		slots: make(chan struct{}, cfg.MaxConcurrent), extraSlots: make(chan struct{}, max(1, cfg.MaxConcurrent/8)),
+	}
+	for kind := range r.kinds {
+		cfg.Metrics.Kind(string(kind))
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if cfg.WatchListeners {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -20,18 +21,24 @@ import (
 	"muster/metrics"
 )
 
-func TestEveryKindIsRun(t *testing.T) {
-	table := kinds()
+func TestEveryKindIsRunAndCounted(t *testing.T) {
+	m := metrics.New(metrics.Build{})
+	m.ExportUnused()
+	r := New(Config{Metrics: m.Checks})
+	defer r.Close()
+	w := httptest.NewRecorder()
+	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, k := range catalog.Kinds() {
-		if table[k] == nil {
-			t.Errorf("kind %q has no behaviour", k)
+		if r.kinds[k] == nil {
+			t.Errorf("kind %q has no probe in kinds()", k)
 		}
-		m := metrics.New(metrics.Build{})
-		m.Checks.Probed(string(k), "passing", time.Second)
-		w := httptest.NewRecorder()
-		m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		if want := fmt.Sprintf("muster_probe_results_total{kind=%q,status=\"passing\"} 1\n", k); !strings.Contains(w.Body.String(), want) {
+		if want := fmt.Sprintf("muster_probe_results_total{kind=%q,status=\"passing\"} 0\n", k); !strings.Contains(w.Body.String(), want) {
 			t.Errorf("kind %q is not counted by its name", k)
+		}
+	}
+	for k := range r.kinds {
+		if !slices.Contains(catalog.Kinds(), k) {
+			t.Errorf("kind %q has no entry in catalog/definition_check.go", k)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/catalog"
+	"muster/catalog/pkg/notify"
 )
 
 const (
@@ -290,15 +291,7 @@ func (w *waker) observe(status catalog.Status) {
 		w.failed.Store(true)
 		return
 	}
-	signal(w.healthy)
-}
-
-// signal sends on a channel with a buffer of one, unless a signal is already waiting.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	notify.Signal(w.healthy)
 }
 
 // reset discards the results observed so far.

@@ -174,7 +174,7 @@ func dampingOf(def *catalog.CheckDefinition) damping {
 // crashLoopGaps is the number of gaps within the window from which they count as flapping, each as two transitions.
 const crashLoopGaps = 5
 
-// flapState is the history that flap detection needs. Its slices are replaced, never modified.
+// flapState holds the recent changes that flap detection needs. Its slices are replaced, never modified.
 type flapState struct {
 	transitions []time.Time // the latest limit+1
 	gaps        []time.Time // when the latest gaps ended

@@ -42,12 +42,12 @@ func DecodeBody(body []byte, into any) error {
 func foreignField(key decode.ForeignKey) (refusal string, known bool) {
 	switch key.Path {
 	case "namespace", "partition":
-		if key.Idle || key.Value == "default" {
+		if key.Empty || key.Value == "default" {
 			return "", true
 		}
 		return "muster has none, leave it out", true
 	case "authmethod", "authmethodnamespace", "legacy", "rules":
-		if key.Idle {
+		if key.Empty {
 			return "", true
 		}
 		return "cannot be set for this object", true

@@ -284,7 +284,7 @@ func TestMetricsNameRoutes(t *testing.T) {
 		`muster_http_requests_total{code="404",route="/v1/kv/{key}"} 1`,
 		`muster_http_requests_total{code="405",route="/v1/kv/{key}"} 1`,
 		`muster_http_requests_total{code="404",route="unmatched"} 1`,
-		`muster_http_requests_total{code="200",route="/v1/health/service/{service}"} 0`,
+		`muster_http_requests_total{code="200",route="/metrics"} 0`,
 		`muster_http_requests_in_flight 1`,
 	} {
 		if !strings.Contains(got, want+"\n") {

@@ -133,11 +133,12 @@ func (s *Snapshot) findQuery(name string) *catalog.PreparedQuery {
 		if t == nil || len(t.Name) <= len(name) && catalog.EqualFold(t.Name, name[:len(t.Name)]) {
 			return t
 		}
-		key = key[:commonPrefix(key, t.Name)] // any shorter match is also a prefix of this
+		key = key[:foldedPrefixLen(key, t.Name)] // any shorter match is also a prefix of this
 	}
 }
 
-func commonPrefix(a, b string) int {
+// foldedPrefixLen returns the length of the prefix that two names share, ignoring ASCII case.
+func foldedPrefixLen(a, b string) int {
 	n := 0
 	for n < min(len(a), len(b)) && catalog.FoldByte(a[n]) == catalog.FoldByte(b[n]) {
 		n++

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
 )
 
@@ -31,7 +32,7 @@ func (t *Timeline) lack(s Span) bool {
 		return false
 	}
 	t.at.Missing = append(t.at.Missing, s)
-	signal(t.missing)
+	notify.Signal(t.missing)
 	return true
 }
 

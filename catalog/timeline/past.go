@@ -10,6 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/health"
+	"muster/catalog/pkg/wait"
 )
 
 const (
@@ -47,7 +48,7 @@ func (t *Timeline) At(m Moment, reader *Reader) (*api.PastService, error) {
 	case time.Until(when) > maxClockLead:
 		return nil, catalog.Errorf(catalog.Invalid, "at: %s is in the future", when.Format(time.RFC3339))
 	}
-	r := rewind{when: when, from: latest(begins, when.Add(-m.Span)), reader: reader, instances: map[ref]*rewound{}}
+	r := rewind{when: when, from: wait.Later(begins, when.Add(-m.Span)), reader: reader, instances: map[ref]*rewound{}}
 	group := groupOf(service)
 	err := t.file.scan(func(l *line) error {
 		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) && !l.is(api.HistorySetting) {

@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/pkg/wait"
 )
 
 // Query selects events. An event must match all fields that are set.
@@ -120,8 +121,8 @@ func (q *Query) matches(e *api.HistoryEvent) bool {
 func (t *Timeline) extent() (begins, ends time.Time) {
 	now := time.Now().UTC()
 	at := t.flush()
-	begins = latest(cmp.Or(at.Begins, now), now.Add(-t.cfg.MaxAge))
-	return begins.Truncate(time.Millisecond), latest(begins, now.Add(-t.cfg.Age())).Truncate(time.Millisecond)
+	begins = wait.Later(cmp.Or(at.Begins, now), now.Add(-t.cfg.MaxAge))
+	return begins.Truncate(time.Millisecond), wait.Later(begins, now.Add(-t.cfg.Age())).Truncate(time.Millisecond)
 }
 
 // Events returns the events that a query selects, oldest first. Beyond the limit, gap events replace the older events
@@ -132,7 +133,7 @@ func (t *Timeline) Events(q Query, reader *Reader) (*api.History, error) {
 	defer t.noticeDamage()
 	h := &api.History{Server: t.cfg.Server, Events: []api.HistoryEvent{}}
 	h.Begins, h.Ends = t.extent()
-	since, group := latest(q.Since, h.Begins), groupOf(q.Service)
+	since, group := wait.Later(q.Since, h.Begins), groupOf(q.Service)
 	ends, err := t.outageEnds(&q, group)
 	if err != nil {
 		return nil, err

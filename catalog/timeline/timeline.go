@@ -15,6 +15,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
@@ -162,7 +163,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 		t.lack(missed)
 		t.queue.leaveUndated(queued)
 	}
-	signal(t.wake)
+	notify.Signal(t.wake)
 }
 
 // lose records a gap whose net changes are unknown too. It has no From, because it also hides what held before it.
@@ -176,14 +177,7 @@ func lost(index uint64, when time.Time, why string) api.HistoryEvent {
 
 func (t *Timeline) notifyWriter() {
 	if len(t.queue.events) > 0 {
-		signal(t.wake)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		notify.Signal(t.wake)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/catalog/pkg/wait"
 )
 
 // trim keeps the file within its limits. The caller holds fileMu.
@@ -16,7 +17,7 @@ func (t *Timeline) trim() error {
 	}
 	t.mu.Lock()
 	if expired {
-		t.at.Begins = latest(t.at.Begins, cutoff)
+		t.at.Begins = wait.Later(t.at.Begins, cutoff)
 		t.at.Missing = slices.DeleteFunc(t.at.Missing, func(s Span) bool { return s.Time.Before(cutoff) })
 	}
 	t.mu.Unlock()
@@ -39,13 +40,6 @@ func (t *Timeline) trim() error {
 		t.file.add([]api.HistoryEvent{lost(at.Index, at.Time, t.cfg.Server+" could not write to its disk")}, at)
 	}
 	return err
-}
-
-func latest(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // thinning selects lines within a budget.

@@ -20,6 +20,7 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog/pkg/sockets"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
@@ -74,17 +75,17 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		return sig == os.Interrupt && !cfg.SkipLeaveOnInt || sig == syscall.SIGTERM && cfg.LeaveOnTerm
 	}}
 	// The sockets stay open, so that queries wait in them while the agent moves.
-	sockets := activation.Files(true) // unsets LISTEN_*, so that child processes do not claim the sockets
+	inherited := activation.Files(true) // unsets LISTEN_*, so that child processes do not claim the sockets
 	defer func() {
-		for _, f := range sockets {
+		for _, f := range inherited {
 			_ = f.Close()
 		}
 	}()
 	build := readBuildInfo()
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
-		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load, Sockets: sockets,
-		ControlSocket: s.Env(console.ControlEnv), HostAddrs: config.HostPrefixes,
+		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load, Sockets: inherited,
+		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes,
 	}
 	if cfg.DevMode {
 		opts.HostAddrs = nil // a restart would lose its data

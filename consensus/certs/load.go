@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // material is the immutable result of loading one configuration.
@@ -44,7 +46,7 @@ func load(cfg Config, now time.Time) (*material, error) {
 	if m.expired != nil {
 		return m, nil
 	}
-	now = later(now, m.start)
+	now = wait.Later(now, m.start)
 	if m.own != nil && m.pool != nil {
 		m.checkChain(now)
 	}
@@ -91,7 +93,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 			return fmt.Errorf("%s %s: %w", f.key, f.path, err)
 		}
 		for _, c := range found {
-			last = later(last, c.NotAfter)
+			last = wait.Later(last, c.NotAfter)
 			switch {
 			case now.After(c.NotAfter):
 				m.warn("%s %s: the certificate %q expired at %s and is not used", f.key, f.path, c.Subject, formatTime(c.NotAfter))
@@ -246,7 +248,7 @@ func (m *material) chainExpiry(now time.Time) time.Time {
 	if m.own == nil {
 		var latest time.Time
 		for _, c := range m.cas {
-			latest = later(latest, c.NotAfter)
+			latest = wait.Later(latest, c.NotAfter)
 		}
 		return latest
 	}
@@ -260,16 +262,9 @@ func (m *material) chainExpiry(now time.Time) time.Time {
 	}
 	var longest time.Time
 	for _, chain := range chains {
-		longest = later(longest, slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter)
+		longest = wait.Later(longest, slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter)
 	}
 	return longest
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // intermediates returns the certificates after the leaf.

@@ -112,7 +112,7 @@ func (b *board) spread(a *Announcement) {
 	var e encoder
 	e.announcement(a, time.Now())
 	b.queue.QueueBroadcast(&memberBroadcast{name: a.Name, data: e})
-	signal(b.wake)
+	notify.Signal(b.wake)
 }
 
 // receive stores the announcements that are news. With relay it passes them on. It never blocks.

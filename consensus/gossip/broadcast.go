@@ -10,11 +10,12 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
 )
 
 // pushSoon makes pushLoop send the queued broadcasts without waiting for the gossip timer. It never blocks.
-func (p *Pool) pushSoon() { signal(p.push) }
+func (p *Pool) pushSoon() { notify.Signal(p.push) }
 
 // pushLoop pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
 // round trips instead of one gossip interval per hop. memberlist's own gossip reaches the members that this misses.

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/notify"
+
 	"github.com/hashicorp/memberlist"
 )
 
@@ -29,7 +31,7 @@ const (
 func (p *Pool) noteStaleAddr(at netip.AddrPort) {
 	if at != p.addr {
 		p.staleAddr.Store(&at)
-		signal(p.staleAddrSet)
+		notify.Signal(p.staleAddrSet)
 	}
 }
 

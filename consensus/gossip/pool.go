@@ -314,14 +314,6 @@ func toNode(m Member) *memberlist.Node {
 	return &memberlist.Node{Name: m.Name, Addr: net.IP(m.Addr.AsSlice()), Port: m.Port}
 }
 
-// signal wakes the receiver of a channel with a buffer of one. It never blocks.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default: // a signal is pending already
-	}
-}
-
 // ping pings a member once and reports whether it answered.
 func (c *core) ping(m Member) bool {
 	list := c.running()

@@ -2,7 +2,11 @@
 // collects its evidence on the leader, from each server's [LeaseTable] and from examinations. DESIGN.md has the reasons.
 package liveness
 
-import "time"
+import (
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
 
 // State is what the catalog says about a node's agent.
 type State int
@@ -51,7 +55,7 @@ type Evidence struct {
 const leaseTime = time.Second
 
 // silentSince returns when an agent without a lease stopped counting as heard. That may be in the future.
-func (e *Evidence) silentSince() time.Time { return latest(e.LeaseEnd, e.Reached.Add(leaseTime)) }
+func (e *Evidence) silentSince() time.Time { return wait.Later(e.LeaseEnd, e.Reached.Add(leaseTime)) }
 
 func (e *Evidence) heard(now time.Time) bool {
 	return e.LeaseEnd.IsZero() || now.Before(e.Reached.Add(leaseTime))
@@ -105,7 +109,7 @@ func (e *Evidence) verdict(pause Pause, limits Limits, now time.Time) Verdict {
 	case e.heard(now):
 		return Verdict{State: Alive}
 	}
-	due := latest(e.silentSince().Add(limits.Silence), pause.Until)
+	due := wait.Later(e.silentSince().Add(limits.Silence), pause.Until)
 	switch {
 	case e.Was.State == Failed:
 	case e.Finding == Unreachable && !now.Before(due), e.Finding == Serving && !now.Before(due.Add(limits.Serving)):
@@ -142,11 +146,4 @@ func (p Pause) next(nodes []Evidence, limit time.Duration, now time.Time) Pause 
 		p.Until = end
 	}
 	return p
-}
-
-func latest(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/notify"
 	"muster/consensus/disk"
 
 	"github.com/hashicorp/go-hclog"
@@ -310,10 +311,7 @@ func (s *Store) countGrowth(logs []*raft.Log) {
 		return
 	}
 	s.grownBytes = 0
-	select {
-	case s.grown <- struct{}{}:
-	default:
-	}
+	notify.Signal(s.grown)
 }
 
 // DeleteRange implements raft.LogStore.

@@ -78,30 +78,6 @@ func (b *SignatureCache) AcceptReply(k *Keys, sets []Set, reply []byte, now time
 	return refused, err
 }
 
-// Learn caches the signatures in a server's own answer. Servers of release dd41eac offer nothing else.
-func (b *SignatureCache) Learn(k *Keys, reply *dns.Msg, now time.Time) {
-	for n, section := range [][]dns.RR{reply.Answer, reply.Ns, reply.Extra} {
-		for _, rr := range section {
-			sig := k.activeSignature([]dns.RR{rr})
-			if sig == nil {
-				continue
-			}
-			s := Set{Zone: sig.SignerName, Synthetic: sig.TypeCovered == dns.TypeNSEC, AnySerial: n == 1 && sig.TypeCovered == dns.TypeSOA}
-			var signatures []dns.RR
-			for _, rr := range section {
-				switch of, isSig := rr.(*dns.RRSIG); {
-				case rr.Header().Name != sig.Hdr.Name:
-				case isSig && of.TypeCovered == sig.TypeCovered:
-					signatures = append(signatures, rr)
-				case rr.Header().Rrtype == sig.TypeCovered:
-					s.Records = append(s.Records, rr)
-				}
-			}
-			b.accept(k, s, signatures, now)
-		}
-	}
-}
-
 // accept caches the signatures of an RRset if that of the active key verifies. Verifying costs as much as signing, so
 // synthetic RRsets are charged to their budget.
 func (b *SignatureCache) accept(k *Keys, s Set, signatures []dns.RR, now time.Time) bool {

@@ -99,6 +99,19 @@ service n2 txt id=t2 addr=10.8.0.2 meta.version=1 meta.public-a=y
 service n1 _under addr=10.9.0.1
 `
 
+// Remote returns datacenters whose views come from a function. nearest lists those that follow dc1 by distance.
+func Remote(view func(dc string) (resolve.View, bool), nearest ...string) resolve.Datacenters {
+	return remote{view, append([]string{"dc1"}, nearest...)}
+}
+
+type remote struct {
+	view    func(dc string) (resolve.View, bool)
+	nearest []string
+}
+
+func (r remote) DNSView(dc string) (resolve.View, bool) { return r.view(dc) }
+func (r remote) Nearest() []string                      { return r.nearest }
+
 // LiveSource is a source that follows a state.
 type LiveSource struct{ *state.State }
 

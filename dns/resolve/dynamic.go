@@ -88,7 +88,7 @@ func (l *lookup) dynamicAnswer(n dynamic.Name, claimed func() string, qtype uint
 }
 
 // unpackDynamic converts stored dynamic records to miekg/dns records with the given owner. It skips the malformed ones
-// that release dd41eac accepted.
+// that servers at state level 3 accepted.
 func unpackDynamic(records []*dynamic.Record, name string) []dns.RR {
 	var out []dns.RR
 	for _, r := range records {

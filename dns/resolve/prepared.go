@@ -157,11 +157,11 @@ func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 
 // Datacenters implements catalog.QuerySource.
 func (p *querySource) Datacenters() []string {
-	if p.view.Datacenters == nil {
+	if p.view.Remote == nil {
 		return nil
 	}
 	p.snap.markUncacheable()
-	return p.view.Datacenters()
+	return p.view.Remote.Nearest()
 }
 
 // FailoverStatus implements catalog.QuerySource.
@@ -170,7 +170,7 @@ func (p *querySource) FailoverStatus(dc string) catalog.FailoverStatus {
 		return catalog.FailoverOK
 	}
 	p.snap.markUncacheable()
-	switch v, _ := p.view.Remote(dc); {
+	switch v, _ := p.view.Remote.DNSView(dc); {
 	case v.Stopped:
 		return catalog.FailoverStopped
 	case v.Age > p.cfg.FailoverMaxAge:

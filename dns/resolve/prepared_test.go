@@ -90,7 +90,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 	back.Failover.Datacenters = []string{"dc1"}
 	dnstest.AddPreparedQueries(t, home, catalog.PreparedQuery{Name: "nearest", Service: nearest}, catalog.PreparedQuery{Name: "listed", Service: listed}, catalog.PreparedQuery{Name: "lost", Service: lost})
 	dnstest.AddPreparedQueries(t, far, catalog.PreparedQuery{Name: "back", Service: back})
-	src := dnstest.FixedSource{Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "dc2"} }, Remote: func(dc string) (resolve.View, bool) {
+	src := dnstest.FixedSource{Snapshot: home.Snapshot(), Ready: true, Remote: dnstest.Remote(func(dc string) (resolve.View, bool) {
 		switch catalog.Fold(dc) {
 		case "dc2":
 			return resolve.View{Snapshot: far.Snapshot(), Ready: true, Age: time.Minute}, true
@@ -98,7 +98,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 			return resolve.View{}, true
 		}
 		return resolve.View{}, false
-	}}
+	}, "dc2")}
 	dnstest.Run(t, dnstest.NewHandler(t, src, nil), []dnstest.Case{
 		{Ask: "nearest.query.consul. SRV", Answer: "nearest.query.consul. SRV 1 1 9 far.node.dc2.consul.", Extra: "far.node.dc2.consul. A 10.9.0.1", EDNS: "1232", EDE: `3 the copy of datacenter "dc2" is 1m0s old`},
 		{Ask: "listed.query.consul. A", Answer: "listed.query.consul. A 10.9.0.1"},
@@ -160,8 +160,8 @@ func TestPreparedQueriesSkipLostDatacenters(t *testing.T) {
 				"us": {Snapshot: us.Snapshot(), Ready: true, Age: tt.us, Stopped: tt.stopped}, "ap": {Snapshot: ap.Snapshot(), Ready: true, Age: tt.ap},
 			}
 			src := dnstest.FixedSource{
-				Snapshot: home.Snapshot(), Ready: true, Datacenters: func() []string { return []string{"dc1", "us", "ap"} },
-				Remote: func(dc string) (resolve.View, bool) { v, known := views[catalog.Fold(dc)]; return v, known },
+				Snapshot: home.Snapshot(), Ready: true,
+				Remote: dnstest.Remote(func(dc string) (resolve.View, bool) { v, known := views[catalog.Fold(dc)]; return v, known }, "us", "ap"),
 			}
 			h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.FailoverMaxAge = 2 * time.Second })
 			for _, name := range []string{"listed.query.consul.", "nearest.query.consul."} {

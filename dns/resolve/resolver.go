@@ -447,7 +447,7 @@ func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, wh
 		return nil, UnknownDatacenter
 	}
 	l.snap.markUncacheable()
-	v, known := l.view.Remote(dc)
+	v, known := l.view.Remote.DNSView(dc)
 	switch {
 	case !known:
 		return nil, UnknownDatacenter

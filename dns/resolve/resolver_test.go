@@ -29,10 +29,10 @@ service far back id=back-9 addr=web.service.consul port=80`)
 		"stale": {Snapshot: there.Snapshot(), Ready: true, Age: 2 * time.Hour},
 		"new":   {},
 	}
-	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Remote: func(dc string) (resolve.View, bool) {
+	src := dnstest.FixedSource{Snapshot: state.Snapshot(), Ready: true, Remote: dnstest.Remote(func(dc string) (resolve.View, bool) {
 		v, known := views[catalog.Fold(dc)]
 		return v, known
-	}}
+	})}
 	h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.MaxStale = time.Hour })
 	consul := dnstest.SOA("consul.", "consul.", state) // the local zone's SOA, not the remote catalog's
 	dnstest.Run(t, h, []dnstest.Case{
@@ -65,9 +65,9 @@ func TestAgeOfOtherDatacenters(t *testing.T) {
 	q := dnstest.QueryFor("web")
 	q.Failover.Datacenters = []string{"us"}
 	dnstest.AddPreparedQueries(t, here, catalog.PreparedQuery{Name: "web", Service: q})
-	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: dnstest.Remote(func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: 20 * time.Second}, true
-	}}
+	})}
 	for _, tt := range []struct {
 		name     string
 		change   func(*resolve.Config)
@@ -102,9 +102,9 @@ func TestExplainReportsRemoteAge(t *testing.T) {
 	q := dnstest.QueryFor("db")
 	q.Failover.Datacenters = []string{"us"}
 	dnstest.AddPreparedQueries(t, here, catalog.PreparedQuery{Name: "db", Service: q})
-	view := resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+	view := resolve.View{Snapshot: here.Snapshot(), Ready: true, Remote: dnstest.Remote(func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true, Age: time.Hour}, true
-	}}
+	})}
 	r, err := resolve.NewResolver(resolve.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
@@ -144,9 +144,9 @@ func TestTranslatedAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: func(string) (resolve.View, bool) {
+	src := dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: dnstest.Remote(func(string) (resolve.View, bool) {
 		return resolve.View{Snapshot: there.Snapshot(), Ready: true}, true
-	}}
+	})}
 	for translate, want := range map[bool][3]string{false: {"10.9.0.1", "10.9.0.2", "80 0a090002"}, true: {"192.0.2.1", "192.0.2.2", "8080 c0000202"}} {
 		dnstest.Run(t, dnstest.NewHandler(t, src, func(c *resolve.Config) { c.TranslateWAN = translate }), []dnstest.Case{
 			{Ask: "far.node.dc2.consul. A", Answer: "far.node.dc2.consul. A " + want[0]},

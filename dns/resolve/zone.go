@@ -19,6 +19,14 @@ import (
 // not block.
 type Source interface{ View() View }
 
+// Datacenters supplies the catalogs of other datacenters. Its methods are called from many goroutines.
+type Datacenters interface {
+	// DNSView returns this agent's view of another datacenter, or false if it is unknown. Names are case-insensitive.
+	DNSView(dc string) (View, bool)
+	// Nearest returns the names of all known datacenters, nearest first.
+	Nearest() []string
+}
+
 // View is the catalog as an agent knows it at one moment.
 type View struct {
 	// Snapshot may be nil while Ready is false.
@@ -29,11 +37,8 @@ type View struct {
 	Age time.Duration
 	// Stopped is set on a remote view if prepared queries must not fail over to that datacenter.
 	Stopped bool
-	// Remote returns this agent's view of another datacenter, or false if it is unknown. Names are case-insensitive.
-	// Remote may be nil.
-	Remote func(dc string) (View, bool)
-	// Datacenters returns the names of all known datacenters, nearest first. It may be nil.
-	Datacenters func() []string
+	// Remote has the other datacenters. It may be nil.
+	Remote Datacenters
 	// Access holds the DNS token's permissions in all datacenters. It is nil if ACLs are off. It is ignored in remote
 	// views.
 	Access *Access
@@ -63,7 +68,7 @@ func (v View) knows(dc string) bool {
 	if v.Remote == nil {
 		return false
 	}
-	_, known := v.Remote(dc)
+	_, known := v.Remote.DNSView(dc)
 	return known
 }
 

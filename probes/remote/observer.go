@@ -10,6 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
@@ -27,20 +28,25 @@ type Prober interface {
 	Reconcile(defs []catalog.CheckDefinition, last map[string]catalog.Status)
 }
 
-// Config configures an Observer. Permit, UpdateInterval, DiscardOutput and Journal are optional.
+// Permissions knows what this agent's token may write.
+type Permissions interface {
+	// PredictRefusal returns an error if the servers' ACLs would refuse a command from this agent.
+	PredictRefusal(*state.Snapshot, command.Command) error
+}
+
+// Config configures an Observer. Permissions, UpdateInterval, DiscardOutput and Journal are optional.
 type Config struct {
-	Node     string // name of this agent's node
-	Prober   Prober
-	Applier  Applier
-	Snapshot func() *state.Snapshot // this agent's copy of the catalog
-	// Permit returns an error if the servers' ACLs would refuse a command from this agent. Nil permits everything.
-	Permit func(*state.Snapshot, command.Command) error
+	Node        string // name of this agent's node
+	Prober      Prober
+	Applier     Applier
+	State       *state.State // this agent's copy of the catalog
+	Permissions Permissions  // nil permits everything
 	// UpdateInterval is how often output changes are sent while the status stays the same. With 0 they are sent at
 	// once.
 	UpdateInterval time.Duration
 	// DiscardOutput reports whether results lose their output.
 	DiscardOutput func() bool
-	// Journal keeps the history of targets across agent restarts. It may be nil.
+	// Journal keeps the status logs of targets across agent restarts. It may be nil.
 	Journal *restartstate.Journal
 	Logger  *slog.Logger
 	Metrics *metrics.Observers
@@ -53,9 +59,9 @@ type Observer struct {
 	saved  savedState
 	urgent chan struct{} // capacity 1; signals a result that must be sent at once
 
-	mu        sync.Mutex
-	results   map[string]result  // by target ID
-	histories map[string]history // by target ID
+	mu         sync.Mutex
+	results    map[string]result    // by target ID
+	statusLogs map[string]statusLog // by target ID
 
 	// The Run goroutine owns the fields below.
 	targets           map[string]target
@@ -96,7 +102,7 @@ const (
 // New returns an Observer. Call Run to start it.
 func New(cfg Config) *Observer {
 	return &Observer{
-		cfg: cfg, saved: newSavedState(cfg.Journal), urgent: make(chan struct{}, 1), results: map[string]result{}, histories: map[string]history{},
+		cfg: cfg, saved: newSavedState(cfg.Journal), urgent: make(chan struct{}, 1), results: map[string]result{}, statusLogs: map[string]statusLog{},
 		targets: map[string]target{}, sent: map[string]sentResult{}, critical: map[string]time.Time{},
 	}
 }
@@ -119,16 +125,13 @@ func (o *Observer) record(id string, v result, seen time.Time) {
 	o.mu.Lock()
 	old, known := o.results[id]
 	o.results[id] = v
-	if p, is := o.histories[id]; is && v.status != "" && v.status != p.status {
-		o.histories[id] = p.with(v, seen)
-		o.saved.save(id, o.histories[id])
+	if p, is := o.statusLogs[id]; is && v.status != "" && v.status != p.status {
+		o.statusLogs[id] = p.with(v, seen)
+		o.saved.save(id, o.statusLogs[id])
 	}
 	o.mu.Unlock()
 	if !known || old.status != v.status || o.cfg.UpdateInterval == 0 && old != v {
-		select {
-		case o.urgent <- struct{}{}:
-		default:
-		}
+		notify.Signal(o.urgent)
 	}
 }
 
@@ -138,7 +141,7 @@ func (o *Observer) Run(ctx context.Context) {
 	o.flushed = time.Now()
 	backoff, failing := wait.Backoff{Min: minBackoff, Max: maxBackoff}, false
 	for ctx.Err() == nil {
-		snap := o.cfg.Snapshot()
+		snap := o.cfg.State.Snapshot()
 		o.aclChanged = snap.ACLChanged()
 		commands := o.assign(snap)
 		now := time.Now()
@@ -220,10 +223,10 @@ func (o *Observer) send(ctx context.Context, commands []command.Command) error {
 
 // permit returns an error if the servers would refuse a command, and keeps the first such error for the log.
 func (o *Observer) permit(snap *state.Snapshot, c command.Command) error {
-	if o.cfg.Permit == nil {
+	if o.cfg.Permissions == nil {
 		return nil
 	}
-	err := o.cfg.Permit(snap, c)
+	err := o.cfg.Permissions.PredictRefusal(snap, c)
 	if o.refusal == nil {
 		o.refusal = err
 	}

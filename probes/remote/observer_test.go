@@ -107,7 +107,7 @@ func inBubble(t *testing.T, names []string, f func(*testCluster)) {
 func (b *testCluster) start(name string) {
 	p := &prober{}
 	o := New(Config{
-		Node: name, Prober: p, Applier: b.fakeRaft, Snapshot: b.state.Snapshot, UpdateInterval: 5 * time.Minute, Journal: b.journal,
+		Node: name, Prober: p, Applier: b.fakeRaft, State: b.state, UpdateInterval: 5 * time.Minute, Journal: b.journal,
 		Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).Observers,
 	})
 	ctx, cancel := context.WithCancel(b.t.Context())

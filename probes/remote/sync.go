@@ -61,7 +61,7 @@ func (o *Observer) reconcile(snap *state.Snapshot) {
 			last[id] = t.check.Status // continue from the other observers' status
 		}
 	}
-	o.reconcileHistories(last)
+	o.reconcileStatusLogs(last)
 	o.cfg.Prober.Reconcile(defs, last)
 	o.mu.Lock()
 	maps.DeleteFunc(o.results, func(id string, _ result) bool { _, is := o.targets[id]; return !is })

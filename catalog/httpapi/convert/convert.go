@@ -181,9 +181,9 @@ func Observers(snap *state.Snapshot, c *catalog.Check) []api.CheckObserver {
 	})
 }
 
-// Transitions converts a check's history, oldest first. The result is never nil.
-func Transitions(history []catalog.Transition) []api.CheckTransition {
-	return Each(history, func(t catalog.Transition) api.CheckTransition {
+// Transitions converts a check's status changes, oldest first. The result is never nil.
+func Transitions(transitions []catalog.Transition) []api.CheckTransition {
+	return Each(transitions, func(t catalog.Transition) api.CheckTransition {
 		return api.CheckTransition{At: t.At, From: string(t.From), To: string(t.To), Reason: t.Reason}
 	})
 }

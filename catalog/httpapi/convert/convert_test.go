@@ -1,8 +1,10 @@
 package convert
 
 import (
+	"reflect"
 	"testing"
 
+	"muster/catalog"
 	"muster/catalog/httpapi/filter"
 )
 
@@ -16,5 +18,26 @@ func TestFilterSamples(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// The API shows the target of every kind of check that other agents can probe.
+func TestDefinitionShowsEveryRemoteKind(t *testing.T) {
+	shown := 0
+	for field := range reflect.TypeFor[catalog.CheckDefinition]().Fields() {
+		if field.Type.Kind() != reflect.String {
+			continue
+		}
+		var d catalog.CheckDefinition
+		reflect.ValueOf(&d).Elem().FieldByIndex(field.Index).SetString("x")
+		if d.Kind() == catalog.KindNone || len(d.ValidateObserved()) > 0 {
+			continue
+		}
+		if shown++; reflect.ValueOf(checkDefinition(&d)).IsZero() {
+			t.Errorf("api.CheckDefinition or checkDefinition lacks %s", field.Name)
+		}
+	}
+	if shown == 0 {
+		t.Error("no kind was found")
 	}
 }

@@ -118,7 +118,7 @@ func (d *decoder) structure(to reflect.Value, schema *objectSchema, v *hujson.Va
 
 // ignoreIfLenient replaces the problems of a member, which start at index first, with a warning if [Options.Lenient] allows.
 func (d *decoder) ignoreIfLenient(m *hujson.ObjectMember, at path, first int) {
-	if d.opts.Lenient == nil || !idle(&m.Value) || !d.opts.Lenient(foreignKey(m, at)) {
+	if d.opts.Lenient == nil || !isEmpty(&m.Value) || !d.opts.Lenient(foreignKey(m, at)) {
 		return
 	}
 	d.warn(m.Value.StartOffset, at, "is empty and ignored: %s", d.problems[first].Message)
@@ -149,20 +149,20 @@ func (d *decoder) unknown(m *hujson.ObjectMember, at path, near string) {
 }
 
 func foreignKey(m *hujson.ObjectMember, at path) ForeignKey {
-	key := ForeignKey{Path: at.pattern, Text: at.text, Idle: idle(&m.Value)}
+	key := ForeignKey{Path: at.pattern, Text: at.text, Empty: isEmpty(&m.Value)}
 	if m.Value.Value.Kind() == '"' {
 		key.Value = text(m.Value.Value)
 	}
 	return key
 }
 
-// idle reports whether a value is empty or false throughout.
-func idle(v *hujson.Value) bool {
+// isEmpty reports whether a value is empty or false throughout.
+func isEmpty(v *hujson.Value) bool {
 	switch x := v.Value.(type) {
 	case *hujson.Object:
-		return !slices.ContainsFunc(x.Members, func(m hujson.ObjectMember) bool { return !idle(&m.Value) })
+		return !slices.ContainsFunc(x.Members, func(m hujson.ObjectMember) bool { return !isEmpty(&m.Value) })
 	case *hujson.Array:
-		return !slices.ContainsFunc(x.Elements, func(e hujson.Value) bool { return !idle(&e) })
+		return !slices.ContainsFunc(x.Elements, func(e hujson.Value) bool { return !isEmpty(&e) })
 	}
 	switch text(v.Value) {
 	case "null", "false", "0", "":

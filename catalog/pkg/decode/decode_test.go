@@ -186,11 +186,11 @@ func TestIdleValues(t *testing.T) {
 	} {
 		got := !want
 		decodeText(t, `{"foreign":`+text+`}`, decode.Options{Known: func(key decode.ForeignKey) (string, bool) {
-			got = key.Idle
+			got = key.Empty
 			return "", true
 		}})
 		if got != want {
-			t.Errorf("%s: idle %v", text, got)
+			t.Errorf("%s: empty %v", text, got)
 		}
 	}
 }

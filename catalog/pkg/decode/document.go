@@ -16,7 +16,7 @@ type Options struct {
 	File bool
 	// Former, if not nil, translates renamed keys. It is asked about each unknown key before Known.
 	Former func(key ForeignKey) (now Former, known bool)
-	// Lenient is asked about a key whose value is idle (see [ForeignKey]) and cannot be decoded. If it returns true, the
+	// Lenient is asked about a key whose value is empty (see [ForeignKey]) and cannot be decoded. If it returns true, the
 	// key counts as absent and gets a warning instead of a problem. It may be nil.
 	Lenient func(key ForeignKey) bool
 	// Warn, if not nil, receives input that works but should be written differently.
@@ -50,11 +50,11 @@ type ForeignKey struct {
 	Text string
 	// Value is the value if it is a string, and otherwise empty.
 	Value string
-	// Idle is true for null, false, 0, "", and lists or objects of only such values.
-	Idle bool
+	// Empty is true for null, false, 0, "", and lists or objects of only such values.
+	Empty bool
 }
 
-// Former names the successor of a former key. The value counts as the successor's. An idle value is ignored.
+// Former names the successor of a former key. The value counts as the successor's. An empty value is ignored.
 type Former struct {
 	Key string // a path from the same object, such as "telemetry.statsd_address"
 	// List, if not nil, turns the value into a list: these elements followed by the value.

@@ -104,7 +104,7 @@ func elements(v hujson.Value) []hujson.Value {
 	return []hujson.Value{v}
 }
 
-// former renames a member whose key is a former one, and warns. now is nil if the value is idle.
+// former renames a member whose key is a former one, and warns. now is nil if the value is empty.
 func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujson.ObjectMember, ok bool) {
 	if known || d.opts.Former == nil {
 		return nil, false
@@ -117,7 +117,7 @@ func (d *decoder) former(m *hujson.ObjectMember, at path, known bool) (now *hujs
 		f.Warning = "is " + f.Key + " now"
 	}
 	d.warn(m.Name.StartOffset, at, "%s", f.Warning)
-	if idle(&m.Value) {
+	if isEmpty(&m.Value) {
 		return nil, true
 	}
 	now = &hujson.ObjectMember{Name: hujson.Value{StartOffset: m.Name.StartOffset, Value: hujson.String(f.Key)}, Value: m.Value}

@@ -1,4 +1,4 @@
-// Package notify wakes any number of goroutines when something changes.
+// Package notify wakes goroutines when something changes.
 package notify
 
 import "sync"
@@ -26,5 +26,13 @@ func (n *Notifier) Notify() {
 	if n.ch != nil {
 		close(n.ch)
 		n.ch = nil
+	}
+}
+
+// Signal wakes the one receiver of a channel with a buffer of one. It never blocks, because a pending signal is enough.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

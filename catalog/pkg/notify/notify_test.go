@@ -25,3 +25,12 @@ func TestNotifyWakesEarlierWaitersOnly(t *testing.T) {
 		t.Error("the channel after a Notify is closed")
 	}
 }
+
+func TestSignalsMerge(t *testing.T) {
+	c := make(chan struct{}, 1)
+	Signal(c)
+	Signal(c)
+	if len(c) != 1 {
+		t.Errorf("%d signals are pending, want 1", len(c))
+	}
+}

@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"muster/catalog/pkg/notify"
 )
 
 const (
@@ -135,10 +137,7 @@ func (j *Journal) set(key string, value any, wake chan struct{}) {
 	}
 	j.changed[key] = true
 	j.mu.Unlock()
-	select {
-	case wake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
+	notify.Signal(wake)
 }
 
 // Close writes the pending changes and stops the writer.

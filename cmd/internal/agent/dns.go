@@ -25,10 +25,7 @@ type dnsSource struct {
 	integrity *cluster.Integrity
 	enforcer  *auth.Enforcer // nil: ACLs are off
 	log       *slog.Logger
-
-	// These are bound once, because binding a method allocates.
-	remote  func(dc string) (resolve.View, bool)
-	nearest func() []string
+	remote    resolve.Datacenters
 
 	keys atomic.Pointer[loadedKeys] // caches the parsed zone keys
 }
@@ -37,7 +34,7 @@ type dnsSource struct {
 func (s *dnsSource) View() resolve.View {
 	v := resolve.View{
 		Snapshot: s.node.Overlay.Snapshot(), Ready: s.integrity.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,
-		Datacenters: s.nearest, Node: s.node.Config().NodeName,
+		Node: s.node.Config().NodeName,
 	}
 	if s.node.View != nil {
 		v.Serial, v.HasSerial = s.node.View.Serial()

@@ -35,6 +35,9 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
+	if cfg.AllSeries {
+		a.metrics.ExportUnused()
+	}
 	if cfg.ConsulMetrics {
 		a.metrics.AddConsulNames(metrics.ConsulAgent{Node: cfg.NodeName, Datacenter: cfg.Datacenter, Server: cfg.Server})
 	}
@@ -138,8 +141,8 @@ func (a *Agent) build(cfg *config.Config) error {
 		Store: a.store, Agent: a.node, Observer: a.observer, Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
 		NewProber: func(report func(string, health.Result) error) local.Prober {
 			a.runner = probes.New(probes.Config{
-				Report:   report,
-				Snapshot: a.node.State.Snapshot, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
+				Report: report,
+				State:  a.node.State, Visible: a.visibleToCheck, Current: a.current, Node: cfg.NodeName, Journal: a.journal,
 				WatchListeners: !cfg.DisableListenerWatch, Network: a.opts.Network,
 				Logger: a.logs.With("component", "probes"), Metrics: a.metrics.Checks,
 			})
@@ -181,13 +184,13 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	prober := probes.New(probes.Config{
 		Report:             func(id string, res health.Result) error { return a.observer.Report(id, res) },
 		ReportInconclusive: func(id, reason string) { a.observer.ReportInconclusive(id, reason) },
-		Allow:              policy.Allow, Snapshot: a.node.State.Snapshot, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
+		Policy:             policy, State: a.node.State, Node: cfg.NodeName, MaxConcurrent: maxExternalProbes,
 		Current: a.current, Journal: seen, Network: a.opts.Network,
 		Logger: a.logs.With("component", "external probes"), Metrics: a.metrics.Checks,
 	})
 	a.closers.add("external probes", func() error { prober.Close(); return nil })
 	a.observer = remote.New(remote.Config{
-		Node: cfg.NodeName, Prober: prober, Applier: agentApplier{a.node, a.enforcer}, Permit: a.enforcer.PredictRefusal, Snapshot: a.node.State.Snapshot,
+		Node: cfg.NodeName, Prober: prober, Applier: agentApplier{a.node, a.enforcer}, Permissions: a.enforcer, State: a.node.State,
 		UpdateInterval: cfg.CheckUpdateInterval, DiscardOutput: a.discardsOutput, Journal: seen,
 		Logger: a.logs.With("component", "observer"), Metrics: a.metrics.Observers,
 	})

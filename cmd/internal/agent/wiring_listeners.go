@@ -28,7 +28,7 @@ import (
 func (a *Agent) buildDNS(cfg *config.Config) error {
 	a.dnsSource = &dnsSource{
 		node: a.node, integrity: a.integrity, enforcer: a.enforcer, log: a.logs.With("component", "dns"),
-		remote: a.remoteViews.DNSView, nearest: a.directory.Nearest,
+		remote: a.remoteViews,
 	}
 	deps := server.Deps{Sockets: a.opts.Sockets, Network: a.opts.Network}
 	deps.Deps = dns.Deps{Logger: a.logs.With("component", "dns"), Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: a.dnsSource.forwardUpdate}
@@ -86,7 +86,7 @@ func (a *Agent) buildUpdater(cfg *config.Config) error {
 	if a.node.Replica == nil {
 		return nil
 	}
-	a.updater = &dns.Updater{Snapshot: a.node.State.Snapshot, Commit: a.node.Forwarder.Apply, Logger: a.logs.With("component", "dns"), Metrics: a.metrics.Updates}
+	a.updater = &dns.Updater{State: a.node.State, Raft: a.node.Forwarder, Logger: a.logs.With("component", "dns"), Metrics: a.metrics.Updates}
 	if a.dns != nil {
 		a.updater.Handler = a.dns.Handler
 		return nil

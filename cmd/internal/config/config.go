@@ -78,6 +78,8 @@ type Config struct {
 
 	// ConsulMetrics adds series under the names that Consul dashboards use.
 	ConsulMetrics bool `key:"telemetry.consul_names" reload:"no"` // not in Consul
+	// AllSeries exports every combination of labels from the start, also those that have counted nothing.
+	AllSeries bool `key:"telemetry.all_series" reload:"no"` // not in Consul
 
 	EnableDebug bool `key:"enable_debug" reload:"no"` // serve /debug/pprof, to this machine only
 

@@ -39,7 +39,7 @@ func (f *foreignKeys) lookup(key decode.ForeignKey) (refusal string, known bool)
 	switch {
 	case !ok:
 		return "", false
-	case key.Idle:
+	case key.Empty:
 		return "", true
 	case k.refused:
 		return k.advice, true

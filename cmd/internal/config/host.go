@@ -1,11 +1,12 @@
 package config
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	text "text/template"
+
+	"muster/catalog/pkg/sockets"
 
 	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/go-sockaddr/template"
@@ -166,21 +167,9 @@ func ofFamily(host []netip.Addr, match, family func(netip.Addr) bool) []netip.Ad
 // isPrivate reports whether an address is in a private or carrier NAT range.
 func isPrivate(a netip.Addr) bool { return a.IsPrivate() || carrierNAT.Contains(a) }
 
-// HostPrefixes returns the addresses of the host's network interfaces, each with the length of its subnet.
-func HostPrefixes() ([]netip.Prefix, error) {
-	nets, err := net.InterfaceAddrs()
-	var out []netip.Prefix
-	for _, n := range nets {
-		if p, err := netip.ParsePrefix(n.String()); err == nil {
-			out = append(out, p)
-		}
-	}
-	return out, err
-}
-
-// hostAddrs is HostPrefixes without the subnets.
+// hostAddrs is [sockets.HostPrefixes] without the subnets.
 func hostAddrs() ([]netip.Addr, error) {
-	prefixes, err := HostPrefixes()
+	prefixes, err := sockets.HostPrefixes()
 	var out []netip.Addr
 	for _, p := range prefixes {
 		out = append(out, p.Addr())

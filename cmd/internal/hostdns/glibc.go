@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+
+	"muster/catalog/pkg/sockets"
 )
 
 // Bias says which of a service's addresses glibc on this machine puts first, and how to spread the load. It is empty if
@@ -14,7 +16,7 @@ func Bias(addrs []netip.Addr) string {
 	if len(addrs) < 2 || !hasGlibc() {
 		return ""
 	}
-	own, err := ownNetworks()
+	own, err := sockets.HostPrefixes()
 	if err != nil {
 		return "cannot tell whether glibc on this host prefers one address: " + err.Error()
 	}
@@ -71,18 +73,6 @@ func hasGlibc() bool {
 		found, _ := filepath.Glob(pattern) // the pattern is valid
 		return len(found) > 0
 	})
-}
-
-// ownNetworks returns this machine's addresses, each with the length of its subnet.
-func ownNetworks() ([]netip.Prefix, error) {
-	addrs, err := net.InterfaceAddrs()
-	var own []netip.Prefix
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, p)
-		}
-	}
-	return own, err
 }
 
 // sourceFor asks the kernel for the source address of a route, as glibc does. It sends nothing. The address is invalid if

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/notify"
 	"muster/metrics"
 )
 
@@ -57,15 +58,8 @@ func (b *Buffer) Write(lines []byte) (int, error) {
 		return len(lines), nil
 	}
 	b.lines = append(b.lines, lines...)
-	b.signal()
+	notify.Signal(b.wake)
 	return len(lines), nil
-}
-
-func (b *Buffer) signal() {
-	select {
-	case b.wake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
 }
 
 // drop counts lost lines. The caller holds mu.
@@ -79,7 +73,7 @@ func (b *Buffer) drop(lines []byte) {
 func (b *Buffer) Close() {
 	b.mu.Lock()
 	b.closed = true
-	b.signal()
+	notify.Signal(b.wake)
 	b.mu.Unlock()
 	select {
 	case <-b.done:

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
+
+	"muster/catalog"
 
 	"github.com/miekg/dns"
 )
@@ -147,15 +150,7 @@ func (p *Repacker) Copy(msg []byte, off int, compress bool) (ttlAt int, ok bool)
 
 // equalFold compares two names in wire format, ignoring ASCII case. Label lengths are below 'A'.
 func equalFold(a, b []byte) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i, c := range a {
-		if lower := c | 0x20; c != b[i] && (lower != b[i]|0x20 || lower < 'a' || lower > 'z') {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a, b, func(x, y byte) bool { return catalog.FoldByte(x) == catalog.FoldByte(y) })
 }
 
 // UnpackExact is [dns.Msg.Unpack] for a well-formed message with one question, whose records must be packed again with

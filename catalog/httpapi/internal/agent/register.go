@@ -121,7 +121,7 @@ func (f unsupportedChecks) checkKey(key decode.ForeignKey) (refusal string, know
 		parent, name = key.Path[:i], key.Path[i+1:]
 	}
 	if kind := unsupportedCheckKeys[name]; kind != nil && (parent == "" || parent == "check" || parent == "checks") {
-		if !key.Idle {
+		if !key.Empty {
 			at, _, _ := strings.Cut(key.Text, ".")
 			if parent == "" {
 				at = ""

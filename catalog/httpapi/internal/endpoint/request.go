@@ -218,7 +218,7 @@ func rejectScopes(r *Request) error {
 
 // RejectScopeKeys is a KeyCheck that rejects a namespace, partition or peer at any depth of the body.
 func RejectScopeKeys(key decode.ForeignKey) (refusal string, known bool) {
-	return RejectEnterpriseKey(scopeKeys, key.Path[strings.LastIndexByte(key.Path, '.')+1:], key.Idle)
+	return RejectEnterpriseKey(scopeKeys, key.Path[strings.LastIndexByte(key.Path, '.')+1:], key.Empty)
 }
 
 // RejectEnterpriseKey is the common part of a KeyCheck. It rejects a key that is in the set, unless its value is empty.

@@ -40,7 +40,7 @@ type autopilotBody struct {
 // other than what was asked.
 func rejectEnterpriseSettings(key decode.ForeignKey) (refusal string, known bool) {
 	enterprise := map[string]bool{"redundancyzonetag": true, "disableupgrademigration": true, "upgradeversiontag": true}
-	return endpoint.RejectEnterpriseKey(enterprise, key.Path, key.Idle)
+	return endpoint.RejectEnterpriseKey(enterprise, key.Path, key.Empty)
 }
 
 // setAutopilotConfig replaces the settings. With ?cas it does so only if ModifyIndex matches. It responds with true or

@@ -226,6 +226,9 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 	return v.State().Snapshot(), nil
 }
 
+// Nearest returns the names of all known datacenters, nearest first.
+func (vs *Views) Nearest() []string { return vs.directory.Nearest() }
+
 // DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
 func (vs *Views) DNSView(dc string) (resolve.View, bool) {
 	v, known := vs.find(dc)

@@ -12,7 +12,7 @@ import (
 )
 
 // An observer keeps each status change of a target, with time and reason, while the target is assigned to it.
-func TestHistory(t *testing.T) {
+func TestTransitions(t *testing.T) {
 	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		o := b.by["a1"]
 		b.do(t, externalRow("ext", catalog.CheckDefinition{})) // registered as critical
@@ -61,14 +61,14 @@ func TestHistory(t *testing.T) {
 		old := row()
 		b.do(t, &command.Deregister{Node: "ext"})
 		b.wait()
-		if s, ok := o.CheckState(old); ok || len(o.histories) != 0 {
-			t.Errorf("removed target: %+v, %d histories", s, len(o.histories))
+		if s, ok := o.CheckState(old); ok || len(o.statusLogs) != 0 {
+			t.Errorf("removed target: %+v, %d status logs", s, len(o.statusLogs))
 		}
 	})
 }
 
-// TestHistorySurvivesRestart restarts an observer whose target is critical and due for deregistration.
-func TestHistorySurvivesRestart(t *testing.T) {
+// TestTransitionsSurviveRestart restarts an observer whose target is critical and due for deregistration.
+func TestTransitionsSurviveRestart(t *testing.T) {
 	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		b.stop["a1"]()
 		dir := t.TempDir()
