@@ -57,7 +57,8 @@ type Cache struct {
 	batch      uint64 // counts calls of Begin
 	validSince uint64 // batch in which generation was first seen; responses used since then are valid
 	generation state.Generation
-	pathLimits bool // some networks have a path MTU below the usual reply size
+	version    uint64 // of the snapshot in which generation was first seen
+	pathLimits bool   // some networks have a path MTU below the usual reply size
 	query      simpleQuery
 
 	picker  balance.Picker
@@ -109,6 +110,9 @@ func (c *Cache) Begin() {
 	}
 	if now != c.generation {
 		c.validSince = c.batch
+		version := view.Snapshot.Version()
+		c.table.scheduleSweep(version - c.version)
+		c.version = version
 	}
 	c.view, c.serial, c.access, c.signing, c.generation = view, view.ZoneSerial(), view.Access, view.Signing, now
 }
@@ -119,17 +123,20 @@ func (c *Cache) clear() {
 	c.denier.reset()
 }
 
-// End finishes a batch and releases the catalog snapshot.
+// End finishes a batch and releases the catalog snapshot. After changes it also drops some outdated responses.
 func (c *Cache) End() {
 	c.view = resolve.View{}
 	c.took = time.Since(c.now)
+	if c.table.unswept > 0 {
+		c.table.sweepScheduled(c.validSince)
+	}
 	if c.now.Sub(c.flushed) > flushInterval {
-		c.Idle()
+		c.FlushMetrics()
 	}
 }
 
-// Idle flushes the metrics. Call it before the worker waits for more queries.
-func (c *Cache) Idle() {
+// FlushMetrics publishes the counts of the cached answers. Call it before the worker waits for more queries.
+func (c *Cache) FlushMetrics() {
 	c.tally.Flush(c.took)
 	c.flushed = c.now
 }
@@ -280,6 +287,7 @@ func (c *Cache) find(hash uint64, key []byte) *packedResponse {
 func (c *Cache) store(hash uint64, resp *packedResponse) {
 	s := answerSlot{hash: hash, used: c.batch, packedResponse: resp}
 	if (resp.positive() || resp.reason.Kind == resolve.WrongFamily) && len(resp.watches) > 0 {
+		c.table.sweep(sweptPerChange, c.validSince)
 		c.table.store(s, c.picker.Rand)
 		return
 	}

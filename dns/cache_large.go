@@ -23,6 +23,8 @@ const (
 	largeService = 500
 	// largeBytes limits the shared cache of large responses. It is in addition to the workers' caches.
 	largeBytes = cacheBytes / 4
+	// keepOutdated is how long an outdated large response stays without a query. Patching it is cheaper than a rebuild.
+	keepOutdated = time.Minute
 )
 
 // largeAnswers caches the responses for services with many instances. They are slow to build, so all workers share
@@ -36,14 +38,13 @@ type largeAnswers struct {
 	mu      sync.Mutex
 	entries map[string]*largeAnswer
 	bytes   int
-	uses    uint64
 }
 
 // largeAnswer is one entry of largeAnswers.
 type largeAnswer struct {
 	key  string
-	size int    // guarded by largeAnswers.mu
-	used uint64 // likewise
+	size int       // guarded by largeAnswers.mu
+	used time.Time // likewise
 
 	mu         sync.Mutex      // held while the response is built
 	resp       *packedResponse // nil if it cannot be cached
@@ -67,7 +68,7 @@ func (q *simpleQuery) largeKey(space []byte, udp, limited bool) []byte {
 }
 
 // find returns the entry for a key, or nil.
-func (s *largeAnswers) find(key []byte) *largeAnswer {
+func (s *largeAnswers) find(key []byte, now time.Time) *largeAnswer {
 	if s.count.Load() == 0 {
 		return nil
 	}
@@ -75,14 +76,13 @@ func (s *largeAnswers) find(key []byte) *largeAnswer {
 	defer s.mu.Unlock()
 	l := s.entries[string(key)]
 	if l != nil {
-		s.uses++
-		l.used = s.uses
+		l.used = now
 	}
 	return l
 }
 
 // add returns the entry for a key, and creates it if needed.
-func (s *largeAnswers) add(key []byte) *largeAnswer {
+func (s *largeAnswers) add(key []byte, now time.Time) *largeAnswer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.entries[string(key)]
@@ -90,13 +90,28 @@ func (s *largeAnswers) add(key []byte) *largeAnswer {
 		if s.entries == nil {
 			s.entries = map[string]*largeAnswer{}
 		}
+		s.dropOutdated(now)
 		l = &largeAnswer{key: string(key)}
 		s.entries[l.key] = l
 	}
-	s.uses++
-	l.used = s.uses
+	l.used = now
 	s.count.Store(int32(len(s.entries)))
 	return l
+}
+
+// dropOutdated drops the outdated responses that nobody asks for, such as those of services that are gone. The caller
+// holds mu.
+func (s *largeAnswers) dropOutdated(now time.Time) {
+	for key, l := range s.entries {
+		if now.Sub(l.used) < keepOutdated || !l.mu.TryLock() { // a locked entry is in use
+			continue
+		}
+		if l.resp == nil || !l.resp.valid() || l.resp.instances < s.minInstances {
+			delete(s.entries, key)
+			s.bytes -= l.size
+		}
+		l.mu.Unlock()
+	}
 }
 
 // setSize records an entry's size, and evicts the least recently used entries while the total is over the limit.
@@ -111,7 +126,7 @@ func (s *largeAnswers) setSize(l *largeAnswer, size int) {
 	for s.bytes > largeBytes {
 		oldest := l
 		for _, o := range s.entries {
-			if o.used < oldest.used {
+			if o.used.Before(oldest.used) {
 				oldest = o
 			}
 		}
@@ -129,7 +144,7 @@ func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
 	}
 	var space [wire.MaxName + 3]byte
 	key := q.largeKey(space[:0], c.udp, c.limited())
-	if l := c.h.large.find(key); l != nil {
+	if l := c.h.large.find(key, c.now); l != nil {
 		if !l.mu.TryLock() {
 			return nil
 		}
@@ -141,7 +156,7 @@ func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
 	}
 	resp := c.compile(q)
 	if resp != nil && resp.instances >= c.h.large.minInstances {
-		l := c.h.large.add(key)
+		l := c.h.large.add(key, c.now)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.put(c, resp)
@@ -220,9 +235,9 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 	c.query.edns, c.query.options = q.edns, set.appendOptions(nil, &q.edns, &q.cookie, q.udp, false)
 	var space [wire.MaxName + 3]byte
 	key := c.query.largeKey(space[:0], q.udp, c.limited())
-	l := h.large.find(key)
+	l := h.large.find(key, c.now)
 	if l == nil && want {
-		l = h.large.add(key)
+		l = h.large.add(key, c.now)
 	}
 	if l == nil {
 		return reply{}, false

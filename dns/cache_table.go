@@ -19,14 +19,26 @@ func (s *answerSlot) is(hash uint64, key []byte) bool {
 
 // answerTable is a hash table with linear probing. It grows up to a limit in bytes, and then evicts responses that were
 // not used recently.
+//
+// Nobody asks again for a service that is gone, so a sweep goes round the table and drops outdated responses. Stores and
+// changes of the catalog move it, and hits do not. Stores alone keep the outdated responses to a fraction of the valid ones.
 type answerTable struct {
 	slots    []answerSlot // a power of two, at most half full
 	count    int
 	bytes    int
 	maxBytes int // bytes
+
+	hand    uint64 // the next slot to sweep, modulo the size
+	unswept int    // slots that changes of the catalog have left to sweep
 }
 
-const firstSlots = 64
+const (
+	firstSlots = 64
+	// sweptPerChange is how many slots are swept for each store, and for each change of the catalog.
+	sweptPerChange = 32
+	// maxSweptPerBatch limits the delay of a worker's next batch after many changes.
+	maxSweptPerBatch = 128
+)
 
 // find returns the slot for a key, or nil.
 func (t *answerTable) find(hash uint64, key []byte) *answerSlot {
@@ -52,7 +64,7 @@ func (t *answerTable) store(s answerSlot, rng *rand.PCG) {
 		*old = s
 	} else {
 		if 2*(t.count+1) > len(t.slots) {
-			t.grow()
+			t.resize(max(2*len(t.slots), firstSlots))
 		}
 		t.put(s)
 		t.count++
@@ -73,12 +85,43 @@ func (t *answerTable) put(s answerSlot) {
 	t.slots[i] = s
 }
 
-func (t *answerTable) grow() {
+func (t *answerTable) resize(slots int) {
 	old := t.slots
-	t.slots = make([]answerSlot, max(2*len(old), firstSlots))
+	t.slots = make([]answerSlot, slots)
 	for _, s := range old {
 		if s.packedResponse != nil {
 			t.put(s)
+		}
+	}
+}
+
+// scheduleSweep adds the sweeping for changes of the catalog. One round of the table is enough for any number.
+func (t *answerTable) scheduleSweep(changes uint64) {
+	round := len(t.slots)
+	t.unswept = min(t.unswept+sweptPerChange*int(min(changes, uint64(round))), round)
+}
+
+// sweepScheduled does a part of the scheduled sweeping.
+func (t *answerTable) sweepScheduled(validSince uint64) {
+	n := min(t.unswept, maxSweptPerBatch)
+	t.unswept -= n
+	t.sweep(n, validSince)
+}
+
+// sweep drops the outdated responses in the next n slots, and shrinks a table that is nearly empty. Responses that were
+// used in batch validSince or later need no check.
+func (t *answerTable) sweep(n int, validSince uint64) {
+	for range min(n, len(t.slots)) {
+		at := t.hand & uint64(len(t.slots)-1)
+		for s := &t.slots[at]; s.packedResponse != nil && s.used < validSince && !s.valid(); {
+			t.drop(at) // this may move another response into the slot
+		}
+		t.hand++
+	}
+	if len(t.slots) > firstSlots && 8*t.count < len(t.slots) {
+		t.resize(len(t.slots) / 2)
+		if t.unswept > 0 {
+			t.unswept = len(t.slots) // the responses have moved, so the round starts again
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (d *meteredCache) ask(ask string) (answer, path string) {
 	if answer = d.answer(ask); answer == "" {
 		return "", ""
 	}
-	d.cache.Idle()
+	d.cache.FlushMetrics()
 	for path, n := range d.paths() {
 		if n > before[path] {
 			return answer, path

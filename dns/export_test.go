@@ -53,6 +53,12 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 // Stored returns the number of responses in the main table, and their size in bytes.
 func (c CacheDriver) Stored() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
 
+// Slots returns the size of the main table.
+func (c CacheDriver) Slots() int { return len(c.c.table.slots) }
+
+// LargeStored returns the number of shared large responses.
+func LargeStored(h *Handler) int { return int(h.large.count.Load()) }
+
 // ReadQuery reports whether the slow path can read a message.
 func ReadQuery(msg []byte) bool {
 	head, ok := wire.ReadHeader(msg)
@@ -90,8 +96,8 @@ func (c CacheDriver) Has(query []byte) bool {
 	return q.read(query) && c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
 }
 
-// Idle flushes the metrics.
-func (c CacheDriver) Idle() { c.c.Idle() }
+// FlushMetrics calls [Cache.FlushMetrics].
+func (c CacheDriver) FlushMetrics() { c.c.FlushMetrics() }
 
 // Seed makes the cache's shuffles repeatable.
 func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }

@@ -265,7 +265,7 @@ func TestDomainQueriesAreCountedApart(t *testing.T) {
 			}
 		}
 	}
-	cache.Idle()
+	cache.FlushMetrics()
 	if after := domainQueries(t, reg); before != 1 || after != 4 {
 		t.Errorf("counted %d and then %d, want 1 and 4", before, after)
 	}

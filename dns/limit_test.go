@@ -144,7 +144,7 @@ func TestCookiesOnTheFastPath(t *testing.T) {
 		if renewed := cookieOf(ask(good, "203.0.113.1")); renewed == good {
 			t.Error("an old cookie is not renewed")
 		}
-		cache.Idle()
+		cache.FlushMetrics()
 		reading, err := reg.Read()
 		if err != nil {
 			t.Fatal(err)
@@ -155,7 +155,7 @@ func TestCookiesOnTheFastPath(t *testing.T) {
 				counted[v.Labels["cookie"]] = v.Value
 			}
 		}
-		if got := fmt.Sprint(counted); got != "map[bad:1 client:2 good:2 malformed:0]" {
+		if got := fmt.Sprint(counted); got != "map[bad:1 client:2 good:2]" {
 			t.Errorf("cookies counted: %s", got)
 		}
 	})
@@ -237,6 +237,7 @@ func testReplyRateLimit(t *testing.T) {
 	if len(w.Replies) != 5 {
 		t.Errorf("%d of 10 replies to EDNS version 1", len(w.Replies))
 	}
+	reg.ExportUnused()
 	reading, err := reg.Read()
 	if err != nil {
 		t.Fatal(err)
@@ -333,7 +334,7 @@ func testDenialsAreLimited(t *testing.T) {
 	if want := []int{3, 3, 3, 3, -1, 0, -1, 0}; !slices.Equal(rcodes, want) {
 		t.Errorf("codes %v, want %v; -1 is no reply", rcodes, want)
 	}
-	d.cache.Idle()
+	d.cache.FlushMetrics()
 	if n := d.paths()["negative"]; n != 6 {
 		t.Errorf("%v denials counted, want 6", n)
 	}

@@ -47,7 +47,7 @@ func (b *batch) poll(epoll uintptr) bool {
 	n, errno := b.receive(b.fd)
 	switch {
 	case errno == unix.EAGAIN:
-		b.cache.Idle()
+		b.cache.FlushMetrics()
 		if b.watched {
 			return false
 		}
@@ -73,7 +73,7 @@ func (b *batch) poll(epoll uintptr) bool {
 	if n == 1 && b.watched {
 		// A lone query is rarely followed by another at once, and epoll reports it if so. That saves a futile read, and
 		// a yield that would wake another thread.
-		b.cache.Idle()
+		b.cache.FlushMetrics()
 		return false
 	}
 	runtime.Gosched() // under load this goroutine never blocks, so it has to yield

@@ -331,7 +331,7 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cache.Begin()
-	defer d.cache.Idle()
+	defer d.cache.FlushMetrics()
 	defer d.cache.End()
 	size, ok := d.cache.Answer(d.msg[:], copy(d.msg[:], query), c.client)
 	if !ok {

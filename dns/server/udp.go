@@ -143,7 +143,7 @@ func (c singleSocket) serve(w *udpWorker) {
 		w.cache.Begin()
 		size, ok := w.cache.Answer(msg, n, reply.Client())
 		w.cache.End()
-		w.cache.Idle()
+		w.cache.FlushMetrics()
 		switch {
 		case size > 0:
 			if err := reply.Write(w.cache.Reply(msg, size)); err != nil {
