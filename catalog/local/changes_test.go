@@ -33,7 +33,7 @@ func newHost(tb testing.TB, services int) *host {
 	must(tb, err)
 	h.syncer = NewSyncer(SyncConfig{Store: store, Applier: h.replica, Snapshot: h.Snapshot, Interval: time.Hour, ACLs: onlyToken("")})
 	h.Registrar = NewRegistrar(RegistrarConfig{Store: store, Agent: h, Logger: log, NewProber: func(report func(string, health.Result) error) Prober {
-		r := probes.New(probes.Config{Report: report, Snapshot: h.Snapshot, Logger: log, Metrics: metrics.New(metrics.Build{}).Checks})
+		r := probes.New(probes.Config{Report: report, State: h.state, Logger: log, Metrics: metrics.New(metrics.Build{}).Checks})
 		tb.Cleanup(r.Close)
 		return r
 	}})
