@@ -36,7 +36,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 				e.markCheck(c.def.ID)
 			case e.service(c.def.ServiceID) != nil:
 				e.putCheck(c)
-			case s.disk.mayReturn(c.def.ServiceID), s.cfg.Copies && !s.journal.sourceLoaded:
+			case s.disk.mayReturn(c.def.ServiceID), s.awaitsSource(""):
 				waiting = append(waiting, c)
 			default:
 				e.markCheck(c.def.ID) // deletes its file

@@ -1,6 +1,6 @@
 // Package local holds the services and checks registered on this node, and syncs them to the catalog (anti-entropy).
 //
-// A [Store] holds registrations from config files, the agent's HTTP API and a watched source, with the latest result of
+// A [Store] holds registrations from config files, the agent's HTTP API and watched sources, with the latest result of
 // each check. A [Syncer] compares the store with the node's rows in the catalog and sends the differences as commands.
 //
 // Invariants:

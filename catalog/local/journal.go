@@ -30,7 +30,7 @@ type stateJournal struct {
 	states  restartstate.Section[savedState]
 	// configLoaded is set once the previous process's registrations are back. A check registered later is new.
 	configLoaded bool
-	// sourceLoaded is the same for registrations from a source.
+	// sourceLoaded is the same for registrations from sources.
 	sourceLoaded bool
 }
 

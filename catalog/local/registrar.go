@@ -159,6 +159,12 @@ func (r *Registrar) DeregisterCheck(by *command.Author, checkID string) error {
 	return err
 }
 
+// LoadCopies is [Store.LoadCopies], and updates the probes.
+func (r *Registrar) LoadCopies(kind string, services []catalog.ServiceDefinition, results map[string]health.Result) (refused map[string]error, err error) {
+	defer r.SyncProbes()
+	return r.store.LoadCopies(kind, services, results)
+}
+
 // UpdateTTL implements httpapi.Registrations.
 func (r *Registrar) UpdateTTL(checkID string, status catalog.Status, output string) error {
 	err := r.runner.Update(checkID, status, output)

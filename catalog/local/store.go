@@ -24,8 +24,8 @@ type Config struct {
 	// ScriptsFromConfig and ScriptsFromHTTP allow script checks, by the origin of their definition.
 	ScriptsFromConfig bool
 	ScriptsFromHTTP   bool
-	// Copies promises a call to LoadCopies. Saved checks then wait for the services that it brings.
-	Copies bool
+	// Sources are the kinds that will call LoadCopies. Saved checks wait for the services that they bring.
+	Sources []string
 	// UpdateInterval is how often a check's output is synced while its status is unchanged. Zero syncs every change, at
 	// the cost of up to one raft entry per probe.
 	UpdateInterval time.Duration
@@ -55,8 +55,8 @@ type Store struct {
 	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
 	// Guarded by writeMu.
 	waiting []*check
-	// copies holds what LoadCopies last registered. Guarded by writeMu.
-	copies map[string]catalog.ServiceDefinition
+	// copies holds what LoadCopies last registered, by kind of source and service ID. Guarded by writeMu.
+	copies map[string]map[string]catalog.ServiceDefinition
 
 	mu        sync.Mutex
 	table     *table                       // changed under both locks
@@ -83,6 +83,7 @@ func New(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg:           cfg,
+		copies:        map[string]map[string]catalog.ServiceDefinition{},
 		journal:       newStateJournal(cfg.Journal),
 		table:         newTable(),
 		instances:     map[string]*catalog.Instance{},

@@ -22,8 +22,9 @@ const (
 
 // service is a registered service instance. It is immutable.
 type service struct {
-	def  catalog.ServiceDefinition // normalized; its checks are in table.checks
-	from origin
+	def    catalog.ServiceDefinition // normalized; its checks are in table.checks
+	from   origin
+	source string // its kind, if from is fromSource
 }
 
 // check is a registered check. It is immutable.

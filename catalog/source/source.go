@@ -1,112 +1,146 @@
-// Package source tracks the sync status of an agent's sources. A source is an external system whose services muster
-// copies into the catalog, such as a container engine or a Consul cluster. A copied service names its source in its
-// meta, under catalog.MetaSource.
+// Package source connects an agent to external systems whose services it copies into the catalog, such as a container
+// engine or a Consul cluster.
+//
+// Each system has a subpackage that implements [Source]. The agent adds its sources to a [Set], which runs and reloads
+// them, and reports their status. A copied service names its source in its meta, under catalog.MetaSource.
+//
+// A source writes in one of two ways. Services that run on this host go to [Handle.Register]: the agent then probes and
+// syncs them like its own. For other nodes, the source applies commands with a writer that its constructor takes. It
+// marks those rows as its own, and touches no others.
 package source
 
 import (
+	"context"
+	"log/slog"
+	"slices"
 	"sync"
 	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+	"muster/catalog/pkg/wait"
 )
 
-// Kind is the type of a source. It is a metrics label.
-type Kind string
-
-// The kinds of sources.
-const (
-	Containers Kind = "containers"
-	Consul     Kind = "consul"
-)
-
-// Status is the sync status of a source.
-type Status struct {
-	Name     string    // the catalog.MetaSource of its services
-	Kind     Kind      //
-	Current  bool      // in sync; otherwise the catalog has the last known state
-	Since    time.Time // when Current last changed
-	Error    string    // the last failure, kept after recovery; empty if there was none
-	Services int       // number of copied instances
+// A Source copies the services of an external system. Its methods may be called concurrently.
+type Source interface {
+	// Spec says how the source runs. It never changes.
+	Spec() Spec
+	// Run copies until ctx ends. It leaves its copies in the catalog when it returns.
+	Run(ctx context.Context, h *Handle)
+	// Reload is called after the agent has reloaded its configuration, one call at a time. It returns a few words for
+	// what has changed in the source's settings, or "".
+	Reload(h *Handle) (changed string)
+	// Refuse returns an error for another writer's command that would change data which the external system owns. Servers
+	// call it for every write, so it must not block.
+	Refuse(command.Command) error
 }
 
-// Registry holds the sources of one agent. The zero value is ready to use, and it is safe for concurrent use.
-type Registry struct {
-	mu      sync.Mutex
-	sources []*Source
+// Spec says how a source runs.
+type Spec struct {
+	// Kind names the type of source in the API, in metrics and in logs. No two sources of an agent share it.
+	Kind string
+	// OnLeader runs the source for each term in which this server leads. Its status is hidden until it calls
+	// [Handle.Show]. Other sources run for the life of the agent.
+	OnLeader bool
+	// Local says that the source calls [Handle.Register].
+	Local bool
 }
 
-// Source is an entry of a Registry. The code that watches the source updates it.
-type Source struct {
-	registry *Registry
-	status   Status // guarded by registry.mu
+// Registrations holds the services of this node. local.Registrar implements it.
+type Registrations interface {
+	LoadCopies(kind string, services []catalog.ServiceDefinition, results map[string]health.Result) (refused map[string]error, err error)
 }
 
-// Add registers a source that is not in sync yet. The name may be set later.
-func (b *Registry) Add(kind Kind, name string) *Source {
-	s := &Source{registry: b, status: Status{Kind: kind, Name: name, Since: time.Now()}}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.sources = append(b.sources, s)
-	return s
+// Set holds the sources of one agent. The zero value is empty. After the last Add, it is safe for concurrent use.
+type Set struct {
+	handles []*Handle
 }
 
-// Remove unregisters a source, for example when another agent takes it over.
-func (b *Registry) Remove(s *Source) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for i, other := range b.sources {
-		if other == s {
-			b.sources = append(b.sources[:i:i], b.sources[i+1:]...)
-			return
+// Add adds a source. Its log lines have its kind as their component.
+func (s *Set) Add(src Source, log *slog.Logger) {
+	spec, answered := src.Spec(), make(chan struct{})
+	h := &Handle{Logger: log.With("component", spec.Kind), source: src, spec: spec, answered: answered, answer: sync.OnceFunc(func() { close(answered) })}
+	if !spec.OnLeader {
+		h.Show("")
+	}
+	s.handles = append(s.handles, h)
+}
+
+// LocalKinds returns the kinds of the sources that register services on this node.
+func (s *Set) LocalKinds() (kinds []string) {
+	for _, h := range s.handles {
+		if h.spec.Local {
+			kinds = append(kinds, h.spec.Kind)
 		}
 	}
+	return kinds
 }
 
-// All returns the status of every source, in the order they were added.
-func (b *Registry) All() []Status {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	out := make([]Status, len(b.sources))
-	for i, s := range b.sources {
-		out[i] = s.status
+// Run runs the sources that need no leadership, until ctx ends. Call it once.
+func (s *Set) Run(ctx context.Context, local Registrations) {
+	var work sync.WaitGroup
+	for _, h := range s.handles {
+		if !h.spec.OnLeader {
+			h.local = local
+			work.Go(func() { h.source.Run(ctx, h) })
+		}
+	}
+	work.Wait()
+}
+
+// Lead runs the other sources for one term of leadership.
+func (s *Set) Lead(term context.Context) {
+	var work sync.WaitGroup
+	for _, h := range s.handles {
+		if h.spec.OnLeader {
+			work.Go(func() { h.source.Run(term, h) })
+		}
+	}
+	work.Wait()
+}
+
+// localTimeout limits how long the agent's first sync waits for its sources.
+const localTimeout = 3 * time.Second
+
+// AwaitLocal waits until each local source has registered its services or has failed, for at most localTimeout. Copies
+// are not saved on disk, so an earlier sync would briefly deregister them. It returns an error only if ctx ends.
+func (s *Set) AwaitLocal(ctx context.Context) error {
+	deadline := time.Now().Add(localTimeout)
+	for _, h := range s.handles {
+		if h.spec.Local {
+			_ = wait.SleepOrWake(ctx, time.Until(deadline), h.answered) // its error is that of ctx
+		}
+	}
+	return ctx.Err()
+}
+
+// Reload reloads every source, and returns what has changed.
+func (s *Set) Reload() (changed []string) {
+	for _, h := range s.handles {
+		changed = append(changed, h.source.Reload(h))
+	}
+	return slices.DeleteFunc(changed, func(what string) bool { return what == "" })
+}
+
+// Refuse returns the first refusal of a command by a source.
+func (s *Set) Refuse(c command.Command) error {
+	for _, h := range s.handles {
+		if err := h.source.Refuse(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Statuses returns the status of every source that shows one, in the order they were added.
+func (s *Set) Statuses() (out []Status) {
+	for _, h := range s.handles {
+		h.mu.Lock()
+		if h.shown {
+			out = append(out, h.status)
+		}
+		h.mu.Unlock()
 	}
 	return out
-}
-
-// SetName sets the name, for a source that reports its own.
-func (s *Source) SetName(name string) {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	s.status.Name = name
-}
-
-// MarkCurrent records that the source is in sync, with the given number of instances. It reports whether the state
-// changed.
-func (s *Source) MarkCurrent(services int) bool {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	s.status.Services = services
-	return s.setCurrent(true)
-}
-
-// SetServices sets the number of copied instances without changing the sync state.
-func (s *Source) SetServices(services int) {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	s.status.Services = services
-}
-
-// MarkStale records why the source is out of sync. It reports whether the state changed or this is the first failure.
-func (s *Source) MarkStale(cause error) bool {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	first := s.status.Error == ""
-	s.status.Error = cause.Error()
-	return s.setCurrent(false) || first
-}
-
-func (s *Source) setCurrent(current bool) bool {
-	if s.status.Current == current {
-		return false
-	}
-	s.status.Current, s.status.Since = current, time.Now()
-	return true
 }

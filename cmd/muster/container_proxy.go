@@ -14,7 +14,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/source/docker"
-	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 )
 
@@ -27,7 +26,7 @@ func (s *commandSet) containerProxyCommand() *cli.Command {
 			"without any variables and labels but SERVICE_. The socket belongs to the group of the command. The unit muster-containers runs it.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "engine", Usage: "`SOCKET` of the engine", DefaultText: "that of Docker, else that of Podman"},
-			&cli.StringFlag{Name: "socket", Usage: "`SOCKET` to make for the agent", Value: config.EngineSockets[0]},
+			&cli.StringFlag{Name: "socket", Usage: "`SOCKET` to make for the agent", Value: docker.EngineSockets[0]},
 		},
 		Action: s.containerProxy,
 	}
@@ -37,7 +36,7 @@ func (s *commandSet) containerProxy(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
-	sockets, at := config.EngineSockets[1:], c.String("socket")
+	sockets, at := docker.EngineSockets[1:], c.String("socket")
 	if engine := c.String("engine"); engine != "" {
 		sockets = []string{engine}
 	}

@@ -55,8 +55,8 @@ type Config struct {
 
 	// Zones runs the leader's tasks for the DNS zones until its context ends. It may be nil.
 	Zones func(context.Context)
-	// Mirror keeps the catalog in sync with a running Consul until its context ends. It may be nil.
-	Mirror func(context.Context)
+	// Sources runs the sources of services that need the leader, until its context ends. It may be nil.
+	Sources func(context.Context)
 	// Enrolment runs the leader's tasks for the CA and the enrolled hosts until its context ends. It may be nil.
 	Enrolment func(context.Context)
 
@@ -169,8 +169,8 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	if d.cfg.Enrolment != nil {
 		work.Go(func() { d.cfg.Enrolment(ctx) })
 	}
-	if d.cfg.Mirror != nil {
-		work.Go(func() { d.cfg.Mirror(ctx) })
+	if d.cfg.Sources != nil {
+		work.Go(func() { d.cfg.Sources(ctx) })
 	}
 	work.Go(func() { d.reconcileLoop(ctx) })
 	return func() { cancel(); work.Wait() }

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/parallel"
 )
 
 // MaxConns bounds the connections to Consul. It is half of Consul's default limit per client.
@@ -58,7 +59,7 @@ func (c *consulSide) apply(ctx context.Context, changes []Change) error {
 	}
 	var errs []error
 	for _, part := range [][]Change{changes[:removals], changes[removals:]} {
-		errs = append(errs, parallel(len(part), func(i int) error {
+		errs = append(errs, parallel.Map(len(part), writers, func(i int) error {
 			return part[i].Submit(ctx, c.api, c.datacenter)
 		})...)
 	}
@@ -75,22 +76,3 @@ func (c *consulSide) apply(ctx context.Context, changes []Change) error {
 
 // writers is the number of concurrent requests to Consul, which commits each change separately.
 const writers = 32
-
-// parallel calls do for each index below n, roughly in order, and returns the errors.
-func parallel(n int, do func(int) error) []error {
-	errs, next := make([]error, n), make(chan int)
-	var work sync.WaitGroup
-	for range min(writers, n) {
-		work.Go(func() {
-			for i := range next {
-				errs[i] = do(i)
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	work.Wait()
-	return errs
-}

@@ -1,7 +1,7 @@
 // Package consul syncs muster's catalog with a Consul cluster, so that each has the other's services and selected keys.
 //
-// Functions of both catalogs plan the changes ([Direction.Plan], [keyPlanner]). A [Mirror] applies them while its
-// server is the leader.
+// Functions of both catalogs plan the changes ([Direction.Plan], [keyPlanner]). A [Mirror] applies them, and a
+// [Source] runs it while its server is the leader.
 //
 // Every copied node and instance is marked in its meta, and marked rows are never copied. So rows never loop back, and
 // there are no copies of copies, however many clusters share one Consul. When many rows vanish at once, or Consul's

@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/pkg/wait"
 )
 
@@ -189,7 +190,7 @@ func (f *follower) update(ctx context.Context, n news, written []string) error {
 	}
 	names := slices.Collect(maps.Values(stale))
 	read := make([]hostAt, len(names))
-	failed := summarize(parallel(len(names), func(i int) (err error) {
+	failed := summarize(parallel.Map(len(names), writers, func(i int) (err error) {
 		read[i], err = readHost(ctx, f.api, names[i])
 		return err
 	}))

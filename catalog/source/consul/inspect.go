@@ -16,6 +16,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 )
 
 // Difference is something that clients see differently on the two sides. A side that lacks it has "-".
@@ -224,7 +225,7 @@ func ReadACLs(ctx context.Context, agent *client.Client) (map[string]string, err
 		return nil, err
 	}
 	policies = slices.DeleteFunc(policies, func(p acl.Policy) bool { return strings.HasPrefix(p.ID, builtinPrefix) })
-	err = summarize(parallel(len(policies), func(i int) (err error) { // the list has no rules
+	err = summarize(parallel.Map(len(policies), writers, func(i int) (err error) { // the list has no rules
 		policies[i], err = agent.Policies().Read(ctx, policies[i].ID, client.Query{})
 		return err
 	}))

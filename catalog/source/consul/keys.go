@@ -18,6 +18,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
@@ -236,7 +237,7 @@ func errChanged(key string) error {
 
 func (k *keyCopier) writeTheirs(ctx context.Context, p *keyPlan, owner, receiver keySet) error {
 	each := func(keys []string, do func(string, client.Write) (bool, error)) error {
-		return summarize(parallel(len(keys), func(i int) error {
+		return summarize(parallel.Map(len(keys), writers, func(i int) error {
 			done, err := do(keys[i], client.Write{CAS: true, Index: receiver.keys[keys[i]].ModifyIndex})
 			if err == nil && !done {
 				return errChanged(keys[i])
@@ -314,8 +315,8 @@ func (k *keyCopier) writeOurs(ctx context.Context, p *keyPlan, owner, receiver k
 	return summarize(errs)
 }
 
-// Writes returns the first of prefixes that a command writes to, if any.
-func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
+// writesBelow returns the first of prefixes that a command writes to, if any.
+func writesBelow(c command.Command, prefixes []string) (prefix string, is bool) {
 	if len(prefixes) == 0 {
 		return "", false
 	}
@@ -332,10 +333,10 @@ func Writes(c command.Command, prefixes []string) (prefix string, is bool) {
 	}
 	switch c := c.(type) {
 	case *command.Once:
-		return Writes(c.Command, prefixes)
+		return writesBelow(c.Command, prefixes)
 	case *command.Batch:
 		for _, sub := range c.Commands {
-			if prefix, is := Writes(sub, prefixes); is {
+			if prefix, is := writesBelow(sub, prefixes); is {
 				return prefix, true
 			}
 		}

@@ -326,7 +326,7 @@ func TestWritesToKeysOfConsul(t *testing.T) {
 		"get":                     {txn("get", "app/x"), false},
 		"a service":               {&command.Register{Node: catalog.Node{Name: "app/"}}, false},
 	} {
-		if _, is := Writes(c.command, []string{"m", "app/"}); is != c.refused {
+		if _, is := writesBelow(c.command, []string{"m", "app/"}); is != c.refused {
 			t.Errorf("%s: refused %t", name, is)
 		}
 	}

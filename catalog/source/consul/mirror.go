@@ -18,8 +18,8 @@ import (
 	"muster/catalog/state"
 )
 
-// Source receives the sync status. The results say whether the state changed.
-type Source interface {
+// Tracker receives the sync status. The results say whether the state changed.
+type Tracker interface {
 	SetServices(services int)
 	MarkCurrent(services int) bool
 	MarkStale(cause error) bool
@@ -35,7 +35,7 @@ type Config struct {
 	// Keep is how long copies of Consul's services stay while Consul is unreachable.
 	Keep   time.Duration
 	Keys   []KeyPrefix
-	Source Source
+	Status Tracker
 	Logger *slog.Logger
 
 	settle time.Duration // overrides [SettleTime] in tests
@@ -106,12 +106,12 @@ func (m *Mirror) Run(ctx context.Context) {
 	work.Wait()
 }
 
-// offPause limits the CPU use of Off while the catalog changes.
-const offPause = time.Second
+// tidyPause limits the CPU use of tidyUp while the catalog changes.
+const tidyPause = time.Second
 
-// Off runs on a leader that does not sync, until ctx ends. It ends the copying of all prefixes, because both sides may
+// tidyUp runs on a leader that does not sync, until ctx ends. It ends the copying of all prefixes, because both sides may
 // now be written. It also removes the copies that waited for an agent, once that agent has registered them.
-func Off(ctx context.Context, raft applier, snapshot func() *state.Snapshot, log *slog.Logger) {
+func tidyUp(ctx context.Context, raft applier, snapshot func() *state.Snapshot, log *slog.Logger) {
 	ours := &musterSide{raft, snapshot}
 	report := func(err error) { log.Warn("cannot tidy up after the move from Consul, retrying", "error", err) }
 	for {
@@ -131,7 +131,7 @@ func Off(ctx context.Context, raft applier, snapshot func() *state.Snapshot, log
 		} else if ctx.Err() == nil {
 			report(err)
 		}
-		if wait.Sleep(ctx, offPause) != nil {
+		if wait.Sleep(ctx, tidyPause) != nil {
 			return
 		}
 	}
@@ -170,11 +170,11 @@ func (m *Mirror) setStatus(part string, err error) {
 			}
 		}
 	}
-	m.cfg.Source.SetServices(m.copies)
+	m.cfg.Status.SetServices(m.copies)
 	switch {
 	case len(errs) > 0:
-		m.cfg.Source.MarkStale(errors.Join(errs...))
-	case len(m.problems) == 0 && m.cfg.Source.MarkCurrent(m.copies):
+		m.cfg.Status.MarkStale(errors.Join(errs...))
+	case len(m.problems) == 0 && m.cfg.Status.MarkCurrent(m.copies):
 		m.cfg.Logger.Info("the catalogs of muster and Consul are in sync", "consul", m.cfg.Consul.Addr(), "services", m.copies)
 	}
 }

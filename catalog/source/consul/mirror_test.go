@@ -32,7 +32,7 @@ type rig struct {
 	status status
 }
 
-// status is a Source for tests.
+// status is a Tracker for tests.
 type status struct {
 	mu  sync.Mutex
 	err error
@@ -79,7 +79,7 @@ func (r *rig) lead() {
 	m := New(Config{
 		Consul: api, Datacenter: "dc1", Raft: r, Snapshot: r.muster.state.Snapshot, Keep: time.Hour,
 		Keys:   rigPrefixes,
-		Source: &r.status, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), settle: time.Second,
+		Status: &r.status, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), settle: time.Second,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -302,7 +302,7 @@ func TestWhatIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &rig{muster: newTable(t)}
-		m := New(Config{Consul: api, ConsulDatacenter: "dc2", Raft: r, Snapshot: r.muster.state.Snapshot, Source: &r.status, Logger: slog.New(slog.DiscardHandler)})
+		m := New(Config{Consul: api, ConsulDatacenter: "dc2", Raft: r, Snapshot: r.muster.state.Snapshot, Status: &r.status, Logger: slog.New(slog.DiscardHandler)})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); m.Run(ctx) }()
@@ -343,7 +343,7 @@ func TestRefusedWritesAreNotCurrent(t *testing.T) {
 // The first failure of any task is reported, even before the first catalog read.
 func TestFirstFailureIsReported(t *testing.T) {
 	var s status
-	m := New(Config{Source: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})
+	m := New(Config{Status: &s, Consul: &client.Client{}, Logger: slog.New(slog.DiscardHandler)})
 	m.problems = map[string]error{partRead: errNoAnswer}
 	m.setStatus("keys app/", errors.New("no token"))
 	if s.problem() != "no token" {

@@ -18,8 +18,7 @@ import (
 // recordPrefix holds the sync's own keys in muster. They are never copied or compared.
 const recordPrefix = "muster/consul-sync/"
 
-// versionKey exists while muster has copies of Consul's nodes. Copies without it come from a release that kept no
-// records.
+// versionKey exists while muster has copies of Consul's nodes.
 const versionKey = recordPrefix + "version"
 
 // endedKey exists beside versionKey while no sync keeps the copies current.
@@ -43,10 +42,9 @@ func parseRecord(key string, text []byte) (prefix string, r record, ok bool) {
 type phase string
 
 const (
-	waiting   phase = "waiting"   // the receiver has keys of its own, or nobody has looked yet
-	inherited phase = "inherited" // a release without records may have copied the prefix
-	copying   phase = "copying"
-	moved     phase = "moved" // muster owns the prefix, and no longer copies it. The record keeps imports away
+	waiting phase = "waiting" // the receiver has keys of its own, or nobody has looked yet
+	copying phase = "copying"
+	moved   phase = "moved" // muster owns the prefix, and no longer copies it. The record keeps imports away
 )
 
 // record is what one leader tells the next about a prefix. It is stored as JSON under [recordKey].
@@ -111,11 +109,10 @@ func planRecords(snap *state.Snapshot, prefixes []KeyPrefix, syncing bool) (out 
 			out = append(out, &command.SetKey{Key: []byte(key), Value: []byte("1")})
 		}
 	}
-	version, _ := snap.Pair(versionKey)
 	for _, p := range prefixes {
 		keep[recordKey(p.Prefix)] = true
 		r, index := loadRecord(snap, p)
-		if version == nil && copies && index == 0 {
+		if copies && index == 0 && predatesRecords(snap) {
 			r.Phase = inherited
 		}
 		if stored, _ := storedRecord(snap, p.Prefix); r != stored {
@@ -137,9 +134,9 @@ func planRecords(snap *state.Snapshot, prefixes []KeyPrefix, syncing bool) (out 
 	return out
 }
 
-// AwaitRecords waits until the leader has recorded a configuration, so that [Owners] knows it. It returns false if ctx
+// awaitRecords waits until the leader has recorded a configuration, so that [Owners] knows it. It returns false if ctx
 // ends first.
-func AwaitRecords(ctx context.Context, snapshot func() *state.Snapshot, prefixes []KeyPrefix, syncing bool) bool {
+func awaitRecords(ctx context.Context, snapshot func() *state.Snapshot, prefixes []KeyPrefix, syncing bool) bool {
 	for {
 		snap := snapshot()
 		_, records := snap.Pairs(recordPrefix)

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/pkg/wait"
 )
 
@@ -33,7 +34,7 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin st
 			names = append(names, h.Node.Name)
 		}
 	}
-	err = summarize(parallel(len(names), func(i int) error {
+	err = summarize(parallel.Map(len(names), writers, func(i int) error {
 		return api.Submit(ctx, "/v1/catalog/deregister", wireDeregister{Datacenter: datacenter, Node: names[i]})
 	}))
 	if err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/pkg/wait"
 )
 
@@ -162,7 +163,7 @@ func servicesOf(hosts []Host) (names map[string]bool, instances int) {
 func changedServices(ctx context.Context, api *client.Client, names []string, since uint64) ([]listing, error) {
 	const route = "/v1/catalog/service/"
 	out := make([]listing, len(names))
-	err := summarize(parallel(len(names), func(n int) error {
+	err := summarize(parallel.Map(len(names), writers, func(n int) error {
 		name, l := names[n], &out[n]
 		// No instance has this tag, so the answer has only the index.
 		_, at, err := api.Blocking(ctx, client.Read{Path: route, Name: name, Query: url.Values{"tag": {"muster-no-such-tag"}}}, 0)

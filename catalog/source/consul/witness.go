@@ -2,7 +2,6 @@ package consul
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"strconv"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 )
 
 // A restore of Consul that only removes newer keys looks like their deletion. So before muster copies a new key, it
@@ -53,18 +53,6 @@ func (k *keyCopier) advanceWitness(ctx context.Context, w *witness, now time.Tim
 	return next, nil
 }
 
-// witnessFailed lets the sync go on after a denial, because the tokens for earlier releases lack the permission.
-func (k *keyCopier) witnessFailed(w *witness, err error) error {
-	if !IsDenied(err) {
-		return fmt.Errorf("key %q: %w", w.key, err)
-	}
-	if k.witnessDenied.IsZero() {
-		k.log.Warn("a restore of Consul could delete keys in muster: give consul.token key:write on "+recordPrefix, "prefix", k.Prefix, "error", err)
-	}
-	k.witnessDenied = time.Now()
-	return nil
-}
-
 // removeWitnesses deletes the witnesses in Consul that the token may list. origin is as in [RemoveCopies].
 func removeWitnesses(ctx context.Context, consul *client.Client, origin string) error {
 	keys, err := consul.KeyNames(ctx, witnessPrefix+origin, "", client.Query{})
@@ -73,7 +61,7 @@ func removeWitnesses(ctx context.Context, consul *client.Client, origin string) 
 	} else if err != nil {
 		return err
 	}
-	return summarize(parallel(len(keys), func(i int) error {
+	return summarize(parallel.Map(len(keys), writers, func(i int) error {
 		if _, err := consul.DeleteKey(ctx, keys[i], client.Write{}); !IsDenied(err) { // a witness that stays does no harm
 			return err
 		}

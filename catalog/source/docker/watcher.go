@@ -11,17 +11,22 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
+// Listener receives what a [Watcher] sees.
+type Listener interface {
+	// Changed receives all running containers by ID, and the engine's name, after each change. It must not retain the
+	// map. current is false while the engine is unreachable.
+	Changed(all map[string]*Container, engine string, current bool)
+	// Failed receives the reason why the engine cannot be watched. The last reported containers stay valid until they
+	// exit.
+	Failed(error)
+	// WaitExit blocks until a container's main process exits. An error means that the process cannot be watched.
+	WaitExit(ctx context.Context, container string, pid int) error
+}
+
 // WatcherConfig configures a [Watcher].
 type WatcherConfig struct {
-	Engine *Engine
-	// OnChange receives all running containers by ID, and the engine's name, after each change. It must not retain the
-	// map. current is false while the engine is unreachable.
-	OnChange func(all map[string]*Container, engine string, current bool)
-	// OnError receives the reason why the engine cannot be watched. The last reported containers stay valid until they
-	// exit.
-	OnError func(error)
-	// WaitExit blocks until a container's main process exits. An error means that the process cannot be watched.
-	WaitExit func(ctx context.Context, container string, pid int) error
+	Engine   *Engine
+	Listener Listener
 	Logger   *slog.Logger
 }
 
@@ -81,7 +86,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		w.OnError(err)
+		w.Listener.Failed(err)
 		if time.Since(began) > maxPause {
 			backoff.Reset()
 		}
@@ -150,7 +155,7 @@ func (w *Watcher) apply(f func()) {
 			all[id] = e.container
 		}
 	}
-	w.OnChange(all, w.engine, w.current)
+	w.Listener.Changed(all, w.engine, w.current)
 }
 
 // send queues f for the goroutine of Run.
@@ -307,7 +312,7 @@ func (w *Watcher) watch(c *Container, e *entry) {
 	ctx, e.unwatch = context.WithCancel(w.runCtx)
 	e.pid = pid
 	w.tasks.Go(func() {
-		err := w.WaitExit(ctx, id, pid)
+		err := w.Listener.WaitExit(ctx, id, pid)
 		if ctx.Err() != nil {
 			return
 		}

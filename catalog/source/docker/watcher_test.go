@@ -25,34 +25,38 @@ func follow(t *testing.T, socket string, exits map[string]chan struct{}, others 
 	ctx, stop := context.WithCancel(context.Background())
 	w := NewWatcher(WatcherConfig{
 		Engine: NewEngine(append([]string{socket}, others...)...), Logger: slog.New(slog.DiscardHandler),
-		OnChange: func(all map[string]*Container, name string, current bool) {
-			if !current {
-				name += " left"
-			}
-			var ids []string
-			for id, c := range all {
-				if h := c.State.Health; h != nil {
-					id += "=" + h.Status
-				}
-				ids = append(ids, id)
-			}
-			slices.Sort(ids)
-			f.reports <- name + ": " + strings.Join(ids, " ")
-		},
-		OnError: func(err error) { f.reports <- "behind" },
-		WaitExit: func(ctx context.Context, id string, _ int) error {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-f.exits[id]:
-				return nil
-			}
-		},
+		Listener: f,
 	})
 	done := make(chan struct{})
 	go func() { defer close(done); w.Run(ctx) }()
 	t.Cleanup(func() { stop(); <-done })
 	return f
+}
+
+func (f *follower) Changed(all map[string]*Container, name string, current bool) {
+	if !current {
+		name += " left"
+	}
+	var ids []string
+	for id, c := range all {
+		if h := c.State.Health; h != nil {
+			id += "=" + h.Status
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	f.reports <- name + ": " + strings.Join(ids, " ")
+}
+
+func (f *follower) Failed(error) { f.reports <- "behind" }
+
+func (f *follower) WaitExit(ctx context.Context, id string, _ int) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-f.exits[id]:
+		return nil
+	}
 }
 
 // want waits for a report.
@@ -113,10 +117,14 @@ func TestWatcherFollowsNetworks(t *testing.T) {
 func TestWatcherRestoresContainerThatIgnoresStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := false
-		w := NewWatcher(WatcherConfig{OnChange: func(all map[string]*Container, _ string, _ bool) { running = all["a"] != nil }})
+		f := &follower{reports: make(chan string, 100)}
+		w := NewWatcher(WatcherConfig{Listener: f})
 		w.runCtx, w.engine = t.Context(), "docker"
 		want := func(when string, want bool) {
 			t.Helper()
+			for len(f.reports) > 0 {
+				running = strings.HasSuffix(<-f.reports, ": a")
+			}
 			if running != want {
 				t.Fatalf("%s: running is %t, want %t", when, running, want)
 			}

@@ -104,7 +104,6 @@ type Agent struct {
 	// These are nil on clients.
 	rpc           *rpc.Server
 	leader        *leader.Leader // set by Start
-	consul        *consulSync    // set by Start
 	sessions      *leader.SessionClock
 	updater       *dns.Updater
 	transfer      *transfer.Server
@@ -114,17 +113,16 @@ type Agent struct {
 	enrolmentPort net.Listener
 
 	// This node's services and checks.
-	journal        *restartstate.Journal // saves the state of checks for the next start
-	store          *local.Store
-	adopted        bool // this start has taken over a Consul agent's registrations
-	registrar      *local.Registrar
-	syncer         *local.Syncer
-	sync           pausable // runs the syncer
-	syncState      cluster.SyncState
-	runner         *probes.Runner
-	observer       *remote.Observer
-	containers     *containerSync // nil: containers are not watched
-	sourceRegistry source.Registry
+	journal   *restartstate.Journal // saves the state of checks for the next start
+	store     *local.Store
+	adopted   bool // this start has taken over a Consul agent's registrations
+	registrar *local.Registrar
+	syncer    *local.Syncer
+	sync      pausable // runs the syncer
+	syncState cluster.SyncState
+	runner    *probes.Runner
+	observer  *remote.Observer
+	sources   source.Set
 
 	// The listeners, and what they serve.
 	dnsSource *dnsSource

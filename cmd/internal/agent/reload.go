@@ -76,7 +76,6 @@ func (a *Agent) Reload() (string, error) {
 	a.tags.Reloaded.Notify()
 	a.http.AllowHosts(allowedHosts(&next))
 	a.logs.SetLevel(next.LogLevel)
-	a.containers.refresh() // a service ID may have become free
 	a.registrar.SyncProbes()
 	a.watches.Set(next.Watches)
 	for _, w := range next.Warnings {
@@ -97,9 +96,7 @@ func (a *Agent) Reload() (string, error) {
 	if old.DisableRemoteExec != next.DisableRemoteExec || !reflect.DeepEqual(old.RemoteExecAllow, next.RemoteExecAllow) {
 		changed = append(changed, "remote execution")
 	}
-	if a.consul != nil && a.consul.reconfigure(old, &next) {
-		changed = append(changed, "sync with Consul")
-	}
+	changed = append(changed, a.sources.Reload()...)
 	if old.Guard != next.Guard {
 		changed = append(changed, "guard")
 	}

@@ -68,10 +68,10 @@ func (a *Agent) Start() error {
 	if a.adopted { // the services have been running, and Consul saves no probe results
 		a.runner.PassAtFirstSuccess()
 	}
-	containersKnown := a.startContainers()
+	a.background("sources", func(ctx context.Context) { a.sources.Run(ctx, a.registrar) })
 	keeper := a.newOverlayKeeper()
 	a.background("local sync", func(ctx context.Context) {
-		if a.copied || wait.SleepOrWake(ctx, engineWait, containersKnown) != nil {
+		if a.copied || a.sources.AwaitLocal(ctx) != nil {
 			return
 		}
 		if a.journal.First() {
@@ -152,7 +152,6 @@ func (a *Agent) startServer() error {
 		case <-ctx.Done():
 		}
 	})
-	a.consul = &consulSync{node: a.node, sources: &a.sourceRegistry, log: a.logs.With("component", "consul")}
 	a.leader = leader.New(a.leaderConfig())
 	a.rpc.Start()
 	a.background("zone transfers", a.transfer.Run)
@@ -171,7 +170,7 @@ func (a *Agent) leaderConfig() leader.Config {
 		initial = func() string { return string(a.enforcer.Tokens().InitialManagement) }
 	}
 	return leader.Config{
-		InitialManagement: initial, Zones: a.transfer.Lead, Mirror: a.consul.run, Enrolment: a.leadTrust,
+		InitialManagement: initial, Zones: a.transfer.Lead, Sources: a.sources.Lead, Enrolment: a.leadTrust,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel, Evict: a.node.LAN.Evict,
 		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,

@@ -102,6 +102,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.remoteViews = federation.NewViews(a.directory, datadir.Path(dir, viewDir), func(dc string) (*view.View, error) { return a.newView(cfg, dc) }, a.logs.Logger)
 
+	a.buildSources(cfg)
+
 	// This node's registrations, and the loop that syncs them to the catalog.
 	if a.journal, err = restartstate.Open(datadir.Path(dir, "local"), restartstate.Epoch("/proc"), a.logs.With("component", "local")); err != nil {
 		return err
@@ -114,7 +116,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		ScriptsFromHTTP:   cfg.EnableScriptChecks,
 		UpdateInterval:    cfg.CheckUpdateInterval,
 		DiscardOutput:     a.discardsOutput,
-		Copies:            len(cfg.Containers.Sockets()) > 0,
+		Sources:           a.sources.LocalKinds(),
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/admission"
 	"muster/catalog/command"
+	"muster/catalog/source"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -83,18 +84,24 @@ func (a *Agent) buildServer(cfg *config.Config) error {
 
 // member returns the raft member that takes the writes of other agents and of programs.
 func (a *Agent) member() rpc.Member {
-	return admittedMember{consulKeyFilter{a.node.Replica, a.config}, a.admission, a.node.State}
+	return admittedMember{a.node.Replica, a.admission, a.node.State, &a.sources}
 }
 
-// admittedMember lets commands wait for room before they reach raft.
+// admittedMember lets commands wait for room before they reach raft, and lets the sources refuse them.
 type admittedMember struct {
 	rpc.Member
 	admission *admission.Control
 	state     *state.State
+	sources   *source.Set
 }
 
 func (m admittedMember) Apply(ctx context.Context, c command.Command) (command.Result, error) {
-	return m.admission.Commit(ctx, c, m.state.Snapshot, func() (command.Result, error) { return m.Member.Apply(ctx, c) })
+	return m.admission.Commit(ctx, c, m.state.Snapshot, func() (command.Result, error) {
+		if err := m.sources.Refuse(c); err != nil {
+			return command.Result{}, err
+		}
+		return m.Member.Apply(ctx, c)
+	})
 }
 
 // heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.

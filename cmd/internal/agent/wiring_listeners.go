@@ -97,7 +97,7 @@ func (a *Agent) buildUpdater(cfg *config.Config) error {
 }
 
 func (a *Agent) buildHTTP(cfg *config.Config) error {
-	sources := &apibackend.Sources{Node: a.node, Store: a.store, Board: &a.sourceRegistry, Started: a.started}
+	sources := &apibackend.Sources{Node: a.node, Store: a.store, External: &a.sources, Started: a.started}
 	operator := &apibackend.Operator{Node: a.node, Directory: a.directory, Enforcer: a.enforcer, Leader: func() *leader.Leader { return a.leader }}
 	a.reporter = &apibackend.Reporter{
 		Build:      apibackend.Build{Version: a.opts.Version, Revision: a.opts.Revision, Date: a.opts.BuildDate},

@@ -20,6 +20,8 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/admission"
+	"muster/catalog/source/consul"
+	"muster/catalog/source/docker"
 	"muster/catalog/timeline"
 	"muster/cmd/internal/logging"
 	"muster/consensus/enroll"
@@ -95,11 +97,11 @@ type Config struct {
 	DisableListenerWatch bool `key:"disable_listener_watch" reload:"no"`
 
 	// Guard is the default for services that define no guard. Zero means none.
-	Guard          catalog.Guard  `key:"guard.*"`
-	ExternalProbes ExternalProbes `key:"external_probes.*" reload:"no"` // not in Consul
-	Consul         Consul         `key:"consul.*"`                      // not in Consul
+	Guard          catalog.Guard   `key:"guard.*"`
+	ExternalProbes ExternalProbes  `key:"external_probes.*" reload:"no"` // not in Consul
+	Consul         consul.Settings `key:"consul.*"`                      // not in Consul
 
-	Containers Containers `key:"containers.*" reload:"no"` // not in Consul
+	Containers docker.Settings `key:"containers.*" reload:"no"` // not in Consul
 
 	LeaveOnTerm    bool `key:"leave_on_terminate" reload:"no"`      // leave the cluster on SIGTERM
 	DrainOnLeave   bool `key:"drain_on_leave"`                      // wait until cached DNS answers for this node have expired before leaving
@@ -188,7 +190,7 @@ func DefaultConfig() Config {
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
 		CheckUpdateInterval:   5 * time.Minute,
 		ExternalProbes:        ExternalProbes{MaxTargets: defaultExternalTargets},
-		Consul:                Consul{Keep: defaultKeep},
+		Consul:                consul.Settings{Keep: defaultKeep},
 		DisableRemoteExec:     true,
 		LeaveDrainTime:        5 * time.Second,
 		RPCHoldTimeout:        7 * time.Second,

@@ -8,26 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/catalog/acl"
 	"muster/catalog/client"
 )
-
-// Consul configures the sync of services and keys with a running Consul cluster.
-type Consul struct {
-	Address    string     `key:"address"`     // HTTP address of a Consul agent; empty turns the sync off
-	Datacenter string     `key:"datacenter"`  // empty means that agent's datacenter
-	Token      acl.Secret `key:"token"`       // optional; see also TokenFile
-	TokenFile  string     `key:"token_file"`  // read when the sync starts
-	CAFile     string     `key:"ca_file"`     // for HTTPS; empty means the system's CAs
-	CertFile   string     `key:"cert_file"`   // client certificate for HTTPS
-	KeyFile    string     `key:"key_file"`    //
-	ServerName string     `key:"server_name"` // expected in the agent's certificate; empty means the host of Address
-	// Keep is how long copies of Consul's services remain while Consul is unreachable.
-	Keep time.Duration `key:"keep" least:"1m"`
-	// KeysOfConsul are key prefixes that are copied from Consul. KeysOfMuster are copied to Consul.
-	KeysOfConsul []string `key:"keys_of_consul"`
-	KeysOfMuster []string `key:"keys_of_muster"`
-}
 
 // defaultKeep matches how long Consul keeps failed nodes.
 const defaultKeep = 72 * time.Hour
@@ -78,32 +60,6 @@ func (b *builder) consulKeys(list string, prefixes, others []string) {
 			b.problem(at, "%q overlaps with another prefix of the list", p)
 		}
 	}
-}
-
-// Containers configures the registration of this host's containers as services. Not in Consul.
-type Containers struct {
-	Enabled bool   `key:"enabled"`
-	Socket  string `key:"socket"` // of the engine's API; empty means one of EngineSockets
-	// Internal registers exposed ports and container addresses instead of published ports.
-	Internal bool     `key:"internal"`
-	Explicit bool     `key:"explicit"` // register only containers that name a service
-	Names    []string `key:"names"`    // patterns of allowed service names; empty allows all
-	// MetaVariables are patterns of environment variables that become meta even if they may hold secrets.
-	MetaVariables []string `key:"meta_variables"`
-}
-
-// EngineSockets are the default engine sockets in the order they are tried: `muster containers-door`, Docker, Podman.
-var EngineSockets = []string{"/run/muster-containers/engine.sock", "/run/docker.sock", "/run/podman/podman.sock"}
-
-// Sockets returns the sockets to try, in order. It is empty if containers are not watched.
-func (c *Containers) Sockets() []string {
-	switch {
-	case c.Socket != "":
-		return []string{c.Socket}
-	case c.Enabled:
-		return EngineSockets
-	}
-	return nil
 }
 
 func (b *builder) containers() {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"muster/catalog/source/docker"
 )
 
 func TestConsul(t *testing.T) {
@@ -37,7 +39,7 @@ func TestContainers(t *testing.T) {
 		problem string
 	}{
 		{`{}`, nil, ""},
-		{`{"containers": {"enabled": true}}`, EngineSockets, ""},
+		{`{"containers": {"enabled": true}}`, docker.EngineSockets, ""},
 		{`{"containers": {"socket": "unix:///tmp/d.sock"}}`, []string{"/tmp/d.sock"}, ""},
 		{`{"containers": {"socket": "docker.sock"}}`, nil, `containers.socket: "docker.sock" is not the absolute path`},
 		{`{"containers": {"enabled": true, "names": ["api-*", "[a"]}}`, nil, `containers.names: "[a" is neither a name nor a pattern`},

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/command"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
@@ -44,12 +45,12 @@ func (p *Plan) planKeys(ctx context.Context, snap *consuldata.Snapshot) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	batches := batchesOf(free)
-	rows := make([][]Row, len(batches))
-	concurrently(len(batches), func(n int) {
-		var err error
-		if rows[n], err = p.planBatch(ctx, batches[n]); err != nil {
+	rows := parallel.Map(len(batches), Conns, func(n int) []Row {
+		rows, err := p.planBatch(ctx, batches[n])
+		if err != nil {
 			stop(err)
 		}
+		return rows
 	})
 	p.Rows = append(p.Rows, slices.Concat(rows...)...)
 	return context.Cause(ctx)

@@ -12,10 +12,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
 	"muster/cmd/internal/consuldata"
 )
@@ -160,7 +159,7 @@ func (p *Plan) Apply(ctx context.Context, done func()) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	for _, kind := range Kinds {
-		concurrently(len(p.Rows), func(i int) {
+		parallel.For(len(p.Rows), Conns, func(i int) {
 			if r := &p.Rows[i]; r.Kind == kind && r.write != nil {
 				if err := r.apply(ctx); err != nil {
 					stop(fmt.Errorf("%s %q: %w", r.Kind, r.Name, err))
@@ -170,20 +169,6 @@ func (p *Plan) Apply(ctx context.Context, done func()) error {
 		})
 	}
 	return context.Cause(ctx)
-}
-
-// concurrently calls do for each index below n, roughly in order, in Conns goroutines.
-func concurrently(n int, do func(int)) {
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range Conns {
-		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				do(i)
-			}
-		})
-	}
-	workers.Wait()
 }
 
 // apply writes a row. It returns an error only if the failure is not about this row.

@@ -10,12 +10,12 @@ import (
 	"muster/cmd/internal/agent/internal/cluster"
 )
 
-// Sources tells where services come from: files, the HTTP API, containers or Consul.
+// Sources tells where services come from: files, the HTTP API or external systems.
 type Sources struct {
-	Node    *cluster.Node
-	Store   *local.Store
-	Board   *source.Registry
-	Started time.Time
+	Node     *cluster.Node
+	Store    *local.Store
+	External *source.Set
+	Started  time.Time
 }
 
 // Of returns the source of an instance. "agent" means a file or the HTTP API of another agent; only that agent knows
@@ -49,8 +49,8 @@ func (src *Sources) List() []api.AgentSource {
 			}
 		}
 	}
-	for _, s := range src.Board.All() {
-		out = append(out, api.AgentSource{Name: s.Name, Kind: string(s.Kind), Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
+	for _, s := range src.External.Statuses() {
+		out = append(out, api.AgentSource{Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
 	}
 	return out
 }
