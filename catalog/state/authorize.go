@@ -275,10 +275,10 @@ func (p authorizer) observedServices(c *command.Observe) error {
 	if k == nil || c.Withdraw || c.Status == "" {
 		return nil
 	}
+	if k.ServiceID != "" {
+		return p.Require(acl.Service, acl.Read, k.ServiceName)
+	}
 	for i := range p.instances.rows(byID, instancesOn(k.Node)) {
-		if k.ServiceID != "" && k.ServiceID != i.ID {
-			continue
-		}
 		if err := p.Require(acl.Service, acl.Read, i.Name); err != nil {
 			return err
 		}
