@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -141,6 +143,19 @@ func openOnFlakyStore(t *testing.T, cfg Config, f *flakyStore) (*Replica, *state
 	}
 	t.Cleanup(func() { r.Close() })
 	return r, st
+}
+
+// freezer blocks its callers while it is frozen. The zero value is not frozen.
+type freezer struct{ gate writeGate }
+
+func (f *freezer) wait() { _ = f.gate.wait(context.Background()) }
+
+// freeze blocks callers of wait until thaw is called or the test ends. Raft could not shut down otherwise.
+func (f *freezer) freeze(t testing.TB) (thaw func()) {
+	open, _ := f.gate.close()
+	thaw = sync.OnceFunc(open)
+	t.Cleanup(thaw)
+	return thaw
 }
 
 // freezableStore is an in-memory store whose writes hang while it is frozen.

@@ -147,7 +147,7 @@ func TestNameConflict(t *testing.T) {
 				}
 			}
 			for _, p := range pools {
-				if m := byName(p); len(m) != 2 || m["a"].ID != "id-of-a" || m["a"].Port != pools[0].Addr().Port() {
+				if m := byName(p); len(m) != 2 || m["a"].ID != "id-of-a" || m["a"].Addr != pools[0].Addr().Addr() {
 					t.Errorf("same %s: %s has %+v", name, p.cfg.Name, m)
 				}
 			}
@@ -171,7 +171,7 @@ func TestMoved(t *testing.T) {
 		moved := start(t, network.agent("c"))
 		join(t, moved, pools[0])
 		for _, p := range []*Pool{moved, pools[0], pools[1]} {
-			await(t, p, "c at its new address", func(m map[string]Member) bool { return all(m, Alive) && m["c"].Port == moved.Addr().Port() })
+			await(t, p, "c at its new address", func(m map[string]Member) bool { return all(m, Alive) && m["c"].Addr == moved.Addr().Addr() })
 		}
 	})
 }

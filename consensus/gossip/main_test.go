@@ -59,10 +59,6 @@ func withKeys(keys ...[]byte) func(*Config) { return func(c *Config) { c.Keys = 
 // newPool creates an agent that is closed at the end of the test.
 func newPool(t testing.TB, cfg Config) *Pool {
 	t.Helper()
-	if u, ok := cfg.Transport.(unplugged); ok {
-		p := u.net.plug(cfg.Bind)
-		cfg.Bind, cfg.Transport = p.addr, p
-	}
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -92,7 +92,7 @@ func simulate(t *testing.T, size int, startAgent func(t *testing.T, i int, cfg C
 // simulation is a pool of agents and its measurements.
 type simulation struct {
 	pools      []*Pool
-	ports      []*port
+	machines   []*machine
 	startAgent func(t *testing.T, i int, cfg Config) *Pool
 
 	mu     sync.Mutex
@@ -131,7 +131,7 @@ func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 			server(&cfg)
 		}
 		p := s.startAgent(t, i, cfg)
-		s.ports, s.pools = append(s.ports, p.transport.(*port)), append(s.pools, p)
+		s.machines, s.pools = append(s.machines, cfg.Network.(*machine)), append(s.pools, p)
 	}
 	s.form(t, network)
 	var leases [simulatedServers]liveness.LeaseTable
@@ -147,8 +147,8 @@ func (s *simulation) run(t *testing.T, network *memoryNet, size int) {
 		s.spread = append(s.spread, s.setTag(t, s.pools[simulatedServers+i]))
 	}
 	for i := range simulatedDeaths {
-		s.killed = append(s.killed, s.kill(size-1-2*i, killed))
-		s.cutOff = append(s.cutOff, s.kill(size-2-2*i, cutOff))
+		s.killed = append(s.killed, s.kill(size-1-2*i, (*machine).kill))
+		s.cutOff = append(s.cutOff, s.kill(size-2-2*i, (*machine).cutOff))
 	}
 	stopServers()
 	s.announceWithoutServers(t)
@@ -162,7 +162,7 @@ func (s *simulation) end() {
 	s.mu.Unlock()
 	var closing sync.WaitGroup
 	for i, p := range s.pools {
-		s.ports[i].state.Store(killed)
+		s.machines[i].kill()
 		closing.Go(func() { _ = p.Close() })
 	}
 	closing.Wait()
@@ -193,7 +193,7 @@ func (s *simulation) form(t *testing.T, network *memoryNet) {
 func (s *simulation) feeds(ctx context.Context, leases *[simulatedServers]liveness.LeaseTable) {
 	for ctx.Err() == nil {
 		for i := simulatedServers; i < len(s.pools); i++ {
-			if s.ports[i].state.Load() == running && i%10 != 0 {
+			if !s.machines[i].ended.Load() && i%10 != 0 {
 				leases[i%simulatedServers].Renew(liveness.HolderOf(s.pools[i].cfg.Name, ""))
 			}
 		}
@@ -235,8 +235,8 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 	for i, p := range s.pools {
 		if i < simulatedServers {
 			s.dead[p.cfg.Name] = 0
-			s.ports[i].state.Store(killed)
-		} else if s.ports[i].state.Load() == running && p.self.Announces {
+			s.machines[i].kill()
+		} else if !s.machines[i].ended.Load() && p.self.Announces {
 			living = append(living, i)
 		}
 	}
@@ -248,7 +248,7 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 	began, sent := time.Now(), make([]int64, len(s.pools))
 	_, bytesBefore := s.traffic()
 	for i := range sent {
-		sent[i] = s.ports[i].sent.packets.Load()
+		sent[i] = s.machines[i].Sent().Packets
 	}
 	for _, i := range senders {
 		if err := s.pools[i].Announce(make([]byte, 14)); err != nil { // the size of a notice with one failure
@@ -268,7 +268,7 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 			s.announced = time.Since(began)
 		}
 		for i := 0; i < len(sent) && step%10 == 0; i++ {
-			now := s.ports[i].sent.packets.Load()
+			now := s.machines[i].Sent().Packets
 			s.announceRate, sent[i] = max(s.announceRate, now-sent[i]), now
 		}
 	}
@@ -278,14 +278,14 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 
 // kill stops a client and returns how long it took until all others knew. Its host refuses connections if it was
 // killed, and is silent if it was cut off.
-func (s *simulation) kill(i int, how int32) time.Duration {
+func (s *simulation) kill(i int, how func(*machine)) time.Duration {
 	victim := s.pools[i]
 	name, began := victim.cfg.Name, time.Now()
 	s.mu.Lock()
 	s.dead[name] = 0
 	others := len(s.pools) - len(s.dead)
 	s.mu.Unlock()
-	s.ports[i].state.Store(how)
+	how(s.machines[i])
 	_ = victim.Close() // sends nothing, and waits for its last pings to time out
 	for found := 0; found < others; time.Sleep(10 * time.Millisecond) {
 		s.mu.Lock()
@@ -298,9 +298,9 @@ func (s *simulation) kill(i int, how int32) time.Duration {
 }
 
 func (s *simulation) traffic() (packets, bytes int64) {
-	for _, p := range s.ports {
-		packets += p.sent.packets.Load()
-		bytes += p.sent.bytes.Load()
+	for _, p := range s.machines {
+		packets += p.Sent().Packets
+		bytes += p.Sent().Bytes
 	}
 	return packets, bytes
 }

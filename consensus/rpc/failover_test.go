@@ -172,7 +172,7 @@ func twoDatacenters(t *testing.T) (dc1, us *cluster, cut []*atomic.Bool) {
 				if dc == "us" && lost.Load() {
 					return nil, errCut
 				}
-				return dc1.net.dial(ctx, dc, addr)
+				return dc1.dial(ctx, dc, addr)
 			}
 		})
 	}

@@ -17,6 +17,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
 	"muster/catalog/view"
 )
@@ -26,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // cluster is a set of servers that share one log without raft.
 type cluster struct {
 	t   *testing.T
-	net network
+	net sockets.Network
 
 	mu      sync.Mutex
 	log     []command.Command
@@ -70,7 +71,7 @@ func (n *node) faulty(ctx context.Context, of func(*faults) func(context.Context
 
 // newCluster starts servers. The first one leads.
 func newCluster(t *testing.T, servers int) *cluster {
-	return newClusterOn(t, loopback{}, servers)
+	return newClusterOn(t, sockets.System{}, servers)
 }
 
 // inVirtualTime runs a test in a synctest bubble, with a cluster on an in-memory network.
@@ -78,11 +79,11 @@ func inVirtualTime(t *testing.T, servers int, test func(*testing.T, *cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs last: lets the goroutines of net/http end
-		test(t, newClusterOn(t, memoryNet{}, servers))
+		test(t, newClusterOn(t, inMemory(), servers))
 	})
 }
 
-func newClusterOn(t *testing.T, net network, servers int) *cluster {
+func newClusterOn(t *testing.T, net sockets.Network, servers int) *cluster {
 	c := &cluster{t: t, net: net}
 	for range servers {
 		c.nodes = append(c.nodes, c.serve())
@@ -95,7 +96,7 @@ func newClusterOn(t *testing.T, net network, servers int) *cluster {
 }
 
 func (c *cluster) serve() *node {
-	ln, err := c.net.listen()
+	ln, err := c.net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -243,7 +244,7 @@ func (n *node) die() {
 func (c *cluster) agent(n *node, change ...func(*ForwarderConfig)) *Forwarder {
 	last := c.nodes[len(c.nodes)-1]
 	cfg := ForwarderConfig{
-		Node: "an agent", Name: "web1", Datacenter: "dc1", Dial: c.net.dial, Servers: c.Peers,
+		Node: "an agent", Name: "web1", Datacenter: "dc1", Dial: c.dial, Servers: c.Peers,
 		State: func() *state.State { return last.state }, Leader: c.LeaderWatch,
 		Stale: func() (catalog.Freshness, bool) { return catalog.Freshness{LastContact: time.Second}, true },
 	}

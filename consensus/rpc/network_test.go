@@ -2,96 +2,21 @@ package rpc
 
 import (
 	"context"
-	"fmt"
 	"net"
+	"net/netip"
 	"sync"
-	"syscall"
+
+	"muster/catalog/pkg/memnet"
+	"muster/catalog/pkg/sockets"
 )
 
-// network is where a test's servers listen and its agents dial.
-type network interface {
-	listen() (net.Listener, error)
-	dial(ctx context.Context, dc, addr string) (net.Conn, error)
+// inMemory returns a network for tests in virtual time. All its users are on one host, so nothing takes time.
+func inMemory() sockets.Network {
+	return memnet.New(1).AddHost(netip.MustParseAddr("192.0.2.1")).Start()
 }
 
-// loopback is real TCP.
-type loopback struct{}
-
-func (loopback) listen() (net.Listener, error) { return net.Listen("tcp", "127.0.0.1:0") }
-
-func (loopback) dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
-}
-
-// memoryNet is an in-memory network, for tests in virtual time. All listeners must be created before the first dial.
-type memoryNet map[string]*memoryListener
-
-func (n memoryNet) listen() (net.Listener, error) {
-	l := &memoryListener{
-		addr:  &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8300 + len(n)},
-		conns: make(chan net.Conn), closed: make(chan struct{}),
-	}
-	n[l.addr.String()] = l
-	return l, nil
-}
-
-func (n memoryNet) dial(_ context.Context, _, addr string) (net.Conn, error) {
-	if l := n[addr]; l != nil {
-		// net.Pipe has no buffer. The pumps between two pipes act as socket buffers.
-		client, a := net.Pipe()
-		b, server := net.Pipe()
-		select {
-		case l.conns <- server:
-			go pump(a, b)
-			go pump(b, a)
-			return client, nil
-		case <-l.closed:
-		}
-	}
-	return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
-}
-
-// pump copies src to dst through a buffer, and then closes dst.
-func pump(dst, src net.Conn) {
-	chunks := make(chan []byte, 256)
-	go func() {
-		defer close(chunks)
-		for {
-			b := make([]byte, 4096)
-			n, err := src.Read(b)
-			if err != nil {
-				return
-			}
-			chunks <- b[:n]
-		}
-	}()
-	for b := range chunks {
-		_, _ = dst.Write(b) // fails once the receiver has closed; the rest is discarded
-	}
-	dst.Close()
-}
-
-type memoryListener struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *memoryListener) Addr() net.Addr { return l.addr }
-
-func (l *memoryListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *memoryListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
+func (c *cluster) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	return c.net.Dial(ctx, &net.Dialer{}, "tcp", addr)
 }
 
 // faultyListener is a listener whose connections can be cut or frozen.

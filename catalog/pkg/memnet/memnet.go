@@ -94,6 +94,20 @@ type Process struct {
 	dead    bool
 	resumed chan struct{} // nil unless paused
 	sockets map[socket]struct{}
+	sent    Traffic
+}
+
+// Traffic counts what a process has written to its sockets, whether it arrived or not.
+type Traffic struct {
+	Packets int64 // of UDP
+	Bytes   int64 // of UDP and TCP, without headers
+}
+
+// Sent returns the traffic since the start of the process.
+func (p *Process) Sent() Traffic {
+	p.host.net.mu.Lock()
+	defer p.host.net.mu.Unlock()
+	return p.sent
 }
 
 type socket interface{ closeLocked() }

@@ -263,6 +263,7 @@ func (c *tcpConn) Write(b []byte) (int, error) {
 	if err := c.broken("write"); err != nil {
 		return 0, err
 	}
+	c.process.sent.Bytes += int64(len(b))
 	if h := c.process.host; h.strikes(c.peer.process.host, h.net.faults.Resets) {
 		c.reset(time.Now())
 		c.peer.reset(time.Now())

@@ -86,6 +86,8 @@ func (c *udpConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	if err := c.usable("write", c.writeDeadline); err != nil {
 		return 0, err
 	}
+	c.process.sent.Packets++
+	c.process.sent.Bytes += int64(len(b))
 	h := c.process.host
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	target := h.route("udp", c.local, to)
