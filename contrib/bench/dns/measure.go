@@ -143,7 +143,7 @@ func (t *trial) measure(ctx context.Context) (measurement, error) {
 		}
 		t.flags = append(t.flags, "-E", "10:"+cookie)
 	}
-	before, err := groupCPU(t.s.cmd.Process.Pid)
+	before, err := groupCPU(t.s.PID())
 	if err != nil {
 		return measurement{}, fmt.Errorf("%s: %w", t.s.name, err)
 	}
@@ -153,7 +153,7 @@ func (t *trial) measure(ctx context.Context) (measurement, error) {
 		return m, err
 	}
 	took := time.Since(began)
-	after, err := groupCPU(t.s.cmd.Process.Pid)
+	after, err := groupCPU(t.s.PID())
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", t.s.name, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"muster/contrib/bench/names"
+	"muster/contrib/cluster/fleet"
 )
 
 // server is a DNS server under test. It runs in its own process group on the servers' core.
@@ -28,9 +29,7 @@ type server struct {
 	doh    int    // DNS over HTTPS
 	domain string // a zone that it answers for; empty: names.Domain
 	http   int    // muster's API; 0: it has none
-	cmd    *exec.Cmd
-	log    string        // path of its log
-	exited chan struct{} // closed when it has ended
+	*fleet.Process
 }
 
 // startAll starts every server with a set's names. After an error it still returns the servers that have started.
@@ -103,16 +102,16 @@ func startMuster(o options, dir string, _ names.Set) (*server, error) {
 	}
 	for deadline := time.Now().Add(time.Minute); s.port == 0 || s.http == 0; {
 		select {
-		case <-s.exited:
-			return nil, fmt.Errorf("muster ended: %s", s.readLog())
+		case <-s.Exited():
+			return nil, fmt.Errorf("muster ended: %s", s.Log())
 		case <-time.After(100 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
 			s.stop()
-			return nil, fmt.Errorf("muster has not logged its ports: %s", s.readLog())
+			return nil, fmt.Errorf("muster has not logged its ports: %s", s.Log())
 		}
-		s.port, s.http = listening(s.readLog(), "dns"), listening(s.readLog(), "http")
-		s.dot, s.doh = listening(s.readLog(), "dns-tls"), listening(s.readLog(), "dns-https")
+		s.port, s.http = listening(s.Log(), "dns"), listening(s.Log(), "http")
+		s.dot, s.doh = listening(s.Log(), "dns-tls"), listening(s.Log(), "dns-https")
 	}
 	return s, nil
 }
@@ -190,33 +189,14 @@ func configure(dir string, records []string, conf func(dir, zone string, port in
 }
 
 // launch starts a program on the servers' core. It dies with this program.
-func launch(o options, dir string, s *server, env []string, program string, args ...string) (*server, error) {
-	s.log, s.exited = filepath.Join(dir, "log"), make(chan struct{})
-	log, err := os.Create(s.log)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close() // the program has its own descriptor
-	s.cmd = exec.Command("taskset", append([]string{"-c", o.core, program}, args...)...)
-	s.cmd.Stdout, s.cmd.Stderr = log, log
-	s.cmd.Env = append(os.Environ(), env...)
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-	if err := s.cmd.Start(); err != nil {
+func launch(o options, dir string, s *server, env []string, program string, args ...string) (_ *server, err error) {
+	cmd := exec.Command("taskset", append([]string{"-c", o.core, program}, args...)...)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // lets NSD end its children
+	if s.Process, err = fleet.StartProcess(cmd, filepath.Join(dir, "log")); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.name, err)
 	}
-	go func() {
-		defer close(s.exited)
-		_ = s.cmd.Wait() // an early exit is reported with the log
-	}()
 	return s, nil
-}
-
-func (s *server) readLog() string {
-	text, err := os.ReadFile(s.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
 }
 
 func (s *server) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port)) }
@@ -230,8 +210,8 @@ func (s *server) awaitReady(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case <-s.exited:
-			return fmt.Errorf("%s ended: %s", s.name, s.readLog())
+		case <-s.Exited():
+			return fmt.Errorf("%s ended: %s", s.name, s.Log())
 		case <-ctx.Done():
 			return fmt.Errorf("%s does not answer: %w", s.name, ctx.Err())
 		case <-time.After(100 * time.Millisecond):
@@ -241,13 +221,8 @@ func (s *server) awaitReady(ctx context.Context) error {
 
 // stop terminates the server's process group and waits for its leader.
 func (s *server) stop() {
-	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM) // the group may have exited
-	select {
-	case <-s.exited:
-	case <-time.After(15 * time.Second):
-		_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
-		<-s.exited
-	}
+	_ = syscall.Kill(-s.PID(), syscall.SIGTERM) // the group may have exited
+	_ = s.Wait("SIGTERM")                       // the measurements are over, so a server that must be killed does no harm
 }
 
 // fill registers a set over the server's HTTP API.

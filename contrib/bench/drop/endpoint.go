@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"muster/catalog/pkg/wait"
 	"net"
 	"net/http"
 	"os"
@@ -15,14 +14,17 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"muster/catalog/pkg/wait"
+	"muster/contrib/cluster/fleet"
 )
 
 // endpoint is the process behind an instance. It answers HTTP requests.
 type endpoint struct {
 	address string // host:port
 	pidFile string
-	cmd     *exec.Cmd // nil while it is not running
-	since   time.Time // when it last began to listen
+	process *fleet.Process // nil while it is not running
+	since   time.Time      // when it last began to listen
 }
 
 // listen is the main function of an endpoint's process.
@@ -49,22 +51,20 @@ func (e *endpoint) start() error {
 	cmd := exec.Command(self, "-endpoint", e.address)
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1")
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	if e.process, err = fleet.StartProcess(cmd, ""); err != nil {
 		return err
 	}
-	e.cmd = cmd
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		return fmt.Errorf("endpoint %s does not listen: %w", e.address, err)
 	}
 	e.since = time.Now()
 	// Rename the file into place, so that an agent never reads a partial pid.
 	next := filepath.Join(filepath.Dir(e.pidFile), "next.pid")
-	if err := os.WriteFile(next, []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {
+	if err := os.WriteFile(next, []byte(strconv.Itoa(e.process.PID())), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(next, e.pidFile)
@@ -73,14 +73,8 @@ func (e *endpoint) start() error {
 // kill kills the process, if it is running, and returns the time just before.
 func (e *endpoint) kill() (time.Time, error) {
 	at := time.Now()
-	if e.cmd == nil {
-		return at, nil
-	}
-	err := e.cmd.Process.Kill()
-	if err == nil {
-		_ = e.cmd.Wait() // the exit status of a killed process is irrelevant
-	}
-	e.cmd = nil
+	err := e.process.Stop(syscall.SIGKILL)
+	e.process = nil
 	return at, err
 }
 

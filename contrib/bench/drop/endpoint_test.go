@@ -30,7 +30,7 @@ func TestEndpointListensUntilItIsKilled(t *testing.T) {
 	if err := e.start(); err != nil {
 		t.Fatal(err)
 	}
-	if pid, err := os.ReadFile(e.pidFile); err != nil || string(pid) != strconv.Itoa(e.cmd.Process.Pid) {
+	if pid, err := os.ReadFile(e.pidFile); err != nil || string(pid) != strconv.Itoa(e.process.PID()) {
 		t.Errorf("pid file says %q, %v", pid, err)
 	}
 	held, err := net.Dial("tcp", e.address)
@@ -39,7 +39,7 @@ func TestEndpointListensUntilItIsKilled(t *testing.T) {
 	}
 	defer held.Close()
 	died, err := e.kill()
-	if err != nil || time.Since(died) < 0 || e.cmd != nil {
+	if err != nil || time.Since(died) < 0 || e.process != nil {
 		t.Errorf("killed at %v, %v", died, err)
 	}
 	if err := held.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
@@ -60,7 +60,7 @@ func TestEndpointReportsListenError(t *testing.T) {
 	if err := e.start(); err == nil {
 		t.Error("it started on a port that is taken")
 	}
-	if _, err := e.kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if _, err := e.kill(); err != nil {
 		t.Error(err)
 	}
 }

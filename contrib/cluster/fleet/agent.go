@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
-	"time"
 )
 
 // Agent is one muster process. Its address stays the same over restarts.
@@ -26,8 +25,15 @@ type Agent struct {
 	up    atomic.Bool
 	epoch atomic.Uint64
 
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended
+	process *Process // nil while it does not run
+}
+
+// NewAgent returns an agent that is not started. It listens on ip, and keeps its configuration, data and log in dir.
+// args are further flags, which override those.
+func NewAgent(muster, dir, name, ip string, args ...string) *Agent {
+	a := &Agent{Name: name, Node: name, IP: ip, Settings: map[string]any{}, muster: muster, dir: dir}
+	a.args = append([]string{"-bind", ip, "-client", ip, "-data-dir", a.data()}, args...)
+	return a
 }
 
 // DNS is host:port of the agent's DNS.
@@ -43,32 +49,29 @@ func (a *Agent) Up() bool { return a.up.Load() }
 func (a *Agent) Epoch() uint64 { return a.epoch.Load() }
 
 // Running reports whether the process was started and not ended.
-func (a *Agent) Running() bool { return a.cmd != nil }
+func (a *Agent) Running() bool { return a.process != nil }
 
 // PID returns the process ID. The agent must be running.
-func (a *Agent) PID() int { return a.cmd.Process.Pid }
+func (a *Agent) PID() int { return a.process.PID() }
+
+// Process returns the process, or nil if the agent is not running.
+func (a *Agent) Process() *Process { return a.process }
 
 // Start starts the process.
-func (a *Agent) Start() error {
+func (a *Agent) Start() (err error) {
 	if err := a.Configure(); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(a.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	cmd := exec.Command(a.muster, append([]string{"agent", "-node", a.Node, "-config-file", a.file()}, a.args...)...)
+	a.process, err = StartProcess(cmd, filepath.Join(a.dir, "log"))
+	return a.named(err)
+}
+
+// named adds the agent's name to an error.
+func (a *Agent) named(err error) error {
 	if err != nil {
-		return err
-	}
-	defer log.Close() // the process has its own descriptor
-	a.cmd = exec.Command(a.muster, append([]string{"agent", "-node", a.Node, "-config-file", a.file()}, a.args...)...)
-	a.cmd.Stdout, a.cmd.Stderr = log, log
-	a.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := a.cmd.Start(); err != nil {
 		return fmt.Errorf("%s: %w", a.Name, err)
 	}
-	a.exited = make(chan struct{})
-	go func(cmd *exec.Cmd, exited chan struct{}) {
-		defer close(exited)
-		_ = cmd.Wait() // the exit status of a killed process is irrelevant
-	}(a.cmd, a.exited)
 	return nil
 }
 
@@ -98,32 +101,14 @@ func (a *Agent) MarkDown() { a.setUp(false) }
 // Stop sends a signal and waits for the process to exit.
 func (a *Agent) Stop(sig syscall.Signal) error {
 	a.setUp(false)
-	if a.cmd == nil {
-		return nil
-	}
-	select {
-	case <-a.exited:
-		a.cmd = nil
-		return nil
-	default:
-	}
-	if err := a.cmd.Process.Signal(sig); err != nil {
-		return fmt.Errorf("%s: %w", a.Name, err)
-	}
-	return a.Wait(sig.String())
+	defer func() { a.process = nil }()
+	return a.named(a.process.Stop(sig))
 }
 
-// Wait waits for the process to exit, and kills it after 20 seconds. why names the cause for the error.
+// Wait is [Process.Wait] for an agent that was asked to stop in another way.
 func (a *Agent) Wait(why string) error {
-	defer func() { a.cmd = nil }()
-	select {
-	case <-a.exited:
-		return nil
-	case <-time.After(20 * time.Second):
-		_ = a.cmd.Process.Kill()
-		<-a.exited
-		return fmt.Errorf("%s did not stop within 20 s of %s", a.Name, why)
-	}
+	defer func() { a.process = nil }()
+	return a.named(a.process.Wait(why))
 }
 
 func (a *Agent) setUp(up bool) {

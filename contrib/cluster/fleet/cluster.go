@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package fleet runs a muster cluster as processes in 127.0.0.0/8, for fault injection and benchmarks.
+// Package fleet runs real programs for tests, fault injection and benchmarks: any [Process], one [Agent], or a [Cluster]
+// in 127.0.0.0/8.
 package fleet
 
 import (
@@ -55,16 +56,14 @@ func New(o Options) *Cluster {
 	}
 	all := o.Servers + o.Spares
 	for i := range all + o.Clients {
-		a := &Agent{muster: o.Muster, IP: fmt.Sprintf("%s.%d", o.Net, i+1), Name: fmt.Sprintf("s%d", i+1), Settings: map[string]any{}}
+		name, args := fmt.Sprintf("c%d", i-all+1), join
 		if i < all {
-			a.args = append(a.args, "-server", "-bootstrap-expect", strconv.Itoa(o.Servers))
-		} else {
-			a.Name = fmt.Sprintf("c%d", i-all+1)
+			name, args = fmt.Sprintf("s%d", i+1), append([]string{"-server", "-bootstrap-expect", strconv.Itoa(o.Servers)}, join...)
+		}
+		a := NewAgent(o.Muster, filepath.Join(o.Dir, name), name, fmt.Sprintf("%s.%d", o.Net, i+1), args...)
+		if i >= all {
 			a.Settings["leave_on_terminate"] = false
 		}
-		a.Node, a.dir = a.Name, filepath.Join(o.Dir, a.Name)
-		a.args = append(a.args, "-bind", a.IP, "-client", a.IP, "-data-dir", a.data())
-		a.args = append(a.args, join...)
 		c.Agents = append(c.Agents, a)
 	}
 	return c

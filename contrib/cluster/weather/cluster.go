@@ -58,12 +58,12 @@ func (c *cluster) start(o *options, dir string, slow bool) (err error) {
 		if h.server {
 			h.name = fmt.Sprint("s", n)
 		}
-		h.program, h.dir = o.programOf(n, h.server), filepath.Join(dir, h.name)
+		h.configure(o.programOf(n, h.server), filepath.Join(dir, h.name))
 		if h.ns, err = newNamespace(); err != nil {
 			return err
 		}
 		c.all = append(c.all, h)
-		if err := errors.Join(c.bridge.plug(h, slow), h.configure(), h.ns.do(func() (err error) {
+		if err := errors.Join(c.bridge.plug(h, slow), h.ns.do(func() (err error) {
 			h.dns, err = net.Dial("udp", "127.0.0.1:8600")
 			return err
 		})); err != nil {
@@ -131,7 +131,7 @@ func (c *cluster) boot(hosts ...*host) {
 func (c *cluster) leader() *host {
 	at := 0
 	c.await("a leader", func() bool {
-		at = slices.IndexFunc(c.servers, func(h *host) bool { return h.agent != nil && h.stat("consul", "leader") == "true" })
+		at = slices.IndexFunc(c.servers, func(h *host) bool { return h.agent.Running() && h.stat("consul", "leader") == "true" })
 		return at >= 0
 	})
 	return c.servers[max(at, 0)]

@@ -86,7 +86,7 @@ func rackVanishes(c *cluster, server *host) figures {
 }
 
 func agentFreezes(c *cluster) figures {
-	began, agent := time.Now(), c.clients[0].agent.Process
+	began, agent := time.Now(), c.clients[0].agent.Process()
 	c.check(agent.Signal(syscall.SIGSTOP))
 	c.sleep(4 * second)
 	c.check(agent.Signal(syscall.SIGCONT))

@@ -11,26 +11,24 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
+
+	"muster/contrib/cluster/fleet"
 
 	"golang.org/x/net/dns/dnsmessage"
 )
 
 // host is a namespace with an agent. A client also has a backend and a lock.
 type host struct {
-	name    string
-	addr    netip.Addr
-	server  bool
-	program string
-	dir     string
-	ns      namespace
+	name   string
+	addr   netip.Addr
+	server bool
+	ns     namespace
 
-	agent   *exec.Cmd    // nil while it is down
+	agent   *fleet.Agent
 	backend *http.Server // nil while it is down
 	session string
 	dns     net.Conn
@@ -45,47 +43,24 @@ type answer struct {
 	addrs []netip.Addr
 }
 
-func (h *host) configure() error {
+// configure creates the host's agent. Its API and DNS listen on the namespace's loopback.
+func (h *host) configure(program, dir string) {
+	h.agent = fleet.NewAgent(program, dir, h.name, h.addr.String(), "-client", "127.0.0.1")
 	config := map[string]any{
-		"node_name": h.name, "bind_addr": h.addr.String(), "data_dir": filepath.Join(h.dir, "data"), "leave_on_terminate": false,
-		"retry_join": []string{"10.77.0.1", "10.77.0.2", "10.77.0.3"}, "retry_interval": "1s", "encrypt": "d2VhdGhlci13ZWF0aGVyIQ==",
+		"leave_on_terminate": false,
+		"retry_join":         []string{"10.77.0.1", "10.77.0.2", "10.77.0.3"}, "retry_interval": "1s", "encrypt": "d2VhdGhlci13ZWF0aGVyIQ==",
 	}
 	if h.server {
 		config["server"], config["bootstrap_expect"] = true, servers
 	} else {
 		config["service"] = map[string]any{"name": "web", "port": 8080, "check": map[string]string{"http": "http://127.0.0.1:8080/", "interval": "1s", "timeout": "10s"}}
 	}
-	text, err := json.Marshal(config)
-	if err == nil {
-		err = os.MkdirAll(h.dir, 0o700)
-	}
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(h.dir, "agent.json"), text, 0o600)
+	h.agent.Settings = config
 }
 
-func (h *host) startAgent() error {
-	log, err := os.OpenFile(filepath.Join(h.dir, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := exec.Command(h.program, "agent", "-config-file", filepath.Join(h.dir, "agent.json"))
-	cmd.Stdout, cmd.Stderr = log, log
-	if err = h.ns.do(cmd.Start); err == nil {
-		h.agent = cmd
-	}
-	return err
-}
+func (h *host) startAgent() error { return h.ns.do(h.agent.Start) }
 
-func (h *host) killAgent() {
-	if h.agent != nil {
-		_ = h.agent.Process.Kill() // it may have ended
-		_ = h.agent.Wait()         // reports the signal
-		h.agent = nil
-	}
-}
+func (h *host) killAgent() { _ = h.agent.Stop(syscall.SIGKILL) } // SIGKILL cannot be refused
 
 func (h *host) startBackend() error {
 	return h.ns.do(func() error {

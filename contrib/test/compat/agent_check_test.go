@@ -48,7 +48,7 @@ func nodeMaintenance(f *flow) {
 		if reason == "" {
 			reason = c.Notes // the default output, which has the same meaning
 		}
-		f.is("check", c, &api.AgentCheck{Node: f.agent.name, CheckID: api.NodeMaint, Name: "Node Maintenance Mode", Status: "critical", Notes: reason, Type: "maintenance"})
+		f.is("check", c, &api.AgentCheck{Node: f.agent.Name, CheckID: api.NodeMaint, Name: "Node Maintenance Mode", Status: "critical", Notes: reason, Type: "maintenance"})
 		f.is("a reason", c.Notes != "", true)
 		f.until("service is out", func() bool {
 			list, _, err := f.Health().Service(name, "", true, nil)
@@ -159,7 +159,7 @@ func nodeCheck(f *flow) {
 	id := f.ttl("c", "passing")
 	checks, err := f.Agent().Checks()
 	f.ok(err)
-	f.is("check", checks[id], &api.AgentCheck{Node: f.agent.name, CheckID: id, Name: "c", Status: "passing", Type: "ttl"})
+	f.is("check", checks[id], &api.AgentCheck{Node: f.agent.Name, CheckID: id, Name: "c", Status: "passing", Type: "ttl"})
 	f.ok(f.Agent().CheckDeregister(id))
 	checks, err = f.Agent().Checks()
 	f.ok(err)
@@ -179,7 +179,7 @@ func serviceCheck(f *flow) {
 	f.ok(f.Agent().CheckRegister(&api.AgentCheckRegistration{ID: id, Name: "c", ServiceID: name, AgentServiceCheck: api.AgentServiceCheck{TTL: "1h", Status: "warning"}}))
 	checks, err := f.Agent().Checks()
 	f.ok(err)
-	f.is("check", checks[id], &api.AgentCheck{Node: f.agent.name, CheckID: id, Name: "c", Status: "warning", ServiceID: name, ServiceName: name, Type: "ttl"})
+	f.is("check", checks[id], &api.AgentCheck{Node: f.agent.Name, CheckID: id, Name: "c", Status: "warning", ServiceID: name, ServiceName: name, Type: "ttl"})
 	f.ok(f.Agent().ServiceDeregister(name))
 	checks, err = f.Agent().Checks()
 	f.ok(err)

@@ -58,7 +58,7 @@ func agentSelf(f *flow) {
 	self, err := f.Agent().Self()
 	f.ok(err)
 	f.is("config", []any{self["Config"]["NodeName"], self["Config"]["Datacenter"], self["Config"]["Server"]},
-		[]any{f.agent.name, "dc1", f.agent.name == "single"})
+		[]any{f.agent.Name, "dc1", f.agent.Name == "single"})
 	for _, part := range []string{"Config", "DebugConfig", "Member", "Meta", "Stats"} {
 		if self[part] == nil {
 			f.Errorf("%s is missing", part)
@@ -68,17 +68,17 @@ func agentSelf(f *flow) {
 		f.Errorf("version: %v", self["Config"])
 	}
 	f.is("member", []any{self["Member"]["Name"], self["Member"]["Addr"], self["Member"]["Port"], self["Member"]["Status"]},
-		[]any{f.agent.name, f.agent.address, 8301.0, 1.0})
+		[]any{f.agent.Name, f.agent.IP, 8301.0, 1.0})
 	f.is("meta", self["Meta"]["rack"], "r1")
 	stats, _ := self["Stats"]["raft"].(map[string]any)
-	if f.agent.name == "single" && stats["state"] != "Leader" {
+	if f.agent.Name == "single" && stats["state"] != "Leader" {
 		f.Errorf("raft stats: %v", stats)
 	}
 	f.is("debug config", []any{self["DebugConfig"]["EnableDebug"], self["DebugConfig"]["ConnectEnabled"], self["DebugConfig"]["DNSDomain"], self["DebugConfig"]["GRPCPort"]},
 		[]any{true, false, "consul.", -1.0})
 	name, err := f.Agent().NodeName()
 	f.ok(err)
-	f.is("node name", name, f.agent.name)
+	f.is("node name", name, f.agent.Name)
 }
 
 func agentMembers(f *flow) {
@@ -93,7 +93,7 @@ func agentMembers(f *flow) {
 		roles[m.Tags[api.MemberTagKeyRole]]++
 	}
 	want := map[string]int{"consul": 1}
-	if f.agent.name != "single" {
+	if f.agent.Name != "single" {
 		want = map[string]int{"consul": 3, "node": 1}
 	}
 	f.is("roles", roles, want)
@@ -101,7 +101,7 @@ func agentMembers(f *flow) {
 	f.ok(err)
 	f.is("servers", len(members), want["consul"])
 	f.is("server", members[0].IsConsulServer(), true)
-	if f.agent.name == "single" {
+	if f.agent.Name == "single" {
 		members, err = f.Agent().Members(true)
 		f.ok(err)
 		f.is("WAN", pick(members, func(m *api.AgentMember) string { return m.Name }), []string{"single.dc1"})
@@ -182,7 +182,7 @@ func agentService(f *flow) {
 	f.until("in the catalog", func() bool {
 		list, _, err := f.Catalog().Service(reg.Name, "b", nil)
 		f.ok(err)
-		return len(list) == 1 && list[0].Node == f.agent.name && list[0].ServicePort == 8080 && list[0].ServiceWeights == (api.Weights{Passing: 5, Warning: 2})
+		return len(list) == 1 && list[0].Node == f.agent.Name && list[0].ServicePort == 8080 && list[0].ServiceWeights == (api.Weights{Passing: 5, Warning: 2})
 	})
 	f.ok(f.Agent().ServiceDeregister(reg.ID))
 	_, _, err = f.Agent().Service(reg.ID, nil)
@@ -204,13 +204,13 @@ func agentServiceDefaults(f *flow) {
 		Weights: api.AgentWeights{Passing: 1, Warning: 1}, TaggedAddresses: all[name].TaggedAddresses, Datacenter: "dc1"})
 	checks, err := f.Agent().Checks()
 	f.ok(err)
-	f.is("its check", checks["service:"+name], &api.AgentCheck{Node: f.agent.name, CheckID: "service:" + name, Name: "Service '" + name + "' check",
+	f.is("its check", checks["service:"+name], &api.AgentCheck{Node: f.agent.Name, CheckID: "service:" + name, Name: "Service '" + name + "' check",
 		Status: "critical", ServiceID: name, ServiceName: name, Type: "ttl"})
 	two := f.key("two")
 	f.hold(&api.AgentServiceRegistration{Name: two, Checks: api.AgentServiceChecks{{TTL: "1h", Status: "passing", Notes: "n"}, {TTL: "1h", Name: "mine", CheckID: f.key("c")}}})
 	checks, err = f.Agent().Checks()
 	f.ok(err)
-	f.is("the first of two", checks["service:"+two+":1"], &api.AgentCheck{Node: f.agent.name, CheckID: "service:" + two + ":1", Name: "Service '" + two + "' check",
+	f.is("the first of two", checks["service:"+two+":1"], &api.AgentCheck{Node: f.agent.Name, CheckID: "service:" + two + ":1", Name: "Service '" + two + "' check",
 		Status: "passing", Notes: "n", ServiceID: two, ServiceName: two, Type: "ttl"})
 	f.is("the named one", checks[f.key("c")].Name, "mine")
 	f.fails("no name", f.Agent().ServiceRegister(&api.AgentServiceRegistration{ID: "x"}), 400, "")
@@ -285,7 +285,7 @@ func agentServiceMaintenance(f *flow) {
 	checks, err := f.Agent().Checks()
 	f.ok(err)
 	c := checks[api.ServiceMaintPrefix+name]
-	f.is("check", c, &api.AgentCheck{Node: f.agent.name, CheckID: api.ServiceMaintPrefix + name, Name: "Service Maintenance Mode", Status: "critical",
+	f.is("check", c, &api.AgentCheck{Node: f.agent.Name, CheckID: api.ServiceMaintPrefix + name, Name: "Service Maintenance Mode", Status: "critical",
 		Notes: "for the test", ServiceID: name, ServiceName: name, Type: "maintenance"})
 	status, info, err := f.Agent().AgentHealthServiceByID(name)
 	f.ok(err)
@@ -306,9 +306,9 @@ func agentServiceMaintenance(f *flow) {
 }
 
 func agentJoin(f *flow) {
-	f.ok(f.Agent().Join(f.agent.address, false)) // joining itself or a known member is not an error
-	if f.agent.name != "single" {
-		f.ok(f.Agent().Join(testEnv.servers[2].address, false))
+	f.ok(f.Agent().Join(f.agent.IP, false)) // joining itself or a known member is not an error
+	if f.agent.Name != "single" {
+		f.ok(f.Agent().Join(testEnv.servers[2].IP, false))
 	}
 	f.fails("nobody there", f.Agent().Join(testEnv.net+".99", false), 500, "join "+testEnv.net+".99")
 }

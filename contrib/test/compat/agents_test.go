@@ -1,34 +1,29 @@
 package compat
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/consul/api"
+
+	"muster/contrib/cluster/fleet"
 )
 
-// agent is a running muster process on an address of its own.
+// agent is a muster process on an address of its own.
 type agent struct {
-	name    string
-	address string
-	args    []string
-	more    string // additional configuration file, as text
-	dir     string
-	binary  string
-	cmd     *exec.Cmd
-	exited  chan struct{}
+	*fleet.Agent
+	more string // additional configuration, as JSON
 }
 
 // http returns the host:port of the agent's API.
-func (a *agent) http() string { return a.address + ":8500" }
+func (a *agent) http() string { return a.IP + ":8500" }
 
 // startWithin limits an agent's start. It allows for a busy machine.
 const startWithin = 60 * time.Second
@@ -63,45 +58,16 @@ func (w *environment) start() error {
 func (w *environment) all() []*agent { return append([]*agent{w.single, w.client}, w.servers...) }
 
 func (w *environment) agent(name string, number int, args ...string) *agent {
-	a := &agent{name: name, address: fmt.Sprintf("%s.%d", w.net, number), dir: filepath.Join(w.dir, name), binary: w.binary}
-	a.args = append([]string{
-		"agent", "-node", name, "-bind", a.address, "-client", a.address,
-		"-data-dir", filepath.Join(a.dir, "data"), "-config-file", filepath.Join(a.dir, "config.json"),
-	}, args...)
-	return a
+	return &agent{Agent: fleet.NewAgent(w.binary, filepath.Join(w.dir, name), name, fmt.Sprintf("%s.%d", w.net, number), args...)}
 }
 
 func (a *agent) start() error {
-	if err := os.MkdirAll(a.dir, 0o700); err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(a.dir, "config.json"), []byte(settings), 0o600); err != nil {
-		return err
-	}
-	args := a.args
-	if a.more != "" {
-		file := filepath.Join(a.dir, "more.json")
-		if err := os.WriteFile(file, []byte(a.more), 0o600); err != nil {
-			return err
+	for _, text := range []string{settings, cmp.Or(a.more, "{}")} {
+		if err := json.Unmarshal([]byte(text), &a.Settings); err != nil {
+			return fmt.Errorf("configuration of %s: %w", a.Name, err)
 		}
-		args = append(slices.Clone(args), "-config-file", file)
 	}
-	log, err := os.OpenFile(filepath.Join(a.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }() // the process has its own descriptor
-	a.cmd, a.exited = exec.Command(a.binary, args...), make(chan struct{})
-	a.cmd.Stdout, a.cmd.Stderr = log, log
-	a.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := a.cmd.Start(); err != nil {
-		return err
-	}
-	go func(cmd *exec.Cmd, exited chan struct{}) {
-		_ = cmd.Wait()
-		close(exited)
-	}(a.cmd, a.exited)
-	return nil
+	return a.Start()
 }
 
 // await waits until an agent knows a leader and sees that many healthy nodes.
@@ -117,12 +83,12 @@ func (a *agent) await(nodes int) error {
 			return nil
 		}
 		select {
-		case <-a.exited:
-			return errors.New(a.name + " ended by itself; see its log")
+		case <-a.Process().Exited():
+			return errors.New(a.Name + " ended by itself; see its log")
 		default:
 		}
 	}
-	return fmt.Errorf("%s does not see %d healthy nodes: %w", a.name, nodes, last)
+	return fmt.Errorf("%s does not see %d healthy nodes: %w", a.Name, nodes, last)
 }
 
 func (a *agent) newClient(transport http.RoundTripper) (*api.Client, error) {
@@ -132,24 +98,13 @@ func (a *agent) newClient(transport http.RoundTripper) (*api.Client, error) {
 	return api.NewClient(cfg)
 }
 
-// end sends a signal to an agent and waits for it to exit.
-func (a *agent) end(signal syscall.Signal) {
-	if a.cmd == nil || a.cmd.Process == nil {
-		return
-	}
-	_ = a.cmd.Process.Signal(signal)
-	select {
-	case <-a.exited:
-	case <-time.After(startWithin):
-		_ = a.cmd.Process.Kill()
-		<-a.exited
-	}
-}
+// kill kills an agent and waits for it to exit.
+func (a *agent) kill() { _ = a.Stop(syscall.SIGKILL) } // SIGKILL cannot be refused
 
 func (w *environment) stop() {
 	for _, a := range w.all() {
 		if a != nil {
-			a.end(syscall.SIGKILL)
+			a.kill()
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,20 +18,20 @@ func TestLeaderKilled(t *testing.T) {
 	f.ok(err)
 	var dead *agent
 	for _, s := range testEnv.servers {
-		if s.address+":8300" == leader {
+		if s.IP+":8300" == leader {
 			dead = s
 		}
 	}
 	if dead == nil {
 		t.Fatalf("no server is at %q", leader)
 	}
-	dead.end(syscall.SIGKILL)
+	dead.kill()
 	began := time.Now()
 	f.until("writes are taken again", func() bool {
 		_, err := f.KV().Put(&api.KVPair{Key: f.key("k"), Value: []byte("after")}, nil)
 		return err == nil
 	})
-	t.Logf("writes after the kill of %s: %v", dead.name, time.Since(began).Round(time.Millisecond))
+	t.Logf("writes after the kill of %s: %v", dead.Name, time.Since(began).Round(time.Millisecond))
 	now, err := f.Status().Leader()
 	f.ok(err)
 	f.is("another leads", now != leader && now != "", true)
@@ -60,24 +59,24 @@ func TestEveryAgent(t *testing.T) {
 	writer := newFlow(t, testEnv.client)
 	for _, a := range append(testEnv.servers, testEnv.client) {
 		f := newFlow(t, a)
-		key := f.key(a.name)
+		key := f.key(a.Name)
 		_, err := writer.KV().Put(&api.KVPair{Key: key, Value: []byte("v")}, nil)
 		f.ok(err)
 		for _, q := range []*api.QueryOptions{nil, {RequireConsistent: true}} {
 			pair, meta, err := f.KV().Get(key, q)
 			f.ok(err)
 			if pair == nil || string(pair.Value) != "v" || !meta.KnownLeader {
-				t.Errorf("%s: %+v %+v", a.name, pair, meta)
+				t.Errorf("%s: %+v %+v", a.Name, pair, meta)
 			}
 		}
-		f.register(f.key("n-"+a.name), f.web(a.name), "passing", nil)
+		f.register(f.key("n-"+a.Name), f.web(a.Name), "passing", nil)
 		for _, b := range testEnv.servers {
 			list, _, err := newFlow(t, b).Health().Service(f.key("web"), "", true, nil)
 			f.ok(err)
-			f.is("read on "+b.name, entryIDs(list), []string{f.key(a.name)})
-			f.is("written on "+a.name, len(list), 1)
+			f.is("read on "+b.Name, entryIDs(list), []string{f.key(a.Name)})
+			f.is("written on "+a.Name, len(list), 1)
 		}
-		_, err = f.Catalog().Deregister(&api.CatalogDeregistration{Node: f.key("n-" + a.name)}, nil)
+		_, err = f.Catalog().Deregister(&api.CatalogDeregistration{Node: f.key("n-" + a.Name)}, nil)
 		f.ok(err)
 	}
 }

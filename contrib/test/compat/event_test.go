@@ -21,7 +21,7 @@ func TestEvent(t *testing.T) {
 }
 
 func eventUse(f *flow) {
-	id, _, err := f.Event().Fire(&api.UserEvent{Name: f.key("e"), Payload: []byte("go"), NodeFilter: f.agent.name}, nil)
+	id, _, err := f.Event().Fire(&api.UserEvent{Name: f.key("e"), Payload: []byte("go"), NodeFilter: f.agent.Name}, nil)
 	f.ok(err)
 	f.until("the event is listed", func() bool {
 		list, meta, err := f.Event().List(f.key("e"), nil)
@@ -29,7 +29,7 @@ func eventUse(f *flow) {
 		if len(list) == 0 {
 			return false
 		}
-		f.is("event", *list[0], api.UserEvent{ID: id, Name: f.key("e"), Payload: []byte("go"), NodeFilter: f.agent.name, Version: list[0].Version, LTime: list[0].LTime})
+		f.is("event", *list[0], api.UserEvent{ID: id, Name: f.key("e"), Payload: []byte("go"), NodeFilter: f.agent.Name, Version: list[0].Version, LTime: list[0].LTime})
 		f.is("index of the id", f.Event().IDToIndex(id), meta.LastIndex)
 		return true
 	})

@@ -27,7 +27,7 @@ func flows(t *testing.T, table map[string]func(*flow)) {
 	t.Helper()
 	for _, a := range []*agent{testEnv.single, testEnv.client} {
 		for name, play := range table {
-			t.Run(a.name+"/"+name, func(t *testing.T) {
+			t.Run(a.Name+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				play(newFlow(t, a))
 			})

@@ -106,7 +106,7 @@ func healthServers(f *flow) {
 	list, _, err := f.Health().Service("consul", "", true, nil)
 	f.ok(err)
 	want := 1
-	if f.agent.name != "single" {
+	if f.agent.Name != "single" {
 		want = 3
 	}
 	f.is("servers", len(list), want)

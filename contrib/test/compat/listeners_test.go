@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -46,10 +45,10 @@ func startListeners(t *testing.T) *listeners {
 	t.Helper()
 	w := testEnv
 	d := &listeners{east: w.agent("east", 20, "-server", "-bootstrap"), certs: t.TempDir()}
-	d.west = w.agent("west", 21, "-server", "-bootstrap", "-datacenter", "dc2", "-retry-join-wan", d.east.address, "-retry-interval-wan", "500ms")
+	d.west = w.agent("west", 21, "-server", "-bootstrap", "-datacenter", "dc2", "-retry-join-wan", d.east.IP, "-retry-interval-wan", "500ms")
 	d.socket = filepath.Join(d.certs, "http.sock")
 	for _, args := range [][]string{
-		{"ca", "create"}, {"cert", "create", "-server", "-additional-ipaddress", d.east.address}, {"cert", "create", "-cli"},
+		{"ca", "create"}, {"cert", "create", "-server", "-additional-ipaddress", d.east.IP}, {"cert", "create", "-cli"},
 		{"ca", "create", "-domain", "strange"}, {"cert", "create", "-cli", "-domain", "strange"},
 	} {
 		make := exec.Command(w.binary, append([]string{"tls"}, args...)...)
@@ -60,12 +59,12 @@ func startListeners(t *testing.T) *listeners {
 	}
 	d.east.more = fmt.Sprintf(`{"ports": {"https": 8501}, "addresses": {"http": "%s unix://%s"}, "tls": {"https": {
 		"ca_file": "%[3]s/muster-agent-ca.pem", "cert_file": "%[3]s/dc1-server-consul-0.pem", "key_file": "%[3]s/dc1-server-consul-0-key.pem",
-		"verify_incoming": true}}}`, d.east.address, d.socket, d.certs)
+		"verify_incoming": true}}}`, d.east.IP, d.socket, d.certs)
 	for _, a := range []*agent{d.east, d.west} {
 		if err := a.start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { a.end(syscall.SIGKILL) })
+		t.Cleanup(func() { a.kill() })
 	}
 	for _, a := range []*agent{d.east, d.west} {
 		if err := a.await(1); err != nil {
@@ -76,7 +75,7 @@ func startListeners(t *testing.T) *listeners {
 }
 
 // secure returns the TLS address of the datacenter east.
-func (d *listeners) secure() string { return "https://" + d.east.address + ":8501" }
+func (d *listeners) secure() string { return "https://" + d.east.IP + ":8501" }
 
 // trust returns a TLS configuration with the agents' CA, and with a client certificate if one is named.
 func (d *listeners) trust(own string) api.TLSConfig {
@@ -131,7 +130,7 @@ func remoteDatacenter(f *flow, d *listeners) {
 	f.is("nodes", pick(nodes, func(n *api.Node) string { return n.Node + " " + n.Datacenter }), []string{"west dc2"})
 	servers, _, err := f.Health().Service("consul", "", true, q)
 	f.ok(err)
-	f.is("servers", pick(servers, func(e *api.ServiceEntry) string { return e.Node.Address }), []string{d.west.address})
+	f.is("servers", pick(servers, func(e *api.ServiceEntry) string { return e.Node.Address }), []string{d.west.IP})
 
 	blocking := *q
 	blocking.WaitIndex, blocking.WaitTime = meta.LastIndex, time.Minute
@@ -186,7 +185,7 @@ func untrustedClients(t *testing.T, d *listeners) {
 	if err := ask(d.trust("dc1-cli-consul-0")); err != nil {
 		t.Error(err)
 	}
-	resp, err := http.Get("http://" + d.east.address + ":8501/v1/status/leader")
+	resp, err := http.Get("http://" + d.east.IP + ":8501/v1/status/leader")
 	if err == nil {
 		_ = resp.Body.Close()
 	}

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
@@ -13,13 +12,13 @@ import (
 func TestLoneServerRestarts(t *testing.T) {
 	w := testEnv
 	server := w.agent("lone", 30, "-server", "-bootstrap")
-	guest := w.agent("guest", 31, "-retry-join", server.address)
+	guest := w.agent("guest", 31, "-retry-join", server.IP)
 	guest.more = `{"performance": {"rpc_hold_timeout": "60s"}}` // allows for a busy machine
 	for _, a := range []*agent{server, guest} {
 		if err := a.start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { a.end(syscall.SIGKILL) })
+		t.Cleanup(func() { a.kill() })
 	}
 	for _, a := range []*agent{server, guest} {
 		if err := a.await(2); err != nil {
@@ -31,7 +30,7 @@ func TestLoneServerRestarts(t *testing.T) {
 	f.ok(err)
 	lost, err := lock.Lock(nil)
 	f.ok(err)
-	server.end(syscall.SIGKILL)
+	server.kill()
 	read := make(chan error, 1)
 	go func() {
 		pair, _, err := f.KV().Get(f.key("l"), &api.QueryOptions{RequireConsistent: true})

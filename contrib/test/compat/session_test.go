@@ -42,7 +42,7 @@ func sessionDefaults(f *flow) {
 	id := f.session(nil)
 	got := f.info(id)
 	f.is("session", got, &api.SessionEntry{
-		ID: id, Node: f.agent.name, LockDelay: 15 * time.Second, Behavior: "release", CreateIndex: got.CreateIndex,
+		ID: id, Node: f.agent.Name, LockDelay: 15 * time.Second, Behavior: "release", CreateIndex: got.CreateIndex,
 		NodeChecks: []string{"serfHealth"}, Checks: nil,
 	})
 	_, err := f.Session().Destroy(id, nil)
@@ -56,7 +56,7 @@ func sessionFields(f *flow) {
 	id := f.session(&api.SessionEntry{Name: f.key("s"), TTL: "30s", LockDelay: time.Second, Behavior: api.SessionBehaviorDelete})
 	got := f.info(id)
 	f.is("session", got, &api.SessionEntry{
-		ID: id, Name: f.key("s"), Node: f.agent.name, LockDelay: time.Second, Behavior: "delete", TTL: "30s",
+		ID: id, Name: f.key("s"), Node: f.agent.Name, LockDelay: time.Second, Behavior: "delete", TTL: "30s",
 		CreateIndex: got.CreateIndex, NodeChecks: []string{"serfHealth"},
 	})
 	other := f.session(&api.SessionEntry{TTL: "90s"})
@@ -68,7 +68,7 @@ func sessionReads(f *flow) {
 	want := f.info(id)
 	for what, read := range map[string]func() ([]*api.SessionEntry, *api.QueryMeta, error){
 		"list": func() ([]*api.SessionEntry, *api.QueryMeta, error) { return f.Session().List(nil) },
-		"node": func() ([]*api.SessionEntry, *api.QueryMeta, error) { return f.Session().Node(f.agent.name, nil) },
+		"node": func() ([]*api.SessionEntry, *api.QueryMeta, error) { return f.Session().Node(f.agent.Name, nil) },
 	} {
 		all, meta, err := read()
 		f.ok(err)
@@ -148,7 +148,7 @@ func sessionEndedByCheck(f *flow) {
 // nodeCheck returns the catalog's status of a check on the agent's node.
 func (f *flow) nodeCheck(id string) string {
 	f.Helper()
-	checks, _, err := f.Health().Node(f.agent.name, nil)
+	checks, _, err := f.Health().Node(f.agent.Name, nil)
 	f.ok(err)
 	for _, c := range checks {
 		if c.CheckID == id {

@@ -25,10 +25,10 @@ func TestOperator(t *testing.T) {
 }
 
 func (f *flow) servers() []string {
-	if f.agent.name == "single" {
-		return []string{f.agent.address + ":8300"}
+	if f.agent.Name == "single" {
+		return []string{f.agent.IP + ":8300"}
 	}
-	return []string{testEnv.servers[0].address + ":8300", testEnv.servers[1].address + ":8300", testEnv.servers[2].address + ":8300"}
+	return []string{testEnv.servers[0].IP + ":8300", testEnv.servers[1].IP + ":8300", testEnv.servers[2].IP + ":8300"}
 }
 
 func statusReads(f *flow) {

@@ -139,7 +139,7 @@ func txnReads(f *flow) {
 	for _, q := range []*api.QueryOptions{nil, {RequireConsistent: true}} {
 		done, res, meta, err := f.Txn().Txn(api.TxnOps{f.kvOp(api.KVGet, "a", "")}, q)
 		f.ok(err)
-		if !done || string(res.Results[0].KV.Value) != "1" || f.agent.name == "single" && !meta.KnownLeader {
+		if !done || string(res.Results[0].KV.Value) != "1" || f.agent.Name == "single" && !meta.KnownLeader {
 			f.Errorf("%v %+v %+v", done, res, meta)
 		}
 	}

@@ -44,7 +44,7 @@ type sandbox struct {
 type host struct {
 	name, dir, bind, client string
 	flags                   []string
-	agent                   *exec.Cmd // nil while none runs
+	agent                   *fleet.Process // nil before the first start
 	in, out                 *strings.Replacer
 }
 
@@ -162,9 +162,9 @@ func (s *sandbox) step(line string) {
 	case verb == "start":
 		must(s.t, h.start(filepath.Join(s.dir, "bin/muster"), strings.Fields(h.in.Replace(flags))))
 	case verb == "stop":
-		must(s.t, h.stop(syscall.SIGTERM))
+		must(s.t, h.agent.Stop(syscall.SIGTERM))
 	case verb == "kill":
-		must(s.t, h.stop(syscall.SIGKILL))
+		must(s.t, h.agent.Stop(syscall.SIGKILL))
 	case verb == "wipe":
 		must(s.t, os.RemoveAll(h.dir+"/var/lib/muster"))
 	default:
@@ -173,30 +173,10 @@ func (s *sandbox) step(line string) {
 }
 
 // start starts the host's agent.
-func (h *host) start(muster string, flags []string) error {
-	log, err := os.OpenFile(h.dir+"/log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close() // the process has its own descriptor
+func (h *host) start(muster string, flags []string) (err error) {
 	args := slices.Concat([]string{"agent", "-config-dir", h.dir + "/etc/muster.d", "-node", h.name, "-bind", h.bind, "-client", h.client}, h.flags, flags)
-	h.agent = exec.Command(muster, args...)
-	h.agent.Stdout, h.agent.Stderr = log, log
-	h.agent.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return h.agent.Start()
-}
-
-// stop signals the host's agent, if it has one, and waits for it to exit.
-func (h *host) stop(sig syscall.Signal) error {
-	if h.agent == nil {
-		return nil
-	}
-	if err := h.agent.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	_ = h.agent.Wait() // the exit status of a killed process is irrelevant
-	h.agent = nil
-	return nil
+	h.agent, err = fleet.StartProcess(exec.Command(muster, args...), h.dir+"/log")
+	return err
 }
 
 // run runs a command in bash. It returns the output with the manual's paths and addresses.
@@ -243,7 +223,7 @@ func (s *sandbox) close() {
 		end()
 	}
 	for _, h := range s.hosts {
-		if err := h.stop(syscall.SIGKILL); err != nil {
+		if err := h.agent.Stop(syscall.SIGKILL); err != nil {
 			s.t.Error(err)
 		}
 		if log, err := os.ReadFile(h.dir + "/log"); err == nil && s.t.Failed() {
