@@ -111,7 +111,7 @@ func rowsForLevel(t *testing.T, s *State, level int) []byte {
 }
 
 // Agents of different releases read each other's snapshots and compare digests. If this test fails, change the code and
-// not the files.
+// not the files. Only new rules in the built-in policies may change them, and then no digest changes.
 func TestSnapshotsAndDigestsKeepTheirBytes(t *testing.T) {
 	for _, tc := range []struct {
 		file  string
