@@ -33,7 +33,7 @@ const (
 )
 
 // serveTCP feeds every connection to a loopback address.
-func serveTCP(t testing.TB, src Source) string {
+func serveTCP(t testing.TB, src *server) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func serveTCP(t testing.TB, src Source) string {
 				defer c.Close()
 				var head [8]byte
 				if _, err := io.ReadFull(c, head[:]); err == nil {
-					_ = Serve(ctx, c, src, 0)
+					_ = src.serve(ctx, c, Follower{Level: catalog.Level})
 				}
 			})
 		}
@@ -101,7 +101,7 @@ func awaitIndex(t testing.TB, v *View, index uint64) {
 // BenchmarkFirstSync loads 100,000 instances into new Views over loopback.
 func BenchmarkFirstSync(b *testing.B) {
 	s := newServer("a", filled(b, manyInstances))
-	addr := serveTCP(b, s.source())
+	addr := serveTCP(b, s)
 	for _, count := range []int{1, 8} {
 		b.Run(fmt.Sprintf("followers=%d", count), func(b *testing.B) {
 			for b.Loop() {
@@ -122,7 +122,7 @@ func BenchmarkFirstSync(b *testing.B) {
 // BenchmarkMemory reports the memory of a View of 100,000 instances with a saved copy, in its own process.
 func BenchmarkMemory(b *testing.B) {
 	s := newServer("a", filled(b, manyInstances))
-	addr := serveTCP(b, s.source())
+	addr := serveTCP(b, s)
 	for b.Loop() {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), followAddress+"="+addr)
@@ -180,14 +180,14 @@ func BenchmarkChange(b *testing.B) {
 	for _, followers := range []int{1, 10} {
 		b.Run(fmt.Sprintf("followers=%d", followers), func(b *testing.B) {
 			s := newServer("a", filled(b, 10_000))
-			addr := serveTCP(b, s.source())
+			addr := serveTCP(b, s)
 			views := make([]*View, followers)
 			for i := range views {
 				views[i] = followTCP(b, addr, "")
 				awaitIndex(b, views[i], s.state.Applied())
 			}
 			var took []time.Duration
-			pace := time.NewTicker(7 * time.Millisecond) // the feed is idle before each change
+			pace := time.NewTicker(minPause) // the feed is idle before each change
 			defer pace.Stop()
 			for i := 0; b.Loop(); i++ {
 				<-pace.C
@@ -253,9 +253,7 @@ func BenchmarkFanOut(b *testing.B) {
 	}); err != nil {
 		b.Fatal(err)
 	}
-	src := Source{
-		State: state, Age: func() time.Duration { return 0 }, Leader: func() string { return "" }, Ready: func() bool { return true }, Level: catalog.Level,
-	}
+	src := newServer("a", state)
 	change := func(i int) *command.SetStatus {
 		return &command.SetStatus{Node: "n1", CheckID: "c", Status: []catalog.Status{catalog.Critical, catalog.Passing}[i%2], Output: "connection refused"}
 	}
@@ -352,10 +350,9 @@ func BenchmarkCompare(b *testing.B) {
 	sent := 0
 	for b.Loop() {
 		near, far := net.Pipe()
-		src := newServer("a", source).source()
-		src.Replies, src.Copy, src.Level = far, true, catalog.Level
+		to := Follower{Replies: far, Copy: true, Level: catalog.Level}
 		served := make(chan error, 1)
-		go func() { served <- newFeed(b.Context(), far, src).load() }()
+		go func() { served <- NewFeeder(1).newFeed(b.Context(), far, newServer("a", source), to).load() }()
 		line := &counted{ReadWriter: near}
 		for in := newFrames(line); ; {
 			k, payload, err := in.next()

@@ -48,10 +48,10 @@ func (f *feed) ask(question []byte) ([]byte, error) {
 	if err := f.out.send(kindCompare, question); err != nil {
 		return nil, err
 	}
-	end := func() { _ = f.src.Replies.Close() } // the read reports the error
+	end := func() { _ = f.to.Replies.Close() } // the read reports the error
 	defer time.AfterFunc(compareTimeout, end).Stop()
 	defer context.AfterFunc(f.ctx, end)()
-	k, payload, err := newFrames(f.src.Replies).next()
+	k, payload, err := newFrames(f.to.Replies).next()
 	if err != nil {
 		return nil, fmt.Errorf("feed: rows of the follower: %w", noEOF(err))
 	}

@@ -42,11 +42,11 @@ func loadOver(t testing.TB, copied, source *state.State) (s *stream, received in
 	}
 	v.replaced()
 	near, far := net.Pipe()
-	src := newServer("a", source).source()
-	src.Replies, src.Copy = far, true
 	served := make(chan error, 1)
-	go func() { served <- newFeed(t.Context(), far, src).load() }()
-	s = &stream{view: v, ctx: t.Context(), ready: true}
+	go func() {
+		served <- NewFeeder(1).newFeed(t.Context(), far, newServer("a", source), Follower{Replies: far, Copy: true}).load()
+	}()
+	s = &stream{view: v, ready: true}
 	line := &counted{ReadWriter: near}
 	for in := newFrames(line); err == nil && !s.has; {
 		var k kind

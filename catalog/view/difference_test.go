@@ -158,7 +158,7 @@ func TestRepairsBackOff(t *testing.T) {
 	})
 }
 
-// dd41eac dropped named ports from its copy, and its servers send no digest that would show it.
+// Releases up to level 3 dropped named ports from their copies, and their servers send no digest that would show it.
 func TestCopyOfEarlierReleaseIsReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, wrong := newServer("a", state.New()), state.New()

@@ -127,7 +127,7 @@ func TestFeed(t *testing.T) {
 			served, read := make(chan error), make(chan struct{})
 			var got []string
 			began := time.Now()
-			go func() { served <- Serve(ctx, far, s.source(), tt.since) }()
+			go func() { served <- s.serve(ctx, far, Follower{Since: tt.since}) }()
 			go func() {
 				defer close(read)
 				_ = transcript(near, began, func(line string) { got = append(got, line) })
@@ -161,7 +161,7 @@ func TestSlowFollowerIsCut(t *testing.T) {
 		v, _, stop := following(t, Config{}, s)
 		near, far := net.Pipe()
 		served := make(chan error, 1)
-		go func() { served <- Serve(t.Context(), far, s.source(), 0) }()
+		go func() { served <- s.serve(t.Context(), far, Follower{}) }()
 		if err := newFrames(near).begin(); err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +190,7 @@ func TestCutWhileWriting(t *testing.T) {
 		near, far := net.Pipe()
 		ctx, cancel := context.WithCancel(t.Context())
 		served := make(chan error, 1)
-		go func() { served <- Serve(ctx, far, newServer("a", filled(t, 3)).source(), 0) }()
+		go func() { served <- newServer("a", filled(t, 3)).serve(ctx, far, Follower{}) }()
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
@@ -212,7 +212,7 @@ func TestCutWhileWriting(t *testing.T) {
 func TestServeOverHTTP(t *testing.T) {
 	s := newServer("a", filled(t, 3))
 	ts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := Serve(r.Context(), wrapped{w}, s.source(), 0); err != nil {
+		if err := s.serve(r.Context(), wrapped{w}, Follower{}); err != nil {
 			t.Logf("feed: %v", err)
 		}
 	}))
@@ -251,7 +251,7 @@ func TestTooLongChange(t *testing.T) {
 	add(t, state, &batch)
 	near, far := net.Pipe()
 	defer near.Close()
-	go func() { _ = Serve(t.Context(), far, newServer("a", state).source(), 1); far.Close() }()
+	go func() { _ = newServer("a", state).serve(t.Context(), far, Follower{Since: 1}); far.Close() }()
 	in := newFrames(near)
 	err := in.begin()
 	for k := kindStatus; err == nil && k != kindSnapshotEnd; {
@@ -274,7 +274,7 @@ func TestLongMessages(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	near, far := net.Pipe()
-	go func() { _ = Serve(ctx, far, newServer("a", state).source(), 1); far.Close() }()
+	go func() { _ = newServer("a", state).serve(ctx, far, Follower{Since: 1}); far.Close() }()
 	in, copied, messages := newFrames(near), filled(t, 1), 0
 	if err := in.begin(); err != nil {
 		t.Fatal(err)

@@ -36,8 +36,7 @@ type fileHeader struct {
 	// ZoneKeys holds the public DNSSEC keys. Without them, validating resolvers would reject answers from the saved
 	// copy.
 	ZoneKeys *zonekeys.Set `json:",omitempty"`
-	// Exact is missing in files of releases up to dd41eac, which dropped some fields that their servers stored. Such a
-	// copy is reloaded once.
+	// Exact is always set; see needsReload.
 	Exact bool `json:",omitempty"`
 }
 
@@ -225,7 +224,7 @@ func (v *View) load() {
 		atomicfile.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
 		return
 	}
-	v.state, s.header, v.inexact = state, l, !l.Exact
+	v.state, s.header, v.inexact = state, l, l.needsReload()
 	v.zoneKeys.Store(l.ZoneKeys)
 	now := time.Now()
 	v.sync.has, v.sync.status.FromDisk = true, true

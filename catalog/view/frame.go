@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,6 +53,14 @@ func appendHead(b []byte, k kind, payload []byte) []byte {
 	b = binary.BigEndian.AppendUint32(append(b, byte(k)), uint32(len(payload)))
 	sum := checksum.Sum(b[at:], payload)
 	return binary.BigEndian.AppendUint32(b, sum)
+}
+
+// appendMessage appends a message as one or more frames.
+func appendMessage(b []byte, k kind, payload []byte) []byte {
+	for len(payload) > maxFrameBytes {
+		b, payload = appendMessage(b, kindPart, payload[:maxFrameBytes]), payload[maxFrameBytes:]
+	}
+	return append(appendHead(b, k, payload), payload...)
 }
 
 // frames reads messages from a stream.
@@ -227,33 +236,25 @@ func failure(what string, began time.Time, err error) error {
 // begin writes the magic, which is flushed with the first message.
 func (s *sender) begin() error { return s.write([]byte(magic)) }
 
-// send writes a message in one or more frames, and flushes.
+// send writes a message and flushes. A small one takes a single write, so that it fits one packet.
 func (s *sender) send(k kind, payload []byte) error {
-	for len(payload) > maxFrameBytes {
-		if err := s.frame(kindPart, payload[:maxFrameBytes]); err != nil {
+	frames := appendMessage(s.buf[:0], k, payload)
+	if cap(frames) <= keptBytes {
+		s.buf = frames
+	}
+	return s.sendFrames(frames)
+}
+
+// sendFrames writes encoded frames and flushes. A slow follower gets a new deadline for each MiB.
+func (s *sender) sendFrames(frames []byte) error {
+	for part := range slices.Chunk(frames, maxFrameBytes) {
+		if err := s.write(part); err != nil {
 			return err
 		}
-		payload = payload[maxFrameBytes:]
-	}
-	if err := s.frame(k, payload); err != nil {
-		return err
 	}
 	began := time.Now()
 	if err := s.flush(); !errors.Is(err, errors.ErrUnsupported) {
 		return failure("flush", began, err)
 	}
 	return nil
-}
-
-// frame writes a frame. A small one takes a single write, so that it fits one packet.
-func (s *sender) frame(k kind, payload []byte) error {
-	s.buf = appendHead(s.buf[:0], k, payload)
-	if len(payload) <= keptBytes {
-		s.buf = append(s.buf, payload...)
-		return s.write(s.buf)
-	}
-	if err := s.write(s.buf); err != nil {
-		return err
-	}
-	return s.write(payload)
 }

@@ -43,7 +43,7 @@ type server struct {
 	level  int  // its followers' level
 	frozen bool // accepts connections but stays silent
 	old    bool // a release without diffs
-	loads  *Loads
+	feeder *Feeder
 
 	noDigests bool // it sends none, or its followers ask for none
 
@@ -53,7 +53,7 @@ type server struct {
 }
 
 func newServer(name string, state *state.State) *server {
-	return &server{name: name, state: state, ready: true}
+	return &server{name: name, state: state, ready: true, feeder: NewFeeder(16)}
 }
 
 func (s *server) set(change func(*server)) {
@@ -62,17 +62,21 @@ func (s *server) set(change func(*server)) {
 	change(s)
 }
 
-func (s *server) source() Source {
-	return Source{
-		State:  s.state,
-		Age:    func() time.Duration { s.mu.Lock(); defer s.mu.Unlock(); return s.age },
-		Leader: func() string { return s.name + ":8300" },
-		Ready:  func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.ready },
+func (s *server) State() *state.State { return s.state }
+func (s *server) Leader() string      { return s.name + ":8300" }
+func (s *server) Age() time.Duration  { return locked(s, &s.age) }
+func (s *server) Ready() bool         { return locked(s, &s.ready) }
 
-		Datacenters: func() *catalog.Datacenters { s.mu.Lock(); defer s.mu.Unlock(); return s.datacenters },
-		Level:       s.level,
-		Loads:       s.loads,
-	}
+func (s *server) Datacenters() *catalog.Datacenters { return locked(s, &s.datacenters) }
+
+func locked[T any](s *server, field *T) T {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return *field
+}
+
+func (s *server) serve(ctx context.Context, w io.Writer, to Follower) error {
+	return s.feeder.Serve(ctx, w, s, to)
 }
 
 // cut ends all feeds.
@@ -119,12 +123,12 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 	near, far := net.Pipe()
 	ctx, cancel := context.WithCancel(c.ctx)
 	s.cuts = append(s.cuts, cancel)
-	frozen, src := s.frozen, s.source()
+	frozen, to := s.frozen, Follower{Since: since, Level: s.level}
 	if !s.old {
-		src.Replies, src.Copy = far, copied
+		to.Replies, to.Copy = far, copied
 	}
 	if !s.old && !s.noDigests {
-		src.Digests = state.DigestVersion
+		to.Digests = state.DigestVersion
 	}
 	c.serving.Go(func() {
 		defer far.Close()
@@ -133,7 +137,7 @@ func (c *cluster) open(_ context.Context, since uint64, copied bool) (io.ReadClo
 			<-ctx.Done()
 			return
 		}
-		_ = Serve(ctx, far, src, since) // the follower reports errors
+		_ = s.serve(ctx, far, to) // the follower reports errors
 	})
 	return namedPipe{near, s.name}, nil
 }

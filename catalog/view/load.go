@@ -12,24 +12,24 @@ import (
 // load sends the follower a snapshot, in full or as a diff, once it is admitted. The follower counts as current only
 // after the later changes are sent too.
 func (f *feed) load() error {
-	slot := f.src.Loads.enter(f.src.Copy || f.at > 0)
+	slot := f.feeder.loads.enter(f.to.Copy || f.at > 0)
 	defer slot.end()
 	if err := f.await(slot); err != nil {
 		return err
 	}
-	if f.src.Loading != nil {
-		f.src.Loading(true)
-		defer f.src.Loading(false)
+	if f.to.Loading != nil {
+		f.to.Loading(true)
+		defer f.to.Loading(false)
 	}
 	var copied *ranges
-	if f.src.Copy && f.src.Replies != nil {
+	if f.to.Copy && f.to.Replies != nil {
 		var err error
 		if copied, err = f.askForRanges(); err != nil {
 			return err
 		}
 	}
-	f.changes = f.src.State.Changes()
-	rows := f.changes.RowsForLevel(f.src.Level)
+	f.changes = f.src.State().Changes()
+	rows := f.changes.RowsForLevel(f.to.Level)
 	defer rows.Close()
 	send := func(p state.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
 	if copied != nil && len(copied.sums) > 0 {
@@ -46,7 +46,7 @@ func (f *feed) load() error {
 	if err := rows.Each(send); err != nil {
 		return err
 	}
-	f.at, f.src.Copy = rows.Index, true
+	f.at, f.to.Copy = rows.Index, true
 	return f.out.send(kindSnapshotEnd, nil)
 }
 
@@ -73,46 +73,35 @@ func (f *feed) await(slot *load) error {
 	}
 }
 
-// queued tells the follower that it is waiting. Older releases get a not-ready status instead, and try another server
-// after a while.
+// queued tells the follower that it is waiting.
 func (f *feed) queued() error {
-	if f.src.Replies != nil {
-		return f.out.send(kindQueued, nil)
+	if f.to.Replies == nil {
+		return f.sendNotReady()
 	}
-	now := f.src.State.Changes().Snapshot()
-	s := status{sent: f.at, index: now.Index, age: unknownAge, lineage: now.Lineage(), leader: f.src.Leader()}
-	f.payload = s.append(f.payload[:0])
-	return f.out.send(kindStatus, f.payload)
+	return f.out.send(kindQueued, nil)
 }
 
 // slotTimeout is how long a slow follower keeps its slot. Without it, one follower could block the others.
 const slotTimeout = 30 * time.Second
 
-// Loads limits how many followers load a snapshot at the same time. Followers without a copy to answer from go first.
-type Loads struct {
+// loads limits how many followers load a snapshot at the same time. Followers without a copy to answer from go first.
+type loads struct {
 	mu      sync.Mutex
 	free    int
 	waiting [2][]*load // without a copy, and with one
 }
 
-// NewLoads returns a limiter with the given number of slots.
-func NewLoads(atOnce int) *Loads { return &Loads{free: atOnce} }
-
 // load is one follower's place in the queue.
 type load struct {
-	of       *Loads // nil: no limit
+	of       *loads
 	admitted chan struct{}
 	expires  *time.Timer // set once admitted
 	over     bool
 }
 
 // enter queues a load. Its channel closes when it is admitted. The caller must call end.
-func (l *Loads) enter(hasCopy bool) *load {
+func (l *loads) enter(hasCopy bool) *load {
 	one := &load{of: l, admitted: make(chan struct{})}
-	if l == nil {
-		close(one.admitted)
-		return one
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := &l.waiting[0]
@@ -125,7 +114,7 @@ func (l *Loads) enter(hasCopy bool) *load {
 }
 
 // admit admits waiting loads while slots are free. The caller holds the lock.
-func (l *Loads) admit() {
+func (l *loads) admit() {
 	for i := range l.waiting {
 		for l.free > 0 && len(l.waiting[i]) > 0 {
 			next := l.waiting[i][0]
@@ -140,9 +129,6 @@ func (l *Loads) admit() {
 // end frees the slot or leaves the queue. It is idempotent.
 func (one *load) end() {
 	l := one.of
-	if l == nil {
-		return
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if one.over {

@@ -13,7 +13,7 @@ import (
 // Five followers load two at a time.
 func TestLoadsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLoads(2)
+		l := NewFeeder(2).loads
 		var all []*load
 		for i := range 6 {
 			all = append(all, l.enter(i != 4))
@@ -65,8 +65,8 @@ func TestFollowersWaitForASlot(t *testing.T) {
 				add(t, state, registration(50+i))
 			}
 			a := newServer("a", state)
-			a.old, a.loads = old, NewLoads(1)
-			other := a.loads.enter(false)
+			a.old, a.feeder = old, NewFeeder(1)
+			other := a.feeder.loads.enter(false)
 			v, c, stop := following(t, Config{File: copied, Datacenter: "dc1"}, a)
 			defer stop()
 			time.Sleep(slotTimeout - time.Second)

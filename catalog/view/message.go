@@ -22,7 +22,7 @@ type status struct {
 	// datacenters is the replicated list of datacenters in JSON. Nil means unchanged, or none at first.
 	datacenters []byte
 	// changed holds [state.Snapshot.ChangedIndex] for each level from firstFeedLevel to the follower's, up to
-	// serialLevel. Only followers of release dd41eac use it.
+	// serialLevel. See changedIndexes.
 	changed []uint64
 	// serial is the DNS zones' serial, if hasSerial is set.
 	hasSerial bool

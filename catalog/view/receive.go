@@ -36,7 +36,8 @@ func (s *stream) compare(question []byte, to io.Writer) error {
 			return err
 		}
 	}
-	return newSender(s.ctx, to).send(kindSums, reply)
+	_, err := to.Write(appendMessage(nil, kindSums, reply)) // in one piece, because pulls share the connection
+	return err
 }
 
 // queued handles a message that other followers load first. It uses the wait to compute checksums.

@@ -43,13 +43,12 @@ type stream struct {
 
 	// State of the current feed:
 	server      string
-	resumed     bool      // it continues from the copy's index
-	at          uint64    // index that the feed has reached; 0 until a requested snapshot arrives
-	has         bool      // the copy is at that index
-	ready       bool      // the server has reported ready
-	foreign     bool      // the server has another lineage
-	confirmedAt time.Time // when the feed last confirmed that the copy is current
-	ctx         context.Context
+	resumed     bool       // it continues from the copy's index
+	at          uint64     // index that the feed has reached; 0 until a requested snapshot arrives
+	has         bool       // the copy is at that index
+	ready       bool       // the server has reported ready
+	foreign     bool       // the server has another lineage
+	confirmedAt time.Time  // when the feed last confirmed that the copy is current
 	own         *localCopy // set once checksums were computed for a diff
 }
 
@@ -64,7 +63,7 @@ func (s *stream) run(ctx context.Context) error {
 		s.reached = time.Now()
 	}
 	s.ready, s.foreign, s.confirmedAt = false, false, time.Now()
-	s.ctx, s.own = ctx, nil
+	s.own = nil
 	r, server, end, err := s.view.open(ctx, s.at, s.view.holdsRows() && !s.fullSnapshot)
 	if err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Package view keeps a copy of another agent's discovery catalog: nodes, instances and checks, but no keys. [Serve]
-// feeds one follower, and a [View] follows. DESIGN.md describes the protocol.
+// Package view keeps a copy of another agent's discovery catalog: nodes, instances and checks, but no keys. A [Feeder]
+// serves followers, and a [View] follows. DESIGN.md describes the protocol.
 package view
 
 import (
@@ -24,7 +24,7 @@ type Config struct {
 	File string
 	// Datacenter is the catalog's datacenter. A file from another one is not used.
 	Datacenter string
-	// Open returns a server's feed after index since, as [Serve] writes it. 0 asks for a snapshot. After a failure it
+	// Open returns a server's feed after index since, as [Feeder.Serve] writes it. 0 asks for a snapshot. After a failure it
 	// picks another server.
 	//
 	// If copied is set, the reader may also be an io.Writer, for replies with checksums. ctx lasts as long as the
@@ -155,17 +155,14 @@ func (v *View) Serial() (serial uint32, known bool) {
 // ZoneKeys returns the public DNSSEC keys. It is nil if signing is off or no server has sent them.
 func (v *View) ZoneKeys() *zonekeys.Set { return v.zoneKeys.Load() }
 
-// Source returns the copy as a source for other followers. Servers relay remote datacenters this way.
-func (v *View) Source() Source {
-	return Source{
-		State:  v.state,
-		Age:    func() time.Duration { return v.Status().Age },
-		Leader: func() string { return v.Status().Leader },
-		Ready:  func() bool { return v.Status().Ready },
+// Age returns Status.Age. A View is a [Source], so that servers can relay remote datacenters.
+func (v *View) Age() time.Duration { return v.Status().Age }
 
-		Datacenters: v.Datacenters,
-	}
-}
+// Leader returns Status.Leader.
+func (v *View) Leader() string { return v.Status().Leader }
+
+// Ready returns Status.Ready.
+func (v *View) Ready() bool { return v.Status().Ready }
 
 // Run follows servers until ctx ends, and then saves the copy.
 func (v *View) Run(ctx context.Context) {

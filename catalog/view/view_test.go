@@ -233,11 +233,11 @@ func TestRelay(t *testing.T) {
 		for i := range 10 {
 			add(t, a.state, registration(10+i))
 			synctest.Wait()
-			time.Sleep(changePause)
+			time.Sleep(minPause)
 		}
 		synctest.Wait()
 		sameRows(t, second.State(), a.state)
-		src := first.Source()
+		src := Source(first)
 		a.set(func(s *server) { s.down = true })
 		a.cut()
 		time.Sleep(10 * time.Second)

@@ -107,7 +107,7 @@ func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *wri
 		return command.Result{}, effectFinal, fmt.Errorf("%s answered a batch of %d commands with %d outcomes", addr, w.parts, len(res.Batch))
 	}
 	if r.Effect == effectFinal {
-		f.local.catchUp(ctx, r.Index)
+		f.local.catchUp(ctx, f.neededIndex(r))
 	}
 	return res, r.Effect, err
 }

@@ -134,6 +134,7 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 	}
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", feedProtocol)
+	req.Header.Set(pullHeader, "1")
 	resp, err := c.f.conns.forFeeds(src.dc).RoundTrip(req)
 	if err != nil {
 		return nil, err
@@ -154,6 +155,10 @@ func (c *feedClient) open(ctx context.Context, src feedSource, addr, dc string, 
 		resp.Body.Close()
 		return nil, errSlow
 	}
+	if fd.acks != nil && resp.Header.Get(pullHeader) != "" {
+		fd.puller = &puller{queued: make(chan uint64, 1)}
+		go fd.puller.run(ctx, fd)
+	}
 	fd.startRebalancing(ctx, c.f, dc)
 	return fd, nil
 }
@@ -170,7 +175,9 @@ func (c *feedClient) reportACLMode(resp *http.Response) {
 // feed is the follower's end of an open feed.
 type feed struct {
 	body      io.ReadCloser
-	acks      io.Writer // nil if the server expects no acks
+	acks      io.Writer  // nil if the server expects no acks
+	writing   sync.Mutex // held while acks is written to
+	puller    *puller    // nil if the server takes no pulls
 	server    string
 	viaPeer   bool // a remote datacenter's feed that comes through a peer
 	end       func()
@@ -192,19 +199,19 @@ func (fd *feed) Read(p []byte) (int, error) {
 
 // Answer acknowledges a heartbeat, which renews this agent's lease.
 func (fd *feed) Answer() {
-	if fd.acks != nil {
-		_, _ = fd.acks.Write(heartbeatAck) // the next read returns the error
-	}
+	_, _ = fd.Write(heartbeatAck) // the next read returns the error of a broken connection
 }
 
 // heartbeatAck is not a valid message kind, so the server can tell it from a reply.
 var heartbeatAck = []byte{1}
 
-// Write sends a reply to a request of the server.
+// Write sends one whole message to the server.
 func (fd *feed) Write(p []byte) (int, error) {
 	if fd.acks == nil {
 		return 0, errors.ErrUnsupported
 	}
+	fd.writing.Lock()
+	defer fd.writing.Unlock()
 	return fd.acks.Write(p)
 }
 

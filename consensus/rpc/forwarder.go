@@ -102,7 +102,7 @@ func NewForwarder(cfg ForwarderConfig) *Forwarder {
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.feeds = &feedClient{f: f, followed: map[string]*feed{}}
-	f.local = &stateWaiter{current: cfg.State, closed: f.ctx.Done()}
+	f.local = &stateWaiter{current: cfg.State, pull: f.feeds.pull, closed: f.ctx.Done()}
 	f.indexes = map[catalog.Consistency]*indexBatcher{
 		catalog.Default:    newIndexBatcher(f, catalog.Default),
 		catalog.Consistent: newIndexBatcher(f, catalog.Consistent),

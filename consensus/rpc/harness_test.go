@@ -122,12 +122,12 @@ func (c *cluster) serve() *node {
 
 func (n *node) serves(h http.HandlerFunc) { n.api.Store(&h) }
 
-func (n *node) feed(dc string) (view.Source, bool) {
-	return view.Source{
-		State: n.state, Ready: n.ready.Load, Leader: n.Leader,
-		Age: func() time.Duration { return 0 },
-	}, dc == "dc1"
-}
+func (n *node) feed(dc string) (view.Source, bool) { return n, dc == "dc1" }
+
+func (n *node) State() *state.State               { return n.state }
+func (n *node) Age() time.Duration                { return 0 }
+func (n *node) Ready() bool                       { return n.ready.Load() }
+func (n *node) Datacenters() *catalog.Datacenters { return nil }
 
 // lead sets the leader; "" means none.
 func (c *cluster) lead(addr string) {

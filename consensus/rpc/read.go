@@ -78,6 +78,7 @@ func (f *Forwarder) tryRead(ctx context.Context, leader string, mode catalog.Con
 // stateWaiter waits for the agent's own copy of the catalog to reach a position.
 type stateWaiter struct {
 	current func() *state.State
+	pull    func(index uint64) // hurries a client's feed; it may be nil
 	closed  <-chan struct{}
 	missed  atomic.Pointer[position] // the last position that the state did not reach in time
 }
@@ -88,6 +89,9 @@ func (w *stateWaiter) awaitWithin(ctx context.Context, limit time.Duration, at p
 	now := w.current().Snapshot()
 	if at.reachedBy(now) {
 		return nil
+	}
+	if w.pull != nil {
+		w.pull(at.index)
 	}
 	if missed := w.missed.Load(); missed != nil && missed.lineage == at.lineage && missed.index <= at.index && !missed.reachedBy(now) {
 		return catalog.ErrBehind
@@ -259,8 +263,15 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 		return position{}, fmt.Errorf("%s is not the leader", addr)
 	case r.Code != "":
 		return position{}, errors.New(r.Text)
-	case f.cfg.Member == nil && r.Needed > 0: // a feed passes on the index of other writes only ten times a second
-		return position{r.Lineage, r.Needed}, nil
 	}
-	return position{r.Lineage, r.Index}, nil
+	return position{r.Lineage, f.neededIndex(r)}, nil
+}
+
+// neededIndex returns the index at which the local state shows what a reply is about. A client holds no keys, so it
+// needs only the last change that its feed carries.
+func (f *Forwarder) neededIndex(r reply) uint64 {
+	if f.cfg.Member == nil && r.Needed > 0 {
+		return r.Needed
+	}
+	return r.Index
 }

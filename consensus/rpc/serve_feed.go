@@ -3,6 +3,7 @@ package rpc
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net/http"
@@ -50,8 +51,8 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 		http.Error(w, "not ready: the catalog is still being loaded", http.StatusServiceUnavailable)
 		return
 	}
-	src.Level = followerLevel(query)
-	src.Digests, _ = strconv.Atoi(query.Get(digestParam)) // 0 for releases without digests
+	to := view.Follower{Since: since, Level: followerLevel(query)}
+	to.Digests, _ = strconv.Atoi(query.Get(digestParam)) // 0 for releases without digests
 	defer context.AfterFunc(s.closing, cancel)()
 	s.cfg.Metrics.FeedBegan()
 	defer s.cfg.Metrics.FeedEnded()
@@ -66,11 +67,10 @@ func (s *Server) feed(w http.ResponseWriter, r *http.Request, allowed callers) {
 	}
 	defer line.end()
 	if line.acks {
-		src.Replies, src.Copy = line.replies, query.Has(copyParam)
+		to.Replies, to.Copy, to.Pulls = line.replies, query.Has(copyParam), line.pulls
 	}
-	src.Loads = s.loads
-	defer s.limitSilence(ctx, &src, member)()
-	switch err := view.Serve(ctx, line.to, src, since); {
+	defer s.limitSilence(ctx, &to, member)()
+	switch err := s.feeder.Serve(ctx, line.to, src, to); {
 	case errors.Is(err, view.ErrUnread):
 		s.cfg.Logger.Warn("connection that sends catalog updates closed; the agent will reconnect", "remote", r.RemoteAddr, "datacenter", dc, "error", err)
 	case err == nil || ctx.Err() != nil: // the follower disconnected, or this server is closing
@@ -103,7 +103,7 @@ const firstLevel = 1
 
 func (s *Server) source(dc string) (view.Source, bool) {
 	if s.cfg.Feed == nil {
-		return view.Source{}, false
+		return nil, false
 	}
 	return s.cfg.Feed(catalog.Fold(dc))
 }
@@ -130,7 +130,8 @@ type feedConn struct {
 	acks    bool   // the follower acknowledges heartbeats and replies to requests
 	acked   func() // called for each ack
 	replies io.ReadCloser
-	end     func() // must be called when the feed ends
+	pulls   chan uint64 // nil if the follower does not pull
+	end     func()      // must be called when the feed ends
 }
 
 // acceptFeed sends the response header of a feed. It hijacks an HTTP/1.1 connection, so that each change costs one
@@ -158,6 +159,9 @@ func acceptFeed(w http.ResponseWriter, r *http.Request, acked func(), left conte
 	if l.acks {
 		head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + feedProtocol + "\r\n"
 	}
+	if l.acks && r.Header.Get(pullHeader) != "" {
+		l.pulls, head = make(chan uint64, 1), head+pullHeader+": 1\r\n"
+	}
 	head += modeHeader + ": " + w.Header().Get(modeHeader) + "\r\n\r\n"
 	if err = conn.SetDeadline(time.Now().Add(writeTimeout)); err == nil {
 		_, err = io.WriteString(conn, head)
@@ -176,7 +180,7 @@ func acceptFeed(w http.ResponseWriter, r *http.Request, acked func(), left conte
 	return l, nil
 }
 
-// readLoop reads acks and replies until the follower disconnects. The buffer is small, because there are thousands of
+// readLoop reads acks, pulls and replies until the follower disconnects. The buffer is small, because there are thousands of
 // followers and they rarely send more than a byte.
 func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
 	in := bufio.NewReaderSize(conn, 16)
@@ -189,6 +193,13 @@ func (l *feedConn) readLoop(conn io.Reader, replied io.Writer) error {
 			return errUnexpectedData
 		case first == heartbeatAck[0]:
 			l.acked()
+			continue
+		case first == pullRequest && l.pulls != nil:
+			var index uint64
+			if err := binary.Read(in, binary.BigEndian, &index); err != nil {
+				return err
+			}
+			replaceIndex(l.pulls, index)
 			continue
 		}
 		if err := errors.Join(in.UnreadByte(), view.PassReply(replied, in)); err != nil {
@@ -227,7 +238,7 @@ const (
 // limitSilence makes the kernel close a member's feed connection soon after its host dies. The limit is lifted while
 // the follower loads rows, because the kernel cannot tell a full receive window from a dead host. Call done when the
 // feed ends.
-func (s *Server) limitSilence(ctx context.Context, src *view.Source, member string) (done func()) {
+func (s *Server) limitSilence(ctx context.Context, to *view.Follower, member string) (done func()) {
 	c, can := ctx.Value(connKey{}).(interface{ LimitSilence(time.Duration) error })
 	if member == "" || !can {
 		return func() {}
@@ -240,7 +251,7 @@ func (s *Server) limitSilence(ctx context.Context, src *view.Source, member stri
 	limit(hostSilence)
 	again := time.AfterFunc(time.Hour, func() { limit(hostSilence) })
 	again.Stop()
-	src.Loading = func(begins bool) {
+	to.Loading = func(begins bool) {
 		if again.Stop(); begins {
 			limit(0)
 		} else {

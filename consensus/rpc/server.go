@@ -80,7 +80,7 @@ type Server struct {
 	serving   sync.WaitGroup // the call of Serve
 	answering chan struct{}  // semaphore for DNS messages
 	conns     sync.WaitGroup
-	loads     *view.Loads
+	feeder    *view.Feeder
 	leases    liveness.LeaseTable // of the local members that it feeds
 
 	mu       sync.Mutex
@@ -93,7 +93,7 @@ func NewServer(cfg ServerConfig) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, answering: make(chan struct{}, maxAnswering), loads: view.NewLoads(maxLoads)}
+	s := &Server{cfg: cfg, answering: make(chan struct{}, maxAnswering), feeder: view.NewFeeder(maxLoads)}
 	s.closing, s.cancel = context.WithCancel(context.Background())
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)

@@ -17,6 +17,7 @@ import (
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/datadir"
+	"muster/cmd/internal/agent/internal/federation"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/enroll"
@@ -135,14 +136,20 @@ func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
 // feedSource returns the source of this server's change feed for a datacenter.
 func (a *Agent) feedSource(dc string) (view.Source, bool) {
 	if !catalog.EqualFold(dc, a.config().Datacenter) {
-		v, known := a.remoteViews.View(dc)
-		if !known {
-			return view.Source{}, false
-		}
-		return v.Source(), true
+		return a.remoteViews.View(dc)
 	}
-	return view.Source{State: a.node.State, Age: a.node.Age, Leader: a.node.Replica.Leader, Ready: a.node.Replica.Ready, Datacenters: a.directory.Replicated}, true
+	return ownCatalog{a.node.Replica, a.node.State, a.directory}, true
 }
+
+// ownCatalog is the source of the feeds of a server's own datacenter.
+type ownCatalog struct {
+	*consensus.Replica
+	state     *state.State
+	directory *federation.Directory
+}
+
+func (c ownCatalog) State() *state.State               { return c.state }
+func (c ownCatalog) Datacenters() *catalog.Datacenters { return c.directory.Replicated() }
 
 // buildClient builds a client's view of the servers' catalog.
 func (a *Agent) buildClient(cfg *config.Config) error {
