@@ -41,7 +41,7 @@ import (
 //   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
 //   - a node of an open cluster enrolls under its own name
 //   - a revoked host keeps its service limit
-//   - short-lived hosts
+//   - short-lived hosts; the rows of revoked clients can be deleted
 //   - links to other datacenters, and invitations for new ones
 //   - a host may enroll under the name of the copy of an agent of Consul
 //   - the address records of a zone transfer leave out stand-bys

@@ -77,7 +77,7 @@ type ChangeEnrolment struct {
 	RevokeHost       string                `json:",omitempty"` // by node name
 	// The other fields require level 5.
 	EndHosts    *EndHosts `json:",omitempty"`
-	ForgetHosts []string  `json:",omitempty"` // deletes the rows of revoked, short-lived hosts, by key
+	ForgetHosts []string  `json:",omitempty"` // deletes the rows of revoked, marked hosts, by key
 	// SetLink and AdmitDatacenter must have the version after the stored one. AdmitDatacenter uses up an invitation.
 	SetLink         *enrolment.Link `json:",omitempty"`
 	AdmitDatacenter *enrolment.Link `json:",omitempty"`

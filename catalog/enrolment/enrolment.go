@@ -4,6 +4,8 @@
 // Field names are JSON keys in the raft log and in snapshots.
 package enrolment
 
+import "time"
+
 // Role is what a host may do in the cluster.
 type Role string
 
@@ -29,6 +31,8 @@ type Trust struct {
 	Retired []Authority `json:",omitempty"`
 	// Links are the other datacenters that this one trusts, or has revoked. They change within a generation.
 	Links []Link `json:",omitempty"`
+	// Forgotten is the latest enrolment of a revoked host whose row was deleted, apart from short-lived ones.
+	Forgotten time.Time `json:",omitzero"`
 }
 
 // maxRetired is how many replacements a host may miss.

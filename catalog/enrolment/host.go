@@ -10,8 +10,7 @@ import (
 	"muster/catalog/acl"
 )
 
-// Host is a machine that has enrolled. Its key identifies it, and stays the same when its certificate is renewed. The
-// row of a revoked host stays, unless the host is short-lived.
+// Host is a machine that has enrolled. Its key identifies it, and stays the same when its certificate is renewed.
 type Host struct {
 	Key        string // SHA-256 of its public key, in hex
 	Node       string
@@ -25,13 +24,20 @@ type Host struct {
 	Revoked  bool `json:",omitempty"`
 	// Services is what a revoked host could register, as [ServicesIn] returns it. Until the revocation its policy says so.
 	Services []string `json:",omitempty"`
-	// RevokeAfter is that of its invitation. Ended is when the leader found a short-lived host revoked, or revoked it.
+	// Marked means that all its certificates are refused once its row is gone. That holds for the clients that enrolled
+	// at [catalog.LevelHosts] or later. The row of any other host must stay, because it is the revocation.
+	Marked bool `json:",omitempty"`
+	// RevokeAfter is that of its invitation. Ended is when the leader found a marked host revoked, or revoked it.
 	RevokeAfter time.Duration `json:",omitempty"`
 	Ended       time.Time     `json:",omitzero"`
 }
 
-// KeepEnded is how long the row of a short-lived host stays after its revocation.
-const KeepEnded = 7 * 24 * time.Hour
+const (
+	// KeepEnded is how long the row of a marked host stays after its revocation, at least.
+	KeepEnded = 7 * 24 * time.Hour
+	// MaxEnded is how many rows stay longer than that: the newest of those that are not short-lived.
+	MaxEnded = 5000
+)
 
 // ShortLived reports whether the leader revokes the host when it stays away.
 func (h *Host) ShortLived() bool { return h.RevokeAfter > 0 }

@@ -90,8 +90,8 @@ func (t *tx) setTrust(next *enrolment.Trust) error {
 		return catalog.Errorf(catalog.Conflict, "the cluster's CA has just changed; look at it and try again")
 	}
 	stored := *next
-	if t.trust != nil { // a link may have changed since the leader read them
-		stored.Links = t.trust.Links
+	if t.trust != nil { // these may have changed since the leader read them
+		stored.Links, stored.Forgotten = t.trust.Links, t.trust.Forgotten
 	}
 	t.trust = &stored
 	t.notify(watchTrust())
@@ -159,6 +159,7 @@ func (t *tx) admit(a *enrolment.Admission) error {
 		put(t, &t.invitations, &used)
 		h.RevokeAfter = invitation.RevokeAfter
 	}
+	h.Marked = h.Role == enrolment.Client && t.level >= catalog.LevelHosts
 	put(t, &t.hosts, &h)
 	return nil
 }
@@ -250,7 +251,7 @@ func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hosts
 
 // CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,
 // invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
-// Hosts that only the persisted state knows are kept, unless they are short-lived or their name is taken. A persisted
+// Hosts that only the persisted state knows are kept, unless s may have forgotten them or their name is taken. A persisted
 // state without ACLs gets all those of s, because otherwise anyone could bootstrap them and read the CA's key.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
 	c := carrier{now: s, skip: map[string]bool{}}
@@ -301,7 +302,7 @@ func (c *carrier) copy(k recordKind, body []byte) {
 		if json.Unmarshal(body, &h) != nil || c.now.host(h.Key) != nil {
 			return
 		}
-		if h.ShortLived() { // it was revoked, and is forgotten
+		if c.now.mayHaveForgotten(&h) {
 			c.skip[h.Token], c.skip[h.Policy] = true, true
 			return
 		}

@@ -29,7 +29,8 @@ const (
 	maxHostsAtOnce = 200
 )
 
-// AbsenceWatch revokes short-lived hosts that stay away, while this server leads. All exported fields are required.
+// AbsenceWatch revokes short-lived hosts that stay away and deletes the rows of long revoked clients, while this server
+// leads. All exported fields are required.
 //
 // It keeps the absences only in memory. Each term starts them at zero, so time without a leader never counts.
 type AbsenceWatch struct {
@@ -55,27 +56,47 @@ func (w AbsenceWatch) Run(ctx context.Context) {
 // look counts the absences once, and commits what is due.
 func (w *AbsenceWatch) look(ctx context.Context) error {
 	snap, now := w.Snapshot(), time.Now().UTC().Truncate(time.Second)
-	var away, end []*enrolment.Host
-	var forget []string
+	var away, end, forget, kept []*enrolment.Host
 	for _, h := range snap.Hosts() {
 		switch {
-		case !h.ShortLived():
-		case h.Revoked && h.Ended.IsZero(): // by an operator
+		case !h.Marked:
+		case !h.Revoked:
+			if h.ShortLived() && !lives(snap, h.Node) {
+				away = append(away, h)
+			}
+		case h.Ended.IsZero(): // by an operator, or by a successor
 			end = append(end, h)
-		case h.Revoked && now.Sub(h.Ended) > enrolment.KeepEnded:
-			forget = append(forget, h.Key)
-		case !h.Revoked && !lives(snap, h.Node):
-			away = append(away, h)
+		case now.Sub(h.Ended) <= enrolment.KeepEnded:
+		case h.ShortLived():
+			forget = append(forget, h)
+		default:
+			kept = append(kept, h)
 		}
 	}
+	if over := len(kept) - enrolment.MaxEnded; over > 0 {
+		slices.SortFunc(kept, func(a, b *enrolment.Host) int { return a.Ended.Compare(b.Ended) })
+		forget = append(forget, kept[:over]...)
+	}
+	// One entry for each look, because a host may return while the entry is committed.
 	if end = append(end, w.count(snap, away)...); len(end) > 0 {
-		return w.end(ctx, snap, end[:min(len(end), maxHostsAtOnce)], now)
+		if err := w.end(ctx, snap, end[:min(len(end), maxHostsAtOnce)], now); err != nil {
+			return err
+		}
 	}
-	if len(forget) == 0 {
-		return nil
+	for hosts := range slices.Chunk(forget, maxHostsAtOnce) {
+		if _, err := w.Raft.Apply(ctx, &command.ChangeEnrolment{ForgetHosts: keysOf(hosts)}); err != nil {
+			return err
+		}
 	}
-	_, err := w.Raft.Apply(ctx, &command.ChangeEnrolment{ForgetHosts: forget[:min(len(forget), maxHostsAtOnce)]})
-	return err
+	return nil
+}
+
+func keysOf(hosts []*enrolment.Host) []string {
+	keys := make([]string, len(hosts))
+	for i, h := range hosts {
+		keys[i] = h.Key
+	}
+	return keys
 }
 
 // lives reports whether the catalog has a node whose agent the leader has not found dead.
@@ -136,11 +157,8 @@ func (w *AbsenceWatch) isCutOff(snap *state.Snapshot, status map[string]gossip.S
 
 // end revokes hosts. It removes their nodes in the same log entry, so that their names are free at once.
 func (w *AbsenceWatch) end(ctx context.Context, snap *state.Snapshot, hosts []*enrolment.Host, now time.Time) error {
-	end := &command.EndHosts{At: now}
+	end := &command.EndHosts{Keys: keysOf(hosts), At: now}
 	batch := &command.Batch{Commands: []command.Command{&command.ChangeEnrolment{EndHosts: end}}}
-	for _, h := range hosts {
-		end.Keys = append(end.Keys, h.Key)
-	}
 	hosts = slices.DeleteFunc(hosts, func(h *enrolment.Host) bool { return h.Revoked })
 	for _, h := range hosts {
 		if snap.Check(h.Node, catalog.SerfHealth) != nil { // a node without an agent is not the host's

@@ -168,7 +168,7 @@ func TestNothingNewBelowLevelHosts(t *testing.T) {
 			c.refused(err, "newer version of muster on every server")
 		}
 		c.apply(&command.ChangeEnrolment{RevokeHost: "s1"})
-		for _, field := range []string{`"Services"`, `"RevokeAfter"`, `"Ended"`, `"Datacenter"`, `"Links"`} {
+		for _, field := range []string{`"Services"`, `"Forgotten"`, `"RevokeAfter"`, `"Ended"`, `"Datacenter"`, `"Links"`} {
 			if bytes.Contains(c.snapshot(), []byte(field)) {
 				t.Errorf("the state has the field %s", field)
 			}

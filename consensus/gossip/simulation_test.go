@@ -204,28 +204,36 @@ func (s *simulation) feeds(ctx context.Context, leases *[simulatedServers]livene
 // monitor returns the monitor of the first server, which leads.
 func (s *simulation) monitor(leases *[simulatedServers]liveness.LeaseTable) *liveness.Monitor {
 	leader := s.pools[0]
-	return liveness.NewMonitor(liveness.Config{
-		Self: leader.cfg.ID, Gossip: leader, Snapshot: state.New().Snapshot, Logger: slog.New(slog.DiscardHandler),
-		Recorded: func(liveness.Member) liveness.State { return liveness.Unknown },
-		Limits: func() liveness.Limits {
-			return liveness.Limits{Silence: liveness.DefaultSilence, CutOff: 30 * time.Second}
-		},
-		Leases: func(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
-			i, err := strconv.Atoi(server.Reports)
-			return leases[i].Await(ctx, known), errors.Join(err, ctx.Err())
-		},
-		Members: func() (members []liveness.Member, changed <-chan struct{}) {
-			changed = leader.Changed()
-			for _, m := range leader.Members() {
-				is := liveness.Member{Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server, Witness: true, Dead: m.Status == Failed}
-				if m.Server {
-					is.Reports = m.Name[1:]
-				}
-				members = append(members, is)
-			}
-			return members, changed
-		},
-	})
+	return liveness.NewMonitor(liveness.Config{Self: leader.cfg.ID, Cluster: monitored{leader, leases}, Gossip: leader, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// monitored is a simulation as its leader's monitor reads it.
+type monitored struct {
+	leader *Pool
+	leases *[simulatedServers]liveness.LeaseTable
+}
+
+func (monitored) Snapshot() *state.Snapshot { return state.New().Snapshot() }
+
+func (monitored) Limits() liveness.Limits {
+	return liveness.Limits{Silence: liveness.DefaultSilence, CutOff: 30 * time.Second}
+}
+
+func (c monitored) Leases(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
+	i, err := strconv.Atoi(server.Reports)
+	return c.leases[i].Await(ctx, known), errors.Join(err, ctx.Err())
+}
+
+func (c monitored) Members() (members []liveness.Member, changed <-chan struct{}) {
+	changed = c.leader.Changed()
+	for _, m := range c.leader.Members() {
+		is := liveness.Member{Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server, Witness: true, Dead: m.Status == Failed}
+		if m.Server {
+			is.Reports = m.Name[1:]
+		}
+		members = append(members, is)
+	}
+	return members, changed
 }
 
 // announceWithoutServers cuts all servers off, and lets half of the members announce a failed check at the same moment.

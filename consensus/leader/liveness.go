@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/catalog"
-	"muster/catalog/health"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 	"muster/consensus/liveness"
@@ -15,40 +13,35 @@ import (
 
 // newMonitor returns the monitor that decides which members are alive.
 func newMonitor(c Config) *liveness.Monitor {
-	return liveness.NewMonitor(liveness.Config{
-		Self: c.Node, Leases: c.Leases, Gossip: c.Gossip, Snapshot: c.Snapshot, Limits: c.Limits, Logger: c.Logger,
-		Recorded: func(m liveness.Member) liveness.State { return recordedState(c.Snapshot(), m) },
-		Members: func() (out []liveness.Member, changed <-chan struct{}) {
-			members, changed := c.Members()
-			for _, m := range members {
-				if m.Status == gossip.Left { // one that is leaving may die first, or be dead already after a force-leave
-					continue
-				}
-				is := liveness.Member{
-					Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server,
-					Witness: m.CanWitness(), Dead: m.Status == gossip.Failed, NoServer: m.Tags[TagNoServer] == "1",
-				}
-				if m.Server && m.Announces {
-					is.Reports = m.RPC.String()
-				}
-				out = append(out, is)
-			}
-			return out, changed
-		},
-	})
+	return liveness.NewMonitor(liveness.Config{Self: c.Node, Cluster: monitored{c}, Gossip: c.Gossip, Logger: c.Logger})
 }
 
-// recordedState returns the earlier verdict that a new leader continues from. It is Unknown for a node that passes,
-// because that needs new evidence.
-func recordedState(snap *state.Snapshot, m liveness.Member) liveness.State {
-	switch node, is := snap.Node(m.Name), snap.NodeCondition(m.Name); {
-	case is == "" || !catalog.EqualFold(node.ID, m.ID):
-	case is == health.Dead:
-		return liveness.Failed
-	case !health.Reports(is):
-		return liveness.NotReporting
+// monitored is the cluster as the monitor reads it.
+type monitored struct{ cfg Config }
+
+func (c monitored) Snapshot() *state.Snapshot { return c.cfg.Snapshot() }
+func (c monitored) Limits() liveness.Limits   { return c.cfg.Limits() }
+
+func (c monitored) Leases(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
+	return c.cfg.Leases(ctx, server, known)
+}
+
+func (c monitored) Members() (out []liveness.Member, changed <-chan struct{}) {
+	members, changed := c.cfg.Members()
+	for _, m := range members {
+		if m.Status == gossip.Left { // one that is leaving may die first, or be dead already after a force-leave
+			continue
+		}
+		is := liveness.Member{
+			Name: m.Name, ID: m.ID, Run: m.Run, Addr: m.Addr, Server: m.Server,
+			Witness: m.CanWitness(), Dead: m.Status == gossip.Failed, NoServer: m.Tags[TagNoServer] == "1",
+		}
+		if m.Server && m.Announces {
+			is.Reports = m.RPC.String()
+		}
+		out = append(out, is)
 	}
-	return liveness.Unknown
+	return out, changed
 }
 
 // VerdictsPausedFor returns for how long no node has been allowed to fail because nearly all clients are silent, or 0.

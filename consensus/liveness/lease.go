@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ import (
 type Holder uint64
 
 // HolderOf returns the holder for a member's name and gossip address. With the address, an agent that has moved does
-// not keep its old address alive. Older releases send no address.
+// not keep its old address alive.
 func HolderOf(name, address string) Holder {
 	sum := sha256.Sum256([]byte(name + "\x00" + address))
 	return Holder(binary.BigEndian.Uint64(sum[:]))
@@ -32,8 +33,9 @@ type Leases struct {
 type LeaseTable struct {
 	granted notify.Notifier
 
-	mu   sync.Mutex
-	ends map[Holder]time.Time
+	mu     sync.Mutex
+	ends   map[Holder]time.Time
+	pruned time.Time // when Renew last dropped the leases that had ended
 }
 
 // Renew records that an agent has answered a heartbeat. Its lease outlives the connection, so an agent that switches
@@ -44,6 +46,10 @@ func (t *LeaseTable) Renew(h Holder) {
 	defer t.mu.Unlock()
 	if t.ends == nil {
 		t.ends = map[Holder]time.Time{}
+	}
+	if now.Sub(t.pruned) >= leaseTime { // Await does so too, but nobody calls it while there is no leader
+		t.pruned = now
+		maps.DeleteFunc(t.ends, func(_ Holder, end time.Time) bool { return !end.After(now) })
 	}
 	if !t.ends[h].After(now) {
 		t.granted.Notify()

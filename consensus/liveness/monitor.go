@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog"
+	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
@@ -36,19 +38,22 @@ type Gossip interface {
 	Reconnect(name string)
 }
 
+// Cluster is what a Monitor reads from its server.
+type Cluster interface {
+	// Members returns the members, and a channel that is closed when they change.
+	Members() ([]Member, <-chan struct{})
+	// Leases calls [LeaseTable.Await] on a server.
+	Leases(ctx context.Context, server Member, known uint64) (Leases, error)
+	Snapshot() *state.Snapshot
+	Limits() Limits
+}
+
 // Config is what a Monitor needs from its server.
 type Config struct {
-	Self string // node ID
-	// Members returns the members, and a channel that is closed when they change.
-	Members func() ([]Member, <-chan struct{})
-	// Leases calls [LeaseTable.Await] on a server.
-	Leases   func(ctx context.Context, server Member, known uint64) (Leases, error)
-	Gossip   Gossip
-	Snapshot func() *state.Snapshot
-	// Recorded returns the state that the catalog has for a member.
-	Recorded func(Member) State
-	Limits   func() Limits
-	Logger   *slog.Logger
+	Self    string // node ID
+	Cluster Cluster
+	Gossip  Gossip
+	Logger  *slog.Logger
 }
 
 // Monitor collects evidence about all members and calls [Decide]. Its methods are safe for concurrent use.
@@ -138,7 +143,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.reset(nil)
 	defer work.Wait()
 	examsFrom := time.Now().Add(firstReportTime)
-	members, changed := m.cfg.Members()
+	members, changed := m.cfg.Cluster.Members()
 	m.setMembers(ctx, &work, members, examsFrom)
 	for {
 		next := m.pass(ctx, &work, time.Now())
@@ -149,7 +154,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			members, changed = m.cfg.Members()
+			members, changed = m.cfg.Cluster.Members()
 			m.setMembers(ctx, &work, members, examsFrom)
 		case <-m.news:
 		case <-time.After(time.Until(next)):
@@ -185,8 +190,8 @@ func (m *Monitor) setMembers(ctx context.Context, work *sync.WaitGroup, members 
 			}
 		} else {
 			n = &node{
-				evidence: Evidence{Was: Verdict{State: m.cfg.Recorded(member)}, LeaseEnd: time.Now()},
-				holders:  [2]Holder{HolderOf(member.Name, member.Addr.String()), HolderOf(member.Name, "")},
+				evidence: Evidence{Was: Verdict{State: recordedState(m.cfg.Cluster.Snapshot(), member)}, LeaseEnd: time.Now()},
+				holders:  [2]Holder{HolderOf(member.Name, member.Addr.String()), holderWithoutAddress(member.Name)},
 				nextExam: examsFrom, reconnects: wait.Backoff{Min: step, Max: 10 * time.Second},
 			}
 			if member.Reports != "" {
@@ -206,11 +211,24 @@ func (m *Monitor) setMembers(ctx context.Context, work *sync.WaitGroup, members 
 	m.changed.Notify()
 }
 
+// recordedState returns the earlier verdict that a new leader continues from. It is Unknown for a node that passes,
+// because that needs new evidence.
+func recordedState(snap *state.Snapshot, m Member) State {
+	switch node, is := snap.Node(m.Name), snap.NodeCondition(m.Name); {
+	case is == "" || !catalog.EqualFold(node.ID, m.ID):
+	case is == health.Dead:
+		return Failed
+	case !health.Reports(is):
+		return NotReporting
+	}
+	return Unknown
+}
+
 // askForLeases keeps a server's leases up to date until ctx ends.
 func (m *Monitor) askForLeases(ctx context.Context, n *node, server Member) {
 	for known := uint64(0); ctx.Err() == nil; {
 		within, cancel := context.WithTimeout(ctx, 2*leaseTime)
-		report, err := m.cfg.Leases(within, server, known)
+		report, err := m.cfg.Cluster.Leases(within, server, known)
 		cancel()
 		if err != nil { // its leases end, and their holders are examined
 			_ = wait.Sleep(ctx, askRetry)
@@ -240,7 +258,7 @@ func (m *Monitor) pass(ctx context.Context, work *sync.WaitGroup, now time.Time)
 	for _, n := range m.nodes {
 		nodes, evidence = append(nodes, n), append(evidence, n.evidence)
 	}
-	verdicts, pause := Decide(evidence, m.pause, m.cfg.Limits(), now)
+	verdicts, pause := Decide(evidence, m.pause, m.cfg.Cluster.Limits(), now)
 	m.logPause(pause)
 	m.pause = pause
 	m.updateWitnesses(now)
@@ -330,7 +348,7 @@ func (m *Monitor) record(n *node, v Verdict, now time.Time) {
 // examine starts an examination. During a pause it asks no witnesses: the few that are left would be flooded.
 func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, withWitnesses bool) {
 	n.examining = true
-	x := &examination{prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Snapshot(), work: work}
+	x := &examination{prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Cluster.Snapshot(), work: work}
 	if withWitnesses {
 		x.witnesses = func() []string { return *m.witnesses.Load() }
 	}
@@ -354,7 +372,7 @@ func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, wi
 func (m *Monitor) logPause(now Pause) {
 	switch was := m.pause; {
 	case was.Began.IsZero() && !now.Began.IsZero():
-		m.cfg.Logger.Warn("nearly all clients are silent, so the servers are probably cut off; no node fails for now", "at_most", m.cfg.Limits().CutOff)
+		m.cfg.Logger.Warn("nearly all clients are silent, so the servers are probably cut off; no node fails for now", "at_most", m.cfg.Cluster.Limits().CutOff)
 	case !was.Began.IsZero() && now.Began.IsZero():
 		m.cfg.Logger.Info("silent nodes can fail again", "paused_for", time.Since(was.Began).Round(time.Millisecond))
 	}
