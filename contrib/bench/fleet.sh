@@ -20,6 +20,9 @@
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.
 #
+# With -peers 500,5000 as the first flag it measures one real server and one real client among so many simulated clients:
+# idle, at 100 changes of health a second, and through a pause of the server in which 500 checks fail.
+#
 # The kernel counts CPU time for each process separately. Other load on the machine still
 # adds a few percent through the CPU caches.
 #
@@ -28,6 +31,12 @@
 . "$(dirname "$0")/../test/lib.sh"
 case ${RELEASED:-} in '' | none) ;; *) RELEASED=$(realpath "$RELEASED") ;; esac
 setup ''
+echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
+if [ "${1:-}" = -peers ]; then
+  build ./contrib/bench/peers
+  supervise "$tmp/build/peers" -muster "$MUSTER" -dir "$tmp/agents" "$@"
+  exit
+fi
 build ./contrib/bench/fleet
 
 release=46c727c
@@ -39,5 +48,4 @@ if [ -z "${RELEASED:-}" ]; then
 fi
 [ "$RELEASED" != none ] || RELEASED=''
 
-echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
 supervise "$tmp/build/fleet" -muster "$MUSTER" -released "$RELEASED" -dir "$tmp/agents" "$@"

@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"muster/catalog/pkg/wait"
 	"muster/contrib/cluster/fleet"
 )
@@ -87,12 +85,11 @@ func (b *bench) cost(ctx context.Context, lasts time.Duration) (*cost, error) {
 func cpuTimes(agents ...*fleet.Agent) ([]time.Duration, error) {
 	var out []time.Duration
 	for _, a := range agents {
-		var t unix.Timespec
-		clock := int32(^a.PID()<<3 | 2) // as clock_getcpuclockid(3) returns it
-		if err := unix.ClockGettime(clock, &t); err != nil {
-			return nil, fmt.Errorf("CPU time of %s: %w", a.Name, err)
+		used, err := fleet.CPUTime(a.PID())
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", a.Name, err)
 		}
-		out = append(out, time.Duration(t.Nano()))
+		out = append(out, used)
 	}
 	return out, nil
 }

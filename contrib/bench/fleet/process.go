@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"muster/contrib/cluster/fleet"
 )
 
 // usage is the resource usage of a process.
@@ -23,14 +23,11 @@ type usage struct {
 
 // readUsage reads the kernel's counters for one process, which exclude the machine's other work.
 func readUsage(pid int) (usage, error) {
-	var u usage
-	var ts unix.Timespec
-	// The clock of a process's CPU time (clock_getcpuclockid(3)) is exact; /proc/PID/stat counts hundredths of a second.
-	const scheduled = 2
-	if err := unix.ClockGettime(int32(^pid<<3|scheduled), &ts); err != nil {
-		return u, fmt.Errorf("CPU time of process %d: %w", pid, err)
+	cpu, err := fleet.CPUTime(pid)
+	u := usage{cpu: cpu}
+	if err != nil {
+		return u, err
 	}
-	u.cpu = time.Duration(ts.Nano())
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return u, err
