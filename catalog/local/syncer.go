@@ -197,9 +197,8 @@ func (y *Syncer) nextPause(err error) time.Duration {
 	if y.failures == 0 {
 		y.cfg.Logger.Warn("cannot register this node in the catalog, trying again", "error", err)
 	}
-	pause := y.backoff.Next()
 	y.failures++
-	return pause/4 + wait.Jitter(pause) // pause, give or take a quarter
+	return y.backoff.Next()
 }
 
 // scaleInterval returns the time between passes for a cluster size.

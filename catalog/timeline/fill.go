@@ -91,7 +91,7 @@ func (t *Timeline) Fill(ctx context.Context, peers Peers) {
 	for {
 		var denied error
 		for attempt := 0; attempt < fillAttempts && len(t.spans()) > 0 && denied == nil; attempt++ {
-			if wait.Sleep(ctx, time.Second<<attempt) != nil {
+			if wait.Sleep(ctx, wait.Backoff{Min: time.Second, Max: 2 * time.Minute}.Delay(attempt)) != nil {
 				return
 			}
 			denied = t.askPeers(ctx, peers)

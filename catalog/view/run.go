@@ -44,7 +44,7 @@ func (v *View) follow(ctx context.Context) {
 			backoff.Reset()
 			immediate = true
 		}
-		if !immediate && wait.Sleep(ctx, wait.Jitter(backoff.Next())) != nil {
+		if !immediate && wait.Sleep(ctx, backoff.Next()) != nil {
 			return
 		}
 		immediate = false

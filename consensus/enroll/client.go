@@ -70,9 +70,10 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 
 // askLeader repeats askAll while the servers have no leader.
 func (c client) askLeader(ctx context.Context, servers []string, q request) (r reply, err error) {
+	backoff := wait.Backoff{Min: 500 * time.Millisecond, Max: 2 * time.Second}
 	for began := time.Now(); ; {
 		r, servers, err = c.askAll(ctx, servers, q)
-		if err == nil || r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, 500*time.Millisecond) != nil {
+		if err == nil || r.Code != catalog.Unavailable || time.Since(began) > leaderTimeout || wait.Sleep(ctx, backoff.Next()) != nil {
 			return r, err
 		}
 	}

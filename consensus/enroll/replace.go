@@ -38,6 +38,7 @@ type Replacer struct {
 
 // Run works for one term, until ctx ends.
 func (r Replacer) Run(ctx context.Context) {
+	backoff := wait.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for ctx.Err() == nil {
 		changed := r.Snapshot().TrustChanged()
 		if trust := r.Snapshot().Trust(); trust == nil || !trust.Replacing() {
@@ -47,7 +48,9 @@ func (r Replacer) Run(ctx context.Context) {
 			}
 		} else if err := r.step(ctx); err != nil && ctx.Err() == nil {
 			r.Logger.Warn("cannot take the next step to replace the CA, trying again", "error", err)
-			_ = wait.Sleep(ctx, time.Second)
+			_ = wait.Sleep(ctx, backoff.Next())
+		} else {
+			backoff.Reset()
 		}
 	}
 }

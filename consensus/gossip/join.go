@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/catalog/pkg/wait"
+
 	"github.com/hashicorp/memberlist"
 )
 
@@ -85,7 +87,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	return 0, fmt.Errorf("gossip: join: %w", errors.Join(errs...))
 }
 
-// JoinForever calls Join with the current result of addrs until an agent answers. It waits interval between attempts
+// JoinForever calls Join with the current result of addrs until an agent answers. It waits about interval between attempts
 // and gives up after limit attempts (0 means never). It logs the first failure, and then one every ten seconds. It also
 // retries after ErrNameTaken, because the holder may be this host's previous process.
 func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval time.Duration, limit int) error {
@@ -118,7 +120,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 		}
 		p.log.throttled("join", level, "cannot join yet", attrs...)
 		select {
-		case <-time.After(interval):
+		case <-time.After(interval/4 + wait.Jitter(interval)): // the mean is the interval
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-p.ctx.Done():

@@ -30,7 +30,7 @@ const minPassInterval = 50 * time.Millisecond
 // run works for one term, until ctx ends.
 func (c *tokenClock) run(ctx context.Context) {
 	made := "" // once per term and secret, so that an operator can delete the token
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		changed, lineage := snap.ACLChanged(), snap.LineageChanged()
 		next := time.Now().Add(idleInterval) // a reload may change the secret
@@ -40,15 +40,12 @@ func (c *tokenClock) run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			if err != nil && !failing {
-				c.log.Warn("cannot maintain the ACL tokens, trying again", "error", err)
-			}
-			if failing = err != nil; failing {
-				next = time.Now().Add(retryInterval)
+			if delay, failed := retry.record(err, c.log, "cannot maintain the ACL tokens, trying again"); failed {
+				next = time.Now().Add(delay)
 			} else {
 				made = secret
 			}
-			if at, ok := c.snapshot().ACL().NextExpiry(); ok && !failing {
+			if at, ok := c.snapshot().ACL().NextExpiry(); ok && err == nil {
 				next = earlier(next, at)
 			}
 		}

@@ -59,20 +59,19 @@ func (n *datacenterSync) run(ctx context.Context) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	polls.Go(func() { n.poll(ctx, heard) })
-	for failing := false; ctx.Err() == nil; {
+	for retry := (retrier{}); ctx.Err() == nil; {
 		members, membersChanged := n.Members()
 		snap := n.snapshot()
 		lineageChanged := snap.LineageChanged()
 		now, queryIndex := snap.Datacenters()
 		pause := datacenterInterval
 		if snap.Level() >= datacentersLevel {
-			if err := n.commit(ctx, now, n.desired(now, members, time.Now())); err != nil {
-				if !failing && ctx.Err() == nil {
-					n.log.Warn("cannot bring the list of datacenters up to date, trying again", "error", err)
-				}
-				failing, pause, membersChanged, queryIndex.Changed = true, retryInterval, nil, nil
-			} else {
-				failing = false
+			err := n.commit(ctx, now, n.desired(now, members, time.Now()))
+			if ctx.Err() != nil {
+				return
+			}
+			if delay, failed := retry.record(err, n.log, "cannot bring the list of datacenters up to date, trying again"); failed {
+				pause, membersChanged, queryIndex.Changed = delay, nil, nil
 			}
 		}
 		if len(n.lineages.pending) > 0 { // a choice is waiting for lineageDebounce

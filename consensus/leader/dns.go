@@ -20,7 +20,7 @@ type recordClock struct {
 
 // run works for one term, until ctx ends.
 func (c *recordClock) run(ctx context.Context) {
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		queryIndex := snap.RecordsQueryIndex()
 		lineage := snap.LineageChanged()
@@ -34,11 +34,8 @@ func (c *recordClock) run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			if err != nil && !failing {
-				c.log.Warn("cannot remove outdated DNS records, trying again", "error", err)
-			}
-			if failing = err != nil; failing {
-				next = time.Now().Add(retryInterval)
+			if delay, failed := retry.record(err, c.log, "cannot remove outdated DNS records, trying again"); failed {
+				next = time.Now().Add(delay)
 			}
 		}
 		if wait.Sleep(ctx, minPassInterval) != nil {
@@ -74,7 +71,7 @@ type zoneKeyClock struct {
 
 // run works for one term, until ctx ends.
 func (c *zoneKeyClock) run(ctx context.Context) {
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		set, queryIndex := snap.ZoneKeys()
 		now, known := c.now()
@@ -90,11 +87,8 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 				if ctx.Err() != nil {
 					return
 				}
-				if err != nil && !failing {
-					c.log.Warn("cannot continue the rollover of the DNSSEC keys, trying again", "error", err)
-				}
-				failing = err != nil
-				pause = retryInterval
+				delay, _ := retry.record(err, c.log, "cannot continue the rollover of the DNSSEC keys, trying again")
+				pause = max(delay, minRetryDelay)
 			}
 		}
 		if wait.SleepOrWake(ctx, pause, queryIndex.Changed) != nil {

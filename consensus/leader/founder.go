@@ -55,7 +55,7 @@ func (f *Founder) Run(ctx context.Context) {
 				f.Logger.Info("cluster not bootstrapped yet, trying again", "error", err)
 			}
 		}
-		if wait.SleepOrWake(ctx, bootstrapRetry, changed) != nil {
+		if wait.SleepOrWake(ctx, wait.Jitter(bootstrapRetry), changed) != nil {
 			return
 		}
 	}

@@ -32,7 +32,7 @@ const heldRecheck = time.Second
 // run works for one term, until ctx ends.
 func (c *guardClock) run(ctx context.Context) {
 	due := map[transitionID]transitionTimer{}
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		_, changed := snap.Transitions()
 		todo, next := dueTransitions(snap, due, time.Now())
@@ -40,11 +40,8 @@ func (c *guardClock) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !failing {
-			c.log.Warn("cannot update the guards of services, trying again", "error", err)
-		}
-		if failing = err != nil; failing {
-			next = time.Now().Add(retryInterval)
+		if delay, failed := retry.record(err, c.log, "cannot update the guards of services, trying again"); failed {
+			next = time.Now().Add(delay)
 		}
 		if wait.Sleep(ctx, guardMinInterval) != nil {
 			return

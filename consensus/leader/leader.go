@@ -104,7 +104,6 @@ type Leader struct {
 
 	missing map[string]time.Time // see clusterState.missing
 	locks   lockWatch
-	failing bool // the last pass failed
 }
 
 // ServerHealth returns the last known health of a server, if it was polled.
@@ -177,17 +176,16 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 }
 
 const (
-	idleInterval    = time.Minute            // between passes while nothing changes
-	retryInterval   = 100 * time.Millisecond // after a failure
-	pendingInterval = time.Second            // while a decision waits for time to pass
-	applyTimeout    = 5 * time.Second        // for the changes of one pass
+	idleInterval    = time.Minute     // between passes while nothing changes
+	pendingInterval = time.Second     // while a decision waits for time to pass
+	applyTimeout    = 5 * time.Second // for the changes of one pass
 )
 
 // reconcileLoop reconciles immediately, whenever the members, the verdicts, the nodes or the servers' service change, and at
 // intervals.
 func (d *Leader) reconcileLoop(ctx context.Context) {
 	d.missing, d.locks = map[string]time.Time{}, lockWatch{}
-	for {
+	for retry := (retrier{}); ; {
 		d.busy.Lock()
 		revoked := d.cfg.Snapshot().TrustChanged() // a revoked host counts as having left
 		members, membersChanged := d.cfg.Members()
@@ -205,14 +203,11 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 		}
 		err := d.execute(ctx, todo)
 		d.busy.Unlock()
-		if err != nil && ctx.Err() == nil {
-			if !d.failing {
-				d.cfg.Logger.Warn("cannot update the list of servers and nodes, trying again", "error", err)
-			}
-			d.failing = true
-			pause, membersChanged, verdictsChanged, nodes.Changed, servers.Changed = retryInterval, nil, nil, nil, nil
-		} else {
-			d.failing = false
+		if ctx.Err() != nil {
+			return
+		}
+		if delay, failed := retry.record(err, d.cfg.Logger, "cannot update the list of servers and nodes, trying again"); failed {
+			pause, membersChanged, verdictsChanged, nodes.Changed, servers.Changed = delay, nil, nil, nil, nil
 		}
 		select {
 		case <-ctx.Done():

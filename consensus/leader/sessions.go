@@ -52,7 +52,7 @@ const sessionMinInterval = 50 * time.Millisecond
 func (c *SessionClock) run(ctx context.Context) {
 	c.begin()
 	defer c.end()
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		_, sessions := snap.Sessions()
 		commands, next := c.due(snap, time.Now())
@@ -60,11 +60,8 @@ func (c *SessionClock) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !failing {
-			c.log.Warn("cannot end sessions that were not renewed, trying again", "error", err)
-		}
-		if failing = err != nil; failing {
-			next = time.Now().Add(retryInterval)
+		if delay, failed := retry.record(err, c.log, "cannot end sessions that were not renewed, trying again"); failed {
+			next = time.Now().Add(delay)
 		}
 		if wait.Sleep(ctx, sessionMinInterval) != nil {
 			return
@@ -172,7 +169,7 @@ const graceMinInterval = 200 * time.Millisecond
 // run ends sessions during one term, until ctx ends.
 func (c *graceClock) run(ctx context.Context) {
 	c.died = map[string]time.Time{}
-	for failing := false; ; {
+	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		_, sessions := snap.Sessions()
 		checks := snap.ChecksIndex()
@@ -181,11 +178,8 @@ func (c *graceClock) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !failing {
-			c.log.Warn("cannot end the sessions of dead nodes, trying again", "error", err)
-		}
-		if failing = err != nil; failing {
-			next = time.Now().Add(retryInterval)
+		if delay, failed := retry.record(err, c.log, "cannot end the sessions of dead nodes, trying again"); failed {
+			next = time.Now().Add(delay)
 		}
 		if wait.Sleep(ctx, graceMinInterval) != nil {
 			return

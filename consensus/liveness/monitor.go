@@ -132,7 +132,7 @@ const (
 	busyInterval = 50 * time.Millisecond
 	// firstReportTime is how long examinations wait for the servers' first reports.
 	firstReportTime = 50 * time.Millisecond
-	// askRetry is the delay after a server did not report.
+	// askRetry is the longest delay after a server did not report.
 	askRetry = 250 * time.Millisecond
 )
 
@@ -226,14 +226,16 @@ func recordedState(snap *state.Snapshot, m Member) State {
 
 // askForLeases keeps a server's leases up to date until ctx ends.
 func (m *Monitor) askForLeases(ctx context.Context, n *node, server Member) {
+	backoff := wait.Backoff{Min: step, Max: askRetry}
 	for known := uint64(0); ctx.Err() == nil; {
 		within, cancel := context.WithTimeout(ctx, 2*leaseTime)
 		report, err := m.cfg.Cluster.Leases(within, server, known)
 		cancel()
 		if err != nil { // its leases end, and their holders are examined
-			_ = wait.Sleep(ctx, askRetry)
+			_ = wait.Sleep(ctx, backoff.Next())
 			continue
 		}
+		backoff.Reset()
 		now := time.Now()
 		m.mu.Lock()
 		isNews := report.Version != known || !now.Before(n.reportEnd)

@@ -231,15 +231,15 @@ func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFun
 // pause waits before the next attempt, with backoff, or until the leader changes. It returns false if there should be
 // no further attempt.
 func (f *Forwarder) pause(ctx context.Context, changed <-chan struct{}, attempts int) bool {
-	return !f.cannotRecover() && f.sleep(ctx, changed, min(minPause<<min(attempts, 10), maxPause))
+	return !f.cannotRecover() && f.sleep(ctx, changed, wait.Backoff{Min: minPause, Max: maxPause}.Delay(attempts))
 }
 
-// sleep waits for a jittered time of at most longest, or until changed is closed. It returns false if ctx or the
+// sleep waits for d, or until changed is closed. It returns false if ctx or the
 // forwarder has ended.
-func (f *Forwarder) sleep(ctx context.Context, changed <-chan struct{}, longest time.Duration) bool {
+func (f *Forwarder) sleep(ctx context.Context, changed <-chan struct{}, d time.Duration) bool {
 	ctx, cancel := f.bind(ctx)
 	defer cancel()
-	return wait.SleepOrWake(ctx, wait.Jitter(longest), changed) == nil && f.ctx.Err() == nil
+	return wait.SleepOrWake(ctx, d, changed) == nil && f.ctx.Err() == nil
 }
 
 // Member is this server's raft member.

@@ -118,7 +118,7 @@ func (f *secondary) run(ctx context.Context) {
 			if err == nil && has != notified && catalog.SerialBefore(serial, has) {
 				f.reportAhead(has)
 			}
-			_ = wait.SleepOrWake(ctx, cmp.Or(pause, maxPoll), changed)
+			_ = wait.SleepOrWake(ctx, wait.Jitter(cmp.Or(pause, maxPoll)), changed)
 			pause = min(2*pause, maxPoll)
 		}
 		_ = wait.Sleep(ctx, minInterval)

@@ -18,6 +18,7 @@ import (
 	"muster/catalog/dynamic"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/throttle"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/dns"
 	"muster/dns/resolve"
@@ -255,6 +256,7 @@ func (s *Server) Lead(ctx context.Context) {
 
 // publishSettings keeps the zone settings in the catalog equal to this server's.
 func (s *Server) publishSettings(ctx context.Context, set *zones) {
+	backoff := wait.Backoff{Min: retryPause, Max: 10 * retryPause}
 	for ctx.Err() == nil {
 		zone, changed := s.State.Snapshot().Zone()
 		var retry <-chan time.Time
@@ -263,7 +265,9 @@ func (s *Server) publishSettings(ctx context.Context, set *zones) {
 				if ctx.Err() == nil {
 					s.Logger.Warn("cannot record the settings of the dns zones, trying again", "error", err)
 				}
-				retry = time.After(retryPause)
+				retry = time.After(backoff.Next())
+			} else {
+				backoff.Reset()
 			}
 		}
 		select {

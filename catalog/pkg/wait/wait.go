@@ -23,17 +23,27 @@ func SleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) err
 // Jitter returns a random duration from d/2 to d, so that agents that fail together do not retry together.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// Backoff yields retry delays that double from Min to Max. It is not safe for concurrent use.
+// Backoff yields retry delays. Their limit doubles from Min to Max, and each is a [Jitter] of its limit. It is not safe
+// for concurrent use.
 type Backoff struct {
 	Min, Max time.Duration
-	last     time.Duration
+	retries  int
 }
 
 // Next returns the delay before the next attempt.
 func (b *Backoff) Next() time.Duration {
-	b.last = min(max(2*b.last, b.Min), b.Max)
-	return b.last
+	b.retries++
+	return b.Delay(b.retries - 1)
 }
 
-// Reset makes the next delay Min again.
-func (b *Backoff) Reset() { b.last = 0 }
+// Delay returns the delay after a number of retries, for callers that count them.
+func (b Backoff) Delay(retries int) time.Duration {
+	limit := b.Min
+	for ; retries > 0 && limit < b.Max; retries-- {
+		limit *= 2
+	}
+	return Jitter(min(limit, b.Max))
+}
+
+// Reset makes the next limit Min again.
+func (b *Backoff) Reset() { b.retries = 0 }

@@ -3,7 +3,6 @@ package wait
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,12 +35,21 @@ func TestSleepOrWake(t *testing.T) {
 }
 
 func TestBackoff(t *testing.T) {
-	b := Backoff{Min: 2, Max: 10}
-	got := []time.Duration{b.Next(), b.Next(), b.Next(), b.Next(), b.Next()}
-	b.Reset()
-	got = append(got, b.Next())
-	if want := []time.Duration{2, 4, 8, 10, 10, 2}; !slices.Equal(got, want) {
-		t.Errorf("delays %v, want %v", got, want)
+	b, seen := Backoff{Min: 200, Max: 1000}, map[time.Duration]bool{}
+	for range 100 {
+		b.Reset()
+		for retries, limit := range []time.Duration{200, 400, 800, 1000, 1000} {
+			got := b.Next()
+			if seen[got] = true; got < limit/2 || got > limit {
+				t.Fatalf("delay %v after %d retries, want %v to %v", got, retries, limit/2, limit)
+			}
+		}
+	}
+	if len(seen) < 100 {
+		t.Errorf("only %d different delays", len(seen))
+	}
+	if got := b.Delay(1 << 30); got < 500 || got > 1000 {
+		t.Errorf("delay %v after very many retries", got)
 	}
 }
 

@@ -127,7 +127,7 @@ func (f *Feed) follow(ctx context.Context) {
 			continue
 		}
 		f.enqueue(ctx, Disconnected{time.Now(), err})
-		_ = wait.Sleep(ctx, wait.Jitter(backoff.Next())) // the loop ends with ctx
+		_ = wait.Sleep(ctx, backoff.Next()) // the loop ends with ctx
 	}
 }
 

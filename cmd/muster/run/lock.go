@@ -255,7 +255,7 @@ func (l *lock) acquire(ctx context.Context) error {
 		}
 		if index = at; free { // the end of a lock delay does not wake a blocking query
 			index = 0
-			if err := wait.Sleep(ctx, lockDelayRetry); err != nil {
+			if err := wait.Sleep(ctx, wait.Jitter(lockDelayRetry)); err != nil {
 				return err
 			}
 		}

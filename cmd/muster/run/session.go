@@ -76,7 +76,7 @@ func (h *heldSession) renew(ctx context.Context) {
 			h.lose(errSessionLost)
 			return
 		default:
-			delay = min(sessionRetry, left)
+			delay = min(wait.Jitter(sessionRetry), left)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -101,15 +102,12 @@ func (h *handlers) renewSession(r *endpoint.Request) (endpoint.Response, error) 
 	return endpoint.JSON([]*api.Session{convertSession(session)}), nil
 }
 
-// renewRetryInterval is the pause between attempts to renew a session on a newly elected leader.
-const renewRetryInterval = 20 * time.Millisecond
-
 // renew retries until this leader tracks sessions, which starts shortly after its election. It gives up at the hold
 // timeout, or if another server becomes leader.
 func (h *handlers) renew(r *endpoint.Request, id string) error {
 	ctx, cancel := r.WithHoldTimeout()
 	defer cancel()
-	for {
+	for backoff := (wait.Backoff{Min: 20 * time.Millisecond, Max: 250 * time.Millisecond}); ; {
 		err := h.Sessions.Renew(id)
 		if err == nil || catalog.CodeOf(err) != catalog.Unavailable {
 			return err
@@ -118,7 +116,7 @@ func (h *handlers) renew(r *endpoint.Request, id string) error {
 			return err
 		}
 		select {
-		case <-time.After(renewRetryInterval):
+		case <-time.After(backoff.Next()):
 		case <-h.Closing:
 			return err
 		case <-ctx.Done():

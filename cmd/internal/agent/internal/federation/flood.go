@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	floodRetry = 10 * time.Second
+	// Bounds of the backoff while a server is missing from the WAN pool.
+	minFloodRetry, maxFloodRetry = 2 * time.Second, 20 * time.Second
 	// floodInterval is the minimum time between two passes, because membership changes come in bursts.
 	floodInterval = 250 * time.Millisecond
 )
@@ -19,7 +20,7 @@ const (
 // FloodJoin joins the local servers to each other in the WAN pool until ctx ends. It is then enough for one of them to
 // join a remote server.
 func FloodJoin(ctx context.Context, node *cluster.Node, log *slog.Logger) {
-	failing := false
+	backoff, failing := wait.Backoff{Min: minFloodRetry, Max: maxFloodRetry}, false
 	for ctx.Err() == nil {
 		lanChanged, wanChanged := node.LAN.Changed(), node.WAN.Changed() // before the read, so that no change is missed
 		var retry <-chan time.Time
@@ -29,7 +30,9 @@ func FloodJoin(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", missing, "error", err)
 			}
 			failing = err != nil
-			retry = time.After(floodRetry)
+			retry = time.After(backoff.Next())
+		} else {
+			backoff.Reset()
 		}
 		_ = wait.Sleep(ctx, floodInterval)
 		select {

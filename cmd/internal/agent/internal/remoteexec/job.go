@@ -127,7 +127,7 @@ func (e *execution) run(ctx context.Context, argv []string, timeout time.Duratio
 
 // watchSession cancels the run when the session ends or cannot be checked for retryTimeout.
 func (e *execution) watchSession(ctx context.Context, cancel context.CancelCauseFunc) {
-	last := time.Now()
+	last, backoff := time.Now(), wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	for index := uint64(0); ctx.Err() == nil; {
 		_, at, err := e.readJob(ctx, index)
 		if errors.Is(err, errGone) || err != nil && time.Since(last) > retryTimeout {
@@ -136,9 +136,10 @@ func (e *execution) watchSession(ctx context.Context, cancel context.CancelCause
 		}
 		if err == nil {
 			last = time.Now()
+			backoff.Reset()
 		}
 		if err != nil || at == index {
-			_ = wait.Sleep(ctx, retryInterval)
+			_ = wait.Sleep(ctx, backoff.Next())
 		}
 		index = at
 	}

@@ -44,7 +44,8 @@ const (
 	defaultTimeout = 10 * time.Minute
 	maxTimeout     = 24 * time.Hour
 	maxJobs        = 16 // concurrent jobs per agent
-	retryInterval  = time.Second
+	minRetryDelay  = time.Second
+	maxRetryDelay  = 4 * time.Second
 	retryTimeout   = 30 * time.Second // how long to retry while the servers do not answer
 )
 
@@ -151,13 +152,14 @@ func (e *execution) put(ctx context.Context, name string, value []byte) error {
 
 // fetch reads and acknowledges the job.
 func (e *execution) fetch(ctx context.Context) (*job, error) {
+	backoff := wait.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	for end := time.Now().Add(retryTimeout); ; {
 		job, err := e.tryFetch(ctx)
 		final := err == nil || errors.Is(err, errGone) || errors.Is(err, errAcknowledged) || isForbidden(err)
 		if final || ctx.Err() != nil || time.Now().After(end) {
 			return job, err
 		}
-		_ = wait.Sleep(ctx, retryInterval)
+		_ = wait.Sleep(ctx, backoff.Next())
 	}
 }
 
