@@ -45,7 +45,7 @@ const (
 
 const noServerOutput = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
 
-// nodeChecks holds the status and the texts of serfHealth in each condition. Releases up to 8318bdb5 compare these
+// nodeChecks holds the status and the texts of serfHealth in each condition. Agents up to level 4 compare these
 // texts, so they must not change. [Storable] reads the table, so a new entry needs a new level.
 var nodeChecks = map[catalog.Condition]catalog.Check{
 	Alive:      {Status: catalog.Passing, Output: "Agent alive and reachable"},
@@ -72,24 +72,6 @@ func NodeCondition(c *catalog.Check) catalog.Condition {
 		return c.Condition
 	}
 	return fromTexts(c)
-}
-
-// fromTexts translates a check serfHealth that was written below [catalog.LevelHealth], or relayed by an older release.
-// No other function interprets its texts.
-func fromTexts(c *catalog.Check) catalog.Condition {
-	switch noServer := c.Output == noServerOutput; {
-	case noServer && c.Notes == "":
-		return Unheard
-	case noServer && c.Notes == nodeChecks[LostLock].Notes:
-		return LostLock
-	case noServer:
-		return Announcing
-	case c.Status != catalog.Critical:
-		return Alive
-	case c.Output == nodeChecks[Unsynced].Output:
-		return Unsynced
-	}
-	return Dead
 }
 
 // Reports reports whether a node in a condition keeps its rows current, as far as the catalog knows. It is false for an

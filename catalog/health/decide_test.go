@@ -79,7 +79,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// The texts are those that releases up to 8318bdb5 write and compare.
+// The texts are those that agents up to level 4 write and compare.
 func TestTextsOfOlderReleases(t *testing.T) {
 	const noServer = "Agent alive, but cannot reach a server: the status of its checks may be outdated"
 	for want, old := range map[catalog.Condition]catalog.Check{
