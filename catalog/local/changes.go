@@ -57,6 +57,19 @@ func (c *Changes) take() rowSet {
 	return rows
 }
 
+// Instances returns the IDs of the instances that have changed since the last call, or whose checks have. An empty ID
+// stands for the node's own checks.
+func (c *Changes) Instances() (ids []string) {
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	for key := range c.take() {
+		if key.check == "" {
+			ids = append(ids, key.instance)
+		}
+	}
+	return ids
+}
+
 // probes returns the changed checks: the definitions and statuses of those to probe, and the IDs of the others.
 func (c *Changes) probes() (defs []catalog.CheckDefinition, last map[string]catalog.Status, gone []string) {
 	s := c.store

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -50,10 +51,15 @@ type layer struct {
 
 	mu   sync.Mutex // held while rows are derived, so that one reader does the work
 	last atomic.Pointer[derived]
+	base atomic.Pointer[derived] // of an earlier layer whose exclusions are the first of these; nil once last is set
 }
 
 // derived is a snapshot with a layer, and the one that it was made from.
-type derived struct{ from, snapshot *Snapshot }
+type derived struct {
+	from, snapshot *Snapshot
+	applied        int         // the number of exclusions
+	failures       []Exclusion // those that a brake still counts
+}
 
 // NewOverlay returns an overlay without exclusions.
 func NewOverlay(s *State) *Overlay { return &Overlay{state: s} }
@@ -66,9 +72,16 @@ func (o *Overlay) Set(exclusions []Exclusion) {
 	case len(exclusions) == 0:
 		o.layer.Store(nil)
 	case !slices.Equal(exclusions, o.Exclusions()):
-		o.layer.Store(&layer{exclusions: exclusions})
+		next := &layer{exclusions: exclusions}
+		if l := o.layer.Load(); l != nil && len(l.exclusions) < len(exclusions) && slices.Equal(l.exclusions, exclusions[:len(l.exclusions)]) {
+			next.base.Store(cmp.Or(l.last.Load(), l.base.Load()))
+		}
+		o.layer.Store(next)
 	}
 }
+
+// Committed returns the state's snapshot, without exclusions.
+func (o *Overlay) Committed() *Snapshot { return o.state.Snapshot() }
 
 // Exclusions returns the current exclusions. They must not be modified.
 func (o *Overlay) Exclusions() []Exclusion {
@@ -94,28 +107,29 @@ func (o *Overlay) Snapshot() *Snapshot {
 	if last != nil && last.from == from {
 		return last.snapshot
 	}
-	with := *from
-	with.generation.layer = l
-	if last != nil && last.from.tables == from.tables {
-		with.tables = last.snapshot.tables
-	} else {
-		with.tables = l.apply(from)
+	start := cmp.Or(last, l.base.Swap(nil))
+	if start == nil || start.from.tables != from.tables {
+		start = &derived{snapshot: from}
 	}
-	l.last.Store(&derived{from, &with})
+	with := *from
+	with.generation.layer, with.tables = l, start.snapshot.tables
+	next := &derived{from: from, snapshot: &with, applied: start.applied, failures: start.failures}
+	if next.applied < len(l.exclusions) {
+		next.apply(l.exclusions[next.applied:])
+	}
+	l.last.Store(next)
 	return &with
 }
 
-// overlayBatch is the batch of all derived rows. Each derivation starts from committed rows, which never have it.
-const overlayBatch = math.MaxUint64
-
-// apply writes the exclusions to a private copy of the tables, with the code that applies commands. So guards react as
+// apply writes more exclusions to a private copy of the tables, with the code that applies commands. So guards react as
 // they do to a committed failure.
-func (l *layer) apply(from *Snapshot) *tables {
-	rows := *from.tables
-	rows.batch, rows.zone = overlayBatch, nil // without a zone, writes record no zone changes
-	t := &tx{tables: &rows, index: from.Index, follower: true}
-	var failures []Exclusion // those that a brake still counts
-	for _, x := range l.exclusions {
+func (d *derived) apply(exclusions []Exclusion) {
+	rows := *d.snapshot.tables
+	// No row of the tables has this batch, so they do not change. Without a zone, writes record no zone changes.
+	rows.batch, rows.zone = math.MaxUint64-uint64(d.applied), nil
+	t := &tx{tables: &rows, index: d.from.Index, follower: true}
+	failures := slices.Clone(d.failures)
+	for _, x := range exclusions {
 		failures = slices.DeleteFunc(failures, func(old Exclusion) bool { return t.expireFailure(old, x.Since) })
 		if i := t.instance(x.Node, x.ID); i != nil {
 			t.exclude(i, x)
@@ -124,8 +138,8 @@ func (l *layer) apply(from *Snapshot) *tables {
 			}
 		}
 	}
-	rows.batch, rows.zone = from.batch, from.zone
-	return &rows
+	rows.batch, rows.zone = d.from.batch, d.from.zone
+	d.snapshot.tables, d.applied, d.failures = &rows, d.applied+len(exclusions), failures
 }
 
 // expireFailure does for an exclusion what the leader's timer does for a committed failure. It reports whether the

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"reflect"
+	"slices"
 	"testing"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/health"
@@ -47,5 +50,26 @@ func TestOverlayFollowsState(t *testing.T) {
 	}
 	if o.Set(nil); o.Snapshot() != s.Snapshot() {
 		t.Error("exclusions remain")
+	}
+}
+
+// An added exclusion is applied to the rows that the earlier ones gave. That changes no earlier snapshot.
+func TestOverlayGrows(t *testing.T) {
+	s := New()
+	guardScript(t, s, nil, "new a b c d; pass a b c d")
+	o := NewOverlay(s)
+	var list []Exclusion
+	var snapshots []*Snapshot
+	for i, node := range []string{"c", "a", "d"} {
+		list = append(list, Exclusion{Node: node, ID: "web", Kind: Failed, Since: time.Unix(int64(i), 0)})
+		o.Set(slices.Clone(list))
+		snapshots = append(snapshots, o.Snapshot())
+	}
+	for i, grown := range snapshots {
+		fresh := NewOverlay(s)
+		fresh.Set(slices.Clone(list[:i+1]))
+		if got, want := grown.Entries("web"), fresh.Snapshot().Entries("web"); !reflect.DeepEqual(got, want) {
+			t.Errorf("with %d exclusions: %+v, want %+v", i+1, got, want)
+		}
 	}
 }

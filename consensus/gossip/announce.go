@@ -50,21 +50,21 @@ func (a *Announcement) compare(o *Announcement) int {
 	return cmp.Or(cmp.Compare(a.epoch, o.epoch), cmp.Compare(a.seq, o.seq))
 }
 
-// board holds the announcements of all members, and spreads them. It does not use memberlist's broadcasts, because
+// announcer holds the announcements of all members, and spreads them. It does not use memberlist's broadcasts, because
 // those also reach older releases, which log them as malformed.
-type board struct {
+type announcer struct {
 	*core
 	queue   *memberlist.TransmitLimitedQueue
 	wake    chan struct{} // wakes run
 	changed notify.Notifier
 
-	boardMu sync.Mutex
+	tableMu sync.Mutex
 	own     Announcement
 	byName  map[string]*Announcement // of the other members
 }
 
-func newBoard(c *core, epoch uint64) *board {
-	return &board{
+func newAnnouncer(c *core, epoch uint64) *announcer {
+	return &announcer{
 		core: c, wake: make(chan struct{}, 1), byName: map[string]*Announcement{},
 		own:   Announcement{Name: c.cfg.Name, ID: c.cfg.ID, epoch: epoch},
 		queue: &memberlist.TransmitLimitedQueue{RetransmitMult: announceCopies, NumNodes: func() int { return 1 }},
@@ -76,89 +76,90 @@ func (p *Pool) Announce(payload []byte) error {
 	if len(payload) > MaxAnnouncement {
 		return fmt.Errorf("gossip: an announcement of %d bytes is over the limit of %d", len(payload), MaxAnnouncement)
 	}
-	b := p.board
-	b.boardMu.Lock()
-	defer b.boardMu.Unlock()
-	if !bytes.Equal(payload, b.own.Payload) {
-		b.own.Payload = payload
-		b.renew()
+	an := p.announcer
+	an.tableMu.Lock()
+	defer an.tableMu.Unlock()
+	if !bytes.Equal(payload, an.own.Payload) {
+		an.own.Payload = payload
+		an.renew()
 	}
 	return nil
 }
 
-// Announcements returns what the other members announce, and a channel that is closed when that changes.
-func (p *Pool) Announcements() ([]Announcement, <-chan struct{}) {
-	b := p.board
-	changed := b.changed.Changed()
-	b.boardMu.Lock()
-	defer b.boardMu.Unlock()
-	var list []Announcement
-	for _, a := range b.byName {
+// Announcements returns what the other members announce, and a channel that is closed when that changes. The
+// announcements are read-only.
+func (p *Pool) Announcements() ([]*Announcement, <-chan struct{}) {
+	an := p.announcer
+	changed := an.changed.Changed()
+	an.tableMu.Lock()
+	defer an.tableMu.Unlock()
+	list := make([]*Announcement, 0, len(an.byName))
+	for _, a := range an.byName {
 		if len(a.Payload) > 0 {
-			list = append(list, *a)
+			list = append(list, a)
 		}
 	}
 	return list, changed
 }
 
-// renew spreads this agent's announcement under a new number. boardMu must be held.
-func (b *board) renew() {
-	b.own.seq++
-	b.own.sent = time.Now()
-	b.spread(&b.own)
+// renew spreads this agent's announcement under a new number. tableMu must be held.
+func (an *announcer) renew() {
+	an.own.seq++
+	an.own.sent = time.Now()
+	an.spread(&an.own)
 }
 
-func (b *board) spread(a *Announcement) {
+func (an *announcer) spread(a *Announcement) {
 	var e encoder
 	e.announcement(a, time.Now())
-	b.queue.QueueBroadcast(&memberBroadcast{name: a.Name, data: e})
-	notify.Signal(b.wake)
+	an.queue.QueueBroadcast(&memberBroadcast{name: a.Name, data: e})
+	notify.Signal(an.wake)
 }
 
 // receive stores the announcements that are news. With relay it passes them on. It never blocks.
-func (b *board) receive(d *decoder, relay bool) error {
-	b.boardMu.Lock()
-	defer b.boardMu.Unlock()
+func (an *announcer) receive(d *decoder, relay bool) error {
+	an.tableMu.Lock()
+	defer an.tableMu.Unlock()
 	for now := time.Now(); len(d.rest) > 0; {
 		a := d.announcement(now)
-		switch old := b.byName[a.Name]; {
+		switch old := an.byName[a.Name]; {
 		case d.err != nil:
 			return d.err
-		case a.Name == b.own.Name:
+		case a.Name == an.own.Name:
 			// Others still hold what an earlier run announced, or even something newer than this run's.
-			if order := a.compare(&b.own); order > 0 || order < 0 && b.own.seq == 0 && len(a.Payload) > 0 {
-				b.own.epoch = max(b.own.epoch, a.epoch+1)
-				b.renew()
+			if order := a.compare(&an.own); order > 0 || order < 0 && an.own.seq == 0 && len(a.Payload) > 0 {
+				an.own.epoch = max(an.own.epoch, a.epoch+1)
+				an.renew()
 			}
-		case old != nil && a.compare(old) <= 0, b.expired(a, now):
+		case old != nil && a.compare(old) <= 0, an.expired(a, now):
 		default:
-			b.byName[a.Name] = a
+			an.byName[a.Name] = a
 			if relay {
-				b.spread(a)
+				an.spread(a)
 			}
-			if old == nil || !bytes.Equal(a.Payload, old.Payload) {
-				b.changed.Notify()
+			if old == nil && len(a.Payload) > 0 || old != nil && !bytes.Equal(a.Payload, old.Payload) {
+				an.changed.Notify()
 			}
 		}
 	}
 	return nil
 }
 
-func (b *board) expired(a *Announcement, now time.Time) bool {
-	m, _, known := b.members.find(a.Name)
+func (an *announcer) expired(a *Announcement, now time.Time) bool {
+	m, _, known := an.members.find(a.Name)
 	return !known || m.ID != a.ID || m.Status != Failed && now.Sub(a.sent) > announceLifetime
 }
 
 // appendAll appends the newest announcements, for a full state exchange.
-func (b *board) appendAll(e encoder) encoder {
-	b.boardMu.Lock()
-	defer b.boardMu.Unlock()
-	all := make([]*Announcement, 0, len(b.byName)+1)
-	for _, a := range b.byName {
+func (an *announcer) appendAll(e encoder) encoder {
+	an.tableMu.Lock()
+	defer an.tableMu.Unlock()
+	all := make([]*Announcement, 0, len(an.byName)+1)
+	for _, a := range an.byName {
 		all = append(all, a)
 	}
-	if b.own.seq > 0 {
-		all = append(all, &b.own)
+	if an.own.seq > 0 {
+		all = append(all, &an.own)
 	}
 	slices.SortFunc(all, func(x, y *Announcement) int { return y.sent.Compare(x.sent) })
 	now := time.Now()
@@ -169,39 +170,42 @@ func (b *board) appendAll(e encoder) encoder {
 }
 
 // run sends queued announcements, renews this agent's and drops expired ones, until the pool is closed.
-func (b *board) run() {
-	for maintained := time.Now(); b.ctx.Err() == nil; {
+func (an *announcer) run() {
+	for maintained := time.Now(); an.ctx.Err() == nil; {
 		if time.Since(maintained) >= announceRepeat/4 {
 			maintained = time.Now()
-			b.maintain(maintained)
+			an.maintain(maintained)
 		}
-		if b.queue.NumQueued() == 0 {
-			_ = wait.SleepOrWake(b.ctx, announceRepeat/4, b.wake) // the loop checks ctx
+		limitQueue(an.queue)
+		if an.queue.NumQueued() == 0 {
+			_ = wait.SleepOrWake(an.ctx, announceRepeat/4, an.wake) // the loop checks ctx
 			continue
 		}
-		targets, _ := b.members.sample(announceFanout, func(m *Member) bool { return m.Announces })
+		targets := an.members.sample(announceFanout, func(m *Member) bool { return m.Announces })
 		for _, m := range targets {
-			if parts := b.queue.GetBroadcasts(0, announcePacket); len(parts) > 0 {
-				b.sendPacket(m, append([]byte{kindAnnouncements}, bytes.Join(parts, nil)...))
+			if parts := an.queue.GetBroadcasts(0, announcePacket); len(parts) > 0 {
+				an.sendPacket(m, append([]byte{kindAnnouncements}, bytes.Join(parts, nil)...))
 			}
 		}
 		if len(targets) == 0 {
-			b.queue.Reset() // members that come later get them by the full state exchange
+			an.queue.Reset() // members that come later get them by the full state exchange
 		}
-		_ = wait.Sleep(b.ctx, announceInterval)
+		_ = wait.Sleep(an.ctx, announceInterval)
 	}
 }
 
-func (b *board) maintain(now time.Time) {
-	b.boardMu.Lock()
-	defer b.boardMu.Unlock()
-	if len(b.own.Payload) > 0 && now.Sub(b.own.sent) >= announceRepeat {
-		b.renew()
+func (an *announcer) maintain(now time.Time) {
+	an.tableMu.Lock()
+	defer an.tableMu.Unlock()
+	if len(an.own.Payload) > 0 && now.Sub(an.own.sent) >= announceRepeat {
+		an.renew()
 	}
-	for name, a := range b.byName {
-		if b.expired(a, now) {
-			delete(b.byName, name)
-			b.changed.Notify()
+	for name, a := range an.byName {
+		if an.expired(a, now) {
+			delete(an.byName, name)
+			if len(a.Payload) > 0 {
+				an.changed.Notify()
+			}
 		}
 	}
 }

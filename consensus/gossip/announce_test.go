@@ -62,9 +62,9 @@ func TestAnnouncementExpires(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		pools := form(t, three(network)...)
 		announce(t, pools[2], "one", pools[:2]...)
-		pools[2].board.boardMu.Lock()
-		pools[2].board.own.Payload = nil
-		pools[2].board.boardMu.Unlock()
+		pools[2].announcer.tableMu.Lock()
+		pools[2].announcer.own.Payload = nil
+		pools[2].announcer.tableMu.Unlock()
 		time.Sleep(announceLifetime + announceRepeat)
 		if got := announced(pools[0], "c2") + announced(pools[1], "c2"); got != "" {
 			t.Errorf("members still have %q", got)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"golang.org/x/time/rate"
 
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/wait"
@@ -17,33 +18,49 @@ import (
 // pushSoon makes pushLoop send the queued broadcasts without waiting for the gossip timer. It never blocks.
 func (p *Pool) pushSoon() { notify.Signal(p.push) }
 
+// pushBurst is how many rounds of pushLoop may follow each other quickly.
+const pushBurst = 3
+
 // pushLoop pings a few members when a broadcast is queued. Pings carry broadcasts, so a change crosses the pool in a few
-// round trips instead of one gossip interval per hop. memberlist's own gossip reaches the members that this misses.
+// round trips instead of one gossip interval per hop. While many members change, it skips most rounds: memberlist's own
+// gossip carries the changes at a fixed rate of packets.
 func (p *Pool) pushLoop() {
+	rounds := rate.NewLimiter(rate.Every(5*p.cfg.Timing.GossipInterval), pushBurst)
 	for {
 		select {
 		case <-p.ctx.Done():
 			return
 		case <-p.push:
 		}
-		// With three times the usual fanout, one round misses about one member in 8,000.
-		targets, _ := p.members.sample(3*p.cfg.Timing.GossipNodes, nil)
-		for _, m := range targets {
-			p.launch(func() { p.ping(m) })
+		if rounds.Allow() {
+			p.pushRound()
 		}
-		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval/4) != nil { // limits the rate during a burst of changes
+		if wait.Sleep(p.ctx, p.cfg.Timing.GossipInterval/4) != nil { // one round covers changes that come together
 			return
 		}
 	}
 }
+
+// pushRound pings a few members, and returns how many. With three times the usual fanout, a broadcast misses about one
+// member in 8,000.
+func (p *Pool) pushRound() int {
+	targets := p.members.sample(3*p.cfg.Timing.GossipNodes, nil)
+	for _, m := range targets {
+		p.launch(func() { p.ping(m) })
+	}
+	return len(targets)
+}
+
+// maxOwnPushes limits the pings of one keepPushing. Two broadcasts need fewer, unless many others are queued.
+const maxOwnPushes = 100
 
 // keepPushing sends the queued broadcasts again and again until stop is called. It is for callers that wait until a
 // broadcast has had all its transmissions, which takes seconds of plain gossip in a small pool.
 func (p *Pool) keepPushing() (stop func()) {
 	ctx, stop := context.WithCancel(p.ctx)
 	p.launch(func() {
-		for wait.Sleep(ctx, p.cfg.Timing.GossipInterval/4) == nil {
-			p.pushSoon()
+		for sent := 0; sent < maxOwnPushes && wait.Sleep(ctx, p.cfg.Timing.GossipInterval/4) == nil; {
+			sent += p.pushRound()
 		}
 	})
 	return stop
@@ -152,7 +169,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	me := p.selfMeta()
 	d := departure{Name: p.cfg.Name, ID: me.ID, Run: me.Run}
 	p.members.applyDeparture(d)
-	if len(p.members.alivePeers()) > 0 {
+	if p.members.countPeers() > 0 {
 		sent := make(chan struct{})
 		p.broadcast(d, func() { close(sent) })
 		select { // the departure goes first, so that no member takes the leave for a failure
@@ -203,7 +220,7 @@ func (p *Pool) DeclareFailed(name string, run uint64) {
 		return
 	}
 	f := departure{Name: name, ID: m.ID, Run: run, Failed: true}
-	if _, older := p.members.sample(0, func(o *Member) bool { return !o.Announces && o.Name != name }); older > 0 {
+	if p.members.hasOlderPeer(name) {
 		p.launch(func() { p.leaveFor(m) })
 	} else if p.members.applyFailure(f) {
 		p.broadcast(f, nil)
@@ -214,6 +231,16 @@ func (p *Pool) DeclareFailed(name string, run uint64) {
 func (p *Pool) broadcast(d departure, finished func()) {
 	p.queue.QueueBroadcast(&memberBroadcast{name: d.Name, data: d.encode(), finished: finished})
 	p.pushSoon()
+}
+
+// maxQueued limits the broadcasts that wait in one queue.
+const maxQueued = 8192
+
+// limitQueue drops the broadcasts beyond maxQueued that were sent most often.
+func limitQueue(q *memberlist.TransmitLimitedQueue) {
+	if q.NumQueued() > maxQueued { // Prune panics on a queue that was never used
+		q.Prune(maxQueued)
+	}
 }
 
 // memberBroadcast is a queued message about a member. A later one for the same member replaces it.

@@ -56,7 +56,7 @@ func (d *delegate) handleAtOnce(msg []byte) (handled bool, err error) {
 		}
 		return true, err
 	case kindAnnouncements:
-		return true, d.board.receive(in, true)
+		return true, d.announcer.receive(in, true)
 	}
 	return false, nil
 }
@@ -72,7 +72,7 @@ func (d *delegate) LocalState(bool) []byte {
 	if err != nil { // cannot happen: each was decoded before, or is our own
 		d.log.throttled("records", slog.LevelError, "cannot send the list of members that left", "error", err)
 	}
-	return d.board.appendAll(data)
+	return d.announcer.appendAll(data)
 }
 
 // MergeRemoteState implements memberlist.Delegate.
@@ -94,7 +94,7 @@ func (d *delegate) MergeRemoteState(data []byte, _ bool) {
 	for _, c := range d.members.merge(records) {
 		d.contest(c)
 	}
-	if err := d.board.receive(in, false); err != nil {
+	if err := d.announcer.receive(in, false); err != nil {
 		d.reportMalformed("announcements", err)
 	}
 }

@@ -131,7 +131,7 @@ func (p *Pool) JoinForever(ctx context.Context, addrs func() []string, interval 
 
 // seesServer reports whether a server is known to be alive.
 func (p *Pool) seesServer() bool {
-	return slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Server && m.Status == Alive && !m.Remembered })
+	return slices.ContainsFunc(p.Servers(), func(m Member) bool { return m.Status == Alive && !m.Remembered })
 }
 
 // JoinError returns why JoinForever has not joined yet. It is nil after a success, or if there is nobody to join.
@@ -143,8 +143,8 @@ func (p *Pool) JoinError() error {
 }
 
 // syncWith exchanges the full member state with the agent at an address.
-func (p *Pool) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
-	if s, ok := p.transport.(interface{ SetZone(netip.Addr) }); ok && at.Addr().Zone() != "" { // memberlist does not support zones
+func (c *core) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
+	if s, ok := c.transport.(interface{ SetZone(netip.Addr) }); ok && at.Addr().Zone() != "" { // memberlist does not support zones
 		s.SetZone(at.Addr())
 		at = netip.AddrPortFrom(at.Addr().WithZone(""), at.Port())
 	}

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
-// fastTiming is the timing of 46c727c. It quickly detects failures of members that no server watches.
+// fastTiming is the timing of the first release. It quickly detects failures of members that no server watches.
 var fastTiming = Timing{ProbeInterval: 100 * time.Millisecond, ProbeTimeout: 40 * time.Millisecond, SuspicionMult: 10, GossipInterval: 50 * time.Millisecond}
 
 // defaultTiming is a config option that selects the default timing.

@@ -43,8 +43,8 @@ type Member struct {
 	Tags       map[string]string // read-only; may be nil
 	Encryption Encryption
 	Mismatch   Mismatch // set if it counts as failed, but runs with other encryption settings
-	// Announces is false for releases up to dd41eac. They know no announcements, no failure messages, no pings over TCP,
-	// and as servers no leases.
+	// Announces is false below level 4. Such members know no announcements, no failure messages, no pings over TCP, and
+	// as servers no leases.
 	Announces bool
 	// Declared means that it counts as failed by the leader's verdict, and not only by gossip's own probes.
 	Declared bool
@@ -68,7 +68,8 @@ type memberTable struct {
 	byName   map[string]*entry
 	nameByID map[string]string // the member that was last seen with each ID
 	changed  notify.Notifier
-	version  uint64 // counts changes
+	version  uint64   // counts changes
+	peers    []*entry // see livePeers; nil after a change
 }
 
 // retention is how long failed and departed members stay in the table.
@@ -167,6 +168,7 @@ func (t *memberTable) logTransition(e *entry, was Status) {
 
 func (t *memberTable) markChanged() {
 	t.version++
+	t.peers = nil
 	t.changed.Notify()
 }
 
@@ -180,9 +182,11 @@ func (t *memberTable) list(pruned bool) []Member {
 			list = append(list, e.Member)
 		}
 	}
-	slices.SortFunc(list, func(x, y Member) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortFunc(list, compareNames)
 	return list
 }
+
+func compareNames(x, y Member) int { return cmp.Compare(x.Name, y.Name) }
 
 // count returns the number of visible members per status.
 func (t *memberTable) count() map[string]int {
@@ -205,12 +209,30 @@ func (t *memberTable) alivePeers() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var list []Member
-	for _, e := range t.byName {
-		if e.alive && !e.Remembered && e.Name != t.self {
-			list = append(list, e.Member)
-		}
+	for _, e := range t.livePeers() {
+		list = append(list, e.Member)
 	}
 	return list
+}
+
+// livePeers returns the entries of alivePeers, in any order. It scans the table only after a change. mu must be held.
+func (t *memberTable) livePeers() []*entry {
+	if t.peers == nil {
+		t.peers = []*entry{}
+		for _, e := range t.byName {
+			if e.alive && !e.Remembered && e.Name != t.self {
+				t.peers = append(t.peers, e)
+			}
+		}
+	}
+	return t.peers
+}
+
+// countPeers returns the number of alivePeers.
+func (t *memberTable) countPeers() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.livePeers())
 }
 
 // find returns a member and its run, even if it is hidden.
@@ -270,44 +292,70 @@ func (t *memberTable) metaOf(name string) (meta, bool) {
 	return e.meta, true
 }
 
-// sample returns up to n random members of alivePeers, and the number of all of them. If wanted is not nil, it selects
-// among them. It does not copy the whole table.
-func (t *memberTable) sample(n int, wanted func(*Member) bool) (chosen []Member, of int) {
+// sample returns up to n random members of alivePeers. If wanted is not nil, it selects among them.
+func (t *memberTable) sample(n int, wanted func(*Member) bool) (chosen []Member) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	picked := make([]*entry, 0, n)
-	for _, e := range t.byName {
-		if !e.alive || e.Remembered || e.Name == t.self || wanted != nil && !wanted(&e.Member) {
-			continue
-		}
-		if of++; len(picked) < n {
-			picked = append(picked, e)
-		} else if i := rand.IntN(of); i < n {
-			picked[i] = e
+	for rest := t.livePeers(); len(rest) > 0 && len(chosen) < n; rest = rest[1:] {
+		i := rand.IntN(len(rest))
+		if rest[0], rest[i] = rest[i], rest[0]; wanted == nil || wanted(&rest[0].Member) {
+			chosen = append(chosen, rest[0].Member)
 		}
 	}
-	for _, e := range picked {
-		chosen = append(chosen, e.Member)
-	}
-	return chosen, of
+	return chosen
 }
 
-// reap forgets failed and departed members after their retention time.
+// The table keeps at most this many clients that have failed or left, so that host names which never repeat cannot fill
+// it. Both are above maxTombstones, or each full state exchange would bring forgotten members back.
+const (
+	maxFailed = 8192 // more than a datacenter has agents, so a partition makes nobody forget a member
+	maxLeft   = 2 * maxTombstones
+)
+
+// reap forgets failed and departed members after their retention time, and the oldest clients beyond the limits.
 func (t *memberTable) reap(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	var failed, left []*entry
 	for name, e := range t.byName {
-		if e.alive || name == t.self || now.Sub(e.Since) < t.retention.duration(e.Status == Left) {
-			continue
+		switch {
+		case e.alive || name == t.self:
+		case now.Sub(e.Since) >= t.retention.duration(e.Status == Left):
+			t.forget(e)
+		case e.Server:
+		case e.Status == Left:
+			left = append(left, e)
+		default:
+			failed = append(failed, e)
 		}
-		delete(t.byName, name)
-		if t.nameByID[e.ID] == name {
-			delete(t.nameByID, e.ID)
-		}
-		if !e.hidden() {
-			t.log.log(slog.LevelInfo, "member forgotten", "member", name, "id", e.ID, "status", string(e.Status))
-		}
-		t.markChanged()
+	}
+	t.keepNewest(failed, maxFailed)
+	t.keepNewest(left, maxLeft)
+}
+
+func (t *memberTable) keepNewest(entries []*entry, limit int) {
+	if len(entries) <= limit {
+		return
+	}
+	slices.SortFunc(entries, func(x, y *entry) int { return y.Since.Compare(x.Since) })
+	for _, e := range entries[limit:] {
+		t.forget(e)
+	}
+}
+
+func (t *memberTable) forget(e *entry) {
+	delete(t.byName, e.Name)
+	t.forgetID(e)
+	if !e.hidden() {
+		t.log.log(slog.LevelInfo, "member forgotten", "member", e.Name, "id", e.ID, "status", string(e.Status))
+	}
+	t.markChanged()
+}
+
+// forgetID removes an entry from nameByID, unless its ID has another name by now.
+func (t *memberTable) forgetID(e *entry) {
+	if t.nameByID[e.ID] == e.Name {
+		delete(t.nameByID, e.ID)
 	}
 }
 
@@ -341,9 +389,7 @@ func (t *memberTable) markAlive(name string, at netip.AddrPort, m meta) (d depar
 		t.byName[name] = e
 	} else if e.restarted = e.restarted || name != t.self && m.Run > e.meta.Run; e.ID != m.ID { // another agent took over a free name
 		t.log.log(slog.LevelInfo, "member name taken over by another agent", "member", name, "id", e.ID, "new_id", m.ID)
-		if t.nameByID[e.ID] == name { // otherwise the ID has another name by now
-			delete(t.nameByID, e.ID)
-		}
+		t.forgetID(e)
 		e.endedRun, e.failedRun, e.pruned, e.Status = 0, 0, false, ""
 		e.Contested, e.evictedUntil = time.Time{}, time.Time{}
 	}
@@ -450,6 +496,9 @@ func (t *memberTable) applyTombstone(e *entry, r tombstone) (contested bool) {
 
 // replace overwrites the entry of a member that is not alive with a tombstone.
 func (t *memberTable) replace(e *entry, r tombstone) {
+	if e.ID != r.Meta.ID {
+		t.forgetID(e)
+	}
 	e.setMeta(r.Addr, r.Meta)
 	e.alive, e.Remembered = false, false
 	e.endedRun, e.pruned = 0, r.Pruned

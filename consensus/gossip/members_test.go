@@ -3,7 +3,6 @@ package gossip
 import (
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,18 +71,22 @@ func TestFindByIDAfterRename(t *testing.T) {
 }
 
 func TestReconnectDelay(t *testing.T) {
-	var low, high []time.Duration
-	for tries := range 8 {
-		low, high = append(low, reconnectDelay(tries, 5, 0)), append(high, reconnectDelay(tries, 5, 0.999))
-	}
-	if !slices.IsSorted(low) || low[0] != minReconnectDelay/2 || high[7] > 45*time.Second || low[7] != maxReconnectDelay/2 {
-		t.Errorf("from %v to %v", low, high)
-	}
-	if s := reconnectDelay(0, 160, 0.5); s != 10*minReconnectDelay {
-		t.Errorf("in a crowd of 160: %v", s)
-	}
-	if s := reconnectDelay(1<<20, 1, 0.5); s != maxReconnectDelay {
-		t.Errorf("after many tries: %v", s)
+	for name, tc := range map[string]struct {
+		tries, alive, failed int
+		server               bool
+		longest              time.Duration
+	}{
+		"at first":                     {0, 5, 1, false, time.Second},
+		"later":                        {3, 5, 1, false, 8 * time.Second},
+		"after many tries":             {1 << 20, 5, 1, false, maxReconnectDelay},
+		"in a large pool":              {0, 160, 1, false, 10 * time.Second},
+		"one of many failed clients":   {0, 5, 160, false, 10 * time.Second},
+		"a server among those clients": {0, 5, 160, true, time.Second},
+	} {
+		e := entry{Member: Member{Server: tc.server}, tries: tc.tries}
+		if got := e.reconnectDelay(tc.alive, tc.failed); got < tc.longest/2 || got > tc.longest {
+			t.Errorf("%s: %v, want %v to %v", name, got, tc.longest/2, tc.longest)
+		}
 	}
 }
 
@@ -126,7 +129,7 @@ func TestNextContact(t *testing.T) {
 			if tc.left {
 				kinds++
 			}
-			if len(tried) != kinds || tried["again"] != 1 || tried["failed"] < 15 || tried["failed"] > 30 || tried["also"] < 15 || tc.left != (tried["left server"] >= 15) {
+			if len(tried) != kinds || tried["again"] != 1 || tried["failed"] < 15 || tried["failed"] > 40 || tried["also"] < 15 || tc.left != (tried["left server"] >= 15) {
 				t.Errorf("tried in ten minutes: %v", tried)
 			}
 		})
@@ -146,7 +149,7 @@ func TestSample(t *testing.T) {
 	const draws = 10_000
 	times := map[string]int{}
 	for range draws {
-		chosen, of := b.sample(3, nil)
+		chosen, of := b.sample(3, nil), b.countPeers()
 		if of != 10 || len(chosen) != 3 || chosen[0].Name == chosen[1].Name || chosen[1].Name == chosen[2].Name || chosen[0].Name == chosen[2].Name {
 			t.Fatalf("chosen of %d: %v", of, chosen)
 		}
@@ -162,7 +165,7 @@ func TestSample(t *testing.T) {
 	if len(times) != 10 {
 		t.Errorf("chosen were %v", times)
 	}
-	if all, of := b.sample(20, nil); len(all) != 10 || of != 10 {
-		t.Errorf("%d of %d chosen, want all", len(all), of)
+	if all := b.sample(20, nil); len(all) != 10 {
+		t.Errorf("%d chosen, want all", len(all))
 	}
 }

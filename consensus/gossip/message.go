@@ -198,10 +198,6 @@ func boolToNumber(b bool) uint64 {
 	return 0
 }
 
-// pingRequestLevel is the catalog level of the first release that supports ping requests. Older agents would log them
-// as malformed.
-const pingRequestLevel = 3
-
 // pingRequest asks a member whether it can reach the member Name.
 type pingRequest struct {
 	ID   uint64 // repeated in the result

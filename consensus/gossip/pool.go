@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,14 +22,13 @@ import (
 type Pool struct {
 	*core
 	pinger     *pinger
-	board      *board
+	announcer  *announcer
 	keyManager *keyManager
 	addrBook   *addressBook
 	coords     *coordinates // nil if coordinates are disabled
 
-	transport Transport
-	bound     netip.AddrPort // the transport's address, or the advertised one if the transport reports none
-	saved     membersFile    // from the last run; not used after Start
+	bound netip.AddrPort // the transport's address, or the advertised one if the transport reports none
+	saved membersFile    // from the last run; not used after Start
 
 	queue    *memberlist.TransmitLimitedQueue // departures and failures to broadcast
 	push     chan struct{}                    // wakes pushLoop
@@ -53,10 +53,11 @@ type Pool struct {
 
 // core is what the parts of a Pool share: the member table, the running memberlist, and the goroutines that use it.
 type core struct {
-	cfg     Config
-	addr    netip.AddrPort // advertised
-	log     *asyncLog
-	members *memberTable
+	cfg       Config
+	transport Transport
+	addr      netip.AddrPort // advertised
+	log       *asyncLog
+	members   *memberTable
 
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
@@ -89,20 +90,16 @@ func New(cfg Config) (*Pool, error) {
 		cfg.Logger.Warn("the configured gossip key is not in use: keyring.json takes precedence; change keys with muster keyring", "file", keyringPath(&cfg))
 	}
 	p := &Pool{
-		core:      &core{cfg: cfg, log: newAsyncLog(cfg.Logger)},
-		transport: cfg.Transport,
-		inbox:     make(chan []byte, 128), toRefute: make(chan uint64, 1),
+		core:  &core{cfg: cfg, transport: cfg.Transport, log: newAsyncLog(cfg.Logger)},
+		inbox: make(chan []byte, 128), toRefute: make(chan uint64, 1),
 		push: make(chan struct{}, 1), staleAddrSet: make(chan struct{}, 1),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.members = newMemberTable(cfg.Name, retention{failed: cfg.ReconnectTimeout, left: cfg.LeftTimeout}, p.log, cfg.Metrics)
-	p.pinger = newPinger(p.core, p.exchange)
+	p.pinger = newPinger(p.core)
 	p.keyManager = &keyManager{core: p.core, keys: keys, replies: map[uint64]chan keyReply{}}
 	p.addrBook = &addressBook{self: cfg.Name, members: p.members}
-	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int {
-		_, others := p.members.sample(0, nil)
-		return others + 1
-	}}
+	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int { return p.members.countPeers() + 1 }}
 	p.heard.Store(new(time.Now()))
 	p.saved = p.readMembers()
 	p.self = meta{
@@ -111,7 +108,7 @@ func New(cfg Config) (*Pool, error) {
 		Announces: true,
 		Run:       max(uint64(time.Now().UnixMicro()), p.saved.Run+1), // increases even if the clock was set back
 	}
-	p.board = newBoard(p.core, p.self.Run)
+	p.announcer = newAnnouncer(p.core, p.self.Run)
 	if _, err := p.self.encode(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
@@ -183,7 +180,7 @@ func (p *Pool) Start() error {
 	p.work.Go(p.refuteLoop)
 	p.work.Go(p.reconnectLoop)
 	p.work.Go(p.pushLoop)
-	p.work.Go(p.board.run)
+	p.work.Go(p.announcer.run)
 	if p.cfg.Server && !p.cfg.WAN && !p.cfg.NoCoordinates {
 		p.work.Go(p.coordinateLoop)
 	}
@@ -228,7 +225,23 @@ func (p *Pool) Servers() []Member {
 			list = append(list, e.Member)
 		}
 	}
+	slices.SortFunc(list, compareNames)
 	return list
+}
+
+// Absent returns the members that are not Alive, in any order, and the number of those that are. It leaves out pruned
+// members.
+func (p *Pool) Absent() (absent []Member, alive int) {
+	p.members.mu.Lock()
+	defer p.members.mu.Unlock()
+	for _, e := range p.members.byName {
+		if e.Status == Alive {
+			alive++
+		} else if !e.hidden() {
+			absent = append(absent, e.Member)
+		}
+	}
+	return absent, alive
 }
 
 // Member returns the member with a name, even if it is pruned.

@@ -14,7 +14,7 @@ const (
 	// rememberedTimeout is how long members known from disk have to answer before they count as failed.
 	rememberedTimeout = 5 * time.Second
 	minReconnectDelay = time.Second
-	maxReconnectDelay = 30 * time.Second
+	maxReconnectDelay = 40 * time.Second
 	// idleInterval is the time between two passes over the member table while nothing changes.
 	idleInterval = 10 * time.Second
 	// reconnectPeers is the pool size up to which every member retries a failed one at the full rate. Larger pools
@@ -34,15 +34,20 @@ func (p *Pool) maintainLoop() {
 			p.members.failRemembered()
 		}
 		p.members.reap(now)
+		limitQueue(p.queue)
 		p.cfg.Metrics.Set(p.members.count())
 		p.cfg.Metrics.SetHealthScore(p.HealthScore())
-		if v := p.members.currentVersion(); v != saved && now.Sub(last) >= saveInterval {
+		if v := p.members.currentVersion(); v != saved && now.Sub(last) >= p.members.saveInterval() {
 			if err := p.save(); err != nil {
 				p.log.throttled("save", slog.LevelError, "cannot save the member list", "error", err)
 			}
 			saved, last = v, now
 		}
-		if now.Sub(started) >= rememberedTimeout && p.members.currentVersion() == saved && wait.SleepOrWake(p.ctx, idleInterval, changed) != nil {
+		pause := idleInterval
+		if p.members.currentVersion() != saved {
+			pause = min(pause, p.members.saveInterval()-now.Sub(last)-maintainInterval)
+		}
+		if now.Sub(started) >= rememberedTimeout && wait.SleepOrWake(p.ctx, pause, changed) != nil {
 			return
 		}
 	}
@@ -113,10 +118,14 @@ func (p *Pool) waitForContact(pause time.Duration) bool {
 	return false
 }
 
-// reconnectDelay returns the time until the next attempt to reach a failed member. random is in [0, 1).
-func reconnectDelay(tries, alive int, random float64) time.Duration {
-	base := min(minReconnectDelay<<min(tries, 10), maxReconnectDelay)
-	return time.Duration(float64(base) * max(1, float64(alive)/reconnectPeers) * (0.5 + random))
+// reconnectDelay returns the time until the next attempt to reach a failed member. The live members share the work. Many
+// failed clients share the attempts, so that their number does not raise an agent's load.
+func (e *entry) reconnectDelay(alive, failed int) time.Duration {
+	share := max(1, float64(alive)/reconnectPeers)
+	if !e.Server {
+		share *= max(1, float64(failed)/reconnectPeers)
+	}
+	return time.Duration(share * float64(wait.Backoff{Min: minReconnectDelay, Max: maxReconnectDelay}.Delay(e.tries)))
 }
 
 // restartContacts is about how many members contact one that restarted. A probe may have found it while it knows no
@@ -130,7 +139,7 @@ func (t *memberTable) nextContact(now time.Time, random func() float64) (Member,
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ready := 0
-	alive, lost := t.countAlive()
+	alive, failed, lost := t.census()
 	var pick *entry
 	for _, e := range t.byName {
 		switch {
@@ -140,7 +149,7 @@ func (t *memberTable) nextContact(now time.Time, random func() float64) (Member,
 			}
 		case !e.shouldReconnect(lost), now.Before(e.nextTry):
 		case e.nextTry.IsZero():
-			e.nextTry = now.Add(reconnectDelay(0, alive, random()))
+			e.nextTry = now.Add(e.reconnectDelay(alive, failed))
 		default:
 			if ready++; random()*float64(ready) < 1 {
 				pick = e
@@ -151,21 +160,23 @@ func (t *memberTable) nextContact(now time.Time, random func() float64) (Member,
 		return Member{}, false
 	}
 	pick.tries++
-	pick.nextTry = now.Add(reconnectDelay(pick.tries, alive, random()))
+	pick.nextTry = now.Add(pick.reconnectDelay(alive, failed))
 	return pick.Member, true
 }
 
-// countAlive counts the live members. lost is true if this agent is a client and no server is alive.
-func (t *memberTable) countAlive() (alive int, lost bool) {
+// census counts the live and the failed members. lost is true if this agent is a client and no server is alive.
+func (t *memberTable) census() (alive, failed int, lost bool) {
 	self := t.byName[t.self]
 	lost = self != nil && !self.Server
 	for _, e := range t.byName {
 		if e.alive {
 			alive++
 			lost = lost && !e.Server
+		} else if e.Status == Failed {
+			failed++
 		}
 	}
-	return alive, lost
+	return alive, failed, lost
 }
 
 func (e *entry) shouldReconnect(lost bool) bool {
@@ -177,7 +188,7 @@ func (e *entry) shouldReconnect(lost bool) bool {
 func (t *memberTable) untilNextContact(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_, lost := t.countAlive()
+	_, _, lost := t.census()
 	wait := idleInterval
 	for _, e := range t.byName {
 		switch {

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/pkg/wait"
 )
 
-// TestLongSimulationWithPreviousRelease mixes in agents with the timing of dd41eac, as during a rolling upgrade.
+// TestLongSimulationWithPreviousRelease mixes in agents with the timing of level 3, as during a rolling upgrade.
 func TestLongSimulationWithPreviousRelease(t *testing.T) {
 	for name, previous := range map[string]func(int) bool{
 		"every other agent": func(i int) bool { return i%2 == 0 },
@@ -28,7 +28,7 @@ func TestLongSimulationWithPreviousRelease(t *testing.T) {
 	}
 }
 
-// startPrevious starts an agent with the timing of dd41eac. That release gossips every 5 s. After a change it sends
+// startPrevious starts an agent with the timing of level 3. That release gossips every 5 s. After a change it sends
 // pings every 50 ms, until the broadcast has been sent often enough.
 func startPrevious(t *testing.T, cfg Config) *Pool {
 	cfg.Timing = Timing{ProbeInterval: 2 * time.Second, ProbeTimeout: 500 * time.Millisecond, SuspicionMult: 2, GossipInterval: 5 * time.Second}
@@ -38,9 +38,9 @@ func startPrevious(t *testing.T, cfg Config) *Pool {
 	p.launch(func() {
 		for changed := p.Changed(); wait.SleepOrWake(p.ctx, time.Hour, changed) == nil; {
 			changed = p.Changed()
-			_, size := p.members.sample(0, nil)
+			size := p.members.countPeers()
 			for range 2 + 10*int(math.Ceil(math.Log10(float64(size+2))))/3 {
-				targets, _ := p.members.sample(3, nil)
+				targets := p.members.sample(3, nil)
 				for _, m := range targets {
 					p.launch(func() { p.ping(m) })
 				}

@@ -264,12 +264,12 @@ func (s *simulation) announceWithoutServers(t *testing.T) {
 		}
 	}
 	lacks := func(i int) bool {
-		b := s.pools[i].board
-		b.boardMu.Lock()
-		defer b.boardMu.Unlock()
+		b := s.pools[i].announcer
+		b.tableMu.Lock()
+		defer b.tableMu.Unlock()
 		return len(b.byName)+int(b.own.seq) < len(senders)
 	}
-	busy := func(i int) bool { return s.pools[i].board.queue.NumQueued() > 0 }
+	busy := func(i int) bool { return s.pools[i].announcer.queue.NumQueued() > 0 }
 	for step := 1; step <= 10 || slices.ContainsFunc(living, lacks) || slices.ContainsFunc(living, busy); step++ {
 		incomplete := slices.ContainsFunc(living, lacks)
 		if time.Sleep(time.Second / 10); incomplete {

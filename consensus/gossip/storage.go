@@ -16,11 +16,15 @@ import (
 	"muster/catalog/pkg/atomicfile"
 )
 
-const (
-	membersFileName = "members.json"
-	// saveInterval is the minimum time between two writes of members.json.
-	saveInterval = 2 * time.Second
-)
+const membersFileName = "members.json"
+
+// saveInterval returns the least time between two writes of members.json. It grows with the file, so that saving costs
+// the same share of time at any size.
+func (t *memberTable) saveInterval() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(2*time.Second, time.Duration(len(t.byName))*20*time.Millisecond)
+}
 
 // membersFile is the body of members.json. Its field names are JSON keys.
 type membersFile struct {

@@ -26,17 +26,19 @@ const (
 // Package liveness decides.
 type pinger struct {
 	*core
-	exchange   func(Member) bool // exchanges the full state with a member
-	streams    chan struct{}     // semaphore
-	witnessing chan struct{}     // semaphore
+	streams    chan struct{} // semaphore
+	witnessing chan struct{} // semaphore
 
 	pendingMu sync.Mutex
 	pending   map[uint64]chan bool // by request ID; receives the first result
+
+	examinedMu                  sync.Mutex
+	examinedSince, examinedLast time.Time // the first and the last of a series of ping requests about this agent
 }
 
-func newPinger(c *core, exchange func(Member) bool) *pinger {
+func newPinger(c *core) *pinger {
 	return &pinger{
-		core: c, exchange: exchange, pending: map[uint64]chan bool{},
+		core: c, pending: map[uint64]chan bool{},
 		streams: make(chan struct{}, maxPingStreams), witnessing: make(chan struct{}, maxWitnessing),
 	}
 }
@@ -55,19 +57,10 @@ func (g *pinger) reach(ctx context.Context, m Member) bool {
 	tick := time.NewTicker(pingInterval)
 	defer tick.Stop()
 	for sent := 0; ; sent++ {
-		if m.CanWitness() {
-			g.sendPacket(m, q.encode())
+		if m.Announces {
+			g.pingCurrent(m, q, sent == 1)
 		} else {
-			g.launch(func() { g.reportIf(g.ping(m), q.ID) })
-		}
-		switch {
-		case sent != 1:
-		case m.Announces:
-			overTCP := q
-			overTCP.Stream = true
-			g.sendStream(m, overTCP.encode())
-		default: // older releases reply to a ping request only by UDP
-			g.limited(g.streams, func() { g.reportIf(g.exchange(m), q.ID) })
+			g.pingOlder(m, q, sent == 1)
 		}
 		select {
 		case <-ctx.Done():
@@ -81,14 +74,45 @@ func (g *pinger) reach(ctx context.Context, m Member) bool {
 	}
 }
 
+// pingCurrent sends a ping request by UDP, and with alsoTCP by TCP too.
+func (g *pinger) pingCurrent(m Member, q pingRequest, alsoTCP bool) {
+	g.sendPacket(m, q.encode())
+	if alsoTCP {
+		q.Stream = true
+		g.sendStream(m, q.encode())
+	}
+}
+
+// examinationGap is the longest time between two ping requests that count as one examination. The leader pings a member
+// without a lease at least once a second.
+const examinationGap = 3 * time.Second
+
+// ExaminedFor returns for how long others have kept asking whether this agent is alive, or 0. The leader does so while
+// the agent has no lease.
+func (p *Pool) ExaminedFor() time.Duration {
+	g := p.pinger
+	g.examinedMu.Lock()
+	defer g.examinedMu.Unlock()
+	if time.Since(g.examinedLast) > examinationGap {
+		return 0
+	}
+	return g.examinedLast.Sub(g.examinedSince)
+}
+
+func (g *pinger) noteExamined(now time.Time) {
+	g.examinedMu.Lock()
+	defer g.examinedMu.Unlock()
+	if now.Sub(g.examinedLast) > examinationGap {
+		g.examinedSince = now
+	}
+	g.examinedLast = now
+}
+
 // HasTwinAt reports whether another agent with this agent's name answers at an address before ctx ends. An address that
 // leads back to this agent has none.
 func (p *Pool) HasTwinAt(ctx context.Context, at netip.Addr) bool {
 	return p.pinger.reach(ctx, p.selfAt(netip.AddrPortFrom(at, p.addr.Port())))
 }
-
-// CanWitness reports whether the member's release answers ping requests.
-func (m *Member) CanWitness() bool { return m.Level >= pingRequestLevel }
 
 // AskWitness asks one member to reach another, and waits for its report until ctx ends. With overTCP, the request and
 // the report do not depend on UDP.
@@ -130,9 +154,9 @@ func (p *Pool) Reconnect(name string) {
 }
 
 // exchange exchanges the full state with a member, and reports whether that worked.
-func (p *Pool) exchange(m Member) bool {
-	list := p.running()
-	return list != nil && p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)) == nil
+func (c *core) exchange(m Member) bool {
+	list := c.running()
+	return list != nil && c.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)) == nil
 }
 
 // newRequest returns a request about a member, and the channel for its result. Call done when the result is no longer
@@ -160,12 +184,6 @@ func (g *pinger) deliver(r pingResult) {
 	}
 }
 
-func (g *pinger) reportIf(reached bool, id uint64) {
-	if reached {
-		g.deliver(pingResult{ID: id, Reached: true})
-	}
-}
-
 // serve answers a ping request, for this agent or as a witness. A witness that does not know the member, or is too
 // busy, does not reply: the sender also asks others.
 func (g *pinger) serve(q pingRequest) {
@@ -178,6 +196,7 @@ func (g *pinger) serve(q pingRequest) {
 		}
 	}
 	if q.Name == g.cfg.Name {
+		g.noteExamined(time.Now())
 		reply(q.From != g.cfg.Name || q.At != g.addr) // see HasTwinAt
 	} else if m, _, known := g.members.find(q.Name); known && !q.Direct {
 		g.limited(g.witnessing, func() {

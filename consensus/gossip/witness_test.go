@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// startOlder starts an agent that presents itself like dd41eac.
+// startOlder starts an agent that presents itself like one of level 3.
 func startOlder(t *testing.T, cfg Config, seed *Pool) *Pool {
 	p := newPool(t, cfg)
 	p.self.Announces = false

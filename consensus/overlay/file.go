@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
+	"time"
 
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
@@ -35,22 +35,29 @@ func (k *Keeper) load() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		atomicfile.GiveUp(k.cfg.Logger, k.cfg.File, "recent deregistrations and removed tags; agents without a server may answer with them again", err)
 	}
-	k.own.removable, k.saved = facts, facts
+	for _, f := range facts {
+		k.own.removals[f] = time.Time{}
+	}
 }
 
-// save writes the file if its facts have changed. After an error it tries again with the next change.
-func (k *Keeper) save() {
-	facts := k.own.remembered()
-	if k.cfg.File == "" || maps.Equal(facts, k.saved) {
-		return
+// saveTimePerInstance gives the least time between two writes. It grows with the file, so that saving costs the same
+// share of time at any size.
+const saveTimePerInstance = 5 * time.Millisecond
+
+// save writes the file if its facts have changed, and reports whether they had. After an error it tries again with the
+// next change.
+func (k *Keeper) save() bool {
+	if k.cfg.File == "" || !k.own.unsaved {
+		return false
 	}
-	k.saved = facts
-	if err := writeFacts(k.cfg.File, facts); err != nil {
+	k.own.unsaved = false
+	if err := writeFacts(k.cfg.File, k.own.remembered()); err != nil {
 		k.cfg.Logger.Error("cannot save recent deregistrations and removed tags", "error", atomicfile.Explain(err))
 	}
+	return true
 }
 
-func readFacts(path string) (map[fact]bool, error) {
+func readFacts(path string) ([]fact, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -65,16 +72,16 @@ func readFacts(path string) (map[fact]bool, error) {
 	if f.Version != fileVersion {
 		return nil, fmt.Errorf("has version %d, this build knows %d", f.Version, fileVersion)
 	}
-	facts := map[fact]bool{}
+	var facts []fact
 	for _, s := range f.Facts {
-		facts[fact{s.Kind, s.ID, s.Tag}] = true
+		facts = append(facts, fact{s.Kind, s.ID, s.Tag})
 	}
 	return facts, nil
 }
 
-func writeFacts(path string, facts map[fact]bool) error {
+func writeFacts(path string, facts []fact) error {
 	f := file{Version: fileVersion}
-	for s := range facts {
+	for _, s := range facts {
 		f.Facts = append(f.Facts, savedFact{s.kind, s.id, s.tag})
 	}
 	data, err := json.Marshal(f)

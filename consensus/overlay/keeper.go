@@ -18,21 +18,36 @@ import (
 
 // Store holds this agent's registrations. local.Store implements it.
 type Store interface {
-	Instances() []*catalog.Instance
-	Checks() []*catalog.Check
+	// Instance returns nil if the ID is not registered.
+	Instance(id string) *catalog.Instance
+	// ChecksOf returns an instance's checks, or for "" those of the node.
+	ChecksOf(id string) []*catalog.Check
 	// Unsynced returns channels that are closed at the next change that the catalog needs.
 	Unsynced() (urgent, routine <-chan struct{})
+}
+
+// Changes follows a Store. local.Changes implements it.
+type Changes interface {
+	// Instances returns the IDs of the instances that have changed since the last call, or whose checks have. The first
+	// call returns all. "" stands for the node's checks.
+	Instances() []string
 }
 
 // Gossip is the pool of the datacenter. gossip.Pool implements it.
 type Gossip interface {
 	Announce(payload []byte) error
-	Announcements() ([]gossip.Announcement, <-chan struct{})
+	Announcements() ([]*gossip.Announcement, <-chan struct{})
 	Member(name string) (gossip.Member, bool)
-	Members() []gossip.Member
+	Absent() (absent []gossip.Member, alive int)
 	Changed() <-chan struct{}
 	// Silence returns the time since the last packet from any member.
 	Silence() time.Duration
+}
+
+// Copy is this agent's copy of the catalog.
+type Copy interface {
+	// Age returns the time since it was last known to be current.
+	Age() time.Duration
 }
 
 // Config is what a Keeper needs from its agent.
@@ -40,10 +55,10 @@ type Config struct {
 	Node, ID string
 	File     string // keeps removals across restarts; empty: none
 	Store    Store
+	Changes  Changes
 	Gossip   Gossip
-	Snapshot func() *state.Snapshot // as committed
-	Age      func() time.Duration   // since the snapshot was last known to be current
-	Overlay  *state.Overlay
+	Copy     Copy
+	Overlay  *state.Overlay // over the copy
 	Logger   *slog.Logger
 }
 
@@ -54,103 +69,126 @@ const (
 	commitTime = 250 * time.Millisecond
 	// linger is how long facts are announced after the need has ended. Other agents may catch up later than this one.
 	linger = 10 * time.Second
+	// stallTime is the delay of a pass from which this agent counts as having stalled.
+	stallTime = 250 * time.Millisecond
 
-	// passGap is the least time between two passes, and activeInterval the most while there is evidence or a need.
+	// passGap is the least time between two passes. activeInterval is the most while DNS differs from the catalog or is
+	// about to, and staleInterval the most while the copy is stale.
 	passGap        = 50 * time.Millisecond
 	activeInterval = 250 * time.Millisecond
-
-	// refuteTime is how long a member has to refute a death that gossip found by itself.
-	refuteTime = 2 * time.Second
-	// isolatedAfter is the silence after which this agent considers itself cut off. It usually gets two packets a second.
-	isolatedAfter = 3 * time.Second
-	// trustTime is how long gossip is not believed after this agent was cut off. It still lists live members as dead.
-	trustTime = 3 * time.Second
+	staleInterval  = time.Second
 )
 
-// Keeper maintains an overlay and this agent's announcement.
+// Keeper maintains an overlay and this agent's announcement. Each of its three sources of exclusions keeps its results,
+// so a pass costs only what has changed.
 type Keeper struct {
 	cfg Config
 
-	started     time.Time
-	own         ownFacts
-	saved       map[fact]bool // what the file holds
-	asking      bool          // this agent's announcement says that its copy is stale
-	neededSince time.Time     // when the current or last need to announce began
-	neededUntil time.Time
-	cutOffAt    time.Time // when this agent last seemed cut off from the other members
+	own    *ownFacts
+	others *notices
+	hosts  *deadHosts
 
-	members        []gossip.Member
-	membersChanged <-chan struct{} // nil before the first read
+	resumed     time.Time // when this agent started, or last continued after a stall
+	request     request
+	neededSince time.Time // when the current or last need to announce began
+	neededUntil time.Time
+	notice      notice // what this agent announces
+	ownApplied  bool   // the overlay has the exclusions of own
+	savedAt     time.Time
 }
 
 // NewKeeper returns a Keeper that continues from its file. It does nothing else until Run.
 func NewKeeper(cfg Config) *Keeper {
-	k := &Keeper{cfg: cfg}
+	k := &Keeper{
+		cfg: cfg, own: newOwnFacts(cfg.Node, cfg.Store, cfg.Changes),
+		others: &notices{gossip: cfg.Gossip, log: cfg.Logger}, hosts: &deadHosts{gossip: cfg.Gossip},
+	}
 	k.load()
 	return k
 }
 
 // Run works until ctx ends. The store must hold all registrations by then, because a missing one counts as deregistered.
 func (k *Keeper) Run(ctx context.Context) {
-	k.started = time.Now()
-	for {
+	defer k.save()
+	k.resumed = time.Now()
+	for due := k.resumed; ; {
 		urgent, routine := k.cfg.Store.Unsynced()
-		announcements, announced := k.cfg.Gossip.Announcements()
-		active := k.pass(announcements, time.Now())
-		if wait.Sleep(ctx, passGap) != nil {
-			return
+		began := time.Now()
+		if began.Sub(due) >= stallTime {
+			k.resumed = began
 		}
-		for due := false; !due; {
-			pause := activeInterval - passGap
-			if !active {
-				pause = staleAfter - k.cfg.Age()
-			}
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(pause):
-				due = active || k.cfg.Age() >= staleAfter
-				continue
-			case <-urgent:
-			case <-routine:
-			case <-announced:
-			}
-			due = true
+		due = began.Add(max(k.pass(began), passGap))
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Until(due)):
+		case <-urgent:
+		case <-routine:
+		case <-k.others.changed:
+		}
+		if wait.Sleep(ctx, passGap-time.Since(began)) != nil {
+			return
 		}
 	}
 }
 
-// pass updates the announcement and the overlay. It reports whether time or the catalog can change either.
-func (k *Keeper) pass(announcements []gossip.Announcement, now time.Time) (active bool) {
-	snap, stale := k.cfg.Snapshot(), k.cfg.Age() >= staleAfter
-	var list []state.Exclusion
-	asked := false
-	for _, a := range announcements {
-		n, err := decodeNotice(a.Payload)
-		if err != nil {
-			k.cfg.Logger.Debug("announcement ignored", "member", a.Name, "error", err)
-			continue
-		}
-		if n.stale && !asked {
-			m, _ := k.cfg.Gossip.Member(a.Name)
-			asked = m.Status == gossip.Alive
-		}
-		if len(n.facts) > 0 && owns(snap, a.Name, a.ID) && (stale || !n.supersededIn(snap, a.Name)) {
-			list = append(list, exclusions(snap, a.Name, "Its agent announces by gossip that", n.has)...)
-		}
+// pass updates the announcement and the overlay. It returns when the next pass is due if nothing happens.
+func (k *Keeper) pass(now time.Time) (next time.Duration) {
+	snap, age := k.cfg.Overlay.Committed(), k.cfg.Copy.Age()
+	stale := age >= staleAfter
+	forget := now.Add(-linger)
+	if now.Before(k.neededUntil) {
+		forget = k.neededSince.Add(-linger)
 	}
-	if k.announce(snap, stale, asked, now) {
-		active = true
-		if owns(snap, k.cfg.Node, k.cfg.ID) {
-			list = append(list, exclusions(snap, k.cfg.Node, "This agent knows that", k.own.now.holds)...)
+	first := k.own.changed == nil
+	ownChanged := k.own.update(snap, forget, now)
+	othersChanged := k.others.update(snap, stale)
+	hostsChanged := k.hosts.update(snap, stale, now)
+
+	// After a start or a stall, the copy is old because this agent did not read its feed. That is no news for others.
+	cutOff := stale && now.Sub(k.resumed) >= staleAfter
+	asked := k.others.asked()
+	k.request.update(cutOff && snap.Index > 0, asked, k.hosts.alive, now) // an empty copy has nothing to take out
+	switch {
+	case cutOff, asked, k.request.active,
+		first && len(k.own.removals) > 0, // an agent that has just started has not heard yet who asks
+		len(k.own.uncommitted) > 0 && (stale || k.own.uncommittedFor(now) >= commitTime):
+		if !now.Before(k.neededUntil) {
+			k.neededSince = now
 		}
+		k.neededUntil = now.Add(linger)
 	}
-	if stale {
-		list = append(list, k.deadHosts(snap, list, now)...)
+	needed := now.Before(k.neededUntil)
+	k.announce(snap, needed, ownChanged)
+
+	applies := needed && len(k.own.uncommitted) > 0 && owns(snap, k.cfg.Node, k.cfg.ID)
+	if othersChanged || hostsChanged || applies != k.ownApplied || applies && ownChanged {
+		list := k.others.exclusions()
+		if k.ownApplied = applies; applies {
+			list = append(list, k.own.exclusions()...)
+		}
+		k.set(append(list, k.hosts.exclusions(list)...), now)
 	}
-	k.set(list, now)
-	k.save()
-	return active || len(announcements) > 0 || len(k.own.uncommitted) > 0
+	if now.Sub(k.savedAt) >= time.Duration(len(k.own.instances))*saveTimePerInstance && k.save() {
+		k.savedAt = now
+	}
+	return k.nextPass(age, now)
+}
+
+// nextPass returns how long only events can change the result of a pass.
+func (k *Keeper) nextPass(age time.Duration, now time.Time) time.Duration {
+	next := staleInterval
+	if age < staleAfter {
+		next = staleAfter - age
+	} else if left := staleAfter - now.Sub(k.resumed); left > 0 {
+		next = min(next, left)
+	}
+	if len(k.cfg.Overlay.Exclusions()) > 0 || len(k.own.uncommitted) > 0 || len(k.hosts.gone) > 0 {
+		next = min(next, activeInterval)
+	}
+	if !k.request.due.IsZero() {
+		next = min(next, k.request.due.Sub(now))
+	}
+	return next
 }
 
 // owns reports whether a node belongs to the agent with an ID.
@@ -159,85 +197,30 @@ func owns(snap *state.Snapshot, node, id string) bool {
 	return n != nil && catalog.EqualFold(n.ID, id)
 }
 
-// announce publishes this agent's facts while some agent's copy may lack them, and reports whether that is so.
-func (k *Keeper) announce(snap *state.Snapshot, stale, asked bool, now time.Time) (needed bool) {
-	forget := now.Add(-linger)
-	if now.Before(k.neededUntil) {
-		forget = k.neededSince.Add(-linger)
+// closed reports whether a watch has fired. A nil channel has, because nothing was read yet.
+func closed(watch <-chan struct{}) bool {
+	select {
+	case <-watch:
+		return true
+	default:
+		return watch == nil
 	}
-	first := k.own.removals == nil
-	k.own.update(newRegistrations(k.cfg.Store.Instances(), k.cfg.Store.Checks(), snap.Node(k.cfg.Node)), snap, k.cfg.Node, forget, now)
-	resumed := first && len(k.own.removals) > 0 // an agent that has just started has not heard yet who asks
-	// One agent that asks is enough. A copy from disk is usually current a moment after the start.
-	k.asking = stale && (k.asking || !asked && now.Sub(k.started) >= staleAfter)
-	if stale || asked || resumed || k.own.uncommittedFor(now) >= commitTime {
-		if !now.Before(k.neededUntil) {
-			k.neededSince = now
-		}
-		k.neededUntil = now.Add(linger)
-	}
-	n := notice{stale: k.asking}
-	if needed = now.Before(k.neededUntil); needed {
-		if n.facts = k.own.hashes(); len(n.facts) > 0 {
+}
+
+// announce publishes this agent's request, and its facts if some agent's copy may lack them.
+func (k *Keeper) announce(snap *state.Snapshot, needed, ownChanged bool) {
+	n := &k.notice
+	n.stale = k.request.active
+	if !needed {
+		n.facts, n.index = nil, 0
+	} else if ownChanged || n.facts == nil {
+		if n.facts, n.index = k.own.hashes(), 0; len(n.facts) > 0 {
 			n.index = commitIndex(snap, k.cfg.Node)
 		}
 	}
 	if err := k.cfg.Gossip.Announce(n.encode()); err != nil { // cannot happen: the facts are limited
 		k.cfg.Logger.Error("cannot announce failed instances", "error", err)
 	}
-	return needed
-}
-
-// deadHosts returns the exclusions for the hosts that gossip considers dead, apart from instances that are out already.
-// It returns none if this agent seems to be the one that is cut off.
-func (k *Keeper) deadHosts(snap *state.Snapshot, known []state.Exclusion, now time.Time) (list []state.Exclusion) {
-	select {
-	case <-k.membersChanged:
-		k.membersChanged = nil
-	default:
-	}
-	if k.membersChanged == nil {
-		k.membersChanged = k.cfg.Gossip.Changed()
-		k.members = k.cfg.Gossip.Members()
-	}
-	var gone []gossip.Member
-	alive, dead := 0, 0
-	for _, m := range k.members {
-		if m.Status == gossip.Alive {
-			alive++
-		} else if health := snap.Check(m.Name, catalog.SerfHealth); health != nil && health.Status != catalog.Critical && owns(snap, m.Name, m.ID) && !m.Remembered {
-			gone = append(gone, m)
-			if m.Status == gossip.Failed && !m.Server { // a stale copy already means that servers are missing
-				dead++
-			}
-		}
-	}
-	if dead > alive || k.cfg.Gossip.Silence() >= isolatedAfter {
-		k.cutOffAt = now
-	}
-	if now.Sub(k.cutOffAt) < trustTime {
-		return nil
-	}
-	out := map[state.RowRef]bool{}
-	for _, x := range known {
-		if x.Kind != state.Untagged {
-			out[state.RowRef{Node: x.Node, ServiceID: x.ID}] = true
-		}
-	}
-	for _, m := range gone {
-		if m.Status == gossip.Failed && !m.Declared && now.Sub(m.Since) < refuteTime {
-			continue
-		}
-		for _, i := range snap.InstancesOn(m.Name) {
-			if e := snap.EntryOf(i); e.Status().Healthy() && !out[state.RowRef{Node: i.Node, ServiceID: i.ID}] {
-				list = append(list, state.Exclusion{
-					Node: i.Node, ID: i.ID, Kind: state.HostDown,
-					Evidence: "Gossip lists its node as " + string(m.Status) + ", and the catalog here is not current.",
-				})
-			}
-		}
-	}
-	return list
 }
 
 // set replaces the overlay's exclusions. Those that it had keep their time.

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,17 +13,19 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/pkg/notify"
 	"muster/catalog/state"
 	"muster/consensus/gossip"
 )
 
 // pool is some agents with perfect gossip, and a clock. Each has the instance "db" with the tag "primary".
 type pool struct {
-	t      *testing.T
-	now    time.Time
-	index  uint64
-	agents map[string]*agent
-	names  []string
+	t                         *testing.T
+	now                       time.Time
+	index                     uint64
+	agents                    map[string]*agent
+	names                     []string
+	announced, membersChanged notify.Notifier
 }
 
 // agent is a Keeper, and its Store and Gossip.
@@ -31,51 +34,75 @@ type agent struct {
 	name      string
 	keeper    *Keeper
 	copy      *state.State
-	stale     bool                  // its copy gets no commits
-	deaf      []gossip.Announcement // if not nil, it hears nothing newer
+	stale     bool                   // its copy gets no commits
+	deaf      []*gossip.Announcement // if not nil, it hears nothing newer
 	silence   time.Duration
 	status    gossip.Status
 	since     time.Time
 	instances []*catalog.Instance
 	checks    []*catalog.Check
 	payload   []byte
+	taken     []string // the IDs at the last call of Instances
 }
 
-func (a *agent) Instances() []*catalog.Instance   { return a.instances }
-func (a *agent) Checks() []*catalog.Check         { return a.checks }
 func (a *agent) Unsynced() (_, _ <-chan struct{}) { return nil, nil }
-func (a *agent) Changed() <-chan struct{}         { return nil }
+func (a *agent) Changed() <-chan struct{}         { return a.membersChanged.Changed() }
 func (a *agent) Silence() time.Duration           { return a.silence }
+func (a *agent) Age() time.Duration               { return map[bool]time.Duration{true: time.Hour}[a.stale] }
+
+func (a *agent) Instances() []string {
+	ids := append(a.taken, "")
+	a.taken = nil
+	for _, i := range a.instances {
+		a.taken = append(a.taken, i.ID)
+	}
+	return append(ids, a.taken...)
+}
+
+func (a *agent) Instance(id string) *catalog.Instance {
+	if at := slices.IndexFunc(a.instances, func(i *catalog.Instance) bool { return i.ID == id }); at >= 0 {
+		return a.instances[at]
+	}
+	return nil
+}
+
+func (a *agent) ChecksOf(id string) []*catalog.Check {
+	return slices.DeleteFunc(slices.Clone(a.checks), func(c *catalog.Check) bool { return c.ServiceID != id })
+}
 
 func (a *agent) Announce(payload []byte) error {
+	if !bytes.Equal(payload, a.payload) {
+		a.announced.Notify()
+	}
 	if a.payload = payload; len(payload) > gossip.MaxAnnouncement {
 		a.t.Errorf("%s announces %d bytes", a.name, len(payload))
 	}
 	return nil
 }
 
-func (a *agent) Announcements() (list []gossip.Announcement, _ <-chan struct{}) {
+func (a *agent) Announcements() (list []*gossip.Announcement, _ <-chan struct{}) {
 	if a.deaf != nil {
-		return a.deaf, nil
+		return a.deaf, a.announced.Changed()
 	}
 	for _, name := range a.names {
 		if o := a.agents[name]; o != a && o.payload != nil {
-			list = append(list, gossip.Announcement{Name: name, ID: "id-" + name, Payload: o.payload})
+			list = append(list, &gossip.Announcement{Name: name, ID: "id-" + name, Payload: o.payload})
 		}
 	}
-	return list, nil
+	return list, a.announced.Changed()
 }
 
 func (a *agent) Member(name string) (gossip.Member, bool) {
 	return gossip.Member{Name: name, ID: "id-" + name, Status: a.agents[name].status, Since: a.agents[name].since}, true
 }
 
-func (a *agent) Members() (list []gossip.Member) {
+func (a *agent) Absent() (list []gossip.Member, alive int) {
 	for _, name := range a.names {
-		m, _ := a.Member(name)
-		list = append(list, m)
+		if m, _ := a.Member(name); m.Status != gossip.Alive {
+			list = append(list, m)
+		}
 	}
-	return list
+	return list, len(a.names) - len(list)
 }
 
 func newPool(t *testing.T) *pool {
@@ -84,8 +111,7 @@ func newPool(t *testing.T) *pool {
 		a := &agent{pool: p, name: name, copy: state.New(), status: gossip.Alive}
 		a.keeper = NewKeeper(Config{
 			File: filepath.Join(t.TempDir(), "removals"),
-			Node: name, ID: "id-" + name, Store: a, Gossip: a, Snapshot: a.copy.Snapshot, Overlay: state.NewOverlay(a.copy), Logger: slog.New(slog.DiscardHandler),
-			Age: func() time.Duration { return map[bool]time.Duration{true: time.Hour}[a.stale] },
+			Node: name, ID: "id-" + name, Store: a, Changes: a, Gossip: a, Copy: a, Overlay: state.NewOverlay(a.copy), Logger: slog.New(slog.DiscardHandler),
 		})
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}}}
 		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Passing}}
@@ -122,8 +148,7 @@ func (p *pool) wait(d time.Duration) {
 	for end := p.now.Add(d); p.now.Before(end); p.now = p.now.Add(activeInterval) {
 		for _, name := range p.names {
 			if a := p.agents[name]; a.status == gossip.Alive {
-				list, _ := a.Announcements()
-				a.keeper.pass(list, p.now)
+				a.keeper.pass(p.now)
 			}
 		}
 	}
@@ -152,13 +177,17 @@ func (a *agent) do(verb, arg string) {
 		a.stale = false
 	case "deaf":
 		list, _ := a.Announcements()
-		a.deaf = append([]gossip.Announcement{}, list...)
+		a.deaf = append([]*gossip.Announcement{}, list...)
 	case "deafened":
-		a.deaf = []gossip.Announcement{}
+		a.deaf = []*gossip.Announcement{}
 	case "isolated":
 		a.silence = time.Minute
 	case "dies":
 		a.status, a.since = gossip.Failed, a.now
+		a.membersChanged.Notify()
+	case "revives":
+		a.status = gossip.Alive
+		a.membersChanged.Notify()
 	case "fails":
 		a.checks = []*catalog.Check{{ID: "up", ServiceID: "db", Status: catalog.Critical}}
 	case "dissents":
@@ -183,8 +212,9 @@ func (a *agent) do(verb, arg string) {
 		a.instances = []*catalog.Instance{{ID: "db", Name: "db", Tags: []string{"primary"}, Address: arg}}
 	case "restarts":
 		a.keeper, a.payload = NewKeeper(a.keeper.cfg), nil
+		a.announced.Notify()
 	case "wiped":
-		a.keeper.cfg.Snapshot = state.New().Snapshot
+		a.keeper.cfg.Overlay = state.NewOverlay(state.New())
 	case "damaged":
 		if err := os.WriteFile(a.keeper.cfg.File, []byte("no checksum fits this"), 0o600); err != nil {
 			a.t.Fatal(err)
@@ -198,6 +228,16 @@ func (a *agent) do(verb, arg string) {
 	case "quiet":
 		if a.payload != nil {
 			a.t.Errorf("%s announces %x", a.name, a.payload)
+		}
+	case "counts":
+		askers := 0
+		for _, o := range a.agents {
+			if n, _ := decodeNotice(o.payload); n.stale {
+				askers++
+			}
+		}
+		if fmt.Sprint(askers) != arg {
+			a.t.Errorf("%d agents ask, want %s", askers, arg)
 		}
 	case "answers":
 		if got := a.answers(); got != arg {
@@ -232,7 +272,12 @@ func TestKeeper(t *testing.T) {
 		"an ID returns without its tag or port":        "1s; a stale; bc deregisters; bc commits; 1s; b untags; c listens; bc commits; 1s; a answers AbDE",
 		"a deregistration is not maintenance":          "abcde stale; a deregisters; 1s; ab explains deregistration; a listens; 1s; ab explains deregistration; a tags; a maintenance; 1s; ab explains maintenance",
 		"and of their end":                             "a stale; b fails; b commits; 1s; b passes; b commits; 1s; a answers ABCDE",
-		"one stale agent asks for all":                 "abcde stale; 1s; bcde quiet; a current; 1s; acde quiet",
+		"one stale agent asks for all":                 "abcde stale; 1s; a counts 1; 1m; a counts 1",
+		"and goes on while the others return":          "a stale; 1s; b stale; 1s; a current; 4s; b quiet; b current; 2s; abcde quiet",
+		"then another asks":                            "a stale; 1s; b stale; 1s; a current; 6s; a quiet; a counts 1",
+		"an agent without a copy does not ask":         "a stale; a wiped; a restarts; 1m; a quiet",
+		"a host that returns is answered again":        "bcde stale; a dies; 3s; b answers BCDE; a revives; 1ms; b answers ABCDE",
+		"and so is one whose copy is current again":    "bcde stale; a dies; 3s; b answers BCDE; b current; 1ms; b answers ABCDE",
 		"a sender waits for slower copies":             "abcde stale; a fails; 1s; acde current; a commits; 1m; b answers BCDE",
 		"a later commit ends a missed announcement":    "a fails; 1s; b deaf; a passes; 1s; b answers BCDE; a commits; 1s; b answers ABCDE",
 		"a current copy outweighs gossip":              "a dies; 5s; b answers ABCDE",
@@ -296,4 +341,83 @@ func TestNoticeFormat(t *testing.T) {
 			t.Errorf("%x was accepted", bad)
 		}
 	}
+}
+
+// An agent asks only after it has run for a while with a stale copy.
+func TestOwnStallIsNoNews(t *testing.T) {
+	p := newPool(t)
+	a := p.agents["a"]
+	a.do("fails", "")
+	a.commit()
+	a.stale, a.keeper.resumed = true, p.now
+	p.wait(staleAfter)
+	a.do("quiet", "")
+	p.wait(time.Second)
+	a.do("counts", "1")
+}
+
+// The instances of a new agent have no former endpoint when its node appears in the copy.
+func TestNewNodeHasNoRemovals(t *testing.T) {
+	p := newPool(t)
+	a := p.agents["a"]
+	a.copy = state.New()
+	a.keeper.cfg.Overlay = state.NewOverlay(a.copy)
+	p.wait(time.Second)
+	a.commit()
+	p.agents["b"].stale = true
+	p.wait(time.Second)
+	a.do("quiet", "")
+}
+
+// When all members lose their servers together, few ask before the first request has reached them.
+func TestFewAsk(t *testing.T) {
+	const spread, rounds = 50 * time.Millisecond, 20
+	for _, members := range []int{10, 100, 5000} {
+		askers := 0
+		for range rounds {
+			delays := make([]time.Duration, members)
+			for i := range delays {
+				delays[i] = requestDelay(members)
+			}
+			slices.Sort(delays)
+			if delays[0] < 0 || delays[members-1] > maxRequestDelay {
+				t.Fatalf("delays from %v to %v", delays[0], delays[members-1])
+			}
+			n, _ := slices.BinarySearch(delays, delays[0]+spread)
+			askers += n
+		}
+		if askers > 20*rounds {
+			t.Errorf("%d of %d members ask", askers/rounds, members)
+		}
+	}
+}
+
+// BenchmarkPass measures a pass in which one of 500 announcements has changed, and one in which none has.
+func BenchmarkPass(b *testing.B) {
+	const members = 500
+	p := &pool{now: time.Now(), agents: map[string]*agent{}}
+	a := &agent{pool: p, name: "a", copy: state.New(), stale: true}
+	a.keeper = NewKeeper(Config{Node: "a", Store: a, Changes: a, Gossip: a, Copy: a, Overlay: state.NewOverlay(a.copy), Logger: slog.New(slog.DiscardHandler)})
+	payloads := [2][]byte{notice{facts: []uint32{fact{kind: failed, id: "0"}.hash()}}.encode(), notice{facts: []uint32{fact{kind: failed, id: "1"}.hash()}}.encode()}
+	for n := range members * 5 {
+		name := fmt.Sprint("n", n/5)
+		if _, err := a.copy.Apply(uint64(n+1), &command.Register{Node: catalog.Node{Name: name, ID: name, Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: fmt.Sprint(n % 5), Name: "db"}}); err != nil {
+			b.Fatal(err)
+		}
+		if n%5 == 0 {
+			a.deaf = append(a.deaf, &gossip.Announcement{Name: name, ID: name, Payload: payloads[0]})
+		}
+	}
+	b.Run("one changes", func(b *testing.B) {
+		for i := 0; b.Loop(); i++ {
+			a.deaf[0] = &gossip.Announcement{Name: "n0", ID: "n0", Payload: payloads[i%2]}
+			p.announced.Notify()
+			a.keeper.pass(p.now)
+		}
+	})
+	b.Run("none changes", func(b *testing.B) {
+		for b.Loop() {
+			a.keeper.pass(p.now)
+		}
+	})
 }

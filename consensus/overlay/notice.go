@@ -113,10 +113,10 @@ func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
 	return health.Reports(snap.NodeCondition(node)) && commitIndex(snap, node) > n.index
 }
 
-// exclusions returns what a node's facts change in a copy of the catalog. It calls has for each fact that would change
-// something. source says in the evidence where the facts come from.
-func exclusions(snap *state.Snapshot, node, source string, has func(fact) bool) (list []state.Exclusion) {
-	for _, i := range snap.InstancesOn(node) {
+// exclusions returns what a node's facts change for some of its instances in a copy of the catalog. It calls has for
+// each fact that would change something. source says in the evidence where the facts come from.
+func exclusions(snap *state.Snapshot, instances []*catalog.Instance, source string, has func(fact) bool) (list []state.Exclusion) {
+	for _, i := range instances {
 		if i.ID == catalog.ServersService { // the leader writes it
 			continue
 		}

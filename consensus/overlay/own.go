@@ -10,132 +10,234 @@ import (
 	"muster/catalog/state"
 )
 
-// registrations are this agent's own instances and checks.
-type registrations struct {
-	instances   map[string]*catalog.Instance // by ID
+// ownFacts tracks what this agent has to announce about its instances.
+type ownFacts struct {
+	node    string
+	store   Store
+	changes Changes
+
+	instances   map[string]*catalog.Instance // as registered, by ID
 	failures    map[fact]bool
-	nodeAddress string // empty while the copy lacks the node
+	nodeAddress string // empty until the copy has the node
+	// removals holds since when instances, endpoints and tags are gone. The catalog keeps no row of a removal.
+	// The endpoint and tags of a deregistered instance wait here, because its ID may return without them.
+	removals map[fact]time.Time
+	unsaved  bool // the result of remembered has changed
+	// uncommitted holds the instances whose rows in this agent's copy lack a fact, by ID.
+	uncommitted map[string]*uncommitted
+
+	changed <-chan struct{} // closed when the node's rows may have changed; nil before the first update
+	version uint64          // of the snapshot in which they were last read
 }
 
-func newRegistrations(instances []*catalog.Instance, checks []*catalog.Check, node *catalog.Node) registrations {
-	r := registrations{instances: map[string]*catalog.Instance{}, failures: map[fact]bool{}}
-	if node != nil {
-		r.nodeAddress = node.Address
+// uncommitted is what the copy lacks about one instance.
+type uncommitted struct {
+	since      time.Time
+	facts      []fact
+	exclusions []state.Exclusion
+}
+
+func newOwnFacts(node string, store Store, changes Changes) *ownFacts {
+	return &ownFacts{
+		node: node, store: store, changes: changes, instances: map[string]*catalog.Instance{},
+		failures: map[fact]bool{}, removals: map[fact]time.Time{}, uncommitted: map[string]*uncommitted{},
 	}
-	for _, i := range instances {
-		r.instances[i.ID] = i
-	}
-	for _, c := range checks {
-		switch {
-		case c.IsMaintenance():
-			r.failures[fact{kind: inMaintenance, id: c.ServiceID}] = true
-		case c.Status == catalog.Critical && c.Definition == nil: // with observers, this agent has only one vote
-			r.failures[fact{kind: failed, id: c.ServiceID}] = true
-		}
-	}
-	return r
 }
 
 // holds reports whether a fact is true now.
-func (r registrations) holds(f fact) bool {
-	switch i := r.instances[f.id]; f.kind {
+func (o *ownFacts) holds(f fact) bool {
+	switch i := o.instances[f.id]; f.kind {
 	case deregistered:
 		return i == nil
 	case untagged:
 		return i != nil && !i.EnableTagOverride && !slices.Contains(i.Tags, f.tag)
 	case replaced:
-		return i != nil && r.nodeAddress != "" && endpoint(i, r.nodeAddress) != f.tag
+		return i != nil && o.nodeAddress != "" && endpoint(i, o.nodeAddress) != f.tag
 	}
-	return r.failures[f]
+	return o.failures[f]
 }
 
-// removable returns the facts that a later change of the registrations can make true.
-func (r registrations) removable() map[fact]bool {
-	facts := map[fact]bool{}
-	for id, i := range r.instances {
-		facts[fact{kind: deregistered, id: id}] = true
-		facts[fact{replaced, id, endpoint(i, r.nodeAddress)}] = true
-		for _, tag := range i.Tags {
-			facts[fact{untagged, id, tag}] = true
-		}
+// removable returns the facts that a later change of an instance can make true. i may be nil.
+func removable(i *catalog.Instance, nodeAddress string) []fact {
+	if i == nil {
+		return nil
+	}
+	facts := []fact{{kind: deregistered, id: i.ID}}
+	if i.Address != "" || nodeAddress != "" { // otherwise no copy has had this endpoint
+		facts = append(facts, fact{replaced, i.ID, endpoint(i, nodeAddress)})
+	}
+	for _, tag := range i.Tags {
+		facts = append(facts, fact{untagged, i.ID, tag})
 	}
 	return facts
 }
 
-// ownFacts tracks what this agent has to announce about its instances.
-type ownFacts struct {
-	now registrations
-	// removable is that of the last update. Before the first, it is what the last run remembered.
-	removable map[fact]bool
-	// removals holds since when instances, endpoints and tags are gone. Once that is committed, no row is left to tell by.
-	// The endpoint and tags of a deregistered instance wait here, because its ID may return without them.
-	removals map[fact]time.Time
-	// uncommitted holds since when facts are true that this agent's copy lacks.
-	uncommitted map[fact]time.Time
+// update takes what has changed in the store and in the node's rows. It forgets the removals from before a time. It
+// reports whether anything may have changed.
+func (o *ownFacts) update(snap *state.Snapshot, forget, now time.Time) (changed bool) {
+	first := o.changed == nil
+	if first {
+		for f := range o.removals { // from the last run
+			o.removals[f] = now
+		}
+	}
+	var ids []string // of the instances to compare again; "" stands for all
+	if changed = closed(o.changed); changed {
+		o.changed = snap.NodeIndex(o.node).Changed
+		o.readAddress(snap, now)
+		var known bool
+		if ids, known = snap.ChangedOn(o.node, o.version); !known || first {
+			ids = []string{""}
+		}
+		o.version = snap.Version()
+	}
+	for _, id := range o.changes.Instances() {
+		if o.readStore(id, now) {
+			ids, changed = append(ids, id), true
+		}
+	}
+	o.compare(snap, ids, now)
+	return o.forget(forget) || changed
 }
 
-// update takes the current registrations. It forgets the removals from before a time.
-func (o *ownFacts) update(r registrations, snap *state.Snapshot, node string, forget, now time.Time) {
-	removable, removals := r.removable(), map[fact]time.Time{}
-	for f, at := range o.removals {
-		if !removable[f] && !at.Before(forget) {
-			removals[f] = at
+// readAddress follows the node's address, which is the endpoint of instances without their own.
+func (o *ownFacts) readAddress(snap *state.Snapshot, now time.Time) {
+	if n := snap.Node(o.node); n != nil && n.Address != o.nodeAddress {
+		for _, i := range o.instances {
+			o.replace(removable(i, o.nodeAddress), removable(i, n.Address), now)
+		}
+		o.nodeAddress = n.Address
+	}
+}
+
+// readStore reads one instance with its checks, and reports whether a fact may have changed.
+func (o *ownFacts) readStore(id string, now time.Time) (changed bool) {
+	if was, is := o.instances[id], o.store.Instance(id); was != is {
+		o.replace(removable(was, o.nodeAddress), removable(is, o.nodeAddress), now)
+		if o.instances[id], changed = is, true; is == nil {
+			delete(o.instances, id)
 		}
 	}
-	for f := range o.removable {
-		if !removable[f] {
-			removals[f] = now
+	found := map[factKind]bool{failed: false, inMaintenance: false}
+	for _, c := range o.store.ChecksOf(id) {
+		switch {
+		case c.IsMaintenance():
+			found[inMaintenance] = true
+		case c.Status == catalog.Critical && c.Definition == nil: // with observers, this agent has only one vote
+			found[failed] = true
 		}
 	}
-	kept := map[bool]int{} // those that wait take no room from those that hold
-	for _, f := range newestFirst(removals) {
-		if kept[r.holds(f)]++; kept[r.holds(f)] > maxFacts {
-			delete(removals, f)
+	for kind, holds := range found {
+		f := fact{kind: kind, id: id}
+		changed = changed || o.failures[f] != holds
+		if o.failures[f] = holds; !holds {
+			delete(o.failures, f)
 		}
 	}
-	uncommitted := map[fact]time.Time{}
-	exclusions(snap, node, "", func(f fact) bool {
-		if r.holds(f) {
-			uncommitted[f] = cmp.Or(o.uncommitted[f], now)
+	return changed
+}
+
+// replace takes the removable facts of an instance before and after a change.
+func (o *ownFacts) replace(was, is []fact, now time.Time) {
+	for _, f := range was {
+		o.removals[f] = now
+	}
+	for _, f := range is {
+		_, known := o.removals[f]
+		o.unsaved = o.unsaved || !known
+		delete(o.removals, f)
+	}
+}
+
+// forget drops the removals from before a time, and the oldest that no announcement has room for. It reports whether it
+// dropped any.
+func (o *ownFacts) forget(before time.Time) bool {
+	had := len(o.removals)
+	maps.DeleteFunc(o.removals, func(_ fact, at time.Time) bool { return at.Before(before) })
+	if len(o.removals) > 3*maxFacts { // with some slack, so that not every pass sorts
+		kept := map[bool]int{} // those that wait take no room from those that hold
+		for _, f := range newestFirst(o.removals) {
+			if kept[o.holds(f)]++; kept[o.holds(f)] > maxFacts {
+				delete(o.removals, f)
+			}
 		}
-		return r.holds(f)
-	})
-	o.now, o.removable, o.removals, o.uncommitted = r, removable, removals, uncommitted
+	}
+	o.unsaved = o.unsaved || len(o.removals) < had
+	return len(o.removals) < had
+}
+
+// compare finds the facts that the copy lacks about some instances. The ID "" stands for all.
+func (o *ownFacts) compare(snap *state.Snapshot, ids []string, now time.Time) {
+	if slices.Contains(ids, "") {
+		ids = slices.Collect(maps.Keys(o.uncommitted))
+		for _, i := range snap.InstancesOn(o.node) {
+			ids = append(ids, i.ID)
+		}
+	}
+	for _, id := range ids {
+		u := uncommitted{since: now}
+		if was := o.uncommitted[id]; was != nil {
+			u.since = was.since
+		}
+		if row := snap.Instance(o.node, id); row != nil {
+			u.exclusions = exclusions(snap, []*catalog.Instance{row}, "This agent knows that", func(f fact) bool {
+				if o.holds(f) {
+					u.facts = append(u.facts, f)
+				}
+				return o.holds(f)
+			})
+		}
+		if o.uncommitted[id] = &u; len(u.facts) == 0 {
+			delete(o.uncommitted, id)
+		}
+	}
+}
+
+func (o *ownFacts) exclusions() (list []state.Exclusion) {
+	for _, u := range o.uncommitted {
+		list = append(list, u.exclusions...)
+	}
+	return list
 }
 
 // remembered returns what the next run needs to find its removals, also those that happen while the agent is down.
-func (o *ownFacts) remembered() map[fact]bool {
-	facts := maps.Clone(o.removable)
-	for f := range o.removals {
-		facts[f] = true
+func (o *ownFacts) remembered() []fact {
+	facts := slices.Collect(maps.Keys(o.removals))
+	for _, i := range o.instances {
+		facts = append(facts, removable(i, o.nodeAddress)...)
 	}
 	return facts
 }
 
-// uncommittedFor returns the age of the oldest fact that this agent's copy lacks, or 0.
+// uncommittedFor returns for how long this agent's copy has lacked a fact about one instance, or 0.
 func (o *ownFacts) uncommittedFor(now time.Time) (longest time.Duration) {
-	for _, since := range o.uncommitted {
-		longest = max(longest, now.Sub(since))
+	for _, u := range o.uncommitted {
+		longest = max(longest, now.Sub(u.since))
 	}
 	return longest
 }
 
-// hashes returns the facts to announce. The committed ones fill the room that is left. If the uncommitted ones alone
-// are too many, the whole node counts as failed: a full announcement must not bring an instance back.
+// hashes returns the facts to announce, and never nil. The committed ones fill the room that is left. If the uncommitted
+// ones alone are too many, the whole node counts as failed: a full announcement must not bring an instance back.
 func (o *ownFacts) hashes() []uint32 {
-	facts := slices.Collect(maps.Keys(o.uncommitted))
+	facts := map[fact]bool{}
+	for _, u := range o.uncommitted {
+		for _, f := range u.facts {
+			facts[f] = true
+		}
+	}
 	if len(facts) > maxFacts {
 		return []uint32{fact{kind: failed}.hash()}
 	}
-	failures := slices.SortedFunc(maps.Keys(o.now.failures), compareFacts)
+	failures := slices.SortedFunc(maps.Keys(o.failures), compareFacts)
 	for _, f := range slices.Concat(failures, newestFirst(o.removals)) {
-		if _, in := o.uncommitted[f]; !in && o.now.holds(f) && len(facts) < maxFacts {
-			facts = append(facts, f)
+		if o.holds(f) && len(facts) < maxFacts {
+			facts[f] = true
 		}
 	}
-	hashes := make([]uint32, len(facts))
-	for i, f := range facts {
-		hashes[i] = f.hash()
+	hashes := make([]uint32, 0, len(facts))
+	for f := range facts {
+		hashes = append(hashes, f.hash())
 	}
 	slices.Sort(hashes)
 	return hashes

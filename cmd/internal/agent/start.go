@@ -69,7 +69,6 @@ func (a *Agent) Start() error {
 		a.runner.PassAtFirstSuccess()
 	}
 	a.background("sources", func(ctx context.Context) { a.sources.Run(ctx, a.registrar) })
-	keeper := a.newOverlayKeeper()
 	a.background("local sync", func(ctx context.Context) {
 		if a.copied || a.sources.AwaitLocal(ctx) != nil {
 			return
@@ -79,7 +78,7 @@ func (a *Agent) Start() error {
 		}
 		var work sync.WaitGroup
 		defer work.Wait()
-		work.Go(func() { keeper.Run(ctx) })
+		work.Go(func() { a.newOverlayKeeper().Run(ctx) })
 		if a.awaitOwnNode(ctx) {
 			a.sync.run(ctx, a.syncer.Run)
 		}
@@ -114,7 +113,7 @@ func (a *Agent) Start() error {
 // newOverlayKeeper returns what keeps DNS answers right while health does not get through the catalog.
 func (a *Agent) newOverlayKeeper() *overlay.Keeper {
 	return overlay.NewKeeper(overlay.Config{
-		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Gossip: a.node.LAN, Snapshot: a.node.State.Snapshot, Age: a.node.Age,
+		Node: a.config().NodeName, ID: a.node.ID, Store: a.store, Changes: a.store.Follow(), Gossip: a.node.LAN, Copy: a.node,
 		File: datadir.Path(a.config().DataDir, "removals"), Overlay: a.node.Overlay, Logger: a.logs.With("component", "dns"),
 	})
 }

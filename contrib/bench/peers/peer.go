@@ -107,7 +107,7 @@ func (p *peer) activate(ctx context.Context) {
 	snapshot := p.copy.State().Snapshot
 	syncer := local.NewSyncer(local.SyncConfig{Store: p.store, Applier: p.forwarder, Snapshot: snapshot, Agents: func() int { return len(p.peers) }})
 	keeper := overlay.NewKeeper(overlay.Config{
-		Node: p.node.Name, ID: p.node.ID, Store: p.store, Gossip: p.pool, Snapshot: snapshot, Age: p.copy.Age,
+		Node: p.node.Name, ID: p.node.ID, Store: p.store, Changes: p.store.Follow(), Gossip: p.pool, Copy: p.copy,
 		Overlay: state.NewOverlay(p.copy.State()), Logger: slog.New(slog.DiscardHandler),
 	})
 	p.running.Go(func() { syncer.Run(ctx) })
@@ -137,7 +137,7 @@ func (p *peer) follow(ctx context.Context) {
 		if time.Since(began) >= stableFeed {
 			backoff.Reset()
 		} else {
-			_ = wait.Sleep(ctx, wait.Jitter(backoff.Next())) // the loop checks ctx
+			_ = wait.Sleep(ctx, backoff.Next()) // the loop checks ctx
 		}
 	}
 }

@@ -30,8 +30,8 @@ func (n *Node) ServerAddrs() []string {
 	if n.Replica != nil {
 		own = lineageID(n.State.Snapshot())
 	}
-	known := slices.DeleteFunc(n.LAN.Members(), func(m gossip.Member) bool {
-		return !m.Server || !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
+	known := slices.DeleteFunc(n.LAN.Servers(), func(m gossip.Member) bool {
+		return !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
 	})
 	// A revoked or lost server may still run and gossip, but the leader has removed its node.
 	listed := func(m gossip.Member) bool { return n.State.Snapshot().NodeByID(m.ID) != nil }
@@ -87,8 +87,8 @@ func (n *Node) MemberByID(id string) *gossip.Member {
 
 // ServerNamed returns the name of the server with an RPC address, or "" if gossip knows none.
 func (n *Node) ServerNamed(addr string) (name string) {
-	for _, m := range n.LAN.Members() {
-		if m.Server && m.RPC.String() == addr && (name == "" || isAlive(m)) {
+	for _, m := range n.LAN.Servers() {
+		if m.RPC.String() == addr && (name == "" || isAlive(m)) {
 			name = m.Name
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -47,6 +48,8 @@ type Tags struct {
 	Renewer   *enroll.Renewer // nil: the agent has not enrolled
 	Logger    *slog.Logger
 	Reloaded  notify.Notifier // of the configuration
+
+	noServer atomic.Bool // the last result of missesServers
 }
 
 // Publish keeps the LAN gossip tags up to date until ctx ends.
@@ -109,8 +112,25 @@ func (tg *Tags) untilServerCheck() time.Duration {
 	if tg.Node.View == nil {
 		return liveness.NoServerTime
 	}
-	return max(liveness.NoServerTime-tg.Node.View.Disconnected(), tagsRetry/4)
+	elapsed := tg.Node.View.Disconnected()
+	if elapsed >= liveness.NoServerTime && !tg.noServer.Load() {
+		elapsed = tg.Node.LAN.ExaminedFor()
+	}
+	return max(liveness.NoServerTime-elapsed, tagsRetry/4)
 }
+
+// missesServers reports whether this client must say that it has no server. It waits until a leader has been asking
+// for it. Otherwise every client would tell every other one whenever the servers are away.
+func (tg *Tags) missesServers() bool {
+	lan := tg.Node.LAN
+	is := tg.Node.View.Disconnected() >= liveness.NoServerTime &&
+		(tg.noServer.Load() || lan.ExaminedFor() >= liveness.NoServerTime || slices.ContainsFunc(lan.Servers(), neverExamines))
+	tg.noServer.Store(is)
+	return is
+}
+
+// neverExamines reports whether a server is below level 4, and so does not ping clients that have no lease.
+func neverExamines(server gossip.Member) bool { return isAlive(server) && !server.Announces }
 
 // Current returns the tags that describe this agent's state.
 func (tg *Tags) Current(inSync bool) map[string]string {
@@ -122,7 +142,7 @@ func (tg *Tags) Current(inSync bool) map[string]string {
 	if inSync {
 		t[leader.TagSynced] = "1"
 	}
-	if tg.Node.View != nil && tg.Node.View.Disconnected() >= liveness.NoServerTime || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
+	if tg.Node.View != nil && tg.missesServers() || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
 		t[leader.TagNoServer] = "1"
 	}
 	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
