@@ -17,6 +17,10 @@
 # nothing else. The table says how long a change takes to reach all of them, from before it is sent to a server over HTTP, and what
 # happens when a server is killed.
 #
+# With -agents 100 as the first flag it starts so many real clients, each with five checked services. It measures their CPU time when idle,
+# through a pause of the servers and at 100 changes of health a second. It then kills servers and clients, and registers 2,100 services
+# at one agent. -parts selects among these. CONSUL names a Consul binary to measure afterwards.
+#
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.
 #
@@ -30,6 +34,7 @@
 # RELEASED names the binary to compare it with, or is "none".
 . "$(dirname "$0")/../test/lib.sh"
 case ${RELEASED:-} in '' | none) ;; *) RELEASED=$(realpath "$RELEASED") ;; esac
+[ -z "${CONSUL:-}" ] || CONSUL=$(realpath "$CONSUL")
 setup ''
 echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
 if [ "${1:-}" = -peers ]; then
@@ -39,6 +44,10 @@ if [ "${1:-}" = -peers ]; then
 fi
 build ./contrib/bench/fleet
 
+if [ "${1:-}" = -agents ]; then
+  RELEASED=${RELEASED:-none}
+  set -- "$@" -consul "${CONSUL:-}"
+fi
 release=46c727c
 if [ -z "${RELEASED:-}" ]; then
   RELEASED=$tmp/build/released

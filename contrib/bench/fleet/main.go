@@ -15,6 +15,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -36,6 +38,10 @@ type options struct {
 	json      string
 
 	instances int // if not 0, measure a catalog of this size instead
+
+	agents int      // if not 0, measure this many real clients instead
+	parts  []string // of that measurement
+	consul string   // binary to compare it with, if any
 }
 
 func main() {
@@ -57,6 +63,9 @@ func parse(args []string) (o options, err error) {
 	f.DurationVar(&o.settle, "settle", 30*time.Second, "idle time before the measurement")
 	f.IntVar(&o.writes, "writes", 100, "keys written per second while the clients are measured again; 0 skips this part")
 	f.IntVar(&o.instances, "instances", 0, "measure instead how agents start, save and restore with so many instances")
+	f.IntVar(&o.agents, "agents", 0, "measure instead so many real clients with five checked services each")
+	f.StringVar(&o.consul, "consul", "", "with -agents: a Consul binary to measure afterwards")
+	selected := f.String("parts", "pause,changes,failures,services", "with -agents: what to measure after the start")
 	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0 skips this part")
 	f.IntVar(&o.members, "members", 0, "agents that do nothing but gossip and join before the clients are measured again; 1,000 take a minute on two cores")
 	f.StringVar(&o.json, "json", "", "a file for the figures as JSON")
@@ -68,6 +77,15 @@ func parse(args []string) (o options, err error) {
 	}
 	if o.dir == "" || f.NArg() > 0 {
 		return o, errors.New("-dir is required, and arguments are not allowed")
+	}
+	if o.agents < 0 || o.agents > maxAgents {
+		return o, fmt.Errorf("-agents must be from 1 to %d", maxAgents)
+	}
+	o.parts = strings.Split(*selected, ",")
+	for _, name := range o.parts {
+		if !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
+			return o, fmt.Errorf("-parts: %q is unknown", name)
+		}
 	}
 	return o, nil
 }
@@ -81,6 +99,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if o.released != "" {
 		all = append(all, &subject{label: "released", program: o.released})
 	}
+	if o.consul != "" && o.agents > 0 {
+		all = append(all, &subject{label: "Consul", program: o.consul})
+	}
 	defer func() {
 		for _, s := range all {
 			if s.cluster != nil {
@@ -90,6 +111,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}()
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
+	}
+	if o.agents > 0 {
+		return measureAgents(ctx, o, all, out)
 	}
 	if o.instances > 0 {
 		return measureLargeCatalog(ctx, o, all, out)

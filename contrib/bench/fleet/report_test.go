@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,5 +38,20 @@ func TestReport(t *testing.T) {
 	}
 	if strings.Contains(out.String(), "write keys") || strings.Contains(out.String(), "followers") {
 		t.Error("the report shows a figure that was not measured")
+	}
+}
+
+// A program that collapses keeps its column.
+func TestFigures(t *testing.T) {
+	f := figures{labels: []string{"a", "b"}}
+	f.set("start", "", 0, "9 s")
+	f.set("start", "", 1, "22 s")
+	f.set("series", "3", 1, fmt.Sprint(countSeries("# HELP x\nx 1\n\ny{a=\"b\"} 2\n")))
+	var out strings.Builder
+	if err := f.print(&out); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := strings.Join(strings.Fields(out.String()), " "), "wanted a b start 9 s 22 s series 3 - 2"; got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
