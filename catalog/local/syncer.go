@@ -263,12 +263,12 @@ func (p *pacer) record(now time.Time) {
 // nextUrgent returns the earliest time to send an urgent change that occurs now.
 func (p *pacer) nextUrgent(now time.Time) time.Time {
 	last := p.writes[(p.next+routineBurst-1)%routineBurst]
-	return later(now.Add(coalesceDelay), last.Add(urgentGap))
+	return wait.Later(now.Add(coalesceDelay), last.Add(urgentGap))
 }
 
 // nextRoutine returns the earliest time to send a routine change that occurs now.
 func (p *pacer) nextRoutine(now time.Time) time.Time {
-	return later(p.nextUrgent(now), p.writes[p.next].Add(routinePeriod))
+	return wait.Later(p.nextUrgent(now), p.writes[p.next].Add(routinePeriod))
 }
 
 // waitForPass waits until pause ends, or until a trigger has fired and the pacer allows a pass. It returns false if ctx
@@ -305,11 +305,4 @@ func waitForPass(ctx context.Context, w triggers, pause time.Duration, p *pacer)
 			return true
 		}
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -376,17 +376,17 @@ const shownTransitions = 3
 
 // printTransitions prints a check's recent status changes. Without verbose it skips a single change, which would only
 // repeat the current status.
-func printTransitions(w io.Writer, history []api.CheckTransition, verbose bool) {
+func printTransitions(w io.Writer, transitions []api.CheckTransition, verbose bool) {
 	if !verbose {
-		if len(history) < 2 {
+		if len(transitions) < 2 {
 			return
 		}
-		history = history[max(0, len(history)-shownTransitions):]
+		transitions = transitions[max(0, len(transitions)-shownTransitions):]
 	}
-	if len(history) > 0 {
+	if len(transitions) > 0 {
 		fmt.Fprintln(w, "    Last changes of its status:")
 	}
-	for _, t := range history {
+	for _, t := range transitions {
 		text := fmt.Sprintf("%s  %s to %s", t.At.Format("2006-01-02T15:04:05.000Z07:00"), t.From, t.To)
 		if output := firstLines(t.Reason); output != nil {
 			text += ": " + output[0]

@@ -8,6 +8,8 @@ package model
 import (
 	"slices"
 	"time"
+
+	"muster/catalog/pkg/wait"
 )
 
 // The times within which all agents answer with a change, in calm weather.
@@ -155,7 +157,7 @@ func (w *World) Advance() {
 		h.up.expire(from)
 		h.lock.expire(from)
 		if !h.started.IsZero() {
-			h.current = h.current || time.Since(later(from, h.started)) >= StartTime
+			h.current = h.current || time.Since(wait.Later(from, h.started)) >= StartTime
 		}
 		if h.current {
 			h.maintenance.expire(from)
@@ -196,13 +198,6 @@ func (w *World) deathTime(usual time.Duration) time.Duration {
 		return w.promised
 	}
 	return usual
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // Started says that an agent runs. Call Registered next.
