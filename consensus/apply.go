@@ -47,8 +47,8 @@ func (r *Replica) commit(ctx context.Context, data []byte) (applyResult, error) 
 	if ctx.Err() != nil {
 		return applyResult{}, notCommitted(command.ErrNothingWritten, context.Cause(ctx))
 	}
-	if err := r.fenceErr(); err != nil {
-		return applyResult{}, notCommitted(command.ErrNothingWritten, err)
+	if w := r.foreign.Load(); w != nil {
+		return applyResult{}, notCommitted(command.ErrNothingWritten, w)
 	}
 	wait := enqueueTimeout(ctx)
 	var response any // read only after the callback has returned

@@ -43,6 +43,8 @@ type Config struct {
 	// Seed is the path of a persisted state. If that file exists, this replica becomes the only member of a cluster with
 	// that state, unless Dir already holds one. The file is deleted.
 	Seed string
+	// ForgetDivergence ends a withdrawal that an earlier run has saved; see [Diverged].
+	ForgetDivergence bool
 	// Logger may be nil, which discards the log.
 	Logger *slog.Logger
 	// Metrics may be nil, which discards the metrics.

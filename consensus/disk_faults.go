@@ -192,7 +192,7 @@ func (r *Replica) onDiskStall(stalled bool) {
 	switch {
 	case r.paused() != nil: // full, not hung; onWriteError logs that
 	case stalled:
-		r.log.Error("disk does not answer: this server withdraws from the cluster until it does", "dir", r.cfg.Dir, "limit", r.watchdog.Timeout())
+		r.log.Error("disk does not answer: this server disconnects from the others until it does", "dir", r.cfg.Dir, "limit", r.watchdog.Timeout())
 	default:
 		r.log.Warn("disk answers again: this server rejoins the cluster")
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // Ready reports whether the state holds everything that was committed when this replica first became leader or first
-// heard from one. Only a quarantine makes it false again.
-func (r *Replica) Ready() bool { return r.ready.Load() && r.Quarantined() == nil }
+// heard from one. Only [Diverged] makes it false again.
+func (r *Replica) Ready() bool { return r.ready.Load() && r.Diverged() == nil }
 
 // Loaded reports whether the state is one that the cluster once had: the replica is ready, or it replayed its committed
 // entries at startup. Any other state must not be served.
@@ -30,7 +30,7 @@ func (r *Replica) observeAppendEntries(req *raft.AppendEntriesRequest) {
 		return
 	}
 	r.leaderCommit.Store(commit)
-	r.votes.excluded.Store(false)
+	r.votes.leftBehind.Store(false)
 	r.votes.require(string(req.ID), logstore.Position{Index: commit, Term: req.Term})
 	if r.freshness.observeCommit(commit, r.appliedThrough()) && r.ready.Load() {
 		return

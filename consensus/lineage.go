@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -66,7 +65,7 @@ func (r *Replica) recordConflict(peer string, conflict *LineageConflict) {
 	}
 	n := len(r.conflicts)
 	r.conflictsMu.Unlock()
-	r.cfg.Metrics.Separated(n)
+	r.cfg.Metrics.LineageConflicts(n)
 	switch {
 	case conflict != nil && was.Reason != conflict.Reason:
 		r.log.Error("server has another history: no votes and no log entries are exchanged with it", "id", peer, "reason", conflict.Reason, "remedy", ConflictRemedy)
@@ -88,25 +87,6 @@ func (r *Replica) LineageConflicts() []LineageConflict {
 		all = append(all, s)
 	}
 	return all
-}
-
-// Fence makes this replica refuse writes and non-stale reads with the given error. Fence(nil) lifts that. Raft keeps
-// running, and stale reads still work so that the data can be exported. The agent calls it while most servers have
-// another lineage.
-func (r *Replica) Fence(reason error) {
-	if reason == nil {
-		r.fence.Store(nil)
-		return
-	}
-	r.fence.Store(&reason)
-}
-
-// fenceErr returns the error set by Fence, or nil.
-func (r *Replica) fenceErr() error {
-	if reason := r.fence.Load(); reason != nil {
-		return *reason
-	}
-	return nil
 }
 
 // supportsHandshake reports whether a peer understands the handshake with lineages.
@@ -132,7 +112,7 @@ func (h handshaker) Verify(peer raftnet.Handshake) (raftnet.Handshake, error) {
 		return own, nil
 	}
 	if restoreWasLost(own, peer) && h.isVoter(peer.ID) {
-		h.Quarantine(fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.Ancestry.Lineage))
+		h.Withdraw(Diverged, fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.Ancestry.Lineage))
 	}
 	return own, conflict
 }
@@ -143,21 +123,6 @@ func (h handshaker) CheckLegacyPeer() error {
 		return nil
 	}
 	return fmt.Errorf("the peer runs an older release that does not send its history")
-}
-
-// quarantineError is the failure of a replica whose data has diverged from the cluster's.
-type quarantineError struct{ error }
-
-// Quarantine stops the replica permanently because its data has diverged from the cluster's. The state and the files
-// are kept and stale reads still work, so that an operator can export the data.
-func (r *Replica) Quarantine(cause error) { r.fail(quarantineError{cause}) }
-
-// Quarantined returns why the replica is in quarantine, or nil.
-func (r *Replica) Quarantined() error {
-	if q, ok := errors.AsType[quarantineError](r.Err()); ok {
-		return q.error
-	}
-	return nil
 }
 
 // restoreWasLost reports whether the peer was elected leader after this server's restore, but has the lineage from

@@ -180,8 +180,8 @@ func (r *Replica) awaitLeadership(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := r.fenceErr(); err != nil {
-		return err
+	if w := r.foreign.Load(); w != nil {
+		return w
 	}
 	node := r.raft.Load()
 	if node == nil {

@@ -262,9 +262,9 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 		awaitLead(t, survivor.Replica, true)
 		for _, m := range lost {
 			c.start(m)
-			testwait.Until(t, "the exclusion", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), errExcluded) })
-			if !m.ExcludedByRecovery() {
-				t.Error("the exclusion is not reported")
+			testwait.Until(t, "the withdrawal", func() bool { return errors.Is(m.votes.checkCandidacy(m.lastEntry(m.raft.Load())), leftBehind) })
+			if m.Withdrawal() != leftBehind {
+				t.Error("the withdrawal is not reported")
 			}
 		}
 
@@ -273,7 +273,7 @@ func TestLostServersElectNoSecondLeader(t *testing.T) {
 		c.restart(lost[0])
 		c.put([]*member{survivor}, "after")
 		c.expect(lost, "lost/2", "after")
-		testwait.Until(t, "the exclusion to end", func() bool { return !lost[1].votes.excluded.Load() })
+		testwait.Until(t, "the withdrawal to end", func() bool { return !lost[1].votes.leftBehind.Load() })
 	})
 }
 

@@ -68,9 +68,12 @@ type Replica struct {
 
 	// Lineages.
 	ancestry    atomic.Pointer[catalog.Ancestry] // as saved in the stable store
-	fence       atomic.Pointer[error]            // see Fence
 	conflictsMu sync.Mutex
 	conflicts   map[string]LineageConflict // by node ID
+
+	// Withdrawals. The vote guard holds the reason LeftBehind, and err the reason Diverged.
+	foreign     atomic.Pointer[Withdrawal]
+	divergeOnce sync.Once
 
 	// Failure and shutdown.
 	failOnce  sync.Once
@@ -119,6 +122,9 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		GrowthBytes: cfg.LogBytes,
 		OpenBackend: cfg.OpenBackend,
 		Prepare: func(b *logstore.Backend) error {
+			if err := forgetDivergence(cfg); err != nil {
+				return err
+			}
 			if err := bootstrapFromSeed(cfg, b); err != nil {
 				return fmt.Errorf("start from %s: %w", cfg.Seed, err)
 			}
@@ -173,6 +179,7 @@ func (r *Replica) Close() error {
 // Start loads the newest snapshot and starts raft. Call it once, before Close. After an error, only Close may be
 // called. The only voter of a cluster becomes leader within milliseconds.
 func (r *Replica) Start() error {
+	r.resumeDivergence()
 	r.raftStarted = time.Now()
 	r.priorContact.Store(r.raftStarted.UnixNano()) // a lower bound for the time without contact
 	r.transport = raftnet.NewTransport(r.stream, raftnet.Config{
@@ -344,7 +351,7 @@ func (r *Replica) fail(err error) {
 }
 
 // Failed returns a channel that is closed when the replica has stopped permanently: its disk failed, the log has an
-// entry that this version cannot decode, or it is in quarantine. Stale reads still work.
+// entry that this version cannot decode, or it has [Diverged]. Stale reads still work.
 func (r *Replica) Failed() <-chan struct{} { return r.failed }
 
 // Err returns why the replica has failed, or nil.

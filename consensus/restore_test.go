@@ -364,7 +364,7 @@ func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 			c.put([]*member{old}, keys("acknowledged", since)...)
 			c.isolate(old, false)
 			c.start(old)
-			testwait.Until(t, "the quarantine", func() bool { return old.Quarantined() != nil })
+			testwait.Until(t, "the withdrawal", func() bool { return old.Diverged() != nil })
 			if old.Ready() {
 				t.Error("it is ready")
 			}

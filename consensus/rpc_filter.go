@@ -66,7 +66,7 @@ func parseVoteRequest(rpc raft.RPC) (c candidate, transfer bool, refuse func(ter
 
 // CheckLeaderRPC implements [raftnet.RPCFilter]. It rejects a leader whose log contradicts an entry that this server
 // has applied. Raft would delete the entry from the log but not from the state, and the servers would diverge
-// permanently. If that leader is a voter of this cluster, this server goes into quarantine.
+// permanently. If that leader is a voter of this cluster, this server withdraws.
 func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	if _, ok := lastProvenEntry(rpc, math.MaxUint64); !ok {
 		return nil
@@ -87,7 +87,7 @@ func (f rpcFilter) CheckLeaderRPC(rpc raft.RPC) error {
 	conflict := &LineageConflict{leader, fmt.Sprintf("the leader's log lacks entries from %d on, which are committed on this server up to %d", entry.Index, commit)}
 	f.recordConflict(conflict.Peer, conflict)
 	if f.isVoter(leader) {
-		f.Quarantine(conflict)
+		f.Withdraw(Diverged, conflict)
 	} else { // a recovery removed the sender; make it reconnect and compare lineages again
 		f.stream.CloseInbound()
 	}

@@ -38,7 +38,7 @@ func TestLastProvenEntry(t *testing.T) {
 
 // Two members continue from old copies while the third alone has some acknowledged entries. When it returns, it must
 // detect that and keep them.
-func TestDivergedServerIsQuarantined(t *testing.T) {
+func TestDivergedServerWithdraws(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		for range 3 {
@@ -80,7 +80,7 @@ func TestDivergedServerIsQuarantined(t *testing.T) {
 			s := holder.LineageConflicts()
 			return len(s) > 0 && strings.Contains(s[0].Reason, "which are committed on this server")
 		})
-		testwait.Until(t, "the quarantine", func() bool { return holder.Quarantined() != nil })
+		testwait.Until(t, "the withdrawal", func() bool { return holder.Diverged() != nil })
 		expectKeys(t, holder.state, keys("b", 50)...)
 		c.put([]*member{holder}, "on they go")
 	})

@@ -27,10 +27,7 @@ type voteGuard struct {
 	maxPeerTerm uint64        // this server may have cast and forgotten votes up to this term
 	allowed     chan struct{} // closed when this server may vote
 	isAllowed   bool          // allowed is closed
-	// excluded is set if, at startup, the cluster had been recovered without this server and had a leader. Without it,
-	// lost servers that return together would elect a second leader. A message from a leader with this server's lineage
-	// clears it.
-	excluded atomic.Bool
+	leftBehind  atomic.Bool   // see [LeftBehind]
 }
 
 // lostEntriesKey is the key in voteGuard.required for the entries that this server lost in a log repair.
@@ -127,16 +124,10 @@ func (g *voteGuard) checkVote(c candidate, last logstore.Position) error {
 	return nil
 }
 
-var errExcluded = errors.New("this server does not stand for election: the cluster was recovered or restored without it, and has a leader")
-
-// ExcludedByRecovery reports whether this server has no leader and starts no election because the cluster was recovered
-// or restored without it.
-func (r *Replica) ExcludedByRecovery() bool { return r.votes.excluded.Load() && r.Leader() == "" }
-
 // checkCandidacy returns why a server whose log ends at last must not become leader, or nil.
 func (g *voteGuard) checkCandidacy(last logstore.Position) error {
-	if g.excluded.Load() {
-		return errExcluded
+	if g.leftBehind.Load() {
+		return leftBehind
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -191,8 +182,7 @@ func (r *Replica) queryVoters(node *raft.Raft) {
 				r.votes.require(a.id, a.handshake.Committed())
 				r.votes.observeTerm(a.handshake.Term)
 			} else if _, later := a.handshake.Ancestry.From(own.Ancestry.Lineage); later && a.handshake.Leader {
-				r.votes.excluded.Store(true)
-				r.log.Warn(errExcluded.Error(), "id", a.id)
+				r.Withdraw(LeftBehind, fmt.Errorf("server %s knows a leader of a later history", a.id))
 			}
 		}
 		select {

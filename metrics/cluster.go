@@ -100,7 +100,7 @@ type Raft struct {
 	term, commit, applied, last prometheus.Gauge
 	leader, peers               prometheus.Gauge
 	contact, stalled, full      prometheus.Gauge
-	separated                   prometheus.Gauge
+	conflicts                   prometheus.Gauge
 	elections                   prometheus.Counter
 	commitTime                  prometheus.Observer
 	applyErrors                 prometheus.Counter
@@ -132,8 +132,8 @@ func newRaft(reg prometheus.Registerer) *Raft {
 		leader:      gauge("muster_raft_is_leader", "1 if this server is the leader, else 0."),
 		peers:       gauge("muster_raft_peers", "Voting members of the raft configuration."),
 		contact:     gauge("muster_raft_last_contact_seconds", "Time since the leader was last heard; 0 on the leader."),
-		stalled:     gauge("muster_raft_disk_stalled", "1 while a write to disk is overdue and this server has withdrawn, else 0."),
-		separated:   gauge("muster_raft_separated_servers", "Servers whose data has another lineage, with which this one exchanges no votes and no log entries."),
+		stalled:     gauge("muster_raft_disk_stalled", "1 while a write to disk is overdue and this server has disconnected from the others, else 0."),
+		conflicts:   gauge("muster_raft_separated_servers", "Servers whose data has another lineage, with which this one exchanges no votes and no log entries."),
 		full:        gauge("muster_raft_disk_full", "1 while the disk has no space for the log and this server has left the cluster, else 0."),
 		elections:   counter("muster_raft_leader_changes_total", "Times this server saw the leader change."),
 		commitTime:  commitTime,
@@ -171,8 +171,8 @@ func (r *Raft) DiskStalled(stalled bool) { r.stalled.Set(boolValue(stalled)) }
 // DiskFull records whether the disk has no space for the log.
 func (r *Raft) DiskFull(full bool) { r.full.Set(boolValue(full)) }
 
-// Separated records how many servers have a different cluster lineage.
-func (r *Raft) Separated(n int) { r.separated.Set(float64(n)) }
+// LineageConflicts records how many servers have a different cluster lineage.
+func (r *Raft) LineageConflicts(n int) { r.conflicts.Set(float64(n)) }
 
 // LeaderChanged counts a change of leader.
 func (r *Raft) LeaderChanged() { r.elections.Inc() }

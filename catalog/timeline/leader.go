@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -53,4 +54,47 @@ func (t *Timeline) enterTerm(term uint64, when time.Time) {
 		t.guessed = t.guessed || t.at.Leader == "" && t.confirmed.IsZero()
 	}
 	t.at.Term = term
+}
+
+// leaderCheckInterval is how often a server notes that its leader works. A much longer pause means that it was frozen.
+const leaderCheckInterval = time.Second
+
+// Replica is this server's raft member.
+type Replica interface {
+	LeaderWatch() (addr string, changed <-chan struct{})
+	Term() uint64
+	Ready() bool
+	Age() time.Duration
+	CurrentBeforeStart() time.Time
+}
+
+// RecordLeaders records each leader that this server follows, until ctx ends. nameAt returns the name of the server with an
+// address, or "".
+func (t *Timeline) RecordLeaders(ctx context.Context, replica Replica, nameAt func(addr string) string) {
+	tick := time.NewTicker(leaderCheckInterval)
+	defer tick.Stop()
+	t.Confirm(replica.CurrentBeforeStart())
+	var named, name string // the last address that was looked up, and its server
+	for started := false; ; {
+		addr, changed := replica.LeaderWatch()
+		// The lookup copies all members. Gossip may learn a leader's name later than raft its address.
+		if addr != named || addr != "" && name == "" {
+			named, name = addr, nameAt(addr)
+		}
+		looked := time.Now()
+		following := name != "" && replica.Ready() && replica.Age() < 2*leaderCheckInterval
+		// A server that starts has not lost its leader.
+		if started = started || following; following || started && addr == "" {
+			t.Follow(name, replica.Term())
+		}
+		select {
+		case <-changed:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		if following && time.Since(looked) < 2*leaderCheckInterval {
+			t.Confirm(time.Now().Add(-replica.Age()))
+		}
+	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/agent"
+	"muster/cmd/internal/adoption"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
@@ -30,7 +30,7 @@ func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) e
 		return err
 	}
 	defer consul.Close()
-	r, err := agent.RehearseAdoption(c.Context, &cfg, consul)
+	r, err := adoption.Rehearse(c.Context, &cfg, consul)
 	if r == nil {
 		return err
 	}

@@ -78,18 +78,20 @@ func TestARevokedHostIsTold(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			var told error
-			left := false
-			RefusalWatch{
-				Renewer: c.renewer(h), KeyFile: h.cfg.KeyFile, Served: func() bool { return false }, Strangers: func() []string { return []string{serverAddr} },
-				Refused: func(err error) { told = err }, Revoked: func() { left = true },
-			}.Run(ctx)
-			if c.refused(told, row.want); left != row.leaves {
-				t.Errorf("%s: it leaves: %t", name, left)
+			var refusal Refusal
+			RefusalWatch{Renewer: c.renewer(h), KeyFile: h.cfg.KeyFile, Node: unserved{}, Refusal: &refusal}.Run(ctx)
+			if c.refused(refusal.Err(), row.want); refusal.Revoked() != row.leaves {
+				t.Errorf("%s: it leaves: %t", name, refusal.Revoked())
 			}
 		})
 	}
 }
+
+// unserved is an agent that knows the server and gets no catalog from it.
+type unserved struct{}
+
+func (unserved) IsServed() bool      { return false }
+func (unserved) Strangers() []string { return []string{serverAddr} }
 
 func TestEnrolmentInPlace(t *testing.T) {
 	const id, otherID = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"

@@ -18,6 +18,32 @@ type Port struct {
 	*certs.Store
 	Snapshot func() *state.Snapshot
 	Issuer   func() Issuer
+	Enrolled bool // this agent renews its certificate
+	Refusal  *Refusal
+}
+
+// CheckPeer returns why the peer of a connection to or from a server port is not trusted, or nil. It refuses revoked
+// hosts. An enrolled agent also refuses certificates of a CA that has been replaced since the handshake began.
+func (p Port) CheckPeer(peer tls.ConnectionState) error {
+	chain, snap := peer.PeerCertificates, p.Snapshot()
+	if len(chain) == 0 { // verify_incoming is off
+		return nil
+	}
+	if linked, err := p.Issuer().CheckLinked(snap.Trust(), chain); linked || err != nil {
+		return err
+	}
+	if err := p.Issuer().CheckClient(snap, chain[0]); err != nil {
+		return err
+	}
+	if p.Refusal.Revoked() {
+		return p.Refusal.Err()
+	}
+	if p.Enrolled {
+		if err := p.CheckIssuer(chain); err != nil {
+			return err
+		}
+	}
+	return CheckPeer(snap, chain[0])
 }
 
 // ServerConfig implements transport.TLS.

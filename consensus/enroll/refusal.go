@@ -6,8 +6,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -22,19 +24,48 @@ func MayUseName(snap *state.Snapshot, node string, cert *x509.Certificate) bool 
 	return holder == snap.Host(KeyOf(cert))
 }
 
+// Refusal says why this enrolled host is out of the cluster. The zero value means that it is not. It is safe for
+// concurrent use.
+type Refusal struct {
+	reason  atomic.Pointer[error]
+	revoked atomic.Bool
+}
+
+// Err returns the reason, or nil.
+func (r *Refusal) Err() error {
+	if err := r.reason.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Set replaces the reason, and logs it if it is a new one.
+func (r *Refusal) Set(err error, log *slog.Logger) {
+	was := r.Err()
+	r.reason.Store(&err)
+	if err != nil && fmt.Sprint(was) != err.Error() {
+		log.Error("this agent is out of the cluster", "reason", err)
+	}
+}
+
+// Revoked reports whether the servers have repeatedly said that this host is revoked.
+func (r *Refusal) Revoked() bool { return r.revoked.Load() }
+
 // RefusalWatch finds out why the servers do not serve this host. They close the connections of a revoked host without a
 // word, but they give the reason when it asks for a renewal.
 type RefusalWatch struct {
 	Renewer *Renewer
 	KeyFile string
-	// Served reports whether this agent gets the catalog.
-	Served func() bool
-	// Strangers returns the live servers that this agent does not work with: all of them unless it is served.
-	Strangers func() []string
-	// Refused receives the servers' reason, and nil when they serve this host again.
-	Refused func(error)
-	// Revoked is called once, when the revocation is certain. Then Run returns.
-	Revoked func()
+	Node    Follower
+	Refusal *Refusal // receives the servers' reason, and nil when they serve this host again
+}
+
+// Follower is an agent that gets the catalog from servers.
+type Follower interface {
+	// IsServed reports whether it gets the catalog.
+	IsServed() bool
+	// Strangers returns the live servers that it does not work with: all of them unless it is served.
+	Strangers() []string
 }
 
 const (
@@ -43,14 +74,14 @@ const (
 	revokedAnswers = 3
 )
 
-// Run asks a server whenever there is a stranger, until ctx ends.
+// Run asks a server whenever there is a stranger, until ctx ends or the revocation is certain.
 func (w RefusalWatch) Run(ctx context.Context) {
 	backoff, next := wait.Backoff{Min: refusalInterval, Max: 30 * time.Second}, time.Now().Add(2*refusalInterval)
 	for revoked := 0; wait.Sleep(ctx, refusalInterval) == nil; {
-		if w.Served() && revoked == 0 {
-			w.Refused(nil)
+		if w.Node.IsServed() && revoked == 0 {
+			w.refuse(nil)
 		}
-		servers := w.Strangers()
+		servers := w.Node.Strangers()
 		if len(servers) == 0 {
 			backoff.Reset()
 		}
@@ -60,20 +91,22 @@ func (w RefusalWatch) Run(ctx context.Context) {
 		_, err := w.Renewer.ask(ctx, servers[rand.IntN(len(servers))])
 		switch {
 		case isRevocation(err) && !w.keyIsSaved():
-			w.Refused(errors.New("this host has enrolled again, and the agent still uses its former key: restart the agent"))
+			w.refuse(errors.New("this host has enrolled again, and the agent still uses its former key: restart the agent"))
 		case isRevocation(err):
-			w.Refused(refusalOf(err))
+			w.refuse(refusalOf(err))
 			if revoked++; revoked == revokedAnswers {
-				w.Revoked()
+				w.Refusal.revoked.Store(true)
 				return
 			}
 			continue
-		case catalog.CodeOf(err) == catalog.Denied && !w.Served(): // a lost server that returns does not know the newer hosts
-			w.Refused(refusalOf(err))
+		case catalog.CodeOf(err) == catalog.Denied && !w.Node.IsServed(): // a lost server that returns does not know the newer hosts
+			w.refuse(refusalOf(err))
 		}
 		next = time.Now().Add(backoff.Next())
 	}
 }
+
+func (w RefusalWatch) refuse(err error) { w.Refusal.Set(err, w.Renewer.cfg.Logger) }
 
 // isRevocation recognises the refusal of [Issuer.Renew]. Released servers send only its text.
 func isRevocation(err error) bool {

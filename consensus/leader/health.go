@@ -143,8 +143,8 @@ func (c *healthMonitor) evaluate(id string, now rpc.ServerStatus, answered bool,
 // followerProblem returns why a server does not keep up with the leader as autopilot requires, or "".
 func followerProblem(s, leader rpc.ServerStatus, settings catalog.Autopilot) string {
 	switch {
-	case s.Apart != "":
-		return s.Apart
+	case s.Difference != "":
+		return s.Difference
 	case s.LastContact < 0:
 		return "it has not heard the leader yet"
 	case s.LastContact > max(settings.LastContactThreshold, minContact):

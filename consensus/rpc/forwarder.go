@@ -257,8 +257,8 @@ type Member interface {
 	IsLeader() bool
 	// Paused returns why this member can neither lead nor write for now, or nil.
 	Paused() error
-	// Quarantined returns why this member may serve only stale reads, or nil.
-	Quarantined() error
+	// Diverged returns why this member may serve only stale reads, or nil.
+	Diverged() error
 	// Peers returns the host:port of all servers.
 	Peers() []string
 }

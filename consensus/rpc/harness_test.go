@@ -38,7 +38,7 @@ type cluster struct {
 
 // node is a server with its copy of the state.
 type node struct {
-	paused, quarantined error // set before use
+	paused, diverged error // set before use
 	*cluster
 	addr   string
 	state  *state.State
@@ -160,7 +160,7 @@ func (c *cluster) written() []command.Command {
 	return c.log
 }
 
-func (n *node) Quarantined() error { return n.quarantined }
+func (n *node) Diverged() error { return n.diverged }
 
 func (n *node) Paused() error { return n.paused }
 

@@ -27,10 +27,10 @@ type ServerStatus struct {
 	LastContact time.Duration // since it last heard from the leader; 0 on the leader, negative if never
 	Ready       bool          // it has loaded its catalog
 	// Servers of 46c727c leave the remaining fields empty.
-	Applied uint64 `json:",omitempty"`        // index of its catalog
-	Lineage string `json:"History,omitempty"` // identifies its data
-	Apart   string `json:",omitempty"`        // why it follows no leader, or whose data differs from its own
-	Clock   int64  `json:",omitempty"`        // its time, in Unix milliseconds
+	Applied    uint64 `json:",omitempty"`        // index of its catalog
+	Lineage    string `json:"History,omitempty"` // identifies its data
+	Difference string `json:"Apart,omitempty"`   // why it follows no leader, or whose data differs from its own
+	Clock      int64  `json:",omitempty"`        // its time, in Unix milliseconds
 	// SlowDisk is the duration of a disk write, if that is slow. Releases up to dd41eac do not send it.
 	SlowDisk time.Duration `json:",omitempty"`
 	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.

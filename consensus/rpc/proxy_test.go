@@ -256,14 +256,14 @@ func TestProxyBlamesNoServerForClients(t *testing.T) {
 	}
 }
 
-// A proxied stale read skips a quarantined server.
-func TestQuarantinedServerServesNoReads(t *testing.T) {
+// A proxied stale read skips a diverged server.
+func TestDivergedServerServesNoReads(t *testing.T) {
 	c := newCluster(t, 2)
 	for _, n := range c.nodes {
 		n.serves(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, n.addr) })
 	}
 	odd, good := c.nodes[0], c.nodes[1]
-	odd.quarantined = errors.New("its data differs")
+	odd.diverged = errors.New("its data differs")
 	for _, servers := range [][]string{{odd.addr, good.addr}, {odd.addr}} {
 		w := httptest.NewRecorder()
 		c.agent(nil, func(f *ForwarderConfig) { f.Servers = func() []string { return servers } }).Proxy().

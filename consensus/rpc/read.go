@@ -32,7 +32,7 @@ func (f *Forwarder) Read(ctx context.Context, mode catalog.Consistency) (catalog
 		return f.stale(ctx)
 	}
 	if f.cfg.Member != nil {
-		if cause := f.cfg.Member.Quarantined(); cause != nil {
+		if cause := f.cfg.Member.Diverged(); cause != nil {
 			return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "%w: %w", catalog.ErrBehind, cause)
 		}
 	}

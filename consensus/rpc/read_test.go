@@ -262,7 +262,7 @@ func TestReadOfAnotherLineage(t *testing.T) {
 				t.Fatal(err)
 			}
 		},
-		"quarantine": func(_ *testing.T, n *node) { n.quarantined = errors.New("its data differs") },
+		"divergence": func(_ *testing.T, n *node) { n.diverged = errors.New("its data differs") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, 3, func(t *testing.T, c *cluster) {

@@ -116,9 +116,9 @@ func (s *Server) api(w http.ResponseWriter, r *http.Request) {
 	case s.cfg.API == nil, !strings.HasPrefix(path, "/v1/"), path == "/v1/agent", strings.HasPrefix(path, "/v1/agent/"):
 		http.Error(w, "not served on the server port", http.StatusNotFound)
 		return
-	case r.Method == http.MethodGet && s.cfg.Member.Quarantined() != nil: // only its own HTTP API may show its data
+	case r.Method == http.MethodGet && s.cfg.Member.Diverged() != nil: // only its own HTTP API may show its data
 		w.Header().Set(behindHeader, "1")
-		http.Error(w, s.cfg.Member.Quarantined().Error(), catalog.Unavailable.HTTPStatus())
+		http.Error(w, s.cfg.Member.Diverged().Error(), catalog.Unavailable.HTTPStatus())
 		return
 	}
 	s.cfg.API.ServeHTTP(w, r)

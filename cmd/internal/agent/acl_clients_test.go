@@ -98,8 +98,8 @@ func TestAClientWithAnotherModeForwards(t *testing.T) {
 	} {
 		client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(row.settings + `, "tokens": {"agent": "` + rootToken + `"}`)})
 		client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
-		testwait.Equal(t, name+" knows the leader", true, func() bool { return client.node.View.Status().Leader != "" })
-		testwait.Equal(t, name+" serves reads", row.follows, client.node.Following)
+		testwait.Equal(t, name+" knows the leader", true, func() bool { return client.view().Status().Leader != "" })
+		testwait.Equal(t, name+" serves reads", row.follows, client.role.(*clientRole).place.Following)
 		client.want("GET", "/v1/catalog/services", "", 200, "{}")
 	}
 }
@@ -234,7 +234,7 @@ func TestObserverNeedsTheService(t *testing.T) {
 	a.showsRoot("/v1/catalog/observers/ext", `lacks permission 'service:read' on \"db\"`)
 	a.showsRoot("/v1/health/checks/db", `"Status":"warning"`)
 	verdict := &command.Observe{Node: "ext", CheckID: "db", Observer: "n1", Status: catalog.Critical}
-	if _, err := (agentApplier{a.node, a.enforcer}).Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
+	if _, err := a.applier().Apply(t.Context(), verdict); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("a verdict on db: %v", err)
 	}
 	if !strings.Contains(a.log.String(), "lacks a permission for external probes") {

@@ -173,7 +173,7 @@ func TestServerPortWithACLs(t *testing.T) {
 		{"a token that is said to be checked", rootToken, &checked, catalog.Denied},
 		{"the same within a batch", rootToken, &command.Batch{Commands: []command.Command{&checked}}, catalog.Denied},
 	} {
-		_, err := client.node.Forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
+		_, err := client.forwarder.Apply(acl.WithSecret(t.Context(), tc.secret), tc.write)
 		if got := catalog.CodeOf(err); got != tc.want {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
@@ -183,7 +183,7 @@ func TestServerPortWithACLs(t *testing.T) {
 	}
 
 	for secret, allowed := range map[string]bool{"": false, "unknown": false, webToken: false, agentToken: true, rootToken: true} {
-		feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
+		feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), secret), "", 0, false)
 		if (err == nil) != allowed {
 			t.Errorf("the feed with token %q: %v", secret, err)
 		}
@@ -199,7 +199,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	server, client := c.by["s1"], c.by["c1"]
 	server.awaitRoot()
 	server.makeTokens()
-	feed, err := client.node.Forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
+	feed, err := client.forwarder.Feed(acl.WithSecret(t.Context(), agentToken), "", 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -335,7 +335,7 @@ func TestOwnTokens(t *testing.T) {
 // Without ACLs nothing is authorized, and tokens are ignored.
 func TestNoACLs(t *testing.T) {
 	a := startAgent(t, "", nil)
-	if a.enforcer != nil || a.leaderConfig().InitialManagement != nil || a.syncACLs() != nil || a.enforcer.RPCAccess() != nil {
+	if a.enforcer != nil || a.server().leaderConfig(a.config(), nil).InitialManagement != nil || a.syncACLs() != nil || a.enforcer.RPCAccess() != nil {
 		t.Error("something asks for permissions")
 	}
 	if a.status("PUT", as("unknown", "/v1/kv/a"), "1") != 200 {

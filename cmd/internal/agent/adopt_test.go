@@ -11,7 +11,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/consuldata"
 )
 
 // consulDir returns a copy of the data directory that a real Consul wrote, with more files by name.
@@ -99,14 +98,5 @@ func TestAdoptConsulStopsAtDamage(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(s.dataDir, config.AdoptedFile)); err == nil {
 		t.Error("the adoption counts as done")
-	}
-}
-
-func TestEnrolledHostKeepsItsOwnToken(t *testing.T) {
-	cfg := config.DefaultConfig()
-	cfg.ACL.Enabled, cfg.ACL.EnableTokenPersistence, cfg.Enrolment.Renew = true, true, true
-	got, loss := tokensToAdopt(&cfg, &consuldata.Agent{Tokens: map[string]string{"agent": "a", "config_file_service_registration": "b", "default": "c"}})
-	if fmt.Sprint(got) != "map[default:c]" || loss != "" {
-		t.Errorf("adopts %v, loses %q", got, loss)
 	}
 }

@@ -17,30 +17,29 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/admission"
-	"muster/catalog/archive"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
 	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/source"
-	"muster/catalog/timeline"
+	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/autojoin"
+	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/dnsbackend"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/identity"
+	"muster/cmd/internal/agent/internal/leave"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
-	"muster/consensus/enroll"
-	"muster/consensus/leader"
 	"muster/consensus/logstore"
 	"muster/consensus/rpc"
-	"muster/dns"
 	"muster/dns/resolve"
 	"muster/dns/server"
-	"muster/dns/transfer"
 	"muster/metrics"
 	"muster/probes"
 	"muster/probes/remote"
@@ -79,38 +78,26 @@ type Options struct {
 
 // Agent is the daemon. New binds its ports, Start starts its goroutines, and Close stops it.
 type Agent struct {
-	opts         Options
-	started      time.Time
-	cfg          atomic.Pointer[config.Config] // replaced by Reload
-	logs         *logging.Logger
-	metrics      *metrics.Registry
-	admission    *admission.Control
-	certs        certStores
-	renewer      *enroll.Renewer // nil: the agent has not enrolled
-	copied       bool            // the data directory is a copy of another host's, so this agent only reads
-	recheckPeers func()          // aborts the connections that checkPeer refuses
-	enforcer     *auth.Enforcer  // nil: ACLs are off
-	announced    *auth.Announced // set instead of enforcer on a client whose own ACLs are off
+	opts      Options
+	started   time.Time
+	cfg       atomic.Pointer[config.Config] // replaced by Reload
+	logs      *logging.Logger
+	metrics   *metrics.Registry
+	admission *admission.Control
+	certs     certstore.Stores
+	host      *identity.Host  // nil: the agent has not enrolled
+	copied    bool            // the data directory is a copy of another host's, so this agent only reads
+	enforcer  *auth.Enforcer  // nil: ACLs are off
+	announced *auth.Announced // set instead of enforcer on a client whose own ACLs are off
 
 	// The local datacenter and the remote ones.
 	node        *cluster.Node
-	integrity   *cluster.Integrity
+	role        role
+	forwarder   *rpc.Forwarder
 	tags        *cluster.Tags
 	autojoin    *autojoin.Resolver
-	directory   *federation.Directory
 	remoteViews *federation.Views
 	current     chan struct{} // closed when the catalog has caught up with the cluster
-
-	// These are nil on clients.
-	rpc           *rpc.Server
-	leader        *leader.Leader // set by Start
-	sessions      *leader.SessionClock
-	updater       *dns.Updater
-	transfer      *transfer.Server
-	timeline      *timeline.Timeline
-	keeper        *archive.Keeper // also nil without periodic snapshots
-	promises      leader.Promises
-	enrolmentPort net.Listener
 
 	// This node's services and checks.
 	journal   *restartstate.Journal // saves the state of checks for the next start
@@ -118,16 +105,17 @@ type Agent struct {
 	adopted   bool // this start has taken over a Consul agent's registrations
 	registrar *local.Registrar
 	syncer    *local.Syncer
-	sync      pausable // runs the syncer
+	sync      leave.Pausable // runs the syncer
 	syncState cluster.SyncState
 	runner    *probes.Runner
 	observer  *remote.Observer
 	sources   source.Set
 
 	// The listeners, and what they serve.
-	dnsSource *dnsSource
+	dnsSource *dnsbackend.Source
 	dns       *server.Server  // nil: off
 	http      *httpapi.Server // has no addresses if it is off
+	zones     []zoneServer    // get the DNS settings of a reload
 	reporter  *apibackend.Reporter
 	watches   *watches.Manager
 
@@ -141,6 +129,33 @@ type Agent struct {
 	failure    error       // why the agent must stop; set before done is closed
 	crashed    atomic.Bool // set by abandon
 }
+
+// role builds and starts what only a server or only a client has. The wiring calls its methods in this order.
+type role interface {
+	// configureForwarder completes the configuration of the RPC client. The node and the ACLs exist.
+	configureForwarder(*rpc.ForwarderConfig)
+	// addSources adds the sources of services that need the role.
+	addSources(*config.Config)
+	// configureDNS completes the dependencies of the DNS server.
+	configureDNS(*config.Config, *server.Deps) error
+	// buildServices builds the remaining components, and completes the dependencies of the HTTP API and its reporter.
+	buildServices(*config.Config, *httpapi.Deps) error
+	// startCatalog starts raft or the view. Gossip is not running yet.
+	startCatalog() error
+	// startDuties starts what needs gossip. HTTP is not open yet.
+	startDuties() error
+	// startDNS starts answering DNS, if it is on.
+	startDNS()
+	// recheckPeers aborts the connections to and from peers that are no longer trusted.
+	recheckPeers()
+	// leaver returns the role's steps of a leave.
+	leaver() leave.Role
+	// failure returns why the catalog has stopped for good, or nil. Call it before anything is closed.
+	failure() error
+}
+
+// zoneServer is a component that serves the DNS zones.
+type zoneServer interface{ Reload(resolve.Config) error }
 
 // New builds an agent from a valid configuration and binds all its ports. On failure it releases everything it has
 // opened.
@@ -184,14 +199,33 @@ func (a *Agent) DNSAddrs() []netip.AddrPort {
 // HTTPAddrs returns the addresses that the HTTP API is bound to, or none if it is off.
 func (a *Agent) HTTPAddrs() []net.Addr { return a.http.Addrs() }
 
+// Leave removes this node from the cluster permanently and closes Done. A server leaves raft, every agent leaves
+// gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
+// rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
+func (a *Agent) Leave(ctx context.Context) error {
+	if !a.copied && !a.node.Refusal.Revoked() { // otherwise the node is not this agent's
+		l := leave.Agent{Node: a.node, Role: a.role.leaver(), Store: a.store, Registrar: a.registrar, Sync: &a.sync, Logger: a.logs.Logger}
+		if err := l.Leave(ctx); err != nil {
+			return err
+		}
+	}
+	a.finish()
+	return nil
+}
+
+// LeaveTime returns the longest time that Leave spends draining.
+func (a *Agent) LeaveTime() time.Duration {
+	if !a.config().DrainOnLeave {
+		return 0
+	}
+	return a.registrar.DrainTime("")
+}
+
 // Close stops all components in the reverse order of their start, and waits for them. If the agent had failed, the
 // error includes the cause. Close may be called more than once, and without Start.
 func (a *Agent) Close() error {
 	a.closeOnce.Do(func() {
-		var failed error
-		if a.node.Replica != nil && a.node.Replica.Quarantined() == nil {
-			failed = a.node.Replica.Err() // read before the replica is closed, which also sets an error
-		}
+		failed := a.role.failure()
 		select {
 		case <-a.done:
 			failed = errors.Join(failed, a.failure)
@@ -232,7 +266,7 @@ func (a *Agent) StatusLine() (string, error) {
 	if cfg.Server {
 		role, place = "server", "no leader"
 	}
-	switch leader := a.node.Forwarder.Leader(); {
+	switch leader := a.forwarder.Leader(); {
 	case a.node.IsLeader():
 		place = "leads"
 	case leader != "":
@@ -274,54 +308,26 @@ func (c *closers) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// pausable runs background work that can be paused. The zero value is not paused.
-type pausable struct {
-	mu      longlock.Mutex
-	paused  bool
-	end     context.CancelFunc // cancels the running work; nil if none has started
-	ended   chan struct{}      // closed when that work has returned
-	resumed chan struct{}      // closed by resume; nil unless paused
-}
+// Moves delivers a configuration when the host has replaced this agent's address, or the agent has found that it is a
+// copy. The caller then closes the agent, and starts another
+// with that configuration and [Options.FormerAddr].
+func (a *Agent) Moves() <-chan config.Config { return a.moves }
 
-// run repeats work until ctx ends, except while paused.
-func (p *pausable) run(ctx context.Context, work func(context.Context)) {
-	for ctx.Err() == nil {
-		p.mu.Lock()
-		if p.paused {
-			resumed := p.resumed
-			p.mu.Unlock()
-			select {
-			case <-resumed:
-			case <-ctx.Done():
-			}
-			continue
-		}
-		inner, cancel := context.WithCancel(ctx)
-		ended := make(chan struct{})
-		p.end, p.ended = cancel, ended
-		p.mu.Unlock()
-		work(inner)
-		cancel()
-		close(ended)
+// watchAddress follows the host's addresses until the agent must move, or ctx ends.
+func (a *Agent) watchAddress(ctx context.Context) {
+	w := &address.Watcher{
+		Running: a.config(), Host: a.opts.HostAddrs, Load: a.opts.LoadConfig, Agent: address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
+		Logger: a.logs.With("component", "address"),
+	}
+	if next := w.Run(ctx); next != nil {
+		a.restart(*next)
 	}
 }
 
-// pause cancels the work, waits for it, and keeps it stopped until resume is called.
-func (p *pausable) pause() (resume func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.paused {
-		return func() {}
+// restart asks the caller of [Agent.Moves] to replace this agent.
+func (a *Agent) restart(next config.Config) {
+	select {
+	case a.moves <- next:
+	default: // it has been asked already
 	}
-	p.paused, p.resumed = true, make(chan struct{})
-	if p.end != nil {
-		p.end()
-		<-p.ended
-	}
-	return sync.OnceFunc(func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.paused = false
-		close(p.resumed)
-	})
 }

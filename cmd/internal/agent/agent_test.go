@@ -44,8 +44,8 @@ func TestServerIsInItsCatalog(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &checks); err != nil || len(checks) != 1 || checks[0].CheckID != "serfHealth" || checks[0].Status != "passing" {
 		t.Errorf("checks of the node: %s (%v)", body, err)
 	}
-	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.node.RaftAddr))
-	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.node.RaftAddr))
+	a.want("GET", "/v1/status/leader", "", 200, fmt.Sprintf("%q", a.raftAddr()))
+	a.want("GET", "/v1/status/peers", "", 200, fmt.Sprintf("[%q]", a.raftAddr()))
 }
 
 func TestLeave(t *testing.T) {

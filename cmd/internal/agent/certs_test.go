@@ -1,12 +1,10 @@
 package agent
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -108,8 +106,8 @@ func TestClusterWithTLS(t *testing.T) {
 		if code, body := a.call("PUT", "/v1/kv/from-"+what, "x"); code == 200 {
 			t.Errorf("%s wrote: %s", what, body)
 		}
-		if a.node.View.Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
-			t.Errorf("%s has a view: %+v", what, a.node.View.Status())
+		if a.view().Status().Ready || a.lookup("web.service.consul") == "192.0.2.1" {
+			t.Errorf("%s has a view: %+v", what, a.view().Status())
 		}
 		if err := a.Close(); err != nil {
 			t.Error(err)
@@ -133,20 +131,20 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 	impostor := cfg.start(t)
 	c.await("the leader refuses it", func() error {
 		if log := c.leader().log.String(); !strings.Contains(log, "the certificate is not that of server.dc1.consul") {
-			return fmt.Errorf("servers are %+v", c.leader().node.Replica.Servers())
+			return fmt.Errorf("servers are %+v", c.leader().server().replica.Servers())
 		}
 		return nil
 	})
-	if impostor.node.Replica.LastIndex() > 0 || impostor.node.Ready() {
-		t.Errorf("the impostor got a log up to %d", impostor.node.Replica.LastIndex())
+	if impostor.server().replica.LastIndex() > 0 || impostor.node.Ready() {
+		t.Errorf("the impostor got a log up to %d", impostor.server().replica.LastIndex())
 	}
-	mux, err := transport.Listen(impostor.transportConfig(impostor.config(), "127.0.0.1:0"))
+	mux, err := transport.Listen(impostor.transportConfig(impostor.config(), impostor.node.Self, "127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer mux.Close()
 	c.await("a server refuses it", func() error {
-		conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].node.RaftAddr.String(), time.Second)
+		conn, err := mux.Layer(transport.ProtoRaft).Dial(c.by["s1"].raftAddr().String(), time.Second)
 		if err != nil {
 			return err
 		}
@@ -156,7 +154,7 @@ func TestClientCertificateSpeaksNoRaft(t *testing.T) {
 		}
 		return nil
 	})
-	for _, s := range c.leader().node.Replica.Servers() {
+	for _, s := range c.leader().server().replica.Servers() {
 		if s.ID == impostor.node.ID && s.Voter {
 			t.Error("the impostor votes")
 		}
@@ -293,16 +291,4 @@ func TestClientThatReachesNoServer(t *testing.T) {
 	c.restartInPlace(forgotten)
 	other.want("PUT", "/v1/agent/check/pass/web", "", 200, "")
 	server.resolves("it reports again", "primary.web.service.consul", "192.0.2.1 192.0.2.2")
-}
-
-func TestExpiryNotices(t *testing.T) {
-	var out bytes.Buffer
-	var notice expiryNotice
-	expiry := time.Date(2030, 1, 1, 0, 0, 30, 0, time.UTC)
-	for now := expiry.Add(-40*24*time.Hour + time.Second); now.Before(expiry.Add(3 * time.Hour)); now = now.Add(time.Minute) {
-		notice.log(slog.New(slog.NewTextHandler(&out, nil)), "https", time.Time{}, expiry, now)
-	}
-	if soon, over := strings.Count(out.String(), "expires soon"), strings.Count(out.String(), "has expired"); soon != 30 || over != 3 {
-		t.Errorf("%d warnings and %d errors, want one a day and one an hour", soon, over)
-	}
 }

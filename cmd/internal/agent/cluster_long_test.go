@@ -29,7 +29,7 @@ func TestLongDeadServerIsReplaced(t *testing.T) {
 	next := c.start(fourth)
 	c.await("the dead one is removed", func() error {
 		in := map[string]consensus.Server{}
-		for _, s := range c.leader().node.Replica.Servers() {
+		for _, s := range c.leader().server().replica.Servers() {
 			in[s.ID] = s
 		}
 		_, there := in[dead.node.ID]
@@ -90,12 +90,12 @@ func TestLongServersExchangeAddresses(t *testing.T) {
 			c.awaitStable()
 			c.await("every server is listed where it is", func() error {
 				listed := map[string]string{}
-				for _, s := range c.leader().node.Replica.Servers() {
+				for _, s := range c.leader().server().replica.Servers() {
 					listed[s.ID] = s.Address
 				}
 				for _, a := range c.servers() {
-					if listed[a.node.ID] != a.node.RaftAddr.String() {
-						return fmt.Errorf("%s is at %s, listed at %s", a.name, a.node.RaftAddr, listed[a.node.ID])
+					if listed[a.node.ID] != a.raftAddr().String() {
+						return fmt.Errorf("%s is at %s, listed at %s", a.name, a.raftAddr(), listed[a.node.ID])
 					}
 				}
 				return nil
@@ -124,7 +124,7 @@ func TestLongServersMoveToIPv6(t *testing.T) {
 		c.start(s)
 		c.awaitStable()
 		c.await(name+" is at its new address", func() error {
-			for _, s := range c.leader().node.Replica.Servers() {
+			for _, s := range c.leader().server().replica.Servers() {
 				if s.ID == old.node.ID && !strings.HasPrefix(s.Address, "[::1]:") {
 					return fmt.Errorf("listed at %s", s.Address)
 				}
@@ -206,8 +206,8 @@ func TestLongExpiredLeaderCertificate(t *testing.T) {
 	ca.issueFor("s1", certs.RoleServer, 10*time.Second)
 	old = c.restartInPlace(old)
 	c.await("s1 leads", func() error {
-		if leader := c.leader(); leader != old && !old.certs.rpc.Expired() {
-			return errors.Join(errors.New("not yet"), leader.node.Replica.TransferLeadership(t.Context(), old.node.ID))
+		if leader := c.leader(); leader != old && !old.certs.RPC.Expired() {
+			return errors.Join(errors.New("not yet"), leader.server().replica.TransferLeadership(t.Context(), old.node.ID))
 		}
 		return nil
 	})

@@ -115,7 +115,7 @@ func TestClientRebootsAlone(t *testing.T) {
 	client.tweak = shortHold
 	alone := client.setup.start(t)
 	alone.resolves("with no server in reach", "web.service.consul", "192.0.2.1")
-	if s := alone.node.View.Status(); !s.FromDisk || s.Connected {
+	if s := alone.view().Status(); !s.FromDisk || s.Connected {
 		t.Errorf("status %+v", s)
 	}
 	if code, body := alone.call("GET", "/v1/kv/k", ""); code != http.StatusInternalServerError {
@@ -228,11 +228,11 @@ func TestViewIsResumed(t *testing.T) {
 	c := startCluster(t, 3, 2)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.node.View.Status()
+	before := client.view().Status()
 	server := c.following(client)
 	if server.node.IsLeader() {
 		// This tests the feed, not the election.
-		if err := server.node.Replica.TransferLeadership(t.Context(), ""); err != nil {
+		if err := server.server().replica.TransferLeadership(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
 		c.awaitStable()
@@ -243,7 +243,7 @@ func TestViewIsResumed(t *testing.T) {
 	c.awaitOtherFeed(client, server)
 	c.running()[0].want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	after := client.node.View.Status()
+	after := client.view().Status()
 	if after.Resyncs != before.Resyncs || after.Index <= before.Index {
 		t.Errorf("%+v, was %+v", after, before)
 	}
@@ -255,7 +255,7 @@ func TestViewIsResumed(t *testing.T) {
 func (c *testCluster) awaitOtherFeed(client, old *testAgent) {
 	c.t.Helper()
 	c.await("another server", func() error {
-		if s := client.node.View.Status(); !s.Connected || s.Server == old.node.RaftAddr.String() {
+		if s := client.view().Status(); !s.Connected || s.Server == old.raftAddr().String() {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
@@ -267,9 +267,9 @@ func (c *testCluster) following(client *testAgent) *testAgent {
 	c.t.Helper()
 	var server *testAgent
 	c.await(client.name+" follows a server", func() error {
-		s := client.node.View.Status()
+		s := client.view().Status()
 		for _, a := range c.servers() {
-			if s.Connected && s.Server == a.node.RaftAddr.String() {
+			if s.Connected && s.Server == a.raftAddr().String() {
 				server = a
 				return nil
 			}
@@ -286,13 +286,13 @@ func TestFrozenFeed(t *testing.T) {
 	c := setup{}.startCluster(t, n, 3, 1)
 	c.external("web", "192.0.2.1")
 	client := c.by["c1"]
-	before := client.node.View.Status()
+	before := client.view().Status()
 	server := c.following(client)
 	n.cutBetween("c1", server.name)
 	c.awaitOtherFeed(client, server)
 	c.leader().want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.2","Service":{"Service":"db"}}`, 200, "true")
 	client.resolves("from another server", "db.service.consul", "192.0.2.2")
-	if after := client.node.View.Status(); after.Resyncs != before.Resyncs {
+	if after := client.view().Status(); after.Resyncs != before.Resyncs {
 		t.Errorf("%+v, was %+v", after, before)
 	}
 }
@@ -311,7 +311,7 @@ func TestChangesShowEverywhere(t *testing.T) {
 func (c *testCluster) changeAndResolve(leader *testAgent, i int) {
 	c.t.Helper()
 	address := fmt.Sprintf("192.0.2.%d", i%200+1)
-	_, err := leader.node.Forwarder.Apply(c.t.Context(), &command.Register{
+	_, err := leader.forwarder.Apply(c.t.Context(), &command.Register{
 		Node: catalog.Node{Name: "x", Address: address}, Instance: &catalog.Instance{Name: "web", ID: "web", Weights: catalog.DefaultWeights},
 	})
 	if err != nil {

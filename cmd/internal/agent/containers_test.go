@@ -3,7 +3,6 @@ package agent
 import (
 	"encoding/json"
 	"fmt"
-	"muster/catalog/pkg/testwait"
 	"net"
 	"net/http"
 	"os/exec"
@@ -12,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // engine is a fake container engine with one container.

@@ -167,7 +167,7 @@ func TestFailoverOrderIsTheSame(t *testing.T) {
 			if _, got := a.call("GET", "/v1/catalog/datacenters", ""); got != first || strings.Count(got, ",") != 2 {
 				return fmt.Errorf("%s has %s, s1 %s", a.name, got, first)
 			}
-			if got := a.directory.Nearest(); !slices.Equal(got, dc1.by["s1"].directory.Nearest()) {
+			if got := a.remoteViews.Nearest(); !slices.Equal(got, dc1.by["s1"].remoteViews.Nearest()) {
 				return fmt.Errorf("%s fails over to %v", a.name, got)
 			}
 		}

@@ -98,7 +98,7 @@ func (c *testCluster) awaitStable() {
 			return err
 		}
 		voters := 0
-		for _, s := range leader.node.Replica.Servers() {
+		for _, s := range leader.server().replica.Servers() {
 			if s.Voter {
 				voters++
 			}
@@ -139,8 +139,8 @@ func agree(agents []*testAgent) (*testAgent, error) {
 		return nil, fmt.Errorf("no leader")
 	}
 	for _, a := range agents {
-		if got := a.node.Forwarder.Leader(); got != leader.node.RaftAddr.String() {
-			return nil, fmt.Errorf("%s takes %q for the leader, which is %s", a.name, got, leader.node.RaftAddr)
+		if got := a.forwarder.Leader(); got != leader.raftAddr().String() {
+			return nil, fmt.Errorf("%s takes %q for the leader, which is %s", a.name, got, leader.raftAddr())
 		}
 	}
 	return leader, nil
@@ -266,7 +266,7 @@ func (c *testCluster) restartInPlace(a *testAgent) *testAgent {
 func (c *testCluster) awaitVoter(a *testAgent) {
 	c.t.Helper()
 	c.await(a.name+" votes", func() error {
-		servers := c.leader().node.Replica.Servers()
+		servers := c.leader().server().replica.Servers()
 		for _, r := range servers {
 			if r.ID == a.node.ID && r.Voter {
 				return nil

@@ -57,8 +57,8 @@ func (n *testNetwork) place(a *testAgent) {
 	if a.node.WAN != nil {
 		n.owner[a.node.WAN.Addr().String()] = name
 	}
-	if a.node.Replica != nil {
-		n.owner[a.node.RaftAddr.String()] = name
+	if a.config().Server {
+		n.owner[a.raftAddr().String()] = name
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -27,6 +28,7 @@ import (
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/view"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
 	"muster/dns/client"
@@ -158,7 +160,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 		flags["ports.server"], flags["ports.serf_lan"], flags["ports.serf_wan"] = freshPort(t), freshPort(t), freshPort(t)
 	}
 	if s.after != nil {
-		flags["ports.serf_lan"], flags["ports.server"] = s.after.node.LAN.Addr().Port(), s.after.node.RaftAddr.Port()
+		flags["ports.serf_lan"], flags["ports.server"] = s.after.node.LAN.Addr().Port(), s.after.raftAddr().Port()
 		if s.after.node.WAN != nil {
 			flags["ports.serf_wan"] = s.after.node.WAN.Addr().Port()
 		}
@@ -468,4 +470,18 @@ func (q *queryLoad) requireNoFailures() {
 	for _, f := range q.failed[:min(maxReported, len(q.failed))] {
 		q.t.Error(f)
 	}
+}
+
+// server returns the components of an agent that is a server.
+func (a *Agent) server() *serverRole { return a.role.(*serverRole) }
+
+// view returns the view of an agent that is a client.
+func (a *Agent) view() *view.View { return a.role.(*clientRole).place.View }
+
+// raftAddr returns the advertised server port. It is zero on a client.
+func (a *Agent) raftAddr() netip.AddrPort {
+	if s, is := a.role.(*serverRole); is {
+		return netip.MustParseAddrPort(s.addr)
+	}
+	return netip.AddrPort{}
 }

@@ -74,7 +74,7 @@ func TestLeavingAgentStaysAway(t *testing.T) {
 		if got := <-writes; len(got) != 2 {
 			t.Errorf("the node of %s was added and removed repeatedly: %q", a.name, got)
 		}
-		if servers := leader.node.Replica.Servers(); a == follower && len(servers) != 2 {
+		if servers := leader.server().replica.Servers(); a == follower && len(servers) != 2 {
 			t.Errorf("raft still has %+v", servers)
 		}
 		leader.resolves("after", "web.service.consul", "")

@@ -3,6 +3,8 @@ package agent
 import (
 	"net/netip"
 	"testing"
+
+	"muster/cmd/internal/agent/internal/address"
 )
 
 // An agent without its address leaves the answers and says why. It does not end an operator's maintenance.
@@ -10,7 +12,7 @@ func TestStranded(t *testing.T) {
 	a := startAgent(t, "", map[string]string{"a.json": `{"service": {"name": "web", "address": "192.0.2.1"}}`})
 	set := func(gone netip.Addr, answer, checks string) {
 		t.Helper()
-		if err := a.setStranded(gone); err != nil {
+		if err := (address.Node{Cluster: a.node, Store: a.store}).SetStranded(gone); err != nil {
 			t.Fatal(err)
 		}
 		a.resolves("the answer follows the address", "web.service.consul", answer)

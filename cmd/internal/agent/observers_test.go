@@ -148,7 +148,7 @@ func TestOneObserverLies(t *testing.T) {
 	lie := func(s catalog.Status) {
 		t.Helper()
 		say := &command.Observe{Node: "ext-db", CheckID: "up", Observer: "s3", Defined: defined, Status: s, Output: "believe me"}
-		if res, err := liar.node.Forwarder.Apply(t.Context(), say); err != nil || !res.OK {
+		if res, err := liar.forwarder.Apply(t.Context(), say); err != nil || !res.OK {
 			t.Fatalf("%+v %v", res, err)
 		}
 		applied := c.leader().node.State.Applied()

@@ -108,7 +108,7 @@ func TestOnlyTheLeaderIsOutOfReach(t *testing.T) {
 	testwait.Equal(t, "a key is written", "true", func() string { _, body := client.call("PUT", "/v1/kv/k", "v"); return body })
 	other.want("GET", "/v1/kv/k?raw&consistent", "", 200, "v")
 	other.want("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.9","Service":{"Service":"db"}}`, 200, "true")
-	if _, err := client.node.Forwarder.Read(t.Context(), catalog.Consistent); err != nil {
+	if _, err := client.forwarder.Read(t.Context(), catalog.Consistent); err != nil {
 		t.Error(err)
 	}
 	if got := client.lookup("db.service.consul"); got != "192.0.2.9" {

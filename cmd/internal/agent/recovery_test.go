@@ -14,6 +14,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/consensus"
 )
 
 // compactOften makes servers snapshot constantly and keep almost no log, so that a lagging follower is sent a snapshot.
@@ -113,7 +114,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 	for _, p := range paths {
 		before[p] = client.index(p)
 	}
-	resyncs := client.node.View.Status().Resyncs
+	resyncs := client.view().Status().Resyncs
 
 	leader := c.leader()
 	follower := c.servers()[0]
@@ -140,7 +141,7 @@ func TestRestoreThroughFollower(t *testing.T) {
 			}
 		}
 	}
-	if now := client.node.View.Status().Resyncs; now == resyncs {
+	if now := client.view().Status().Resyncs; now == resyncs {
 		t.Error("the client's view was not sent the restored rows")
 	}
 	c.writeKeys("again", 5)
@@ -219,14 +220,14 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 	if _, err := odd.node.State.Apply(odd.node.State.Applied(), &command.SetKey{Key: []byte("only-here"), Value: []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.node.Replica.TransferLeadership(t.Context(), odd.node.ID); err != nil {
+	if err := first.server().replica.TransferLeadership(t.Context(), odd.node.ID); err != nil {
 		t.Fatal(err)
 	}
 	c.await("the others know of the withdrawal", func() error {
 		if _, health, err := client.try("GET", "/v1/operator/autopilot/health", ""); !strings.Contains(health, "has withdrawn") {
 			return fmt.Errorf("%s, %v", health, err)
 		}
-		if s := client.node.View.Status(); !s.Connected || s.Server == odd.node.RaftAddr.String() || len(client.node.ServerAddrs()) != 2 {
+		if s := client.view().Status(); !s.Connected || s.Server == odd.raftAddr().String() || len(client.node.ServerAddrs()) != 2 {
 			return fmt.Errorf("the client asks %v: %+v", client.node.ServerAddrs(), s)
 		}
 		return nil
@@ -239,13 +240,13 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 		t.Errorf("its DNS answers %q", got)
 	}
 	for _, a := range c.running() {
-		if a != odd && a.integrity.Difference() != "" {
-			t.Errorf("%s: %s", a.name, a.integrity.Difference())
+		if a != odd && a.config().Server && a.server().comparison.Difference() != "" {
+			t.Errorf("%s: %s", a.name, a.server().comparison.Difference())
 		}
 	}
 
 	c.kill(odd)
-	if odd = c.restart(odd); !odd.integrity.Withdrawn() || odd.integrity.CanAnswerDNS() {
+	if odd = c.restart(odd); odd.node.Withdrawal() == nil || odd.node.CanAnswerDNS() {
 		t.Error("a restart ends the withdrawal")
 	}
 	c.kill(odd)
@@ -256,17 +257,17 @@ func TestLeaderWithOtherDataWithdraws(t *testing.T) {
 }
 
 // A withdrawal also survives a restart if raft found the difference, rather than the comparison of digests.
-func TestQuarantineOutlastsRestart(t *testing.T) {
+func TestWithdrawalOutlastsRestart(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	a := c.leader()
-	a.node.Replica.Quarantine(fmt.Errorf("the leader's log lacks entries"))
+	a.server().replica.Withdraw(consensus.Diverged, fmt.Errorf("the leader's log lacks entries"))
 	c.await("the withdrawal is saved", func() error {
 		_, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn"))
 		return err
 	})
 	c.kill(a)
-	if got, want := c.restart(a).integrity.Difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
+	if got, want := c.restart(a).server().comparison.Difference(), "this server has withdrawn: the leader's log lacks entries"; got != want {
 		t.Errorf("after a restart the difference is %q, want %q", got, want)
 	}
 }
@@ -277,7 +278,7 @@ func TestOperatorEndsWithdrawal(t *testing.T) {
 	for name, choose := range map[string]func(*testAgent){
 		"alert only": func(a *testAgent) { a.tweak = func(cfg *config.Config) { cfg.WithdrawIfDataDiffers = false } },
 		"recovery": func(a *testAgent) {
-			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, a.node.ID, a.node.RaftAddr)
+			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, a.node.ID, a.raftAddr())
 			if err := os.WriteFile(filepath.Join(a.dataDir, "raft", "peers.json"), []byte(peers), 0o600); err != nil {
 				a.t.Fatal(err)
 			}
@@ -288,7 +289,7 @@ func TestOperatorEndsWithdrawal(t *testing.T) {
 			c := startCluster(t, 1, 0)
 			a := c.leader()
 			a.want("PUT", "/v1/kv/k", "v", http.StatusOK, "true")
-			if !a.integrity.Withdraw(fmt.Errorf("its data differs")) {
+			if !a.server().comparison.Withdraw(fmt.Errorf("its data differs")) {
 				t.Fatal("it does not withdraw by default")
 			}
 			c.kill(a)
@@ -298,7 +299,7 @@ func TestOperatorEndsWithdrawal(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(a.dataDir, "raft/withdrawn")); err == nil {
 				t.Error("the next restart withdraws it again")
 			}
-			if name == "alert only" && a.integrity.Withdraw(fmt.Errorf("its data differs")) {
+			if name == "alert only" && a.server().comparison.Withdraw(fmt.Errorf("its data differs")) {
 				t.Error("it withdraws again")
 			}
 		})

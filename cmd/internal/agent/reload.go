@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/local"
+	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/config"
 	"muster/consensus/certs"
 )
@@ -29,36 +30,26 @@ func (a *Agent) Reload() (string, error) {
 	}
 	old, asWritten := a.config(), next
 	next.PendingRestart = config.KeepFixed(old, &next)
-	if !next.Server && next.TLS.RPC.VerifyServerHostname && !catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
-		return "", catalog.Errorf(catalog.Invalid, "reload: domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
-			"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
-			certs.ServerName(old.Datacenter, old.DNS.Domain), certs.ServerName(next.Datacenter, next.DNS.Domain), old.DNS.Domain)
+	if err := certstore.CheckDomain(old, &next); err != nil {
+		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	certificates, err := a.certs.prepare(&next, a.logs.Logger)
+	certificates, err := a.certs.Prepare(&next, a.logs.Logger)
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	if _, err := loadCerts(&asWritten); err != nil && len(next.PendingRestart) > 0 {
+	if _, err := certstore.Load(&asWritten); err != nil && len(next.PendingRestart) > 0 {
 		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
-	if a.dns != nil {
-		if err := a.dns.Reload(a.dnsConfig(&next)); err != nil {
-			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
-		}
-	}
-	if a.transfer != nil {
-		if err := a.transfer.Reload(a.dnsConfig(&next)); err != nil {
+	for _, z := range a.zones {
+		if err := z.Reload(a.dnsConfig(&next)); err != nil {
 			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 		}
 	}
 	diff, err := a.store.LoadConfig(next.Services, next.Checks)
 	if err != nil {
-		if a.dns != nil {
-			_ = a.dns.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
-		}
-		if a.transfer != nil {
-			_ = a.transfer.Reload(a.dnsConfig(old))
+		for _, z := range a.zones {
+			_ = z.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
 		}
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}

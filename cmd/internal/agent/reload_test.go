@@ -2,10 +2,11 @@ package agent
 
 import (
 	"encoding/json"
-	"muster/catalog/pkg/testwait"
 	"reflect"
 	"strings"
 	"testing"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestReload(t *testing.T) {

@@ -10,13 +10,14 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/datadir"
+	"muster/cmd/internal/agent/internal/dnsbackend"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/remoteexec"
 	"muster/cmd/internal/config"
 	"muster/consensus/gossip"
-	"muster/consensus/leader"
-	"muster/consensus/liveness"
 	"muster/consensus/overlay"
 )
 
@@ -24,43 +25,31 @@ import (
 func (a *Agent) Start() error {
 	// Raft and the server port start first, because other agents may need them to join this one. Everything else reads
 	// what the replica or the view has loaded.
-	start := a.startClient
-	if a.node.Replica != nil {
-		start = a.startServer
-		if err := a.checkServerTwin(); err != nil {
-			return err
-		}
-		if err := a.integrity.Resume(); err != nil {
-			return err
-		}
-	}
-	if err := start(); err != nil {
+	if err := a.role.startCatalog(); err != nil {
 		return err
 	}
 	if err := a.startGossip(); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	if a.node.Replica != nil {
-		a.startBootstrap()
-		a.startTimeline()
-		a.background("lineages", a.integrity.WatchLineages)
-		if !a.integrity.Withdrawn() {
-			a.background("comparison", a.integrity.Compare)
-		}
-	}
-	if err := a.startEnrolment(); err != nil {
+	if err := a.role.startDuties(); err != nil {
 		return err
+	}
+	if a.host != nil {
+		a.background("renewal", a.host.Renewer.Run)
+	}
+	if a.host != nil && !a.copied {
+		a.background("refusals", func(ctx context.Context) { a.host.WatchRefusals(ctx, a.role.recheckPeers) })
 	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
 	if a.dns != nil && a.enforcer != nil {
-		a.background("dns access", func(ctx context.Context) { a.dnsSource.logAccess(ctx, a.current) })
+		a.background("dns access", func(ctx context.Context) { a.dnsSource.LogAccess(ctx, a.current) })
 	}
-	if a.certs != (certStores{}) {
-		a.background("certificate watch", func(ctx context.Context) { a.certs.watchExpiry(ctx, a.logs.Logger, a.renewer != nil) })
+	if a.certs != (certstore.Stores{}) {
+		a.background("certificate watch", func(ctx context.Context) { a.certs.WatchExpiry(ctx, a.logs.Logger, a.host != nil) })
 	}
 	a.background("brake watch", func(ctx context.Context) {
-		watchBrakes(ctx, a.node.State.Snapshot, a.logs.With("component", "dns"), a.metrics.Guards.Engaged)
+		dnsbackend.WatchBrakes(ctx, a.node.State.Snapshot, a.logs.With("component", "dns"), a.metrics.Guards.Engaged)
 	})
 	a.background("catalog watch", a.watchCurrent)
 	// Probes start before the first sync, because TTL checks may have expired while the agent was down.
@@ -80,7 +69,7 @@ func (a *Agent) Start() error {
 		defer work.Wait()
 		work.Go(func() { a.newOverlayKeeper().Run(ctx) })
 		if a.awaitOwnNode(ctx) {
-			a.sync.run(ctx, a.syncer.Run)
+			a.sync.Run(ctx, a.syncer.Run)
 		}
 	})
 	a.background("probe watch", a.registrar.Run)
@@ -89,10 +78,7 @@ func (a *Agent) Start() error {
 	}
 	a.closers.add("probes", func() error { a.runner.Close(); return nil })
 	if a.dns != nil {
-		a.background("dns start", a.startDNS)
-		if a.node.Replica == nil {
-			a.background("dns signatures", a.dns.KeepSignatures)
-		}
+		a.role.startDNS()
 	}
 	a.logDNSAddrs()
 	a.http.Start()
@@ -108,6 +94,20 @@ func (a *Agent) Start() error {
 		a.logs.Info("listening", "protocol", "http", "address", addr.String())
 	}
 	return nil
+}
+
+// awaitOwnNode returns true when this agent may register its node. If it finds that it is a copy, it ends the agent.
+func (a *Agent) awaitOwnNode(ctx context.Context) bool {
+	if a.host == nil {
+		return true
+	}
+	err := a.host.AwaitOwnNode(ctx, a.current)
+	if errors.Is(err, identity.ErrRestart) {
+		a.restart(*a.config())
+	} else if err != nil && ctx.Err() == nil {
+		a.fail(err)
+	}
+	return err == nil
 }
 
 // newOverlayKeeper returns what keeps DNS answers right while health does not get through the catalog.
@@ -129,71 +129,6 @@ func (a *Agent) background(name string, f func(context.Context)) {
 	a.closers.add(name, func() error { cancel(); <-done; return nil })
 }
 
-// startClient starts following the servers' change feed.
-func (a *Agent) startClient() error {
-	a.background("view", a.node.View.Run)
-	return nil
-}
-
-// startServer starts raft and the components that depend on it.
-func (a *Agent) startServer() error {
-	if err := a.node.Replica.Start(); err != nil {
-		return fmt.Errorf("start raft: %w", err)
-	}
-	a.background("failure watch", func(ctx context.Context) {
-		select {
-		case <-a.node.Replica.Failed():
-			if cause := a.node.Replica.Quarantined(); cause != nil {
-				a.integrity.SaveWithdrawal(cause) // the agent keeps running, so that the operator can export the data
-			} else {
-				a.finish()
-			}
-		case <-ctx.Done():
-		}
-	})
-	a.leader = leader.New(a.leaderConfig())
-	a.rpc.Start()
-	a.background("zone transfers", a.transfer.Run)
-	a.background("leader duties", func(ctx context.Context) { a.leader.Run(ctx, a.node.Replica.Leading()) })
-	if a.keeper != nil {
-		a.background("snapshots", a.keeper.Run)
-	}
-	return nil
-}
-
-// leaderConfig returns the dependencies of the leader's duties.
-func (a *Agent) leaderConfig() leader.Config {
-	cfg := a.config()
-	var initial func() string
-	if a.enforcer != nil {
-		initial = func() string { return string(a.enforcer.Tokens().InitialManagement) }
-	}
-	return leader.Config{
-		InitialManagement: initial, Zones: a.transfer.Lead, Sources: a.sources.Lead, Enrolment: a.leadTrust,
-		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: a.node.ID, Expect: cfg.BootstrapExpect,
-		Raft: a.node.Replica, Snapshot: a.node.State.Snapshot, Members: a.admittedMembers, Expel: a.node.Expel, Evict: a.node.LAN.Evict,
-		Status: a.integrity.LogPosition, Ask: a.node.Forwarder.Status, Coordinates: a.node.LAN.Coordinates,
-		WAN: a.remoteViews.LeaderConfig(), Sessions: a.sessions,
-		Gossip: a.node.LAN, Leases: a.leasesOf, Limits: a.livenessLimits, LeaderWatch: a.node.Replica.LeaderWatch,
-		Autopilot: cfg.Autopilot, Started: a.started, DrainTime: cfg.LeaveDrainTime, Logger: a.logs.With("component", "leader"),
-	}
-}
-
-// leasesOf waits for the leases of a server, which may be this one.
-func (a *Agent) leasesOf(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
-	if server.ID == a.node.ID {
-		return a.rpc.AwaitLeases(ctx, known), nil
-	}
-	return a.node.Forwarder.Leases(ctx, server.Reports, known)
-}
-
-// livenessLimits returns the waits before a node fails. A suspicion_mult above its default gives agents more time.
-func (a *Agent) livenessLimits() liveness.Limits {
-	cfg, usual := a.config(), gossip.LANTiming().SuspicionMult
-	more := time.Duration(max(cfg.Gossip.LAN.Timing.SuspicionMult-usual, 0)) * time.Second * 2 / 5
-	return liveness.Limits{Silence: liveness.DefaultSilence + more, Serving: cfg.SessionNodeGrace, CutOff: cfg.CutOffGrace}
-}
-
 // startGossip starts the pools and joins the configured addresses in the background.
 func (a *Agent) startGossip() error {
 	if a.copied {
@@ -208,24 +143,15 @@ func (a *Agent) startGossip() error {
 		if p.pool == nil {
 			continue
 		}
-		if err := p.pool.Start(); err != nil && !errors.Is(err, gossip.ErrStarted) { // by checkServerTwin
+		if err := p.pool.Start(); err != nil && !errors.Is(err, gossip.ErrStarted) { // by the check for a twin
 			return err
 		}
 		if len(p.Join) == 0 {
 			continue
 		}
 		a.background("join", func(ctx context.Context) {
-			err := p.pool.JoinForever(ctx, func() []string { return a.autojoin.Addresses(ctx, p.Join) }, p.RetryInterval, p.RetryMax)
-			if err == nil {
-				return
-			}
-			met := a.node.HasMetOthers(ctx)
-			switch {
-			case ctx.Err() != nil:
-			case met:
-				a.logs.Warn("no address to join answers; this agent continues because others have found it", "tried", p.Join, "error", err)
-			default:
-				a.logs.Error("no other agent found, giving up", "tried", p.Join, "error", err)
+			addresses := func() []string { return a.autojoin.Addresses(ctx, p.Join) }
+			if err := a.node.Join(ctx, p.pool, p.Pool, addresses, a.logs.Logger); err != nil {
 				a.fail(err)
 			}
 		})
@@ -235,43 +161,6 @@ func (a *Agent) startGossip() error {
 	}
 	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
 	return nil
-}
-
-// joinsBeforeBootstrap reports whether a server with bootstrap set first tries its join addresses. If it finds a
-// cluster, it joins that one: its configuration was copied, or it has lost its disk.
-func joinsBeforeBootstrap(cfg *config.Config) bool {
-	return cfg.Bootstrap && !cfg.DevMode && len(cfg.Gossip.LAN.Join) > 0
-}
-
-// bootstrapExpect returns how many servers must meet to bootstrap a cluster, or 0 if this agent takes no part in that.
-func bootstrapExpect(cfg *config.Config) int {
-	if joinsBeforeBootstrap(cfg) {
-		return 1
-	}
-	return cfg.BootstrapExpect
-}
-
-// bootstrapJoinTimeout limits how long a server looks for a cluster before it bootstraps alone.
-const bootstrapJoinTimeout = 5 * time.Second
-
-// startBootstrap bootstraps a cluster once enough servers have met. Gossip must be running.
-func (a *Agent) startBootstrap() {
-	cfg := a.config()
-	if bootstrapExpect(cfg) == 0 {
-		return
-	}
-	f := &leader.Founder{
-		ID: a.node.ID, Expect: bootstrapExpect(cfg), Replica: a.node.Replica, Members: a.node.Members,
-		Promises: &a.promises, Ask: a.node.Forwarder.Promise, Logger: a.logs.With("component", "cluster"),
-	}
-	a.background("founder", func(ctx context.Context) {
-		if joinsBeforeBootstrap(cfg) && !a.node.Replica.HasState() {
-			joinCtx, cancel := context.WithTimeout(ctx, bootstrapJoinTimeout)
-			_, _ = a.node.LAN.Join(joinCtx, a.autojoin.Addresses(joinCtx, cfg.Gossip.LAN.Join)) // the background join logs failures
-			cancel()
-		}
-		f.Run(ctx)
-	})
 }
 
 // watchCurrent closes a.current when the catalog has caught up with the cluster.
@@ -286,40 +175,15 @@ func (a *Agent) watchCurrent(ctx context.Context) {
 	}
 }
 
-// A restarted client delays DNS queries until its catalog is current, for at most currentTimeout after its start. If
-// loading a large copy took longer than that, a server still gets minCurrentTimeout to update it.
-const (
-	currentTimeout    = 500 * time.Millisecond
-	minCurrentTimeout = 200 * time.Millisecond
-)
-
 // loadTimeout limits how long DNS queries wait while there is no catalog at all. After that they get SERVFAIL.
 const loadTimeout = 2 * time.Second
 
-// startDNS starts answering DNS. Queries wait in the sockets until the catalog is loaded, so that a restart fails none.
-// A client's saved copy lacks the last seconds before the restart, so it also waits for an update if a server may be
-// reachable.
-func (a *Agent) startDNS(ctx context.Context) {
-	if a.node.Replica == nil {
-		a.awaitCurrent(ctx, max(minCurrentTimeout, currentTimeout-time.Since(a.started)))
-	}
+// serveDNS starts answering DNS. Queries wait in the sockets until the catalog is loaded, so that a restart fails none.
+func (a *Agent) serveDNS(ctx context.Context) {
 	for began := time.Now(); !a.node.Ready() && time.Since(began) < loadTimeout && ctx.Err() == nil; {
 		_ = wait.Sleep(ctx, 5*time.Millisecond)
 	}
 	a.dns.Start()
-}
-
-// awaitCurrent waits at most limit for the catalog to become current. It returns early if joining has failed.
-func (a *Agent) awaitCurrent(ctx context.Context, limit time.Duration) {
-	for began := time.Now(); time.Since(began) < limit && a.node.LAN.JoinError() == nil; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-a.current:
-			return
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
 }
 
 func (a *Agent) logDNSAddrs() {

@@ -5,22 +5,21 @@ import (
 	"runtime"
 
 	"muster/catalog/acl"
-	"muster/catalog/admission"
-	"muster/catalog/archive"
 	"muster/catalog/client"
 	"muster/catalog/health"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
-	"muster/catalog/view"
-	"muster/cmd/internal/agent/internal/apibackend"
-	"muster/cmd/internal/agent/internal/autojoin"
+	"muster/cmd/internal/adoption"
+	"muster/cmd/internal/agent/internal/auth"
+	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
-	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
+	"muster/consensus/enroll"
 	"muster/metrics"
 	"muster/probes"
 	"muster/probes/remote"
@@ -46,61 +45,33 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.opts.LogCopies.ReportTo(a.logs.Logger, a.metrics.Log)
 
-	// The components below get the node now, and it is filled in as they are built.
-	a.node = &cluster.Node{Config: a.config}
-	a.integrity = &cluster.Integrity{Node: a.node, Logger: a.logs.Logger}
-	a.tags = &cluster.Tags{Node: a.node, Integrity: a.integrity, Logger: a.logs.Logger}
-	a.directory = &federation.Directory{Node: a.node}
-	a.admission = admission.New((&cluster.DataLimit{Node: a.node}).Bytes, a.logs.With("component", "http"))
-	a.admission.Rates.Set(cfg.RequestLimits)
-
 	// Raft and gossip need the node ID.
 	dir := cfg.DataDir
 	err := datadir.Prepare(dir, a.logs.Logger)
 	if err != nil {
 		return err
 	}
-	if err := cluster.EndWithdrawalForRecovery(dir, a.logs.Logger); err != nil {
+	self := cluster.Self{Config: a.config, Refusal: new(enroll.Refusal)}
+	if self.ID, err = datadir.NodeID(dir, cfg.NodeID, a.logs.Logger); err != nil {
 		return err
 	}
-	if a.node.ID, err = datadir.NodeID(dir, cfg.NodeID, a.logs.Logger); err != nil {
+	if err := identity.CopyError(cfg); err != nil {
+		if cfg.Server { // a copy would vote a second time
+			return err
+		}
+		a.copied = true
+		self.Refusal.Set(err, a.logs.With("component", "enrolment"))
+	}
+	if a.certs, err = certstore.Load(cfg); err != nil {
 		return err
 	}
+	a.certs.LogWarnings(a.logs.Logger)
+	self.Certs = a.certs.RPC
 
-	if err := a.checkCopy(); err != nil {
+	// The catalog, membership, and the connections to servers.
+	if err := a.buildCluster(cfg, self); err != nil {
 		return err
 	}
-	a.buildACL(cfg)
-
-	// The catalog comes from raft on servers and from a view on clients. It is closed last, because other components may
-	// still write while they stop.
-	if a.certs, err = loadCerts(cfg); err != nil {
-		return err
-	}
-	a.certs.logWarnings(a.logs.Logger)
-	a.node.Certs = a.certs.rpc
-	if err := datadir.MakeDir(dir, viewDir); err != nil {
-		return err
-	}
-	role := a.buildClient
-	if cfg.Server {
-		role = a.buildServer
-	}
-	if err := role(cfg); err != nil {
-		return err
-	}
-
-	a.node.Overlay = state.NewOverlay(a.node.State)
-
-	a.autojoin = autojoin.NewResolver(a.logs.With("component", "join"))
-	// Membership, and the catalogs of remote datacenters.
-	if err := a.buildGossip(cfg); err != nil {
-		return err
-	}
-	if err := a.buildRenewer(cfg); err != nil {
-		return err
-	}
-	a.remoteViews = federation.NewViews(a.directory, datadir.Path(dir, viewDir), func(dc string) (*view.View, error) { return a.newView(cfg, dc) }, a.logs.Logger)
 
 	a.buildSources(cfg)
 
@@ -128,7 +99,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 	a.store.SetGuard(cfg.DefaultGuard())
 	a.syncer = local.NewSyncer(local.SyncConfig{
-		Store: a.store, Applier: agentApplier{a.node, a.enforcer}, Snapshot: a.node.State.Snapshot, ACLs: a.syncACLs(),
+		Store: a.store, Applier: a.applier(), Snapshot: a.node.State.Snapshot, ACLs: a.syncACLs(),
 		Agents:      func() int { return len(a.node.LAN.Members()) },
 		Logger:      a.logs.With("component", "sync"),
 		Observe:     a.metrics.Checks.Applied,
@@ -153,25 +124,54 @@ func (a *Agent) build(cfg *config.Config) error {
 	})
 
 	// The listeners: DNS, then HTTP.
-	if err := a.buildSnapshots(cfg); err != nil {
-		return err
-	}
 	if err := a.buildDNS(cfg); err != nil {
-		return err
-	}
-	if err := a.buildUpdater(cfg); err != nil {
 		return err
 	}
 	if err := a.buildHTTP(cfg); err != nil {
 		return err
 	}
 	a.metrics.BeforeGather(a.reporter.UpdateGauges)
-	if cfg.AdoptConsul == "" {
-		a.warnOfConsulData(cfg)
-	} else if err := a.adoptConsul(cfg); err != nil {
+	adopter := adoption.Agent{Store: a.store, Registrar: a.registrar, Tokens: a.enforcer, Logger: a.logs.Logger}
+	if a.adopted, err = adopter.Adopt(cfg); err != nil {
 		return fmt.Errorf("adopt_consul: %w", err)
 	}
 	return a.buildWatches(cfg) // watches read from the HTTP API
+}
+
+// buildACL sets a.enforcer if ACLs are enabled. Otherwise a client applies the mode that the servers announce.
+func (a *Agent) buildACL(cfg *config.Config) {
+	log := a.logs.With("component", "acl")
+	if cfg.ACL.Enabled {
+		a.enforcer = auth.NewEnforcer(auth.Config{
+			ACL: cfg.ACL, Datacenter: cfg.Datacenter, DataDir: cfg.DataDir, Node: a.node, Client: !cfg.Server, Logger: log, Metrics: a.metrics.ACL,
+		})
+	} else if !cfg.Server {
+		a.announced = auth.NewAnnounced(cfg.Datacenter, cfg.DataDir, log)
+	}
+}
+
+// applier returns what commits this agent's own writes.
+func (a *Agent) applier() auth.Applier {
+	return auth.Applier{Node: a.node, Forwarder: a.forwarder, Enforcer: a.enforcer}
+}
+
+// syncACLs returns the ACLs for the syncer, or nil if they are off.
+func (a *Agent) syncACLs() local.ACLs {
+	if a.enforcer == nil {
+		return nil
+	}
+	return a.enforcer
+}
+
+// visibleToCheck returns the catalog as the token of a check may read it.
+func (a *Agent) visibleToCheck(snap *state.Snapshot, checkID string) *state.Snapshot {
+	switch {
+	case a.enforcer != nil:
+		return a.enforcer.Visible(snap, a.store.ReadToken(checkID, a.enforcer.Tokens()))
+	case a.announced != nil:
+		return a.announced.Visible(snap)
+	}
+	return snap
 }
 
 // buildObserver builds the observer, which probes the checks of other nodes. It has its own runner, so that it cannot
@@ -192,7 +192,7 @@ func (a *Agent) buildObserver(cfg *config.Config) error {
 	})
 	a.closers.add("external probes", func() error { prober.Close(); return nil })
 	a.observer = remote.New(remote.Config{
-		Node: cfg.NodeName, Prober: prober, Applier: agentApplier{a.node, a.enforcer}, Permissions: a.enforcer, State: a.node.State,
+		Node: cfg.NodeName, Prober: prober, Applier: a.applier(), Permissions: a.enforcer, State: a.node.State,
 		UpdateInterval: cfg.CheckUpdateInterval, DiscardOutput: a.discardsOutput, Journal: seen,
 		Logger: a.logs.With("component", "observer"), Metrics: a.metrics.Observers,
 	})
@@ -203,31 +203,6 @@ func (a *Agent) discardsOutput() bool { return a.config().DiscardCheckOutput }
 
 // maxExternalProbes limits the concurrent probes for other nodes.
 const maxExternalProbes = 128
-
-// buildSnapshots creates the spool directory for uploaded snapshots, and the keeper of periodic snapshots.
-func (a *Agent) buildSnapshots(cfg *config.Config) error {
-	if a.node.Replica == nil {
-		return nil
-	}
-	if err := datadir.MakeDir(cfg.DataDir, apibackend.SpoolDir); err != nil {
-		return err
-	}
-	if cfg.SnapshotAgent.Interval <= 0 {
-		return nil
-	}
-	var err error
-	a.keeper, err = archive.NewKeeper(archive.KeeperConfig{
-		Dir: cfg.SnapshotAgent.Directory, Interval: cfg.SnapshotAgent.Interval, Retain: cfg.SnapshotAgent.Retain,
-		Snapshot: a.node.State.Snapshot, Leading: a.node.IsLeader, About: a.snapshotter().About,
-		Failed: a.metrics.Cluster.BackupFailed,
-		Logger: a.logs.With("component", "snapshots"),
-	})
-	return err
-}
-
-func (a *Agent) snapshotter() *apibackend.Snapshotter {
-	return &apibackend.Snapshotter{Version: a.opts.Version, Node: a.node}
-}
 
 // buildWatches builds the watch manager. A watch without a token reads with the agent's default token.
 func (a *Agent) buildWatches(cfg *config.Config) error {

@@ -2,173 +2,102 @@ package agent
 
 import (
 	"context"
-	"crypto/x509"
 	"io"
 	"net"
-	"net/http"
 	"net/netip"
 	"path/filepath"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/admission"
-	"muster/catalog/command"
-	"muster/catalog/source"
 	"muster/catalog/state"
 	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/address"
+	"muster/cmd/internal/agent/internal/autojoin"
+	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/config"
-	"muster/consensus"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
-	"muster/consensus/leader"
 	"muster/consensus/rpc"
 	"muster/consensus/transport"
 )
 
-// buildServer builds the server port, the raft replica and the RPC server.
-func (a *Agent) buildServer(cfg *config.Config) error {
-	mux, err := transport.Listen(a.transportConfig(cfg, cfg.ServerListen()))
-	if err != nil {
-		return portHint(err, cfg.Ports)
+// buildCluster builds the node with its role, the ACLs, the RPC client and the views of remote datacenters.
+func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) {
+	if err := datadir.MakeDir(cfg.DataDir, viewDir); err != nil {
+		return err
 	}
-	a.closers.add("server port", mux.Close)
-	a.recheckPeers, a.enrolmentPort = mux.Recheck, mux.Layer(transport.ProtoEnroll)
-	// The port is only known now if the configuration asked for port 0.
-	port := mux.Addr().(*net.TCPAddr).Port
-	a.node.RaftAddr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port))
-	a.node.State = state.New()
-	a.buildTimeline(cfg)
-	a.node.Replica, err = consensus.New(consensus.Config{
-		Dir:               datadir.Path(cfg.DataDir, "raft"),
-		ID:                a.node.ID,
-		Address:           a.node.RaftAddr.String(),
-		Transport:         mux.Layer(transport.ProtoRaft),
-		OpenBackend:       a.opts.OpenRaftBackend,
-		BeforeSnapshot:    a.timeline.Sync,
-		Locate:            a.node.ServerAddr,
-		Level:             a.node.LevelOf,
-		Bootstrap:         cfg.Bootstrap && !joinsBeforeBootstrap(cfg) || foundingFile(cfg) != "",
-		Seed:              datadir.Path(cfg.DataDir, enroll.SeedFile),
-		Logger:            a.logs.With("component", "raft"),
-		Metrics:           a.metrics.Raft,
-		SnapshotThreshold: cfg.RaftSnapshotThreshold,
-		SnapshotInterval:  cfg.RaftSnapshotInterval,
-		TrailingLogs:      cfg.RaftTrailingLogs,
-		HeartbeatTimeout:  time.Duration(cfg.RaftMultiplier) * heartbeatTimeout,
-	}, a.node.State)
+	// The catalog comes from raft on servers and from a view on clients. It is closed last, because other components may
+	// still write while they stop.
+	var port uint16
+	if cfg.Server {
+		self, port, err = a.buildServer(cfg, self)
+	} else {
+		self, err = a.buildClient(cfg, self)
+	}
 	if err != nil {
 		return err
 	}
-	a.closers.add("raft", a.node.Replica.Close)
+	lan, wan, err := a.openPools(cfg, &self, port)
+	if err != nil {
+		return address.PortHint(err, cfg.Ports)
+	}
+	a.node = &cluster.Node{Self: self, Overlay: state.NewOverlay(self.State), Network: a.opts.Network, LAN: lan, WAN: wan}
+	a.node.WarnOfPlainGossip(a.logs.Logger)
+	a.autojoin = autojoin.NewResolver(a.logs.With("component", "join"))
+	a.tags = &cluster.Tags{Node: a.node, Logger: a.logs.Logger}
+	a.admission = admission.New((&cluster.DataLimit{Node: a.node}).Bytes, a.logs.With("component", "http"))
+	a.admission.Rates.Set(cfg.RequestLimits)
+	a.buildACL(cfg)
+	a.buildForwarder(cfg)
 
-	a.sessions = leader.NewSessionClock(a.node.Replica, a.node.State.Snapshot, a.logs.With("component", "leader"))
-	a.promises.HasState = a.node.Replica.HasState
-	layer := mux.Layer(transport.ProtoRPC)
-	a.rpc = rpc.NewServer(rpc.ServerConfig{
-		Listener: layer, Address: a.node.RaftAddr.String(), Member: a.member(),
-		State: func() *state.State { return a.node.State }, Datacenter: cfg.Datacenter, Feed: a.feedSource, Access: a.enforcer.RPCAccess(),
-		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.http.ForwardedHandler().ServeHTTP(w, r) }),
-		Promise: a.promises.Give, Status: a.integrity.LogPosition, Leave: a.release, Relay: func() *rpc.Forwarder { return a.node.Forwarder },
-		DNS: a.answerMessage, Timeline: a.timeline.Export,
-		MayLease: func(member string, by *x509.Certificate) bool {
-			return a.issuer().MayLease(a.node.State.Snapshot(), member, by)
-		},
-		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
-	})
-	a.closers.add("rpc", a.rpc.Close)
-	a.buildForwarder(cfg, layer.DialContext)
-	mux.Start()
-	return nil
-}
-
-// member returns the raft member that takes the writes of other agents and of programs.
-func (a *Agent) member() rpc.Member {
-	return admittedMember{a.node.Replica, a.admission, a.node.State, &a.sources}
-}
-
-// admittedMember lets commands wait for room before they reach raft, and lets the sources refuse them.
-type admittedMember struct {
-	rpc.Member
-	admission *admission.Control
-	state     *state.State
-	sources   *source.Set
-}
-
-func (m admittedMember) Apply(ctx context.Context, c command.Command) (command.Result, error) {
-	return m.admission.Commit(ctx, c, m.state.Snapshot, func() (command.Result, error) {
-		if err := m.sources.Refuse(c); err != nil {
-			return command.Result{}, err
+	// Gossip stops before the connections to servers, and after a leader has handed over.
+	a.closers.add("gossip", lan.Close)
+	if wan != nil {
+		a.closers.add("wan gossip", wan.Close)
+	}
+	a.closers.add("leadership", func() error {
+		if !a.crashed.Load() {
+			a.node.HandOver(a.logs.Logger)
 		}
-		return m.Member.Apply(ctx, c)
+		return nil
 	})
-}
 
-// heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.
-const heartbeatTimeout = 600 * time.Millisecond
+	open := func(dc string) (*view.View, error) { return a.newView(cfg, dc) }
+	a.remoteViews = federation.NewViews(&federation.Directory{Node: a.node}, a.forwarder, datadir.Path(cfg.DataDir, viewDir), open, a.logs.Logger)
+	return a.buildHost(cfg)
+}
 
 // buildForwarder builds the RPC client for the servers.
-func (a *Agent) buildForwarder(cfg *config.Config, dial rpc.Dial) {
+func (a *Agent) buildForwarder(cfg *config.Config) {
 	f := rpc.ForwarderConfig{
 		Node: a.node.ID, Name: cfg.NodeName, GossipIP: cfg.AdvertiseAddr.Unmap().String(), Datacenter: cfg.Datacenter,
-		State: func() *state.State { return a.node.State },
-		Dial:  dial, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
+		State: func() *state.State { return a.node.State }, Servers: a.node.ServerAddrs, Hold: cfg.RPCHoldTimeout,
 		Logger: a.logs.With("component", "rpc"), Metrics: a.metrics.RPC,
 	}
 	if a.enforcer != nil {
-		f.Secret, f.Announced = a.secretFor, a.node.CompareACLMode
-	} else if a.announced != nil {
-		f.Announced = a.announced.Set
+		f.Secret = a.enforcer.SecretFor
 	}
-	if a.node.Replica != nil {
-		f.Member, f.Address, f.Remote, f.DNS = a.member(), a.node.RaftAddr.String(), a.directory.Servers, a.answerMessage
-	} else {
-		f.Leader, f.Stale = a.node.LeaderFromView, func() (catalog.Freshness, bool) {
-			s := a.node.View.Status()
-			return catalog.Freshness{KnownLeader: s.Connected && s.Leader != "", LastContact: s.Age}, s.Ready
-		}
-	}
-	a.node.Forwarder = rpc.NewForwarder(f)
-	a.closers.add("forwarder", a.node.Forwarder.Close)
+	a.role.configureForwarder(&f)
+	a.forwarder = rpc.NewForwarder(f)
+	a.closers.add("forwarder", a.forwarder.Close)
 }
 
-// feedSource returns the source of this server's change feed for a datacenter.
-func (a *Agent) feedSource(dc string) (view.Source, bool) {
-	if !catalog.EqualFold(dc, a.config().Datacenter) {
-		return a.remoteViews.View(dc)
+// buildHost builds what an enrolled agent needs, above all the renewer of its certificates.
+func (a *Agent) buildHost(cfg *config.Config) (err error) {
+	if !cfg.Enrolment.Renew {
+		return nil
 	}
-	return ownCatalog{a.node.Replica, a.node.State, a.directory}, true
+	log := a.logs.With("component", "enrolment")
+	a.tags.Renewer, err = enroll.NewRenewer(enroll.RenewerConfig{
+		Store: a.certs.RPC, CAFile: cfg.TLS.RPC.CAFile, CertFile: cfg.TLS.RPC.CertFile, Files: &a.reloadMu, Installed: a.role.recheckPeers,
+		Issuer: a.node.Issuer, Snapshot: a.node.Snapshot, Members: a.node.Members, Servers: a.node.ServerAddrs, Dial: a.node.Dial, Logger: log,
+	})
+	a.host = &identity.Host{Node: a.node, Renewer: a.tags.Renewer, FormerAddr: a.opts.FormerAddr, Logger: log}
+	return err
 }
-
-// ownCatalog is the source of the feeds of a server's own datacenter.
-type ownCatalog struct {
-	*consensus.Replica
-	state     *state.State
-	directory *federation.Directory
-}
-
-func (c ownCatalog) State() *state.State               { return c.state }
-func (c ownCatalog) Datacenters() *catalog.Datacenters { return c.directory.Replicated() }
-
-// buildClient builds a client's view of the servers' catalog.
-func (a *Agent) buildClient(cfg *config.Config) error {
-	dialer := transport.NewDialer(a.transportConfig(cfg, ""))
-	a.closers.add("dialer", dialer.Close)
-	a.recheckPeers = dialer.Recheck
-	a.buildForwarder(cfg, dialer.DialContext)
-	var err error
-	a.node.View, err = a.newView(cfg, cfg.Datacenter)
-	if err != nil {
-		return err
-	}
-	a.node.State = a.node.View.State()
-	a.node.State.KeepChanges(clientChanges)
-	return nil
-}
-
-// clientChanges is how many bytes of recent changes a client keeps. It is small, because only HTTP streams read them.
-const clientChanges = 1 << 20
 
 // viewDir, in the data directory, holds the saved copies of views.
 const viewDir = "view"
@@ -182,48 +111,30 @@ func (a *Agent) newView(cfg *config.Config, dc string) (*view.View, error) {
 	return view.New(view.Config{
 		File: file, Datacenter: dc, // no maximum age: DNS decides what is too stale
 		Open: func(ctx context.Context, since uint64, copied bool) (io.ReadCloser, error) {
-			return a.node.Forwarder.Feed(ctx, dc, since, copied)
+			return a.forwarder.Feed(ctx, dc, since, copied)
 		},
 		Logger: a.logs.With("component", "view", "datacenter", dc), Metrics: a.metrics.View,
 	})
 }
 
-// buildGossip builds the LAN pool and, on servers, the WAN pool.
-func (a *Agent) buildGossip(cfg *config.Config) error {
-	lan, err := gossip.New(a.poolConfig(cfg, false))
-	if err != nil {
-		return portHint(err, cfg.Ports)
+// openPools binds the LAN pool and, on servers, the WAN pool. port is the server port, or 0.
+func (a *Agent) openPools(cfg *config.Config, self *cluster.Self, port uint16) (lan, wan *gossip.Pool, err error) {
+	if lan, err = gossip.New(a.poolConfig(cfg, self, port, false)); err != nil {
+		return nil, nil, err
 	}
-	a.node.LAN = lan
-	a.closers.add("gossip", lan.Close)
 	if _, on := cfg.SerfWANListen(); on {
-		if a.node.WAN, err = gossip.New(a.poolConfig(cfg, true)); err != nil {
-			return portHint(err, cfg.Ports)
+		if wan, err = gossip.New(a.poolConfig(cfg, self, port, true)); err != nil {
+			_ = lan.Close() // the first error is the one that matters
+			return nil, nil, err
 		}
-		a.closers.add("wan gossip", a.node.WAN.Close)
 	}
-	a.warnPartialEncryption()
-	if cfg.Server {
-		a.closers.add("leadership", a.handOver)
-	}
-	return nil
+	return lan, wan, nil
 }
 
-// warnPartialEncryption warns while gossip encryption is being rolled out, and names the next step.
-func (a *Agent) warnPartialEncryption() {
-	const line = "gossip is not fully encrypted"
-	switch a.node.LAN.Encryption() {
-	case gossip.EncryptionAccepted:
-		a.logs.Warn(line, "reason", "this agent sends and accepts plain text", "next", "when `muster keyring -list` shows the key on all agents, set encrypt_verify_outgoing to true and restart")
-	case gossip.EncryptionSent:
-		a.logs.Warn(line, "reason", "this agent accepts plain text", "next", "when all agents have encrypt_verify_outgoing: true, set encrypt_verify_incoming to true and restart")
-	}
-}
-
-func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
+func (a *Agent) poolConfig(cfg *config.Config, self *cluster.Self, port uint16, wan bool) gossip.Config {
 	c := gossip.Config{
-		WAN: wan, Name: cfg.NodeName, ID: a.node.ID, Datacenter: cfg.Datacenter, Server: cfg.Server,
-		RPCPort: a.node.RaftAddr.Port(), Build: a.opts.Version, Level: catalog.Level, Expect: bootstrapExpect(cfg), Tags: a.tags.Current(false),
+		WAN: wan, Name: cfg.NodeName, ID: self.ID, Datacenter: cfg.Datacenter, Server: cfg.Server,
+		RPCPort: port, Build: a.opts.Version, Level: catalog.Level, Expect: cluster.BootstrapExpect(cfg), Tags: self.Tags(),
 		Bind: cfg.SerfLANListen(), Advertise: netip.AddrPortFrom(cfg.AdvertiseAddr, 0), FormerAddr: a.opts.FormerAddr,
 		Dev: cfg.DevMode, Dir: datadir.Path(cfg.DataDir, "gossip"),
 		KeepKeys: !cfg.Gossip.DisableKeyringFile, RejoinAfterLeave: cfg.Gossip.RejoinAfterLeave,
@@ -248,32 +159,19 @@ func (a *Agent) poolConfig(cfg *config.Config, wan bool) gossip.Config {
 	return c
 }
 
-func (a *Agent) transportConfig(cfg *config.Config, addr string) transport.Config {
+// transportConfig configures the connections to server ports, and with an address also this server's port.
+func (a *Agent) transportConfig(cfg *config.Config, self cluster.Self, addr string) transport.Config {
 	c := transport.Config{
 		Addr: addr, Network: a.opts.Network, Logger: a.logs.With("component", "transport"),
-		FirstByteTimeout: cfg.Limits.RPCHandshakeTimeout, HandshakeTimeout: cfg.Limits.RPCHandshakeTimeout,
-		MaxPerSource: cfg.Limits.RPCMaxConnsPerClient, Dial: a.dial,
+		FirstByteTimeout: cfg.Limits.RPCHandshakeTimeout, HandshakeTimeout: cfg.Limits.RPCHandshakeTimeout, MaxPerSource: cfg.Limits.RPCMaxConnsPerClient,
+		// The node needs the server port first. Nothing dials before Start.
+		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return a.node.Dial(ctx, network, addr)
+		},
 	}
-	if a.certs.rpc != nil {
-		c.TLS, c.CheckPeer = a.portTLS(), a.checkCertificate
+	if self.Certs != nil {
+		port := enroll.Port{Store: self.Certs, Issuer: self.Issuer, Snapshot: self.State.Snapshot, Enrolled: cfg.Enrolment.Renew, Refusal: self.Refusal}
+		c.TLS, c.CheckPeer = port, port.CheckPeer
 	}
 	return c
-}
-
-// dial connects to another agent's server port. If the host has no route to the address's family, it tries the agent's
-// address of the other family, if that agent advertises one.
-func (a *Agent) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	c, err := a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)
-	if err == nil || !gossip.IsNoRoute(err) {
-		return c, err
-	}
-	at, notIP := netip.ParseAddrPort(addr)
-	if notIP != nil {
-		return nil, err
-	}
-	altAddr := a.node.LAN.AltAddr(at.Addr())
-	if !altAddr.IsValid() {
-		return nil, err
-	}
-	return a.opts.Network.Dial(ctx, new(net.Dialer), network, netip.AddrPortFrom(altAddr, at.Port()).String())
 }

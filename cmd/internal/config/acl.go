@@ -2,7 +2,9 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,8 +49,17 @@ func (b *builder) acl() {
 // services that have deregistered since.
 const AdoptedFile = "consul-adopted"
 
+// HasAdopted reports whether the agent with a data directory has adopted an agent of Consul. One in memory never has.
+func HasAdopted(dataDir string) (bool, error) {
+	_, err := os.Stat(filepath.Join(dataDir, AdoptedFile))
+	if dataDir == "" || errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // adopts reports whether the agent takes the place of an agent of Consul, or has done so.
 func (c *Config) adopts() bool {
-	_, err := os.Stat(filepath.Join(c.DataDir, AdoptedFile))
-	return c.AdoptConsul != "" || c.DataDir != "" && err == nil
+	done, _ := HasAdopted(c.DataDir) // the agent reports a data directory that it cannot read
+	return c.AdoptConsul != "" || done
 }

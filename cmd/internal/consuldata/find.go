@@ -28,7 +28,7 @@ func StateFile(dir string) string {
 func Unused(dataDir string) (dir, remedy string) {
 	places := []string{imageDir}
 	if dataDir != "" {
-		if _, err := os.Stat(filepath.Join(dataDir, config.AdoptedFile)); err == nil {
+		if done, _ := config.HasAdopted(dataDir); done { // after an error, a needless hint is harmless
 			return "", ""
 		}
 		places = []string{filepath.Join(dataDir, ".."), imageDir}

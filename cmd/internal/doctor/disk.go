@@ -137,7 +137,7 @@ const (
 	lowSpace  = 1 << 30
 	noSpace   = 128 << 20
 	slowSync  = 50 * time.Millisecond
-	stuckSync = 1500 * time.Millisecond // a server withdraws when a write takes that long
+	stuckSync = 1500 * time.Millisecond // a server disconnects when a write takes that long
 )
 
 func (f diskFacts) evaluate() []Finding {
@@ -189,7 +189,7 @@ func (f diskFacts) evaluateSyncs() []Finding {
 	worst, median := slices.Max(f.syncs).Round(time.Millisecond), f.median().Round(time.Millisecond)
 	switch {
 	case worst >= stuckSync:
-		return fail("give the agent a disk that no busy program shares", "a write took %s: a server whose disk is that slow withdraws from the cluster", worst)
+		return fail("give the agent a disk that no busy program shares", "a write took %s: a server whose disk is that slow disconnects from the others", worst)
 	case median >= slowSync:
 		return warn("give servers a faster disk: each change of the catalog waits for it", "a write takes %s", median)
 	}

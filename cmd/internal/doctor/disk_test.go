@@ -26,7 +26,7 @@ func TestEvaluateDisk(t *testing.T) {
 		{"well", of(diskFacts{free: 20 * gib, size: 40 * gib}).evaluate(), "ok /d has 20 GiB left, a write takes 3ms"},
 		{"slow", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(60*ms, 70*ms, 80*ms)}).evaluate(), "warn a write takes 70ms"},
 		{"stuck", of(diskFacts{free: 20 * gib, size: 40 * gib, syncs: syncs(ms, ms, 2000*ms)}).evaluate(),
-			"FAIL a write took 2s: a server whose disk is that slow withdraws from the cluster"},
+			"FAIL a write took 2s: a server whose disk is that slow disconnects from the others"},
 		{"filling", of(diskFacts{free: 900 << 20, size: 4 * gib}).evaluate(), "warn /d has 900 MiB left of 4096 MiB"},
 		{"full", of(diskFacts{free: 10 << 20, size: 4 * gib}).evaluate(), "FAIL /d has 10 MiB left"},
 		{"open", of(diskFacts{mode: 0o777}).evaluate(), "warn other users may write to /d (mode 0777), and replace files that the agent trusts"},

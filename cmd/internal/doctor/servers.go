@@ -49,7 +49,7 @@ func (f quorumFacts) evaluate() []Finding {
 	case f.full != "":
 		return fail("free some space; the server then rejoins the cluster by itself", "%s", f.full)
 	case f.stalled:
-		return fail("check the disk", "this server's disk does not answer, so the server has withdrawn from the cluster")
+		return fail("check the disk", "this server's disk does not answer, so the server has disconnected from the others")
 	case f.leader == "" && f.expect > 1:
 		return fail("start the servers, and make sure that they reach each other on port 8300: a new cluster waits until all of them have met",
 			"there is no leader (bootstrap_expect is %d)", f.expect)

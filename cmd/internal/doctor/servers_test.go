@@ -38,7 +38,7 @@ func TestEvaluateQuorum(t *testing.T) {
 		{"leader out of reach", quorumFacts{leader: "10.0.0.1:8300", healthErr: errors.New("timeout")}.evaluate(),
 			"FAIL the leader, 10.0.0.1:8300, does not report the servers' health: timeout"},
 		{"full disk", quorumFacts{full: "this server cannot write to its disk until /d has room"}.evaluate(), "FAIL this server cannot write to its disk until /d has room"},
-		{"disk", quorumFacts{leader: "10.0.0.1:8300", stalled: true}.evaluate(), "FAIL this server's disk does not answer, so the server has withdrawn from the cluster"},
+		{"disk", quorumFacts{leader: "10.0.0.1:8300", stalled: true}.evaluate(), "FAIL this server's disk does not answer, so the server has disconnected from the others"},
 		{"stopped", quorumFacts{failure: "log: EIO"}.evaluate(), "FAIL this server has stopped: log: EIO"},
 	} {
 		v.check(t)

@@ -1,5 +1,5 @@
 // Package address notices when the host loses an address that the agent uses, and finds the configuration with which
-// the agent can continue at a new one.
+// the agent can continue at a new one. It also explains why a port cannot be bound.
 //
 // Only the host can tell. Its connections to the servers continue from the new address, so its lease stays valid, and to
 // a server that looks the same as NAT.
@@ -21,21 +21,26 @@ import (
 // interval is the time between two looks at the host's addresses.
 const interval = time.Second
 
+// Agent is the agent whose address is watched.
+type Agent interface {
+	// Bind returns an error unless a socket can be bound to an address. A new IPv6 address is listed before that works.
+	Bind(netip.Addr) error
+	// RoutesFrom reports whether the host sends from an address to another member, or there is no other member.
+	RoutesFrom(netip.Addr) bool
+	// SetStranded is called at each look while an address is gone and the agent cannot move. It is called once with the
+	// zero Addr when the address is back.
+	SetStranded(gone netip.Addr) error
+}
+
 // Watcher follows the host's addresses for one agent.
 type Watcher struct {
 	Running *config.Config
 	// Host lists the host's addresses, each with the length of its subnet.
 	Host func() ([]netip.Prefix, error)
 	// Load reads the configuration as a start does, which detects the addresses again.
-	Load func() (config.Config, error)
-	// Bind returns an error unless a socket can be bound to an address. A new IPv6 address is listed before that works.
-	Bind func(netip.Addr) error
-	// Routed reports whether the host sends from an address to another member, or there is no other member.
-	Routed func(netip.Addr) bool
-	// Stranded is called at each look while an address is gone and the agent cannot move. It is called once with the
-	// zero Addr when the address is back.
-	Stranded func(gone netip.Addr) error
-	Logger   *slog.Logger
+	Load   func() (config.Config, error)
+	Agent  Agent
+	Logger *slog.Logger
 
 	before   []netip.Prefix // the host's addresses at the last look that missed none
 	misses   int            // looks since then
@@ -72,7 +77,7 @@ func (w *Watcher) look() (*config.Config, error) {
 	lost := slices.IndexFunc(gone, func(p netip.Prefix) bool { return slices.Contains(clusterAddrs(w.Running), p.Addr()) })
 	if lost < 0 {
 		if w.misses > 1 {
-			if err := w.Stranded(netip.Addr{}); err != nil {
+			if err := w.Agent.SetStranded(netip.Addr{}); err != nil {
 				return nil, err
 			}
 			w.Logger.Info("the host has this agent's address again")
@@ -89,7 +94,7 @@ func (w *Watcher) look() (*config.Config, error) {
 		return nil, nil
 	}
 	err = fmt.Errorf("%s is gone, so this node's services are out of DNS: %w", gone[lost].Addr(), err)
-	return nil, errors.Join(err, w.Stranded(gone[lost].Addr()))
+	return nil, errors.Join(err, w.Agent.SetStranded(gone[lost].Addr()))
 }
 
 // detect returns a configuration that needs none of the addresses that are gone.
@@ -111,11 +116,11 @@ func (w *Watcher) detect(gone []netip.Prefix) (*config.Config, error) {
 			return nil, errors.New("the host has no new address")
 		case has(w.before, a):
 			return nil, fmt.Errorf("the host has no new address: restart the agent if %s is the right one", a)
-		case !w.Routed(a):
+		case !w.Agent.RoutesFrom(a):
 			return nil, fmt.Errorf("no route to another agent starts at %s: restart the agent if that address is the right one", a)
 		}
 	}
-	if err := w.Bind(next.BindAddr); err != nil {
+	if err := w.Agent.Bind(next.BindAddr); err != nil {
 		return nil, err
 	}
 	return &next, nil

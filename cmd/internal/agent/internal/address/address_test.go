@@ -16,8 +16,23 @@ import (
 	"muster/cmd/internal/config"
 )
 
+const old, moved, bridge = "10.0.0.5/24", "10.0.1.9/24", "172.17.0.1/16"
+
+// fakeAgent has no route from the bridge, and cannot bind one address. It notes when it goes out of DNS, and back in.
+type fakeAgent struct{ did *[]string }
+
+func (fakeAgent) Bind(a netip.Addr) error {
+	return map[string]error{"fd00::bad": errors.New("tentative")}[a.String()]
+}
+
+func (fakeAgent) RoutesFrom(a netip.Addr) bool { return !netip.MustParsePrefix(bridge).Contains(a) }
+
+func (f fakeAgent) SetStranded(gone netip.Addr) error {
+	*f.did = append(*f.did, map[bool]string{true: "out", false: "in"}[gone.IsValid()])
+	return nil
+}
+
 func TestWatcher(t *testing.T) {
-	const old, moved, bridge = "10.0.0.5/24", "10.0.1.9/24", "172.17.0.1/16"
 	for _, tc := range []struct {
 		name     string
 		config   string
@@ -75,14 +90,7 @@ func TestWatcher(t *testing.T) {
 				var log bytes.Buffer
 				w := &Watcher{
 					Running: &running, Host: host, Load: func() (config.Config, error) { return config.Load(o) }, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-					Bind: func(a netip.Addr) error {
-						return map[string]error{"fd00::bad": errors.New("tentative")}[a.String()]
-					},
-					Routed: func(a netip.Addr) bool { return !netip.MustParsePrefix(bridge).Contains(a) },
-					Stranded: func(gone netip.Addr) error {
-						did = append(did, map[bool]string{true: "out", false: "in"}[gone.IsValid()])
-						return nil
-					},
+					Agent: fakeAgent{&did},
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(len(tc.looks))*interval-interval/2)
 				defer cancel()

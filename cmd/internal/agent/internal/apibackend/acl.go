@@ -10,6 +10,7 @@ import (
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
+	"muster/consensus/rpc"
 	"muster/metrics"
 )
 
@@ -19,7 +20,7 @@ const bootstrapResetFile = "acl-bootstrap-reset"
 // ACL returns the HTTP API's ACL dependencies for an agent with ACLs enabled.
 func ACL(x *auth.Enforcer, node *cluster.Node, store *local.Store, m *metrics.ACL) *httpapi.ACL {
 	cfg := node.Config()
-	deps := &httpapi.ACL{
+	return &httpapi.ACL{
 		Resolver:     x,
 		Config:       x.Config,
 		ResetFile:    datadir.Path(cfg.DataDir, bootstrapResetFile),
@@ -34,12 +35,6 @@ func ACL(x *auth.Enforcer, node *cluster.Node, store *local.Store, m *metrics.AC
 			return err
 		},
 	}
-	if !cfg.Server {
-		deps.AskServer = func(ctx context.Context, secret string) (acl.Caller, error) {
-			return resolveAtServer(ctx, x, node, secret)
-		}
-	}
-	return deps
 }
 
 // AnnouncedACL is like [ACL], for a client whose own ACLs are off.
@@ -57,13 +52,13 @@ func countRefusals(m *metrics.ACL) func(httpapi.Refusal) {
 	return func(r httpapi.Refusal) { m.Refused(r.What, r.Level, r.Reported) }
 }
 
-// resolveAtServer resolves a secret on a server while this client has no change feed. This breaks a cycle: the feed
-// needs the agent's token, and setting that token needs a resolved token.
-func resolveAtServer(ctx context.Context, x *auth.Enforcer, node *cluster.Node, secret string) (acl.Caller, error) {
-	if s := node.View.Status(); s.Connected && s.Ready {
+// ResolveAtServer resolves a secret on a server while a client has no change feed. This breaks a cycle: the feed needs the
+// agent's token, and setting that token needs a resolved token.
+func ResolveAtServer(ctx context.Context, x *auth.Enforcer, node *cluster.Node, forwarder *rpc.Forwarder, secret string) (acl.Caller, error) {
+	if node.IsServed() && node.Ready() {
 		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "tokens are resolved locally while the change feed is connected")
 	}
-	token, err := node.Forwarder.Token(ctx, secret)
+	token, err := forwarder.Token(ctx, secret)
 	if err != nil {
 		return acl.Caller{}, err
 	}

@@ -16,6 +16,7 @@ import (
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/rpc"
 )
 
 // Build identifies the running program.
@@ -23,10 +24,16 @@ type Build struct{ Version, Revision, Date string }
 
 // Agent implements httpapi.Agent.
 type Agent struct {
-	Node     *cluster.Node
-	Reporter *Reporter
-	OnReload func() (string, error)
-	OnLeave  func(context.Context) error
+	Process
+	Node      *cluster.Node
+	Forwarder *rpc.Forwarder
+	Reporter  *Reporter
+}
+
+// Process is the running agent as a whole.
+type Process interface {
+	Reload() (changed string, err error)
+	Leave(context.Context) error
 }
 
 // Self implements httpapi.Agent.
@@ -44,10 +51,7 @@ func (a *Agent) Self() httpapi.Self {
 }
 
 // Reload implements httpapi.Agent.
-func (a *Agent) Reload(context.Context) (string, error) { return a.OnReload() }
-
-// Leave implements httpapi.Agent.
-func (a *Agent) Leave(ctx context.Context) error { return a.OnLeave(ctx) }
+func (a *Agent) Reload(context.Context) (string, error) { return a.Process.Reload() }
 
 // protocolVersion must be the same on all agents of a cluster.
 const protocolVersion = "1"
@@ -123,7 +127,7 @@ func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
 	}
 	switch _, err := pool.Join(ctx, []string{address}); {
 	case err == nil && wan:
-		return checkJoined(ctx, a.Node, address)
+		return a.checkJoined(ctx, address)
 	case wan && gossip.MismatchIn(err.Error()) != "":
 		return catalog.Errorf(catalog.Conflict, "join %s: %s, and all datacenters need the same key. %s", address, gossip.MismatchIn(err.Error()), joinHelp)
 	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // joining oneself succeeds, as in Consul

@@ -35,7 +35,7 @@ func (e *Enrolment) commit(ctx context.Context, c *command.ChangeEnrolment) erro
 	if err := e.Node.State.Snapshot().RequireLevelFor(c); err != nil {
 		return err
 	}
-	_, err := e.Node.Replica.Apply(ctx, c)
+	_, err := e.Replica.Apply(ctx, c)
 	return err
 }
 
@@ -74,7 +74,7 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	if err != nil {
 		return api.Invitation{}, err
 	}
-	ticket, err := enroll.Invite(i, trust, e.Node.Config().Issuer().ServerName(), servers)
+	ticket, err := enroll.Invite(i, trust, e.Node.Issuer().ServerName(), servers)
 	if err == nil {
 		err = e.commit(ctx, &command.ChangeEnrolment{Invite: i})
 	}
@@ -95,7 +95,7 @@ func (e *Enrolment) serversFor(i *enrolment.Invitation) (servers []string, _ err
 	if i.Datacenter != "" {
 		return e.serversForDatacenter(i.Datacenter)
 	}
-	for _, s := range e.Node.Replica.Servers() {
+	for _, s := range e.Replica.Servers() {
 		servers = append(servers, s.Address)
 	}
 	return servers, nil
@@ -148,7 +148,7 @@ func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHo
 	case catalog.EqualFold(node, e.Node.Config().NodeName):
 		return api.EnrolledHost{}, catalog.Errorf(catalog.Conflict, "%s is the leader: move the leadership with `muster operator raft transfer-leader`, which needs another server", host.Node)
 	}
-	for _, s := range e.Node.Replica.Servers() {
+	for _, s := range e.Replica.Servers() {
 		if host.Role == enrolment.Server && e.isNamed(s, node) {
 			if err := e.RemoveServer(ctx, s.ID); err != nil {
 				return api.EnrolledHost{}, err
@@ -207,7 +207,7 @@ func (e *Enrolment) ImportCA(ctx context.Context, in api.ImportedCA) (api.Cluste
 		return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "this is not the CA that signed the leader's certificate, or the leader does not trust it")
 	}
 	for _, role := range []enrolment.Role{enrolment.Client, enrolment.Server} {
-		if _, err := e.Node.Config().Issuer().Issue(trust, role, own.PublicKey); err != nil {
+		if _, err := e.Node.Issuer().Issue(trust, role, own.PublicKey); err != nil {
 			return api.ClusterCA{}, catalog.Errorf(catalog.Invalid, "%w", err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/httpapi"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/metrics"
@@ -19,16 +18,10 @@ func (rp *Reporter) UpdateGauges() {
 	rp.Metrics.Catalog.Behind(rp.Node.Behind(), rp.Node.Age())
 	rp.Metrics.Load.Set(snap.Stored().Keys, snap.Stored().Services, rp.Admission.Limit(), rp.Admission.Callers.Refused())
 	rp.Metrics.Datacenters.Set(rp.ages())
-	rp.updateSecondaryGauges()
-	rp.Metrics.Cluster.LeaderKnown(rp.Node.KnowsLeader())
-	rp.Metrics.Cluster.DataDiffers(rp.Integrity.Difference() != "", rp.Integrity.Withdrawn())
-	rp.Metrics.Cluster.Health(rp.excluded(), rp.verdictsPausedFor() > 0)
+	rp.Metrics.Cluster.LeaderKnown(rp.Node.HasLeader() && rp.Node.IsServed())
+	rp.Metrics.Cluster.Health(rp.excluded(), rp.Role.verdictsPausedFor() > 0)
 	rp.Metrics.Cluster.NotLeading()
-	if rp.Node.Replica != nil && rp.Node.IsLeader() {
-		if servers, err := rp.Operator.Health(); err == nil { // an error means that leadership was just lost
-			rp.Metrics.Cluster.Autopilot(httpapi.Tolerance(servers))
-		}
-	}
+	rp.Role.updateGauges(rp.Metrics)
 	var expiry [3]time.Time // zero for a listener without certificates
 	for i, store := range []*certs.Store{rp.Node.Certs, rp.HTTPSCerts, rp.DNSCerts} {
 		if store != nil {
@@ -76,21 +69,10 @@ func (rp *Reporter) updateSourceGauges() {
 	rp.Metrics.Sources.Set(all)
 }
 
-func (rp *Reporter) updateSecondaryGauges() {
-	if rp.Transfer == nil {
-		return
-	}
-	var all []metrics.Secondary
-	for _, s := range rp.Transfer.Secondaries() {
-		all = append(all, s.Secondary)
-	}
-	rp.Metrics.Secondaries.Set(all)
-}
-
 // ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.
 func (rp *Reporter) ages() map[string]float64 {
 	out := map[string]float64{rp.Node.Config().Datacenter: rp.Node.Age().Seconds()}
-	for _, dc := range rp.Directory.Nearest()[1:] {
+	for _, dc := range rp.Views.Nearest()[1:] {
 		out[dc] = math.NaN()
 		if v, held := rp.Views.View(dc); held {
 			if s := v.Status(); s.Ready {

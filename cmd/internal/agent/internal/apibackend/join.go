@@ -10,8 +10,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 )
 
 // joinTimeout is how long a datacenter that has joined may take to accept this server. A third datacenter may have to
@@ -22,7 +22,8 @@ const joinHelp = `"Adding a datacenter" in topology.md has the steps`
 
 // checkJoined returns an error if this server gossips with the datacenter at an address, and cannot read its catalog.
 // If the address is a name, it checks all datacenters.
-func checkJoined(ctx context.Context, node *cluster.Node, address string) error {
+func (a *Agent) checkJoined(ctx context.Context, address string) error {
+	node := a.Node
 	members := slices.DeleteFunc(node.WAN.Members(), func(m gossip.Member) bool { return m.Status != gossip.Alive || m.Remembered || m.ID == node.ID })
 	if joined := slices.IndexFunc(members, func(m gossip.Member) bool {
 		return address == netip.AddrPortFrom(m.Addr, m.Port).String() || strings.Trim(address, "[]") == m.Addr.String() && m.Port == node.WAN.Addr().Port()
@@ -32,12 +33,12 @@ func checkJoined(ctx context.Context, node *cluster.Node, address string) error 
 	own := node.Config().Datacenter
 	checked := map[string]bool{catalog.Fold(own): true}
 	for _, m := range members {
-		if catalog.EqualFold(m.Datacenter, own) && node.Renewer != nil && node.MemberByID(m.ID) == nil {
+		if catalog.EqualFold(m.Datacenter, own) && node.Config().Enrolment.Renew && node.MemberByID(m.ID) == nil {
 			return catalog.Errorf(catalog.Conflict, "%s is a server of another cluster that is also called %s, and datacenters need different names. Start a new one with `muster invite create -datacenter NAME`", m.Name, own)
 		}
 		if dc := catalog.Fold(m.Datacenter); !checked[dc] {
 			checked[dc] = true
-			if err := awaitCatalog(ctx, node, dc); err != nil {
+			if err := a.awaitCatalog(ctx, dc); err != nil {
 				return catalog.Errorf(catalog.Conflict, "gossip with %[1]s works, but this server cannot read its catalog, so its names are SERVFAIL: %[2]s. No second join is needed then (%[3]w)", dc, remedyFor(err), err)
 			}
 		}
@@ -45,22 +46,22 @@ func checkJoined(ctx context.Context, node *cluster.Node, address string) error 
 	return nil
 }
 
-func awaitCatalog(ctx context.Context, node *cluster.Node, dc string) error {
+func (a *Agent) awaitCatalog(ctx context.Context, dc string) error {
 	for began := time.Now(); ; {
-		if err := peek(ctx, node, dc); err == nil || time.Since(began) > joinTimeout || wait.Sleep(ctx, 250*time.Millisecond) != nil {
+		if err := peek(ctx, a.Forwarder, dc, a.Node.RemoteServers(dc)); err == nil || time.Since(began) > joinTimeout || wait.Sleep(ctx, 250*time.Millisecond) != nil {
 			return err
 		}
 	}
 }
 
 // peek returns why no server of a datacenter lets this one follow its catalog. A server that is not ready yet does.
-func peek(caller context.Context, node *cluster.Node, dc string) error {
+func peek(caller context.Context, forwarder *rpc.Forwarder, dc string, servers []string) error {
 	ctx, cancel := context.WithCancel(context.Background()) // the caller's token must not travel
 	defer cancel()
 	defer context.AfterFunc(caller, cancel)()
 	err := errors.New("none of its servers is alive")
-	for _, addr := range node.RemoteServers(dc) {
-		if _, err = node.Forwarder.Peek(ctx, dc, addr); err == nil || strings.Contains(err.Error(), "503 Service Unavailable") {
+	for _, addr := range servers {
+		if _, err = forwarder.Peek(ctx, dc, addr); err == nil || strings.Contains(err.Error(), "503 Service Unavailable") {
 			return nil
 		}
 	}

@@ -171,7 +171,7 @@ func eachRemote[T any](o *Operator, ask func(dc string, keys remoteKeyring) T) [
 // keyringClient returns a client for a remote datacenter's LAN keyring. Releases that ignore the header also repeat the
 // change in the WAN pool, which is harmless.
 func (o *Operator) keyringClient(dc string) *client.Client {
-	proxy := o.Node.Forwarder.ProxyTo(dc, func() []string { return o.Node.RemoteServers(dc) })
+	proxy := o.Forwarder.ProxyTo(dc, func() []string { return o.Node.RemoteServers(dc) })
 	c, _ := client.New(client.Config{Timeout: keyTimeout, Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(api.KeysHeader, api.KeysOfDatacenter)
 		if o.Enforcer != nil { // the caller is authorized here, but has no token in that datacenter

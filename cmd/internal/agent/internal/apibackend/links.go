@@ -54,16 +54,16 @@ const linkTimeout = 3 * time.Second
 // checkFollowers returns an error if agents or datacenters that work with this CA would not learn a new one.
 func (e *Enrolment) checkFollowers(ctx context.Context) error {
 	snap := e.Node.State.Snapshot()
-	var outsiders []string
+	var unenrolled []string
 	members, _ := e.Node.Members()
 	for _, m := range members {
 		if h, revoked := snap.HostNamed(m.Name); h == nil && !revoked && m.Status == gossip.Alive {
-			outsiders = append(outsiders, m.Name)
+			unenrolled = append(unenrolled, m.Name)
 		}
 	}
-	if len(outsiders) > 0 {
-		slices.Sort(outsiders)
-		return catalog.Errorf(catalog.Conflict, "these agents have not enrolled, and would not learn the new CA: %.200s. Enroll or stop them first", strings.Join(outsiders, ", "))
+	if len(unenrolled) > 0 {
+		slices.Sort(unenrolled)
+		return catalog.Errorf(catalog.Conflict, "these agents have not enrolled, and would not learn the new CA: %.200s. Enroll or stop them first", strings.Join(unenrolled, ", "))
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
 	defer cancel()
@@ -82,10 +82,10 @@ func (e *Enrolment) checkFollowers(ctx context.Context) error {
 
 // hasWorkedWith reports whether a datacenter accepts this one's certificates, or has done so.
 func (e *Enrolment) hasWorkedWith(ctx context.Context, dc string) bool {
-	if d := e.Directory.Replicated().Find(dc); d != nil && d.Lineage != (catalog.Lineage{}) {
+	if d := e.Node.Replicated().Find(dc); d != nil && d.Lineage != (catalog.Lineage{}) {
 		return true
 	}
-	return peek(ctx, e.Node, dc) == nil
+	return peek(ctx, e.Forwarder, dc, e.Node.RemoteServers(dc)) == nil
 }
 
 // remoteKeyring is the keyring of another datacenter's agents.

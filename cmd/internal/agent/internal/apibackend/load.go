@@ -8,14 +8,10 @@ import (
 	"muster/cmd/internal/terminal"
 )
 
-// storageStats gives bytes. A client has no keys.
+// storageStats gives bytes. A server adds its keys.
 func (rp *Reporter) storageStats() map[string]string {
 	stored := rp.Node.State.Snapshot().Stored()
-	out := map[string]string{"services": strconv.Itoa(stored.Services), "limit": strconv.Itoa(rp.Admission.Limit())}
-	if rp.Node.Replica != nil {
-		out["keys"] = strconv.Itoa(stored.Keys)
-	}
-	return out
+	return map[string]string{"services": strconv.Itoa(stored.Services), "limit": strconv.Itoa(rp.Admission.Limit())}
 }
 
 // A caller is listed from one of these rates on, per second, or if it was refused. Monitoring such as `muster top` stays below them.

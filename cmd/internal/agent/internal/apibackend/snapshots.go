@@ -15,6 +15,7 @@ import (
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
+	"muster/consensus"
 	"muster/dns/dnssec"
 )
 
@@ -25,18 +26,19 @@ const SpoolDir = "spool"
 type Snapshotter struct {
 	Version string
 	Node    *cluster.Node
+	Replica *consensus.Replica
 }
 
 // About implements httpapi.Snapshotter.
 func (s *Snapshotter) About() archive.About {
 	cfg := s.Node.Config()
-	return archive.About{Term: s.Node.Replica.Term(), Datacenter: cfg.Datacenter, Node: cfg.NodeName, Build: s.Version}
+	return archive.About{Term: s.Replica.Term(), Datacenter: cfg.Datacenter, Node: cfg.NodeName, Build: s.Version}
 }
 
 // Restore implements httpapi.Snapshotter.
 func (s *Snapshotter) Restore(ctx context.Context, state io.Reader) error {
 	keys := s.Node.State.Snapshot().ZoneKeySet()
-	if err := s.Node.Replica.Restore(ctx, state); err != nil {
+	if err := s.Replica.Restore(ctx, state); err != nil {
 		return err
 	}
 	return s.keepZoneKeys(ctx, keys)
@@ -59,7 +61,7 @@ func (s *Snapshotter) keepZoneKeys(ctx context.Context, before *zonekeys.Set) er
 			index = now.ModifyIndex
 		}
 		// This fails until the leader has raised the level of a state restored from an older release.
-		res, err := s.Node.Replica.Apply(ctx, &command.SetZoneKeys{Keys: before, Index: index})
+		res, err := s.Replica.Apply(ctx, &command.SetZoneKeys{Keys: before, Index: index})
 		if err == nil && res.OK {
 			return nil
 		}

@@ -17,10 +17,10 @@ import (
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/federation"
 	"muster/consensus/certs"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
+	"muster/consensus/rpc"
 	"muster/dns"
-	"muster/dns/resolve"
-	"muster/dns/transfer"
 	"muster/metrics"
 )
 
@@ -29,17 +29,16 @@ type Reporter struct {
 	Build                Build
 	Started              time.Time
 	Node                 *cluster.Node
-	Integrity            *cluster.Integrity
-	Directory            *federation.Directory
+	Role                 RoleReporter
+	Forwarder            *rpc.Forwarder
+	Renewer              *enroll.Renewer // nil: the agent has not enrolled
 	Views                *federation.Views
 	Store                *local.Store
 	Syncer               *local.Syncer
 	Sources              *Sources
-	Operator             *Operator
-	Transfer             *transfer.Server // nil on clients
-	DNS                  *dns.Handler     // nil: DNS is off
-	Enforcer             *auth.Enforcer   // nil: ACLs are off
-	HTTPSCerts, DNSCerts *certs.Store     // nil: none
+	DNS                  *dns.Handler   // nil: DNS is off
+	Enforcer             *auth.Enforcer // nil: ACLs are off
+	HTTPSCerts, DNSCerts *certs.Store   // nil: none
 	Metrics              *metrics.Registry
 	Admission            *admission.Control
 }
@@ -58,7 +57,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			"server":            strconv.FormatBool(cfg.Server),
 			"bootstrap":         strconv.FormatBool(cfg.Bootstrap),
 			"leader":            strconv.FormatBool(rp.Node.IsLeader()),
-			"leader_addr":       rp.Node.Forwarder.Leader(),
+			"leader_addr":       rp.Forwarder.Leader(),
 			"known_datacenters": strconv.Itoa(len(rp.Node.Datacenters())),
 		},
 		"catalog": {
@@ -76,27 +75,12 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			"uptime": time.Since(rp.Started).Round(time.Second).String(),
 		},
 	}
-	if rp.Node.Replica != nil {
-		out["raft"] = rp.Node.Replica.Stats()
-		out["catalog"]["level"] = strconv.Itoa(rp.Node.State.Snapshot().Level()) // from level 1 on, a downgrade to the previous release is impossible
-	} else {
-		s := rp.Node.View.Status()
-		out["view"] = map[string]string{
-			"server": s.Server, "connected": strconv.FormatBool(s.Connected),
-			"from_disk": strconv.FormatBool(s.FromDisk), "resyncs": strconv.FormatUint(s.Resyncs, 10),
-		}
-		if s.Trouble != nil {
-			out["view"]["error"] = s.Trouble.Error()
-		}
-	}
+	rp.Role.addStats(out)
 	if n := rp.excluded(); n > 0 {
 		out["catalog"]["uncommitted"] = strconv.Itoa(n)
 	}
-	if paused := rp.verdictsPausedFor(); paused > 0 {
+	if paused := rp.Role.verdictsPausedFor(); paused > 0 {
 		out["serf_lan"]["verdicts_paused"] = paused.Round(time.Millisecond).String()
-	}
-	if rp.Transfer != nil {
-		out["dns_zone"] = rp.zoneStats()
 	}
 	if rp.DNS != nil {
 		if records := rp.DNS.NotConfirmed(); len(records) > 0 {
@@ -119,9 +103,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			}
 		}
 	}
-	if r := rp.Node.Renewer; r != nil {
+	if r := rp.Renewer; r != nil {
 		tls["renews"] = "true"
-		if err := rp.Node.Refusal(); err != nil {
+		if err := rp.Node.Refusal.Err(); err != nil {
 			tls["refusal"] = err.Error()
 		}
 		if err := r.Failure(); err != nil {
@@ -143,47 +127,6 @@ func (rp *Reporter) excluded() int {
 	return len(instances)
 }
 
-func (rp *Reporter) verdictsPausedFor() time.Duration {
-	if !rp.Node.IsLeader() {
-		return 0
-	}
-	return rp.Operator.Leader().VerdictsPausedFor()
-}
-
-// zoneStats describes the DNS zones and their secondaries.
-func (rp *Reporter) zoneStats() map[string]string {
-	out := map[string]string{}
-	if serial, ok := rp.Node.State.Snapshot().ZoneSerial(); ok {
-		out["serial"] = strconv.FormatUint(uint64(serial), 10)
-	}
-	if keys := rp.Transfer.Differing(); len(keys) > 0 {
-		out["settings_differ"] = strings.Join(keys, ", ")
-	}
-	omissions := rp.Transfer.Omissions()
-	for key, list := range map[string][]resolve.Omission{"records_left_out": omissions.Records, "names_left_out": omissions.Names} {
-		if len(list) > 0 {
-			texts := make([]string, len(list))
-			for i, o := range list {
-				texts[i] = o.String()
-			}
-			out[key] = firstOf(texts)
-		}
-	}
-	for _, s := range rp.Transfer.Secondaries() {
-		text := fmt.Sprintf("serial %d, up to date", s.Serial)
-		switch {
-		case s.Err != nil:
-			text = "error: " + s.Err.Error()
-		case s.Signs && s.Lag == 0:
-			text = fmt.Sprintf("signs, notified of serial %d", s.Serial)
-		case s.Lag > 0:
-			text = fmt.Sprintf("serial %d, behind for %s", s.Serial, time.Duration(s.Lag*float64(time.Second)).Round(time.Millisecond))
-		}
-		out["secondary "+s.Address+" "+s.Zone] = text
-	}
-	return out
-}
-
 // firstOf joins the first few texts of a list.
 func firstOf(texts []string) string {
 	const shown = 5
@@ -193,19 +136,13 @@ func firstOf(texts []string) string {
 	return strings.Join(texts, "; ")
 }
 
-// differenceStats reports differences found in this server's data and in this agent's copies of catalogs.
+// differenceStats reports differences found in this agent's copies of catalogs.
 func (rp *Reporter) differenceStats() map[string]string {
 	out := map[string]string{}
-	if rp.Node.Replica != nil {
-		out["withdrawn"] = strconv.FormatBool(rp.Integrity.Withdrawn())
-		if how := rp.Integrity.Difference(); how != "" {
-			out["server"] = how
-		}
-	}
 	var count uint64
 	var last time.Time
 	for i, dc := range rp.Node.Datacenters() {
-		v := rp.Node.View
+		v := rp.Role.localView()
 		if i > 0 {
 			v, _ = rp.Views.View(dc)
 		}
@@ -232,7 +169,7 @@ func (rp *Reporter) datacenters() map[string]api.OtherDatacenter {
 		members = rp.Node.WAN.Members()
 	}
 	out := map[string]api.OtherDatacenter{}
-	for _, dc := range rp.Directory.Nearest()[1:] {
+	for _, dc := range rp.Views.Nearest()[1:] {
 		var copied view.Status
 		if v, held := rp.Views.View(dc); held {
 			copied = v.Status()

@@ -41,7 +41,7 @@ type downRule struct {
 // allocating, for as long as the DNS token's permissions are unchanged.
 func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *resolve.Access {
 	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
-	if x.viewAge != nil {
+	if x.client {
 		rule.forAll, rule.useTables = x.settings.CutOff(age, true)
 	}
 	if last := x.dns.last.Load(); last.valid(tables, secret, rule) {
@@ -77,7 +77,7 @@ func (x *Enforcer) captured(q *catalog.PreparedQuery) *resolve.Access {
 	if hash == nil {
 		return nil
 	}
-	tables := x.snapshot().ACL()
+	tables := x.node.Snapshot().ACL()
 	who, err := x.ResolveHash(tables, *hash, time.Now())
 	own := resolve.NewAccess(who, err)
 	own.Expires = expiryOf(tables, who)

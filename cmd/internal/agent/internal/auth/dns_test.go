@@ -36,7 +36,7 @@ func TestDNSAccess(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		x := &Enforcer{
 			resolver: acl.NewResolver("dc1", acl.Deny), settings: acl.DefaultConfig(), tokens: newTokenStore(acl.AgentTokens{}, "", log), log: log,
-			viewAge: func() (time.Duration, bool) { return 0, true },
+			client: true,
 		}
 		x.settings.DownPolicy = "deny"
 		tomorrow := time.Now().Add(24 * time.Hour)

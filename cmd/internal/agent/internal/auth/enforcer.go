@@ -23,16 +23,22 @@ type Enforcer struct {
 	resolver *acl.Resolver
 	settings acl.Config // its tokens are not used, because they change
 	tokens   *tokenStore
-	snapshot func() *state.Snapshot
-	// viewAge returns the age of this agent's ACL tables, and whether it has any. It is nil on servers.
-	viewAge      func() (since time.Duration, loaded bool)
-	caughtUp     func() bool
-	nodeName     func(id string) string // of a gossip member
-	olderRelease func(node string) bool
-	dns          dnsCache
-	everyone     map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
-	log          *slog.Logger
-	metrics      *metrics.ACL
+	node     Node
+	client   bool
+	dns      dnsCache
+	everyone map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
+	log      *slog.Logger
+	metrics  *metrics.ACL
+}
+
+// Node is this agent; see [cluster.Node].
+type Node interface {
+	Snapshot() *state.Snapshot
+	Ready() bool
+	CaughtUp() bool
+	Age() time.Duration
+	NameOf(id string) string
+	RunsOlderRelease(node string) bool
 }
 
 // Config holds the settings and dependencies of an Enforcer.
@@ -40,17 +46,10 @@ type Config struct {
 	ACL        acl.Config
 	Datacenter string
 	DataDir    string // empty: tokens are not saved
-	Snapshot   func() *state.Snapshot
-	// ViewAge returns the age of a client's catalog, and whether it has one. It is nil on servers.
-	ViewAge func() (age time.Duration, loaded bool)
-	// CaughtUp reports whether a server has caught up with the cluster since its start. It is nil on clients.
-	CaughtUp func() bool
-	// NodeName returns the name of the gossip member with a node ID.
-	NodeName func(id string) string
-	// OlderRelease reports whether a node runs a release without ACLs.
-	OlderRelease func(node string) bool
-	Logger       *slog.Logger
-	Metrics      *metrics.ACL
+	Node       Node
+	Client     bool // down_policy applies only to clients
+	Logger     *slog.Logger
+	Metrics    *metrics.ACL
 }
 
 // NewEnforcer returns an Enforcer, with the saved tokens if token persistence is enabled.
@@ -60,17 +59,14 @@ func NewEnforcer(cfg Config) *Enforcer {
 		file = datadir.Path(cfg.DataDir, tokensFile)
 	}
 	return &Enforcer{
-		resolver:     acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()),
-		settings:     cfg.ACL,
-		tokens:       newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
-		snapshot:     cfg.Snapshot,
-		viewAge:      cfg.ViewAge,
-		caughtUp:     cfg.CaughtUp,
-		nodeName:     cfg.NodeName,
-		olderRelease: cfg.OlderRelease,
-		everyone:     map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
-		log:          cfg.Logger,
-		metrics:      cfg.Metrics,
+		resolver: acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()),
+		settings: cfg.ACL,
+		tokens:   newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
+		node:     cfg.Node,
+		client:   cfg.Client,
+		everyone: map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
+		log:      cfg.Logger,
+		metrics:  cfg.Metrics,
 	}
 }
 
@@ -99,10 +95,10 @@ func (x *Enforcer) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time)
 
 // downCaller returns the identity of every caller while down_policy applies.
 func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
-	if x.viewAge == nil {
+	if !x.client {
 		return acl.Caller{}, false
 	}
-	forAll, useTables := x.settings.CutOff(x.viewAge())
+	forAll, useTables := x.settings.CutOff(x.node.Age(), x.node.Ready())
 	if useTables {
 		return acl.Caller{}, false
 	}
@@ -112,8 +108,8 @@ func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
 // authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
 // policies: access to those would outlast the mode.
 func (x *Enforcer) authorize(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
-	behind := x.caughtUp != nil && !x.caughtUp() // first, so that it holds for the snapshot
-	snap := x.snapshot()
+	behind := !x.node.CaughtUp() // first, so that it holds for the snapshot
+	snap := x.node.Snapshot()
 	secret, _ := acl.SecretIn(ctx)
 	who, err := x.Resolve(snap.ACL(), secret, time.Now())
 	if err != nil && behind { // a refusal would be final, and the token may be valid
@@ -150,7 +146,7 @@ func (x *Enforcer) refused(what string, err error) error {
 // Permit returns an error unless the token in ctx may commit the command.
 func (x *Enforcer) Permit(ctx context.Context, c command.Command) error {
 	return x.authorize(ctx, "write", func(snap *state.Snapshot, who acl.Caller) error {
-		return state.AuthorizeAgent(c, snap, who, x.olderRelease)
+		return state.AuthorizeAgent(c, snap, who, x.node.RunsOlderRelease)
 	})
 }
 
@@ -159,13 +155,13 @@ func (x *Enforcer) RPCAccess() *rpc.Access {
 	if x == nil {
 		return nil
 	}
-	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, Accessor: x.accessor, NodeName: x.nodeName}
+	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, Accessor: x.accessor, NodeName: x.node.NameOf}
 }
 
 // accessor returns the accessor of the token in ctx, or "" if the token is unknown.
 func (x *Enforcer) accessor(ctx context.Context) string {
 	secret, _ := acl.SecretIn(ctx)
-	who, _ := x.Resolve(x.snapshot().ACL(), secret, time.Now()) // Permit reports an unknown token
+	who, _ := x.Resolve(x.node.Snapshot().ACL(), secret, time.Now()) // Permit reports an unknown token
 	return who.AccessorID
 }
 

@@ -12,6 +12,19 @@ import (
 	"muster/metrics"
 )
 
+// fakeNode has an empty catalog, and knows no other agent.
+type fakeNode struct {
+	age              time.Duration
+	loaded, caughtUp bool
+}
+
+func (n fakeNode) Snapshot() *state.Snapshot    { return state.New().Snapshot() }
+func (n fakeNode) Ready() bool                  { return n.loaded }
+func (n fakeNode) CaughtUp() bool               { return n.caughtUp }
+func (n fakeNode) Age() time.Duration           { return n.age }
+func (n fakeNode) NameOf(string) string         { return "" }
+func (n fakeNode) RunsOlderRelease(string) bool { return false }
+
 // The down policy decides once a client's catalog is too old, or while it has none.
 func TestDownPolicy(t *testing.T) {
 	store := state.New()
@@ -39,7 +52,7 @@ func TestDownPolicy(t *testing.T) {
 		for i, v := range views {
 			x := NewEnforcer(Config{
 				ACL: settings, Datacenter: "dc1", Logger: slog.New(slog.DiscardHandler),
-				ViewAge: func() (time.Duration, bool) { return v.age, v.loaded },
+				Client: true, Node: fakeNode{age: v.age, loaded: v.loaded},
 			})
 			who, err := x.Resolve(store.Snapshot().ACL(), "secret2", time.Now())
 			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
@@ -55,7 +68,7 @@ func TestUnknownTokenAtAServerThatIsBehind(t *testing.T) {
 	settings.Enabled, settings.DefaultPolicy = true, "deny"
 	for caughtUp, want := range map[bool]catalog.Code{false: catalog.Unavailable, true: catalog.Denied} {
 		x := NewEnforcer(Config{
-			ACL: settings, Datacenter: "dc1", Snapshot: state.New().Snapshot, CaughtUp: func() bool { return caughtUp },
+			ACL: settings, Datacenter: "dc1", Node: fakeNode{caughtUp: caughtUp},
 			Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(metrics.Build{}).ACL,
 		})
 		if err := x.Permit(acl.WithSecret(t.Context(), "secret2"), &command.Deregister{Node: "n1"}); catalog.CodeOf(err) != want {

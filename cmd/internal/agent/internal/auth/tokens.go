@@ -54,6 +54,15 @@ func (x *Enforcer) Secret(dc string) string {
 	return t.ForAgent()
 }
 
+// SecretFor returns the token for this agent's own requests to a datacenter. A linked one needs only the certificate.
+// It does not get the agent's token, with which it could write here.
+func (x *Enforcer) SecretFor(dc string) string {
+	if x.node.Snapshot().Trust().Link(dc) != nil {
+		return string(x.Tokens().Replication)
+	}
+	return x.Secret(dc)
+}
+
 // tokenStore holds the agent's own tokens. Tokens set over HTTP override those of the configuration.
 type tokenStore struct {
 	file   string // empty: tokens set over HTTP last until the next reload

@@ -17,8 +17,8 @@ import (
 const tagRoom = "room"
 
 // ownRoom returns the data that this server can store, or 0 if its memory is not known.
-func (n *Node) ownRoom() int {
-	if limit := n.Config().MaxDataBytes; limit > 0 {
+func (s *Self) ownRoom() int {
+	if limit := s.Config().MaxDataBytes; limit > 0 {
 		return limit
 	}
 	memory := uint64(debug.SetMemoryLimit(-1)) // GOMEMLIMIT, or from the cgroup

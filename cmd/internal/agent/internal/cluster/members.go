@@ -2,14 +2,13 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"strings"
 
 	"muster/catalog"
-	"muster/catalog/api"
 	"muster/consensus"
+	"muster/consensus/divergence"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -22,23 +21,33 @@ func (n *Node) Members() ([]gossip.Member, <-chan struct{}) {
 	return slices.DeleteFunc(known, func(m gossip.Member) bool { return m.Remembered }), changed
 }
 
+// AdmittedMembers returns the members for the leader. A revoked host counts as having left, although it can still
+// gossip. So the leader removes its node and its services, and keeps it out of raft.
+func (n *Node) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
+	members, changed := n.Members()
+	if snap := n.State.Snapshot(); snap.Trust() != nil {
+		for i := range members {
+			if _, revoked := snap.HostNamed(members[i].Name); revoked {
+				members[i].Status = gossip.Left
+			}
+		}
+	}
+	return members, changed
+}
+
 // ServerAddrs returns the RPC addresses of the local servers that gossip considers alive. If none is alive, it returns
 // the failed ones: this agent may be the one that was cut off, and gossip is slow to recover from a partition. Servers
 // with another lineage are left out.
 func (n *Node) ServerAddrs() []string {
-	own := "" // a client follows the majority of the servers
-	if n.Replica != nil {
-		own = lineageID(n.State.Snapshot())
-	}
 	known := slices.DeleteFunc(n.LAN.Servers(), func(m gossip.Member) bool {
 		return !m.RPC.IsValid() || m.Status != gossip.Alive && m.Status != gossip.Failed
 	})
 	// A revoked or lost server may still run and gossip, but the leader has removed its node.
 	listed := func(m gossip.Member) bool { return n.State.Snapshot().NodeByID(m.ID) != nil }
-	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return isAlive(m) && listed(m) && !isWithdrawn(m) }) {
+	if n.Config().Enrolment.Renew && slices.ContainsFunc(known, func(m gossip.Member) bool { return isAlive(m) && listed(m) && !divergence.IsWithdrawn(m) }) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !listed(m) })
 	}
-	known = sameLineage(known, own)
+	known = divergence.SameLineage(known, n.lineage())
 	if slices.ContainsFunc(known, isAlive) {
 		known = slices.DeleteFunc(known, func(m gossip.Member) bool { return !isAlive(m) })
 	}
@@ -53,11 +62,11 @@ func (n *Node) ServerAddrs() []string {
 // is not served, and otherwise those outside its raft configuration.
 func (n *Node) Strangers() (ports []string) {
 	served := n.IsServed()
-	if served && n.Replica == nil {
+	if served && !n.Config().Server {
 		return nil
 	}
 	for _, m := range n.LAN.Servers() {
-		if m.ID != n.ID && isAlive(m) && !(served && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == m.ID })) {
+		if m.ID != n.ID && isAlive(m) && !(served && slices.ContainsFunc(n.raftServers(), func(s consensus.Server) bool { return s.ID == m.ID })) {
 			ports = append(ports, m.RPC.String())
 		}
 	}
@@ -120,7 +129,7 @@ func (n *Node) Datacenters() []string {
 				add(m.Datacenter)
 			}
 		}
-	case n.Replica == nil:
+	case !n.Config().Server:
 		for _, m := range n.LAN.Members() {
 			if m.Server && m.Status != gossip.Left {
 				for _, name := range strings.Fields(m.Tags[tagDatacenters]) {
@@ -148,25 +157,6 @@ func (n *Node) RemoteServers(dc string) []string {
 	return out
 }
 
-// RunsOlderRelease reports whether a node has a live agent that does not publish its ACL mode.
-func (n *Node) RunsOlderRelease(node string) bool {
-	return slices.ContainsFunc(n.LAN.Members(), func(m gossip.Member) bool {
-		return catalog.EqualFold(m.Name, node) && m.Status == gossip.Alive && m.Tags[api.TagACL] == ""
-	})
-}
-
-// ServersWithoutACL returns the sorted names of the local servers whose release has no ACLs.
-func (n *Node) ServersWithoutACL() []string {
-	var out []string
-	for _, m := range n.LAN.Members() {
-		if m.Server && m.Status != gossip.Left && !catalog.KnowsACL(m.Level) {
-			out = append(out, m.Name)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
 // Alone reports whether no other agent of this datacenter is alive.
 func (n *Node) Alone() bool {
 	for _, m := range n.LAN.Members() {
@@ -175,29 +165,6 @@ func (n *Node) Alone() bool {
 		}
 	}
 	return true
-}
-
-// HasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
-// It waits until members remembered from an earlier run have answered or failed.
-func (n *Node) HasMetOthers(ctx context.Context) bool {
-	for {
-		changed := n.LAN.Changed()
-		met, waiting := n.LAN.Met()
-		if n.WAN != nil && !met {
-			met, _ = n.WAN.Met()
-		}
-		if met || n.Replica != nil && !n.IsLeader() && n.Replica.Leader() != "" {
-			return true
-		}
-		if !waiting {
-			return false
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }
 
 // Expel marks a failed local server as left, in both gossip pools.

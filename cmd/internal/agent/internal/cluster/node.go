@@ -1,53 +1,47 @@
-// Package cluster tracks this agent's place in its datacenter: its role, leader and fellow members ([Node]), whether its
-// data agrees with theirs ([Integrity]), and what it publishes about itself in gossip ([Tags]).
+// Package cluster tracks this agent's place in its datacenter: its role, leader and fellow members ([Node]), and what it
+// publishes about itself in gossip ([Tags]).
 package cluster
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/acl"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
-	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
-	"muster/consensus/rpc"
 )
 
-// Node is this agent as a member of its datacenter. It hides the difference between a server, whose catalog comes from
-// raft, and a client, whose catalog comes from a view.
-//
-// The agent's wiring sets the fields one by one, because the components call back into the Node. They do not change once
-// the agent is built.
-type Node struct {
+// Self is what an agent knows about itself before it has a place in gossip.
+type Self struct {
 	ID     string                // UUID
 	Config func() *config.Config // returns the current configuration
+	Role
+	State   *state.State
+	Certs   *certs.Store // of the server port; nil: plaintext
+	Refusal *enroll.Refusal
+}
 
-	State     *state.State
-	Overlay   *state.Overlay     // State as DNS sees it
-	Replica   *consensus.Replica // nil on clients
-	View      *view.View         // nil on servers
-	RaftAddr  netip.AddrPort     // the advertised server port; zero on clients
-	Forwarder *rpc.Forwarder
-	Certs     *certs.Store    // of the server port; nil: plaintext
-	Renewer   *enroll.Renewer // nil unless the agent has enrolled
-
-	LAN *gossip.Pool
-	WAN *gossip.Pool // nil on clients, and where it is off
-
-	Revoked atomic.Bool // set when the servers have repeatedly said so
-	refusal atomic.Pointer[error]
-	// otherACLMode is set on a client whose own ACL settings would give other answers than its server's.
-	otherACLMode atomic.Bool
+// Node is this agent as a member of its datacenter. Its fields never change.
+type Node struct {
+	Self
+	Overlay *state.Overlay // State as DNS sees it
+	Network sockets.Network
+	LAN     *gossip.Pool
+	WAN     *gossip.Pool // nil on clients, and where it is off
 }
 
 // Row returns this node's catalog row as the configuration defines it.
@@ -75,10 +69,7 @@ func nodeMeta(cfg *config.Config) map[string]string {
 }
 
 // Snapshot returns this agent's catalog as committed.
-func (n *Node) Snapshot() *state.Snapshot { return n.State.Snapshot() }
-
-// HasLeader reports whether this agent knows where to send writes.
-func (n *Node) HasLeader() bool { return n.Forwarder.Leader() != "" }
+func (s *Self) Snapshot() *state.Snapshot { return s.State.Snapshot() }
 
 // LongestTTL returns the longest TTL of this agent's DNS answers with an instance.
 func (n *Node) LongestTTL(i *catalog.Instance) time.Duration {
@@ -86,127 +77,72 @@ func (n *Node) LongestTTL(i *catalog.Instance) time.Duration {
 	return cfg.LongestTTL(i)
 }
 
-// Ready reports whether this agent has a catalog to answer from.
-func (n *Node) Ready() bool {
-	if n.Replica != nil {
-		return n.Replica.Loaded()
+// Issuer returns the names and lifetimes of the cluster's certificates.
+func (s *Self) Issuer() enroll.Issuer { return s.Config().Issuer() }
+
+// CanAnswerDNS reports whether this agent has a catalog, and no sign that it differs from the cluster's.
+func (n *Node) CanAnswerDNS() bool { return n.Ready() && n.Withdrawal() == nil }
+
+// NotReady returns why this agent should get no traffic even though it has a catalog, or nil.
+func (n *Node) NotReady() error {
+	if err := n.Refusal.Err(); err != nil {
+		return err
 	}
-	return n.View.Status().Ready
-}
-
-// IsCurrent reports whether this agent's catalog has caught up with the cluster, as opposed to being the copy from
-// before the start.
-func (n *Node) IsCurrent() bool {
-	if n.Replica == nil {
-		s := n.View.Status()
-		return s.Ready && s.Connected && !s.FromDisk && s.Behind == 0
+	if n.Withdrawal() != nil {
+		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
-	return n.Replica.Ready() && n.Replica.Leader() != "" && n.Replica.Behind() == 0
+	return errors.Join(n.certError(), n.gossipError())
 }
 
-// Following reports whether a client answers as a current server does: it has the same catalog and the same ACL mode.
-func (n *Node) Following() bool {
-	s := n.View.Status()
-	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != "" && !n.otherACLMode.Load()
-}
-
-// CompareACLMode takes the mode that a server announces to a client with ACLs of its own.
-func (n *Node) CompareACLMode(server acl.Mode) { n.otherACLMode.Store(server != n.Config().ACL.Mode()) }
-
-// Age returns the time since this agent's catalog was last known to be current.
-func (n *Node) Age() time.Duration {
-	if n.Replica == nil {
-		return n.View.Status().Age
-	}
-	return n.Replica.Age()
-}
-
-// Behind returns how many entries this agent's catalog is known to lag behind the leader's.
-func (n *Node) Behind() uint64 {
-	if n.Replica == nil {
-		return n.View.Status().Behind
-	}
-	return n.Replica.Behind()
-}
-
-// IsLeader reports whether this agent is the raft leader.
-func (n *Node) IsLeader() bool { return n.Replica != nil && n.Replica.IsLeader() }
-
-// KnowsLeader reports whether this agent knows the leader. A client does so only while its feed is connected.
-func (n *Node) KnowsLeader() bool {
-	return n.Forwarder.Leader() != "" && (n.View == nil || n.View.Status().Connected)
-}
-
-// LeaderFromView returns the leader's address on a client. The view does not signal changes, so the channel is closed
-// on membership changes instead.
-func (n *Node) LeaderFromView() (string, <-chan struct{}) {
-	return n.View.Status().Leader, n.LAN.Changed()
-}
-
-// IsLastVoter reports whether no other server has a vote.
+// IsLastVoter reports whether this agent knows no other server with a vote.
 func (n *Node) IsLastVoter() bool {
-	return !slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.Voter && s.ID != n.ID })
+	return !slices.ContainsFunc(n.raftServers(), func(s consensus.Server) bool { return s.Voter && s.ID != n.ID })
 }
 
-// AwaitsRemoval reports whether this server is still in the raft configuration while other voters exist.
-func (n *Node) AwaitsRemoval() bool {
-	return !n.IsLastVoter() && slices.ContainsFunc(n.Replica.Servers(), func(s consensus.Server) bool { return s.ID == n.ID })
+// HandOver makes another server the leader if this one leads, so that writes need not wait for an election timeout.
+func (n *Node) HandOver(log *slog.Logger) {
+	if !n.IsLeader() || n.Alone() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	if err := n.stepDown(ctx); err != nil {
+		log.Warn("leadership not handed over, the others will elect a leader", "error", err)
+	}
 }
 
-// What an operator does about a certificate that is outside its time.
-const (
-	RenewHint = "create a new one with muster tls cert create, replace the files, and run muster reload"
-	// EnrolledHint is for the server port of an enrolled agent.
-	EnrolledHint = "the agent renews it by itself, and `muster doctor` says why that fails"
-	// ClockHint is for a certificate that is not valid yet.
-	ClockHint = "set this machine's clock. If the clock is right, "
-)
+// Dial connects to another agent's server port. If the host has no route to the address's family, it tries the agent's
+// address of the other family, if that agent advertises one.
+func (n *Node) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	c, err := n.Network.Dial(ctx, new(net.Dialer), network, addr)
+	if err == nil || !gossip.IsNoRoute(err) {
+		return c, err
+	}
+	at, notIP := netip.ParseAddrPort(addr)
+	if notIP != nil {
+		return nil, err
+	}
+	altAddr := n.LAN.AltAddr(at.Addr())
+	if !altAddr.IsValid() {
+		return nil, err
+	}
+	return n.Network.Dial(ctx, new(net.Dialer), network, netip.AddrPortFrom(altAddr, at.Port()).String())
+}
 
-// CertError returns an error if a certificate outside its time prevents this agent from reaching the servers.
-func (n *Node) CertError() error {
-	c := n.Certs
-	switch {
-	case c == nil, !c.Expired() && !c.Early(), !c.VerifyOutgoing() && !c.VerifyIncoming():
+// certError returns an error if a certificate outside its time prevents this agent from reaching the servers.
+func (s *Self) certError() error {
+	switch c := s.Certs; {
+	case c == nil, !c.VerifyOutgoing() && !c.VerifyIncoming():
 		return nil
-	case n.View != nil && n.View.Status().Connected: // servers without verify_incoming do not ask for the certificate
+	case !s.Config().Server && s.IsServed(): // servers without verify_incoming do not ask for the certificate
 		return nil
 	}
-	hint := RenewHint
-	if n.Config().Enrolment.Renew {
-		hint = EnrolledHint
-	}
-	if c.Early() {
-		return fmt.Errorf("the certificate of the server port is not valid before %s; %s", c.Start().UTC().Format(time.RFC3339), ClockHint+hint)
-	}
-	return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
+	return certstore.ServerPortError(s.Certs, s.Config().Enrolment.Renew)
 }
 
-// Refusal returns why this enrolled host is out of the cluster, or nil.
-func (n *Node) Refusal() error {
-	if err := n.refusal.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// SetRefusal sets the result of Refusal, and reports whether that has changed.
-func (n *Node) SetRefusal(err error) bool {
-	was := n.Refusal()
-	n.refusal.Store(&err)
-	return fmt.Sprint(was) != fmt.Sprint(err)
-}
-
-// IsServed reports whether this agent gets the catalog from a server, or leads.
-func (n *Node) IsServed() bool {
-	if n.Replica == nil {
-		return n.View.Status().Connected
-	}
-	return n.Replica.Leader() != ""
-}
-
-// GossipError returns an error if this agent's gossip keys keep it out of the cluster. The others then see it as failed,
+// gossipError returns an error if this agent's gossip keys keep it out of the cluster. The others then see it as failed,
 // although its copy of the catalog may be current.
-func (n *Node) GossipError() error {
+func (n *Node) gossipError() error {
 	if n.IsLeader() {
 		return nil
 	}

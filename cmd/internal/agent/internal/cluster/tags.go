@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
-	"muster/consensus/liveness"
 )
 
 // Gossip tags that the agent publishes, besides those of the leader and gossip packages.
@@ -43,13 +41,10 @@ const (
 
 // Tags computes and publishes this agent's gossip tags.
 type Tags struct {
-	Node      *Node
-	Integrity *Integrity
-	Renewer   *enroll.Renewer // nil: the agent has not enrolled
-	Logger    *slog.Logger
-	Reloaded  notify.Notifier // of the configuration
-
-	noServer atomic.Bool // the last result of missesServers
+	Node     *Node
+	Renewer  *enroll.Renewer // nil: the agent has not enrolled
+	Logger   *slog.Logger
+	Reloaded notify.Notifier // of the configuration
 }
 
 // Publish keeps the LAN gossip tags up to date until ctx ends.
@@ -57,14 +52,8 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 	published := map[string]string{}
 	p := probeGate{unproven: store.Unproven, changed: store.Changed, arrived: func() (bool, <-chan struct{}) { return resultsArrived(tg.Node, store) }}
 	for ctx.Err() == nil {
-		var leaderChanged, wanChanged, restored, withdrawn <-chan struct{} // nil on clients
-		if tg.Node.Replica != nil {
-			_, leaderChanged = tg.Node.Replica.LeaderWatch()
-			restored = tg.Node.State.Snapshot().LineageChanged()
-			if tg.Node.Replica.Err() == nil {
-				withdrawn = tg.Node.Replica.Failed()
-			}
-		}
+		role := tg.Node.tagsExpiry(tg.Node)
+		var wanChanged <-chan struct{}
 		if tg.Node.WAN != nil {
 			wanChanged = tg.Node.WAN.Changed()
 		}
@@ -76,7 +65,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		inSync, changed := synced.Get()
 		trusted, progress := p.open(inSync, time.Now())
 		var retry <-chan time.Time
-		if next := tg.Current(trusted); !maps.Equal(next, published) {
+		if next := tg.current(trusted); !maps.Equal(next, published) {
 			if err := tg.Node.LAN.SetTags(next); err == nil {
 				published = next
 			} else {
@@ -86,17 +75,17 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 				retry = time.After(tagsRetry)
 			}
 		}
-		if !trusted && inSync || tg.Node.Replica != nil && tg.Node.Replica.Leader() == "" { // a server without a leader may find out that it is superseded
+		if !trusted && inSync {
 			retry = time.After(tagsRetry)
 		}
-		if retry == nil && (tg.Node.View != nil || tg.Node.Certs != nil) {
-			retry = time.After(tg.untilServerCheck())
+		if retry == nil && role.after > 0 {
+			retry = time.After(role.after)
 		}
 		select {
 		case <-ctx.Done():
-		case <-leaderChanged:
-		case <-restored:
-		case <-withdrawn:
+		case <-role.leader:
+		case <-role.lineage:
+		case <-role.failure:
 		case <-wanChanged:
 		case <-renewed:
 		case <-reloaded:
@@ -107,59 +96,34 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 	}
 }
 
-// untilServerCheck returns when to check again whether this agent has a server. Neither change is signalled.
-func (tg *Tags) untilServerCheck() time.Duration {
-	if tg.Node.View == nil {
-		return liveness.NoServerTime
+// Tags returns the tags with which this agent enters gossip.
+func (s *Self) Tags() map[string]string {
+	t := map[string]string{api.TagACL: s.Config().ACL.Mode().String()}
+	s.addTags(s, t)
+	if s.Certs != nil && s.Certs.VerifyOutgoing() {
+		t[TagTLS] = "1"
 	}
-	elapsed := tg.Node.View.Disconnected()
-	if elapsed >= liveness.NoServerTime && !tg.noServer.Load() {
-		elapsed = tg.Node.LAN.ExaminedFor()
+	if altAddr := s.Config().OtherFamilyAddr; altAddr.IsValid() {
+		t[gossip.TagAltAddr] = altAddr.String()
 	}
-	return max(liveness.NoServerTime-elapsed, tagsRetry/4)
+	return t
 }
 
-// missesServers reports whether this client must say that it has no server. It waits until a leader has been asking
-// for it. Otherwise every client would tell every other one whenever the servers are away.
-func (tg *Tags) missesServers() bool {
-	lan := tg.Node.LAN
-	is := tg.Node.View.Disconnected() >= liveness.NoServerTime &&
-		(tg.noServer.Load() || lan.ExaminedFor() >= liveness.NoServerTime || slices.ContainsFunc(lan.Servers(), neverExamines))
-	tg.noServer.Store(is)
-	return is
-}
-
-// neverExamines reports whether a server is below level 4, and so does not ping clients that have no lease.
-func neverExamines(server gossip.Member) bool { return isAlive(server) && !server.Announces }
-
-// Current returns the tags that describe this agent's state.
-func (tg *Tags) Current(inSync bool) map[string]string {
-	t := map[string]string{api.TagACL: tg.Node.Config().ACL.Mode().String()}
-	if tg.Node.Replica != nil && tg.Node.Replica.HasState() {
-		t[leader.TagState] = "1"
-		tg.Integrity.addLineageTags(t)
+// current returns the tags that describe this agent's state.
+func (tg *Tags) current(inSync bool) map[string]string {
+	t := tg.Node.Tags()
+	if tg.Node.missesServers(tg.Node.LAN) {
+		t[leader.TagNoServer] = "1"
 	}
 	if inSync {
 		t[leader.TagSynced] = "1"
-	}
-	if tg.Node.View != nil && tg.missesServers() || tg.Node.Replica != nil && !tg.Node.IsLeader() && tg.Node.CertError() != nil {
-		t[leader.TagNoServer] = "1"
-	}
-	if tg.Node.Certs != nil && tg.Node.Certs.VerifyOutgoing() {
-		t[TagTLS] = "1"
 	}
 	if tg.Renewer != nil {
 		generation, _ := tg.Renewer.Generation()
 		t[enroll.Tag] = strconv.FormatUint(generation, 10)
 	}
-	if altAddr := tg.Node.Config().OtherFamilyAddr; altAddr.IsValid() {
-		t[gossip.TagAltAddr] = altAddr.String()
-	}
 	if tg.Node.WAN != nil {
 		t[TagWAN] = tg.Node.WAN.Addr().String()
-	}
-	if tg.Node.Replica != nil {
-		t[tagRoom] = strconv.Itoa(tg.Node.ownRoom())
 		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:]); others != "" {
 			t[tagDatacenters] = others
 		}

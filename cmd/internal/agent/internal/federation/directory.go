@@ -4,8 +4,6 @@ package federation
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -13,8 +11,6 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/command"
-	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
 )
@@ -22,20 +18,10 @@ import (
 // Directory knows which datacenters exist, how far away they are, and which of their servers to use.
 type Directory struct{ Node *cluster.Node }
 
-// Replicated returns the list of datacenters in the local catalog. It is nil until all servers run a release that has
-// the list, and on a client until a server has sent it.
-func (dir *Directory) Replicated() *catalog.Datacenters {
-	if dir.Node.Replica == nil {
-		return dir.Node.View.Datacenters()
-	}
-	d, _ := dir.Node.State.Snapshot().Datacenters()
-	return d
-}
-
 // remotes returns the names of the remote datacenters, nearest first, and whether the list is complete. Without the
 // replicated list it falls back to gossip, which forgets datacenters.
 func (dir *Directory) remotes() (names []string, all bool) {
-	list := dir.Replicated()
+	list := dir.Node.Replicated()
 	if list == nil {
 		return dir.nearestByGossip()[1:], false
 	}
@@ -87,7 +73,7 @@ func (dir *Directory) nearestByGossip() []string {
 // the same datacenter name.
 func (dir *Directory) Servers(dc string) []string {
 	at := dir.Node.RemoteServers(dc)
-	d := dir.Replicated().Find(dc)
+	d := dir.Node.Replicated().Find(dc)
 	if len(at) == 0 || d == nil || len(d.Others) == 0 { // at is empty without a WAN pool
 		return at
 	}
@@ -98,51 +84,6 @@ func (dir *Directory) Servers(dc string) []string {
 		}
 	}
 	return slices.DeleteFunc(at, func(addr string) bool { return others[addr] })
-}
-
-// checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the
-// same datacenter name.
-func (dir *Directory) checkFeedServer(dc, server string) {
-	if d := dir.Replicated().Find(dc); dir.Node.WAN != nil && d != nil && len(d.Others) > 0 &&
-		slices.Contains(dir.Node.RemoteServers(dc), server) && !slices.Contains(dir.Servers(dc), server) {
-		dir.Node.Forwarder.Refollow(dc)
-	}
-}
-
-// removeTimeout is how long the leader gets to notice that all servers of a datacenter have left.
-const removeTimeout = 3 * time.Second
-
-// Remove forces all servers of a datacenter to leave. None of them may be alive. If gossip has already forgotten some
-// of them, it deletes the datacenter from the replicated list instead.
-func (dir *Directory) Remove(ctx context.Context, dc string) error {
-	if dir.Node.WAN == nil {
-		return catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")
-	}
-	for _, m := range dir.Node.WAN.Members() {
-		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
-			continue
-		}
-		if m.Status != gossip.Failed && !m.Remembered {
-			return catalog.Errorf(catalog.Conflict, "%s is alive: stop the servers of %s first", m.Name, dc)
-		}
-		if err := dir.Node.WAN.ForceLeave(m.Name, true); err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
-			return err
-		}
-	}
-	for end := time.Now().Add(removeTimeout); ctx.Err() == nil; _ = wait.Sleep(ctx, 50*time.Millisecond) {
-		list := dir.Replicated()
-		if list.Find(dc) == nil {
-			return nil
-		}
-		if time.Now().Before(end) {
-			continue
-		}
-		known := slices.DeleteFunc(slices.Clone(list.Known), func(d catalog.Datacenter) bool { return catalog.EqualFold(d.Name, dc) })
-		if _, err := dir.Node.Forwarder.Apply(ctx, &command.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }
 
 // Coordinates returns the WAN coordinates of this server and of the servers it has pinged, by datacenter.

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -12,32 +13,26 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
 	"muster/catalog/httpapi"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/rpc"
 	"muster/dns/resolve"
 )
 
 // Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
 // closed when all its servers have left. It stays available while the datacenter is unreachable.
 type Views struct {
-	directory *Directory
+	*Directory
+	forwarder *rpc.Forwarder
 	own       string
-	// ready reports whether known is reliable. Until it has been true once, no datacenter is reported as nonexistent.
-	ready func() bool
-	known func() (names []string, all bool) // the remote datacenters, and whether that list is complete
-	saved []string                          // datacenters with a copy on disk from an earlier run; followed until the list is complete
-	open  func(dc string) (*view.View, error)
-	fail  func(dc, what string, err error)
-	// checkServer is called periodically with the server that feeds a datacenter's view.
-	checkServer func(dc, server string)
-	// stopped reports whether an operator of this datacenter has excluded a datacenter from failover.
-	stopped func(dc string) bool
-	// maxAge returns failover_max_age.
-	maxAge func() time.Duration
+	saved     []string // datacenters with a copy on disk from an earlier run; followed until the list is complete
+	open      func(dc string) (*view.View, error)
+	log       *slog.Logger
 
 	mu        sync.Mutex
 	wasReady  bool                 // ready has been true
@@ -53,26 +48,22 @@ type follower struct {
 }
 
 // NewViews returns views that Run opens with open. savedDir holds the copies saved by an earlier run, and may be empty.
-func NewViews(dir *Directory, savedDir string, open func(dc string) (*view.View, error), log *slog.Logger) *Views {
-	node := dir.Node
-	vs := &Views{
-		directory:   dir,
-		own:         node.Config().Datacenter,
-		ready:       node.Ready,
-		known:       dir.remotes,
-		open:        open,
-		fail:        func(dc, what string, err error) { log.Error(what, "datacenter", dc, "error", err) },
-		checkServer: dir.checkFeedServer,
-		stopped:     func(dc string) bool { _, stopped := dir.Replicated().StoppedFor(dc); return stopped },
-		maxAge:      func() time.Duration { return node.Config().DNS.FailoverMaxAge },
-		followers:   map[string]*follower{},
-		failed:      map[string]bool{},
-	}
-	if node.Replica == nil { // a server has the list in its raft log
-		vs.ready = node.IsCurrent
+func NewViews(dir *Directory, forwarder *rpc.Forwarder, savedDir string, open func(dc string) (*view.View, error), log *slog.Logger) *Views {
+	cfg := dir.Node.Config()
+	vs := &Views{Directory: dir, forwarder: forwarder, own: cfg.Datacenter, open: open, log: log, followers: map[string]*follower{}, failed: map[string]bool{}}
+	if !cfg.Server { // a server has the list in its raft log
 		vs.saved = savedViews(savedDir, vs.own)
 	}
 	return vs
+}
+
+// ready reports whether the list of datacenters is reliable. Until that has been so once, no datacenter is reported as
+// nonexistent.
+func (vs *Views) ready() bool {
+	if vs.Node.Config().Server {
+		return vs.Node.Ready()
+	}
+	return vs.Node.IsCurrent()
 }
 
 // savedViews returns the remote datacenters that have a saved copy in dir.
@@ -98,8 +89,8 @@ const (
 // Run follows all remote datacenters until ctx ends.
 func (vs *Views) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		ready := vs.ready() // before known, or a stale list could count as reliable
-		names, all := vs.known()
+		ready := vs.ready() // before the list, or a stale list could count as reliable
+		names, all := vs.remotes()
 		if all {
 			vs.saved = nil
 			vs.retain(names)
@@ -126,11 +117,11 @@ func (vs *Views) all() map[string]*follower {
 	return maps.Clone(vs.followers)
 }
 
-// checkServers passes the server of each connected view to checkServer.
+// checkServers passes the server of each connected view to checkFeedServer.
 func (vs *Views) checkServers() {
 	for dc, f := range vs.all() {
 		if s := f.view.Status(); s.Connected {
-			vs.checkServer(dc, s.Server)
+			vs.checkFeedServer(dc, s.Server)
 		}
 	}
 }
@@ -144,7 +135,7 @@ func (vs *Views) follow(ctx context.Context, dc string) {
 		delete(vs.followers, dc)
 		if !vs.failed[dc] { // log once: every poll retries
 			vs.failed[dc] = true
-			vs.fail(dc, "cannot open the view of a remote datacenter", err)
+			vs.log.Error("cannot open the view of a remote datacenter", "datacenter", dc, "error", err)
 		}
 		return
 	}
@@ -191,7 +182,7 @@ func (vs *Views) retain(keep []string) {
 		f.stop()
 		<-f.done
 		if err := f.view.Discard(); err != nil {
-			vs.fail(dc, "cannot delete the saved copy of a removed datacenter", err)
+			vs.log.Error("cannot delete the saved copy of a removed datacenter", "datacenter", dc, "error", err)
 		}
 	}
 }
@@ -226,9 +217,6 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 	return v.State().Snapshot(), nil
 }
 
-// Nearest returns the names of all known datacenters, nearest first.
-func (vs *Views) Nearest() []string { return vs.directory.Nearest() }
-
 // DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
 func (vs *Views) DNSView(dc string) (resolve.View, bool) {
 	v, known := vs.find(dc)
@@ -246,7 +234,7 @@ func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 		return httpapi.ReplicaStatus{Missing: true}
 	}
 	s := v.Status()
-	c := httpapi.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.maxAge()}
+	c := httpapi.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.Node.Config().DNS.FailoverMaxAge}
 	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
@@ -261,20 +249,21 @@ func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 // outOfFailover reports whether a datacenter is excluded from failover, either here or by its own operator.
 func (vs *Views) outOfFailover(dc string, v *view.View) bool {
 	_, byItself := v.Datacenters().StoppedFor(dc)
-	return byItself || vs.stopped(dc)
+	_, here := vs.Node.Replicated().StoppedFor(dc)
+	return byItself || here
 }
 
 // LeaderConfig returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
 func (vs *Views) LeaderConfig() *leader.WAN {
-	if vs.directory.Node.WAN == nil {
+	if vs.Node.WAN == nil {
 		return nil
 	}
 	return &leader.WAN{
 		Members: func() ([]gossip.Member, <-chan struct{}) {
-			changed := vs.directory.Node.WAN.Changed() // before the read, so that no change is missed
-			return vs.directory.Node.WAN.MembersAndPruned(), changed
+			changed := vs.Node.WAN.Changed() // before the read, so that no change is missed
+			return vs.Node.WAN.MembersAndPruned(), changed
 		},
-		Distances: vs.directory.distances, Greet: vs.directory.Node.Forwarder.Peek,
+		Distances: vs.distances, Greet: vs.forwarder.Peek,
 		Held: func(dc string) catalog.Lineage {
 			v, held := vs.View(dc)
 			if !held {
@@ -288,8 +277,53 @@ func (vs *Views) LeaderConfig() *leader.WAN {
 // Proxy returns a handler that forwards requests to a remote datacenter, and whether the datacenter may exist.
 func (vs *Views) Proxy(dc string) (http.Handler, bool) {
 	dc = catalog.Fold(dc)
-	if _, known := vs.find(dc); !known && len(vs.directory.Servers(dc)) == 0 {
+	if _, known := vs.find(dc); !known && len(vs.Servers(dc)) == 0 {
 		return nil, false
 	}
-	return vs.directory.Node.Forwarder.ProxyTo(dc, func() []string { return vs.directory.Servers(dc) }), true
+	return vs.forwarder.ProxyTo(dc, func() []string { return vs.Servers(dc) }), true
+}
+
+// checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the
+// same datacenter name.
+func (vs *Views) checkFeedServer(dc, server string) {
+	if d := vs.Node.Replicated().Find(dc); vs.Node.WAN != nil && d != nil && len(d.Others) > 0 &&
+		slices.Contains(vs.Node.RemoteServers(dc), server) && !slices.Contains(vs.Servers(dc), server) {
+		vs.forwarder.Refollow(dc)
+	}
+}
+
+// removeTimeout is how long the leader gets to notice that all servers of a datacenter have left.
+const removeTimeout = 3 * time.Second
+
+// Remove forces all servers of a datacenter to leave. None of them may be alive. If gossip has already forgotten some
+// of them, it deletes the datacenter from the replicated list instead.
+func (vs *Views) Remove(ctx context.Context, dc string) error {
+	if vs.Node.WAN == nil {
+		return catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")
+	}
+	for _, m := range vs.Node.WAN.Members() {
+		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
+			continue
+		}
+		if m.Status != gossip.Failed && !m.Remembered {
+			return catalog.Errorf(catalog.Conflict, "%s is alive: stop the servers of %s first", m.Name, dc)
+		}
+		if err := vs.Node.WAN.ForceLeave(m.Name, true); err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
+			return err
+		}
+	}
+	for end := time.Now().Add(removeTimeout); ctx.Err() == nil; _ = wait.Sleep(ctx, 50*time.Millisecond) {
+		list := vs.Node.Replicated()
+		if list.Find(dc) == nil {
+			return nil
+		}
+		if time.Now().Before(end) {
+			continue
+		}
+		known := slices.DeleteFunc(slices.Clone(list.Known), func(d catalog.Datacenter) bool { return catalog.EqualFold(d.Name, dc) })
+		if _, err := vs.forwarder.Apply(ctx, &command.SetDatacenters{Known: known, Index: list.ModifyIndex}); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,14 +10,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/catalog/view"
 )
 
 // newTestViews follows datacenters whose servers are never in reach.
-func newTestViews(t *testing.T, broken *bool) (views *Views, logged *int) {
-	logged = new(int)
+func newTestViews(t *testing.T, broken *bool) (views *Views, logged *bytes.Buffer) {
+	logged = new(bytes.Buffer)
 	return &Views{
 		own: "DC1", followers: map[string]*follower{}, failed: map[string]bool{},
 		open: func(dc string) (*view.View, error) {
@@ -28,7 +30,7 @@ func newTestViews(t *testing.T, broken *bool) (views *Views, logged *int) {
 				Open:   func(context.Context, uint64, bool) (io.ReadCloser, error) { return nil, errors.New("nobody there") },
 			})
 		},
-		fail: func(string, string, error) { *logged++ },
+		log: slog.New(slog.NewTextHandler(logged, nil)),
 	}, logged
 }
 
@@ -54,8 +56,8 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 	if _, known := views.find("dc5"); known {
 		t.Error("a datacenter that is not followed is known")
 	}
-	if *logged != maxViews || len(views.failed) != maxViews || len(views.followers) > 0 {
-		t.Errorf("logged %d times with %d failed views, limit %d", *logged, len(views.failed), maxViews)
+	if lines := strings.Count(logged.String(), "\n"); lines != maxViews || len(views.failed) != maxViews || len(views.followers) > 0 {
+		t.Errorf("logged %d times with %d failed views, limit %d", lines, len(views.failed), maxViews)
 	}
 	broken = false
 	follow("dc1", "DC2", "dc2", "../dc3")

@@ -1,4 +1,7 @@
-package leader
+// Package divergence finds out whether a server's data differs from the cluster's, where raft cannot tell. A [Comparison]
+// compares digests, and a [LineageWatch] the lineages that servers publish in gossip. Both withdraw the server; see
+// [consensus.Withdrawal].
+package divergence
 
 import (
 	"cmp"
@@ -26,25 +29,37 @@ const (
 	outvotedRounds = 3
 )
 
-// DifferenceRemedy is the advice that a server logs if its data differs from that of the others.
-const DifferenceRemedy = "it may hold acknowledged writes that the others lack: run `muster doctor` here before you remove any data"
+// Replica is this server's [consensus.Replica].
+type Replica interface {
+	Servers() []consensus.Server
+	LeaderWatch() (leader string, changed <-chan struct{})
+	Withdraw(consensus.Reason, error)
+	Diverged() error
+}
+
+// Peers reaches the other servers.
+type Peers interface {
+	// Digest returns the digest that the server at an address had at an index. ok is false if the server does not provide it.
+	Digest(ctx context.Context, address string, index uint64) (d state.Digest, ok bool)
+}
+
+// Members is what gossip knows.
+type Members interface {
+	// NameOf returns the name of the member with an ID, or "".
+	NameOf(id string) string
+}
 
 // Comparison compares this server's data with that of the voters. Every server runs it and evaluates only itself, so the
 // leader is checked like any other.
 type Comparison struct {
 	Node    string // this server's ID
 	State   *state.State
-	Servers func() []consensus.Server
-	// LeaderWatch returns a channel that is closed when this server loses or finds a leader.
-	LeaderWatch func() (leader string, changed <-chan struct{})
-	// Ask returns the digest that the server at an address had at an index. ok is false if the server does not provide
-	// it.
-	Ask func(ctx context.Context, address string, index uint64) (d state.Digest, ok bool)
-	// Name returns the name of the server with an ID, or "" if gossip does not know it.
-	Name func(id string) string
-	// Withdraw takes this server out of the cluster and reports whether it did.
-	Withdraw func(cause error) bool
-	Logger   *slog.Logger
+	Replica Replica
+	Peers   Peers
+	Members Members
+	// AlertOnly reports whether a server that is outvoted only logs that. A reload can change it.
+	AlertOnly func() bool
+	Logger    *slog.Logger
 
 	difference atomic.Pointer[string]
 	outvoted   int      // consecutive rounds
@@ -54,17 +69,29 @@ type Comparison struct {
 // Difference says whose data differs from this server's. It is "" if no difference is known, or a majority agrees with
 // this server.
 func (c *Comparison) Difference() string {
+	if err := c.Replica.Diverged(); err != nil {
+		return err.Error()
+	}
 	if text := c.difference.Load(); text != nil {
 		return *text
 	}
 	return ""
 }
 
+// Withdraw withdraws this server, unless it only alerts. It reports whether it did.
+func (c *Comparison) Withdraw(cause error) bool {
+	if c.AlertOnly() {
+		return false
+	}
+	c.Replica.Withdraw(consensus.Diverged, cause)
+	return true
+}
+
 // Run compares immediately, whenever the leader changes, and once a minute. It returns when ctx ends or this server has
 // withdrawn.
 func (c *Comparison) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		_, changed := c.LeaderWatch()
+	for ctx.Err() == nil && c.Replica.Diverged() == nil {
+		_, changed := c.Replica.LeaderWatch()
 		t := c.round(ctx)
 		if ctx.Err() != nil {
 			return
@@ -118,7 +145,7 @@ func (c *Comparison) round(ctx context.Context) tally {
 	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	voters := slices.DeleteFunc(slices.Clone(c.Servers()), func(s consensus.Server) bool { return !s.Voter })
+	voters := slices.DeleteFunc(slices.Clone(c.Replica.Servers()), func(s consensus.Server) bool { return !s.Voter })
 	digests := make([]*state.Digest, len(voters)) // nil if missing or not comparable
 	var polls sync.WaitGroup
 	for i, s := range voters {
@@ -127,7 +154,7 @@ func (c *Comparison) round(ctx context.Context) tally {
 			continue
 		}
 		polls.Go(func() {
-			if d, ok := c.Ask(ctx, s.Address, own.Index); ok && own.Comparable(d) {
+			if d, ok := c.Peers.Digest(ctx, s.Address, own.Index); ok && own.Comparable(d) {
 				digests[i] = &d
 			}
 		})
@@ -141,7 +168,7 @@ func (c *Comparison) round(ctx context.Context) tally {
 		case d.Sum == own.Sum:
 			t.same++
 		default:
-			t.others[d.Sum] = append(t.others[d.Sum], cmp.Or(c.Name(voters[i].ID), voters[i].Address))
+			t.others[d.Sum] = append(t.others[d.Sum], cmp.Or(c.Members.NameOf(voters[i].ID), voters[i].Address))
 		}
 		t.heard = t.heard || voters[i].ID != c.Node
 	}
@@ -168,7 +195,7 @@ func (c *Comparison) evaluate(t tally) error {
 	text := "its data differs from that of " + strings.Join(names, ", ")
 	if was := c.difference.Swap(&text); was == nil || *was != text {
 		c.Logger.Error("data of this server differs from that of other servers", "servers", strings.Join(names, ", "), "index", t.index,
-			"majority", t.outvoted(), "remedy", DifferenceRemedy)
+			"majority", t.outvoted(), "remedy", consensus.DivergenceRemedy)
 	}
 	if !t.outvoted() {
 		c.outvoted = 0

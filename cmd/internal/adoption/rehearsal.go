@@ -1,4 +1,4 @@
-package agent
+package adoption
 
 import (
 	"context"
@@ -21,10 +21,10 @@ type Rehearsal struct {
 	Losses           []string // what Consul's agent has or does, and this one would not
 }
 
-// RehearseAdoption adopts into memory, and compares the result with the Consul agent that still runs. It writes no file,
+// Rehearse adopts into memory, and compares the result with the Consul agent that still runs. It writes no file,
 // binds no port and runs no check.
-func RehearseAdoption(ctx context.Context, cfg *config.Config, consul *client.Client) (*Rehearsal, error) {
-	if done, err := hasAdopted(cfg); err != nil {
+func Rehearse(ctx context.Context, cfg *config.Config, consul *client.Client) (*Rehearsal, error) {
+	if done, err := config.HasAdopted(cfg.DataDir); err != nil {
 		return nil, err
 	} else if done {
 		return nil, fmt.Errorf("this agent has adopted before, and would adopt nothing: to adopt again, delete %s in %s", config.AdoptedFile, cfg.DataDir)

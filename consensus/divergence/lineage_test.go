@@ -1,4 +1,4 @@
-package cluster
+package divergence
 
 import (
 	"strings"
@@ -42,7 +42,7 @@ func TestSameLineage(t *testing.T) {
 			servers = append(servers, m)
 		}
 		var got []string
-		for _, m := range sameLineage(servers, tc.own) {
+		for _, m := range SameLineage(servers, tc.own) {
 			got = append(got, m.Name)
 		}
 		if strings.Join(got, " ") != tc.want {

@@ -1,4 +1,4 @@
-package leader
+package divergence
 
 import (
 	"context"
@@ -16,6 +16,27 @@ import (
 	"muster/catalog/state"
 	"muster/consensus"
 )
+
+// fakeServer is one server's view of a cluster that runComparisons describes.
+type fakeServer struct {
+	servers  []consensus.Server
+	states   []*state.State
+	kinds    []string
+	diverged error
+}
+
+func (s *fakeServer) Servers() []consensus.Server              { return s.servers }
+func (s *fakeServer) LeaderWatch() (string, <-chan struct{})   { return "", nil }
+func (s *fakeServer) Withdraw(_ consensus.Reason, cause error) { s.diverged = cause }
+func (s *fakeServer) Diverged() error                          { return s.diverged }
+func (s *fakeServer) NameOf(id string) string                  { return strings.ToUpper(id) }
+
+func (s *fakeServer) Digest(ctx context.Context, address string, index uint64) (state.Digest, bool) {
+	k := int(address[0] - 'a')
+	d, ok := s.states[k].AwaitDigest(ctx, index)
+	d.Version += strings.Count(s.kinds[k], "v")
+	return d, ok && !strings.Contains(s.kinds[k], "-")
+}
 
 // runComparisons runs the comparisons of servers a, b, c, ... for five minutes of constant writes, with each server at
 // another index. It returns the result for each: "ok", "differs" or "withdrew".
@@ -47,17 +68,10 @@ func runComparisons(t *testing.T, described string) string {
 		if strings.ContainsAny(kind, "-v") {
 			continue
 		}
+		s := &fakeServer{servers: servers, states: states, kinds: kinds}
 		c := &Comparison{
-			Node: servers[i].ID, State: states[i], Servers: func() []consensus.Server { return servers }, Logger: slog.New(slog.DiscardHandler),
-			LeaderWatch: func() (string, <-chan struct{}) { return "", nil },
-			Name:        strings.ToUpper,
-			Ask: func(ctx context.Context, address string, index uint64) (state.Digest, bool) {
-				k := int(address[0] - 'a')
-				d, ok := states[k].AwaitDigest(ctx, index)
-				d.Version += strings.Count(kinds[k], "v")
-				return d, ok && !strings.Contains(kinds[k], "-")
-			},
-			Withdraw: func(error) bool { return !strings.Contains(kind, "!") },
+			Node: servers[i].ID, State: states[i], Replica: s, Peers: s, Members: s, Logger: slog.New(slog.DiscardHandler),
+			AlertOnly: func() bool { return strings.Contains(kind, "!") },
 		}
 		running.Go(func() {
 			switch c.Run(ctx); {
@@ -108,7 +122,7 @@ func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
 		's': {voters: 3, same: 3, heard: true},                                             // same
 		'.': {voters: 3, same: 1},                                                          // nobody answers
 	}
-	for lineage, want := range map[string]string{
+	for sequence, want := range map[string]string{
 		"oo":    `"its data differs from that of B, C", <nil>`,
 		"ooo":   `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
 		"o.o.o": `"its data differs from that of B, C", its data differs from that of B, C at index 0`,
@@ -117,13 +131,13 @@ func TestWithdrawalNeedsRepeatedMajorities(t *testing.T) {
 		"d.":    `"its data differs from that of B", <nil>`,
 		"oos":   `"", <nil>`,
 	} {
-		c := &Comparison{Logger: slog.New(slog.DiscardHandler)}
+		c := &Comparison{Replica: &fakeServer{}, Logger: slog.New(slog.DiscardHandler)}
 		var cause error
-		for _, r := range lineage {
+		for _, r := range sequence {
 			cause = c.evaluate(rounds[r])
 		}
 		if got := fmt.Sprintf("%q, %v", c.Difference(), cause); got != want {
-			t.Errorf("%s: %s, want %s", lineage, got, want)
+			t.Errorf("%s: %s, want %s", sequence, got, want)
 		}
 	}
 }

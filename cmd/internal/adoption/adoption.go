@@ -1,48 +1,66 @@
-package agent
+// Package adoption takes over the registrations and tokens of a Consul agent, or rehearses that.
+package adoption
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
+	"log/slog"
 	"maps"
-	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/health"
+	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
-	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/consuldata"
 )
 
-// warnOfConsulData keeps an agent on Consul's volume from starting empty without a word.
-func (a *Agent) warnOfConsulData(cfg *config.Config) {
-	if dir, remedy := consuldata.Unused(cfg.DataDir); dir != "" {
-		a.logs.Warn("found Consul's data, which this agent does not use", "directory", dir, "remedy", remedy)
-	}
+// Agent is the agent that adopts.
+type Agent struct {
+	Store     *local.Store
+	Registrar *local.Registrar
+	Tokens    TokenStore // used only if ACLs are on
+	Logger    *slog.Logger
 }
 
-// adoptConsul takes over the registrations and tokens of a stopped Consul agent, once. The ports must be bound already:
-// while Consul still has them, its files may change.
-func (a *Agent) adoptConsul(cfg *config.Config) error {
-	if done, err := hasAdopted(cfg); done || err != nil {
-		return err
+// TokenStore saves the agent's own tokens.
+type TokenStore interface {
+	// AdoptTokens saves tokens by kind. Those that the agent has saved itself stay.
+	AdoptTokens(map[string]string) error
+}
+
+// Adopt takes over from the stopped Consul agent that the configuration names, once, and reports whether this call did
+// that. The ports must be bound already: while Consul still has them, its files may change.
+func (a Agent) Adopt(cfg *config.Config) (bool, error) {
+	if cfg.AdoptConsul == "" {
+		if dir, remedy := consuldata.Unused(cfg.DataDir); dir != "" { // an agent on Consul's volume would start empty without a word
+			a.Logger.Warn("found Consul's data, which this agent does not use", "directory", dir, "remedy", remedy)
+		}
+		return false, nil
 	}
+	if done, err := config.HasAdopted(cfg.DataDir); done || err != nil {
+		return false, err
+	}
+	err := a.takeOver(cfg)
+	return err == nil, err
+}
+
+func (a Agent) takeOver(cfg *config.Config) error {
 	old, err := consuldata.ReadAgent(cfg.AdoptConsul)
 	if err != nil {
 		return err
 	}
-	log := a.logs.With("component", "local", "directory", cfg.AdoptConsul)
+	log := a.Logger.With("component", "local", "directory", cfg.AdoptConsul)
 	if tokens, loss := tokensToAdopt(cfg, old); loss != "" {
 		log.Warn(loss)
 	} else if len(tokens) > 0 {
-		if err := a.enforcer.AdoptTokens(tokens); err != nil {
+		if err := a.Tokens.AdoptTokens(tokens); err != nil {
 			return err
 		}
 	}
-	leftOut, err := a.store.TakeOver(old.Services, old.Checks)
+	leftOut, err := a.Store.TakeOver(old.Services, old.Checks)
 	if err != nil {
 		return err
 	}
@@ -52,22 +70,13 @@ func (a *Agent) adoptConsul(cfg *config.Config) error {
 	if err := a.resumeHeartbeats(old.Heartbeats); err != nil {
 		return err
 	}
-	if marker := datadir.Path(cfg.DataDir, config.AdoptedFile); marker != "" {
-		if err := atomicfile.Replace(marker, []byte(cfg.AdoptConsul+"\n")); err != nil {
+	if cfg.DataDir != "" {
+		if err := atomicfile.Replace(filepath.Join(cfg.DataDir, config.AdoptedFile), []byte(cfg.AdoptConsul+"\n")); err != nil {
 			return err
 		}
 	}
-	a.adopted = true
 	log.Info("adopted Consul's agent", "services", len(old.Services), "checks", len(old.Checks), "left_out", len(leftOut))
 	return nil
-}
-
-func hasAdopted(cfg *config.Config) (bool, error) {
-	_, err := os.Stat(datadir.Path(cfg.DataDir, config.AdoptedFile)) // an agent in memory has no path
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // tokensToAdopt returns the saved tokens of Consul's agent that this one takes, or says why they are lost. An enrolled
@@ -84,11 +93,11 @@ func tokensToAdopt(cfg *config.Config, old *consuldata.Agent) (tokens map[string
 }
 
 // resumeHeartbeats gives TTL checks the status that their programs last sent to Consul, unless it has expired.
-func (a *Agent) resumeHeartbeats(heartbeats []consuldata.Heartbeat) error {
-	now, defs := time.Now(), a.store.Definitions()
+func (a Agent) resumeHeartbeats(heartbeats []consuldata.Heartbeat) error {
+	now, defs := time.Now(), a.Store.Definitions()
 	for _, h := range heartbeats {
 		if h.Valid(now) && slices.ContainsFunc(defs, func(d catalog.CheckDefinition) bool { return d.ID == h.CheckID && d.Kind() == catalog.KindTTL }) {
-			if err := a.registrar.Report(h.CheckID, health.Result{Status: h.Status, Output: h.Output, Seen: now}); err != nil {
+			if err := a.Registrar.Report(h.CheckID, health.Result{Status: h.Status, Output: h.Output, Seen: now}); err != nil {
 				return fmt.Errorf("check %q: %w", h.CheckID, err)
 			}
 		}

@@ -1,9 +1,10 @@
-package cluster
+package divergence
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -17,55 +18,41 @@ import (
 	"muster/consensus/leader"
 )
 
-// maxPeers limits how many peers a server with an unknown lineage lists in its tags.
-const maxPeers = 9
-
 // withdrawnSuffix ends the lineage tag of a server that other agents must not use.
 const withdrawnSuffix = ".withdrawn"
 
-func isWithdrawn(m gossip.Member) bool {
+// IsWithdrawn reports whether a member says that other agents must not use it.
+func IsWithdrawn(m gossip.Member) bool {
 	return strings.HasSuffix(m.Tags[leader.TagLineage], withdrawnSuffix)
 }
 
-// addLineageTags adds the gossip tags that describe this server's lineage.
-func (in *Integrity) addLineageTags(tags map[string]string) {
-	if in.sidelined() { // a lineage of its own, so agents of every release avoid this server
-		tags[leader.TagLineage] = fmt.Sprintf("%.8s%s", in.Node.State.Snapshot().Lineage(), withdrawnSuffix)
-		return
+// AddTags adds the gossip tags that describe the lineage of a replica with the given state.
+func AddTags(tags map[string]string, r *consensus.Replica, s *state.Snapshot) {
+	switch w := r.Withdrawal(); {
+	case w != nil && w.Reason != consensus.Foreign: // a lineage of its own, so agents of every release avoid this server
+		tags[leader.TagLineage] = fmt.Sprintf("%.8s%s", s.Lineage(), withdrawnSuffix)
+	case s.Level() > 0:
+		tags[leader.TagLineage] = LineageID(s)
+	case r.Ancestry().Level > 0: // after a start, the state may still lag behind the raft log
+		tags[leader.TagLineage] = fmt.Sprintf("%.8s", r.Ancestry().Lineage)
+	default:
+		addLevel0Tags(tags, r.Servers())
 	}
-	if id := lineageID(in.Node.State.Snapshot()); id != "" {
-		tags[leader.TagLineage] = id
-		return
-	}
-	// After a start, the state may still lag behind the raft log.
-	if h := in.Node.Replica.Ancestry(); h.Level > 0 {
-		tags[leader.TagLineage] = fmt.Sprintf("%.8s", h.Lineage)
-		return
-	}
-	servers := in.Node.Replica.Servers()
-	if len(servers) == 0 {
-		return
-	}
-	var peers []string
-	for _, s := range servers[:min(len(servers), maxPeers)] {
-		peers = append(peers, leader.PeerName(s.ID))
-	}
-	tags[leader.TagLineage], tags[leader.TagPeers] = leader.UnknownLineage, strings.Join(peers, " ")
 }
 
-// lineageID identifies the lineage of a server's data, or is "" before level 1. The part before the dot is the lineage
+// LineageID identifies the lineage of a server's data, or is "" before level 1. The part before the dot is the lineage
 // as logs show it. The part after it distinguishes servers whose data got mixed under an older release.
-func lineageID(s *state.Snapshot) string {
+func LineageID(s *state.Snapshot) string {
 	if s.Level() == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%.8s.%04x", s.Lineage(), uint16(s.MixTag()))
 }
 
-// sameLineage returns the servers whose lineage is own. If there is none, because the cluster was restored or the agent
+// SameLineage returns the servers whose lineage is own. If there is none, because the cluster was restored or the agent
 // has no data yet, it returns the largest group with a common lineage and a live server. Servers without data belong to
 // every group. So do older servers that publish no lineage, unless they are the largest group.
-func sameLineage(servers []gossip.Member, own string) []gossip.Member {
+func SameLineage(servers []gossip.Member, own string) []gossip.Member {
 	groups, alive := map[string]int{}, map[string]bool{}
 	for _, m := range servers {
 		h := m.Tags[leader.TagLineage]
@@ -73,7 +60,7 @@ func sameLineage(servers []gossip.Member, own string) []gossip.Member {
 		if h != "" || m.Tags[leader.TagState] == "1" {
 			groups[h]++
 		}
-		if isWithdrawn(m) {
+		if IsWithdrawn(m) {
 			groups[h] = 0 // never the largest
 		}
 	}
@@ -95,38 +82,45 @@ func sameLineage(servers []gossip.Member, own string) []gossip.Member {
 }
 
 const (
-	// outsiderDelay is how long most servers must have had another lineage before this one steps aside. After a
-	// restore, servers publish their new lineage one by one.
-	outsiderDelay    = 5 * time.Second
-	outsiderInterval = time.Second
+	// foreignDelay is how long most servers must have had another lineage before this one withdraws. After a restore,
+	// servers publish their new lineage one by one.
+	foreignDelay  = 5 * time.Second
+	watchInterval = time.Second
 )
 
-// WatchLineages sets this server aside while most local servers have the data of another cluster, because its answers
-// would differ from those of all other agents. DNS then fails, consistent reads and writes are refused, and stale reads
-// still work. It returns when ctx ends.
-func (in *Integrity) WatchLineages(ctx context.Context) {
-	defer in.Node.Replica.Fence(nil)
-	since := time.Time{}
+// LineageWatch withdraws this server as [consensus.Foreign] while most local servers have the data of another cluster,
+// because its answers would differ from those of all other agents.
+type LineageWatch struct {
+	Datacenter string
+	Replica    *consensus.Replica
+	State      *state.State
+	LAN        *gossip.Pool
+	Logger     *slog.Logger
+}
+
+// Run watches until ctx ends.
+func (w LineageWatch) Run(ctx context.Context) {
+	var since time.Time
+	var end func() // ends the withdrawal; nil while there is none
 	for ctx.Err() == nil {
-		changed := in.Node.LAN.Changed() // before the read, so that no change is missed
-		snap := in.Node.State.Snapshot()
-		others := outnumbered(in.Node.LAN.Members(), in.Node.Config().Datacenter, snap.Ancestry())
+		changed := w.LAN.Changed() // before the read, so that no change is missed
+		snap := w.State.Snapshot()
+		others := outnumbered(w.LAN.Members(), w.Datacenter, snap.Ancestry())
 		switch {
 		case others == "":
-			if in.outsider.Swap(false) {
-				in.Node.Replica.Fence(nil)
-				in.Logger.Info("this server has the data of the cluster again")
+			if end != nil {
+				end()
+				w.Logger.Info("this server has the data of the cluster again")
 			}
-			since = time.Time{}
+			since, end = time.Time{}, nil
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) >= outsiderDelay && !in.outsider.Load():
+		case time.Since(since) >= foreignDelay && end == nil:
 			err := fmt.Errorf("this server has the data of another cluster (history %.8s) than %s: `muster doctor` says what to do", snap.Lineage(), others)
-			in.Node.Replica.Fence(err)
-			in.outsider.Store(true)
-			in.Logger.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.ConflictRemedy)
+			end = w.Replica.WithdrawUntil(err)
+			w.Logger.Error("this server withdraws: DNS and consistent reads fail until it has the cluster's data", "error", err, "remedy", consensus.ConflictRemedy)
 		}
-		_ = wait.Sleep(ctx, outsiderInterval)
+		_ = wait.Sleep(ctx, watchInterval)
 		if others == "" {
 			select {
 			case <-ctx.Done():

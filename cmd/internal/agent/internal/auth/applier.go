@@ -1,0 +1,34 @@
+package auth
+
+import (
+	"context"
+
+	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/rpc"
+)
+
+// Applier commits the agent's own writes with the agent's token. A write that is forwarded is authorized by the
+// leader's server port. The leader's own writes bypass that port, so they are authorized here.
+type Applier struct {
+	Node      *cluster.Node
+	Forwarder *rpc.Forwarder
+	Enforcer  *Enforcer // nil: ACLs are off
+}
+
+// Apply commits a command.
+func (a Applier) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	if command.AuthorIn(ctx) == nil {
+		ctx = command.WithAuthor(ctx, &command.Author{Agent: a.Node.Config().NodeName})
+	}
+	if a.Enforcer != nil && a.Node.IsLeader() {
+		if _, known := acl.SecretIn(ctx); !known {
+			ctx = acl.WithSecret(ctx, a.Enforcer.Secret(""))
+		}
+		if err := a.Enforcer.Permit(ctx, c); err != nil {
+			return command.Result{}, err
+		}
+	}
+	return a.Forwarder.Apply(ctx, c)
+}

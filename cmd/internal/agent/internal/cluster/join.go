@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"muster/cmd/internal/config"
+	"muster/consensus/gossip"
+)
+
+// Join keeps trying to join a pool until that works. It returns an error if the attempts are used up, and no other agent
+// has found this one either.
+func (n *Node) Join(ctx context.Context, pool *gossip.Pool, settings config.Pool, addresses func() []string, log *slog.Logger) error {
+	err := pool.JoinForever(ctx, addresses, settings.RetryInterval, settings.RetryMax)
+	if err == nil {
+		return nil
+	}
+	switch met := n.hasMetOthers(ctx); {
+	case ctx.Err() != nil:
+		return nil
+	case met:
+		log.Warn("no address to join answers; this agent continues because others have found it", "tried", settings.Join, "error", err)
+		return nil
+	}
+	log.Error("no other agent found, giving up", "tried", settings.Join, "error", err)
+	return err
+}
+
+// hasMetOthers reports whether this agent has met another one since its start, by gossip or by following a raft leader.
+// It waits until members remembered from an earlier run have answered or failed.
+func (n *Node) hasMetOthers(ctx context.Context) bool {
+	for {
+		changed := n.LAN.Changed()
+		met, waiting := n.LAN.Met()
+		if n.WAN != nil && !met {
+			met, _ = n.WAN.Met()
+		}
+		if met || n.Config().Server && !n.IsLeader() && n.IsServed() {
+			return true
+		}
+		if !waiting {
+			return false
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// JoinsBeforeBootstrap reports whether a server with bootstrap set first tries its join addresses. If it finds a
+// cluster, it joins that one: its configuration was copied, or it has lost its disk.
+func JoinsBeforeBootstrap(cfg *config.Config) bool {
+	return cfg.Bootstrap && !cfg.DevMode && len(cfg.Gossip.LAN.Join) > 0
+}
+
+// BootstrapExpect returns how many servers must meet to bootstrap a cluster, or 0 if this agent takes no part in that.
+func BootstrapExpect(cfg *config.Config) int {
+	if JoinsBeforeBootstrap(cfg) {
+		return 1
+	}
+	return cfg.BootstrapExpect
+}
+
+// LeaveGossip leaves both pools concurrently. WAN gossip is slow and would use up the time that a signal allows for
+// both.
+func (n *Node) LeaveGossip(ctx context.Context, log *slog.Logger) error {
+	var wan sync.WaitGroup
+	if n.WAN != nil {
+		wan.Go(func() {
+			if err := n.WAN.Leave(ctx); err != nil {
+				log.Warn("could not tell other datacenters that this server leaves", "error", err)
+			}
+		})
+	}
+	defer wan.Wait()
+	return n.LAN.Leave(ctx)
+}
+
+// WarnOfPlainGossip warns while gossip encryption is being rolled out, and names the next step.
+func (n *Node) WarnOfPlainGossip(log *slog.Logger) {
+	const line = "gossip is not fully encrypted"
+	switch n.LAN.Encryption() {
+	case gossip.EncryptionAccepted:
+		log.Warn(line, "reason", "this agent sends and accepts plain text", "next", "when `muster keyring -list` shows the key on all agents, set encrypt_verify_outgoing to true and restart")
+	case gossip.EncryptionSent:
+		log.Warn(line, "reason", "this agent accepts plain text", "next", "when all agents have encrypt_verify_outgoing: true, set encrypt_verify_incoming to true and restart")
+	}
+}

@@ -1,0 +1,241 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/state"
+	"muster/catalog/view"
+	"muster/catalog/zonekeys"
+	"muster/consensus"
+	"muster/consensus/divergence"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+	"muster/consensus/liveness"
+)
+
+// Role hides the difference between a [Server], whose catalog comes from raft, and a [Client], whose catalog comes from a
+// view. DNS calls it for each batch of queries, so its getters must not allocate.
+type Role interface {
+	// Ready reports whether there is a catalog to answer from.
+	Ready() bool
+	// CaughtUp reports whether the catalog has had all committed changes at some time. A client's copy always has.
+	CaughtUp() bool
+	// IsCurrent reports whether the catalog follows the cluster now, as opposed to being the copy from before the start.
+	IsCurrent() bool
+	// Age returns the time since the catalog was last known to be current.
+	Age() time.Duration
+	// Behind returns how many entries the catalog is known to lag behind the leader's.
+	Behind() uint64
+	// IsServed reports whether this agent gets the catalog from a server, or leads.
+	IsServed() bool
+	// HasLeader reports whether this agent knows where to send writes. A client remembers that without a feed.
+	HasLeader() bool
+	// IsLeader reports whether this agent is the raft leader.
+	IsLeader() bool
+	// Withdrawal returns why this agent has withdrawn, or nil. Only servers do.
+	Withdrawal() *consensus.Withdrawal
+	// Revoke keeps a revoked host from giving answers that other agents take for the cluster's.
+	Revoke(cause error)
+
+	// Replicated returns the list of datacenters in the catalog. It is nil below level 2, and on a client until a server
+	// has sent it.
+	Replicated() *catalog.Datacenters
+	// ZoneKeys returns the DNSSEC keys for a snapshot of the catalog, or nil.
+	ZoneKeys(*state.Snapshot) *zonekeys.Set
+	// FeedSerial returns the zones' serial that the feed has sent. A server has it in its state.
+	FeedSerial() (serial uint32, known bool)
+
+	// lineage returns the lineage of the servers to use. "" means that of most servers.
+	lineage() string
+	// raftServers returns the raft configuration, which only servers know.
+	raftServers() []consensus.Server
+	// stepDown transfers the leadership. Only the leader calls it.
+	stepDown(context.Context) error
+	// addTags adds the role's gossip tags.
+	addTags(*Self, map[string]string)
+	// missesServers reports whether a client must say that it has no server.
+	missesServers(lan *gossip.Pool) bool
+	// tagsExpiry says when these two may give another result.
+	tagsExpiry(*Node) expiry
+}
+
+// expiry has a channel for each change that is signalled, and the time after which to look for the others. 0 means never.
+type expiry struct {
+	leader, lineage, failure <-chan struct{}
+	after                    time.Duration
+}
+
+// Server is the role of a raft member.
+type Server struct {
+	Replica *consensus.Replica
+	State   *state.State
+}
+
+// Ready implements [Role].
+func (s *Server) Ready() bool { return s.Replica.Loaded() }
+
+// CaughtUp implements [Role].
+func (s *Server) CaughtUp() bool { return s.Replica.Ready() }
+
+// IsCurrent implements [Role].
+func (s *Server) IsCurrent() bool { return s.Replica.Ready() && s.IsServed() && s.Behind() == 0 }
+
+// Age implements [Role].
+func (s *Server) Age() time.Duration { return s.Replica.Age() }
+
+// Behind implements [Role].
+func (s *Server) Behind() uint64 { return s.Replica.Behind() }
+
+// IsServed implements [Role].
+func (s *Server) IsServed() bool { return s.Replica.Leader() != "" }
+
+// HasLeader implements [Role].
+func (s *Server) HasLeader() bool {
+	addr, _ := s.Replica.LeaderWatch()
+	return addr != ""
+}
+
+// IsLeader implements [Role].
+func (s *Server) IsLeader() bool { return s.Replica.IsLeader() }
+
+// Withdrawal implements [Role].
+func (s *Server) Withdrawal() *consensus.Withdrawal { return s.Replica.Withdrawal() }
+
+// Revoke implements [Role]. The server may have a quorum with other lost servers, and clients know no revocations.
+func (s *Server) Revoke(cause error) { s.Replica.Withdraw(consensus.Foreign, cause) }
+
+// Replicated implements [Role].
+func (s *Server) Replicated() *catalog.Datacenters {
+	d, _ := s.State.Snapshot().Datacenters()
+	return d
+}
+
+// ZoneKeys implements [Role].
+func (s *Server) ZoneKeys(snap *state.Snapshot) *zonekeys.Set { return snap.ZoneKeySet() }
+
+// FeedSerial implements [Role].
+func (s *Server) FeedSerial() (uint32, bool) { return 0, false }
+
+func (s *Server) lineage() string { return divergence.LineageID(s.State.Snapshot()) }
+
+func (s *Server) raftServers() []consensus.Server { return s.Replica.Servers() }
+
+func (s *Server) stepDown(ctx context.Context) error { return s.Replica.TransferLeadership(ctx, "") }
+
+func (s *Server) addTags(self *Self, t map[string]string) {
+	if s.Replica.HasState() {
+		t[leader.TagState] = "1"
+		divergence.AddTags(t, s.Replica, s.State.Snapshot())
+	}
+	if !s.IsLeader() && self.certError() != nil {
+		t[leader.TagNoServer] = "1"
+	}
+	t[tagRoom] = strconv.Itoa(self.ownRoom())
+}
+
+func (s *Server) missesServers(*gossip.Pool) bool { return false }
+
+func (s *Server) tagsExpiry(n *Node) (e expiry) {
+	_, e.leader = s.Replica.LeaderWatch()
+	e.lineage = s.State.Snapshot().LineageChanged()
+	if s.Replica.Err() == nil {
+		e.failure = s.Replica.Failed()
+	}
+	if !s.IsServed() { // it may find out that it was left behind
+		e.after = tagsRetry
+	} else if n.Certs != nil {
+		e.after = liveness.NoServerTime
+	}
+	return e
+}
+
+// Client is the role of an agent that follows a server.
+type Client struct {
+	View    *view.View
+	ACLMode acl.Mode // of its own configuration
+
+	otherACLMode atomic.Bool // its own ACL settings would give other answers than its server's
+	noServer     atomic.Bool // the last result of missesServers
+}
+
+// Following reports whether this client answers as a current server does: it has the same catalog and the same ACL mode.
+func (c *Client) Following() bool {
+	s := c.View.Status()
+	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != "" && !c.otherACLMode.Load()
+}
+
+// CompareACLMode takes the mode that a server announces to a client with ACLs of its own.
+func (c *Client) CompareACLMode(server acl.Mode) { c.otherACLMode.Store(server != c.ACLMode) }
+
+// Ready implements [Role].
+func (c *Client) Ready() bool { return c.View.Status().Ready }
+
+// CaughtUp implements [Role].
+func (c *Client) CaughtUp() bool { return true }
+
+// IsCurrent implements [Role].
+func (c *Client) IsCurrent() bool {
+	s := c.View.Status()
+	return s.Ready && s.Connected && !s.FromDisk && s.Behind == 0
+}
+
+// Age implements [Role].
+func (c *Client) Age() time.Duration { return c.View.Status().Age }
+
+// Behind implements [Role].
+func (c *Client) Behind() uint64 { return c.View.Status().Behind }
+
+// IsServed implements [Role].
+func (c *Client) IsServed() bool { return c.View.Status().Connected }
+
+// HasLeader implements [Role].
+func (c *Client) HasLeader() bool { return c.View.Status().Leader != "" }
+
+// IsLeader implements [Role].
+func (c *Client) IsLeader() bool { return false }
+
+// Withdrawal implements [Role].
+func (c *Client) Withdrawal() *consensus.Withdrawal { return nil }
+
+// Revoke implements [Role]. No agent asks a client, and its operator may need its DNS to repair it.
+func (c *Client) Revoke(error) {}
+
+// Replicated implements [Role].
+func (c *Client) Replicated() *catalog.Datacenters { return c.View.Datacenters() }
+
+// ZoneKeys implements [Role]. A client has only the public keys.
+func (c *Client) ZoneKeys(*state.Snapshot) *zonekeys.Set { return c.View.ZoneKeys() }
+
+// FeedSerial implements [Role].
+func (c *Client) FeedSerial() (uint32, bool) { return c.View.Serial() }
+
+func (c *Client) lineage() string { return "" }
+
+func (c *Client) raftServers() []consensus.Server { return nil }
+
+func (c *Client) stepDown(context.Context) error { return nil }
+
+func (c *Client) addTags(*Self, map[string]string) {}
+
+// missesServers waits until a leader has been asking for this client. Otherwise every client would tell every other one
+// whenever the servers are away.
+func (c *Client) missesServers(lan *gossip.Pool) bool {
+	is := c.View.Disconnected() >= liveness.NoServerTime &&
+		(c.noServer.Load() || lan.ExaminedFor() >= liveness.NoServerTime || slices.ContainsFunc(lan.Servers(), neverExamines))
+	c.noServer.Store(is)
+	return is
+}
+
+func (c *Client) tagsExpiry(n *Node) expiry {
+	elapsed := c.View.Disconnected()
+	if elapsed >= liveness.NoServerTime && !c.noServer.Load() {
+		elapsed = n.LAN.ExaminedFor()
+	}
+	return expiry{after: max(liveness.NoServerTime-elapsed, tagsRetry/4)}
+}

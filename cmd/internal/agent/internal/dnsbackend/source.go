@@ -1,0 +1,79 @@
+// Package dnsbackend implements the interfaces that the DNS server declares, on top of the agent's components.
+package dnsbackend
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"muster/catalog/state"
+	"muster/catalog/zonekeys"
+	"muster/cmd/internal/agent/internal/auth"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/federation"
+	"muster/dns/dnssec"
+	"muster/dns/resolve"
+)
+
+// Source gives the DNS server the catalog, its age, the permissions of DNS and the signing keys.
+type Source struct {
+	node     *cluster.Node
+	enforcer *auth.Enforcer // nil: ACLs are off
+	log      *slog.Logger
+	remote   resolve.Datacenters
+
+	keys atomic.Pointer[loadedKeys] // caches the parsed zone keys
+}
+
+// NewSource returns the source for an agent. enforcer is nil if ACLs are off.
+func NewSource(node *cluster.Node, enforcer *auth.Enforcer, views *federation.Views, log *slog.Logger) *Source {
+	return &Source{node: node, enforcer: enforcer, log: log, remote: views}
+}
+
+// View implements resolve.Source. It is on the hot path and must not allocate.
+func (s *Source) View() resolve.View {
+	v := resolve.View{
+		Snapshot: s.node.Overlay.Snapshot(), Ready: s.node.CanAnswerDNS(), Age: s.node.Age(), Remote: s.remote,
+		Node: s.node.Config().NodeName,
+	}
+	v.Serial, v.HasSerial = s.node.FeedSerial()
+	if s.enforcer != nil && v.Ready { // before that, the tokens may be missing
+		v.Access = s.enforcer.DNSAccess(v.Snapshot, v.Age)
+	}
+	if v.Ready {
+		v.Signing = s.signing(v.Snapshot)
+	}
+	return v
+}
+
+type loadedKeys struct {
+	set     *zonekeys.Set
+	signing *dnssec.Keys // nil: the zones are unsigned, or the keys are unusable
+}
+
+// signing returns the DNSSEC keys. It returns the same pointer while the keys are unchanged.
+func (s *Source) signing(snap *state.Snapshot) *dnssec.Keys {
+	set := s.node.ZoneKeys(snap)
+	last := s.keys.Load()
+	if last != nil && last.set == set {
+		return last.signing
+	}
+	now := &loadedKeys{set: set}
+	if set != nil {
+		var err error
+		if now.signing, err = dnssec.Load(set); err != nil {
+			s.log.Error("the DNS zones are not signed, and validating resolvers reject all answers", "error", err)
+		}
+	}
+	s.keys.Store(now)
+	return now.signing
+}
+
+// LogAccess logs the permissions of DNS as soon as current is closed, instead of at the first query.
+func (s *Source) LogAccess(ctx context.Context, current <-chan struct{}) {
+	select {
+	case <-current:
+		s.View()
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,388 @@
+package agent
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/admission"
+	"muster/catalog/archive"
+	"muster/catalog/command"
+	"muster/catalog/httpapi"
+	"muster/catalog/source"
+	"muster/catalog/source/consul"
+	"muster/catalog/state"
+	"muster/catalog/timeline"
+	"muster/catalog/view"
+	"muster/cmd/internal/agent/internal/address"
+	"muster/cmd/internal/agent/internal/apibackend"
+	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/datadir"
+	"muster/cmd/internal/agent/internal/dnsbackend"
+	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/agent/internal/leave"
+	"muster/cmd/internal/agent/internal/trust"
+	"muster/cmd/internal/config"
+	"muster/consensus"
+	"muster/consensus/divergence"
+	"muster/consensus/enroll"
+	"muster/consensus/gossip"
+	"muster/consensus/leader"
+	"muster/consensus/liveness"
+	"muster/consensus/rpc"
+	"muster/consensus/transport"
+	"muster/dns"
+	"muster/dns/server"
+	"muster/dns/transfer"
+	"muster/dns/update"
+)
+
+// serverRole is the [role] of a server.
+type serverRole struct {
+	*Agent
+	addr                     string // the advertised server port
+	mux                      *transport.Mux
+	rpcLayer, enrolmentLayer *transport.Layer
+	replica                  *consensus.Replica
+	timeline                 *timeline.Timeline
+	rpc                      *rpc.Server
+	promises                 leader.Promises
+	comparison               *divergence.Comparison
+	transfer                 *transfer.Server
+	answerer                 *dnsbackend.Answerer
+	trust                    *trust.Server
+	leader                   *leader.Leader
+	operator                 *apibackend.Operator
+	keeper                   *archive.Keeper // nil without periodic snapshots
+}
+
+// buildServer binds the server port and opens raft. It returns self with the replica, and the port.
+func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Self, port uint16, err error) {
+	s := &serverRole{Agent: a}
+	a.role, self.State = s, state.New()
+	if s.mux, err = transport.Listen(a.transportConfig(cfg, self, cfg.ServerListen())); err != nil {
+		return self, 0, address.PortHint(err, cfg.Ports)
+	}
+	a.closers.add("server port", s.mux.Close)
+	s.rpcLayer, s.enrolmentLayer = s.mux.Layer(transport.ProtoRPC), s.mux.Layer(transport.ProtoEnroll)
+	addr := netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(s.mux.Addr().(*net.TCPAddr).Port)) // the configuration may ask for port 0
+	s.addr = addr.String()
+
+	// Raft calls the timeline and the node only after Start.
+	s.replica, err = consensus.New(consensus.Config{
+		Dir:               datadir.Path(cfg.DataDir, "raft"),
+		ID:                self.ID,
+		Address:           s.addr,
+		Transport:         s.mux.Layer(transport.ProtoRaft),
+		OpenBackend:       a.opts.OpenRaftBackend,
+		BeforeSnapshot:    func() { s.timeline.Sync() },
+		Locate:            func(id string) string { return a.node.ServerAddr(id) },
+		Level:             func(id string) int { return a.node.LevelOf(id) },
+		Bootstrap:         cfg.Bootstrap && !cluster.JoinsBeforeBootstrap(cfg) || trust.FoundingFile(cfg) != "",
+		Seed:              datadir.Path(cfg.DataDir, enroll.SeedFile),
+		ForgetDivergence:  !cfg.WithdrawIfDataDiffers,
+		Logger:            a.logs.With("component", "raft"),
+		Metrics:           a.metrics.Raft,
+		SnapshotThreshold: cfg.RaftSnapshotThreshold,
+		SnapshotInterval:  cfg.RaftSnapshotInterval,
+		TrailingLogs:      cfg.RaftTrailingLogs,
+		HeartbeatTimeout:  time.Duration(cfg.RaftMultiplier) * heartbeatTimeout,
+	}, self.State)
+	if err != nil {
+		return self, 0, err
+	}
+	s.promises.HasState = s.replica.HasState
+
+	// The timeline must record from the state's first change, and be closed after raft.
+	s.timeline = timeline.Open(timeline.Config{
+		Limits: cfg.History, Dir: datadir.Path(cfg.DataDir, "history"), Server: cfg.NodeName,
+		Snapshot: self.State.Snapshot, Age: s.replica.Age, Leads: s.replica.IsLeader, RecordText: update.Text,
+		Logger: a.logs.With("component", "history"),
+	})
+	self.State.Record(s.timeline)
+	a.closers.add("history", func() error { s.timeline.Sync(); return nil })
+	a.closers.add("raft", s.replica.Close)
+	self.Role = &cluster.Server{Replica: s.replica, State: self.State}
+	return self, addr.Port(), nil
+}
+
+// configureForwarder also builds the RPC server, which must be closed after the forwarder.
+func (s *serverRole) configureForwarder(f *rpc.ForwarderConfig) {
+	f.Dial, f.Member, f.Address, f.DNS = s.rpcLayer.DialContext, s.member(), s.addr, s.answerDNS
+	f.Remote = (&federation.Directory{Node: s.node}).Servers
+	s.rpc = rpc.NewServer(rpc.ServerConfig{
+		Listener: s.rpcLayer, Address: s.addr, Member: f.Member,
+		State: f.State, Datacenter: f.Datacenter, Feed: s.feedSource, Access: s.enforcer.RPCAccess(),
+		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.http.ForwardedHandler().ServeHTTP(w, r) }),
+		Promise: s.promises.Give, Status: s.status, Leave: s.release, Relay: func() *rpc.Forwarder { return s.forwarder },
+		DNS: s.answerDNS, Timeline: s.timeline.Export,
+		MayLease: func(member string, by *x509.Certificate) bool {
+			return s.node.Issuer().MayLease(s.node.Snapshot(), member, by)
+		},
+		Logger: f.Logger, Metrics: f.Metrics,
+	})
+	s.closers.add("rpc", s.rpc.Close)
+	s.mux.Start()
+}
+
+// member returns the raft member that takes the writes of other agents and of programs.
+func (s *serverRole) member() rpc.Member {
+	return admittedMember{s.replica, s.admission, s.node.State, &s.sources}
+}
+
+// admittedMember lets commands wait for room before they reach raft, and lets the sources refuse them.
+type admittedMember struct {
+	rpc.Member
+	admission *admission.Control
+	state     *state.State
+	sources   *source.Set
+}
+
+func (m admittedMember) Apply(ctx context.Context, c command.Command) (command.Result, error) {
+	return m.admission.Commit(ctx, c, m.state.Snapshot, func() (command.Result, error) {
+		if err := m.sources.Refuse(c); err != nil {
+			return command.Result{}, err
+		}
+		return m.Member.Apply(ctx, c)
+	})
+}
+
+// heartbeatTimeout is raft's heartbeat timeout at a raft_multiplier of 1.
+const heartbeatTimeout = 600 * time.Millisecond
+
+// feedSource returns the source of this server's change feed for a datacenter.
+func (s *serverRole) feedSource(dc string) (view.Source, bool) {
+	if !catalog.EqualFold(dc, s.config().Datacenter) {
+		return s.remoteViews.View(dc)
+	}
+	return ownCatalog{s.replica, s.node}, true
+}
+
+// ownCatalog is the source of the feeds of a server's own datacenter.
+type ownCatalog struct {
+	*consensus.Replica
+	node *cluster.Node
+}
+
+func (c ownCatalog) State() *state.State               { return c.node.State }
+func (c ownCatalog) Datacenters() *catalog.Datacenters { return c.node.Replicated() }
+
+// status reports this server's raft position and health to the leader.
+func (s *serverRole) status() rpc.ServerStatus {
+	r := s.replica
+	return rpc.ServerStatus{
+		Term: r.Term(), LastIndex: r.LastIndex(), LastContact: r.LastContact(), Ready: r.Ready(), SlowDisk: r.SlowDisk(), Clock: time.Now().UnixMilli(),
+		Applied: s.node.State.Applied(), Lineage: divergence.LineageID(s.node.Snapshot()), Difference: s.comparison.Difference(),
+	}
+}
+
+func (s *serverRole) release(ctx context.Context, id string, step rpc.LeaveStep) error {
+	return s.leader.Release(ctx, id, step)
+}
+
+func (s *serverRole) answerDNS(ctx context.Context, m rpc.Message) ([]byte, error) {
+	return s.answerer.Answer(ctx, m)
+}
+
+func (s *serverRole) addSources(cfg *config.Config) {
+	s.sources.Add(consul.NewSource(s.node, s.replica, cfg.Datacenter, func() consul.Settings { return s.config().Consul }), s.logs.Logger)
+}
+
+// configureDNS builds the zone transfer server. Every server has one, even with DNS or transfers off, because it also
+// maintains the zone settings.
+func (s *serverRole) configureDNS(cfg *config.Config, deps *server.Deps) (err error) {
+	s.transfer, err = transfer.New(s.dnsConfig(cfg), transfer.Deps{
+		State: s.node.State, Ready: s.node.CanAnswerDNS, Raft: s.forwarder, Network: s.opts.Network,
+		Logger: deps.Logger, Metrics: s.metrics.Secondaries,
+	})
+	deps.Transfers, s.zones = s.transfer, append(s.zones, s.transfer)
+	return err
+}
+
+func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error {
+	if err := s.buildAnswerer(cfg); err != nil {
+		return err
+	}
+	snapshots := &apibackend.Snapshotter{Version: s.opts.Version, Node: s.node, Replica: s.replica}
+	if err := s.buildSnapshots(cfg, snapshots); err != nil {
+		return err
+	}
+	s.comparison = &divergence.Comparison{
+		Node: s.node.ID, State: s.node.State, Replica: s.replica, Peers: s.forwarder, Members: s.node,
+		AlertOnly: func() bool { return !s.config().WithdrawIfDataDiffers }, Logger: s.logs.With("component", "raft"),
+	}
+
+	// The leader's duties include the links, and a link can begin what an operator otherwise asks for.
+	enrolment := &apibackend.Enrolment{Logger: s.logs.With("component", "enrolment")}
+	s.trust = trust.NewServer(s.node, s.replica, func(ctx context.Context) error {
+		_, err := enrolment.ReplaceCA(ctx)
+		return err
+	}, enrolment.Logger)
+	sessions := leader.NewSessionClock(s.replica, s.node.Snapshot, s.logs.With("component", "leader"))
+	s.leader = leader.New(s.leaderConfig(cfg, sessions))
+	s.operator = &apibackend.Operator{
+		Node: s.node, Replica: s.replica, Leader: s.leader, Forwarder: s.forwarder, Directory: s.remoteViews.Directory, Enforcer: s.enforcer, Linker: s.trust.Linker,
+	}
+	enrolment.Operator = s.operator
+
+	s.reporter.Role = &apibackend.ServerReporter{Operator: s.operator, Comparison: s.comparison, Transfer: s.transfer}
+	deps.Operator, deps.Enrolment, deps.Snapshots, deps.Sessions, deps.Timeline, deps.Paused = s.operator, enrolment, snapshots, sessions, s.timeline, s.replica.Paused
+	deps.ToCurrentServer = s.forwarder.ProxyRead()
+	deps.Leader = apibackend.LeaderRouter{Own: s.addr, Replica: s.replica, Proxy: s.forwarder.ProxyToLeader()}.Find
+	deps.Remote, deps.RemoveDatacenter, deps.Coordinates = s.remoteViews.Proxy, s.remoteViews.Remove, s.remoteViews.Coordinates
+	return nil
+}
+
+// buildAnswerer builds the handler of dynamic updates and forwarded messages. Every server needs one, even with DNS off,
+// because it may become the leader.
+func (s *serverRole) buildAnswerer(cfg *config.Config) (err error) {
+	log := s.logs.With("component", "dns")
+	updater := &dns.Updater{State: s.node.State, Raft: s.forwarder, Logger: log, Metrics: s.metrics.Updates}
+	s.answerer = &dnsbackend.Answerer{Node: cfg.NodeName, Updater: updater, DNS: s.dns}
+	if s.dns != nil {
+		updater.Handler = s.dns.Handler
+		return nil
+	}
+	updater.Handler, err = dns.NewHandler(s.dnsConfig(cfg), s.dnsSource, dns.Deps{Logger: log, Metrics: s.metrics.DNS})
+	return err
+}
+
+// buildSnapshots creates the spool directory for uploaded snapshots, and the keeper of periodic snapshots.
+func (s *serverRole) buildSnapshots(cfg *config.Config, snapshots *apibackend.Snapshotter) (err error) {
+	if err := datadir.MakeDir(cfg.DataDir, apibackend.SpoolDir); err != nil || cfg.SnapshotAgent.Interval <= 0 {
+		return err
+	}
+	s.keeper, err = archive.NewKeeper(archive.KeeperConfig{
+		Dir: cfg.SnapshotAgent.Directory, Interval: cfg.SnapshotAgent.Interval, Retain: cfg.SnapshotAgent.Retain,
+		Snapshot: s.node.Snapshot, Leading: s.replica.IsLeader, About: snapshots.About, Failed: s.metrics.Cluster.BackupFailed,
+		Logger: s.logs.With("component", "snapshots"),
+	})
+	return err
+}
+
+// leaderConfig returns the dependencies of the leader's duties.
+func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionClock) leader.Config {
+	var initial func() string
+	if s.enforcer != nil {
+		initial = func() string { return string(s.enforcer.Tokens().InitialManagement) }
+	}
+	return leader.Config{
+		InitialManagement: initial, Zones: s.transfer.Lead, Sources: s.sources.Lead, Enrolment: s.trust.Lead,
+		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: s.node.ID, Expect: cfg.BootstrapExpect,
+		Raft: s.replica, Snapshot: s.node.Snapshot, Members: s.node.AdmittedMembers, Expel: s.node.Expel, Evict: s.node.LAN.Evict,
+		Status: s.status, Ask: s.forwarder.Status, Coordinates: s.node.LAN.Coordinates,
+		WAN: s.remoteViews.LeaderConfig(), Sessions: sessions,
+		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits, LeaderWatch: s.replica.LeaderWatch,
+		Autopilot: cfg.Autopilot, Started: s.started, DrainTime: cfg.LeaveDrainTime, Logger: s.logs.With("component", "leader"),
+	}
+}
+
+// leasesOf waits for the leases of a server, which may be this one.
+func (s *serverRole) leasesOf(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error) {
+	if server.ID == s.node.ID {
+		return s.rpc.AwaitLeases(ctx, known), nil
+	}
+	return s.forwarder.Leases(ctx, server.Reports, known)
+}
+
+// livenessLimits returns the waits before a node fails. A suspicion_mult above its default gives agents more time.
+func (s *serverRole) livenessLimits() liveness.Limits {
+	cfg, usual := s.config(), gossip.LANTiming().SuspicionMult
+	more := time.Duration(max(cfg.Gossip.LAN.Timing.SuspicionMult-usual, 0)) * time.Second * 2 / 5
+	return liveness.Limits{Silence: liveness.DefaultSilence + more, Serving: cfg.SessionNodeGrace, CutOff: cfg.CutOffGrace}
+}
+
+func (s *serverRole) startCatalog() error {
+	if s.host != nil {
+		if err := s.host.CheckServerTwin(); err != nil {
+			return err
+		}
+	}
+	if err := s.replica.Start(); err != nil {
+		return fmt.Errorf("start raft: %w", err)
+	}
+	s.background("failure watch", func(ctx context.Context) {
+		select {
+		case <-s.replica.Failed():
+			if s.failure() != nil {
+				s.finish()
+			}
+		case <-ctx.Done():
+		}
+	})
+	s.rpc.Start()
+	s.background("zone transfers", s.transfer.Run)
+	s.background("leader duties", func(ctx context.Context) { s.leader.Run(ctx, s.replica.Leading()) })
+	if s.keeper != nil {
+		s.background("snapshots", s.keeper.Run)
+	}
+	return nil
+}
+
+func (s *serverRole) startDuties() error {
+	cfg := s.config()
+	s.startBootstrap(cfg)
+	s.background("history writer", s.timeline.Run)
+	s.background("history of leaders", func(ctx context.Context) { s.timeline.RecordLeaders(ctx, s.replica, s.node.ServerNamed) })
+	s.background("missing history", func(ctx context.Context) {
+		s.timeline.Fill(ctx, timeline.Peers{Export: s.forwarder.Timeline, Addresses: func() []string {
+			return slices.DeleteFunc(s.node.ServerAddrs(), func(addr string) bool { return addr == s.addr })
+		}})
+	})
+	s.background("lineages", divergence.LineageWatch{Datacenter: cfg.Datacenter, Replica: s.replica, State: s.node.State, LAN: s.node.LAN, Logger: s.logs.Logger}.Run)
+	s.background("comparison", s.comparison.Run)
+
+	if cfg.Enrolment.Step == enroll.Accepts { // its cluster is open anyway, and DNS must not wait
+		s.background("enrolment in place", func(ctx context.Context) { s.trust.LeadEnrolment(ctx, s.http.ForwardedHandler()) })
+	} else if err := s.trust.Found(); err != nil {
+		return err
+	}
+	s.background("enrolment", func(ctx context.Context) { s.trust.Serve(ctx, s.enrolmentLayer, s.operator.KeyringForLink) })
+	s.background("revocations", func(ctx context.Context) { s.trust.WatchRevocations(ctx, s.recheckPeers) })
+	return nil
+}
+
+// bootstrapJoinTimeout limits how long a server looks for a cluster before it bootstraps alone.
+const bootstrapJoinTimeout = 5 * time.Second
+
+// startBootstrap bootstraps a cluster once enough servers have met.
+func (s *serverRole) startBootstrap(cfg *config.Config) {
+	expect := cluster.BootstrapExpect(cfg)
+	if expect == 0 {
+		return
+	}
+	f := &leader.Founder{
+		ID: s.node.ID, Expect: expect, Replica: s.replica, Members: s.node.Members,
+		Promises: &s.promises, Ask: s.forwarder.Promise, Logger: s.logs.With("component", "cluster"),
+	}
+	s.background("founder", func(ctx context.Context) {
+		if cluster.JoinsBeforeBootstrap(cfg) && !s.replica.HasState() {
+			joinCtx, cancel := context.WithTimeout(ctx, bootstrapJoinTimeout)
+			_, _ = s.node.LAN.Join(joinCtx, s.autojoin.Addresses(joinCtx, cfg.Gossip.LAN.Join)) // the background join logs failures
+			cancel()
+		}
+		f.Run(ctx)
+	})
+}
+
+func (s *serverRole) startDNS() { s.background("dns start", s.serveDNS) }
+
+func (s *serverRole) recheckPeers() { s.mux.Recheck() }
+
+func (s *serverRole) leaver() leave.Role {
+	return &leave.Server{Node: s.node, Replica: s.replica, Forwarder: s.forwarder, Leader: s.leader, Logger: s.logs.Logger}
+}
+
+// failure ignores a divergence: the agent keeps running, so that the operator can export the data.
+func (s *serverRole) failure() error {
+	if err := s.replica.Err(); s.replica.Diverged() == nil {
+		return err
+	}
+	return nil
+}
