@@ -103,8 +103,8 @@ func (r *Replica) electionTimeout() time.Duration {
 	return r.cfg.HeartbeatTimeout + timeoutBump + min(own+voters, maxElectionDelay)
 }
 
-// recordVoteTime records how long a peer took to grant its vote. Its disk may be slower than the local one.
-func (r *Replica) recordVoteTime(took time.Duration) {
+// RecordVoteTime records how long a peer took to grant its vote. Its disk may be slower than the local one.
+func (r transportHost) RecordVoteTime(took time.Duration) {
 	r.voteTime.Store(int64(took))
 	r.updateElectionTimeout()
 }

@@ -23,8 +23,8 @@ func (r *Replica) Loaded() bool { return r.ready.Load() || r.replayed.Load() }
 
 var errNotLoaded = errors.New("the catalog is still being loaded, try again")
 
-// observeAppendEntries records the commit index in a leader's request before raft handles it.
-func (r *Replica) observeAppendEntries(req *raft.AppendEntriesRequest) {
+// ObserveAppendEntries records the commit index in a leader's request before raft handles it.
+func (r transportHost) ObserveAppendEntries(req *raft.AppendEntriesRequest) {
 	commit := req.LeaderCommitIndex
 	if commit == 0 {
 		return

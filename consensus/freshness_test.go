@@ -63,8 +63,8 @@ func TestCheckReady(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r.ready.Store(false)
 			r.readyIndex.Store(0)
-			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
-			r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // only the first commit index counts
+			transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal})
+			transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: tc.goal + 100}) // only the first commit index counts
 			if tc.goal == 0 {
 				r.readyIndex.Store(0)
 			}
@@ -86,11 +86,11 @@ func TestBehind(t *testing.T) {
 	if n := r.Behind(); n != 0 {
 		t.Errorf("a leader that has applied all is behind by %d", n)
 	}
-	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as if from another leader
+	transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: st.Applied() + 100}) // as if from another leader
 	if n := r.Behind(); n != 100 {
 		t.Errorf("behind by %d, want 100", n)
 	}
-	r.observeAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
+	transportHost{r}.ObserveAppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: 1})
 	if n := r.Behind(); n != 0 {
 		t.Errorf("behind by %d what was committed long ago", n)
 	}

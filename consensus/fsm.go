@@ -20,17 +20,10 @@ import (
 // A command that cannot be decoded comes from another version or a damaged log. Skipping it would make this replica
 // diverge permanently, so the FSM halts before it: it applies nothing more and refuses snapshots.
 type fsm struct {
-	state         *state.State
-	fail          func(error)
-	onCommit      func(logstore.Position)  // optional; gets the last entry of each batch before it is applied
-	checkSnapshot func(index uint64) error // optional; may veto loading a snapshot
-	restoring     func() bool              // optional; reports whether a user's restore is in progress
-	onChange      func()                   // optional; called after the state has changed
-	onSnapshot    func(index uint64) error // optional; called after a snapshot was loaded
-	beforePersist func()                   // optional; see Config.BeforeSnapshot
-	snapshotErr   error                    // the last result of checkSnapshot
-	waitDurable   func(index uint64) error // optional; waits until an entry is on the local disk
-	onApplied     func(logstore.Position)  // optional; gets the last applied entry before any caller gets a result
+	state       *state.State
+	host        fsmHost
+	snapshotErr error                   // the last result of.host.checkSnapshot
+	onApplied   func(logstore.Position) // optional; gets the last applied entry before any caller gets a result
 
 	configIndex atomic.Uint64 // index of the last applied raft configuration
 
@@ -39,6 +32,58 @@ type fsm struct {
 	hasSnapshot bool              // a snapshot has been loaded
 	err         error             // why the FSM has halted
 }
+
+// fsmHost is what an fsm runs in: a replica, or the recovery of a data directory.
+type fsmHost interface {
+	// waitDurable waits until an entry is on the local disk.
+	waitDurable(index uint64) error
+	// committed gets the last entry of each batch before it is applied.
+	committed(logstore.Position)
+	// changed is called after the state has changed.
+	changed()
+	// checkSnapshot may veto loading a snapshot, and snapshotLoaded follows the load.
+	checkSnapshot(index uint64) error
+	snapshotLoaded(index uint64) error
+	// beforePersist is [Config.BeforeSnapshot].
+	beforePersist()
+	// isRestoring reports whether a user's restore is in progress.
+	isRestoring() bool
+	// fail gets the reason why the fsm has halted.
+	fail(error)
+}
+
+// liveHost is the fsmHost of a running replica.
+type liveHost struct{ *Replica }
+
+func (h liveHost) waitDurable(index uint64) error    { return h.store.WaitDurable(index) }
+func (h liveHost) committed(p logstore.Position)     { h.transport.NotifyCommit(p) }
+func (h liveHost) changed()                          { h.saveAncestry() }
+func (h liveHost) snapshotLoaded(index uint64) error { return h.onSnapshotInstalled(index) }
+
+func (h liveHost) checkSnapshot(index uint64) error {
+	if h.store.RaftRunning() {
+		return nil // sent by the leader
+	}
+	return h.store.Backend().CheckNoGap(index)
+}
+
+func (h liveHost) beforePersist() {
+	if h.cfg.BeforeSnapshot != nil {
+		h.cfg.BeforeSnapshot()
+	}
+}
+
+// offlineHost is the fsmHost while a data directory is read without raft. Its caller takes errors from the fsm.
+type offlineHost struct{ backend *logstore.Backend }
+
+func (h offlineHost) checkSnapshot(index uint64) error { return h.backend.CheckNoGap(index) }
+func (offlineHost) waitDurable(uint64) error           { return nil }
+func (offlineHost) committed(logstore.Position)        {}
+func (offlineHost) changed()                           {}
+func (offlineHost) snapshotLoaded(uint64) error        { return nil }
+func (offlineHost) beforePersist()                     {}
+func (offlineHost) isRestoring() bool                  { return false }
+func (offlineHost) fail(error)                         {}
 
 // applyResult is the FSM's response to one command.
 type applyResult struct {
@@ -50,18 +95,15 @@ type applyResult struct {
 // not pass no-op and barrier entries.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	last := logs[len(logs)-1]
-	var unwritten error
-	if f.waitDurable != nil {
-		unwritten = f.waitDurable(last.Index)
-	}
+	unwritten := f.host.waitDurable(last.Index)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err == nil {
 		f.err = unwritten // the store has already reported it
 	}
 	responses := make([]any, len(logs))
-	if unwritten == nil && f.onCommit != nil {
-		f.onCommit(logstore.PositionOf(last))
+	if unwritten == nil {
+		f.host.committed(logstore.PositionOf(last))
 	}
 	// Skip entries that replayCommitted applied at startup. Nobody waits for their results.
 	known := 0
@@ -78,11 +120,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			end := logs[known+n-1]
 			f.onApplied(logstore.PositionOf(end))
 		}
-		if f.onChange != nil {
-			f.onChange()
-		}
+		f.host.changed()
 		if f.err != nil {
-			f.fail(f.err)
+			f.host.fail(f.err)
 		}
 	}
 	if f.err == nil {
@@ -146,7 +186,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	case f.delivered.Index < f.state.Applied():
 		return nil, errAhead
 	}
-	return fsmSnapshot{view: f.state.Snapshot(), before: f.beforePersist}, nil
+	return fsmSnapshot{view: f.state.Snapshot(), host: f.host}, nil
 }
 
 // errAhead refuses a snapshot while the state is ahead of raft after a restart. Raft would label the snapshot with its
@@ -155,15 +195,13 @@ var errAhead = errors.New("raft has not caught up with the entries replayed at s
 
 // fsmSnapshot is an immutable view of the state that raft writes to disk.
 type fsmSnapshot struct {
-	view   *state.Snapshot
-	before func() // optional; called before it is written
+	view *state.Snapshot
+	host fsmHost
 }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if s.before != nil {
-		s.before()
-	}
+	s.host.beforePersist()
 	if err := s.view.Persist(sink); err != nil {
 		sink.Cancel() // the first error is the one to report
 		return err
@@ -184,14 +222,14 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 		return f.err
 	}
 	err := f.load(rc)
-	if err == nil && f.onChange != nil {
-		f.onChange()
+	if err == nil {
+		f.host.changed()
 	}
-	if err != nil && f.restoring != nil && f.restoring() {
+	if err != nil && f.host.isRestoring() {
 		// Raft would panic on an error. It is safe to return nil: nothing more is applied, and raft is about to be
 		// stopped.
 		f.err = fmt.Errorf("restore: %w", err)
-		f.fail(f.err)
+		f.host.fail(f.err)
 		return nil
 	}
 	return err
@@ -202,10 +240,8 @@ func (f *fsm) load(rc io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
-	if f.checkSnapshot != nil {
-		if f.snapshotErr = f.checkSnapshot(index); f.snapshotErr != nil {
-			return f.snapshotErr
-		}
+	if f.snapshotErr = f.host.checkSnapshot(index); f.snapshotErr != nil {
+		return f.snapshotErr
 	}
 	if f.delivered.Index == 0 && index <= f.state.Applied() {
 		f.delivered, f.hasSnapshot = logstore.Position{Index: index}, true // raft restarts after a pause, and the state is already ahead
@@ -218,10 +254,7 @@ func (f *fsm) load(rc io.ReadCloser) error {
 	if f.onApplied != nil {
 		f.onApplied(f.delivered)
 	}
-	if f.onSnapshot != nil {
-		return f.onSnapshot(index)
-	}
-	return nil
+	return f.host.snapshotLoaded(index)
 }
 
 // restoreState replaces the state by the snapshot at index.

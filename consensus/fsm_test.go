@@ -41,7 +41,7 @@ func TestUndecodableCommandHaltsTheReplica(t *testing.T) {
 
 func TestHaltedFSM(t *testing.T) {
 	var failures []error
-	f := &fsm{state: state.New(), fail: func(err error) { failures = append(failures, err) }}
+	f := &fsm{state: state.New(), host: failureLog{list: &failures}}
 	good, err := command.Encode(set("k"))
 	if err != nil {
 		t.Fatal(err)
@@ -64,3 +64,11 @@ func TestHaltedFSM(t *testing.T) {
 		t.Error("a halted fsm gave a snapshot")
 	}
 }
+
+// failureLog is an fsmHost that collects failures.
+type failureLog struct {
+	offlineHost
+	list *[]error
+}
+
+func (l failureLog) fail(err error) { *l.list = append(*l.list, err) }

@@ -128,9 +128,9 @@ func (r *Replica) isEstablishedLeader(node *raft.Raft) bool {
 		!r.watchdog.Stalled() && r.Err() == nil
 }
 
-// replicatesTo reports whether this replica is raft's leader in term and follower is in its configuration. Raft can
+// ReplicatesTo reports whether this replica is raft's leader in term and follower is in its configuration. Raft can
 // call it before Start has stored the raft instance.
-func (r *Replica) replicatesTo(term uint64, follower raft.ServerID) bool {
+func (r transportHost) ReplicatesTo(term uint64, follower raft.ServerID) bool {
 	node := r.raft.Load()
 	if node == nil || node.State() != raft.Leader || node.CurrentTerm() != term {
 		return false

@@ -116,7 +116,7 @@ func justRecovered(h catalog.Ancestry, last logstore.Position, c raft.Configurat
 
 // loadAll loads the newest readable snapshot and all later log entries, and returns the last position.
 func loadAll(st *state.State, s *logstore.Backend) (last logstore.Position, err error) {
-	machine := &fsm{state: st, checkSnapshot: s.CheckNoGap, fail: func(error) {}}
+	machine := &fsm{state: st, host: offlineHost{s}}
 	all, err := s.Snapshots.List()
 	if err != nil {
 		return last, err

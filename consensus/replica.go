@@ -183,14 +183,10 @@ func (r *Replica) Start() error {
 	r.raftStarted = time.Now()
 	r.priorContact.Store(r.raftStarted.UnixNano()) // a lower bound for the time without contact
 	r.transport = raftnet.NewTransport(r.stream, raftnet.Config{
-		Logger:          r.log,
-		RaftLogger:      r.raftLog.Named("net"),
-		Filter:          rpcFilter{r},
-		OnAppendEntries: r.observeAppendEntries,
-		OnVoteGranted:   r.recordVoteTime,
-		ReplicatesTo:    r.replicatesTo,
-		LastIndex:       r.LastIndex,
-		ClampCommit:     r.store.ClampCommit,
+		Logger:     r.log,
+		RaftLogger: r.raftLog.Named("net"),
+		Filter:     rpcFilter{r},
+		Replica:    transportHost{r},
 	})
 	r.leaderTimer = time.NewTimer(r.cfg.HeartbeatTimeout)
 	node, err := r.launch()
@@ -206,6 +202,12 @@ func (r *Replica) Start() error {
 	r.loops.Go(func() { r.queryVoters(node) })
 	return r.electImmediately(node)
 }
+
+// transportHost is the replica as raft's transport sees it.
+type transportHost struct{ *Replica }
+
+// ClampCommit implements [raftnet.Replica].
+func (r transportHost) ClampCommit(commit uint64) uint64 { return r.store.ClampCommit(commit) }
 
 // launch starts a raft instance and lets calls through to it.
 func (r *Replica) launch() (*raft.Raft, error) {
@@ -243,7 +245,7 @@ func (r *Replica) launch() (*raft.Raft, error) {
 
 // startRaft creates a raft instance. It turns raft's panic on unloadable state into an error.
 func (r *Replica) startRaft() (node *raft.Raft, err error) {
-	machine := r.newFSM()
+	machine := &fsm{state: r.state, host: liveHost{r}}
 	r.fsm.Store(machine)
 	defer func() {
 		p := recover()
@@ -265,26 +267,6 @@ func (r *Replica) startRaft() (node *raft.Raft, err error) {
 	}
 	r.replayCommitted(machine)
 	return node, nil
-}
-
-func (r *Replica) newFSM() *fsm {
-	backend := r.store.Backend()
-	return &fsm{
-		state:         r.state,
-		fail:          r.fail,
-		restoring:     r.isRestoring,
-		waitDurable:   r.store.WaitDurable,
-		onCommit:      r.transport.NotifyCommit,
-		onChange:      r.saveAncestry,
-		onSnapshot:    r.onSnapshotInstalled,
-		beforePersist: r.cfg.BeforeSnapshot,
-		checkSnapshot: func(index uint64) error {
-			if r.store.RaftRunning() {
-				return nil // sent by the leader
-			}
-			return backend.CheckNoGap(index)
-		},
-	}
 }
 
 const (

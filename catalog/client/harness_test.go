@@ -33,7 +33,7 @@ func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 	a := &agent{t: t, state: state.New()}
 	registry := metrics.New(metrics.Build{})
 	deps := httpapi.Deps{
-		State: a.state, Consensus: a, Ready: func() bool { return true },
+		State: a.state, Consensus: a,
 		Metrics: registry.HTTP, MetricsHandler: registry.Handler(), Logger: slog.New(slog.DiscardHandler),
 	}
 	if adjust != nil {

@@ -49,7 +49,7 @@ func TestConsulVersion(t *testing.T) {
 			t.Errorf("%s: %s", path, body)
 		}
 	}
-	if o.health[0].Version != "0.4.0" {
+	if o.health[0].Version != "" {
 		t.Errorf("the backend's data was modified: %+v", o.health[0])
 	}
 }

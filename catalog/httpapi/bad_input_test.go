@@ -189,7 +189,7 @@ func TestErrorsFromState(t *testing.T) {
 }
 
 func TestFailures(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Ready = func() bool { return false } })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Readiness = fakeReadiness{loading: true} })
 	for _, c := range []struct {
 		failure error
 		status  int
@@ -232,7 +232,7 @@ func manyChecks() string {
 // An agent that cannot write is still ready, and reports the problem.
 func TestReadyWithAFullDisk(t *testing.T) {
 	var full error
-	f := newFixture(t, func(_ *Config, deps *Deps) { deps.Paused = func() error { return full } })
+	f := newFixture(t, func(_ *Config, deps *Deps) { deps.Readiness = fakeReadiness{paused: func() error { return full }} })
 	for _, want := range []string{"ready", "ready, but no space left on device"} {
 		if r := f.do("GET", "/v1/health/ready", ""); r.status != 200 || r.body != want {
 			t.Errorf("%d %q, want %q", r.status, r.body, want)

@@ -35,9 +35,7 @@ func fourNodes(f *fixture) {
 
 func TestCoordinates(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		d.Coordinates = func() []api.CoordinateDatacenter {
-			return []api.CoordinateDatacenter{{Datacenter: "dc1", AreaID: "wan", Coordinates: []api.CoordinateEntry{{Node: "n1", Coord: &catalog.Coordinate{Vec: []float64{1}}}}}}
-		}
+		d.Datacenters = fakeDatacenters{coordinates: []api.CoordinateDatacenter{{Datacenter: "dc1", AreaID: "wan", Coordinates: []api.CoordinateEntry{{Node: "n1", Coord: &catalog.Coordinate{Vec: []float64{1}}}}}}}
 	})
 	fourNodes(f)
 	f.setCoordinate(`{"Node": "unknown", "Coord": ` + coordJSON(1) + `}`)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"muster/catalog"
 	"muster/catalog/admission"
 	"muster/catalog/api"
 	"muster/catalog/dynamic"
@@ -17,7 +16,6 @@ import (
 	"muster/catalog/httpapi/internal/history"
 	"muster/catalog/httpapi/internal/kv"
 	"muster/catalog/httpapi/internal/operator"
-	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -28,22 +26,18 @@ type Deps struct {
 	Admission      *admission.Control // nil: one of its own, without a limit on data
 	Registrations  Registrations
 	Agent          Agent
-	Sources        func() []api.AgentSource                   // where this agent's services come from; may be nil
-	SourceOf       func(*catalog.Instance) string             // the source of one instance; may be nil
+	Sources        Sources                                    // may be nil
 	Operator       Operator                                   // nil on client agents
 	Enrolment      Enrolment                                  // used only on the leader
 	Forwarding                                                // the other agents; the zero value means none
 	Sessions       Sessions                                   // nil on client agents
-	RemoteCatalog  RemoteCatalog                              // nil: there are no other datacenters
 	ACL            *ACL                                       // nil: ACLs are disabled
 	Snapshots      Snapshotter                                // nil: snapshots are not served
 	DNS            Explainer                                  // nil: DNS is disabled
 	Timeline       Timeline                                   // nil on client agents
 	Zones          ZoneSigner                                 // nil on client agents
 	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
-	Ready          func() bool                                // whether the catalog is loaded
-	NotReady       func() error                               // why the agent is not ready even with a catalog; may be nil
-	Paused         func() error                               // why the agent cannot write for now; may be nil
+	Readiness      Readiness                                  // needed for /v1/health/ready
 	Metrics        *metrics.HTTP
 	MetricsHandler http.Handler // serves /metrics
 	Series         Series       // for agent/metrics as JSON
@@ -58,14 +52,11 @@ type Consensus interface {
 	operator.RaftStatus
 }
 
-// RemoteCatalog returns this agent's replica of another datacenter's catalog. The error is NotFound for an unknown datacenter,
-// and Unavailable while the replica is missing or too old.
-type RemoteCatalog func(dc string) (*state.Snapshot, error)
-
 // The packages that call these interfaces declare and document them.
 type (
 	State         = endpoint.State
 	Forwarding    = endpoint.Cluster
+	Datacenters   = endpoint.Datacenters
 	ReplicaStatus = endpoint.ReplicaStatus
 	ACL           = endpoint.ACL
 	Resolver      = endpoint.Resolver
@@ -73,17 +64,15 @@ type (
 
 	Agent         = agent.Agent
 	Self          = agent.Self
-	Member        = agent.Member
+	Sources       = agent.Sources
+	Readiness     = agent.Readiness
 	Registrations = agent.Registrations
 	Series        = agent.Series
 	Logs          = agent.Logs
 
-	Operator     = operator.Operator
-	Enrolment    = operator.Enrolment
-	RaftServer   = operator.RaftServer
-	ServerHealth = operator.ServerHealth
-	KeyRing      = operator.KeyRing
-	Snapshotter  = operator.Snapshotter
+	Operator    = operator.Operator
+	Enrolment   = operator.Enrolment
+	Snapshotter = operator.Snapshotter
 
 	Explainer  = dnsadmin.Explainer
 	ZoneSigner = dnsadmin.ZoneSigner
@@ -95,12 +84,22 @@ type (
 const DefaultHoldTimeout = endpoint.DefaultHoldTimeout
 
 // Tolerance reports whether all servers are healthy, and how many healthy voters can fail without losing the quorum.
-func Tolerance(servers []ServerHealth) (healthy bool, spare int) { return operator.Tolerance(servers) }
+func Tolerance(servers []api.AutopilotServerHealth) (healthy bool, spare int) {
+	return operator.Tolerance(servers)
+}
+
+func (d *Deps) datacenters(cfg Config) Datacenters {
+	if d.Datacenters == nil {
+		return endpoint.OnlyDatacenter(cfg.Datacenter)
+	}
+	return d.Datacenters
+}
 
 func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispatcher {
 	if d.Admission == nil {
 		d.Admission = admission.New(func() int { return 0 }, d.Logger)
 	}
+	d.Datacenters = d.datacenters(cfg)
 	return &endpoint.Dispatcher{
 		Admission:  d.Admission,
 		Datacenter: cfg.Datacenter, Node: cfg.Node, ControlSocket: cfg.ControlSocket, TranslateWAN: cfg.TranslateWAN, HoldTimeout: cfg.HoldTimeout,
@@ -114,14 +113,13 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		acl.Routes(acl.Deps{Datacenter: cfg.Datacenter, Node: cfg.Node, ACL: d.ACL, Log: d.Logger}),
 		agent.Routes(agent.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
-			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, SourceOf: d.SourceOf,
-			Ready: d.Ready, NotReady: d.NotReady, Paused: d.Paused,
+			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, Readiness: d.Readiness,
 			Series: d.Series, MetricsHandler: d.MetricsHandler, Logs: d.Logs, UI: d.UI,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		discovery.Routes(discovery.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.ToServer != nil, TranslateWAN: cfg.TranslateWAN,
-			Changes: d.State.Changes, RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, Coordinates: d.Coordinates,
+			State: d.State, Datacenters: d.datacenters(cfg),
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),
@@ -130,8 +128,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		operator.Routes(operator.Deps{
 			Datacenter: cfg.Datacenter, ConsulVersion: cfg.ConsulVersion,
 			Operator: d.Operator, Enrolment: d.Enrolment, Raft: d.Consensus, Snapshots: d.Snapshots,
-			RemoteCatalog: d.RemoteCatalog, Datacenters: d.Datacenters, ReplicaStatus: d.ReplicaStatus, RemoveDatacenter: d.RemoveDatacenter,
-			Log: d.Logger,
+			Datacenters: d.datacenters(cfg), Log: d.Logger,
 		}),
 	)
 }

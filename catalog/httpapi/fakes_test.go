@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +14,9 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -137,13 +140,13 @@ func (a *fakeAgent) Self() Self {
 	}
 }
 
-func (a *fakeAgent) Members(wan bool) ([]Member, error) {
+func (a *fakeAgent) Members(wan bool) ([]api.AgentMember, error) {
 	if wan {
-		return []Member{{Name: "n1.dc1", Address: "127.0.0.1", Port: 8302, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}}}, nil
+		return []api.AgentMember{{Name: "n1.dc1", Addr: "127.0.0.1", Port: 8302, Status: int(api.MemberAlive), Tags: map[string]string{"role": "consul", "dc": "dc1"}}}, nil
 	}
-	return []Member{
-		{Name: "n1", Address: "127.0.0.1", Port: 8301, Status: api.MemberAlive, Tags: map[string]string{"role": "consul", "dc": "dc1"}},
-		{Name: "c1", Address: "127.0.0.2", Port: 8301, Status: api.MemberFailed, Tags: map[string]string{"role": "node", "dc": "dc1"}},
+	return []api.AgentMember{
+		{Name: "n1", Addr: "127.0.0.1", Port: 8301, Status: int(api.MemberAlive), Tags: map[string]string{"role": "consul", "dc": "dc1"}},
+		{Name: "c1", Addr: "127.0.0.2", Port: 8301, Status: int(api.MemberFailed), Tags: map[string]string{"role": "node", "dc": "dc1"}},
 	}, nil
 }
 
@@ -206,14 +209,14 @@ const (
 // fakeOperator returns what a test sets, and records calls.
 type fakeOperator struct {
 	fakeAgent
-	health []ServerHealth
+	health []api.AutopilotServerHealth
 }
 
-func (o *fakeOperator) RaftServers() ([]RaftServer, uint64, error) {
-	return []RaftServer{
-		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Leader: true, Voter: true, LastIndex: 42},
+func (o *fakeOperator) RaftServers() api.RaftConfiguration {
+	return api.RaftConfiguration{Index: 9, Servers: []api.RaftPeer{
+		{ID: "id-1", Node: "n1", Address: "10.0.0.1:8300", Leader: true, Voter: true, LastIndex: 42},
 		{ID: "id-2", Address: "10.0.0.2:8300"},
-	}, 9, o.failure
+	}}
 }
 
 func (o *fakeOperator) RemoveServer(_ context.Context, id string) error {
@@ -227,12 +230,12 @@ func (o *fakeOperator) TransferLeader(ctx context.Context, id string) error {
 	return o.record("transfer %q", id)
 }
 
-func (o *fakeOperator) Health() ([]ServerHealth, error) { return o.health, o.failure }
+func (o *fakeOperator) Health() ([]api.AutopilotServerHealth, error) { return o.health, o.failure }
 
-func (o *fakeOperator) Keys(_ context.Context, localOnly bool) ([]KeyRing, error) {
-	rings := []KeyRing{{Datacenter: "dc1", Keys: map[string]int{key16: 2, key32: 1}, Primary: map[string]int{key16: 2}, Members: 2, Messages: map[string]string{"n2": "no answer"}}}
+func (o *fakeOperator) Keys(_ context.Context, localOnly bool) ([]api.Keyring, error) {
+	rings := []api.Keyring{{Datacenter: "dc1", Keys: map[string]int{key16: 2, key32: 1}, PrimaryKeys: map[string]int{key16: 2}, NumNodes: 2, Messages: map[string]string{"n2": "no answer"}}}
 	if !localOnly {
-		rings = append(rings, KeyRing{WAN: true, Datacenter: "dc1", Members: 1})
+		rings = append(rings, api.Keyring{WAN: true, Datacenter: "dc1", NumNodes: 1})
 	}
 	return rings, o.failure
 }
@@ -249,12 +252,12 @@ func (o *fakeOperator) RemoveKey(_ context.Context, key string, _ bool) error {
 
 // threeServers returns a healthy leader, a healthy voter, and a third server that is healthy and a voter if third is
 // true.
-func threeServers(third bool) []ServerHealth {
-	since := time.Date(2026, 11, 1, 13, 0, 0, 0, time.FixedZone("CET", 3600))
-	return []ServerHealth{
-		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", Status: api.MemberAlive, Version: "0.4.0", Leader: true, Voter: true, Healthy: true, LastTerm: 3, LastIndex: 42, StableSince: since, Meta: map[string]string{"rack": "r1"}},
-		{ID: "id-2", Name: "n2", Address: "10.0.0.2:8300", Status: api.MemberAlive, Version: "0.4.0", Voter: true, Healthy: true, LastContact: 2 * time.Millisecond, LastTerm: 3, LastIndex: 41, StableSince: since},
-		{ID: "id-3", Name: "n3", Address: "10.0.0.3:8300", Status: api.MemberFailed, Voter: third, Healthy: third, LastContact: -1},
+func threeServers(third bool) []api.AutopilotServerHealth {
+	since := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
+	return []api.AutopilotServerHealth{
+		{ID: "id-1", Name: "n1", Address: "10.0.0.1:8300", SerfStatus: "alive", MusterVersion: "0.4.0", Leader: true, Voter: true, Healthy: true, LastTerm: 3, LastIndex: 42, StableSince: since, LastContact: "0s"},
+		{ID: "id-2", Name: "n2", Address: "10.0.0.2:8300", SerfStatus: "alive", MusterVersion: "0.4.0", Voter: true, Healthy: true, LastContact: "2ms", LastTerm: 3, LastIndex: 41, StableSince: since},
+		{ID: "id-3", Name: "n3", Address: "10.0.0.3:8300", SerfStatus: "failed", Voter: third, Healthy: third, LastContact: "-1ns"},
 	}
 }
 
@@ -293,4 +296,55 @@ func (fakeEnrolment) RevokeHost(context.Context, string) (api.EnrolledHost, erro
 
 func (fakeEnrolment) ImportCA(context.Context, api.ImportedCA) (api.ClusterCA, error) {
 	return api.ClusterCA{}, nil
+}
+
+// fakeReadiness is ready, unless a field says otherwise.
+type fakeReadiness struct {
+	loading bool
+	paused  func() error // may be nil
+}
+
+func (f fakeReadiness) Ready() bool   { return !f.loading }
+func (fakeReadiness) NotReady() error { return nil }
+
+func (f fakeReadiness) Paused() error {
+	if f.paused == nil {
+		return nil
+	}
+	return f.paused()
+}
+
+// fakeDatacenters are the datacenters that dc1 knows. A test sets the fields that its requests need.
+type fakeDatacenters struct {
+	others      []string
+	snapshot    func(dc string) (*state.Snapshot, error)
+	statuses    map[string]ReplicaStatus // nil: all are current
+	proxy       func(dc string) (http.Handler, bool)
+	removed     *string
+	coordinates []api.CoordinateDatacenter
+}
+
+const onlyDC1 = endpoint.OnlyDatacenter("dc1")
+
+func (f fakeDatacenters) Nearest() []string                       { return append(onlyDC1.Nearest(), f.others...) }
+func (f fakeDatacenters) Coordinates() []api.CoordinateDatacenter { return f.coordinates }
+func (f fakeDatacenters) Proxy(dc string) (http.Handler, bool) {
+	if f.proxy == nil {
+		return onlyDC1.Proxy(dc)
+	}
+	return f.proxy(dc)
+}
+
+func (f fakeDatacenters) Snapshot(dc string) (*state.Snapshot, error) { return f.snapshot(dc) }
+
+func (f fakeDatacenters) Freshness(dc string) ReplicaStatus {
+	if f.statuses == nil {
+		return onlyDC1.Freshness(dc)
+	}
+	return f.statuses[dc]
+}
+
+func (f fakeDatacenters) Remove(_ context.Context, dc string) error {
+	*f.removed = dc
+	return nil
 }

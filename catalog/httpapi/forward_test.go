@@ -127,9 +127,9 @@ func TestHops(t *testing.T) {
 		{Forwarding{ToServer: here}, "/v1/kv/a", "1", misrouted},
 		{Forwarding{ToServer: here}, "/v1/kv/a", "3", misrouted},
 		{Forwarding{ToServer: here}, "/v1/catalog/nodes?stale", "1", "200 []"},
-		{Forwarding{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
-		{Forwarding{Remote: func(string) (http.Handler, bool) { return here, true }}, "/v1/kv/a?dc=dc2", "2", misrouted},
-		{Forwarding{Remote: func(string) (http.Handler, bool) { return nil, false }}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
+		{Forwarding{Datacenters: fakeDatacenters{proxy: func(string) (http.Handler, bool) { return here, true }}}, "/v1/kv/a?dc=dc2", "1", "200 GET /v1/kv/a?dc=dc2 step=2"},
+		{Forwarding{Datacenters: fakeDatacenters{proxy: func(string) (http.Handler, bool) { return here, true }}}, "/v1/kv/a?dc=dc2", "2", misrouted},
+		{Forwarding{Datacenters: fakeDatacenters{proxy: func(string) (http.Handler, bool) { return nil, false }}}, "/v1/kv/a?dc=dc2", "1", "500 No path to datacenter"},
 		{Forwarding{}, "/v1/kv/a?dc=dc2", "", "500 No path to datacenter"},
 		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "2", "200 GET " + leader + " step=3"},
 		{Forwarding{Leader: func(context.Context) (http.Handler, bool) { return here, false }}, leader, "3", misrouted},
@@ -179,7 +179,7 @@ func TestPartialResponseFails(t *testing.T) {
 }
 
 func TestDatacentersKnown(t *testing.T) {
-	f := newFixture(t, func(_ *Config, d *Deps) { d.Datacenters = func() []string { return []string{"dc1", "far", "a"} } })
+	f := newFixture(t, func(_ *Config, d *Deps) { d.Datacenters = fakeDatacenters{others: []string{"far", "a"}} })
 	expectJSON(t, "datacenters", f.get("/v1/catalog/datacenters"), `["dc1","far","a"]`)
 }
 
@@ -242,7 +242,7 @@ func TestWANTranslation(t *testing.T) {
 	for _, translate := range []bool{false, true} {
 		f := newFixture(t, func(c *Config, d *Deps) {
 			c.TranslateWAN = translate
-			d.Remote = func(string) (http.Handler, bool) { return httputil.NewSingleHostReverseProxy(at), true }
+			d.Datacenters = fakeDatacenters{proxy: func(string) (http.Handler, bool) { return httputil.NewSingleHostReverseProxy(at), true }}
 		})
 		node, service := `"Address":"10.9.0.1"`, `"Address":"10.9.0.2"`
 		if translate {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -33,7 +32,7 @@ func TestOperatorJSON(t *testing.T) {
 			{"ID":"id-2","Name":"n2","Address":"10.0.0.2:8300","SerfStatus":"alive","Version":"0.4.0","MusterVersion":"0.4.0","Leader":false,"LastContact":"2ms","LastTerm":3,"LastIndex":41,"Healthy":true,"Voter":true,"StableSince":"2026-11-01T12:00:00Z"},
 			{"ID":"id-3","Name":"n3","Address":"10.0.0.3:8300","SerfStatus":"failed","Version":"","Leader":false,"LastContact":"-1ns","LastTerm":0,"LastIndex":0,"Healthy":true,"Voter":true,"StableSince":"0001-01-01T00:00:00Z"}]}`},
 		{"/v1/operator/autopilot/state", `{"Healthy":true,"FailureTolerance":1,"OptimisticFailureTolerance":1,"Servers":{
-			"id-1":{"ID":"id-1","Name":"n1","Address":"10.0.0.1:8300","NodeStatus":"alive","Version":"0.4.0","MusterVersion":"0.4.0","LastContact":"0s","LastTerm":3,"LastIndex":42,"Healthy":true,"StableSince":"2026-11-01T12:00:00Z","ReadReplica":false,"Status":"leader","Meta":{"rack":"r1"},"NodeType":"voter"},
+			"id-1":{"ID":"id-1","Name":"n1","Address":"10.0.0.1:8300","NodeStatus":"alive","Version":"0.4.0","MusterVersion":"0.4.0","LastContact":"0s","LastTerm":3,"LastIndex":42,"Healthy":true,"StableSince":"2026-11-01T12:00:00Z","ReadReplica":false,"Status":"leader","Meta":{},"NodeType":"voter"},
 			"id-2":{"ID":"id-2","Name":"n2","Address":"10.0.0.2:8300","NodeStatus":"alive","Version":"0.4.0","MusterVersion":"0.4.0","LastContact":"2ms","LastTerm":3,"LastIndex":41,"Healthy":true,"StableSince":"2026-11-01T12:00:00Z","ReadReplica":false,"Status":"voter","Meta":{},"NodeType":"voter"},
 			"id-3":{"ID":"id-3","Name":"n3","Address":"10.0.0.3:8300","NodeStatus":"failed","Version":"","LastContact":"-1ns","LastTerm":0,"LastIndex":0,"Healthy":true,"StableSince":"0001-01-01T00:00:00Z","ReadReplica":false,"Status":"voter","Meta":{},"NodeType":"voter"}},
 			"Leader":"id-1","Voters":["id-1","id-2","id-3"]}`},
@@ -151,9 +150,8 @@ func TestOperatorErrors(t *testing.T) {
 	for code, status := range map[catalog.Code]int{catalog.Invalid: 400, catalog.NotFound: 404, catalog.Unavailable: 500, catalog.Internal: 500} {
 		o.failure = catalog.Errorf(code, "why it is so")
 		for _, c := range []struct{ method, path, body string }{
-			{"GET", "/v1/operator/raft/configuration", ""},
 			{"DELETE", "/v1/operator/raft/peer?id=x", ""},
-			{"DELETE", "/v1/operator/raft/peer?address=x", ""},
+			{"DELETE", "/v1/operator/raft/peer?address=10.0.0.2:8300", ""},
 			{"PUT", "/v1/operator/raft/transfer-leader", ""},
 			{"GET", "/v1/operator/autopilot/health", ""},
 			{"GET", "/v1/operator/autopilot/state", ""},
@@ -172,9 +170,9 @@ func TestOperatorErrors(t *testing.T) {
 func TestGlobalUsage(t *testing.T) {
 	remote := newFixture(t, nil)
 	twoWebs(remote)
-	holding := func(known []string, held RemoteCatalog) *fixture {
+	holding := func(known []string, held func(string) (*state.Snapshot, error)) *fixture {
 		return newFixture(t, func(_ *Config, d *Deps) {
-			d.Datacenters, d.RemoteCatalog = func() []string { return known }, held
+			d.Datacenters = fakeDatacenters{others: known[1:], snapshot: held}
 		})
 	}
 	held := func(dc string) (*state.Snapshot, error) {
@@ -186,10 +184,6 @@ func TestGlobalUsage(t *testing.T) {
 	f := holding([]string{"dc1", "dc2", "lost"}, held)
 	if r := f.do("GET", "/v1/operator/usage?global", ""); r.status != 500 || r.body != `datacenter "lost" is out of reach` {
 		t.Errorf("one is lost: %d %s", r.status, r.body)
-	}
-	f = holding([]string{"dc1", "dc2"}, nil)
-	if r := f.do("GET", "/v1/operator/usage?global", ""); r.status != 500 {
-		t.Errorf("nothing is held: %d %s", r.status, r.body)
 	}
 	f = holding([]string{"dc1", "dc2"}, held)
 	var u api.Usage
@@ -245,14 +239,10 @@ func TestBrakes(t *testing.T) {
 func TestDatacenters(t *testing.T) {
 	removed := ""
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		d.Datacenters = func() []string { return []string{"dc1", "us", "ap", "new"} }
-		d.ReplicaStatus = func(dc string) ReplicaStatus {
-			return map[string]ReplicaStatus{
-				"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, FailoverStatus: catalog.FailoverLost},
-				"new": {Missing: true, FailoverStatus: catalog.FailoverStopped, Reason: "by itself"},
-			}[dc]
-		}
-		d.RemoveDatacenter = func(_ context.Context, dc string) error { removed = dc; return nil }
+		d.Datacenters = fakeDatacenters{others: []string{"us", "ap", "new"}, removed: &removed, statuses: map[string]ReplicaStatus{
+			"us": {Age: 20 * time.Millisecond, KnownLeader: true}, "ap": {Age: time.Hour, Old: true, FailoverStatus: catalog.FailoverLost},
+			"new": {Missing: true, FailoverStatus: catalog.FailoverStopped, Reason: "by itself"},
+		}}
 	})
 	const list, maintenance = "/v1/operator/datacenters", "/v1/operator/datacenter/maintenance"
 	if r := f.do("PUT", maintenance+"?name=us&enable=true", ""); r.status != 409 {

@@ -161,8 +161,8 @@ func roles(t *testing.T) map[string]*fixture {
 	remote := func(string) (http.Handler, bool) { return named("remote", "2"), true }
 	out := map[string]*fixture{}
 	for role, forwarding := range map[string]Forwarding{
-		"leader":   {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return nil, true }},
-		"follower": {Remote: remote, Leader: func(context.Context) (http.Handler, bool) { return named("leader", "3"), false }},
+		"leader":   {Datacenters: fakeDatacenters{proxy: remote}, Leader: func(context.Context) (http.Handler, bool) { return nil, true }},
+		"follower": {Datacenters: fakeDatacenters{proxy: remote}, Leader: func(context.Context) (http.Handler, bool) { return named("leader", "3"), false }},
 		"client":   {ToServer: named("server", "1")},
 	} {
 		out[role] = newFixture(t, func(_ *Config, d *Deps) { d.Forwarding = forwarding })

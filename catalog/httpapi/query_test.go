@@ -85,7 +85,7 @@ func TestExecute(t *testing.T) {
 		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "cache", Name: "cache"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.RemoteCatalog = func(dc string) (*state.Snapshot, error) {
+		d.Datacenters = fakeDatacenters{others: []string{"dc2"}, snapshot: func(dc string) (*state.Snapshot, error) {
 			switch dc {
 			case "dc2":
 				return far.Snapshot(), nil
@@ -93,8 +93,7 @@ func TestExecute(t *testing.T) {
 				return nil, catalog.Errorf(catalog.Unavailable, "nothing is known of dc3 yet")
 			}
 			return nil, catalog.Errorf(catalog.NotFound, "no datacenter")
-		}
-		d.Datacenters = func() []string { return []string{"dc1", "dc2"} }
+		}}
 	})
 	twoWebs(f)
 	f.put("/v1/catalog/register", `{"Node": "n2", "SkipNodeUpdate": true, "Check": {"CheckID": "c2", "ServiceID": "web-2", "Status": "passing"}}`)
@@ -247,8 +246,7 @@ func TestExecuteReportsReplicaAge(t *testing.T) {
 		if _, err := far.Apply(1, &command.Register{Node: catalog.Node{Name: "far", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"}}); err != nil {
 			t.Fatal(err)
 		}
-		d.RemoteCatalog = func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }
-		d.ReplicaStatus = func(dc string) ReplicaStatus { return copies[dc] }
+		d.Datacenters = fakeDatacenters{statuses: copies, snapshot: func(string) (*state.Snapshot, error) { return far.Snapshot(), nil }}
 	})
 	prepare(t, f, `{"Name": "web", "Service": {"Service": "web", "Failover": {"Datacenters": ["us", "ap"]}}}`)
 	well, lost := ReplicaStatus{Age: 40 * time.Millisecond, KnownLeader: true}, ReplicaStatus{Age: time.Minute, FailoverStatus: catalog.FailoverLost}

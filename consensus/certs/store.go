@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -188,7 +189,7 @@ func (m *material) verifyServer(state tls.ConnectionState, name string) error {
 		return err
 	}
 	if m.cfg.VerifyServerHostname && !hasName(leaf, name) {
-		return fmt.Errorf("the certificate is not that of %s, but of %s", name, orNone(leaf.DNSNames))
+		return fmt.Errorf("the certificate %w %s, but of %s", ErrOtherName, name, orNone(leaf.DNSNames))
 	}
 	return nil
 }
@@ -224,7 +225,7 @@ func (s *Store) AuthorizeRaft(state tls.ConnectionState) error {
 		return errors.New("it has no verified certificate")
 	}
 	if leaf := state.PeerCertificates[0]; !hasName(leaf, name) {
-		return fmt.Errorf("its certificate is not that of %s, but of %s", name, orNone(leaf.DNSNames))
+		return fmt.Errorf("its certificate %w %s, but of %s", ErrOtherName, name, orNone(leaf.DNSNames))
 	}
 	return nil
 }
@@ -240,4 +241,15 @@ func (m *material) ownServerName() string { return ServerName(m.cfg.Datacenter, 
 // client in the datacenter pose as a server.
 func hasName(c *x509.Certificate, name string) bool {
 	return slices.ContainsFunc(c.DNSNames, func(n string) bool { return strings.EqualFold(n, name) })
+}
+
+// ErrOtherName is part of the error about a trusted certificate that lacks the expected name.
+var ErrOtherName = errors.New("is not that of")
+
+// IsDistrust reports whether a connection failed because one side did not accept the other's certificate.
+func IsDistrust(err error) bool {
+	if op, is := errors.AsType[*net.OpError](err); is && op.Op == "remote error" { // how crypto/tls reports the peer's alert
+		return true
+	}
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError))
 }

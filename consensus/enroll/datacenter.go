@@ -36,7 +36,7 @@ func LinkDatacenter(ctx context.Context, dial Dial, t Ticket, ca enrolment.Autho
 // admitDatacenter links a new datacenter, unless the same request has linked it before. ca is the certificate of the
 // handshake.
 func (s *Server) admitDatacenter(ctx context.Context, q request, ca *x509.Certificate, source string) (reply, error) {
-	snap := s.Snapshot()
+	snap := s.Node.Snapshot()
 	invitation, err := invitationWith(snap, q.Secret)
 	if err != nil {
 		return reply{}, err
@@ -60,8 +60,8 @@ func (s *Server) admitDatacenter(ctx context.Context, q request, ca *x509.Certif
 		s.Logger.Info("datacenter linked", "datacenter", link.Datacenter, "invitation", invitation.ID, "remote", source)
 	}
 	own := s.ownLink(snap)
-	r := reply{Grant: Grant{Cluster: Cluster{Datacenter: link.Datacenter, Domain: s.Issuer().Domain}}}
-	r.Cluster.GossipKeys, own.Gossip = s.WAN.Gossip()
+	r := reply{Grant: Grant{Cluster: Cluster{Datacenter: link.Datacenter, Domain: s.Node.Issuer().Domain}}}
+	r.Cluster.GossipKeys, own.Gossip = s.Datacenter.WANGossip()
 	r.Links = append(introductions(snap.Trust(), link.Datacenter), own)
 	return r, nil
 }

@@ -423,9 +423,9 @@ func TestReplacingTheCA(t *testing.T) {
 		server, follower := c.renewer(c.first), c.renewer(alive)
 		c.run(server.Run)
 		c.run(follower.Run)
-		c.run(Replacer{Raft: c, Behind: func() []string { return nil }, Snapshot: c.state.Snapshot, Logger: slog.New(slog.DiscardHandler), Members: func() ([]gossip.Member, <-chan struct{}) {
-			return []gossip.Member{member("s1", server.generation.Load()), member("alive", follower.generation.Load()), member("off", 1)}, nil
-		}}.Run)
+		c.run(Replacer{Raft: c, Behind: func() []string { return nil }, Logger: slog.New(slog.DiscardHandler), Node: c.node(func() []gossip.Member {
+			return []gossip.Member{member("s1", server.generation.Load()), member("alive", follower.generation.Load()), member("off", 1)}
+		})}.Run)
 		c.apply(&command.ChangeEnrolment{SetTrust: c.state.Snapshot().Trust().Replace(must(NewAuthority()))})
 		began := time.Now()
 		for c.state.Snapshot().Trust().Replacing() || follower.generation.Load() < 4 {

@@ -133,18 +133,46 @@ func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
 // server returns a server with the cluster's state, which knows the given other servers.
 func (c *cluster) server(raft Raft, others []string) *Server {
 	return &Server{
-		Raft: raft, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Logger: slog.New(slog.DiscardHandler),
-		Cluster: func() Cluster {
-			return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}, Step: Step(c.step.Load())}
-		},
-		Servers: func() []string { return others },
-		WAN: WAN{
-			Gossip:  func() ([][]byte, []string) { return [][]byte{{1}}, nil },
-			Keyring: func(context.Context, KeyringRequest) ([]api.Keyring, error) { return nil, nil },
-		},
-		LiveServer: func(node string) string { return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node] },
+		Raft: raft, Node: fakeNode{cluster: c, own: c.state, servers: others}, Datacenter: c, Logger: slog.New(slog.DiscardHandler),
 	}
 }
+
+// fakeNode is an agent of a cluster.
+type fakeNode struct {
+	cluster *cluster
+	own     *state.State
+	servers []string
+	members func() []gossip.Member // nil: only s1, which has the newest generation
+}
+
+func (n fakeNode) Snapshot() *state.Snapshot { return n.own.Snapshot() }
+func (n fakeNode) Issuer() Issuer            { return n.cluster.issuer }
+func (n fakeNode) ServerAddrs() []string     { return n.servers }
+
+func (n fakeNode) Members() ([]gossip.Member, <-chan struct{}) {
+	if n.members != nil {
+		return n.members(), nil
+	}
+	changed := n.cluster.state.Snapshot().TrustChanged()
+	return []gossip.Member{member("s1", n.cluster.state.Snapshot().Trust().Generation)}, changed
+}
+
+// node returns a server of the cluster that sees the given members.
+func (c *cluster) node(members func() []gossip.Member) fakeNode {
+	return fakeNode{cluster: c, own: c.state, members: members}
+}
+
+func (c *cluster) Settings() Cluster {
+	return Cluster{Datacenter: "dc1", GossipKeys: [][]byte{{1}}, Step: Step(c.step.Load())}
+}
+
+func (c *cluster) LiveServer(node string) string {
+	return map[string]string{"s1": "10.0.0.1", "s2": "10.0.0.2"}[node]
+}
+
+func (c *cluster) WANGossip() ([][]byte, []string) { return [][]byte{{1}}, nil }
+
+func (c *cluster) Keyring(context.Context, KeyringRequest) ([]api.Keyring, error) { return nil, nil }
 
 // follower is a server that does not lead.
 type follower struct {
@@ -240,15 +268,11 @@ func (c *cluster) install(key crypto.Signer, keyPEM []byte, g Grant) *host {
 func (c *cluster) renewer(h *host) *Renewer {
 	cfg := RenewerConfig{
 		Store: h.store, CAFile: h.cfg.CAFile, CertFile: h.cfg.CertFile, Files: new(sync.Mutex), Installed: func() {},
-		Issuer: func() Issuer { return c.issuer }, Snapshot: state.New().Snapshot, Servers: func() []string { return []string{serverAddr} },
-		Members: func() ([]gossip.Member, <-chan struct{}) {
-			changed := c.state.Snapshot().TrustChanged()
-			return []gossip.Member{member("s1", c.state.Snapshot().Trust().Generation)}, changed
-		},
+		Node: fakeNode{cluster: c, own: state.New(), servers: []string{serverAddr}},
 		Dial: c.dial, Logger: slog.New(slog.DiscardHandler),
 	}
 	if h == c.first {
-		cfg.Snapshot, cfg.Servers, cfg.Installed = c.state.Snapshot, func() []string { return nil }, c.mux.Recheck
+		cfg.Node, cfg.Installed = c.node(nil), c.mux.Recheck
 	}
 	return must(NewRenewer(cfg))
 }

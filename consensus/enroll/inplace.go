@@ -24,7 +24,7 @@ const (
 // checkInPlace checks that a host with data has that of this cluster. While the server port is
 // open to anyone, such a host needs no invitation of its own to keep its name.
 func (s *Server) checkInPlace(snap *state.Snapshot, h *enrolment.Host, q request, i *enrolment.Invitation) error {
-	step, node := s.Cluster().Step, snap.Node(h.Node)
+	step, node := s.Datacenter.Settings().Step, snap.Node(h.Node)
 	known := node != nil && q.ID != "" && catalog.EqualFold(node.ID, q.ID)
 	switch {
 	case step == Open:

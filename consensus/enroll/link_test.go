@@ -49,9 +49,7 @@ func newWorld(c *cluster) (*world, *site) {
 func (w *world) add(c *cluster) *site {
 	s, log := &site{cluster: c}, slog.New(slog.DiscardHandler)
 	s.linker = &Linker{
-		Raft: c, Snapshot: c.state.Snapshot, Issuer: func() Issuer { return c.issuer }, Own: c.first.store.Own, Dial: c.dial, Logger: log,
-		Members: func() ([]gossip.Member, <-chan struct{}) { return w.seenBy(s), nil },
-		Join:    func(context.Context, []string) error { return os.ErrDeadlineExceeded },
+		Raft: c, Node: c.node(nil), Certs: c.first.store, WAN: siteWAN{w, s}, Dial: c.dial, Logger: log,
 		Replace: func(ctx context.Context) error {
 			_, err := c.Apply(ctx, &command.ChangeEnrolment{SetTrust: c.state.Snapshot().Trust().Replace(must(NewAuthority()))})
 			return err
@@ -63,11 +61,20 @@ func (w *world) add(c *cluster) *site {
 	renewer := c.renewer(c.first)
 	c.run(renewer.Run)
 	c.run(s.linker.Run)
-	c.run(Replacer{Raft: c, Snapshot: c.state.Snapshot, Behind: s.linker.Behind, Logger: log, Members: func() ([]gossip.Member, <-chan struct{}) {
-		return []gossip.Member{member("s1", renewer.generation.Load())}, nil
-	}}.Run)
+	c.run(Replacer{Raft: c, Behind: s.linker.Behind, Logger: log, Node: c.node(func() []gossip.Member {
+		return []gossip.Member{member("s1", renewer.generation.Load())}
+	})}.Run)
 	return s
 }
+
+// siteWAN is the WAN pool as one site sees it. Its joins time out.
+type siteWAN struct {
+	world *world
+	site  *site
+}
+
+func (p siteWAN) WANMembers() ([]gossip.Member, <-chan struct{}) { return p.world.seenBy(p.site), nil }
+func (siteWAN) JoinWAN(context.Context, []string) error          { return os.ErrDeadlineExceeded }
 
 func (w *world) seenBy(s *site) (members []gossip.Member) {
 	w.mu.Lock()
@@ -217,7 +224,7 @@ func TestALinkedCAVouchesOnlyForItsServers(t *testing.T) {
 			"a server of both": {certs.IssueOptions{Role: certs.RoleServer, Datacenter: "dc2", DNSNames: []string{"server.dc1.consul"}}, false},
 		} {
 			h := dc2.signedBy(ca, row.IssueOptions)
-			asker := Linker{Snapshot: dc2.state.Snapshot, Issuer: dc2.linker.Issuer, Members: dc2.linker.Members, Dial: c.dial, Own: h.store.Own}
+			asker := Linker{Node: dc2.linker.Node, WAN: dc2.linker.WAN, Dial: c.dial, Certs: h.store}
 			_, keysErr := asker.Keyring(t.Context(), "dc1", KeyringRequest{})
 			told := must(asker.ask(t.Context(), "dc1", []string{c.founding.Clients.CA}, request{Describe: true}))
 			if got := dc1.accepts(dc2, h); got != row.want || (keysErr == nil) != row.want || (len(told.Links) > 0) != row.want {

@@ -3,7 +3,6 @@ package enroll
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,7 +19,6 @@ import (
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
-	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
 )
@@ -34,15 +32,19 @@ const (
 	maxGossipAddrs = 7
 )
 
+// WAN is the gossip pool of all datacenters' servers.
+type WAN interface {
+	// WANMembers returns the pool, and a channel that closes when it changes.
+	WANMembers() ([]gossip.Member, <-chan struct{})
+	JoinWAN(ctx context.Context, addrs []string) error
+}
+
 // Linker keeps the links to other datacenters up to date, while this server leads. All exported fields are required.
 type Linker struct {
-	Raft     Raft
-	Snapshot func() *state.Snapshot
-	Issuer   func() Issuer
-	Own      func() *tls.Certificate // of the server port
-	// Members returns the WAN pool, and a channel that closes when it changes. Join joins addresses in that pool.
-	Members func() ([]gossip.Member, <-chan struct{})
-	Join    func(ctx context.Context, addrs []string) error
+	Raft  Raft
+	Node  Node
+	Certs *certs.Store // of the server port
+	WAN   WAN
 	// Replace begins to replace this datacenter's CA.
 	Replace func(context.Context) error
 	Dial    Dial
@@ -67,8 +69,8 @@ func (l *Linker) Run(ctx context.Context) {
 	l.mu.Unlock()
 	following := map[string]context.CancelFunc{}
 	for ctx.Err() == nil {
-		trustChanged := l.Snapshot().TrustChanged()
-		members, membersChanged := l.Members()
+		trustChanged := l.Node.Snapshot().TrustChanged()
+		members, membersChanged := l.WAN.WANMembers()
 		wanted := l.datacenters(members)
 		for dc, stop := range following {
 			if !slices.Contains(wanted, dc) {
@@ -93,7 +95,7 @@ func (l *Linker) Run(ctx context.Context) {
 
 // datacenters returns those that are linked, and those in the WAN pool that may share a CA with this one.
 func (l *Linker) datacenters(members []gossip.Member) (names []string) {
-	snap := l.Snapshot()
+	snap := l.Node.Snapshot()
 	trust := snap.Trust()
 	if trust == nil {
 		return nil
@@ -113,7 +115,7 @@ func (l *Linker) datacenters(members []gossip.Member) (names []string) {
 }
 
 func (l *Linker) isOther(dc string) bool {
-	return catalog.ValidServiceName(dc) == nil && dc == catalog.Fold(dc) && !catalog.EqualFold(dc, l.Issuer().Datacenter)
+	return catalog.ValidServiceName(dc) == nil && dc == catalog.Fold(dc) && !catalog.EqualFold(dc, l.Node.Issuer().Datacenter)
 }
 
 // anchors returns the fingerprints of the CAs with which a datacenter can prove its identity. Without a link, those
@@ -131,9 +133,9 @@ func (l *Linker) follow(ctx context.Context, dc string) {
 	backoff := wait.Backoff{Min: minPause, Max: maxLinkPause}
 	failures := throttle.Log{Interval: time.Minute, MaxInterval: time.Hour}
 	for ctx.Err() == nil {
-		_, membersChanged := l.Members()
+		_, membersChanged := l.WAN.WANMembers()
 		err := l.Sync(ctx, dc)
-		pause, trust := linkInterval, l.Snapshot().Trust()
+		pause, trust := linkInterval, l.Node.Snapshot().Trust()
 		if err == nil {
 			backoff.Reset()
 			if link := trust.Link(dc); trust.Replacing() || link.Active() && len(link.CAs) > 1 {
@@ -165,13 +167,13 @@ func (l *Linker) Sync(ctx context.Context, dc string) error {
 }
 
 func (l *Linker) sync(ctx context.Context, dc string) (yours uint64, _ error) {
-	if l.Snapshot().Level() < catalog.LevelHosts {
+	if l.Node.Snapshot().Level() < catalog.LevelHosts {
 		return 0, errOlderServers
 	}
-	trust := l.Snapshot().Trust()
+	trust := l.Node.Snapshot().Trust()
 	old := trust.Link(dc)
 	if old.Active() && len(l.servers(dc)) == 0 && len(old.Gossip) > 0 { // gossip forgets a datacenter, and has not met a new one
-		if err := l.Join(ctx, old.Gossip); err != nil {
+		if err := l.WAN.JoinWAN(ctx, old.Gossip); err != nil {
 			return 0, fmt.Errorf("its servers are not in the WAN pool, and none answers there. If it is gone for good, run `muster host revoke -datacenter %s` (%w)", dc, err)
 		}
 	}
@@ -190,7 +192,7 @@ func (l *Linker) sync(ctx context.Context, dc string) (yours uint64, _ error) {
 
 // servers returns the live servers of a datacenter.
 func (l *Linker) servers(dc string) []gossip.Member {
-	members, _ := l.Members()
+	members, _ := l.WAN.WANMembers()
 	return slices.DeleteFunc(members, func(m gossip.Member) bool {
 		return m.Status != gossip.Alive || !m.RPC.IsValid() || !catalog.EqualFold(m.Datacenter, dc)
 	})
@@ -204,7 +206,7 @@ func (l *Linker) ask(ctx context.Context, dc string, cas []string, q request) (r
 			failure = errOlderServers
 			continue
 		}
-		c := client{dial: l.Dial, name: certs.ServerName(dc, l.Issuer().Domain), cas: cas, own: l.Own()}
+		c := client{dial: l.Dial, name: certs.ServerName(dc, l.Node.Issuer().Domain), cas: cas, own: l.Certs.Own()}
 		r, err := c.ask(ctx, servers[i].RPC.String(), q)
 		if err == nil || r.Error != "" && r.Error != errNoLeader {
 			return r, err
@@ -266,7 +268,7 @@ func (l *Linker) store(ctx context.Context, old *enrolment.Link, link enrolment.
 func (l *Linker) adopt(ctx context.Context, introduced []enrolment.Link) error {
 	var errs []error
 	for _, said := range introduced {
-		old := l.Snapshot().Trust().Link(said.Datacenter)
+		old := l.Node.Snapshot().Trust().Link(said.Datacenter)
 		if said.Revoked || !l.isOther(said.Datacenter) || old.Active() || old != nil && !said.Invited.After(old.Invited) {
 			continue
 		}
@@ -279,7 +281,7 @@ func (l *Linker) adopt(ctx context.Context, introduced []enrolment.Link) error {
 
 // leaveSharedCA replaces our CA if another datacenter has shared it, and has replaced it there. Its key may be stolen.
 func (l *Linker) leaveSharedCA(ctx context.Context, dc string, left []string) error {
-	trust := l.Snapshot().Trust()
+	trust := l.Node.Snapshot().Trust()
 	signer := FingerprintsOf([]string{trust.Signer.Cert})
 	if trust.Replacing() || !slices.ContainsFunc(signer, func(ca string) bool { return slices.Contains(left, ca) }) {
 		return nil
@@ -297,13 +299,13 @@ func (l *Linker) leaveSharedCA(ctx context.Context, dc string, left []string) er
 
 // Keyring lists or changes the gossip keys of a linked datacenter. Any server may call it.
 func (l *Linker) Keyring(ctx context.Context, dc string, q KeyringRequest) ([]api.Keyring, error) {
-	r, err := l.ask(ctx, dc, anchors(l.Snapshot().Trust(), dc), request{Keyring: &q})
+	r, err := l.ask(ctx, dc, anchors(l.Node.Snapshot().Trust(), dc), request{Keyring: &q})
 	return r.Keyrings, err
 }
 
 // Behind returns the linked datacenters that are alive, and have not stored this one's generation yet.
 func (l *Linker) Behind() (names []string) {
-	trust := l.Snapshot().Trust()
+	trust := l.Node.Snapshot().Trust()
 	for _, link := range trust.Links {
 		if !link.Revoked && len(l.servers(link.Datacenter)) > 0 && l.lastAnswer(link.Datacenter).yours < trust.Generation {
 			names = append(names, link.Datacenter)
@@ -320,7 +322,7 @@ func (l *Linker) lastAnswer(dc string) answer {
 
 // Status describes the links by name, as the leader sees them.
 func (l *Linker) Status() (all []api.LinkedDatacenter) {
-	trust := l.Snapshot().Trust()
+	trust := l.Node.Snapshot().Trust()
 	for _, link := range trust.Links {
 		d, heard := api.LinkedDatacenter{Name: link.Datacenter, State: api.LinkCurrent}, l.lastAnswer(link.Datacenter)
 		if cas := FingerprintsOf(link.CAs); len(cas) > 0 {

@@ -81,6 +81,9 @@ func (p Port) ClientConfig(datacenter string) *tls.Config {
 	return c
 }
 
+// ErrLinkRevoked ends the error about a server of a linked datacenter if it or its datacenter is revoked.
+var ErrLinkRevoked = errors.New("is revoked")
+
 // CheckLinked reports whether a certificate, followed by its intermediates, is that of a server of a linked datacenter.
 // The error says that the server or its datacenter is revoked, which counts also if the CA is shared.
 func (i Issuer) CheckLinked(trust *enrolment.Trust, chain []*x509.Certificate) (linked bool, err error) {
@@ -97,9 +100,9 @@ func (i Issuer) linkOf(trust *enrolment.Trust, chain []*x509.Certificate) (*enro
 		switch link := &trust.Links[n]; {
 		case !i.namesServerOf(link, chain[0]):
 		case link.Revoked:
-			return nil, fmt.Errorf("the datacenter %s is revoked", link.Datacenter)
+			return nil, fmt.Errorf("the datacenter %s %w", link.Datacenter, ErrLinkRevoked)
 		case slices.Contains(link.RevokedServers, KeyOf(chain[0])):
-			return nil, fmt.Errorf("this server of %s is revoked", link.Datacenter)
+			return nil, fmt.Errorf("this server of %s %w", link.Datacenter, ErrLinkRevoked)
 		case vouches(link, chain):
 			return link, nil
 		}

@@ -18,7 +18,6 @@ import (
 	"muster/catalog/pkg/notify"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
-	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/gossip"
 )
@@ -39,13 +38,10 @@ type RenewerConfig struct {
 	Files sync.Locker
 	// Installed is called when the store has a new generation.
 	Installed func()
-	Issuer    func() Issuer
-	// Snapshot returns this agent's state. A server renews from it, without asking another.
-	Snapshot func() *state.Snapshot
-	Members  func() ([]gossip.Member, <-chan struct{})
-	Servers  func() []string // host:port of the server ports
-	Dial     Dial
-	Logger   *slog.Logger
+	// Node is this agent. A server renews from its own state, without asking another.
+	Node   Node
+	Dial   Dial
+	Logger *slog.Logger
 }
 
 // Renewer keeps the certificates of an enrolled agent up to date.
@@ -96,8 +92,8 @@ func (r *Renewer) Run(ctx context.Context) {
 	backoff := wait.Backoff{Min: minPause, Max: maxPause}
 	failures := throttle.Log{Interval: time.Minute, MaxInterval: time.Hour}
 	for ctx.Err() == nil {
-		trustChanged := r.cfg.Snapshot().TrustChanged()
-		members, membersChanged := r.cfg.Members()
+		trustChanged := r.cfg.Node.Snapshot().TrustChanged()
+		members, membersChanged := r.cfg.Node.Members()
 		own, wanted := r.cfg.Store.Own().Leaf, r.newest(members)
 		issued := certs.IssuedAt(own)
 		pause := time.Until(issued.Add(own.NotAfter.Sub(issued) / 4))
@@ -126,7 +122,7 @@ func (r *Renewer) Run(ctx context.Context) {
 
 // newest returns the highest generation that a server is known to have.
 func (r *Renewer) newest(members []gossip.Member) (n uint64) {
-	if trust := r.cfg.Snapshot().Trust(); trust != nil {
+	if trust := r.cfg.Node.Snapshot().Trust(); trust != nil {
 		n = trust.Generation
 	}
 	for _, m := range members {
@@ -156,10 +152,10 @@ func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint6
 	have := r.generation.Load()
 	wanted = max(wanted, have, 1)
 	// A server whose clock is behind would issue itself a certificate that has long expired. Others compare the clocks.
-	if snap := r.cfg.Snapshot(); snap.Trust() != nil && !r.cfg.Store.Early() {
-		offer(r.cfg.Issuer().Renew(snap, own))
+	if snap := r.cfg.Node.Snapshot(); snap.Trust() != nil && !r.cfg.Store.Early() {
+		offer(r.cfg.Node.Issuer().Renew(snap, own))
 	}
-	servers := r.cfg.Servers()
+	servers := r.cfg.Node.ServerAddrs()
 	for _, i := range rand.Perm(len(servers)) {
 		if best.Generation < wanted {
 			offer(r.ask(ctx, servers[i]))
@@ -188,7 +184,7 @@ func (r *Renewer) ask(ctx context.Context, server string) (Certificates, error) 
 	if err != nil {
 		return Certificates{}, fmt.Errorf("%s: %w", r.cfg.CAFile, err)
 	}
-	c := client{dial: r.cfg.Dial, name: r.cfg.Issuer().ServerName(), cas: fingerprints(cas), own: r.cfg.Store.Own()}
+	c := client{dial: r.cfg.Dial, name: r.cfg.Node.Issuer().ServerName(), cas: fingerprints(cas), own: r.cfg.Store.Own()}
 	answer, err := c.ask(ctx, server, request{Renew: true})
 	return answer.Certificates, err
 }

@@ -28,9 +28,8 @@ func Lagging(snap *state.Snapshot, members []gossip.Member) []string {
 
 // Replacer takes the steps of a replacement of the CA, while this server leads.
 type Replacer struct {
-	Raft     Raft
-	Snapshot func() *state.Snapshot
-	Members  func() ([]gossip.Member, <-chan struct{})
+	Raft Raft
+	Node Node
 	// Behind returns the other datacenters that a step waits for.
 	Behind func() []string
 	Logger *slog.Logger
@@ -40,8 +39,8 @@ type Replacer struct {
 func (r Replacer) Run(ctx context.Context) {
 	backoff := wait.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for ctx.Err() == nil {
-		changed := r.Snapshot().TrustChanged()
-		if trust := r.Snapshot().Trust(); trust == nil || !trust.Replacing() {
+		changed := r.Node.Snapshot().TrustChanged()
+		if trust := r.Node.Snapshot().Trust(); trust == nil || !trust.Replacing() {
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -57,16 +56,16 @@ func (r Replacer) Run(ctx context.Context) {
 
 // step waits for the hosts and the linked datacenters, and commits the next generation.
 func (r Replacer) step(ctx context.Context) error {
-	trust := r.Snapshot().Trust()
+	trust := r.Node.Snapshot().Trust()
 	for began := time.Now(); trust != nil && trust.Replacing(); {
 		if err := wait.Sleep(ctx, minPause); err != nil {
 			return err
 		}
-		snap := r.Snapshot()
+		snap := r.Node.Snapshot()
 		if now := snap.Trust(); now == nil || now.Generation != trust.Generation {
 			return nil
 		}
-		members, _ := r.Members()
+		members, _ := r.Node.Members()
 		if late, behind := Lagging(snap, members), r.Behind(); len(late)+len(behind) == 0 || time.Since(began) > stepTimeout {
 			next := trust.Advance()
 			_, err := r.Raft.Apply(ctx, &command.ChangeEnrolment{SetTrust: next})

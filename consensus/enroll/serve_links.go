@@ -6,18 +6,9 @@ import (
 	"slices"
 
 	"muster/catalog"
-	"muster/catalog/api"
 	"muster/catalog/enrolment"
 	"muster/catalog/state"
 )
-
-// WAN is what a [Server] needs to answer other datacenters.
-type WAN struct {
-	// Gossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
-	Gossip func() (keys [][]byte, addrs []string)
-	// Keyring lists or changes the gossip keys of this datacenter's agents.
-	Keyring func(context.Context, KeyringRequest) ([]api.Keyring, error)
-}
 
 // KeyringRequest is a part of `muster keyring` that a linked datacenter passes on. Without a field it lists the keys.
 type KeyringRequest struct {
@@ -42,14 +33,14 @@ func (s *Server) describe(chain []*x509.Certificate) reply {
 	if !s.Raft.IsLeader() && s.Raft.Leader() == "" { // it may be revoked, and not know it
 		return reply{Error: errNoLeader, Code: catalog.Unavailable}
 	}
-	snap := s.Snapshot()
+	snap := s.Node.Snapshot()
 	trust := snap.Trust() // the handshake needed it
 	left := trust.Retired
 	if trust.Previous != nil {
 		left = append(slices.Clone(left), *trust.Previous)
 	}
 	r := reply{Description: &description{Own: s.ownLink(snap), Left: FingerprintsOf(certsOf(left))}}
-	if link, _ := s.Issuer().linkOf(trust, chain); link != nil { // a revoked caller is told so by Yours
+	if link, _ := s.Node.Issuer().linkOf(trust, chain); link != nil { // a revoked caller is told so by Yours
 		r.Description.Yours, r.Links = link.Generation, introductions(trust, link.Datacenter)
 	}
 	return r
@@ -58,7 +49,7 @@ func (s *Server) describe(chain []*x509.Certificate) reply {
 // ownLink returns this datacenter as others store it.
 func (s *Server) ownLink(snap *state.Snapshot) enrolment.Link {
 	trust := snap.Trust()
-	own := enrolment.Link{Datacenter: catalog.Fold(s.Issuer().Datacenter), Version: 1, Generation: trust.Generation, CAs: certsOf(trust.Trusted())}
+	own := enrolment.Link{Datacenter: catalog.Fold(s.Node.Issuer().Datacenter), Version: 1, Generation: trust.Generation, CAs: certsOf(trust.Trusted())}
 	revoked := slices.DeleteFunc(snap.Hosts(), func(h *enrolment.Host) bool { return !h.Revoked || h.Role != enrolment.Server })
 	slices.SortStableFunc(revoked, func(a, b *enrolment.Host) int { return a.Enrolled.Compare(b.Enrolled) })
 	for _, h := range last(revoked, maxRevokedServers) {
@@ -82,12 +73,12 @@ func introductions(trust *enrolment.Trust, to string) (links []enrolment.Link) {
 
 // changeKeys serves a server of a linked datacenter without a token. It has the gossip key, and could change it by gossip.
 func (s *Server) changeKeys(ctx context.Context, q KeyringRequest, chain []*x509.Certificate) (r reply, err error) {
-	switch linked, err := s.Issuer().CheckLinked(s.Snapshot().Trust(), chain); {
+	switch linked, err := s.Node.Issuer().CheckLinked(s.Node.Snapshot().Trust(), chain); {
 	case err != nil:
 		return r, catalog.Errorf(catalog.Denied, "%w", err)
 	case !linked:
-		return r, catalog.Errorf(catalog.Denied, "the caller is no server of a linked datacenter: see `muster tls ca status` in %s", s.Issuer().Datacenter)
+		return r, catalog.Errorf(catalog.Denied, "the caller is no server of a linked datacenter: see `muster tls ca status` in %s", s.Node.Issuer().Datacenter)
 	}
-	r.Keyrings, err = s.WAN.Keyring(ctx, q)
+	r.Keyrings, err = s.Datacenter.Keyring(ctx, q)
 	return r, err
 }

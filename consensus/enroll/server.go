@@ -23,6 +23,7 @@ import (
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/state"
+	"muster/consensus/gossip"
 )
 
 // request is what a host sends after the handshake.
@@ -86,16 +87,33 @@ type Raft interface {
 	Apply(context.Context, command.Command) (command.Result, error)
 }
 
+// Node is this agent as a member of its datacenter.
+type Node interface {
+	Snapshot() *state.Snapshot
+	Issuer() Issuer
+	// Members returns the LAN pool, and a channel that closes when it changes.
+	Members() ([]gossip.Member, <-chan struct{})
+	// ServerAddrs returns the host:port of the server ports.
+	ServerAddrs() []string
+}
+
+// Datacenter is what a [Server] tells about its datacenter, or does there.
+type Datacenter interface {
+	// Settings returns what a new host needs to join.
+	Settings() Cluster
+	// LiveServer returns the IP address of the live server with a name, or "".
+	LiveServer(node string) string
+	// WANGossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
+	WANGossip() (keys [][]byte, addrs []string)
+	// Keyring lists or changes the gossip keys of this datacenter's agents.
+	Keyring(context.Context, KeyringRequest) ([]api.Keyring, error)
+}
+
 // Server enrolls hosts and renews their certificates. All exported fields are required.
 type Server struct {
-	Raft     Raft
-	Snapshot func() *state.Snapshot
-	Issuer   func() Issuer
-	Cluster  func() Cluster
-	Servers  func() []string // host:port of the server ports
-	// LiveServer returns the IP address of the live server with a name, or "".
-	LiveServer func(node string) string
-	WAN        WAN
+	Raft       Raft
+	Node       Node
+	Datacenter Datacenter
 	Logger     *slog.Logger
 
 	failures failures
@@ -137,7 +155,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
 		ClientAuth: tls.RequireAnyClientCert, // the handshake proves the key, and nothing more
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return s.Issuer().proof(s.Snapshot().Trust(), hello.SupportedProtos)
+			return s.Node.Issuer().proof(s.Node.Snapshot().Trust(), hello.SupportedProtos)
 		},
 	})
 	var q request
@@ -162,10 +180,10 @@ func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificat
 	case q.Keyring != nil:
 		return s.changeKeys(ctx, *q.Keyring, chain)
 	case q.Renew:
-		r.Certificates, err = s.Issuer().Renew(s.Snapshot(), peer)
+		r.Certificates, err = s.Node.Issuer().Renew(s.Node.Snapshot(), peer)
 		return r, err
 	case !s.Raft.IsLeader():
-		r = reply{Error: errNoLeader, Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Servers()}
+		r = reply{Error: errNoLeader, Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Node.ServerAddrs()}
 		if r.Leader != "" {
 			r.Error = "the leader is " + r.Leader
 		}
@@ -185,7 +203,7 @@ func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificat
 
 // enroll admits a host, unless the same request has admitted it before.
 func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, source string) (Grant, error) {
-	snap := s.Snapshot()
+	snap := s.Node.Snapshot()
 	invitation, err := invitationWith(snap, q.Secret)
 	if err != nil {
 		return Grant{}, err
@@ -206,7 +224,7 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 		}
 		// The holder of the name is revoked at once. A running server would keep its vote, and the quorum may need that.
 		holder, _ := snap.HostNamed(host.Node)
-		if at := s.LiveServer(host.Node); holder != nil && at != "" && at != source {
+		if at := s.Datacenter.LiveServer(host.Node); holder != nil && at != "" && at != source {
 			return Grant{}, catalog.Errorf(catalog.Conflict, "the server %[1]s runs at %[2]s, and this request comes from %[3]s: first run `muster host revoke %[1]s`, which also takes its vote",
 				holder.Node, at, source)
 		}
@@ -221,7 +239,7 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 				return Grant{}, err
 			}
 		}
-		snap = s.Snapshot()
+		snap = s.Node.Snapshot()
 	}
 	return s.grant(snap, peer)
 }
@@ -250,8 +268,8 @@ func (s *Server) grant(snap *state.Snapshot, peer *x509.Certificate) (Grant, err
 	if !known {
 		return Grant{}, catalog.Errorf(catalog.Denied, "the token of %s has been deleted", host.Node)
 	}
-	issued, err := s.Issuer().Issue(snap.Trust(), host.Role, peer.PublicKey)
-	return Grant{Certificates: issued, Token: token.SecretID, Cluster: s.Cluster()}, err
+	issued, err := s.Node.Issuer().Issue(snap.Trust(), host.Role, peer.PublicKey)
+	return Grant{Certificates: issued, Token: token.SecretID, Cluster: s.Datacenter.Settings()}, err
 }
 
 // An address may fail maxFailures times at once, and then as often each minute.

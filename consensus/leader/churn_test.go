@@ -56,15 +56,14 @@ func churn(t *testing.T, names int) {
 				*fakeLog
 				fixedConfig
 			}{raft, fixedConfig{}},
-			Members: func() ([]gossip.Member, <-chan struct{}) {
+			Cluster: changingMembers{list: func() ([]gossip.Member, <-chan struct{}) {
 				mu.Lock()
 				defer mu.Unlock()
 				return members, changed.Changed()
-			},
-			Status:      func() rpc.ServerStatus { return rpc.ServerStatus{} },
-			Coordinates: func() map[string]gossip.Coordinate { return nil },
-			Sessions:    NewSessionClock(raft, raft.state.Snapshot, log),
-			Gossip:      silentGossip{},
+			}},
+			Status:   func() rpc.ServerStatus { return rpc.ServerStatus{} },
+			Sessions: NewSessionClock(raft, raft.state.Snapshot, log),
+			Gossip:   silentGossip{},
 			Leases: func(ctx context.Context, _ liveness.Member, known uint64) (liveness.Leases, error) {
 				return leases.Await(ctx, known), nil
 			},
@@ -111,3 +110,14 @@ func churn(t *testing.T, names int) {
 		}
 	})
 }
+
+func (silentGossip) Coordinates() map[string]gossip.Coordinate { return nil }
+func (silentGossip) Evict(string)                              {}
+
+// changingMembers is a membership that only the test changes.
+type changingMembers struct {
+	fixedMembers
+	list func() ([]gossip.Member, <-chan struct{})
+}
+
+func (m changingMembers) AdmittedMembers() ([]gossip.Member, <-chan struct{}) { return m.list() }

@@ -19,23 +19,23 @@ import (
 )
 
 // WAN is a leader's view of the other datacenters.
-type WAN struct {
+type WAN interface {
 	// Members returns the servers of all datacenters, including pruned ones, and a channel that is closed when they
 	// change.
-	Members func() ([]gossip.Member, <-chan struct{})
+	Members() ([]gossip.Member, <-chan struct{})
 	// Distances returns the median round-trip time to each datacenter's servers, by folded name.
-	Distances func() map[string]time.Duration
+	Distances() map[string]time.Duration
 	// Held returns the lineage of this server's copy of a datacenter, or zero. It is used until the catalog records a
 	// lineage for that datacenter.
-	Held func(dc string) catalog.Lineage
+	Held(dc string) catalog.Lineage
 	// Greet asks a server of another datacenter which catalog it holds.
-	Greet func(ctx context.Context, dc, addr string) (Greeting, error)
+	Greet(ctx context.Context, dc, addr string) (Greeting, error)
 }
 
 // datacenterSync keeps the catalog's list of datacenters in sync with the WAN pool, while this server leads. All agents
 // follow that list, so a datacenter exists for all of them or for none.
 type datacenterSync struct {
-	*WAN
+	WAN
 	home     string
 	applier  applier
 	snapshot func() *state.Snapshot

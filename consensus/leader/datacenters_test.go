@@ -71,31 +71,38 @@ func (w *fakeWAN) setRTT(dc string, rtt time.Duration) {
 	w.distances[dc] = rtt
 }
 
-func (w *fakeWAN) wan() *WAN {
-	return &WAN{
-		Members: func() ([]gossip.Member, <-chan struct{}) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			return slices.SortedFunc(maps.Values(w.members), func(a, b gossip.Member) int { return strings.Compare(a.Name, b.Name) }), w.changed
-		},
-		Distances: func() map[string]time.Duration { w.mu.Lock(); defer w.mu.Unlock(); return maps.Clone(w.distances) },
-		Held:      func(string) catalog.Lineage { w.mu.Lock(); defer w.mu.Unlock(); return w.held },
-		Greet: func(_ context.Context, _, addr string) (Greeting, error) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			g, answers := w.greetings[addr]
-			if !answers {
-				return g, errors.New("no answer")
-			}
-			return g, nil
-		},
+func (w *fakeWAN) Members() ([]gossip.Member, <-chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.SortedFunc(maps.Values(w.members), func(a, b gossip.Member) int { return strings.Compare(a.Name, b.Name) }), w.changed
+}
+
+func (w *fakeWAN) Distances() map[string]time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.distances)
+}
+
+func (w *fakeWAN) Held(string) catalog.Lineage {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.held
+}
+
+func (w *fakeWAN) Greet(_ context.Context, _, addr string) (Greeting, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	g, answers := w.greetings[addr]
+	if !answers {
+		return g, errors.New("no answer")
 	}
+	return g, nil
 }
 
 // startDatacenterSync runs a datacenterSync on a fakeWAN. Call it in a synctest bubble.
 func startDatacenterSync(t *testing.T, state *state.State, log *bytes.Buffer) (w *fakeWAN, list func() string, end func()) {
 	w = &fakeWAN{changed: make(chan struct{}), members: map[string]gossip.Member{}, distances: map[string]time.Duration{}, greetings: map[string]Greeting{}}
-	n := &datacenterSync{WAN: w.wan(), home: "DC1", applier: &fakeLog{state: state}, snapshot: state.Snapshot, log: slog.New(slog.NewTextHandler(log, nil))}
+	n := &datacenterSync{WAN: w, home: "DC1", applier: &fakeLog{state: state}, snapshot: state.Snapshot, log: slog.New(slog.NewTextHandler(log, nil))}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { n.run(ctx); close(done) }()

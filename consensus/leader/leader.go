@@ -29,40 +29,51 @@ type Config struct {
 	Expect     int    // bootstrap_expect
 	Raft       raft
 	Snapshot   func() *state.Snapshot
-	// Members returns the gossip members, and a channel that is closed when they change.
-	Members func() ([]gossip.Member, <-chan struct{})
-	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
-	Expel func(name string) error
-	// Evict frees the name of a live member for another agent.
-	Evict func(name string)
+	Cluster    Cluster
 	// Status returns this server's status, and Ask that of the server at an address.
-	Status      func() rpc.ServerStatus
-	Ask         func(ctx context.Context, address string) (rpc.ServerStatus, error)
-	Coordinates func() map[string]gossip.Coordinate // by member name
-	Sessions    *SessionClock
-	WAN         *WAN // nil if this server has no WAN pool
+	Status   func() rpc.ServerStatus
+	Ask      func(ctx context.Context, address string) (rpc.ServerStatus, error)
+	Sessions *SessionClock
+	WAN      WAN // nil if this server has no WAN pool
 	// Gossip, Leases and Limits are for the [liveness.Monitor]. Limits.Serving is also how long sessions outlive the agent
 	// of their node.
-	Gossip liveness.Gossip
-	Leases func(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error)
-	Limits func() liveness.Limits
-	// LeaderWatch returns the leader's address, and a channel that is closed when it changes.
-	LeaderWatch func() (string, <-chan struct{})
-	Autopilot   catalog.Autopilot // used until an operator sets other values
-	Started     time.Time         // when this agent started gossip
-	DrainTime   time.Duration     // how long agents keep serving clients after they have left
-	Logger      *slog.Logger
+	Gossip    Gossip
+	Leases    func(ctx context.Context, server liveness.Member, known uint64) (liveness.Leases, error)
+	Limits    func() liveness.Limits
+	Autopilot catalog.Autopilot // used until an operator sets other values
+	Started   time.Time         // when this agent started gossip
+	DrainTime time.Duration     // how long agents keep serving clients after they have left
+	Logger    *slog.Logger
 
-	// Zones runs the leader's tasks for the DNS zones until its context ends. It may be nil.
-	Zones func(context.Context)
-	// Sources runs the sources of services that need the leader, until its context ends. It may be nil.
-	Sources func(context.Context)
-	// Enrolment runs the leader's tasks for the CA and the enrolled hosts until its context ends. It may be nil.
-	Enrolment func(context.Context)
+	// Duties are the tasks of other packages, such as those for the DNS zones and the CA.
+	Duties []Duty
 
 	// InitialManagement returns the secret of the management token that the leader creates, or "". It is nil if ACLs
 	// are off.
 	InitialManagement func() string
+}
+
+// Cluster is the membership of this datacenter.
+type Cluster interface {
+	// AdmittedMembers returns the gossip members, and a channel that is closed when they change. A revoked host has left.
+	AdmittedMembers() ([]gossip.Member, <-chan struct{})
+	// Expel makes gossip treat a failed member as one that left. Its rows are then removed.
+	Expel(name string) error
+}
+
+// Gossip is the LAN pool.
+type Gossip interface {
+	liveness.Gossip
+	// Evict frees the name of a live member for another agent.
+	Evict(name string)
+	// Coordinates returns the network coordinates by member name.
+	Coordinates() map[string]gossip.Coordinate
+}
+
+// Duty is a task that runs while this server leads.
+type Duty interface {
+	// Lead works for one term, until its context ends.
+	Lead(context.Context)
 }
 
 // New returns a Leader. It does nothing until Run.
@@ -73,7 +84,7 @@ func New(c Config) *Leader {
 			self: c.Node, servers: c.Raft.Servers, own: c.Status, ask: c.Ask,
 			autopilot: func() catalog.Autopilot { s, _ := c.Snapshot().Autopilot(); return s },
 		},
-		coordinates: &coordinateSync{applier: c.Raft, snapshot: c.Snapshot, coordinates: c.Coordinates, log: c.Logger},
+		coordinates: &coordinateSync{applier: c.Raft, snapshot: c.Snapshot, coordinates: c.Gossip.Coordinates, log: c.Logger},
 	}
 }
 
@@ -86,6 +97,7 @@ type applier interface {
 type raft interface {
 	applier
 	Servers() []consensus.Server
+	LeaderWatch() (addr string, changed <-chan struct{})
 	AddServer(context.Context, consensus.Server) error
 	RemoveServer(ctx context.Context, id string) error
 	DemoteServer(ctx context.Context, id string) error
@@ -162,14 +174,8 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 		tokens := &tokenClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, initial: d.cfg.InitialManagement, log: d.cfg.Logger}
 		work.Go(func() { tokens.run(ctx) })
 	}
-	if d.cfg.Zones != nil {
-		work.Go(func() { d.cfg.Zones(ctx) })
-	}
-	if d.cfg.Enrolment != nil {
-		work.Go(func() { d.cfg.Enrolment(ctx) })
-	}
-	if d.cfg.Sources != nil {
-		work.Go(func() { d.cfg.Sources(ctx) })
+	for _, duty := range d.cfg.Duties {
+		work.Go(func() { duty.Lead(ctx) })
 	}
 	work.Go(func() { d.reconcileLoop(ctx) })
 	return func() { cancel(); work.Wait() }
@@ -188,7 +194,7 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 	for retry := (retrier{}); ; {
 		d.busy.Lock()
 		revoked := d.cfg.Snapshot().TrustChanged() // a revoked host counts as having left
-		members, membersChanged := d.cfg.Members()
+		members, membersChanged := d.cfg.Cluster.AdmittedMembers()
 		snap := d.cfg.Snapshot()
 		_, nodes := snap.Nodes()
 		servers := snap.ServiceIndex(catalog.ServersService)
@@ -289,12 +295,12 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 		}
 	}
 	for _, name := range todo.expel {
-		if err := d.cfg.Expel(name); err != nil {
+		if err := d.cfg.Cluster.Expel(name); err != nil {
 			return fmt.Errorf("expel %s: %w", name, err)
 		}
 	}
 	for _, name := range todo.evict {
-		d.cfg.Evict(name)
+		d.cfg.Gossip.Evict(name)
 	}
 	for _, id := range todo.remove {
 		d.cfg.Logger.Info("removing a server from raft", "id", id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -75,8 +76,23 @@ func (d *fakeLog) Apply(_ context.Context, c command.Command) (command.Result, e
 	return d.state.Apply(d.state.Applied()+1, c)
 }
 
+// fixedMembers is a membership that refuses changes.
+type fixedMembers []gossip.Member
+
+func (m fixedMembers) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
+	return slices.Clone(m), nil
+}
+func (fixedMembers) Expel(string) error { return errors.New("the members are fixed") }
+
+// noCoordinates is a pool that is only asked for coordinates.
+type noCoordinates struct{ Gossip }
+
+func (noCoordinates) Coordinates() map[string]gossip.Coordinate { return nil }
+
 // fixedConfig is a raft configuration that refuses changes.
 type fixedConfig struct{}
+
+func (fixedConfig) LeaderWatch() (string, <-chan struct{}) { return "", nil }
 
 func (fixedConfig) Servers() []consensus.Server {
 	return []consensus.Server{{ID: "id-n1", Address: "10.0.0.1:8300", Voter: true, Leader: true}}
@@ -102,14 +118,10 @@ func TestLeaderKeepsItsRows(t *testing.T) {
 				*fakeLog
 				fixedConfig
 			}{raft, fixedConfig{}},
-			Members: func() ([]gossip.Member, <-chan struct{}) {
-				return []gossip.Member{member(t, "n1 server", time.Now())}, nil
-			},
-			Status:      func() rpc.ServerStatus { return rpc.ServerStatus{} },
-			Coordinates: func() map[string]gossip.Coordinate { return nil },
-			Sessions:    NewSessionClock(raft, state.Snapshot, log),
-			Limits:      func() liveness.Limits { return liveness.Limits{} },
-			LeaderWatch: func() (string, <-chan struct{}) { return "", nil },
+			Cluster: fixedMembers{member(t, "n1 server", time.Now())}, Gossip: noCoordinates{},
+			Status:   func() rpc.ServerStatus { return rpc.ServerStatus{} },
+			Sessions: NewSessionClock(raft, state.Snapshot, log),
+			Limits:   func() liveness.Limits { return liveness.Limits{} },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		leading := make(chan bool)

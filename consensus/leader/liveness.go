@@ -27,7 +27,7 @@ func (c monitored) Leases(ctx context.Context, server liveness.Member, known uin
 }
 
 func (c monitored) Members() (out []liveness.Member, changed <-chan struct{}) {
-	members, changed := c.cfg.Members()
+	members, changed := c.cfg.Cluster.AdmittedMembers()
 	for _, m := range members {
 		if m.Status == gossip.Left { // one that is leaving may die first, or be dead already after a force-leave
 			continue
@@ -53,8 +53,8 @@ func (d *Leader) assistOlderLeader(ctx context.Context) {
 	stop := func() {}
 	defer func() { stop() }()
 	for running := false; ; {
-		leader, elected := d.cfg.LeaderWatch()
-		members, changed := d.cfg.Members()
+		leader, elected := d.cfg.Raft.LeaderWatch()
+		members, changed := d.cfg.Cluster.AdmittedMembers()
 		older := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Server && !m.Announces && m.RPC.String() == leader })
 		switch {
 		case older && !running:

@@ -188,7 +188,7 @@ type departure struct {
 func (d *Leader) Release(ctx context.Context, id string, step rpc.LeaveStep) error {
 	d.busy.Lock()
 	defer d.busy.Unlock()
-	members, _ := d.cfg.Members()
+	members, _ := d.cfg.Cluster.AdmittedMembers()
 	m := Holders(members)[catalog.Fold(id)]
 	if m == nil {
 		return catalog.Errorf(catalog.NotFound, "no member has the id %q", id)

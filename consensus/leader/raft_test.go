@@ -182,9 +182,7 @@ func (threeVoters) Servers() []consensus.Server {
 
 func TestEveryStepChecksTheQuorum(t *testing.T) {
 	now := time.Now()
-	d := &Leader{cfg: Config{Raft: threeVoters{}, Members: func() ([]gossip.Member, <-chan struct{}) {
-		return []gossip.Member{member(t, "s1 server", now), member(t, "s2 server failed", now), member(t, "s3 server", now)}, nil
-	}}}
+	d := &Leader{cfg: Config{Raft: threeVoters{}, Cluster: fixedMembers{member(t, "s1 server", now), member(t, "s2 server failed", now), member(t, "s3 server", now)}}}
 	for _, step := range []rpc.LeaveStep{rpc.LeaveAsk, rpc.LeaveVote, rpc.LeaveRaft} {
 		if err := d.Release(t.Context(), "id-s3", step); catalog.CodeOf(err) != catalog.Conflict {
 			t.Errorf("step %s: %v", step, err)

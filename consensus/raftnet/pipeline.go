@@ -58,10 +58,10 @@ var errBacklog = errors.New("the follower lags too far behind for a pipeline")
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.transport.cfg.LastIndex() > lastIndexOf(req)+maxBacklog {
+	if p.transport.cfg.Replica.LastIndex() > lastIndexOf(req)+maxBacklog {
 		return nil, errBacklog
 	}
-	req.LeaderCommitIndex = p.transport.cfg.ClampCommit(req.LeaderCommitIndex)
+	req.LeaderCommitIndex = p.transport.cfg.Replica.ClampCommit(req.LeaderCommitIndex)
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
 	f, err := p.AppendPipeline.AppendEntries(req, resp)

@@ -76,10 +76,7 @@ func (f *fakePipeline) Close() error                       { close(f.closed); re
 
 func newFakePipeline() (*fakePipeline, *pipeline, *Transport) {
 	inner := &fakePipeline{make(chan *raft.AppendEntriesRequest), make(chan raft.AppendFuture), make(chan struct{})}
-	tr := &Transport{pipelines: map[*pipeline]struct{}{}, cfg: Config{
-		LastIndex:   func() uint64 { return 7 },
-		ClampCommit: func(commit uint64) uint64 { return commit },
-	}}
+	tr := &Transport{pipelines: map[*pipeline]struct{}{}, cfg: Config{Replica: fakeReplica{}}}
 	tr.lastCommit.Store(&logstore.Position{})
 	p := newPipeline(inner, "f", tr, raft.AppendEntriesRequest{})
 	tr.pipelines[p] = struct{}{}

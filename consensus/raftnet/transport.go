@@ -18,24 +18,27 @@ import (
 	"muster/consensus/logstore"
 )
 
-// Config connects a Transport to the local raft server. All fields are required. The callbacks are called concurrently
-// and must not block.
+// Config connects a Transport to the local raft server. All fields are required.
 type Config struct {
 	// Logger is for this package, and RaftLogger for the library.
 	Logger     *slog.Logger
 	RaftLogger hclog.Logger
 	Filter     RPCFilter
+	Replica    Replica
+}
 
-	// OnAppendEntries sees each inbound request other than a heartbeat, before the filter and raft do.
-	OnAppendEntries func(*raft.AppendEntriesRequest)
-	// OnVoteGranted is called with the time that a peer took to grant its vote.
-	OnVoteGranted func(took time.Duration)
+// Replica is the local raft server. Its methods are called concurrently and must not block.
+type Replica interface {
+	// ObserveAppendEntries sees each inbound request other than a heartbeat, before the filter and raft do.
+	ObserveAppendEntries(*raft.AppendEntriesRequest)
+	// RecordVoteTime takes the time that a peer took to grant its vote.
+	RecordVoteTime(took time.Duration)
 	// ReplicatesTo reports whether this server is the leader in term and follower is in its configuration.
-	ReplicatesTo func(term uint64, follower raft.ServerID) bool
+	ReplicatesTo(term uint64, follower raft.ServerID) bool
 	// LastIndex returns the last index of the local log.
-	LastIndex func() uint64
+	LastIndex() uint64
 	// ClampCommit lowers a commit index to what followers may be told.
-	ClampCommit func(commit uint64) uint64
+	ClampCommit(commit uint64) uint64
 }
 
 // Transport wraps raft's network transport. It filters inbound RPCs, records the followers' responses, and announces
@@ -107,7 +110,7 @@ func (t *Transport) relay() {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-				t.cfg.OnAppendEntries(a)
+				t.cfg.Replica.ObserveAppendEntries(a)
 			}
 			t.dispatch(rpc)
 		case <-t.done:
@@ -129,7 +132,7 @@ func (t *Transport) Close() error {
 // be hours.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
-	req.LeaderCommitIndex = t.cfg.ClampCommit(req.LeaderCommitIndex)
+	req.LeaderCommitIndex = t.cfg.Replica.ClampCommit(req.LeaderCommitIndex)
 	err := t.NetworkTransport.AppendEntries(id, joinTarget(id, addr), req, resp)
 	t.outages.record(id, addr, err)
 	switch {
@@ -170,7 +173,7 @@ func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *
 	sent := time.Now()
 	err := t.NetworkTransport.RequestVote(id, joinTarget(id, addr), req, resp)
 	if err == nil && resp.Granted {
-		t.cfg.OnVoteGranted(time.Since(sent))
+		t.cfg.Replica.RecordVoteTime(time.Since(sent))
 	}
 	t.outages.record(id, addr, err)
 	return err
@@ -264,7 +267,7 @@ func (t *Transport) awaitReachable(id raft.ServerID, term uint64) {
 	defer limit.Stop()
 	tick := time.NewTicker(reachablePollInterval)
 	defer tick.Stop()
-	for !t.contacts.RespondedSince(id, term, start) && t.cfg.ReplicatesTo(term, id) {
+	for !t.contacts.RespondedSince(id, term, start) && t.cfg.Replica.ReplicatesTo(term, id) {
 		select {
 		case <-tick.C:
 		case <-limit.C:

@@ -1,11 +1,12 @@
 package raftnet
 
 import (
-	"go.uber.org/goleak"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"go.uber.org/goleak"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,9 +15,7 @@ import (
 func leaderTransport() (tr *Transport, leads *atomic.Bool) {
 	leads = &atomic.Bool{}
 	leads.Store(true)
-	tr = &Transport{done: make(chan struct{}), cfg: Config{
-		ReplicatesTo: func(term uint64, f raft.ServerID) bool { return leads.Load() && term == 3 && f == "f" },
-	}}
+	tr = &Transport{done: make(chan struct{}), cfg: Config{Replica: fakeReplica{leads: leads}}}
 	tr.contacts.record("f", 3, time.Now(), 0)
 	return tr, leads
 }
@@ -87,3 +86,16 @@ func TestVoteAfterAddressExchange(t *testing.T) {
 }
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// fakeReplica has a log up to index 7. While it leads, it replicates to f in term 3.
+type fakeReplica struct {
+	Replica
+	leads *atomic.Bool
+}
+
+func (fakeReplica) LastIndex() uint64                { return 7 }
+func (fakeReplica) ClampCommit(commit uint64) uint64 { return commit }
+
+func (r fakeReplica) ReplicatesTo(term uint64, f raft.ServerID) bool {
+	return r.leads.Load() && term == 3 && f == "f"
+}

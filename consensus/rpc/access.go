@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"net"
 	"net/http"
-	"sync"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -14,20 +13,18 @@ import (
 )
 
 // Access checks tokens on the server port. Each context carries the caller's token; see [acl.SecretIn].
-type Access struct {
-	// Mode is how this server enforces ACLs.
-	Mode acl.Mode
+type Access interface {
+	// Mode returns how this server enforces ACLs.
+	Mode() acl.Mode
 	// Authorize resolves the token and returns the error of may. It logs and counts refusals under the name of the
 	// request.
-	Authorize func(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
+	Authorize(ctx context.Context, request string, may func(*state.Snapshot, acl.Caller) error) error
 	// Permit authorizes a command.
-	Permit func(ctx context.Context, c command.Command) error
+	Permit(ctx context.Context, c command.Command) error
 	// Accessor returns the accessor of the token, or "" if the token is unknown. It logs nothing.
-	Accessor func(ctx context.Context) string
+	Accessor(ctx context.Context) string
 	// NodeName returns the name of the member with a node ID, or "".
-	NodeName func(id string) string
-
-	queryQuota sync.Mutex // held from the quota check of a prepared query until its commit
+	NodeName(id string) string
 }
 
 const (
@@ -52,7 +49,7 @@ type callers struct {
 	// certificate is accepted instead of a token.
 	certificate certificate
 	// token checks the permission while ACLs are on.
-	token func(*Access, *http.Request, acl.Caller) error
+	token func(Access, *http.Request, acl.Caller) error
 }
 
 // certificate is a kind of certificate issued by the cluster's CA.
@@ -89,7 +86,7 @@ func (s *Server) admit(r *http.Request, c callers) error {
 // admitStream is admit for a long-lived request. It calls end as soon as the caller loses the permission, and stops
 // watching when ctx ends.
 func (s *Server) admitStream(ctx context.Context, end context.CancelFunc, r *http.Request, c callers) error {
-	changed := s.cfg.State().Snapshot().ACLChanged() // first, so that no change is missed
+	changed := s.cfg.State.Snapshot().ACLChanged() // first, so that no change is missed
 	if err := s.admit(r, c); err != nil || s.cfg.Access == nil || c.certificate.shownBy(peerOf(ctx)) {
 		return err
 	}
@@ -98,7 +95,7 @@ func (s *Server) admitStream(ctx context.Context, end context.CancelFunc, r *htt
 		for err := error(nil); err == nil; err = s.admit(r, c) {
 			select {
 			case <-changed:
-				changed = s.cfg.State().Snapshot().ACLChanged()
+				changed = s.cfg.State.Snapshot().ACLChanged()
 			case <-ctx.Done():
 				return
 			}
@@ -112,27 +109,27 @@ func (s *Server) fromAgent(r *http.Request) bool {
 	if s.cfg.Access == nil || agents.certificate.shownBy(peerOf(r.Context())) {
 		return true
 	}
-	who, err := s.cfg.Access.caller(withCallerToken(r), r.URL.Path)
+	who, err := s.caller(withCallerToken(r), r.URL.Path)
 	return err == nil && agents.token(s.cfg.Access, r, who) == nil
 }
 
-func (a *Access) mode() acl.Mode {
-	if a == nil {
+func (s *Server) aclMode() acl.Mode {
+	if s.cfg.Access == nil {
 		return acl.Mode{}
 	}
-	return a.Mode
+	return s.cfg.Access.Mode()
 }
 
-func (a *Access) accessor(ctx context.Context) string {
-	if a == nil {
+func (s *Server) accessor(ctx context.Context) string {
+	if s.cfg.Access == nil {
 		return ""
 	}
-	return a.Accessor(ctx)
+	return s.cfg.Access.Accessor(ctx)
 }
 
 // caller resolves the token of a context.
-func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, err error) {
-	err = a.Authorize(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
+func (s *Server) caller(ctx context.Context, request string) (who acl.Caller, err error) {
+	err = s.cfg.Access.Authorize(ctx, request, func(_ *state.Snapshot, c acl.Caller) error {
 		who = c
 		return nil
 	})
@@ -142,14 +139,14 @@ func (a *Access) caller(ctx context.Context, request string) (who acl.Caller, er
 // visible returns the state filtered for the caller. An invalid token sees nothing.
 func (s *Server) visible(ctx context.Context) *state.Snapshot {
 	a := s.cfg.Access
-	if a == nil || a.Mode.ReportOnly {
-		return s.cfg.State().Snapshot()
+	if a == nil || a.Mode().ReportOnly {
+		return s.cfg.State.Snapshot()
 	}
-	who, err := a.caller(ctx, pathApply)
+	who, err := s.caller(ctx, pathApply)
 	if err != nil {
 		who = acl.Caller{Authorizer: acl.Compile(acl.Deny)}
 	}
-	return s.cfg.State().Snapshot().As(who)
+	return s.cfg.State.Snapshot().As(who)
 }
 
 // withCallerToken returns the request's context with its token, so that a relayed request carries the token too.
@@ -247,23 +244,23 @@ func routeName(r *http.Request) string {
 }
 
 // writesLeavingNode requires write permission on the node of the leaving server.
-func writesLeavingNode(a *Access, r *http.Request, who acl.Caller) error {
+func writesLeavingNode(a Access, r *http.Request, who acl.Caller) error {
 	return who.Require(acl.Node, acl.Write, a.NodeName(r.URL.Query().Get("id")))
 }
 
 // readsEverything requires the permission that a snapshot needs.
-func readsEverything(_ *Access, _ *http.Request, who acl.Caller) error {
+func readsEverything(_ Access, _ *http.Request, who acl.Caller) error {
 	return who.Require(acl.ACL, acl.Write, "")
 }
 
 // writesSomeNode requires write permission on any node, because released agents do not name theirs.
-func writesSomeNode(_ *Access, _ *http.Request, who acl.Caller) error {
+func writesSomeNode(_ Access, _ *http.Request, who acl.Caller) error {
 	return who.RequireAny(acl.Node, acl.Write)
 }
 
 // mayFollow requires write permission on the follower's own node. A server of another datacenter has no node here, so
 // it needs read permission on everything in the feed.
-func mayFollow(_ *Access, r *http.Request, who acl.Caller) error {
+func mayFollow(_ Access, r *http.Request, who acl.Caller) error {
 	query := r.URL.Query()
 	switch node := query.Get(nodeParam); {
 	case node != "":

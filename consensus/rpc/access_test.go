@@ -91,11 +91,10 @@ func openPort(t *testing.T, c credential) *port {
 		t.Fatal(err)
 	}
 	server := NewServer(ServerConfig{
-		Listener: mux.Layer(transport.ProtoRPC), Address: p.addr, Member: p, State: func() *state.State { return p.state },
+		Listener: mux.Layer(transport.ProtoRPC), Address: p.addr, Member: p, State: p.state,
 		Datacenter: "dc1", Feed: p.feed, Access: p.access(acl.ParseMode(c.acls)),
-		Timeline: func(_, _ uint64) ([]byte, error) { return nil, nil },
-		Leave:    func(context.Context, string, LeaveStep) error { return nil },
-		DNS:      func(_ context.Context, m Message) ([]byte, error) { return []byte(m.Client.String()), nil },
+		Peers: idlePeers{},
+		DNS:   func(_ context.Context, m Message) ([]byte, error) { return []byte(m.Client.String()), nil },
 	})
 	server.Start()
 	mux.Start()
@@ -141,35 +140,57 @@ func authority(t *testing.T, hostnames bool) func(kind string) *certs.Store {
 }
 
 // access resolves matrixTokens.
-func (p *port) access(mode acl.Mode) *Access {
+func (p *port) access(mode acl.Mode) Access {
 	if !mode.Enabled {
 		return nil
 	}
-	a := &Access{Mode: mode, NodeName: func(string) string { return "n1" }}
-	a.Accessor = func(ctx context.Context) string { secret, _ := acl.SecretIn(ctx); return secret }
-	a.Authorize = func(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
-		secret, _ := acl.SecretIn(ctx)
-		text, known := matrixTokens[secret]
-		rules, err := acl.ParseRules(text)
-		if err != nil {
-			return err
-		}
-		err = acl.ErrNotFound
-		if known || secret == "" {
-			err = may(p.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(mode.Config().Fallback(), rules)})
-		}
-		if r, refused := acl.RefusalOf(err, mode.ReportOnly); refused && r.Reported {
-			return nil
-		} else if refused {
-			return catalog.Errorf(catalog.Denied, "%w", err)
-		}
+	return matrixAccess{mode, p.state}
+}
+
+// matrixAccess knows matrixTokens, and one member.
+type matrixAccess struct {
+	mode  acl.Mode
+	state *state.State
+}
+
+func (a matrixAccess) Mode() acl.Mode       { return a.mode }
+func (matrixAccess) NodeName(string) string { return "n1" }
+
+func (matrixAccess) Accessor(ctx context.Context) string {
+	secret, _ := acl.SecretIn(ctx)
+	return secret
+}
+
+func (a matrixAccess) Authorize(ctx context.Context, _ string, may func(*state.Snapshot, acl.Caller) error) error {
+	secret, _ := acl.SecretIn(ctx)
+	text, known := matrixTokens[secret]
+	rules, err := acl.ParseRules(text)
+	if err != nil {
 		return err
 	}
-	a.Permit = func(ctx context.Context, c command.Command) error {
-		return a.Authorize(ctx, "write", func(s *state.Snapshot, who acl.Caller) error { return state.Authorize(c, s, who) })
+	err = acl.ErrNotFound
+	if known || secret == "" {
+		err = may(a.state.Snapshot(), acl.Caller{AccessorID: secret, Authorizer: acl.Compile(a.mode.Config().Fallback(), rules)})
 	}
-	return a
+	if r, refused := acl.RefusalOf(err, a.mode.ReportOnly); refused && r.Reported {
+		return nil
+	} else if refused {
+		return catalog.Errorf(catalog.Denied, "%w", err)
+	}
+	return err
 }
+
+func (a matrixAccess) Permit(ctx context.Context, c command.Command) error {
+	return a.Authorize(ctx, "write", func(s *state.Snapshot, who acl.Caller) error { return state.Authorize(c, s, who) })
+}
+
+// idlePeers agrees to what other servers ask, and has nothing to tell.
+type idlePeers struct{}
+
+func (idlePeers) Promise(string) bool                            { return true }
+func (idlePeers) Status() ServerStatus                           { return ServerStatus{} }
+func (idlePeers) Leave(context.Context, string, LeaveStep) error { return nil }
+func (idlePeers) Timeline(_, _ uint64) ([]byte, error)           { return nil, nil }
 
 // call sends one request. A feed that opens counts as a reply without an error.
 func (p *port) call(method, target string, body []byte) reply {

@@ -159,10 +159,18 @@ func (f *Forwarder) newRequest(ctx context.Context, dc, addr string, q query) (*
 func responseError(resp *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 512))
 	if err != nil || len(text) == 0 {
-		return errors.New(resp.Status)
+		return &StatusError{resp.StatusCode, resp.Status}
 	}
-	return fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(text))
+	return &StatusError{resp.StatusCode, fmt.Sprintf("%s: %s", resp.Status, bytes.TrimSpace(text))}
 }
+
+// StatusError is a server's response with an unexpected HTTP status.
+type StatusError struct {
+	Code int
+	text string
+}
+
+func (e *StatusError) Error() string { return e.text }
 
 // relay sends another agent's request to the leader, without retries.
 func (f *Forwarder) relay(ctx context.Context, leader string, q query) reply {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/state"
 )
 
 const (
@@ -71,7 +72,7 @@ func (s *Server) dnsQuery(q *request) reply {
 // sign answers a request for signatures. A server that is behind the caller would refuse the newest records.
 func (s *Server) sign(q *request) reply {
 	index, _ := strconv.ParseUint(q.URL.Query().Get(indexParam), 10, 64) // without one, there is nothing to wait for
-	local := stateWaiter{current: s.cfg.State}
+	local := stateWaiter{current: func() *state.State { return s.cfg.State }}
 	if err := local.awaitWithin(q.ctx, catchUpTimeout, position{index: index}); err != nil {
 		return reply{Effect: effectNone, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", err))}
 	}
@@ -107,7 +108,7 @@ func (s *Server) answerDNS(ctx context.Context, m Message) reply {
 		return reply{Effect: effectNone, outcome: outcomeOf(false, catalog.Errorf(catalog.Unavailable, "%w", ErrBusy))}
 	}
 	wire, err := s.cfg.DNS(ctx, m)
-	return reply{Message: wire, Index: s.cfg.State().Applied(), Effect: effectOf(err), outcome: outcomeOf(err == nil, err)}
+	return reply{Message: wire, Index: s.cfg.State.Applied(), Effect: effectOf(err), outcome: outcomeOf(err == nil, err)}
 }
 
 // Message forwards a DNS message to a server and returns the response within 5 s. An update goes to the leader, and is

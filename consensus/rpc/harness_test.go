@@ -103,8 +103,8 @@ func (c *cluster) serve() *node {
 	n := &node{cluster: c, addr: ln.Addr().String(), state: state.New(), ln: &faultyListener{Listener: ln, conns: map[net.Conn]struct{}{}}}
 	n.ready.Store(true)
 	n.server = NewServer(ServerConfig{
-		Listener: n.ln, Address: n.addr, Member: n, State: func() *state.State { return n.state }, Datacenter: "dc1",
-		Feed: n.feed, Relay: func() *Forwarder { return n.relay },
+		Listener: n.ln, Address: n.addr, Member: n, State: n.state, Datacenter: "dc1",
+		Peers: idlePeers{}, Feed: n.feed, Relay: func() *Forwarder { return n.relay },
 		API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if h := n.api.Load(); h != nil {
 				(*h)(w, r)

@@ -71,7 +71,7 @@ func tokenPasses(t *testing.T, c callers, resource, level string) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &Access{NodeName: func(string) string { return "n1" }}
+	a := matrixAccess{}
 	r := httptest.NewRequest(http.MethodGet, "/?"+nodeParam+"=n1", nil)
 	return c.token(a, r, acl.Caller{Authorizer: acl.Compile(acl.Deny, rules)}) == nil
 }

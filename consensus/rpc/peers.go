@@ -20,6 +20,16 @@ const (
 	pathLeases  = "/rpc/leases"
 )
 
+// PeerService answers the requests of other servers. The [Forwarder] methods with the same names send them.
+type PeerService interface {
+	Promise(founder string) bool
+	Status() ServerStatus
+	// Leave runs a step for a leaving server while this one leads.
+	Leave(ctx context.Context, id string, step LeaveStep) error
+	// Timeline returns this server's events for a run of log entries.
+	Timeline(after, through uint64) ([]byte, error)
+}
+
 // ServerStatus describes a server's raft log and catalog. Its field names are JSON keys.
 type ServerStatus struct {
 	Term        uint64        // raft term
@@ -48,18 +58,15 @@ const (
 // promise replies whether this server will join the founder's new cluster.
 func (s *Server) promise(q *request) reply {
 	founder := q.URL.Query().Get("founder")
-	return reply{outcome: outcome{OK: founder != "" && s.cfg.Promise != nil && s.cfg.Promise(founder)}}
+	return reply{outcome: outcome{OK: founder != "" && s.cfg.Peers.Promise(founder)}}
 }
 
 func (s *Server) status(q *request) reply {
-	if s.cfg.Status == nil {
-		return reply{}
-	}
-	now := s.cfg.Status()
+	now := s.cfg.Peers.Status()
 	if index, err := strconv.ParseUint(q.URL.Query().Get(digestAtParam), 10, 64); err == nil {
 		ctx, cancel := context.WithTimeout(q.ctx, digestWait)
 		defer cancel()
-		if d, ok := s.cfg.State().AwaitDigest(ctx, index); ok {
+		if d, ok := s.cfg.State.AwaitDigest(ctx, index); ok {
 			now.Digest = &d
 		}
 	}
@@ -136,7 +143,7 @@ func (s *Server) leave(q *request) reply {
 		return reply{Effect: effectNotLeader, Leader: leader}
 	}
 	params := q.URL.Query()
-	return reply{outcome: outcomeOf(true, s.cfg.Leave(q.ctx, params.Get("id"), LeaveStep(params.Get("step"))))}
+	return reply{outcome: outcomeOf(true, s.cfg.Peers.Leave(q.ctx, params.Get("id"), LeaveStep(params.Get("step"))))}
 }
 
 // Leave asks the leader to run one step for the leaving server with a node ID. A Conflict says why the server must

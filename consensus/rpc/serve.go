@@ -30,7 +30,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // net/http reads the rest of the body
 		http.Error(w, "only "+rt.method, http.StatusMethodNotAllowed)
 	case rt.stream != nil:
-		w.Header().Set(modeHeader, s.cfg.Access.mode().String())
+		w.Header().Set(modeHeader, s.aclMode().String())
 		rt.stream(s, w, r, rt.callers)
 	default:
 		s.answer(w, r, rt)
@@ -95,11 +95,11 @@ func (s *Server) index(q *request) reply {
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
 	}
-	at, err := readPosition(q.ctx, s.cfg.Member, s.cfg.State(), mode)
+	at, err := readPosition(q.ctx, s.cfg.Member, s.cfg.State, mode)
 	if err != nil {
 		return reply{Effect: effectNone, outcome: outcomeOf(false, err)}
 	}
-	return reply{Index: at.index, Needed: s.cfg.State().Changes().Needed(at.index), Lineage: at.lineage}
+	return reply{Index: at.index, Needed: s.cfg.State.Changes().Needed(at.index), Lineage: at.lineage}
 }
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}
@@ -162,8 +162,8 @@ func (s *Server) apply(q *request) reply {
 	}
 	if s.cfg.Access != nil { // checked on the leader, which has the newest tokens and rows
 		if _, is := command.Parts(c)[0].(*command.SetPreparedQuery); is {
-			s.cfg.Access.queryQuota.Lock()
-			defer s.cfg.Access.queryQuota.Unlock()
+			s.queryQuota.Lock()
+			defer s.queryQuota.Unlock()
 		}
 		if err := s.cfg.Access.Permit(q.ctx, c); err != nil {
 			return refuse(err)
@@ -175,8 +175,8 @@ func (s *Server) apply(q *request) reply {
 		answer.Leader, _ = s.cfg.Member.LeaderWatch()
 	}
 	if answer.Effect == effectFinal || answer.Effect == effectTooLate {
-		answer.Index = s.cfg.State().Applied() // at least the command's index, so that a retry is not too late again
-		answer.Needed = s.cfg.State().Changes().Needed(answer.Index)
+		answer.Index = s.cfg.State.Applied() // at least the command's index, so that a retry is not too late again
+		answer.Needed = s.cfg.State.Changes().Needed(answer.Index)
 	}
 	return answer
 }
@@ -186,7 +186,7 @@ func (s *Server) apply(q *request) reply {
 func (s *Server) authorOf(q *request, c command.Command) *command.Author {
 	by := command.Received(q.Header.Get(command.AuthorHeader), q.RemoteAddr)
 	claimed := by.Accessor
-	by.Accessor, by.SentWith = s.cfg.Access.accessor(q.ctx), ""
+	by.Accessor, by.SentWith = s.accessor(q.ctx), ""
 	if by.Accessor != "" && claimed != "" && claimed != by.Accessor && isIdempotent(&command.Batch{Commands: command.Parts(c)}) {
 		by.Accessor, by.SentWith = claimed, by.Accessor
 	}

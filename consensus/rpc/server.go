@@ -41,23 +41,18 @@ type ServerConfig struct {
 	// Address is this server's advertised host:port.
 	Address string
 	Member  Member
-	// State returns the state that Member applies commands to.
-	State func() *state.State
+	// State is the state that Member applies commands to.
+	State *state.State
 	// Datacenter is the local datacenter, and the default for feeds.
 	Datacenter string
 	// Feed returns the source for a datacenter's feed, or false if the datacenter is unknown.
 	Feed func(dc string) (view.Source, bool)
-	// Promise and Status answer other servers; see the Forwarder methods with these names.
-	Promise func(founder string) bool
-	Status  func() ServerStatus
-	// Leave runs a step for a leaving server while this one leads; see [Forwarder.Leave].
-	Leave func(ctx context.Context, id string, step LeaveStep) error
-	// Timeline returns this server's events for a run of log entries; see [Forwarder.Timeline].
-	Timeline func(after, through uint64) ([]byte, error)
+	// Peers answers the requests of other servers.
+	Peers PeerService
 	// Relay returns the forwarder for agents that cannot reach the leader. If it is nil, they are only told who leads.
 	Relay func() *Forwarder
 	// Access checks tokens. If it is nil, ACLs are off and nobody may change tokens and policies.
-	Access *Access
+	Access Access
 	// MayLease reports whether a certificate may hold the lease of a member. If it is nil, all may.
 	MayLease func(member string, by *x509.Certificate) bool
 	// DNS answers the DNS messages that agents forward. If it is nil, they are refused.
@@ -82,6 +77,8 @@ type Server struct {
 	conns     sync.WaitGroup
 	feeder    *view.Feeder
 	leases    liveness.LeaseTable // of the local members that it feeds
+
+	queryQuota sync.Mutex // held from the quota check of a prepared query until its commit
 
 	mu       sync.Mutex
 	closed   bool // no further request is admitted

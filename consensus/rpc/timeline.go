@@ -36,7 +36,7 @@ func (s *Server) exportTimeline(r *http.Request, c callers) ([]byte, error) {
 	if errors.Join(badAfter, badThrough) != nil {
 		return nil, catalog.Errorf(catalog.Invalid, "after and through must be log indexes")
 	}
-	return s.cfg.Timeline(after, through)
+	return s.cfg.Peers.Timeline(after, through)
 }
 
 // Timeline returns the events of the log entries after one index and through another, from the server at addr.

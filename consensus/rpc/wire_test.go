@@ -147,7 +147,7 @@ func FuzzApply(f *testing.F) {
 		c := &cluster{t: t, leader: "here"}
 		n := &node{cluster: c, addr: "here", state: state.New()}
 		c.nodes = []*node{n}
-		s := &Server{cfg: ServerConfig{Address: "here", Member: n, State: func() *state.State { return n.state }}}
+		s := &Server{cfg: ServerConfig{Address: "here", Peers: idlePeers{}, Member: n, State: n.state}}
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, pathApply, bytes.NewReader(body)))
 		r, err := decodeReply(w.Body)

@@ -271,7 +271,7 @@ func TestClientThatReachesNoServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range members {
-		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[cluster.TagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != api.MemberAlive {
+		if lost, tls := m.Tags[leader.TagNoServer] == "1", m.Tags[cluster.TagTLS] == "1"; lost != (m.Name == "c1") || lost == tls || m.Status != int(api.MemberAlive) {
 			t.Errorf("%s is shown as %v with %v", m.Name, m.Status, m.Tags)
 		}
 	}

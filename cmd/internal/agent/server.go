@@ -118,10 +118,10 @@ func (s *serverRole) configureForwarder(f *rpc.ForwarderConfig) {
 	f.Remote = (&federation.Directory{Node: s.node}).Servers
 	s.rpc = rpc.NewServer(rpc.ServerConfig{
 		Listener: s.rpcLayer, Address: s.addr, Member: f.Member,
-		State: f.State, Datacenter: f.Datacenter, Feed: s.feedSource, Access: s.enforcer.RPCAccess(),
-		API:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.http.ForwardedHandler().ServeHTTP(w, r) }),
-		Promise: s.promises.Give, Status: s.status, Leave: s.release, Relay: func() *rpc.Forwarder { return s.forwarder },
-		DNS: s.answerDNS, Timeline: s.timeline.Export,
+		State: s.node.State, Datacenter: f.Datacenter, Feed: s.feedSource, Access: s.enforcer.RPCAccess(),
+		API:   http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.http.ForwardedHandler().ServeHTTP(w, r) }),
+		Peers: s, Relay: func() *rpc.Forwarder { return s.forwarder },
+		DNS: s.answerDNS,
 		MayLease: func(member string, by *x509.Certificate) bool {
 			return s.node.Issuer().MayLease(s.node.Snapshot(), member, by)
 		},
@@ -173,8 +173,8 @@ type ownCatalog struct {
 func (c ownCatalog) State() *state.State               { return c.node.State }
 func (c ownCatalog) Datacenters() *catalog.Datacenters { return c.node.Replicated() }
 
-// status reports this server's raft position and health to the leader.
-func (s *serverRole) status() rpc.ServerStatus {
+// Status implements [rpc.PeerService]. It reports this server's raft position and health to the leader.
+func (s *serverRole) Status() rpc.ServerStatus {
 	r := s.replica
 	return rpc.ServerStatus{
 		Term: r.Term(), LastIndex: r.LastIndex(), LastContact: r.LastContact(), Ready: r.Ready(), SlowDisk: r.SlowDisk(), Clock: time.Now().UnixMilli(),
@@ -182,7 +182,16 @@ func (s *serverRole) status() rpc.ServerStatus {
 	}
 }
 
-func (s *serverRole) release(ctx context.Context, id string, step rpc.LeaveStep) error {
+// Promise implements [rpc.PeerService].
+func (s *serverRole) Promise(founder string) bool { return s.promises.Give(founder) }
+
+// Timeline implements [rpc.PeerService].
+func (s *serverRole) Timeline(after, through uint64) ([]byte, error) {
+	return s.timeline.Export(after, through)
+}
+
+// Leave implements [rpc.PeerService].
+func (s *serverRole) Leave(ctx context.Context, id string, step rpc.LeaveStep) error {
 	return s.leader.Release(ctx, id, step)
 }
 
@@ -232,10 +241,9 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 	enrolment.Operator = s.operator
 
 	s.reporter.Role = &apibackend.ServerReporter{Operator: s.operator, Comparison: s.comparison, Transfer: s.transfer}
-	deps.Operator, deps.Enrolment, deps.Snapshots, deps.Sessions, deps.Timeline, deps.Paused = s.operator, enrolment, snapshots, sessions, s.timeline, s.replica.Paused
+	deps.Operator, deps.Enrolment, deps.Snapshots, deps.Sessions, deps.Timeline = s.operator, enrolment, snapshots, sessions, s.timeline
 	deps.ToCurrentServer = s.forwarder.ProxyRead()
 	deps.Leader = apibackend.LeaderRouter{Own: s.addr, Replica: s.replica, Proxy: s.forwarder.ProxyToLeader()}.Find
-	deps.Remote, deps.RemoveDatacenter, deps.Coordinates = s.remoteViews.Proxy, s.remoteViews.Remove, s.remoteViews.Coordinates
 	return nil
 }
 
@@ -273,12 +281,12 @@ func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionCl
 		initial = func() string { return string(s.enforcer.Tokens().InitialManagement) }
 	}
 	return leader.Config{
-		InitialManagement: initial, Zones: s.transfer.Lead, Sources: s.sources.Lead, Enrolment: s.trust.Lead,
+		InitialManagement: initial, Duties: []leader.Duty{s.transfer, s.trust, &s.sources},
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: s.node.ID, Expect: cfg.BootstrapExpect,
-		Raft: s.replica, Snapshot: s.node.Snapshot, Members: s.node.AdmittedMembers, Expel: s.node.Expel, Evict: s.node.LAN.Evict,
-		Status: s.status, Ask: s.forwarder.Status, Coordinates: s.node.LAN.Coordinates,
-		WAN: s.remoteViews.LeaderConfig(), Sessions: sessions,
-		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits, LeaderWatch: s.replica.LeaderWatch,
+		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node,
+		Status: s.Status, Ask: s.forwarder.Status,
+		WAN: s.remoteViews.ForLeader(), Sessions: sessions,
+		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits,
 		Autopilot: cfg.Autopilot, Started: s.started, DrainTime: cfg.LeaveDrainTime, Logger: s.logs.With("component", "leader"),
 	}
 }
@@ -343,7 +351,7 @@ func (s *serverRole) startDuties() error {
 	} else if err := s.trust.Found(); err != nil {
 		return err
 	}
-	s.background("enrolment", func(ctx context.Context) { s.trust.Serve(ctx, s.enrolmentLayer, s.operator.KeyringForLink) })
+	s.background("enrolment", func(ctx context.Context) { s.trust.Serve(ctx, s.enrolmentLayer, s.operator) })
 	s.background("revocations", func(ctx context.Context) { s.trust.WatchRevocations(ctx, s.recheckPeers) })
 	return nil
 }

@@ -93,7 +93,7 @@ func (a *Agent) buildHost(cfg *config.Config) (err error) {
 	log := a.logs.With("component", "enrolment")
 	a.tags.Renewer, err = enroll.NewRenewer(enroll.RenewerConfig{
 		Store: a.certs.RPC, CAFile: cfg.TLS.RPC.CAFile, CertFile: cfg.TLS.RPC.CertFile, Files: &a.reloadMu, Installed: a.role.recheckPeers,
-		Issuer: a.node.Issuer, Snapshot: a.node.Snapshot, Members: a.node.Members, Servers: a.node.ServerAddrs, Dial: a.node.Dial, Logger: log,
+		Node: a.node, Dial: a.node.Dial, Logger: log,
 	})
 	a.host = &identity.Host{Node: a.node, Renewer: a.tags.Renewer, FormerAddr: a.opts.FormerAddr, Logger: log}
 	return err

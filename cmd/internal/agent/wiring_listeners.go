@@ -81,10 +81,10 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		a.reporter.DNS = a.dns.Handler
 	}
 	deps := httpapi.Deps{
-		State: a.node.State, Consensus: a.forwarder, Admission: a.admission, Registrations: a.registrar, Sources: sources.List, SourceOf: sources.Of,
+		State: a.node.State, Consensus: a.forwarder, Admission: a.admission, Registrations: a.registrar, Sources: sources,
 		Agent:      &apibackend.Agent{Process: a, Node: a.node, Forwarder: a.forwarder, Reporter: a.reporter},
-		Forwarding: httpapi.Forwarding{Datacenters: a.remoteViews.Nearest, ReplicaStatus: a.remoteViews.Freshness}, RemoteCatalog: a.remoteViews.Snapshot,
-		Zones: &apibackend.ZoneSigner{Config: a.config}, RecordText: update.Text, Ready: a.node.Ready, NotReady: a.node.NotReady,
+		Forwarding: httpapi.Forwarding{Datacenters: a.remoteViews},
+		Zones:      &apibackend.ZoneSigner{Config: a.config}, RecordText: update.Text, Readiness: a.node,
 		Metrics: a.metrics.HTTP, MetricsHandler: a.metrics.Handler(), Series: a.metrics, Logs: a.logs, Logger: a.logs.With("component", "http"),
 	}
 	if a.enforcer != nil {

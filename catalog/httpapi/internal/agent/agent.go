@@ -26,11 +26,8 @@ type Deps struct {
 
 	Agent         Agent
 	Registrations Registrations
-	Sources       func() []api.AgentSource       // may be nil
-	SourceOf      func(*catalog.Instance) string // may be nil
-	Ready         func() bool                    // whether the catalog is loaded
-	NotReady      func() error                   // why the agent is not ready even with a catalog; may be nil
-	Paused        func() error                   // why the agent cannot write for now; may be nil
+	Sources       Sources // may be nil
+	Readiness     Readiness
 
 	Series         Series
 	MetricsHandler http.Handler
@@ -93,6 +90,24 @@ func (h *handlers) agentRoutes() []endpoint.Route {
 	}
 }
 
+// Sources tells where services come from.
+type Sources interface {
+	// List returns the sources of this agent's services.
+	List() []api.AgentSource
+	// Of returns the source of one instance.
+	Of(*catalog.Instance) string
+}
+
+// Readiness tells whether the agent should get traffic.
+type Readiness interface {
+	// Ready reports whether the catalog is loaded.
+	Ready() bool
+	// NotReady returns why the agent is not ready even with a catalog, or nil.
+	NotReady() error
+	// Paused returns why the agent cannot write for now, or nil.
+	Paused() error
+}
+
 // Registrations are the services and checks registered with this agent. Its methods are safe for concurrent use, and
 // its errors carry catalog codes. Returned rows must not be modified.
 type Registrations interface {
@@ -131,8 +146,9 @@ type Agent interface {
 	// Self describes this agent.
 	Self() Self
 	// Members returns all agents of this datacenter, including this one. With wan it returns the servers of all
-	// datacenters, named NODE.DATACENTER. A client agent has no WAN pool and returns Invalid.
-	Members(wan bool) ([]Member, error)
+	// datacenters, named NODE.DATACENTER. A client agent has no WAN pool and returns none. The handler adds the protocol
+	// versions, and the tags build and segment.
+	Members(wan bool) ([]api.AgentMember, error)
 	// Join joins a cluster, or with wan another datacenter, through a member at "host" or "host:port". The error is
 	// Unavailable if nobody answers.
 	Join(ctx context.Context, address string, wan bool) error
@@ -161,14 +177,4 @@ type Self struct {
 	Stats map[string]map[string]string
 	// Datacenters are the other datacenters, by name.
 	Datacenters map[string]api.OtherDatacenter
-}
-
-// Member is one agent as known from gossip. An agent without gossip lists only itself.
-type Member struct {
-	Name    string
-	Address string // without port
-	Port    uint16 // gossip port
-	Status  api.MemberStatus
-	Version string            // muster's version
-	Tags    map[string]string // "role", "dc", "id", ... as Consul names them
 }

@@ -55,19 +55,15 @@ func (h *handlers) live(*endpoint.Request) (endpoint.Response, error) {
 // ready returns 200 once the agent has a state to answer from, and 503 before that, as load balancers and Kubernetes
 // expect. An agent with a full disk stays ready and mentions it in the body.
 func (h *handlers) ready(*endpoint.Request) (endpoint.Response, error) {
-	if h.NotReady != nil {
-		if err := h.NotReady(); err != nil {
-			return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
-		}
+	if err := h.Readiness.NotReady(); err != nil {
+		return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: %s", err)
 	}
-	if !h.Ready() {
+	if !h.Readiness.Ready() {
 		return endpoint.Response{}, endpoint.Errorf(http.StatusServiceUnavailable, "not ready: the catalog is still being loaded")
 	}
 	text := "ready"
-	if h.Paused != nil {
-		if err := h.Paused(); err != nil {
-			text = "ready, but " + err.Error()
-		}
+	if err := h.Readiness.Paused(); err != nil {
+		text = "ready, but " + err.Error()
 	}
 	return endpoint.Text(text), nil
 }

@@ -46,7 +46,7 @@ func (h *handlers) agentSelf(*endpoint.Request) (endpoint.Response, error) {
 	}
 	for _, m := range members {
 		if m.Name == self.Node.Name {
-			out.Member = h.convertMember(m)
+			out.Member = h.completeMember(m)
 		}
 	}
 	return endpoint.JSON(out), nil
@@ -60,18 +60,17 @@ func (h *handlers) agentVersion(*endpoint.Request) (endpoint.Response, error) {
 // allSegments is Consul's name for all network segments. muster has no segments.
 const allSegments = "_all"
 
-// convertMember converts a member, and adds the tags that every Consul agent has.
-func (h *handlers) convertMember(m Member) api.AgentMember {
+// completeMember adds the versions and tags that every Consul agent has.
+func (h *handlers) completeMember(m api.AgentMember) api.AgentMember {
 	tags := maps.Clone(convert.NonNilMap(m.Tags))
 	tags["segment"] = ""
-	if m.Version != "" {
-		tags["build"], tags[api.TagVersion] = convert.Version(h.ConsulVersion, m.Version)+":"+m.Version, m.Version
+	if v := tags[api.TagVersion]; v != "" {
+		tags["build"] = convert.Version(h.ConsulVersion, v) + ":" + v
 	}
-	return api.AgentMember{
-		Name: m.Name, Addr: m.Address, Port: m.Port, Tags: tags, Status: int(m.Status),
-		ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2,
-		DelegateMin: 2, DelegateMax: 5, DelegateCur: 4,
-	}
+	m.Tags = tags
+	m.ProtocolMin, m.ProtocolMax, m.ProtocolCur = 1, 5, 2
+	m.DelegateMin, m.DelegateMax, m.DelegateCur = 2, 5, 4
+	return m
 }
 
 func sampleMember() api.AgentMember { return api.AgentMember{Tags: map[string]string{}} }
@@ -93,14 +92,14 @@ func (h *handlers) agentMembers(r *endpoint.Request) (endpoint.Response, error) 
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	known = endpoint.Readable(r, known, func(m Member) error {
+	known = endpoint.Readable(r, known, func(m api.AgentMember) error {
 		node := m.Name
 		if wan {
 			node = strings.TrimSuffix(node, "."+m.Tags["dc"])
 		}
 		return r.Check(acl.Node, acl.Read, node)
 	})
-	members, err := rowFilter.Only(convert.Each(known, h.convertMember))
+	members, err := rowFilter.Only(convert.Each(known, h.completeMember))
 	return endpoint.JSON(members), err
 }
 
@@ -127,7 +126,7 @@ func (h *handlers) agentHost(r *endpoint.Request) (endpoint.Response, error) {
 func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 	sources := []api.AgentSource{}
 	if h.Sources != nil {
-		sources = append(sources, h.Sources()...)
+		sources = append(sources, h.Sources.List()...)
 	}
 	return endpoint.JSON(sources), nil
 }

@@ -22,8 +22,8 @@ func (h *handlers) convertService(i *catalog.Instance) *api.AgentService {
 		TaggedAddresses: convert.Addresses(i.TaggedAddresses), Weights: api.Weights(i.Weights),
 		EnableTagOverride: i.EnableTagOverride, DNS: convert.ServiceDNS(i.DNS), Locality: i.Locality, Guard: convert.Guard(i.Guard), Datacenter: h.Datacenter,
 	}
-	if h.SourceOf != nil {
-		out.Source = h.SourceOf(i)
+	if h.Sources != nil {
+		out.Source = h.Sources.Of(i)
 	}
 	if m := i.Mesh; m != nil {
 		out.Kind, out.SocketPath = m.Kind, m.SocketPath

@@ -29,10 +29,7 @@ func (h *handlers) catalogRoutes() []endpoint.Route {
 
 // datacenters lists the known datacenters, nearest first.
 func (h *handlers) datacenters(*endpoint.Request) (endpoint.Response, error) {
-	if h.Datacenters == nil {
-		return endpoint.JSON([]string{h.Datacenter}), nil
-	}
-	return endpoint.JSON(convert.NonNil(h.Datacenters())), nil
+	return endpoint.JSON(convert.NonNil(h.Datacenters.Nearest())), nil
 }
 
 func (h *handlers) catalogNodes(r *endpoint.Request) (endpoint.Response, error) {

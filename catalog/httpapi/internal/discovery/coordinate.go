@@ -53,10 +53,7 @@ func (h *handlers) coordinateNode(r *endpoint.Request) (endpoint.Response, error
 }
 
 func (h *handlers) coordinateDatacenters(*endpoint.Request) (endpoint.Response, error) {
-	if h.Coordinates == nil {
-		return endpoint.JSON([]api.CoordinateDatacenter{}), nil
-	}
-	return endpoint.JSON(convert.NonNil(h.Coordinates())), nil
+	return endpoint.JSON(convert.NonNil(h.Datacenters.Coordinates())), nil
 }
 
 // coordinateBody is the body of coordinate/update.

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"muster/catalog/api"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -19,13 +17,8 @@ type Deps struct {
 	ClientAgent  bool // this agent is not a server, so it holds no keys
 	TranslateWAN bool // show instances of other datacenters with their WAN addresses
 
-	Changes func() *state.ChangeLog
-	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
-	RemoteCatalog func(dc string) (*state.Snapshot, error)
-	// The next three may be nil. See [endpoint.Cluster].
-	Datacenters   func() []string
-	ReplicaStatus func(dc string) endpoint.ReplicaStatus
-	Coordinates   func() []api.CoordinateDatacenter
+	State       endpoint.State
+	Datacenters endpoint.Datacenters
 
 	ACL     *endpoint.ACL // nil: ACLs are disabled
 	Log     *slog.Logger

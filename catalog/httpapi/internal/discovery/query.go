@@ -252,11 +252,8 @@ func (h *handlers) querySource(r *endpoint.Request, q *catalog.PreparedQuery, sn
 func (p querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 	snap := p.local
 	if dc != "" {
-		if p.RemoteCatalog == nil {
-			return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
-		}
 		var err error
-		if snap, err = p.RemoteCatalog(dc); err != nil {
+		if snap, err = p.Deps.Datacenters.Snapshot(dc); err != nil {
 			return nil, err
 		}
 		if p.caller.Authorizer != nil {
@@ -270,17 +267,11 @@ func (p querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 
 // Datacenters returns the known datacenters, nearest first.
 func (p querySource) Datacenters() []string {
-	if p.Deps.Datacenters == nil {
-		return nil
-	}
-	return p.Deps.Datacenters()
+	return p.Deps.Datacenters.Nearest()
 }
 
 func (p querySource) FailoverStatus(dc string) catalog.FailoverStatus {
-	if p.ReplicaStatus == nil {
-		return catalog.FailoverOK
-	}
-	return p.ReplicaStatus(dc).FailoverStatus
+	return p.Deps.Datacenters.Freshness(dc).FailoverStatus
 }
 
 // forwardIfRemote forwards only requests for another datacenter. The agent that was asked runs all other queries
@@ -355,8 +346,8 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		}
 		return out, nil
 	})
-	if from != "" && res.Meta != nil && h.ReplicaStatus != nil {
-		replica := h.ReplicaStatus(from)
+	if from != "" && res.Meta != nil {
+		replica := h.Datacenters.Freshness(from)
 		res.Meta.Freshness = catalog.Freshness{KnownLeader: replica.KnownLeader, LastContact: max(replica.Age, res.Meta.Freshness.LastContact)}
 	}
 	return res, err

@@ -80,7 +80,7 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 	if _, err := v.refresh(); err != nil {
 		return
 	}
-	changes := h.Changes()
+	changes := h.State.Changes()
 	begin := changes.Snapshot()
 	v.remember(begin)
 	if since == 0 && e.sendPosition("begin", begin) != nil {
@@ -98,7 +98,7 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 			return
 		}
 		if !ok || reset || permissionsChanged {
-			changes = h.Changes()
+			changes = h.State.Changes()
 			begin = changes.Snapshot()
 			v.remember(begin)
 			if e.sendPosition("reset", begin) != nil {

@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/state"
 )
 
 // Headers between agents. Released versions send and read them, so their names and values are fixed.
@@ -58,21 +59,55 @@ type Cluster struct {
 	// Leader reports whether this server is the leader, and otherwise returns a handler that forwards to the leader. It
 	// may wait for an election until ctx ends, and then returns a nil handler. If Leader is nil, this server is the leader.
 	Leader func(ctx context.Context) (leader http.Handler, isLeader bool)
-	// Remote returns a handler that forwards to a server of another datacenter. The name is case-insensitive. Client
-	// agents do not use it; they forward to a local server.
-	Remote func(dc string) (server http.Handler, known bool)
-	// Datacenters returns the names of all known datacenters, including this one, nearest first. If it is nil, there is
-	// only this one.
-	Datacenters func() []string
-	// ReplicaStatus describes this agent's replica of another datacenter's catalog. If it is nil, replicas count as current.
-	ReplicaStatus func(dc string) ReplicaStatus
-	// RemoveDatacenter forgets another datacenter. It is called only on servers. The error is Conflict if one of that datacenter's
-	// servers is alive.
-	RemoveDatacenter func(ctx context.Context, dc string) error
-	// Coordinates returns the WAN coordinates of all servers, sorted by datacenter and node. It is called only on
-	// servers, and it may be nil.
-	Coordinates func() []api.CoordinateDatacenter
+	// Datacenters reaches the other datacenters. If it is nil, there are none.
+	Datacenters Datacenters
 }
+
+// Datacenters is what an agent knows about all datacenters. Names are case-insensitive.
+type Datacenters interface {
+	// Nearest returns their names: this one, then the others by distance.
+	Nearest() []string
+	// Snapshot returns this agent's replica of another one's catalog. The error is NotFound for an unknown datacenter, and
+	// Unavailable while the replica is missing.
+	Snapshot(dc string) (*state.Snapshot, error)
+	// Freshness describes that replica.
+	Freshness(dc string) ReplicaStatus
+
+	// The other methods are called only on servers.
+
+	// Proxy returns a handler that forwards to a server of another datacenter.
+	Proxy(dc string) (server http.Handler, known bool)
+	// Remove forgets another datacenter. The error is Conflict if one of its servers is alive.
+	Remove(ctx context.Context, dc string) error
+	// Coordinates returns the WAN coordinates of all servers, sorted by datacenter and node.
+	Coordinates() []api.CoordinateDatacenter
+}
+
+// OnlyDatacenter is the [Datacenters] of a datacenter that knows no other. Its value is the name.
+type OnlyDatacenter string
+
+// Nearest implements [Datacenters].
+func (o OnlyDatacenter) Nearest() []string { return []string{string(o)} }
+
+// Snapshot implements [Datacenters].
+func (OnlyDatacenter) Snapshot(dc string) (*state.Snapshot, error) {
+	return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
+}
+
+// Freshness implements [Datacenters].
+func (OnlyDatacenter) Freshness(string) ReplicaStatus { return ReplicaStatus{KnownLeader: true} }
+
+// Proxy implements [Datacenters].
+func (OnlyDatacenter) Proxy(string) (http.Handler, bool) { return nil, false }
+
+// Remove implements [Datacenters].
+func (o OnlyDatacenter) Remove(_ context.Context, dc string) error {
+	_, err := o.Snapshot(dc)
+	return err
+}
+
+// Coordinates implements [Datacenters].
+func (OnlyDatacenter) Coordinates() []api.CoordinateDatacenter { return nil }
 
 // ReplicaStatus describes an agent's replica of another datacenter's catalog.
 type ReplicaStatus struct {
@@ -193,10 +228,7 @@ func (d *Dispatcher) leader(ctx context.Context) (hop, http.Handler) {
 
 // remote returns the handler for another datacenter, or nil if that is unknown.
 func (d *Dispatcher) remote(dc string) http.Handler {
-	if d.Cluster.Remote == nil {
-		return nil
-	}
-	server, known := d.Cluster.Remote(dc)
+	server, known := d.Cluster.Datacenters.Proxy(dc)
 	if !known {
 		return nil
 	}

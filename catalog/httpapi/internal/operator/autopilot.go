@@ -96,7 +96,7 @@ func (h *handlers) autopilotHealth(*endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	out := api.AutopilotHealth{Servers: convert.Each(servers, convertServerHealth)}
+	out := api.AutopilotHealth{Servers: convert.NonNil(servers)}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	res := endpoint.JSON(out)
 	if !out.Healthy {
@@ -127,17 +127,17 @@ func (h *handlers) autopilotState(*endpoint.Request) (endpoint.Response, error) 
 }
 
 // serverHealth returns the health of the servers, with the versions that clients see.
-func (h *handlers) serverHealth() ([]ServerHealth, error) {
+func (h *handlers) serverHealth() ([]api.AutopilotServerHealth, error) {
 	servers, err := h.Operator.Health()
 	reported := slices.Clone(servers)
 	for i := range reported {
-		reported[i].reportedVersion = convert.Version(h.ConsulVersion, reported[i].Version)
+		reported[i].Version = convert.Version(h.ConsulVersion, reported[i].MusterVersion)
 	}
 	return reported, err
 }
 
 // Tolerance reports whether all servers are healthy and vote, and how many healthy voters can fail without losing the quorum.
-func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
+func Tolerance(servers []api.AutopilotServerHealth) (healthy bool, spare int) {
 	voters, healthyVoters := 0, 0
 	healthy = len(servers) > 0
 	for _, h := range servers {
@@ -152,16 +152,7 @@ func Tolerance(servers []ServerHealth) (healthy bool, spare int) {
 	return healthy, max(0, healthyVoters-(voters/2+1))
 }
 
-func convertServerHealth(h ServerHealth) api.AutopilotServerHealth {
-	return api.AutopilotServerHealth{
-		ClockOffset: convert.OptionalDuration(h.ClockOffset), SlowDisk: convert.OptionalDuration(h.SlowDisk),
-		ID: h.ID, Name: h.Name, Address: h.Address, SerfStatus: h.Status.String(), Version: h.reportedVersion, MusterVersion: h.Version, Leader: h.Leader,
-		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
-		Healthy: h.Healthy, Problem: h.Problem, Voter: h.Voter, StableSince: h.StableSince.UTC(),
-	}
-}
-
-func convertAutopilotServer(h ServerHealth) api.AutopilotServer {
+func convertAutopilotServer(h api.AutopilotServerHealth) api.AutopilotServer {
 	status := "non-voter"
 	switch {
 	case h.Leader:
@@ -170,8 +161,8 @@ func convertAutopilotServer(h ServerHealth) api.AutopilotServer {
 		status = "voter"
 	}
 	return api.AutopilotServer{
-		ID: h.ID, Name: h.Name, Address: h.Address, NodeStatus: h.Status.String(), Version: h.reportedVersion, MusterVersion: h.Version,
-		LastContact: h.LastContact.String(), LastTerm: h.LastTerm, LastIndex: h.LastIndex,
-		Healthy: h.Healthy, StableSince: h.StableSince.UTC(), Status: status, Meta: convert.NonNilMap(h.Meta), NodeType: "voter",
+		ID: h.ID, Name: h.Name, Address: h.Address, NodeStatus: h.SerfStatus, Version: h.Version, MusterVersion: h.MusterVersion,
+		LastContact: h.LastContact, LastTerm: h.LastTerm, LastIndex: h.LastIndex,
+		Healthy: h.Healthy, StableSince: h.StableSince, Status: status, Meta: map[string]string{}, NodeType: "voter",
 	}
 }

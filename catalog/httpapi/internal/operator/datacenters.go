@@ -23,10 +23,7 @@ func (h *handlers) datacenterRoutes() []endpoint.Route {
 func (h *handlers) listDatacenters(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		known, index := snap.Datacenters()
-		names := []string{h.Datacenter}
-		if h.Datacenters != nil {
-			names = h.Datacenters()
-		}
+		names := h.Datacenters.Nearest()
 		out := make([]api.Datacenter, len(names))
 		for i, name := range names {
 			out[i] = h.datacenter(r, name, known)
@@ -41,18 +38,16 @@ func (h *handlers) datacenter(r *endpoint.Request, name string, known *catalog.D
 	if r.IsLocalDatacenter(name) {
 		return d
 	}
-	if h.ReplicaStatus != nil {
-		replica := h.ReplicaStatus(name)
-		if replica.FailoverStatus == catalog.FailoverStopped && !d.Maintenance { // that datacenter has taken itself out of failover
-			d.Maintenance, d.MaintenanceReason = true, replica.Reason
-		}
-		if d.Lost = replica.Missing || replica.Old; !replica.Missing {
-			d.Age = replica.Age.Round(time.Millisecond).String()
-		}
-		if replica.Old {
-			since := time.Now().Add(-replica.Age).UTC().Round(time.Second)
-			d.LostSince = &since
-		}
+	replica := h.Datacenters.Freshness(name)
+	if replica.FailoverStatus == catalog.FailoverStopped && !d.Maintenance { // that datacenter has taken itself out of failover
+		d.Maintenance, d.MaintenanceReason = true, replica.Reason
+	}
+	if d.Lost = replica.Missing || replica.Old; !replica.Missing {
+		d.Age = replica.Age.Round(time.Millisecond).String()
+	}
+	if replica.Old {
+		since := time.Now().Add(-replica.Age).UTC().Round(time.Second)
+		d.LostSince = &since
 	}
 	k := known.Find(name)
 	if k == nil {
@@ -109,10 +104,10 @@ func (h *handlers) removeDatacenter(r *endpoint.Request) (endpoint.Response, err
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if r.IsLocalDatacenter(name) || h.RemoveDatacenter == nil {
+	if r.IsLocalDatacenter(name) {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: %q is the datacenter of this agent", name)
 	}
-	return endpoint.Response{}, h.RemoveDatacenter(r.Context(), name)
+	return endpoint.Response{}, h.Datacenters.Remove(r.Context(), name)
 }
 
 // meshKinds are the kinds of instances that Consul counts separately.
@@ -127,7 +122,7 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		all := map[string]api.DatacenterUsage{h.Datacenter: usageOf(snap)}
-		if global && h.Datacenters != nil {
+		if global {
 			if err := h.addRemoteUsage(r, all); err != nil {
 				return endpoint.Result{}, err
 			}
@@ -139,14 +134,11 @@ func (h *handlers) usage(r *endpoint.Request) (endpoint.Response, error) {
 
 // addRemoteUsage adds the other datacenters.
 func (h *handlers) addRemoteUsage(r *endpoint.Request, all map[string]api.DatacenterUsage) error {
-	for _, dc := range h.Datacenters() {
+	for _, dc := range h.Datacenters.Nearest() {
 		if r.IsLocalDatacenter(dc) {
 			continue
 		}
-		if h.RemoteCatalog == nil {
-			return endpoint.ErrNoDatacenter
-		}
-		snap, err := h.RemoteCatalog(dc)
+		snap, err := h.Datacenters.Snapshot(dc)
 		if err != nil {
 			return err
 		}

@@ -6,13 +6,11 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"time"
 
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
-	"muster/catalog/state"
 )
 
 // Deps is what the handlers need.
@@ -20,16 +18,11 @@ type Deps struct {
 	Datacenter    string
 	ConsulVersion string // reported as every server's version, unless empty
 
-	Operator  Operator  // used only on servers
-	Enrolment Enrolment // used only on the leader
-	Raft      RaftStatus
-	Snapshots Snapshotter // nil: snapshots are not served
-	// RemoteCatalog returns this agent's replica of another datacenter's catalog. It may be nil.
-	RemoteCatalog func(dc string) (*state.Snapshot, error)
-	// The next three may be nil. See [endpoint.Cluster].
-	Datacenters      func() []string
-	ReplicaStatus    func(dc string) endpoint.ReplicaStatus
-	RemoveDatacenter func(ctx context.Context, dc string) error
+	Operator    Operator  // used only on servers
+	Enrolment   Enrolment // used only on the leader
+	Raft        RaftStatus
+	Snapshots   Snapshotter // nil: snapshots are not served
+	Datacenters endpoint.Datacenters
 
 	Log *slog.Logger
 }
@@ -80,66 +73,24 @@ func (h *handlers) operatorRoutes() []endpoint.Route {
 // Operator administers the cluster. It is used only on servers. Its methods are safe for concurrent use, and its errors
 // carry catalog codes.
 type Operator interface {
-	// RaftServers returns the raft configuration and its log index.
-	RaftServers() (servers []RaftServer, index uint64, err error)
+	// RaftServers returns the raft configuration and its log index. Node is empty if no member has the ID.
+	RaftServers() api.RaftConfiguration
 	// RemoveServer removes the server with the raft ID from the configuration. The error is NotFound if there is none.
 	RemoveServer(ctx context.Context, id string) error
 	// TransferLeader transfers leadership to the server with the raft ID, or to the most up-to-date one if the ID is
 	// empty. It returns once that server is the leader.
 	TransferLeader(ctx context.Context, id string) error
-	// Health returns the leader's view of each server. On other servers the error is Unavailable.
-	Health() ([]ServerHealth, error)
+	// Health returns the leader's view of each server, without Version. On other servers the error is Unavailable.
+	Health() ([]api.AutopilotServerHealth, error)
 
 	// Keys reports which gossip keys the members hold, for the WAN pool and for each datacenter's pool. With localOnly
 	// it covers only this datacenter's pool. Members that do not answer are listed in Messages.
-	Keys(ctx context.Context, localOnly bool) ([]KeyRing, error)
+	Keys(ctx context.Context, localOnly bool) ([]api.Keyring, error)
 	// InstallKey, UseKey and RemoveKey change the keys of the same members. The key is valid base64 of a valid length.
 	// An error names the members that refused; UseKey and RemoveKey then change nothing.
 	InstallKey(ctx context.Context, key string, localOnly bool) error
 	UseKey(ctx context.Context, key string, localOnly bool) error
 	RemoveKey(ctx context.Context, key string, localOnly bool) error
-}
-
-// RaftServer is a server in the raft configuration.
-type RaftServer struct {
-	ID        string // raft ID, which is the node's UUID
-	Name      string // node name; empty if no member has the ID
-	Address   string // host:port
-	Leader    bool
-	Voter     bool
-	Dead      bool
-	LastIndex uint64 // of its log, as known to this server; 0: unknown
-}
-
-// ServerHealth is the leader's view of a server.
-type ServerHealth struct {
-	ID              string // raft ID, which is the node's UUID
-	Name            string // node name; empty: unknown
-	Address         string // host:port
-	Status          api.MemberStatus
-	Version         string // muster's version
-	reportedVersion string // the version that clients see
-	Leader          bool
-	Voter           bool
-	Healthy         bool          // by autopilot's thresholds
-	Problem         string        // why it is unhealthy; empty if it is healthy or does not answer
-	LastContact     time.Duration // since the leader last heard from it; 0 on the leader, negative: never
-	LastTerm        uint64        // of its log
-	LastIndex       uint64        // of its log
-	StableSince     time.Time     // when Healthy last changed
-	ClockOffset     time.Duration // how far its clock is ahead of the leader's
-	SlowDisk        time.Duration // duration of a disk write; 0 unless that is slow
-	Meta            map[string]string
-}
-
-// KeyRing reports the distribution of keys in one gossip pool.
-type KeyRing struct {
-	WAN        bool // the pool of all datacenters' servers
-	Datacenter string
-	Messages   map[string]string // errors by member name
-	Keys       map[string]int    // number of members that hold each key (base64)
-	Primary    map[string]int    // number of members that encrypt with each key (base64)
-	Members    int
 }
 
 func (h *handlers) statusRoutes() []endpoint.Route {

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net/http"
@@ -11,22 +12,13 @@ import (
 	"muster/catalog/httpapi/internal/endpoint"
 )
 
-func convertRaftServer(r RaftServer) api.RaftPeer {
-	name := r.Name
-	if name == "" {
-		name = "(unknown)" // Consul's text; tools match it
-	}
-	return api.RaftPeer{
-		ID: r.ID, Node: name, Address: r.Address, Leader: r.Leader, ProtocolVersion: "3", Voter: r.Voter, Dead: r.Dead, LastIndex: r.LastIndex,
-	}
-}
-
 func (h *handlers) raftConfiguration(*endpoint.Request) (endpoint.Response, error) {
-	servers, index, err := h.Operator.RaftServers()
-	if err != nil {
-		return endpoint.Response{}, err
-	}
-	return endpoint.JSON(api.RaftConfiguration{Servers: convert.Each(servers, convertRaftServer), Index: index}), nil
+	out := h.Operator.RaftServers()
+	out.Servers = convert.Each(out.Servers, func(p api.RaftPeer) api.RaftPeer {
+		p.Node, p.ProtocolVersion = cmp.Or(p.Node, "(unknown)"), "3" // Consul's texts; tools match them
+		return p
+	})
+	return endpoint.JSON(out), nil
 }
 
 // removeRaftPeer removes the server that ?id or ?address names from the raft configuration.
@@ -38,11 +30,7 @@ func (h *handlers) removeRaftPeer(r *endpoint.Request) (endpoint.Response, error
 	case id != "" && address != "":
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "id and address cannot be combined")
 	case id == "":
-		servers, _, err := h.Operator.RaftServers()
-		if err != nil {
-			return endpoint.Response{}, err
-		}
-		if id = idAt(servers, address); id == "" {
+		if id = idAt(h.Operator.RaftServers().Servers, address); id == "" {
 			return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "address: no server of the raft configuration is at %.100q", address)
 		}
 	}
@@ -52,7 +40,7 @@ func (h *handlers) removeRaftPeer(r *endpoint.Request) (endpoint.Response, error
 }
 
 // idAt returns the ID of the server at an address, or "" if there is none.
-func idAt(servers []RaftServer, address string) string {
+func idAt(servers []api.RaftPeer, address string) string {
 	for _, server := range servers {
 		if server.Address == address {
 			return server.ID
@@ -69,16 +57,6 @@ func (h *handlers) transferLeader(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, err
 	}
 	return endpoint.JSON(api.RaftTransfer{Success: true}), nil
-}
-
-func convertKeyRing(k KeyRing) api.Keyring {
-	out := api.Keyring{WAN: k.WAN, Datacenter: k.Datacenter, Messages: k.Messages, Keys: k.Keys, PrimaryKeys: k.Primary, NumNodes: k.Members}
-	for _, keys := range []*map[string]int{&out.Keys, &out.PrimaryKeys} {
-		if *keys == nil {
-			*keys = map[string]int{}
-		}
-	}
-	return out
 }
 
 // maxRelayFactor is Consul's limit.
@@ -109,7 +87,10 @@ func (h *handlers) listKeys(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.JSON(convert.Each(rings, convertKeyRing)), nil
+	for i := range rings {
+		rings[i].Keys, rings[i].PrimaryKeys = convert.NonNilMap(rings[i].Keys), convert.NonNilMap(rings[i].PrimaryKeys)
+	}
+	return endpoint.JSON(convert.NonNil(rings)), nil
 }
 
 // changeKeys returns the handler for one kind of keyring change.

@@ -67,7 +67,7 @@ func (a *Agent) pool(wan bool) (*gossip.Pool, error) {
 }
 
 // Members implements httpapi.Agent.
-func (a *Agent) Members(wan bool) ([]httpapi.Member, error) {
+func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
 	if wan && a.Node.WAN == nil {
 		return nil, nil // like a Consul client, which is not in the WAN pool either
 	}
@@ -75,7 +75,7 @@ func (a *Agent) Members(wan bool) ([]httpapi.Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []httpapi.Member
+	var out []api.AgentMember
 	for _, m := range pool.Members() {
 		out = append(out, apiMember(&m))
 	}
@@ -83,7 +83,7 @@ func (a *Agent) Members(wan bool) ([]httpapi.Member, error) {
 }
 
 // apiMember converts a member and adds the tags that Consul's clients expect.
-func apiMember(m *gossip.Member) httpapi.Member {
+func apiMember(m *gossip.Member) api.AgentMember {
 	tags := map[string]string{"role": "node", "dc": m.Datacenter, "id": m.ID, "vsn": protocolVersion, "acls": "0"}
 	for _, own := range []string{leader.TagNoServer, cluster.TagTLS, api.TagACL, enroll.Tag} {
 		if m.Tags[own] != "" {
@@ -109,9 +109,10 @@ func apiMember(m *gossip.Member) httpapi.Member {
 			tags["wan_join_port"] = port
 		}
 	}
-	return httpapi.Member{
-		Name: m.Name, Address: m.Addr.String(), Port: m.Port, Status: memberStatus[m.Status], Version: m.Build, Tags: tags,
+	if m.Build != "" {
+		tags[api.TagVersion] = m.Build
 	}
+	return api.AgentMember{Name: m.Name, Addr: m.Addr.String(), Port: m.Port, Status: int(memberStatus[m.Status]), Tags: tags}
 }
 
 var memberStatus = map[gossip.Status]api.MemberStatus{

@@ -3,6 +3,7 @@ package apibackend
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/wait"
+	"muster/consensus/certs"
+	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
 )
@@ -61,24 +64,29 @@ func peek(caller context.Context, forwarder *rpc.Forwarder, dc string, servers [
 	defer context.AfterFunc(caller, cancel)()
 	err := errors.New("none of its servers is alive")
 	for _, addr := range servers {
-		if _, err = forwarder.Peek(ctx, dc, addr); err == nil || strings.Contains(err.Error(), "503 Service Unavailable") {
+		if _, err = forwarder.Peek(ctx, dc, addr); err == nil || hasStatus(err, http.StatusServiceUnavailable) {
 			return nil
 		}
 	}
 	return err
 }
 
-// remedyFor explains an error of peek. The other side's refusals arrive only as text.
+// remedyFor explains an error of peek.
 func remedyFor(err error) string {
-	switch text := err.Error(); {
-	case strings.Contains(text, "403 Forbidden"):
+	switch {
+	case hasStatus(err, http.StatusForbidden):
 		return "set acl.tokens.replication to a token of that datacenter"
-	case strings.Contains(text, "is revoked"):
+	case errors.Is(err, enroll.ErrLinkRevoked):
 		return `link it again, as "Revoking a datacenter" in enrolment.md says`
-	case strings.Contains(text, "is not that of"):
+	case errors.Is(err, certs.ErrOtherName):
 		return "give both datacenters the same domain"
-	case strings.Contains(text, "x509: "), strings.Contains(text, "tls: "):
+	case certs.IsDistrust(err):
 		return "the two do not trust each other's CA, so run `muster tls ca import` with the same CA in both. " + joinHelp
 	}
 	return "let TCP through to its server port, and check that both use certificates, or neither"
+}
+
+func hasStatus(err error, code int) bool {
+	status, is := errors.AsType[*rpc.StatusError](err)
+	return is && status.Code == code
 }

@@ -15,7 +15,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/httpapi"
 	"muster/consensus/gossip"
 )
 
@@ -23,12 +22,12 @@ import (
 const keyTimeout = 10 * time.Second
 
 // Keys implements httpapi.Operator. It queries all pools concurrently, because one silent pool uses up the timeout.
-func (o *Operator) Keys(ctx context.Context, localOnly bool) ([]httpapi.KeyRing, error) {
+func (o *Operator) Keys(ctx context.Context, localOnly bool) ([]api.Keyring, error) {
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
 	pools := o.pools(localOnly)
-	out, errs := make([]httpapi.KeyRing, len(pools)), make([]error, len(pools))
-	var remoteRings []httpapi.KeyRing
+	out, errs := make([]api.Keyring, len(pools)), make([]error, len(pools))
+	var remoteRings []api.Keyring
 	var wg sync.WaitGroup
 	for i, pool := range pools {
 		wg.Go(func() { out[i], errs[i] = o.ring(ctx, pool) })
@@ -46,14 +45,14 @@ func (o *Operator) Keys(ctx context.Context, localOnly bool) ([]httpapi.KeyRing,
 }
 
 // ring lists the keys that the members of a pool hold.
-func (o *Operator) ring(ctx context.Context, pool *gossip.Pool) (httpapi.KeyRing, error) {
+func (o *Operator) ring(ctx context.Context, pool *gossip.Pool) (api.Keyring, error) {
 	r, err := pool.ListKeys(ctx)
 	if r.Members == 0 && err != nil {
-		return httpapi.KeyRing{}, err
+		return api.Keyring{}, err
 	}
-	return httpapi.KeyRing{
+	return api.Keyring{
 		WAN: pool == o.Node.WAN, Datacenter: o.Node.Config().Datacenter,
-		Messages: r.Errors, Keys: r.Keys, Primary: r.Primary, Members: r.Members,
+		Messages: r.Errors, Keys: r.Keys, PrimaryKeys: r.Primary, NumNodes: r.Members,
 	}, nil
 }
 
@@ -70,7 +69,7 @@ type keyChange struct {
 	remote func(remoteKeyring, context.Context, string, client.KeyringOptions) error
 	// blocker returns why a pool is not ready for the change, or "" if it is. It is nil if members may safely miss the
 	// change.
-	blocker func(r *httpapi.KeyRing, key string) string
+	blocker func(r *api.Keyring, key string) string
 }
 
 // InstallKey implements httpapi.Operator.
@@ -80,9 +79,9 @@ func (o *Operator) InstallKey(ctx context.Context, key string, localOnly bool) e
 
 // UseKey implements httpapi.Operator.
 func (o *Operator) UseKey(ctx context.Context, key string, localOnly bool) error {
-	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).UseKey, remoteKeyring.UseKey, func(r *httpapi.KeyRing, key string) string {
-		if n := r.Keys[key]; n < r.Members {
-			return fmt.Sprintf("%d of %d members have the key: install it first", n, r.Members)
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).UseKey, remoteKeyring.UseKey, func(r *api.Keyring, key string) string {
+		if n := r.Keys[key]; n < r.NumNodes {
+			return fmt.Sprintf("%d of %d members have the key: install it first", n, r.NumNodes)
 		}
 		return ""
 	}})
@@ -90,9 +89,9 @@ func (o *Operator) UseKey(ctx context.Context, key string, localOnly bool) error
 
 // RemoveKey implements httpapi.Operator.
 func (o *Operator) RemoveKey(ctx context.Context, key string, localOnly bool) error {
-	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).RemoveKey, remoteKeyring.RemoveKey, func(r *httpapi.KeyRing, key string) string {
-		if n := r.Primary[key]; n > 0 {
-			return fmt.Sprintf("%d of %d members encrypt with the key: use another first", n, r.Members)
+	return o.change(ctx, key, localOnly, keyChange{(*gossip.Pool).RemoveKey, remoteKeyring.RemoveKey, func(r *api.Keyring, key string) string {
+		if n := r.PrimaryKeys[key]; n > 0 {
+			return fmt.Sprintf("%d of %d members encrypt with the key: use another first", n, r.NumNodes)
 		}
 		return ""
 	}})
@@ -183,26 +182,23 @@ func (o *Operator) keyringClient(dc string) *client.Client {
 }
 
 // remoteRings lists the keys that the agents of remote datacenters hold.
-func (o *Operator) remoteRings(ctx context.Context) []httpapi.KeyRing {
-	return slices.Concat(eachRemote(o, func(dc string, keys remoteKeyring) (out []httpapi.KeyRing) {
+func (o *Operator) remoteRings(ctx context.Context) []api.Keyring {
+	return slices.Concat(eachRemote(o, func(dc string, keys remoteKeyring) []api.Keyring {
 		rings, err := keys.GossipKeys(ctx, client.KeyringOptions{LocalOnly: true})
 		if err != nil {
-			return []httpapi.KeyRing{o.failedRing(dc, err)}
+			return []api.Keyring{o.failedRing(dc, err)}
 		}
-		for _, r := range rings {
-			out = append(out, httpapi.KeyRing{Datacenter: r.Datacenter, Messages: r.Messages, Keys: r.Keys, Primary: r.PrimaryKeys, Members: r.NumNodes})
-		}
-		return out
+		return rings
 	})...)
 }
 
 // failedRing describes a datacenter that did not list its keys, with the error for each of its known servers.
-func (o *Operator) failedRing(dc string, err error) httpapi.KeyRing {
+func (o *Operator) failedRing(dc string, err error) api.Keyring {
 	why := remoteMessage(err)
 	if strings.Contains(why, gossip.ErrNotEncrypted.Error()) {
 		why = gossip.ErrNotEncrypted.Error()
 	}
-	r := httpapi.KeyRing{Datacenter: dc, Messages: map[string]string{}}
+	r := api.Keyring{Datacenter: dc, Messages: map[string]string{}}
 	var members []gossip.Member
 	if o.Node.WAN != nil {
 		members = o.Node.WAN.Members()
@@ -215,7 +211,7 @@ func (o *Operator) failedRing(dc string, err error) httpapi.KeyRing {
 	if len(r.Messages) == 0 { // gossip has forgotten its servers
 		r.Messages[dc] = why
 	}
-	r.Members = len(r.Messages)
+	r.NumNodes = len(r.Messages)
 	return r
 }
 
@@ -239,7 +235,7 @@ func (o *Operator) changeRemote(ctx context.Context, key string, change keyChang
 }
 
 // allReady returns an error unless all members of all rings have answered and are ready for the change.
-func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
+func (c keyChange) allReady(rings []api.Keyring, key string) error {
 	if len(rings) > 0 && rings[0].WAN { // check the WAN pool last, so that the error names the unreachable datacenter
 		rings = append(rings[1:len(rings):len(rings)], rings[0])
 	}
@@ -259,7 +255,7 @@ func (c keyChange) allReady(rings []httpapi.KeyRing, key string) error {
 	return nil
 }
 
-func ringName(r *httpapi.KeyRing) string {
+func ringName(r *api.Keyring) string {
 	if r.WAN {
 		return "the WAN pool"
 	}

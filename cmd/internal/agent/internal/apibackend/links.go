@@ -140,7 +140,7 @@ func (k linkedKeyring) RemoveKey(ctx context.Context, key string, _ client.Keyri
 const linkedKeyTimeout = keyTimeout - 2*time.Second
 
 // KeyringForLink lists or changes the keys of this datacenter's agents, for a server of a linked datacenter.
-func (o *Operator) KeyringForLink(ctx context.Context, q enroll.KeyringRequest) (out []api.Keyring, err error) {
+func (o *Operator) KeyringForLink(ctx context.Context, q enroll.KeyringRequest) ([]api.Keyring, error) {
 	ctx, cancel := context.WithTimeout(ctx, linkedKeyTimeout)
 	defer cancel()
 	switch {
@@ -151,9 +151,5 @@ func (o *Operator) KeyringForLink(ctx context.Context, q enroll.KeyringRequest) 
 	case q.Remove != "":
 		return nil, o.RemoveKey(ctx, q.Remove, true)
 	}
-	rings, err := o.Keys(ctx, true)
-	for _, r := range rings {
-		out = append(out, api.Keyring{Datacenter: r.Datacenter, Messages: r.Messages, Keys: r.Keys, PrimaryKeys: r.Primary, NumNodes: r.Members})
-	}
-	return out, err
+	return o.Keys(ctx, true)
 }

@@ -2,10 +2,11 @@ package apibackend
 
 import (
 	"context"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/httpapi"
+	"muster/catalog/httpapi/convert"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/federation"
@@ -28,20 +29,19 @@ type Operator struct {
 }
 
 // RaftServers implements httpapi.Operator.
-func (o *Operator) RaftServers() ([]httpapi.RaftServer, uint64, error) {
-	var out []httpapi.RaftServer
-	index := o.Replica.ServersIndex()
+func (o *Operator) RaftServers() api.RaftConfiguration {
+	out := api.RaftConfiguration{Index: o.Replica.ServersIndex()}
 	for _, s := range o.Replica.Servers() {
-		shown := httpapi.RaftServer{ID: s.ID, Name: o.Node.NameOf(s.ID), Address: s.Address, Leader: s.Leader, Voter: s.Voter}
+		shown := api.RaftPeer{ID: s.ID, Node: o.Node.NameOf(s.ID), Address: s.Address, Leader: s.Leader, Voter: s.Voter}
 		shown.Dead = o.Leader.Dead(s.ID, o.Node.MemberByID(s.ID))
 		if s.ID == o.Node.ID {
 			shown.LastIndex = o.Replica.LastIndex()
 		} else if k, known := o.Leader.ServerHealth(s.ID); known {
 			shown.LastIndex = k.LastIndex
 		}
-		out = append(out, shown)
+		out.Servers = append(out.Servers, shown)
 	}
-	return out, index, nil
+	return out
 }
 
 // RemoveServer implements httpapi.Operator.
@@ -60,20 +60,24 @@ func (o *Operator) TransferLeader(ctx context.Context, id string) error {
 	return o.Replica.TransferLeadership(ctx, id)
 }
 
+// never is the last contact of a server that the leader has not heard.
+const never time.Duration = -1
+
 // Health implements httpapi.Operator.
-func (o *Operator) Health() ([]httpapi.ServerHealth, error) {
+func (o *Operator) Health() ([]api.AutopilotServerHealth, error) {
 	if !o.Node.IsLeader() {
 		return nil, catalog.Errorf(catalog.Unavailable, "only the leader knows the health of all servers")
 	}
-	var out []httpapi.ServerHealth
+	var out []api.AutopilotServerHealth
 	for _, s := range o.Replica.Servers() {
-		h := httpapi.ServerHealth{ID: s.ID, Address: s.Address, Leader: s.Leader, Voter: s.Voter, Status: api.MemberNone, LastContact: -1}
+		h := api.AutopilotServerHealth{ID: s.ID, Address: s.Address, Leader: s.Leader, Voter: s.Voter, SerfStatus: api.MemberNone.String(), LastContact: never.String()}
 		if m := o.Node.MemberByID(s.ID); m != nil {
-			h.Name, h.Version, h.Status = m.Name, m.Build, memberStatus[m.Status]
+			h.Name, h.MusterVersion, h.SerfStatus = m.Name, m.Build, memberStatus[m.Status].String()
 		}
 		if k, known := o.Leader.ServerHealth(s.ID); known {
-			h.Healthy, h.Problem, h.StableSince = k.Healthy, k.Problem, k.Since
-			h.LastContact, h.LastTerm, h.LastIndex, h.ClockOffset, h.SlowDisk = k.LastContact, k.Term, k.LastIndex, k.ClockOffset, k.SlowDisk
+			h.Healthy, h.Problem, h.StableSince = k.Healthy, k.Problem, k.Since.UTC()
+			h.LastContact, h.LastTerm, h.LastIndex = k.LastContact.String(), k.Term, k.LastIndex
+			h.ClockOffset, h.SlowDisk = convert.OptionalDuration(k.ClockOffset), convert.OptionalDuration(k.SlowDisk)
 		}
 		out = append(out, h)
 	}

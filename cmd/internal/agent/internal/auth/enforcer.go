@@ -105,9 +105,9 @@ func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
 	return acl.Caller{AccessorID: acl.DownPolicyID, Authorizer: x.everyone[forAll]}, true
 }
 
-// authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
+// Authorize checks an action for the token in ctx. In report-only mode a refusal is only logged, except for tokens and
 // policies: access to those would outlast the mode.
-func (x *Enforcer) authorize(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
+func (x *Enforcer) Authorize(ctx context.Context, what string, may func(*state.Snapshot, acl.Caller) error) error {
 	behind := !x.node.CaughtUp() // first, so that it holds for the snapshot
 	snap := x.node.Snapshot()
 	secret, _ := acl.SecretIn(ctx)
@@ -145,21 +145,27 @@ func (x *Enforcer) refused(what string, err error) error {
 
 // Permit returns an error unless the token in ctx may commit the command.
 func (x *Enforcer) Permit(ctx context.Context, c command.Command) error {
-	return x.authorize(ctx, "write", func(snap *state.Snapshot, who acl.Caller) error {
+	return x.Authorize(ctx, "write", func(snap *state.Snapshot, who acl.Caller) error {
 		return state.AuthorizeAgent(c, snap, who, x.node.RunsOlderRelease)
 	})
 }
 
 // RPCAccess returns the checks for the server port. It returns nil if x is nil, which means that ACLs are off.
-func (x *Enforcer) RPCAccess() *rpc.Access {
+func (x *Enforcer) RPCAccess() rpc.Access {
 	if x == nil {
 		return nil
 	}
-	return &rpc.Access{Mode: x.settings.Mode(), Authorize: x.authorize, Permit: x.Permit, Accessor: x.accessor, NodeName: x.node.NameOf}
+	return x
 }
 
-// accessor returns the accessor of the token in ctx, or "" if the token is unknown.
-func (x *Enforcer) accessor(ctx context.Context) string {
+// Mode implements [rpc.Access].
+func (x *Enforcer) Mode() acl.Mode { return x.settings.Mode() }
+
+// NodeName implements [rpc.Access].
+func (x *Enforcer) NodeName(id string) string { return x.node.NameOf(id) }
+
+// Accessor returns the accessor of the token in ctx, or "" if the token is unknown.
+func (x *Enforcer) Accessor(ctx context.Context) string {
 	secret, _ := acl.SecretIn(ctx)
 	who, _ := x.Resolve(x.node.Snapshot().ACL(), secret, time.Now()) // Permit reports an unknown token
 	return who.AccessorID

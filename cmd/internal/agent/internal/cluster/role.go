@@ -38,6 +38,8 @@ type Role interface {
 	HasLeader() bool
 	// IsLeader reports whether this agent is the raft leader.
 	IsLeader() bool
+	// Paused returns why this agent cannot write to its raft log for now, or nil.
+	Paused() error
 	// Withdrawal returns why this agent has withdrawn, or nil. Only servers do.
 	Withdrawal() *consensus.Withdrawal
 	// Revoke keeps a revoked host from giving answers that other agents take for the cluster's.
@@ -103,6 +105,9 @@ func (s *Server) HasLeader() bool {
 
 // IsLeader implements [Role].
 func (s *Server) IsLeader() bool { return s.Replica.IsLeader() }
+
+// Paused implements [Role].
+func (s *Server) Paused() error { return s.Replica.Paused() }
 
 // Withdrawal implements [Role].
 func (s *Server) Withdrawal() *consensus.Withdrawal { return s.Replica.Withdrawal() }
@@ -199,6 +204,9 @@ func (c *Client) HasLeader() bool { return c.View.Status().Leader != "" }
 
 // IsLeader implements [Role].
 func (c *Client) IsLeader() bool { return false }
+
+// Paused implements [Role].
+func (c *Client) Paused() error { return nil }
 
 // Withdrawal implements [Role].
 func (c *Client) Withdrawal() *consensus.Withdrawal { return nil }

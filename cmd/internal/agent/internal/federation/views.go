@@ -253,25 +253,34 @@ func (vs *Views) outOfFailover(dc string, v *view.View) bool {
 	return byItself || here
 }
 
-// LeaderConfig returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
-func (vs *Views) LeaderConfig() *leader.WAN {
+// ForLeader returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
+func (vs *Views) ForLeader() leader.WAN {
 	if vs.Node.WAN == nil {
 		return nil
 	}
-	return &leader.WAN{
-		Members: func() ([]gossip.Member, <-chan struct{}) {
-			changed := vs.Node.WAN.Changed() // before the read, so that no change is missed
-			return vs.Node.WAN.MembersAndPruned(), changed
-		},
-		Distances: vs.distances, Greet: vs.forwarder.Peek,
-		Held: func(dc string) catalog.Lineage {
-			v, held := vs.View(dc)
-			if !held {
-				return catalog.Lineage{}
-			}
-			return v.State().Snapshot().Lineage()
-		},
+	return leaderWAN{vs}
+}
+
+// leaderWAN implements [leader.WAN].
+type leaderWAN struct{ *Views }
+
+func (w leaderWAN) Members() ([]gossip.Member, <-chan struct{}) {
+	changed := w.Node.WAN.Changed() // before the read, so that no change is missed
+	return w.Node.WAN.MembersAndPruned(), changed
+}
+
+func (w leaderWAN) Distances() map[string]time.Duration { return w.distances() }
+
+func (w leaderWAN) Greet(ctx context.Context, dc, addr string) (leader.Greeting, error) {
+	return w.forwarder.Peek(ctx, dc, addr)
+}
+
+func (w leaderWAN) Held(dc string) catalog.Lineage {
+	v, held := w.View(dc)
+	if !held {
+		return catalog.Lineage{}
 	}
+	return v.State().Snapshot().Lineage()
 }
 
 // Proxy returns a handler that forwards requests to a remote datacenter, and whether the datacenter may exist.

@@ -4,7 +4,6 @@ package trust
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
@@ -39,14 +38,7 @@ type Server struct {
 // NewServer returns a Server with its linker. replaceCA begins to replace this datacenter's CA.
 func NewServer(node *cluster.Node, replica *consensus.Replica, replaceCA func(context.Context) error, log *slog.Logger) *Server {
 	s := &Server{Node: node, Replica: replica, Logger: log}
-	s.Linker = &enroll.Linker{
-		Raft: replica, Snapshot: node.Snapshot, Issuer: node.Issuer, Members: s.wanMembers, Dial: node.Dial, Replace: replaceCA, Logger: log,
-		Own: func() *tls.Certificate { return node.Certs.Own() },
-		Join: func(ctx context.Context, addrs []string) error {
-			_, err := node.WAN.Join(ctx, addrs)
-			return err
-		},
-	}
+	s.Linker = &enroll.Linker{Raft: replica, Node: node, Certs: node.Certs, WAN: s, Dial: node.Dial, Replace: replaceCA, Logger: log}
 	return s
 }
 
@@ -65,12 +57,24 @@ func (s *Server) Found() error {
 	return nil
 }
 
+// Keyring holds the gossip keys of this datacenter's agents.
+type Keyring interface {
+	KeyringForLink(context.Context, enroll.KeyringRequest) ([]api.Keyring, error)
+}
+
+// datacenter implements [enroll.Datacenter].
+type datacenter struct {
+	*Server
+	keyring Keyring
+}
+
+func (s datacenter) Keyring(ctx context.Context, q enroll.KeyringRequest) ([]api.Keyring, error) {
+	return s.keyring.KeyringForLink(ctx, q)
+}
+
 // Serve answers hosts and other datacenters on a listener, until ctx ends. keyring serves the requests of linked datacenters.
-func (s *Server) Serve(ctx context.Context, ln net.Listener, keyring func(context.Context, enroll.KeyringRequest) ([]api.Keyring, error)) {
-	server := &enroll.Server{
-		Raft: s.Replica, Snapshot: s.Node.Snapshot, Issuer: s.Node.Issuer, Cluster: s.settingsForHosts, LiveServer: s.liveServer,
-		Servers: s.Node.ServerAddrs, WAN: enroll.WAN{Keyring: keyring, Gossip: s.wanGossip}, Logger: s.Logger,
-	}
+func (s *Server) Serve(ctx context.Context, ln net.Listener, keyring Keyring) {
+	server := &enroll.Server{Raft: s.Replica, Node: s.Node, Datacenter: datacenter{s, keyring}, Logger: s.Logger}
 	server.Serve(ctx, ln)
 }
 
@@ -82,7 +86,7 @@ func (s *Server) Lead(ctx context.Context) {
 		work.Go(func() { s.Linker.Run(ctx) })
 	}
 	work.Go(func() {
-		enroll.Replacer{Raft: s.Replica, Snapshot: s.Node.Snapshot, Members: s.Node.Members, Behind: s.Linker.Behind, Logger: s.Logger}.Run(ctx)
+		enroll.Replacer{Raft: s.Replica, Node: s.Node, Behind: s.Linker.Behind, Logger: s.Logger}.Run(ctx)
 	})
 	enroll.AbsenceWatch{Raft: s.Replica, Snapshot: s.Node.Snapshot, Members: s.Node.Members, Logger: s.Logger}.Run(ctx)
 }
@@ -129,8 +133,8 @@ func (s *Server) takeLeadership(ctx context.Context, self http.Handler) error {
 	return nil
 }
 
-// settingsForHosts returns what a new host needs to join.
-func (s *Server) settingsForHosts() enroll.Cluster {
+// Settings returns what a new host needs to join.
+func (s datacenter) Settings() enroll.Cluster {
 	cfg := s.Node.Config()
 	c := enroll.Cluster{Datacenter: cfg.Datacenter, Domain: cfg.DNS.Domain, ACL: cfg.ACL.Mode().String(), GossipKeys: s.Node.LAN.Keys()}
 	if c.Step, c.PlainGossip = cfg.Enrolment.Step, !cfg.Gossip.VerifyIncoming; s.Node.Certs == nil {
@@ -146,8 +150,8 @@ func (s *Server) settingsForHosts() enroll.Cluster {
 	return c
 }
 
-// liveServer returns the IP address of the live server with a name, or "".
-func (s *Server) liveServer(node string) string {
+// LiveServer returns the IP address of the live server with a name, or "".
+func (s datacenter) LiveServer(node string) string {
 	members, _ := s.Node.AdmittedMembers()
 	for _, m := range members {
 		if m.Server && m.Status == gossip.Alive && catalog.EqualFold(m.Name, node) {
@@ -170,9 +174,9 @@ func (s *Server) WatchRevocations(ctx context.Context, recheck func()) {
 	}
 }
 
-// wanMembers returns the WAN pool, and a channel that closes when it changes. The pool is empty where it is off, and
+// WANMembers returns the WAN pool, and a channel that closes when it changes. The pool is empty where it is off, and
 // without certificates, which a link needs.
-func (s *Server) wanMembers() ([]gossip.Member, <-chan struct{}) {
+func (s *Server) WANMembers() ([]gossip.Member, <-chan struct{}) {
 	if s.Node.WAN == nil || s.Node.Certs == nil || s.Node.Certs.Own() == nil {
 		return nil, nil
 	}
@@ -180,12 +184,18 @@ func (s *Server) wanMembers() ([]gossip.Member, <-chan struct{}) {
 	return s.Node.WAN.Members(), changed
 }
 
-// wanGossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
-func (s *Server) wanGossip() (keys [][]byte, addrs []string) {
+// JoinWAN implements [enroll.WAN].
+func (s *Server) JoinWAN(ctx context.Context, addrs []string) error {
+	_, err := s.Node.WAN.Join(ctx, addrs)
+	return err
+}
+
+// WANGossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
+func (s datacenter) WANGossip() (keys [][]byte, addrs []string) {
 	if s.Node.WAN == nil {
 		return s.Node.LAN.Keys(), nil
 	}
-	members, _ := s.wanMembers()
+	members, _ := s.WANMembers()
 	for _, m := range members {
 		if m.Status == gossip.Alive && catalog.EqualFold(m.Datacenter, s.Node.Config().Datacenter) {
 			addrs = append(addrs, netip.AddrPortFrom(m.Addr, m.Port).String())
