@@ -89,16 +89,8 @@ func (r *Replica) LineageConflicts() []LineageConflict {
 	return all
 }
 
-// supportsHandshake reports whether a peer understands the handshake with lineages.
-func (r *Replica) supportsHandshake(id string) bool {
-	return r.cfg.Level(id) > 0 || r.ancestry.Load().Level > 0
-}
-
 // handshaker is the replica's policy for new raft connections.
 type handshaker struct{ *Replica }
-
-// Supported implements [raftnet.Handshaker].
-func (h handshaker) Supported(id string) bool { return h.supportsHandshake(id) }
 
 // Local implements [raftnet.Handshaker].
 func (h handshaker) Local() raftnet.Handshake { return h.handshake() }
@@ -115,14 +107,6 @@ func (h handshaker) Verify(peer raftnet.Handshake) (raftnet.Handshake, error) {
 		h.Withdraw(Diverged, fmt.Errorf("the other servers elected a leader without the restore that this server holds (history %.8s)", own.Ancestry.Lineage))
 	}
 	return own, conflict
-}
-
-// CheckLegacyPeer implements [raftnet.Handshaker]. Such peers are accepted until the cluster reaches level 1.
-func (h handshaker) CheckLegacyPeer() error {
-	if h.ancestry.Load().Level == 0 {
-		return nil
-	}
-	return fmt.Errorf("the peer runs an older release that does not send its history")
 }
 
 // restoreWasLost reports whether the peer was elected leader after this server's restore, but has the lineage from

@@ -80,12 +80,8 @@ func (r *Replica) onSnapshotInstalled(snapshot uint64) error {
 	return logstore.TrimLog(r.store, snapshot)
 }
 
-// restoredMagic starts a raft snapshot created by a user's restore. The state that follows is loaded as a change at the
-// snapshot's index. Any other snapshot is loaded with its indexes unchanged.
-const restoredMagic = "muster restored\x01"
-
-// continuedMagic replaces restoredMagic from level 1 on. The new ancestry precedes the state, as JSON prefixed by its
-// length in two bytes.
+// continuedMagic starts a raft snapshot created by a user's restore. The new ancestry follows, as JSON prefixed by its length
+// in two bytes. The state after it is loaded as a change at the snapshot's index.
 const continuedMagic = "muster restored\x02"
 
 // maxAncestryBytes is the size of the largest ancestry that all releases can read there.

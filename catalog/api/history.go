@@ -159,7 +159,7 @@ type PastInstance struct {
 	ID   string
 	HistoryState
 	// Verdict says why the instance was in DNS or not: "healthy", a guard, or a verdict of an explanation. It is empty if the
-	// status is unknown, and from servers of release 8318bdb5.
+	// status is unknown, and from servers of state level 4.
 	Verdict string `json:",omitempty"`
 	// OutMs is for how many milliseconds of the requested span it was not in DNS, and OutWhy the last reason.
 	OutMs  int64          `json:",omitempty"`

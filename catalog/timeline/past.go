@@ -202,7 +202,7 @@ func (r *rewind) list(past *api.PastService, tag string) {
 	var all []*rewound
 	for _, at := range slices.SortedFunc(maps.Keys(r.instances), compareRefs) {
 		i := r.instances[at]
-		i.Failed = i.Failed || i.Kept && i.WhenAllCritical == "" // events of release 8318bdb5 have only Kept
+		i.Failed = i.Failed || i.Kept && i.WhenAllCritical == "" // events from servers of level 4 have only Kept
 		listed := i.Status != "" || i.deregistered && r.when.Sub(i.Since) < recentlyGone
 		i.visible = listed && r.reader.admit(&api.HistoryEvent{Kind: api.HistoryInstance, Service: past.Service, Node: i.Node})
 		all, rows.states = append(all, i), append(rows.states, i.HistoryState)

@@ -159,9 +159,6 @@ func followerProblem(s, leader rpc.ServerStatus, settings catalog.Autopilot) str
 	return ""
 }
 
-// minContact is the lowest useful contact threshold, because older leaders send only four heartbeats a second.
-const minContact = 500 * time.Millisecond
-
 // commonTime returns the median time of the servers' clocks. known is false until a majority has reported. A leader
 // with a wrong clock would otherwise take irreversible steps too early.
 func (c *healthMonitor) commonTime() (now time.Time, known bool) {

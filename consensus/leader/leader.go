@@ -346,9 +346,3 @@ const (
 	// TagPeers lists the ID prefixes of the servers in the raft configuration. It is set with an unknown lineage.
 	TagPeers = "peers"
 )
-
-// UnknownLineage is the lineage of a server whose data predates level 1. It learns its lineage from its leader.
-const UnknownLineage = "?"
-
-// PeerName returns the form of an ID in [TagPeers].
-func PeerName(id string) string { return fmt.Sprintf("%.8s", catalog.Fold(id)) }

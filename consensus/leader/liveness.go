@@ -47,31 +47,6 @@ func (c monitored) Members() (out []liveness.Member, changed <-chan struct{}) {
 // VerdictsPausedFor returns for how long no node has been allowed to fail because nearly all clients are silent, or 0.
 func (d *Leader) VerdictsPausedFor() time.Duration { return d.monitor.PausedFor() }
 
-// assistOlderLeader runs the monitor while the leader is of a release that learns of failures only from gossip. That
-// leader does not watch the clients of this server. The monitor's verdicts then go to gossip alone.
-func (d *Leader) assistOlderLeader(ctx context.Context) {
-	stop := func() {}
-	defer func() { stop() }()
-	for running := false; ; {
-		leader, elected := d.cfg.Raft.LeaderWatch()
-		members, changed := d.cfg.Cluster.AdmittedMembers()
-		older := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Server && !m.Announces && m.RPC.String() == leader })
-		switch {
-		case older && !running:
-			stop = background(ctx, d.monitor.Run)
-		case !older && running:
-			stop()
-		}
-		running = older
-		select {
-		case <-ctx.Done():
-			return
-		case <-elected:
-		case <-changed:
-		}
-	}
-}
-
 // background runs f in a goroutine. stop cancels it and waits.
 func background(ctx context.Context, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -165,13 +165,6 @@ func (s *clusterState) foreign(m *gossip.Member) bool {
 	return !ours.Includes(theirs)
 }
 
-// formerPeer reports whether a server's raft configuration lists others of this cluster. It was then removed while it
-// was down.
-func (s *clusterState) formerPeer(m *gossip.Member) bool {
-	known := strings.Fields(m.Tags[TagPeers])
-	return slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return r.ID != m.ID && slices.Contains(known, PeerName(r.ID)) })
-}
-
 // releaseTimeout is how long a released server may take to leave, in addition to its drain time. The leader then
 // removes it from raft, or takes it back if it is still alive.
 const releaseTimeout = 5 * time.Second

@@ -19,7 +19,7 @@ import (
 // dials them by address, and trusts whoever answers. Without the hello, two servers that swap addresses could get two
 // votes, or vote for themselves in another's name.
 //
-// Version 1 is the marker, the ID's length in one byte, and the ID. It is all that release 46c727c knows. Version 2
+// Version 1 is the marker, the ID's length in one byte, and the ID. It is all that servers of level 0 know. Version 2
 // appends the sender's Handshake. The peer answers it with a helloReply before any raft data.
 const (
 	helloV1           = 0xA1 // neither a raft RPC type nor the first byte of a common protocol
@@ -82,9 +82,6 @@ type helloBody struct {
 	Handshake
 	Ask bool `json:",omitempty"`
 }
-
-// encodeHelloV1 returns a version 1 hello for the server with the given ID.
-func encodeHelloV1(id string) []byte { return append([]byte{helloV1, byte(len(id))}, id...) }
 
 // encode returns a version 2 hello.
 func (g hello) encode() ([]byte, error) {

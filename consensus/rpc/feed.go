@@ -331,7 +331,7 @@ const peekTimeout = 2 * time.Second
 type Greeting = view.Greeting
 
 // Peek asks a server of another datacenter which catalog it holds. It reads the start of an empty feed, so servers of
-// 46c727c answer too.
+// level 0 answer too.
 func (f *Forwarder) Peek(ctx context.Context, dc, addr string) (Greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()

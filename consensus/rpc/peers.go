@@ -36,15 +36,15 @@ type ServerStatus struct {
 	LastIndex   uint64        // last index of its log
 	LastContact time.Duration // since it last heard from the leader; 0 on the leader, negative if never
 	Ready       bool          // it has loaded its catalog
-	// Servers of 46c727c leave the remaining fields empty.
+	// Servers of level 0 leave the remaining fields empty.
 	Applied    uint64 `json:",omitempty"`        // index of its catalog
 	Lineage    string `json:"History,omitempty"` // identifies its data
 	Difference string `json:"Apart,omitempty"`   // why it follows no leader, or whose data differs from its own
 	Clock      int64  `json:",omitempty"`        // its time, in Unix milliseconds
-	// SlowDisk is the duration of a disk write, if that is slow. Releases up to dd41eac do not send it.
+	// SlowDisk is the duration of a disk write, if that is slow. Servers up to level 3 do not send it.
 	SlowDisk time.Duration `json:",omitempty"`
 	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.
-	// Releases up to dd41eac do not send it.
+	// Servers up to level 3 do not send it.
 	Digest *state.Digest `json:",omitempty"`
 }
 
@@ -134,9 +134,6 @@ const (
 	LeaveVote LeaveStep = "vote" // demote it, and do not promote it again
 	LeaveRaft LeaveStep = "raft" // remove it; it has served its last client
 )
-
-// ErrOldServer means that the other server runs an older version, which does not support the request.
-var ErrOldServer = errors.New("the leader runs an older version that does not support this request")
 
 func (s *Server) leave(q *request) reply {
 	if follower, leader := s.notLeader(); follower {

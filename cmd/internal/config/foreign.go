@@ -230,7 +230,7 @@ func former(key decode.ForeignKey) (decode.Former, bool) {
 	return now, known
 }
 
-// onceForeign are keys that release 46c727c knew only as Consul's, and so accepted with an empty value of any type.
+// onceForeign are keys that the release of state level 0 knew only as Consul's, and so accepted with an empty value of any type.
 // Generated files have such values. A name stands for the keys below it, too.
 var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy acl.enable_key_list_policy
 	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens

@@ -90,8 +90,8 @@ func (b *builder) timing(table string, t *gossip.Timing) {
 func (b *builder) completeLANTiming(t *gossip.Timing) {
 	const (
 		interval, timeout      = "gossip_lan.probe_interval", "gossip_lan.probe_timeout"
-		shortestDefaultTimeout = 40 * time.Millisecond // release 46c727c
-		longestDefaultInterval = 2 * time.Second       // release dd41eac
+		shortestDefaultTimeout = 40 * time.Millisecond // the release of state level 0
+		longestDefaultInterval = 2 * time.Second       // the release of state level 3
 	)
 	switch {
 	case t.ProbeTimeout < t.ProbeInterval:

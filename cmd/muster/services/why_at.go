@@ -11,7 +11,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/health"
@@ -36,21 +35,6 @@ func (s *commandSet) whyAt(c *cli.Context, agent *client.Client, e *api.Explanat
 		return console.ErrReported
 	}
 	return err
-}
-
-// pastVerdict returns the server's verdict. Release 8318bdb5 sends none, and does not know the tag.
-func pastVerdict(p *api.PastInstance, tag string) health.Verdict {
-	switch {
-	case p.Verdict != "" || p.Status == api.StatusUnknown:
-		return health.Verdict(p.Verdict)
-	case p.Status == api.StatusDeregistered:
-		return health.Deregistered
-	case tag != "" && p.Registration != nil && !(&catalog.Instance{Tags: p.Registration.Tags}).HasTag(tag):
-		return health.NotSelected
-	case p.Kept:
-		return health.ByBrake
-	}
-	return health.Alone(health.Instance{Status: catalog.Status(p.Status)}, health.Settings{})
 }
 
 func printPast(w io.Writer, qname string, name client.PastName, past *api.PastService, hidden bool, now time.Time) {

@@ -32,7 +32,7 @@ type Host struct {
 func machineFile(cfg *config.Config) string { return datadir.Path(cfg.DataDir, enroll.MachineFile) }
 
 func savedMachine(cfg *config.Config) enroll.Machine {
-	file, _ := os.ReadFile(machineFile(cfg)) // hosts that enrolled at level 4 may have none
+	file, _ := os.ReadFile(machineFile(cfg)) // hosts that enrolled with the release of level 4 have none
 	return enroll.ParseMachine(file)
 }
 

@@ -1,0 +1,54 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/catalog"
+	"muster/consensus"
+	"muster/consensus/gossip"
+)
+
+// assistOlderLeader runs the monitor while the leader is of level 3 or lower, and so learns of failures only from gossip. That
+// leader does not watch the clients of this server. The monitor's verdicts then go to gossip alone.
+func (d *Leader) assistOlderLeader(ctx context.Context) {
+	stop := func() {}
+	defer func() { stop() }()
+	for running := false; ; {
+		leader, elected := d.cfg.Raft.LeaderWatch()
+		members, changed := d.cfg.Cluster.AdmittedMembers()
+		older := slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Server && !m.Announces && m.RPC.String() == leader })
+		switch {
+		case older && !running:
+			stop = background(ctx, d.monitor.Run)
+		case !older && running:
+			stop()
+		}
+		running = older
+		select {
+		case <-ctx.Done():
+			return
+		case <-elected:
+		case <-changed:
+		}
+	}
+}
+
+// UnknownLineage is the lineage of a server whose data predates level 1. It learns its lineage from its leader.
+const UnknownLineage = "?"
+
+// PeerName returns the form of an ID in [TagPeers].
+func PeerName(id string) string { return fmt.Sprintf("%.8s", catalog.Fold(id)) }
+
+// formerPeer reports whether a server's raft configuration lists others of this cluster. It was then removed while it
+// was down.
+func (s *clusterState) formerPeer(m *gossip.Member) bool {
+	known := strings.Fields(m.Tags[TagPeers])
+	return slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return r.ID != m.ID && slices.Contains(known, PeerName(r.ID)) })
+}
+
+// minContact is the lowest useful contact threshold, because older leaders send only four heartbeats a second.
+const minContact = 500 * time.Millisecond
