@@ -179,7 +179,7 @@ func writeSnapshot(to raft.SnapshotStore, st *state.State, at logstore.Position,
 	if err != nil {
 		return err
 	}
-	return fsmSnapshot{view: st.Snapshot()}.Persist(sink)
+	return fsmSnapshot{view: st.Snapshot(), host: offlineHost{}}.Persist(sink)
 }
 
 // parsePeers parses peers.json. Errors give line and column.
