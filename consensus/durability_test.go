@@ -292,11 +292,11 @@ func readText(t *testing.T, path string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// The archive is the data directory of a server of release 46c727c. It was killed with SIGKILL three times while four
+// The archive is the data directory of a server of level 0. It was killed with SIGKILL three times while four
 // clients wrote. The file acked lists the acknowledged keys.
 func TestDirectoryOfAnOlderVersion(t *testing.T) {
 	dir := t.TempDir()
-	unpack(t, "testdata/46c727c.tar.gz", dir)
+	unpack(t, "testdata/level0.tar.gz", dir)
 	cfg := config(filepath.Join(dir, "raft"))
 	cfg.ID = readText(t, filepath.Join(dir, "node-id"))
 	for range 2 { // the first start adds checksums

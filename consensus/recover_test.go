@@ -178,7 +178,7 @@ func TestSecondRecoveryKeepsWrites(t *testing.T) {
 		for _, round := range []string{"a", "b", "c"} {
 			c.put(nil, keys(round, 20)...)
 			written = append(written, keys(round, 20)...)
-			// Release dd41eac left this key after a recovery, and skipped the next recovery's snapshot if it was set.
+			// Servers of level 3 left this key after a recovery, and skipped the next recovery's snapshot if it was set.
 			if err := m.store.Backend().Stable.Set([]byte("muster/recovered"), []byte(m.Ancestry().Lineage.String())); err != nil {
 				t.Fatal(err)
 			}

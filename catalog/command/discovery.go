@@ -55,7 +55,7 @@ type Observe struct {
 	Defined  uint64         // the check's DefinedIndex; the node's own agent may send 0 to match any
 	Status   catalog.Status `json:",omitempty"` // empty: abstain
 	Output   string         `json:",omitempty"`
-	Withdraw bool           `json:",omitempty"` // the observer has stopped; Status and Output are ignored
+	Retract  bool           `json:"Withdraw,omitempty"` // the observer has stopped; Status and Output are ignored
 }
 
 // UpdateCoordinates stores node coordinates. It skips unregistered nodes without an error, because they may have just

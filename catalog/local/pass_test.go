@@ -346,8 +346,8 @@ func TestResultWithSeveralObservers(t *testing.T) {
 		pause(soon)
 		b.want(t, "c", catalog.Critical)
 
-		// Someone withdraws this node's result, which changes no other row.
-		_, err := b.Apply(t.Context(), &command.Observe{Node: "n1", CheckID: "c", Observer: "n1", Withdraw: true})
+		// Someone retracts this node's result, which changes no other row.
+		_, err := b.Apply(t.Context(), &command.Observe{Node: "n1", CheckID: "c", Observer: "n1", Retract: true})
 		must(t, err, b.store.Register(svc("other"), false))
 		pause(soon)
 		if got := b.state.Snapshot().Observation("n1", "c", "n1"); got == nil || got.Output != "mine again" {

@@ -269,10 +269,10 @@ func (p authorizer) observe(c *command.Observe) error {
 }
 
 // observedServices requires read on every service that an observer's result can remove from DNS. An agent's node
-// identity grants that. Abstaining and withdrawing need nothing, so an observer without the permission can say so.
+// identity grants that. Abstaining and retracting need nothing, so an observer without the permission can say so.
 func (p authorizer) observedServices(c *command.Observe) error {
 	k := p.check(c.Node, c.CheckID)
-	if k == nil || c.Withdraw || c.Status == "" {
+	if k == nil || c.Retract || c.Status == "" {
 		return nil
 	}
 	if k.ServiceID != "" {

@@ -48,7 +48,7 @@ func applyObserve(t *tx, o *command.Observe) (command.Result, error) {
 	}
 	own := catalog.EqualFold(o.Observer, c.Node)
 	switch {
-	case o.Withdraw:
+	case o.Retract:
 		if row := t.observation(c.Node, c.ID, o.Observer); row != nil {
 			t.removeObservation(row)
 			t.aggregate(row)

@@ -44,7 +44,7 @@ func TestMedianStatus(t *testing.T) {
 		{"p", "pwc", 3, "w"}, {"c", "wwp", 3, "w"}, // the median
 		{"c", "ppcc", 4, "c"}, {"p", "ppcc", 4, "p"}, {"c", "pppc", 4, "p"}, {"p", "cccp", 4, "c"}, // four
 		{"p", "ppccc", 5, "c"}, {"c", "pppcc", 5, "p"}, // five
-		{"p", "cc", 1, "c"}, // more than expected: one has not withdrawn yet
+		{"p", "cc", 1, "c"}, // more than expected: one has not retracted yet
 	} {
 		got := medianStatus(statusesOf(c.now)[0], statusesOf(c.observed), c.expected)
 		if got != statusesOf(c.want)[0] {
@@ -102,7 +102,7 @@ func TestObserve(t *testing.T) {
 		"a stranger":                    {1, []command.Command{sees("nobody", p)}, c, "", ""},
 		"all abstain":                   {3, []command.Command{sees("a1", ""), sees("a2", ""), sees("a3", "")}, c, "a1 a2 a3", ""},
 		"two abstain":                   {3, []command.Command{sees("a1", ""), sees("a2", ""), sees("a3", p)}, p, "a1 a2 a3", "a3"},
-		"one withdraws":                 {3, []command.Command{sees("a1", p), sees("a2", p), &command.Observe{Node: "ext", CheckID: "up", Observer: "a1", Withdraw: true}}, p, "a2", "a1"},
+		"one retracts":                  {3, []command.Command{sees("a1", p), sees("a2", p), &command.Observe{Node: "ext", CheckID: "up", Observer: "a1", Retract: true}}, p, "a2", "a1"},
 		"registered again":              {1, []command.Command{sees("a1", p), external(1)}, p, "a1", "a1"},
 		"registered with another probe": {1, []command.Command{sees("a1", p), external(2), sees("a1", p)}, c, "", ""},
 		"the check is gone":             {1, []command.Command{sees("a1", p), &command.Deregister{Node: "ext", CheckID: "up"}, external(1), sees("a1", p)}, c, "", ""},
@@ -234,7 +234,7 @@ func drawObserved(t *rapid.T) command.Command {
 		return &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.1"}, SkipNodeUpdate: true, Own: rapid.Bool().Draw(t, "own"),
 			Checks: []*catalog.Check{{ID: "c1", Status: status(), Definition: observed(rapid.IntRange(0, 3).Draw(t, "observers"))}}}
 	default:
-		return &command.Observe{Node: node, CheckID: "c1", Observer: name("observer"), Defined: rapid.Uint64Range(0, 20).Draw(t, "defined"), Status: status(), Withdraw: rapid.Bool().Draw(t, "withdraw")}
+		return &command.Observe{Node: node, CheckID: "c1", Observer: name("observer"), Defined: rapid.Uint64Range(0, 20).Draw(t, "defined"), Status: status(), Retract: rapid.Bool().Draw(t, "retract")}
 	}
 }
 

@@ -39,7 +39,7 @@ const (
 // Announcement is the latest payload that a member has published for all others.
 type Announcement struct {
 	Name, ID string
-	Payload  []byte // read-only; empty if the member has withdrawn it
+	Payload  []byte // read-only; empty if the member has retracted it
 
 	epoch uint64 // grows with each start of the member
 	seq   uint64 // grows within an epoch
@@ -71,7 +71,7 @@ func newAnnouncer(c *core, epoch uint64) *announcer {
 	}
 }
 
-// Announce replaces this agent's announcement. An empty payload withdraws it. The caller must not modify the payload.
+// Announce replaces this agent's announcement. An empty payload retracts it. The caller must not modify the payload.
 func (p *Pool) Announce(payload []byte) error {
 	if len(payload) > MaxAnnouncement {
 		return fmt.Errorf("gossip: an announcement of %d bytes is over the limit of %d", len(payload), MaxAnnouncement)

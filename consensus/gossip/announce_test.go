@@ -52,7 +52,7 @@ func TestAnnouncementLife(t *testing.T) {
 
 		join(t, start(t, network.agent("c2", defaultTiming)), pools[0])
 		for _, p := range []*Pool{pools[0], pools[1], late} {
-			testwait.Equal(t, "the new run to withdraw it", "", func() string { return announced(p, "c2") })
+			testwait.Equal(t, "the new run to retract it", "", func() string { return announced(p, "c2") })
 		}
 	})
 }

@@ -79,7 +79,7 @@ func (p *Pool) reconnectLoop() {
 		case vacated < maxVacates && p.mayVacate(*old):
 			vacated++
 			if err := p.vacate(*old, others); err != nil {
-				p.log.log(slog.LevelDebug, "cannot withdraw this agent's old address", "address", old.String(), "error", err)
+				p.log.log(slog.LevelDebug, "cannot retract this agent's old address", "address", old.String(), "error", err)
 			}
 		case rand.IntN(1+retries/8) == 0:
 			// Members accept the new address only after the old one is found dead, and do not say when. So keep asking.

@@ -107,7 +107,7 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 	return index
 }
 
-// supersededIn reports whether a current copy shows that the sender has committed since. The notice was withdrawn or
+// supersededIn reports whether a current copy shows that the sender has committed since. The notice was retracted or
 // replaced then, and this agent has missed that.
 func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
 	return health.Reports(snap.NodeCondition(node)) && commitIndex(snap, node) > n.index

@@ -307,7 +307,7 @@ func TestSilentObservers(t *testing.T) {
 }
 
 // A target that moves soon has exactly one observation again. Results for an old definition do not count.
-func TestWithdrawn(t *testing.T) {
+func TestRetracted(t *testing.T) {
 	inBubble(t, []string{"a1"}, func(b *testCluster) {
 		for i := range 20 {
 			b.do(t, externalRow(fmt.Sprintf("ext%02d", i), catalog.CheckDefinition{}))

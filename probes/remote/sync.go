@@ -119,7 +119,7 @@ func (o *Observer) pendingCommands(snap *state.Snapshot, now time.Time) (command
 // priority orders observations. Failures have the lowest value and are sent first.
 func priority(o *command.Observe) int {
 	switch {
-	case o.Withdraw:
+	case o.Retract:
 		return 3
 	case o.Status == catalog.Critical:
 		return 0
@@ -150,7 +150,7 @@ func (o *Observer) due(snap *state.Snapshot, t *target, v result, outputs bool, 
 	return has == nil || has.Status != v.status || outputs
 }
 
-// cleanupCommands returns observations for checks that are not assigned to this agent. It withdraws from former
+// cleanupCommands returns observations for checks that are not assigned to this agent. It retracts from former
 // targets. For its own node's checks, it repeats its result if a vanished observer left the status undecided.
 func (o *Observer) cleanupCommands(snap *state.Snapshot, assignedHere map[[2]string]bool) []*command.Observe {
 	var out []*command.Observe
@@ -163,7 +163,7 @@ func (o *Observer) cleanupCommands(snap *state.Snapshot, assignedHere map[[2]str
 				out = append(out, observe)
 			}
 		case !assignedHere[[2]string{catalog.Fold(seen.Node), seen.CheckID}]:
-			observe.Withdraw = true
+			observe.Retract = true
 			out = append(out, observe)
 		}
 	}
