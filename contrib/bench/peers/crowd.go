@@ -63,9 +63,9 @@ func (c *crowd) address(n int) netip.Addr {
 
 func (c *crowd) active() []*peer { return c.peers[:min(len(c.peers), maxActive)] }
 
-// start registers the peers, joins them to gossip, and opens their feeds. Call close also after an error.
+// start registers the peers, opens their feeds, and joins them to gossip. Call close also after an error.
 //
-// The feeds come last, because this machine cannot send each registration to thousands of followers.
+// The registrations come first, because one machine cannot send each of them to thousands of followers.
 func (c *crowd) start(ctx context.Context, size int, server, client *fleet.Agent) (err error) {
 	ctx, c.stop = context.WithCancel(ctx)
 	if err := c.startCopy(ctx); err != nil {
@@ -86,15 +86,11 @@ func (c *crowd) start(ctx context.Context, size int, server, client *fleet.Agent
 	if err := registering.Wait(); err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
-	if err := c.joinGossip(ctx, server, client); err != nil {
-		return fmt.Errorf("join gossip: %w", err)
+	if err := c.join(ctx, server, client); err != nil {
+		return fmt.Errorf("join: %w", err)
 	}
 	if err := fleet.Await(ctx, func(context.Context) error { return c.checkNodes() }); err != nil {
 		return err
-	}
-	for _, p := range c.peers {
-		p.connect()
-		c.running.Go(func() { p.follow(ctx) })
 	}
 	for _, p := range c.active() {
 		p.activate(ctx)
@@ -115,35 +111,37 @@ func (c *crowd) startCopy(ctx context.Context) (err error) {
 	return err
 }
 
-// joinGossip makes all peers members of the server's pool.
+// join gives all peers a feed, and makes them members of the server's pool.
 //
 // On average, an agent receives as much gossip as it sends. So the peers send what is meant for each other to the hub,
 // which knows all members, and the hub sends what it would pass on to the real agents.
-func (c *crowd) joinGossip(ctx context.Context, server, client *fleet.Agent) error {
+func (c *crowd) join(ctx context.Context, server, client *fleet.Agent) error {
 	agents := []string{gossipAddr(server.IP), gossipAddr(client.IP)}
-	join := func(p *peer, ip string) error {
+	meet := func(p *peer, ip string) error {
 		return p.pool.JoinForever(ctx, func() []string { return []string{gossipAddr(ip)} }, time.Second, 10)
 	}
 	for group := range slices.Chunk(c.peers, groupSize) {
 		for i, p := range group {
+			p.connect()
+			c.running.Go(func() { p.follow(ctx) })
 			if err := p.startPool(agents, []string{gossipAddr(c.hub.node.Address)}, time.Hour); err != nil {
 				return err
 			}
 			if i == 0 {
 				continue
 			}
-			if err := join(p, group[0].node.Address); err != nil {
+			if err := meet(p, group[0].node.Address); err != nil {
 				return err
 			}
 		}
-		if err := join(group[0], server.IP); err != nil {
+		if err := meet(group[0], server.IP); err != nil {
 			return err
 		}
 	}
 	if err := c.hub.startPool(agents, agents, 0); err != nil {
 		return err
 	}
-	return join(c.hub, server.IP)
+	return meet(c.hub, server.IP)
 }
 
 func gossipAddr(ip string) string { return fmt.Sprintf("%s:%d", ip, gossipPort) }
