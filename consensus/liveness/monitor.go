@@ -64,9 +64,10 @@ type Monitor struct {
 
 	witnesses atomic.Pointer[[]string]
 
-	mu    sync.Mutex
-	nodes map[string]*node // by name; nil unless Run is running
-	pause Pause
+	mu           sync.Mutex
+	nodes        map[string]*node // by name; nil unless Run is running
+	pause        Pause
+	examinations int // that are running
 }
 
 // node is a member with its evidence.
@@ -134,6 +135,9 @@ const (
 	firstReportTime = 50 * time.Millisecond
 	// askRetry is the longest delay after a server did not report.
 	askRetry = 250 * time.Millisecond
+	// maxExaminations limits those that run at the same time. All leases end when the servers stall, and the pings
+	// for thousands of members would keep the leader from renewing them. A member that waits keeps its verdict.
+	maxExaminations = 512
 )
 
 // Run decides until ctx ends, and then forgets all evidence. It may be called again.
@@ -165,7 +169,7 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) reset(nodes map[string]*node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.nodes, m.pause = nodes, Pause{}
+	m.nodes, m.pause, m.examinations = nodes, Pause{}, 0
 }
 
 func (m *Monitor) wake() {
@@ -264,6 +268,7 @@ func (m *Monitor) pass(ctx context.Context, work *sync.WaitGroup, now time.Time)
 	m.logPause(pause)
 	m.pause = pause
 	m.updateWitnesses(now)
+	var failed []*node // due for an examination, but others go first
 	for i, n := range nodes {
 		m.record(n, verdicts[i], now)
 		if verdicts[i].Leased && !n.Dead || verdicts[i].State == Failed && n.Dead {
@@ -272,9 +277,16 @@ func (m *Monitor) pass(ctx context.Context, work *sync.WaitGroup, now time.Time)
 		if soon := now.Add(busyInterval); soon.Before(next) {
 			next = soon
 		}
-		if !verdicts[i].Leased && !n.examining && !now.Before(n.nextExam) {
+		switch {
+		case verdicts[i].Leased || n.examining || now.Before(n.nextExam):
+		case verdicts[i].State == Failed:
+			failed = append(failed, n)
+		default:
 			m.examine(ctx, work, n, !pause.holds(now))
 		}
+	}
+	for _, n := range failed {
+		m.examine(ctx, work, n, !pause.holds(now))
 	}
 	return next
 }
@@ -347,9 +359,13 @@ func (m *Monitor) record(n *node, v Verdict, now time.Time) {
 	}
 }
 
-// examine starts an examination. During a pause it asks no witnesses: the few that are left would be flooded.
+// examine starts an examination if there is room. During a pause it asks no witnesses: the few that are left would be flooded.
 func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, withWitnesses bool) {
+	if m.examinations >= maxExaminations {
+		return
+	}
 	n.examining = true
+	m.examinations++
 	x := &examination{prober: m.cfg.Gossip, member: n.Member, catalog: m.cfg.Cluster.Snapshot(), work: work}
 	if withWitnesses {
 		x.witnesses = func() []string { return *m.witnesses.Load() }
@@ -361,6 +377,7 @@ func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, wi
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
+		m.examinations--
 		switch n.examining, n.evidence.Finding = false, finding; {
 		case finding == NoFinding:
 			n.evidence.Reached, n.nextExam = now, now.Add(leaseTime/2)

@@ -57,7 +57,7 @@ func (b *bench) run(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	b.crowd = &crowd{net: b.net, server: b.server.IP + ":8300"}
-	defer func() { err = errors.Join(err, b.crowd.close()) }()
+	defer func() { err = errors.Join(err, b.cluster.KillAll(), b.crowd.close()) }() // the agents would keep the peers busy
 	if err := b.crowd.start(ctx, b.size, b.server, b.client); err != nil {
 		return err
 	}

@@ -224,13 +224,16 @@ func (c *crowd) reportAll(status catalog.Status) (err error) {
 	return err
 }
 
-func (c *crowd) close() (err error) {
+// close closes all peers concurrently, because each may wait for a ping.
+func (c *crowd) close() error {
 	c.stop()
 	c.running.Wait()
+	var closing errgroup.Group
 	for _, p := range append(c.peers, c.hub) {
-		if err = errors.Join(err, p.disconnect()); p.pool != nil {
-			err = errors.Join(err, p.pool.Close())
+		closing.Go(p.disconnect)
+		if p.pool != nil {
+			closing.Go(p.pool.Close)
 		}
 	}
-	return err
+	return closing.Wait()
 }
