@@ -59,6 +59,8 @@ func (f *Forwarder) commit(ctx context.Context, w *write) (command.Result, error
 			continue
 		case code == catalog.Busy, code == catalog.Full && w.outcomeUnknown: // it says nothing of the earlier attempt
 			eff = effectNone
+		case code == catalog.Denied && w.outcomeUnknown: // a leader checks the token before it looks for an earlier attempt
+			return command.Result{}, w.failure(err)
 		case eff == effectFinal:
 			return res, err
 		}

@@ -373,13 +373,17 @@ func TestUnknownOutcomeSticks(t *testing.T) {
 	})
 }
 
-// A leader without room says that nothing was written. That does not hold for an earlier attempt.
-func TestRefusalsForLoad(t *testing.T) {
+// A leader that refuses a write for its load or its token has written nothing. That does not hold for an earlier attempt.
+func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
+	denied := catalog.Errorf(catalog.Denied, "Permission denied")
 	busy, full, lost := catalog.Errorf(catalog.Busy, "busy"), catalog.Errorf(catalog.Full, "full"), effectUnknown.err("leadership was lost")
 	for _, row := range []struct {
 		first, later error
 		want         catalog.Code
-	}{{busy, nil, ""}, {busy, busy, catalog.Busy}, {full, nil, catalog.Full}, {lost, busy, catalog.Unavailable}, {lost, full, catalog.Unavailable}} {
+	}{
+		{busy, nil, ""}, {busy, busy, catalog.Busy}, {full, nil, catalog.Full}, {denied, nil, catalog.Denied},
+		{lost, busy, catalog.Unavailable}, {lost, full, catalog.Unavailable}, {lost, denied, catalog.Unavailable},
+	} {
 		inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
 			var tried atomic.Bool
 			c.nodes[0].fault(faults{before: func(context.Context) error {
