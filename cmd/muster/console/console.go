@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/catalog/pkg/sockets"
 	"muster/cmd/internal/terminal"
 	"muster/probes/child"
 )
@@ -36,10 +37,12 @@ type Console struct {
 	Stdout io.Writer
 	Stderr io.Writer
 	Env    func(string) string
-	Name   string         // the name that the program was called by
-	client *client.Client // the last client that Agent returned, or nil
-	own    *ownToken      // of that client; nil if the user has named a token
-	log    logWriter      // replaces standard error, or nil
+	Name   string // the name that the program was called by
+	// Network carries the requests of a host that enrolls.
+	Network sockets.Network
+	client  *client.Client // the last client that Agent returned, or nil
+	own     *ownToken      // of that client; nil if the user has named a token
+	log     logWriter      // replaces standard error, or nil
 }
 
 // logWriter may buffer writes. Close flushes them.
@@ -55,7 +58,7 @@ func (con *Console) LogTo(log logWriter) { con.Stderr, con.log = log, log }
 // uses only the streams and the environment that it is given.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, env func(string) string) int {
 	out := &stickyErrWriter{w: stdout}
-	con := &Console{Stdin: stdin, Stdout: out, Stderr: stderr, Env: env, Name: filepath.Base(args[0])}
+	con := &Console{Stdin: stdin, Stdout: out, Stderr: stderr, Env: env, Name: filepath.Base(args[0]), Network: sockets.System{}}
 	app := p.app(con)
 	err := app.RunContext(ctx, reorder(app.Commands, expandHelp(args)))
 	if con.client != nil {

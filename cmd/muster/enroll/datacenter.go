@@ -29,7 +29,7 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	case cfg.Ports.SerfWAN < 0:
 		return fmt.Errorf("a file in %s turns gossip between datacenters off: remove ports.serf_wan there", h.conf.Name())
 	}
-	if err := cmp.Or(h.checkFresh(), catalog.ValidNodeName(cfg.NodeName)); err != nil {
+	if err := cmp.Or(h.checkFresh(s.Network), catalog.ValidNodeName(cfg.NodeName)); err != nil {
 		return err
 	}
 	pending := "tls/pending-ca-" + t.ID() + ".json"
@@ -37,7 +37,7 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	if err != nil {
 		return err
 	}
-	trust, cluster, err := enroll.LinkDatacenter(c.Context, new(net.Dialer).DialContext, t, ca)
+	trust, cluster, err := enroll.LinkDatacenter(c.Context, s.dial, t, ca)
 	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
 		return fmt.Errorf("%w\nIf the servers have other addresses from here, name one with -server-addr", err)
 	} else if err != nil {

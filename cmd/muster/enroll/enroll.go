@@ -4,6 +4,7 @@ package enroll
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"crypto"
 	"crypto/x509"
 	"encoding/pem"
@@ -35,6 +36,10 @@ type commandSet struct{ *console.Console }
 func Commands(c *console.Console) []*cli.Command {
 	s := &commandSet{c}
 	return []*cli.Command{s.initCommand(), s.enrollCommand(), s.inviteCommand(), s.hostCommand()}
+}
+
+func (s *commandSet) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return s.Network.Dial(ctx, new(net.Dialer), network, address)
 }
 
 func (s *commandSet) withHost(action func(*cli.Context, *host) error) cli.ActionFunc {
@@ -167,7 +172,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if t.Datacenter != "" {
 		return s.foundInvited(c, h, t)
 	}
-	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: new(net.Dialer).DialContext}
+	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: s.dial}
 	server := h.before.Server
 	invitation, done := h.done()
 	switch {
@@ -178,7 +183,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	case done || h.hasState():
 		me.Node, me.CAs, server = h.before.NodeName, h.trusted(done), server || h.data.has("raft")
 	default:
-		if err := h.checkFresh(); err != nil {
+		if err := h.checkFresh(s.Network); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/client"
 	"muster/catalog/enrolment"
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
@@ -222,8 +223,8 @@ func (h *host) errHasState() error {
 }
 
 // checkFresh refuses settings with which a new agent would not start, or would start a cluster of its own.
-func (h *host) checkFresh() error {
-	probe, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.before.BindAddr, 0)))
+func (h *host) checkFresh(network sockets.Network) error {
+	probe, err := network.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.before.BindAddr, 0)))
 	if err != nil {
 		return fmt.Errorf("%s is no address of this host: correct -bind (%w)", h.before.BindAddr, err)
 	}
