@@ -254,9 +254,9 @@ func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hosts
 // Hosts that only the persisted state knows are kept, unless s may have forgotten them or their name is taken. A persisted
 // state without ACLs gets all those of s, because otherwise anyone could bootstrap them and read the CA's key.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
-	c := carrier{now: s, skip: map[string]bool{}}
+	c := carrier{now: s, skipToken: map[string]bool{}, skipPolicy: map[string]bool{}}
 	for h := range s.hosts.all() {
-		c.skip[h.Token], c.skip[h.Policy] = h.Revoked, h.Revoked
+		c.skipToken[h.Token], c.skipPolicy[h.Policy] = h.Revoked, h.Revoked
 	}
 	var readErr error
 	keep := func(kinds ...recordKind) {
@@ -285,8 +285,9 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 type carrier struct {
 	now    *Snapshot
 	out    *persister
-	skip   map[string]bool // IDs of the tokens and policies that are revoked, or written already
-	hasACL bool            // the persisted state has ACL records
+	hasACL bool // the persisted state has ACL records
+	// The IDs of the rows that are revoked, or written already. A token and a policy may have the same ID.
+	skipToken, skipPolicy map[string]bool
 }
 
 // copy writes a record unless the present state overrides it. readPersisted reports records that do not decode. A
@@ -303,20 +304,24 @@ func (c *carrier) copy(k recordKind, body []byte) {
 			return
 		}
 		if c.now.mayHaveForgotten(&h) {
-			c.skip[h.Token], c.skip[h.Policy] = true, true
+			c.skipToken[h.Token], c.skipPolicy[h.Policy] = true, true
 			return
 		}
 		if c.now.hostNamed(h.Node) != nil {
-			h.Revoked, c.skip[h.Token], c.skip[h.Policy] = true, true, true
+			h.Revoked, c.skipToken[h.Token], c.skipPolicy[h.Policy] = true, true, true
 		}
 		c.out.record(k, &h)
 		return
 	case recordToken, recordPolicy:
 		var row struct{ AccessorID, ID string }
-		if json.Unmarshal(body, &row) != nil || c.skip[row.AccessorID+row.ID] {
+		skip := c.skipToken
+		if k == recordPolicy {
+			skip = c.skipPolicy
+		}
+		if json.Unmarshal(body, &row) != nil || skip[row.AccessorID+row.ID] {
 			return
 		}
-		c.skip[row.AccessorID+row.ID] = true
+		skip[row.AccessorID+row.ID] = true
 	}
 	c.out.raw(k, body)
 }
@@ -327,10 +332,10 @@ func (c *carrier) addTokens() {
 	for h := range c.now.hosts.all() {
 		token, hasToken := c.now.acl.Token(h.Token)
 		policy, hasPolicy := c.now.acl.Policy(h.Policy)
-		if !hasToken || !hasPolicy || c.skip[h.Token] {
+		if !hasToken || !hasPolicy || c.skipToken[h.Token] {
 			continue
 		}
-		if !c.skip[h.Policy] {
+		if !c.skipPolicy[h.Policy] {
 			c.out.record(recordPolicy, &policy)
 		}
 		token.Policies, token.Roles = []acl.Link{{ID: h.Policy}}, nil
