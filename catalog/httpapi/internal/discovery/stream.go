@@ -181,6 +181,9 @@ func changedRows(v *streamView, snap *state.Snapshot, entries []*state.Change, s
 				touched = append(touched, state.RowRef{Node: c.Node, CheckID: c.ID})
 			}
 		}
+		if n := snap.Node(t.Node); n != nil && n.CreateIndex > since && t == (state.RowRef{Node: t.Node}) {
+			touched = append(touched, v.rowsSeenOn(t.Node)...) // it may have been removed with them, and have returned
+		}
 		addRow(&e, v, snap, t, since)
 	}
 	return e, nil
@@ -270,7 +273,7 @@ type streamView struct {
 	r          *endpoint.Request
 	authorizer *acl.Authorizer
 	partial    bool // some rows may be hidden from the client
-	// seen holds the catalog before and at the last message. It is nil while the client may see everything.
+	// seen holds the catalog before and at the last message.
 	seen []*state.Snapshot
 }
 
@@ -303,11 +306,22 @@ func (v *streamView) filter(snap *state.Snapshot) *state.Snapshot {
 // remember records the snapshots that the client has seen.
 func (v *streamView) remember(snaps ...*state.Snapshot) {
 	v.seen = nil
-	if v.partial {
-		for _, snap := range snaps {
-			v.seen = append(v.seen, v.filter(snap))
+	for _, snap := range snaps {
+		v.seen = append(v.seen, v.filter(snap))
+	}
+}
+
+// rowsSeenOn returns the instances and checks that the client may have seen on a node.
+func (v *streamView) rowsSeenOn(node string) (rows []state.RowRef) {
+	for _, snap := range v.seen {
+		for _, i := range snap.InstancesOn(node) {
+			rows = append(rows, state.RowRef{Node: node, ServiceID: i.ID})
+		}
+		for _, c := range snap.ChecksOn(node) {
+			rows = append(rows, state.RowRef{Node: node, CheckID: c.ID})
 		}
 	}
+	return rows
 }
 
 // sawRow reports whether the client may have seen a row that is now deleted.
