@@ -8,23 +8,24 @@ import (
 	"time"
 
 	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
 )
 
 // formTime is how long a healed cluster may take until all servers vote. A new one must first keep up for 10 s.
 const formTime = 60 * time.Second
 
 // heal ends all faults, starts all agents, and audits the cluster.
-func (c *cluster) heal(step) bool {
+func (c *cluster) heal(plan.Step) bool {
 	if c.audited {
 		return false
 	}
-	c.repairNetwork(step{})
-	c.repairDisks(step{})
-	c.resume(step{})
-	c.start(step{At: "all"})
+	c.repairNetwork(plan.Step{})
+	c.repairDisks(plan.Step{})
+	c.resume(plan.Step{})
+	c.start(plan.Step{At: "all"})
 	c.await("a majority elects, and all servers vote", formTime, c.formed)
 	c.await("the test works", 2*model.HealTime, func() error {
-		if !c.world.Calm() || slices.ContainsFunc(c.hosts, func(h *host) bool { return !c.world.Current(h.Name) }) {
+		if !c.world.Calm() || slices.ContainsFunc(c.hosts, func(h *host) bool { return !c.world.Current(h.Label) }) {
 			return errors.New("the model does not become calm")
 		}
 		return nil
@@ -34,17 +35,17 @@ func (c *cluster) heal(step) bool {
 	for _, h := range c.hosts {
 		c.registered(h) // programs repeat the reports that failed
 	}
-	if last := c.stopHistory(); last != nil {
+	if last := c.stopWorkload(); last != nil {
 		last.ReadAll(c.named("servers")[0].endpoint())
 		if err := last.CheckWatches(c.endpoints()); err != nil {
 			broken("a watch sees the last state", "%v", err)
 		}
 	}
 	c.audit()
-	if len(c.histories) == 0 {
+	if len(c.workloads) == 0 {
 		c.world.Begin()
 	}
-	c.startHistory()
+	c.startWorkload()
 	c.audited = true
 	return true
 }
@@ -80,14 +81,15 @@ func (c *cluster) formed() error {
 		got = append(got, fmt.Sprint(s.Node, " votes: ", s.Voter))
 	}
 	for _, h := range servers {
-		want = append(want, fmt.Sprint(h.Name, " votes: ", true))
+		want = append(want, fmt.Sprint(h.Node, " votes: ", true))
 	}
+	slices.Sort(want)
 	if slices.Sort(got); !slices.Equal(got, want) {
 		return fmt.Errorf("raft has %q, want %q", got, want)
 	}
 	for _, h := range c.observers() {
 		if r := h.call("GET", "/v1/health/ready", ""); r.status != http.StatusOK {
-			return fmt.Errorf("%s is not ready: %v", h.Name, r)
+			return fmt.Errorf("%s is not ready: %v", h.Label, r)
 		}
 	}
 	return nil
@@ -95,13 +97,15 @@ func (c *cluster) formed() error {
 
 // audit checks everything once. The cluster is healthy.
 func (c *cluster) audit() {
+	c.world.Advance()
 	for _, h := range c.observers() {
-		for range 6 {
-			c.compareWays(h, c.someQuestion())
+		c.askAboutAll(h)
+		for range 3 {
+			c.compareWays(h, c.someQuestion(h))
+			c.checkRead(h)
 		}
-		c.checkRecords(h)
 		c.checkRecursion(h)
-		if c.homeAgent(h.Name) != nil {
+		if c.homeAgent(h.Label) != nil {
 			c.checkPast(h)
 		}
 		if h.Server && c.Transfers {
@@ -111,6 +115,7 @@ func (c *cluster) audit() {
 	servers := c.named("servers")
 	c.checkKeys(servers[0])
 	c.checkLocks(servers[0])
+	c.await("certificates are renewed", time.Minute, c.renewed)
 	c.await("every copy equals the leader's", 5*time.Second, c.copiesEqual)
 }
 
@@ -118,21 +123,16 @@ func (c *cluster) checkKeys(at *host) {
 	for key, possible := range c.world.Keys() {
 		r := at.call("GET", keyPath(key)+"?consistent&raw", "")
 		if r.status != http.StatusOK && r.status != http.StatusNotFound || !slices.Contains(possible, r.body) {
-			broken("acknowledged writes stay", "%s reads the key %q as %d %.20q, want one of %.20q", at.Name, key, r.status, r.body, possible)
+			broken("acknowledged writes stay", "%s reads the key %q as %d %.20q, want one of %.20q", at.Label, key, r.status, r.body, possible)
 		}
 	}
 }
 
 func (c *cluster) checkLocks(at *host) {
-	for _, h := range c.hosts {
-		if !h.locked {
-			continue
-		}
-		possible := c.world.Lock(h.Name)
-		r := at.call("GET", "/v1/kv/held/"+h.Name+"?consistent", "")
-		keys, err := decode[[]struct{ Session string }](r)
-		if held := err == nil && keys[0].Session != ""; r.status/100 != 5 && r.status != 0 && !slices.Contains(possible, held) {
-			broken("a lock lasts as long as its host", "%s holds its lock: %t", h.Name, held)
+	holders, known := holdersAt(at)
+	for _, l := range c.locks {
+		if held := holders[l.Key()] != ""; known && !slices.Contains(c.world.Held(l), held) {
+			broken("a lock lasts as long as its node and its check", "%s is held: %t", l.Key(), held)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (c *cluster) checkLocks(at *host) {
 // copiesEqual returns an error unless each agent of dc1 has the rows of the leader.
 func (c *cluster) copiesEqual() error {
 	paths := []string{"/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/kv/keys/?recurse&"}
-	for _, service := range services {
+	for _, service := range plan.Services {
 		paths = append(paths, "/v1/catalog/service/"+service+"?")
 	}
 	for _, path := range paths {
@@ -159,7 +159,7 @@ func (c *cluster) copiesEqual() error {
 					at++
 				}
 				at = max(0, at-100)
-				return fmt.Errorf("%s%s at %s: %d ...%.300s, want %d ...%.300s", path, own, h.Name, got.status, got.body[at:], want.status, want.body[at:])
+				return fmt.Errorf("%s%s at %s: %d ...%.300s, want %d ...%.300s", path, own, h.Label, got.status, got.body[at:], want.status, want.body[at:])
 			}
 		}
 	}

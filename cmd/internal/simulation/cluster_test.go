@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -13,49 +15,53 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/catalog/pkg/memnet"
-	"muster/cmd/internal/simulation/history"
 	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
+	"muster/cmd/internal/simulation/workload"
 	"muster/consensus/certs"
 )
 
 // cluster is the state of one run. Only the goroutine that runs the steps uses it.
 type cluster struct {
-	setup
+	plan.Setup
 	dir      string
 	log      *runLog
+	tally    *tally
 	rng      *rand.Rand
 	world    *model.World
 	net      *memnet.Network
 	hosts    []*host
 	ca       *certs.Authority
 	recursor *memnet.Host
-	exiting  sync.WaitGroup // agents that were killed, and are being closed
+	// background has the watchers, greedy programs, and agents that were killed and are being closed.
+	background sync.WaitGroup
+	running    context.Context // ends with the run
+	end        context.CancelFunc
 
 	faults     memnet.Faults
 	drops      []dropRule
-	externals  map[string]registration
+	externals  map[string]external
+	locks      []model.Lock
 	revoked    bool
+	gossipKey  string
 	snapshot   *snapshot
 	zoneKey    *mdns.DNSKEY
 	lastLeader netip.Addr
+	begun      int // steps
+	serial     int // for names and addresses that are used once
 	// votersKnown is set while the voters of dc1 are exactly its servers.
 	votersKnown bool
+	// scattered is set while agents look for a cluster that was founded again.
+	scattered bool
 	// wasCalm is set if the current step began in calm weather.
 	wasCalm bool
 	// audited is set while nothing has gone wrong since the last audit.
 	audited bool
 
+	watchers  []*watcher
 	moments   []moment
-	histories []*history.Run // the last one is in progress if busy is set
+	workloads []*workload.Run // the last one is in progress if busy is set
 	busy      bool
-	stats     stats
-}
-
-// stats show that a search tests something.
-type stats struct {
-	steps, skipped, answers, exact, operations, holds, undecided int
-	past, pastUnknown                                            int // moments that the history told, and that it lacked
-	virtual                                                      time.Duration
 }
 
 // violation is a broken promise. Checks panic with it.
@@ -77,18 +83,30 @@ func must(err error) {
 	}
 }
 
-func newCluster(s setup, dir string, log *runLog) *cluster {
-	return &cluster{
-		setup: s, dir: dir, log: log, rng: rand.New(rand.NewPCG(s.Seed, 1)), net: memnet.New(s.Seed),
-		world: model.New(map[string]model.Guard{"db": s.Guard}), externals: map[string]registration{},
+func newCluster(s plan.Setup, dir string, log *runLog) *cluster {
+	c := &cluster{
+		Setup: s, dir: dir, log: log, tally: newTally(), rng: rand.New(rand.NewPCG(s.Seed, 1)), net: memnet.New(s.Seed),
+		world: model.New(s.Guard), externals: map[string]external{}, gossipKey: gossipKey(0),
 	}
+	c.Settings = map[string]model.Settings{} // steps change them
+	maps.Copy(c.Settings, s.Settings)
+	c.running, c.end = context.WithCancel(context.Background())
+	return c
+}
+
+// pick returns one of the choices.
+func pick[T any](c *cluster, choices ...T) T { return choices[c.rng.IntN(len(choices))] }
+
+func (c *cluster) unique() int {
+	c.serial++
+	return c.serial
 }
 
 // run starts the cluster and takes the steps. It returns the first violation.
-func (c *cluster) run(steps []step) (failure *violation) {
+func (c *cluster) run(steps []plan.Step) (failure *violation) {
 	began := time.Now()
 	defer func() {
-		c.stats.virtual = time.Since(began)
+		c.tally.add(checkGroup, "virtual seconds", int(time.Since(began).Seconds()))
 		switch cause := recover().(type) {
 		case nil:
 		case *violation:
@@ -103,121 +121,170 @@ func (c *cluster) run(steps []step) (failure *violation) {
 	c.install()
 	for _, s := range steps {
 		c.log.note("STEP %v", s)
+		c.begun++
 		c.wasCalm = c.world.Calm()
-		if !actions[s.Do](c, s) {
+		group, action := actionOf(s.Do)
+		if !action(c, s) {
 			c.log.note("the step is skipped")
-			c.stats.skipped++
+			c.tally.count(skippedGroup, s.Do)
 			continue
 		}
-		c.stats.steps++
+		c.tally.count(group, s.Do)
+		c.world.Advance()
 		c.observe(time.Duration(s.Wait))
 	}
 	return nil
 }
 
-// actions are the steps. An action returns false if it does not fit the state of the cluster, and then changes nothing.
-var actions = map[string]func(*cluster, step) bool{
-	"register":    (*cluster).register,    // At, Instance and its fields; also edits
-	"deregister":  (*cluster).deregister,  // At, Instance
-	"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
-	"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
-	"maintenance": (*cluster).maintenance, // At, optionally Instance; Off ends it
-	"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
-	"lock":        (*cluster).lock,        // At
-	"update":      (*cluster).update,      // At, Name, the address in Value; Off deletes it
-	"revoke":      (*cluster).revoke,      // At
-	"intrude":     (*cluster).intrude,     // At
+// An action takes a step. It returns false if the step does not fit the state of the cluster, and then changes nothing.
+type action func(*cluster, plan.Step) bool
 
-	"start":          (*cluster).start,         // At; also powers the host on
-	"stop":           (*cluster).stop,          // At
-	"kill":           (*cluster).stop,          // At
-	"power-cut":      (*cluster).stop,          // At
-	"pause":          (*cluster).pause,         // At
-	"resume":         (*cluster).resume,        // all hosts
-	"disk":           (*cluster).breakDisk,     // At; Value is slow, hung or full
-	"repair-disk":    (*cluster).repairDisks,   // all hosts
-	"partition":      (*cluster).partition,     // between At and To, or all others
-	"drop":           (*cluster).drop,          // packets from At to To, optionally only for a Port and the protocol in Name
-	"loss":           (*cluster).degrade,       // Size percent of all packets
-	"resets":         (*cluster).degrade,       // Size percent of all TCP writes
-	"delay":          (*cluster).degrade,       // all packets by Time
-	"repair-network": (*cluster).repairNetwork, // all faults
-	"promise":        (*cluster).promise,       // see model.World.Promise; within Time
+// actions are the steps, by their group in the report.
+var actions = map[string]map[string]action{
+	"step of a user": {
+		"register":    (*cluster).register,    // At, Instance and its fields; also edits
+		"deregister":  (*cluster).deregister,  // At, Instance; Off leaves the node of an external one
+		"backend":     (*cluster).backend,     // At, Instance or all; Value is what its check finds from now on
+		"service":     (*cluster).service,     // the same for all instances of the service Name
+		"restart":     (*cluster).restart,     // At, Instance; its port is closed for Time
+		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it
+		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it
+		"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
+		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends its session
+		"update":      (*cluster).update,      // At, Name, the address in Value; Off deletes it over HTTP
+		"query":       (*cluster).query,       // At, Name, Query; without one it is deleted
+		"watch":       (*cluster).watch,       // At, as the reader Name; by blocking queries, or the Value stream
+		"greed":       (*cluster).greed,       // At
+		"tour":        (*cluster).tour,        // At
+		"intrude":     (*cluster).intrude,     // At
+	},
+	"fault": {
+		"stop":      (*cluster).stop,      // At
+		"kill":      (*cluster).stop,      // At
+		"power-cut": (*cluster).stop,      // At
+		"bounce":    (*cluster).bounce,    // At stops as Value says, and is back at once
+		"pause":     (*cluster).pause,     // At
+		"disk":      (*cluster).breakDisk, // At; Value is slow, hung or full
+		"partition": (*cluster).partition, // between At and To, or all others
+		"drop":      (*cluster).drop,      // packets from At to To, optionally only for a Port and the protocol in Name
+		"loss":      (*cluster).degrade,   // Size percent of all packets
+		"resets":    (*cluster).degrade,   // Size percent of all TCP writes
+		"delay":     (*cluster).degrade,   // all packets by Time
+		"wipe":      (*cluster).wipe,      // At loses its data
+		"outlast":   (*cluster).outlast,   // the server At is dead for long, and returns when another has died
+	},
+	"step of an operator": {
+		"start":          (*cluster).start,         // At; also powers the host on
+		"resume":         (*cluster).resume,        // all hosts
+		"repair-disk":    (*cluster).repairDisks,   // all hosts
+		"repair-network": (*cluster).repairNetwork, // all faults
+		"promise":        (*cluster).promise,       // see model.World.Promise; within Time
+		"heal":           (*cluster).heal,          // repairs and starts everything, then audits
+		"configure":      (*cluster).configure,     // At, or all servers, reloads Settings
+		"move":           (*cluster).move,          // At gets another address
+		"rename":         (*cluster).rename,        // At gets another node name
+		"grant":          (*cluster).grant,         // At gives the reader Name its Rights; Off deletes its token
+		"revoke":         (*cluster).revoke,        // the token of revocable instances, At
+		"exclude":        (*cluster).exclude,       // dc2 from failover, At; Off includes it
+		"lift":           (*cluster).lift,          // the brake, At
+		"leave":          (*cluster).leave,         // At, a client
+		"transfer":       (*cluster).transfer,      // leadership, asked At
+		"save":           (*cluster).save,          // a snapshot, At
+		"restore":        (*cluster).restore,       // At
+		"back-up":        (*cluster).backUp,        // the data directory of At
+		"put-back":       (*cluster).putBack,       // At
+		"recover":        (*cluster).recover,       // At continues alone by peers.json, and the other servers lose their data
+		"add-server":     (*cluster).addServer,     //
+		"retire":         (*cluster).retire,        // the server At leaves for good; with Off it dies
+		"rotate-key":     (*cluster).rotateKey,     // of gossip, At
+		"replace-ca":     (*cluster).replaceCA,     // At
+		"revoke-host":    (*cluster).revokeHost,    // the client At, which then enrolls again
+		"refound":        (*cluster).refound,       // all servers are lost, and one starts from a snapshot
+	},
+}
 
-	"heal":       (*cluster).heal,      // repairs and starts everything, then audits
-	"leave":      (*cluster).leave,     // At, a client
-	"transfer":   (*cluster).transfer,  // leadership, asked At
-	"save":       (*cluster).save,      // a snapshot, At
-	"restore":    (*cluster).restore,   // At
-	"back-up":    (*cluster).backUp,    // the data directory of At
-	"put-back":   (*cluster).putBack,   // At
-	"recover":    (*cluster).recover,   // At continues alone by peers.json, and the other servers lose their data
-	"wipe":       (*cluster).wipe,      // At loses its data
-	"add-server": (*cluster).addServer, //
-	"outlast":    (*cluster).outlast,   // the server At is dead for long, and returns when another has died
-	"retire":     (*cluster).retire,    // the server At leaves for good; with Off it dies
+func actionOf(do string) (group string, a action) {
+	for group, named := range actions {
+		if named[do] != nil {
+			return group, named[do]
+		}
+	}
+	broken("the test works", "no step is called %q", do)
+	return "", nil
 }
 
 // install builds the cluster as an administrator would.
 func (c *cluster) install() {
 	c.createCA()
 	c.startRecursor()
-	for n := range c.Servers {
-		c.addHost("s", n+1)
+	first := c.addHost("s", 1)
+	if c.Enrolled {
+		c.found(first, "", "init")
+	} else {
+		c.startAgent(first)
 	}
+	for n := 2; n <= c.Servers; n++ {
+		c.join(c.addHost("s", n))
+	}
+	c.createTokens(first)
 	if c.Remote {
-		c.addHost("r", 1)
+		remote := c.addHost("r", 1)
+		if c.Enrolled {
+			c.found(remote, invite(first, object{"Role": "datacenter", "Datacenter": model.Remote}), "enroll")
+		} else {
+			c.startAgent(remote)
+		}
+		c.createTokens(remote)
 	}
-	servers := slices.Clone(c.hosts)
-	for _, h := range servers {
-		c.startAgent(h)
-	}
-	c.createTokens(servers[0])
-	if c.Remote {
-		c.createTokens(servers[len(servers)-1])
-	}
-	c.prepareZone(servers[0])
+	c.prepareZone(first)
 	for n := range c.Clients {
-		c.startAgent(c.addHost("c", n+1))
+		c.join(c.addHost("c", n+1))
 	}
 	if c.Open {
-		c.startAgent(c.addHost("o", 1))
+		c.join(c.addHost("o", 1))
 	}
-	c.heal(step{})
+	c.heal(plan.Step{})
+}
+
+// join starts the agent of a new host.
+func (c *cluster) join(h *host) {
+	c.enroll(h)
+	c.startAgent(h)
 }
 
 // shutDown ends all goroutines, as the end of virtual time demands.
 func (c *cluster) shutDown() {
+	c.end()
 	for _, h := range c.hosts {
 		h.machine.PowerOff()
 		c.reap(h)
 	}
 	c.recursor.PowerOff()
-	c.stopHistory()
-	c.exiting.Wait()
+	c.stopWorkload()
+	c.background.Wait()
 	time.Sleep(3 * time.Minute) // memberlist's last timers
 }
 
-// endpoints returns the HTTP APIs of dc1's full members.
-func (c *cluster) endpoints() (endpoints []history.Endpoint) {
+// endpoints returns the ways to the HTTP API of dc1: its full members, and the server of dc2.
+func (c *cluster) endpoints() (endpoints []workload.Endpoint) {
 	for _, h := range c.hosts {
-		if h.Datacenter == model.Home && !h.open() {
+		if !h.open() {
 			endpoints = append(endpoints, h.endpoint())
 		}
 	}
 	return endpoints
 }
 
-func (c *cluster) startHistory() {
-	c.histories, c.busy = append(c.histories, history.Start(c.Seed, len(c.histories), c.endpoints(), "ext-"+anchor)), true
+func (c *cluster) startWorkload() {
+	c.workloads, c.busy = append(c.workloads, workload.Start(c.Seed, len(c.workloads), c.endpoints(), model.ExternalNode(anchor))), true
 }
 
-// stopHistory returns the history that it has stopped, or nil.
-func (c *cluster) stopHistory() *history.Run {
+// stopWorkload returns the run that it has stopped, or nil.
+func (c *cluster) stopWorkload() *workload.Run {
 	if !c.busy {
 		return nil
 	}
-	last := c.histories[len(c.histories)-1]
+	last := c.workloads[len(c.workloads)-1]
 	last.Stop()
 	c.busy = false
 	return last
@@ -227,9 +294,9 @@ func (c *cluster) stopHistory() *history.Run {
 func (c *cluster) disturbed() {
 	c.audited = false
 	if c.busy {
-		c.histories[len(c.histories)-1].Hurry(time.Second)
+		c.workloads[len(c.workloads)-1].Hurry(time.Second)
 	}
-	calm := c.networkWorks()
+	calm := c.networkWorks() && !c.scattered
 	servers, down := 0, 0
 	for _, h := range c.hosts {
 		calm = calm && !h.paused && h.disk.fault() == "" && (h.Datacenter == model.Home || h.agent != nil)
@@ -253,7 +320,7 @@ func (c *cluster) named(names string) []*host {
 		for _, h := range c.hosts {
 			leads := h.addr == leader
 			match := map[string]bool{
-				h.Name: true, "all": true, "servers": h.homeServer(), "clients": !h.Server, "leader": leads,
+				h.Label: true, "all": true, "servers": h.homeServer(), "clients": !h.Server, "leader": leads,
 				"follower": h.homeServer() && !leads, "followers": h.homeServer() && !leads,
 			}[name]
 			if match && !slices.Contains(out, h) {

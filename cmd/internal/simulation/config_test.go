@@ -12,6 +12,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
 	"muster/consensus/certs"
 )
 
@@ -20,9 +21,12 @@ const mark = "5ec2e75e-c2e7"
 
 var (
 	managementToken = secret("management")
-	gossipKey       = base64.StdEncoding.EncodeToString([]byte(secret("gossip")[:32]))
 	updateKey       = base64.StdEncoding.EncodeToString([]byte(secret("updates")))
 )
+
+func gossipKey(n int) string {
+	return base64.StdEncoding.EncodeToString([]byte(secret(fmt.Sprint("gossip", n))[:32]))
+}
 
 func secret(name string) string {
 	sum := sha256.Sum256([]byte(name))
@@ -51,35 +55,17 @@ const certLifetime = 365 * 24 * time.Hour
 
 // writeConfig writes an agent's configuration. What it does not name has the default.
 func (c *cluster) writeConfig(h *host) {
-	must(os.MkdirAll(filepath.Join(h.dir, "config"), 0o700))
+	must(os.MkdirAll(h.configDir(), 0o700))
 	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
-	cfg := object{
-		"node_name": h.Name, "datacenter": h.Datacenter, "bind_addr": h.Address, "server": h.Server, "dns_config": dns,
-	}
+	cfg := object{"bind_addr": h.Address, "dns_config": dns}
 	if h.Zone != "" {
 		cfg["locality"] = object{"region": "eu", "zone": h.Zone}
 	}
+	if h.Rack != "" {
+		cfg["node_meta"] = object{"rack": h.Rack}
+	}
 	if h.Record != "" {
 		cfg["dns_records"] = []string{"www A " + h.Record}
-	}
-	var join []string
-	for n := range maxServers {
-		if n < c.Servers || c.everAdded(n+1) {
-			join = append(join, addressOf("s", n+1).String())
-		}
-	}
-	switch {
-	case h.Datacenter != model.Home:
-		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join
-	case h.Server && c.Servers == 1 && h.Name != "s1":
-		cfg["retry_join"] = join // with bootstrap_expect 1 it could start a cluster of its own
-	case h.Server:
-		cfg["bootstrap_expect"], cfg["retry_join"] = c.Servers, join
-	default:
-		cfg["retry_join"] = join
-	}
-	if h.homeServer() && c.Remote {
-		cfg["retry_join_wan"] = []string{addressOf("r", 1).String()}
 	}
 	if h.Server && c.ShortLog {
 		cfg["raft_snapshot_threshold"], cfg["raft_trailing_logs"], cfg["raft_snapshot_interval"] = 40, 10, "2s"
@@ -90,11 +76,44 @@ func (c *cluster) writeConfig(h *host) {
 	if c.Recursors {
 		cfg["recursors"] = []string{recursorAddr.String()}
 	}
+	if !c.Enrolled {
+		c.configureByHand(h, cfg)
+	} else if h.Server {
+		cfg["enrolment"] = object{"certificate_lifetime": enrolledLifetime.String()}
+	}
+	// The name sorts after that of the file from enroll, and so overrides it.
+	must(os.WriteFile(filepath.Join(h.configDir(), "host.json"), []byte(jsonOf(cfg)), 0o600))
+}
+
+// configureByHand adds the keys that init and enroll would write.
+func (c *cluster) configureByHand(h *host, cfg object) {
+	cfg["node_name"], cfg["datacenter"], cfg["server"] = h.Node, h.Datacenter, h.Server
+	var join []string
+	for n := range maxServers {
+		if moved := c.named(fmt.Sprint("s", n+1)); moved != nil {
+			join = append(join, moved[0].Address)
+		} else if n < c.Servers || c.everAdded(n+1) {
+			join = append(join, addressOf("s", n+1).String())
+		}
+	}
+	switch {
+	case h.Datacenter != model.Home:
+		cfg["bootstrap_expect"], cfg["retry_join_wan"] = 1, join
+	case h.Server && c.Servers == 1 && h.Label != "s1":
+		cfg["retry_join"] = join // with bootstrap_expect 1 it could start a cluster of its own
+	case h.Server:
+		cfg["bootstrap_expect"], cfg["retry_join"] = c.Servers, join
+	default:
+		cfg["retry_join"] = join
+	}
+	if h.homeServer() && c.Remote {
+		cfg["retry_join_wan"] = []string{addressOf("r", 1).String()}
+	}
 	if c.GossipKey {
-		cfg["encrypt"] = gossipKey
+		cfg["encrypt"] = c.gossipKey
 	}
 	if c.ACL && !h.open() {
-		tokens := object{"agent": secret(h.Name), "config_file_service_registration": secret("services"), "replication": secret("replication")}
+		tokens := object{"agent": secret(h.Label), "config_file_service_registration": secret("services"), "replication": secret("replication")}
 		if h.Server {
 			tokens["initial_management"] = managementToken
 		}
@@ -103,7 +122,6 @@ func (c *cluster) writeConfig(h *host) {
 	if c.TLS {
 		cfg["tls"], cfg["ports"] = object{"defaults": c.issueCert(h)}, object{"dns_tls": 853}
 	}
-	must(os.WriteFile(filepath.Join(h.dir, "config", "agent.json"), []byte(jsonOf(cfg)), 0o600))
 }
 
 // everAdded reports whether the server with this number has been installed.
@@ -148,8 +166,13 @@ func (c *cluster) createTokens(at *host) {
 	policy := func(name string) []object { return []object{{"Name": name}} }
 	create("services", object{"Policies": policy("services")})
 	create("revocable", object{"Policies": policy("services"), "AccessorID": revocableAccessor})
-	create("replication", object{"Policies": policy("builtin/global-read-only")})
+	create("greedy", object{"Policies": policy("global-management")})
 	at.insist("PUT", "/v1/acl/token", jsonOf(object{"SecretID": guestToken, "Policies": policy("public")}))
+	if c.Enrolled {
+		return
+	}
+	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "keyring", "Rules": `keyring = "write"`}))
+	create("replication", object{"Policies": append(policy("builtin/global-read-only"), policy("keyring")...)})
 	nodes := []string{"r1"}
 	if at.Datacenter == model.Home {
 		nodes = nil
@@ -161,7 +184,9 @@ func (c *cluster) createTokens(at *host) {
 		}
 	}
 	for _, node := range nodes {
-		create(node, object{"NodeIdentities": []object{{"NodeName": node, "Datacenter": at.Datacenter}}})
+		create(node, object{"NodeIdentities": []object{
+			{"NodeName": node, "Datacenter": at.Datacenter}, {"NodeName": otherName(node), "Datacenter": at.Datacenter},
+		}})
 	}
 }
 
@@ -172,9 +197,9 @@ const anchor = "anchor-catalog-ttl"
 func (c *cluster) prepareZone(at *host) {
 	at.insist("PUT", "/v1/kv/private/password", secret("password"))
 	at.insist("PUT", "/v1/dns/key/updates", jsonOf(object{"Names": []string{"*.dhcp"}, "Secret": updateKey}))
-	r := c.newRegistration(step{Instance: anchor})
+	r := c.newRegistration(plan.Step{Instance: anchor})
 	at.insist("PUT", "/v1/catalog/register", r.forCatalog(model.Passing))
-	c.world.External(model.Done, r.ID, r.Definition, model.Passing)
+	c.world.External(model.Done, r.nodeAddress, r.Definition, model.Passing)
 	if !c.Signing {
 		return
 	}

@@ -22,7 +22,8 @@ import (
 // faultyDisk stands before a server's log, votes and snapshots. A write waits first and then happens at once, so a crash
 // during the wait loses it, like data that was not synced.
 type faultyDisk struct {
-	dir     string
+	dir, dc string
+	tally   *tally
 	mu      sync.Mutex
 	state   string // "", slow, hung, full or gone
 	changed notify.Notifier
@@ -91,6 +92,7 @@ type faultyLog struct {
 func (l faultyLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 func (l faultyLog) StoreLogs(entries []*raft.Log) error {
+	l.disk.tally.logged(l.disk.dc, entries)
 	return l.disk.write(func() error { return l.Log.StoreLogs(entries) })
 }
 

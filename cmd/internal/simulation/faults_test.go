@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"muster/cmd/internal/simulation/plan"
 )
 
 // each applies a change to the named hosts that it fits, and reports whether there was one.
@@ -16,34 +18,54 @@ func (c *cluster) each(names string, fits func(*host) bool, change func(*host)) 
 	return len(hosts) > 0
 }
 
-func (c *cluster) start(s step) bool {
+func (c *cluster) start(s plan.Step) bool {
 	return c.each(s.At, func(h *host) bool { return h.agent == nil }, c.startAgent)
 }
 
-func (c *cluster) stop(s step) bool {
+func (c *cluster) stop(s plan.Step) bool {
 	fits := func(h *host) bool { return h.agent != nil || s.Do == "power-cut" && h.powered }
 	return c.each(s.At, fits, func(h *host) { c.stopAgent(h, s.Do) })
 }
 
-func (c *cluster) pause(s step) bool {
+// bounce restarts an agent. A settled client is back before anybody may take it for dead.
+func (c *cluster) bounce(s plan.Step) bool {
+	h := c.answering(s.At)
+	if h == nil {
+		return false
+	}
+	if h.Server || !c.world.Settled(h.Label) || !c.world.AllCurrent() {
+		c.stopAgent(h, s.Value)
+		c.startAgent(h)
+		return true
+	}
+	c.terminate(h, s.Value)
+	time.Sleep(250 * time.Millisecond) // as the systemd unit waits
+	c.launch(h)
+	c.world.Bounced(h.Label)
+	c.registered(h)
+	c.disturbed()
+	return true
+}
+
+func (c *cluster) pause(s plan.Step) bool {
 	return c.each(s.At, (*host).answers, func(h *host) {
 		h.paused = true
 		h.process.Pause()
 	})
 }
 
-func (c *cluster) resume(step) bool {
+func (c *cluster) resume(plan.Step) bool {
 	return c.each("all", func(h *host) bool { return h.paused }, func(h *host) {
 		h.paused = false
 		h.process.Resume()
 	})
 }
 
-func (c *cluster) breakDisk(s step) bool {
+func (c *cluster) breakDisk(s plan.Step) bool {
 	return c.each(s.At, func(h *host) bool { return h.agent != nil && h.Server }, func(h *host) { h.disk.set(s.Value) })
 }
 
-func (c *cluster) repairDisks(step) bool {
+func (c *cluster) repairDisks(plan.Step) bool {
 	return c.each("all", func(h *host) bool { return h.disk.fault() != "" }, func(h *host) { h.disk.set("") })
 }
 
@@ -61,7 +83,7 @@ func addrsOf(hosts []*host) (out []netip.Addr) {
 	return out
 }
 
-func (c *cluster) partition(s step) bool {
+func (c *cluster) partition(s plan.Step) bool {
 	inside := addrsOf(c.named(s.At))
 	outside := slices.DeleteFunc(append(addrsOf(c.hosts), recursorAddr.Addr()), func(a netip.Addr) bool { return slices.Contains(inside, a) })
 	if s.To != "" {
@@ -71,12 +93,12 @@ func (c *cluster) partition(s step) bool {
 	return c.applyFaults()
 }
 
-func (c *cluster) drop(s step) bool {
+func (c *cluster) drop(s plan.Step) bool {
 	c.drops = append(c.drops, dropRule{addrsOf(c.named(s.At)), addrsOf(c.named(s.To)), uint16(s.Port), s.Name})
 	return c.applyFaults()
 }
 
-func (c *cluster) degrade(s step) bool {
+func (c *cluster) degrade(s plan.Step) bool {
 	switch s.Do {
 	case "loss":
 		c.faults.Loss = float64(s.Size) / 100
@@ -92,7 +114,7 @@ func (c *cluster) networkWorks() bool {
 	return c.drops == nil && c.faults.Loss+c.faults.Resets == 0 && c.faults.Delay == 0
 }
 
-func (c *cluster) repairNetwork(step) bool {
+func (c *cluster) repairNetwork(plan.Step) bool {
 	if c.networkWorks() {
 		return false
 	}
@@ -113,7 +135,7 @@ func (c *cluster) applyFaults() bool {
 	return true
 }
 
-func (c *cluster) promise(s step) bool {
+func (c *cluster) promise(s plan.Step) bool {
 	c.world.Promise(time.Duration(s.Time))
 	return true
 }

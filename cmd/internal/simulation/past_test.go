@@ -3,12 +3,14 @@ package simulation
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/catalog/api"
 	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
 )
 
 // moment is what the model knew about a service at one time. Instances have the form "PORT ADDRESS".
@@ -19,35 +21,54 @@ type moment struct {
 }
 
 // rememberMoment notes what the history must later say about now.
-func (c *cluster) rememberMoment() {
-	service := services[c.rng.IntN(len(services))]
-	c.moments = append(c.moments, moment{time.Now(), service, c.world.ExpectHealthy(service)})
-	time.Sleep(time.Millisecond) // the history has no finer times, so the next step must not share this one
+func (c *cluster) rememberMoment(at *host) {
+	service := pick(c, plan.Services...)
+	m := moment{time.Now(), service, c.world.ExpectHealthy(service)}
+	time.Sleep(time.Millisecond) // the history has no finer times, so the next write must not share this one
+	// A gap in a history begins at the last entry of the log.
+	if at.call("PUT", "/v1/kv/moment", fmt.Sprint(len(c.moments))).status == http.StatusOK {
+		c.moments = append(c.moments, m)
+	}
 }
 
-// checkPast compares an agent's history with the model at some past moments. A history may lack a moment after a server
-// has lost data, but it must say so.
+// forgetMoments keeps only one moment of a history that is lost, to see that the servers say so.
+func (c *cluster) forgetMoments() { c.moments = c.moments[:min(len(c.moments), 1)] }
+
+var historyBegins = regexp.MustCompile(`the history of (\S+) begins at`)
+
+// checkPast compares an agent's history with the model at some past moments. A history may lack a moment only where the
+// model expects a gap, and must then say so.
 func (c *cluster) checkPast(h *host) {
-	for range min(len(c.moments), 4) {
-		m := c.moments[c.rng.IntN(len(c.moments))]
+	for _, n := range c.rng.Perm(len(c.moments))[:min(len(c.moments), 3)] {
+		m := c.moments[n]
 		r := h.call("GET", "/v1/history/service/"+m.service+"?at="+m.at.UTC().Format(time.RFC3339Nano), "")
 		past, err := decode[api.PastService](r)
-		if r.status == http.StatusBadRequest && strings.Contains(r.body, "begins at") || len(past.Doubts) > 0 {
-			c.stats.pastUnknown++
-			continue
+		if begins := historyBegins.FindStringSubmatch(r.body); r.status == http.StatusBadRequest && begins != nil {
+			past.Server, past.Doubts = begins[1], []string{r.body}
 		}
 		var healthy []string
 		for _, i := range past.Instances {
-			if i.Status == string(model.Passing) || i.Status == string(model.Warning) {
+			switch i.Status {
+			case string(model.Passing), string(model.Warning):
 				healthy = append(healthy, fmt.Sprint(i.Registration.Port, " ", i.Registration.Address))
+			case api.StatusUnknown:
+				past.Doubts = append(past.Doubts, i.ID+" is unknown")
 			}
 		}
-		if slices.Sort(healthy); err == nil {
-			err = m.want.Check(healthy, 0)
+		if len(past.Doubts) > 0 {
+			server := strings.TrimSuffix(past.Server, otherName(""))
+			if !c.world.MayLack(server, m.at, !c.ACL || c.TLS || c.Enrolled) {
+				broken("the history has only the expected gaps", "%s, %s at %s from %s: %q", h.Label, m.service, m.at.Format("15:04:05.000"), server, past.Doubts)
+			}
+			c.tally.count(checkGroup, "past moments in an expected gap")
+			continue
+		}
+		if err == nil {
+			err = m.want.Check(slices.Compact(slices.Sorted(slices.Values(healthy))), 0)
 		}
 		if err != nil {
-			broken("the history tells the past", "%s, %s at %s from %s: %v", h.Name, m.service, m.at.Format("15:04:05.000"), past.Server, err)
+			broken("the history tells the past", "%s, %s at %s from %s: %v", h.Label, m.service, m.at.Format("15:04:05.000"), past.Server, err)
 		}
-		c.stats.past++
+		c.tally.count(checkGroup, "past moments")
 	}
 }

@@ -18,7 +18,9 @@ import (
 	hostdisk "github.com/shirou/gopsutil/v4/disk"
 
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/simulation/history"
+	"muster/cmd/internal/simulation/plan"
+	"muster/cmd/internal/simulation/reach"
+	"muster/cmd/internal/simulation/workload"
 )
 
 var (
@@ -26,6 +28,7 @@ var (
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of TestSearch; 0 draws one")
 	seedCount  = flag.Uint64("seeds", 1, "how many seeds TestSearch tries at least")
 	shrinkTime = flag.Duration("shrink", 2*time.Minute, "how long to shorten a plan that fails")
+	reachDir   = flag.String("reach", "", "a directory in which TestSearch saves what it has reached, for TestReach")
 	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
 )
 
@@ -50,15 +53,15 @@ func TestScenarios(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p, err := parsePlan(string(text))
+			p, err := plan.Parse(string(text))
 			if err != nil {
 				t.Fatalf("%s: %v", file, err)
 			}
 			switch r := execute(t, p); {
 			case r.failure != nil:
 				report(t, p, r)
-			case r.skipped > 0:
-				t.Errorf("%d steps do not fit; the log is %s", r.skipped, keep(t, p, r))
+			case len(r.counts[skippedGroup]) > 0:
+				t.Errorf("steps do not fit: %s; the log is %s", r.counts.Line(skippedGroup), keep(t, p, r))
 			}
 		})
 	}
@@ -70,12 +73,15 @@ func TestSeeds(t *testing.T) {
 	if testing.Short() || raceEnabled() {
 		seeds = 2
 	}
-	var total stats
+	total := reach.Counts{}
 	for seed := range seeds {
-		trySeed(t, seed+1, &total)
+		trySeed(t, seed+1, total)
 	}
-	if t.Log(total); total.exact == 0 || total.operations == 0 || total.holds == 0 {
-		t.Error("the runs check nothing")
+	t.Log(total.Line(checkGroup))
+	for _, check := range []string{exactAnswers, exactReads, keyOperations, locksHeld} {
+		if total[checkGroup][check] == 0 {
+			t.Errorf("the runs have no %s", check)
+		}
 	}
 }
 
@@ -88,40 +94,41 @@ func TestSearch(t *testing.T) {
 	case seed == 0:
 		seed = rand.Uint64N(1e12)
 	}
-	var total stats
+	total := reach.Counts{}
 	for first, began := seed, time.Now(); ; seed++ {
-		trySeed(t, seed, &total)
+		trySeed(t, seed, total)
 		if time.Since(began) >= *searchTime && seed+1-first >= *seedCount || t.Failed() && !*keepGoing {
-			t.Logf("seeds %d to %d in %v: %v", first, seed, time.Since(began).Round(time.Second), total)
+			t.Logf("seeds %d to %d in %v: %v", first, seed, time.Since(began).Round(time.Second), total.Line(checkGroup))
+			reportReach(t, total, first)
 			return
 		}
 	}
 }
 
-func (s stats) String() string {
-	return fmt.Sprintf("%v of virtual time, %d steps (%d more skipped), %d answers (%d with one right value), %d operations on keys, %d locks held, %d histories undecided, %d past moments (%d more unknown)",
-		s.virtual.Round(time.Second), s.steps, s.skipped, s.answers, s.exact, s.operations, s.holds, s.undecided, s.past, s.pastUnknown)
-}
-
-func trySeed(t *testing.T, seed uint64, total *stats) {
+func trySeed(t *testing.T, seed uint64, total reach.Counts) {
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {
-		p := draw(seed)
-		r := execute(t, p)
-		*total = stats{
-			total.steps + r.steps, total.skipped + r.skipped, total.answers + r.answers, total.exact + r.exact,
-			total.operations + r.operations, total.holds + r.holds, total.undecided + r.undecided,
-			total.past + r.past, total.pastUnknown + r.pastUnknown, total.virtual + r.virtual,
+		p := plan.Draw(seed)
+		failed := execute(t, p)
+		if total.Merge(failed.counts); failed.failure == nil {
+			return
 		}
-		if r.failure != nil {
-			p, r = shrink(p, r, func(p plan) result { return execute(t, p) })
-			report(t, p, r)
-		}
+		p.Steps = p.Steps[:failed.begun]
+		p = plan.Shrink(p, time.Now().Add(*shrinkTime), func(smaller plan.Plan) bool {
+			r := execute(t, smaller)
+			if r.failure == nil || r.failure.promise != failed.failure.promise {
+				return false
+			}
+			failed = r
+			return true
+		})
+		report(t, p, failed)
 	})
 }
 
 // result is how a run ended.
 type result struct {
-	stats
+	counts  reach.Counts
+	begun   int // steps
 	failure *violation
 	log     string
 }
@@ -146,7 +153,7 @@ func watchClock(ticks *atomic.Int64, ended <-chan struct{}, keepLog func() strin
 }
 
 // execute runs a plan in virtual time.
-func execute(t *testing.T, p plan) result {
+func execute(t *testing.T, p plan.Plan) result {
 	dir, err := os.MkdirTemp(memoryDir(), "muster-simulation-")
 	if err != nil {
 		t.Fatal(err)
@@ -165,20 +172,21 @@ func execute(t *testing.T, p plan) result {
 				ticks.Add(1)
 			}
 		}()
-		c = newCluster(p.setup, dir, log)
-		failure = c.run(p.steps)
+		c = newCluster(p.Setup, dir, log)
+		failure = c.run(p.Steps)
 	})
 	close(ended)
-	for _, h := range c.histories {
-		operations, holds := h.Operations()
-		c.stats.operations, c.stats.holds = c.stats.operations+operations, c.stats.holds+holds
-		if err := h.Check(); errors.Is(err, history.ErrUndecided) {
-			c.stats.undecided++
+	for _, w := range c.workloads {
+		operations, holds := w.Operations()
+		c.tally.add(checkGroup, keyOperations, operations)
+		c.tally.add(checkGroup, locksHeld, holds)
+		if err := w.Check(); errors.Is(err, workload.ErrUndecided) {
+			c.tally.count(checkGroup, "workloads undecided")
 		} else if err != nil && failure == nil {
 			failure = &violation{"keys are linearizable, and a lock has one holder", err.Error()}
 		}
 	}
-	return result{c.stats, failure, log.String()}
+	return result{c.tally.counts, c.begun, failure, log.String()}
 }
 
 // memoryDir returns a directory in memory, where fsync takes no real time, or "" for the default.
@@ -189,49 +197,7 @@ func memoryDir() string {
 	return ""
 }
 
-// shrink removes steps and features while the same promise breaks. Goroutines are scheduled differently in each run, so
-// it keeps some that are not needed.
-func shrink(p plan, failed result, run func(plan) result) (plan, result) {
-	deadline := time.Now().Add(*shrinkTime)
-	try := func(smaller plan) bool {
-		if time.Now().After(deadline) || smaller.String() == p.String() {
-			return false
-		}
-		r := run(smaller)
-		if r.failure == nil || r.failure.promise != failed.failure.promise {
-			return false
-		}
-		p, failed = smaller, r
-		return true
-	}
-	if taken := failed.steps + failed.skipped + 1; taken < len(p.steps) {
-		p.steps = p.steps[:taken]
-	}
-	for chunk := max(1, len(p.steps)/2); time.Now().Before(deadline); chunk = (chunk + 1) / 2 {
-		before := len(p.steps)
-		for at := 0; at < len(p.steps); {
-			if !try(plan{p.setup, slices.Delete(slices.Clone(p.steps), at, min(at+chunk, len(p.steps)))}) {
-				at += chunk
-			}
-		}
-		if chunk == 1 && len(p.steps) == before {
-			break
-		}
-	}
-	for _, simplify := range []func(*setup){
-		func(s *setup) { s.Remote = false }, func(s *setup) { s.Open = false }, func(s *setup) { s.ACL, s.Open = false, false },
-		func(s *setup) { s.TLS = false }, func(s *setup) { s.GossipKey = false }, func(s *setup) { s.Signing = false },
-		func(s *setup) { s.Transfers = false }, func(s *setup) { s.Recursors = false }, func(s *setup) { s.ShortLog = false },
-		func(s *setup) { s.Guard = "" }, func(s *setup) { s.Settings = nil },
-	} {
-		smaller := p
-		simplify(&smaller.setup)
-		try(smaller)
-	}
-	return p, failed
-}
-
-func report(t *testing.T, p plan, r result) {
+func report(t *testing.T, p plan.Plan, r result) {
 	t.Helper()
 	const shown = 60
 	lines := strings.SplitAfter(r.log, "\n")
@@ -240,7 +206,7 @@ func report(t *testing.T, p plan, r result) {
 }
 
 // keep saves the plan and its log outside the test's directories, and returns the name of the log.
-func keep(t *testing.T, p plan, r result) string {
+func keep(t *testing.T, p plan.Plan, r result) string {
 	name := filepath.Join(os.TempDir(), "muster-"+strings.ReplaceAll(t.Name(), "/", "-"))
 	if err := errors.Join(os.WriteFile(name+".plan", []byte(p.String()), 0o600), os.WriteFile(name+".log", []byte(r.log), 0o600)); err != nil {
 		t.Error(err)

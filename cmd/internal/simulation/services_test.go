@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,135 +15,8 @@ import (
 
 	"muster/catalog/api"
 	"muster/cmd/internal/simulation/model"
+	"muster/cmd/internal/simulation/plan"
 )
-
-// An instance's ID is made of these. A slow check is a TCP check with a long interval.
-var (
-	services = []string{"web", "db"}
-	sources  = []string{"file", "agent", "catalog", "txn"}
-	checks   = []string{"none", "ttl", "tcp", "http", "slow"}
-)
-
-func isExternal(source string) bool { return source == "catalog" || source == "txn" }
-
-// registration is an instance as a user writes it.
-type registration struct {
-	*model.Definition
-	source, check string
-	guard         model.Guard
-	notes         string
-	meta          map[string]string
-	large         bool // it may be refused for its size
-}
-
-func (c *cluster) newRegistration(s step) registration {
-	parts := strings.Split(s.Instance, "-")
-	r := registration{source: parts[1], check: parts[2], notes: s.Notes + strings.Repeat("<", s.LongNotes), large: s.LongTag+s.LongNotes > 100_000}
-	r.Definition = &model.Definition{
-		ID: s.Instance, Service: parts[0], Address: s.Address, AdminPort: s.AdminPort, Tags: slices.Clone(s.Tags), Zone: s.Zone,
-		Priority: cmp.Or(s.Priority, 1), Weight: cmp.Or(s.Weight, 1), TTL: s.TTL,
-		Port:     7100 + 100*slices.Index(services, parts[0]) + 10*slices.Index(sources, r.source) + slices.Index(checks, r.check),
-		Interval: map[string]time.Duration{"tcp": time.Second, "http": time.Second, "slow": 10 * time.Second}[r.check],
-	}
-	if r.AdminPort > 0 {
-		r.AdminPort -= r.Port - 7100 // instances that share an address and a port would share an SRV record
-	}
-	if s.LongTag > 0 {
-		filler := "x"
-		if r.large {
-			filler = "<"
-		}
-		r.Tags = append(r.Tags, longTag(filler, s.LongTag))
-	}
-	r.meta = map[string]string{"version": "1"}
-	for n := len(r.meta); n < s.Meta; n++ {
-		r.meta[fmt.Sprintf("%0128d", n)] = strings.Repeat("v", 512)
-	}
-	if r.Service == "db" {
-		r.guard = c.Guard
-	}
-	return r
-}
-
-// longTag returns a tag of the given length. Up to 255 characters it has dots that keep its labels valid.
-func longTag(filler string, length int) string {
-	tag := []byte(strings.Repeat(filler, length))
-	for i := 60; length > 64 && length <= 255 && i < length; i += 60 {
-		tag[i] = '.'
-	}
-	return string(tag)
-}
-
-// service returns the fields that files, the agent's API and the catalog share.
-func (r registration) service() object {
-	s := object{
-		"ID": r.ID, "Address": r.Address, "Tags": r.Tags, "Meta": r.meta, "Weights": object{"Passing": r.Weight, "Warning": 1},
-		"TaggedAddresses": object{"wan": object{"Address": "192.0.2.1", "Port": 1}},
-		"DNS":             object{"Priority": r.Priority, "TTL": fmt.Sprint(r.TTL, "s")},
-	}
-	if r.AdminPort == 0 {
-		s["Port"] = r.Port
-	} else {
-		s["Ports"] = []object{{"Name": "main", "Port": r.Port, "Default": true}, {"Name": "admin", "Port": r.AdminPort}}
-	}
-	if r.Zone != "" {
-		s["Locality"] = object{"Region": "eu", "Zone": r.Zone}
-	}
-	switch r.guard {
-	case model.AnswerAll:
-		s["Guard"] = object{"WhenAllCritical": "all"}
-	case model.Brake:
-		s["Guard"] = object{"BrakePercent": 50}
-	}
-	return s
-}
-
-func (r registration) forAgent(h *host) object {
-	s, check := r.service(), object{"Notes": r.notes}
-	s["Name"] = r.Service
-	target := netip.AddrPortFrom(h.addr, uint16(r.Port)).String()
-	switch r.check {
-	case "none":
-		return s
-	case "ttl":
-		check["TTL"] = "24h"
-	case "http":
-		check["HTTP"], check["Interval"] = "http://"+target+"/health", r.Interval.String()
-		check["Header"] = map[string][]string{"Authorization": {secret("check")}}
-	default:
-		check["TCP"], check["Interval"] = target, r.Interval.String()
-	}
-	s["Check"] = check
-	return s
-}
-
-func (r registration) node() string { return "ext-" + r.ID }
-
-func (r registration) externalCheck(status model.Status, notes string) object {
-	return object{"Node": r.node(), "CheckID": "up", "Name": "up", "ServiceID": r.ID, "Status": cmp.Or(status, "critical"), "Notes": notes}
-}
-
-func (r registration) externalService() object {
-	s := r.service()
-	s["Service"] = r.Service
-	return s
-}
-
-func (r registration) forCatalog(status model.Status) string {
-	return jsonOf(object{"Node": r.node(), "Address": model.ExternalAddress, "Service": r.externalService(), "Check": r.externalCheck(status, r.notes)})
-}
-
-// forTransactions returns two transactions, so that both the service and the check can have the size of a whole request.
-func (r registration) forTransactions(status model.Status) (first, second string) {
-	check := func(notes string) object {
-		return object{"Check": object{"Verb": "set", "Check": r.externalCheck(status, notes)}}
-	}
-	return jsonOf([]object{
-		{"Node": object{"Verb": "set", "Node": object{"Node": r.node(), "Address": model.ExternalAddress}}},
-		{"Service": object{"Verb": "set", "Node": r.node(), "Service": r.externalService()}},
-		check(""),
-	}), jsonOf([]object{check(r.notes)})
-}
 
 // registrations returns the instances of a source on a host.
 func (h *host) registrations(source string) map[string]registration {
@@ -156,23 +28,26 @@ func (h *host) registrations(source string) map[string]registration {
 
 // instanceAt returns the host that a step about an instance asks, and the instance's source. It returns nil if the step
 // does not fit.
-func (c *cluster) instanceAt(s step) (*host, string) {
+func (c *cluster) instanceAt(s plan.Step) (*host, string) {
 	h, source := c.answering(s.At), strings.Split(s.Instance, "-")[1]
-	if h == nil || h.open() || isExternal(source) && h.Datacenter != model.Home {
+	if h == nil || h.open() || plan.IsExternal(source) && h.Datacenter != model.Home {
 		return nil, ""
 	}
 	return h, source
 }
 
-func (c *cluster) register(s step) bool {
+func (c *cluster) register(s plan.Step) bool {
 	h, source := c.instanceAt(s)
 	if h == nil {
 		return false
 	}
 	r := c.newRegistration(s)
-	if isExternal(source) {
-		c.externals[r.ID] = r
-		c.registerExternal(h, r, model.Passing)
+	if plan.IsExternal(source) {
+		status := model.Passing
+		if old, exists := c.externals[r.ID]; exists {
+			status = old.status
+		}
+		c.registerExternal(h, r, status)
 		return true
 	}
 	old, exists := h.registrations(source)[r.ID]
@@ -193,7 +68,7 @@ func (c *cluster) register(s step) bool {
 			}
 		}
 	} else {
-		answer = h.callWith(r.token(), "PUT", "/v1/agent/service/register", jsonOf(r.forAgent(h)))
+		answer = h.callWith(r.token(), "PUT", "/v1/agent/service/register", jsonOf(r.forAgent()))
 	}
 	if c.accepted(h, answer, r.large) == model.Done {
 		h.registrations(source)[r.ID] = r
@@ -211,55 +86,73 @@ func (r registration) token() string {
 
 // writeService writes the file of a service, or removes it.
 func (h *host) writeService(id string, r *registration) {
-	path := filepath.Join(h.dir, "config", id+".json")
+	path := filepath.Join(h.configDir(), id+".json")
 	if r == nil {
 		must(os.Remove(path))
 		return
 	}
-	s := r.forAgent(h)
+	s := r.forAgent()
 	if r.Revocable {
 		s["Token"] = r.token()
 	}
 	must(os.WriteFile(path, []byte(jsonOf(object{"service": s})), 0o600))
 }
 
+// external is an instance on a node without an agent.
+type external struct {
+	registration
+	status model.Status
+}
+
 func (c *cluster) registerExternal(at *host, r registration, status model.Status) {
+	c.externals[r.ID] = external{r, status}
+	write := func(path, body string, d *model.Definition) model.Outcome {
+		outcome := c.accepted(at, at.call("PUT", path, body), r.large)
+		c.world.External(outcome, r.nodeAddress, d, status)
+		return outcome
+	}
 	if r.source == "catalog" {
-		c.world.External(c.accepted(at, at.call("PUT", "/v1/catalog/register", r.forCatalog(status)), r.large), r.ID, r.Definition, status)
+		write("/v1/catalog/register", r.forCatalog(status), r.Definition)
 		return
 	}
-	first, second := r.forTransactions(status)
-	outcome := c.accepted(at, at.call("PUT", "/v1/txn", first), r.large)
-	if c.world.External(outcome, r.ID, r.Definition, status); outcome == model.Done {
-		if c.accepted(at, at.call("PUT", "/v1/txn", second), r.large) == model.Unknown {
-			c.world.External(model.Unknown, r.ID, r.Definition, status)
-		}
+	begun := r.Definition
+	if r.large {
+		begun = new(*r.Definition)
+		begun.Notes = ""
+	}
+	if first, second := r.forTransactions(status, begun.Notes); write("/v1/txn", first, begun) == model.Done && r.large {
+		write("/v1/txn", second, r.Definition)
 	}
 }
 
 // accepted returns the outcome of a write. In calm weather it must succeed, unless it is too large.
 func (c *cluster) accepted(at *host, r reply, large bool) model.Outcome {
 	if r.status != http.StatusOK {
-		c.log.note("%s answers %v", at.Name, r)
+		c.log.note("%s answers %v", at.Label, r)
 		if tooLarge := large && r.status/100 == 4; !tooLarge && c.mustSucceed(at) {
-			broken("writes succeed in calm weather", "%s answers %v", at.Name, r)
+			broken("writes succeed in calm weather", "%s answers %v", at.Label, r)
 		}
 	}
 	return r.outcome()
 }
 
+// mustSucceed reports whether an agent's requests must work. One of dc2 may forward them to any server.
 func (c *cluster) mustSucceed(at *host) bool {
-	return c.wasCalm && c.world.Calm() && c.world.Current(at.Name)
+	return c.wasCalm && c.world.Calm() && c.world.Current(at.Label) && (at.Datacenter == model.Home || c.world.AllCurrent())
 }
 
-func (c *cluster) deregister(s step) bool {
+func (c *cluster) deregister(s plan.Step) bool {
 	h, source := c.instanceAt(s)
 	if h == nil {
 		return false
 	}
-	if isExternal(source) {
-		answer := h.call("PUT", "/v1/catalog/deregister", jsonOf(object{"Node": "ext-" + s.Instance}))
-		c.world.External(c.accepted(h, answer, false), s.Instance, nil, "")
+	if plan.IsExternal(source) {
+		what := object{"Node": model.ExternalNode(s.Instance)}
+		if s.Off {
+			what["ServiceID"] = s.Instance
+		}
+		delete(c.externals, s.Instance)
+		c.world.ExternalGone(c.accepted(h, h.call("PUT", "/v1/catalog/deregister", jsonOf(what)), false), s.Instance, !s.Off)
 		return true
 	}
 	r, exists := h.registrations(source)[s.Instance]
@@ -281,7 +174,7 @@ func (c *cluster) deregister(s step) bool {
 	return true
 }
 
-func (c *cluster) maintenance(s step) bool {
+func (c *cluster) maintenance(s plan.Step) bool {
 	h, path := c.answering(s.At), "/v1/agent/maintenance"
 	if h == nil || h.open() {
 		return false
@@ -293,8 +186,36 @@ func (c *cluster) maintenance(s step) bool {
 		}
 		path = "/v1/agent/service/maintenance/" + r.ID
 	}
-	if c.accepted(h, h.call("PUT", fmt.Sprint(path, "?enable=", !s.Off), ""), false) == model.Done {
-		h.saved.maintenance[s.Instance] = !s.Off
+	m := maintenance{model.Maintenance{On: !s.Off}, s.Value == "drain"}
+	switch path = fmt.Sprint(path, "?enable=", m.On); {
+	case m.drain && h.saved.maintenance[s.Instance].On:
+		return false
+	case m.drain:
+		path = "/v1/agent/drain?service=" + s.Instance
+	case s.Time > 0:
+		path, m.Until = fmt.Sprint(path, "&expires=", time.Duration(s.Time)), time.Now().Add(time.Duration(s.Time))
+	}
+	if c.accepted(h, h.call("PUT", path, ""), false) == model.Done {
+		h.saved.maintenance[s.Instance] = m
+		c.registered(h)
+	}
+	return true
+}
+
+func statusOf(s plan.Step) model.Status { return model.Status(strings.TrimPrefix(s.Value, "critical")) }
+
+// nodeCheck registers a TTL check of the node, reports its status, or deregisters it.
+func (c *cluster) nodeCheck(s plan.Step) bool {
+	h := c.answering(s.At)
+	if h == nil || h.open() || s.Off && !h.saved.nodeCheck {
+		return false
+	}
+	path, body := "/v1/agent/check/register", jsonOf(object{"ID": model.NodeCheckID, "Name": "disk", "TTL": "24h", "Status": s.Value})
+	if s.Off {
+		path, body = "/v1/agent/check/deregister/"+model.NodeCheckID, ""
+	}
+	if h.saved.nodeCheck && !s.Off || c.accepted(h, h.call("PUT", path, body), false) == model.Done {
+		h.saved.nodeCheck, h.checkStatus = !s.Off, statusOf(s)
 		c.registered(h)
 	}
 	return true
@@ -307,19 +228,19 @@ func (h *host) instances() map[string]registration {
 }
 
 // backend changes what the check of an instance finds. It also works while the agent is down.
-func (c *cluster) backend(s step) bool {
-	status := model.Status(strings.TrimPrefix(s.Value, "critical"))
+func (c *cluster) backend(s plan.Step) bool {
+	status := statusOf(s)
 	if r, exists := c.externals[s.Instance]; exists {
 		h, _ := c.instanceAt(s)
 		if h != nil {
-			c.registerExternal(h, r, status)
+			c.registerExternal(h, r.registration, status)
 		}
 		return h != nil
 	}
 	changed := false
 	for _, h := range c.named(s.At) {
 		for id, b := range h.backends {
-			if (id == s.Instance || s.Instance == "") && !h.paused {
+			if strings.HasPrefix(id, s.Instance) && !h.paused {
 				b.status, changed = status, true
 				b.listen(h)
 			}
@@ -331,9 +252,19 @@ func (c *cluster) backend(s step) bool {
 	return changed
 }
 
+func (c *cluster) service(s plan.Step) bool {
+	changed := c.backend(plan.Step{At: "all", Instance: s.Name + "-", Value: s.Value})
+	for _, id := range slices.Sorted(maps.Keys(c.externals)) {
+		if c.externals[id].Service == s.Name && c.backend(plan.Step{At: "c1", Instance: id, Value: s.Value}) {
+			changed = true
+		}
+	}
+	return changed
+}
+
 // restart closes the port of an instance with a slow check for a while, between two regular probes. A session that uses
 // the check survives a short gap, and not a long one.
-func (c *cluster) restart(s step) bool {
+func (c *cluster) restart(s plan.Step) bool {
 	h := c.homeAgent(s.At)
 	if h == nil || !c.mustSucceed(h) {
 		return false
@@ -345,7 +276,7 @@ func (c *cluster) restart(s step) bool {
 	check := "service:" + r.ID
 	for began := time.Now(); !c.justPassed(h, check); c.observe(500 * time.Millisecond) {
 		if time.Since(began) > 3*r.Interval {
-			broken("checks run", "%s on %s does not pass", check, h.Name)
+			broken("checks run", "%s on %s does not pass", check, h.Label)
 		}
 	}
 	c.observe(model.ChangeTime)
@@ -353,13 +284,13 @@ func (c *cluster) restart(s step) bool {
 	c.accepted(h, created, false)
 	session, err := decode[struct{ ID string }](created)
 	must(err)
-	c.backend(step{At: s.At, Instance: r.ID, Value: "critical"})
+	c.backend(plan.Step{At: s.At, Instance: r.ID, Value: "critical"})
 	c.observe(time.Duration(s.Time))
-	c.backend(step{At: s.At, Instance: r.ID, Value: "passing"})
+	c.backend(plan.Step{At: s.At, Instance: r.ID, Value: "passing"})
 	c.observe(time.Second)
 	info := h.call("GET", "/v1/session/info/"+session.ID, "")
 	if kept, short := strings.Contains(info.body, session.ID), time.Duration(s.Time) < 2*time.Second; kept != short {
-		broken("only a failure that lasts ends a session", "%s on %s was down for %v, and its session is %v", r.ID, h.Name, time.Duration(s.Time), info)
+		broken("only a failure that lasts ends a session", "%s on %s was down for %v, and its session is %v", r.ID, h.Label, time.Duration(s.Time), info)
 	}
 	c.accepted(h, h.call("PUT", "/v1/session/destroy/"+session.ID, ""), false)
 	return true
@@ -387,9 +318,15 @@ func (c *cluster) registered(h *host) {
 			answer := h.call("PUT", "/v1/agent/check/update/service:"+id, jsonOf(object{"Status": cmp.Or(status, "critical")}))
 			b.unreported = c.accepted(h, answer, false) != model.Done
 		}
-		all[id] = model.Registration{Definition: r.Definition, Status: status, Unreported: b.unreported, Maintenance: h.saved.maintenance[id]}
+		all[id] = model.Registration{Definition: r.Definition, Status: status, Unreported: b.unreported, Maintenance: h.saved.maintenance[id].Maintenance}
 	}
-	c.world.Registered(h.Name, all, h.saved.maintenance[""])
+	own := model.OwnNode{Maintenance: h.saved.maintenance[""].Maintenance}
+	if h.saved.nodeCheck {
+		verb := map[model.Status]string{model.Passing: "pass", model.Warning: "warn", model.Critical: "fail"}[h.checkStatus]
+		own.Check = model.NodeCheck{Exists: true, Status: h.checkStatus}
+		own.Unreported = c.accepted(h, h.call("PUT", "/v1/agent/check/"+verb+"/"+model.NodeCheckID, ""), false) != model.Done
+	}
+	c.world.Registered(h.Label, own, all)
 }
 
 // backend is the program behind an instance.
@@ -398,25 +335,26 @@ type backend struct {
 	status     model.Status
 	unreported bool // the agent has not taken its last report
 	warns      atomic.Bool
-	listener   net.Listener
+	listeners  []net.Listener
 }
 
-// listen opens or closes the backend's port, as its status says.
+// listen opens or closes the backend's port, as its status says. Checks use loopback, and the leader the host's address.
 func (b *backend) listen(h *host) {
 	b.warns.Store(b.status == model.Warning)
-	if b.listener != nil {
-		must(b.listener.Close())
-		b.listener = nil
+	for _, l := range b.listeners {
+		must(l.Close())
 	}
-	if b.status == model.Critical || !h.powered {
+	if b.listeners = nil; b.status == model.Critical || !h.powered {
 		return
 	}
-	l, err := h.programs.Load().Listen("tcp", netip.AddrPortFrom(h.addr, uint16(b.port)).String())
-	must(err)
-	b.listener = l
-	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if b.warns.Load() {
-			w.WriteHeader(http.StatusTooManyRequests)
-		}
-	}))
+	for _, address := range []string{"127.0.0.1", h.Address} {
+		l, err := h.programs.Load().Listen("tcp", fmt.Sprint(address, ":", b.port))
+		must(err)
+		b.listeners = append(b.listeners, l)
+		go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if b.warns.Load() {
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}))
+	}
 }

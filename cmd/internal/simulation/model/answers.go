@@ -3,270 +3,250 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
-// Home is the datacenter of external instances, keys and dynamic records.
-const Home = "dc1"
-
-// ExternalAddress is the address of all nodes without an agent.
-const ExternalAddress = "10.9.0.1"
-
-// Question asks for the instances of a service.
-type Question struct {
-	Datacenter, Service string
-	Tag                 string // empty: all instances
-	Admin               bool   // only those with the port "admin", and with that port
-	Type                string // A, AAAA or SRV
+// Expect returns what an agent may answer.
+func (w *World) Expect(agent string, q Question) Expectation {
+	return w.expect(agent, w.hosts[agent].Settings, q)
 }
 
-// Name returns the domain name of the question.
-func (q Question) Name() string {
-	name := q.Service + ".service." + q.Datacenter + ".consul."
-	switch {
-	case q.Admin:
-		return "admin.port." + name
-	case q.Tag != "":
-		return q.Tag + "." + name
+// ExpectInZone returns what a server's zone transfer may hold. It has no limit and no preference.
+func (w *World) ExpectInZone(server string, q Question) Expectation {
+	at := w.hosts[server].Settings
+	at.Limit, at.PreferLocal = 0, false
+	return w.expect(server, at, q)
+}
+
+func (w *World) expect(agent string, at Settings, q Question) (e Expectation) {
+	in := w.viewOf(agent, q.Datacenter)
+	if (q.Kind == ServersName || q.Kind == NameServersName) && !w.Calm() {
+		in = stale // without servers, an agent keeps the last instances of a name, whatever was promised
 	}
-	return name
-}
-
-// Expectation describes the right answers. Records are addresses, or for SRV "PRIORITY WEIGHT PORT ADDRESS".
-type Expectation struct {
-	Must, May []string // sorted; May includes Must
-	Limit     int      // if positive, an answer has a subset of this size
-	TTLs      []int    // the possible TTLs; nil: any
-}
-
-// Check returns an error if the records are not a right answer.
-func (e Expectation) Check(got []string, ttl int) error {
-	for _, r := range got {
-		if !slices.Contains(e.May, r) {
-			return fmt.Errorf("has %q, but at most %q are healthy", r, e.May)
+	switch q.Kind {
+	case QueryName:
+		return w.runQuery(agent, q.Subject, func(dc string, in view, query *Query) Expectation {
+			at.OnlyPassing, at.PreferLocal = query.OnlyPassing, false
+			e := w.expectInstances(in, at, Question{Kind: QueryName, Datacenter: dc, Subject: query.Service, Type: q.Type}, query.Tags)
+			if query.TTL > 0 {
+				e.TTLs = []int{query.TTL}
+			}
+			return e
+		})
+	case NodeName:
+		return w.expectNode(in, q)
+	case AddressName:
+		e.add(ofType(q.Subject, q.Type))
+		e.Exists = true
+	case InstanceName:
+		at.PreferLocal = false
+		e = w.expectInstances(in, at, q, nil)
+		e.TTLs = nil
+	case ListName:
+		for _, ways := range w.states(q.Datacenter, "", in) {
+			e.add(each(ways, func(s state) string {
+				return when(s.Definition != nil, "_"+cmp.Or(s.Definition, serverInstance).Service)
+			})...)
 		}
-	}
-	if e.Limit > 0 && len(got) > e.Limit {
-		return fmt.Errorf("has %q, but the limit is %d", got, e.Limit)
-	}
-	for _, r := range e.Must {
-		if !slices.Contains(got, r) && (e.Limit == 0 || len(got) < e.Limit) {
-			return fmt.Errorf("has %q, without the healthy %q", got, r)
+	case NameServersName: // the agent chooses among the servers
+		for _, ways := range w.states(q.Datacenter, serverInstance.Service, in) {
+			e.add(append(each(ways, func(s state) string { return s.node.Address }), "")...)
 		}
+		e.Exists = in != stale
+	case ZoneName:
+		e.add("ns.consul.")
+	case ParentName:
+		e.Exists = true
+	case MeshName:
+		e.Absent = true
+	case ReverseName:
+		return w.expectPointers(in, at, q)
+	case OwnName:
+		if q.Subject == "www" {
+			e.add(at.Record)
+		} else if q.Datacenter == Home {
+			e.add(entry(w.records, q.Name()).possible(in)...)
+		}
+	default:
+		return w.expectInstances(in, at, q, strings.FieldsFunc(q.Tags, func(r rune) bool { return r == '.' }))
 	}
-	if len(got) > 0 && e.TTLs != nil && !slices.Contains(e.TTLs, ttl) {
-		return fmt.Errorf("has the TTL %d, want one of %d", ttl, e.TTLs)
-	}
-	return nil
+	return e
 }
 
-// state is one way in which an agent may see an instance.
-type state struct {
-	*Definition // nil: not registered
-	node        Host
-	status      Status // of its check and its node together
-	maintenance bool
+// ofType returns an address if it is a record of the type, otherwise "".
+func ofType(address, qtype string) string {
+	return when(qtype == "A" && netip.MustParseAddr(address).Is4() || qtype == "AAAA" && netip.MustParseAddr(address).Is6(), address)
 }
 
-// states returns, for each instance that was ever in a datacenter, the ways in which an agent may see it.
-func (w *World) states(dc string, in view) (all [][]state) {
-	for key, i := range w.instances {
-		node, up, nodeMaintenance := Host{Datacenter: Home, Address: ExternalAddress}, []bool{true}, []bool{false}
-		if h := w.hosts[key.node]; h != nil {
-			node, up, nodeMaintenance = h.Host, h.up.possible(in), h.maintenance.possible(in)
-		}
-		if node.Datacenter != dc {
+func (w *World) expectNode(in view, q Question) (e Expectation) {
+	e.Absent = true
+	for _, n := range w.nodes {
+		if n.datacenter != q.Datacenter {
 			continue
 		}
-		statuses, maintenance := slices.Clone(i.status.possible(in)), slices.Clone(i.maintenance.possible(in))
-		if !slices.Contains(up, true) {
-			statuses = nil
-		}
-		if slices.Contains(up, false) {
-			statuses = append(statuses, Critical)
-		}
-		if !slices.Contains(nodeMaintenance, false) {
-			maintenance = nil
-		}
-		if slices.Contains(nodeMaintenance, true) {
-			maintenance = append(maintenance, true)
-		}
-		var ways []state
-		for _, d := range i.definition.possible(in) {
-			for _, s := range statuses {
-				for _, m := range maintenance {
-					ways = append(ways, state{d, node, s, m})
-				}
+		rows := n.row.possible(in)
+		named := each(rows, func(row NodeRow) string { return when(row.Name == q.Subject, row.Name) })
+		e.Exists, e.Absent = e.Exists || !slices.Contains(named, ""), e.Absent && !slices.Contains(named, q.Subject)
+		e.add(each(rows, func(row NodeRow) string {
+			switch {
+			case row.Name != q.Subject:
+				return ""
+			case q.Type == "TXT":
+				return when(row.Rack != "", "rack="+row.Rack)
 			}
-		}
-		all = append(all, ways)
+			return ofType(row.Address, q.Type)
+		})...)
 	}
-	return all
+	return e
 }
 
-// record returns the record of an instance for a question, whatever its health, or "".
-func (s state) record(q Question) string {
-	if s.Definition == nil || s.Service != q.Service || s.maintenance ||
-		q.Tag != "" && !slices.Contains(s.Tags, q.Tag) || q.Admin && s.AdminPort == 0 {
-		return ""
+// expectPointers expects the nodes with an address, and the services that have a healthy instance with it as its own.
+func (w *World) expectPointers(in view, at Settings, q Question) (e Expectation) {
+	zone := q.Datacenter + ".consul."
+	for _, n := range w.nodes {
+		e.add(each(n.row.possible(in), func(row NodeRow) string {
+			return when(n.datacenter == q.Datacenter && row.Address == q.Subject, row.Name+".node."+zone)
+		})...)
 	}
+	for _, ways := range w.states(q.Datacenter, "", in) {
+		e.add(each(ways, func(s state) string {
+			if !s.healthy(at.OnlyPassing) || s.Address != q.Subject {
+				return ""
+			}
+			return s.Service + ".service." + zone
+		})...)
+	}
+	return e
+}
+
+// runQuery expects of a prepared query what expect does in the datacenter that has a healthy instance.
+func (w *World) runQuery(agent, name string, expect func(dc string, in view, q *Query) Expectation) Expectation {
+	own := w.hosts[agent].Datacenter
+	other := map[string]string{Home: Remote, Remote: Home}[own]
+	in, there := w.viewOf(agent, own), w.viewOf(agent, other)
+	var cases []Expectation
+	for _, q := range entry(w.queries[own], name).possible(in) {
+		if q == nil {
+			cases = append(cases, Expectation{})
+			continue
+		}
+		instances := w.states(own, q.Service, in)
+		found := func(s state) bool { return s.healthy(q.OnlyPassing) && s.hasTags(q.Tags) }
+		_, mayKeep := w.kept(own, q.Service, in, instances)
+		mayExclude, mayInclude := own == Home && w.noFailover.may(in, true), own != Home || w.noFailover.may(in, false)
+		if !q.Failover || mayExclude || mayKeep || oneSometimes(instances, found) || !w.Calm() || there == stale {
+			cases = append(cases, expect(own, in, q))
+		}
+		if q.Failover && mayInclude && !oneAlways(instances, found) {
+			cases = append(cases, expect(other, there, q))
+		}
+	}
+	return either(cases)
+}
+
+func (s state) healthy(onlyPassing bool) bool {
+	return s.Definition != nil && !s.maintenance && (s.status == Passing || s.status == Warning && !onlyPassing)
+}
+
+// hasTags reports whether a registered instance has all tags, but none of those that start with "!".
+func (s state) hasTags(tags []string) bool {
+	return !slices.ContainsFunc(tags, func(tag string) bool {
+		tag, excluded := strings.CutPrefix(tag, "!")
+		return slices.Contains(s.Tags, tag) == excluded
+	})
+}
+
+// record returns the record of a selected instance, or "".
+func (s state) record(q Question) string {
 	address, port, weight := cmp.Or(s.Address, s.node.Address), s.Port, s.Weight
-	if q.Admin {
+	if q.Kind == PortName {
 		port = s.AdminPort
 	}
 	if s.status == Warning {
 		weight = 1
 	}
-	switch {
-	case q.Type == "SRV":
+	switch q.Type {
+	case "SRV":
 		return fmt.Sprint(s.Priority, " ", weight, " ", port, " ", address)
-	case netip.MustParseAddr(address).Is4() == (q.Type == "A"):
-		return address
+	case "PTR":
+		return s.ID + `\.` + s.node.Name
 	}
-	return ""
+	return ofType(address, q.Type)
 }
 
-// Expect returns what an agent may answer.
-func (w *World) Expect(agent string, q Question) Expectation {
-	return w.expect(w.viewOf(agent, q.Datacenter), w.hosts[agent].Settings, w.guards[q.Service], q)
-}
-
-// ExpectInZone returns what a server's zone transfer may hold. It has no limit and no preference.
-func (w *World) ExpectInZone(server string, q Question) Expectation {
-	return w.expect(w.viewOf(server, q.Datacenter), Settings{OnlyPassing: w.hosts[server].OnlyPassing}, w.guards[q.Service], q)
-}
-
-// ExpectHealthy returns the instances that a current catalog of the home datacenter calls healthy, as "PORT ADDRESS".
-func (w *World) ExpectHealthy(service string) Expectation {
-	e := w.expect(current, Settings{}, "", Question{Datacenter: Home, Service: service, Type: "SRV"})
-	for _, records := range [][]string{e.Must, e.May} {
-		for i, r := range records {
-			records[i] = strings.SplitN(r, " ", 3)[2]
-		}
-	}
-	return Expectation{Must: e.Must, May: e.May}
-}
-
-// viewOf returns how old an agent's copy of a datacenter may be.
-func (w *World) viewOf(agent, dc string) view {
-	h := w.hosts[agent]
-	if !h.current || dc != h.Datacenter && !w.allCurrent() {
-		return stale
-	}
-	return current
-}
-
-// allCurrent reports whether every running agent is current. A copy of another datacenter passes through several.
-func (w *World) allCurrent() bool {
-	for _, h := range w.hosts {
-		if !h.started.IsZero() && !h.current {
-			return false
-		}
-	}
-	return true
-}
-
-// MayFail reports whether an agent may lack a copy of a datacenter, and answer SERVFAIL.
-func (w *World) MayFail(agent, dc string) bool { return w.viewOf(agent, dc) == stale }
-
-func (w *World) expect(in view, at Settings, guard Guard, q Question) Expectation {
-	instances := w.states(q.Datacenter, in)
-	healthy := func(s state) bool { return s.status == Passing || s.status == Warning && !at.OnlyPassing }
-	serves := func(s state) bool {
-		return s.Definition != nil && s.Service == q.Service && !s.maintenance && s.status != Critical
+// expectInstances expects the instances of a service with some tags.
+func (w *World) expectInstances(in view, at Settings, q Question, tags []string) (e Expectation) {
+	instances := w.states(q.Datacenter, q.Subject, in)
+	selected := func(s state) bool {
+		return s.Definition != nil && !s.maintenance && s.hasTags(tags) && (q.Kind != PortName || s.AdminPort > 0) &&
+			(q.Kind != InstanceName || s.record(Question{Type: "PTR"}) == q.Instance)
 	}
 	// An instance must be answered if surely says so in all its states, and may be if possibly does in one.
-	surely, possibly := healthy, healthy
-	anyState := func(state) bool { return true }
-	switch guard {
-	case Brake:
-		possibly = anyState
-	case AnswerAll:
-		if !oneAlways(instances, serves) {
-			possibly = anyState
-		}
-		if !oneSometimes(instances, serves) {
-			surely = anyState
-		}
-	}
-	if q.Type != "SRV" {
-		// An address is left out if an instance with a better priority is in, whatever its family.
-		better := func(s, standBy state) bool {
-			return s.record(Question{Service: q.Service, Tag: q.Tag, Admin: q.Admin, Type: "SRV"}) != "" && standBy.Definition != nil && s.Priority < standBy.Priority
-		}
+	keeps, mayKeep := w.kept(q.Datacenter, q.Subject, in, instances)
+	surely := func(s state) bool { return selected(s) && (s.healthy(at.OnlyPassing) || keeps && s.critical()) }
+	possibly := func(s state) bool { return selected(s) && (s.healthy(at.OnlyPassing) || mayKeep && s.critical()) }
+	e.Exists, e.Absent = oneAlways(instances, surely), q.Kind == ServiceName && !oneSometimes(instances, possibly)
+	e.TTLs = ttlsOf(instances, surely, possibly)
+
+	// yield leaves an instance out if one that precedes it is in, and counts.
+	yield := func(precedes func(a, b state) bool, counts, mayCount func(state) bool) {
 		sure, possible := surely, possibly
-		surely = func(standBy state) bool {
-			return sure(standBy) && !oneSometimes(instances, func(s state) bool { return better(s, standBy) && possible(s) })
+		surely = func(b state) bool {
+			return sure(b) && !oneSometimes(instances, func(a state) bool { return possible(a) && mayCount(a) && precedes(a, b) })
 		}
-		possibly = func(standBy state) bool {
-			return possible(standBy) && !oneAlways(instances, func(s state) bool { return better(s, standBy) && sure(s) })
-		}
-	}
-	if at.PreferLocal {
-		// An instance is left out if a nearer one with the same priority is passing. All zones are in one region.
-		distance := func(s state) int { return map[string]int{at.Zone: -1, "": 1}[cmp.Or(s.Zone, s.node.Zone)] }
-		nearer := func(s, far state) bool {
-			return s.record(q) != "" && distance(s) < distance(far) && s.Priority == far.Priority
-		}
-		sure, possible, guarded := surely, possibly, guard != ""
-		surely = func(far state) bool {
-			return sure(far) && !oneSometimes(instances, func(s state) bool { return nearer(s, far) && (s.status == Passing || guarded) })
-		}
-		possibly = func(far state) bool {
-			return possible(far) && !oneAlways(instances, func(s state) bool { return nearer(s, far) && s.status == Passing })
+		possibly = func(b state) bool {
+			return possible(b) && !oneAlways(instances, func(a state) bool { return sure(a) && counts(a) && precedes(a, b) })
 		}
 	}
-	must, may, ttls := map[string]bool{}, map[string]bool{}, map[int]bool{}
-	for _, ways := range instances {
-		first := ways[0].record(q)
-		if first != "" && always(ways, func(s state) bool { return s.record(q) == first && surely(s) }) {
-			must[first] = true
-		}
-		for _, s := range ways {
-			if r := s.record(q); r != "" && possibly(s) {
-				may[r] = true
-			}
-			if s.Definition != nil && s.Service == q.Service {
-				ttls[s.TTL] = true
-			}
-		}
-	}
-	e := Expectation{Must: slices.Sorted(maps.Keys(must)), May: slices.Sorted(maps.Keys(may)), TTLs: slices.Sorted(maps.Keys(ttls))}
-	if q.Type != "SRV" {
+	if q.Type == "A" || q.Type == "AAAA" { // the best priority counts, whatever the family of its addresses
+		yield(func(a, b state) bool { return a.Priority < b.Priority }, selected, selected)
 		e.Limit = at.Limit
 	}
+	if at.PreferLocal && q.Type != "PTR" { // all zones are in one region
+		distance := func(s state) int { return map[string]int{at.Zone: -1, "": 1}[cmp.Or(s.Zone, s.node.Zone)] }
+		passing := func(s state) bool { return s.status == Passing }
+		yield(func(a, b state) bool {
+			return a.record(q) != "" && distance(a) < distance(b) && a.Priority == b.Priority
+		},
+			passing, func(s state) bool { return passing(s) || mayKeep })
+	}
+	for _, ways := range instances {
+		var records []string
+		for _, s := range ways {
+			if possibly(s) {
+				records = append(records, s.record(q))
+			}
+		}
+		if !always(ways, surely) {
+			records = append(records, "")
+		}
+		e.add(records...)
+	}
+	e.AnyWeight = w.guardOf(q.Subject) == SlowStart && (in == stale || !w.quietFor(q.Datacenter, SlowStartTime))
 	return e
 }
 
-func always(ways []state, holds func(state) bool) bool {
-	return !slices.ContainsFunc(ways, func(s state) bool { return !holds(s) })
-}
-
-func oneAlways(instances [][]state, holds func(state) bool) bool {
-	return slices.ContainsFunc(instances, func(ways []state) bool { return always(ways, holds) })
-}
-
-func oneSometimes(instances [][]state, holds func(state) bool) bool {
-	return slices.ContainsFunc(instances, func(ways []state) bool { return slices.ContainsFunc(ways, holds) })
-}
-
-// ExpectRecords returns what an agent of the home datacenter may answer for each configured or dynamic record.
-func (w *World) ExpectRecords(agent string) map[string]Expectation {
-	out := map[string]Expectation{"www.consul.": oneOf([]string{w.hosts[agent].Record})}
-	for name, f := range w.records {
-		out[name] = oneOf(f.possible(w.viewOf(agent, Home)))
+// ttlsOf returns the possible TTLs of an answer, which has the lowest of its instances.
+func ttlsOf(instances [][]state, surely, possibly func(state) bool) (ttls []int) {
+	for _, s := range slices.Concat(instances...) {
+		if possibly(s) && !slices.Contains(ttls, s.TTL) && !oneAlways(instances, func(o state) bool { return surely(o) && o.TTL < s.TTL }) {
+			ttls = append(ttls, s.TTL)
+		}
 	}
-	return out
+	return ttls
 }
 
-// oneOf expects one of the addresses, where "" stands for none.
-func oneOf(addresses []string) Expectation {
-	e := Expectation{May: slices.DeleteFunc(slices.Sorted(slices.Values(addresses)), func(a string) bool { return a == "" })}
-	if len(addresses) == 1 {
-		e.Must = e.May
+// ExpectHealthy returns the instances that a current catalog of Home calls healthy, as "PORT ADDRESS".
+func (w *World) ExpectHealthy(service string) (e Expectation) {
+	for _, ways := range w.states(Home, service, current) {
+		e.add(each(ways, func(s state) string {
+			if !s.healthy(false) {
+				return ""
+			}
+			return fmt.Sprint(s.Port, " ", cmp.Or(s.Address, s.node.Address))
+		})...)
 	}
 	return e
 }

@@ -19,7 +19,14 @@ type value[T comparable] struct {
 	within   time.Duration
 	// sent is when a write with an unknown outcome was sent. It may still be on its way, so no change replaces it.
 	sent time.Time
+	// from is when a scheduled change makes the value possible, or zero.
+	from time.Time
 }
+
+// stands reports whether no change has replaced the value yet.
+func (v value[T]) stands() bool { return v.replaced.IsZero() || v.replaced.After(time.Now()) }
+
+func (v value[T]) scheduled() bool { return v.from.After(time.Now()) }
 
 // inFlight is how long a write with an unknown outcome can take to arrive once the network works.
 const inFlight = 10 * time.Second
@@ -40,15 +47,35 @@ func (f *fact[T]) add(v value[T]) {
 }
 
 // set records a change to one of the values, which agents report within the given time.
-func (f *fact[T]) set(within time.Duration, to ...T) {
+func (f *fact[T]) set(within time.Duration, to ...T) { f.setAt(time.Now(), within, to...) }
+
+// setAt is set for a change that a timer makes. An earlier change cancels it.
+func (f *fact[T]) setAt(at time.Time, within time.Duration, to ...T) {
 	f.init()
+	f.values = slices.DeleteFunc(f.values, value[T].scheduled)
 	for i, old := range f.values {
-		if old.replaced.IsZero() && old.sent.IsZero() {
-			f.values[i].replaced, f.values[i].within = time.Now(), within
+		if old.stands() && old.sent.IsZero() {
+			f.values[i].replaced, f.values[i].within = at, within
 		}
 	}
 	for _, v := range to {
-		f.add(value[T]{v: v})
+		f.add(value[T]{v: v, from: at})
+	}
+}
+
+// settle is set, unless the fact has that value already.
+func (f *fact[T]) settle(within time.Duration, to T) {
+	if !f.is(latest, to) {
+		f.set(within, to)
+	}
+}
+
+// allow makes values possible until the next change.
+func (f *fact[T]) allow(values ...T) {
+	for _, v := range values {
+		if !f.may(latest, v) {
+			f.add(value[T]{v: v})
+		}
 	}
 }
 
@@ -110,11 +137,39 @@ func (f *fact[T]) possible(in view) (out []T) {
 		return f.ever
 	}
 	for _, v := range f.values {
-		if (in == current || v.replaced.IsZero()) && !slices.Contains(out, v.v) {
+		if (in == current || v.stands()) && !v.scheduled() && !slices.Contains(out, v.v) {
 			out = append(out, v.v)
 		}
 	}
 	return out
+}
+
+func (f *fact[T]) may(in view, v T) bool { return slices.Contains(f.possible(in), v) }
+func (f *fact[T]) is(in view, v T) bool  { return slices.Equal(f.possible(in), []T{v}) }
+
+// mayReturn lets agents report any earlier value, until changes spread again.
+func (f *fact[T]) mayReturn() { f.tolerate(0, slices.Clone(f.possible(stale))...) }
+
+// save returns a function that puts the present values back.
+func (f *fact[T]) save() (restore func()) {
+	saved := f.possible(latest)
+	return func() { f.set(ChangeTime, saved...) }
+}
+
+// reset sets the first value.
+func (f *fact[T]) reset() {
+	var zero T
+	f.set(ChangeTime, zero)
+}
+
+// anyFact is what the world does with facts of all types.
+type anyFact interface {
+	begin()
+	expire(from time.Time)
+	mayRevert()
+	mayReturn()
+	save() (restore func())
+	reset()
 }
 
 // entry returns the element of a map, and creates it if it is missing.

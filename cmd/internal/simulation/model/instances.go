@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Status is the status of an instance's check. An instance without a check is passing.
+// Status is the status of a check. An instance without a check is passing.
 type Status string
 
 // The statuses. The zero value is that of a new check.
@@ -15,6 +15,13 @@ const (
 	Warning  Status = "warning"
 	Passing  Status = "passing"
 )
+
+func worse(a, b Status) Status {
+	if a == Critical || b == Passing {
+		return a
+	}
+	return b
+}
 
 // Definition is a registration, as far as it affects answers. It is never modified.
 type Definition struct {
@@ -25,12 +32,37 @@ type Definition struct {
 	Tags        []string
 	Zone        string // empty: the node's
 	Priority    int
-	Weight      int // in warning it is 1
-	TTL         int // seconds
+	Weight      int    // in warning it is 1
+	TTL         int    // seconds
+	Check       string // the ID of its check; empty: none
+	Notes       string // of the check
 	// Interval is how long its check takes to notice a change of the backend.
 	Interval time.Duration
 	// Revocable is set if it is registered with the token that Revoked revokes.
 	Revocable bool
+}
+
+// serverInstance is on the node of every server.
+var serverInstance = &Definition{ID: "consul", Service: "consul", Port: 8300, Priority: 1, Weight: 1}
+
+// Maintenance is that of a node or an instance.
+type Maintenance struct {
+	On    bool
+	Until time.Time // zero: it does not end by itself
+}
+
+// record notes a change of the maintenance.
+func (m Maintenance) record(f *fact[bool]) {
+	if f.set(ChangeTime, m.On); !m.Until.IsZero() {
+		f.setAt(later(m.Until, time.Now()), TimerTime+ChangeTime, false)
+	}
+}
+
+// restart gives an agent that starts the time to end the maintenance.
+func (m Maintenance) restart(f *fact[bool]) {
+	if !m.Until.IsZero() && f.may(current, true) {
+		f.tolerate(TimerTime+ChangeTime, true)
+	}
 }
 
 // Registration is an instance as its agent holds it.
@@ -38,16 +70,65 @@ type Registration struct {
 	*Definition
 	Status      Status // what its check would find now
 	Unreported  bool   // the agent may not have that status
-	Maintenance bool
+	Maintenance Maintenance
 }
 
-type instanceKey struct{ node, id string }
+// NodeCheckID is the ID of the one check that users give a node.
+const NodeCheckID = "disk"
+
+// NodeCheck is the state of that check.
+type NodeCheck struct {
+	Exists bool
+	Status Status
+}
+
+// OwnNode is what an agent holds about its node.
+type OwnNode struct {
+	Check       NodeCheck
+	Unreported  bool // the agent may not have the check's status
+	Maintenance Maintenance
+}
+
+// node is a node of the catalog, with all that is on it.
+type node struct {
+	datacenter  string
+	hasAgent    bool
+	row         fact[NodeRow] // zero: not registered
+	up          fact[bool]    // its serfHealth; only with an agent
+	check       fact[NodeCheck]
+	maintenance fact[bool]
+	instances   map[string]*instance // by ID
+	last        OwnNode              // at the last call of Registered
+}
 
 type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
 	maintenance fact[bool]
-	last        Registration // what its agent held at the last call of Registered
+	last        Registration // at the last call of Registered
+}
+
+func (w *World) node(label, dc string) *node {
+	if w.nodes[label] == nil {
+		w.nodes[label] = &node{datacenter: dc, instances: map[string]*instance{}}
+	}
+	return w.nodes[label]
+}
+
+// facts returns what the owner of the node writes.
+func (n *node) facts() []anyFact {
+	all := []anyFact{&n.row, &n.check, &n.maintenance}
+	for _, i := range n.instances {
+		all = append(all, &i.definition, &i.status, &i.maintenance)
+	}
+	return all
+}
+
+func (n *node) restartTimers() {
+	n.last.Maintenance.restart(&n.maintenance)
+	for _, i := range n.instances {
+		i.last.Maintenance.restart(&i.maintenance)
+	}
 }
 
 func (i *instance) interval() time.Duration {
@@ -57,49 +138,62 @@ func (i *instance) interval() time.Duration {
 	return i.last.Interval
 }
 
-// Registered says what a running agent holds now, by ID, and whether its node is in maintenance.
-func (w *World) Registered(node string, all map[string]Registration, maintenance bool) {
-	h := w.hosts[node]
-	if !slices.Equal(h.maintenance.possible(latest), []bool{maintenance}) {
-		h.maintenance.set(ChangeTime, maintenance)
+// Registered says what a running agent holds now. Its instances are by ID.
+func (w *World) Registered(label string, own OwnNode, all map[string]Registration) {
+	h := w.hosts[label]
+	if own.Maintenance != h.last.Maintenance {
+		own.Maintenance.record(&h.maintenance)
+	}
+	if h.check.settle(ChangeTime, own.Check); own.Unreported {
+		h.check.allow(NodeCheck{true, Critical}, NodeCheck{true, Warning}, NodeCheck{true, Passing})
+	}
+	h.last = own
+	if all = maps.Clone(all); h.Server {
+		all[serverInstance.ID] = Registration{Definition: serverInstance, Status: Passing}
 	}
 	for id := range all {
-		entry(w.instances, instanceKey{node, id})
+		entry(h.instances, id)
 	}
-	for key, i := range w.instances {
-		now, was := all[key.id], i.last
-		if key.node != node || now == was {
-			continue
-		}
-		i.last = now
-		if now.Definition != was.Definition {
-			i.definition.set(ChangeTime, now.Definition)
-			w.doubtIfRevoked(i)
-		}
-		if now.Definition == nil {
-			continue
-		}
-		if now.Maintenance != was.Maintenance || was.Definition == nil {
-			i.maintenance.set(ChangeTime, now.Maintenance)
-		}
-		if was.Definition == nil {
-			i.status.tolerate(now.Interval+2*ChangeTime, Critical) // the first probe has a random delay
-			i.maintenance.tolerate(ChangeTime, false)
-		}
-		if now.Unreported {
-			i.status.set(0, Critical, Warning, Passing)
-		} else if now.Status != was.Status || was.Definition == nil || was.Unreported {
-			i.status.set(now.Interval+w.deathTime(ChangeTime), now.Status)
+	for id, i := range h.instances {
+		if all[id] != i.last {
+			w.change(i, all[id])
 		}
 	}
 }
 
-// CanRevoke reports whether all agents have the registrations that use the revocable token.
+func (w *World) change(i *instance, now Registration) {
+	was := i.last
+	i.last = now
+	if now.Definition != was.Definition {
+		i.definition.set(ChangeTime, now.Definition)
+		w.doubtIfRevoked(i)
+	}
+	if now.Definition == nil {
+		return
+	}
+	if now.Maintenance != was.Maintenance || was.Definition == nil {
+		now.Maintenance.record(&i.maintenance)
+	}
+	if was.Definition == nil {
+		i.status.tolerate(now.Interval+2*ChangeTime, Critical) // the first probe has a random delay
+		i.maintenance.tolerate(ChangeTime, false)
+	}
+	if now.Unreported {
+		i.status.set(0, Critical, Warning, Passing)
+	} else if now.Status != was.Status || was.Definition == nil || was.Unreported {
+		i.status.set(now.Interval+w.deathTime(ChangeTime), now.Status)
+	}
+}
+
+// CanRevoke reports whether all agents have the registrations that use the revocable token, and no timer changes them.
 func (w *World) CanRevoke() bool {
-	for _, i := range w.instances {
-		possible := i.definition.possible(current)
-		if slices.ContainsFunc(possible, revocable) && len(possible)*len(i.maintenance.possible(current)) > 1 {
-			return false
+	for _, h := range w.hosts {
+		for _, i := range h.instances {
+			possible := i.definition.possible(current)
+			pending := len(possible)*len(i.maintenance.possible(current)) > 1 || i.last.Maintenance.Until.After(time.Now())
+			if slices.ContainsFunc(possible, revocable) && pending {
+				return false
+			}
 		}
 	}
 	return true
@@ -120,94 +214,103 @@ func (w *World) doubtIfRevoked(i *instance) {
 	}
 }
 
-// External records a write of an instance on a node without an agent. A nil definition deregisters it.
-func (w *World) External(outcome Outcome, id string, d *Definition, status Status) {
-	i := entry(w.instances, instanceKey{"", id})
+// ExternalNode returns the name and label of the node without an agent that has an instance.
+func ExternalNode(id string) string { return "ext-" + id }
+
+// External records a write of an instance, and of its node without an agent.
+func (w *World) External(outcome Outcome, nodeAddress string, d *Definition, status Status) {
+	n := w.node(ExternalNode(d.ID), Home)
+	n.row.write(outcome, NodeRow{Name: ExternalNode(d.ID), Address: nodeAddress})
+	i := entry(n.instances, d.ID)
 	i.definition.write(outcome, d)
-	if d != nil {
-		i.status.write(outcome, status)
+	i.status.write(outcome, status)
+}
+
+// ExternalGone records the deregistration of an external instance, or of its node too.
+func (w *World) ExternalGone(outcome Outcome, id string, withNode bool) {
+	n := w.node(ExternalNode(id), Home)
+	if entry(n.instances, id).definition.write(outcome, nil); withNode {
+		n.row.write(outcome, NodeRow{})
 	}
 }
 
-// Snapshot is what the model knows about a saved catalog.
-type Snapshot struct {
-	definitions   map[instanceKey][]*Definition
-	statuses      map[instanceKey][]Status
-	records, keys map[string][]string
+// state is one way in which an agent may see an instance.
+type state struct {
+	*Definition // nil: not registered
+	node        NodeRow
+	status      Status // of its check and its node together
+	maintenance bool   // its own or its node's
 }
 
-// Save returns the state of a snapshot that was just saved.
-func (w *World) Save() Snapshot {
-	s := Snapshot{map[instanceKey][]*Definition{}, map[instanceKey][]Status{}, map[string][]string{}, w.Keys()}
-	for key, i := range w.instances {
-		in := latest
-		if key.node != "" {
-			in = current
-		}
-		s.definitions[key], s.statuses[key] = i.definition.possible(in), i.status.possible(in)
+// statuses returns what the checks of a node may say together.
+func (n *node) statuses(in view) (out []Status) {
+	if n.hasAgent && n.up.may(in, false) {
+		out = append(out, Critical)
 	}
-	for name, f := range w.records {
-		s.records[name] = f.possible(latest)
-	}
-	return s
-}
-
-// Restored says that a snapshot has replaced the catalog. Keys, records and external instances go back in time. Agents
-// register their own instances again.
-func (w *World) Restored(s Snapshot) {
-	for key, i := range w.instances {
-		if key.node == "" {
-			i.definition.set(ChangeTime, orZero(s.definitions[key])...)
-			i.status.set(ChangeTime, orZero(s.statuses[key])...)
-			continue
-		}
-		i.definition.tolerate(0, orZero(s.definitions[key])...)
-		i.status.tolerate(0, s.statuses[key]...)
-		i.maintenance.tolerate(0, false, true)
-		w.doubtIfRevoked(i)
-	}
-	for _, saved := range []struct {
-		facts  map[string]*fact[string]
-		values map[string][]string
-	}{{w.records, s.records}, {w.keys, s.keys}} {
-		for name, f := range saved.facts {
-			f.set(ChangeTime, orZero(saved.values[name])...)
+	if !n.hasAgent || n.up.may(in, true) {
+		for _, c := range n.check.possible(in) {
+			if !c.Exists {
+				c.Status = Passing
+			}
+			out = append(out, c.Status)
 		}
 	}
-	for _, h := range w.hosts {
-		h.up.tolerate(StartTime+DeathTime+GraceTime, true)
-		h.maintenance.tolerate(0, false, true)
-	}
-	w.newLineage()
+	return out
 }
 
-// Recovered says that one current server has become the whole cluster. The changes that it may not have had are lost.
-func (w *World) Recovered() {
-	for key, i := range w.instances {
-		if key.node == "" {
-			i.definition.mayRevert()
-			i.status.mayRevert()
+// combine returns the different results of a function for all pairs.
+func combine[T comparable](as, bs []T, f func(a, b T) T) (out []T) {
+	for _, a := range as {
+		for _, b := range bs {
+			if v := f(a, b); !slices.Contains(out, v) {
+				out = append(out, v)
+			}
 		}
 	}
-	for _, f := range slices.Concat(slices.Collect(maps.Values(w.records)), slices.Collect(maps.Values(w.keys))) {
-		f.mayRevert()
-	}
-	w.newLineage()
+	return out
 }
 
-// newLineage makes every agent load the catalog again.
-func (w *World) newLineage() {
-	w.Election()
-	for _, h := range w.hosts {
-		h.current = false
-		h.lock.doubt(false)
-		h.lock.doubt(true)
+// states returns, for each instance that a service ever had in a datacenter, the ways in which an agent may see it. The
+// empty service stands for all.
+func (w *World) states(dc, service string, in view) (all [][]state) {
+	for _, n := range w.nodes {
+		for _, i := range n.instances {
+			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
+			if n.datacenter == dc && (ever || service == "") {
+				all = append(all, n.states(i, in))
+			}
+		}
 	}
+	return all
 }
 
-func orZero[T comparable](values []T) []T {
-	if values == nil {
-		return make([]T, 1)
+func (n *node) states(i *instance, in view) (ways []state) {
+	statuses := combine(i.status.possible(in), n.statuses(in), worse)
+	maintenance := combine(i.maintenance.possible(in), n.maintenance.possible(in), func(a, b bool) bool { return a || b })
+	for _, row := range n.row.possible(in) {
+		for _, d := range i.definition.possible(in) {
+			if d == nil || row.Name == "" {
+				ways = append(ways, state{})
+				continue
+			}
+			for _, s := range statuses {
+				for _, m := range maintenance {
+					ways = append(ways, state{d, row, s, m})
+				}
+			}
+		}
 	}
-	return values
+	return ways
+}
+
+func always(ways []state, holds func(state) bool) bool {
+	return !slices.ContainsFunc(ways, func(s state) bool { return !holds(s) })
+}
+
+func oneAlways(instances [][]state, holds func(state) bool) bool {
+	return slices.ContainsFunc(instances, func(ways []state) bool { return always(ways, holds) })
+}
+
+func oneSometimes(instances [][]state, holds func(state) bool) bool {
+	return slices.ContainsFunc(instances, func(ways []state) bool { return slices.ContainsFunc(ways, holds) })
 }

@@ -24,13 +24,16 @@ func TestImportsOnlyTheStandardLibrary(t *testing.T) {
 // The model must become exact, or the simulation checks nothing.
 func TestExpectations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := New(nil)
+		w := New("")
 		web := &Definition{ID: "web", Service: "web", Interval: time.Second}
 		holds := func(s Status) func() {
-			return func() { w.Registered("c1", map[string]Registration{"web": {Definition: web, Status: s}}, false) }
+			return func() { w.Registered("c1", OwnNode{}, map[string]Registration{"web": {Definition: web, Status: s}}) }
 		}
-		start := func() { w.Started(Host{Name: "c1", Datacenter: Home, Address: "10.0.0.1"}) }
-		w.Started(Host{Name: "s1", Server: true, Datacenter: Home})
+		maintain := func() {
+			w.Registered("c1", OwnNode{Maintenance: Maintenance{true, time.Now().Add(time.Minute)}}, map[string]Registration{"web": {Definition: web, Status: Passing}})
+		}
+		start := func() { w.Started(Host{Label: "c1", Node: "c1", Datacenter: Home, Address: "10.0.0.1"}) }
+		w.Started(Host{Label: "s1", Node: "s1", Server: true, Datacenter: Home})
 		start()
 		const in, out, either = "[10.0.0.1] [10.0.0.1]", "[] []", "[] [10.0.0.1]"
 		for i, step := range []struct {
@@ -50,6 +53,9 @@ func TestExpectations(t *testing.T) {
 			{func() { w.Stopped("c1", false) }, DeathTime - time.Millisecond, either},
 			{nil, time.Millisecond, out},
 			{start, StartTime, in},
+			{maintain, time.Minute - time.Millisecond, out},
+			{nil, time.Millisecond, either},
+			{nil, TimerTime + ChangeTime, in},
 			{func() { w.Promise(time.Second); w.Weather(false) }, time.Hour, in},
 			{holds(Critical), 2 * time.Second, out},
 		} {
@@ -58,10 +64,22 @@ func TestExpectations(t *testing.T) {
 			}
 			time.Sleep(step.wait)
 			w.Advance()
-			e := w.Expect("s1", Question{Datacenter: Home, Service: "web", Type: "A"})
+			e := w.Expect("s1", Question{Kind: ServiceName, Datacenter: Home, Subject: "web", Type: "A"})
 			if got := fmt.Sprint(e.Must, " ", e.May); got != step.want {
 				t.Errorf("step %d: %s, want %s", i, got, step.want)
 			}
 		}
 	})
+}
+
+func TestRights(t *testing.T) {
+	r := Rights{"node_prefix:": "read", "node_prefix:c": "deny", "node:c1": "read", "operator": "read"}
+	for _, c := range []struct {
+		resource, name string
+		want           bool
+	}{{"node", "s1", true}, {"node", "c2", false}, {"node", "c1", true}, {"node", "c1b", false}, {"service", "web", false}, {"operator", "", true}} {
+		if got := r.reads(c.resource, c.name); got != c.want {
+			t.Errorf("%s %q: %t", c.resource, c.name, got)
+		}
+	}
 }

@@ -1,4 +1,6 @@
-package simulation
+// Package plan describes a run of the generated cluster test as data. It draws plans, shortens them, and reads and writes
+// them as text.
+package plan
 
 import (
 	"encoding/json"
@@ -9,34 +11,37 @@ import (
 	"muster/cmd/internal/simulation/model"
 )
 
-// plan is one run as data. Any step may be removed: a step that does not fit the state of the cluster is skipped.
-type plan struct {
-	setup
-	steps []step
+// Plan is one run. Any step may be removed: a step that does not fit the state of the cluster is skipped.
+type Plan struct {
+	Setup
+	Steps []Step
 }
 
-// setup is the configuration of a cluster. Servers are s1, s2 and so on, clients c1, c2, and the server of dc2 is r1.
-type setup struct {
-	Seed      uint64 // of the network, the clients and the checks
-	Servers   int
-	Clients   int
+// Setup is the configuration of a cluster. Servers are s1, s2 and so on, clients c1, c2, and the server of dc2 is r1.
+type Setup struct {
+	Seed    uint64 // of the network, the workload and the checks
+	Servers int
+	Clients int
+	// Enrolled means that init and enroll set the hosts up. It needs ACL and GossipKey, and excludes Open and TLS.
+	Enrolled  bool `json:",omitempty"`
 	Remote    bool `json:",omitempty"` // there is a second datacenter
 	ACL       bool `json:",omitempty"` // with the default policy deny
 	Open      bool `json:",omitempty"` // one more client, o1, has no acl block
-	TLS       bool `json:",omitempty"` // on the server port, and DNS over TLS
+	TLS       bool `json:",omitempty"` // certificates by hand, on the server port and for DNS over TLS
 	GossipKey bool `json:",omitempty"`
 	Signing   bool `json:",omitempty"`
 	Transfers bool `json:",omitempty"`
 	Recursors bool `json:",omitempty"`
 	ShortLog  bool `json:",omitempty"` // raft takes snapshots all the time
-	// Guard is the guard of the service db.
+	// Guard is that of [model.GuardedService].
 	Guard model.Guard `json:",omitempty"`
 	// Settings are by agent. Servers must agree about the zone, so they share the entry "servers".
 	Settings map[string]model.Settings `json:",omitempty"`
 }
 
-// step is what a user, an operator or a fault does. The table actions lists the values of Do, and which fields they use.
-type step struct {
+// Step is what a user, an operator or a fault does. The test's table of actions lists the values of Do, and which fields they
+// use.
+type Step struct {
 	Do string
 	// At and To name hosts, separated by commas. "leader", "follower", "followers", "servers", "clients" and "all" stand for hosts
 	// of dc1.
@@ -45,56 +50,84 @@ type step struct {
 
 	// Instance is SERVICE-SOURCE-CHECK, such as web-file-tcp. It is also the instance's ID.
 	Instance string `json:",omitempty"`
-	fields
+	Fields
 	Name  string `json:",omitempty"`
 	Value string `json:",omitempty"`
 	Port  int    `json:",omitempty"`
 	Size  int    `json:",omitempty"`
 	Off   bool   `json:",omitempty"`
 
-	Time duration `json:",omitempty"`
-	Wait duration `json:",omitempty"` // before the next step, while answers are checked
+	Settings model.Settings `json:",omitzero"`
+	Query    *model.Query   `json:",omitempty"`
+	Rights   model.Rights   `json:",omitempty"`
+
+	Time Duration `json:",omitempty"`
+	Wait Duration `json:",omitempty"` // before the next step, while answers are checked
 }
 
-// fields are the parts of a registration that an edit can change.
-type fields struct {
-	Address   string   `json:",omitempty"`
-	Tags      []string `json:",omitempty"`
-	AdminPort int      `json:",omitempty"`
-	Zone      string   `json:",omitempty"`
-	Priority  int      `json:",omitempty"`
-	Weight    int      `json:",omitempty"`
-	TTL       int      `json:",omitempty"`
-	Notes     string   `json:",omitempty"`
-	Meta      int      `json:",omitempty"` // the number of pairs, each of the largest size
-	LongTag   int      `json:",omitempty"` // the length of one more tag
-	LongNotes int      `json:",omitempty"`
-	Revocable bool     `json:",omitempty"` // it has a token of its own
+// Fields are the parts of a registration that an edit can change.
+type Fields struct {
+	Address     string   `json:",omitempty"`
+	NodeAddress string   `json:",omitempty"` // of an external instance's node
+	Tags        []string `json:",omitempty"`
+	AdminPort   int      `json:",omitempty"`
+	Zone        string   `json:",omitempty"`
+	Priority    int      `json:",omitempty"`
+	Weight      int      `json:",omitempty"`
+	TTL         int      `json:",omitempty"`
+	Notes       string   `json:",omitempty"`
+	Meta        int      `json:",omitempty"` // the number of pairs, each of the largest size
+	LongTag     int      `json:",omitempty"` // the length of one more tag
+	LongNotes   int      `json:",omitempty"`
+	Revocable   bool     `json:",omitempty"` // it has a token of its own
 }
 
-type duration time.Duration
+// The names that steps use.
+var (
+	Services = []string{"web", model.GuardedService}
+	Sources  = []string{"file", "agent", "catalog", "txn"}
+	Checks   = []string{"none", "ttl", "tcp", "http", "slow"} // a slow check is a TCP check with a long interval
+	Queries  = []string{"p", "q"}
+	Readers  = []string{"ann", "bob"} // the first has its rights by a policy, and the second by a role
+)
 
-func (d duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
+// IsExternal reports whether a source registers instances on nodes without an agent.
+func IsExternal(source string) bool { return source == "catalog" || source == "txn" }
 
-func (d *duration) UnmarshalText(text []byte) error {
+// MaxValue is the size of the largest value of a key.
+const MaxValue = 512 << 10
+
+// Duration is written as text, such as "1.5s".
+type Duration time.Duration
+
+// MarshalText implements encoding.TextMarshaler.
+func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Duration) UnmarshalText(text []byte) error {
 	parsed, err := time.ParseDuration(string(text))
-	*d = duration(parsed)
+	*d = Duration(parsed)
 	return err
 }
 
-func (s step) String() string { return jsonOf(s) }
+func line[T Setup | Step](v T) string {
+	text, _ := json.Marshal(v) // plain data always encodes
+	return string(text)
+}
+
+func (s Step) String() string { return line(s) }
 
 // String returns the plan as a scenario file: the setup, then one step per line.
-func (p plan) String() string {
-	lines := []string{jsonOf(p.setup)}
-	for _, s := range p.steps {
+func (p Plan) String() string {
+	lines := []string{line(p.Setup)}
+	for _, s := range p.Steps {
 		lines = append(lines, s.String())
 	}
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// parsePlan reads a scenario file. Lines that start with # are comments.
-func parsePlan(text string) (p plan, err error) {
+// Parse reads a scenario file. Lines that start with # are comments.
+func Parse(text string) (p Plan, err error) {
 	for n, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
@@ -102,30 +135,14 @@ func parsePlan(text string) (p plan, err error) {
 		in := json.NewDecoder(strings.NewReader(line))
 		in.DisallowUnknownFields()
 		if p.Servers == 0 {
-			err = in.Decode(&p.setup)
+			err = in.Decode(&p.Setup)
 		} else {
-			var s step
-			if err = in.Decode(&s); err == nil && actions[s.Do] == nil {
-				err = fmt.Errorf("no step is called %q", s.Do)
-			}
-			p.steps = append(p.steps, s)
+			p.Steps = append(p.Steps, Step{})
+			err = in.Decode(&p.Steps[len(p.Steps)-1])
 		}
 		if err != nil {
 			return p, fmt.Errorf("line %d: %w", n+1, err)
 		}
 	}
 	return p, nil
-}
-
-// object is a JSON object of a request or a configuration file.
-type object = map[string]any
-
-func jsonOf[T any](v T) string {
-	var text strings.Builder
-	out := json.NewEncoder(&text)
-	out.SetEscapeHTML(false)
-	if err := out.Encode(v); err != nil {
-		panic(err) // all values are plain data
-	}
-	return strings.TrimSpace(text.String())
 }

@@ -1,4 +1,4 @@
-package history
+package workload
 
 import (
 	"bytes"
@@ -268,18 +268,18 @@ func (p *buggyTransport) rewritten(r *http.Request, change func(row map[string]a
 func TestInjectedBugs(t *testing.T) {
 	for _, bug := range slices.Concat(bugs, lockBugs) {
 		t.Run(bug.name, func(t *testing.T) {
-			// Whether a history shows a bug depends on the schedule, so there are several attempts.
+			// Whether a run shows a bug depends on the schedule, so there are several attempts.
 			missing := slices.Clone(bug.by)
 			for seed := uint64(0); seed == 0 || seed < 50 && len(missing) > 0; seed++ {
 				var run *Run
 				synctest.Test(t, func(t *testing.T) {
 					via := &buggyTransport{agent: startAgent(t), inject: bug.inject, kept: map[string]*http.Request{}, body: map[string][]byte{}}
 					via.ofCatalog = slices.Contains(bug.by, "catalog")
-					run = Start(seed, 0, slices.Repeat([]Endpoint{{"n1", via}}, 6), "external")
+					run = Start(seed, 0, slices.Repeat([]Endpoint{{"n1", "n1", via}}, 6), "external")
 					run.Hurry(time.Minute)
 					time.Sleep(time.Second)
 					run.Stop()
-					run.ReadAll(Endpoint{"n1", via})
+					run.ReadAll(Endpoint{"n1", "n1", via})
 				})
 				found := run.violations(0)
 				if bug.by == nil && len(found) > 0 {
@@ -319,7 +319,7 @@ func startAgent(t *testing.T) http.RoundTripper {
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		return process.Dial(ctx, new(net.Dialer), network, address)
 	}}
-	c := client{Endpoint: Endpoint{"n1", transport}}
+	c := client{Endpoint: Endpoint{"n1", "n1", transport}}
 	if status, text, err := c.send(time.Second, http.MethodPut, "/v1/catalog/register", `{"Node": "external", "Address": "10.9.0.1"}`); status != http.StatusOK {
 		t.Fatal(status, text, err)
 	}

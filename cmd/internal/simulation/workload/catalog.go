@@ -1,4 +1,4 @@
-package history
+package workload
 
 import (
 	"context"
@@ -11,6 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 )
+
+// CheckPrefix starts the IDs of the checks that runs write.
+const CheckPrefix = "workload-"
 
 // catalogClient reads or writes one check of the catalog, which client agents serve from their own copies. The index of
 // its last write orders its versions, so a read is linearizable if it is not below what was known before it began.
@@ -27,7 +30,7 @@ type sighting struct {
 	index     uint64
 }
 
-func (c *catalogClient) checkID() string { return fmt.Sprint("history-", c.run.number) }
+func (c *catalogClient) checkID() string { return fmt.Sprint(CheckPrefix, c.run.number) }
 
 // work sends requests until ctx ends. One in four is a write.
 func (c *catalogClient) work(ctx context.Context) {
@@ -49,7 +52,7 @@ func (c *catalogClient) do(a act) uint64 {
 		path += "?consistent"
 	case setKey:
 		method, path = http.MethodPut, "/v1/txn"
-		body = fmt.Sprintf(`[{"Check": {"Verb": "set", "Check": {"Node": %q, "CheckID": %q, "Name": "history", "Status": "passing", "Output": "%d"}}}]`,
+		body = fmt.Sprintf(`[{"Check": {"Verb": "set", "Check": {"Node": %q, "CheckID": %q, "Name": "workload", "Status": "passing", "Output": "%d"}}}]`,
 			c.run.lastingNode, c.checkID(), c.run.values.Add(1))
 	}
 	s := sighting{act: a, agent: c.Agent, call: c.since()}

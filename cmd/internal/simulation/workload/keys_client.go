@@ -1,4 +1,4 @@
-package history
+package workload
 
 import (
 	"context"
@@ -15,9 +15,9 @@ import (
 // nothingWritten is in the text of an error that guarantees it.
 const nothingWritten = "nothing was written"
 
-// historyKeys keys are in use at a time. A quarter of them is only written by CAS, and half of the requests go to
+// usedKeys keys are in use at a time. A quarter of them is only written by CAS, and half of the requests go to
 // the few hot keys.
-const historyKeys, hotKeys = 16, 4
+const usedKeys, hotKeys = 16, 4
 
 // keyClient sends sequential requests to one agent and records their outcomes.
 type keyClient struct {
@@ -35,7 +35,7 @@ func (c *keyClient) work(ctx context.Context) {
 	}
 }
 
-func keyOf(gen, n int) string { return fmt.Sprintf("history/%d/%d", gen, n) }
+func keyOf(gen, n int) string { return fmt.Sprintf("workload/%d/%d", gen, n) }
 
 // isChain reports whether a key is only written by CAS.
 func isChain(key string) bool {
@@ -45,7 +45,7 @@ func isChain(key string) bool {
 
 // act sends the client's next request, for a key of the given generation.
 func (c *keyClient) act(gen int) {
-	n := c.rng.IntN(historyKeys)
+	n := c.rng.IntN(usedKeys)
 	if c.rng.IntN(2) == 0 {
 		n = c.rng.IntN(hotKeys)
 	}

@@ -1,4 +1,4 @@
-package history
+package workload
 
 import (
 	"cmp"
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// hold is a period in which a client believes that it holds a lock. Times are nanoseconds on the history's clock.
+// hold is a period in which a client believes that it holds a lock. Times are nanoseconds on the run's clock.
 type hold struct {
 	by        *lockSession
 	key       string
@@ -85,8 +85,8 @@ type lockRead struct {
 	call, ret int64
 }
 
-// lockHistory is what clients saw of locks.
-type lockHistory struct {
+// lockRecord is what clients saw of locks.
+type lockRecord struct {
 	holds      []*hold
 	reads      []*lockRead
 	early      []string // sessions that ended too early
@@ -94,7 +94,7 @@ type lockHistory struct {
 }
 
 // violations returns the violations by checker: index, overlap, sight, early.
-func (h *lockHistory) violations(lease time.Duration) map[string][]string {
+func (h *lockRecord) violations(lease time.Duration) map[string][]string {
 	out := map[string][]string{"index": h.sharedIndexes(), "early": h.early}
 	out["index"] = append(out["index"], h.regressedIndexes()...)
 	byKey := map[string][]*hold{}
@@ -115,7 +115,7 @@ func (h *lockHistory) violations(lease time.Duration) map[string][]string {
 }
 
 // sharedIndexes finds holds that share a lock index, even of the same session.
-func (h *lockHistory) sharedIndexes() (out []string) {
+func (h *lockRecord) sharedIndexes() (out []string) {
 	type place struct {
 		key string
 		lockIndex
@@ -140,7 +140,7 @@ func (h *lockHistory) sharedIndexes() (out []string) {
 }
 
 // regressedIndexes finds reads that return a lower lock index than a read that completed earlier.
-func (h *lockHistory) regressedIndexes() (out []string) {
+func (h *lockRecord) regressedIndexes() (out []string) {
 	byCall := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.call, b.call) })
 	byRet := slices.SortedFunc(slices.Values(h.reads), func(a, b *lockRead) int { return cmp.Compare(a.ret, b.ret) })
 	highest := map[string]lockIndex{}

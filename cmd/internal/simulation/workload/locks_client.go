@@ -1,4 +1,4 @@
-package history
+package workload
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 type contender struct {
 	client
 	session *lockSession // nil: none
-	lockHistory
+	lockRecord
 }
 
 // ask sends a request. Status 0 means that the outcome is unknown.
@@ -57,10 +57,10 @@ func (c *contender) fresh() bool {
 }
 
 func (c *contender) create() bool {
-	s := &lockSession{client: c.id, ttl: lockTTL, checked: c.rng.IntN(2) == 0, delay: []time.Duration{0, 0, 200 * time.Millisecond}[c.rng.IntN(3)]}
+	s := &lockSession{client: c.id, ttl: lockTTL, checked: c.rng.IntN(2) == 0 && c.Node != "", delay: []time.Duration{0, 0, 200 * time.Millisecond}[c.rng.IntN(3)]}
 	node, checks, behavior := c.run.lastingNode, `[]`, "release"
 	if s.checked {
-		node, checks = c.Agent, `["serfHealth"]`
+		node, checks = c.Node, `["serfHealth"]`
 	}
 	if c.rng.IntN(3) == 0 {
 		behavior = "delete"

@@ -1,6 +1,6 @@
-// Package history has concurrent clients use keys, locks and the catalog over HTTP, and checks what they were told: reads and writes
+// Package workload has concurrent clients use keys, locks and the catalog over HTTP, and checks what they were told: reads and writes
 // are linearizable, and a lock has one holder. It imports nothing from the agent.
-package history
+package workload
 
 import (
 	"cmp"
@@ -36,16 +36,17 @@ const (
 // Endpoint is the HTTP API of an agent. Transport reaches it at http://127.0.0.1:8500.
 type Endpoint struct {
 	Agent     string
+	Node      string // the name of its node; empty for an agent of another datacenter
 	Transport http.RoundTripper
 }
 
-// Run is a history: the requests to one set of keys. An operator's restore or recovery must not fall within it.
+// Run records the requests to one set of keys. An operator's restore or recovery must not fall within it.
 type Run struct {
 	number      int
 	lastingNode string
 	began       time.Time
 	values      atomic.Int64 // counts the unique values
-	hurryUntil  atomic.Int64 // on the history's clock
+	hurryUntil  atomic.Int64 // on the run's clock
 	hurried     notify.Notifier
 	stop        context.CancelFunc
 	working     sync.WaitGroup
@@ -95,11 +96,11 @@ func (r *Run) Stop() {
 	r.working.Wait()
 }
 
-// ReadAll reads every key once more after Stop, so that the history shows lost writes. The cluster must be healthy.
+// ReadAll reads every key once more after Stop, so that the record shows lost writes. The cluster must be healthy.
 func (r *Run) ReadAll(at Endpoint) {
 	c := r.keys[0]
 	c.Endpoint = at
-	for n := range historyKeys {
+	for n := range usedKeys {
 		o := &operation{act: readConsistent, key: keyOf(r.number, n)}
 		if c.do(o); o.outcome != done {
 			c.unexpected = append(c.unexpected, fmt.Sprintf("%s cannot be read at %s", o.key, c.Agent))
@@ -120,9 +121,9 @@ func (r *Run) Operations() (keys, holds int) {
 }
 
 // ErrUndecided means that the search for an order of the operations took too long. All other checks have passed.
-var ErrUndecided = errors.New("too many writes have an unknown outcome to decide whether the history is linearizable")
+var ErrUndecided = errors.New("too many writes have an unknown outcome to decide whether the run is linearizable")
 
-// Check returns an error if the history breaks a promise. Call it after Stop, and outside of virtual time.
+// Check returns an error if the run breaks a promise. Call it after Stop, and outside of virtual time.
 func (r *Run) Check() error {
 	found := r.violations(readLease)
 	_, undecided := found["undecided"]
@@ -140,7 +141,7 @@ func (r *Run) Check() error {
 // violations returns what each checker objects to.
 func (r *Run) violations(lease time.Duration) map[string][]string {
 	var ops []*operation
-	var locks lockHistory
+	var locks lockRecord
 	for _, c := range r.keys {
 		ops, locks.unexpected = append(ops, c.ops...), append(locks.unexpected, c.unexpected...)
 	}
@@ -177,7 +178,7 @@ type client struct {
 	rng *rand.Rand
 }
 
-// since returns the history's clock, in nanoseconds.
+// since returns the run's clock, in nanoseconds.
 func (c *client) since() int64 { return time.Since(c.run.began).Nanoseconds() }
 
 // think pauses before a request. It returns false when ctx ends.
