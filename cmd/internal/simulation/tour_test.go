@@ -14,11 +14,11 @@ import (
 // guardedReads lists routes by the resource that they need to read. NODE stands for the agent's node.
 var guardedReads = map[string][]string{
 	"": {
-		"/v1/health/connect/web", "/v1/health/ingress/web", "/v1/catalog/connect/web", "/v1/catalog/gateway-services/web",
 		"/v1/agent/members", "/v1/agent/checks/standing", "/v1/coordinate/nodes", "/v1/coordinate/datacenters", "/v1/event/list", "/v1/history?limit=20",
 	},
-	"node":  {"/v1/catalog/observers/NODE"},
-	"agent": {"/v1/agent/self", "/v1/agent/metrics", "/metrics", "/v1/agent/sources"},
+	"service": {"/v1/health/connect/web", "/v1/health/ingress/web", "/v1/catalog/connect/web", "/v1/catalog/gateway-services/web"},
+	"node":    {"/v1/catalog/observers/NODE"},
+	"agent":   {"/v1/agent/self", "/v1/agent/metrics", "/metrics", "/v1/agent/sources"},
 	"operator": {
 		"/v1/operator/raft/configuration", "/v1/operator/autopilot/configuration", "/v1/operator/autopilot/state", "/v1/operator/usage",
 		"/v1/operator/autopilot/health", "/v1/operator/brakes", "/v1/operator/datacenters", "/v1/operator/dnssec", "/v1/dns/keys", "/v1/dns/records",
@@ -119,7 +119,7 @@ func (c *cluster) tour(s plan.Step) bool {
 func (c *cluster) tourAs(h *host, reader string) {
 	const promise = "a token opens exactly its routes"
 	for resource, paths := range guardedReads {
-		name := map[string]string{"agent": h.Node, "node": h.Node}[resource]
+		name := map[string]string{"agent": h.Node, "node": h.Node, "service": "web"}[resource]
 		mayAllow, mayRefuse := c.world.Access(reader, resource, name)
 		for _, path := range paths {
 			if resource == "acl" && !c.ACL {
