@@ -15,6 +15,7 @@ import (
 // memberlist does, because 100,000 real members would take hours.
 func TestNamesThatNeverRepeat(t *testing.T) {
 	const hosts, perSecond = 100_000, 5000
+	const together = 100 // end at one instant; the table keeps many more, so it has no ties among the newest
 	inVirtualTime(t, func(t *testing.T, network *memoryNet) {
 		dir := t.TempDir()
 		pools := form(t, network.agent("s1", server, defaultTiming, func(c *Config) { c.Dir = dir }), network.agent("s2", server, defaultTiming), network.agent("c1", defaultTiming))
@@ -31,8 +32,8 @@ func TestNamesThatNeverRepeat(t *testing.T) {
 				d.queue.QueueBroadcast(&memberBroadcast{name: name, data: gone.encode()})
 			}
 			d.NotifyLeave(&memberlist.Node{Name: name})
-			if i%perSecond == perSecond-1 {
-				time.Sleep(time.Second)
+			if i%together == together-1 {
+				time.Sleep(together * time.Second / perSecond)
 			}
 		}
 		time.Sleep(announceRepeat / 2)
