@@ -189,7 +189,7 @@ type Timing struct {
 func LANTiming() Timing {
 	return Timing{
 		ProbeInterval: time.Second, ProbeTimeout: 400 * time.Millisecond, SuspicionMult: 4,
-		GossipInterval: 200 * time.Millisecond, GossipNodes: 3, RetransmitMult: 10,
+		GossipInterval: 200 * time.Millisecond, GossipNodes: 3, RetransmitMult: 6,
 		SyncInterval: 15 * time.Second, StreamTimeout: 5 * time.Second, MaxStrain: 8,
 	}
 }

@@ -18,12 +18,12 @@ import (
 
 const membersFileName = "members.json"
 
-// saveInterval returns the least time between two writes of members.json. It grows with the file, so that saving costs
-// the same share of time at any size.
+// saveInterval returns the least time between two writes of members.json. It grows with the file, so that saving stays
+// cheap while many members change.
 func (t *memberTable) saveInterval() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return max(2*time.Second, time.Duration(len(t.byName))*20*time.Millisecond)
+	return min(max(2*time.Second, time.Duration(len(t.byName))*100*time.Millisecond), 2*time.Minute)
 }
 
 // membersFile is the body of members.json. Its field names are JSON keys.
