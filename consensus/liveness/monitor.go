@@ -67,7 +67,7 @@ type Monitor struct {
 	mu           sync.Mutex
 	nodes        map[string]*node // by name; nil unless Run is running
 	pause        Pause
-	examinations int // that are running
+	examinations int // that are running or cooling down
 }
 
 // node is a member with its evidence.
@@ -138,6 +138,9 @@ const (
 	// maxExaminations limits those that run at the same time. All leases end when the servers stall, and the pings
 	// for thousands of members would keep the leader from renewing them. A member that waits keeps its verdict.
 	maxExaminations = 512
+	// coolDown is how long a slow examination still counts after its end, unless it found its member dead. A leader that
+	// is short of CPU loses leases and gets late answers. It would spend the rest of its CPU on witnesses and ports.
+	coolDown = 5 * time.Second
 )
 
 // Run decides until ctx ends, and then forgets all evidence. It may be called again.
@@ -371,21 +374,32 @@ func (m *Monitor) examine(ctx context.Context, work *sync.WaitGroup, n *node, wi
 		x.witnesses = func() []string { return *m.witnesses.Load() }
 	}
 	work.Go(func() {
-		finding, now := x.run(ctx), time.Now()
+		began := time.Now()
+		finding := x.run(ctx)
 		if ctx.Err() != nil {
+			return
+		}
+		m.recordFinding(n, finding)
+		if finding != Unreachable && time.Since(began) > step && wait.Sleep(ctx, coolDown) != nil {
 			return
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.examinations--
-		switch n.examining, n.evidence.Finding = false, finding; {
-		case finding == NoFinding:
-			n.evidence.Reached, n.nextExam = now, now.Add(leaseTime/2)
-		case n.evidence.Was.State == Failed:
-			n.nextExam = now.Add(leaseTime)
-		}
-		m.wake()
 	})
+}
+
+func (m *Monitor) recordFinding(n *node, finding Finding) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch n.examining, n.evidence.Finding = false, finding; {
+	case finding == NoFinding:
+		n.evidence.Reached, n.nextExam = now, now.Add(leaseTime/2)
+	case n.evidence.Was.State == Failed:
+		n.nextExam = now.Add(leaseTime)
+	}
+	m.wake()
 }
 
 func (m *Monitor) logPause(now Pause) {
