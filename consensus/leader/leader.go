@@ -14,6 +14,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/consensus"
 	"muster/consensus/gossip"
@@ -213,7 +214,11 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 			return
 		}
 		if delay, failed := retry.record(err, d.cfg.Logger, "cannot update the list of servers and nodes, trying again"); failed {
-			pause, membersChanged, verdictsChanged, nodes.Changed, servers.Changed = delay, nil, nil, nil, nil
+			// A dead node does not wait for the backoff of an unrelated step.
+			pause, membersChanged, nodes.Changed, servers.Changed = delay-minRetryDelay, nil, nil, nil
+			if wait.Sleep(ctx, minRetryDelay) != nil {
+				return
+			}
 		}
 		select {
 		case <-ctx.Done():

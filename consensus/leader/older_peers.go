@@ -37,6 +37,12 @@ func (d *Leader) assistOlderLeader(ctx context.Context) {
 	}
 }
 
+// mayHaveServer reports whether a member without a lease may follow a server anyway. Agents and servers of level 3 or lower
+// have no leases.
+func (s *clusterState) mayHaveServer(m *gossip.Member) bool {
+	return (!m.Announces || s.catalog.Level() < catalog.LevelEnrolment) && m.Tags[TagNoServer] != "1"
+}
+
 // UnknownLineage is the lineage of a server whose data predates level 1. It learns its lineage from its leader.
 const UnknownLineage = "?"
 

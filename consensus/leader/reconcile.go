@@ -199,7 +199,7 @@ func (s *clusterState) awaitsSync(m *gossip.Member, v liveness.Verdict) bool {
 	}
 	health := s.catalog.Check(name, catalog.SerfHealth)
 	// The tags of a member that gossip considers dead are from before its absence.
-	synced := m.Status == gossip.Alive && m.Tags[TagSynced] == "1" && (v.Leased || m.Tags[TagNoServer] != "1")
+	synced := m.Status == gossip.Alive && m.Tags[TagSynced] == "1" && (v.Leased || s.mayHaveServer(m))
 	if synced || health == nil || health.Status != catalog.Critical {
 		return false
 	}
