@@ -109,7 +109,7 @@ func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *wri
 		return command.Result{}, effectFinal, fmt.Errorf("%s answered a batch of %d commands with %d outcomes", addr, w.parts, len(res.Batch))
 	}
 	if r.Effect == effectFinal {
-		f.local.catchUp(ctx, f.neededIndex(r))
+		f.local.catchUp(ctx, r.Index) // also for a key: the server that feeds this agent then has it, and answers stale reads
 	}
 	return res, r.Effect, err
 }

@@ -15,7 +15,7 @@ import (
 	"muster/catalog/view"
 )
 
-// A client's callers wait neither for the feed's next batch nor for the index of a key.
+// A client's callers see their writes, and do not wait for the feed's next batch.
 func TestClientWaitsForNoBatch(t *testing.T) {
 	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
 		var f *Forwarder
@@ -42,8 +42,8 @@ func TestClientWaitsForNoBatch(t *testing.T) {
 			if _, err := f.Read(t.Context(), catalog.Default); err != nil || v.State().Snapshot().Node(other) == nil {
 				t.Fatalf("a read misses %s: %v", other, err)
 			}
-			if _, err := f.Apply(t.Context(), set(own)); err != nil {
-				t.Fatal(err)
+			if _, err := f.Apply(t.Context(), set(own)); err != nil || v.State().Applied() != c.nodes[0].state.Applied() {
+				t.Fatalf("the feed has not confirmed the key %s: %v", own, err)
 			}
 		}
 		if waited := time.Since(began); waited > 0 {

@@ -264,14 +264,8 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 	case r.Code != "":
 		return position{}, errors.New(r.Text)
 	}
-	return position{r.Lineage, f.neededIndex(r)}, nil
-}
-
-// neededIndex returns the index at which the local state shows what a reply is about. A client holds no keys, so it
-// needs only the last change that its feed carries.
-func (f *Forwarder) neededIndex(r reply) uint64 {
-	if f.cfg.Member == nil && r.Needed > 0 {
-		return r.Needed
+	if f.cfg.Member == nil && r.Needed > 0 { // a client holds no keys, so it needs only the last change that its feed carries
+		return position{r.Lineage, r.Needed}, nil
 	}
-	return r.Index
+	return position{r.Lineage, r.Index}, nil
 }

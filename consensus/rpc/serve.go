@@ -176,7 +176,6 @@ func (s *Server) apply(q *request) reply {
 	}
 	if answer.Effect == effectFinal || answer.Effect == effectTooLate {
 		answer.Index = s.cfg.State.Applied() // at least the command's index, so that a retry is not too late again
-		answer.Needed = s.cfg.State.Changes().Needed(answer.Index)
 	}
 	return answer
 }

@@ -57,7 +57,7 @@ type reply struct {
 	Leader  string          `json:",omitempty"`     // "" if none is known
 	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
 	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index; older servers do not send it
-	// Needed is the Index for a client, whose copy has no keys. Older servers do not send it.
+	// Needed is the Index of a read for a client, whose copy has no keys. Older servers do not send it.
 	Needed  uint64          `json:",omitempty"`
 	Peers   []string        `json:",omitempty"`
 	Status  *ServerStatus   `json:"Standing,omitempty"`
