@@ -124,6 +124,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-urgent:
 		case <-routine:
 		case <-k.others.changed:
+		case <-k.hosts.changed:
 		}
 		if wait.Sleep(ctx, passGap-time.Since(began)) != nil {
 			return
@@ -182,7 +183,7 @@ func (k *Keeper) nextPass(age time.Duration, now time.Time) time.Duration {
 	} else if left := staleAfter - now.Sub(k.resumed); left > 0 {
 		next = min(next, left)
 	}
-	if len(k.cfg.Overlay.Exclusions()) > 0 || len(k.own.uncommitted) > 0 || len(k.hosts.gone) > 0 {
+	if len(k.cfg.Overlay.Exclusions()) > 0 || len(k.own.uncommitted) > 0 || len(k.hosts.gone) > 0 || age < staleAfter && k.others.haveFacts() {
 		next = min(next, activeInterval)
 	}
 	if !k.request.due.IsZero() {

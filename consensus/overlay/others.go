@@ -88,6 +88,16 @@ func (n *notices) asked() bool {
 	})
 }
 
+// haveFacts reports whether a notice has facts. A commit can make them apply.
+func (n *notices) haveFacts() bool {
+	for _, r := range n.byName {
+		if len(r.facts) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (n *notices) exclusions() (list []state.Exclusion) {
 	for _, r := range n.byName {
 		list = append(list, r.exclusions...)
