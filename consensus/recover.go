@@ -51,6 +51,9 @@ func recoverCluster(cfg Config, s *logstore.Backend) error {
 	if err := forceConfiguration(cfg, s, configurationOf(servers)); err != nil {
 		return fmt.Errorf("recovery by %s: %w", path, err)
 	}
+	if err := forgetDivergence(cfg, "the cluster is recovered from its data"); err != nil {
+		return fmt.Errorf("recovery by %s: %w", path, err)
+	}
 	done := path + ".done"
 	if err := errors.Join(os.Rename(path, done), syncDir(cfg.Dir)); err != nil {
 		return fmt.Errorf("recovery done, but peers.json was not renamed and would be applied again: %w", err)

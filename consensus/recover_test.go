@@ -82,6 +82,10 @@ func TestRecoveryIsRefused(t *testing.T) {
 			}
 			r.Close()
 			path := writePeers(t, dir, tc.text)
+			withdrawn := filepath.Join(dir, divergenceFile)
+			if err := os.WriteFile(withdrawn, []byte("its data differs\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
 			cfg.Transport = listen()
 			if r, err := New(cfg, state.New()); err == nil || !strings.Contains(err.Error(), tc.want) {
 				if err == nil {
@@ -89,8 +93,8 @@ func TestRecoveryIsRefused(t *testing.T) {
 				}
 				t.Fatalf("New: %v, want %q", err, tc.want)
 			}
-			// peers.json is still there. Without it, the server starts as before.
-			if err := os.Remove(path); err != nil {
+			// Both files are still there. Without them, the server starts as before.
+			if err := errors.Join(os.Remove(path), os.Remove(withdrawn)); err != nil {
 				t.Fatal(err)
 			}
 			if tc.state {

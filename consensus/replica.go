@@ -122,8 +122,10 @@ func New(cfg Config, st *state.State) (*Replica, error) {
 		GrowthBytes: cfg.LogBytes,
 		OpenBackend: cfg.OpenBackend,
 		Prepare: func(b *logstore.Backend) error {
-			if err := forgetDivergence(cfg); err != nil {
-				return err
+			if cfg.ForgetDivergence {
+				if err := forgetDivergence(cfg, "withdraw_if_data_differs is off"); err != nil {
+					return err
+				}
 			}
 			if err := bootstrapFromSeed(cfg, b); err != nil {
 				return fmt.Errorf("start from %s: %w", cfg.Seed, err)

@@ -182,7 +182,7 @@ func (r *Replica) queryVoters(node *raft.Raft) {
 				r.votes.require(a.id, a.handshake.Committed())
 				r.votes.observeTerm(a.handshake.Term)
 			} else if _, later := a.handshake.Ancestry.From(own.Ancestry.Lineage); later && a.handshake.Leader {
-				r.Withdraw(LeftBehind, fmt.Errorf("server %s knows a leader of a later history", a.id))
+				r.Withdraw(LeftBehind, fmt.Errorf("server %s knows a leader of a later lineage", a.id))
 			}
 		}
 		select {

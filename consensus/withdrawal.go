@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/consensus/logstore"
 )
 
 // Withdrawal is the state of a server whose answers would differ from the cluster's. The server answers no DNS and is
@@ -74,8 +73,8 @@ func (r *Replica) Withdraw(reason Reason, cause error) {
 	case Diverged:
 		r.divergeOnce.Do(func() {
 			r.fail(&Withdrawal{Diverged, fmt.Errorf("this server has withdrawn: %w", cause)})
-			r.log.Error("this server withdraws: it answers no DNS and feeds no clients, and keeps its data", "cause", cause, "remedy", DivergenceRemedy)
 			r.saveDivergence(cause)
+			r.log.Error("this server withdraws: it answers no DNS and feeds no clients, and keeps its data", "cause", cause, "remedy", DivergenceRemedy)
 		})
 	}
 }
@@ -115,22 +114,12 @@ func (r *Replica) resumeDivergence() {
 	}
 }
 
-// forgetDivergence ends a saved withdrawal if an operator has chosen this server's data. It must run before the recovery,
-// which renames peers.json.
-func forgetDivergence(cfg Config) error {
-	exists := func(name string) bool {
-		_, err := os.Stat(filepath.Join(cfg.Dir, name)) // the reader of the file reports any other error
-		return cfg.Dir != "" && err == nil
-	}
-	why := "withdraw_if_data_differs is off"
-	switch {
-	case !exists(divergenceFile):
-		return nil
-	case exists(logstore.PeersFile):
-		why = "the cluster is recovered from its data"
-	case !cfg.ForgetDivergence:
+// forgetDivergence ends a saved withdrawal, because an operator has chosen this server's data.
+func forgetDivergence(cfg Config, why string) error {
+	path := filepath.Join(cfg.Dir, divergenceFile)
+	if _, err := os.Stat(path); cfg.Dir == "" || err != nil { // the reader of the file reports any other error
 		return nil
 	}
 	cfg.Logger.Warn("this server had withdrawn and takes part again", "why", why)
-	return atomicfile.Remove(filepath.Join(cfg.Dir, divergenceFile))
+	return atomicfile.Remove(path)
 }

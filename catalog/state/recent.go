@@ -97,8 +97,8 @@ func (r *recentRows) since(batch uint64) (rows []recentRow, ok bool) {
 func (s *Snapshot) Version() uint64 { return s.batch }
 
 // ChangedInstances names the instances of a service that may have changed or been removed since a [Snapshot.Version].
-// The list may include instances of other services. ok is false if there are more than limit, if the history is too
-// short, or if the snapshot is filtered by ACLs.
+// The list may include instances of other services. ok is false if there are more than limit, if that version is too
+// old, or if the snapshot is filtered by ACLs.
 func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (names []RowRef, ok bool) {
 	rows, ok := s.generation.state.recent.since(since)
 	if !ok || s.reader != nil {
