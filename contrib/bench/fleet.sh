@@ -24,7 +24,7 @@
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.
 #
-# With -peers 500,5000 as the first flag it measures one real server and one real client among so many simulated clients:
+# With -peers 500,1700 as the first flag it measures one real server and one real client among so many simulated clients:
 # idle, at 100 changes of health a second, and through a pause of the server in which 500 checks fail.
 #
 # The kernel counts CPU time for each process separately. Other load on the machine still

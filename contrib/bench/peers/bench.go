@@ -61,6 +61,9 @@ func (b *bench) run(ctx context.Context, dir string) (err error) {
 	if err := b.crowd.start(ctx, b.size, b.server, b.client); err != nil {
 		return err
 	}
+	if err := b.settle(ctx); err != nil {
+		return err
+	}
 	began := time.Now()
 	if err := b.startAgent(ctx, b.client, "30"); err != nil { // a client sets that by itself after a minute
 		return err
@@ -120,8 +123,23 @@ func (b *bench) watch(ctx context.Context, name string, d time.Duration, agents 
 	return all.Wait()
 }
 
+// settle waits until the catalog has not changed, and no feed has broken, for settleTime.
+func (b *bench) settle(ctx context.Context) error {
+	const tries = 12
+	for range tries {
+		index, feeds := b.crowd.copy.State().Applied(), b.crowd.feeds.Load()
+		if err := wait.Sleep(ctx, settleTime); err != nil {
+			return err
+		}
+		if index == b.crowd.copy.State().Applied() && feeds == b.crowd.feeds.Load() {
+			return nil
+		}
+	}
+	return fmt.Errorf("the cluster is not idle after %v", tries*settleTime)
+}
+
 func (b *bench) idle(ctx context.Context) error {
-	if err := wait.Sleep(ctx, settleTime); err != nil {
+	if err := b.settle(ctx); err != nil {
 		return err
 	}
 	if err := b.cpuDuring("idle", "", func() error { return b.watch(ctx, "idle", b.period, b.server, b.client) }); err != nil {
@@ -244,7 +262,7 @@ func (b *bench) pause(ctx context.Context) error {
 	if err := errors.Join(err, syscall.Kill(b.server.PID(), syscall.SIGCONT)); err != nil {
 		return err
 	}
-	b.row(fmt.Sprintf("%d checks fail in the pause, until the client's DNS has all", len(b.crowd.active())), dropped, "")
+	b.row(fmt.Sprintf("%d checks fail in the pause: from the last until the client's DNS has all", len(b.crowd.active())), dropped, "")
 	resumed := time.Now()
 	var fed, committed time.Duration
 	until := func(took *time.Duration, check func() error) {

@@ -134,7 +134,13 @@ func (c *crowd) join(ctx context.Context, server, client *fleet.Agent) error {
 				return err
 			}
 		}
-		if err := meet(group[0], server.IP); err != nil {
+		introduced := func(context.Context) error { // the contacted side of a join merges after its reply
+			if n := len(group[0].pool.Members()); n < len(group) {
+				return fmt.Errorf("%s knows %d of its group", group[0].node.Name, n)
+			}
+			return nil
+		}
+		if err := errors.Join(fleet.Await(ctx, introduced), meet(group[0], server.IP)); err != nil {
 			return err
 		}
 	}
@@ -216,9 +222,11 @@ func (c *crowd) checkStatus(want catalog.Status) error {
 	return nil
 }
 
-// reportAll sets the status of all instances of fragile.
+// reportAll sets the status of all instances of fragile. It takes a millisecond for each, because all their announcements
+// pass the hub's one socket.
 func (c *crowd) reportAll(status catalog.Status) (err error) {
 	for _, p := range c.active() {
+		time.Sleep(time.Millisecond)
 		err = errors.Join(err, p.report(status))
 	}
 	return err

@@ -51,7 +51,7 @@ func parse(args []string) (o options, err error) {
 	f.DurationVar(&o.period, "period", 10*time.Second, "how long CPU time is counted, idle and under load")
 	f.IntVar(&o.changes, "changes", 100, "changes of health each second, under load")
 	f.StringVar(&o.profile, "profile", "", "a directory for CPU profiles of the real agents; profiling adds to their CPU time")
-	f.Func("peers", "numbers of simulated clients, such as 500,5000; each takes three file descriptors", func(text string) error {
+	f.Func("peers", "numbers of simulated clients, such as 500,1700; each takes three file descriptors", func(text string) error {
 		for word := range strings.SplitSeq(text, ",") {
 			n, err := strconv.Atoi(word)
 			if err != nil || n < 1 || n > maxPeers {
