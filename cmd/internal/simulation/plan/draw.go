@@ -59,7 +59,11 @@ var uses = []choice{
 		d.onHost(Step{Do: "key", Name: one(d, "a", "b/c", "d e%f"), Value: d.unique(), Size: one(d, 0, 0, 0, 0, 0, 0, MaxValue, MaxValue+1), Off: d.chance(5)})
 	}},
 	{3, nil, func(d *drawer) {
-		d.onHost(Step{Do: "update", Name: one(d, "a", "b"), Value: one(d, d.address(), d.address(), ""), Off: d.chance(5)})
+		name := one(d, "a", "b")
+		d.onHost(Step{Do: "update", Name: name, Value: one(d, d.address(), d.address(), "")})
+		if d.chance(3) {
+			d.onHost(Step{Do: "update", Name: name, Off: true})
+		}
 	}},
 	{3, nil, (*drawer).query},
 	{1, func(s Setup) bool { return s.Remote }, func(d *drawer) { d.onHost(Step{Do: "exclude", Off: d.chance(2)}) }},
