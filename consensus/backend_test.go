@@ -182,7 +182,7 @@ func freezableCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]
 	c := newCluster(t, adjust)
 	c.stores = func(id string) (*logstore.Backend, error) {
 		disks[id] = &freezableStore{InmemStore: raft.NewInmemStore()}
-		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
+		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: logstore.NewMemorySnapshots(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")
@@ -218,7 +218,7 @@ func fullCluster(t *testing.T, adjust func(*Config)) (*cluster, map[string]*flak
 		if err := disks[id].logErr.Load(); err != nil {
 			return nil, *err
 		}
-		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
+		return &logstore.Backend{Log: disks[id], Stable: disks[id], Snapshots: logstore.NewMemorySnapshots(), Close: func() error { return nil }}, nil
 	}
 	for range 3 {
 		c.add("")

@@ -76,7 +76,7 @@ func TestElectionOnSlowDisks(t *testing.T) {
 			for _, takes := range disks {
 				c.stores = func(string) (*logstore.Backend, error) {
 					s := slowStore{raft.NewInmemStore(), takes}
-					return &logstore.Backend{Log: s, Stable: s, Snapshots: raft.NewInmemSnapshotStore(), Close: func() error { return nil }}, nil
+					return &logstore.Backend{Log: s, Stable: s, Snapshots: logstore.NewMemorySnapshots(), Close: func() error { return nil }}, nil
 				}
 				c.add("")
 			}

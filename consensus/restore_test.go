@@ -191,7 +191,7 @@ func TestUnreadableRestoreStopsTheReplicaOnly(t *testing.T) {
 	for name, fault := range map[string]unreadableSnapshots{"open": {open: broken}, "read": {read: broken}} {
 		runSimulated(t, name, func(t *testing.T) {
 			c := newCluster(t, func(cfg *Config) { cfg.Bootstrap = true })
-			store := &unreadableSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
+			store := &unreadableSnapshots{SnapshotStore: logstore.NewMemorySnapshots()}
 			c.stores = func(string) (*logstore.Backend, error) {
 				s := logstore.NewMemoryBackend()
 				s.Snapshots = store
