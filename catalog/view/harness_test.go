@@ -62,7 +62,7 @@ func (s *server) set(change func(*server)) {
 	change(s)
 }
 
-func (s *server) State() *state.State { return s.state }
+func (s *server) State() *state.State { return locked(s, &s.state) }
 func (s *server) Leader() string      { return s.name + ":8300" }
 func (s *server) Age() time.Duration  { return locked(s, &s.age) }
 func (s *server) Ready() bool         { return locked(s, &s.ready) }
@@ -76,8 +76,16 @@ func locked[T any](s *server, field *T) T {
 }
 
 func (s *server) serve(ctx context.Context, w io.Writer, to Follower) error {
-	return s.feeder.Serve(ctx, w, s, to)
+	return s.feeder.Serve(ctx, w, serverRun{s, s.State()}, to)
 }
+
+// serverRun is a server between two restarts. A Source keeps its state.
+type serverRun struct {
+	*server
+	loaded *state.State
+}
+
+func (r serverRun) State() *state.State { return r.loaded }
 
 // cut ends all feeds.
 func (s *server) cut() {
