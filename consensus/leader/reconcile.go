@@ -133,11 +133,14 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 		if !otherID && s.registered(m, node, is) {
 			return
 		}
-		keep := ours && node.ID != "" && node.Address == m.Addr.String()
-		if s.catalog.Level() < catalog.LevelHealth && was != is && !health.Reports(was) && !health.Reports(is) {
-			d.unmark = append(d.unmark, registration(m, s.datacenter, s.version, health.Alive, keep))
+		var own *catalog.Node
+		if ours && node.ID != "" {
+			own = node
 		}
-		d.commands = append(d.commands, registration(m, s.datacenter, s.version, is, keep))
+		if s.catalog.Level() < catalog.LevelHealth && was != is && !health.Reports(was) && !health.Reports(is) {
+			d.unmark = append(d.unmark, registration(m, s.datacenter, s.version, health.Alive, own))
+		}
+		d.commands = append(d.commands, registration(m, s.datacenter, s.version, is, own))
 	}
 }
 
@@ -211,13 +214,14 @@ func (s *clusterState) awaitsSync(m *gossip.Member, v liveness.Verdict) bool {
 	return false
 }
 
-// registration returns the leader's registration of a member. The agent owns the rest of its node row, so keep leaves
-// an existing row unchanged.
-func registration(m *gossip.Member, datacenter, version string, is catalog.Condition, keep bool) *command.Register {
-	r := &command.Register{
-		Node:           memberNode(m, datacenter),
-		SkipNodeUpdate: keep,
-		Checks:         []*catalog.Check{health.NodeCheck(m.Name, is)},
+// registration returns the leader's registration of a member. own is the member's node row, or nil. The agent owns that
+// row, so the leader changes only its addresses.
+func registration(m *gossip.Member, datacenter, version string, is catalog.Condition, own *catalog.Node) *command.Register {
+	r := &command.Register{Node: memberNode(m, datacenter), Checks: []*catalog.Check{health.NodeCheck(m.Name, is)}}
+	if own != nil && own.Address == r.Node.Address {
+		r.SkipNodeUpdate = true
+	} else if own != nil {
+		r.Node.Meta, r.Node.Locality = own.Meta, own.Locality
 	}
 	if m.Server {
 		r.Instance = serverInstance(m, version)

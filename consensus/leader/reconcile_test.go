@@ -263,16 +263,16 @@ func (tc *scenario) clusterState(t *testing.T) *clusterState {
 			continue
 		}
 		m := member(t, words, now)
-		apply(registration(&m, "dc1", "", health.Alive, false))
+		apply(registration(&m, "dc1", "", health.Alive, nil))
 		if strings.Contains(words, "services") {
 			apply(&command.Register{Node: catalog.Node{Name: m.Name, Address: m.Addr.String()}, Instance: &catalog.Instance{ID: "web", Name: "web"}})
 		}
 		if strings.Contains(words, "waiting") {
-			apply(registration(&m, "dc1", "", health.Unsynced, true))
+			apply(registration(&m, "dc1", "", health.Unsynced, new(memberNode(&m, "dc1"))))
 		}
 		if yields := strings.Contains(words, "yields"); yields || strings.Contains(words, "outdated") {
 			is := (&clusterState{lostLock: map[string]bool{m.Name: yields}}).conditionOf(&m, liveness.Verdict{State: liveness.NotReporting}, "", false)
-			apply(registration(&m, "dc1", "", is, true))
+			apply(registration(&m, "dc1", "", is, new(memberNode(&m, "dc1"))))
 		}
 		if m.Status == gossip.Failed {
 			apply(failure(state.Snapshot().Node(m.Name)))
@@ -454,11 +454,25 @@ func TestLockWatch(t *testing.T) {
 	expect("with a lease", false)
 }
 
+// The agent and gossip report a new address at different times.
+func TestNewAddressKeepsMetaAndLocality(t *testing.T) {
+	m, rows := member(t, "c4@9", time.Now()), state.New()
+	was := catalog.Node{ID: m.ID, Name: "c4", Address: "10.0.0.4", Meta: map[string]string{"rack": "r1"}, Locality: &catalog.Locality{Region: "r", Zone: "a"}}
+	rows.ApplyAll([]state.LogEntry{{Index: 1, Command: &command.SetLevel{Level: catalog.LevelHealth}}, {Index: 2, Command: &command.Register{Node: was}}})
+	s := &clusterState{catalog: rows.Snapshot(), verdicts: map[string]liveness.Verdict{"c4": {State: liveness.Alive, Leased: true}}}
+	var d plan
+	s.planRows(&d, &m)
+	rows.ApplyAll([]state.LogEntry{{Index: 3, Command: &command.Batch{Commands: d.commands}}})
+	if is := rows.Snapshot().Node("c4"); is.Address != "10.0.0.9" || is.Meta["rack"] != "r1" || !is.Locality.Equal(was.Locality) {
+		t.Errorf("the node is %+v", is)
+	}
+}
+
 // From level 5 on, the zone serial follows each condition by itself.
 func TestLostLockNeedsOneEntry(t *testing.T) {
 	m := member(t, "c4 lost new", time.Now())
 	rows := state.New()
-	rows.ApplyAll([]state.LogEntry{{Index: 1, Command: &command.SetLevel{Level: catalog.LevelHealth}}, {Index: 2, Command: registration(&m, "dc1", "", health.Announcing, false)}})
+	rows.ApplyAll([]state.LogEntry{{Index: 1, Command: &command.SetLevel{Level: catalog.LevelHealth}}, {Index: 2, Command: registration(&m, "dc1", "", health.Announcing, nil)}})
 	s := &clusterState{catalog: rows.Snapshot(), verdicts: map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}, lostLock: map[string]bool{"c4": true}}
 	var d plan
 	if s.planRows(&d, &m); !slices.Equal(d.words(), []string{"register c4 yields"}) {
