@@ -150,6 +150,7 @@ var actions = map[string]map[string]action{
 		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it
 		"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
+		"script":      (*cluster).script,      // operations on keys and sessions, at all agents
 		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends its session
 		"update":      (*cluster).update,      // At, Name, the address in Value; Off deletes it over HTTP
 		"query":       (*cluster).query,       // At, Name, Query; without one it is deleted

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -78,7 +77,7 @@ var (
 )
 
 // reportReach adds what exists to what a search has reached, and saves or prints that.
-func reportReach(t *testing.T, total reach.Counts, firstSeed uint64) {
+func reportReach(t *testing.T, total reach.Counts, name string) {
 	for group, named := range actions {
 		for name := range named {
 			total.Add(group, name, 0)
@@ -117,7 +116,7 @@ func reportReach(t *testing.T, total reach.Counts, firstSeed uint64) {
 	delete(total, pathGroup)
 	if *reachDir == "" {
 		t.Logf("reached:\n%v", total)
-	} else if err := total.Save(filepath.Join(*reachDir, fmt.Sprint(firstSeed, ".json"))); err != nil {
+	} else if err := total.Save(filepath.Join(*reachDir, name+".json")); err != nil {
 		t.Error(err)
 	}
 }

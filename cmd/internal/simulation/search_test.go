@@ -28,7 +28,7 @@ var (
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of TestSearch; 0 draws one")
 	seedCount  = flag.Uint64("seeds", 1, "how many seeds TestSearch tries at least")
 	shrinkTime = flag.Duration("shrink", 2*time.Minute, "how long to shorten a plan that fails")
-	reachDir   = flag.String("reach", "", "a directory in which TestSearch saves what it has reached, for TestReach")
+	reachDir   = flag.String("reach", "", "a directory in which TestSearch and TestScenarios save what they have reached, for TestReach")
 	keepGoing  = flag.Bool("keep-going", false, "let TestSearch continue after a failure")
 )
 
@@ -57,7 +57,11 @@ func TestScenarios(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", file, err)
 			}
-			switch r := execute(t, p); {
+			r := execute(t, p)
+			if *reachDir != "" {
+				reportReach(t, r.counts, filepath.Base(file))
+			}
+			switch {
 			case r.failure != nil:
 				report(t, p, r)
 			case len(r.counts[skippedGroup]) > 0:
@@ -99,7 +103,7 @@ func TestSearch(t *testing.T) {
 		trySeed(t, seed, total)
 		if time.Since(began) >= *searchTime && seed+1-first >= *seedCount || t.Failed() && !*keepGoing {
 			t.Logf("seeds %d to %d in %v: %v", first, seed, time.Since(began).Round(time.Second), total.Line(checkGroup))
-			reportReach(t, total, first)
+			reportReach(t, total, fmt.Sprint(first))
 			return
 		}
 	}
