@@ -289,6 +289,29 @@ func TestReadsGoToACurrentServer(t *testing.T) {
 	}
 }
 
+// A server that stops ends its reads with errors that another server would not have.
+func TestStoppingServerLeavesReadsToOthers(t *testing.T) {
+	f := newFixture(t, nil)
+	f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
+	asksAnother := func(method string) bool {
+		w := httptest.NewRecorder()
+		f.ForwardedHandler().ServeHTTP(w, httptest.NewRequest(method, "/v1/kv/a", nil))
+		if w.Code != http.StatusInternalServerError {
+			t.Errorf("%s: %d %s", method, w.Code, w.Body)
+		}
+		return w.Header().Get(behindHeader) != ""
+	}
+	if asksAnother("GET") {
+		t.Error("a running server passes a read on")
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if read, write := asksAnother("GET"), asksAnother("PUT"); !read || write {
+		t.Errorf("a stopping server passes on a read: %t, a write: %t", read, write)
+	}
+}
+
 // A server that is behind does not deny a token that may be new. It forwards the request or, for a local route, asks
 // the client to retry.
 func TestUnknownTokenAtLaggingServer(t *testing.T) {

@@ -315,8 +315,12 @@ func wantsWANAddresses(r *Request) bool {
 }
 
 // forwardIfBehind forwards a request that failed because this agent's state is behind. A server with a current state
-// then serves all of it. That is safe because a handler that fails this way has changed nothing.
+// then serves all of it. That is safe because a handler that fails this way has changed nothing. A server that stops
+// leaves the forwarding to the agent that asked it.
 func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Response, error) {
+	if err != nil && r.isRead() && FromAgent(r.Request) && catalog.CodeOf(err) == catalog.Unavailable && d.isClosing() {
+		return askAnother(err), nil
+	}
 	if !errors.Is(err, catalog.ErrBehind) {
 		return res, err
 	}
@@ -325,12 +329,26 @@ func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Respo
 		to, next = anyServer, d.Cluster.ToServer
 	}
 	if next == nil || checkHop(r, to, next) != nil {
-		res = Text(err.Error() + "; try again")
-		res.Status, res.Header = http.StatusInternalServerError, http.Header{behindHeader: {"1"}}
-		return res, nil
+		return askAnother(err), nil
 	}
 	shortenWait(r)
 	return d.forward(r, to, next), nil
+}
+
+// askAnother returns the response that makes a forwarding agent try its next server, if the request may be repeated.
+func askAnother(err error) Response {
+	res := Text(err.Error() + "; try again")
+	res.Status, res.Header = http.StatusInternalServerError, http.Header{behindHeader: {"1"}}
+	return res
+}
+
+func (d *Dispatcher) isClosing() bool {
+	select {
+	case <-d.Closing:
+		return true
+	default:
+		return false
+	}
 }
 
 // shortenWait sets ?wait to the time that a blocking query has left.
