@@ -89,6 +89,10 @@ const (
 // Run follows all remote datacenters until ctx ends.
 func (vs *Views) Run(ctx context.Context) {
 	for ctx.Err() == nil {
+		var joined <-chan struct{}
+		if vs.Node.WAN != nil {
+			joined = vs.Node.WAN.Changed()
+		}
 		ready := vs.ready() // before the list, or a stale list could count as reliable
 		names, all := vs.remotes()
 		if all {
@@ -103,7 +107,7 @@ func (vs *Views) Run(ctx context.Context) {
 		if all && ready && len(vs.all()) == 0 {
 			pause = idlePollInterval
 		}
-		_ = wait.Sleep(ctx, pause)
+		_ = wait.SleepOrWake(ctx, pause, joined) // a new datacenter is NXDOMAIN until then
 	}
 	for _, f := range vs.all() { // ctx has cancelled them
 		<-f.done
