@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	mdns "github.com/miekg/dns"
@@ -59,6 +60,7 @@ type cluster struct {
 	audited bool
 
 	watchers  []*watcher
+	granted   atomic.Int64 // when a reader's rights last changed, in Unix nanoseconds
 	moments   []moment
 	workloads []*workload.Run // the last one is in progress if busy is set
 	busy      bool

@@ -50,6 +50,7 @@ func (c *cluster) grant(s plan.Step) bool {
 		c.world.Granted(h.demand("DELETE", "/v1/acl/token/"+id, "").outcome(), s.Name, nil)
 		return true
 	}
+	c.granted.Store(time.Now().UnixNano())
 	path, link := "/v1/acl/policy", []object{{"ID": id}}
 	if exists("policy") {
 		path += "/" + id

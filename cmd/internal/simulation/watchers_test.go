@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"strings"
@@ -49,7 +50,7 @@ func (c *cluster) watch(s plan.Step) bool {
 	for range 3 {
 		r := pick(c, c.blockingReads(all)...)
 		r.path = withParameter(r.path, c.someMode(r))
-		c.follow(&watcher{read: r, at: h}, (*watcher).block)
+		c.follow(&watcher{read: r, at: h}, c.block)
 	}
 	return true
 }
@@ -81,10 +82,15 @@ func (w *watcher) receive(r reply) {
 	w.unread, w.changes = &r, nil
 }
 
-// block sends blocking queries until one fails.
-func (w *watcher) block(ctx context.Context) {
+// block sends blocking queries until one fails. New rights end only a query that is open, so one that begins just after
+// them is short.
+func (c *cluster) block(w *watcher, ctx context.Context) {
 	for index := w.get(ctx, w.path); index != "" && wait.Sleep(ctx, 100*time.Millisecond) == nil; {
-		index = w.get(ctx, withParameter(w.path, "wait=10m&index="+index))
+		limit := 10 * time.Minute
+		if time.Since(time.Unix(0, c.granted.Load())) < time.Second {
+			limit = retryTime
+		}
+		index = w.get(ctx, withParameter(w.path, fmt.Sprintf("wait=%v&index=%s", limit, index)))
 	}
 }
 
