@@ -49,7 +49,7 @@ func loadTable[T any](l *loader, t *table[T], rows []*T) {
 	rows = btree.SortUnique(rows, t.indexes[byID].order)
 	t.by[byID] = btree.Build(l.batch, rows)
 	for i, x := range t.indexes[1:] {
-		l.jobs = append(l.jobs, func() { t.by[1+i] = btree.Build(l.batch, x.sorted(rows)) })
+		l.jobs = append(l.jobs, func() { t.by[1+i] = btree.Build(l.batch, sortedFor(&x, rows)) })
 	}
 }
 
@@ -81,8 +81,9 @@ func (l *loader) run() {
 	workers.Wait()
 }
 
-// sorted returns the rows that belong to the index, in its order.
-func (x *index[T]) sorted(rows []*T) []*T {
+// sortedFor returns the rows that belong to an index, in its order. As a method it would be compiled, with its sorts, for
+// each table in each package that imports this one.
+func sortedFor[T any](x *index[T], rows []*T) []*T {
 	held := make([]*T, 0, len(rows))
 	for _, r := range rows {
 		if x.includes == nil || x.includes(r) {

@@ -11,7 +11,7 @@ import (
 // table is one version of all rows of a kind. Copying it makes a snapshot.
 type table[T any] struct {
 	*layout[T]
-	by [maxIndexes]btree.Tree[T] // one per index of the layout
+	by [maxIndexes]btree.Tree[*T] // one per index of the layout
 }
 
 // layout is the part of a table that all its versions share. It is immutable.

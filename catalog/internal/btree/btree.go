@@ -8,16 +8,19 @@ package btree
 import "slices"
 
 // Tree is an ordered set of row pointers. Copying a Tree makes a snapshot. The zero value is empty.
-type Tree[T any] struct {
-	root *node[T]
+//
+// R is the pointer type, so that all trees share their machine code. Go compiles a generic type again in each package
+// that imports it, and once for each struct type, but only once for all pointer types.
+type Tree[R any] struct {
+	root *node[R]
 	size int // number of rows
 }
 
 // node holds rows in order. An inner node has one more child than rows.
-type node[T any] struct {
+type node[R any] struct {
 	batch    uint64 // the only batch that may modify the node
-	rows     []*T
-	children []*node[T] // nil in a leaf
+	rows     []R
+	children []*node[R] // nil in a leaf
 }
 
 const (
@@ -36,10 +39,10 @@ type Order[T any] func(a, b *T) int
 type Span[T any] func(row *T) int
 
 // Len returns the number of rows.
-func (t *Tree[T]) Len() int { return t.size }
+func (t *Tree[R]) Len() int { return t.size }
 
 // seek returns the position of the first row that is not before s.
-func (n *node[T]) seek(s Span[T]) int {
+func (n *node[R]) seek(s func(R) int) int {
 	low, high := 0, len(n.rows)
 	for low < high {
 		if mid := int(uint(low+high) / 2); s(n.rows[mid]) < 0 {
@@ -52,7 +55,7 @@ func (n *node[T]) seek(s Span[T]) int {
 }
 
 // find returns the position of row, or where to insert it.
-func (n *node[T]) find(row *T, by Order[T]) (int, bool) {
+func (n *node[R]) find(row R, by func(a, b R) int) (int, bool) {
 	low, high := 0, len(n.rows)
 	for low < high {
 		mid := int(uint(low+high) / 2)
@@ -69,8 +72,8 @@ func (n *node[T]) find(row *T, by Order[T]) (int, bool) {
 }
 
 // First returns the first row of a span, or nil.
-func (t *Tree[T]) First(s Span[T]) *T {
-	var found *T
+func (t *Tree[R]) First(s func(R) int) R {
+	var found R
 	for n := t.root; n != nil; {
 		i := 0
 		if s != nil {
@@ -88,14 +91,14 @@ func (t *Tree[T]) First(s Span[T]) *T {
 }
 
 // Walk yields the rows of a span in order, until yield returns false.
-func (t *Tree[T]) Walk(s Span[T], yield func(*T) bool) {
+func (t *Tree[R]) Walk(s func(R) int, yield func(R) bool) {
 	if t.root != nil {
 		t.root.walk(s, s == nil, yield)
 	}
 }
 
 // walk reports whether to continue after n. inside means that no row of n is before the span.
-func (n *node[T]) walk(s Span[T], inside bool, yield func(*T) bool) bool {
+func (n *node[R]) walk(s func(R) int, inside bool, yield func(R) bool) bool {
 	i := 0
 	if !inside {
 		i = n.seek(s)
@@ -115,58 +118,56 @@ func (n *node[T]) walk(s Span[T], inside bool, yield func(*T) bool) bool {
 }
 
 // Set inserts a row and returns the row that it replaced, or nil.
-func (t *Tree[T]) Set(batch uint64, row *T, by Order[T]) *T {
+func (t *Tree[R]) Set(batch uint64, row R, by func(a, b R) int) R {
 	if t.root == nil {
-		t.root = &node[T]{batch: batch}
+		t.root = &node[R]{batch: batch}
 	}
 	t.root = t.root.writable(batch)
-	old := t.root.set(row, by)
-	if old == nil {
+	old, found := t.root.set(row, by)
+	if !found {
 		t.size++
 	}
 	if len(t.root.rows) > maxNodeRows {
 		row, right := t.root.split()
-		t.root = &node[T]{batch: batch, rows: []*T{row}, children: []*node[T]{t.root, right}}
+		t.root = &node[R]{batch: batch, rows: []R{row}, children: []*node[R]{t.root, right}}
 	}
 	return old
 }
 
 // writable returns n, or a copy if another batch created n.
-func (n *node[T]) writable(batch uint64) *node[T] {
+func (n *node[R]) writable(batch uint64) *node[R] {
 	if n.batch == batch && batch != noBatch {
 		return n
 	}
-	c := &node[T]{batch: batch, rows: append(make([]*T, 0, len(n.rows)+1), n.rows...)}
+	c := &node[R]{batch: batch, rows: append(make([]R, 0, len(n.rows)+1), n.rows...)}
 	if n.children != nil {
-		c.children = append(make([]*node[T], 0, len(n.children)+1), n.children...)
+		c.children = append(make([]*node[R], 0, len(n.children)+1), n.children...)
 	}
 	return c
 }
 
 // child returns a writable child of the writable node n.
-func (n *node[T]) child(i int) *node[T] {
+func (n *node[R]) child(i int) *node[R] {
 	n.children[i] = n.children[i].writable(n.batch)
 	return n.children[i]
 }
 
-func (n *node[T]) set(row *T, by Order[T]) *T {
+func (n *node[R]) set(row R, by func(a, b R) int) (old R, found bool) {
 	i, found := n.find(row, by)
 	switch {
 	case found:
-		old := n.rows[i]
-		n.rows[i] = row
-		return old
+		old, n.rows[i] = n.rows[i], row
 	case n.children == nil:
 		n.rows = slices.Insert(n.rows, i, row)
-		return nil
+	default:
+		old, found = n.child(i).set(row, by)
+		n.splitChild(i)
 	}
-	old := n.child(i).set(row, by)
-	n.splitChild(i)
-	return old
+	return old, found
 }
 
 // splitChild splits a child that has grown too large.
-func (n *node[T]) splitChild(i int) {
+func (n *node[R]) splitChild(i int) {
 	if len(n.children[i].rows) > maxNodeRows {
 		row, right := n.children[i].split()
 		n.rows = slices.Insert(n.rows, i, row)
@@ -175,9 +176,9 @@ func (n *node[T]) splitChild(i int) {
 }
 
 // split keeps the first half of n. It returns the middle row and a node with the second half.
-func (n *node[T]) split() (*T, *node[T]) {
+func (n *node[R]) split() (R, *node[R]) {
 	at := len(n.rows) / 2
-	row, right := n.rows[at], &node[T]{batch: n.batch, rows: slices.Clone(n.rows[at+1:])}
+	row, right := n.rows[at], &node[R]{batch: n.batch, rows: slices.Clone(n.rows[at+1:])}
 	n.rows = slices.Delete(n.rows, at, len(n.rows))
 	if n.children != nil {
 		right.children = slices.Clone(n.children[at+1:])
@@ -187,13 +188,13 @@ func (n *node[T]) split() (*T, *node[T]) {
 }
 
 // Remove deletes the row that equals row in the order, and returns it, or nil.
-func (t *Tree[T]) Remove(batch uint64, row *T, by Order[T]) *T {
+func (t *Tree[R]) Remove(batch uint64, row R, by func(a, b R) int) (old R) {
 	if t.root == nil {
-		return nil
+		return old
 	}
 	t.root = t.root.writable(batch)
-	old := t.root.remove(row, by)
-	if old != nil {
+	old, found := t.root.remove(row, by)
+	if found {
 		t.size--
 	}
 	if len(t.root.rows) == 0 {
@@ -206,28 +207,26 @@ func (t *Tree[T]) Remove(batch uint64, row *T, by Order[T]) *T {
 	return old
 }
 
-func (n *node[T]) remove(row *T, by Order[T]) *T {
+func (n *node[R]) remove(row R, by func(a, b R) int) (old R, found bool) {
 	i, found := n.find(row, by)
 	if n.children == nil {
-		if !found {
-			return nil
+		if found {
+			old = n.rows[i]
+			n.rows = slices.Delete(n.rows, i, i+1)
 		}
-		old := n.rows[i]
-		n.rows = slices.Delete(n.rows, i, i+1)
-		return old
+		return old, found
 	}
-	var old *T
 	if found {
 		old, n.rows[i] = n.rows[i], n.child(i).takeLast()
 	} else {
-		old = n.child(i).remove(row, by)
+		old, found = n.child(i).remove(row, by)
 	}
 	n.rebalance(i)
-	return old
+	return old, found
 }
 
 // takeLast removes and returns the last row of n's subtree.
-func (n *node[T]) takeLast() *T {
+func (n *node[R]) takeLast() R {
 	if n.children == nil {
 		last := len(n.rows) - 1
 		row := n.rows[last]
@@ -241,7 +240,7 @@ func (n *node[T]) takeLast() *T {
 }
 
 // rebalance merges a child that has become too small with its sibling, and splits the result if it is too large.
-func (n *node[T]) rebalance(i int) {
+func (n *node[R]) rebalance(i int) {
 	if len(n.children[i].rows) >= minNodeRows {
 		return
 	}
@@ -258,28 +257,28 @@ func (n *node[T]) rebalance(i int) {
 const builtNodeRows = maxNodeRows * 7 / 8
 
 // Build returns a tree of sorted, distinct rows. It makes no comparisons and is much faster than repeated Set calls.
-func Build[T any](batch uint64, rows []*T) Tree[T] {
+func Build[R any](batch uint64, rows []R) Tree[R] {
 	if len(rows) == 0 {
-		return Tree[T]{}
+		return Tree[R]{}
 	}
 	capacity := builtNodeRows // capacity of a tree of this height
 	for capacity < len(rows) {
 		capacity = (capacity+1)*(builtNodeRows+1) - 1
 	}
-	return Tree[T]{root: buildNode(batch, rows, capacity), size: len(rows)}
+	return Tree[R]{root: buildNode(batch, rows, capacity), size: len(rows)}
 }
 
 // buildNode returns a subtree with the fewest children that fit the rows. All children have the same size, so each is
 // at least half full. A leaf's capacity is builtNodeRows.
-func buildNode[T any](batch uint64, rows []*T, capacity int) *node[T] {
-	n := &node[T]{batch: batch}
+func buildNode[R any](batch uint64, rows []R, capacity int) *node[R] {
+	n := &node[R]{batch: batch}
 	if capacity == builtNodeRows {
-		n.rows = append(make([]*T, 0, len(rows)), rows...)
+		n.rows = append(make([]R, 0, len(rows)), rows...)
 		return n
 	}
 	below := (capacity - builtNodeRows) / (builtNodeRows + 1) // capacity of a child
 	children := len(rows)/(below+1) + 1
-	n.rows, n.children = make([]*T, 0, children-1), make([]*node[T], 0, children)
+	n.rows, n.children = make([]R, 0, children-1), make([]*node[R], 0, children)
 	for left := children; left > 0; left-- {
 		size := (len(rows) - (left - 1)) / left // without the rows that separate the children
 		n.children = append(n.children, buildNode(batch, rows[:size], below))
@@ -293,7 +292,7 @@ func buildNode[T any](batch uint64, rows []*T, capacity int) *node[T] {
 
 // SortUnique sorts rows and keeps the last of any duplicates. Persist writes rows sorted, so only a forged file needs
 // the sort.
-func SortUnique[T any](rows []*T, by Order[T]) []*T {
+func SortUnique[R any](rows []R, by func(a, b R) int) []R {
 	for i := range len(rows) - 1 {
 		if by(rows[i], rows[i+1]) >= 0 {
 			slices.SortStableFunc(rows, by)

@@ -31,7 +31,7 @@ func keysIn(low, high int) Span[treeRow] {
 func TestTreeAgainstMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type version struct {
-			tree Tree[treeRow]
+			tree Tree[*treeRow]
 			rows map[int]treeRow
 		}
 		keys := rapid.SampledFrom([]int{10, 300, 5000}).Draw(t, "keys")
@@ -80,7 +80,7 @@ func TestTreeAgainstMap(t *testing.T) {
 // Removing the root's rows again and again empties the tree.
 func TestTreeLosesItsRoot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var tr Tree[treeRow]
+		var tr Tree[*treeRow]
 		rows := map[int]treeRow{}
 		for i := range rapid.IntRange(1, 3000).Draw(t, "rows") {
 			tr.Set(1, &treeRow{key: i}, byTreeKey)
@@ -103,7 +103,7 @@ func TestTreeLosesItsRoot(t *testing.T) {
 	})
 }
 
-func checkTree(t *rapid.T, tr *Tree[treeRow], rows map[int]treeRow, s Span[treeRow]) {
+func checkTree(t *rapid.T, tr *Tree[*treeRow], rows map[int]treeRow, s Span[treeRow]) {
 	var got, want []treeRow
 	tr.Walk(s, func(r *treeRow) bool { got = append(got, *r); return true })
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
@@ -150,7 +150,7 @@ func TestBuiltTrees(t *testing.T) {
 }
 
 // checkNodes verifies the tree's shape and returns its height.
-func checkNodes(t rapid.TB, n *node[treeRow], root bool) int {
+func checkNodes(t rapid.TB, n *node[*treeRow], root bool) int {
 	if n == nil {
 		return 0
 	}

@@ -7,7 +7,7 @@ import (
 
 // Map is an immutable sorted map. A write returns a new Map that shares most of its nodes. The zero value is empty.
 // Two maps are == if neither was written since one was copied from the other.
-type Map[V any] struct{ tree Tree[entry[V]] }
+type Map[V any] struct{ tree Tree[*entry[V]] }
 
 type entry[V any] struct {
 	key   string
@@ -61,7 +61,7 @@ func (m Map[V]) Values() iter.Seq[V] {
 func (m Map[V]) Diff(earlier Map[V], removed, added func(V)) {
 	// A node's count is +1 if only m has it, and -1 if only earlier has it. Shared nodes have the same height in both
 	// trees, so the walk goes down by height.
-	nodes, rows := map[*node[entry[V]]]int{}, map[*entry[V]]int{}
+	nodes, rows := map[*node[*entry[V]]]int{}, map[*entry[V]]int{}
 	for height := max(m.tree.height(), earlier.tree.height()); height > 0; height-- {
 		if height == m.tree.height() {
 			nodes[m.tree.root]++
@@ -69,7 +69,7 @@ func (m Map[V]) Diff(earlier Map[V], removed, added func(V)) {
 		if height == earlier.tree.height() {
 			nodes[earlier.tree.root]--
 		}
-		below := map[*node[entry[V]]]int{}
+		below := map[*node[*entry[V]]]int{}
 		for n, count := range nodes {
 			if count == 0 {
 				continue
@@ -92,7 +92,7 @@ func (m Map[V]) Diff(earlier Map[V], removed, added func(V)) {
 	}
 }
 
-func (t *Tree[T]) height() int {
+func (t *Tree[R]) height() int {
 	if t.root == nil {
 		return 0
 	}
