@@ -29,7 +29,7 @@ git -c tar.umask=022 archive HEAD | tar -C "$tmp/tree" -x
 git show HEAD:cmd/muster/source.txt >"$tmp/tree/cmd/muster/source.txt" # the archive's copy names this clone's branches
 source=$(git log -1 --format='%H %cI')
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
-export SOURCE_DATE_EPOCH CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false' GOAMD64=v1 GOARM64=v8.0
+export SOURCE_DATE_EPOCH CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false' GOAMD64=v1 GOARM64=v8.0
 cd "$tmp/tree"
 
 # build GOOS/GOARCH: builds muster into $tmp/GOOS/GOARCH.
