@@ -56,29 +56,53 @@ func (c *cluster) script(plan.Step) bool {
 	s.seen = s.read()
 	for range scriptLength {
 		for len(s.sessions) < 2 {
-			s.createSession()
+			s.sessions = append(s.sessions, s.createSession(""))
 		}
 		s.compareAfter(pick(c, s.write, s.write, s.write, s.write, s.transact, s.transact, s.endSession))
 	}
 	for len(s.sessions) > 0 {
 		s.compareAfter(s.endSession)
 	}
+	if c.rng.IntN(4) == 0 {
+		s.abandonLock()
+	}
 	return true
 }
 
 func (s *script) agent() *host { return pick(s.cluster, s.agents...) }
 
-func (s *script) createSession() {
+func (s *script) createSession(ttl string) (id string) {
 	kind := model.KeySession{Deletes: s.rng.IntN(2) == 0, Delays: s.rng.IntN(2) == 0}
-	body := object{"NodeChecks": []string{}, "Behavior": "release", "LockDelay": "0s"}
+	body := object{"NodeChecks": []string{}, "Behavior": "release", "LockDelay": "0s", "TTL": ttl}
 	if kind.Deletes {
 		body["Behavior"] = "delete"
 	}
 	if kind.Delays {
 		body["LockDelay"] = "60s"
 	}
-	id := parsed[struct{ ID string }](s.agent().demand("PUT", "/v1/session/create", jsonOf(body))).ID
-	s.sessions, s.space.Sessions[id] = append(s.sessions, id), kind
+	id = parsed[struct{ ID string }](s.agent().demand("PUT", "/v1/session/create", jsonOf(body))).ID
+	s.space.Sessions[id] = kind
+	return id
+}
+
+// abandonLock takes a lock and never renews its session, which then ends after twice its TTL.
+func (s *script) abandonLock() {
+	const ttl = 10 * time.Second
+	ends, id := time.Now().Add(2*ttl), s.createSession(ttl.String())
+	s.compareAfter(func() string {
+		s.agent().demand("PUT", "/v1/kv/"+s.prefix+"abandoned?acquire="+id, "")
+		s.space.Transact(model.KeyOp{Verb: "lock", Key: s.prefix + "abandoned", Session: id})
+		return "a lock with a TTL"
+	})
+	s.compareAfter(func() string {
+		s.observe(time.Until(ends) - time.Second)
+		return "less than twice the TTL"
+	})
+	s.compareAfter(func() string {
+		s.observe(3 * time.Second)
+		s.space.EndSession(id)
+		return "twice the TTL"
+	})
 }
 
 func (s *script) endSession() string {
