@@ -157,10 +157,10 @@ func equalFold(a, b []byte) bool {
 // the same data. miekg/dns rejects or changes some valid data, so such a record becomes a [dns.RFC3597].
 func UnpackExact(msg []byte) (m *dns.Msg, ok bool) {
 	off, ok := SkipQuestions(msg, 1)
-	if !ok {
+	head, _ := ReadHeader(msg)
+	if !ok || head.Counts[0] != 1 {
 		return nil, false
 	}
-	head, _ := ReadHeader(msg)
 	start := bytes.Clone(msg[:off])
 	clear(start[6:HeaderSize])
 	if m = new(dns.Msg); m.Unpack(start) != nil {
