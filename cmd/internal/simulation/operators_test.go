@@ -254,7 +254,9 @@ func (c *cluster) wipe(s plan.Step) bool {
 		return false
 	}
 	c.loseData(h)
-	c.enroll(h)
+	if c.enroll(h); h.powered {
+		c.world.ServicesRun(h.Label)
+	}
 	return true
 }
 

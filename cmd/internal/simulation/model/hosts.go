@@ -179,6 +179,13 @@ func (w *World) Stopped(label string, servicesRun bool) {
 	}
 }
 
+// ServicesRun says that the instances of a stopped agent accept connections again. If its node has not failed yet, that delays it.
+func (w *World) ServicesRun(label string) {
+	if h := w.hosts[label]; h.up.may(current, true) {
+		h.up.tolerate(DeathTime+GraceTime, true)
+	}
+}
+
 // cutOff reports whether the leader may let no node fail, because all clients have fallen silent.
 func (w *World) cutOff() bool {
 	silent := 0
