@@ -65,7 +65,7 @@ func TestScenarios(t *testing.T) {
 			case r.failure != nil:
 				report(t, p, r)
 			case len(r.counts[skippedGroup]) > 0:
-				t.Errorf("steps do not fit: %s; the log is %s", r.counts.Line(skippedGroup), keep(t, p, r))
+				t.Errorf("steps do not fit: %s. A host may be down, or an earlier step may need a longer Wait. Look for \"skipped\" in %s", r.counts.Line(skippedGroup), keep(t, p, r))
 			}
 		})
 	}

@@ -4,7 +4,6 @@ package plan
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 
@@ -43,8 +42,8 @@ type Setup struct {
 // use.
 type Step struct {
 	Do string
-	// At and To name hosts, separated by commas. "leader", "follower", "followers", "servers", "clients" and "all" stand for hosts
-	// of dc1.
+	// At and To name hosts, separated by commas. "leader", "follower", "followers", "servers" and "clients" stand for hosts
+	// of dc1, and "all" for every host.
 	At string `json:",omitempty"`
 	To string `json:",omitempty"`
 
@@ -124,25 +123,4 @@ func (p Plan) String() string {
 		lines = append(lines, s.String())
 	}
 	return strings.Join(lines, "\n") + "\n"
-}
-
-// Parse reads a scenario file. Lines that start with # are comments.
-func Parse(text string) (p Plan, err error) {
-	for n, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		in := json.NewDecoder(strings.NewReader(line))
-		in.DisallowUnknownFields()
-		if p.Servers == 0 {
-			err = in.Decode(&p.Setup)
-		} else {
-			p.Steps = append(p.Steps, Step{})
-			err = in.Decode(&p.Steps[len(p.Steps)-1])
-		}
-		if err != nil {
-			return p, fmt.Errorf("line %d: %w", n+1, err)
-		}
-	}
-	return p, nil
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -12,6 +13,24 @@ func TestPlansSurviveAsText(t *testing.T) {
 		text := Draw(seed).String()
 		if parsed, err := Parse(text); err != nil || parsed.String() != text || Draw(seed).String() != text {
 			t.Fatalf("seed %d: %v\n%s\nbecomes\n%s", seed, err, text, parsed)
+		}
+	}
+}
+
+func TestMistakesAreRefused(t *testing.T) {
+	const setup = `{"Servers":1,"Clients":1}` + "\n"
+	for text, want := range map[string]string{
+		"# nothing":                                     "the first line must be the setup",
+		`{"Do":"heal"}`:                                 "line 1: the first line must be the setup",
+		`{"Servers":1,"Enrolled":true}`:                 "line 1: an enrolled cluster also needs",
+		setup + `{"Do":"kill","At":"c1,c9"}`:            `line 2: no host is called "c9"`,
+		setup + `{"Do":"drop","At":"c1"}`:               "line 2: drop needs At and To",
+		setup + `{"Do":"disk","At":"s1","Value":"ful"}`: "line 2: the Value of disk must be",
+		setup + `{"Do":"register","Instance":"web"}`:    `line 2: "web" is no instance`,
+		setup + `{"Do":"heal"} {"Do":"heal"}`:           "line 2: write one object on each line",
+	} {
+		if _, err := Parse(text); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}
 }
