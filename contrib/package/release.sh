@@ -18,6 +18,10 @@ cd "$(dirname "$0")/../.."
 
 [[ $version =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[.0-9a-z]+)?$ ]] || fail "'$1' is not a version; write it like 0.2.0 or 0.2.0-rc.1"
 [ ! -e "$out" ] || [ -z "$(ls -A "$out")" ] || fail "$out is not empty; name a new directory"
+for platform in "${platforms[@]}"; do
+  grep -qxF -- "$platform" <<<"$(go tool dist list)" || fail "'$platform' is not a platform; write it like linux/arm64"
+done
+[ -n "${MAINTAINER:-}" ] || echo "$0: MAINTAINER is not set, so the packages name a placeholder" >&2
 tagged=$(git rev-parse -q --verify "v$version^{commit}" || true)
 [ -z "$tagged" ] || [ "$tagged" = "$(git rev-parse HEAD)" ] || fail "the tag v$version is another commit; check it out first"
 git diff --quiet HEAD || echo "$0: the release leaves out changes that are not committed" >&2

@@ -4,6 +4,7 @@
 # Go saves a failing input under the package's testdata/fuzz. Commit it with the fix, and "go test" repeats it.
 . "$(dirname "$0")/lib.sh"
 duration=${1:-1m} pattern=${2:-.}
+[[ $duration =~ ^([0-9]+[hms])+$|^[0-9]+x$ ]] || fail 'usage: fuzz.sh [TIME [PATTERN]]; write TIME like 30s, 5m, or 1000x for a number of inputs'
 make_tmp
 
 mapfile -t targets < <(git grep -o '^func Fuzz\w*' -- '*_test.go' | sed 's|/[^/]*:func | |' | grep -E -- "$pattern")
