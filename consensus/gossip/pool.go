@@ -99,7 +99,8 @@ func New(cfg Config) (*Pool, error) {
 	p.pinger = newPinger(p.core)
 	p.keyManager = &keyManager{core: p.core, keys: keys, replies: map[uint64]chan keyReply{}}
 	p.addrBook = &addressBook{self: cfg.Name, members: p.members}
-	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: cfg.Timing.RetransmitMult, NumNodes: func() int { return p.members.countPeers() + 1 }}
+	// A member that has left cannot repeat its departure, and some copies go to members that are gone.
+	p.queue = &memberlist.TransmitLimitedQueue{RetransmitMult: 2 * cfg.Timing.RetransmitMult, NumNodes: func() int { return p.members.countPeers() + 1 }}
 	p.heard.Store(new(time.Now()))
 	p.saved = p.readMembers()
 	p.self = meta{
