@@ -80,6 +80,9 @@ compose $file up -d
 await 60 'the servers at new addresses' compose_exec server1 consul kv get color
 is 3 count_lines '172\.30\.88\.' compose_exec server2 muster operator raft list-peers
 await 60 'the client at its new address' compose_exec server2 muster query web.service.consul
+moved='172\.30\.88\..*alive' # gossip takes longer than raft to accept new addresses
+is 4 count_lines "$moved" compose_exec server1 muster members
+is 4 count_lines "$moved" compose_exec client sh -c 'muster members -http-addr "$(hostname -i):8500"'
 
 step 'docker stop allows enough time to leave'
 compose $file stop -t 10 client
