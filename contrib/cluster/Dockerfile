@@ -15,7 +15,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG SOURCE=""
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X 'main.source=${SOURCE}'" -o /out/ ./cmd/muster ./contrib/example/backend
+RUN CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -ldflags "-s -w -X 'main.source=${SOURCE}'" -o /out/ ./cmd/muster ./contrib/example/backend
 
 # The web service of compose.yaml.
 FROM scratch AS web
