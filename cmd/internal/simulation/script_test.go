@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -207,12 +206,12 @@ func (s *script) read() listing {
 func (s *script) list(ctx context.Context, at *host, parameter string) (l listing, err error) {
 	resp, err := at.send(ctx, managementToken, "GET", "/v1/kv/"+s.prefix+"?recurse&"+parameter, "")
 	r := replyOf(resp, err)
-	var rows []struct {
+	rows, err := decode[[]struct {
 		Key, Session                  string
 		Value                         []byte
 		Flags, LockIndex, ModifyIndex uint64
-	}
-	if r.status != http.StatusNotFound && (r.status != http.StatusOK || json.Unmarshal([]byte(r.body), &rows) != nil) {
+	}](r)
+	if err != nil && r.status != http.StatusNotFound {
 		return l, fmt.Errorf("the reply is %v", r)
 	}
 	l.pairs, l.modified = map[string]model.Pair{}, map[string]uint64{}

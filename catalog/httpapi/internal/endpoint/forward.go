@@ -318,7 +318,7 @@ func wantsWANAddresses(r *Request) bool {
 // then serves all of it. That is safe because a handler that fails this way has changed nothing. A server that stops
 // leaves the forwarding to the agent that asked it.
 func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Response, error) {
-	if err != nil && r.isRead() && FromAgent(r.Request) && catalog.CodeOf(err) == catalog.Unavailable && d.isClosing() {
+	if err != nil && r.isRead() && FromAgent(r.Request) && catalog.CodeOf(err) == catalog.Unavailable && isClosed(d.Closing) {
 		return askAnother(err), nil
 	}
 	if !errors.Is(err, catalog.ErrBehind) {
@@ -340,15 +340,6 @@ func askAnother(err error) Response {
 	res := Text(err.Error() + "; try again")
 	res.Status, res.Header = http.StatusInternalServerError, http.Header{behindHeader: {"1"}}
 	return res
-}
-
-func (d *Dispatcher) isClosing() bool {
-	select {
-	case <-d.Closing:
-		return true
-	default:
-		return false
-	}
 }
 
 // shortenWait sets ?wait to the time that a blocking query has left.
