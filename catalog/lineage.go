@@ -41,6 +41,7 @@ import (
 //   - the zone serial follows each condition of a node that does not report, and warnings under only_passing
 //   - a node of an open cluster enrolls under its own name
 //   - a revoked host keeps its service limit
+//   - auth methods, binding rules, and the login of a token
 //   - short-lived hosts; the rows of revoked clients can be deleted
 //   - links to other datacenters, and invitations for new ones
 //   - a host may enroll under the name of the copy of an agent of Consul
@@ -57,6 +58,9 @@ const LevelDNS = 3
 
 // LevelEnrolment is the level that adds the cluster's CA, invitations and enrolled hosts.
 const LevelEnrolment = 4
+
+// LevelLogins is the level that adds auth methods and binding rules.
+const LevelLogins = 5
 
 // LevelHealth is the level that adds the conditions of checks.
 const LevelHealth = 5

@@ -118,7 +118,7 @@ type ACL struct {
 func newACL(reg prometheus.Registerer) *ACL {
 	refusals := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "muster_acl_refusals_total",
-		Help: "Requests without permission, by the missing permission. With resource token the token is unknown, with results a list was filtered. Reported requests were allowed.",
+		Help: "Requests without permission, by the missing permission. With resource token the token is unknown, with login a login failed, with results a list was filtered. Reported requests were allowed.",
 	}, []string{"resource", "level", "outcome"})
 	registrations := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "muster_acl_refused_registrations",
@@ -128,7 +128,7 @@ func newACL(reg prometheus.Registerer) *ACL {
 	a := &ACL{
 		registrations: registrations,
 		refusals:      map[[3]string]prometheus.Counter{},
-		resources:     newLabelSet("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "results"),
+		resources:     newLabelSet("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "login", "results"),
 		levels:        newLabelSet("read", "list", "write"),
 	}
 	for resource := range a.resources {

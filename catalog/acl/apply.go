@@ -68,6 +68,7 @@ func (t Tables) setToken(index uint64, token Token, update bool) (Tables, error)
 	token.CreateIndex, token.ModifyIndex = index, index
 	if known {
 		token.SecretID, token.SecretHash, token.Local = old.SecretID, old.SecretHash, old.Local
+		token.AuthMethod, token.Workload = old.AuthMethod, old.Workload
 		token.CreateTime, token.ExpirationTime, token.CreateIndex = old.CreateTime, old.ExpirationTime, old.CreateIndex
 	} else if _, taken := t.secrets.Get(token.secretKey()); taken {
 		return t, errorf(Conflict, "Invalid Token: SecretID is already in use")

@@ -14,6 +14,9 @@ type Fresh struct {
 
 // CreateToken returns the change that creates a token. Missing IDs come from fresh.
 func (t Tables) CreateToken(in Token, fresh Fresh) (Change, error) {
+	if in.AuthMethod != "" || in.Workload != "" {
+		return Change{}, errorf(Invalid, "Invalid Token: only a login sets AuthMethod and Workload")
+	}
 	if in.AccessorID == "" {
 		in.AccessorID = fresh.ID
 	}
@@ -79,6 +82,8 @@ func (t Tables) UpdateToken(in Token, now time.Time) (Change, error) {
 		return Change{}, errorf(Invalid, "Changing a token's SecretID is not permitted")
 	case in.Local != old.Local:
 		return Change{}, errorf(Invalid, "Cannot toggle local mode of %s", in.AccessorID)
+	case in.AuthMethod != "" && in.AuthMethod != old.AuthMethod || in.Workload != "" && in.Workload != old.Workload:
+		return Change{}, errorf(Invalid, "Cannot change AuthMethod or Workload of %s", in.AccessorID)
 	case in.ExpirationTTL != 0 || !sameExpiry(in.ExpirationTime, old.ExpirationTime):
 		return Change{}, errorf(Invalid, "Cannot change expiration time of %s", in.AccessorID)
 	}
@@ -96,6 +101,9 @@ func (t Tables) CloneToken(accessor, description string, fresh Fresh) (Change, e
 	old, known := t.tokens.Get(accessor)
 	if !known || old.Expired(fresh.Now) {
 		return Change{}, ErrNotFound
+	}
+	if old.AuthMethod != "" { // the copy would outlive the logout
+		return Change{}, errorf(Invalid, "Cannot clone a token created from an auth method")
 	}
 	if description == "" {
 		description = old.Description

@@ -16,6 +16,7 @@ const (
 	Conflict Code = "conflict"
 	Denied   Code = "denied"
 	TooLarge Code = "too_large"
+	Full     Code = "full"
 	Internal Code = "internal"
 )
 
@@ -57,6 +58,8 @@ var (
 	ErrNoToken  error = &Error{Denied, "token does not exist: ACL not found"}
 	ErrNoPolicy error = &Error{NotFound, "Requested policy does not exist: ACL not found"}
 	ErrNoRole   error = &Error{NotFound, "Requested role does not exist: ACL not found"}
+	ErrNoMethod error = &Error{NotFound, "Requested auth method does not exist: ACL not found"}
+	ErrNoRule   error = &Error{NotFound, "Requested binding rule does not exist: ACL not found"}
 	// ErrDisabled answers ACL requests while ACLs are off. Its HTTP status is 401.
 	ErrDisabled error = &Error{Denied, "ACL support disabled"}
 )

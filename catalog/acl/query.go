@@ -51,6 +51,7 @@ type TokenFilter struct {
 	Policy  string // ID
 	Role    string // ID
 	Service string // name in an identity or a template
+	Method  string // name of an auth method
 }
 
 // Tokens yields tokens sorted by accessor, with the names of their policies and roles.
@@ -62,6 +63,8 @@ func (t Tables) Tokens(f TokenFilter) iter.Seq[Token] {
 		return t.tokensWith(ofRole, f.Role)
 	case f.Service != "":
 		return t.tokensWith(ofService, folded(f.Service))
+	case f.Method != "":
+		return t.tokensWith(ofMethod, folded(f.Method))
 	}
 	return func(yield func(Token) bool) {
 		for row := range t.TokenRows() {

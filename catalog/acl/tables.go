@@ -49,11 +49,13 @@ func (t Tables) Redact() Tables {
 type kind string
 
 const (
-	ofPolicy  kind = "policy"
-	ofRole    kind = "role"
-	ofService kind = "service"
-	ofExpiry  kind = "expiry"
-	ofToken   kind = "token"
+	ofPolicy   kind = "policy"
+	ofRole     kind = "role"
+	ofService  kind = "service"
+	ofExpiry   kind = "expiry"
+	ofToken    kind = "token"
+	ofMethod   kind = "method"
+	ofWorkload kind = "workload"
 )
 
 func nameKey(of kind, name string) string { return string(of) + "\x00" + folded(name) }
@@ -84,6 +86,10 @@ func (t *Token) references() []string {
 	all := t.Grants.references(ofToken, t.AccessorID)
 	for _, r := range t.Roles {
 		all = append(all, reference(ofRole, r.ID, ofToken, t.AccessorID))
+	}
+	if t.AuthMethod != "" {
+		all = append(all, reference(ofMethod, folded(t.AuthMethod), ofToken, t.AccessorID),
+			reference(ofWorkload, workloadKey(t.AuthMethod, t.Workload), ofToken, t.AccessorID))
 	}
 	if t.ExpirationTime != nil {
 		all = append(all, expiryKey(*t.ExpirationTime)+t.AccessorID)
@@ -234,10 +240,10 @@ func diff[V Row](was, now btree.Map[V], removed, added func(Row)) {
 	now.Diff(was, ifWritten(removed), ifWritten(added))
 }
 
-// Canonical returns the token without its secret and derived fields. That form is the same on all agents and releases.
+// Canonical returns the token without its secret, login and derived fields. That form is the same on all agents and releases.
 func (t Token) Canonical() Token {
 	t.Hash = nil
-	return t.Redact()
+	return t.WithoutLogin().Redact()
 }
 
 // Canonical returns the policy without derived fields and built-in rules.

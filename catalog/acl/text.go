@@ -25,6 +25,8 @@ func (t Token) describe(p *printer, meta bool) {
 	p.field("SecretID", t.SecretID)
 	p.field("Description", t.Description)
 	p.field("Local", t.Local)
+	p.optional("Auth Method", t.AuthMethod)
+	p.optional("Workload", t.Workload)
 	p.field("Create Time", t.CreateTime)
 	if t.ExpirationTime != nil {
 		p.field("Expiration Time", *t.ExpirationTime)
@@ -106,9 +108,16 @@ func (p *printer) field(name string, value any) {
 	p.line("%-*s%v", p.width, name+":", value)
 }
 
+// optional writes a field unless it is empty.
+func (p *printer) optional(name, value string) {
+	if value != "" {
+		p.field(name, value)
+	}
+}
+
 func (p *printer) meta(show bool, hash []byte, created, modified uint64) {
 	if show {
-		p.field("Hash", fmt.Sprintf("%x", hash))
+		p.optional("Hash", fmt.Sprintf("%x", hash))
 		p.field("Create Index", created)
 		p.field("Modify Index", modified)
 	}

@@ -17,6 +17,9 @@ type Token struct {
 	Roles []Link `json:",omitempty"`
 	// Local tokens exist in their own datacenter only.
 	Local bool
+	// AuthMethod names the method of the login that made the token, and Workload is the subject of its JWT.
+	AuthMethod string `json:",omitempty"`
+	Workload   string `json:",omitempty"`
 	// ExpirationTTL is the lifetime of a new token. Only requests have it; rows have ExpirationTime.
 	ExpirationTTL  time.Duration `json:",omitempty"`
 	ExpirationTime *time.Time    `json:",omitempty"` // nil: never

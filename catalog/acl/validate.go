@@ -17,7 +17,7 @@ import (
 // escaped.
 const MaxBody = 2*MaxRulesSize + 64<<10
 
-// DecodeBody decodes a [Token], [Policy] or [Role] from a request. It accepts hashes, times and indexes, because
+// DecodeBody decodes a [Token], [Policy] or other ACL object from a request. It accepts hashes, times and indexes, because
 // clients send back what they read. It rejects unknown fields, because a misspelt one could leave a token without a
 // policy or a policy without limits.
 func DecodeBody(body []byte, into any) error {
@@ -46,7 +46,9 @@ func foreignField(key decode.ForeignKey) (refusal string, known bool) {
 			return "", true
 		}
 		return "muster has none, leave it out", true
-	case "authmethod", "authmethodnamespace", "legacy", "rules":
+	case "authmethod", "authmethodnamespace", "legacy", "rules", "namespacerules", "tokennameformat",
+		"config.oidcclientid", "config.oidcclientsecret", "config.oidcclientassertion", "config.oidcclientusepkce", "config.oidcscopes",
+		"config.oidcacrvalues", "config.allowedredirecturis", "config.verboseoidclogging":
 		if key.Empty {
 			return "", true
 		}

@@ -42,7 +42,7 @@ func TestDecodeBodyFaults(t *testing.T) {
 		{`{"Polices": []}`, new(Token), `Token decoding failed: 1:2: Polices: unknown key, did you mean "Policies"?`},
 		{`{"SecretHash": "x"}`, new(Token), `Token decoding failed: 1:2: SecretHash: unknown key`},
 		{`{"Namespace": "team"}`, new(Policy), `Policy decoding failed: 1:2: Namespace: muster has none, leave it out`},
-		{`{"AuthMethod": "jwt"}`, new(Token), `Token decoding failed: 1:2: AuthMethod: cannot be set for this object`},
+		{`{"AuthMethod": "jwt"}`, new(Role), `Role decoding failed: 1:2: AuthMethod: cannot be set for this object`},
 		{`{"ExpirationTime": "tomorrow"}`, new(Token), `Token decoding failed: 1:20: ExpirationTime: "tomorrow" is not a time, write it as "2026-01-02T15:04:05Z"`},
 		{`{"Hash": "%"}`, new(Role), `Role decoding failed: 1:10: Hash: is not base64`},
 		{`[]`, new(Role), `Role decoding failed: 1:1: wants an object, has a list`},

@@ -59,6 +59,11 @@ func needsOf(c command.Command, snap *state.Snapshot) (n needs) {
 		case *command.CreateSession:
 			n.size += commandBytes
 			n.adds(wholeReserve)
+		case *command.ChangeLogins:
+			if part.Login != nil || part.SetRule != nil && !part.Update {
+				n.size += commandBytes
+				n.adds(wholeReserve)
+			}
 		case *command.ChangeACL: // an update may take rights away, so it always passes
 			if !part.Update && (part.SetToken != nil || part.SetPolicy != nil || part.SetRole != nil) {
 				n.size += commandBytes

@@ -64,6 +64,8 @@ const (
 	HistoryToken     HistoryKind = "token"
 	HistoryPolicy    HistoryKind = "policy"
 	HistoryRole      HistoryKind = "role"
+	HistoryMethod    HistoryKind = "auth-method"
+	HistoryRule      HistoryKind = "binding-rule"
 	HistoryRecord    HistoryKind = "record"
 	HistoryQuery     HistoryKind = "query"
 	HistorySetting   HistoryKind = "setting"
@@ -123,7 +125,7 @@ type HistoryRegistration struct {
 // HistoryAuthor says who made a change.
 type HistoryAuthor struct {
 	Accessor string `json:",omitempty"` // of the token; empty without ACLs
-	Token    string `json:",omitempty"` // the token's description
+	Token    string `json:",omitempty"` // the token's description, or the workload and method of its login
 	Key      string `json:",omitempty"` // the TSIG key of a DNS update
 	Address  string `json:",omitempty"` // of the client; empty for an agent's own change
 	Agent    string `json:",omitempty"` // the node that got the request, or that made the change

@@ -11,7 +11,7 @@ import (
 
 const aclPath = "/v1/acl/"
 
-// ACLRows gives access to the tokens, policies or roles of a cluster.
+// ACLRows gives access to one kind of ACL objects, such as tokens.
 type ACLRows[T any] struct {
 	client    *Client
 	one, many string // singular and plural, as used in paths

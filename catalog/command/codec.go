@@ -40,6 +40,7 @@ const (
 	kindSetDatacenters      kind = 60
 	kindSetFailover         kind = 61
 	kindChangeACL           kind = 62
+	kindChangeLogins        kind = 67
 
 	kindSetZone       kind = 70
 	kindRaiseSerial   kind = 71
@@ -115,6 +116,8 @@ func newCommand(k kind) Command {
 		return &SetFailover{}
 	case kindChangeACL:
 		return &ChangeACL{}
+	case kindChangeLogins:
+		return &ChangeLogins{}
 	case kindChangeEnrolment:
 		return &ChangeEnrolment{}
 	case kindSetZoneKeys:

@@ -21,7 +21,8 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 	if err := t.requireACLLevel(); err != nil && !c.Checked {
 		return command.Result{}, err
 	}
-	next, err := t.acl.Apply(t.index, c.Change)
+	change := t.withStorableLogin(c.Change)
+	next, err := t.acl.Apply(t.index, change)
 	if err != nil {
 		return command.Result{}, wrapACLError(err)
 	}
@@ -36,7 +37,7 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 		t.hasher.changeACL(&t.sums, t.acl, next)
 		t.acl = next
 		t.touch(resACL)
-		t.sendToFollowers(tokensTable.audience(), &command.ChangeACL{Change: c.Redact(), Checked: true})
+		t.sendToFollowers(tokensTable.audience(), &command.ChangeACL{Change: change.Redact(), Checked: true})
 	}
 	return command.Result{OK: true}, nil
 }
@@ -101,9 +102,10 @@ type aclDescriptor[T any] struct {
 var tokensTable = &aclDescriptor[acl.Token]{
 	rowType: rowType[acl.Token]{
 		kind: recordToken, name: "ACL tokens", copied: true, since: catalog.LevelACL, resources: aclPrefix,
-		redact: func(r *acl.Token) *acl.Token { return new(r.Redact()) },
-		hash:   func(h *hasher, r *acl.Token) uint64 { return h.json(recordToken, r.Canonical()) },
-		size:   sizeAsKey[acl.Token],
+		redact:    func(r *acl.Token) *acl.Token { return new(r.Redact()) },
+		hash:      func(h *hasher, r *acl.Token) uint64 { return h.json(recordToken, r.Canonical()) },
+		hashLater: hashLogin,
+		size:      sizeAsKey[acl.Token],
 	},
 	rows: acl.Tables.TokenRows,
 }

@@ -71,6 +71,8 @@ func (p authorizer) command(c command.Command) error {
 		return p.setQuery(c)
 	case *command.DeletePreparedQuery:
 		return p.storedQuery(c.ID)
+	case *command.ChangeLogins: // includes logins, which the leader's HTTP API commits without calling Authorize
+		return p.write(acl.ACL, "")
 	case *command.ChangeEnrolment: // an invitation yields a token, and for a server all secrets
 		return p.write(acl.ACL, "")
 	case *command.ChangeACL: // includes bootstrap, which the leader's HTTP API commits without calling Authorize

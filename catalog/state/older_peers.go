@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/internal/rowjson"
 )
@@ -209,4 +210,29 @@ func hashWithoutCondition(h *hasher, c *catalog.Check) uint64 {
 		c = &plain
 	}
 	return hashFields(h, recordCheck, c, rowjson.WriteCheck)
+}
+
+// Agents below level 5 drop a token's auth method and workload. The token works there like any other.
+
+func (t *tables) requireLoginsLevel() error {
+	return t.requireLevel(catalog.LevelLogins, "logins need", "they use")
+}
+
+// RequireLoginsLevel returns an error while a [command.ChangeLogins] must stay out of the log.
+func (s *Snapshot) RequireLoginsLevel() error { return s.requireLoginsLevel() }
+
+// withStorableLogin returns a change without the fields of a login, if the current level does not know them.
+func (t *tx) withStorableLogin(c acl.Change) acl.Change {
+	if c.SetToken != nil && !t.follower && t.level < catalog.LevelLogins {
+		c.SetToken = new(c.SetToken.WithoutLogin())
+	}
+	return c
+}
+
+// hashLogin hashes a token's auth method and workload apart from it, like an address limit. The hash is 0 if it has none.
+func hashLogin(h *hasher, t *acl.Token) (audience, uint64) {
+	if t.AuthMethod == "" {
+		return catalog.LevelLogins, 0
+	}
+	return catalog.LevelLogins, h.binary(recordToken, t.AccessorID+"\x00"+t.AuthMethod+"\x00"+t.Workload)
 }

@@ -49,6 +49,9 @@ type Writes struct {
 	Invitations []Write[enrolment.Invitation]
 	Hosts       []Write[enrolment.Host]
 
+	AuthMethods  []Write[acl.StoredMethod]
+	BindingRules []Write[acl.BindingRule]
+
 	Autopilot   Write[catalog.Autopilot]
 	Datacenters Write[catalog.Datacenters]
 	Zone        Write[catalog.Zone]

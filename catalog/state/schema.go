@@ -31,6 +31,8 @@ type tables struct {
 	records      table[dynamic.Record]
 	invitations  table[enrolment.Invitation]
 	hosts        table[enrolment.Host]
+	methods      table[acl.StoredMethod]
+	bindingRules table[acl.BindingRule]
 	trust        *enrolment.Trust // nil: the servers have no CA
 	acl          acl.Tables
 	autopilot    *catalog.Autopilot   // nil: never set
@@ -77,6 +79,8 @@ const (
 	recordPolicy        recordKind = 62
 	recordRole          recordKind = 63
 	recordBootstrap     recordKind = 64
+	recordAuthMethod    recordKind = 68
+	recordBindingRule   recordKind = 69
 	recordZone          recordKind = 70
 	recordTSIGKey       recordKind = 75
 	recordDNSRecord     recordKind = 76
@@ -107,6 +111,7 @@ func newSchema() *descriptors {
 		keysTable(), tombstonesTable(), versionsTable(s.audienceOfResource), dedupTable(), sessionsTable(), delaysTable(),
 		trustRow(), invitationsTable(), hostsTable(),
 		tokensTable, policiesTable, rolesTable, bootstrapRow(),
+		methodsTable(), bindingRulesTable(),
 		tsigKeysTable(), recordsTable(),
 		autopilotRow(), datacentersRow(), zoneKeysRow(), zoneRow(), levelRow(),
 	}

@@ -15,6 +15,7 @@ func laterWrites() []command.Command {
 	return []command.Command{
 		&command.FireEvent{Name: "later"},
 		aclPolicy(9, `acl = "read"`),
+		setMethod("later"), setRule("r9", "later"),
 		&command.SetTSIGKey{Key: tsigKey("later", "*.later")},
 	}
 }

@@ -235,6 +235,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyChangeACL(t, c)
 	case *command.ChangeEnrolment:
 		return applyChangeEnrolment(t, c)
+	case *command.ChangeLogins:
+		return applyChangeLogins(t, c)
 	case *command.ChangeRecords:
 		return applyChangeRecords(t, c)
 	case *command.CreateSession:

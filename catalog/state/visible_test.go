@@ -93,6 +93,9 @@ var unfiltered = map[string][]string{
 	"is about the state as a whole, and its route asks for a permission": {
 		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
 	},
+	"is about logins, and its route asks for a permission or a JWT": {
+		"AuthMethod", "AuthMethods", "BindingRule", "BindingRules", "LoginsIndex", "RequireLoginsLevel",
+	},
 	"is about enrolment, and its route asks for a permission or a secret": {
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
 	},

@@ -22,6 +22,16 @@ func (d *deriver) changes(w *state.Writes) {
 	if w.ACL.Old != w.ACL.New {
 		d.acl(w.ACL.Old, w.ACL.New)
 	}
+	for _, m := range w.AuthMethods {
+		detail := ""
+		if m.Old != nil && m.New != nil && m.Old.Keys != m.New.Keys {
+			detail = "the issuer's keys have changed"
+		}
+		d.change(api.HistoryMethod, actionOf(m), m.Row().Method.Name, detail)
+	}
+	for _, r := range w.BindingRules {
+		d.change(api.HistoryRule, actionOf(r), r.Row().ID, fmt.Sprintf("%s binds the %s %s", r.Row().AuthMethod, r.Row().BindType, r.Row().BindName))
+	}
 	d.records(w.Records)
 	for _, q := range w.Queries {
 		// The ID of a query is a secret.
@@ -242,7 +252,9 @@ func describeACL(row acl.Row, in acl.Tables) aclChange {
 			role, _ := in.Role(link.ID)
 			grants = append(grants, "role "+cmp.Or(role.Name, link.ID))
 		}
-		if r.Description != "" {
+		if r.AuthMethod != "" {
+			grants = slices.Insert(grants, 0, "for "+r.Holder())
+		} else if r.Description != "" {
 			grants = append(grants, fmt.Sprintf("described as %q", r.Description))
 		}
 		return aclChange{api.HistoryToken, r.AccessorID, r.AccessorID, strings.Join(grants, ", ")}

@@ -49,7 +49,7 @@ func (r *Reader) mayTouch(level acl.Level, e *api.HistoryEvent) bool {
 			level = max(level, acl.List)
 		}
 		return r.may(level, acl.Key, e.Name) || e.Prefix && r.AllowsAnyBelow(acl.Key, level, e.Name)
-	case api.HistoryToken, api.HistoryPolicy, api.HistoryRole, api.HistoryEnrolment:
+	case api.HistoryToken, api.HistoryPolicy, api.HistoryRole, api.HistoryMethod, api.HistoryRule, api.HistoryEnrolment:
 		return r.may(level, acl.ACL, "")
 	case api.HistoryQuery:
 		return e.Name != "" && r.may(level, acl.Query, e.Name) || r.may(acl.Write, acl.ACL, "")

@@ -301,7 +301,7 @@ func (d *deriver) by() *api.HistoryAuthor {
 	}
 	by := &api.HistoryAuthor{Accessor: a.Accessor, Address: a.Address, Agent: a.Agent, Via: a.Via, SentWith: a.SentWith}
 	if token, known := d.now.ACL().Token(a.Accessor); known {
-		by.Token = catalog.FirstLine(token.Description)
+		by.Token = catalog.FirstLine(token.Holder())
 	}
 	d.queue.remember(string(d.author), by)
 	return by

@@ -302,6 +302,7 @@ var commandMatrix = []struct {
 	{byApp, &command.DeletePreparedQuery{ID: queryID}},
 	{".......m ...M... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}}},
 	{"........ ....... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
+	{".......m ...M... ....", &command.ChangeLogins{DeleteRule: queryID}},
 	{"........ ....... ....", &command.ChangeEnrolment{RevokeHost: "n1"}},
 	{byOperator, &command.SetFailover{}},
 	{byOperator, &command.LiftBrake{}},

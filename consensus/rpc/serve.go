@@ -200,11 +200,14 @@ func (s *Server) validate(ctx context.Context, c command.Command) error {
 	for _, part := range command.Parts(c) {
 		change, isACL := part.(*command.ChangeACL)
 		_, isEnrolment := part.(*command.ChangeEnrolment)
+		_, isLogins := part.(*command.ChangeLogins)
 		switch {
 		case isEnrolment:
 			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader changes the CA, invitations and hosts")
-		case isACL && s.cfg.Access == nil: // the token would become valid when ACLs are turned on
+		case (isACL || isLogins) && s.cfg.Access == nil: // the token would become valid when ACLs are turned on
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
+		case isLogins && s.cfg.State.Snapshot().RequireLoginsLevel() != nil: // an older server would stop at it
+			return s.cfg.State.Snapshot().RequireLoginsLevel()
 		case isACL && change.Checked:
 			return catalog.Errorf(catalog.Denied, "only servers may mark an ACL change as checked")
 		case command.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
