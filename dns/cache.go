@@ -36,7 +36,7 @@ const (
 // Begin, then Answer for each query, then End.
 //
 // A response never outlives the rows it was made from. It is checked before each use, unless the catalog's
-// [state.Generation] is unchanged since the last check.
+// [state.Generation] is unchanged since the last check and it reads no other datacenter.
 type Cache struct {
 	h   *Handler
 	udp bool
@@ -274,7 +274,7 @@ func (c *Cache) find(hash uint64, key []byte) *packedResponse {
 			return nil
 		}
 	}
-	if s.used < c.validSince && !s.valid() {
+	if (s.used < c.validSince || s.remote) && !s.valid() {
 		return nil
 	}
 	s.used = c.batch

@@ -80,7 +80,7 @@ func (c *Cache) compileSubset(q *simpleQuery, only resolve.Subset, signed bool) 
 		resp = &packedResponse{data: append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.name+2), q.wireKey()...), slow: true}
 	}
 	resp.watches, resp.name, resp.reason, resp.renew = deps.Watches, uint8(q.name), a.Reason, renew
-	resp.cell, resp.instances = c.hitCell(q.qtype, resp.rcode(), false), a.Instances
+	resp.cell, resp.instances, resp.remote = c.hitCell(q.qtype, resp.rcode(), false), a.Instances, deps.Remote
 	resp.computeSize()
 	return resp
 }

@@ -39,6 +39,60 @@ func TestOtherDatacentersAreNotCached(t *testing.T) {
 	}
 }
 
+// movingStandings are datacenters whose list a test replaces.
+type movingStandings struct {
+	resolve.Datacenters
+	list    *resolve.Standings
+	changed chan struct{}
+}
+
+func (m *movingStandings) Standings() *resolve.Standings { return m.list }
+
+func (m *movingStandings) set(others ...resolve.Standing) {
+	if m.changed != nil {
+		close(m.changed)
+	}
+	m.changed = make(chan struct{})
+	m.list = &resolve.Standings{Others: others, Changed: m.changed}
+}
+
+// The local catalog does not change in this test.
+func TestNamesOfSeveralDatacentersAreCached(t *testing.T) {
+	here := dnstest.Catalog(t, "node n1 10.0.0.1")
+	there := map[string]*state.State{"dc2": dnstest.Catalog(t, "node n 10.2.0.1"), "dc3": dnstest.Catalog(t, "node n 10.3.0.1\nservice n web")}
+	remote := &movingStandings{Datacenters: dnstest.Remote(func(dc string) (resolve.View, bool) {
+		return resolve.View{Snapshot: there[dc].Snapshot(), Ready: true}, true
+	})}
+	d, _ := newMeteredCache(t, dnstest.FixedSource{Snapshot: here.Snapshot(), Ready: true, Remote: remote}, nil)
+	dc2, dc3 := resolve.Standing{Name: "dc2"}, resolve.Standing{Name: "dc3"}
+	web := &command.Register{Node: catalog.Node{Name: "n", Address: "10.2.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web", Weights: catalog.DefaultWeights}}
+	const ask = "web.service.nearest.dcs.consul. A"
+	for _, step := range []struct {
+		name   string
+		change func()
+		want   string // empty: not cached
+	}{
+		{"no others", func() { remote.set() }, "NXDOMAIN"},
+		{"two join", func() { remote.set(dc2, dc3) }, "10.3.0.1"},
+		{"the nearer gets an instance", func() { dnstest.Apply(t, there["dc2"], web) }, "10.2.0.1"},
+		{"the order changes", func() { remote.set(dc3, dc2) }, "10.3.0.1"},
+		{"the instance goes", func() { dnstest.Apply(t, there["dc3"], &command.Deregister{Node: "n"}) }, "10.2.0.1"},
+		{"the last is lost", func() { remote.set(dc3, resolve.Standing{Name: "dc2", Status: catalog.FailoverLost}) }, ""},
+		{"it returns", func() { remote.set(dc2) }, "10.2.0.1"},
+	} {
+		step.change()
+		for _, wantPath := range []string{"miss", "hit"} {
+			if got, path := d.ask(ask); got != step.want || got != "" && path != wantPath {
+				t.Errorf("%s: %q by %q, want %q by %q", step.name, got, path, step.want, wantPath)
+			}
+		}
+	}
+	query, out := dnstest.PackQueryWith(t, ask, func(*mdns.Msg) {}), make([]byte, 1232)
+	if n := testing.AllocsPerRun(100, func() { d.cache.Answer(out, query, dnstest.Localhost) }); n > 0 {
+		t.Errorf("a hit allocates %v times", n)
+	}
+}
+
 const readsAll = "service:* node:*"
 
 // aclSource is a source whose permissions can change.

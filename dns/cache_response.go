@@ -27,6 +27,7 @@ type packedResponse struct {
 	slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
 	anew                bool   // each reply draws its own selection
+	remote              bool   // it reads other datacenters, so the catalog's generation does not show that it is valid
 	selection           *selection
 	cell                int // metrics cell
 	instances           int // as in resolve.Answer

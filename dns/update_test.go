@@ -214,6 +214,23 @@ func TestDatacenterHidesDynamicRecords(t *testing.T) {
 	dnstest.Run(t, dnstest.NewHandler(t, joined, nil), []dnstest.Case{{Ask: "web.service.dc2.consul. A", Answer: "web.service.dc2.consul. A 10.2.0.1"}})
 }
 
+// A key cannot take the name of a service in several datacenters, but it can prove that it owns one.
+func TestUpdatesBelowSeveralDatacenters(t *testing.T) {
+	u, _ := newZoneUpdater(t, dnstest.Catalog(t, "node n1 10.0.0.1"), nil)
+	u.apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	u.apply(&command.SetTSIGKey{Key: dynamic.Key{Name: "all", Algorithm: "hmac-sha256", Secret: tsigSecret, Names: []string{"*"}}})
+	for record, want := range map[string]string{
+		"web.service.all.dcs.consul. 60 A 192.0.2.66":           "REFUSED",
+		"_web._tcp.nearest.dcs.consul. 60 SRV 1 1 1 a.example.": "REFUSED",
+		"_acme-challenge.web.service.all.dcs.consul. 60 TXT x":  "NOERROR",
+		"dcs.consul. 60 A 192.0.2.66":                           "NOERROR",
+	} {
+		if got := u.send("all", "consul.", record); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %s, want %s", record, got, want)
+		}
+	}
+}
+
 // remoteView is a source that knows the datacenter dc2.
 type remoteView struct{ own, dc2 *state.State }
 

@@ -93,6 +93,14 @@ type ExplainedName struct {
 	Written    []DNSRecord `json:",omitempty"`
 	HiddenBy   string      `json:",omitempty"`
 	Considered []ExplainedInstance
+	// Datacenters are the other datacenters, nearest first, if the name covers several and the answer depends on them.
+	Datacenters []ExplainedDatacenter `json:",omitempty"`
+}
+
+// ExplainedDatacenter says whether an answer may use the copy of another datacenter.
+type ExplainedDatacenter struct {
+	Name   string
+	Status string // "current", "out of reach", "in maintenance" or "not loaded"
 }
 
 // ExplainedTTL is the TTL of records or of a negative answer, and its origin.
@@ -124,6 +132,8 @@ type ExplainedInstance struct {
 	Guard    string
 	GuardWhy string // human-readable form of the field above
 	Checks   []ExplainedCheck
+	// Datacenter is set if the name covers several datacenters.
+	Datacenter string `json:",omitempty"`
 }
 
 // ExplainedCheck is a check of an instance or of its node.

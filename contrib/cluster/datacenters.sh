@@ -9,6 +9,7 @@
 #
 #   distance   a prepared query with NearestN 1 uses the nearest datacenter, on servers and clients
 #   failover   a query with a list of datacenters uses the next one when the link to the first is cut
+#   names      the names for all datacenters and for the nearest follow a lost datacenter, and no query fails
 #   lost       members -wan, doctor and a metric report an unreachable datacenter
 #   keys       gossip keys change in all datacenters, or in none while one is unreachable
 #   locks      muster lock -datacenter
@@ -27,13 +28,13 @@ stay='' parts=()
 while [ $# -gt 0 ]; do
   case $1 in
     -stay) stay=yes ;;
-    distance | failover | lost | keys | locks | moved | removed | left) parts+=("$1") ;;
+    distance | failover | names | lost | keys | locks | moved | removed | left) parts+=("$1") ;;
     -h | -help | --help) sed -n '2,/^\. /s/^# \{0,1\}//p' "$0"; exit ;;
     *) echo "$0: $1 is neither -stay nor a part; -help lists them" >&2; exit 2 ;;
   esac
   shift
 done
-[ ${#parts[@]} -gt 0 ] || [ -n "$stay" ] || parts=(distance failover lost keys locks moved removed left)
+[ ${#parts[@]} -gt 0 ] || [ -n "$stay" ] || parts=(distance failover names lost keys locks moved removed left)
 [ -z "${MUSTER_US:-}" ] || MUSTER_US=$(realpath "$MUSTER_US")
 
 skip_all() { skip "three datacenters: $1"; exit 0; }
@@ -152,6 +153,34 @@ failover() {
   done
   links restore us
   for host in 1 2; do await_match 60 "us is back, at eu$host" 10.66.2.9 resolve eu $host either.query.consul; done
+}
+
+# across HOST all|nearest: prints the addresses of web in several datacenters, as an agent of eu answers.
+across() { one_line resolve eu "$1" "web.service.$2.dcs.consul"; }
+
+# await_across WHAT ALL NEAREST
+await_across() {
+  for host in 1 2; do
+    await_match 60 "$1: all, at eu$host" "$2" across $host all
+    await_match 60 "$1: the nearest, at eu$host" "$3" across $host nearest
+  done
+}
+
+names() {
+  local client
+  await_across 'both are in reach' '10.66.2.9 10.66.3.9' 10.66.2.9
+  rm -f "$tmp/done"
+  while [ ! -e "$tmp/done" ]; do for name in all nearest; do across 2 $name; done; sleep 0.05; done >"$tmp/replies" &
+  client=$!
+  links cut us
+  await_across 'us is cut off' 10.66.3.9 10.66.3.9
+  await_match 20 'why names the lost datacenter' '*us (out of reach)*far*ap*10.66.3.9*' on eu 2 why web.service.all.dcs.consul
+  links restore us
+  await_across 'us is back' '10.66.2.9 10.66.3.9' 10.66.2.9
+  touch "$tmp/done"
+  wait $client
+  ! has -v '^10\.66\.' "$tmp/replies" || fail "queries failed: $(sort "$tmp/replies" | uniq -c)"
+  echo "ok: $(wc -l <"$tmp/replies") queries, 0 failed"
 }
 
 lost() {

@@ -112,6 +112,22 @@ type remote struct {
 func (r remote) DNSView(dc string) (resolve.View, bool) { return r.view(dc) }
 func (r remote) Nearest() []string                      { return r.nearest }
 
+// Standings never changes its list, so it does not suit a test that caches answers while a datacenter ages.
+func (r remote) Standings() *resolve.Standings {
+	list := new(resolve.Standings)
+	for _, dc := range r.nearest[1:] {
+		v, _ := r.view(dc)
+		s := resolve.Standing{Name: dc, Missing: !v.Ready}
+		if v.Stopped {
+			s.Status = catalog.FailoverStopped
+		} else if v.Age > resolve.DefaultConfig().FailoverMaxAge {
+			s.Status = catalog.FailoverLost
+		}
+		list.Others = append(list.Others, s)
+	}
+	return list
+}
+
 // LiveSource is a source that follows a state.
 type LiveSource struct{ *state.State }
 

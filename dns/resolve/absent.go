@@ -104,7 +104,10 @@ func (r *Resolver) splitZone(name []byte, into []string) (*zone, []string) {
 // absentInCatalog reports whether the catalog certainly does not have a name, and why. It must agree with fromCatalog.
 // It reads only names and tags, so it allocates nothing and needs no watch.
 func (r *Resolver) absentInCatalog(q request, v View, index *NameIndex) (why Reason, ok bool) {
-	if q.dc != "" && !catalog.EqualFold(q.dc, r.cfg.Datacenter) {
+	if q.span != spanNone {
+		return Reason{}, false
+	}
+	if !r.cfg.isLocal(q) {
 		return Reason{Kind: UnknownDatacenter, Subject: q.dc}, !v.knows(q.dc)
 	}
 	if why, ok := q.neverExists(); ok {

@@ -25,6 +25,8 @@ type addresses struct {
 	own bool
 	// primary is used for HEX.addr targets. It has the family of the registered address; otherwise IPv4 comes first.
 	primary netip.Addr
+	// datacenter names the datacenter in targets, if an answer covers several. Otherwise it is that of the lookup.
+	datacenter string
 }
 
 // of returns the address for a record type. It is invalid if there is none.

@@ -93,8 +93,11 @@ func (s *Signer) otherAgents(qtype uint16, metaKeys [][]string) iter.Seq[*Signer
 					for _, r.metaKeys = range metaKeys {
 						// An agent answers with a stand-by if it is of an older release, or may not read the others.
 						for _, r.withStandBys = range []bool{false, true} {
-							if !yield(&other) {
-								return
+							// It may also notice earlier or later that a datacenter is lost.
+							for _, r.anyDatacenter = range []bool{false, true} {
+								if !yield(&other) {
+									return
+								}
 							}
 						}
 					}

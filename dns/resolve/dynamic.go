@@ -35,7 +35,7 @@ func (c *Config) writable(labels []string, r request) bool {
 // ACLs, because clients do not see the result.
 func (l *lookup) catalogOwner(q request) string {
 	if !l.cfg.isLocal(q) {
-		if !q.belowKeyword() {
+		if !q.belowKeyword() || q.span != spanNone { // older releases accept records at names for several datacenters
 			return ""
 		}
 		l.snap.markUncacheable() // a datacenter of this name can join at any time
@@ -183,6 +183,9 @@ func (u *updateZone) Reserved(n dynamic.Name, rrtype uint16) string {
 	q := parseName(labels)
 	if !u.cfg.writable(labels, q) {
 		return "names of services, nodes and prepared queries come from the catalog; only _acme-challenge may be written below them"
+	}
+	if q.span != spanNone && q.form == formService && !isACMEChallenge(labels) {
+		return "it is the name of a service in several datacenters"
 	}
 	if q.dc != "" && !u.cfg.isLocal(q) && u.view.knows(q.dc) {
 		return "it is a name of datacenter " + q.dc

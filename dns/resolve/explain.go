@@ -141,6 +141,8 @@ type Step struct {
 	Preference Preference
 	// Written holds the dynamic records at the name.
 	Written DynamicRecords
+	// Standings are the other datacenters, if the answer depends on them all.
+	Standings []Standing
 }
 
 // Cut says that a limit let only Kept out of Of records into the answer.
@@ -163,8 +165,12 @@ func (r Reading) String() string {
 	if r.Query != "" {
 		service = " for service %q"
 	}
+	where := " in datacenter %q"
+	if strings.Contains(r.Datacenter, ".") {
+		where = " in the datacenters %q"
+	}
 	for _, part := range []struct{ text, format string }{
-		{r.Query, " %q"}, {r.Service, service}, {r.Node, " %q"}, {r.Address, " %s"}, {r.Tag, " with tag %q"}, {r.Datacenter, " in datacenter %q"},
+		{r.Query, " %q"}, {r.Service, service}, {r.Node, " %q"}, {r.Address, " %s"}, {r.Tag, " with tag %q"}, {r.Datacenter, where},
 	} {
 		if part.text != "" {
 			s += fmt.Sprintf(part.format, part.text)
@@ -221,6 +227,12 @@ func (s *Step) ttl(seconds uint32, from string) {
 func (s *Step) limit(kept, of int) {
 	if s != nil && kept < of {
 		s.Cut = Cut{s.Cut.Kept + kept, s.Cut.Of + of}
+	}
+}
+
+func (s *Step) standings(others []Standing) {
+	if s != nil {
+		s.Standings = others
 	}
 }
 

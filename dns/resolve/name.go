@@ -102,6 +102,7 @@ var keywords = map[string]form{
 type request struct {
 	form    form
 	dc      string // as sent; empty for the local datacenter
+	span    span   // set if dc stands for several datacenters
 	service string
 	tag     string // empty for any; may have several labels, see tagMatcher
 	srvOnly bool   // _NAME._tcp.DOMAIN, which has no address records
@@ -178,6 +179,8 @@ func parseShort(labels []string) request {
 		return withDatacenter(request{form: formNonTerminal}, labels[1:])
 	case len(labels) == 1 && catalog.EqualFold(labels[0], "dc"):
 		return request{form: formNonTerminal}
+	case len(labels) == 1 && catalog.EqualFold(labels[0], spanLabel):
+		return request{form: formNonTerminal, dc: labels[0], span: spanParent}
 	}
 	return withDatacenter(request{form: formNonTerminal}, labels)
 }
@@ -218,12 +221,14 @@ func rfc2782(name, proto string) request {
 	return r
 }
 
-// withDatacenter parses the labels right of a form: none, DC or DC.dc.
+// withDatacenter parses the labels right of a form: none, DC, DC.dc, or those of a [span].
 func withDatacenter(r request, labels []string) request {
 	switch {
 	case len(labels) == 0:
 	case len(labels) == 1, len(labels) == 2 && catalog.EqualFold(labels[1], "dc"):
 		r.dc = labels[0]
+	case len(labels) == 2 && catalog.EqualFold(labels[1], spanLabel):
+		return withSpan(r, labels[0])
 	default:
 		return request{}
 	}

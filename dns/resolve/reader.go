@@ -23,8 +23,10 @@ type reader struct {
 type Dependencies struct {
 	Watches []<-chan struct{} // each is closed when a row that was read changes
 	Draws   []Draw
-	// Uncacheable is set if the answer depends on something that Watches does not cover: another datacenter, the list
-	// of datacenters, the client's address or the time.
+	// Remote is set if some of the Watches can fire while the local catalog does not change.
+	Remote bool
+	// Uncacheable is set if the answer depends on something that Watches does not cover: the age of another datacenter's
+	// copy, the client's address or the time.
 	Uncacheable bool
 
 	Service string          // the service whose instances were answered, if any
@@ -70,6 +72,13 @@ type Draw struct {
 func (w *Dependencies) watch(changed <-chan struct{}) {
 	if w != nil {
 		w.Watches = append(w.Watches, changed)
+	}
+}
+
+// watchRemote watches the list of datacenters. Call it before a cacheable read of another datacenter.
+func (w *Dependencies) watchRemote(changed <-chan struct{}) {
+	if w != nil {
+		w.Watches, w.Remote = append(w.Watches, changed), true
 	}
 }
 

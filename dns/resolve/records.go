@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -53,7 +54,7 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 			Weight: uint16(set[i].weight), Port: uint16(set[i].Instance.Port), Target: targets[i],
 		}
 		answer[n] = &records[n]
-		if !bare && g.add(targets[i], *set[i]) && l.addsNodeMeta(targets[i], set[i].Node) {
+		if !bare && g.add(targets[i], *set[i]) && l.addsNodeMeta(targets[i], set[i]) {
 			g.records = append(g.records, metaTXT(targets[i], set[i].Node.Meta, ttl, everyKey)...)
 		}
 	}
@@ -64,11 +65,13 @@ func (l *lookup) srvAnswer(live []candidate, ttl uint32) Answer {
 
 // addsNodeMeta reports whether an SRV target gets TXT records in the additional section. Only a node's name really has
 // them, so at another target they cannot be signed.
-func (l *lookup) addsNodeMeta(target string, n *catalog.Node) bool {
-	return l.cfg.EnableAdditionalNodeMetaTXT && (!l.signed || target == l.nodeName(n))
+func (l *lookup) addsNodeMeta(target string, c *candidate) bool {
+	return l.cfg.EnableAdditionalNodeMetaTXT && (!l.signed || target == l.nodeName(c.Node, c.at))
 }
 
-func (l *lookup) nodeName(n *catalog.Node) string { return under(n.Name+".node."+l.dc, l.domain) }
+func (l *lookup) nodeName(n *catalog.Node, at addresses) string {
+	return under(n.Name+".node."+cmp.Or(at.datacenter, l.dc), l.domain)
+}
 
 // target returns the SRV or NS target of an instance, or "" if it has no address. That is its host name if it has one,
 // or else its node's name. It is a HEX.addr name if the instance has its own address, or if the node's name is invalid
@@ -80,11 +83,11 @@ func (l *lookup) target(n *catalog.Node, at addresses) string {
 	case at.host != "":
 		return at.host
 	case !at.own && catalog.ValidNodeName(n.Name) == nil && l.snap.visible(acl.Node, n.Name):
-		if name := l.nodeName(n); validName(name) {
+		if name := l.nodeName(n, at); validName(name) {
 			return name
 		}
 	}
-	return targetLabel(at) + ".addr." + l.dc + "." + l.domain
+	return targetLabel(at) + ".addr." + cmp.Or(at.datacenter, l.dc) + "." + l.domain
 }
 
 // glue collects the additional section: the addresses of targets, each target once.

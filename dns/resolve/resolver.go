@@ -83,6 +83,8 @@ type Resolver struct {
 	withStandBys bool
 	// unlimited ignores the address limits of instances.
 	unlimited bool
+	// anyDatacenter gives a name for several datacenters the instances of them all, whatever their standing.
+	anyDatacenter bool
 }
 
 // NewResolver validates a configuration and returns its resolver. The caller must not modify the configuration's slices
@@ -271,10 +273,13 @@ func (l *lookup) answer(labels []label, qtype uint16) Answer {
 // fromCatalog answers a name in one of our domains from the catalog.
 func (l *lookup) fromCatalog(r request, qtype uint16) Answer {
 	l.step.read(r)
-	if r.dc != "" && !catalog.EqualFold(r.dc, l.cfg.Datacenter) {
+	if r.span == spanNone && !l.cfg.isLocal(r) {
 		return l.remoteDatacenter(r, qtype)
 	}
 	home, _ := l.inDatacenter(l.cfg.Datacenter, l.maxAge) // a CNAME may have led here from another datacenter
+	if r.span != spanNone {
+		return home.spanning(r, qtype)
+	}
 	a := home.local(r, qtype)
 	a.Stale = a.Stale || home.stale
 	return a
@@ -438,8 +443,8 @@ func (l *lookup) remoteDatacenter(r request, qtype uint16) Answer {
 // inDatacenter returns a copy of the lookup that reads another datacenter, or nil and the reason. limit is the maximum
 // age of that datacenter's catalog.
 func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, why Kind) {
-	c := *l
 	if catalog.EqualFold(dc, l.cfg.Datacenter) {
+		c := *l
 		c.snap, c.dc, c.stale, c.copy = reader{l.view.Snapshot, l.snap.Dependencies, l.snap.aclFilter, false}, l.cfg.Datacenter, false, RemoteCopy{}
 		return &c, OK
 	}
@@ -447,6 +452,11 @@ func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, wh
 		return nil, UnknownDatacenter
 	}
 	l.snap.markUncacheable()
+	return l.inCopy(dc, limit)
+}
+
+// inCopy is inDatacenter for another datacenter. The caller decides whether the answer may be cached.
+func (l *lookup) inCopy(dc string, limit time.Duration) (there *lookup, why Kind) {
 	v, known := l.view.Remote.DNSView(dc)
 	switch {
 	case !known:
@@ -456,6 +466,7 @@ func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, wh
 	case v.Age > limit:
 		return nil, TooStale
 	}
+	c := *l
 	c.copy = RemoteCopy{catalog.Fold(dc), v.Snapshot.Index, v.Age}
 	c.snap, c.dc, c.stale = reader{v.Snapshot, l.snap.Dependencies, l.snap.aclFilter, l.cfg.TranslateWAN}, catalog.Fold(dc), v.Age > l.cfg.StaleAfter
 	return &c, OK

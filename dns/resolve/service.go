@@ -17,7 +17,8 @@ import (
 type candidate struct {
 	*catalog.Entry
 	weight int
-	ramp   int // fraction of its weight in slow start, in steps of 1/catalog.RampSteps
+	ramp   int  // fraction of its weight in slow start, in steps of 1/catalog.RampSteps
+	kept   bool // it is critical, and in the answer all the same
 	at     addresses
 	order  int         // lower is selected first; the priority, combined with any distance rank
 	seen   *Considered // nil unless the answer is being explained
@@ -166,7 +167,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		if tally.add(is); !verdict.In() {
 			continue
 		}
-		c := candidate{Entry: e, weight: e.Instance.Weights.Passing, ramp: catalog.RampSteps, at: instanceAddresses(e, l.name), seen: seen}
+		c := candidate{Entry: e, weight: e.Instance.Weights.Passing, ramp: catalog.RampSteps, kept: verdict.Kept(), at: instanceAddresses(e, l.name), seen: seen}
 		if is.Status == catalog.Warning || is.Warns {
 			c.weight = e.Instance.Weights.Warning
 		}

@@ -28,6 +28,8 @@ const (
 	StandBy     Verdict = "stand-by"
 	Unwanted    Verdict = "not-wanted"
 	NotDrawn    Verdict = "not-drawn"
+
+	OtherDatacenter Verdict = "other-datacenter"
 )
 
 var verdictTexts = map[Verdict]string{
@@ -41,6 +43,8 @@ var verdictTexts = map[Verdict]string{
 	StandBy:     "a stand-by: another instance has a lower dns.priority",
 	Unwanted:    "does not have the tags and meta that the query requires",
 	NotDrawn:    "left out by a limit, by chance and weight",
+
+	OtherDatacenter: "its datacenter has no instance that is known to be healthy, and another one comes first",
 }
 
 // Code returns a stable identifier of lower-case letters and dashes.
@@ -55,6 +59,9 @@ func (v Verdict) In() bool { return v == Answered }
 // Considered is an instance or node that a lookup examined, with the verdict. The rows belong to the catalog and must
 // not be modified.
 type Considered struct {
+	// Datacenter is set if the name covers several.
+	Datacenter string
+
 	Node     *catalog.Node
 	Instance *catalog.Instance // nil for a node
 	Checks   []*catalog.Check  // of the node, then of the instance

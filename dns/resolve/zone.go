@@ -25,6 +25,8 @@ type Datacenters interface {
 	DNSView(dc string) (View, bool)
 	// Nearest returns the names of all known datacenters, nearest first.
 	Nearest() []string
+	// Standings returns the current list of the other datacenters.
+	Standings() *Standings
 }
 
 // View is the catalog as an agent knows it at one moment.

@@ -122,10 +122,13 @@ func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 	if how.transport == "udp" && slices.ContainsFunc(got, func(srv string) bool { return strings.HasSuffix(srv, " ") }) {
 		return c.checkAnswer(h, q, way{"tcp", how.do, how.cookie}) // the address of a target did not fit
 	}
+	if q.Kind == model.AllName { // two datacenters may have targets with the same address
+		got = slices.Compact(got)
+	}
 	want := c.world.Expect(h.Label, q) // after the query, because a timer may have made a change possible
 	mayFail := c.world.MayFail(h.Label, q.Datacenter)
 	switch q.Kind {
-	case model.QueryName: // the other datacenter may be out of reach
+	case model.QueryName, model.AllName, model.NearestName: // the other datacenter may be out of reach
 		mayFail = mayFail || c.Remote && !(c.world.Calm() && c.world.AllCurrent())
 	case model.ReverseName:
 		mayFail = mayFail || c.Recursors && !c.world.Calm()

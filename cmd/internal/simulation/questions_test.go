@@ -47,6 +47,10 @@ func (c *cluster) someQuestion(h *host) model.Question {
 	case 17:
 		q.Kind, q.Datacenter = pick(c, model.ListName, model.NameServersName, model.ZoneName, model.ParentName, model.MeshName), h.Datacenter
 		q.Type = cmp.Or(map[model.Kind]string{model.ListName: "PTR", model.ZoneName: "SOA"}[q.Kind], "A")
+	case 18:
+		q.Kind, q.Datacenter, q.Tags, q.Type = model.AllName, h.Datacenter, pick(c, "", "", "v1"), "SRV"
+	case 19:
+		q.Kind, q.Datacenter, q.Tags = model.NearestName, h.Datacenter, pick(c, "", "", "v1")
 	}
 	return q
 }
@@ -64,6 +68,9 @@ func (c *cluster) askAboutAll(h *host) {
 		}
 	}
 	ask(model.ServiceName, plan.Services, "A", "SRV")
+	if c.Remote {
+		ask(model.AllName, plan.Services, "SRV")
+	}
 	ask(model.QueryName, plan.Queries, "SRV")
 	ask(model.NodeName, c.world.NodeNames(h.Datacenter), "A")
 	ask(model.OwnName, ownNames, "A")

@@ -200,6 +200,7 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	if n.Near != "" {
 		rows = append(rows, []string{"Order:", "by the estimated round trip from " + n.Near})
 	}
+	rows = append(rows, datacenterRows(n)...)
 	rows = append(rows, urlRows(n)...)
 	rows = append(rows, writtenRows(n)...)
 	if b := n.Brake; b != nil {
@@ -214,6 +215,18 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	for i := range n.Considered {
 		printChecks(w, &n.Considered[i], verbose)
 	}
+}
+
+// datacenterRows lists the other datacenters of a name that covers several.
+func datacenterRows(n *api.ExplainedName) [][]string {
+	var all []string
+	for _, dc := range n.Datacenters {
+		all = append(all, dc.Name+" ("+dc.Status+")")
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return [][]string{{"Others:", strings.Join(all, ", ")}}
 }
 
 // urlRows reports that DNS leaves out addresses that are URLs, and names the first.
@@ -260,7 +273,7 @@ func brakeText(b *api.Brake) string {
 }
 
 func consideredRows(n *api.ExplainedName) [][]string {
-	rows := [][]string{{"", "Instance", "Node", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
+	rows := [][]string{{"", "Instance", "Node", "Datacenter", "Address", "Port", "Weight", "Zone", "RTT", "Status", "Source", "Tags", "Why"}}
 	for _, c := range n.Considered {
 		port, weight := "", ""
 		if c.Port > 0 {
@@ -269,7 +282,7 @@ func consideredRows(n *api.ExplainedName) [][]string {
 		if c.Weight != nil {
 			weight = strconv.Itoa(*c.Weight)
 		}
-		row := []string{"out", c.ID, c.Node, strings.Join(c.Addresses, ","), port, weight, zoneText(&c), c.RTT, c.Status, c.Source, strings.Join(c.Tags, ","), c.Why}
+		row := []string{"out", c.ID, c.Node, c.Datacenter, strings.Join(c.Addresses, ","), port, weight, zoneText(&c), c.RTT, c.Status, c.Source, strings.Join(c.Tags, ","), c.Why}
 		if c.In {
 			row[0], row[len(row)-1] = "in", c.GuardWhy
 		}

@@ -35,6 +35,8 @@ func (w *World) expect(agent string, at Settings, q Question) (e Expectation) {
 			}
 			return e
 		})
+	case AllName, NearestName:
+		return w.expectAcross(agent, at, q)
 	case NodeName:
 		return w.expectNode(in, q)
 	case AddressName:

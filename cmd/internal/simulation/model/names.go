@@ -21,6 +21,8 @@ const (
 	RFC2782Name     Kind = "_NAME._tcp.service.consul"
 	BrowseName      Kind = "_NAME._tcp.consul"
 	QueryName       Kind = "NAME.query.consul"
+	AllName         Kind = "NAME.service.all.dcs.consul"
+	NearestName     Kind = "NAME.service.nearest.dcs.consul"
 	NodeName        Kind = "NODE.node.consul"
 	AddressName     Kind = "HEX.addr.consul"
 	ServersName     Kind = "consul.service.consul"
@@ -73,6 +75,8 @@ func (q Question) Name() string {
 		return q.Subject + ".connect.consul."
 	case QueryName:
 		return []string{q.Subject, QueryID(q.Subject), "_" + q.Subject + "._tcp"}[q.Spelling] + ".query.consul."
+	case AllName, NearestName:
+		return when(q.Tags != "", q.Tags+".") + strings.Replace(string(q.Kind), "NAME", q.Subject, 1) + "."
 	case NodeName:
 		return q.Subject + ".node." + zone
 	case AddressName:

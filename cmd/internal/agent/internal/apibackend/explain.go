@@ -79,6 +79,9 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))
 		}
 	}
+	for _, dc := range s.Standings {
+		out.Datacenters = append(out.Datacenters, api.ExplainedDatacenter{Name: dc.Name, Status: standingText(dc)})
+	}
 	if s.Withheld != nil {
 		out.Withheld = s.Withheld.String()
 	}
@@ -91,9 +94,21 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 	return out
 }
 
+func standingText(dc resolve.Standing) string {
+	switch {
+	case dc.Status == catalog.FailoverStopped:
+		return "in maintenance"
+	case dc.Missing:
+		return "not loaded"
+	case dc.Status == catalog.FailoverLost:
+		return "out of reach"
+	}
+	return "current"
+}
+
 func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	out := api.ExplainedInstance{
-		Node: c.Node.Name, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
+		Node: c.Node.Name, Datacenter: c.Datacenter, Tags: []string{}, Addresses: append([]string{}, c.Addresses...),
 		Status: string(c.Status), In: c.Verdict.In(), Verdict: c.Verdict.Code(), Why: c.Verdict.String(),
 		Checks: make([]api.ExplainedCheck, len(c.Checks)),
 	}

@@ -33,6 +33,7 @@ type Views struct {
 	saved     []string // datacenters with a copy on disk from an earlier run; followed until the list is complete
 	open      func(dc string) (*view.View, error)
 	log       *slog.Logger
+	standings standings
 
 	mu        sync.Mutex
 	wasReady  bool                 // ready has been true
@@ -54,6 +55,7 @@ func NewViews(dir *Directory, forwarder *rpc.Forwarder, savedDir string, open fu
 	if !cfg.Server { // a server has the list in its raft log
 		vs.saved = savedViews(savedDir, vs.own)
 	}
+	vs.standings.set(nil, true)
 	return vs
 }
 
@@ -99,9 +101,11 @@ func (vs *Views) Run(ctx context.Context) {
 			vs.saved = nil
 			vs.retain(names)
 		}
-		for _, dc := range vs.admit(slices.Concat(names, vs.saved), ready) {
+		names = slices.Concat(names, vs.saved)
+		for _, dc := range vs.admit(names, ready) {
 			vs.follow(ctx, dc)
 		}
+		vs.publish(names)
 		vs.checkServers()
 		pause := pollInterval
 		if all && ready && len(vs.all()) == 0 {

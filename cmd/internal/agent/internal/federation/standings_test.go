@@ -1,0 +1,35 @@
+package federation
+
+import (
+	"testing"
+
+	"muster/catalog"
+	"muster/dns/resolve"
+)
+
+// Each poll sets the standings. Only a difference may outdate cached answers.
+func TestStandingsChangeOnlyIfTheyDiffer(t *testing.T) {
+	var s standings
+	s.set(nil, true)
+	for _, step := range []struct {
+		others           []resolve.Standing
+		partial, changes bool
+	}{
+		{nil, true, false},
+		{nil, false, true},
+		{[]resolve.Standing{{Name: "us"}}, false, true},
+		{[]resolve.Standing{{Name: "us"}}, false, false},
+		{[]resolve.Standing{{Name: "us", Status: catalog.FailoverLost}}, false, true},
+	} {
+		before, changed := s.list.Load(), false
+		s.set(step.others, step.partial)
+		select {
+		case <-before.Changed:
+			changed = true
+		default:
+		}
+		if changed != step.changes {
+			t.Errorf("%+v: changed %v", step, changed)
+		}
+	}
+}

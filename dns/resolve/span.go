@@ -1,0 +1,268 @@
+package resolve
+
+import (
+	"math"
+	"slices"
+
+	"github.com/miekg/dns"
+
+	"muster/catalog"
+)
+
+// span says which datacenters a name covers, if that is not a single one. Such names end in two labels of which the
+// last is not "dc". No name of a single datacenter does, whatever the datacenter is called.
+type span uint8
+
+const (
+	spanNone    span = iota
+	spanAll          // all.dcs
+	spanNearest      // nearest.dcs
+	spanParent       // dcs, the parent of both
+)
+
+// spanLabel is the last label of the names that cover several datacenters.
+const spanLabel = "dcs"
+
+// withSpan is withDatacenter for the labels all.dcs and nearest.dcs. Only services are below them.
+func withSpan(r request, label string) request {
+	switch {
+	case r.form != formService && r.form != formNonTerminal:
+		return request{}
+	case catalog.EqualFold(label, "all"):
+		r.span, r.dc = spanAll, "all."+spanLabel
+	case catalog.EqualFold(label, "nearest"):
+		r.span, r.dc = spanNearest, "nearest."+spanLabel
+	default:
+		return request{}
+	}
+	return r
+}
+
+// Standings lists the other datacenters. It is immutable.
+type Standings struct {
+	Others []Standing // nearest first
+	// Partial is set if there may be more datacenters, because the agent has not reached a server yet.
+	Partial bool
+	// Changed is closed when the list is outdated.
+	Changed <-chan struct{}
+}
+
+// Standing says whether answers may use the copy of another datacenter.
+type Standing struct {
+	Name    string
+	Status  catalog.FailoverStatus
+	Missing bool // there is no copy yet
+}
+
+// part is what one datacenter has of a service.
+type part struct {
+	*lookup
+	entries []catalog.Entry
+	live    []candidate
+}
+
+// healthy reports whether an instance is known to be healthy. One that a guard keeps is not, and neither is one whose
+// agent has stopped reporting.
+func (p part) healthy() bool {
+	return !p.stale && slices.ContainsFunc(p.live, func(c candidate) bool { return !c.kept })
+}
+
+// answers reports whether the datacenter's own name of the service has an instance.
+func (p part) answers() bool { return len(p.live) > 0 }
+
+func anyStale(parts []part) bool {
+	return slices.ContainsFunc(parts, func(p part) bool { return p.stale })
+}
+
+// survey reads a service in one datacenter after the other.
+type survey struct {
+	home    *lookup
+	request request
+	parts   []part // nearest first
+	tally   Tally
+	unknown Kind // why a datacenter could not be read, or OK
+}
+
+// spanning answers a name that covers several datacenters.
+func (l *lookup) spanning(r request, qtype uint16) Answer {
+	if r.form == formNonTerminal {
+		return l.nodata(Reason{Kind: EmptyNonTerminal})
+	}
+	s := survey{home: l, request: r}
+	chosen := s.choose()
+	if l.step != nil {
+		s.explain(chosen)
+	}
+	if len(chosen) == 0 {
+		return s.noInstance()
+	}
+	if r.srvOnly && qtype == dns.TypePTR { // the names of instances are in single datacenters
+		return l.nodata(Reason{Kind: NoSuchType})
+	}
+	from, live, instances := chosen[0].lookup, []candidate(nil), 0
+	for _, p := range chosen {
+		live = append(live, p.live...)
+	}
+	for _, p := range s.parts {
+		instances += len(p.entries)
+	}
+	useNamedPort(live, r.tag)
+	from.prefers = r.span == spanNearest
+	l.snap.markCoupled(true)
+	a := from.serve(r, live, from.serviceTTL(r.service, live), qtype)
+	if len(a.Answer) > 0 || qtype == dns.TypeA || qtype == dns.TypeAAAA {
+		a.Instances = instances
+	}
+	a.Stale = a.Stale || anyStale(chosen)
+	if len(chosen) == 1 && a.Copy == (RemoteCopy{}) {
+		a.Copy = from.copy
+	}
+	return a
+}
+
+// choose returns the datacenters whose instances are answered. It prefers healthy instances, then any that a current
+// datacenter answers, then those of lost datacenters.
+func (s *survey) choose() []part {
+	s.read(s.home)
+	if s.home.anyDatacenter {
+		return s.every()
+	}
+	if s.request.span == spanNearest && s.parts[0].healthy() {
+		return s.parts // this answer does not depend on the others
+	}
+	others := s.others()
+	s.readAll(others, catalog.FailoverOK, part.healthy)
+	if chosen := s.those(part.healthy); len(chosen) > 0 {
+		return chosen
+	}
+	if chosen := s.those(part.answers); len(chosen) > 0 {
+		return chosen
+	}
+	s.readAll(others, catalog.FailoverLost, part.answers)
+	return s.those(part.answers)
+}
+
+// every returns all datacenters that have an instance.
+func (s *survey) every() []part {
+	for _, dc := range s.others() {
+		if there, _ := s.open(dc); there != nil {
+			s.read(there)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.parts), func(p part) bool { return !p.answers() })
+}
+
+// others returns the other datacenters, and makes the answer depend on that list.
+func (s *survey) others() []Standing {
+	if s.home.view.Remote == nil {
+		return nil
+	}
+	list := s.home.view.Remote.Standings()
+	s.home.snap.watchRemote(list.Changed)
+	if list.Partial {
+		s.unknown = NotReady
+	}
+	s.home.step.standings(list.Others)
+	return list.Others
+}
+
+// readAll reads the datacenters that have a status. For the nearest, it stops at the first that is enough.
+func (s *survey) readAll(others []Standing, status catalog.FailoverStatus, enough func(part) bool) {
+	for _, dc := range others {
+		if dc.Status != status {
+			continue
+		}
+		there, why := s.open(dc)
+		if there == nil {
+			s.unknown = why
+			continue
+		}
+		if s.read(there); s.request.span == spanNearest && enough(s.parts[len(s.parts)-1]) {
+			return
+		}
+	}
+}
+
+// open returns a lookup in another datacenter, or nil and the reason. The standing alone says that a copy is current,
+// because the cache follows the standings and not the clock.
+func (s *survey) open(dc Standing) (there *lookup, why Kind) {
+	if dc.Missing {
+		return nil, NotReady
+	}
+	limit, lost := s.home.maxAge, dc.Status == catalog.FailoverLost
+	if lost {
+		s.home.snap.markUncacheable()
+	} else {
+		limit = math.MaxInt64
+	}
+	if there, why = s.home.inCopy(dc.Name, limit); there != nil {
+		there.stale = lost
+		return there, OK
+	}
+	s.home.snap.markUncacheable()
+	if why == UnknownDatacenter { // the standings are about to change
+		why = NotReady
+	}
+	return nil, why
+}
+
+// read adds the instances of a lookup's datacenter.
+func (s *survey) read(l *lookup) {
+	p, first := part{lookup: l, entries: l.snap.Entries(s.request.service)}, 0
+	if l.step != nil {
+		first = len(l.step.Considered)
+	}
+	p.live = l.candidates(p.entries, l.tagFilter(p.entries, s.request.tag), &s.tally)
+	for i := range p.live {
+		p.live[i].at.datacenter = l.dc
+	}
+	if l.step != nil {
+		for _, c := range l.step.Considered[first:] {
+			c.Datacenter = l.dc
+		}
+	}
+	s.parts = append(s.parts, p)
+}
+
+// those returns the parts that qualify, or only the first of them for the nearest.
+func (s *survey) those(qualifies func(part) bool) (chosen []part) {
+	for _, p := range s.parts {
+		if qualifies(p) && (s.request.span == spanAll || chosen == nil) {
+			chosen = append(chosen, p)
+		}
+	}
+	return chosen
+}
+
+// noInstance answers a name for which no datacenter has an instance.
+func (s *survey) noInstance() (a Answer) {
+	r := s.request
+	if s.unknown != OK {
+		return Failed(s.unknown)
+	}
+	switch {
+	case slices.ContainsFunc(s.parts, func(p part) bool { return len(p.entries) > 0 }):
+		for _, p := range s.parts {
+			if a = p.noInstance(p.entries, r, s.tally); a.Rcode == dns.RcodeSuccess {
+				break
+			}
+		}
+	case r.isSRVAncestor():
+		a = s.home.nodata(Reason{Kind: EmptyNonTerminal})
+	default:
+		a = s.home.nxdomain(Reason{Kind: UnknownService, Subject: r.service})
+	}
+	a.Stale = anyStale(s.parts)
+	return a
+}
+
+// explain records why the instances of the datacenters that were not chosen are out.
+func (s *survey) explain(chosen []part) {
+	for _, p := range s.parts {
+		if !slices.ContainsFunc(chosen, func(c part) bool { return c.lookup == p.lookup }) {
+			for _, c := range p.live {
+				c.seen.setVerdict(OtherDatacenter)
+			}
+		}
+	}
+}
