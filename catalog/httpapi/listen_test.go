@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"io/fs"
 	"net"
@@ -25,7 +26,6 @@ func TestListenOnFamilies(t *testing.T) {
 	if err != nil {
 		t.Skip("this host has no IPv6: ", err)
 	}
-	_, port, _ := net.SplitHostPort(probe.Addr().String())
 	_ = probe.Close()
 	for _, c := range []struct{ listen, reached []string }{
 		{[]string{"[::]:"}, []string{"127.0.0.1:", "[::1]:"}},
@@ -33,19 +33,15 @@ func TestListenOnFamilies(t *testing.T) {
 		{[]string{"0.0.0.0:", "[::1]:"}, []string{"127.0.0.1:", "[::1]:"}},
 		{[]string{"[::1]:", "127.0.0.1:"}, []string{"127.0.0.1:", "[::1]:"}},
 	} {
-		var addresses []string
-		for _, host := range c.listen {
-			addresses = append(addresses, host+port)
-		}
-		bound, err := listenAll(nil, addresses, SocketFile{}, newConnLimit(10))
+		bound, port, err := listenOnOnePort(c.listen)
 		if err != nil {
-			t.Errorf("%v: %v", addresses, err)
+			t.Errorf("%v: %v", c.listen, err)
 			continue
 		}
 		for _, host := range c.reached {
 			conn, err := net.Dial("tcp", host+port)
 			if err != nil {
-				t.Errorf("%v: %v", addresses, err)
+				t.Errorf("%v: %v", c.listen, err)
 				continue
 			}
 			_ = conn.Close()
@@ -54,6 +50,27 @@ func TestListenOnFamilies(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// listenOnOnePort listens on the same port of several hosts. Another program may take a free port first, so it tries
+// others. Hosts that exclude each other fail on all.
+func listenOnOnePort(hosts []string) (bound []net.Listener, port string, err error) {
+	for range 20 {
+		var free net.Listener
+		if free, err = net.Listen("tcp", ":0"); err != nil {
+			break
+		}
+		_, port, _ = net.SplitHostPort(free.Addr().String())
+		_ = free.Close()
+		var addresses []string
+		for _, host := range hosts {
+			addresses = append(addresses, host+port)
+		}
+		if bound, err = listenAll(nil, addresses, SocketFile{}, newConnLimit(10)); !errors.Is(err, syscall.EADDRINUSE) {
+			break
+		}
+	}
+	return bound, port, err
 }
 
 // A unix socket gets the configured mode and owner. By default only the agent's user may use it.
