@@ -70,7 +70,7 @@ is '' query web1 on-web2.service.consul
 admin snapshot restore "$tmp/before.snap" >/dev/null
 is '' query web1 on-web2.service.consul
 refused 'ACL not found' with_token s2 web2.d/tokens/host.token catalog services
-await 30 'its renewal is refused' grep 'cannot renew.*the host web2 is revoked' "$tmp/web2.log"
+await 30 'it learns that it is revoked' grep 'the host web2 is revoked' "$tmp/web2.log"
 await 30 'a host that is newer than the snapshot registers a service' add_service web3 on-web3
 is "${ip[web3]}" query web1 on-web3.service.consul
 

@@ -14,6 +14,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/command"
 	"muster/catalog/enrolment"
 	"muster/cmd/muster/console"
 )
@@ -189,6 +190,9 @@ func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node strin
 		return err
 	}
 	h, err := agent.RevokeHost(c.Context, node)
+	if err != nil && strings.Contains(err.Error(), command.ErrOutcomeUnknown.Error()) {
+		h, err = agent.RevokeHost(c.Context, node) // a revoked server drops the request that went through it
+	}
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHo
 	switch {
 	case e.Enforcer == nil:
 		return api.EnrolledHost{}, errNeedsACLs
-	case revoked: // a request that went through the revoked server loses its reply, and is sent again
+	case revoked: // a request that went through the revoked server loses its reply, and the command sends it again
 		return hostOf(enroll.LastHolder(snap, node)), nil
 	case host == nil:
 		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", node)
