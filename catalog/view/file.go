@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
 	"muster/catalog/state"
@@ -36,6 +37,8 @@ type fileHeader struct {
 	// ZoneKeys holds the public DNSSEC keys. Without them, validating resolvers would reject answers from the saved
 	// copy.
 	ZoneKeys *zonekeys.Set `json:",omitempty"`
+	// Datacenters holds the order of the other datacenters, and which of them are in maintenance.
+	Datacenters *catalog.Datacenters `json:",omitempty"`
 	// Exact is always set; see needsReload.
 	Exact bool `json:",omitempty"`
 }
@@ -150,10 +153,25 @@ type saver struct {
 	failing bool       // the last save failed and was logged
 }
 
-// keysChanged reports whether the DNSSEC keys on disk are outdated. A restart with those would not find the saved
-// signatures, so a change is saved without delay.
-func (s *saver) keysChanged() bool {
-	return !reflect.DeepEqual(s.view.ZoneKeys().Redact(), s.header.ZoneKeys)
+// headerChanged reports whether the DNSSEC keys or the datacenters on disk are outdated. A restart with those would not
+// find the saved signatures, or would fail over to a datacenter in maintenance. So a change is saved without delay.
+func (s *saver) headerChanged() bool {
+	return !reflect.DeepEqual(s.view.ZoneKeys().Redact(), s.header.ZoneKeys) || !reflect.DeepEqual(namesOnly(s.view.Datacenters()), s.header.Datacenters)
+}
+
+// namesOnly returns the part of a list that failover needs. It always fits into a header.
+func namesOnly(list *catalog.Datacenters) *catalog.Datacenters {
+	if list == nil {
+		return nil
+	}
+	out := new(catalog.Datacenters)
+	for _, d := range list.Known {
+		out.Known = append(out.Known, catalog.Datacenter{Name: d.Name})
+	}
+	for _, d := range list.Stopped {
+		out.Stopped = append(out.Stopped, catalog.StoppedFailover{Datacenter: d.Datacenter})
+	}
+	return out
 }
 
 func newSaver(v *View) *saver { return &saver{view: v, path: v.cfg.File} }
@@ -171,7 +189,7 @@ func (s *saver) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		began := time.Now()
-		if began.Before(s.next) && !s.keysChanged() {
+		if began.Before(s.next) && !s.headerChanged() {
 			continue
 		}
 		s.save(false)
@@ -189,19 +207,23 @@ func (s *saver) save(last bool) {
 	if current.IsZero() {
 		return // no server has confirmed anything, so the saved copy is as good
 	}
-	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.keysChanged() {
+	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.headerChanged() {
 		return // a newer header would claim that the saved coordinates are current
 	}
 	// Read the rows after the time, so that they are never older than it claims.
 	rows := v.state.Changes().Snapshot()
 	var err error
-	switch l := (fileHeader{Datacenter: v.cfg.Datacenter, Rows: s.header.Rows, Index: rows.Index, Current: current.Round(0).UTC(), ZoneKeys: v.ZoneKeys().Redact(), Exact: true}); {
+	l := fileHeader{
+		Datacenter: v.cfg.Datacenter, Rows: s.header.Rows, Index: rows.Index, Current: current.Round(0).UTC(),
+		ZoneKeys: v.ZoneKeys().Redact(), Datacenters: namesOnly(v.Datacenters()), Exact: true,
+	}
+	switch {
 	case revision != s.saved || s.header.Rows == 0:
 		l.Rows = max(time.Now().UnixNano(), s.header.Rows+1)
 		if err = atomicfile.ReplaceBy(s.path, func(w io.Writer) error { return writeCopy(w, l, rows) }); err == nil {
 			s.saved, s.savedAt, s.header = revision, time.Now(), l
 		}
-	case l.Current.Sub(s.header.Current) >= seenInterval, s.keysChanged(), last && l.Current.After(s.header.Current):
+	case l.Current.Sub(s.header.Current) >= seenInterval, s.headerChanged(), last && l.Current.After(s.header.Current):
 		if err = atomicfile.ReplaceBy(s.seenPath(), l.write); err == nil {
 			s.header = l
 		}
@@ -227,7 +249,7 @@ func (v *View) load() {
 	v.state, s.header, v.inexact = state, l, l.needsReload()
 	v.zoneKeys.Store(l.ZoneKeys)
 	now := time.Now()
-	v.sync.has, v.sync.status.FromDisk = true, true
+	v.sync.has, v.sync.status.FromDisk, v.sync.datacenters = true, true, l.Datacenters
 	v.sync.onDisk, v.sync.began = l.Current.Round(0), now
 	if l.Current.After(now) {
 		v.cfg.Logger.Warn("clock was set back since the catalog was saved, its age is not known",

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -295,6 +296,22 @@ func TestZoneKeysAreKept(t *testing.T) {
 		}
 		if len(got.Keys[0].Private) > 0 {
 			t.Error("a private key is on the disk of a client agent")
+		}
+	})
+}
+
+// An agent that starts without a server must not fail over to a datacenter in maintenance, or to a distant one first.
+func TestDatacentersAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, a := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}, newServer("a", filled(t, 1))
+		_, _, stop := following(t, cfg, a)
+		defer stop()
+		time.Sleep(saveInterval + time.Second)
+		want := &catalog.Datacenters{Known: []catalog.Datacenter{{Name: "us"}, {Name: "ap"}}, Stopped: []catalog.StoppedFailover{{Datacenter: "us"}}}
+		a.set(func(s *server) { s.datacenters = want })
+		time.Sleep(saveInterval)
+		if again, _ := loaded(t, cfg); !reflect.DeepEqual(again.Datacenters(), want) {
+			t.Errorf("after a crash: %+v, want %+v", again.Datacenters(), want)
 		}
 	})
 }

@@ -137,7 +137,7 @@ func (s *syncState) age() time.Duration {
 	return max(time.Since(s.began), time.Now().Round(0).Sub(s.onDisk))
 }
 
-// Datacenters returns the replicated list of datacenters, or nil until a server sends it.
+// Datacenters returns the replicated list of datacenters, or nil. Until a server sends it, it has only the saved names.
 func (v *View) Datacenters() *catalog.Datacenters {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -45,8 +45,8 @@ type Role interface {
 	// Revoke keeps a revoked host from giving answers that other agents take for the cluster's.
 	Revoke(cause error)
 
-	// Replicated returns the list of datacenters in the catalog. It is nil below level 2, and on a client until a server
-	// has sent it.
+	// Replicated returns the list of datacenters in the catalog. It is nil below level 2, and on a client that has
+	// neither received nor saved it.
 	Replicated() *catalog.Datacenters
 	// ZoneKeys returns the DNSSEC keys for a snapshot of the catalog, or nil.
 	ZoneKeys(*state.Snapshot) *zonekeys.Set
