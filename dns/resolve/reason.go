@@ -37,6 +37,7 @@ const (
 	AliasLoop              // Subject is the name at which a CNAME chain loops
 	NotInZone              // the name is outside our zones
 	NotReady               // the catalog has not been loaded yet
+	NoCopy                 // Subject is a datacenter that has not been loaded; empty if the list of datacenters may be incomplete
 	TooStale               // the local copy of the catalog is too old
 	Prohibited             // this client may not use the recursors
 	NoPermission           // Subject names the token and the missing permission; the name may or may not exist
@@ -137,6 +138,10 @@ func (r Reason) Append(b []byte) []byte {
 		if r.Tally.Total() > 0 {
 			return append(append(b, "at this address "...), r.Tally.String()...)
 		}
+	case NoCopy:
+		if r.Subject != "" {
+			return appendQuoted(append(b, "no copy yet of the datacenter "...), r.Subject)
+		}
 	case AliasLoop:
 		return appendQuoted(append(b, "aliases loop at "...), r.Subject)
 	case UpstreamFailed, NoPermission, AnsweredLocally:
@@ -171,6 +176,7 @@ var reasons = map[Kind]struct {
 	NotDesignated:    {text: "resolver.arpa has records only at _dns.resolver.arpa"},
 	NotInZone:        {text: "not in a zone of this server", code: dns.ExtendedErrorCodeNotAuthoritative},
 	NotReady:         {text: "the catalog is not loaded yet", code: dns.ExtendedErrorCodeNotReady},
+	NoCopy:           {text: "no server has said yet which datacenters exist", code: dns.ExtendedErrorCodeNotReady},
 	TooStale:         {text: "no contact with a server for longer than stale data may be used", code: dns.ExtendedErrorCodeNoReachableAuthority},
 	Prohibited:       {text: "this client may not use the recursors", code: dns.ExtendedErrorCodeProhibited},
 	NoPermission:     {code: dns.ExtendedErrorCodeProhibited},

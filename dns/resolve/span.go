@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"math"
 	"slices"
 
 	"github.com/miekg/dns"
@@ -52,6 +51,8 @@ type Standing struct {
 	Name    string
 	Status  catalog.FailoverStatus
 	Missing bool // there is no copy yet
+	// Stale is set if the copy is older than Config.StaleAfter. No lookup reads it, but its change outdates cached answers.
+	Stale bool
 }
 
 // part is what one datacenter has of a service.
@@ -59,12 +60,12 @@ type part struct {
 	*lookup
 	entries []catalog.Entry
 	live    []candidate
+	unheard bool // the agents of all these instances have stopped reporting
 }
 
-// healthy reports whether an instance is known to be healthy. One that a guard keeps is not, and neither is one whose
-// agent has stopped reporting.
+// healthy reports whether an instance has an address and is known to be healthy. One that a guard keeps is not.
 func (p part) healthy() bool {
-	return !p.stale && slices.ContainsFunc(p.live, func(c candidate) bool { return !c.kept })
+	return !p.unheard && slices.ContainsFunc(p.live, func(c candidate) bool { return !c.kept && !c.at.none() })
 }
 
 // answers reports whether the datacenter's own name of the service has an instance.
@@ -80,7 +81,7 @@ type survey struct {
 	request request
 	parts   []part // nearest first
 	tally   Tally
-	unknown Kind // why a datacenter could not be read, or OK
+	unknown Reason // why a datacenter could not be read, or OK
 }
 
 // spanning answers a name that covers several datacenters.
@@ -145,7 +146,7 @@ func (s *survey) choose() []part {
 // every returns all datacenters that have an instance.
 func (s *survey) every() []part {
 	for _, dc := range s.others() {
-		if there, _ := s.open(dc); there != nil {
+		if there := s.open(dc); there != nil {
 			s.read(there)
 		}
 	}
@@ -160,7 +161,7 @@ func (s *survey) others() []Standing {
 	list := s.home.view.Remote.Standings()
 	s.home.snap.watchRemote(list.Changed)
 	if list.Partial {
-		s.unknown = NotReady
+		s.unknown = Reason{Kind: NoCopy}
 	}
 	s.home.step.standings(list.Others)
 	return list.Others
@@ -172,9 +173,8 @@ func (s *survey) readAll(others []Standing, status catalog.FailoverStatus, enoug
 		if dc.Status != status {
 			continue
 		}
-		there, why := s.open(dc)
+		there := s.open(dc)
 		if there == nil {
-			s.unknown = why
 			continue
 		}
 		if s.read(there); s.request.span == spanNearest && enough(s.parts[len(s.parts)-1]) {
@@ -183,27 +183,21 @@ func (s *survey) readAll(others []Standing, status catalog.FailoverStatus, enoug
 	}
 }
 
-// open returns a lookup in another datacenter, or nil and the reason. The standing alone says that a copy is current,
-// because the cache follows the standings and not the clock.
-func (s *survey) open(dc Standing) (there *lookup, why Kind) {
-	if dc.Missing {
-		return nil, NotReady
+// open returns a lookup in another datacenter. If it returns nil, it records the reason.
+func (s *survey) open(dc Standing) *lookup {
+	there, why := s.home.inCopy(dc.Name, s.home.maxAge)
+	if there == nil || dc.Status == catalog.FailoverLost {
+		s.home.snap.markUncacheable() // no watch tells when the copy becomes too old
 	}
-	limit, lost := s.home.maxAge, dc.Status == catalog.FailoverLost
-	if lost {
-		s.home.snap.markUncacheable()
-	} else {
-		limit = math.MaxInt64
+	switch {
+	case there != nil:
+		there.stale = there.stale || dc.Status == catalog.FailoverLost
+	case why == TooStale:
+		s.unknown = Reason{Kind: why}
+	default:
+		s.unknown = Reason{Kind: NoCopy, Subject: dc.Name}
 	}
-	if there, why = s.home.inCopy(dc.Name, limit); there != nil {
-		there.stale = lost
-		return there, OK
-	}
-	s.home.snap.markUncacheable()
-	if why == UnknownDatacenter { // the standings are about to change
-		why = NotReady
-	}
-	return nil, why
+	return there
 }
 
 // read adds the instances of a lookup's datacenter.
@@ -212,7 +206,10 @@ func (s *survey) read(l *lookup) {
 	if l.step != nil {
 		first = len(l.step.Considered)
 	}
+	old := l.stale
+	l.stale = false
 	p.live = l.candidates(p.entries, l.tagFilter(p.entries, s.request.tag), &s.tally)
+	p.unheard, l.stale = l.stale, l.stale || old
 	for i := range p.live {
 		p.live[i].at.datacenter = l.dc
 	}
@@ -237,8 +234,8 @@ func (s *survey) those(qualifies func(part) bool) (chosen []part) {
 // noInstance answers a name for which no datacenter has an instance.
 func (s *survey) noInstance() (a Answer) {
 	r := s.request
-	if s.unknown != OK {
-		return Failed(s.unknown)
+	if s.unknown.Kind != OK {
+		return Answer{Rcode: dns.RcodeServerFailure, Reason: s.unknown}
 	}
 	switch {
 	case slices.ContainsFunc(s.parts, func(p part) bool { return len(p.entries) > 0 }):

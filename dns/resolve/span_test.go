@@ -32,6 +32,8 @@ func threeDatacenters(t *testing.T, words string) resolve.View {
 		switch instance {
 		case "up":
 			register.Checks[0].Status = catalog.Passing
+		case "url":
+			register.Checks[0].Status, register.Instance.Address = catalog.Passing, "https://example.com/web"
 		case "kept":
 			register.Instance.Guard = &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
 		}
@@ -72,6 +74,7 @@ func TestWhichDatacentersAnswer(t *testing.T) {
 		{"kept up kept", "2", "2"},
 		{"kept down kept", "1 3", "1"},
 		{"down kept up/lost", "2", "2"},
+		{"url up up", "2 3", "2"},
 	} {
 		view := threeDatacenters(t, c.datacenters)
 		for label, want := range map[string]string{"all": c.all, "nearest": c.nearest} {
@@ -91,6 +94,30 @@ func TestWhichDatacentersAnswer(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A long failover_max_age keeps a copy in the answer, but does not make it young.
+func TestAgeOfACurrentCopy(t *testing.T) {
+	view := threeDatacenters(t, "down up/lost none")
+	view.Remote = currentStandings{view.Remote}
+	for maxStale, want := range map[time.Duration]string{time.Hour: "NOERROR true", 30 * time.Second: "SERVFAIL false"} {
+		cfg := resolve.DefaultConfig()
+		cfg.MaxStale = maxStale
+		r, err := resolve.NewResolver(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := r.Resolve(resolve.Question{Name: "web.service.all.dcs.consul.", Type: mdns.TypeA}, view, rand.New(rand.NewPCG(1, 2)))
+		if got := fmt.Sprint(a.RcodeName(), " ", a.Stale); got != want {
+			t.Errorf("max_stale %v: rcode and stale are %s, want %s", maxStale, got, want)
+		}
+	}
+}
+
+type currentStandings struct{ resolve.Datacenters }
+
+func (currentStandings) Standings() *resolve.Standings {
+	return &resolve.Standings{Others: []resolve.Standing{{Name: "dc2", Stale: true}}}
 }
 
 // Datacenters and tags have the names of the new labels here, and keep their meaning.

@@ -39,7 +39,7 @@ func (vs *Views) publish(names []string) {
 			continue
 		}
 		now := vs.Freshness(dc)
-		others = append(others, resolve.Standing{Name: dc, Status: now.FailoverStatus, Missing: now.Missing})
+		others = append(others, resolve.Standing{Name: dc, Status: now.FailoverStatus, Missing: now.Missing, Stale: now.Age > vs.Node.Config().DNS.StaleAfter})
 	}
 	vs.standings.set(others, !vs.wasReady) // only this goroutine writes failed and wasReady
 }
