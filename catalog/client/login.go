@@ -17,10 +17,12 @@ func (c *Client) BindingRules() ACLRows[acl.BindingRule] {
 	return ACLRows[acl.BindingRule]{c, "binding-rule", "binding-rules"}
 }
 
-// ListOfMethod returns the tokens or binding rules of an auth method.
+// ListOfMethod returns the tokens or binding rules of an auth method, or all rows for "".
 func (r ACLRows[T]) ListOfMethod(ctx context.Context, method string, q Query) ([]T, error) {
 	query := q.values()
-	query.Set("authmethod", method)
+	if method != "" {
+		query.Set("authmethod", method)
+	}
 	return get[[]T](ctx, r.client, aclPath+r.many, "", query)
 }
 

@@ -86,6 +86,7 @@ func TestACLRoutesRequirePermission(t *testing.T) {
 	before := a.consensus.applied()
 	open := map[string]string{ // routes that do not require acl:read or acl:write
 		"PUT /v1/acl/bootstrap": "nothing", "GET /v1/acl/replication": "nothing", "GET /v1/acl/token/self": "a token", "/v1/acl/{path}": "nothing", "PUT /v1/agent/token/{kind}": "agent:write",
+		"POST /v1/acl/login": "a JWT", "POST /v1/acl/logout": "the token of a login",
 	}
 	checked := 0
 	for _, rt := range a.routesUnder("/v1/acl/", "/v1/agent/token/") {
@@ -148,7 +149,7 @@ func TestACLTexts(t *testing.T) {
 		{"manager", "GET", "auth-methods", "", 200, "[]"},
 		{"manager", "GET", "tokens?authmethod=x", "", 200, "[]"},
 		{"manager", "GET", "tokens?role=x&policy=y", "", 400, "can only filter by one of policy, role, servicename, authmethod"},
-		{"manager", "GET", "auth-method/x", "", 404, "no such endpoint"},
+		{"manager", "GET", "oidc/callback", "", 404, "no such endpoint"},
 		{"", "POST", "login", "", 404, "no such endpoint"},
 		{"", "GET", "token/self", "", 403, "token does not exist: ACL not found"},
 		{"", "GET", "replication", "", 200, `{"Enabled":false,"Running":false,`},

@@ -110,7 +110,7 @@ func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispat
 // routes gives each handler package what it uses, and returns all routes.
 func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 	return slices.Concat(
-		acl.Routes(acl.Deps{Datacenter: cfg.Datacenter, Node: cfg.Node, ACL: d.ACL, Log: d.Logger}),
+		acl.Routes(acl.Deps{Datacenter: cfg.Datacenter, Node: cfg.Node, ACL: d.ACL, Network: cfg.Network, Log: d.Logger}),
 		agent.Routes(agent.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
 			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, Readiness: d.Readiness,

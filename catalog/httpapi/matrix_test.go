@@ -460,7 +460,18 @@ const matrix = `
 ---.----. GET /v1/acl/templated-policy/name/x
 ---.----. POST /v1/acl/templated-policy/preview/x < {}
 ---.----. GET /v1/acl/auth-methods
+--------. PUT /v1/acl/auth-method < {}
+---.----. GET /v1/acl/auth-method/x
+--------. PUT /v1/acl/auth-method/x < {}
+--------. DELETE /v1/acl/auth-method/x
 ---.----. GET /v1/acl/binding-rules
+--------. PUT /v1/acl/binding-rule < {}
+---.----. GET /v1/acl/binding-rule/x
+--------. PUT /v1/acl/binding-rule/x < {}
+--------. DELETE /v1/acl/binding-rule/x
+--------. PUT /v1/acl/login/import < {}
+......... POST /v1/acl/login < no JSON
+?-------- POST /v1/acl/logout
 ......... GET /v1/acl/replication
 .--...... POST /v1/internal/acl/authorize < [{"Resource": "key", "Access": "write", "Segment": "app/a"}]
 ......... GET /v1/acl/x

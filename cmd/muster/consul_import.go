@@ -29,7 +29,7 @@ func (s *commandSet) consulImportCommand() *cli.Command {
 			&cli.StringFlag{Name: "consul-token-file", Usage: "with -from: a management token of Consul is in `FILE`"},
 			console.SwitchFlag("dry-run", "print what would happen, and change nothing"),
 			console.SwitchFlag("overwrite", "replace rows that differ in muster, except locked keys"),
-			console.SwitchFlag("without-acls", "leave out policies, roles and tokens"),
+			console.SwitchFlag("without-acls", "leave out policies, roles, auth methods and tokens"),
 			console.SwitchFlag("take-over", "after the sync: import only the external nodes that it has copied"),
 			console.FormatFlag(),
 		),

@@ -19,7 +19,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"EVERY DAY", "why history members catalog checks top doctor services maint drain validate reload"},
 	{"SET UP", "agent init enroll invite host resolver consul containers-door completion"},
 	{"OPERATE THE CLUSTER", "operator snapshot join leave force-leave"},
-	{"SECURITY", "acl tls keygen keyring"},
+	{"SECURITY", "acl login logout tls keygen keyring"},
 	{"DNS", "query dns dnssec"},
 	{"KEYS AND AUTOMATION", "kv lock watch event exec"},
 	{"INSPECT AN AGENT", "monitor info ready rtt debug version"},

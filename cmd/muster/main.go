@@ -45,7 +45,7 @@ func commands(c *console.Console) []*cli.Command {
 			s.agentCommand(), s.completionCommand(), s.consulCommand(), s.containerProxyCommand(), s.debugCommand(), s.doctorCommand(),
 			s.manCommand(), s.monitorCommand(), s.queryCommand(), s.topCommand(), s.validateCommand(), s.versionCommand(),
 			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
-			tls.Command(c),
+			tls.Command(c), acl.LoginCommand(c), acl.LogoutCommand(c),
 		},
 		cluster.Commands(c), enroll.Commands(c), run.Commands(c), services.Commands(c),
 	)

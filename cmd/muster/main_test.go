@@ -28,7 +28,7 @@ func TestCommandLines(t *testing.T) {
 		{Args: "connect proxy", Code: 2, Stderr: `there is no command "connect". muster has no service mesh. Programs find each other by DNS`},
 		{Args: "config write x.hcl", Code: 2, Stderr: `check them with "muster validate"`},
 		{Args: "intention create a b", Code: 2, Stderr: "muster has no service mesh, so it has no intentions"},
-		{Args: "acl auth-method list", Code: 2, Stderr: "muster has no auth methods"},
+		{Args: "operator area list", Code: 2, Stderr: "muster has no network areas"},
 		{Args: "-http-addr x members", Code: 2, Stderr: "-http-addr goes after the command, for example: muster members -http-addr"},
 		{Args: "kv -token x get a", Code: 2, Stderr: "-token goes after the command, for example: muster kv get -token"},
 		{Args: "members -xylophone x", Code: 2, Stderr: "there is no flag -xylophone\nRun"},

@@ -121,10 +121,10 @@ require() {
   [ "$status" = 0 ] || fail "apt-get install ${missing[*]}"
 }
 
-# conda_program NAME: prints the path of a program that Debian lacks. If it is not in PATH, it is installed from conda-forge into $tmp.
+# conda_program NAME [VERSION]: prints the path of a program that Debian lacks. If it is not in PATH, it is installed from conda-forge into $tmp.
 conda_program() {
   type -P "$1" && return
-  micromamba create -q -y -p "$tmp/conda-$1" -c conda-forge "$1" >&2 || return 1
+  micromamba create -q -y -p "$tmp/conda-$1" -c conda-forge "$1${2:+==$2}" >&2 || return 1
   echo "$tmp/conda-$1/bin/$1"
 }
 

@@ -21,6 +21,9 @@ type Snapshot struct {
 	Policies []acl.Policy
 	Roles    []acl.Role
 	Tokens   []Token
+
+	AuthMethods  []AuthMethod
+	BindingRules []acl.BindingRule
 	// Others counts the rows that muster has no place for, by a plural such as "intentions".
 	Others map[string]int
 
@@ -118,12 +121,14 @@ const (
 	tokenRow   = 17
 	policyRow  = 19
 	roleRow    = 23
+	ruleRow    = 25
+	methodRow  = 27
 )
 
 // otherRows names the other known types. Rows without a name are Consul's own records, such as tombstones, coordinates,
 // indexes and the mesh's CA.
 var otherRows = map[byte]string{
-	4: "tokens from before Consul 1.4", 12: "intentions", 22: "config entries", 25: "binding rules", 27: "auth methods", 35: "peerings",
+	4: "tokens from before Consul 1.4", 12: "intentions", 22: "config entries", 35: "peerings",
 	5: "", 6: "", 9: "", 11: "", 13: "", 14: "", 15: "", 16: "", 29: "", 30: "", 31: "", 32: "", 33: "", 34: "", 38: "", 40: "", 42: "",
 }
 
@@ -141,6 +146,10 @@ func (s *Snapshot) readRow(kind byte, dec *codec.Decoder) error {
 		return appendRow(dec, &s.Policies)
 	case roleRow:
 		return appendRow(dec, &s.Roles)
+	case methodRow:
+		return appendRow(dec, &s.AuthMethods)
+	case ruleRow:
+		return appendRow(dec, &s.BindingRules)
 	case sessionRow:
 		var session Session
 		err := dec.Decode(&session)

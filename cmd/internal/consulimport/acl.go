@@ -16,17 +16,18 @@ import (
 	"muster/cmd/internal/consuldata"
 )
 
-// aclPlanner plans policies, roles and tokens.
+// aclPlanner plans policies, roles, auth methods, binding rules and tokens.
 type aclPlanner struct {
 	*Plan
 	// valid holds the policies and roles that will exist in muster. Creating a row in it predicts a refusal.
 	valid           acl.Tables
 	policies, roles *nameBook
-	resolver        *acl.Resolver // decides as muster's agent does
+	methods         map[string]string // the names of Consul's auth methods that will exist in muster, by their folded form
+	resolver        *acl.Resolver     // decides as muster's agent does
 }
 
 func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
-	count := len(snap.Policies) + len(snap.Roles) + len(snap.Tokens)
+	count := len(snap.Policies) + len(snap.Roles) + len(snap.Tokens) + len(snap.AuthMethods) + len(snap.BindingRules)
 	if count == 0 || p.opts.WithoutACLs {
 		p.noteLeftOut("policies, roles and tokens", count, "-without-acls is set")
 		return nil
@@ -41,7 +42,7 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 	if err != nil {
 		return fmt.Errorf("read muster's tokens (the import needs a management token of muster): %w", err)
 	}
-	a := &aclPlanner{Plan: p, valid: acl.New()}
+	a := &aclPlanner{Plan: p, valid: acl.New(), methods: map[string]string{}}
 	if a.resolver, err = resolverOf(ctx, p.muster); err != nil {
 		return fmt.Errorf("read muster's default policy: %w", err)
 	}
@@ -51,6 +52,9 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 	p.noteCase(snap)
 	if err := a.planRoles(ctx, snap.Roles); err != nil {
 		return fmt.Errorf("read muster's roles: %w", err)
+	}
+	if err := a.planLogins(ctx, snap); err != nil {
+		return fmt.Errorf("read muster's auth methods: %w", err)
 	}
 	byAccessor, bySecret := index(tokens, func(t *acl.Token) string { return t.AccessorID }), index(tokens, func(t *acl.Token) string { return t.SecretID })
 	for i := range snap.Tokens {
@@ -205,10 +209,10 @@ func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
 	case !catalog.IsUUID(want.SecretID):
 		a.skip(tokenKind, name, Refused, "its secret is no UUID; replace the token, or set the secret as acl.tokens.initial_management")
 	default:
-		if _, err := a.valid.CreateToken(want, acl.Fresh{Now: time.Now()}); err != nil {
+		if _, err := a.valid.CreateToken(want.WithoutLogin(), acl.Fresh{Now: time.Now()}); err != nil {
 			a.skip(tokenKind, name, Refused, err.Error())
 		} else {
-			a.add(tokenKind, name, create(api, want))
+			a.add(tokenKind, name, a.createToken(want))
 		}
 	}
 }
@@ -251,13 +255,14 @@ func (a *aclPlanner) keepsDNS(anonymous acl.Token) (bool, error) {
 
 // token converts a token, or says why muster cannot hold it.
 func (a *aclPlanner) token(row *consuldata.Token) (t acl.Token, err error) {
+	method := a.methods[catalog.Fold(row.AuthMethod)]
 	switch {
-	case row.AuthMethod != "":
-		return t, fmt.Errorf("it comes from a login with %q, and muster has no logins", row.AuthMethod)
+	case row.AuthMethod != "" && method == "":
+		return t, fmt.Errorf("it comes from a login with %q, which is not imported", row.AuthMethod)
 	case row.Rules != "":
 		return t, errors.New("it has rules of its own, as before Consul 1.4; give it a policy in Consul")
 	}
-	t = acl.Token{AccessorID: row.AccessorID, SecretID: row.SecretID, Description: row.Description, Grants: row.Grants, Local: row.Local, ExpirationTime: row.ExpirationTime}
+	t = acl.Token{AccessorID: row.AccessorID, SecretID: row.SecretID, Description: row.Description, Grants: row.Grants, Local: row.Local, AuthMethod: method, ExpirationTime: row.ExpirationTime}
 	if t.Policies, err = links(row.Policies, policyKind, a.policies.consul, a.valid.Policy); err == nil {
 		t.Roles, err = links(row.Roles, roleKind, a.roles.consul, a.valid.Role)
 	}

@@ -47,6 +47,8 @@ const (
 const (
 	policyKind = "policy"
 	roleKind   = "role"
+	methodKind = "auth-method"
+	ruleKind   = "binding-rule"
 	tokenKind  = "token"
 	keyKind    = "key"
 	nodeKind   = "node"
@@ -54,7 +56,7 @@ const (
 )
 
 // Kinds lists the kinds in the order of writing. Links need their targets, and data needs its protection first.
-var Kinds = []string{policyKind, roleKind, tokenKind, keyKind, nodeKind, queryKind}
+var Kinds = []string{policyKind, roleKind, methodKind, ruleKind, tokenKind, keyKind, nodeKind, queryKind}
 
 // Row is one row of the snapshot with its outcome. It has no secrets.
 type Row struct {

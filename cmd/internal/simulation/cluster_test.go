@@ -158,6 +158,7 @@ var actions = map[string]map[string]action{
 		"query":       (*cluster).query,       // At, Name, Query; without one it is deleted
 		"watch":       (*cluster).watch,       // At, as the reader Name; by blocking queries, or the Value stream
 		"greed":       (*cluster).greed,       // At
+		"login":       (*cluster).login,       // At
 		"tour":        (*cluster).tour,        // At
 		"intrude":     (*cluster).intrude,     // At
 	},

@@ -1,4 +1,4 @@
-// Package acl implements "muster acl", which manages tokens, policies and roles.
+// Package acl implements "muster acl", which manages tokens, policies, roles and auth methods, and "muster login" and "logout".
 package acl
 
 import (
@@ -24,12 +24,14 @@ func Command(c *console.Console) *cli.Command {
 	s := &commandSet{c}
 	return &cli.Command{
 		Name:  "acl",
-		Usage: "manage tokens, policies and roles",
+		Usage: "manage tokens, policies, roles and auth methods",
 		Subcommands: []*cli.Command{
 			s.bootstrapCommand(),
 			{Name: "token", Usage: "manage tokens", Subcommands: s.tokenCommands()},
 			{Name: "policy", Usage: "manage policies", Subcommands: s.policyCommands()},
 			{Name: "role", Usage: "manage roles", Subcommands: s.roleCommands()},
+			{Name: "auth-method", Usage: "manage whose JWTs may log in", Subcommands: s.methodCommands()},
+			{Name: "binding-rule", Usage: "manage which permissions a login gets", Subcommands: s.ruleCommands()},
 			{Name: "templated-policy", Usage: "show the built-in templates of policies", Subcommands: s.templateCommands()},
 			s.setAgentTokenCommand(),
 		},

@@ -12,11 +12,13 @@ import (
 	"muster/cmd/muster/console"
 )
 
-// kind describes tokens, policies or roles to the commands that they share.
+// kind describes one kind of ACL objects to the commands that they share.
 type kind[T any] struct {
 	name      string // singular, for messages and flags
 	plural    string
 	flags     []string // name and aliases of the ID flag
+	named     bool     // -name also selects one
+	ofMethod  bool     // -method narrows the list
 	rows      func(*client.Client) client.ACLRows[T]
 	id        func(T) string
 	text      func(row T, meta bool) string
@@ -25,24 +27,34 @@ type kind[T any] struct {
 }
 
 var tokenKind = kind[acl.Token]{
-	name: "token", plural: "tokens", flags: []string{"accessor-id", "id"}, rows: (*client.Client).Tokens, separator: "\n",
+	name: "token", plural: "tokens", flags: []string{"accessor-id", "id"}, rows: (*client.Client).Tokens, ofMethod: true, separator: "\n",
 	id: func(t acl.Token) string { return t.AccessorID }, text: acl.Token.Text, entry: acl.Token.Text,
 }
 
 var policyKind = kind[acl.Policy]{
-	name: "policy", plural: "policies", flags: []string{"id"}, rows: (*client.Client).Policies,
+	name: "policy", plural: "policies", flags: []string{"id"}, rows: (*client.Client).Policies, named: true,
 	id: func(p acl.Policy) string { return p.ID }, text: acl.Policy.Text, entry: acl.Policy.Entry,
 }
 
 var roleKind = kind[acl.Role]{
-	name: "role", plural: "roles", flags: []string{"id"}, rows: (*client.Client).Roles,
+	name: "role", plural: "roles", flags: []string{"id"}, rows: (*client.Client).Roles, named: true,
 	id: func(r acl.Role) string { return r.ID }, text: acl.Role.Text, entry: acl.Role.Entry,
+}
+
+// one returns the name with its article.
+func (k kind[T]) one() string {
+	if k.name == methodKind.name {
+		return "an " + k.name
+	}
+	return "a " + k.name
 }
 
 // idFlags appends the flags that select one object.
 func (k kind[T]) idFlags(own ...cli.Flag) []cli.Flag {
-	own = append(own, &cli.StringFlag{Name: k.flags[0], Aliases: k.flags[1:], Usage: "the " + k.name + " with `ID`; a unique prefix is enough"})
-	if k.name != tokenKind.name {
+	if k.name != methodKind.name {
+		own = append(own, &cli.StringFlag{Name: k.flags[0], Aliases: k.flags[1:], Usage: "the " + k.name + " with `ID`; a unique prefix is enough"})
+	}
+	if k.named || k.name == methodKind.name {
 		own = append(own, &cli.StringFlag{Name: "name", Usage: "the " + k.name + " with `NAME`"})
 	}
 	return own
@@ -56,7 +68,7 @@ func (k kind[T]) selectedID(c *cli.Context, agent *client.Client) (string, error
 	name := c.String("name")
 	if name == "" {
 		also := ""
-		if k.name != tokenKind.name {
+		if k.named {
 			also = " or -name"
 		}
 		return "", console.Usagef(c, "-%s%s is missing", k.flags[0], also)
@@ -69,7 +81,7 @@ func (k kind[T]) selectedID(c *cli.Context, agent *client.Client) (string, error
 func (k kind[T]) expandID(c *cli.Context, agent *client.Client, idPrefix string) (string, error) {
 	const uuidLength = 36
 	switch {
-	case len(idPrefix) == uuidLength:
+	case len(idPrefix) == uuidLength, k.name == methodKind.name:
 		return idPrefix, nil
 	case k.name == tokenKind.name && idPrefix == "anonymous":
 		return acl.AnonymousID, nil
@@ -94,10 +106,14 @@ func (k kind[T]) expandID(c *cli.Context, agent *client.Client, idPrefix string)
 }
 
 func (k kind[T]) list(s *commandSet) *cli.Command {
+	flags := []cli.Flag{metaFlag()}
+	if k.ofMethod {
+		flags = append(flags, &cli.StringFlag{Name: "method", Usage: "list only those of the auth method `NAME`"})
+	}
 	return &cli.Command{
-		Name: "list", Usage: "list all " + k.plural, Flags: console.ReadFlags(metaFlag()),
+		Name: "list", Usage: "list all " + k.plural, Flags: console.ReadFlags(flags...),
 		Action: s.aclAction("list the "+k.plural, func(c *cli.Context, agent *client.Client) error {
-			rows, err := k.rows(agent).List(c.Context, console.Query(c))
+			rows, err := k.rows(agent).ListOfMethod(c.Context, c.String("method"), console.Query(c))
 			if err != nil {
 				return err
 			}
@@ -115,7 +131,7 @@ func (k kind[T]) list(s *commandSet) *cli.Command {
 
 func (k kind[T]) read(s *commandSet) *cli.Command {
 	return &cli.Command{
-		Name: "read", Usage: "print a " + k.name, Flags: console.ReadFlags(k.idFlags(metaFlag())...),
+		Name: "read", Usage: "print " + k.one(), Flags: console.ReadFlags(k.idFlags(metaFlag())...),
 		Action: s.aclAction("read the "+k.name, func(c *cli.Context, agent *client.Client) error {
 			id, err := k.selectedID(c, agent)
 			if err != nil {
@@ -132,7 +148,7 @@ func (k kind[T]) read(s *commandSet) *cli.Command {
 
 func (k kind[T]) delete(s *commandSet) *cli.Command {
 	return &cli.Command{
-		Name: "delete", Usage: "delete a " + k.name, Flags: console.AgentFlags(k.idFlags(console.DatacenterFlag())...),
+		Name: "delete", Usage: "delete " + k.one(), Flags: console.AgentFlags(k.idFlags(console.DatacenterFlag())...),
 		Action: s.aclAction("delete the "+k.name, func(c *cli.Context, agent *client.Client) error {
 			id, err := k.selectedID(c, agent)
 			if err != nil {
@@ -168,7 +184,7 @@ func (k kind[T]) create(s *commandSet, usage string, flags []cli.Flag, row func(
 // update returns the "update" command. change applies the flags to the object.
 func (k kind[T]) update(s *commandSet, description string, flags []cli.Flag, change func(*cli.Context, *client.Client, *T) error) *cli.Command {
 	return &cli.Command{
-		Name: "update", Usage: "change a " + k.name, Description: description,
+		Name: "update", Usage: "change " + k.one(), Description: description,
 		Flags: console.AgentFlags(append(flags, console.DatacenterFlag(), metaFlag(), console.FormatFlag())...),
 		Action: s.aclAction("update the "+k.name, func(c *cli.Context, agent *client.Client) error {
 			id, err := k.selectedID(c, agent)

@@ -92,21 +92,17 @@ func TakesValue(c *cli.Command, arg string) bool {
 
 // consulAlternatives maps each Consul command that muster lacks to advice on what to use instead.
 var consulAlternatives = map[string]string{
-	"config":           "muster has no config entries. Settings are in the agent's configuration files; check them with \"muster validate\"",
-	"connect":          "muster has no service mesh. Programs find each other by DNS; \"muster why NAME\" shows the answer and the reasons",
-	"intention":        "muster has no service mesh, so it has no intentions. Firewalls limit who may connect; ACL policies limit who may look up a service (\"muster acl policy\")",
-	"license":          "muster needs no license",
-	"login":            "muster has no auth methods. Create a token with \"muster acl token create\"",
-	"logout":           "muster has no auth methods. Delete a token with \"muster acl token delete\"",
-	"namespace":        "muster has no namespaces. Put the team into the service's name, and limit access with ACL policies (\"muster acl policy\")",
-	"partition":        "muster has no partitions. Use one datacenter for each; \"muster join -wan\" connects them",
-	"peering":          "muster has no peerings. Connect datacenters with \"muster join -wan\"",
-	"resource":         "muster has no resource API. See \"muster catalog\", \"muster services\" and \"muster kv\"",
-	"troubleshoot":     "Use \"muster doctor\" for the agent and the cluster, and \"muster why NAME\" for one name",
-	"acl auth-method":  "muster has no auth methods. Create tokens with \"muster acl token create\"",
-	"acl binding-rule": "muster has no auth methods. Create tokens with \"muster acl token create\"",
-	"operator area":    "muster has no network areas. Connect datacenters with \"muster join -wan\"",
-	"services export":  "muster has no peerings. Connected datacenters see each other's services: \"muster join -wan\"",
+	"config":          "muster has no config entries. Settings are in the agent's configuration files; check them with \"muster validate\"",
+	"connect":         "muster has no service mesh. Programs find each other by DNS; \"muster why NAME\" shows the answer and the reasons",
+	"intention":       "muster has no service mesh, so it has no intentions. Firewalls limit who may connect; ACL policies limit who may look up a service (\"muster acl policy\")",
+	"license":         "muster needs no license",
+	"namespace":       "muster has no namespaces. Put the team into the service's name, and limit access with ACL policies (\"muster acl policy\")",
+	"partition":       "muster has no partitions. Use one datacenter for each; \"muster join -wan\" connects them",
+	"peering":         "muster has no peerings. Connect datacenters with \"muster join -wan\"",
+	"resource":        "muster has no resource API. See \"muster catalog\", \"muster services\" and \"muster kv\"",
+	"troubleshoot":    "Use \"muster doctor\" for the agent and the cluster, and \"muster why NAME\" for one name",
+	"operator area":   "muster has no network areas. Connect datacenters with \"muster join -wan\"",
+	"services export": "muster has no peerings. Connected datacenters see each other's services: \"muster join -wan\"",
 }
 
 // unknownCommand returns the usage error for an unknown command.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The official Go client's own tests of tokens, policies and roles. They start the program "consul" from PATH.
-# The test of auth methods is omitted, because muster has no logins.
+# Its one test of auth methods needs the type kubernetes. login_test.go uses the client with the type jwt.
 . "$(dirname "$0")/setup.sh"
 mkdir "$tmp/bin"
 ln -s "$MUSTER" "$tmp/bin/consul"

@@ -1,4 +1,4 @@
-// Package acl serves tokens, policies, roles and the ACL bootstrap. Package endpoint enforces them.
+// Package acl serves tokens, policies, roles, logins and the ACL bootstrap. Package endpoint enforces them.
 package acl
 
 import (
@@ -12,6 +12,9 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/httpapi/internal/login"
+	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/throttle"
 	"muster/catalog/state"
 )
 
@@ -19,11 +22,16 @@ import (
 type Deps struct {
 	Datacenter string
 	Node       string
-	ACL        *endpoint.ACL // nil: ACLs are disabled
+	ACL        *endpoint.ACL   // nil: ACLs are disabled
+	Network    sockets.Network // reaches the issuers of JWTs; nil: the host's
 	Log        *slog.Logger
 }
 
-type handlers struct{ Deps }
+type handlers struct {
+	Deps
+	keys      login.Refresher
+	keyErrors throttle.Log
+}
 
 // errDisabled has Consul's status and text. Clients match them and continue without a token.
 var errDisabled = endpoint.Errorf(http.StatusUnauthorized, "%s", acl.ErrDisabled)
@@ -31,7 +39,7 @@ var errDisabled = endpoint.Errorf(http.StatusUnauthorized, "%s", acl.ErrDisabled
 // Routes returns the routes of tokens, policies and roles. Servers serve them, because client agents hold no secrets
 // and validation needs the newest rows.
 func Routes(d Deps) []endpoint.Route {
-	h := &handlers{d}
+	h := &handlers{Deps: d}
 	if !h.ACL.Configured() {
 		off := func(*endpoint.Request) (endpoint.Response, error) { return endpoint.Response{}, errDisabled }
 		return []endpoint.Route{
@@ -43,7 +51,7 @@ func Routes(d Deps) []endpoint.Route {
 	read := func(find readFunc) endpoint.Method { return endpoint.Get(reads, h.read(find)) }
 	write := func(change changeFunc) endpoint.Method { return endpoint.Put(changes, h.write(change)) }
 	remove := func(change changeFunc) endpoint.Method { return endpoint.Delete(changes, h.write(change)) }
-	return []endpoint.Route{
+	return append(h.loginRoutes(),
 		endpoint.NewRoute("/v1/acl/bootstrap", endpoint.Local, endpoint.Put(endpoint.Public, h.bootstrap)), // the handler forwards it
 		endpoint.NewRoute("/v1/acl/tokens", endpoint.OnServer, read(listTokens)),
 		endpoint.NewRoute("/v1/acl/token", endpoint.OnServer, write(createRow(acl.Tables.CreateToken))),
@@ -61,13 +69,11 @@ func Routes(d Deps) []endpoint.Route {
 		endpoint.NewRoute("/v1/acl/templated-policies", endpoint.OnServer, read(listTemplates)),
 		endpoint.NewRoute("/v1/acl/templated-policy/name/{name}", endpoint.OnServer, read(readTemplate)),
 		endpoint.NewRoute("/v1/acl/templated-policy/preview/{name}", endpoint.OnServer, endpoint.Post(reads, h.read(previewTemplate))),
-		endpoint.NewRoute("/v1/acl/auth-methods", endpoint.OnServer, read(emptyList)),
-		endpoint.NewRoute("/v1/acl/binding-rules", endpoint.OnServer, read(emptyList)),
 		endpoint.NewRoute("/v1/acl/replication", endpoint.OnServer, endpoint.Get(endpoint.Public, replicationStatus)),
 		endpoint.NewRoute("/v1/acl/{path}", endpoint.Local, allMethods(func(*endpoint.Request) (endpoint.Response, error) { return endpoint.Response{}, endpoint.ErrNoRoute })...),
 		endpoint.NewRoute("/v1/agent/token/{kind}", endpoint.Local, endpoint.Put(endpoint.AgentWrite, h.setAgentToken)),
 		endpoint.NewRoute("/v1/internal/acl/authorize", endpoint.Local, endpoint.Post(endpoint.AnyToken, h.authorize)),
-	}
+	)
 }
 
 // allMethods is for paths that only return an error.
@@ -161,6 +167,10 @@ func changedRow(t acl.Tables, c acl.Change) (endpoint.Response, error) {
 	case c.SetRole != nil:
 		row, known = t.Role(c.SetRole.ID)
 	}
+	return writtenRow(row, known)
+}
+
+func writtenRow[T any](row T, known bool) (endpoint.Response, error) {
 	if !known {
 		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the row was written, but has been deleted since")
 	}

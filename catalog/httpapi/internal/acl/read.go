@@ -20,16 +20,14 @@ func redactToken(caller acl.Caller, t acl.Token) acl.Token {
 
 func listTokens(r *endpoint.Request, snap *state.Snapshot, caller acl.Caller) (endpoint.Result, error) {
 	now, list := time.Now(), []acl.Token{}
-	filter, method := acl.TokenFilter{Policy: r.Query.Get("policy"), Role: r.Query.Get("role"), Service: r.Query.Get("servicename")}, r.Query.Get("authmethod")
-	given := slices.DeleteFunc([]string{filter.Policy, filter.Role, filter.Service, method}, func(s string) bool { return s == "" })
+	filter := acl.TokenFilter{Policy: r.Query.Get("policy"), Role: r.Query.Get("role"), Service: r.Query.Get("servicename"), Method: r.Query.Get("authmethod")}
+	given := slices.DeleteFunc([]string{filter.Policy, filter.Role, filter.Service, filter.Method}, func(s string) bool { return s == "" })
 	if len(given) > 1 {
 		return endpoint.Result{}, catalog.Errorf(catalog.Invalid, "can only filter by one of policy, role, servicename, authmethod")
 	}
-	if method == "" { // muster has no auth methods, so that filter matches nothing
-		for t := range snap.ACL().Tokens(filter) {
-			if !t.Expired(now) {
-				list = append(list, redactToken(caller, t))
-			}
+	for t := range snap.ACL().Tokens(filter) {
+		if !t.Expired(now) {
+			list = append(list, redactToken(caller, t))
 		}
 	}
 	return endpoint.Result{Value: list, Index: snap.TokensIndex()}, nil
@@ -149,11 +147,6 @@ func previewTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endp
 	}
 	p, err := (&acl.TemplatedPolicy{TemplateName: name, TemplateVariables: &in}).Policy()
 	return endpoint.Result{Value: p}, err
-}
-
-// emptyList serves auth methods and binding rules, which muster does not have.
-func emptyList(*endpoint.Request, *state.Snapshot, acl.Caller) (endpoint.Result, error) {
-	return endpoint.Result{Value: []struct{}{}}, nil
 }
 
 // replicationStatus reports that ACL replication is disabled.

@@ -30,21 +30,28 @@ func createRow[T any](create func(acl.Tables, T, acl.Fresh) (acl.Change, error))
 // updateRow replaces the row that the path names by the body. If the body has an ID, it must match the path.
 func updateRow[T any](param, field string, id func(*T) *string, update func(acl.Tables, T) (acl.Change, error)) changeFunc {
 	return func(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, error) {
-		path, err := r.PathName(param)
-		if err != nil {
-			return acl.Change{}, err
-		}
 		var in T
 		if err := decodeBody(r, &in); err != nil {
 			return acl.Change{}, err
 		}
-		at := id(&in)
-		if *at != "" && *at != path {
-			return acl.Change{}, catalog.Errorf(catalog.Invalid, "%s: %.40q is not the %.40q of the path", field, *at, path)
+		if _, err := idFromPath(r, param, field, id(&in)); err != nil {
+			return acl.Change{}, err
 		}
-		*at = path
 		return update(t, in)
 	}
+}
+
+// idFromPath sets a field of the body to a path parameter, if the route has that. It fails if the two differ.
+func idFromPath(r *endpoint.Request, param, field string, id *string) (inPath bool, err error) {
+	if _, inPath = r.Args[param]; !inPath {
+		return false, nil
+	}
+	path, err := r.PathName(param)
+	if err == nil && *id != "" && *id != path {
+		err = catalog.Errorf(catalog.Invalid, "%s: %.40q is not the %.40q of the path", field, *id, path)
+	}
+	*id = path
+	return true, err
 }
 
 // deleteRow deletes the row that the path names.

@@ -26,6 +26,9 @@ func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) err
 	return err
 }
 
+// EnterLogins waits for room among the logins in flight. The error is Busy.
+func (r *Request) EnterLogins() error { return r.enter(&r.d.Admission.Logins, 1, r.d.holdTimeout()) }
+
 // countedCaller is like caller, but also names the token of a forwarded request, which is not authenticated here.
 func (r *Request) countedCaller() admission.Caller {
 	who := r.caller()

@@ -52,8 +52,8 @@ type Resolver interface {
 // Refusal describes a denied request, or a denied part of one.
 type Refusal struct {
 	Route string // the route's template
-	// What is the resource, such as "key". It is "token" for an unknown token, and "results" for a list that would be
-	// filtered in report-only mode.
+	// What is the resource, such as "key". It is "token" for an unknown token, "login" for a login, and "results" for a
+	// list that would be filtered in report-only mode.
 	What     string
 	Level    string // the missing access level, such as "write"; empty for an unknown token
 	Reported bool   // report-only mode allowed the request
@@ -219,6 +219,9 @@ func (r *Request) Enforce(err error) error {
 	}
 	return catalog.Errorf(catalog.Denied, "%w", err)
 }
+
+// CountRefusal counts a refusal that report-only mode does not waive. See [Refusal.What].
+func (r *Request) CountRefusal(what string) { r.d.ACL.count(Refusal{Route: r.route, What: what}) }
 
 // WaiveFiltering is called when a list has entries that the caller may not read. In report-only mode it logs that and
 // returns true, and the caller gets the whole list.

@@ -362,3 +362,11 @@ func (r *Request) ApplyAuthorized(c command.Command) (command.Result, error) {
 	r.recorded = true
 	return r.d.Consensus.Apply(ctx, c)
 }
+
+// ApplyAsAgent commits a command of this agent's own, which the request has only prompted.
+func (r *Request) ApplyAsAgent(ctx context.Context, c command.Command) error {
+	ctx, cancel := context.WithTimeout(command.WithAuthor(ctx, &command.Author{Agent: r.d.Node}), r.d.holdTimeout())
+	defer cancel()
+	_, err := r.d.Consensus.Apply(ctx, c)
+	return err
+}

@@ -74,6 +74,7 @@ var uses = []choice{
 	{3, withACL, func(d *drawer) {
 		d.onHost(Step{Do: "grant", Name: one(d, Readers...), Rights: d.rights(), Off: d.chance(4)})
 	}},
+	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "login"}) }},
 	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "revoke"}) }},
 	{1, withACL, func(d *drawer) { d.add(Step{Do: "intrude", At: one(d, d.host(), d.host(), "o1")}) }},
 }
