@@ -37,8 +37,8 @@ example() { sed -n "/^# $2\$/,/^\`\`\`/{/^\`/!p}" "$repo/contrib/docs/$1"; }
 # servers FILTER: prints the names of the servers in raft that match.
 servers() { admin operator raft list-peers -format json | jq -r ".. | objects | select(.Node and $1).Node"; }
 logins() { admin acl token list -method nomad-workloads -format json | jq -r "$1"; }
-# secret_of JOB SUFFIX: prints the token of a job's workload.
-secret_of() { logins ".[] | select(.Workload | contains(\":$1:\") and endswith(\"$2\")).SecretID"; }
+# secret_of JOB FIELD: prints the job's token that has a field.
+secret_of() { logins ".[] | select((.Workload | contains(\":$1:\")) and .$2).SecretID"; }
 # answers STATUS TOKEN METHOD PATH [BODY]
 answers() {
   [ -n "$2" ] || fail "no token for $3 $4"
@@ -86,7 +86,7 @@ MUSTER_INVITATION=$(jq -r .ClientInvitation s1.json) set_up c1 enroll
 step 'nomad setup consul'
 example acls.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
 {
-  example logins.md 'nomad.d/consul.hcl' | sed "s/TOKEN/$(admin acl token create -policy-name nomad -format json | jq -r .SecretID)/"
+  example logins.md consul.hcl | sed "s/TOKEN/$(admin acl token create -policy-name nomad -format json | jq -r .SecretID)/"
   cat <<CONF
 disable_update_check = true
 log_level = "info"
@@ -129,7 +129,7 @@ is 127.0.0.1 query red
 step 'the jobs are apart'
 for pair in red:blue blue:red; do
   own=${pair%:*} other=${pair#*:}
-  task=$(secret_of "$own" :consul_default) service=$(secret_of "$own" "-$own")
+  task=$(secret_of "$own" Policies) service=$(secret_of "$own" ServiceIdentities)
   answers 200 "$task" PUT "kv/jobs/$own/new" x
   for method in GET PUT DELETE; do answers 403 "$task" $method "kv/jobs/$other/color"; done
   id=$(curl -fsS -H "X-Consul-Token: $service" "127.0.0.1:8500/v1/catalog/service/$other" | jq -er '.[0].ServiceID')

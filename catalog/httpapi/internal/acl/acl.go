@@ -167,10 +167,11 @@ func changedRow(t acl.Tables, c acl.Change) (endpoint.Response, error) {
 	case c.SetRole != nil:
 		row, known = t.Role(c.SetRole.ID)
 	}
-	return writtenRow(row, known)
+	return unlessDeleted(row, known)
 }
 
-func writtenRow[T any](row T, known bool) (endpoint.Response, error) {
+// unlessDeleted responds with a row that was just written.
+func unlessDeleted[T any](row T, known bool) (endpoint.Response, error) {
 	if !known {
 		return endpoint.Response{}, catalog.Errorf(catalog.NotFound, "the row was written, but has been deleted since")
 	}

@@ -97,10 +97,10 @@ func (h *handlers) writeLogins(change loginsFunc) endpoint.Handler {
 func changedLoginRow(snap *state.Snapshot, c *command.ChangeLogins) (endpoint.Response, error) {
 	switch {
 	case c.SetMethod != nil:
-		return writtenRow(methodIn(snap)(c.SetMethod.Method.Name))
+		return unlessDeleted(methodIn(snap)(c.SetMethod.Method.Name))
 	case c.SetRule != nil:
 		rule := snap.BindingRule(c.SetRule.ID)
-		return writtenRow(rule, rule != nil)
+		return unlessDeleted(rule, rule != nil)
 	}
 	return changedRow(snap.ACL(), acl.Change{SetToken: c.Login})
 }
