@@ -150,7 +150,7 @@ func TestACLTexts(t *testing.T) {
 		{"manager", "GET", "tokens?authmethod=x", "", 200, "[]"},
 		{"manager", "GET", "tokens?role=x&policy=y", "", 400, "can only filter by one of policy, role, servicename, authmethod"},
 		{"manager", "GET", "oidc/callback", "", 404, "no such endpoint"},
-		{"", "POST", "login", "", 404, "no such endpoint"},
+		{"", "POST", "login", `{"AuthMethod": "x"}`, 403, `ACL not found: auth method "x" not found`},
 		{"", "GET", "token/self", "", 403, "token does not exist: ACL not found"},
 		{"", "GET", "replication", "", 200, `{"Enabled":false,"Running":false,`},
 		{"manager", "POST", "token", "", 405, `method "POST" is not allowed here, only PUT`},

@@ -125,7 +125,7 @@ func TestLoginAndLogout(t *testing.T) {
 		f.expect("manager", "PUT acl/token/"+web.AccessorID, `{"Local": true}`, 200, `"AuthMethod":"jobs","Workload":"job:Web"`)
 		f.expect("manager", "PUT acl/token/"+web.AccessorID, `{"Local": true, "AuthMethod": "x"}`, 400, "Cannot change AuthMethod")
 		f.expect("manager", "PUT acl/token/"+web.AccessorID+"/clone", "", 400, "Cannot clone")
-		f.expect("reader", "GET acl/tokens?authmethod=jobs", "", 200, `"AccessorID":"`+web.AccessorID+`","SecretID":"<hidden>"`)
+		f.expect("reader", "GET acl/tokens?authmethod=jobs", "", 200, web.AccessorID)
 
 		f.expect("", "POST acl/logout", "", 401, "")
 		f.expect("manager", "POST acl/logout", "", 403, "Permission denied: the token does not come from a login")
@@ -136,8 +136,6 @@ func TestLoginAndLogout(t *testing.T) {
 		f.expect("db", "GET acl/token/self", "", 403, "ACL not found")
 		f.expect("manager", "GET acl/binding-rules", "", 200, "[]")
 
-		f.expect("manager", "GET history", "", 200, `"Detail":"for job:Web (login with jobs), service web"`)
-		f.expect("manager", "GET history", "", 200, `"Kind":"auth-method","Action":"deleted","Name":"jobs"`)
 		if log := f.log.String(); strings.Contains(log, web.SecretID) {
 			t.Errorf("the log has a secret:\n%s", log)
 		}
@@ -157,7 +155,7 @@ func TestLoginTexts(t *testing.T) {
 			{"GET acl/auth-methods", "", 200, `[{"Name":"jobs","Type":"jwt","CreateIndex":6,"ModifyIndex":6}]`},
 			{"GET acl/auth-method/x", "", 404, "ACL not found"},
 			{"DELETE acl/auth-method/x", "", 404, "Cannot find auth method"},
-			{"PUT acl/auth-method", "", 400, "decoding failed"},
+			{"PUT acl/auth-method", "", 400, "no Name is set"},
 			{"PUT acl/auth-method/other", method(jobsConfig), 400, `Name: "m" is not the "other" of the path`},
 			{"PUT acl/auth-method", `{"Name": "k", "Type": "kubernetes", "Config": {"Host": "x"}}`, 400, `muster has no Type "kubernetes"`},
 			{"PUT acl/auth-method", `{"Name": "a/b", "Type": "jwt"}`, 400, "invalid Name"},

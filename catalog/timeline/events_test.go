@@ -149,6 +149,20 @@ func TestEvents(t *testing.T) {
 			token ` + tokenID + `: created | policy global-management, described as "deploy" | by deploy
 			token ` + tokenID + `: changed | described as "ci" | by deploy
 			token ` + tokenID + `: deleted | described as "ci" | by deploy`},
+		{"logins", &command.Author{Accessor: tokenID}, []command.Command{
+			&command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{AccessorID: tokenID, SecretID: secretID, Description: "claimed", AuthMethod: "jobs", Workload: "web"}}},
+			&command.ChangeLogins{SetMethod: &acl.StoredMethod{Method: acl.AuthMethod{Name: "jobs", Config: &acl.JWTConfig{}}}},
+			&command.ChangeLogins{SetKeys: &command.IssuerKeys{Method: "jobs", Keys: "new"}, MethodIndex: 5},
+			&command.ChangeLogins{SetRule: &acl.BindingRule{ID: "r1", AuthMethod: "jobs", BindType: acl.BindService, BindName: "web"}},
+			&command.ChangeLogins{DeleteMethod: "jobs"},
+		}, `
+			token ` + tokenID + `: created | for web (login with jobs) | by web (login with jobs)
+			auth-method jobs: created | by web (login with jobs)
+			auth-method jobs: changed | the issuer's keys have changed | by web (login with jobs)
+			binding-rule r1: created | jobs binds the service web | by web (login with jobs)
+			token ` + tokenID + `: deleted | for web (login with jobs) | by web (login with jobs)
+			auth-method jobs: deleted | by web (login with jobs)
+			binding-rule r1: deleted | jobs binds the service web | by web (login with jobs)`},
 		{"records and settings", deploy, []command.Command{
 			&command.SetTSIGKey{Key: dynamic.Key{Name: "acme", Algorithm: "hmac-sha256", Secret: []byte("5ec5ec5ec5ec5ec5ec5ec5ec5ec5ec5e"), Transfer: true}},
 			&command.ChangeRecords{Put: []dynamic.Record{record}, Key: "acme", Checked: true}, &command.ChangeRecords{Put: []dynamic.Record{record}, Key: "acme", Checked: true},
