@@ -51,7 +51,7 @@ func TestLogins(t *testing.T) {
 	f.is("rules", rules, []*api.ACLBindingRule{rule})
 
 	_, _, err = acl.Login(&api.ACLLoginParams{AuthMethod: "jobs", BearerToken: key.Sign(testjwt.Claims{"sub": "web", "aud": "vault"})}, nil)
-	f.fails("another audience", err, 403, "audience")
+	f.fails("another audience", err, 403, `Permission denied: the JWT's audience is ["vault"], and the auth method wants one of ["muster"]`)
 	token, _, err := acl.Login(&api.ACLLoginParams{AuthMethod: "jobs", BearerToken: key.Sign(testjwt.Claims{"sub": "web", "aud": "muster"})}, nil)
 	f.ok(err)
 	f.is("token", []any{token.AuthMethod, token.Local, token.TemplatedPolicies[0].TemplateVariables.Name}, []any{"jobs", false, "web"})
