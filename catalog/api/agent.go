@@ -160,8 +160,8 @@ type AgentHealth struct {
 
 // AgentSource is a source of an agent's services. Consul has no equivalent.
 type AgentSource struct {
-	Name     string    // "file", "http", or the external-source value in its services' meta
-	Kind     string    // "file", "http", "containers", "consul"
+	Name     string    // "file", "http", the name of a Kubernetes cluster, or the external-source value in its services' meta
+	Kind     string    // "file", "http", "containers", "consul", "kubernetes"
 	Current  bool      // the catalog is in sync with it; otherwise the last known services remain
 	Since    time.Time // when Current last changed
 	Error    string    // the last error, even if it is resolved

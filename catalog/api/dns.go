@@ -83,6 +83,8 @@ type ExplainedName struct {
 	// Refused lists this agent's registrations of the service that ACLs deny, with reasons. The catalog may be outdated
 	// for them.
 	Refused []string `json:",omitempty"`
+	// Outdated names each source of the instances that nobody keeps current, with its age and the reason.
+	Outdated []string `json:",omitempty"`
 	// LocalKept of LocalOf instances are in LocalWithin, which is this agent's zone or region and has enough instances.
 	LocalKept   int    `json:",omitempty"`
 	LocalOf     int    `json:",omitempty"`

@@ -22,6 +22,7 @@ import (
 	"muster/catalog/admission"
 	"muster/catalog/source/consul"
 	"muster/catalog/source/docker"
+	"muster/catalog/source/kubernetes"
 	"muster/catalog/timeline"
 	"muster/cmd/internal/logging"
 	"muster/consensus/enroll"
@@ -101,7 +102,8 @@ type Config struct {
 	ExternalProbes ExternalProbes  `key:"external_probes.*" reload:"no"` // not in Consul
 	Consul         consul.Settings `key:"consul.*"`                      // not in Consul
 
-	Containers docker.Settings `key:"containers.*" reload:"no"` // not in Consul
+	Containers docker.Settings     `key:"containers.*" reload:"no"` // not in Consul
+	Kubernetes kubernetes.Settings `key:"kubernetes.*" reload:"no"` // not in Consul
 
 	LeaveOnTerm    bool `key:"leave_on_terminate" reload:"no"`      // leave the cluster on SIGTERM
 	DrainOnLeave   bool `key:"drain_on_leave"`                      // wait until cached DNS answers for this node have expired before leaving

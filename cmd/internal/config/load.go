@@ -119,6 +119,7 @@ func (b *builder) build() {
 	b.autoEncrypt()
 	b.raft()
 	b.containers()
+	b.kubernetes()
 	b.snapshots()
 	b.dns()
 	b.http()

@@ -2,12 +2,16 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/client"
 )
 
@@ -69,13 +73,50 @@ func (b *builder) containers() {
 		b.problem("containers.socket", "%q is not the absolute path of a socket, such as /run/docker.sock", c.Socket)
 	}
 	for _, pattern := range c.Names {
-		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
+		if !validPattern(pattern) {
 			b.problem("containers.names", "%q is neither a name nor a pattern such as \"api-*\"", pattern)
 		}
 	}
 	for _, pattern := range c.MetaVariables {
 		if _, err := path.Match(pattern, ""); err != nil || !strings.HasPrefix(strings.ToUpper(pattern), "SERVICE_") {
 			b.problem("containers.meta_variables", "%q is neither a variable such as \"SERVICE_REGION\" nor a pattern such as \"SERVICE_*\"", pattern)
+		}
+	}
+}
+
+func validPattern(pattern string) bool {
+	_, err := path.Match(pattern, "")
+	return err == nil && pattern != ""
+}
+
+// clusterName matches names that fit into a DNS label behind the prefix "k8s-".
+var clusterName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,58}$`)
+
+func (b *builder) kubernetes() {
+	k := &b.cfg.Kubernetes
+	if k.Cluster == "" {
+		if !reflect.ValueOf(*k).IsZero() {
+			b.warn("kubernetes: without effect: kubernetes.cluster is missing, a name for the cluster")
+		}
+		return
+	}
+	if !clusterName.MatchString(k.Cluster) {
+		b.problem("kubernetes.cluster", "%q is not a name of up to 59 lower-case letters, digits and '-'", k.Cluster)
+	}
+	if k.Context != "" && k.Kubeconfig == "" {
+		b.problem("kubernetes.context", "needs kubernetes.kubeconfig")
+	}
+	if k.Prefix != "" && catalog.ValidServiceName(k.Prefix) != nil {
+		b.problem("kubernetes.prefix", "%q cannot begin a name in DNS", k.Prefix)
+	}
+	if len(k.Namespaces) == 0 { // the agent would remove all instances of the cluster
+		b.problem("kubernetes.namespaces", "is missing: say which service names each namespace may take, such as {\"shop\": [\"web\", \"shop-*\"]}")
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(k.Namespaces)) {
+		for _, pattern := range append([]string{namespace}, k.Namespaces[namespace]...) {
+			if !validPattern(pattern) {
+				b.problem("kubernetes.namespaces", "%q is neither a name nor a pattern such as \"shop-*\"", pattern)
+			}
 		}
 	}
 }

@@ -161,6 +161,7 @@ func evaluateSources(sources []api.AgentSource) []Finding {
 var sourceRemedies = map[string]string{
 	"containers": "check that the engine runs, and that the agent may open its socket; `systemctl enable --now muster-containers` gives it one of its own",
 	"consul":     "unless the message says what to do, check that Consul runs, that the agent can reach it (consul.address), and that consul.token may write",
+	"kubernetes": "unless the message says what to do, check that an agent with this kubernetes.cluster runs, and read its log. It must reach the API server, and its token must write the nodes and services",
 }
 
 // sourceName returns a source's kind, and its name if that differs.

@@ -194,6 +194,9 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	for _, refusal := range n.Refused {
 		rows = append(rows, []string{"Refused:", refusal})
 	}
+	for _, warning := range n.Outdated {
+		rows = append(rows, []string{"Outdated:", terminal.Printable(warning)})
+	}
 	if n.LocalOf > 0 {
 		rows = append(rows, []string{"Local:", fmt.Sprintf("%d of %d healthy instances, those in the %s", n.LocalKept, n.LocalOf, n.LocalWithin)})
 	}

@@ -75,6 +75,7 @@ function lookupDetails(app, n) {
   return h("div", { class: "looked" },
     h("h3", null, n.Name), facts([["Means", n.ReadAs || n.Form], ["Zone", n.Zone], ["TTL", n.TTL.map((t) => `${t.Seconds} s: ${t.From}`).join(", ")],
       ["Order", n.Near && `nearest to ${n.Near} first`], ["Limit", n.Of ? `${n.Kept} of ${n.Of} records` : ""],
+      ["Outdated", (n.Outdated ?? []).join("; ")],
       ["Local", n.LocalOf ? `${n.LocalKept} of ${n.LocalOf} in ${n.LocalWithin}` : ""], ["Brake", n.Brake ? `active: ${n.Brake.Failed} of ${n.Brake.Of} failed at once` : ""]]),
     rows.length > 0 && table(`Candidates for ${n.Name}`, ["In DNS", n.Considered[0].ID ? "Instance" : "Node", ["Why", "wide"], ["Node", "wide"], ["Address", "wide"], ["Weight", "wide"]], rows.slice(0, 300)),
     rows.length > 300 && h("p", { class: "dim" }, `${rows.length - 300} more are not shown.`));

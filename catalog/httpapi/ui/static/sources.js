@@ -1,4 +1,4 @@
-// Where services come from: files, the HTTP API, containers, a running Consul.
+// Where services come from: files, the HTTP API, containers, a running Consul, Kubernetes.
 
 import { find, path } from "./api.js";
 import { datacenter } from "./datacenter.js";

@@ -74,6 +74,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 		out.Written = append(out.Written, convert.DNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
+	out.Outdated = x.Sources.outdated(s.Considered)
 	for _, r := range x.Syncer.Refusals() {
 		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
 			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))

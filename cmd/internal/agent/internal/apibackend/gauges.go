@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/source/kubernetes"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/metrics"
@@ -62,11 +63,16 @@ func (rp *Reporter) updateGuardGauges(snap *state.Snapshot) {
 
 func (rp *Reporter) updateSourceGauges() {
 	all := map[string]metrics.SourceReading{}
-	for _, s := range rp.Sources.List() {
+	for _, s := range rp.Sources.own() {
 		r, more := all[s.Kind]
 		all[s.Kind] = metrics.SourceReading{Current: s.Current && (r.Current || !more), Services: r.Services + s.Services}
 	}
 	rp.Metrics.Sources.Set(all)
+	ages, now := map[string]float64{}, time.Now()
+	for _, c := range kubernetes.Clusters(rp.Node.State.Snapshot(), now) {
+		ages[c.Name] = c.Age(now).Seconds()
+	}
+	rp.Metrics.Sources.SetKubernetesAges(ages)
 }
 
 // ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.

@@ -1,0 +1,195 @@
+package kubeapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"muster/catalog/pkg/wait"
+)
+
+// A Listener receives the objects of one resource, from one goroutine. It owns them, and must not block.
+type Listener[T any] interface {
+	// Keep removes what the listener does not need from an object, and reports whether it needs the object at all. Every
+	// object passes through it first, so that a long list takes little memory.
+	Keep(*T) bool
+	// Replace delivers a complete list.
+	Replace(all []*T)
+	// Set delivers a new or changed object, and Delete a deleted one.
+	Set(*T)
+	Delete(*T)
+	// Watching gets nil when changes arrive as they happen, and otherwise the reason why they do not.
+	Watching(error)
+}
+
+const (
+	pageSize    = 250
+	pageTimeout = time.Minute
+	// maxWatchTime is the longest time after which the server is asked to end a watch.
+	maxWatchTime = 10 * time.Minute
+	// stableWatch is how long a watch must last to count as working.
+	stableWatch = 5 * time.Second
+)
+
+// Follow lists a resource and then watches it, until ctx ends.
+//
+// After a failure it lists again. A watch from the old version would replay old states, and the listener could not tell
+// when it has caught up.
+func Follow[T any](ctx context.Context, c *Client, r Resource, to Listener[T]) {
+	f := follower[T]{client: c, resource: r, to: to, backoff: wait.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}}
+	for {
+		err := f.listAndWatch(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		// Status 410 means that the server has forgotten the version. That is routine, unless it repeats.
+		refusal, is := errors.AsType[*Status](err)
+		if f.failures++; !is || refusal.Code != http.StatusGone || f.failures > 1 {
+			to.Watching(err)
+		}
+		if wait.Sleep(ctx, f.backoff.Next()) != nil {
+			return
+		}
+	}
+}
+
+type follower[T any] struct {
+	client   *Client
+	resource Resource
+	to       Listener[T]
+
+	version  string // of the last list, change or bookmark
+	failures int    // since the last stable watch
+	backoff  wait.Backoff
+}
+
+// listAndWatch returns at the first failure.
+func (f *follower[T]) listAndWatch(ctx context.Context) error {
+	if err := f.list(ctx); err != nil {
+		return fmt.Errorf("list %s: %w", f.resource.Name, err)
+	}
+	for {
+		began := time.Now()
+		err := f.watch(ctx)
+		if time.Since(began) >= stableWatch {
+			f.failures = 0
+			f.backoff.Reset()
+		} else if err == nil { // a server that ends every watch at once must not cause a busy loop
+			err = wait.Sleep(ctx, min(f.backoff.Next(), time.Second))
+		}
+		if err != nil {
+			return fmt.Errorf("watch %s: %w", f.resource.Name, err)
+		}
+	}
+}
+
+// page is a part of a list.
+type page[T any] struct {
+	Metadata struct {
+		ResourceVersion string `json:"resourceVersion"`
+		Continue        string `json:"continue"`
+	} `json:"metadata"`
+	Items []*T `json:"items"`
+}
+
+// list reads all pages. It names no version, so that the server returns its newest state.
+func (f *follower[T]) list(ctx context.Context) error {
+	var all []*T
+	for query := (url.Values{"limit": {strconv.Itoa(pageSize)}}); ; {
+		p, err := f.readPage(ctx, query)
+		if err != nil {
+			return err
+		}
+		for _, item := range p.Items {
+			if item != nil && f.to.Keep(item) {
+				all = append(all, item)
+			}
+		}
+		if p.Metadata.Continue == "" {
+			f.version = p.Metadata.ResourceVersion
+			f.to.Replace(all)
+			return nil
+		}
+		query.Set("continue", p.Metadata.Continue)
+	}
+}
+
+func (f *follower[T]) readPage(ctx context.Context, query url.Values) (p page[T], err error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	body, err := f.client.get(ctx, f.resource, query)
+	if err != nil {
+		return p, err
+	}
+	defer body.Close()
+	if err = json.NewDecoder(body).Decode(&p); err == nil && p.Metadata.ResourceVersion == "" {
+		err = errors.New("the reply is not a list of Kubernetes") // as an empty list, it would remove every instance
+	}
+	return p, err
+}
+
+// event is one line of a watch.
+type event struct {
+	Type   string          `json:"type"`
+	Object json.RawMessage `json:"object"`
+}
+
+// watch delivers changes. It returns nil when the server ends the watch in an orderly way.
+func (f *follower[T]) watch(ctx context.Context) error {
+	limit := wait.Jitter(maxWatchTime)
+	ctx, cancel := context.WithTimeout(ctx, limit+pageTimeout)
+	defer cancel()
+	body, err := f.client.get(ctx, f.resource, url.Values{
+		"watch": {"true"}, "resourceVersion": {f.version}, "allowWatchBookmarks": {"true"}, "timeoutSeconds": {strconv.Itoa(int(limit.Seconds()))},
+	})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	f.to.Watching(nil)
+	for events := json.NewDecoder(body); ; {
+		var e event
+		if err := events.Decode(&e); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := f.deliver(e); err != nil {
+			return err
+		}
+	}
+}
+
+func (f *follower[T]) deliver(e event) error {
+	if e.Type == "ERROR" {
+		refusal := new(Status)
+		if err := json.Unmarshal(e.Object, refusal); err != nil {
+			return err
+		}
+		return refusal
+	}
+	var head struct{ Metadata Metadata }
+	object := new(T)
+	if err := errors.Join(json.Unmarshal(e.Object, &head), json.Unmarshal(e.Object, object)); err != nil {
+		return err
+	}
+	switch e.Type {
+	case "ADDED", "MODIFIED", "DELETED":
+		if f.to.Keep(object) && e.Type != "DELETED" {
+			f.to.Set(object)
+		} else {
+			f.to.Delete(object)
+		}
+	case "BOOKMARK":
+	default:
+		return fmt.Errorf("unknown event %.40q", e.Type)
+	}
+	f.version = head.Metadata.ResourceVersion
+	return nil
+}

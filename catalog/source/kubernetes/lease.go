@@ -1,0 +1,152 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+	"muster/catalog/state"
+)
+
+// nodeName returns the node that holds a cluster's instances, and leaseNodeName the one that holds its lease.
+func nodeName(cluster string) string      { return "k8s-" + cluster }
+func leaseNodeName(cluster string) string { return nodeName(cluster) + ".lease" }
+
+// clusterOf returns the cluster whose instances a node holds, or "".
+func clusterOf(n *catalog.Node) string {
+	if cluster := n.Meta[metaCluster]; n.Meta[catalog.MetaSource] == Kind && catalog.EqualFold(n.Name, nodeName(cluster)) {
+		return cluster
+	}
+	return ""
+}
+
+const (
+	leaseCheck = "kubernetes-sync"
+	// renewInterval is how often the holder confirms that the rows are current. It is long, because each renewal is a
+	// raft entry, and the leader's verdict on the holder's node tells of most failures.
+	renewInterval = 30 * time.Second
+	// leaseTime is how long a lease lasts without a renewal, although its holder's agent is alive.
+	leaseTime = 3 * renewInterval
+)
+
+// lease says which agent writes a cluster's rows, and how old they are. It is stored as JSON in the notes of a check, so
+// its field names must not change.
+type lease struct {
+	Agent      string    // node of the holder
+	ClusterUID string    `json:",omitempty"` // tells clusters with the same name apart
+	Confirmed  time.Time `json:",omitzero"`  // when the rows were last known to be current
+	Error      string    `json:",omitempty"` // why the holder does not follow the cluster
+
+	stored *catalog.Check // nil: there is no lease
+}
+
+// readLease returns a cluster's lease. One that cannot be read has no holder.
+func readLease(snap *state.Snapshot, cluster string) (l lease) {
+	c := snap.Check(leaseNodeName(cluster), leaseCheck)
+	if c != nil && json.Unmarshal([]byte(c.Notes), &l) != nil {
+		l = lease{}
+	}
+	l.stored = c
+	return l
+}
+
+// lapse returns why the holder does not keep the rows current, or "" if it does. Another agent may then take over.
+func (l *lease) lapse(snap *state.Snapshot, now time.Time) string {
+	switch {
+	case l.Agent == "":
+		return "no agent copies the cluster"
+	case l.Error != "":
+		return fmt.Sprintf("agent %s: %s", l.Agent, l.Error)
+	case !canWrite(snap, l.Agent):
+		return fmt.Sprintf("agent %s is down, or cannot reach a server", l.Agent)
+	case now.Sub(l.Confirmed) > leaseTime:
+		return fmt.Sprintf("agent %s does not renew its lease", l.Agent)
+	}
+	return ""
+}
+
+// needsRenewal reports whether the holder must write the lease, given its present problem and when it last did.
+// The text of a failure may change with each attempt, so that alone waits for the interval.
+func (l *lease) needsRenewal(problem string, written, now time.Time) bool {
+	if problem == "" || l.Error == "" {
+		return problem != l.Error || now.Sub(l.Confirmed).Abs() >= renewInterval
+	}
+	return problem != l.Error && (now.Sub(written) >= renewInterval || l.Error == errConnecting.Error())
+}
+
+// canWrite reports whether the leader knows a node's agent to be alive and connected.
+func canWrite(snap *state.Snapshot, node string) bool {
+	return snap.NodeCondition(node) == health.Alive
+}
+
+// replace returns the operation that stores the lease, unless the stored one has changed since it was read.
+func (l *lease) replace(cluster string) (command.TxnOp, error) {
+	notes, err := json.Marshal(l)
+	c := catalog.Check{
+		Node: leaseNodeName(cluster), ID: leaseCheck, Name: "Copy of the Kubernetes cluster " + cluster, Notes: string(notes),
+		Status: catalog.Passing, Output: fmt.Sprintf("Agent %s writes the instances", l.Agent),
+	}
+	if l.Error != "" {
+		c.Status, c.Output = catalog.Warning, fmt.Sprintf("The instances may be outdated. Agent %s: %s", l.Agent, l.Error)
+	}
+	if l.stored != nil {
+		c.ModifyIndex = l.stored.ModifyIndex
+	}
+	return command.TxnOp{Check: &command.TxnCheck{Verb: "cas", Check: c}}, err
+}
+
+// fence returns an operation that changes nothing, and fails if the stored lease has changed since it was read.
+func (l *lease) fence() command.TxnOp {
+	return command.TxnOp{Check: &command.TxnCheck{Verb: "cas", Check: *l.stored}}
+}
+
+// Cluster is what any agent knows about the copy of a cluster.
+type Cluster struct {
+	Name string
+	Node string // holds its instances
+	// Confirmed is when the rows were last known to be current. It is zero if that is unknown.
+	Confirmed time.Time
+	// Lapse says why no agent keeps the rows current. It is empty while one does.
+	Lapse string
+}
+
+// ClusterOn returns the cluster whose instances a node holds. ok is false for any other node.
+func ClusterOn(snap *state.Snapshot, n *catalog.Node, now time.Time) (c Cluster, ok bool) {
+	name := clusterOf(n)
+	if name == "" {
+		return c, false
+	}
+	l := readLease(snap, name)
+	return Cluster{Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now)}, true
+}
+
+// Clusters returns all clusters that have rows in a catalog. It scans the nodes.
+func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
+	nodes, _ := snap.Nodes()
+	for _, n := range nodes {
+		if c, ok := ClusterOn(snap, n, now); ok {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// Age returns how long the rows may have been outdated. It is 0 while they are current, and centuries if it is unknown.
+func (c Cluster) Age(now time.Time) time.Duration {
+	if c.Lapse == "" {
+		return 0
+	}
+	return max(now.Sub(c.Confirmed), 0)
+}
+
+// Warning tells an operator how old the rows are, and why. The cluster must have a Lapse.
+func (c Cluster) Warning(now time.Time) string {
+	age := "are of unknown age"
+	if !c.Confirmed.IsZero() {
+		age = fmt.Sprintf("were last known to be current %s ago", c.Age(now).Round(time.Second))
+	}
+	return fmt.Sprintf("the instances of the Kubernetes cluster %s %s: %s", c.Name, age, c.Lapse)
+}

@@ -1,0 +1,271 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/command"
+	"muster/catalog/pkg/sockets"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/source"
+	"muster/catalog/source/kubernetes/kubeapi"
+	"muster/catalog/state"
+)
+
+// Kind names this source, and is the [catalog.MetaSource] of its rows.
+const Kind = "kubernetes"
+
+// Applier commits commands. It returns when the agent's catalog shows them, or has had time to.
+type Applier interface {
+	Apply(context.Context, command.Command) (command.Result, error)
+}
+
+// Agent is the agent that a Source runs on.
+type Agent struct {
+	Node, Datacenter string
+	Snapshot         func() *state.Snapshot
+	Current          <-chan struct{} // closed when the catalog has caught up with the cluster
+	Applier          Applier
+	Room             func(*state.Snapshot) error // returns an error if the catalog has no room for a new instance
+	Network          sockets.Network             // nil means the host's network
+}
+
+// Source copies one cluster while its agent holds the lease, and otherwise stands by.
+type Source struct {
+	settings Settings
+	agent    Agent
+
+	// Only Run uses the rest.
+	handle    *source.Handle
+	writer    writer
+	holds     bool      // the lease named this agent at the last look
+	confirmed time.Time // when all watches last worked
+	renewed   time.Time // when this agent last wrote the lease
+}
+
+// NewSource returns the source for settings that name a cluster.
+func NewSource(settings Settings, agent Agent) *Source {
+	return &Source{settings: settings, agent: agent}
+}
+
+// Spec implements [source.Source].
+func (s *Source) Spec() source.Spec { return source.Spec{Kind: Kind} }
+
+// Reload implements [source.Source]. New settings need a restart.
+func (s *Source) Reload(*source.Handle) (changed string) { return "" }
+
+// Refuse implements [source.Source]. Changes by others are undone instead.
+func (s *Source) Refuse(command.Command) error { return nil }
+
+const (
+	// tick is the longest time between two steps. It drives renewals, expiry and retries.
+	tick = time.Second
+	// releaseTimeout limits how long the release of the lease delays a stop.
+	releaseTimeout = time.Second
+)
+
+// retries paces writes that have failed.
+var retries = wait.Backoff{Min: 100 * time.Millisecond, Max: 5 * time.Second}
+
+// Run implements [source.Source].
+func (s *Source) Run(ctx context.Context, h *source.Handle) {
+	s.handle = h
+	s.writer = writer{cluster: s.settings.Cluster, room: s.agent.Room, log: h.Logger, wanted: map[serviceKey]service{}, backoff: retries}
+	h.SetName(s.settings.Cluster)
+	objects := newCache(&s.settings)
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() {
+		objects.follow(ctx, &kubeapi.Client{Kubeconfig: s.settings.Kubeconfig, Context: s.settings.Context, Network: s.agent.Network})
+	})
+	select {
+	case <-s.agent.Current:
+	case <-ctx.Done():
+		return
+	}
+	defer s.release(ctx)
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for backoff := retries; ctx.Err() == nil; {
+		snap, news := s.agent.Snapshot(), objects.take()
+		// The lease and the health of its holder are checks.
+		checks, rows := snap.ChecksIndex().Changed, snap.NodeIndex(nodeName(s.settings.Cluster)).Changed
+		for key, o := range news.changed {
+			s.writer.want(key, s.settings.translate(o))
+		}
+		err := s.step(ctx, snap, news)
+		if ctx.Err() != nil {
+			return
+		}
+		s.report(cmp.Or(err, news.err, s.writer.failure))
+		if err != nil {
+			_ = wait.Sleep(ctx, backoff.Next()) // the loop tests ctx
+			continue
+		}
+		backoff.Reset()
+		select {
+		case <-objects.changed:
+		case <-checks:
+		case <-rows:
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// step takes or renews the lease if that is due, and otherwise writes the holder's instances.
+func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) error {
+	now, l := time.Now(), readLease(snap, s.settings.Cluster)
+	if news.err == nil {
+		s.confirmed = now
+	}
+	s.setHolds(catalog.EqualFold(l.Agent, s.agent.Node), l.Agent)
+	if err := s.checkOwnership(snap, &l, news); err != nil {
+		s.writer.pause()
+		s.confirmed = time.Time{}
+		return err
+	}
+	// An agent that is itself taken for dead would lose the lease again at once.
+	if !s.holds && (news.err != nil || l.lapse(snap, now) == "" || !canWrite(snap, s.agent.Node)) {
+		return nil
+	}
+	if err := s.createNodes(ctx, snap); err != nil {
+		return err
+	}
+	problem := ""
+	if news.err != nil {
+		problem = news.err.Error()
+	}
+	switch {
+	case !s.holds || l.needsRenewal(problem, s.renewed, now):
+		l.ClusterUID = cmp.Or(l.ClusterUID, news.uid)
+		return s.writeLease(ctx, l, problem)
+	case news.listed && snap.Node(nodeName(s.settings.Cluster)) != nil:
+		s.writer.pass(ctx, snap, func(ctx context.Context, ops []command.TxnOp) error {
+			return s.commit(ctx, append([]command.TxnOp{l.fence()}, ops...))
+		})
+	}
+	return nil
+}
+
+func (s *Source) setHolds(holds bool, holder string) {
+	switch {
+	case holds == s.holds:
+	case holds:
+		s.handle.Logger.Info("this agent writes the instances of the cluster", "cluster", s.settings.Cluster)
+	default:
+		s.handle.Logger.Info("this agent no longer writes the instances of the cluster", "cluster", s.settings.Cluster, "writer", holder)
+		s.writer.pause()
+	}
+	s.holds = holds
+}
+
+// checkOwnership returns an error if the cluster's name or one of its nodes belongs to something else.
+func (s *Source) checkOwnership(snap *state.Snapshot, l *lease, news news) error {
+	cluster := s.settings.Cluster
+	if news.listed && l.ClusterUID != "" && l.ClusterUID != news.uid {
+		return fmt.Errorf("the name %q belongs to another cluster: change kubernetes.cluster, or deregister the node %s if this cluster replaces it", cluster, leaseNodeName(cluster))
+	}
+	for _, name := range []string{nodeName(cluster), leaseNodeName(cluster)} {
+		if n := snap.Node(name); n != nil && (n.Meta[catalog.MetaSource] != Kind || n.Meta[metaCluster] != cluster) {
+			return fmt.Errorf("the node %s was registered by something else: change kubernetes.cluster, or deregister the node", name)
+		}
+	}
+	return nil
+}
+
+// createNodes registers the cluster's nodes if they are missing. They have no address, because every instance has its own.
+func (s *Source) createNodes(ctx context.Context, snap *state.Snapshot) error {
+	cluster := s.settings.Cluster
+	for _, name := range []string{leaseNodeName(cluster), nodeName(cluster)} {
+		if snap.Node(name) != nil {
+			continue
+		}
+		n := catalog.Node{Name: name, Datacenter: s.agent.Datacenter, Meta: map[string]string{catalog.MetaSource: Kind, metaCluster: cluster}}
+		if _, err := s.apply(ctx, &command.Register{Node: n, SkipNodeUpdate: true}); err != nil {
+			return fmt.Errorf("register the node %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// writeLease stores this agent as the holder. problem says why it does not follow the cluster, or is empty. It is no error
+// if another agent was faster.
+func (s *Source) writeLease(ctx context.Context, l lease, problem string) error {
+	l.Agent, l.Error = s.agent.Node, problem
+	if !s.confirmed.IsZero() {
+		l.Confirmed = s.confirmed.UTC().Truncate(time.Millisecond)
+	}
+	op, err := l.replace(s.settings.Cluster)
+	if err == nil {
+		err = s.commit(ctx, []command.TxnOp{op})
+	}
+	if errors.Is(err, errLeaseChanged) {
+		return wait.Sleep(ctx, retries.Min) // until the catalog here shows the change
+	}
+	if err != nil {
+		return fmt.Errorf("write the lease: %w", err)
+	}
+	s.renewed = time.Now()
+	return nil
+}
+
+// release tells the other agents that this one has stopped, so that one takes over immediately.
+func (s *Source) release(ended context.Context) {
+	l := readLease(s.agent.Snapshot(), s.settings.Cluster)
+	if !catalog.EqualFold(l.Agent, s.agent.Node) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ended), releaseTimeout)
+	defer cancel()
+	if err := s.writeLease(ctx, l, "it has stopped"); err != nil {
+		s.handle.Logger.Warn("cannot release the lease: another agent takes over when this one is found dead", "error", err)
+	}
+}
+
+var errLeaseChanged = errors.New("the lease has changed")
+
+// commit commits a transaction whose first operation compares the lease.
+func (s *Source) commit(ctx context.Context, ops []command.TxnOp) error {
+	res, err := s.apply(ctx, &command.Txn{Ops: ops})
+	if err != nil || res.OK {
+		return err
+	}
+	if _, errs, _ := res.Txn(); len(errs) > 0 && errs[0].OpIndex > 0 {
+		return catalog.Errorf(catalog.Invalid, "%s", errs[0].What)
+	}
+	return catalog.Errorf(catalog.Conflict, "%w", errLeaseChanged)
+}
+
+func (s *Source) apply(ctx context.Context, c command.Command) (command.Result, error) {
+	if file := s.settings.ACLTokenFile; file != "" {
+		secret, err := os.ReadFile(file)
+		if err != nil {
+			return command.Result{}, fmt.Errorf("kubernetes.acl_token_file: %w", err)
+		}
+		ctx = acl.WithSecret(ctx, strings.TrimSpace(string(secret)))
+	}
+	return s.agent.Applier.Apply(ctx, c)
+}
+
+// report updates the status, and logs its changes.
+func (s *Source) report(err error) {
+	h, cluster := s.handle, s.settings.Cluster
+	switch {
+	case err == nil:
+		if h.MarkCurrent(s.writer.count) {
+			h.Logger.Info("watching Kubernetes", "cluster", cluster, "instances", s.writer.count)
+		}
+	case errors.Is(err, errConnecting):
+	case h.MarkStale(err):
+		h.Logger.Warn("cannot copy from Kubernetes: the instances stay as they are", "cluster", cluster, "error", err)
+	}
+}
