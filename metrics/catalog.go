@@ -206,7 +206,8 @@ func (d *Datacenters) Set(ages map[string]float64) {
 
 // Sources describes where this agent's services come from, and whether each source is in sync.
 type Sources struct {
-	current, services, kubernetesAge *prometheus.GaugeVec
+	current, services *prometheus.GaugeVec
+	kubernetesAge     prometheus.Gauge
 }
 
 // SourceReading is the state of the sources of one kind.
@@ -224,23 +225,18 @@ func newSources(reg prometheus.Registerer) *Sources {
 	s := &Sources{
 		current:  vec("muster_source_current", "1 while the catalog follows a source of this agent, else 0: config files, the HTTP API, and containers, consul and kubernetes where they are watched."),
 		services: vec("muster_source_services", "Service instances that came from a source of this agent."),
-		kubernetesAge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		kubernetesAge: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "muster_kubernetes_age_seconds",
-			Help: "Time since the instances of a Kubernetes cluster were last known to be current. 0 while an agent keeps them current.",
-		}, []string{"kubernetes"}),
+			Help: "Age of the instances of a Kubernetes cluster that no agent keeps current; the highest, if there are several. Otherwise 0.",
+		}),
 	}
 	reg.MustRegister(s.kubernetesAge)
 	s.Set(map[string]SourceReading{"file": {Current: true}, "http": {Current: true}})
 	return s
 }
 
-// SetKubernetesAges replaces the ages in seconds, by the name of the cluster.
-func (s *Sources) SetKubernetesAges(ages map[string]float64) {
-	s.kubernetesAge.Reset()
-	for cluster, age := range ages {
-		s.kubernetesAge.WithLabelValues(cluster).Set(age)
-	}
-}
+// SetKubernetesAge records the age of the most outdated Kubernetes cluster.
+func (s *Sources) SetKubernetesAge(age time.Duration) { s.kubernetesAge.Set(age.Seconds()) }
 
 // Set replaces the series of all sources, by kind.
 func (s *Sources) Set(all map[string]SourceReading) {

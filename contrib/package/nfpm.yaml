@@ -43,6 +43,7 @@ contents:
   - {src: contrib/secondaries, dst: /usr/share/doc/muster/examples/secondaries, type: tree}
   - {src: contrib/systemd-resolved, dst: /usr/share/doc/muster/examples/systemd-resolved, type: tree}
   - {src: contrib/prometheus, dst: /usr/share/doc/muster/examples/prometheus, type: tree}
+  - {src: contrib/kubernetes, dst: /usr/share/doc/muster/examples/kubernetes, type: tree}
   - {src: contrib/grafana, dst: /usr/share/doc/muster/examples/grafana, type: tree}
 scripts:
   postinstall: contrib/package/postinstall.sh

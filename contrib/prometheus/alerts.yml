@@ -187,6 +187,25 @@ groups:
           description: "key: the other agent has a different gossip key. name: two agents have the same name, or a copied data directory."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustergossiprefused"
 
+      - alert: MusterKubernetesOutdated
+        # An agent without servers sees no renewal of the lease, so only agents with a leader count.
+        expr: max by (job, cluster) (muster_kubernetes_age_seconds and on (job, cluster, instance) muster_leader_known == 1) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The instances of a Kubernetes cluster are {{ $value | humanizeDuration }} old"
+          description: "DNS may return pods that are gone. muster doctor names the Kubernetes cluster and the reason."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterkubernetesoutdated"
+
+      - alert: MusterSourceNotCurrent
+        expr: muster_source_current == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not in sync with its source {{ $labels.source }}"
+          description: "Its copies may be outdated. muster doctor on that agent shows the error."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
+
       - alert: MusterDatacenterLost
         # "unless" leaves out the agent's own datacenter, which MusterStale covers.
         expr: max by (job, cluster, datacenter) (muster_datacenter_age_seconds unless muster_leader_known) > 60

@@ -254,3 +254,32 @@ tests:
               description: "They reload it by themselves. A server may have lost writes: run muster doctor on the servers."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercopydiffered"
       - {eval_time: 25m, alertname: MusterCopyDiffered}
+
+  - name: nobody copies a Kubernetes cluster of dc1; an agent of dc2 has only lost its servers
+    interval: 1m
+    input_series:
+      - {series: 'muster_kubernetes_age_seconds{job="muster", instance="a"}', values: '0x4 60+60x20'}
+      - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x25'}
+      - {series: 'muster_kubernetes_age_seconds{job="muster", instance="b"}', values: '600+60x25'}
+      - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc2"}', values: '0x25'}
+      - {series: 'muster_source_current{job="muster", instance="a", source="kubernetes"}', values: '1x4 0x20'}
+      - {series: 'muster_source_current{job="muster", instance="a", source="file"}', values: '1x25'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: MusterKubernetesOutdated}
+      - eval_time: 9m
+        alertname: MusterKubernetesOutdated
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster}
+            exp_annotations:
+              summary: "The instances of a Kubernetes cluster are 5m 0s old"
+              description: "DNS may return pods that are gone. muster doctor names the Kubernetes cluster and the reason."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterkubernetesoutdated"
+      - {eval_time: 9m, alertname: MusterSourceNotCurrent}
+      - eval_time: 16m
+        alertname: MusterSourceNotCurrent
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a, source: kubernetes}
+            exp_annotations:
+              summary: "a is not in sync with its source kubernetes"
+              description: "Its copies may be outdated. muster doctor on that agent shows the error."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"

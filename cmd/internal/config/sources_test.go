@@ -57,3 +57,23 @@ func TestContainers(t *testing.T) {
 		}
 	}
 }
+
+func TestKubernetes(t *testing.T) {
+	for keys, problem := range map[string]string{
+		`cluster = "prod", namespaces = { shop = ["web"], "team-*" = ["{namespace}-*"], guest = [] }`: "",
+		`cluster = "prod"`: "kubernetes.namespaces: is missing",
+		`cluster = "prod", namespaces = { shop = ["[a"] }`:                   `kubernetes.namespaces: "[a" is neither`,
+		`cluster = "a.b", namespaces = { shop = ["web"] }`:                   `kubernetes.cluster: "a.b" is not a name`,
+		`cluster = "prod", namespaces = { shop = ["web"] }, context = "dev"`: "kubernetes.context: needs kubernetes.kubeconfig",
+		`cluster = "prod", namespaces = { shop = ["web"] }, prefix = "a."`:   "kubernetes.prefix",
+	} {
+		cfg, err := Load(LoadOptions{Dev: true, Texts: []string{"kubernetes { " + keys + " }"}})
+		if problem != "" {
+			if err == nil || !strings.Contains(err.Error(), problem) {
+				t.Errorf("%s: error %v, want %s", keys, err, problem)
+			}
+		} else if err != nil || len(cfg.Kubernetes.Namespaces) != 3 { // an empty list excludes its namespace, so it must stay
+			t.Errorf("%s: namespaces %v, error %v", keys, cfg.Kubernetes.Namespaces, err)
+		}
+	}
+}

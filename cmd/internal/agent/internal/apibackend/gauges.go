@@ -68,11 +68,11 @@ func (rp *Reporter) updateSourceGauges() {
 		all[s.Kind] = metrics.SourceReading{Current: s.Current && (r.Current || !more), Services: r.Services + s.Services}
 	}
 	rp.Metrics.Sources.Set(all)
-	ages, now := map[string]float64{}, time.Now()
+	oldest, now := time.Duration(0), time.Now()
 	for _, c := range kubernetes.Clusters(rp.Node.State.Snapshot(), now) {
-		ages[c.Name] = c.Age(now).Seconds()
+		oldest = max(oldest, c.Age(now))
 	}
-	rp.Metrics.Sources.SetKubernetesAges(ages)
+	rp.Metrics.Sources.SetKubernetesAge(oldest)
 }
 
 // ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.

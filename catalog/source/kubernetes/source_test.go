@@ -1,0 +1,438 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+	"muster/catalog/pkg/memnet"
+	"muster/catalog/source"
+	"muster/catalog/source/kubernetes/kubeapi"
+	"muster/catalog/source/kubernetes/kubetest"
+	"muster/catalog/state"
+)
+
+// world is a catalog, with API servers and agents in virtual time.
+type world struct {
+	*testing.T
+	network *memnet.Network
+	hosts   byte
+	state   *state.State
+
+	mu     sync.Mutex
+	writes int                         // of rows, by sources
+	refuse func(command.Command) error // may be nil
+}
+
+func inWorld(t *testing.T, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, network: memnet.New(1), state: state.New()}
+		w.must(&command.SetLevel{Level: catalog.Level})
+		test(w)
+	})
+}
+
+func (w *world) commit(c command.Command) (command.Result, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.refuse != nil {
+		if err := w.refuse(c); err != nil {
+			return command.Result{}, err
+		}
+	}
+	if txn, is := c.(*command.Txn); is {
+		w.writes += len(txn.Ops) - 1
+	}
+	return w.state.Apply(w.state.Applied()+1, c)
+}
+
+func (w *world) must(c command.Command) {
+	w.Helper()
+	if _, err := w.commit(c); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) setRefuse(f func(command.Command) error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refuse = f
+}
+
+func (w *world) takeWrites() (n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n, w.writes = w.writes, 0
+	return n
+}
+
+func (w *world) newHost() (*memnet.Process, string) {
+	w.hosts++
+	address := netip.AddrFrom4([4]byte{10, 0, 0, w.hosts})
+	return w.network.AddHost(address).Start(), address.String() + ":80"
+}
+
+// fakeCluster is an API server whose Services are in the namespace shop.
+type fakeCluster struct {
+	*kubetest.Server
+	kubeconfig string
+}
+
+func (w *world) newCluster(uid string) fakeCluster {
+	host, address := w.newHost()
+	c := fakeCluster{kubetest.New(uid), filepath.Join(w.TempDir(), "config")}
+	listener, err := host.Listen("tcp", address)
+	if err := errors.Join(err, os.WriteFile(c.kubeconfig, kubetest.Kubeconfig(address), 0o600)); err != nil {
+		w.Fatal(err)
+	}
+	server := &http.Server{Handler: c}
+	go server.Serve(listener)
+	w.Cleanup(func() { server.Close() })
+	return c
+}
+
+// set writes a Service and its slice. A pod is a number, which is negative if it is not ready.
+func (c fakeCluster) set(service string, pods ...int) {
+	slice := &kubeapi.EndpointSlice{Metadata: kubeapi.Metadata{Namespace: "shop", Name: service, Labels: kubeapi.Labels{Service: service}}}
+	for _, n := range pods {
+		slice.Endpoints = append(slice.Endpoints, kubeapi.Endpoint{Addresses: []string{fmt.Sprint("10.1.0.", max(n, -n))}, Conditions: kubeapi.Conditions{Ready: new(n > 0)}})
+	}
+	c.Set(slice)
+	c.Set(annotated("shop", service, nil))
+}
+
+func (c fakeCluster) fail(path string) {
+	c.Intercept(func(r *http.Request) int {
+		if strings.Contains(r.URL.Path, path) {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	})
+}
+
+// fakeAgent runs a source.
+type fakeAgent struct {
+	w       *world
+	sources source.Set
+	stop    func()
+	cutOff  atomic.Bool
+	full    atomic.Bool
+}
+
+func (a *fakeAgent) Apply(_ context.Context, c command.Command) (command.Result, error) {
+	if a.cutOff.Load() {
+		return command.Result{}, catalog.Errorf(catalog.Unavailable, "no server")
+	}
+	return a.w.commit(c)
+}
+
+func (w *world) setCondition(node string, is catalog.Condition) {
+	w.must(&command.Register{Node: catalog.Node{Name: node, Address: "192.0.2.1"}, Checks: []*catalog.Check{health.NodeCheck(node, is)}})
+}
+
+func (w *world) start(node, name string, c fakeCluster) *fakeAgent {
+	w.setCondition(node, health.Alive)
+	a, current := &fakeAgent{w: w}, make(chan struct{})
+	close(current)
+	host, _ := w.newHost()
+	room := func(*state.Snapshot) error {
+		if a.full.Load() {
+			return catalog.Errorf(catalog.Full, "the catalog is full")
+		}
+		return nil
+	}
+	a.sources.Add(NewSource(
+		Settings{Cluster: name, Kubeconfig: c.kubeconfig, Namespaces: map[string][]string{"shop": {"*"}}},
+		Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Network: host},
+	), slog.New(slog.DiscardHandler))
+	ctx, cancel := context.WithCancel(context.Background())
+	var work sync.WaitGroup
+	work.Go(func() { a.sources.Run(ctx, nil) })
+	a.stop = func() { cancel(); work.Wait() }
+	w.Cleanup(a.stop)
+	time.Sleep(moment)
+	return a
+}
+
+const (
+	// moment is less than any timer of the source.
+	moment = 50 * time.Millisecond
+	// recovery is more than its longest backoff.
+	recovery = 12 * time.Second
+)
+
+// expect compares a service's pods, in the form of [fakeCluster.set], after some time.
+func (w *world) expect(after time.Duration, service string, want ...int) {
+	w.Helper()
+	time.Sleep(after)
+	var got []int
+	for _, e := range w.state.Snapshot().Entries(service) {
+		n := int(netip.MustParseAddr(e.Instance.Address).As4()[3])
+		if e.Status() != catalog.Passing {
+			n = -n
+		}
+		got = append(got, n)
+	}
+	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		w.Fatalf("%s has the pods %v, want %v", service, got, want)
+	}
+}
+
+// expectLease compares the holder of prod, and the beginning of its warning.
+func (w *world) expectLease(holder, warning string) {
+	w.Helper()
+	snap, got := w.state.Snapshot(), ""
+	if c, _ := ClusterOn(snap, snap.Node("k8s-prod"), time.Now()); c.Lapse != "" {
+		got = strings.TrimPrefix(c.Warning(time.Now()), "the instances of the Kubernetes cluster prod were last known to be current ")
+	}
+	if l := readLease(snap, "prod"); l.Agent != holder || !strings.HasPrefix(got, warning) || (got == "") != (warning == "") {
+		w.Fatalf("the holder is %s with the warning %q, want %s with %q", l.Agent, got, holder, warning)
+	}
+}
+
+// expectStatus compares a part of an agent's present error.
+func (a *fakeAgent) expectStatus(problem string) {
+	a.w.Helper()
+	if s := a.sources.Statuses()[0]; s.Current != (problem == "") || !strings.Contains(s.Error, problem) {
+		a.w.Fatalf("the status is %+v, want %q", s, problem)
+	}
+}
+
+func sequence(n int) (pods []int) {
+	for i := range n {
+		pods = append(pods, i+1)
+	}
+	return pods
+}
+
+func TestAChangeCostsWhatItChanges(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod, pods := w.newCluster("1"), sequence(200)
+		prod.set("web", pods...)
+		a := w.start("a", "prod", prod)
+		w.expect(0, "web", pods...)
+		w.takeWrites()
+		pods[7] = -pods[7]
+		prod.set("web", pods...)
+		w.expect(moment, "web", pods...)
+		index := w.state.Snapshot().ServiceIndex("web").Index
+		time.Sleep(time.Hour)
+		a.stop()
+		w.start("a", "prod", prod).expectStatus("")
+		w.expectLease("a", "")
+		if n := w.takeWrites(); n != 1 || w.state.Snapshot().ServiceIndex("web").Index != index {
+			t.Errorf("a failure, an hour and a restart wrote %d rows, or woke the watchers of web", n)
+		}
+	})
+}
+
+func TestNothingIsRemovedBeforeACompleteList(t *testing.T) {
+	for _, resource := range []string{"services", "endpointslices", "nodes", "namespaces"} {
+		inWorld(t, func(w *world) {
+			prod := w.newCluster("1")
+			prod.set("web", 1, 2)
+			w.start("a", "prod", prod).stop()
+			w.expectLease("a", "0s ago: agent a: it has stopped")
+			prod.set("web", 1)
+			prod.fail(resource)
+			a := w.start("a", "prod", prod)
+			w.expect(time.Hour, "web", 1, 2)
+			w.expectLease("a", "1h0m0s ago: agent a: list "+resource+": status 503")
+			a.expectStatus("status 503")
+			prod.Intercept(nil)
+			w.expect(recovery, "web", 1)
+			w.expectLease("a", "")
+		})
+	}
+}
+
+func TestTakeover(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault func(w *world, holder *fakeAgent, itsAPI fakeCluster)
+		after time.Duration
+	}{
+		"stop":          {func(_ *world, a *fakeAgent, _ fakeCluster) { a.stop() }, moment},
+		"death":         {func(w *world, a *fakeAgent, _ fakeCluster) { a.cutOff.Store(true); w.setCondition("a", health.Dead) }, moment},
+		"false verdict": {func(w *world, _ *fakeAgent, _ fakeCluster) { w.setCondition("a", health.Announcing) }, moment},
+		"no API server": {func(_ *world, _ *fakeAgent, api fakeCluster) { api.fail("") }, time.Second},
+		"no renewal":    {func(_ *world, a *fakeAgent, _ fakeCluster) { a.cutOff.Store(true) }, leaseTime + tick},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				first, second := w.newCluster("1"), w.newCluster("1") // two API servers of one cluster
+				first.set("web", 1, 2)
+				second.set("web", 1, -2)
+				a := w.start("a", "prod", first)
+				w.start("b", "prod", second).expectStatus("")
+				w.expect(10*time.Minute, "web", 1, 2)
+				c.fault(w, a, first)
+				w.expect(c.after, "web", 1, -2)
+				w.expectLease("b", "")
+				a.cutOff.Store(false)
+				w.setCondition("a", health.Alive)
+				first.Intercept(nil)
+				first.set("web", 3)
+				w.expect(time.Minute, "web", 1, -2)
+				w.expectLease("b", "")
+			})
+		})
+	}
+}
+
+func TestALateWriteOfAFormerHolderFails(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1)
+		a := w.start("a", "prod", prod)
+		w.start("b", "prod", prod)
+		var late command.Command
+		w.setRefuse(func(c command.Command) error {
+			late = c
+			return catalog.Errorf(catalog.Unavailable, "delayed")
+		})
+		prod.set("web")
+		time.Sleep(moment)
+		w.setRefuse(nil)
+		a.cutOff.Store(true)
+		prod.set("web", 1)
+		time.Sleep(moment)
+		w.setCondition("a", health.Dead)
+		time.Sleep(moment)
+		if res, err := w.commit(late); res.OK || err != nil {
+			t.Errorf("the late removal returns %+v, %v", res, err)
+		}
+		w.expect(0, "web", 1)
+	})
+}
+
+func TestEachClusterTouchesOnlyItsOwnRows(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod, stage := w.newCluster("1"), w.newCluster("2")
+		prod.set("web", 1)
+		stage.set("web", 2)
+		w.start("a", "prod", prod).stop()
+		w.must(&command.Register{Node: catalog.Node{Name: "k8s-prod"}, SkipNodeUpdate: true, Instance: &catalog.Instance{ID: "by-hand", Name: "web", Address: "10.1.0.9"}})
+		w.must(&command.Register{Node: catalog.Node{Name: "k8s-sync", Address: "127.0.0.1", Meta: map[string]string{catalog.MetaSource: Kind}}})
+		twin := w.start("b", "prod", stage)
+		twin.expectStatus("belongs to another cluster")
+		twin.stop()
+		w.start("c", "sync", stage).expectStatus("was registered by something else")
+		w.expect(time.Minute, "web", 1, 9)
+		w.start("d", "stage", stage)
+		w.start("a", "prod", prod)
+		w.expect(0, "web", 1, 2, 9)
+		stage.Delete(annotated("shop", "web", nil))
+		w.expect(moment, "web", 1, 9)
+	})
+}
+
+func TestChangesByOthersAreUndone(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1, -2)
+		w.start("a", "prod", prod)
+		for _, c := range []command.Command{
+			&command.Deregister{Node: "k8s-prod", ServiceID: "shop/web/10.1.0.1"},
+			&command.Deregister{Node: "k8s-prod", CheckID: "ready:shop/web/10.1.0.2"},
+			&command.SetStatus{Node: "k8s-prod", CheckID: "ready:shop/web/10.1.0.2", Status: catalog.Passing},
+			&command.Deregister{Node: "k8s-prod"},
+			&command.Deregister{Node: "k8s-prod.lease"},
+		} {
+			w.must(c)
+			w.expect(moment, "web", 1, -2)
+			w.expectLease("a", "")
+		}
+	})
+}
+
+func TestARefusalHoldsBackNothingElse(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1, 2, 3)
+		a := w.start("a", "prod", prod)
+		w.setRefuse(func(c command.Command) error {
+			if slices.ContainsFunc(c.(*command.Txn).Ops, func(op command.TxnOp) bool { return op.Service != nil && op.Service.Instance.Name == "db" }) {
+				return catalog.Errorf(catalog.Denied, "Permission denied")
+			}
+			return nil
+		})
+		prod.set("db", 5)
+		prod.set("web", 1, 2, 3, 4)
+		w.expect(moment, "web", 1, 2, 3, 4)
+		a.expectStatus("shop/db: Permission denied")
+		w.setRefuse(nil)
+		w.expect(recovery, "db", 5)
+		a.expectStatus("")
+
+		a.full.Store(true)
+		prod.set("web", 1, -2, 6)
+		w.expect(moment, "web", 1, -2)
+		a.expectStatus("the catalog is full")
+		a.full.Store(false)
+		w.expect(recovery, "web", 1, -2, 6)
+	})
+}
+
+func TestRandomOperationsAndFaults(t *testing.T) {
+	for seed := range uint64(10) {
+		inWorld(t, func(w *world) {
+			rng, prod, want := rand.New(rand.NewPCG(seed, 0)), w.newCluster("1"), map[string][]int{}
+			nodes := []string{"a", "b"}
+			agents := []*fakeAgent{w.start("a", "prod", prod), w.start("b", "prod", prod)}
+			for range 200 {
+				n, service := rng.IntN(2), fmt.Sprint("s", rng.IntN(5))
+				switch rng.IntN(14) {
+				case 0:
+					agents[n].stop()
+					agents[n] = w.start(nodes[n], "prod", prod)
+				case 1:
+					agents[n].cutOff.Store(!agents[n].cutOff.Load())
+				case 2:
+					w.setCondition(nodes[n], []catalog.Condition{health.Alive, health.Dead}[rng.IntN(2)])
+				case 3:
+					prod.fail([]string{"services", "slices", "nodes"}[rng.IntN(3)])
+				case 4, 5:
+					prod.Intercept(nil)
+					prod.Forget()
+				case 6:
+					w.must(&command.Deregister{Node: []string{"k8s-prod", "k8s-prod.lease"}[n]})
+				case 7:
+					prod.Delete(annotated("shop", service, nil))
+					want[service] = nil
+				default:
+					want[service] = nil
+					for _, pod := range rng.Perm(8)[:rng.IntN(6)] {
+						want[service] = append(want[service], (pod+1)*(1-2*rng.IntN(2)))
+					}
+					prod.set(service, want[service]...)
+				}
+				time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
+			}
+			prod.Intercept(nil)
+			for n, a := range agents {
+				a.cutOff.Store(false)
+				w.setCondition(nodes[n], health.Alive)
+			}
+			time.Sleep(recovery)
+			for service, pods := range want {
+				w.expect(0, service, pods...)
+			}
+		})
+	}
+}

@@ -1,0 +1,143 @@
+#!/usr/bin/env bash
+# Tests the source against real API servers and the real controller of slices, with the shipped manifests and RBAC.
+# Usage: contrib/test/kubernetes/run.sh [MUSTER-BINARY]
+. "$(dirname "$0")/../lib.sh"
+. "$repo/contrib/test/kubernetes/lib.sh"
+prepare "$@"
+
+query() { dig +short +tries=1 +time=5 -p 8600 "@${ip[vm]}" "$1.service.consul" "${2:-A}"; }
+srv_ports() { query "$1" SRV | cut -d' ' -f3; }
+holder() { http vm "health/node/k8s-$1.lease" | jq -r '.[0].Notes | fromjson | select(.Error == null).Agent'; }
+logged() { await 60 "$1 logs '$2'" grep -F "$2" "$1.log"; }
+# soon WANT COMMAND...: like is, with time for an API server to come back.
+soon() { poll 90 "$1" one_line "${@:2}" || true && is "$@"; }
+# index_of SERVICE prints when the rows of a service last changed.
+index_of() { http vm "health/service/$1" -o /dev/null -w '%header{x-consul-index}'; }
+
+step 'start'
+start_api prod
+start_muster
+await_api prod
+start_api stage
+start_controller
+
+step 'the API server accepts the manifests'
+kube prod apply --validate=strict --warnings-as-errors -f "$repo/contrib/kubernetes/rbac.yaml"
+create_token prod 'service "web" { policy = "write" } service_prefix "shop-" { policy = "write" }'
+kube prod -n muster create secret generic muster --from-file=invitation --from-file=token=prod.token
+kube prod apply --validate=strict --warnings-as-errors -f "$repo/contrib/kubernetes/agents.yaml"
+
+step 'an agent with the shipped configuration and the service account of a pod'
+mount -t tmpfs tmpfs /run
+account=/var/run/secrets/kubernetes.io/serviceaccount
+mkdir -p $account /run/secrets/muster
+kube prod -n muster create token muster >$account/token
+cp certs-prod/apiserver.crt $account/ca.crt
+cp prod.token /run/secrets/muster/token
+for host in pod second; do
+  set_up $host enroll -invitation-file invitation
+  kube prod -n muster get configmap muster -o 'jsonpath={.data.agent\.hcl}' | sed 's/\["web"\]/["web", "shop-*", "unwritable"]/' >$host.d/agent.hcl
+done
+start_pod() { KUBERNETES_SERVICE_HOST=$api KUBERNETES_SERVICE_PORT=${port[prod]} start pod; }
+start_pod
+kube prod apply -f "$repo/contrib/test/kubernetes/shop.yaml" >/dev/null
+drive node n1 203.0.113.1 node n2 203.0.113.2
+drive pod web web-1 n1 10.1.0.1,fd00::1 pod web web-2 n2 10.1.0.2,fd00::2
+kube prod -n shop patch service shop-balanced --subresource=status -p '{"status": {"loadBalancer": {"ingress": [{"ip": "198.51.100.1"}]}}}'
+soon "10.1.0.1 10.1.0.2 ${ip[vm]}" query web
+is 'fd00::1 fd00::2' query web AAAA
+is '10.1.0.1 10.1.0.2' query k8s.web
+is '10.1.0.1 10.1.0.2' query v2.web
+is '8080 8080' srv_ports k8s.web
+is '9090 9090' srv_ports metrics.port.web
+is 198.51.100.1 query shop-balanced
+is '203.0.113.1 203.0.113.2' query shop-nodes
+is '30080 30080' srv_ports shop-nodes
+
+step 'a Service takes only the names that its namespace and the token may'
+logged pod 'does not give its namespace the name \"db\"'
+await_match 30 'doctor names the refused service' "*shop/unwritable*service:write*" at pod doctor
+check 'the names in the catalog' 'consul shop-balanced shop-nodes web' "$(http vm catalog/services | jq -r 'keys | join(" ")')"
+kube prod -n shop delete service unwritable
+await_match 30 'the source is current' '*muster_source_current{source="kubernetes"} 1*' http pod 'agent/metrics?format=prometheus'
+
+step 'a pod stops being ready'
+drive unready web-2
+is "10.1.0.1 ${ip[vm]}" query web
+is 203.0.113.1 query shop-nodes
+await_match 30 why '*shop/web/web-2*k8s-prod*eu/eu-a*kubernetes*Pod web-2 is not ready*' at vm why web
+await_match 30 history '*shop/web/web-2*k8s-prod*' at vm history web
+drive unready web-1
+is '' query shop-balanced
+drive ready web-1 ready web-2
+is 198.51.100.1 query shop-balanced
+
+step 'a second agent, with a plugin for its credentials, takes over'
+cat >plugin <<EOF
+#!/bin/sh
+echo '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": {"token": "$(<$account/token)"}}'
+EOF
+chmod +x plugin
+write_kubeconfig prod second '{exec: {apiVersion: client.authentication.k8s.io/v1, command: ./plugin}}'
+echo "kubernetes { kubeconfig = \"$tmp/second.yaml\" }" >second.d/kubeconfig.hcl
+start second
+logged second 'watching Kubernetes'
+is '10.1.0.1 10.1.0.2' query k8s.web
+before=$(index_of web)
+crash "${pid[pod]}"
+await_match 60 'takeover after a crash' second holder prod
+check 'a takeover changes no row' "$before" "$(index_of web)"
+
+step 'without any agent, the rows stay with their age'
+stop "${pid[second]}"
+await_match 30 why '*Outdated:*cluster prod*current *s ago: agent second: it has stopped*' at vm why web
+await_match 30 doctor '*not in sync with kubernetes (prod) since 20*' at vm doctor
+await_match 30 metric '*muster_kubernetes_age_seconds [1-9]*' http server 'agent/metrics?format=prometheus'
+is '10.1.0.1 10.1.0.2' query k8s.web
+start_pod
+await_match 60 'a restart of the source' pod holder prod
+check 'a restart changes no row' "$before" "$(index_of web)"
+start second
+
+step 'a second cluster'
+await_api stage
+kube stage apply -f "$repo/contrib/kubernetes/rbac.yaml" -f "$repo/contrib/test/kubernetes/stage.yaml" >/dev/null
+kube stage -n muster create token muster >stage-account.token
+write_kubeconfig stage stage '{tokenFile: stage-account.token}'
+create_token stage 'service "web" { policy = "write" }'
+set_up stage enroll -invitation-file invitation
+start_stage() {
+  echo "kubernetes { cluster = \"$1\", kubeconfig = \"$tmp/stage.yaml\", acl_token_file = \"$tmp/$1.token\", namespaces = { shop = [\"web\"] } }" >stage.d/agent.hcl
+  start stage
+}
+start_stage prod
+logged stage 'belongs to another cluster'
+stop "${pid[stage]}"
+start_stage stage
+is '10.1.0.1 10.1.0.2 10.2.0.1' query k8s.web
+kube stage -n shop delete service web
+is '10.1.0.1 10.1.0.2' query k8s.web
+crash "${pid[stage]}" "${pid[api-stage]}"
+for node in k8s-stage k8s-stage.lease; do http vm catalog/deregister -X PUT -d "{\"Node\": \"$node\"}" -o /dev/null; done
+
+step 'the API server restarts'
+before=$(index_of web)
+crash "${pid[api-prod]}" "${pid[controller]}"
+await_match 60 why '*Outdated:*cluster prod*' at vm why web
+is '10.1.0.1 10.1.0.2' query k8s.web
+start_api prod
+await_api prod
+start_controller
+await_match 90 'the source is back' '[ps]*' holder prod
+check 'the outage changes no row' "$before" "$(index_of web)"
+drive delete web-2
+soon 10.1.0.1 query k8s.web
+
+step 'a rollout under queries'
+drive rollout shop-rollout
+
+step 'a minute of random operations, during which the writing agent stops'
+{ sleep 20 && kill "${pid[$(holder prod)]}"; } &
+drive random 60s
+await_match 30 'nothing is outdated' '*muster_kubernetes_age_seconds 0*' http vm 'agent/metrics?format=prometheus'
+summarize
