@@ -33,6 +33,8 @@ func prerequisites(t *testing.T, key string) []byte {
 		return fileWith(t, "acl.enabled", true)
 	case "renew":
 		return []byte(`{"ca_file": "a", "cert_file": "c", "key_file": "k", "verify_incoming": true, "verify_server_hostname": true}`)
+	case "cluster":
+		return fileWith(t, table+"namespaces", samples[table+"namespaces"])
 	case "zone":
 		return fileWith(t, table+"region", "r")
 	case "encrypt_verify_outgoing":
@@ -69,6 +71,7 @@ var samples = map[string]any{
 	"limits.request_limits.mode": "enforcing",
 	"guard.when_all_critical":    "all",
 	"containers.meta_variables":  []string{"SERVICE_X"},
+	"kubernetes.namespaces":      map[string]any{"shop": []string{"web"}},
 	"containers.socket":          "/run/docker.sock",
 	"dns_records":                []string{"www A 10.0.0.9"},
 	"service":                    map[string]any{"name": "a"}, "services": []any{map[string]any{"name": "a"}},

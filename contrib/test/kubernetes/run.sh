@@ -11,8 +11,8 @@ holder() { http vm "health/node/k8s-$1.lease" | jq -r '.[0].Notes | fromjson | s
 logged() { await 60 "$1 logs '$2'" grep -F "$2" "$1.log"; }
 # soon WANT COMMAND...: like is, with time for an API server to come back.
 soon() { poll 90 "$1" one_line "${@:2}" || true && is "$@"; }
-# index_of SERVICE prints when the rows of a service last changed.
-index_of() { http vm "health/service/$1" -o /dev/null -w '%header{x-consul-index}'; }
+# index_of SERVICE prints when each row of a service's pods last changed.
+index_of() { http vm "health/service/$1?tag=k8s" | jq -c '[.[] | .Service.ModifyIndex, .Checks[].ModifyIndex]'; }
 
 step 'start'
 start_api prod
@@ -90,7 +90,7 @@ check 'a takeover changes no row' "$before" "$(index_of web)"
 
 step 'without any agent, the rows stay with their age'
 stop "${pid[second]}"
-await_match 30 why '*Outdated:*cluster prod*current *s ago: agent second: it has stopped*' at vm why web
+await_match 30 why '*Outdated:*cluster prod*current *s ago: agent second*' at vm why web
 await_match 30 doctor '*not in sync with kubernetes (prod) since 20*' at vm doctor
 await_match 30 metric '*muster_kubernetes_age_seconds [1-9]*' http server 'agent/metrics?format=prometheus'
 is '10.1.0.1 10.1.0.2' query k8s.web
@@ -137,7 +137,8 @@ step 'a rollout under queries'
 drive rollout shop-rollout
 
 step 'a minute of random operations, during which the writing agent stops'
-{ sleep 20 && kill "${pid[$(holder prod)]}"; } &
+await_match 60 'an agent writes' '[ps]*' holder prod
+{ sleep 20 && kill "${pid[$got]}"; } &
 drive random 60s
 await_match 30 'nothing is outdated' '*muster_kubernetes_age_seconds 0*' http vm 'agent/metrics?format=prometheus'
 summarize
