@@ -35,8 +35,11 @@ const (
 	metaZone      = metaPrefix + "topology-zone"
 )
 
-// maxAnnotatedBytes limits the annotations for tags and meta together. Every instance repeats them, on every agent.
-const maxAnnotatedBytes = 4096
+// Every instance repeats its Service's tags, meta and ports, on every agent. So they have limits.
+const (
+	maxAnnotatedBytes = 4096 // of tags and meta together
+	maxPorts          = 100
+)
 
 // template is what all instances of a Service share.
 type template struct {
@@ -108,8 +111,11 @@ func (s *Settings) templateOf(svc *kubeapi.Service, name string, p *problems) te
 	} else {
 		t.tags = append(t.tags, splitTags(annotations[annotationTags])...)
 	}
-	for _, port := range svc.Spec.Ports {
-		if port.Name != "" {
+	if n := len(svc.Spec.Ports); n > maxPorts {
+		p.add("only %d of its %d ports are copied", maxPorts, n)
+	}
+	for i, port := range svc.Spec.Ports {
+		if port.Name != "" && i < maxPorts {
 			t.meta["port-"+port.Name] = strconv.Itoa(port.Port)
 		}
 	}
@@ -169,7 +175,7 @@ func defaultPortOf(svc *kubeapi.Service, p *problems) defaultPort {
 // default is missing, the first by name stands in, because slices follow their Service with a delay.
 func (d defaultPort) among(ports []kubeapi.Port) (out []catalog.ServicePort) {
 	for _, p := range ports {
-		if p.Port != 0 {
+		if p.Port >= 1 && p.Port <= math.MaxUint16 {
 			out = append(out, catalog.ServicePort{Name: p.Name, Port: p.Port})
 		}
 	}
@@ -186,5 +192,5 @@ func (d defaultPort) among(ports []kubeapi.Port) (out []catalog.ServicePort) {
 	first := out[at]
 	first.Default = true
 	others := slices.DeleteFunc(slices.Delete(out, at, at+1), func(p catalog.ServicePort) bool { return p.Name == "" })
-	return append([]catalog.ServicePort{first}, others...)
+	return append([]catalog.ServicePort{first}, others[:min(len(others), maxPorts-1)]...)
 }

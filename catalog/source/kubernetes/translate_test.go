@@ -133,7 +133,7 @@ func TestInstances(t *testing.T) {
 			want: []string{"passing 10.0.0.2 0: Pod a is ready"}},
 		{name: "two families", service: "{}", slices: "[{endpoints: [{addresses: ['fd00::1'], conditions: {ready: false}, " + podA + "}, {addresses: ['fd00::2']}]}, {endpoints: [{addresses: [10.0.0.1], " + podA + "}]}]",
 			want: []string{"critical 10.0.0.1 0 fd00::1: Pod a is not ready", "passing fd00::2 0: Address fd00::2 is ready"}},
-		{name: "odd endpoints", service: "{}", slices: `[{endpoints: [{addresses: []}, {addresses: [db.example.com]}, {addresses: [10.0.0.1], zone: "a\nb", targetRef: {kind: Pod, name: x/y}}]}]`,
+		{name: "odd endpoints", service: "{}", slices: `[{ports: [{name: all}, {name: high, port: 70000}], endpoints: [{addresses: []}, {addresses: [db.example.com]}, {addresses: [10.0.0.1], zone: "a\nb", targetRef: {kind: Pod, name: x/y}}]}]`,
 			want: []string{"passing 10.0.0.1 0: Address 10.0.0.1 is ready"}},
 		{name: "zones", service: "{}", slices: "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1, zone: a}, {addresses: [10.0.0.2], nodeName: n2, zone: b}]}]",
 			want: []string{"passing 10.0.0.1 0 eu/a: Address 10.0.0.1 is ready", "passing 10.0.0.2 0 prod/b: Address 10.0.0.2 is ready"}},
@@ -172,5 +172,15 @@ func TestInstances(t *testing.T) {
 				t.Errorf("got %q\nwant %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestTheLimitOfPortsKeepsTheDefault(t *testing.T) {
+	var ports []kubeapi.Port
+	for n := 1000; n < 2000; n++ {
+		ports = append(ports, kubeapi.Port{Name: fmt.Sprint("p", n), Port: n})
+	}
+	if got := (defaultPort{name: "p1999"}).among(ports); len(got) != maxPorts || got[0].Port != 1999 {
+		t.Errorf("%d ports, the first is %v", len(got), got[0])
 	}
 }

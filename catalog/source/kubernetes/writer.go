@@ -37,7 +37,7 @@ type writer struct {
 }
 
 // concurrentServices is how many Services are written at the same time. Raft commits their transactions together.
-const concurrentServices = 16
+const concurrentServices = 64
 
 // want replaces the wanted instances of a Service.
 func (w *writer) want(key serviceKey, now service) {

@@ -120,10 +120,11 @@ is '10.1.0.1 10.1.0.2' query k8s.web
 crash "${pid[stage]}" "${pid[api-stage]}"
 for node in k8s-stage k8s-stage.lease; do http vm catalog/deregister -X PUT -d "{\"Node\": \"$node\"}" -o /dev/null; done
 
-step 'the API server restarts'
+step 'the API server freezes, and restarts'
 before=$(index_of web)
-crash "${pid[api-prod]}" "${pid[controller]}"
+kill -STOP "${pid[api-prod]}"
 await_match 60 why '*Outdated:*cluster prod*' at vm why web
+crash "${pid[api-prod]}" "${pid[controller]}"
 is '10.1.0.1 10.1.0.2' query k8s.web
 start_api prod
 await_api prod
