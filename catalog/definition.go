@@ -17,6 +17,7 @@ type ServiceDefinition struct {
 	ID                string                    `key:"id"` // empty: Name
 	Name              string                    `key:"name"`
 	Tags              []string                  `key:"tags"`
+	TagRules          []TagRuleDefinition       `key:"tag_rules" json:",omitempty"`
 	Address           string                    `key:"address"` // empty: the node's
 	Port              int                       `key:"port"`
 	Ports             []ServicePort             `key:"ports"` // named ports; one is the default
@@ -77,8 +78,8 @@ func (p Problems) Err() error {
 	return Errorf(Invalid, "%s", text)
 }
 
-// Normalize returns a copy with defaults for IDs, names and weights. It merges Check into Checks and binds each check
-// to the service.
+// Normalize returns a copy with defaults for IDs, names and weights. It merges Check into Checks, appends the checks
+// of tag rules, and binds each check to the service.
 func (d ServiceDefinition) Normalize() ServiceDefinition {
 	if d.ID == "" {
 		d.ID = d.Name
@@ -107,7 +108,7 @@ func (d ServiceDefinition) Normalize() ServiceDefinition {
 			c.Name = "Service '" + d.Name + "' check"
 		}
 	}
-	d.Check, d.Checks = nil, checks
+	d.Check, d.Checks = nil, append(checks, d.tagChecks()...)
 	return d
 }
 
@@ -116,6 +117,7 @@ func (d *ServiceDefinition) Instance() *Instance {
 	return &Instance{
 		ID: d.ID, Name: d.Name, Tags: d.Tags, Address: d.Address, Port: d.Port, Ports: d.Ports, TaggedAddresses: d.TaggedAddresses,
 		Meta: d.Meta, Weights: *d.Weights, EnableTagOverride: d.EnableTagOverride, DNS: d.DNS, Locality: d.Locality, Guard: d.Guard, Mesh: d.Mesh,
+		TagRules: d.tagRules(),
 	}
 }
 
@@ -160,6 +162,7 @@ func (d *ServiceDefinition) Validate() Problems {
 	if d.Guard != nil {
 		p.addNested("guard", d.Guard.Validate())
 	}
+	d.validateTagRules(&p)
 	if d.Check != nil {
 		p.addNested("check", d.Check.Validate(true))
 	}

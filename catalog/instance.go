@@ -16,6 +16,7 @@ type Instance struct {
 	ID                string                    // unique on its node
 	Name              string                    // name of its service
 	Tags              []string                  `json:",omitempty"`
+	TagRules          []TagRule                 `json:",omitempty"` // must not be modified; Tags has the tags that they give now
 	Address           string                    `json:",omitempty"` // empty: the node's address
 	Port              int                       `json:",omitempty"` // 0: none
 	Ports             []ServicePort             `json:",omitempty"` // named ports; Port is the default among them
@@ -55,7 +56,8 @@ func (i *Instance) HasTag(tag string) bool {
 	return slices.ContainsFunc(i.Tags, func(t string) bool { return EqualFold(t, tag) })
 }
 
-// SameAs reports whether two instances are equal apart from their indexes and their address limits.
+// SameAs reports whether two instances are equal apart from their indexes, address limits and tag rules. Followers of
+// older releases drop the last two.
 func (i *Instance) SameAs(o *Instance) bool {
 	return i.Node == o.Node && i.ID == o.ID && i.Name == o.Name && slices.Equal(i.Tags, o.Tags) &&
 		i.Address == o.Address && i.Port == o.Port && slices.Equal(i.Ports, o.Ports) && maps.Equal(i.TaggedAddresses, o.TaggedAddresses) &&

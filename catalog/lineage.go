@@ -47,6 +47,7 @@ import (
 //   - a host may enroll under the name of the copy of an agent of Consul
 //   - the address records of a zone transfer leave out stand-bys
 //   - the address limit of an instance
+//   - the tag rules of an instance
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
@@ -68,11 +69,11 @@ const LevelHealth = 5
 // LevelAddresses is the level that changes which instances are in address records.
 const LevelAddresses = 5
 
+// LevelTagRules is the level that adds tags which follow a check or a lock, and exclusive tags.
+const LevelTagRules = 5
+
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5
-
-// KnowsACL reports whether a server at the given level can apply changes to tokens, policies and roles.
-func KnowsACL(level int) bool { return level >= LevelACL }
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

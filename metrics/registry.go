@@ -20,6 +20,7 @@ type Registry struct {
 	Recursor  *Recursor
 	Checks    *Checks
 	Guards    *Guards
+	Tags      *Tags
 	Catalog   *Catalog
 	Raft      *Raft
 	HTTP      *HTTP
@@ -60,6 +61,7 @@ func New(build Build) *Registry {
 		Recursor:  newRecursor(reg),
 		Checks:    newChecks(reg),
 		Guards:    newGuards(reg),
+		Tags:      newTags(reg),
 		Catalog:   newCatalog(reg),
 		Raft:      newRaft(reg),
 		HTTP:      newHTTP(reg),

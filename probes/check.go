@@ -168,6 +168,8 @@ func (c *check) report(output string, seen time.Time) error {
 		c.log.Info("check fails, which may be a restart", "output", truncate(output, loggedOutput))
 	case s == catalog.Passing:
 		c.log.Info("check passes", "previous", cmp.Or(c.reported, "none"))
+	case catalog.IsTagCheck(c.def.ID): // the normal state of a replica
+		c.log.Info("check of a tag does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
 	default:
 		c.log.Warn("check does not pass", "status", s, "previous", cmp.Or(c.reported, "none"), "output", truncate(output, loggedOutput))
 	}

@@ -85,6 +85,8 @@ type ExplainedName struct {
 	Refused []string `json:",omitempty"`
 	// Outdated names each source of the instances that nobody keeps current, with its age and the reason.
 	Outdated []string `json:",omitempty"`
+	// Conflicts names the instances that claim the same exclusive tag.
+	Conflicts []string `json:",omitempty"`
 	// LocalKept of LocalOf instances are in LocalWithin, which is this agent's zone or region and has enough instances.
 	LocalKept   int    `json:",omitempty"`
 	LocalOf     int    `json:",omitempty"`

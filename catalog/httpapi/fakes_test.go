@@ -61,6 +61,8 @@ func (a *fakeAgent) Checks() []*catalog.Check {
 	return a.checks
 }
 
+func (a *fakeAgent) TagChecks() []*catalog.Check { return nil }
+
 func (a *fakeAgent) Instance(id string) *catalog.Instance {
 	return firstWith(a.Instances(), func(i *catalog.Instance) bool { return i.ID == id })
 }

@@ -121,8 +121,10 @@ func (c *comparison) add(s *Store, snap *state.Snapshot, node string, key rowKey
 		c.add(s, snap, node, rowKey{check: have.ID})
 	}
 	for checkID := range s.table.owned[id] {
-		c.want.checks[checkID] = s.states[checkID].row
-		c.add(s, snap, node, rowKey{check: checkID})
+		if !catalog.IsTagCheck(checkID) {
+			c.want.checks[checkID] = s.states[checkID].row
+			c.add(s, snap, node, rowKey{check: checkID})
+		}
 	}
 }
 
@@ -134,7 +136,9 @@ func (c *comparison) addAll(s *Store) {
 		c.services[id] = true
 	}
 	for id, st := range s.states {
-		c.want.checks[id] = st.row
+		if !catalog.IsTagCheck(id) {
+			c.want.checks[id] = st.row
+		}
 	}
 }
 

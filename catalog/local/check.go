@@ -107,6 +107,9 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	res.Output = capOutput(res.Output, old.check.def.OutputMaxSize)
 	st := old.withResult(res)
 	s.states[checkID] = st
+	if catalog.IsTagCheck(checkID) {
+		s.applyTagChecks(st.row.ServiceID)
+	}
 	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition
 	if statusChanged || st.row.Output != old.row.Output {
 		s.journal.save(st, statusChanged)

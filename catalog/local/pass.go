@@ -86,6 +86,7 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 	p := d.plan()
 	y.differing, y.outputsDeferred = p.differing, y.outputsDeferred || p.outputsDeferred
 	y.authors.assign(p.steps)
+	y.warnOfDroppedRules(p.steps)
 	p.steps = y.denied.due(p.steps, y.cfg.Snapshot().ACLIndex(), time.Now())
 	part.update(y.syncedTags, d.nextSyncedTags())
 	if part.update(y.overriddenTags, d.overriddenTags()) {
@@ -318,6 +319,9 @@ func instanceSize(i *catalog.Instance) int {
 	w := rowBytes
 	for _, t := range i.Tags {
 		w += len(t)
+	}
+	for _, r := range i.TagRules {
+		w += rowBytes + len(r.Tag) + len(r.Lock)
 	}
 	for k, v := range i.Meta {
 		w += len(k) + len(v)

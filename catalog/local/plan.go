@@ -116,10 +116,12 @@ func (d *planner) plan() plan {
 	d.inheritSteps(&p)
 	for key, r := range registers {
 		w := newRows()
-		if r.Instance != nil {
-			w.instances[r.Instance.ID] = r.Instance
-		}
 		rank := rankRegistration
+		if i := r.Instance; i != nil {
+			if w.instances[i.ID] = i; losesTag(i, d.have.instances[i.ID]) {
+				rank = rankFailure
+			}
+		}
 		for _, c := range r.Checks {
 			w.checks[c.ID] = c
 			if have := d.have.checks[c.ID]; have != nil && worse(c.Status, have.Status) {
@@ -129,7 +131,7 @@ func (d *planner) plan() plan {
 		slices.SortFunc(r.Checks, func(a, b *catalog.Check) int { return cmp.Compare(a.ID, b.ID) })
 		p.steps = append(p.steps, step{
 			rank: rank, key: key.service, service: key.service, secret: key.secret, command: r, writes: w, checksOnly: r.Instance == nil,
-			fallback: d.healthFallback(key, r),
+			fallback: append(d.tagFallback(r.Instance), d.healthFallback(key, r)...),
 		})
 	}
 	for _, s := range p.steps {
@@ -167,7 +169,8 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 			want = &kept
 		}
 		_, unconfirmed := d.unconfirmed.instances[id]
-		// A catalog below [catalog.LevelAddresses] drops the address limit. Each pass offers it again, until it is stored.
+		unconfirmed = unconfirmed || d.rewriteChecks && len(want.TagRules) > 0 // the row holds results of checks
+		// A catalog below level 5 drops the address limit and tag rules. Each pass offers them again, until they are stored.
 		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) || want.AddressLimit() != have.AddressLimit() {
 			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
@@ -196,11 +199,11 @@ func (d *planner) nextSyncedTags() map[string][]string {
 	return out
 }
 
-// overriddenTags returns the catalog's tags of the services that have EnableTagOverride.
+// overriddenTags returns the catalog's tags of the services that have EnableTagOverride or tag rules.
 func (d *planner) overriddenTags() map[string][]string {
 	out := map[string][]string{}
 	for id, want := range d.want.instances {
-		if have := d.have.instances[id]; want.EnableTagOverride && have != nil {
+		if have := d.have.instances[id]; (want.EnableTagOverride || len(want.TagRules) > 0) && have != nil {
 			out[id] = have.Tags
 		}
 	}
@@ -331,7 +334,7 @@ func union[T any](a, b map[string]T) map[string]struct{} {
 }
 
 // The comparisons below ignore what the catalog sets itself: the case of the node name, which the first registration
-// fixes, and the service name and tags of checks.
+// fixes, the claims and tags of rules, and the service name and tags of checks.
 
 func sameNode(want, have *catalog.Node) bool {
 	return have != nil && catalog.EqualFold(want.Name, have.Name) && (want.ID == "" || catalog.EqualFold(want.ID, have.ID)) &&
@@ -343,7 +346,7 @@ func sameNode(want, have *catalog.Node) bool {
 func sameInstance(want, have *catalog.Instance) bool {
 	w := *want
 	w.Node = have.Node
-	return w.SameAs(have)
+	return w.SameRegistration(have)
 }
 
 // sameStatus reports whether the catalog has a check's status, and its confirmation. A catalog below

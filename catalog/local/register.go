@@ -18,15 +18,16 @@ import (
 func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) error {
 	s := ed.store
 	n, err := s.admitService(def, fromHTTP)
+	if err == nil && len(n.TagRules) > 0 {
+		err = s.requireTagRules()
+	}
 	if err != nil {
 		return err
 	}
 	err = ed.change(func(e *edit) error {
-		if replaceChecks {
-			for _, c := range e.checksOf(n.ID) {
-				if !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
-					e.dropCheck(c.def.ID)
-				}
+		for _, c := range e.checksOf(n.ID) {
+			if (replaceChecks || catalog.IsTagCheck(c.def.ID)) && !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
+				e.dropCheck(c.def.ID)
 			}
 		}
 		e.putService(&service{def: withoutChecks(n), from: fromHTTP})
@@ -86,6 +87,9 @@ func (ed Editor) DeregisterCheck(checkID string) error {
 		if e.check(checkID) == nil {
 			return unknownCheck(checkID)
 		}
+		if catalog.IsTagCheck(checkID) {
+			return catalog.Errorf(catalog.Invalid, "check %q belongs to a tag rule; register its service without that rule", checkID)
+		}
 		e.dropCheck(checkID)
 		return nil
 	})
@@ -113,6 +117,9 @@ func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalo
 			return n, catalog.Errorf(catalog.Invalid, "service %q: check id %q is used twice", n.ID, c.ID)
 		}
 		seen[c.ID] = true
+		if catalog.IsTagCheck(c.ID) && (i < len(def.Checks) || i == len(def.Checks) && def.Check != nil) { // the rules' checks come last
+			return n, reservedID(c.ID)
+		}
 		if err := s.checkAllowed(c, from); err != nil {
 			return n, err
 		}
@@ -144,6 +151,9 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", label(def.ID, def.Name), err)
 	}
 	n := def.Normalize()
+	if catalog.IsTagCheck(n.ID) {
+		return n, reservedID(n.ID)
+	}
 	if err := s.checkAllowed(&n, from); err != nil {
 		return n, err
 	}
@@ -153,7 +163,7 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 // checkAllowed rejects a check that is valid but not allowed on this agent.
 func (s *Store) checkAllowed(c *catalog.CheckDefinition, from origin) error {
 	if c.ID == catalog.SerfHealth || c.ID == catalog.NodeMaintenance || strings.HasPrefix(c.ID, catalog.ServiceMaintenancePrefix) {
-		return catalog.Errorf(catalog.Invalid, "check id %q is muster's own", c.ID)
+		return reservedID(c.ID)
 	}
 	if !utf8.ValidString(c.ID) {
 		return catalog.Errorf(catalog.Invalid, "check id %q is not UTF-8", c.ID)
@@ -166,6 +176,10 @@ func (s *Store) checkAllowed(c *catalog.CheckDefinition, from origin) error {
 		return catalog.Errorf(catalog.Denied, "check %q runs a program (args); script checks registered over HTTP or by containers are switched off, see enable_script_checks", c.ID)
 	}
 	return nil
+}
+
+func reservedID(checkID string) error {
+	return catalog.Errorf(catalog.Invalid, "check id %q is muster's own", checkID)
 }
 
 // mayOwn refuses to move a check to another owner. Two services that use the same check ID would take the check from

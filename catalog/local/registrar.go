@@ -96,9 +96,10 @@ func (r *Registrar) Instances() []*catalog.Instance {
 // Instance implements httpapi.Registrations.
 func (r *Registrar) Instance(id string) *catalog.Instance { return r.shown(r.store.Instance(id)) }
 
-// shown returns an instance with the catalog's tags if it has EnableTagOverride. i may be nil.
+// shown returns an instance with the catalog's tags if it has EnableTagOverride, or with those that it has there by its
+// rules. i may be nil.
 func (r *Registrar) shown(i *catalog.Instance) *catalog.Instance {
-	if i == nil || !i.EnableTagOverride {
+	if i == nil || !i.EnableTagOverride && len(i.TagRules) == 0 {
 		return i
 	}
 	have := r.agent.Snapshot().Instance(i.Node, i.ID)
@@ -106,7 +107,9 @@ func (r *Registrar) shown(i *catalog.Instance) *catalog.Instance {
 		return i
 	}
 	shown := *i
-	shown.Tags = have.Tags
+	if shown.Tags = have.Tags; !i.EnableTagOverride {
+		shown.Tags = i.TagsWith(func(rule catalog.TagRule) bool { return !rule.Failing && have.HasTag(rule.Tag) })
+	}
 	return &shown
 }
 
@@ -121,6 +124,9 @@ func (r *Registrar) Register(by *command.Author, def catalog.ServiceDefinition, 
 		r.runner.Registered(c.ID)
 	}
 	for _, c := range def.Checks {
+		if catalog.IsTagCheck(c.ID) {
+			r.runner.Registered(c.ID)
+		}
 		r.runner.RestartTTL(c.ID)
 	}
 	r.awaitService(def.ID)
@@ -244,7 +250,9 @@ func (r *Registrar) Run(ctx context.Context) {
 
 // Report passes a probe's result to the store.
 func (r *Registrar) Report(checkID string, res health.Result) error {
-	r.failures.record(checkID, res)
+	if !catalog.IsTagCheck(checkID) {
+		r.failures.record(checkID, res)
+	}
 	return r.store.Report(checkID, res)
 }
 

@@ -31,6 +31,8 @@ type Config struct {
 	UpdateInterval time.Duration
 	// DiscardOutput reports whether results lose their output. Nil keeps it.
 	DiscardOutput func() bool
+	// RequireTagRules returns an error while the servers are too old for tag rules. Nil means that they never are.
+	RequireTagRules func() error
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.
@@ -147,13 +149,19 @@ func (s *Store) Instances() []*catalog.Instance {
 	return sorted(maps.Values(s.instances), func(i *catalog.Instance) string { return i.ID })
 }
 
-// Checks returns the registered checks with their latest results, sorted by ID.
+// Checks returns the registered checks with their latest results, sorted by ID. It omits those of tag rules.
 func (s *Store) Checks() []*catalog.Check {
+	return s.checksWhere(func(id string) bool { return !catalog.IsTagCheck(id) })
+}
+
+func (s *Store) checksWhere(wanted func(id string) bool) []*catalog.Check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make([]*catalog.Check, 0, len(s.states))
-	for _, st := range s.states {
-		out = append(out, st.row)
+	for id, st := range s.states {
+		if wanted(id) {
+			out = append(out, st.row)
+		}
 	}
 	return sorted(slices.Values(out), func(c *catalog.Check) string { return c.ID })
 }
@@ -175,7 +183,7 @@ func (s *Store) Check(id string) *catalog.Check {
 	return nil
 }
 
-// ChecksOf returns the checks of a service, unsorted. An empty ID gives the node's own checks.
+// ChecksOf returns the checks of a service, unsorted, without those of tag rules. An empty ID gives the node's own checks.
 func (s *Store) ChecksOf(serviceID string) []*catalog.Check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +193,9 @@ func (s *Store) ChecksOf(serviceID string) []*catalog.Check {
 // checksOf is ChecksOf for a caller that holds mu.
 func (s *Store) checksOf(serviceID string) (out []*catalog.Check) {
 	for id := range s.table.owned[serviceID] {
-		out = append(out, s.states[id].row)
+		if !catalog.IsTagCheck(id) {
+			out = append(out, s.states[id].row)
+		}
 	}
 	return out
 }
@@ -250,6 +260,9 @@ func (s *Store) commit(e *edit) {
 	for id, c := range checks {
 		s.publishCheck(node, id, c, now)
 	}
+	for id := range e.dirty.services { // a tag's check changes only with its service
+		s.applyTagChecks(id)
+	}
 	s.mu.Unlock()
 	if len(e.dirty.services)+len(e.dirty.checks) > 0 {
 		s.changed.Notify()
@@ -292,6 +305,7 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 	for id, v := range s.table.services {
 		if v.def.Guard == nil && !same {
 			s.instances[id] = instanceRow(node, &v.def, g)
+			s.applyTagChecks(id)
 			s.markInstance(id)
 		}
 	}
@@ -393,7 +407,12 @@ func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 
 // CheckSynced is like ServiceSynced for one check.
 func (s *Store) CheckSynced(snap *state.Snapshot, id string) bool {
-	return checkSynced(snap, s.cfg.Node().Name, id, s.Check(id))
+	node, c := s.cfg.Node().Name, s.Check(id)
+	if c != nil && catalog.IsTagCheck(id) {
+		have := snap.Instance(node, c.ServiceID)
+		return have != nil && (len(have.TagRules) == 0 || instanceSynced(s.Instance(c.ServiceID), have)) // older servers drop the rules
+	}
+	return checkSynced(snap, node, id, c)
 }
 
 func instanceSynced(want, have *catalog.Instance) bool {

@@ -80,7 +80,7 @@ type Syncer struct {
 	sent rows
 	// syncedTags carries the field of [planner] from round to round.
 	syncedTags map[string][]string
-	// overriddenTags holds the catalog's tags of services with EnableTagOverride, by service ID.
+	// overriddenTags holds the catalog's tags of services with EnableTagOverride or tag rules, by service ID.
 	overriddenTags map[string][]string
 	// rewriteAll makes the next pass register everything again.
 	rewriteAll bool
@@ -97,11 +97,12 @@ type Syncer struct {
 	// published is a copy of refused for other goroutines.
 	published atomic.Pointer[[]Refusal]
 	// tokens holds the tokens of the last round.
-	tokens       *secrets
-	failures     int // consecutive failed passes
-	backoff      wait.Backoff
-	inSync       bool
-	failingSince time.Time // zero if the last pass got through
+	tokens        *secrets
+	failures      int // consecutive failed passes
+	backoff       wait.Backoff
+	warnedOfRules bool // see warnOfDroppedRules
+	inSync        bool
+	failingSince  time.Time // zero if the last pass got through
 }
 
 // NewSyncer returns a Syncer. Call Run to start it.

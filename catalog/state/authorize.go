@@ -45,7 +45,7 @@ func (p authorizer) command(c command.Command) error {
 		return p.txn(c)
 	case *command.Register:
 		err := p.register(c)
-		if err != nil && p.inherits(c) {
+		if err != nil && (p.inherits(c) || p.reportsTagChecks(c)) {
 			return nil
 		}
 		return err
@@ -155,7 +155,7 @@ func (p authorizer) register(c *command.Register) error {
 		}
 	}
 	if i := c.Instance; i != nil {
-		if err := p.write(acl.Service, i.Name); err != nil {
+		if err := cmp.Or(p.write(acl.Service, i.Name), p.followLocks(c.Node.Name, i)); err != nil {
 			return err
 		}
 	}

@@ -171,7 +171,7 @@ func sizeOf(c command.Command) int {
 	case *command.Register:
 		size := row + sizeOfMap(c.Node.Meta) + sizeOfMap(c.Node.TaggedAddresses)
 		if i := c.Instance; i != nil {
-			size += row + sizeOfMap(i.Meta) + 64*len(i.Tags) + 128*len(i.TaggedAddresses)
+			size += row + sizeOfMap(i.Meta) + 64*len(i.Tags) + 128*len(i.TaggedAddresses) + sizeOfTagRules(i.TagRules)
 			for _, t := range i.Tags {
 				size += len(t)
 			}

@@ -52,6 +52,7 @@ func (t *tx) setCondition(old *catalog.Check, is catalog.Condition) {
 	c := *old
 	c.Condition = is
 	put(t, &t.checks, &c)
+	t.noteHealth(&c)
 	t.notify(watchResource(resNode(c.Node)))
 	t.endSessionsOfFailed(&c)
 }

@@ -61,7 +61,7 @@ func (p authorizer) inherits(c *command.Register) bool {
 	asked := *c.Instance
 	asked.Node, asked.Meta = node.Name, withoutMarks(asked.Meta) // the copy has lost the original's source
 	want := p.inherited(node.Name, asked.ID)
-	return want != nil && asked.SameAs(want) && p.instance(node.Name, asked.ID) == nil && !slices.ContainsFunc(c.Checks, func(k *catalog.Check) bool {
+	return want != nil && asked.SameRegistration(want) && p.instance(node.Name, asked.ID) == nil && !slices.ContainsFunc(c.Checks, func(k *catalog.Check) bool {
 		return k.ServiceID != asked.ID || k.Definition != nil || p.check(node.Name, k.ID) != nil
 	})
 }

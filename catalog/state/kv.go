@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -52,6 +53,7 @@ func applySetKey(t *tx, c *command.SetKey) (command.Result, error) {
 	}
 	if old == nil || !t.sameKey(old, p) {
 		put(t, &t.keys, p)
+		t.noteLock(cmp.Or(c.Acquire, c.Release))
 	}
 	return command.Result{OK: true}, nil
 }
@@ -106,6 +108,7 @@ func applyDeleteKey(t *tx, c *command.DeleteKey) (command.Result, error) {
 // removeKey deletes a key and leaves a tombstone with the index of the deletion.
 func (t *tx) removeKey(p *catalog.Pair) {
 	remove(t, &t.keys, p)
+	t.noteLock(p.Session)
 	put(t, &t.tombstones, &tombstone{Key: p.Key, Index: t.index})
 	for t.tombstones.len() > maxTombstones {
 		for oldest := range t.tombstones.rows(tombstonesByAge, nil) {
@@ -222,6 +225,7 @@ func (t *tx) endSession(s *catalog.Session) {
 		free.Session, free.ModifyIndex = "", t.index
 		put(t, &t.keys, &free)
 	}
+	t.noteTagRulesOn(s.Node)
 	t.removeQueriesOf(s.ID)
 	remove(t, &t.sessions, s)
 	t.touch(resSessions)
@@ -261,6 +265,7 @@ func (t *tx) endSessionsWith(c *catalog.Check) {
 // removeCheck deletes a check. The caller touches the affected resources.
 func (t *tx) removeCheck(c *catalog.Check) {
 	remove(t, &t.checks, c)
+	t.noteHealth(c)
 	t.removeObservationsOf(c)
 	t.endSessionsWith(c)
 }

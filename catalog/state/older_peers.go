@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"slices"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -159,7 +160,8 @@ func (s *Snapshot) ChangedIndex(level int) uint64 {
 	return 0
 }
 
-// Agents below level 5 drop an instance's address limit and a check's condition. They must keep our indexes and digests.
+// Agents below level 5 drop an instance's address limit and tag rules, and a check's condition. They must keep our
+// indexes and digests.
 
 // withStorableLimit returns a command without an address limit that the current level does not know. Older servers drop
 // it when they decode it. A follower stores what its server stored.
@@ -173,10 +175,10 @@ func (t *tx) withStorableLimit(cmd command.Command) command.Command {
 	return &plain
 }
 
-// setAddressLimit stores an instance that differs from the old one at most in its address limit. It moves no index,
-// because followers of older releases see no change and must keep the same indexes.
-func (t *tx) setAddressLimit(old, i *catalog.Instance) {
-	if old.AddressLimit() == i.AddressLimit() {
+// setLevel5 stores an instance that differs from the old one at most in its address limit and its tag rules. It moves no
+// index, because followers of older releases see no change and must keep the same indexes.
+func (t *tx) setLevel5(old, i *catalog.Instance) {
+	if old.AddressLimit() == i.AddressLimit() && slices.Equal(old.TagRules, i.TagRules) {
 		return
 	}
 	i.CreateIndex, i.ModifyIndex = old.CreateIndex, old.ModifyIndex
@@ -185,21 +187,29 @@ func (t *tx) setAddressLimit(old, i *catalog.Instance) {
 	t.notify(watchResource(resService(i.Name)))
 }
 
-// hashWithoutAddressLimit hashes an instance as followers of every level hold it.
-func hashWithoutAddressLimit(h *hasher, i *catalog.Instance) uint64 {
+// hashWithoutLevel5 hashes an instance as followers of every level hold it.
+func hashWithoutLevel5(h *hasher, i *catalog.Instance) uint64 {
 	if i.AddressLimit() != 0 {
 		i = i.WithoutAddressLimit()
+	}
+	if len(i.TagRules) > 0 {
+		plain := *i
+		plain.TagRules = nil
+		i = &plain
 	}
 	return hashFields(h, recordInstance, i, rowjson.WriteInstance)
 }
 
-// hashAddressLimit hashes an address limit apart from its instance, for the followers that know it. So a follower notices
-// a limit that it dropped before its upgrade. The hash is 0 if there is none.
-func hashAddressLimit(h *hasher, i *catalog.Instance) (audience, uint64) {
-	if i.AddressLimit() == 0 {
-		return catalog.LevelAddresses, 0
+// hashLevel5 hashes an address limit and tag rules apart from their instance, for the followers that know them. So a
+// follower notices what it dropped before its upgrade. The hash is 0 if there is neither.
+func hashLevel5(h *hasher, i *catalog.Instance) (_ audience, sum uint64) {
+	if i.AddressLimit() != 0 {
+		sum += h.binary(recordInstance, i.Node+"\x00"+i.ID, uint64(i.AddressLimit()))
 	}
-	return catalog.LevelAddresses, h.binary(recordInstance, i.Node+"\x00"+i.ID, uint64(i.AddressLimit()))
+	if len(i.TagRules) > 0 {
+		sum += hashFields(h, recordInstance, &catalog.Instance{Node: i.Node, ID: i.ID, TagRules: i.TagRules}, rowjson.WriteInstance)
+	}
+	return catalog.LevelAddresses, sum
 }
 
 // hashWithoutCondition hashes a check as followers of every level hold it.

@@ -141,7 +141,12 @@ const (
 	instanceIPv6
 )
 
-// packInstance leaves the mesh settings unpacked.
+// instanceExtra holds the rare fields of an instance, which stay unpacked.
+type instanceExtra struct {
+	mesh     *catalog.Mesh
+	tagRules []catalog.TagRule
+}
+
 func packInstance(i *catalog.Instance) *instanceRow {
 	var buf [packBufferBytes]byte
 	w := packed.NewWriter(buf[:])
@@ -157,10 +162,10 @@ func packInstance(i *catalog.Instance) *instanceRow {
 	w.Map(i.Meta)
 	packLocality(&w, i.Locality)
 	packOptional(i, &w)
-	if i.Mesh == nil {
+	if i.Mesh == nil && len(i.TagRules) == 0 {
 		return packed.Pack[catalog.Instance](&w, nil)
 	}
-	return packed.Pack[catalog.Instance](&w, i.Mesh)
+	return packed.Pack[catalog.Instance](&w, &instanceExtra{i.Mesh, i.TagRules})
 }
 
 func unpackInstance(row *instanceRow) *catalog.Instance {
@@ -175,8 +180,17 @@ func unpackInstance(row *instanceRow) *catalog.Instance {
 	if has := r.Int(); has != 0 {
 		unpackOptional(i, &r, has)
 	}
-	i.Mesh, _ = row.Extra().(*catalog.Mesh)
+	if extra, has := row.Extra().(*instanceExtra); has {
+		i.Mesh, i.TagRules = extra.mesh, extra.tagRules
+	}
 	return i
+}
+
+func tagRulesOf(row *instanceRow) []catalog.TagRule {
+	if extra, has := row.Extra().(*instanceExtra); has {
+		return extra.tagRules
+	}
+	return nil
 }
 
 // afterKeys returns a reader positioned after an instance's keys.
@@ -205,10 +219,11 @@ func instanceKey(key int) func(*instanceRow) string {
 
 // Indexes of instances.
 const (
-	instancesByService = 1
-	instancesByAddress = 2
-	instancesByIPv4    = 3 // tagged addresses
-	instancesByIPv6    = 4
+	instancesByService    = 1
+	instancesByAddress    = 2
+	instancesByIPv4       = 3 // tagged addresses
+	instancesByIPv6       = 4
+	instancesWithTagRules = 5 // in the primary order
 )
 
 func instancesTable() descriptor {
@@ -218,9 +233,9 @@ func instancesTable() descriptor {
 		rowType: rowType[catalog.Instance]{
 			kind: recordInstance, name: "services", copied: true,
 			codec:     fastCodec(rowjson.WriteInstance, rowjson.ReadInstance),
-			hash:      hashWithoutAddressLimit,
-			hashLater: hashAddressLimit,
-			size:      sizeAsService[catalog.Instance],
+			hash:      hashWithoutLevel5,
+			hashLater: hashLevel5,
+			size:      sizeOfInstance,
 			watches: func(i *catalog.Instance, touch func(watchKey)) {
 				touch(watchAnyRow())
 				touch(watchAnyInstance())
@@ -256,6 +271,7 @@ func instancesTable() descriptor {
 			},
 			taggedIndex(place, address, instanceKey(instanceIPv4)),
 			taggedIndex(place, address, instanceKey(instanceIPv6)),
+			{order: place, includes: func(i *instanceRow) bool { return tagRulesOf(i) != nil }},
 		},
 	}
 }

@@ -109,10 +109,12 @@ func (t *tx) putInstance(i *catalog.Instance) {
 		i = withoutLevel1(i)
 	}
 	old := t.instance(i.Node, i.ID)
+	t.noteTagRules(old)
+	t.noteTagRules(i)
 	i.CreateIndex, i.ModifyIndex = t.index, t.index
 	if old != nil {
 		if i.SameAs(old) {
-			t.setAddressLimit(old, i)
+			t.setLevel5(old, i)
 			return
 		}
 		i.CreateIndex = old.CreateIndex
@@ -165,8 +167,12 @@ func (t *tx) putCheck(c *catalog.Check) {
 	}
 	t.setDefinition(old, c)
 	put(t, &t.checks, c)
+	if old == nil || changesHealth(old, c) {
+		t.noteHealth(c)
+	}
 	t.touchCheck(c)
 	if old != nil && old.ServiceID != c.ServiceID {
+		t.noteHealth(old)
 		t.touchCheck(old)
 		t.guardCheck(old, nil)
 		t.guardCheck(nil, c)
@@ -316,6 +322,7 @@ func (t *tx) removeInstance(i *catalog.Instance) {
 		t.touch(resChecks)
 	}
 	remove(t, &t.instances, i)
+	t.noteTagRules(i)
 	t.removeTransitionOf(i)
 	t.touch(resNode(i.Node), resServiceList)
 	t.instanceLeftService(i.Name)

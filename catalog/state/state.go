@@ -197,11 +197,11 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 // runRecorded applies an entry's command, and tells the recorder what it wrote.
 func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
 	if s.recorder == nil {
-		return t.run(entry.Command)
+		return t.runEntry(entry.Command)
 	}
 	t.writes = &s.writes
 	t.writes.begin(t.tables)
-	res, err := t.run(entry.Command)
+	res, err := t.runEntry(entry.Command)
 	t.writes.end(t.tables)
 	s.unpublished = Snapshot{tables: t.tables, Index: entry.Index, generation: Generation{state: s}}
 	s.recorder.Applied(entry, t.writes, &s.unpublished)
@@ -209,9 +209,16 @@ func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
 	return res, err
 }
 
+// runEntry applies the command of a log entry, and then what follows from all its writes together.
+func (t *tx) runEntry(c command.Command) (command.Result, error) {
+	res, err := t.run(c)
+	t.settleTags()
+	return res, err
+}
+
 // run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c command.Command) (command.Result, error) {
-	c = t.withStorableLimit(t.withStorableConditions(c))
+	c = t.withStoredClaims(t.withStorableLimit(t.withStorableConditions(c)))
 	res, err := dispatch(t, c)
 	if err != nil {
 		return res, err

@@ -92,8 +92,9 @@ type tx struct {
 	index      uint64  // raft index of the command being applied
 	batches    *uint64 // the last batch number in use; nil for a read-only tx
 	touched    []watchKey
-	feed       []feedCommand // the current entry's successful commands, for the ChangeLog
-	aggregated []RowRef      // for the current entry; see Change
+	feed       []feedCommand       // the current entry's successful commands, for the ChangeLog
+	aggregated []RowRef            // for the current entry; see Change
+	unsettled  []*catalog.Instance // of the current entry; see [tx.settleTags]
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher

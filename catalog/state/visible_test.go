@@ -100,6 +100,7 @@ var unfiltered = map[string][]string{
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
 	},
 	"is for the agent's own registrations, and on no route": {"Inherited"},
+	"is for metrics, whose route asks for a permission":     {"TagConflicts"},
 	"refuses a filtered snapshot":                           {"ChangedInstances", "ChangedOn"},
 	"orders rows that the caller has":                       {"Arrange", "Near", "NearNode", "WatchNear"},
 	"adds to a row that the caller already has":             {"AsSeenBy", "EntryOf", "FailurePinned", "NeedsAggregation"},

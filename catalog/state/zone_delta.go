@@ -67,7 +67,7 @@ func beforeNodeWrite(t *tx, n *catalog.Node, gone bool) {
 // beforeCheckWrite runs before a check is written or removed.
 func beforeCheckWrite(t *tx, c *catalog.Check, gone bool) {
 	old := t.check(c.Node, c.ID)
-	if old != nil && !gone && old.Status == c.Status && old.ServiceID == c.ServiceID && health.NodeCondition(old) == health.NodeCondition(c) {
+	if old != nil && !gone && !changesHealth(old, c) {
 		return
 	}
 	for _, k := range []*catalog.Check{old, c} {
@@ -79,6 +79,11 @@ func beforeCheckWrite(t *tx, c *catalog.Check, gone bool) {
 			t.noteInstancesOn(k.Node)
 		}
 	}
+}
+
+// changesHealth reports whether a new version of a check may change the health of an instance.
+func changesHealth(old, c *catalog.Check) bool {
+	return old.Status != c.Status || old.ServiceID != c.ServiceID || health.NodeCondition(old) != health.NodeCondition(c)
 }
 
 // beforeTransitionWrite runs before a health transition is written or removed. The effect of a plain failure already
@@ -137,11 +142,7 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 	if i == nil {
 		return dnsView{}
 	}
-	checks := make([]*catalog.Check, 0, 4)
-	for _, owner := range [...]string{"", id} {
-		checks = slices.AppendSeq(checks, t.checks.rows(checksByOwner, checksOf(node, owner)))
-	}
-	is := health.Of(i, checks, nil)
+	is := t.healthOf(i)
 	s := dnsView{claims: i, notCritical: is.Status.Healthy()}
 	if t.level < catalog.LevelHealth { // older servers compare less
 		s.notCritical = false

@@ -35,6 +35,11 @@ func TestEvents(t *testing.T) {
 	}
 	moved := register("n1", "web-1")
 	moved.Instance.Name = "api"
+	claiming := func(on, id string, failing bool) command.Command {
+		r := register(on, id)
+		r.Instance.TagRules = []catalog.TagRule{{Tag: "primary", Exclusive: true, Failing: failing}}
+		return r
+	}
 	record := dynamic.Record{ID: dynamic.ID{Owner: dynamic.MakeName([]string{"a"}, false), Type: 16, Data: []byte("\x02hi")}, TTL: 5, Key: "acme", Written: time.Unix(9, 0)}
 	session := catalog.Session{ID: secretID, Node: "n1", Behavior: "delete"}
 	for _, tt := range []struct {
@@ -54,6 +59,15 @@ func TestEvents(t *testing.T) {
 			instance web n1 web-1: entered DNS | check "web-1" warning: slow
 			instance web n1 web-1: changed | check "web-1" passing
 			instance web n2 web-2: entered DNS | maintenance ended | by n1`},
+		{"an exclusive tag", nil, []command.Command{
+			claiming("n1", "web-1", false), claiming("n2", "web-2", false), claiming("n2", "web-2", true), claiming("n2", "web-2", false), claiming("n1", "web-1", true),
+		}, `
+			instance web n1 web-1: changed | now 10.0.0.1:80, tags primary
+			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
+			instance web n2 web-2: changed | no longer claims the tag "primary"
+			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
+			instance web n1 web-1: changed | now 10.0.0.1:80
+			instance web n2 web-2: changed | now 10.0.0.2:80, tags primary`},
 		{"a check that never passes", agent, []command.Command{
 			status("n1", "web-1", catalog.Critical, ""), status("n1", "web-1", catalog.Critical, "refused"), status("n1", "web-1", catalog.Critical, "again"),
 		}, `

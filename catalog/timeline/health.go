@@ -271,7 +271,7 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	}
 	is := now.state()
 	e.Action, e.Status = api.ActionChanged, is.Status
-	edits := describeChecks(was, now)
+	edits := join(describeChecks(was, now), describeClaims(was.instance, now.instance))
 	switch {
 	case !samePlace(from.Registration, is.Registration):
 		edits = join("now "+describePlace(is.Registration), edits)
@@ -358,6 +358,23 @@ func describeChecks(was, now subject) string {
 		}
 	}
 	slices.Sort(edits)
+	return catalog.FirstLine(join(edits...))
+}
+
+// describeClaims lists the claims to exclusive tags that no change of the tags shows. For a node, both are nil.
+func describeClaims(was, now *catalog.Instance) string {
+	if now == nil {
+		return ""
+	}
+	var edits []string
+	for _, r := range now.TagRules {
+		switch waited := was.AwaitsTag(was.TagRule(r.Tag)); {
+		case !waited && now.AwaitsTag(r):
+			edits = append(edits, fmt.Sprintf("claims the exclusive tag %q, and does not have it", r.Tag))
+		case waited && r.ClaimIndex == 0:
+			edits = append(edits, fmt.Sprintf("no longer claims the tag %q", r.Tag))
+		}
+	}
 	return catalog.FirstLine(join(edits...))
 }
 

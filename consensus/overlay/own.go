@@ -50,7 +50,7 @@ func (o *ownFacts) holds(f fact) bool {
 	case deregistered:
 		return i == nil
 	case untagged:
-		return i != nil && !i.EnableTagOverride && !slices.Contains(i.Tags, f.tag)
+		return i != nil && !i.EnableTagOverride && !slices.Contains(i.PossibleTags(), f.tag)
 	case replaced:
 		return i != nil && o.nodeAddress != "" && endpoint(i, o.nodeAddress) != f.tag
 	}
@@ -66,7 +66,7 @@ func removable(i *catalog.Instance, nodeAddress string) []fact {
 	if i.Address != "" || nodeAddress != "" { // otherwise no copy has had this endpoint
 		facts = append(facts, fact{replaced, i.ID, endpoint(i, nodeAddress)})
 	}
-	for _, tag := range i.Tags {
+	for _, tag := range i.PossibleTags() {
 		facts = append(facts, fact{untagged, i.ID, tag})
 	}
 	return facts

@@ -141,6 +141,15 @@ groups:
           description: "muster operator brake list shows the services."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbrake"
 
+      - alert: MusterTagConflict
+        expr: max by (job, cluster, datacenter, service, tag, holder, rival) (muster_tag_conflict) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.holder }} and {{ $labels.rival }} both claim the tag {{ $labels.tag }} of {{ $labels.service }}"
+          description: "DNS answers with {{ $labels.holder }}. Demote or stop the wrong one."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"
+
       - alert: MusterDNSErrors
         expr: sum by (job, cluster, instance) (rate(muster_dns_queries_total{rcode="SERVFAIL"}[5m])) / sum by (job, cluster, instance) (rate(muster_dns_queries_total[5m])) > 0.05
         for: 5m

@@ -283,3 +283,21 @@ tests:
               summary: "a is not in sync with its source kubernetes"
               description: "Its copies may be outdated. muster doctor on that agent shows the error."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
+
+  - name: two instances claim an exclusive tag, and two others only during a switchover
+    interval: 15s
+    input_series:
+      - {series: 'muster_tag_conflict{job="muster", instance="a"}', values: '0x20'}
+      - {series: 'muster_tag_conflict{job="muster", instance="a", service="db", tag="primary", holder="n1/db", rival="n2/db"}', values: '1x20'}
+      - {series: 'muster_tag_conflict{job="muster", instance="b", service="db", tag="primary", holder="n1/db", rival="n2/db"}', values: '1x20'}
+      - {series: 'muster_tag_conflict{job="muster", instance="a", service="cache", tag="primary", holder="n1/cache", rival="n2/cache"}', values: '_x6 1 1 stale'}
+    alert_rule_test:
+      - {eval_time: 45s, alertname: MusterTagConflict}
+      - eval_time: 3m
+        alertname: MusterTagConflict
+        exp_alerts:
+          - exp_labels: {severity: critical, job: muster, service: db, tag: primary, holder: n1/db, rival: n2/db}
+            exp_annotations:
+              summary: "n1/db and n2/db both claim the tag primary of db"
+              description: "DNS answers with n1/db. Demote or stop the wrong one."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertagconflict"

@@ -373,7 +373,10 @@ func (c *Config) RecordNames() RecordNames {
 
 // OfService returns the indexes of the records that hide a name of the service, with or without tags.
 func (n RecordNames) OfService(def *catalog.ServiceDefinition) []int {
-	i := &catalog.Instance{Tags: def.Tags}
+	i := &catalog.Instance{Tags: slices.Clone(def.Tags)}
+	for _, r := range def.TagRules {
+		i.Tags = append(i.Tags, r.Tag)
+	}
 	entries := []catalog.Entry{{Instance: i}}
 	return n.where(func(r recordName) bool {
 		return r.form == formService && catalog.EqualFold(r.service, def.Name) && health.TagMatcher(entries, r.tag)(i)

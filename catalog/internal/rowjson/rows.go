@@ -42,6 +42,8 @@ func ReadInstance(r *Reader, i *catalog.Instance) {
 			i.Name = r.Text()
 		case "Tags":
 			i.Tags = r.Texts()
+		case "TagRules":
+			r.Value(&i.TagRules)
 		case "Address":
 			i.Address = r.Text()
 		case "Port":
@@ -147,6 +149,9 @@ func WriteInstance(w *Writer, i *catalog.Instance) {
 	w.Text("ID", i.ID)
 	w.Text("Name", i.Name)
 	w.OptionalTexts("Tags", i.Tags)
+	if len(i.TagRules) > 0 {
+		w.Value("TagRules", i.TagRules)
+	}
 	w.OptionalText("Address", i.Address)
 	w.OptionalInt("Port", i.Port)
 	if len(i.Ports) > 0 {

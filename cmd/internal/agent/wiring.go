@@ -88,6 +88,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		UpdateInterval:    cfg.CheckUpdateInterval,
 		DiscardOutput:     a.discardsOutput,
 		Sources:           a.sources.LocalKinds(),
+		RequireTagRules:   a.node.RequireTagRules,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

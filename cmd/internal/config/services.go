@@ -118,7 +118,7 @@ func (b *builder) service(s *source, p located[catalog.ServiceDefinition], servi
 	for i, c := range normal.Checks {
 		at := p.at + checkPath(&def, i)
 		b.script(s, at, &c)
-		if own && !clashesWithin(&def, i) { // def.Validate reports those
+		if own && !catalog.IsTagCheck(c.ID) && !clashesWithin(&def, i) { // def.Validate reports those
 			b.claim(checks, "check id", c.ID, s, at+".id")
 		}
 	}
@@ -132,7 +132,16 @@ func checkPath(def *catalog.ServiceDefinition, i int) string {
 		}
 		i--
 	}
-	return fmt.Sprintf(".checks[%d]", i)
+	if i < len(def.Checks) {
+		return fmt.Sprintf(".checks[%d]", i)
+	}
+	var ofRules []string
+	for n, r := range def.TagRules {
+		if r.Check != nil {
+			ofRules = append(ofRules, fmt.Sprintf(".tag_rules[%d].check", n))
+		}
+	}
+	return ofRules[i-len(def.Checks)]
 }
 
 // clashesWithin reports whether the i-th check of the normalized definition repeats an earlier ID in def.Checks.

@@ -113,3 +113,11 @@ func TestTheExampleIsValid(t *testing.T) {
 		t.Errorf("problems %v, warnings %v", problems, warnings)
 	}
 }
+
+func TestScriptOfATagRuleIsLocated(t *testing.T) {
+	_, problems := built([]byte(`{"service": {"name": "db", "check": {"ttl": "1m"}, "tag_rules": [
+		{"tag": "leader", "lock": "db/leader"}, {"tag": "primary", "check": {"args": ["true"], "interval": "1s"}}]}}`))
+	if len(problems) != 1 || !strings.Contains(problems[0].Error(), "service.tag_rules[1].check.args: script checks are off") {
+		t.Errorf("problems: %v", problems)
+	}
+}

@@ -197,6 +197,9 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	for _, warning := range n.Outdated {
 		rows = append(rows, []string{"Outdated:", terminal.Printable(warning)})
 	}
+	for _, conflict := range n.Conflicts {
+		rows = append(rows, []string{"Conflict:", conflict})
+	}
 	if n.LocalOf > 0 {
 		rows = append(rows, []string{"Local:", fmt.Sprintf("%d of %d healthy instances, those in the %s", n.LocalKept, n.LocalOf, n.LocalWithin)})
 	}

@@ -113,6 +113,8 @@ type Readiness interface {
 type Registrations interface {
 	Instances() []*catalog.Instance
 	Checks() []*catalog.Check
+	// TagChecks returns the checks of tag rules, which are not among Checks.
+	TagChecks() []*catalog.Check
 	// Instance and Check return nil for an unknown ID.
 	Instance(id string) *catalog.Instance
 	Check(id string) *catalog.Check

@@ -306,6 +306,14 @@ func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.Ser
 	if err := h.authorizeInstanceWrite(r, def.ID); err != nil {
 		return err
 	}
+	for _, rule := range def.TagRules { // the tag reveals who holds the lock
+		if rule.Lock == "" {
+			continue
+		}
+		if err := r.Enforce(cmp.Or(r.Check(acl.Key, acl.Read, rule.Lock), r.Check(acl.Session, acl.Read, h.Node))); err != nil {
+			return err
+		}
+	}
 	for i := range def.Checks {
 		if err := h.authorizeCheckWrite(r, def.Checks[i].ID); err != nil {
 			return err

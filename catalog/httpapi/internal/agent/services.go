@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -267,7 +268,7 @@ func roundDuration(d time.Duration) string {
 
 func sampleCheckState() api.CheckStanding { return api.CheckStanding{Next: &time.Time{}} }
 
-// agentCheckStates lists the states of this agent's checks, sorted by ID.
+// agentCheckStates lists the states of this agent's checks, sorted by ID, and then those of its tag rules.
 func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, error) {
 	rowFilter, err := filter.New(r.Query.Get("filter"), sampleCheckState)
 	if err != nil {
@@ -275,7 +276,7 @@ func (h *handlers) agentCheckStates(r *endpoint.Request) (endpoint.Response, err
 	}
 	all := []api.CheckStanding{}
 	now := time.Now()
-	for _, c := range readableChecks(r, h.Registrations.Checks()) {
+	for _, c := range readableChecks(r, slices.Concat(h.Registrations.Checks(), h.Registrations.TagChecks())) {
 		if checkState, ok := h.Registrations.CheckState(c.ID); ok { // otherwise it has just been removed
 			all = append(all, convertCheckState(c, &checkState, h.Registrations.Next(c.ID), now))
 		}

@@ -92,6 +92,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 	for i, c := range s.Considered {
 		out.Considered[i] = x.considered(c)
 	}
+	x.explainTagRules(s, &out)
 	return out
 }
 

@@ -35,6 +35,7 @@ func (rp *Reporter) UpdateGauges() {
 		byStatus[c.Status]++
 	}
 	rp.updateGuardGauges(snap)
+	rp.Metrics.Tags.Set(tagConflicts(snap))
 	rp.updateSourceGauges()
 	rp.Metrics.ACL.SetRefusedRegistrations(len(rp.Syncer.Refusals()))
 	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])

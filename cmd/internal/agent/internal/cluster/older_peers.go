@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -16,10 +17,20 @@ func (n *Node) RunsOlderRelease(node string) bool {
 }
 
 // ServersWithoutACL returns the sorted names of the local servers from before level 2, which have no ACLs.
-func (n *Node) ServersWithoutACL() []string {
+func (n *Node) ServersWithoutACL() []string { return n.serversBelow(catalog.LevelACL) }
+
+// RequireTagRules returns an error while a local server is too old for tag rules.
+func (n *Node) RequireTagRules() error {
+	if old := n.serversBelow(catalog.LevelTagRules); len(old) > 0 {
+		return catalog.Errorf(catalog.Unavailable, "tag_rules need a newer version of muster on every server; upgrade %s", strings.Join(old, ", "))
+	}
+	return nil
+}
+
+func (n *Node) serversBelow(level int) []string {
 	var out []string
 	for _, m := range n.LAN.Members() {
-		if m.Server && m.Status != gossip.Left && !catalog.KnowsACL(m.Level) {
+		if m.Server && m.Status != gossip.Left && m.Level < level {
 			out = append(out, m.Name)
 		}
 	}

@@ -205,5 +205,10 @@ func resultsArrived(n *Node, store *local.Store) (bool, <-chan struct{}) {
 			return false, changed
 		}
 	}
+	for _, c := range store.TagChecks() {
+		if !store.CheckSynced(snap, c.ID) {
+			return false, changed
+		}
+	}
 	return true, nil
 }

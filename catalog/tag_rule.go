@@ -1,0 +1,175 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// TagRuleDefinition gives an instance a tag for as long as its conditions hold.
+type TagRuleDefinition struct {
+	Tag string `key:"tag"`
+	// Check must pass. It is no check of the instance: its agent runs it, and the catalog has no row for it. Nil: none.
+	Check *CheckDefinition `key:"check" json:",omitempty"`
+	// Lock is a key that a session of the instance's node must hold. Empty: none.
+	Lock string `key:"lock" json:",omitempty"`
+	// Exclusive gives the tag to at most one of the service's instances that set it.
+	Exclusive bool `key:"exclusive" json:",omitempty"`
+}
+
+// TagRule is a [TagRuleDefinition] in an instance's row. An instance claims the tag while the conditions hold. The state
+// decides which claims get the tag, and keeps [Instance.Tags] current. So readers of tags need not know about rules.
+type TagRule struct {
+	Tag       string
+	Lock      string `json:",omitempty"`
+	Exclusive bool   `json:",omitempty"`
+	// Failing says that the rule has a check, which does not pass. The instance's agent reports it.
+	Failing bool `json:",omitempty"`
+	// ClaimIndex is the raft index at which the claim began, or 0 without a claim. The state sets it.
+	ClaimIndex uint64 `json:",omitempty"`
+}
+
+// SameDefinition reports whether two rules have the same tag, lock and exclusiveness.
+func (r TagRule) SameDefinition(o TagRule) bool {
+	return r.Tag == o.Tag && r.Lock == o.Lock && r.Exclusive == o.Exclusive
+}
+
+// MaxTagRules is the most tag rules of one instance.
+const MaxTagRules = 16
+
+const tagCheckPrefix = "_service_tag:"
+
+// TagCheckID returns the ID of the check of an instance's tag rule.
+func TagCheckID(serviceID, tag string) string { return tagCheckPrefix + serviceID + ":" + tag }
+
+// IsTagCheck reports whether a check ID has the form of [TagCheckID].
+func IsTagCheck(id string) bool { return strings.HasPrefix(id, tagCheckPrefix) }
+
+// TagRule returns the rule for a tag, ignoring ASCII case. It is the zero value if there is none.
+func (i *Instance) TagRule(tag string) TagRule {
+	for _, r := range i.TagRules {
+		if EqualFold(r.Tag, tag) {
+			return r
+		}
+	}
+	return TagRule{}
+}
+
+// FixedTags returns the tags that follow no rule. The result must not be modified.
+func (i *Instance) FixedTags() []string { return i.TagsWith(func(TagRule) bool { return false }) }
+
+// PossibleTags returns the fixed tags, and those of the rules whose checks do not fail. The result must not be modified.
+func (i *Instance) PossibleTags() []string {
+	return i.TagsWith(func(r TagRule) bool { return !r.Failing })
+}
+
+// TagsWith returns the fixed tags, and then those of the rules that apply. The result must not be modified.
+func (i *Instance) TagsWith(applies func(TagRule) bool) []string {
+	if len(i.TagRules) == 0 {
+		return i.Tags
+	}
+	var tags []string
+	for _, tag := range i.Tags {
+		if i.TagRule(tag).Tag == "" {
+			tags = append(tags, tag)
+		}
+	}
+	for _, r := range i.TagRules {
+		if applies(r) {
+			tags = append(tags, r.Tag)
+		}
+	}
+	return tags
+}
+
+// AwaitsTag reports whether the instance claims an exclusive tag and does not have it.
+func (i *Instance) AwaitsTag(r TagRule) bool {
+	return r.Exclusive && r.ClaimIndex != 0 && !i.HasTag(r.Tag)
+}
+
+// SameRegistration reports whether two instances are equal apart from what the state sets: their indexes, their claims
+// and the tags that follow from those. Like [Instance.SameAs], it ignores address limits.
+func (i *Instance) SameRegistration(o *Instance) bool {
+	if len(i.TagRules)+len(o.TagRules) == 0 {
+		return i.SameAs(o)
+	}
+	a, b := *i, *o
+	a.Tags, b.Tags = i.FixedTags(), o.FixedTags()
+	return a.SameAs(&b) && slices.EqualFunc(i.TagRules, o.TagRules, func(x, y TagRule) bool { return x.SameDefinition(y) && x.Failing == y.Failing })
+}
+
+// tagRules converts the definitions to rules whose checks have not passed yet.
+func (d *ServiceDefinition) tagRules() (rules []TagRule) {
+	for _, r := range d.TagRules {
+		rules = append(rules, TagRule{Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive, Failing: r.Check != nil})
+	}
+	return rules
+}
+
+// tagChecks returns the checks of the tag rules, bound to the service. The definition must have its ID.
+func (d *ServiceDefinition) tagChecks() (checks []CheckDefinition) {
+	for _, r := range d.TagRules {
+		if r.Check != nil {
+			c := *r.Check
+			c.ID, c.ServiceID = TagCheckID(d.ID, r.Tag), d.ID
+			if c.Name == "" {
+				c.Name = "Tag '" + r.Tag + "' check"
+			}
+			checks = append(checks, c)
+		}
+	}
+	return checks
+}
+
+func (d *ServiceDefinition) validateTagRules(p *Problems) {
+	if len(d.TagRules) > 0 && d.EnableTagOverride {
+		p.add("tag_rules", "cannot be combined with enable_tag_override, which leaves the tags to others")
+	}
+	if len(d.TagRules) > MaxTagRules {
+		p.add("tag_rules", "has %d rules, the limit is %d", len(d.TagRules), MaxTagRules)
+		return
+	}
+	for n, r := range d.TagRules {
+		at := fmt.Sprintf("tag_rules[%d]", n)
+		p.addNested(at, r.validate())
+		switch {
+		case r.Tag == "":
+		case (&Instance{Tags: d.Tags}).HasTag(r.Tag):
+			p.add(at+".tag", "%q is also in tags, which the instance always has", r.Tag)
+		case slices.ContainsFunc(d.TagRules[:n], func(o TagRuleDefinition) bool { return EqualFold(o.Tag, r.Tag) }):
+			p.add(at+".tag", "%q has an earlier rule", r.Tag)
+		}
+	}
+}
+
+func (r *TagRuleDefinition) validate() Problems {
+	var p Problems
+	switch {
+	case r.Tag == "":
+		p.add("tag", "is missing")
+	case HasControl(r.Tag) || !utf8.ValidString(r.Tag):
+		p.add("tag", "contains a control character, or is not UTF-8")
+	}
+	switch {
+	case len(r.Lock) > MaxKeyBytes:
+		p.add("lock", "has %d bytes, the limit of a key is %d", len(r.Lock), MaxKeyBytes)
+	case strings.HasPrefix(r.Lock, "/"):
+		p.add("lock", "%q must not begin with a slash", r.Lock)
+	case !utf8.ValidString(r.Lock):
+		p.add("lock", "is not UTF-8")
+	}
+	if r.Check == nil {
+		if r.Lock == "" && !r.Exclusive {
+			p.add("", "needs check, lock or exclusive; a tag without conditions belongs in tags")
+		}
+		return p
+	}
+	p.addNested("check", r.Check.Validate(true))
+	for _, key := range r.Check.setKeys() {
+		if slices.Contains([]string{"id", "service_id", "token", "status", "observers", "deregister_critical_service_after"}, key) {
+			p.add("check."+key, "cannot be used in the check of a tag")
+		}
+	}
+	return p
+}

@@ -1,0 +1,40 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestValidateTagRules(t *testing.T) {
+	type rules = []TagRuleDefinition
+	check := func(c CheckDefinition) rules {
+		c.TTL = time.Minute
+		return rules{{Tag: "primary", Check: &c}}
+	}
+	for _, c := range []struct {
+		def    ServiceDefinition
+		fields string
+	}{
+		{ServiceDefinition{TagRules: check(CheckDefinition{})}, ""},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Lock: "db/leader"}, {Tag: "b", Exclusive: true}}}, ""},
+		{ServiceDefinition{TagRules: rules{{Tag: "a"}}}, "tag_rules[0]"},
+		{ServiceDefinition{TagRules: rules{{Lock: "/k"}}}, "tag_rules[0].tag tag_rules[0].lock"},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Lock: "k"}, {Tag: "A", Lock: "k"}}}, "tag_rules[1].tag"},
+		{ServiceDefinition{TagRules: rules{{Tag: "a", Check: &CheckDefinition{}}}}, "tag_rules[0].check"},
+		{ServiceDefinition{TagRules: check(CheckDefinition{}), Tags: []string{"Primary"}}, "tag_rules[0].tag"},
+		{ServiceDefinition{TagRules: check(CheckDefinition{}), EnableTagOverride: true}, "tag_rules"},
+		{ServiceDefinition{TagRules: make(rules, MaxTagRules+1)}, "tag_rules"},
+		{ServiceDefinition{TagRules: check(CheckDefinition{ID: "x", Status: Passing})}, "tag_rules[0].check.id tag_rules[0].check.status"},
+		{ServiceDefinition{TagRules: check(CheckDefinition{DeregisterCriticalServiceAfter: time.Hour})}, "tag_rules[0].check.deregister_critical_service_after"},
+	} {
+		c.def.Name = "db"
+		var fields []string
+		for _, p := range c.def.Validate() {
+			fields = append(fields, p.Field)
+		}
+		if got := strings.Join(fields, " "); got != c.fields {
+			t.Errorf("%+v: problems at %q, want %q", c.def.TagRules, got, c.fields)
+		}
+	}
+}

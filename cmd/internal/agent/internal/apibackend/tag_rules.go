@@ -1,0 +1,78 @@
+package apibackend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/health"
+	"muster/catalog/state"
+	"muster/dns/resolve"
+	"muster/metrics"
+)
+
+func tagConflicts(snap *state.Snapshot) (out []metrics.TagConflict) {
+	for _, c := range snap.TagConflicts() {
+		out = append(out, metrics.TagConflict{
+			Service: c.Holder.Name, Tag: c.Tag, Holder: c.Holder.Node + "/" + c.Holder.ID, Rival: c.Rival.Node + "/" + c.Rival.ID,
+		})
+	}
+	return out
+}
+
+// explainTagRules adds why instances lack a tag of the name that has a rule, and which exclusive tags have rivals. It
+// names no key, because the caller needs no permission for keys.
+func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
+	asked := append(strings.Split(s.Tag, "."), s.Tag)
+	for n, c := range s.Considered {
+		if c.Instance == nil {
+			continue
+		}
+		for _, r := range c.Instance.TagRules {
+			holder := holderOf(s, c.Instance.Name, r.Tag)
+			if holder != nil && c.Instance.AwaitsTag(r) && c.Status.Healthy() {
+				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
+			}
+			if c.Verdict == resolve.LacksTag && !c.Instance.HasTag(r.Tag) && slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) }) {
+				out.Considered[n].Why += whyUntagged(c, r, holder)
+			}
+		}
+	}
+	for _, i := range x.Registrations.Instances() {
+		if len(i.TagRules) == 0 || !catalog.EqualFold(i.Name, s.Service) {
+			continue
+		}
+		if err := x.Node.RequireTagRules(); err != nil {
+			out.Refused = append(out.Refused, fmt.Sprintf("instance %q: %v", i.ID, err))
+		}
+	}
+}
+
+// holderOf returns the considered instance that has an exclusive tag, or nil.
+func holderOf(s *resolve.Step, service, tag string) *catalog.Instance {
+	for _, c := range s.Considered {
+		if i := c.Instance; i != nil && i.TagRule(tag).Exclusive && i.HasTag(tag) && catalog.EqualFold(i.Name, service) {
+			return i
+		}
+	}
+	return nil
+}
+
+// whyUntagged continues the text of [resolve.LacksTag]. holder may be nil.
+func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Instance) string {
+	switch {
+	case r.Failing:
+		return ": the tag's check does not pass"
+	case r.ClaimIndex == 0:
+		return ": its node does not hold the tag's lock"
+	case slices.ContainsFunc(c.Checks, health.FromOverlay):
+		return "" // the evidence says why
+	case holder != nil:
+		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
+	case !health.Of(c.Instance, c.Checks, nil).MayHoldTag():
+		return ": it claims it, but is not healthy, or its agent cannot reach a server"
+	}
+	return ": it claims it, and the servers have not granted it"
+}
