@@ -125,6 +125,7 @@ func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 	if q.Kind == model.AllName { // two datacenters may have targets with the same address
 		got = slices.Compact(got)
 	}
+	requireOnePrimary(h, q, got)
 	want := c.world.Expect(h.Label, q) // after the query, because a timer may have made a change possible
 	mayFail := c.world.MayFail(h.Label, q.Datacenter)
 	switch q.Kind {

@@ -152,7 +152,10 @@ func (c *cluster) createTokens(at *host) {
 	if !c.ACL {
 		return
 	}
-	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "services", "Rules": `service_prefix "" { policy = "write" }`}))
+	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "services", "Rules": `
+		service_prefix "" { policy = "write" }
+		key_prefix "held/" { policy = "read" }
+		session_prefix "" { policy = "read" }`}))
 	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "public", "Rules": `
 		service_prefix "" { policy = "read" }
 		node_prefix "" { policy = "read" }

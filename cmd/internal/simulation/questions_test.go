@@ -19,7 +19,7 @@ func (c *cluster) someQuestion(h *host) model.Question {
 	case 0:
 		q.Subject = "anchor"
 	case 1, 2:
-		q.Kind, q.Tags = model.TagName, pick(c, "v1", "v2")
+		q.Kind, q.Tags = model.TagName, pick(c, "v1", "v2", model.PrimaryTag, model.LeaderTag)
 	case 3:
 		q.Kind, q.Tags = model.TagsName, pick(c, "v1.v2", "v2.v1")
 	case 4:

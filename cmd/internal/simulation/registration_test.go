@@ -16,7 +16,8 @@ type registration struct {
 	*model.Definition
 	source, check string
 	guard         model.Guard
-	nodeAddress   string // of an external one
+	nodeAddress   string   // of an external one
+	rules         []object // with TagRules
 	meta          map[string]string
 	large         bool // it may be refused for its size
 }
@@ -94,7 +95,7 @@ func (r registration) service() object {
 
 func (r registration) forAgent() object {
 	s, check := r.service(), object{"Notes": r.Notes}
-	s["Name"] = r.Service
+	s["Name"], s["TagRules"] = r.Service, r.rules
 	target := fmt.Sprint("127.0.0.1:", r.Port)
 	switch r.check {
 	case "none":

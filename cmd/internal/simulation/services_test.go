@@ -54,6 +54,9 @@ func (c *cluster) register(s plan.Step) bool {
 	if exists && old.Revocable && c.revoked {
 		return false
 	}
+	if r.TagRules = s.TagRules; r.TagRules {
+		r.rules = tagRules(h)
+	}
 	r.Revocable = s.Revocable && c.ACL && !c.revoked && !h.Server
 	if h.backends[r.ID] == nil {
 		h.backends[r.ID] = &backend{port: r.Port, status: model.Passing}
@@ -92,7 +95,7 @@ func (h *host) writeService(id string, r *registration) {
 		return
 	}
 	s := r.forAgent()
-	if r.Revocable {
+	if r.Revocable || r.TagRules { // the token of an enrolled host may read no keys
 		s["Token"] = r.token()
 	}
 	must(os.WriteFile(path, []byte(jsonOf(object{"service": s})), 0o600))
@@ -318,7 +321,10 @@ func (c *cluster) registered(h *host) {
 			answer := h.call("PUT", "/v1/agent/check/update/service:"+id, jsonOf(object{"Status": cmp.Or(status, "critical")}))
 			b.unreported = c.accepted(h, answer, false) != model.Done
 		}
-		all[id] = model.Registration{Definition: r.Definition, Status: status, Unreported: b.unreported, Maintenance: h.saved.maintenance[id].Maintenance}
+		unreported := r.TagRules && !c.reportRole(h, id) || b.unreported
+		all[id] = model.Registration{
+			Definition: r.Definition, Status: status, Promoted: r.TagRules && b.promoted, Unreported: unreported, Maintenance: h.saved.maintenance[id].Maintenance,
+		}
 	}
 	own := model.OwnNode{Maintenance: h.saved.maintenance[""].Maintenance}
 	if h.saved.nodeCheck {
@@ -333,6 +339,7 @@ func (c *cluster) registered(h *host) {
 type backend struct {
 	port       int
 	status     model.Status
+	promoted   bool // it is a primary
 	unreported bool // the agent has not taken its last report
 	warns      atomic.Bool
 	listeners  []net.Listener

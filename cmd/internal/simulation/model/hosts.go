@@ -121,6 +121,7 @@ func (w *World) Started(config Host) {
 	}
 	for _, i := range h.instances {
 		i.status.tolerate(i.interval()+ChangeTime, Critical)
+		i.claims.tolerate(ChangeTime, false)
 	}
 }
 
@@ -214,6 +215,7 @@ func (w *World) Forgotten(label string) {
 	for _, i := range h.instances {
 		i.definition.tolerate(0, nil)
 		i.maintenance.mayReturn()
+		i.claims.mayReturn()
 		i.status.tolerate(i.interval()+2*ChangeTime, Passing, Warning) // an old directory has old results
 		w.doubtIfRevoked(i)
 	}

@@ -30,6 +30,7 @@ type Definition struct {
 	Port        int
 	AdminPort   int // the named port "admin"; 0: none
 	Tags        []string
+	TagRules    bool   // it has rules for PrimaryTag and LeaderTag
 	Zone        string // empty: the node's
 	Priority    int
 	Weight      int    // in warning it is 1
@@ -69,7 +70,8 @@ func (m Maintenance) restart(f *fact[bool]) {
 type Registration struct {
 	*Definition
 	Status      Status // what its check would find now
-	Unreported  bool   // the agent may not have that status
+	Promoted    bool   // the check of PrimaryTag would pass now
+	Unreported  bool   // the agent may not have these results
 	Maintenance Maintenance
 }
 
@@ -104,6 +106,7 @@ type node struct {
 type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
+	claims      fact[bool] // the check of PrimaryTag passes
 	maintenance fact[bool]
 	last        Registration // at the last call of Registered
 }
@@ -119,7 +122,7 @@ func (w *World) node(label, dc string) *node {
 func (n *node) facts() []anyFact {
 	all := []anyFact{&n.row, &n.check, &n.maintenance}
 	for _, i := range n.instances {
-		all = append(all, &i.definition, &i.status, &i.maintenance)
+		all = append(all, &i.definition, &i.status, &i.claims, &i.maintenance)
 	}
 	return all
 }
@@ -164,6 +167,7 @@ func (w *World) Registered(label string, own OwnNode, all map[string]Registratio
 func (w *World) change(i *instance, now Registration) {
 	was := i.last
 	i.last = now
+	i.report(was, now)
 	if now.Definition != was.Definition {
 		i.definition.set(ChangeTime, now.Definition)
 		w.doubtIfRevoked(i)
@@ -273,11 +277,11 @@ func combine[T comparable](as, bs []T, f func(a, b T) T) (out []T) {
 // states returns, for each instance that a service ever had in a datacenter, the ways in which an agent may see it. The
 // empty service stands for all.
 func (w *World) states(dc, service string, in view) (all [][]state) {
-	for _, n := range w.nodes {
+	for label, n := range w.nodes {
 		for _, i := range n.instances {
 			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
 			if n.datacenter == dc && (ever || service == "") {
-				all = append(all, n.states(i, in))
+				all = append(all, w.withRuleTags(label, i, in, n.states(i, in)))
 			}
 		}
 	}

@@ -91,10 +91,10 @@ func (w *World) rows(agent string, t Table, s Selection, r Rights) (e Expectatio
 		}
 	case Instances:
 		if s.Query == "" {
-			return w.instanceRows(s.Datacenter, s.Service, func(i state) bool { return s.showsInstance(r, i) })
+			return w.instanceRows(s.Datacenter, s.Service, s.Local, func(i state) bool { return s.showsInstance(r, i) })
 		}
 		return w.runQuery(agent, s.Query, func(dc string, _ view, q *Query) Expectation {
-			return w.instanceRows(dc, q.Service, func(i state) bool { return i.healthy(q.OnlyPassing) && i.hasTags(q.Tags) })
+			return w.instanceRows(dc, q.Service, false, func(i state) bool { return i.healthy(q.OnlyPassing) && i.hasTags(q.Tags) })
 		})
 	case Services:
 		w.addServices(&e, s, r)
@@ -135,8 +135,11 @@ func (s Selection) showsInstance(r Rights, i state) bool {
 		(s.Status == "" || i.healthy(true)) && !(s.Local && i.Definition == serverInstance)
 }
 
-func (w *World) instanceRows(dc, service string, shows func(state) bool) (e Expectation) {
+func (w *World) instanceRows(dc, service string, local bool, shows func(state) bool) (e Expectation) {
 	for _, ways := range w.states(dc, service, current) {
+		if local {
+			ways = withAnyRuleTags(ways)
+		}
 		e.add(each(ways, func(i state) string {
 			if !shows(i) {
 				return ""

@@ -52,6 +52,7 @@ var uses = []choice{
 		d.onHost(Step{Do: "node-check", Value: one(d, "passing", d.status()), Off: d.chance(4)})
 	}},
 	{5, nil, (*drawer).lock},
+	{2, nil, (*drawer).failOver},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
 	{3, nil, func(d *drawer) { d.onHost(Step{Do: "configure", Settings: d.settings()}) }},

@@ -69,6 +69,7 @@ type Fields struct {
 	Address     string   `json:",omitempty"`
 	NodeAddress string   `json:",omitempty"` // of an external instance's node
 	Tags        []string `json:",omitempty"`
+	TagRules    bool     `json:",omitempty"` // only at an agent
 	AdminPort   int      `json:",omitempty"`
 	Zone        string   `json:",omitempty"`
 	Priority    int      `json:",omitempty"`

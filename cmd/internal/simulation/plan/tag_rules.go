@@ -1,0 +1,18 @@
+package plan
+
+// failOver registers two instances with tag rules, and moves the role between them. Sometimes both claim it.
+func (d *drawer) failOver() {
+	var pair [2]*Step
+	service := one(d, Services...)
+	for n := range pair {
+		pair[n] = &Step{Do: "register", At: one(d, d.hosts...), Instance: service + one(d, "-file-tcp", "-agent-none"), Fields: d.fields()}
+		pair[n].TagRules = true
+		d.registered = append(d.registered, pair[n])
+		d.add(*pair[n])
+	}
+	promote := func(s *Step, off bool) Step { return Step{Do: "promote", At: s.At, Instance: s.Instance, Off: off} }
+	d.add(Step{Do: "lock", At: pair[0].At}, promote(pair[0], false))
+	d.add(one(d, promote(pair[0], true), promote(pair[0], true), Step{Do: "bounce", At: pair[0].At, Value: "kill"}, Step{Do: "lock", At: pair[0].At, Off: true}))
+	d.add(promote(pair[1], false))
+	d.last = pair[1]
+}
