@@ -48,6 +48,7 @@ import (
 //   - the address records of a zone transfer leave out stand-bys
 //   - the address limit of an instance
 //   - the tag rules of an instance
+//   - copies of the primary datacenter's tokens, policies and roles
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
@@ -74,6 +75,9 @@ const LevelTagRules = 5
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5
+
+// LevelACLCopies is the level that adds copies of another datacenter's tokens, policies and roles.
+const LevelACLCopies = 5
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

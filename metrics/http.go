@@ -111,6 +111,7 @@ func (r *requests) Collect(out chan<- prometheus.Metric) {
 type ACL struct {
 	refusals      map[[3]string]prometheus.Counter
 	registrations prometheus.Gauge
+	lag           prometheus.Gauge
 	resources     labelSet
 	levels        labelSet
 }
@@ -124,8 +125,13 @@ func newACL(reg prometheus.Registerer) *ACL {
 		Name: "muster_acl_refused_registrations",
 		Help: "Registrations of this agent that ACLs refuse now. The catalog lacks them, or has an outdated version.",
 	})
-	reg.MustRegister(refusals, registrations)
+	lag := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_acl_replication_lag_seconds",
+		Help: "Time since the copies of the primary datacenter's tokens were last known to be current. 0 except on the leader of a secondary datacenter.",
+	})
+	reg.MustRegister(refusals, registrations, lag)
 	a := &ACL{
+		lag:           lag,
 		registrations: registrations,
 		refusals:      map[[3]string]prometheus.Counter{},
 		resources:     newLabelSet("acl", "agent", "event", "key", "keyring", "node", "operator", "query", "service", "session", "token", "login", "results"),
@@ -153,6 +159,9 @@ func (a *ACL) Refused(resource, level string, reported bool) {
 
 // SetRefusedRegistrations sets how many registrations of this agent ACLs refuse.
 func (a *ACL) SetRefusedRegistrations(n int) { a.registrations.Set(float64(n)) }
+
+// SetReplicationLag sets the age of the copies of the primary datacenter's tokens.
+func (a *ACL) SetReplicationLag(d time.Duration) { a.lag.Set(d.Seconds()) }
 
 // Certs holds the expiry times of this agent's certificates.
 type Certs struct {

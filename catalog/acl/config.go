@@ -28,13 +28,13 @@ type Config struct {
 	EnableKeyListPolicy bool `key:"acl.enable_key_list_policy"`
 	// EnableTokenPersistence saves tokens that are set over HTTP. They take precedence over Tokens.
 	EnableTokenPersistence bool `key:"acl.enable_token_persistence"`
-	// EnableTokenReplication is Consul's key for copying tokens to secondary datacenters. muster accepts it but
-	// replicates no tokens.
+	// EnableTokenReplication makes a new secondary datacenter copy although it has an initial management token. One that
+	// copies always copies tokens.
 	EnableTokenReplication bool `key:"acl.enable_token_replication"`
 	// ReportOnly allows everything except ACL changes, and reports what it would have denied. Consul has no such key.
 	ReportOnly bool `key:"acl.report_only"`
-	// PrimaryDatacenter is where Consul keeps tokens. muster does not replicate them, so it only restricts the
-	// bootstrap in other datacenters. Empty means the local one.
+	// PrimaryDatacenter is where a new datacenter copies tokens, policies and roles from. Empty means the local one. Later
+	// the replicated state names the primary.
 	PrimaryDatacenter string `key:"primary_datacenter"`
 	// Tokens are the agent's own secrets. They are the only ACL settings that a reload applies.
 	Tokens AgentTokens `key:"acl.tokens.*" reload:"yes"`

@@ -70,7 +70,7 @@ func (t *Token) setExpiration(now time.Time) error {
 }
 
 // UpdateToken returns the change that replaces a token's description and grants. The request may repeat or omit the
-// immutable fields.
+// immutable fields. [Hidden] counts as omitted, because that is how a copy reads.
 func (t Tables) UpdateToken(in Token, now time.Time) (Change, error) {
 	old, known := t.tokens.Get(in.AccessorID)
 	switch {
@@ -78,7 +78,7 @@ func (t Tables) UpdateToken(in Token, now time.Time) (Change, error) {
 		return Change{}, errorf(Invalid, "AccessorID is not a valid UUID")
 	case !known || old.Expired(now):
 		return Change{}, errorf(NotFound, "Cannot find token %q", in.AccessorID)
-	case in.SecretID != "" && secretKey(in.SecretID) != old.secretKey():
+	case in.SecretID != "" && in.SecretID != Hidden && secretKey(in.SecretID) != old.secretKey():
 		return Change{}, errorf(Invalid, "Changing a token's SecretID is not permitted")
 	case in.Local != old.Local:
 		return Change{}, errorf(Invalid, "Cannot toggle local mode of %s", in.AccessorID)

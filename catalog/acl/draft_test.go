@@ -91,7 +91,7 @@ func TestUpdateToken(t *testing.T) {
 		{Token{AccessorID: AnonymousID, Grants: Grants{Policies: []Link{p}}}, ""},
 		{Token{AccessorID: ""}, "AccessorID is not a valid UUID"},
 		{Token{AccessorID: id(9)}, `Cannot find token "` + id(9) + `"`},
-		{Token{AccessorID: id(2), SecretID: Hidden}, "Changing a token's SecretID is not permitted"},
+		{Token{AccessorID: id(2), SecretID: Hidden}, ""},
 		{Token{AccessorID: id(2), Local: true}, "Cannot toggle local mode of " + id(2)},
 		{Token{AccessorID: id(2), ExpirationTTL: time.Hour}, "Cannot change expiration time of " + id(2)},
 		{Token{AccessorID: id(2), ExpirationTime: &other}, "Cannot change expiration time of " + id(2)},

@@ -15,6 +15,9 @@ type Policy struct {
 	Hash        []byte
 	CreateIndex uint64
 	ModifyIndex uint64
+	// Copied is as in [Token]. PrimaryName is the name of the original, if an own row has that name here.
+	Copied      bool   `json:",omitempty"`
+	PrimaryName string `json:",omitempty"`
 
 	rules []Rule
 	err   error // set if this release cannot parse the rules
@@ -29,6 +32,9 @@ type Role struct {
 	Hash        []byte
 	CreateIndex uint64
 	ModifyIndex uint64
+	// Copied is as in [Token]. PrimaryName is the name of the original, if an own row has that name here.
+	Copied      bool   `json:",omitempty"`
+	PrimaryName string `json:",omitempty"`
 }
 
 // Grants holds the permissions of a token or role.

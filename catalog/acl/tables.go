@@ -87,7 +87,7 @@ func (t *Token) references() []string {
 	for _, r := range t.Roles {
 		all = append(all, reference(ofRole, r.ID, ofToken, t.AccessorID))
 	}
-	if t.AuthMethod != "" {
+	if t.AuthMethod != "" && !t.Copied { // the method of a copy is in another datacenter
 		all = append(all, reference(ofMethod, folded(t.AuthMethod), ofToken, t.AccessorID),
 			reference(ofWorkload, workloadKey(t.AuthMethod, t.Workload), ofToken, t.AccessorID))
 	}
@@ -242,7 +242,7 @@ func diff[V Row](was, now btree.Map[V], removed, added func(Row)) {
 
 // Canonical returns the token without its secret, login and derived fields. That form is the same on all agents and releases.
 func (t Token) Canonical() Token {
-	t.Hash = nil
+	t.Hash, t.Copied = nil, false // older client agents drop the mark
 	return t.WithoutLogin().Redact()
 }
 
@@ -251,12 +251,12 @@ func (p Policy) Canonical() Policy {
 	if _, builtin := builtinRules(p.ID); builtin {
 		p.Rules = ""
 	}
-	p.Hash = nil
+	p.Hash, p.Copied, p.PrimaryName = nil, false, ""
 	return p
 }
 
 // Canonical returns the role without derived fields.
 func (r Role) Canonical() Role {
-	r.Hash = nil
+	r.Hash, r.Copied, r.PrimaryName = nil, false, ""
 	return r
 }

@@ -31,6 +31,7 @@ func (t Token) describe(p *printer, meta bool) {
 	if t.ExpirationTime != nil {
 		p.field("Expiration Time", *t.ExpirationTime)
 	}
+	p.copied(t.Copied)
 	p.meta(meta, t.Hash, t.CreateIndex, t.ModifyIndex)
 }
 
@@ -56,6 +57,7 @@ func (p Policy) Entry(meta bool) string {
 func (p Policy) describe(out *printer, meta bool) {
 	out.field("Description", p.Description)
 	out.field("Datacenters", strings.Join(p.Datacenters, ", "))
+	out.copied(p.Copied)
 	out.meta(meta, p.Hash, p.CreateIndex, p.ModifyIndex)
 }
 
@@ -79,6 +81,7 @@ func (r Role) Entry(meta bool) string {
 
 func (r Role) describe(p *printer, meta bool) {
 	p.field("Description", r.Description)
+	p.copied(r.Copied)
 	p.meta(meta, r.Hash, r.CreateIndex, r.ModifyIndex)
 	p.links("Policies", r.Policies)
 	p.identities(&r.Grants)
@@ -112,6 +115,12 @@ func (p *printer) field(name string, value any) {
 func (p *printer) optional(name, value string) {
 	if value != "" {
 		p.field(name, value)
+	}
+}
+
+func (p *printer) copied(is bool) {
+	if is {
+		p.field("Copied", true)
 	}
 }
 

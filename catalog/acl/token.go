@@ -27,7 +27,9 @@ type Token struct {
 	Hash           []byte // of the mutable fields; see [Token.contentHash]
 	CreateIndex    uint64
 	ModifyIndex    uint64
-	// SecretHash replaces SecretID on client agents. Requests cannot set it.
+	// Copied marks a row that came from the primary datacenter. A request's value is ignored.
+	Copied bool `json:",omitempty"`
+	// SecretHash replaces SecretID on client agents, and in copies. Requests cannot set it.
 	SecretHash *SecretHash `json:",omitempty" key:"-"`
 }
 
@@ -87,7 +89,7 @@ func (t *Token) grantsNothing() bool {
 
 // Hide returns the token with [Hidden] as its secret.
 func (t Token) Hide() Token {
-	t.SecretID = Hidden
+	t.SecretID, t.SecretHash = Hidden, nil
 	return t
 }
 

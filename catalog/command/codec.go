@@ -41,6 +41,7 @@ const (
 	kindSetFailover         kind = 61
 	kindChangeACL           kind = 62
 	kindChangeLogins        kind = 67
+	kindCopyACL             kind = 68
 
 	kindSetZone       kind = 70
 	kindRaiseSerial   kind = 71
@@ -118,6 +119,8 @@ func newCommand(k kind) Command {
 		return &ChangeACL{}
 	case kindChangeLogins:
 		return &ChangeLogins{}
+	case kindCopyACL:
+		return &CopyACL{}
 	case kindChangeEnrolment:
 		return &ChangeEnrolment{}
 	case kindSetZoneKeys:

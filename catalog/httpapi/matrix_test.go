@@ -473,6 +473,7 @@ const matrix = `
 ......... POST /v1/acl/login < no JSON
 ?-------- POST /v1/acl/logout
 ......... GET /v1/acl/replication
+--------. PUT /v1/acl/replication < {}
 .--...... POST /v1/internal/acl/authorize < [{"Resource": "key", "Access": "write", "Segment": "app/a"}]
 ......... GET /v1/acl/x
 ......... PUT /v1/acl/x

@@ -21,6 +21,9 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 	if err := t.requireACLLevel(); err != nil && !c.Checked {
 		return command.Result{}, err
 	}
+	if err := t.protectCopy(c.Change); err != nil && !c.Checked {
+		return command.Result{}, err
+	}
 	change := t.withStorableLogin(c.Change)
 	next, err := t.acl.Apply(t.index, change)
 	if err != nil {

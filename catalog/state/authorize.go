@@ -75,6 +75,8 @@ func (p authorizer) command(c command.Command) error {
 		return p.write(acl.ACL, "")
 	case *command.ChangeEnrolment: // an invitation yields a token, and for a server all secrets
 		return p.write(acl.ACL, "")
+	case *command.CopyACL:
+		return p.write(acl.ACL, "")
 	case *command.ChangeACL: // includes bootstrap, which the leader's HTTP API commits without calling Authorize
 		return p.write(acl.ACL, "")
 	case *command.SetFailover, *command.LiftBrake, *command.SetAutopilot, *command.SetZoneKeys, *command.SetTSIGKey, *command.DeleteTSIGKey, *command.ChangeRecords, *command.DropRecords:

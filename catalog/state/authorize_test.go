@@ -147,6 +147,7 @@ func TestAuthorize(t *testing.T) {
 
 		{"a token", aclToken(1), "acl read, operator write", `acl:write'`},
 		{"an auth method", &command.ChangeLogins{}, "", `acl:write'`},
+		{"copies", &command.CopyACL{}, "", `acl:write'`},
 		{"an invitation", &command.ChangeEnrolment{}, "", `acl:write'`},
 		{"the first token", &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{}, Bootstrap: true}}, "", `acl:write'`},
 		{"the first token again", &command.ChangeACL{Change: acl.Change{SetToken: &acl.Token{}, Bootstrap: true, Reset: 7}}, "", `acl:write'`},

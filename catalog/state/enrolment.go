@@ -271,7 +271,7 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		if c.hasACL {
 			c.addTokens()
 		} else {
-			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule)
+			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule, recordACLSource)
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})

@@ -18,6 +18,7 @@ func applySetLevel(t *tx, c *command.SetLevel) (command.Result, error) {
 	if t.level == 0 {
 		t.mixTag = t.computeMixTag()
 	}
+	t.keepOwnACL(c.Level)
 	reshapes := reshapesZones(t.level, c.Level)
 	t.level, t.lineage = c.Level, c.Lineage
 	if t.zone == nil && t.level >= catalog.LevelDNS {

@@ -35,6 +35,7 @@ type tables struct {
 	bindingRules table[acl.BindingRule]
 	trust        *enrolment.Trust // nil: the servers have no CA
 	acl          acl.Tables
+	aclSource    *catalog.ACLSource   // nil: never set
 	autopilot    *catalog.Autopilot   // nil: never set
 	datacenters  *catalog.Datacenters // nil: never set
 	zoneKeys     *zonekeys.Set        // nil: the DNS zones are not signed
@@ -79,6 +80,7 @@ const (
 	recordPolicy        recordKind = 62
 	recordRole          recordKind = 63
 	recordBootstrap     recordKind = 64
+	recordACLSource     recordKind = 67
 	recordAuthMethod    recordKind = 68
 	recordBindingRule   recordKind = 69
 	recordZone          recordKind = 70
@@ -113,7 +115,7 @@ func newSchema() *descriptors {
 		tokensTable, policiesTable, rolesTable, bootstrapRow(),
 		methodsTable(), bindingRulesTable(),
 		tsigKeysTable(), recordsTable(),
-		autopilotRow(), datacentersRow(), zoneKeysRow(), zoneRow(), levelRow(),
+		autopilotRow(), datacentersRow(), aclSourceRow(), zoneKeysRow(), zoneRow(), levelRow(),
 	}
 	for _, d := range s.all {
 		s.byKind[d.info().kind] = d

@@ -16,6 +16,7 @@ func laterWrites() []command.Command {
 		&command.FireEvent{Name: "later"},
 		aclPolicy(9, `acl = "read"`),
 		setMethod("later"), setRule("r9", "later"),
+		copyOfPolicy(2, 10, false),
 		&command.SetTSIGKey{Key: tsigKey("later", "*.later")},
 	}
 }

@@ -246,6 +246,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyChangeLogins(t, c)
 	case *command.ChangeRecords:
 		return applyChangeRecords(t, c)
+	case *command.CopyACL:
+		return applyCopyACL(t, c)
 	case *command.CreateSession:
 		return applyCreateSession(t, c)
 	case *command.DeleteKey:

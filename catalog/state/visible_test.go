@@ -97,6 +97,7 @@ var unfiltered = map[string][]string{
 		"AuthMethod", "AuthMethods", "BindingRule", "BindingRules", "LoginsIndex", "RequireLoginsLevel",
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
+		"ACLSource", "ACLSourceChanged", "GlobalACL", "RequireACLCopiesLevel",
 		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
 	},
 	"is for the agent's own registrations, and on no route": {"Inherited"},

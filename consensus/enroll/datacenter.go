@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -61,6 +62,7 @@ func (s *Server) admitDatacenter(ctx context.Context, q request, ca *x509.Certif
 	}
 	own := s.ownLink(snap)
 	r := reply{Grant: Grant{Cluster: Cluster{Datacenter: link.Datacenter, Domain: s.Node.Issuer().Domain}}}
+	r.Cluster.Primary = cmp.Or(snap.ACLSource().PrimaryOf(own.Datacenter), own.Datacenter)
 	r.Cluster.GossipKeys, own.Gossip = s.Datacenter.WANGossip()
 	r.Links = append(introductions(snap.Trust(), link.Datacenter), own)
 	return r, nil

@@ -54,11 +54,11 @@ func (i Issuer) Found(node string, key crypto.Signer, addr string) (Founding, er
 	if err != nil {
 		return Founding{}, err
 	}
-	return i.FoundOn(&enrolment.Trust{Generation: 1, Signer: ca}, node, key, addr)
+	return i.FoundOn(&enrolment.Trust{Generation: 1, Signer: ca}, "", node, key, addr)
 }
 
-// FoundOn is Found with a given trust.
-func (i Issuer) FoundOn(trust *enrolment.Trust, node string, key crypto.Signer, addr string) (Founding, error) {
+// FoundOn is Found with a given trust. The new datacenter copies the tokens of primary, unless that is empty.
+func (i Issuer) FoundOn(trust *enrolment.Trust, primary, node string, key crypto.Signer, addr string) (Founding, error) {
 	own, err := selfSigned(key)
 	if err != nil {
 		return Founding{}, err
@@ -75,15 +75,20 @@ func (i Issuer) FoundOn(trust *enrolment.Trust, node string, key crypto.Signer, 
 	policy := func(name, about, rules string) command.Command {
 		return &command.ChangeACL{Change: acl.Change{SetPolicy: &acl.Policy{ID: uuid.NewString(), Name: name, Description: about, Rules: rules}}}
 	}
-	f.File, errs[3] = command.Encode(&command.Batch{Commands: []command.Command{
+	rows := []command.Command{
 		&command.ChangeACL{Change: acl.InitialToken(f.ManagementToken, acl.Fresh{ID: uuid.NewString(), Now: now})},
 		&command.ChangeEnrolment{SetTrust: trust},
 		&command.ChangeEnrolment{Admit: first},
 		&command.ChangeEnrolment{Invite: servers},
 		&command.ChangeEnrolment{Invite: clients},
-		policy(PrometheusPolicy, "reads metrics and finds targets", readCatalog),
-		policy(UIPolicy, "reads everything but keys and secrets", readCatalog+"query_prefix \"\" { policy = \"read\" }\noperator = \"read\"\n"),
-	}})
+	}
+	if primary != "" { // its policies for programs come as copies
+		rows = append(rows, command.StartCopying(primary))
+	} else {
+		rows = append(rows, policy(PrometheusPolicy, "reads metrics and finds targets", readCatalog),
+			policy(UIPolicy, "reads everything but keys and secrets", readCatalog+"query_prefix \"\" { policy = \"read\" }\noperator = \"read\"\n"))
+	}
+	f.File, errs[3] = command.Encode(&command.Batch{Commands: rows})
 	return f, errors.Join(errs[:]...)
 }
 

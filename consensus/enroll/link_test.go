@@ -109,7 +109,7 @@ func (w *world) invited(by *site, name string) *site {
 	key, keyPEM := newKey()
 	trust, _, err := LinkDatacenter(c.t.Context(), by.dial, by.inviteDatacenter(name), must(NewAuthority()))
 	c.check(err)
-	c.start(must(c.issuer.FoundOn(trust, "s1", key, c.addr)), key, keyPEM)
+	c.start(must(c.issuer.FoundOn(trust, "", "s1", key, c.addr)), key, keyPEM)
 	return w.add(c)
 }
 

@@ -69,6 +69,7 @@ type Cluster struct {
 	Join               []string // gossip addresses of the servers
 	Step               Step     `json:",omitempty"` // the leader's
 	PlainGossip        bool     `json:",omitempty"` // the leader accepts gossip in plain text
+	Primary            string   `json:",omitempty"` // for a new datacenter: whose tokens it copies
 }
 
 const (

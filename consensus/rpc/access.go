@@ -212,11 +212,12 @@ var routes = map[string]endpoint{
 	pathStatus:  {method: http.MethodGet, callers: servers, answer: (*Server).status},
 	pathLeases:  {method: http.MethodGet, callers: servers, answer: (*Server).reportLeases}, // hashes, not names
 
-	pathLeave:    {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
-	pathTimeline: {method: http.MethodGet, callers: trustedServers, stream: (*Server).timeline},
-	pathFeed:     {method: http.MethodGet, callers: followers, stream: (*Server).feed},
-	pathDNS:      {method: http.MethodPost, callers: agents, answer: (*Server).dnsQuery},
-	pathSign:     {method: http.MethodPost, callers: agents, answer: (*Server).sign}, // it confirms only what is in the feed
+	pathLeave:     {method: http.MethodGet, callers: leavingServer, answer: (*Server).leave},
+	pathTimeline:  {method: http.MethodGet, callers: trustedServers, stream: (*Server).timeline},
+	pathFeed:      {method: http.MethodGet, callers: followers, stream: (*Server).feed},
+	pathGlobalACL: {method: http.MethodGet, callers: secondaries, stream: (*Server).globalACL},
+	pathDNS:       {method: http.MethodPost, callers: agents, answer: (*Server).dnsQuery},
+	pathSign:      {method: http.MethodPost, callers: agents, answer: (*Server).sign}, // it confirms only what is in the feed
 
 	// The body is checked instead: an update needs its TSIG signature, and a command needs its own permission.
 	routeUpdate: {method: http.MethodPost, callers: everyone, answer: (*Server).dnsUpdate},
@@ -260,13 +261,15 @@ func writesSomeNode(_ Access, _ *http.Request, who acl.Caller) error {
 
 // mayFollow requires write permission on the follower's own node. A server of another datacenter has no node here, so
 // it needs read permission on everything in the feed.
-func mayFollow(_ Access, r *http.Request, who acl.Caller) error {
+func mayFollow(a Access, r *http.Request, who acl.Caller) error {
 	query := r.URL.Query()
 	switch node := query.Get(nodeParam); {
 	case node != "":
 		return who.Require(acl.Node, acl.Write, node)
 	case query.Has(aclParam):
 		return who.RequireBelow(acl.Node, acl.Write, "")
+	case readsEverything(a, r, who) == nil: // the replication token of Consul's manual
+		return nil
 	}
 	for _, of := range []acl.Resource{acl.Node, acl.Service, acl.Query, acl.Event} {
 		if err := who.RequireBelow(of, acl.Read, ""); err != nil {

@@ -208,6 +208,8 @@ func (p *port) call(method, target string, body []byte) reply {
 	switch {
 	case resp.StatusCode == http.StatusForbidden:
 		return refuse(catalog.Errorf(catalog.Denied, "%w", responseError(resp)))
+	case resp.StatusCode == http.StatusConflict && target == pathGlobalACL: // admitted, but there are no tokens
+		return reply{}
 	case resp.StatusCode != http.StatusOK:
 		text, _ := io.ReadAll(resp.Body)
 		p.t.Fatalf("%s: %s %s", target, resp.Status, text)
@@ -266,6 +268,7 @@ var routeMatrix = []struct{ admits, target string }{
 	{"...n...m LCNMDSH rwfF", "/rpc/feed?since=0&node=n1&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0&acl=3"},
 	{".......m LCNMDSH rwfF", "/rpc/feed?since=0"},
+	{".......m LCNMDSH ..fF", "/rpc/acl"},
 	{"...nx..m LCNMDSH rwfF", "/rpc/dns?client=::1"},
 	{"...nx..m LCNMDSH rwfF", "/rpc/sign?index=0"},
 	{"0usnxaom LCNMDSH rwfF", "/rpc/dns?client=::1&update=1"},
@@ -304,6 +307,7 @@ var commandMatrix = []struct {
 	{"........ ....... ....", &command.ChangeACL{Change: acl.Change{DeleteToken: queryID}, Checked: true}},
 	{".......m ...M... ....", &command.ChangeLogins{DeleteRule: queryID}},
 	{"........ ....... ....", &command.ChangeEnrolment{RevokeHost: "n1"}},
+	{"........ ....... ....", &command.CopyACL{}},
 	{byOperator, &command.SetFailover{}},
 	{byOperator, &command.LiftBrake{}},
 	{byOperator, &command.SetAutopilot{}},

@@ -201,7 +201,10 @@ func (s *Server) validate(ctx context.Context, c command.Command) error {
 		change, isACL := part.(*command.ChangeACL)
 		_, isEnrolment := part.(*command.ChangeEnrolment)
 		_, isLogins := part.(*command.ChangeLogins)
+		_, isCopy := part.(*command.CopyACL)
 		switch {
+		case isCopy:
+			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader copies tokens, policies and roles")
 		case isEnrolment:
 			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader changes the CA, invitations and hosts")
 		case (isACL || isLogins) && s.cfg.Access == nil: // the token would become valid when ACLs are turned on

@@ -215,6 +215,15 @@ groups:
           description: "Its copies may be outdated. muster doctor on that agent shows the error."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustersourcenotcurrent"
 
+      - alert: MusterTokenCopiesBehind
+        expr: max by (job, cluster) (muster_acl_replication_lag_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copies of the primary datacenter's tokens are {{ $value | humanizeDuration }} old"
+          description: "They keep working, but revocations do not arrive. muster acl replication says why."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustertokencopiesbehind"
+
       - alert: MusterDatacenterLost
         # "unless" leaves out the agent's own datacenter, which MusterStale covers.
         expr: max by (job, cluster, datacenter) (muster_datacenter_age_seconds unless muster_leader_known) > 60

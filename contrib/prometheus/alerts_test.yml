@@ -215,6 +215,18 @@ tests:
           - {labels: '{alertname="MusterDatacenterLost"}', value: 1}
           - {labels: '{alertname="MusterFailureSlow"}', value: 1}
 
+  - name: the copies of tokens fall behind
+    interval: 1m
+    input_series:
+      - {series: 'muster_acl_replication_lag_seconds{job="muster", instance="a"}', values: '1x10 30+60x10'}
+      - {series: 'muster_acl_replication_lag_seconds{job="muster", instance="b"}', values: '0x21'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="MusterTokenCopiesBehind", alertstate="firing"}', eval_time: 11m}
+      - expr: count(ALERTS{alertname="MusterTokenCopiesBehind", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{}', value: 1}
+
   - name: certificates of two weeks less an hour, and of 30 days
     interval: 1m
     input_series:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Grows a cluster from `muster init`. The datacenter ams starts from an invitation, and lon from its own init. Under DNS load they go through new CAs,
-# a new gossip key, an outage and revocations. Meanwhile short-lived hosts come and go.
+# a new gossip key, an outage and revocations. Meanwhile short-lived hosts come and go, and both copy the tokens of fra.
 # Usage: contrib/test/growth.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl
@@ -32,6 +32,9 @@ revoked() { admin fra host list -format json | jq -r '.[] | select(.Revoked).Nod
 key_of() { jq -r .encrypt "$tmp/$1.d/enrolment.json"; }
 # change_key DATACENTER NEW OLD
 change_key() { for change in "-install=$2" "-use=$2" "-remove=$3"; do await 30 "keyring ${change%%=*}" admin "$1" keyring "$change"; done; }
+# as TOKEN HOST COMMAND...: runs a command with a secret. knows HOST TOKEN prints the HTTP status of that token there.
+as() { MUSTER_HTTP_ADDR=${ip[$2]}:8500 MUSTER_HTTP_TOKEN=$1 "$MUSTER" "${@:3}"; }
+knows() { curl -so /dev/null -w '%{http_code}' -H "X-Consul-Token: $2" "${ip[$1]}:8500/v1/acl/token/self"; }
 # follows READER DATACENTER: a new node of a datacenter reaches the DNS of a host in another one.
 nodes=0
 follows() {
@@ -58,6 +61,19 @@ is "${ip[ams]}" query web on-ams.service.ams
 is "${ip[web]}" query ams on-web.service.fra
 [ "$(ca fra .Fingerprint)" != "$(ca ams .Fingerprint)" ] || fail 'the invitation has given away the CA'
 
+step 'the tokens of fra are valid there'
+root=$(<"$tmp/fra.d/tokens/management.token")
+is 200 knows ams "$root"
+as "$root" ams acl policy create -name shop -rules 'key_prefix "shop/" { policy = "write" }' >/dev/null
+read -r accessor shop < <(as "$root" ams acl token create -format json -policy-name ui | jq -r '.AccessorID + " " + .SecretID')
+await 30 'update a copy' as "$root" ams acl token update -id "$accessor" -policy-name shop
+await 30 'a write with ?dc' as "$shop" web kv put -datacenter ams shop/color red
+is 403 knows ams "$(<"$tmp/web.d/tokens/host.token")"
+is 403 knows fra "$(<"$tmp/ams.d/tokens/management.token")"
+refused 'the row is a copy' admin ams acl token delete -id "$accessor"
+if grep -rqF -e "$shop" -e "$root" "$tmp/ams"; then fail 'ams has stored a secret of fra'; fi
+await_match 30 'doctor' '*are copied from fra*' admin ams doctor
+
 load() { while [ ! -e "$tmp/done" ]; do echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; done >"$tmp/answers"; }
 load &
 client=$!
@@ -82,6 +98,11 @@ await 30 'join -wan' admin lon join -wan "${ip[fra]}"
 follows web lon
 is 'ams:current fra:current' links lon
 follows ams lon
+is 403 knows lon "$shop"
+await_match 30 'collisions' '*policy ui is copied as ui-fra*nothing was changed*' admin lon acl replication -primary fra
+is 403 knows lon "$shop"
+await 30 'lon copies' admin lon acl replication -primary fra -force
+is 200 knows lon "$shop"
 
 step 'the names of the short-lived hosts are free'
 is 'dies leaves' revoked
@@ -106,8 +127,11 @@ is 'fra.fra lon.lon' alive
 await_match 0 'replace' '*the datacenter ams may still trust an older CA*' admin fra tls ca replace
 for dc in fra lon; do is false uses_shared $dc; done
 follows web lon
+admin fra acl token delete -id "$accessor" >/dev/null
+is 403 knows lon "$shop"
 rm -f "$tmp/ams/gossip-wan/members.json"
 start ams
+is 403 knows ams "$shop"
 follows ams fra
 follows web ams
 follows lon ams
@@ -124,6 +148,9 @@ follows web ams
 admin fra host revoke -datacenter lon >/dev/null
 is 'ams:current lon:revoked' links fra
 is 'ams:current fra:behind' links lon
+await_match 30 'lon gets no more changes' '*behind:*' admin lon acl replication
+is 200 knows lon "$root"
+await 30 'lon becomes a primary' admin lon acl replication -primary lon
 
 touch "$tmp/done"
 wait $client

@@ -358,7 +358,7 @@ func TestBootstrapInSecondaryDatacenter(t *testing.T) {
 	if code, text := a.call("PUT", "/v1/acl/bootstrap", ""); code != 403 || !strings.Contains(text, "no longer allowed") {
 		t.Errorf("twice: %d %s", code, text)
 	}
-	if !strings.Contains(a.log.String(), "not replicated") {
+	if !strings.Contains(a.log.String(), "only with acl.tokens.replication") {
 		t.Errorf("no warning in the log:\n%s", a.log)
 	}
 }

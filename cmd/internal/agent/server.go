@@ -30,6 +30,7 @@ import (
 	"muster/cmd/internal/agent/internal/trust"
 	"muster/cmd/internal/config"
 	"muster/consensus"
+	"muster/consensus/aclcopy"
 	"muster/consensus/divergence"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
@@ -59,6 +60,7 @@ type serverRole struct {
 	trust                    *trust.Server
 	leader                   *leader.Leader
 	operator                 *apibackend.Operator
+	copier                   *aclcopy.Copier // nil: ACLs are off
 	keeper                   *archive.Keeper // nil without periodic snapshots
 }
 
@@ -233,6 +235,13 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 		_, err := enrolment.ReplaceCA(ctx)
 		return err
 	}, enrolment.Logger)
+	if s.enforcer != nil {
+		s.copier = &aclcopy.Copier{
+			Datacenter: cfg.Datacenter, Config: s.enforcer.Config, Snapshot: s.node.State.Snapshot, Raft: s.replica, Primary: s.forwarder,
+			Logger: s.logs.With("component", "leader"),
+		}
+		deps.ACL.Copier = s.copier
+	}
 	sessions := leader.NewSessionClock(s.replica, s.node.Snapshot, s.logs.With("component", "leader"))
 	s.leader = leader.New(s.leaderConfig(cfg, sessions))
 	s.operator = &apibackend.Operator{
@@ -240,7 +249,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 	}
 	enrolment.Operator = s.operator
 
-	s.reporter.Role = &apibackend.ServerReporter{Operator: s.operator, Comparison: s.comparison, Transfer: s.transfer}
+	s.reporter.Role = &apibackend.ServerReporter{Operator: s.operator, Comparison: s.comparison, Transfer: s.transfer, Copier: s.copier}
 	deps.Operator, deps.Enrolment, deps.Snapshots, deps.Sessions, deps.Timeline = s.operator, enrolment, snapshots, sessions, s.timeline
 	deps.ToCurrentServer = s.forwarder.ProxyRead()
 	deps.Leader = apibackend.LeaderRouter{Own: s.addr, Replica: s.replica, Proxy: s.forwarder.ProxyToLeader()}.Find
@@ -277,11 +286,12 @@ func (s *serverRole) buildSnapshots(cfg *config.Config, snapshots *apibackend.Sn
 // leaderConfig returns the dependencies of the leader's duties.
 func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionClock) leader.Config {
 	var initial func() string
-	if s.enforcer != nil {
-		initial = func() string { return string(s.enforcer.Tokens().InitialManagement) }
+	duties := []leader.Duty{s.transfer, s.trust, &s.sources}
+	if s.copier != nil {
+		initial, duties = s.copier.InitialManagement, append(duties, s.copier)
 	}
 	return leader.Config{
-		InitialManagement: initial, Duties: []leader.Duty{s.transfer, s.trust, &s.sources},
+		InitialManagement: initial, Duties: duties,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: s.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node,
 		Status: s.Status, Ask: s.forwarder.Status,

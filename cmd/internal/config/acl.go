@@ -20,9 +20,9 @@ func (b *builder) acl() {
 		c.Enabled = true
 	}
 	c.PrimaryDatacenter = cmp.Or(c.PrimaryDatacenter, b.extra.ACLDatacenter)
-	if c.Enabled && c.Secondary(b.cfg.Datacenter) {
-		b.warn(fmt.Sprintf("primary_datacenter: tokens, policies and roles are not replicated from %q, so this datacenter needs its own. "+
-			"For the first token, set acl.tokens.initial_management on its servers", c.PrimaryDatacenter))
+	if c.Enabled && c.Secondary(b.cfg.Datacenter) && b.cfg.Server && c.Tokens.Replication == "" {
+		b.warn(fmt.Sprintf("primary_datacenter: a new datacenter copies tokens, policies and roles from %q only with acl.tokens.replication. "+
+			"`muster acl replication` shows whether this one does", c.PrimaryDatacenter))
 	}
 	if defaults := acl.DefaultConfig(); !c.Enabled { // with ACLs on, an empty policy is an error and never means "allow"
 		c.DefaultPolicy, c.DownPolicy = cmp.Or(c.DefaultPolicy, defaults.DefaultPolicy), cmp.Or(c.DownPolicy, defaults.DownPolicy)

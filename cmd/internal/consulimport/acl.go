@@ -36,7 +36,7 @@ func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 	if answer, is := errors.AsType[*client.Error](err); is && answer.Status == http.StatusUnauthorized {
 		return errors.New("ACLs protect this data in Consul, and are off in muster: turn them on, or import with -without-acls")
 	}
-	if err == nil && slices.ContainsFunc(tokens, func(t acl.Token) bool { return t.SecretID == acl.Hidden }) {
+	if err == nil && slices.ContainsFunc(tokens, func(t acl.Token) bool { return t.SecretID == acl.Hidden && t.AccessorID == acl.AnonymousID }) { // copies are always hidden
 		err = errors.New("the token lacks acl:write")
 	}
 	if err != nil {

@@ -84,6 +84,7 @@ var allChecks = []check{
 	{name: "gossip", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: checkGossip},
 	{name: "keyring", needs: []precondition{needsAgent}, diagnose: checkKeyring},
 	{name: "tokens", diagnose: checkTokens},
+	{name: "replication", diagnose: checkReplication},
 	{name: "certificates", needs: []precondition{needsSettings}, diagnose: checkCertificates},
 	{name: "clock", diagnose: checkClock},
 	{name: "dnssec", needs: []precondition{needsAgent}, diagnose: checkDNSSEC},

@@ -190,6 +190,7 @@ var actions = map[string]map[string]action{
 		"rename":         (*cluster).rename,        // At gets another node name
 		"grant":          (*cluster).grant,         // At gives the reader Name its Rights; Off deletes its token
 		"revoke":         (*cluster).revoke,        // the token of revocable instances, At
+		"roam":           (*cluster).roam,          // a new token, At, works in both datacenters until it is revoked
 		"exclude":        (*cluster).exclude,       // dc2 from failover, At; Off includes it
 		"lift":           (*cluster).lift,          // the brake, At
 		"leave":          (*cluster).leave,         // At, a client
@@ -224,7 +225,7 @@ func (c *cluster) install() {
 	c.startRecursor()
 	first := c.addHost("s", 1)
 	if c.Enrolled {
-		c.found(first, "", "init")
+		c.found(first)
 	} else {
 		c.startAgent(first)
 	}
@@ -235,11 +236,13 @@ func (c *cluster) install() {
 	if c.Remote {
 		remote := c.addHost("r", 1)
 		if c.Enrolled {
-			c.found(remote, invite(first, object{"Role": "datacenter", "Datacenter": model.Remote}), "enroll")
+			c.setUp(remote, invite(first, object{"Role": "datacenter", "Datacenter": model.Remote}), "enroll")
+			c.startAgent(remote)
+			remote.insist("GET", "/v1/acl/token/self", "") // all tokens are copies
 		} else {
 			c.startAgent(remote)
+			c.createTokens(remote)
 		}
-		c.createTokens(remote)
 	}
 	c.prepareZone(first)
 	for n := range c.Clients {

@@ -64,8 +64,8 @@ func readFile(path ...string) string {
 }
 
 // found starts a datacenter, and gives it the management token that the test uses everywhere.
-func (c *cluster) found(h *host, invitation, command string) {
-	c.setUp(h, invitation, command)
+func (c *cluster) found(h *host) {
+	c.setUp(h, "", "init")
 	c.startAgent(h)
 	h.insistWith(readFile(h.configDir(), console.ManagementTokenFile), "PUT", "/v1/acl/token",
 		jsonOf(object{"SecretID": managementToken, "Policies": []object{{"Name": "global-management"}}}))

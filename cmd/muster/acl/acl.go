@@ -34,6 +34,7 @@ func Command(c *console.Console) *cli.Command {
 			{Name: "binding-rule", Usage: "manage which permissions a login gets", Subcommands: s.ruleCommands()},
 			{Name: "templated-policy", Usage: "show the built-in templates of policies", Subcommands: s.templateCommands()},
 			s.setAgentTokenCommand(),
+			s.replicationCommand(),
 		},
 	}
 }

@@ -45,9 +45,9 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	}
 	from := newCluster(cfg)
 	from.cluster.Datacenter, from.cluster.Domain, from.cluster.GossipKeys = cluster.Datacenter, cluster.Domain, cluster.GossipKeys
-	from.invitation, from.result = t.ID(), from.result+" It joins the other datacenters when its agent runs."
+	from.invitation, from.result = t.ID(), from.result+" It joins the other datacenters when its agent runs, and copies the tokens, policies and roles of "+cluster.Primary+"."
 	from.found = func(i enroll.Issuer, node string, key crypto.Signer, addr string) (enroll.Founding, error) {
-		return i.FoundOn(trust, node, key, addr)
+		return i.FoundOn(trust, cluster.Primary, node, key, addr)
 	}
 	err = s.foundFrom(c, h, from)
 	if _, done := h.done(); done { // also if the agent has not started

@@ -69,7 +69,7 @@ func Routes(d Deps) []endpoint.Route {
 		endpoint.NewRoute("/v1/acl/templated-policies", endpoint.OnServer, read(listTemplates)),
 		endpoint.NewRoute("/v1/acl/templated-policy/name/{name}", endpoint.OnServer, read(readTemplate)),
 		endpoint.NewRoute("/v1/acl/templated-policy/preview/{name}", endpoint.OnServer, endpoint.Post(reads, h.read(previewTemplate))),
-		endpoint.NewRoute("/v1/acl/replication", endpoint.OnServer, endpoint.Get(endpoint.Public, replicationStatus)),
+		endpoint.NewRoute("/v1/acl/replication", endpoint.OnServer, endpoint.Get(endpoint.Public, h.replicationStatus), endpoint.Put(changes, h.setPrimary)),
 		endpoint.NewRoute("/v1/acl/{path}", endpoint.Local, allMethods(func(*endpoint.Request) (endpoint.Response, error) { return endpoint.Response{}, endpoint.ErrNoRoute })...),
 		endpoint.NewRoute("/v1/agent/token/{kind}", endpoint.Local, endpoint.Put(endpoint.AgentWrite, h.setAgentToken)),
 		endpoint.NewRoute("/v1/internal/acl/authorize", endpoint.Local, endpoint.Post(endpoint.AnyToken, h.authorize)),
@@ -102,6 +102,9 @@ func (h *handlers) write(change changeFunc) endpoint.Handler {
 		if err != nil {
 			return endpoint.Response{}, endpoint.ACLError(err)
 		}
+		if res, forwarded, err := h.forwardGlobal(r, snap); forwarded || err != nil {
+			return res, err
+		}
 		c, err := change(r, snap.ACL(), r.Caller())
 		if err == nil {
 			snap, err = h.commit(r, c)
@@ -110,6 +113,7 @@ func (h *handlers) write(change changeFunc) endpoint.Handler {
 			return endpoint.Response{}, endpoint.ACLError(err)
 		}
 		res, err := changedRow(snap.ACL(), c)
+		r.TellSecondary(&res, snap.ACLIndex())
 		return res, endpoint.ACLError(err)
 	}
 }
@@ -161,7 +165,9 @@ func changedRow(t acl.Tables, c acl.Change) (endpoint.Response, error) {
 	known := true
 	switch {
 	case c.SetToken != nil:
-		row, known = t.Token(c.SetToken.AccessorID)
+		var token acl.Token
+		token, known = t.Token(c.SetToken.AccessorID)
+		row = withoutHash(token)
 	case c.SetPolicy != nil:
 		row, known = t.Policy(c.SetPolicy.ID)
 	case c.SetRole != nil:

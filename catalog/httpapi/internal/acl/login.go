@@ -50,7 +50,7 @@ func (h *handlers) loginChange(r *endpoint.Request, in *acl.LoginRequest) (*comm
 	}
 	m, who, err := h.verify(r, in)
 	if err == nil {
-		err = h.checkLocality(m)
+		err = h.checkLocality(r.UnfilteredSnapshot(), m)
 	}
 	if err != nil {
 		return nil, err
@@ -128,11 +128,16 @@ func (h *handlers) logout(r *endpoint.Request) (endpoint.Response, error) {
 	if token.AuthMethod == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "Permission denied: the token does not come from a login; delete it with `muster acl token delete`")
 	}
+	if primary := h.primary(snap); token.Copied && primary != "" {
+		return r.ForwardToPrimary(primary)
+	}
 	err = commitAsLeader(r, &command.ChangeACL{Change: acl.Change{DeleteToken: token.AccessorID}})
 	if catalog.CodeOf(err) == catalog.NotFound { // another logout came first
 		err = endpoint.ACLError(acl.ErrNotFound)
 	}
-	return endpoint.JSON(true), err
+	res := endpoint.JSON(true)
+	r.TellSecondary(&res, r.UnfilteredSnapshot().ACLIndex())
+	return res, err
 }
 
 // commitAsLeader commits a command for which the caller has no permission. A leader that has just been deposed forwards

@@ -106,13 +106,13 @@ func changedLoginRow(snap *state.Snapshot, c *command.ChangeLogins) (endpoint.Re
 }
 
 // setMethod creates or replaces a method. It fetches the issuer's keys, so a wrong URL is refused immediately.
-func (h *handlers) setMethod(r *endpoint.Request, _ *state.Snapshot) (*command.ChangeLogins, error) {
+func (h *handlers) setMethod(r *endpoint.Request, snap *state.Snapshot) (*command.ChangeLogins, error) {
 	m, err := acl.DecodeMethod(r.Body)
 	if err == nil {
 		_, err = idFromPath(r, "name", "Name", &m.Name)
 	}
 	if err == nil {
-		err = cmp.Or(m.Check(), h.checkLocality(&m))
+		err = cmp.Or(m.Check(), h.checkLocality(snap, &m))
 	}
 	if err != nil {
 		return nil, err
@@ -125,9 +125,9 @@ func (h *handlers) setMethod(r *endpoint.Request, _ *state.Snapshot) (*command.C
 }
 
 // checkLocality refuses global tokens outside the primary datacenter.
-func (h *handlers) checkLocality(m *acl.AuthMethod) error {
-	if cfg := h.ACL.Config(); m.TokenLocality == acl.GlobalTokens && cfg.Secondary(h.Datacenter) {
-		return catalog.Errorf(catalog.Invalid, "the auth method %q has the TokenLocality 'global', which only the primary datacenter %q can use", m.Name, cfg.PrimaryDatacenter)
+func (h *handlers) checkLocality(snap *state.Snapshot, m *acl.AuthMethod) error {
+	if primary := h.expectedPrimary(snap); m.TokenLocality == acl.GlobalTokens && primary != "" {
+		return catalog.Errorf(catalog.Invalid, "the auth method %q has the TokenLocality 'global', which only the primary datacenter %q can use", m.Name, primary)
 	}
 	return nil
 }

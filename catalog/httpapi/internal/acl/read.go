@@ -15,6 +15,14 @@ func redactToken(caller acl.Caller, t acl.Token) acl.Token {
 	if t.AccessorID != caller.AccessorID && !caller.Decide(acl.ACL, "").Allows(acl.Write) {
 		return t.Hide()
 	}
+	return withoutHash(t)
+}
+
+// withoutHash hides the secret of a token that came from another datacenter, and has only its hash.
+func withoutHash(t acl.Token) acl.Token {
+	if t.SecretHash != nil {
+		return t.Hide()
+	}
 	return t
 }
 
@@ -56,6 +64,9 @@ func (h *handlers) tokenResult(r *endpoint.Request, snap *state.Snapshot, caller
 		return endpoint.Result{}, acl.ErrNoToken
 	}
 	t = redactToken(caller, t)
+	if t.SecretID == acl.Hidden && accessor == caller.AccessorID { // a copy, whose secret only the request has
+		t.SecretID = r.Secret()
+	}
 	if !r.Has("expanded") {
 		return endpoint.Result{Value: t, Index: snap.TokensIndex()}, nil
 	}
@@ -147,17 +158,4 @@ func previewTemplate(r *endpoint.Request, _ *state.Snapshot, _ acl.Caller) (endp
 	}
 	p, err := (&acl.TemplatedPolicy{TemplateName: name, TemplateVariables: &in}).Policy()
 	return endpoint.Result{Value: p}, err
-}
-
-// replicationStatus reports that ACL replication is disabled.
-func replicationStatus(*endpoint.Request) (endpoint.Response, error) {
-	var status struct {
-		Enabled, Running                     bool
-		SourceDatacenter, ReplicationType    string
-		ReplicatedIndex, ReplicatedRoleIndex uint64
-		ReplicatedTokenIndex                 uint64
-		LastSuccess, LastError               time.Time
-		LastErrorMessage                     string
-	}
-	return endpoint.JSON(status), nil
 }

@@ -115,11 +115,8 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, err
 	}
 	reset, allowed := h.resetIndex()
-	if cfg := h.ACL.Config(); cfg.Secondary(h.Datacenter) && snap.ACL().Bootstrapped() == 0 && !allowed {
-		// Consul refuses a bootstrap in a secondary datacenter, so users with Consul's config files do not expect it to
-		// be open.
-		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "Permission denied: primary_datacenter is %q, and its tokens are not replicated. "+
-			"To bootstrap this datacenter, write 0 into acl-bootstrap-reset in the leader's data directory, or set acl.tokens.initial_management", cfg.PrimaryDatacenter)
+	if err := h.checkBootstrap(snap); err != nil && !allowed {
+		return endpoint.Response{}, err
 	}
 	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, freshValues())
 	if err == nil {

@@ -27,6 +27,8 @@ type ACL struct {
 	ResetFile string
 	// OlderServers names the servers that do not support ACLs yet.
 	OlderServers func() []string
+	// Copier is nil on client agents.
+	Copier ACLCopier
 	// ReportOnly reports whether denials are only logged and counted, and the requests allowed. It may be nil.
 	ReportOnly func() bool
 	// Refused counts a denial. It must not block, and it may be nil.

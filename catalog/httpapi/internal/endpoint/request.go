@@ -65,6 +65,9 @@ func (r *Request) WithHoldTimeout() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(command.WithAuthor(r.Context(), r.Author()), r.d.holdTimeout())
 }
 
+// Route returns the template of the request's route.
+func (r *Request) Route() string { return r.route }
+
 func (r *Request) isRead() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 // Has reports whether a query parameter is present. Consul ignores the value of flags such as ?recurse.

@@ -77,6 +77,7 @@ var uses = []choice{
 	}},
 	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "login"}) }},
 	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "revoke"}) }},
+	{2, func(s Setup) bool { return s.Remote && s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "roam"}) }},
 	{1, withACL, func(d *drawer) { d.add(Step{Do: "intrude", At: one(d, d.host(), d.host(), "o1")}) }},
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"muster/catalog/httpapi"
 	"muster/catalog/view"
+	"muster/consensus/aclcopy"
 	"muster/consensus/divergence"
 	"muster/dns/resolve"
 	"muster/dns/transfer"
@@ -49,6 +50,7 @@ type ServerReporter struct {
 	Operator   *Operator
 	Comparison *divergence.Comparison
 	Transfer   *transfer.Server
+	Copier     *aclcopy.Copier // nil: ACLs are off
 }
 
 func (rp *ServerReporter) addStats(out map[string]map[string]string) {
@@ -66,6 +68,9 @@ func (rp *ServerReporter) updateGauges(m *metrics.Registry) {
 	m.Cluster.DataDiffers(rp.Comparison.Difference() != "", rp.Operator.Replica.Diverged() != nil)
 	if servers, err := rp.Operator.Health(); err == nil { // only the leader knows
 		m.Cluster.Autopilot(httpapi.Tolerance(servers))
+	}
+	if rp.Copier != nil {
+		m.ACL.SetReplicationLag(rp.Copier.Status().Lag)
 	}
 	var all []metrics.Secondary
 	for _, s := range rp.Transfer.Secondaries() {

@@ -1,0 +1,289 @@
+// Package aclcopy keeps a secondary datacenter's copies of the primary's tokens, policies and roles current. It runs on
+// the leader. "Copies" in catalog/acl/DESIGN.md explains the rules.
+package aclcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+	"muster/catalog/api"
+	"muster/catalog/command"
+	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
+	"muster/consensus/rpc"
+)
+
+// Raft is this server's member of the cluster.
+type Raft interface {
+	// Apply commits a command if this server leads.
+	Apply(context.Context, command.Command) (command.Result, error)
+}
+
+// Primary reaches the leaders of other datacenters; see [rpc.Forwarder.FollowACL].
+type Primary interface {
+	FollowACL(ctx context.Context, dc string, receive func(rpc.ACLMessage) error) error
+}
+
+// Copier is the leader's duty. All exported fields are required.
+type Copier struct {
+	Datacenter string
+	Config     func() acl.Config
+	Snapshot   func() *state.Snapshot
+	Raft       Raft
+	Primary    Primary
+	Logger     *slog.Logger
+
+	writing longlock.Mutex // held from a plan until its last commit
+
+	mu       sync.Mutex
+	progress progress
+}
+
+const (
+	// idleInterval is how often a datacenter without a primary looks for a replication token.
+	idleInterval = time.Second
+	applyTimeout = 10 * time.Second
+	// maxChanges and maxBytes limit one log entry.
+	maxChanges = 256
+	maxBytes   = command.MaxCommandBytes / 4
+)
+
+// Lead copies for one term, until ctx ends.
+func (c *Copier) Lead(ctx context.Context) {
+	defer c.update(func(p *progress) { *p = progress{} })
+	for ctx.Err() == nil {
+		snap := c.Snapshot()
+		if primary := snap.ACLSource().PrimaryOf(c.Datacenter); primary != "" {
+			c.follow(ctx, primary)
+			continue
+		}
+		if c.startsByItself(snap) && snap.RequireACLCopiesLevel() == nil {
+			if err := c.commit(ctx, command.StartCopying(c.Config().PrimaryDatacenter)); err != nil && ctx.Err() == nil {
+				c.Logger.Warn("cannot start to copy tokens, policies and roles, trying again", "error", err)
+			}
+		}
+		_ = wait.SleepOrWake(ctx, idleInterval, snap.ACLSourceChanged()) // the loop checks ctx
+	}
+}
+
+// startsByItself reports whether this is a new datacenter with the files of a secondary. Files with a management token,
+// and without enable_token_replication, describe a datacenter with its own tokens.
+func (c *Copier) startsByItself(snap *state.Snapshot) bool {
+	cfg := c.Config()
+	isNew := snap.Level() < catalog.LevelACL || snap.RequireACLCopiesLevel() == nil && snap.ACLSource() == nil
+	return cfg.Secondary(c.Datacenter) && cfg.Tokens.Replication != "" && (cfg.Tokens.InitialManagement == "" || cfg.EnableTokenReplication) &&
+		isNew && snap.ACL().Unused()
+}
+
+// InitialManagement returns the secret of the management token that the leader creates, or "". A secondary creates
+// none, as in Consul. It would have the secret of the primary's token, and outlive its revocation.
+func (c *Copier) InitialManagement() string {
+	if snap := c.Snapshot(); snap.ACLSource().PrimaryOf(c.Datacenter) != "" || c.startsByItself(snap) {
+		return ""
+	}
+	return string(c.Config().Tokens.InitialManagement)
+}
+
+// version is the primary's rows at one moment.
+type version struct {
+	acl.Originals
+	lineage  catalog.Lineage
+	index    uint64
+	received time.Time
+}
+
+func (v version) with(m rpc.ACLMessage) (version, error) {
+	rows, err := v.With(m.Delta)
+	return version{rows, m.Lineage, m.Index, time.Now()}, err
+}
+
+// follow copies from one primary, until ctx ends or the datacenter has another.
+func (c *Copier) follow(ctx context.Context, primary string) {
+	c.Logger.Info("copying tokens, policies and roles", "primary", primary)
+	c.update(func(p *progress) { *p = progress{primary: primary, began: time.Now()} })
+	ctx, cancel := context.WithCancel(ctx)
+	var receiving sync.WaitGroup
+	defer receiving.Wait()
+	defer cancel()
+	newest := make(chan version, 1)
+	receiving.Go(func() { c.receive(ctx, primary, newest) })
+	for last := (comparison{}); ; {
+		snap := c.Snapshot()
+		if snap.ACLSource().PrimaryOf(c.Datacenter) != primary {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-snap.ACLSourceChanged():
+		case v := <-newest:
+			if err := c.catchUp(ctx, primary, v, &last); err == nil {
+				c.succeeded(v.received, last.skipped)
+			} else if ctx.Err() == nil {
+				c.failed(err)
+			}
+		}
+	}
+}
+
+// receive keeps the primary's newest rows in a channel, until ctx ends. So slow commits skip versions.
+func (c *Copier) receive(ctx context.Context, primary string, newest chan version) {
+	backoff := wait.Backoff{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+	for attempt := 0; ; attempt++ {
+		var v version
+		err := c.Primary.FollowACL(ctx, primary, func(m rpc.ACLMessage) (err error) {
+			if v, err = v.with(m); err != nil {
+				return err
+			}
+			attempt = 0
+			select {
+			case <-newest:
+			default:
+			}
+			newest <- v
+			return nil
+		})
+		if ctx.Err() != nil {
+			return
+		}
+		c.failed(err)
+		if wait.Sleep(ctx, backoff.Delay(attempt)) != nil {
+			return
+		}
+	}
+}
+
+// comparison remembers two sides that were equal, because comparing them takes time in proportion to their size.
+type comparison struct {
+	originals acl.Originals
+	tables    acl.Tables
+	skipped   int
+}
+
+// catchUp makes the copies equal to a version of the primary's rows.
+func (c *Copier) catchUp(ctx context.Context, primary string, v version, last *comparison) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	const maxRounds = 4 // a copy that takes over the name of another needs two, and one more finds nothing to do
+	for range maxRounds {
+		snap := c.Snapshot()
+		source := snap.ACLSource().Next()
+		if source.Primary != primary {
+			return nil
+		}
+		var plan acl.CopyPlan
+		if last.originals != v.Originals || last.tables != snap.ACL() {
+			if plan = snap.ACL().PlanCopies(v.Originals, primary, false, time.Now()); len(plan.Changes) == 0 {
+				*last = comparison{v.Originals, snap.ACL(), plan.Skipped()}
+			}
+		}
+		continues := source.Lineage == v.lineage && source.Index <= v.index
+		switch {
+		case len(plan.Changes) == 0 && continues && source.Index == v.index:
+			return nil
+		case len(plan.Changes) > 0 && !continues && source.Lineage != (catalog.Lineage{}):
+			return fmt.Errorf("%[1]s was restored or rebuilt. Its rows differ from the copies, so copying has paused: "+
+				"`muster acl replication -primary %[1]s` lists what would change, and resumes it", primary)
+		}
+		if err := c.write(ctx, source, v, plan.Changes, false); err != nil {
+			return err
+		}
+	}
+	return nil // own rows change all the time; the next version compares again
+}
+
+// write commits changes in as many entries as they need. Only the last one names the version's index.
+func (c *Copier) write(ctx context.Context, source catalog.ACLSource, v version, changes []acl.Change, adopt bool) error {
+	if source.Lineage != v.lineage || source.Index > v.index {
+		source.Lineage, source.Index = v.lineage, 0
+	}
+	for {
+		n, err := entryLength(changes)
+		if err != nil {
+			return err
+		}
+		if n == len(changes) {
+			source.Index = v.index
+		}
+		if err := c.commit(ctx, &command.CopyACL{Source: source, Changes: slices.Clone(changes[:n]), Adopt: adopt}); err != nil || n == len(changes) {
+			return err
+		}
+		source, changes = source.Next(), changes[n:]
+	}
+}
+
+// entryLength returns how many of the changes go into the next log entry.
+func entryLength(changes []acl.Change) (int, error) {
+	size := 0
+	for n, change := range changes {
+		data, err := command.Encode(&command.ChangeACL{Change: change})
+		if size += len(data); err != nil || n == maxChanges || n > 0 && size > maxBytes {
+			return n, err
+		}
+	}
+	return len(changes), nil
+}
+
+func (c *Copier) commit(ctx context.Context, copies *command.CopyACL) error {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	_, err := c.Raft.Apply(ctx, copies)
+	return err
+}
+
+// SetPrimary starts, redirects, resumes or ends the copying.
+func (c *Copier) SetPrimary(ctx context.Context, r api.ACLPrimaryRequest) (out api.ACLPrimaryResult, err error) {
+	if err := c.Snapshot().RequireACLCopiesLevel(); err != nil {
+		return out, err
+	}
+	var v version
+	if !catalog.EqualFold(r.Primary, c.Datacenter) {
+		out.Primary = catalog.Fold(r.Primary)
+		if v, err = c.fetch(ctx, out.Primary); err != nil {
+			return out, catalog.Errorf(catalog.Unavailable, "cannot copy from %s: %w", out.Primary, err)
+		}
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	snap := c.Snapshot()
+	var plan acl.CopyPlan
+	if out.Primary != "" {
+		plan = snap.ACL().PlanCopies(v.Originals, out.Primary, r.Adopt, time.Now())
+	}
+	out.Collisions, out.Changed, out.Deleted = append([]acl.Collision{}, plan.Collisions...), append([]string{}, plan.Changed...), append([]string{}, plan.Deleted...)
+	if r.DryRun || !r.Force && len(out.Collisions)+len(out.Changed)+len(out.Deleted) > 0 {
+		return out, nil
+	}
+	source := snap.ACLSource().Next()
+	source.Primary = out.Primary
+	// Many rows take longer than a request may wait for a quorum. Each entry has its own timeout.
+	if err := c.write(context.WithoutCancel(ctx), source, v, plan.Changes, r.Adopt); err != nil {
+		return out, err
+	}
+	c.Logger.Info("primary datacenter named", "primary", cmp.Or(out.Primary, c.Datacenter), "changed", len(out.Changed), "deleted", len(out.Deleted))
+	out.Done = true
+	return out, nil
+}
+
+var errFetched = errors.New("one version is enough")
+
+// fetch returns the current rows of a datacenter.
+func (c *Copier) fetch(ctx context.Context, primary string) (v version, _ error) {
+	err := c.Primary.FollowACL(ctx, primary, func(m rpc.ACLMessage) (err error) {
+		v, err = v.with(m)
+		return cmp.Or(err, errFetched)
+	})
+	if errors.Is(err, errFetched) {
+		return v, nil
+	}
+	return v, err
+}
