@@ -1,18 +1,14 @@
 package agent
 
 import (
-	"crypto/ed25519"
-	"crypto/x509"
-	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/catalog/acl"
 	"muster/catalog/api"
+	"muster/catalog/pkg/testjwt"
 	"muster/catalog/pkg/testwait"
 )
 
@@ -179,14 +175,11 @@ func TestExistingDatacenterStartsToCopy(t *testing.T) {
 // trustJWTs creates the auth method ci, which binds the role web, and returns the body of a login.
 func (a *testAgent) trustJWTs(locality string) string {
 	a.t.Helper()
-	public, private, _ := ed25519.GenerateKey(nil) // these fail only for bad arguments, and then the login fails
-	der, _ := x509.MarshalPKIXPublicKey(public)
+	const issuer = testjwt.Key("issuer")
 	a.mustPut(as(rootToken, "/v1/acl/auth-method"), fmt.Sprintf(`{"Name": "ci", "Type": "jwt", "TokenLocality": %q, "Config": {"JWTSupportedAlgs": ["EdDSA"], "JWTValidationPubKeys": [%q]}}`,
-		locality, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
+		locality, issuer.PEM()))
 	a.mustPut(as(rootToken, "/v1/acl/binding-rule"), `{"AuthMethod": "ci", "BindType": "role", "BindName": "web"}`)
-	encode := base64.RawURLEncoding.EncodeToString
-	signed := encode([]byte(`{"alg": "EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"sub": "job", "exp": %d, "iat": %d}`, time.Now().Add(time.Hour).Unix(), time.Now().Unix()))
-	return fmt.Sprintf(`{"AuthMethod": "ci", "BearerToken": "%s.%s"}`, signed, encode(ed25519.Sign(private, []byte(signed))))
+	return fmt.Sprintf(`{"AuthMethod": "ci", "BearerToken": %q}`, issuer.Sign(testjwt.Claims{"sub": "job"}))
 }
 
 func TestLoginsInSecondary(t *testing.T) {
