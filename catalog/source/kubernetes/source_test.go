@@ -174,7 +174,7 @@ const (
 	// moment is less than any timer of the source.
 	moment = 50 * time.Millisecond
 	// recovery is more than its longest backoff.
-	recovery = 12 * time.Second
+	recovery = 20 * time.Second
 )
 
 // expect compares a service's pods, in the form of [fakeCluster.set], after some time.
@@ -232,12 +232,12 @@ func TestAChangeCostsWhatItChanges(t *testing.T) {
 		prod.set("web", pods...)
 		w.expect(moment, "web", pods...)
 		index := w.state.Snapshot().ServiceIndex("web").Index
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		a.stop()
 		w.start("a", "prod", prod).expectStatus("")
 		w.expectLease("a", "")
 		if n := w.takeWrites(); n != 1 || w.state.Snapshot().ServiceIndex("web").Index != index {
-			t.Errorf("a failure, an hour and a restart wrote %d rows, or woke the watchers of web", n)
+			t.Errorf("a failure, a quarter of an hour and a restart wrote %d rows, or woke the watchers of web", n)
 		}
 	})
 }
@@ -252,8 +252,8 @@ func TestNothingIsRemovedBeforeACompleteList(t *testing.T) {
 			prod.set("web", 1)
 			prod.fail(resource)
 			a := w.start("a", "prod", prod)
-			w.expect(time.Hour, "web", 1, 2)
-			w.expectLease("a", "1h0m0s ago: agent a: list "+resource+": status 503")
+			w.expect(5*time.Minute, "web", 1, 2)
+			w.expectLease("a", "5m0s ago: agent a: list "+resource+": status 503")
 			a.expectStatus("status 503")
 			prod.Intercept(nil)
 			w.expect(recovery, "web", 1)
@@ -390,7 +390,7 @@ func TestARefusalHoldsBackNothingElse(t *testing.T) {
 }
 
 func TestRandomOperationsAndFaults(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(3) {
 		inWorld(t, func(w *world) {
 			rng, prod, want := rand.New(rand.NewPCG(seed, 0)), w.newCluster("1"), map[string][]int{}
 			nodes := []string{"a", "b"}

@@ -162,6 +162,7 @@ var actions = map[string]map[string]action{
 		"login":       (*cluster).login,       // At
 		"tour":        (*cluster).tour,        // At
 		"intrude":     (*cluster).intrude,     // At
+		"kubernetes":  (*cluster).kubernetes,  // two clients At copy a cluster, through faults
 	},
 	"fault": {
 		"stop":      (*cluster).stop,      // At

@@ -85,6 +85,7 @@ func TestFollow(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		got := new(transcript)
+		expire := func() { api.Set(new(kubeapi.Service)); api.Forget() } // the follower gets no event for it
 		const listed = "list a c d; watching: <nil>"
 		for _, step := range []struct {
 			name string
@@ -99,12 +100,12 @@ func TestFollow(t *testing.T) {
 			}, "list a b c; watching: <nil>"},
 			{"changes", func() { api.Set(node("d")); api.Delete(node("b")) }, "set d; delete b"},
 			{"a watch ends, and the next continues", func() { api.Intercept(nil); api.Set(node("a")) }, "watching: <nil>; set a"},
-			{"a bookmark saves a list", func() { api.Set(new(kubeapi.Service)); api.Forget(); time.Sleep(time.Hour) }, "watching: <nil>"},
-			{"an expired version is no failure", func() { api.Intercept(nil); api.Forget() }, listed},
+			{"a bookmark saves a list", func() { expire(); time.Sleep(time.Hour + time.Second/2) }, "watching: <nil>"},
+			{"an expired version is no failure", func() { expire(); api.Intercept(nil) }, listed},
 			{"a short throttling is no failure", func() { api.Intercept(refuse(429, 3, "")) }, ""},
 			{"a long one is", func() { api.Intercept(refuse(429, 4, "")) }, "watching: watch nodes: status 429: refused by the test; " + listed},
-			{"half a list is not delivered", func() { api.Intercept(refuse(410, 2, "continue")); api.Forget() }, "watching: list nodes: status 410: refused by the test; " + listed},
-			{"a reply from something else", func() { api.Intercept(refuse(200, 2, "limit")); api.Forget() }, "watching: list nodes: the reply is not a list of Kubernetes; " + listed},
+			{"half a list is not delivered", func() { expire(); api.Intercept(refuse(410, 2, "continue")) }, "watching: list nodes: status 410: refused by the test; " + listed},
+			{"a reply from something else", func() { expire(); api.Intercept(refuse(200, 2, "limit")) }, "watching: list nodes: the reply is not a list of Kubernetes; " + listed},
 			{"a refusal", func() { api.Intercept(refuse(403, 1, "")) }, "watching: watch nodes: status 403: refused by the test; " + listed},
 		} {
 			step.do()
