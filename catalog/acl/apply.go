@@ -104,6 +104,7 @@ func (t Tables) deleteToken(accessor string) (Tables, error) {
 		return t, errorf(NotFound, "Cannot find token to delete")
 	}
 	t.replaceReferences(row.references(), nil)
+	t.countLogin(row, -1)
 	t.secrets = t.secrets.Without(row.secretKey())
 	t.tokens = t.tokens.Without(accessor)
 	return t, nil

@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	_ "muster/catalog/pkg/testseed"
 	"pgregory.net/rapid"
+
+	_ "muster/catalog/pkg/testseed"
 )
 
 func mustParse(t testing.TB, texts ...string) [][]Rule {

@@ -71,23 +71,39 @@ func (t Tables) ImportLoginToken(in Token, fresh Fresh) (*Token, error) {
 func (t Tables) checkRoom(m *AuthMethod, workload string) error {
 	limit := cmp.Or(m.MaxTokens, DefaultMaxTokens)
 	const remedy = "log out or delete unused tokens, or raise MaxTokens of the method"
-	if count(t.LoginTokens(m.Name)) >= limit {
+	keys := loginKeys(m.Name, workload)
+	ofMethod, _ := t.logins.Get(keys[0])
+	ofWorkload, _ := t.logins.Get(keys[1])
+	if ofMethod >= limit {
 		return errorf(Full, "the auth method %q has %d tokens, which is its limit; "+remedy, m.Name, limit)
 	}
-	if share := (limit + 3) / 4; workload != "" && count(t.referrers(ofWorkload, workloadKey(m.Name, workload), ofToken)) >= share {
+	if share := (limit + 3) / 4; workload != "" && ofWorkload >= share {
 		return errorf(Full, "the workload %q has %d tokens of the auth method %q, which is its limit; "+remedy, workload, share, m.Name)
 	}
 	return nil
 }
 
-func count(all iter.Seq[string]) (n int) {
-	for range all {
-		n++
-	}
-	return n
+// fromOwnMethod reports whether a login in this datacenter has made the token. The method of a copy is in another one.
+func (t *Token) fromOwnMethod() bool { return t.AuthMethod != "" && !t.Copied }
+
+// loginKeys returns the keys under which the tokens of a method, and of one of its workloads, are counted.
+func loginKeys(method, workload string) [2]string {
+	return [2]string{folded(method), folded(method) + "/" + workload}
 }
 
-func workloadKey(method, workload string) string { return folded(method) + "/" + workload }
+// countLogin adds a token to the counts, or with sign -1 removes it.
+func (t *Tables) countLogin(row *Token, sign int) {
+	if !row.fromOwnMethod() {
+		return
+	}
+	for _, key := range loginKeys(row.AuthMethod, row.Workload) {
+		if n, _ := t.logins.Get(key); n+sign > 0 {
+			t.logins = t.logins.With(key, n+sign)
+		} else {
+			t.logins = t.logins.Without(key)
+		}
+	}
+}
 
 // LoginTokens yields the accessors of the tokens that an auth method has made.
 func (t Tables) LoginTokens(method string) iter.Seq[string] {

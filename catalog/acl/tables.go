@@ -18,6 +18,7 @@ type Tables struct {
 	roles        btree.Map[*Role]    // by ID
 	names        btree.Map[string]   // IDs by kind and name
 	references   btree.Map[struct{}] // see reference
+	logins       btree.Map[int]      // how many tokens each auth method and workload has; see loginKeys
 	bootstrapped uint64
 }
 
@@ -49,13 +50,12 @@ func (t Tables) Redact() Tables {
 type kind string
 
 const (
-	ofPolicy   kind = "policy"
-	ofRole     kind = "role"
-	ofService  kind = "service"
-	ofExpiry   kind = "expiry"
-	ofToken    kind = "token"
-	ofMethod   kind = "method"
-	ofWorkload kind = "workload"
+	ofPolicy  kind = "policy"
+	ofRole    kind = "role"
+	ofService kind = "service"
+	ofExpiry  kind = "expiry"
+	ofToken   kind = "token"
+	ofMethod  kind = "method"
 )
 
 func nameKey(of kind, name string) string { return string(of) + "\x00" + folded(name) }
@@ -87,9 +87,8 @@ func (t *Token) references() []string {
 	for _, r := range t.Roles {
 		all = append(all, reference(ofRole, r.ID, ofToken, t.AccessorID))
 	}
-	if t.AuthMethod != "" && !t.Copied { // the method of a copy is in another datacenter
-		all = append(all, reference(ofMethod, folded(t.AuthMethod), ofToken, t.AccessorID),
-			reference(ofWorkload, workloadKey(t.AuthMethod, t.Workload), ofToken, t.AccessorID))
+	if t.fromOwnMethod() {
+		all = append(all, reference(ofMethod, folded(t.AuthMethod), ofToken, t.AccessorID))
 	}
 	if t.ExpirationTime != nil {
 		all = append(all, expiryKey(*t.ExpirationTime)+t.AccessorID)
@@ -109,7 +108,9 @@ func (t *Tables) putToken(row *Token) {
 	if before, known := t.tokens.Get(row.AccessorID); known {
 		t.secrets = t.secrets.Without(before.secretKey())
 		old = before.references()
+		t.countLogin(before, -1)
 	}
+	t.countLogin(row, 1)
 	t.tokens = t.tokens.With(row.AccessorID, row)
 	t.secrets = t.secrets.With(row.secretKey(), row)
 	t.replaceReferences(old, row.references())
@@ -185,6 +186,7 @@ func Load(bootstrapped uint64, tokens []*Token, policies []*Policy, roles []*Rol
 		row.derive()
 		bySecret.Add(row.secretKey(), row)
 		refer(row.references())
+		t.countLogin(row, 1)
 	}
 	for row := range t.policies.Values() {
 		row.derive()
