@@ -38,9 +38,17 @@ type Condition string
 // MaxCheckOutput is how many bytes of a probe's output are kept.
 const MaxCheckOutput = 4096
 
-// IsMaintenance reports whether maintenance mode created the check.
+// IsMaintenance reports whether maintenance mode or a hold created the check.
 func (c *Check) IsMaintenance() bool {
 	return c.ID == NodeMaintenance || strings.HasPrefix(c.ID, ServiceMaintenancePrefix)
+}
+
+// MaxMaintenance is the longest time for maintenance or a hold that ends by itself.
+const MaxMaintenance = 365 * 24 * time.Hour
+
+// MaintenanceEnd returns when maintenance or a hold ends, rounded up to a second.
+func MaintenanceEnd(now time.Time, lasts time.Duration) time.Time {
+	return now.Add(lasts + time.Second - 1).UTC().Truncate(time.Second)
 }
 
 // SameAs reports whether two checks are equal apart from their indexes and condition.

@@ -49,6 +49,7 @@ import (
 //   - the address limit of an instance
 //   - the tag rules of an instance
 //   - copies of the primary datacenter's tokens, policies and roles
+//   - holds, and the IDs of their checks
 const Level = 5
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
@@ -78,6 +79,9 @@ const LevelHosts = 5
 
 // LevelACLCopies is the level that adds copies of another datacenter's tokens, policies and roles.
 const LevelACLCopies = 5
+
+// LevelHolds is the level that adds holds.
+const LevelHolds = 5
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

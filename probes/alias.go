@@ -79,7 +79,8 @@ func (c *check) resolveAlias(snap *state.Snapshot, node string) aliasResult {
 
 // aliasTargetResult returns the worst status among the checks of node and, if the alias names one, of its instance.
 // self is the node of the alias. The alias ignores itself and the node-level aliases of the target, because two aliases
-// could otherwise keep each other critical forever.
+// could otherwise keep each other critical forever. It also ignores holds, which must take out only what they select, and
+// end no session.
 func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) aliasResult {
 	if s.Node(node) == nil {
 		return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}}
@@ -91,7 +92,7 @@ func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckD
 		if s.Instance(node, id) == nil {
 			return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("node %q has no service with id %q", node, id)}}
 		}
-		checks = append(checks, s.ChecksOfInstance(node, id)...)
+		checks = append(checks, slices.DeleteFunc(s.ChecksOfInstance(node, id), (*catalog.Check).IsHold)...)
 	}
 	if catalog.EqualFold(node, self) {
 		checks = slices.DeleteFunc(checks, func(k *catalog.Check) bool { return k.ID == def.ID })

@@ -72,6 +72,7 @@ func TestAliasTargetResult(t *testing.T) {
 		{"the node of an instance counts", cmds{status("n1", "disk", catalog.Critical)}, "n1", "web", catalog.Critical, `"Disk"`},
 		{"node names have no case", nil, "N1", "web", catalog.Passing, "all 3"},
 		{"maintenance", cmds{add("web", catalog.Check{ID: catalog.ServiceMaintenancePrefix + "web", Name: "Maintenance", Status: catalog.Critical})}, "n1", "web", catalog.Critical, "Maintenance"},
+		{"a hold", cmds{add("web", catalog.Check{ID: catalog.HoldCheckID("web"), Status: catalog.Critical})}, "n1", "web", catalog.Passing, "all 3"},
 		{"no such node", nil, "n9", "web", catalog.Critical, `no node "n9"`},
 		{"no such service", nil, "n1", "api", catalog.Critical, `no service with id "api"`},
 		{"it does not see itself", cmds{add("web", catalog.Check{ID: "me", Status: catalog.Critical, Type: "alias"})}, "n1", "web", catalog.Passing, "all 3"},

@@ -59,6 +59,7 @@ const (
 	HistoryInstance  HistoryKind = "instance"
 	HistoryService   HistoryKind = "service"
 	HistoryBrake     HistoryKind = "brake"
+	HistoryHold      HistoryKind = "hold"
 	HistoryNode      HistoryKind = "node"
 	HistoryKey       HistoryKind = "key"
 	HistoryToken     HistoryKind = "token"

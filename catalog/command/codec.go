@@ -32,6 +32,8 @@ const (
 
 	kindAdvanceTransitions kind = 30
 	kindLiftBrake          kind = 31
+	kindSetHold            kind = 35
+	kindLiftHold           kind = 36
 
 	kindUpdateCoordinates   kind = 50
 	kindFireEvent           kind = 40
@@ -105,6 +107,10 @@ func newCommand(k kind) Command {
 		return &AdvanceTransitions{}
 	case kindLiftBrake:
 		return &LiftBrake{}
+	case kindSetHold:
+		return &SetHold{}
+	case kindLiftHold:
+		return &LiftHold{}
 	case kindFireEvent:
 		return &FireEvent{}
 	case kindSetPreparedQuery:

@@ -20,7 +20,7 @@ type Register struct {
 }
 
 // Deregister removes an instance with its checks (ServiceID), a check (CheckID), or the node with everything on it
-// (neither). Removing something that does not exist succeeds.
+// (neither). Removing something that does not exist succeeds. The check of a hold stays, and the Result is not OK.
 type Deregister struct {
 	Node      string
 	ServiceID string `json:",omitempty"`

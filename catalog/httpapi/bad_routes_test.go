@@ -340,6 +340,11 @@ GET /v1/operator/keyring?local-only=x => 400 local-only: "x" is neither true nor
 POST /v1/operator/keyring < {"Key": 7} => 400 body:1:9: Key: wants a string, has a number
 PUT /v1/operator/keyring < {} => 400 Key: is not 16, 24 or 32 bytes in base64, such as 'muster keygen' prints
 DELETE /v1/operator/keyring < nonsense => 400 body:1:1: invalid literal: nonsense
+GET /v1/holds?index=x => 400 index: "x" is not a number in 0..18446744073709551615
+PUT /v1/holds < {} => 400 the selection is empty: name a node, service, tag, node meta, region or zone
+PUT /v1/holds < {"Selection":{"Zone":"a","Servce":"web"}} => 400 body:1:26: Selection.Servce: is not a known key
+PUT /v1/holds < {"Selection":{"Zone":"a"},"Expires":60} => 400 Expires: 60ns is outside 1s..8760h0m0s
+PUT /v1/holds/lift < {"NodeMeta":{"":"a"}} => 400 NodeMeta: a key is empty
 GET /v1/operator/brakes?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/operator/brake/lift => 400 service: say which service, such as service=web
 GET /v1/operator/datacenters?index=x => 400 index: "x" is not a number in 0..18446744073709551615

@@ -406,6 +406,12 @@ const matrix = `
 ----.---. PUT /v1/operator/keyring < {}
 ----.---. DELETE /v1/operator/keyring < {}
 ---..---. GET /v1/operator/brakes
+.--...... GET /v1/holds
+----..--. PUT /v1/holds < {"Selection":{"Service":"web"},"DryRun":true}
+----.-.-. PUT /v1/holds < {"Selection":{"Node":"n1"},"DryRun":true}
+----.---. PUT /v1/holds < {"Selection":{"Zone":"a"},"DryRun":true}
+----..--. PUT /v1/holds/lift < {"Service":"web"}
+----.---. PUT /v1/holds/lift < {"Tag":"v1"}
 .--...... GET /v1/history
 ---...--. GET /v1/history/service/web?at=0s
 ----.---. PUT /v1/operator/brake/lift?service=web

@@ -115,6 +115,9 @@ POST /v1/operator/keyring                       here      here      server
 PUT /v1/operator/keyring                        here      here      server
 DELETE /v1/operator/keyring                     here      here      server
 GET /v1/operator/usage                          here      here      server
+GET /v1/holds                                   here      here      server
+PUT /v1/holds                                   here      here      server
+PUT /v1/holds/lift                              here      here      server
 GET /v1/operator/brakes                         here      here      server
 GET /v1/history/service/web?at=0s               here      here      server
 GET /v1/history                                 here      here      server

@@ -16,7 +16,7 @@ import (
 func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
 	var until time.Time
 	if duration > 0 {
-		until = time.Now().Add(duration + time.Second - 1).UTC().Truncate(time.Second) // rounded up
+		until = catalog.MaintenanceEnd(time.Now(), duration)
 	}
 	def := maintenanceCheck(serviceID, reason, until)
 	return ed.change(func(e *edit) error {

@@ -22,7 +22,7 @@ func newRows() rows {
 	return rows{instances: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}}
 }
 
-// addStored adds rows of the catalog, except nil ones and those that the leader owns. A check with several observers
+// addStored adds rows of the catalog, except nil ones and those that the servers own. A check with several observers
 // gets this node's result, not the aggregate.
 func (r rows) addStored(snap *state.Snapshot, node string, instances []*catalog.Instance, checks []*catalog.Check) {
 	for _, i := range instances {
@@ -31,7 +31,7 @@ func (r rows) addStored(snap *state.Snapshot, node string, instances []*catalog.
 		}
 	}
 	for _, c := range checks {
-		if c.ID != catalog.SerfHealth && c.ServiceID != catalog.ServersService {
+		if c.ID != catalog.SerfHealth && c.ServiceID != catalog.ServersService && !c.IsHold() {
 			r.checks[c.ID] = snap.AsSeenBy(node, c)
 		}
 	}

@@ -141,6 +141,17 @@ func onlySelf(t *testing.T) *state.Snapshot {
 	return r.state.Snapshot()
 }
 
+func TestHoldChecksAreNotTheAgents(t *testing.T) {
+	have := newRows()
+	have.addStored(state.New().Snapshot(), "n1", nil, []*catalog.Check{
+		{ID: catalog.HoldCheckID("a"), ServiceID: "a"},
+		{ID: catalog.HoldCheckID("b"), ServiceID: "_hold:b"}, // the ordinary maintenance of that instance
+	})
+	if len(have.checks) != 1 || have.checks[catalog.HoldCheckID("b")] == nil {
+		t.Errorf("the agent compares %v", have.checks)
+	}
+}
+
 func TestTagOverrideKeepsTagsWhenOtherFieldsChange(t *testing.T) {
 	d := planner{node: self, snapshot: onlySelf(t),
 		want: rows{instances: instances(catalog.Instance{ID: "a", Port: 2, EnableTagOverride: true, Tags: []string{"mine"}})},

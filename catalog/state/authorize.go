@@ -67,6 +67,10 @@ func (p authorizer) command(c command.Command) error {
 		return p.destroySession(c)
 	case *command.FireEvent:
 		return p.write(acl.Event, c.Name)
+	case *command.SetHold:
+		return c.Hold.Selection.Require(p.Caller, acl.Write)
+	case *command.LiftHold:
+		return c.Selection.Require(p.Caller, acl.Write)
 	case *command.SetPreparedQuery:
 		return p.setQuery(c)
 	case *command.DeletePreparedQuery:

@@ -188,3 +188,24 @@ func BenchmarkHeapOfClient(b *testing.B) {
 		runtime.KeepAlive(state)
 	}
 }
+
+// BenchmarkHold sets and lifts a hold on one of three zones, among 100,000 instances.
+func BenchmarkHold(b *testing.B) {
+	st := state.New()
+	do := func(c command.Command) {
+		if _, err := st.Apply(st.Applied()+1, c); err != nil {
+			b.Fatal(err)
+		}
+	}
+	do(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	for i := range 100_000 {
+		r := onHost(i)
+		r.Node.Locality = &catalog.Locality{Region: "eu", Zone: fmt.Sprint(i * 7919 % 100_000 / 10 % 3)}
+		do(r)
+	}
+	zone := catalog.Selection{Zone: "0"}
+	for b.Loop() {
+		do(&command.SetHold{Hold: catalog.Hold{Selection: zone}, Force: true})
+		do(&command.LiftHold{Selection: zone})
+	}
+}

@@ -39,6 +39,10 @@ func (t *tables) requireEnrolmentLevel() error {
 	return t.requireLevel(catalog.LevelEnrolment, "enrolment needs", "it uses")
 }
 
+func (t *tables) requireHoldsLevel() error {
+	return t.requireLevel(catalog.LevelHolds, "holds need", "they use")
+}
+
 func (t *tables) requireLevelFor(c *command.ChangeEnrolment) error {
 	if needsHostsLevel(c) {
 		return t.requireLevel(catalog.LevelHosts, "short-lived hosts and linked datacenters need", "they use")
@@ -65,6 +69,9 @@ func (s *Snapshot) RequireDNSSECLevel() error { return s.requireDNSSECLevel() }
 
 // RequireEnrolmentLevel returns an error while every [command.ChangeEnrolment] must stay out of the log.
 func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLevel() }
+
+// RequireHoldsLevel returns an error while commands for holds must stay out of the log.
+func (s *Snapshot) RequireHoldsLevel() error { return s.requireHoldsLevel() }
 
 // RequireLevelFor returns an error while a change must stay out of the log, because an older server would misread it.
 func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error { return s.requireLevelFor(c) }

@@ -41,6 +41,7 @@ type Writes struct {
 	Checks      []Write[catalog.Check]
 	Brakes      []Write[catalog.Brake]
 	Transitions []Write[catalog.HealthTransition]
+	Holds       []Write[catalog.Hold]
 	Keys        []Write[catalog.Pair]
 	Sessions    []Write[catalog.Session]
 	Queries     []Write[catalog.PreparedQuery]

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"muster/catalog"
@@ -66,7 +67,7 @@ func planRegister(c *command.Register, t *tx) (node, renamed *catalog.Node, err 
 		return nil, nil, catalog.Errorf(catalog.Invalid, "node %q: a service needs an id and a name without control characters", c.Node.Name)
 	}
 	for _, check := range c.Checks {
-		if err := validateCheck(c, t, check); err != nil {
+		if err := cmp.Or(validateCheck(c, t, check), t.refuseHoldCheck(c.Node.Name, check)); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -102,6 +103,7 @@ func (t *tx) putNode(n *catalog.Node) {
 	t.touch(resNodes)
 	t.touchNode(n.Name)
 	t.observingChanged(old, n)
+	t.noteForHolds(n.Name, "")
 }
 
 func (t *tx) putInstance(i *catalog.Instance) {
@@ -111,6 +113,7 @@ func (t *tx) putInstance(i *catalog.Instance) {
 	old := t.instance(i.Node, i.ID)
 	t.noteTagRules(old)
 	t.noteTagRules(i)
+	t.noteForHolds(i.Node, i.ID)
 	i.CreateIndex, i.ModifyIndex = t.index, t.index
 	if old != nil {
 		if i.SameAs(old) {
@@ -201,6 +204,9 @@ func applySetStatus(t *tx, c *command.SetStatus) (command.Result, error) {
 	if old == nil {
 		return command.Result{}, catalog.Errorf(catalog.NotFound, "node %q has no check with id %q", c.Node, c.CheckID)
 	}
+	if t.belongsToHold(old) {
+		return command.Result{}, ErrHoldCheck(old.ID)
+	}
 	k := *old
 	k.Status, k.Condition, k.Output = c.Status, c.Condition, c.Output
 	t.putCheck(&k)
@@ -279,7 +285,11 @@ func (t *tx) supersede(old *catalog.Node, c *command.Register) (res command.Resu
 func (t *tx) registrations(name string, on *catalog.Node) []*command.Register {
 	all := []*command.Register{{Node: *on, Checks: slices.Collect(t.checks.rows(checksByOwner, checksOf(name, "")))}}
 	for i := range t.instances.rows(byID, instancesOn(name)) {
-		all = append(all, &command.Register{Node: *on, Instance: i, Checks: slices.Collect(t.checks.rows(checksByOwner, checksOf(name, i.ID)))})
+		checks := slices.Collect(t.checks.rows(checksByOwner, checksOf(name, i.ID)))
+		if t.level >= catalog.LevelHolds { // the holds select the instance anew
+			checks = slices.DeleteFunc(checks, (*catalog.Check).IsHold)
+		}
+		all = append(all, &command.Register{Node: *on, Instance: i, Checks: checks})
 	}
 	return all
 }
@@ -303,10 +313,12 @@ func applyDeregister(t *tx, c *command.Deregister) (command.Result, error) {
 			t.removeInstance(i)
 		}
 	case c.CheckID != "":
-		if k := t.check(c.Node, c.CheckID); k != nil {
-			t.removeCheck(k)
-			t.touchCheck(k)
-			t.guardCheck(k, nil)
+		k := t.check(c.Node, c.CheckID)
+		if t.belongsToHold(k) { // older agents try to remove it, and an error would delay their other writes
+			return command.Result{}, nil
+		}
+		if k != nil {
+			t.deregisterCheck(k)
 		}
 	default:
 		if n := t.node(c.Node); n != nil {
@@ -314,6 +326,13 @@ func applyDeregister(t *tx, c *command.Deregister) (command.Result, error) {
 		}
 	}
 	return command.Result{OK: true}, nil
+}
+
+// deregisterCheck removes a check whose owner stays.
+func (t *tx) deregisterCheck(k *catalog.Check) {
+	t.removeCheck(k)
+	t.touchCheck(k)
+	t.guardCheck(k, nil)
 }
 
 func (t *tx) removeInstance(i *catalog.Instance) {

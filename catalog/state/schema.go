@@ -25,6 +25,7 @@ type tables struct {
 	coordinates  table[catalog.NodeCoordinate]
 	transitions  table[catalog.HealthTransition]
 	brakes       table[catalog.Brake]
+	holds        table[catalog.Hold]
 	events       table[catalog.Event]
 	queries      table[catalog.PreparedQuery]
 	tsigKeys     table[dynamic.Key]
@@ -72,6 +73,7 @@ const (
 	recordDelay         recordKind = 21
 	recordTransition    recordKind = 30
 	recordBrake         recordKind = 31
+	recordHold          recordKind = 35
 	recordEvent         recordKind = 40
 	recordPreparedQuery recordKind = 41
 	recordCoordinate    recordKind = 50
@@ -114,7 +116,7 @@ func newSchema() *descriptors {
 		trustRow(), invitationsTable(), hostsTable(),
 		tokensTable, policiesTable, rolesTable, bootstrapRow(),
 		methodsTable(), bindingRulesTable(),
-		tsigKeysTable(), recordsTable(),
+		tsigKeysTable(), recordsTable(), holdsTable(),
 		autopilotRow(), datacentersRow(), aclSourceRow(), zoneKeysRow(), zoneRow(), levelRow(),
 	}
 	for _, d := range s.all {

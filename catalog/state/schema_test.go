@@ -13,6 +13,7 @@ import (
 // laterWrites returns commands that follow [atLevel5]. Add one for each new table.
 func laterWrites() []command.Command {
 	return []command.Command{
+		holdOn(catalog.Selection{Node: "n3"}),
 		&command.FireEvent{Name: "later"},
 		aclPolicy(9, `acl = "read"`),
 		setMethod("later"), setRule("r9", "later"),

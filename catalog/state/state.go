@@ -226,9 +226,14 @@ func (t *tx) run(c command.Command) (command.Result, error) {
 	switch c := c.(type) {
 	case *command.Register:
 		t.sendToFollowers(allFollowers, t.stored(c))
-	case *command.Deregister, *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe, *command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
+	case *command.Deregister:
+		if res.OK {
+			t.sendToFollowers(allFollowers, c)
+		}
+	case *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe, *command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
 		t.sendToFollowers(allFollowers, c)
 	}
+	t.followHolds()
 	return res, nil
 }
 
@@ -268,6 +273,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyFireEvent(t, c)
 	case *command.LiftBrake:
 		return applyLiftBrake(t, c)
+	case *command.LiftHold:
+		return applyLiftHold(t, c)
 	case *command.Observe:
 		return applyObserve(t, c)
 	case *command.Once:
@@ -282,6 +289,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applySetDatacenters(t, c)
 	case *command.SetFailover:
 		return applySetFailover(t, c)
+	case *command.SetHold:
+		return applySetHold(t, c)
 	case *command.SetKey:
 		return applySetKey(t, c)
 	case *command.SetLevel:

@@ -95,6 +95,7 @@ type tx struct {
 	feed       []feedCommand       // the current entry's successful commands, for the ChangeLog
 	aggregated []RowRef            // for the current entry; see Change
 	unsettled  []*catalog.Instance // of the current entry; see [tx.settleTags]
+	reselect   []RowRef            // see [tx.noteForHolds]
 	zoneBefore zoneBefore
 	recent     *recentRows
 	hasher     *hasher

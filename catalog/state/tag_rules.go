@@ -109,10 +109,11 @@ func (t *tx) settleTags() {
 			t.updateClaims(t.instance(noted.Node, noted.ID))
 		}
 	}
+	t.followHolds() // claims decide who is held, and that decides who is eligible
 	for _, x := range sortedExclusiveTags(exclusive) {
 		t.grant(x)
 	}
-	t.unsettled = nil // with what the writes above have queued, which is settled
+	t.unsettled, t.reselect = nil, nil // with what the writes above have queued, which is settled
 }
 
 // updateClaims starts and ends an instance's claims. A claim that ends loses its tag. A new one gets the tag unless that

@@ -272,7 +272,10 @@ func txnWriteRow(t *tx, o *command.TxnOp) ([]command.TxnRow, error) {
 	case verb == "delete-cas" && (modify == 0 || modify != index):
 		return nil, catalog.Errorf(catalog.Conflict, "failed to delete %s, index is stale", name)
 	case verb == "delete" || verb == "delete-cas":
-		_, err := t.run(remove)
+		res, err := t.run(remove)
+		if err == nil && !res.OK && o.Check != nil {
+			err = ErrHoldCheck(o.Check.Check.ID)
+		}
 		return nil, err
 	}
 	if _, err := t.run(set); err != nil {

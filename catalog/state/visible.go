@@ -67,7 +67,7 @@ func visible[P protectedRow](s *Snapshot, rows []P) []P {
 // protectedRow is a row that ACLs can hide. Each type needs a case in readable.
 type protectedRow interface {
 	*catalog.Node | *catalog.Instance | *catalog.Check | *catalog.Observation | *catalog.NodeCoordinate | *catalog.Pair | *catalog.LockDelay | *catalog.Session | *catalog.Event |
-		*catalog.PreparedQuery | *catalog.HealthTransition | *catalog.Brake
+		*catalog.PreparedQuery | *catalog.HealthTransition | *catalog.Brake | *catalog.Hold
 }
 
 // hidden reports whether ACLs filter out a row, and records that they did. Call it after all other conditions, so that
@@ -109,6 +109,8 @@ func readable[P protectedRow](s *Snapshot, row P) bool {
 		return s.canRead(acl.Service, r.Service) && s.canRead(acl.Node, r.Node) || s.canRead(acl.Operator, "")
 	case *catalog.Brake:
 		return s.canRead(acl.Service, r.Service) || s.canRead(acl.Operator, "")
+	case *catalog.Hold:
+		return r.Selection.Require(s.reader.Caller, acl.Read) == nil || s.canRead(acl.Operator, "")
 	}
 	return false
 }

@@ -52,6 +52,8 @@ var queries = map[string]func(*Snapshot) []any{
 	"ObservationsBy":        func(s *Snapshot) []any { return all(s.ObservationsBy("n2")) },
 	"Transition":            func(s *Snapshot) []any { return all(s.Transition("n1", "a")) },
 	"Transitions":           func(s *Snapshot) []any { return all(s.Transitions()) },
+	"Holds":                 func(s *Snapshot) []any { return all(s.Holds()) },
+	"HoldEffects":           func(s *Snapshot) []any { return all(s.HoldEffects(&catalog.Selection{Node: "n1"})) },
 	"Brakes":                func(s *Snapshot) []any { return all(s.Brakes()) },
 	"WatchBrake":            func(s *Snapshot) []any { return all(s.WatchBrake("web")) },
 	"Session":               func(s *Snapshot) []any { return all(s.Session("s1")) },
@@ -91,7 +93,7 @@ var unfiltered = map[string][]string{
 		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "LineageChanged", "Version",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
+		"RequireHoldsLevel", "OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
 	},
 	"is about logins, and its route asks for a permission or a JWT": {
 		"AuthMethod", "AuthMethods", "BindingRule", "BindingRules", "LoginsIndex", "RequireLoginsLevel",
@@ -127,6 +129,7 @@ func fullState(t testing.TB) *State {
 	next := s.begin()
 	put(next, &next.transitions, &catalog.HealthTransition{Node: "n1", ID: "a", Service: "web"})
 	put(next, &next.brakes, &catalog.Brake{Service: "web"})
+	put(next, &next.holds, &catalog.Hold{ID: "zone=a", Selection: catalog.Selection{Zone: "a"}})
 	put(next, &next.delays, &catalog.LockDelay{Key: "app/a"})
 	s.replace(next.tables, s.Applied()+1, func() {})
 	return s
@@ -250,7 +253,7 @@ func TestEveryProtectedRowIsReadable(t *testing.T) {
 		readable(s, &catalog.Observation{Node: "n1", CheckID: "up"}), readable(s, &catalog.NodeCoordinate{}),
 		readable(s, &catalog.Pair{}), readable(s, &catalog.LockDelay{}), readable(s, &catalog.Session{}),
 		readable(s, &catalog.Event{}), readable(s, &catalog.PreparedQuery{}), readable(s, &catalog.HealthTransition{}),
-		readable(s, &catalog.Brake{}),
+		readable(s, &catalog.Brake{}), readable(s, &catalog.Hold{}),
 	} {
 		if !ok {
 			t.Errorf("row %d is hidden from a caller with every permission", i)

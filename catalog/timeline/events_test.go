@@ -68,6 +68,17 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
 			instance web n1 web-1: changed | now 10.0.0.1:80
 			instance web n2 web-2: changed | now 10.0.0.2:80, tags primary`},
+		{"a hold", agent, []command.Command{
+			&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+			&command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{Node: "n1"}, Reason: "disks"}}, register("n1", "web-3"),
+			&command.LiftHold{Selection: catalog.Selection{Node: "n1"}},
+		}, `
+			hold n1 node=n1: created | disks | by n1
+			instance web n1 web-1: left DNS | maintenance "disks (hold on node=n1)" | by n1
+			instance web n1 web-3: registered | 10.0.0.1:80; maintenance "disks (hold on node=n1)" | by n1
+			hold n1 node=n1: lifted | disks | by n1
+			instance web n1 web-1: entered DNS | maintenance ended | by n1
+			instance web n1 web-3: entered DNS | maintenance ended | by n1`},
 		{"a check that never passes", agent, []command.Command{
 			status("n1", "web-1", catalog.Critical, ""), status("n1", "web-1", catalog.Critical, "refused"), status("n1", "web-1", catalog.Critical, "again"),
 		}, `

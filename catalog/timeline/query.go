@@ -42,6 +42,9 @@ func (r *Reader) mayTouch(level acl.Level, e *api.HistoryEvent) bool {
 		return onNode
 	case api.HistoryInstance, api.HistoryService, api.HistoryBrake:
 		return onNode && r.may(level, acl.Service, e.Service)
+	case api.HistoryHold:
+		selection := catalog.Selection{Node: e.Node, Service: e.Service}
+		return r.Authorizer == nil || selection.Require(r.Caller, level) == nil || level == acl.Read && r.may(level, acl.Operator, "")
 	case api.HistoryNode:
 		return r.may(level, acl.Node, e.Node)
 	case api.HistoryKey:
@@ -101,9 +104,9 @@ func (q *Query) mayMatch(l *line, group string) bool {
 	case q.Key != nil:
 		return l.is(api.HistoryKey)
 	case q.Service != "":
-		return l.concerns(group)
+		return l.concerns(group) || l.is(api.HistoryHold) && string(l.scope[1]) == group
 	}
-	return q.Node == "" || l.is(api.HistoryInstance) || l.is(api.HistoryNode) || l.is(api.HistoryLeader)
+	return q.Node == "" || l.is(api.HistoryInstance) || l.is(api.HistoryNode) || l.is(api.HistoryHold) || l.is(api.HistoryLeader)
 }
 
 // matches is the rest of the selection.

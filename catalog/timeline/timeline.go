@@ -109,6 +109,7 @@ func (t *Timeline) Applied(entry *state.LogEntry, wrote *state.Writes, now *stat
 		t.at.Time = when
 	}
 	d := deriver{queue: &t.queue, now: now, time: when, command: entry.Command, author: entry.Author, recordText: t.cfg.RecordText}
+	d.holds(wrote.Holds)
 	d.health(wrote, t.censuses)
 	d.changes(wrote)
 	t.queue.led = t.queue.led || t.cfg.Leads()

@@ -167,6 +167,8 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	work.Go(func() { zoneKeys.run(ctx) })
 	records := &recordClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { records.run(ctx) })
+	holds := &holdClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
+	work.Go(func() { holds.run(ctx) })
 	if d.cfg.WAN != nil {
 		datacenters := &datacenterSync{WAN: d.cfg.WAN, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 		work.Go(func() { datacenters.run(ctx) })

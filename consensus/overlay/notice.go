@@ -100,7 +100,7 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 		index = max(index, i.ModifyIndex)
 	}
 	for _, c := range snap.ChecksOn(node) {
-		if c.ID != catalog.SerfHealth {
+		if c.ID != catalog.SerfHealth && !c.IsHold() {
 			index = max(index, c.ModifyIndex)
 		}
 	}

@@ -292,6 +292,8 @@ var commandMatrix = []struct {
 	{byNode, &command.Deregister{Node: "n1"}},
 	{byEither, &command.Deregister{Node: "n1", ServiceID: "web"}},
 	{byService, &command.Deregister{Node: "n1", CheckID: "up"}},
+	{byService, &command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{Service: "web"}}}},
+	{byNode, &command.LiftHold{Selection: catalog.Selection{Node: "n1"}}},
 	{byEither, &command.SetStatus{Node: "n1", CheckID: "up"}},
 	{byEither, &command.Observe{Node: "n1", CheckID: "up", Observer: "n1"}},
 	{byNode, &command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{{Node: "n1"}}}},

@@ -62,7 +62,7 @@ func (d *Direction) Plan(from, to []Host) (changes []Change, lost, copies int) {
 			for _, i := range want.Instances {
 				offered[want.endpoint(i)] = true
 			}
-			p.compare(want, there[catalog.Fold(name)])
+			p.compare(d, want, there[catalog.Fold(name)])
 		}
 	}
 	for n := range to {
@@ -136,7 +136,7 @@ func (d *Direction) copyOf(h *Host, name, id string, taken map[endpoint]standing
 type plan struct{ worse, changed, removed []Change }
 
 // compare plans the changes that turn is into want. is may be nil.
-func (p *plan) compare(want, is *Host) {
+func (p *plan) compare(d *Direction, want, is *Host) {
 	have := index(is)
 	instances := make(map[string]bool, len(want.Instances))
 	checks := make(map[string][]*catalog.Check, len(want.Instances)+1) // checks to write, by instance ID
@@ -179,6 +179,9 @@ func (p *plan) compare(want, is *Host) {
 		}
 	}
 	for _, c := range is.Checks {
+		if c.IsHold() && !d.AlwaysRename { // a hold selects the copy in muster
+			continue
+		}
 		if !known[c.ID] && (c.ServiceID == "" || instances[c.ServiceID]) { // other checks are removed with their instance
 			p.removed = append(p.removed, Change{Remove: &Removal{Node: is.Node.Name, CheckID: c.ID, Index: c.ModifyIndex}})
 		}

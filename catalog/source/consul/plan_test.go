@@ -189,6 +189,25 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestHoldsReachConsulAndStayOnCopies(t *testing.T) {
+	muster, consul := newTable(t), newTable(t)
+	muster.set("m1 10.0.0.1 api:80")
+	api := catalog.Selection{Service: "api"}
+	consul.state = state.NewFollower() // like Consul, it has no reserved checks
+	consul.set("c1 10.0.0.2 api:80")
+	for _, step := range []struct {
+		do   command.Command
+		held bool
+	}{{&command.SetHold{Hold: catalog.Hold{Selection: api}, Force: true}, true}, {&command.LiftHold{Selection: api}, false}} {
+		muster.apply(step.do)
+		converge(t, muster, consul)
+		id := catalog.HoldCheckID("api")
+		if here, there := muster.state.Snapshot().Check("c1", id), consul.state.Snapshot().Check("m1-muster", id); (here != nil) != step.held || (there != nil) != step.held {
+			t.Errorf("after %T: the copy in muster has %v, and that in Consul %v", step.do, here, there)
+		}
+	}
+}
+
 // A cluster with services on the hosts a and b is replaced by one that has only a.
 func TestRebuiltClusterRemovesItsOldCopies(t *testing.T) {
 	for _, c := range []struct {

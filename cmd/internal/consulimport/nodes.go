@@ -205,7 +205,7 @@ func (d *nodeDiff) replaceCopy(n *consuldata.Node, want api.Node, is *api.NodeIn
 		}
 	}
 	for _, c := range is.Checks {
-		if checks[c.CheckID] == nil && (c.ServiceID == "" || services[c.ServiceID] != nil) {
+		if checks[c.CheckID] == nil && c.CheckID != catalog.HoldCheckID(c.ServiceID) && (c.ServiceID == "" || services[c.ServiceID] != nil) {
 			d.ops[c.ServiceID] = append(d.ops[c.ServiceID], txnOp{Check: &txnRow{Verb: "delete", Check: &api.HealthCheck{Node: n.Node, CheckID: c.CheckID}}})
 		}
 	}

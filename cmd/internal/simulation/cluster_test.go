@@ -194,6 +194,8 @@ var actions = map[string]map[string]action{
 		"roam":           (*cluster).roam,          // a new token, At, works in both datacenters until it is revoked
 		"exclude":        (*cluster).exclude,       // dc2 from failover, At; Off includes it
 		"lift":           (*cluster).lift,          // the brake, At
+		"hold":           (*cluster).hold,          // asked At; selects the service Name, Zone, Tags, and the host To or with the Value rack its rack; for Time
+		"lift-holds":     (*cluster).liftHolds,     // all, At
 		"leave":          (*cluster).leave,         // At, a client
 		"transfer":       (*cluster).transfer,      // leadership, asked At
 		"save":           (*cluster).save,          // a snapshot, At

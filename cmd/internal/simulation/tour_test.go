@@ -57,6 +57,8 @@ var forbidden = [][3]string{
 	{"PUT", "/v1/agent/check/register", `{"Name": "forbidden", "TTL": "1h"}`},
 	{"PUT", "/v1/agent/maintenance?enable=true"},
 	{"PUT", "/v1/agent/drain"},
+	{"PUT", "/v1/holds", `{"Selection": {"Service": "web"}, "Force": true}`},
+	{"PUT", "/v1/holds/lift", `{"Zone": "a"}`},
 	{"PUT", "/v1/agent/reload"},
 	{"PUT", "/v1/agent/leave"},
 	{"POST", "/v1/query", `{"Name": "forbidden", "Service": {"Service": "web"}}`},

@@ -172,6 +172,8 @@ func subjectOf(e *api.HistoryEvent) string {
 		return e.Name + " on " + e.Node
 	case e.Kind == api.HistoryBrake:
 		return strings.TrimSuffix("brake of "+e.Service, " of ")
+	case e.Kind == api.HistoryHold && e.Action != api.ActionGap:
+		return "hold on " + e.Name
 	case e.Service != "":
 		return e.Service
 	case e.Prefix:

@@ -25,23 +25,26 @@ const (
 
 func (s *commandSet) maintCommand() *cli.Command {
 	return &cli.Command{
-		Name:        "maint",
-		Usage:       "take the agent's node, or an instance on it, out of service",
-		Description: "Without flags, list what is in maintenance.",
-		Flags: console.AgentFlags(
+		Name:  "maint",
+		Usage: "take nodes or instances out of service",
+		Description: "Without flags, list the holds and what is in maintenance at the agent. -enable and -disable act on the\n" +
+			"agent's own node or instance. With -node, -service-name, -tag, -node-meta, -region or -zone they set or\n" +
+			"lift a hold. The servers store it, and it takes out all instances that match all of these, now or later.",
+		Flags: console.AgentFlags(append(holdFlags(),
 			console.SwitchFlag("enable", "turn maintenance on"),
 			console.SwitchFlag("disable", "turn maintenance off"),
 			&cli.StringFlag{Name: "reason", Usage: "with -enable, `TEXT` that says why"},
 			&cli.DurationFlag{Name: "for", Usage: "with -enable, end maintenance after `DURATION`"},
 			&cli.StringFlag{Name: "service", Usage: "the instance with `ID` instead of the node"},
 			console.FormatFlag(),
-		),
+		)...),
 		Action: s.maint,
 	}
 }
 
 func (s *commandSet) maint(c *cli.Context) error {
 	enable, disable, service := c.Bool("enable"), c.Bool("disable"), c.String("service")
+	hold, listsHolds := slices.ContainsFunc(selectionFlags, c.IsSet), c.Bool("holds")
 	switch {
 	case c.NArg() > 0:
 		return console.CheckArgs(c, 0, 0)
@@ -53,12 +56,27 @@ func (s *commandSet) maint(c *cli.Context) error {
 		return console.Usagef(c, "-for needs -enable and a time over 0")
 	case service != "" && !enable && !disable:
 		return console.Usagef(c, "-service needs -enable or -disable")
+	case hold && c.IsSet("service"):
+		return console.Usagef(c, "-service is the ID of an instance of this agent; a hold takes -service-name")
+	case hold && !enable && !disable:
+		return console.Usagef(c, "a selection needs -enable or -disable")
+	case (c.Bool("dry-run") || c.Bool("force")) && !(hold && enable):
+		return console.Usagef(c, "-dry-run and -force need -enable and a selection, such as -node")
+	case listsHolds && (enable || disable):
+		return console.Usagef(c, "-holds cannot be combined with -enable or -disable")
+	case c.IsSet("datacenter") && !hold && !listsHolds:
+		return console.Usagef(c, "-datacenter needs -holds or a selection, such as -node")
 	}
 	agent, err := s.Agent(c)
 	if err != nil {
 		return err
 	}
-	if !enable && !disable {
+	switch {
+	case hold:
+		return s.changeHold(c, agent)
+	case listsHolds:
+		return s.listHolds(c, agent)
+	case !enable && !disable:
 		return s.maintList(c, agent)
 	}
 	if err := agent.SetMaintenance(c.Context, service, enable, c.String("reason"), c.Duration("for")); err != nil {
@@ -90,11 +108,13 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 		}
 	}
 	return s.Show(c, found, func(w io.Writer) {
-		if len(found) == 0 {
+		holds := s.availableHolds(c, agent)
+		if len(found)+len(holds) == 0 {
 			fmt.Fprintln(w, s.NoResults("Nothing is in maintenance."))
 		}
+		printHolds(w, holds)
 		for i, check := range found {
-			if i > 0 {
+			if i+len(holds) > 0 {
 				fmt.Fprintln(w)
 			}
 			if check.CheckID == nodeMaintenance {

@@ -10,9 +10,9 @@ func TestMaint(t *testing.T) {
 	checks := map[string]string{"GET /v1/agent/checks": `200 {
 		"_service_maintenance:web":{"Node":"n1","CheckID":"_service_maintenance:web","Notes":"disk"},
 		"_node_maintenance":{"Node":"n1","CheckID":"_node_maintenance","Notes":"kernel"},
-		"other":{"CheckID":"other"}}`}
+		"other":{"CheckID":"other"}}`, "GET /v1/holds?stale=": "404 an older agent"}
 	for _, e := range []consoletest.Example{
-		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks", Stdout: `
+		{Args: "maint", Responses: checks, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=", Stdout: `
 Node:
   Name:    n1
   Reason:  kernel
@@ -21,7 +21,8 @@ Service:
   ID:      web
   Reason:  disk
 `},
-		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "Nothing is in maintenance.\n"},
+		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", "GET /v1/holds?stale=": "200 []"}, Requests: "GET /v1/agent/checks\nGET /v1/holds?stale=",
+			Stdout: "Nothing is in maintenance.\n"},
 		{Args: "maint -format json", Responses: map[string]string{"GET /v1/agent/checks": "200 {}"}, Requests: "GET /v1/agent/checks", Stdout: "[]\n"},
 		{Args: "maint -enable -reason new_disk", Responses: map[string]string{"PUT /v1/agent/maintenance?enable=true&reason=new+disk": "200 "},
 			Requests: "PUT /v1/agent/maintenance?enable=true&reason=new+disk", Stdout: "Node maintenance is now enabled\n"},

@@ -81,6 +81,15 @@ export const steps = {
     await view.locator(".pane h2 .badge.passing").waitFor();
   },
 
+  async "a hold is listed and lifted"({ view, agent }) {
+    await visit(view, agent.base, "#/services");
+    await agent.put("/v1/holds", { Selection: { Service: "cart" }, Reason: "new <b>disk</b>", Force: true });
+    await view.locator(".holds tr", { hasText: "new <b>disk</b>" }).getByRole("button", { name: "Lift" }).click();
+    await view.getByRole("dialog").getByRole("button", { name: "Lift" }).click();
+    await view.locator(".holds").waitFor({ state: "detached" });
+    assert.deepEqual(await agent.get("/v1/holds"), []);
+  },
+
   async "another datacenter is chosen from a menu"({ view, agent }) {
     const eu = await Agent.start("127.61.7.6", { datacenter: "eu", node_name: "eu1", services: [{ name: "web-of-eu", port: 80 }] });
     try {

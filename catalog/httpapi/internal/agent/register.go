@@ -210,9 +210,6 @@ func (h *handlers) agentServiceMaintenance(r *endpoint.Request) (endpoint.Respon
 	return h.setMaintenance(r, id)
 }
 
-// maxMaintenance is the largest value of ?expires.
-const maxMaintenance = 365 * 24 * time.Hour
-
 // setMaintenance parses ?enable (required), ?reason and ?expires.
 func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoint.Response, error) {
 	if r.Query.Get("enable") == "" {
@@ -228,8 +225,8 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 		switch {
 		case err != nil:
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: invalid duration %.40q, write it as 10m", text)
-		case duration < time.Second || duration > maxMaintenance:
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: %v is outside %v..%v", duration, time.Second, maxMaintenance)
+		case duration < time.Second || duration > catalog.MaxMaintenance:
+			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: %v is outside %v..%v", duration, time.Second, catalog.MaxMaintenance)
 		case !on:
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: requires enable=true")
 		}

@@ -188,7 +188,7 @@ func (h *handlers) agentHealthByID(r *endpoint.Request) (endpoint.Response, erro
 	if err := r.Enforce(checkInstanceRead(r, i)); err != nil {
 		return endpoint.Response{}, err
 	}
-	checks := checksFor(i, h.Registrations.Checks())
+	checks := withHold(r, i, checksFor(i, h.Registrations.Checks()))
 	status := catalog.Worst(checks)
 	return healthResponse(r, healthStatusCode(status), h.convertHealth(r, i, checks), string(status))
 }
@@ -209,7 +209,7 @@ func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, er
 		if !catalog.EqualFold(i.Name, name) {
 			continue
 		}
-		checks := checksFor(i, registered)
+		checks := withHold(r, i, checksFor(i, registered))
 		found = append(found, h.convertHealth(r, i, checks))
 		all = append(all, checks...)
 	}
@@ -218,6 +218,14 @@ func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, er
 	}
 	worst := catalog.Worst(all)
 	return healthResponse(r, healthStatusCode(worst), found, string(worst))
+}
+
+// withHold adds the check of an instance that is held, so that load balancers that probe this agent follow holds.
+func withHold(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
+	if c := r.UnfilteredSnapshot().Check(i.Node, catalog.HoldCheckID(i.ID)); c != nil && c.IsHold() {
+		return append(checks, c)
+	}
+	return checks
 }
 
 // healthResponse returns JSON, or with ?format=text only the status word.

@@ -1,5 +1,5 @@
-// Package discovery serves the catalog: nodes, services, health, coordinates, events, prepared queries, transactions and
-// the change stream.
+// Package discovery serves the catalog: nodes, services, health, holds, coordinates, events, prepared queries,
+// transactions and the change stream.
 package discovery
 
 import (
@@ -33,7 +33,7 @@ type handlers struct {
 // Routes returns the routes of the catalog.
 func Routes(d Deps) []endpoint.Route {
 	h := &handlers{Deps: d}
-	return slices.Concat(h.catalogRoutes(), h.healthRoutes(), h.meshRoutes(), h.coordinateRoutes(), h.eventRoutes(), h.preparedRoutes(), []endpoint.Route{
+	return slices.Concat(h.catalogRoutes(), h.healthRoutes(), h.meshRoutes(), h.coordinateRoutes(), h.eventRoutes(), h.preparedRoutes(), h.holdRoutes(), []endpoint.Route{
 		endpoint.NewRoute("/v1/txn", endpoint.ServerData, endpoint.Put(endpoint.PerObject, h.txn)),
 		endpoint.NewRoute("/v1/events/stream", endpoint.Local, endpoint.Get(endpoint.PerObject, h.eventStream)),
 		endpoint.NewRoute("/v1/prometheus/sd", endpoint.ViewData, endpoint.Get(endpoint.PerObject, h.prometheusSD)),

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/httpapi/internal/registration"
+	"muster/catalog/state"
 )
 
 // registerBody is the body of catalog/register.
@@ -263,7 +264,11 @@ func (h *handlers) deregister(r *endpoint.Request) (endpoint.Response, error) {
 			return endpoint.Response{}, err
 		}
 	}
-	return r.ApplyAndReply(&command.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
+	result, err := r.Apply(&command.Deregister{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
+	if err == nil && !result.OK {
+		err = state.ErrHoldCheck(body.CheckID)
+	}
+	return endpoint.JSON(true), err
 }
 
 // externalInterval is the probe interval of a definition without one, as in consul-esm.

@@ -60,7 +60,7 @@ export function servicePage(app, route) {
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
       checkList(app, checks, open, known),
-      maintenance(app, chosen.node, chosen.id, checks.some((c) => c.ServiceID && statusOf(c) === "maintenance")));
+      maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)));
   }
 
   // load fetches the selected instance's details, which the list lacks.

@@ -3,6 +3,7 @@
 import { badge, h, redraw, tags } from "./dom.js";
 import { firstService } from "./first.js";
 import { healthyOf, byUrgency, matches } from "./health.js";
+import { Holds } from "./holds.js";
 import { List } from "./list.js";
 import { toolbar } from "./toolbar.js";
 import { hotspotLine, Since, worstCheck } from "./trouble.js";
@@ -20,7 +21,7 @@ export function servicesPage(app, route) {
     ],
   });
   const tools = toolbar(app, route, { placeholder: "name, tag or node", failing: "Failing only", change: show });
-  const first = h("div"), since = new Since(app, () => show());
+  const first = h("div"), since = new Since(app, () => show()), holds = new Holds(app);
   function show() {
     const services = app.catalog.services(), all = [...services.values()];
     redraw(first, firstService(services), hotspotLine(app, all.flatMap((s) => s.instances)));
@@ -31,8 +32,8 @@ export function servicesPage(app, route) {
     list.set(wanted);
   }
   show();
-  return { title: "Services", element: h("section", { class: "fill" }, h("h1", null, "Services"), tools.element, first, list.element), list,
-    update: (detail) => { show(); if (detail.all) since.refresh(); }, close: () => { list.close(); since.close(); } };
+  return { title: "Services", element: h("section", { class: "fill" }, h("h1", null, "Services"), tools.element, first, holds.element, list.element), list,
+    update: (detail) => { show(); if (detail.all) since.refresh(); }, close: () => { list.close(); since.close(); holds.close(); } };
 }
 
 // bar shows the share of instances in each status, with a text label.

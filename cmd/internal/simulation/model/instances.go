@@ -243,7 +243,7 @@ type state struct {
 	*Definition // nil: not registered
 	node        NodeRow
 	status      Status // of its check and its node together
-	maintenance bool   // its own or its node's
+	maintenance bool   // its own, its node's, or a hold
 }
 
 // statuses returns what the checks of a node may say together.
@@ -281,16 +281,16 @@ func (w *World) states(dc, service string, in view) (all [][]state) {
 		for _, i := range n.instances {
 			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
 			if n.datacenter == dc && (ever || service == "") {
-				all = append(all, w.withRuleTags(label, i, in, n.states(i, in)))
+				all = append(all, w.withRuleTags(label, i, in, w.statesOf(n, i, in)))
 			}
 		}
 	}
 	return all
 }
 
-func (n *node) states(i *instance, in view) (ways []state) {
+func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 	statuses := combine(i.status.possible(in), n.statuses(in), worse)
-	maintenance := combine(i.maintenance.possible(in), n.maintenance.possible(in), func(a, b bool) bool { return a || b })
+	maintenance := combine(i.maintenance.possible(in), n.maintenance.possible(in), or)
 	for _, row := range n.row.possible(in) {
 		for _, d := range i.definition.possible(in) {
 			if d == nil || row.Name == "" {
@@ -298,7 +298,7 @@ func (n *node) states(i *instance, in view) (ways []state) {
 				continue
 			}
 			for _, s := range statuses {
-				for _, m := range maintenance {
+				for _, m := range combine(maintenance, w.held(n.datacenter, row, d, in), or) {
 					ways = append(ways, state{d, row, s, m})
 				}
 			}

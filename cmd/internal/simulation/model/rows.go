@@ -85,6 +85,7 @@ func (w *World) rows(agent string, t Table, s Selection, r Rights) (e Expectatio
 				continue
 			} else if t == Checks {
 				n.addChecks(&e, s, r)
+				w.addHoldChecks(&e, n, s, r)
 			} else {
 				e.add(each(n.row.possible(current), func(row NodeRow) string { return when(s.showsNode(r, row), row.String()) })...)
 			}

@@ -8,17 +8,18 @@ type stored struct {
 	records    map[string]*fact[string]            // dynamic records: the address, by name
 	rights     map[string]*fact[*Rights]           // by reader; nil: its token does not exist
 	queries    map[string]map[string]*fact[*Query] // by datacenter and name
+	holds      map[Hold]*fact[Maintenance]         // of Home
 	noFailover fact[bool]                          // Home keeps failover away from Remote
 }
 
 func newStored() stored {
 	return stored{
 		keys: map[string]*fact[string]{}, records: map[string]*fact[string]{}, rights: map[string]*fact[*Rights]{},
-		queries: map[string]map[string]*fact[*Query]{Home: {}, Remote: {}},
+		queries: map[string]map[string]*fact[*Query]{Home: {}, Remote: {}}, holds: map[Hold]*fact[Maintenance]{},
 	}
 }
 
-func factsOf[T comparable](m map[string]*fact[T]) (all []anyFact) {
+func factsOf[K, T comparable](m map[K]*fact[T]) (all []anyFact) {
 	for _, f := range m {
 		all = append(all, f)
 	}
@@ -36,7 +37,7 @@ func (w *World) storedIn(dc string) []anyFact {
 			all = append(all, n.facts()...)
 		}
 	}
-	return slices.Concat(all, factsOf(w.keys), factsOf(w.records), factsOf(w.rights), []anyFact{&w.noFailover})
+	return slices.Concat(all, factsOf(w.keys), factsOf(w.records), factsOf(w.rights), factsOf(w.holds), []anyFact{&w.noFailover})
 }
 
 // Key records a write of a key. An empty value deletes it.

@@ -116,6 +116,7 @@ func (w *World) Calm() bool { return !w.calmFrom.IsZero() && !time.Now().Before(
 // Advance forgets what agents may no longer answer at this time.
 func (w *World) Advance() {
 	w.advanceLocks()
+	w.advanceHolds()
 	w.advanceGuards()
 	if w.promised > 0 {
 		w.expireDeaths()

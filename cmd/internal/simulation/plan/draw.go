@@ -51,6 +51,7 @@ var uses = []choice{
 	{4, nil, func(d *drawer) {
 		d.onHost(Step{Do: "node-check", Value: one(d, "passing", d.status()), Off: d.chance(4)})
 	}},
+	{3, nil, (*drawer).hold},
 	{5, nil, (*drawer).lock},
 	{2, nil, (*drawer).failOver},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},

@@ -59,6 +59,7 @@ var statuses = []string{"passing", "warning", "critical"}
 var values = map[string][]string{
 	"backend": statuses, "service": statuses, "node-check": append([]string{""}, statuses...),
 	"disk": {"slow", "hung", "full"}, "bounce": {"stop", "kill"}, "watch": {"", "stream"}, "maintenance": {"", "drain"},
+	"hold": {"", "rack"},
 }
 
 func (p *Plan) parseStep(line string) error {

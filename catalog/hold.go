@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/catalog/acl"
+)
+
+// Hold keeps the instances that it selects in maintenance, including those that register later. Only servers store
+// holds. All agents see their effect: each held instance has one more check; see [Check.IsHold].
+type Hold struct {
+	ID          string // [Selection.String], so a selection has at most one hold
+	Selection   Selection
+	Reason      string    `json:",omitempty"`
+	Until       time.Time `json:",omitzero"` // when the leader lifts it; zero means never
+	CreateIndex uint64
+	ModifyIndex uint64
+}
+
+// Selection describes instances. An instance must match all fields that are set. It must not be modified.
+type Selection struct {
+	Node     string            `json:",omitempty"`
+	Service  string            `json:",omitempty"`
+	Tag      string            `json:",omitempty"`
+	NodeMeta map[string]string `json:",omitempty"`
+	// Region and Zone are those of the instance's locality, or else of its node's.
+	Region string `json:",omitempty"`
+	Zone   string `json:",omitempty"`
+}
+
+// Limits of a hold. The check of each held instance repeats the reason and the selection.
+const (
+	maxHoldReason    = 256
+	maxSelectionText = 1024
+)
+
+// Validate returns an Invalid error for a selection that is empty, too long or not printable.
+func (s *Selection) Validate() error {
+	for key := range s.NodeMeta {
+		if key == "" {
+			return Errorf(Invalid, "NodeMeta: a key is empty")
+		}
+	}
+	texts := slices.Concat([]string{s.Node, s.Service, s.Tag, s.Region, s.Zone}, slices.Collect(maps.Keys(s.NodeMeta)), slices.Collect(maps.Values(s.NodeMeta)))
+	switch text := s.String(); {
+	case text == "":
+		return Errorf(Invalid, "the selection is empty: name a node, service, tag, node meta, region or zone")
+	case len(text) > maxSelectionText:
+		return Errorf(Invalid, "the selection has %d bytes, the limit is %d", len(text), maxSelectionText)
+	case slices.ContainsFunc(texts, HasControl):
+		return Errorf(Invalid, "the selection has a control character")
+	}
+	return nil
+}
+
+// Validate returns an Invalid error for a malformed selection or reason.
+func (h *Hold) Validate() error {
+	if len(h.Reason) > maxHoldReason || HasControl(h.Reason) {
+		return Errorf(Invalid, "Reason: %.40q is over %d bytes or has a control character", h.Reason, maxHoldReason)
+	}
+	return h.Selection.Validate()
+}
+
+// String returns text such as `service=web meta.rack="r 1"`. Selections have the same text if they differ at most in the
+// case of node, service and tag. The text is stored, so its form must not change.
+func (s *Selection) String() string {
+	var parts []string
+	add := func(name, value string) {
+		if value != "" {
+			parts = append(parts, name+"="+quoteIfNeeded(value))
+		}
+	}
+	add("node", Fold(s.Node))
+	add("service", Fold(s.Service))
+	add("tag", Fold(s.Tag))
+	for _, key := range slices.Sorted(maps.Keys(s.NodeMeta)) {
+		parts = append(parts, "meta."+quoteIfNeeded(key)+"="+quoteIfNeeded(s.NodeMeta[key]))
+	}
+	add("region", s.Region)
+	add("zone", s.Zone)
+	return strings.Join(parts, " ")
+}
+
+// quoteIfNeeded quotes text that could be read as several words. It uses no Unicode tables, which change with Go.
+func quoteIfNeeded(text string) string {
+	if text == "" || strings.ContainsAny(text, ` ="\`) {
+		return strconv.QuoteToASCII(text)
+	}
+	return text
+}
+
+// Matches reports whether the selection includes an instance on its node.
+func (s *Selection) Matches(n *Node, i *Instance) bool {
+	if s.Node != "" && !EqualFold(s.Node, n.Name) || s.Service != "" && !EqualFold(s.Service, i.Name) {
+		return false
+	}
+	// A claim counts as the tag. Otherwise a held instance would lose an exclusive tag to its rival, and with it the hold.
+	if s.Tag != "" && !i.HasTag(s.Tag) && i.TagRule(s.Tag).ClaimIndex == 0 {
+		return false
+	}
+	for key, want := range s.NodeMeta {
+		if value, has := n.Meta[key]; !has || value != want {
+			return false
+		}
+	}
+	at := (&Entry{Node: n, Instance: i}).Locality()
+	return (s.Region == "" || s.Region == at.Region) && (s.Zone == "" || s.Zone == at.Zone)
+}
+
+// Require returns an error unless a caller has an access level on all that the selection can match, now or later. As
+// for maintenance at an agent, that is the service if it names one, or else the node. Any other selection needs all
+// services and all nodes.
+func (s *Selection) Require(who acl.Caller, level acl.Level) error {
+	switch {
+	case s.Service != "" && s.Node != "":
+		return cmp.Or(who.Require(acl.Service, level, s.Service), who.Require(acl.Node, acl.Read, s.Node))
+	case s.Service != "":
+		return who.Require(acl.Service, level, s.Service)
+	case s.Node != "":
+		return who.Require(acl.Node, level, s.Node)
+	}
+	return cmp.Or(who.RequireBelow(acl.Service, level, ""), who.RequireBelow(acl.Node, level, ""))
+}
+
+// holdCheckPrefix starts like the ID of every maintenance check of an instance. So Consul's clients and older releases
+// treat the check as one.
+const holdCheckPrefix = ServiceMaintenancePrefix + "_hold:"
+
+// HoldCheckID returns the ID of the check that an instance has while it is held.
+func HoldCheckID(instanceID string) string { return holdCheckPrefix + instanceID }
+
+// IsHold reports whether the check shows that its instance is held. The state writes and removes such a check, so
+// whoever compares the catalog with its own registrations must ignore it.
+func (c *Check) IsHold() bool {
+	id, is := strings.CutPrefix(c.ID, holdCheckPrefix)
+	return is && id != "" && id == c.ServiceID
+}
+
+// HoldEffect is what a hold does to one service.
+type HoldEffect struct {
+	Service string
+	Nodes   []string // of the selected instances, sorted
+	// Selected counts the instances that the hold selects. Healthy counts the healthy ones among them, and Left the
+	// healthy ones that it does not select.
+	Selected, Healthy, Left int
+}
