@@ -154,7 +154,10 @@ func (p *copyPlanner) role(want Role) {
 func (p *copyPlanner) token(want *Token) {
 	id := want.AccessorID
 	old, known := p.have.tokens.Get(id)
-	holder, held := p.have.secrets.Get(want.secretKey())
+	holder, held := old, known && old.secretKey() == want.secretKey()
+	if !held { // usually it is, which saves the slowest step
+		holder, held = p.have.secrets.Get(want.secretKey())
+	}
 	reason := p.missingLink(&want.Grants, want.Roles)
 	switch own := known && !old.Copied && !p.adopt; {
 	case own && id == AnonymousID && want.grantsNothing():

@@ -235,3 +235,16 @@ func TestCopiesFollowThePrimary(t *testing.T) {
 		}
 	})
 }
+
+// Each change in the primary costs two such comparisons.
+func BenchmarkPlanCopies(b *testing.B) {
+	c := newCopier(b)
+	policy := c.primary.policy(1, "p", "")
+	for n := range 20_000 {
+		c.primary.token(100+n, with(policy))
+	}
+	c.copy(false)
+	for b.Loop() {
+		c.PlanCopies(c.originals, "fra", false, noon)
+	}
+}

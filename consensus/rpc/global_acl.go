@@ -22,8 +22,9 @@ const (
 	// aclHeartbeat is the longest pause between two messages, and aclMinPause the shortest.
 	aclHeartbeat = time.Second
 	aclMinPause  = 20 * time.Millisecond
-	// aclSilence is how long the receiver waits for a server that sends nothing.
-	aclSilence = 5 * time.Second
+	// aclSilence is how long the receiver waits for a server that sends nothing. A busy one needs seconds for its first
+	// message. Pings notice a dead one sooner.
+	aclSilence = 30 * time.Second
 )
 
 // ACLMessage is one line of that stream. The first has all rows, and the others what has changed. The primary's leader has
@@ -72,7 +73,7 @@ func (s *Server) primaryState(ctx context.Context) (*state.Snapshot, error) {
 	if !s.cfg.Member.IsLeader() {
 		return nil, catalog.Errorf(catalog.Unavailable, "this server is not the leader")
 	}
-	ctx, cancel := context.WithTimeout(ctx, aclSilence)
+	ctx, cancel := context.WithTimeout(ctx, defaultAttempt)
 	defer cancel()
 	if _, err := s.cfg.Member.Read(ctx, catalog.Default); err != nil {
 		return nil, err
