@@ -8,7 +8,12 @@ type ACLSource struct {
 	// Lineage and Index identify the primary's rows that the copies equal. They are zero before the first copy.
 	Lineage Lineage `json:",omitzero"`
 	Index   uint64  `json:",omitempty"`
+	// HadPrimary stays true when the copying ends. The state sets it.
+	HadPrimary bool `json:",omitempty"`
 }
+
+// EverCopied reports whether the datacenter is a secondary, or has been one. s may be nil.
+func (s *ACLSource) EverCopied() bool { return s != nil && (s.Primary != "" || s.HadPrimary) }
 
 // PrimaryOf returns the datacenter from which the one with a name copies, or "". s may be nil. The row names that
 // datacenter itself if it has restored a snapshot of its secondary.

@@ -91,8 +91,8 @@ const maxAncestryBytes = 16 << 10
 const maxRestoredIndex = 1 << 62
 
 // Restore replaces the state of the whole cluster by a persisted state, and returns once a quorum has it. Indexes never
-// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome. The CA and
-// the enrolled hosts stay as they are.
+// go backwards: to readers, everything changes at once. Writes in flight fail with an unknown outcome. The CA, the
+// enrolled hosts and the primary datacenter stay as they are.
 //
 // Damaged, truncated or foreign input is refused with Invalid before anything changes. The error is Unavailable if this
 // replica is not the leader or the outcome is unknown.
@@ -114,13 +114,13 @@ func (r *Replica) Restore(ctx context.Context, saved io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if now = r.state.Snapshot(); now.Trust() == nil { // read again, because the upload takes time
+	if now = r.state.Snapshot(); now.Trust() == nil && !now.ACLSource().EverCopied() { // read again, because the upload takes time
 		return r.installSnapshot(ctx, all, index)
 	}
 	return r.installWithEnrolment(ctx, now, head, all, index)
 }
 
-// installWithEnrolment installs a spooled snapshot with the CA, invitations and hosts of the present state.
+// installWithEnrolment installs a spooled snapshot with the CA, invitations, hosts and primary datacenter of the present state.
 func (r *Replica) installWithEnrolment(ctx context.Context, now *state.Snapshot, head []byte, snapshot *logstore.Spool, index uint64) error {
 	merged, err := r.openSpool(head)
 	if err != nil {

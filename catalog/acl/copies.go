@@ -41,7 +41,7 @@ func (p CopyPlan) Skipped() (n int) {
 //
 // A copy that takes over the name of another copy needs a second plan.
 func (t Tables) PlanCopies(o Originals, primary string, adopt bool, now time.Time) CopyPlan {
-	p := &copyPlanner{have: t, primary: primary, adopt: adopt, names: map[string]bool{}, wanted: map[rowKey]bool{}}
+	p := &copyPlanner{have: t, primary: primary, adopt: adopt, names: map[string]bool{}, wanted: map[rowKey]bool{}, emptied: map[string]bool{}}
 	for row := range o.policies.Values() {
 		p.names[nameKey(ofPolicy, row.Name)] = true
 	}
@@ -104,6 +104,7 @@ type copyPlanner struct {
 	adopt   bool
 	names   map[string]bool // the name keys of the originals, and of the renamed copies
 	wanted  map[rowKey]bool // the copies that exist after the plan
+	emptied map[string]bool // the IDs of the roles among them that lack the grants of their originals
 	revoked []Change        // deletions of tokens
 }
 
@@ -138,7 +139,10 @@ func (p *copyPlanner) role(want Role) {
 	}
 	if reason != "" {
 		p.skip(ofRole, want.ID, want.Name, reason)
-		return
+		if !known || !old.Copied {
+			return
+		}
+		want.Grants, p.emptied[want.ID] = Grants{}, true // a deletion would unlink it from own tokens for good
 	}
 	p.wanted[rowKey{ofRole, want.ID}] = true
 	want.Name, want.PrimaryName = p.nameFor(ofRole, want.ID, want.Name)
@@ -203,7 +207,7 @@ func (p *copyPlanner) missingLink(g *Grants, roles []Link) string {
 		}
 	}
 	for _, link := range roles {
-		if !p.wanted[rowKey{ofRole, link.ID}] {
+		if !p.wanted[rowKey{ofRole, link.ID}] || p.emptied[link.ID] {
 			return fmt.Sprintf("its role %s is not copied", link.ID)
 		}
 	}

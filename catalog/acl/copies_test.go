@@ -162,6 +162,28 @@ func TestCopies(t *testing.T) {
 	}
 }
 
+func TestOwnTokenKeepsASkippedRole(t *testing.T) {
+	c := newCopier(t)
+	policy, private := c.primary.policy(1, "p", keyRule("a", "write")), c.primary.policy(99, "host", keyRule("b", "deny"))
+	role := c.primary.role(2, "r", Grants{Policies: []Link{policy}})
+	c.primary.token(3, Token{Roles: []Link{role}})
+	c.copy(false)
+	c.token(4, Token{Roles: []Link{role}, Local: true})
+	for _, step := range []struct {
+		policies    []Link
+		copied, own string
+	}{
+		{[]Link{policy, private}, "unknown", ""},
+		{[]Link{policy}, "a", "a"},
+	} {
+		c.primary.do(Change{SetRole: &Role{ID: role.ID, Name: "r", Grants: Grants{Policies: step.policies}}, Update: true}, nil)
+		c.copy(false)
+		if copied, own := writable(c.Tables, secret(3)), writable(c.Tables, secret(4)); copied != step.copied || own != step.own {
+			t.Errorf("%+v: the copy may write %q, and the own token %q", step, copied, own)
+		}
+	}
+}
+
 func TestFirstCopiedTokenEndsTheBootstrap(t *testing.T) {
 	c := newCopier(t)
 	if !c.Unused() {

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"encoding/json"
+
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
@@ -37,7 +39,9 @@ func applyCopyACL(t *tx, c *command.CopyACL) (command.Result, error) {
 	for _, change := range c.Changes {
 		_, _ = applyChangeACL(t, &command.ChangeACL{Change: change, Checked: true}) // the trial has passed
 	}
-	t.aclSource = new(c.Source)
+	source := c.Source
+	source.HadPrimary = t.aclSource.EverCopied()
+	t.aclSource = &source
 	t.notify(watchACLSource())
 	return command.Result{OK: true}, nil
 }
@@ -49,6 +53,36 @@ func (t *tables) protectCopy(c acl.Change) error {
 		return catalog.Errorf(catalog.Conflict, "the row is a copy: change it in the primary datacenter %s", t.aclSource.Primary)
 	}
 	return nil
+}
+
+// writeAsCopy writes a persisted row as a copy if it is one now, and reports whether it did. A row from before its
+// adoption would otherwise return as an own one, which no revocation in the primary reaches.
+func (c *carrier) writeAsCopy(k recordKind, body []byte) bool {
+	var (
+		row    any
+		change acl.Change
+		mark   *bool
+	)
+	switch k {
+	case recordToken:
+		change.SetToken = new(acl.Token)
+		row, mark = change.SetToken, &change.SetToken.Copied
+	case recordPolicy:
+		change.SetPolicy = new(acl.Policy)
+		row, mark = change.SetPolicy, &change.SetPolicy.Copied
+	case recordRole:
+		change.SetRole = new(acl.Role)
+		row, mark = change.SetRole, &change.SetRole.Copied
+	default:
+		return false
+	}
+	if json.Unmarshal(body, row) != nil { // readPersisted reports it
+		return false
+	}
+	if _, *mark = c.now.acl.Target(change); *mark {
+		c.out.record(k, row)
+	}
+	return *mark
 }
 
 // keepOwnACL records that a cluster which could have ACLs before an upgrade copies nothing. Only an operator changes that.

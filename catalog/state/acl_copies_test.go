@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -47,6 +48,63 @@ func TestCopyACL(t *testing.T) {
 	for n, want := range map[int]bool{1: true, 7: false, 8: false} {
 		if p, _ := restored.ACL().Policy(aclID(n)); p.Copied != want {
 			t.Errorf("policy %d is a copy: %v", n, p.Copied)
+		}
+	}
+}
+
+// setPrimary names a primary, and adopts the policy, role and token of withACLs from it.
+func setPrimary(t *testing.T, s *State, primary string) {
+	t.Helper()
+	c := &command.CopyACL{Source: s.Snapshot().ACLSource().Next(), Adopt: true}
+	if c.Source.Primary = primary; primary != "" {
+		tables := s.Snapshot().ACL()
+		policy, _ := tables.Policy(aclID(1))
+		role, _ := tables.Role(aclID(2))
+		token, _ := tables.Token(aclID(3))
+		policy.Copied, role.Copied, token.Copied = true, true, true
+		c.Changes = []acl.Change{{SetPolicy: &policy, Update: true}, {SetRole: &role, Update: true}, {SetToken: &token, Update: true}}
+	}
+	apply(t, s, c)
+}
+
+func TestRestoreKeepsThePrimary(t *testing.T) {
+	s := withACLs(t)
+	initial := acl.InitialToken("root", acl.Fresh{ID: aclID(9)})
+	apply(t, s, &command.SetLevel{Level: catalog.LevelACLCopies}, &command.ChangeACL{Change: initial})
+	for _, primary := range []string{"dc0", ""} {
+		saved := persistedBytes(t, s)
+		setPrimary(t, s, primary)
+		var merged bytes.Buffer
+		if err := s.Snapshot().CarryEnrolment(&merged, bytes.NewReader(saved), s.Applied()); err != nil {
+			t.Fatal(err)
+		}
+		restored := New()
+		if err := restored.Restore(&merged); err != nil {
+			t.Fatal(err)
+		}
+		snap := restored.Snapshot()
+		if source := snap.ACLSource(); !source.EverCopied() || source.Primary != primary {
+			t.Errorf("the source is %+v, want %q", source, primary)
+		}
+		for row, want := range map[acl.Change]bool{{DeletePolicy: aclID(1)}: true, {DeleteRole: aclID(2)}: true, {DeleteToken: aclID(3)}: true, {DeleteToken: aclID(9)}: false} {
+			if exists, copied := snap.ACL().Target(row); !exists || copied != want {
+				t.Errorf("with the primary %q, %+v exists: %v, as a copy: %v", primary, row, exists, copied)
+			}
+		}
+	}
+}
+
+func TestDeletedMethodRevokesCopiesOfFormerSecondary(t *testing.T) {
+	s := withACLs(t)
+	apply(t, s, &command.SetLevel{Level: catalog.Level})
+	login := acl.Token{AccessorID: aclID(8), SecretID: aclID(9), AuthMethod: "ci", Copied: true}
+	apply(t, s, &command.CopyACL{Source: s.Snapshot().ACLSource().Next(), Changes: []acl.Change{{SetToken: &login}}})
+	for _, primary := range []string{"dc0", ""} {
+		setPrimary(t, s, primary)
+		method := &acl.StoredMethod{Method: acl.AuthMethod{Name: "CI", Config: new(acl.JWTConfig)}}
+		apply(t, s, &command.ChangeLogins{SetMethod: method}, &command.ChangeLogins{DeleteMethod: "ci"})
+		if _, stays := s.Snapshot().ACL().Token(login.AccessorID); stays != (primary != "") {
+			t.Errorf("with the primary %q, the token stays: %v", primary, stays)
 		}
 	}
 }

@@ -253,6 +253,8 @@ func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hosts
 // invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
 // Hosts that only the persisted state knows are kept, unless s may have forgotten them or their name is taken. A persisted
 // state without ACLs gets all those of s, because otherwise anyone could bootstrap them and read the CA's key.
+//
+// A datacenter that copies tokens, or has done so, also keeps its primary, and its copies stay copies.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
 	c := carrier{now: s, skipToken: map[string]bool{}, skipPolicy: map[string]bool{}}
 	for h := range s.hosts.all() {
@@ -271,12 +273,15 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		if c.hasACL {
 			c.addTokens()
 		} else {
-			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule, recordACLSource)
+			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule)
+		}
+		if s.aclSource.EverCopied() || s.aclSource != nil && !c.hasACL {
+			p.record(recordACLSource, new(s.aclSource.Next())) // the last record counts; its version refuses plans from before the restore
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})
 	if err := cmp.Or(readErr, err); err != nil {
-		return fmt.Errorf("keep the enrolled hosts: %w", err)
+		return fmt.Errorf("keep the enrolled hosts and the primary datacenter: %w", err)
 	}
 	return nil
 }
@@ -295,10 +300,15 @@ type carrier struct {
 func (c *carrier) copy(k recordKind, body []byte) {
 	switch k {
 	case recordTrust, recordInvitation:
-		return
+		if c.now.trust != nil {
+			return
+		}
 	case recordBootstrap:
 		c.hasACL = true
 	case recordHost:
+		if c.now.trust == nil {
+			break
+		}
 		var h enrolment.Host
 		if json.Unmarshal(body, &h) != nil || c.now.host(h.Key) != nil {
 			return
@@ -323,7 +333,9 @@ func (c *carrier) copy(k recordKind, body []byte) {
 		}
 		skip[row.AccessorID+row.ID] = true
 	}
-	c.out.raw(k, body)
+	if !c.writeAsCopy(k, body) {
+		c.out.raw(k, body)
+	}
 }
 
 // addTokens writes the tokens and policies of hosts that the persisted state lacks. Such a token loses its other links,

@@ -79,7 +79,15 @@ func (t *tx) deleteMethod(name string) error {
 	for _, rule := range t.rulesOf(name) {
 		remove(t, &t.bindingRules, rule)
 	}
-	for accessor := range t.acl.LoginTokens(name) {
+	tokens := slices.Collect(t.acl.LoginTokens(name))
+	if t.aclSource.EverCopied() && t.aclSource.Primary == "" { // a former secondary answers for its copies, which the index lacks
+		for token := range t.acl.TokenRows() {
+			if token.Copied && catalog.EqualFold(token.AuthMethod, name) {
+				tokens = append(tokens, token.AccessorID)
+			}
+		}
+	}
+	for _, accessor := range tokens {
 		_, _ = applyChangeACL(t, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}}) // the token exists
 	}
 	remove(t, &t.methods, row)

@@ -85,9 +85,10 @@ func (c *Copier) startsByItself(snap *state.Snapshot) bool {
 }
 
 // InitialManagement returns the secret of the management token that the leader creates, or "". A secondary creates
-// none, as in Consul. It would have the secret of the primary's token, and outlive its revocation.
+// none, as in Consul. It would have the secret of the primary's token, and outlive its revocation. A former secondary
+// creates none either, because that would undo the revocation.
 func (c *Copier) InitialManagement() string {
-	if snap := c.Snapshot(); snap.ACLSource().PrimaryOf(c.Datacenter) != "" || c.startsByItself(snap) {
+	if snap := c.Snapshot(); snap.ACLSource().EverCopied() || c.startsByItself(snap) {
 		return ""
 	}
 	return string(c.Config().Tokens.InitialManagement)
@@ -245,6 +246,8 @@ func (c *Copier) SetPrimary(ctx context.Context, r api.ACLPrimaryRequest) (out a
 	if err := c.Snapshot().RequireACLCopiesLevel(); err != nil {
 		return out, err
 	}
+	c.writing.Lock() // before the fetch, whose rows could otherwise be older than the copies
+	defer c.writing.Unlock()
 	var v version
 	if !catalog.EqualFold(r.Primary, c.Datacenter) {
 		out.Primary = catalog.Fold(r.Primary)
@@ -252,8 +255,6 @@ func (c *Copier) SetPrimary(ctx context.Context, r api.ACLPrimaryRequest) (out a
 			return out, catalog.Errorf(catalog.Unavailable, "cannot copy from %s: %w", out.Primary, err)
 		}
 	}
-	c.writing.Lock()
-	defer c.writing.Unlock()
 	snap := c.Snapshot()
 	var plan acl.CopyPlan
 	if out.Primary != "" {

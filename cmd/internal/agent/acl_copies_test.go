@@ -128,8 +128,10 @@ func TestSecondaryFromConsulsFiles(t *testing.T) {
 	if code := client.status("DELETE", as(rootToken, "/v1/acl/policy/"+aclID(5)), ""); code != 500 {
 		t.Errorf("a global write without the primary has status %d", code)
 	}
+	_, snapshot = server.call("GET", as(rootToken, "/v1/snapshot"), "")
 	answer[api.ACLPrimaryResult](client, "PUT", as(rootToken, "/v1/acl/replication"), `{"Primary": "dc2"}`)
-	answer[bool](client, "DELETE", as(rootToken, "/v1/acl/policy/"+aclID(5)), "")
+	server.mustPut(as(rootToken, "/v1/snapshot"), snapshot) // does not make it a secondary again
+	answer[bool](server, "DELETE", as(rootToken, "/v1/acl/policy/"+aclID(5)), "")
 	client.awaitSelf(webToken, 200)
 }
 

@@ -26,6 +26,9 @@ type aclPlanner struct {
 	resolver        *acl.Resolver     // decides as muster's agent does
 }
 
+// isCopy is the reason for leaving a row alone. A write would go to the primary, and so to all datacenters.
+const isCopy = "muster has a copy from the primary datacenter"
+
 func (p *Plan) planACLs(ctx context.Context, snap *consuldata.Snapshot) error {
 	count := len(snap.Policies) + len(snap.Roles) + len(snap.Tokens) + len(snap.AuthMethods) + len(snap.BindingRules)
 	if count == 0 || p.opts.WithoutACLs {
@@ -114,6 +117,9 @@ func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error 
 		if is := byID[want.ID]; err != nil && is != nil && a.accept(a.valid.CreatePolicy(*is, acl.Fresh{})) == nil {
 			a.skip(policyKind, want.Name, LeftOut, "muster has a corrected version")
 			continue
+		} else if is != nil && is.Copied {
+			a.skip(policyKind, want.Name, LeftOut, isCopy)
+			continue
 		}
 		if err != nil {
 			a.skip(policyKind, want.Name, Refused, fmt.Sprintf("%v; correct it in Consul, or create it in muster with the ID %s", err, want.ID))
@@ -151,6 +157,8 @@ func (a *aclPlanner) planRoles(ctx context.Context, rows []acl.Role) error {
 			err = a.accept(a.valid.CreateRole(want, acl.Fresh{}))
 		}
 		switch {
+		case is != nil && is.Copied:
+			a.skip(roleKind, want.Name, LeftOut, isCopy)
 		case err != nil:
 			a.skip(roleKind, want.Name, Refused, err.Error())
 		case is == nil:
@@ -183,6 +191,10 @@ func (a *aclPlanner) planToken(row *consuldata.Token, is, twin *acl.Token) {
 	api, name := a.muster.Tokens(), strings.TrimSpace(row.AccessorID+" "+row.Description)
 	if at := row.ExpirationTime; at != nil && !at.IsZero() && time.Until(*at) < acl.MinExpiration {
 		a.skip(tokenKind, name, LeftOut, "it has expired, or does so within a minute")
+		return
+	}
+	if is != nil && is.Copied {
+		a.skip(tokenKind, name, LeftOut, isCopy)
 		return
 	}
 	want, err := a.token(row)

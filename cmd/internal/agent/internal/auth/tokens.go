@@ -55,10 +55,10 @@ func (x *Enforcer) Secret(dc string) string {
 }
 
 // SecretFor returns the token for this agent's own requests to a datacenter. A linked one needs only the certificate.
-// It does not get the agent's token, with which it could write here.
+// It gets no token: the agent's could write here, and the replication token could write in the primary.
 func (x *Enforcer) SecretFor(dc string) string {
 	if x.node.Snapshot().Trust().Link(dc) != nil {
-		return string(x.Tokens().Replication)
+		return ""
 	}
 	return x.Secret(dc)
 }
