@@ -69,7 +69,11 @@ func (s *Settings) nameOf(svc *kubeapi.Service, p *problems) string {
 			p.add("%s is ignored: %.40q is neither true nor false", annotationSync, text)
 		}
 	}
-	if !wanted || svc.Spec.Type == kubeapi.ExternalName {
+	if !wanted {
+		return ""
+	}
+	if svc.Spec.Type == kubeapi.ExternalName {
+		p.add("it is not copied: its type is %s", kubeapi.ExternalName)
 		return ""
 	}
 	name := s.Prefix + m.Name
@@ -169,6 +173,17 @@ func defaultPortOf(svc *kubeapi.Service, p *problems) defaultPort {
 		return defaultPort{}
 	}
 	return defaultPort{name: svc.Spec.Ports[0].Name}
+}
+
+// missingIn reports whether the pods of a slice lack the default port. That happens only to a port whose target is the
+// name of a container port. A slice with a port that its Service does not have is merely behind.
+func (d defaultPort) missingIn(slice *kubeapi.EndpointSlice, svc *kubeapi.Service) bool {
+	index := func(ports []kubeapi.Port, name string) int {
+		return slices.IndexFunc(ports, func(p kubeapi.Port) bool { return p.Name == name })
+	}
+	at := index(svc.Spec.Ports, d.name)
+	return d.number == 0 && at >= 0 && svc.Spec.Ports[at].HasNamedTarget() && index(slice.Ports, d.name) < 0 &&
+		!slices.ContainsFunc(slice.Ports, func(p kubeapi.Port) bool { return index(svc.Spec.Ports, p.Name) < 0 })
 }
 
 // among returns the ports of an instance, with the default first. Only an instance's single port may lack a name. If the

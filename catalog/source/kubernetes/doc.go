@@ -13,6 +13,7 @@
 //   - Every transaction compares the index of the lease. An agent that has lost the lease therefore writes nothing.
 //   - The writer compares wanted and stored rows, and never replays events. A lost write, a restore and an operator's
 //     deletion are all repaired that way.
+//   - An instance that differs, and that the token may not correct, is removed.
 //   - Only instances that carry the cluster's name are removed.
 //
 // All agents with the source follow the API server, so a takeover needs no new list.

@@ -39,6 +39,7 @@ type lease struct {
 	ClusterUID string    `json:",omitempty"` // tells clusters with the same name apart
 	Confirmed  time.Time `json:",omitzero"`  // when the rows were last known to be current
 	Error      string    `json:",omitempty"` // why the holder does not follow the cluster
+	Refused    Refusals  `json:",omitempty"` // no reason for a takeover, because the next agent would get them too
 
 	stored *catalog.Check // nil: there is no lease
 }
@@ -101,52 +102,4 @@ func (l *lease) replace(cluster string) (command.TxnOp, error) {
 // fence returns an operation that changes nothing, and fails if the stored lease has changed since it was read.
 func (l *lease) fence() command.TxnOp {
 	return command.TxnOp{Check: &command.TxnCheck{Verb: "cas", Check: *l.stored}}
-}
-
-// Cluster is what any agent knows about the copy of a cluster.
-type Cluster struct {
-	Name string
-	Node string // holds its instances
-	// Confirmed is when the rows were last known to be current. It is zero if that is unknown.
-	Confirmed time.Time
-	// Lapse says why no agent keeps the rows current. It is empty while one does.
-	Lapse string
-}
-
-// ClusterOn returns the cluster whose instances a node holds. ok is false for any other node.
-func ClusterOn(snap *state.Snapshot, n *catalog.Node, now time.Time) (c Cluster, ok bool) {
-	name := clusterOf(n)
-	if name == "" {
-		return c, false
-	}
-	l := readLease(snap, name)
-	return Cluster{Name: name, Node: n.Name, Confirmed: l.Confirmed, Lapse: l.lapse(snap, now)}, true
-}
-
-// Clusters returns all clusters that have rows in a catalog. It scans the nodes.
-func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
-	nodes, _ := snap.Nodes()
-	for _, n := range nodes {
-		if c, ok := ClusterOn(snap, n, now); ok {
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
-// Age returns how long the rows may have been outdated. It is 0 while they are current, and centuries if it is unknown.
-func (c Cluster) Age(now time.Time) time.Duration {
-	if c.Lapse == "" {
-		return 0
-	}
-	return max(now.Sub(c.Confirmed), 0)
-}
-
-// Warning tells an operator how old the rows are, and why. The cluster must have a Lapse.
-func (c Cluster) Warning(now time.Time) string {
-	age := "are of unknown age"
-	if !c.Confirmed.IsZero() {
-		age = fmt.Sprintf("were last known to be current %s ago", c.Age(now).Round(time.Second))
-	}
-	return fmt.Sprintf("the instances of the Kubernetes cluster %s %s: %s", c.Name, age, c.Lapse)
 }

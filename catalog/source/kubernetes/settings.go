@@ -1,6 +1,8 @@
 package kubernetes
 
 import (
+	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -33,6 +35,25 @@ const (
 	// systemPrefix begins the namespaces that Kubernetes reserves for itself.
 	systemPrefix = "kube-"
 )
+
+// UnmatchableEntries returns an error for each part of Namespaces that can never match.
+func (s *Settings) UnmatchableEntries() (errs []error) {
+	for _, namespace := range slices.Sorted(maps.Keys(s.Namespaces)) {
+		names := s.Namespaces[namespace]
+		switch {
+		case strings.ContainsAny(namespace, "{}./"):
+			errs = append(errs, fmt.Errorf(`%q matches no namespace: write a name, or a pattern such as "team-*"`, namespace))
+		case strings.HasPrefix(namespace, systemPrefix) && strings.ContainsAny(namespace, "*?[") && len(names) > 0:
+			errs = append(errs, fmt.Errorf(`%q matches no namespace, because patterns skip those that begin with %q: list each by its name, such as "kube-system"`, namespace, systemPrefix))
+		}
+		for _, name := range names {
+			if strings.ContainsAny(strings.ReplaceAll(name, ownNamespace, ""), "{}./") {
+				errs = append(errs, fmt.Errorf(`%q matches no service: names have no dot or slash, and the only placeholder is %s, as in "%[2]s-*"`, name, ownNamespace))
+			}
+		}
+	}
+	return errs
+}
 
 // namesOf returns the patterns of the names that a namespace may take. Its own entry overrides all patterns, and no
 // pattern matches a system namespace.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -49,6 +50,10 @@ type Source struct {
 	holds     bool      // the lease named this agent at the last look
 	confirmed time.Time // when all watches last worked
 	renewed   time.Time // when this agent last wrote the lease
+	tested    time.Time // when this agent last tested its token as a standby
+	unfit     error     // why that test failed
+	scanned   time.Time // when this agent last looked for old names of the cluster
+	oldNames  []string  // that it found
 }
 
 // NewSource returns the source for settings that name a cluster.
@@ -68,6 +73,8 @@ func (s *Source) Refuse(command.Command) error { return nil }
 const (
 	// tick is the longest time between two steps. It drives renewals, expiry and retries.
 	tick = time.Second
+	// scanInterval is the time between two searches for old names, which read all nodes.
+	scanInterval = 10 * time.Second
 	// releaseTimeout limits how long the release of the lease delays a stop.
 	releaseTimeout = time.Second
 )
@@ -78,7 +85,7 @@ var retries = wait.Backoff{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 // Run implements [source.Source].
 func (s *Source) Run(ctx context.Context, h *source.Handle) {
 	s.handle = h
-	s.writer = writer{cluster: s.settings.Cluster, room: s.agent.Room, log: h.Logger, wanted: map[serviceKey]service{}, backoff: retries}
+	s.writer = writer{cluster: s.settings.Cluster, room: s.agent.Room, log: h.Logger, wanted: map[serviceKey]service{}, refused: map[serviceKey]Refusal{}, backoff: retries}
 	h.SetName(s.settings.Cluster)
 	objects := newCache(&s.settings)
 	var work sync.WaitGroup
@@ -105,7 +112,8 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 		if ctx.Err() != nil {
 			return
 		}
-		s.report(cmp.Or(err, news.err, s.writer.failure))
+		s.report(cmp.Or(err, news.err, s.unfit, s.writer.failure()))
+		s.logOldNames(time.Now())
 		if err != nil {
 			_ = wait.Sleep(ctx, backoff.Next()) // the loop tests ctx
 			continue
@@ -133,8 +141,11 @@ func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) erro
 		s.confirmed = time.Time{}
 		return err
 	}
+	// Without a lease, no other agent would learn that the first list fails.
+	firstFailure := l.stored == nil && !news.listed && !errors.Is(news.err, errConnecting)
 	// An agent that is itself taken for dead would lose the lease again at once.
-	if !s.holds && (news.err != nil || l.lapse(snap, now) == "" || !canWrite(snap, s.agent.Node)) {
+	if !s.holds && (news.err != nil && !firstFailure || l.lapse(snap, now) == "" || !canWrite(snap, s.agent.Node)) {
+		s.testToken(ctx, &l, now)
 		return nil
 	}
 	if err := s.createNodes(ctx, snap); err != nil {
@@ -145,7 +156,7 @@ func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) erro
 		problem = news.err.Error()
 	}
 	switch {
-	case !s.holds || l.needsRenewal(problem, s.renewed, now):
+	case !s.holds || l.needsRenewal(problem, s.renewed, now) || !l.Refused.sameServices(s.writer.refusals()):
 		l.ClusterUID = cmp.Or(l.ClusterUID, news.uid)
 		return s.writeLease(ctx, l, problem)
 	case news.listed && snap.Node(nodeName(s.settings.Cluster)) != nil:
@@ -156,10 +167,42 @@ func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) erro
 	return nil
 }
 
+// testToken finds out whether a standby may write the lease, before a takeover depends on it. It changes nothing.
+func (s *Source) testToken(ctx context.Context, l *lease, now time.Time) {
+	if l.stored == nil || now.Sub(s.tested) < renewInterval {
+		return
+	}
+	s.tested = now
+	switch err := s.commit(ctx, []command.TxnOp{l.fence()}); {
+	case err == nil, errors.Is(err, errLeaseChanged):
+		s.unfit = nil
+	case catalog.CodeOf(err) != catalog.Unavailable && catalog.CodeOf(err) != catalog.Busy: // an outage says nothing about the token
+		s.unfit = fmt.Errorf("this agent stands by, and cannot take over with its token: %w", err)
+	}
+}
+
+// logOldNames logs each copy of this cluster that has been left behind under another name, once.
+func (s *Source) logOldNames(now time.Time) {
+	if now.Sub(s.scanned) < scanInterval {
+		return
+	}
+	var found []string
+	for _, c := range Clusters(s.agent.Snapshot(), now) {
+		if c.renamedTo != s.settings.Cluster {
+			continue
+		}
+		if found = append(found, c.Name); !slices.Contains(s.oldNames, c.Name) {
+			s.handle.Logger.Warn("DNS still has a copy of this cluster under an old name", "cluster", s.settings.Cluster, "old_name", c.Name, "remove_with", removalCommand(c.Name))
+		}
+	}
+	s.scanned, s.oldNames = now, found
+}
+
 func (s *Source) setHolds(holds bool, holder string) {
 	switch {
 	case holds == s.holds:
 	case holds:
+		s.unfit = nil
 		s.handle.Logger.Info("this agent writes the instances of the cluster", "cluster", s.settings.Cluster)
 	default:
 		s.handle.Logger.Info("this agent no longer writes the instances of the cluster", "cluster", s.settings.Cluster, "writer", holder)
@@ -200,7 +243,7 @@ func (s *Source) createNodes(ctx context.Context, snap *state.Snapshot) error {
 // writeLease stores this agent as the holder. problem says why it does not follow the cluster, or is empty. It is no error
 // if another agent was faster.
 func (s *Source) writeLease(ctx context.Context, l lease, problem string) error {
-	l.Agent, l.Error = s.agent.Node, problem
+	l.Agent, l.Error, l.Refused = s.agent.Node, problem, s.writer.refusals()
 	if !s.confirmed.IsZero() {
 		l.Confirmed = s.confirmed.UTC().Truncate(time.Millisecond)
 	}

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -128,16 +129,21 @@ func (c fakeCluster) fail(path string) {
 
 // fakeAgent runs a source.
 type fakeAgent struct {
-	w       *world
-	sources source.Set
-	stop    func()
-	cutOff  atomic.Bool
-	full    atomic.Bool
+	w        *world
+	sources  source.Set
+	stop     func()
+	cutOff   atomic.Bool
+	full     atomic.Bool
+	badToken atomic.Bool
+	log      bytes.Buffer // read it after stop
 }
 
 func (a *fakeAgent) Apply(_ context.Context, c command.Command) (command.Result, error) {
 	if a.cutOff.Load() {
 		return command.Result{}, catalog.Errorf(catalog.Unavailable, "no server")
+	}
+	if a.badToken.Load() {
+		return command.Result{}, catalog.Errorf(catalog.Denied, "ACL not found")
 	}
 	return a.w.commit(c)
 }
@@ -160,7 +166,7 @@ func (w *world) start(node, name string, c fakeCluster) *fakeAgent {
 	a.sources.Add(NewSource(
 		Settings{Cluster: name, Kubeconfig: c.kubeconfig, Namespaces: map[string][]string{"shop": {"*"}}},
 		Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Network: host},
-	), slog.New(slog.DiscardHandler))
+	), slog.New(slog.NewTextHandler(&a.log, nil)))
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	work.Go(func() { a.sources.Run(ctx, nil) })
@@ -194,11 +200,36 @@ func (w *world) expect(after time.Duration, service string, want ...int) {
 	}
 }
 
+// cluster returns what any agent knows about a cluster.
+func (w *world) cluster(name string) Cluster {
+	w.Helper()
+	for _, c := range Clusters(w.state.Snapshot(), time.Now()) {
+		if c.Name == name {
+			return c
+		}
+	}
+	w.Fatalf("the catalog has no cluster %s", name)
+	return Cluster{}
+}
+
+// denyServices refuses what a token with a deny for these services may not write. It may still remove instances.
+func (w *world) denyServices(names ...string) {
+	w.setRefuse(func(c command.Command) error {
+		txn, is := c.(*command.Txn)
+		if is && slices.ContainsFunc(txn.Ops, func(op command.TxnOp) bool {
+			return op.Service != nil && slices.Contains(names, op.Service.Instance.Name) || op.Check != nil && slices.Contains(names, op.Check.Check.ServiceName)
+		}) {
+			return catalog.Errorf(catalog.Denied, "Permission denied")
+		}
+		return nil
+	})
+}
+
 // expectLease compares the holder of prod, and the beginning of its warning.
 func (w *world) expectLease(holder, warning string) {
 	w.Helper()
 	snap, got := w.state.Snapshot(), ""
-	if c, _ := ClusterOn(snap, snap.Node("k8s-prod"), time.Now()); c.Lapse != "" {
+	if c := w.cluster("prod"); c.Lapse != "" {
 		got = strings.TrimPrefix(c.Warning(time.Now()), "the instances of the Kubernetes cluster prod were last known to be current ")
 	}
 	if l := readLease(snap, "prod"); l.Agent != holder || !strings.HasPrefix(got, warning) || (got == "") != (warning == "") {
@@ -366,12 +397,7 @@ func TestARefusalHoldsBackNothingElse(t *testing.T) {
 		prod := w.newCluster("1")
 		prod.set("web", 1, 2, 3)
 		a := w.start("a", "prod", prod)
-		w.setRefuse(func(c command.Command) error {
-			if slices.ContainsFunc(c.(*command.Txn).Ops, func(op command.TxnOp) bool { return op.Service != nil && op.Service.Instance.Name == "db" }) {
-				return catalog.Errorf(catalog.Denied, "Permission denied")
-			}
-			return nil
-		})
+		w.denyServices("db")
 		prod.set("db", 5)
 		prod.set("web", 1, 2, 3, 4)
 		w.expect(moment, "web", 1, 2, 3, 4)
@@ -386,6 +412,101 @@ func TestARefusalHoldsBackNothingElse(t *testing.T) {
 		a.expectStatus("the catalog is full")
 		a.full.Store(false)
 		w.expect(recovery, "web", 1, -2, 6)
+	})
+}
+
+func TestRowsThatTheTokenMayNotCorrectAreRemoved(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1, 2, 3)
+		prod.set("api", 4)
+		a := w.start("a", "prod", prod)
+		w.start("b", "prod", prod)
+		w.denyServices("web", "db")
+		prod.set("web", 1, -2)
+		prod.Set(annotated("shop", "api", map[string]string{"name": "db"}))
+		w.expect(moment, "web", 1)
+		w.expect(0, "api")
+
+		time.Sleep(2 * tick)
+		const both = "cannot write the instances of shop/api: Permission denied; cannot write the instances of shop/web: Permission denied"
+		a.expectStatus(both)
+		if got := w.cluster("prod").Refused; got.String() != both || got[0].Name != "db" {
+			t.Errorf("other agents see the refusals %#v", got)
+		}
+		index := readLease(w.state.Snapshot(), "prod").stored.ModifyIndex
+		time.Sleep(recovery)
+		if readLease(w.state.Snapshot(), "prod").stored.ModifyIndex != index {
+			t.Error("the retries rewrite the lease")
+		}
+		w.expectLease("a", "")
+
+		w.denyServices("db")
+		w.expect(recovery, "web", 1, -2)
+		if got := w.cluster("prod").Refused; len(got) != 1 {
+			t.Errorf("the refusals are %v, want that of shop/api", got)
+		}
+		prod.Delete(annotated("shop", "api", nil))
+		time.Sleep(recovery)
+		a.expectStatus("")
+		if got := w.cluster("prod").Refused; len(got) != 0 {
+			t.Errorf("the refusals are %v, want none", got)
+		}
+	})
+}
+
+func TestTheCopyUnderAnOldNameIsReported(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1)
+		w.start("c", "stage", w.newCluster("2")).stop()
+		w.start("a", "prod", prod).stop()
+		a := w.start("a", "prod2", prod)
+		w.expect(time.Minute, "web", 1, 1)
+		if got := w.cluster("prod").Lapse; !strings.Contains(got, "now copied as prod2") || !strings.Contains(got, "for node in k8s-prod k8s-prod.lease;") {
+			t.Errorf("the old name has the warning %q", got)
+		}
+		if got := w.cluster("stage").Lapse; got != "agent c: it has stopped" {
+			t.Errorf("another cluster has the warning %q", got)
+		}
+		a.stop()
+		if log := a.log.String(); strings.Count(log, "old_name=") != 1 || !strings.Contains(log, "old_name=prod ") {
+			t.Errorf("the log is %s", log)
+		}
+	})
+}
+
+func TestAStandbyTestsItsToken(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		a, b := w.start("a", "prod", prod), w.start("b", "prod", prod)
+		b.badToken.Store(true)
+		time.Sleep(renewInterval + tick)
+		b.expectStatus("cannot take over with its token: ACL not found")
+		b.badToken.Store(false)
+		time.Sleep(renewInterval + tick)
+		b.expectStatus("")
+		w.expectLease("a", "")
+		a.badToken.Store(true)
+		time.Sleep(leaseTime + tick)
+		w.expectLease("b", "")
+	})
+}
+
+func TestOtherAgentsLearnThatTheFirstListFails(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1)
+		prod.fail("services")
+		w.start("a", "prod", prod)
+		time.Sleep(recovery)
+		c, now := w.cluster("prod"), time.Now()
+		if got := c.Warning(now); !strings.Contains(got, "have not been copied yet: agent a: list services: status 503") || c.Age(now) != 0 {
+			t.Errorf("the warning is %q, and the age %v", got, c.Age(now))
+		}
+		prod.Intercept(nil)
+		w.expect(recovery, "web", 1)
+		w.expectLease("a", "")
 	})
 }
 

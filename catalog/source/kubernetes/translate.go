@@ -70,6 +70,7 @@ const (
 	ready readiness = iota
 	notReady
 	terminating
+	noPort      // the pod lacks the default port
 	noEndpoints // of a node or a load balancer
 )
 
@@ -131,7 +132,9 @@ func (s *Settings) translate(o objects) (out service) {
 		for _, in := range o.service.Status.LoadBalancer.Ingress {
 			fronts = append(fronts, cmp.Or(in.IP, in.Hostname))
 		}
-		out.targets = frontsOf(pods, fronts, port.among(spec.Ports))
+		if out.targets = frontsOf(pods, fronts, port.among(spec.Ports)); len(out.targets) == 0 {
+			out.problems.add("it is not copied: its load balancer has no address yet")
+		}
 	case spec.Type == kubeapi.NodePort:
 		ports := slices.Clone(spec.Ports)
 		for i := range ports {
@@ -151,9 +154,12 @@ func (s *Settings) translate(o objects) (out service) {
 func (o objects) pods(port defaultPort) map[string]target {
 	v4, v6 := map[string]target{}, map[string]target{}
 	for _, slice := range o.slices {
-		ports := port.among(slice.Ports)
+		ports, best := port.among(slice.Ports), ready
+		if port.missingIn(slice, o.service) {
+			ports, best = nil, noPort
+		}
 		for _, e := range slice.Endpoints {
-			t := target{targetFacts{readiness: readinessOf(e.Conditions), node: e.NodeName, region: o.machines[e.NodeName].region, zone: e.Zone}, ports}
+			t := target{targetFacts{readiness: max(best, readinessOf(e.Conditions)), node: e.NodeName, region: o.machines[e.NodeName].region, zone: e.Zone}, ports}
 			if len(e.Addresses) == 0 || !t.add(e.Addresses[0]) { // slices of host names are deprecated, and kube-proxy ignores them too
 				continue
 			}
@@ -240,7 +246,10 @@ func splitID(id string) (key serviceKey, target string) {
 	return serviceKey(id[:max(at, 0)]), id[at+1:]
 }
 
-var readinessTexts = [...]string{ready: "is ready", notReady: "is not ready", terminating: "is terminating", noEndpoints: "has no ready endpoint"}
+var readinessTexts = [...]string{
+	ready: "is ready", notReady: "is not ready", terminating: "is terminating",
+	noPort: "lacks the container port that the Service targets", noEndpoints: "has no ready endpoint",
+}
 
 // rows returns the instance with an ID and its check, or nil.
 func (s *service) rows(id string) (*catalog.Instance, *catalog.Check) {

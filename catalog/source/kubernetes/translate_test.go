@@ -113,8 +113,10 @@ func TestInstances(t *testing.T) {
 		oneSlice = "[{ports: [{name: admin, port: 8081}, {name: web, port: 8080}], endpoints: [{addresses: [10.0.0.1], " + podA + "}]}]"
 		onNodes  = "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1}, {addresses: [10.0.0.2], nodeName: n1, conditions: {ready: false}}, " +
 			"{addresses: [10.0.0.3], nodeName: n2, conditions: {ready: false}}, {addresses: [10.0.0.4], nodeName: gone, conditions: {ready: false}}]}]"
-		balancer = "{spec: {type: LoadBalancer, ports: [{port: 443, nodePort: 30443}]}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {hostname: lb.example.com}, {}]}}}"
-		nodePort = "spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}"
+		balancer    = "{spec: {type: LoadBalancer, ports: [{port: 443, nodePort: 30443}]}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {hostname: lb.example.com}, {}]}}}"
+		namedTarget = "spec: {ports: [{name: http, port: 80, targetPort: http}, {name: metrics, port: 9090, targetPort: 9090}]}"
+		onlyMetrics = "[{ports: [{name: metrics, port: 9090}], endpoints: [{addresses: [10.0.0.1], " + podA + "}]}]"
+		nodePort    = "spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}"
 	)
 	machines := map[string]machine{
 		"n1": machineOf(parse[*kubeapi.Node](t, "{metadata: {labels: {topology.kubernetes.io/region: eu}}, status: {addresses: [{type: InternalIP, address: 172.16.0.1}, {type: ExternalIP, address: 203.0.113.1}]}}")),
@@ -126,6 +128,7 @@ func TestInstances(t *testing.T) {
 		service, slices string
 		port            string // annotation
 		want            []string
+		problem         string
 	}{
 		{name: "conditions", service: "{}", slices: "[{ports: [{port: 80}], endpoints: [{addresses: [10.0.0.1]}, {addresses: [10.0.0.2], conditions: {ready: false}}, {addresses: [10.0.0.3], conditions: {ready: true, terminating: true}}]}]",
 			want: []string{"passing 10.0.0.1 80: Address 10.0.0.1 is ready", "critical 10.0.0.2 80: Address 10.0.0.2 is not ready", "critical 10.0.0.3 80: Address 10.0.0.3 is terminating"}},
@@ -140,8 +143,16 @@ func TestInstances(t *testing.T) {
 		{name: "first port", service: twoPorts, slices: oneSlice, want: []string{"passing 10.0.0.1 8080 web=8080 admin=8081: Pod a is ready"}},
 		{name: "port by name", service: twoPorts, slices: oneSlice, port: "admin", want: []string{"passing 10.0.0.1 8081 admin=8081 web=8080: Pod a is ready"}},
 		{name: "port by number", service: twoPorts, slices: oneSlice, port: "99", want: []string{"passing 10.0.0.1 99 default=99 admin=8081 web=8080: Pod a is ready"}},
-		{name: "unknown port", service: twoPorts, slices: oneSlice, port: "typo", want: []string{"passing 10.0.0.1 8080 web=8080 admin=8081: Pod a is ready"}},
+		{name: "unknown port", service: twoPorts, slices: oneSlice, port: "typo", problem: "is ignored", want: []string{"passing 10.0.0.1 8080 web=8080 admin=8081: Pod a is ready"}},
 		{name: "slice behind its Service", service: "spec: {ports: [{name: new, port: 1}]}", slices: oneSlice, want: []string{"passing 10.0.0.1 8081 admin=8081 web=8080: Pod a is ready"}},
+		{name: "pod without the default port", service: namedTarget, slices: onlyMetrics, want: []string{"critical 10.0.0.1 0: Pod a lacks the container port that the Service targets"}},
+		{name: "pod without another port", service: namedTarget, slices: onlyMetrics, port: "metrics", want: []string{"passing 10.0.0.1 9090 metrics=9090: Pod a is ready"}},
+		{name: "slice behind a renamed port", service: namedTarget, slices: oneSlice, want: []string{"passing 10.0.0.1 8081 admin=8081 web=8080: Pod a is ready"}},
+		{name: "number of the Service's port", service: "spec: {ports: [{port: 80, targetPort: 8080}]}", slices: "[{ports: [{port: 8080}], endpoints: [{addresses: [10.0.0.1], " + podA + "}]}]", port: "80",
+			want: []string{"passing 10.0.0.1 80 default=80: Pod a is ready"}},
+		{name: "number for a node port", service: nodePort, slices: onNodes, port: "80",
+			want: []string{"passing 203.0.113.1 80 default=80 eu/: Node n1 is ready", "critical 172.16.0.2 80 default=80: Node n2 has no ready endpoint"}},
+		{name: "load balancer without an address", service: "spec: {type: LoadBalancer}", slices: oneSlice, problem: "has no address yet"},
 		{name: "load balancer", service: balancer, slices: oneSlice,
 			want: []string{"passing 192.0.2.1 443: Address 192.0.2.1 is ready", "passing lb.example.com 443: Address lb.example.com is ready"}},
 		{name: "external IP without pods", service: "spec: {externalIPs: [192.0.2.9], ports: [{port: 80}]}", want: []string{"critical 192.0.2.9 80: Address 192.0.2.9 has no ready endpoint"}},
@@ -149,7 +160,7 @@ func TestInstances(t *testing.T) {
 		{name: "node port", service: nodePort, slices: onNodes, want: []string{"passing 203.0.113.1 30080 eu/: Node n1 is ready", "critical 172.16.0.2 30080: Node n2 has no ready endpoint"}},
 		{name: "internal IPs", settings: Settings{InternalIPs: true}, service: nodePort, slices: onNodes,
 			want: []string{"passing 172.16.0.1 30080 eu/: Node n1 is ready", "critical 172.16.0.2 30080: Node n2 has no ready endpoint"}},
-		{name: "external name", service: "spec: {type: ExternalName}", slices: oneSlice},
+		{name: "external name", service: "spec: {type: ExternalName}", slices: oneSlice, problem: "its type is ExternalName"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.settings.Cluster, c.settings.Namespaces = "prod", map[string][]string{"shop": {"web"}}
@@ -159,6 +170,9 @@ func TestInstances(t *testing.T) {
 				svc.Metadata.Annotations[annotationPort] = c.port
 			}
 			s := c.settings.translate(objects{svc, parse[[]*kubeapi.EndpointSlice](t, c.slices), machines})
+			if got := strings.Join(s.problems, "; "); !strings.Contains(got, c.problem) || (got == "") != (c.problem == "") {
+				t.Errorf("the problems are %q, want %q", got, c.problem)
+			}
 			var got []string
 			for _, name := range slices.Sorted(maps.Keys(s.targets)) {
 				i, check := s.rows("shop/web/" + name)

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -30,8 +31,9 @@ type writer struct {
 	version uint64          // of the catalog at the last pass
 	pending map[string]bool // IDs of the instances to compare
 
-	failed  []string // IDs to compare again at retryAt
-	failure error    // of one of them
+	failed  []string               // IDs to compare again at retryAt
+	refused map[serviceKey]Refusal // those of their Services that the catalog refuses
+	outage  error                  // why one of the others has failed
 	retryAt time.Time
 	backoff wait.Backoff
 }
@@ -70,7 +72,18 @@ func (w *writer) want(key serviceKey, now service) {
 }
 
 // pause ends the tracking of changes. The next pass compares everything.
-func (w *writer) pause() { w.active, w.pending, w.failed, w.failure = false, nil, nil, nil }
+func (w *writer) pause() {
+	w.active, w.pending, w.failed, w.outage = false, nil, nil, nil
+	clear(w.refused)
+}
+
+// failure returns an error as long as any instance waits for a retry.
+func (w *writer) failure() error {
+	if w.outage != nil || len(w.refused) == 0 {
+		return w.outage
+	}
+	return errors.New(w.refusals().String())
+}
 
 // due returns the IDs of the instances that may differ from a catalog.
 func (w *writer) due(snap *state.Snapshot) map[string]bool {
@@ -79,7 +92,7 @@ func (w *writer) due(snap *state.Snapshot) map[string]bool {
 	ids, all := w.pending, !w.active || !known && snap.Version() != w.version
 	w.active, w.version, w.pending = true, snap.Version(), map[string]bool{}
 	if all {
-		ids, w.failed = make(map[string]bool, w.count), nil
+		ids, w.failed, w.outage = make(map[string]bool, w.count), nil, nil
 		for key, s := range w.wanted {
 			for name := range s.targets {
 				ids[key.instanceID(name)] = true
@@ -90,7 +103,7 @@ func (w *writer) due(snap *state.Snapshot) map[string]bool {
 		}
 	}
 	if !time.Now().Before(w.retryAt) {
-		drifted, w.failed = append(drifted, w.failed...), nil
+		drifted, w.failed, w.outage = append(drifted, w.failed...), nil, nil
 	}
 	for _, id := range drifted {
 		ids[id] = true
@@ -102,8 +115,11 @@ func (w *writer) due(snap *state.Snapshot) map[string]bool {
 // replaces is out. They have their own transactions, so that a refused one holds back no failure and no removal.
 type changes struct {
 	registrations, updates [][]command.TxnOp // each element belongs into one transaction
-	ids                    []string
-	refused                error // why an instance was left out
+	// withdrawals remove the stored rows that differ. They need only write on the node, and run if the token may not
+	// correct those rows. Otherwise DNS would keep dead pods.
+	withdrawals [][]command.TxnOp
+	ids         []string
+	refused     error // why an instance was left out
 }
 
 // plan adds the operations that one instance needs.
@@ -112,13 +128,14 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	s, node := w.wanted[key], nodeName(w.cluster)
 	want, check := s.rows(id)
 	have := snap.Instance(node, id)
-	var registration, update []command.TxnOp
+	var registration, update, removal []command.TxnOp
+	if have != nil && catalog.EqualFold(have.Meta[metaCluster], w.cluster) {
+		removal = []command.TxnOp{{Service: &command.TxnService{Verb: "delete", Instance: catalog.Instance{Node: node, ID: id}}}}
+	}
 	var refused error
 	switch {
 	case want == nil:
-		if have != nil && catalog.EqualFold(have.Meta[metaCluster], w.cluster) {
-			update = []command.TxnOp{{Service: &command.TxnService{Verb: "delete", Instance: catalog.Instance{Node: node, ID: id}}}}
-		}
+		update = removal
 	case have == nil:
 		if refused = w.room(snap); refused == nil {
 			registration = []command.TxnOp{setInstance(want), setCheck(check)}
@@ -142,6 +159,9 @@ func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*change
 	if update != nil {
 		c.updates = append(c.updates, update)
 	}
+	if removal != nil {
+		c.withdrawals = append(c.withdrawals, removal)
+	}
 }
 
 func setInstance(i *catalog.Instance) command.TxnOp {
@@ -155,7 +175,7 @@ func setCheck(c *catalog.Check) command.TxnOp {
 // commitFunc commits operations together.
 type commitFunc func(context.Context, []command.TxnOp) error
 
-// pass writes what differs. It sets w.failure as long as any instance waits for a retry.
+// pass writes what differs.
 func (w *writer) pass(ctx context.Context, snap *state.Snapshot, commit commitFunc) {
 	plan := map[serviceKey]*changes{}
 	for id := range w.due(snap) {
@@ -167,13 +187,19 @@ func (w *writer) pass(ctx context.Context, snap *state.Snapshot, commit commitFu
 	errs := parallel.Map(len(keys), concurrentServices, func(i int) error { return plan[keys[i]].write(ctx, abort, commit) })
 	waiting := len(w.failed) > 0
 	for i, err := range errs {
-		if err != nil {
-			w.failed, w.failure = append(w.failed, plan[keys[i]].ids...), fmt.Errorf("write the instances of %s: %w", keys[i], err)
+		if err == nil {
+			continue
+		}
+		w.failed = append(w.failed, plan[keys[i]].ids...)
+		if isRefusal(err) {
+			w.noteRefusal(keys[i], err)
+		} else {
+			w.outage = fmt.Errorf("write the instances of %s: %w", keys[i], err)
 		}
 	}
+	w.pruneRefusals()
 	switch {
 	case len(w.failed) == 0:
-		w.failure = nil
 		w.backoff.Reset()
 	case !waiting:
 		w.retryAt = time.Now().Add(w.backoff.Next())
@@ -185,19 +211,26 @@ func (w *writer) pass(ctx context.Context, snap *state.Snapshot, commit commitFu
 
 // write commits the changes, and returns the first error. An error that all other Services would get too aborts the pass.
 func (c *changes) write(ctx context.Context, abort context.CancelCauseFunc, commit commitFunc) error {
-	failure := c.refused
-	for _, list := range [][][]command.TxnOp{c.registrations, c.updates} {
+	failure, denied := c.refused, false
+	writeAll := func(list [][]command.TxnOp) {
 		for part := range slices.Chunk(list, (command.MaxTxnOps-1)/2) { // one operation is the fence
 			if ctx.Err() != nil {
-				return context.Cause(ctx)
+				failure = context.Cause(ctx)
+				return
 			}
 			err := commit(ctx, slices.Concat(part...))
 			if code := catalog.CodeOf(err); err != nil && (code == catalog.Unavailable || code == catalog.Conflict) {
 				abort(err)
-				return context.Cause(ctx)
+				failure = context.Cause(ctx)
+				return
 			}
-			failure = cmp.Or(failure, err)
+			failure, denied = cmp.Or(failure, err), denied || err != nil && catalog.CodeOf(err) == catalog.Denied
 		}
+	}
+	writeAll(c.registrations)
+	writeAll(c.updates)
+	if denied {
+		writeAll(c.withdrawals)
 	}
 	return failure
 }

@@ -119,4 +119,7 @@ func (b *builder) kubernetes() {
 			}
 		}
 	}
+	for _, err := range k.UnmatchableEntries() {
+		b.problem("kubernetes.namespaces", "%v", err)
+	}
 }

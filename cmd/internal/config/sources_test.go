@@ -62,10 +62,14 @@ func TestKubernetes(t *testing.T) {
 	for keys, problem := range map[string]string{
 		`cluster = "prod", namespaces = { shop = ["web"], "team-*" = ["{namespace}-*"], guest = [] }`: "",
 		`cluster = "prod"`: "kubernetes.namespaces: is missing",
-		`cluster = "prod", namespaces = { shop = ["[a"] }`:                   `kubernetes.namespaces: "[a" is neither`,
-		`cluster = "a.b", namespaces = { shop = ["web"] }`:                   `kubernetes.cluster: "a.b" is not a name`,
-		`cluster = "prod", namespaces = { shop = ["web"] }, context = "dev"`: "kubernetes.context: needs kubernetes.kubeconfig",
-		`cluster = "prod", namespaces = { shop = ["web"] }, prefix = "a."`:   "kubernetes.prefix",
+		`cluster = "prod", namespaces = { shop = ["[a"] }`:                                       `kubernetes.namespaces: "[a" is neither`,
+		`cluster = "prod", namespaces = { "kube-*" = ["*"] }`:                                    `list each by its name, such as "kube-system"`,
+		`cluster = "prod", namespaces = { shop = ["{ns}-*"] }`:                                   `the only placeholder is {namespace}, as in "{namespace}-*"`,
+		`cluster = "prod", namespaces = { "{namespace}" = ["web"] }`:                             `"{namespace}" matches no namespace`,
+		`cluster = "prod", namespaces = { "kube-system" = ["dns"], "kube-*" = [], "*" = ["*"] }`: "",
+		`cluster = "a.b", namespaces = { shop = ["web"] }`:                                       `kubernetes.cluster: "a.b" is not a name`,
+		`cluster = "prod", namespaces = { shop = ["web"] }, context = "dev"`:                     "kubernetes.context: needs kubernetes.kubeconfig",
+		`cluster = "prod", namespaces = { shop = ["web"] }, prefix = "a."`:                       "kubernetes.prefix",
 	} {
 		cfg, err := Load(LoadOptions{Dev: true, Texts: []string{"kubernetes { " + keys + " }"}})
 		if problem != "" {

@@ -1,5 +1,10 @@
 package kubeapi
 
+import (
+	"bytes"
+	"encoding/json"
+)
+
 // The types below have only the fields that muster reads.
 
 // A Resource is a list of objects in all namespaces.
@@ -66,10 +71,14 @@ const (
 
 // Port is a port of a Service or of an EndpointSlice. An only port may have no name.
 type Port struct {
-	Name     string `json:"name,omitempty"`
-	Port     int    `json:"port,omitempty"`
-	NodePort int    `json:"nodePort,omitempty"`
+	Name       string          `json:"name,omitempty"`
+	Port       int             `json:"port,omitempty"`
+	NodePort   int             `json:"nodePort,omitempty"`
+	TargetPort json.RawMessage `json:"targetPort,omitempty"` // of a Service: a number or a string
 }
+
+// HasNamedTarget reports whether a Service's port leads to a container port by its name.
+func (p Port) HasNamedTarget() bool { return bytes.HasPrefix(p.TargetPort, []byte(`"`)) }
 
 // Ingress is an address of a load balancer.
 type Ingress struct {

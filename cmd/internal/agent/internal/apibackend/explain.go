@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -11,6 +12,7 @@ import (
 	"muster/catalog/httpapi"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
+	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/dns/resolve"
 	"muster/dns/server"
@@ -74,7 +76,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 		out.Written = append(out.Written, convert.DNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
-	out.Outdated = x.Sources.outdated(s.Considered)
+	explainClusters(kubernetes.Clusters(x.Node.State.Snapshot(), time.Now()), x.Node.Config().Datacenter, s, &out)
 	for _, r := range x.Syncer.Refusals() {
 		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
 			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))

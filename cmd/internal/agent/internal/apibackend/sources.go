@@ -2,6 +2,7 @@ package apibackend
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -51,6 +52,10 @@ func (src *Sources) List() []api.AgentSource {
 		s := &out[at]
 		s.Services = len(snap.InstancesOn(c.Node))
 		if c.Lapse == "" {
+			if s.Current && len(c.Refused) > 0 {
+				first := slices.MinFunc(c.Refused, func(a, b kubernetes.Refusal) int { return a.Since.Compare(b.Since) })
+				s.Current, s.Since, s.Error = false, first.Since, c.Refused.String()
+			}
 			continue
 		}
 		if s.Current || s.Error == "" {
@@ -61,19 +66,23 @@ func (src *Sources) List() []api.AgentSource {
 	return out
 }
 
-// outdated returns a warning for each Kubernetes cluster that has one of the candidates, and that nobody keeps current.
-func (src *Sources) outdated(candidates []*resolve.Considered) (warnings []string) {
-	snap, now, seen := src.Node.State.Snapshot(), time.Now(), map[string]bool{}
-	for _, c := range candidates {
-		if seen[c.Node.Name] || c.Node.Datacenter != src.Node.Config().Datacenter {
-			continue
+// explainClusters adds what the Kubernetes clusters have to do with a name: the refusals of its service, and a warning
+// for each cluster that nobody keeps current. That is a cluster with one of the candidates, or any if a service has none.
+func explainClusters(clusters []kubernetes.Cluster, datacenter string, s *resolve.Step, out *api.ExplainedName) {
+	local := s.Service != "" && (s.Datacenter == "" || catalog.EqualFold(s.Datacenter, datacenter))
+	for _, cluster := range clusters {
+		isOn := func(c *resolve.Considered) bool {
+			return c.Node.Name == cluster.Node && c.Node.Datacenter == datacenter
 		}
-		seen[c.Node.Name] = true
-		if cluster, is := kubernetes.ClusterOn(snap, c.Node, now); is && cluster.Lapse != "" {
-			warnings = append(warnings, cluster.Warning(now))
+		if cluster.Lapse != "" && (local && len(s.Considered) == 0 || slices.ContainsFunc(s.Considered, isOn)) {
+			out.Outdated = append(out.Outdated, cluster.Warning(time.Now()))
+		}
+		for _, r := range cluster.Refused {
+			if local && catalog.EqualFold(r.Name, s.Service) {
+				out.Refused = append(out.Refused, fmt.Sprintf("the copy of the Kubernetes cluster %s %s", cluster.Name, r))
+			}
 		}
 	}
-	return warnings
 }
 
 // own returns the sources that this agent runs, with their sync state.
