@@ -75,6 +75,11 @@ func (c *Client) Health(ctx context.Context, service string, passing bool, q Que
 	return get[[]api.ServiceEntry](ctx, c, "/v1/health/service/", service, query)
 }
 
+// NodeChecks returns the checks of a node and of its instances.
+func (c *Client) NodeChecks(ctx context.Context, node string, q Query) ([]api.HealthCheck, error) {
+	return get[[]api.HealthCheck](ctx, c, "/v1/health/node/", node, q.values())
+}
+
 // Leader returns the raft leader as host:port, or "" if none is known.
 func (c *Client) Leader(ctx context.Context) (string, error) {
 	return get[string](ctx, c, "/v1/status/leader", "", nil)

@@ -66,7 +66,7 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
 			instance web n2 web-2: changed | no longer claims the tag "primary"
 			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
-			instance web n1 web-1: changed | now 10.0.0.1:80
+			instance web n1 web-1: changed | now 10.0.0.1:80; lost the tag "primary"
 			instance web n2 web-2: changed | now 10.0.0.2:80, tags primary`},
 		{"a hold", agent, []command.Command{
 			&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},

@@ -361,13 +361,17 @@ func describeChecks(was, now subject) string {
 	return catalog.FirstLine(join(edits...))
 }
 
-// describeClaims lists the claims to exclusive tags that no change of the tags shows. For a node, both are nil.
+// describeClaims lists the lost tags of rules, and the claims to exclusive tags that no change of the tags shows. For a
+// node, both are nil.
 func describeClaims(was, now *catalog.Instance) string {
 	if now == nil {
 		return ""
 	}
 	var edits []string
 	for _, r := range now.TagRules {
+		if was.HasTag(r.Tag) && !now.HasTag(r.Tag) {
+			edits = append(edits, fmt.Sprintf("lost the tag %q", r.Tag))
+		}
 		switch waited := was.AwaitsTag(was.TagRule(r.Tag)); {
 		case !waited && now.AwaitsTag(r):
 			edits = append(edits, fmt.Sprintf("claims the exclusive tag %q, and does not have it", r.Tag))

@@ -61,7 +61,7 @@ if admin history | sed -n '/hold on zone=a/,$p' | has 'on a2 .*entered DNS'; the
 step 'the hold survives a restart of the server'
 stop "${pid[server]}"
 start server
-await_match 60 'the hold is listed' '*zone=a*lifted*new switch*' admin maint -holds
+await_match 60 'the hold is listed' '*zone=a*no end*new switch*' admin maint -holds
 
 step 'the hold is lifted, and one with an end expires'
 await 60 'the hold is lifted' admin maint -disable -zone a

@@ -71,7 +71,20 @@ func checkServices(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return evaluateServices(services)
+	return slices.Concat(evaluateServices(services), evaluateHoldsAndConflicts(c.stat("catalog", "held_here"), c.stat("catalog", "tag_conflicts")))
+}
+
+// evaluateHoldsAndConflicts reports held instances of this host, and conflicts of exclusive tags on any host.
+func evaluateHoldsAndConflicts(held, conflicts string) (out []Finding) {
+	if held != "" {
+		out = warn("`muster maint -holds` lists the holds, and `muster why SERVICE` names the one that applies",
+			"instances of this host that a hold keeps out of all answers: %s", held)
+	}
+	if conflicts != "" {
+		out = append(out, warn("demote or stop the wrong one. `muster history SERVICE` shows which one claimed the tag when",
+			"several healthy instances claim an exclusive tag: %s", conflicts)...)
+	}
+	return out
 }
 
 // evaluateServices finds mistyped addresses, which DNS leaves out. It reports nothing if there are none.
@@ -184,12 +197,15 @@ func checkHealthChecks(ctx context.Context, c *agentInfo) []Finding {
 			critical++
 		}
 	}
-	return evaluateHealthChecks(critical, len(checks))
+	return evaluateHealthChecks(critical, len(checks), c.stat("agent", "tag_checks"))
 }
 
-func evaluateHealthChecks(critical, all int) []Finding {
+// evaluateHealthChecks does not judge the checks of tags, because they fail on every replica. ofTags is their number, or empty.
+func evaluateHealthChecks(critical, all int, ofTags string) []Finding {
 	state := fmt.Sprintf("%d of %d are critical", critical, all)
 	switch {
+	case all == 0 && ofTags != "":
+		return ok("the agent runs only checks of tags: %s", ofTags)
 	case all == 0:
 		return ok("the agent runs none")
 	case critical == all && all > 1:

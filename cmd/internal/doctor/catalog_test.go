@@ -34,11 +34,12 @@ func TestEvaluateCatalog(t *testing.T) {
 
 func TestEvaluateChecks(t *testing.T) {
 	for _, v := range []findingsCase{
-		{"none", evaluateHealthChecks(0, 0), "ok the agent runs none"},
-		{"well", evaluateHealthChecks(0, 3), "ok 0 of 3 are critical"},
-		{"some", evaluateHealthChecks(2, 3), "warn 2 of 3 are critical"},
-		{"the only one", evaluateHealthChecks(1, 1), "warn 1 of 1 are critical"},
-		{"all", evaluateHealthChecks(3, 3), "FAIL 3 of 3 are critical: DNS returns none of this agent's instances"},
+		{"none", evaluateHealthChecks(0, 0, ""), "ok the agent runs none"},
+		{"only of tags", evaluateHealthChecks(0, 0, "1"), "ok the agent runs only checks of tags: 1"},
+		{"well", evaluateHealthChecks(0, 3, ""), "ok 0 of 3 are critical"},
+		{"some", evaluateHealthChecks(2, 3, ""), "warn 2 of 3 are critical"},
+		{"the only one", evaluateHealthChecks(1, 1, ""), "warn 1 of 1 are critical"},
+		{"all", evaluateHealthChecks(3, 3, ""), "FAIL 3 of 3 are critical: DNS returns none of this agent's instances"},
 	} {
 		v.check(t)
 	}
@@ -53,6 +54,17 @@ func TestEvaluateServices(t *testing.T) {
 	}
 	if found := evaluateServices(map[string]api.AgentService{"a": {}, "ok": {Address: "10.0.0.1"}}); found != nil {
 		t.Errorf("found %v", found)
+	}
+}
+
+func TestEvaluateHoldsAndConflicts(t *testing.T) {
+	const conflict = `b/db has "primary" of db, and a/db claims it too`
+	for _, v := range []findingsCase{
+		{"neither", evaluateHoldsAndConflicts("", ""), ""},
+		{"both", evaluateHoldsAndConflicts("2", conflict),
+			"warn instances of this host that a hold keeps out of all answers: 2\nwarn several healthy instances claim an exclusive tag: " + conflict},
+	} {
+		v.check(t)
 	}
 }
 

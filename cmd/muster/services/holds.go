@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
@@ -25,12 +27,12 @@ var selectionFlags = []string{"node", "service-name", "tag", "node-meta", "regio
 
 func holdFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "node", Usage: "hold the instances on the node `NAME`"},
-		&cli.StringFlag{Name: "service-name", Usage: "hold the instances of the service `NAME`"},
-		&cli.StringFlag{Name: "tag", Usage: "hold the instances with `TAG`"},
+		selectionFlag("node", "hold the instances on the node `NAME`"),
+		selectionFlag("service-name", "hold the instances of the service `NAME`"),
+		selectionFlag("tag", "hold the instances with `TAG`"),
 		&cli.StringSliceFlag{Name: "node-meta", Usage: "hold the instances on nodes with this `KEY=VALUE` in their meta (repeatable)"},
-		&cli.StringFlag{Name: "region", Usage: "hold the instances in `REGION`"},
-		&cli.StringFlag{Name: "zone", Usage: "hold the instances in `ZONE`"},
+		selectionFlag("region", "hold the instances in `REGION`"),
+		selectionFlag("zone", "hold the instances in `ZONE`"),
 		console.SwitchFlag("dry-run", "only show what the hold would take out"),
 		console.SwitchFlag("force", "set the hold even if a service loses its last healthy instance"),
 		console.SwitchFlag("holds", "list only the holds"),
@@ -39,12 +41,34 @@ func holdFlags() []cli.Flag {
 	}
 }
 
+func selectionFlag(name, usage string) cli.Flag {
+	return &cli.GenericFlag{Name: name, Usage: usage, Value: new(countedString)}
+}
+
+// countedString is the value of a flag. It implements [cli.Countable].
+type countedString struct {
+	text  string
+	count int
+}
+
+func (v *countedString) String() string { return v.text }
+func (v *countedString) Count() int     { return v.count }
+
+func (v *countedString) Set(text string) error {
+	v.text = text
+	v.count++
+	return nil
+}
+
 // selection returns what the flags select. An empty value is refused: it usually comes from an unset shell variable, and
-// would select more than was meant.
+// would select more than was meant. A repeated flag would select less.
 func selection(c *cli.Context) (api.Selection, error) {
 	for _, name := range selectionFlags {
 		if name != "node-meta" && c.IsSet(name) && c.String(name) == "" {
 			return api.Selection{}, console.Usagef(c, "-%s is empty", name)
+		}
+		if c.Count(name) > 1 {
+			return api.Selection{}, console.Usagef(c, "-%s is repeated; a hold takes one value, so run the command once for each", name)
 		}
 	}
 	meta, err := keyValues(c, "node-meta")
@@ -154,25 +178,57 @@ func (s *commandSet) listHolds(c *cli.Context, agent *client.Client) error {
 func printHolds(w io.Writer, holds []api.Hold) {
 	rows := [][]string{{"Hold on", "Until", "Reason"}}
 	for _, h := range holds {
-		rows = append(rows, []string{h.ID, endOfHold(h.Until, "lifted"), cmp.Or(h.Reason, "-")})
+		rows = append(rows, []string{h.ID, endOfHold(h.Until, "no end"), cmp.Or(h.Reason, "-")})
 	}
 	if len(holds) > 0 {
 		console.Table(w, rows)
 	}
 }
 
-// holdsTimeout limits the wait for the holds in a list that must also work without servers.
+// holdsTimeout limits the wait for the holds in a command that must also work without servers.
 const holdsTimeout = 2 * time.Second
 
 // availableHolds returns the holds if a server has them at hand. Otherwise it prints why they are missing.
-func (s *commandSet) availableHolds(c *cli.Context, agent *client.Client) []api.Hold {
+func (s *commandSet) availableHolds(c *cli.Context, agent *client.Client) (holds []api.Hold, known bool) {
 	ctx, cancel := context.WithTimeout(c.Context, holdsTimeout)
 	defer cancel()
 	holds, err := agent.Holds(ctx, client.Query{Stale: true})
-	if err != nil && !lacksHolds(err) {
-		fmt.Fprintf(s.Stderr, "Holds are not listed: %s\n", terminal.Printable(err.Error()))
+	if err != nil {
+		fmt.Fprintf(s.Stderr, "Holds are not listed: %s\n", terminal.Printable(explainMissingHolds(err).Error()))
 	}
-	return holds
+	return holds, err == nil
+}
+
+// warnOfHolds names the holds that keep an instance of the agent out, or with an empty ID any of its instances.
+func (s *commandSet) warnOfHolds(c *cli.Context, agent *client.Client, id string) {
+	checks, err := catalogChecksOf(c.Context, agent)
+	// A deployment's token often may write its service, and not read the agent. It must not get a warning each time.
+	if refused, is := errors.AsType[*client.Error](err); err != nil && !(is && refused.Status == http.StatusForbidden) {
+		fmt.Fprintf(s.Stderr, "A hold may still apply. The lookup failed: %s\n", terminal.Printable(err.Error()))
+	}
+	held := map[string][]string{} // instance IDs, by the description of their hold
+	for _, k := range checks {
+		if k.CheckID == catalog.HoldCheckID(k.ServiceID) && (id == "" || id == k.ServiceID) {
+			held[k.Notes] = append(held[k.Notes], k.ServiceID)
+		}
+	}
+	for _, hold := range slices.Sorted(maps.Keys(held)) {
+		fmt.Fprintf(s.Stderr, "A hold still keeps %s out: %s\n", terminal.Printable(firstFew(held[hold])), terminal.Printable(hold))
+	}
+	if len(held) > 0 {
+		fmt.Fprintf(s.Stderr, "To lift a hold, add its selection, as in %q. %q lists the holds.\n", s.Name+" maint -disable -node NAME", s.Name+" maint -holds")
+	}
+}
+
+// catalogChecksOf returns the checks that the catalog has for the agent's node. Unlike its own, they include those of holds.
+func catalogChecksOf(ctx context.Context, agent *client.Client) ([]api.HealthCheck, error) {
+	ctx, cancel := context.WithTimeout(ctx, holdsTimeout)
+	defer cancel()
+	self, err := agent.Self(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return agent.NodeChecks(ctx, self.Config.NodeName, client.Query{Stale: true})
 }
 
 // lacksHolds reports whether an error comes from an agent that does not have the routes of holds.

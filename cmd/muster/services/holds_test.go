@@ -14,9 +14,10 @@ func TestMaintWithHolds(t *testing.T) {
 	const head = "\nService  Selected  Healthy now  Healthy after  Nodes\n"
 	const web, db = head + "web      2         4            3              n1, n2\n", head + "db       1         1            0              n1\n"
 	const done = "The hold on zone=a is set until you lift it\n"
+	const unknown = "The agent has no maintenance of its own. A hold may still apply.\n"
 	const table = `
 Hold on  Until                 Reason
-node=n1  lifted                -
+node=n1  no end                -
 zone=a   2026-01-02T03:04:05Z  disks
 `
 	for _, e := range []consoletest.Example{
@@ -34,13 +35,36 @@ zone=a   2026-01-02T03:04:05Z  disks
 		{Args: "maint -holds", Responses: map[string]string{list: "404 no such path"}, Requests: list, Code: 1, Stderr: "holds need a newer version"},
 		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", list + "?stale=": holds}, Requests: "GET /v1/agent/checks\n" + list + "?stale=", Stdout: table},
 		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", list + "?stale=": "500 no server"}, Requests: "GET /v1/agent/checks\n" + list + "?stale=",
-			Stdout: "Nothing is in maintenance.\n", Stderr: "Holds are not listed"},
+			Stdout: unknown, Stderr: "Holds are not listed"},
+		{Args: "maint", Responses: map[string]string{"GET /v1/agent/checks": "200 {}", list + "?stale=": "404 no such path"}, Requests: "GET /v1/agent/checks\n" + list + "?stale=",
+			Stdout: unknown, Stderr: "Holds are not listed: holds need a newer version"},
+		{Args: "maint -enable -node a -node b", Code: 2, Stderr: "-node is repeated"},
+		{Args: "maint -disable -node a -tag x -tag y", Code: 2, Stderr: "-tag is repeated"},
 		{Args: "maint -enable -node= -zone a", Code: 2, Stderr: "-node is empty"},
 		{Args: "maint -enable -node-meta rack=1 -node-meta rack=2", Code: 2, Stderr: "a different key"},
 		{Args: "maint -enable -zone a -service web", Code: 2, Stderr: "a hold takes -service-name"},
 		{Args: "maint -enable -dry-run", Code: 2, Stderr: "need -enable and a selection"},
 		{Args: "maint -enable -datacenter dc2", Code: 2, Stderr: "-datacenter needs"},
 		{Args: "maint -zone a", Code: 2, Stderr: "needs -enable or -disable"},
+	} {
+		e.Check(t, program)
+	}
+}
+
+func TestMaintDisableNamesRemainingHolds(t *testing.T) {
+	const self, checks = "GET /v1/agent/self", "GET /v1/health/node/n1?stale="
+	const node, web, cache = "PUT /v1/agent/maintenance?enable=false", "PUT /v1/agent/service/maintenance/web?enable=false", "PUT /v1/agent/service/maintenance/cache?enable=false"
+	const lookup, disabled = "\n" + self + "\n" + checks, "Node maintenance is now disabled\n"
+	held := map[string]string{node: "200 ", web: "200 ", cache: "200 ", self: `200 {"Config":{"NodeName":"n1"}}`, checks: `200 [
+		{"CheckID":"_service_maintenance:_hold:db","ServiceID":"db","Notes":"disks (hold on tag=v1)"},
+		{"CheckID":"_service_maintenance:_hold:web","ServiceID":"web","Notes":"disks (hold on tag=v1)"},
+		{"CheckID":"service:cache","ServiceID":"cache"}]`}
+	for _, e := range []consoletest.Example{
+		{Args: "maint -disable", Responses: held, Requests: node + lookup, Stdout: disabled,
+			Stderr: "A hold still keeps db, web out: disks (hold on tag=v1)\nTo lift a hold, add its selection"},
+		{Args: "maint -disable -service web", Responses: held, Requests: web + lookup, Stdout: "Maintenance of service \"web\" is now disabled\n", Stderr: "keeps web out"},
+		{Args: "maint -disable -service cache", Responses: held, Requests: cache + lookup, Stdout: "Maintenance of service \"cache\" is now disabled\n"},
+		{Args: "maint -disable", Responses: map[string]string{node: "200 ", self: "500 broken"}, Requests: node + "\n" + self, Stdout: disabled, Stderr: "A hold may still apply"},
 	} {
 		e.Check(t, program)
 	}

@@ -29,7 +29,8 @@ func (s *commandSet) maintCommand() *cli.Command {
 		Usage: "take nodes or instances out of service",
 		Description: "Without flags, list the holds and what is in maintenance at the agent. -enable and -disable act on the\n" +
 			"agent's own node or instance. With -node, -service-name, -tag, -node-meta, -region or -zone they set or\n" +
-			"lift a hold. The servers store it, and it takes out all instances that match all of these, now or later.",
+			"lift a hold. The servers store it, and it takes out all instances that match all of these, now or later.\n" +
+			"With -format json, the list has only the agent's own maintenance. Add -holds for the holds.",
 		Flags: console.AgentFlags(append(holdFlags(),
 			console.SwitchFlag("enable", "turn maintenance on"),
 			console.SwitchFlag("disable", "turn maintenance off"),
@@ -93,6 +94,9 @@ func (s *commandSet) maint(c *cli.Context) error {
 		now += fmt.Sprintf(" for %v", d)
 	}
 	fmt.Fprintf(s.Stdout, "%s is now %s\n", what, now)
+	if disable {
+		s.warnOfHolds(c, agent, service)
+	}
 	return nil
 }
 
@@ -108,9 +112,13 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 		}
 	}
 	return s.Show(c, found, func(w io.Writer) {
-		holds := s.availableHolds(c, agent)
+		holds, known := s.availableHolds(c, agent)
+		none := "Nothing is in maintenance."
+		if !known {
+			none = "The agent has no maintenance of its own. A hold may still apply."
+		}
 		if len(found)+len(holds) == 0 {
-			fmt.Fprintln(w, s.NoResults("Nothing is in maintenance."))
+			fmt.Fprintln(w, s.NoResults(none))
 		}
 		printHolds(w, holds)
 		for i, check := range found {

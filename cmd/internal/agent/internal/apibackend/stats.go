@@ -76,6 +76,10 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		},
 	}
 	rp.Role.addStats(out)
+	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
+	if n := len(rp.Store.TagChecks()); n > 0 {
+		out["agent"]["tag_checks"] = strconv.Itoa(n)
+	}
 	if n := rp.excluded(); n > 0 {
 		out["catalog"]["uncommitted"] = strconv.Itoa(n)
 	}
@@ -116,6 +120,26 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		out["tls"] = tls
 	}
 	return out
+}
+
+// addHoldsAndConflicts counts the held instances of a node, and names the conflicts of exclusive tags as the metrics do.
+func addHoldsAndConflicts(stats map[string]string, snap *state.Snapshot, node string) {
+	held := 0
+	for _, i := range snap.InstancesOn(node) {
+		if c := snap.Check(node, catalog.HoldCheckID(i.ID)); c != nil && c.IsHold() {
+			held++
+		}
+	}
+	if held > 0 {
+		stats["held_here"] = strconv.Itoa(held)
+	}
+	var conflicts []string
+	for _, c := range tagConflicts(snap) {
+		conflicts = append(conflicts, fmt.Sprintf("%s has %q of %s, and %s claims it too", c.Holder, c.Tag, c.Service, c.Rival))
+	}
+	if len(conflicts) > 0 {
+		stats["tag_conflicts"] = firstOf(conflicts)
+	}
 }
 
 // excluded counts the instances that DNS leaves out, wholly or for a tag, on evidence that the catalog lacks.

@@ -1,10 +1,14 @@
 package apibackend
 
 import (
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 )
@@ -37,5 +41,28 @@ func TestDatacenterState(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestStatsOfHoldsAndConflicts(t *testing.T) {
+	register := func(node, service string, rules ...catalog.TagRule) command.Command {
+		return &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: service, Name: service, TagRules: rules}}
+	}
+	s, primary := state.New(), catalog.TagRule{Tag: "primary", Exclusive: true}
+	for n, c := range []command.Command{
+		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		register("a", "db", primary), register("b", "db", primary), register("a", "web"),
+		&command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{Service: "web"}}, Force: true},
+	} {
+		if _, err := s.Apply(uint64(n+1), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const conflict = `a/db has "primary" of db, and b/db claims it too`
+	for node, want := range map[string]map[string]string{"a": {"held_here": "1", "tag_conflicts": conflict}, "b": {"tag_conflicts": conflict}} {
+		got := map[string]string{}
+		if addHoldsAndConflicts(got, s.Snapshot(), node); !maps.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", node, got, want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package apibackend
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
 			if c.Verdict == resolve.LacksTag && !c.Instance.HasTag(r.Tag) && slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) }) {
-				out.Considered[n].Why += whyUntagged(c, r, holder)
+				out.Considered[n].Why += whyUntagged(c, r, holder, x.tagCheckPasses(s, c, r))
 			}
 		}
 	}
@@ -60,9 +61,23 @@ func holderOf(s *resolve.Step, service, tag string) *catalog.Instance {
 	return nil
 }
 
+// tagCheckPasses reports whether this agent runs the check of a rule, and its latest result passes.
+func (x *Explainer) tagCheckPasses(s *resolve.Step, c *resolve.Considered, r catalog.TagRule) bool {
+	cfg := x.Node.Config()
+	datacenter := cmp.Or(c.Datacenter, s.Datacenter, cfg.Datacenter)
+	if !catalog.EqualFold(c.Instance.Node, cfg.NodeName) || !catalog.EqualFold(datacenter, cfg.Datacenter) {
+		return false
+	}
+	now, runs := x.Registrations.CheckState(catalog.TagCheckID(c.Instance.ID, r.Tag))
+	return runs && now.Status == catalog.Passing
+}
+
 // whyUntagged continues the text of [resolve.LacksTag]. holder may be nil.
-func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Instance) string {
+func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Instance, passesHere bool) string {
+	maintenance := slices.IndexFunc(c.Checks, (*catalog.Check).IsMaintenance)
 	switch {
+	case r.Failing && passesHere:
+		return ": the tag's check passes, but no server has confirmed that yet"
 	case r.Failing:
 		return ": the tag's check does not pass"
 	case r.ClaimIndex == 0:
@@ -71,6 +86,8 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 		return "" // the evidence says why
 	case holder != nil:
 		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
+	case maintenance >= 0:
+		return fmt.Sprintf(": it claims it, but is in maintenance: %s", catalog.FirstLine(c.Checks[maintenance].Notes))
 	case !health.Of(c.Instance, c.Checks, nil).MayHoldTag():
 		return ": it claims it, but is not healthy, or its agent cannot reach a server"
 	}
