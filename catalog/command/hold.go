@@ -17,7 +17,8 @@ type LiftHold struct {
 	Expired uint64 `json:",omitempty"`
 }
 
-func changesHold(c Command) bool { return c.kind() == kindSetHold || c.kind() == kindLiftHold }
+// ChangesHold reports whether a command sets or lifts a hold.
+func ChangesHold(c Command) bool { return c.kind() == kindSetHold || c.kind() == kindLiftHold }
 
 func (*SetHold) kind() kind  { return kindSetHold }
 func (*LiftHold) kind() kind { return kindLiftHold }

@@ -65,10 +65,12 @@ func (p *port) Apply(ctx context.Context, c command.Command) (command.Result, er
 }
 
 // openPort starts a server whose catalog has node n1 with service web. Its client presents the credential.
-func openPort(t *testing.T, c credential) *port {
+func openPort(t *testing.T, c credential) *port { return openPortAt(t, c, catalog.Level) }
+
+func openPortAt(t *testing.T, c credential, level int) *port {
 	p := &port{node: newCluster(t, 1).nodes[0], t: t, token: c.token}
 	for _, row := range []command.Command{
-		&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}},
+		&command.SetLevel{Level: level, Lineage: catalog.Lineage{1}},
 		&command.Register{
 			Node: catalog.Node{Name: "n1", Address: "10.0.0.1"}, Instance: &catalog.Instance{ID: "web", Name: "web"},
 			Checks: []*catalog.Check{{ID: "up", ServiceID: "web", Status: catalog.Passing}},
@@ -394,6 +396,24 @@ func TestMatrixIsComplete(t *testing.T) {
 func TestRouteWithoutCallersIsClosed(t *testing.T) {
 	if err := NewServer(ServerConfig{}).admit(httptest.NewRequest("GET", "/", nil), callers{}); catalog.CodeOf(err) != catalog.Denied {
 		t.Errorf("admitted: %v", err)
+	}
+}
+
+// An older server stops at a command that it does not know.
+func TestCommandsOfLevel5StayOutOfAnOlderLog(t *testing.T) {
+	p := openPortAt(t, credential{acls: "deny", token: "root"}, 4)
+	n1 := catalog.Selection{Node: "n1"}
+	for want, commands := range map[catalog.Code][]command.Command{
+		catalog.Unavailable: {&command.SetHold{Hold: catalog.Hold{Selection: n1}}, &command.LiftHold{Selection: n1}, &command.ChangeLogins{DeleteRule: queryID}},
+		catalog.Denied:      {&command.CopyACL{}},
+	} {
+		for _, bare := range commands {
+			for _, c := range []command.Command{bare, wrapOnce(bare, 0), batch(bare), wrapOnce(batch(bare), 0)} {
+				if r := p.send(c); r.Code != want || p.applied.Swap(0) > 0 {
+					t.Errorf("%T in %T: code %q (%s), want %q and no entry", bare, c, r.Code, r.Text, want)
+				}
+			}
+		}
 	}
 }
 

@@ -211,6 +211,8 @@ func (s *Server) validate(ctx context.Context, c command.Command) error {
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
 		case isLogins && s.cfg.State.Snapshot().RequireLoginsLevel() != nil: // an older server would stop at it
 			return s.cfg.State.Snapshot().RequireLoginsLevel()
+		case command.ChangesHold(part) && s.cfg.State.Snapshot().RequireHoldsLevel() != nil:
+			return s.cfg.State.Snapshot().RequireHoldsLevel()
 		case isACL && change.Checked:
 			return catalog.Errorf(catalog.Denied, "only servers may mark an ACL change as checked")
 		case command.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
