@@ -301,6 +301,43 @@ func TestKeeper(t *testing.T) {
 	}
 }
 
+// The servers take a tag from a cut-off agent when its session ends. That is no commit of the agent.
+func TestTagChangeKeepsANotice(t *testing.T) {
+	const session = "11111111-1111-4111-8111-111111111111"
+	p := newPool(t)
+	a, b := p.agents["a"], p.agents["b"]
+	apply := func(commands ...command.Command) {
+		for _, c := range commands {
+			p.index++
+			for _, o := range p.agents {
+				if o.stale {
+					continue
+				}
+				if _, err := o.copy.Apply(p.index, c); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	apply(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+	a.instances = []*catalog.Instance{{ID: "db", Name: "db", TagRules: []catalog.TagRule{{Tag: "primary", Lock: "leader"}}}}
+	a.commit()
+	apply(&command.CreateSession{Session: catalog.Session{ID: session, Node: "a", Behavior: "release"}}, &command.SetKey{Key: []byte("leader"), Acquire: session})
+	b.do("answers", "ABCDE")
+	a.do("stale", "")
+	a.do("fails", "")
+	p.wait(time.Second)
+	if n, _ := decodeNotice(a.payload); n.index != p.index {
+		t.Errorf("the notice has index %d, so older receivers ignore it; want %d", n.index, p.index)
+	}
+	apply(&command.DestroySession{ID: session})
+	p.wait(time.Second)
+	b.do("answers", "BCDE")
+	a.do("passes", "")
+	p.wait(time.Second)
+	b.do("answers", "aBCDE")
+}
+
 // No failed instance comes back when an announcement overflows. Committed failures do not cause an overflow.
 func TestOverflow(t *testing.T) {
 	p := newPool(t)

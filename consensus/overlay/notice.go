@@ -94,13 +94,14 @@ func (n notice) has(f fact) bool {
 	return found
 }
 
-// commitIndex returns the index of the last change to the rows that a node's agent writes.
+// commitIndex returns the index of the last change to a node's instances and checks. It includes the writes of servers,
+// because receivers of older releases take those for the agent's.
 func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 	for _, i := range snap.InstancesOn(node) {
 		index = max(index, i.ModifyIndex)
 	}
 	for _, c := range snap.ChecksOn(node) {
-		if c.ID != catalog.SerfHealth && !c.IsHold() {
+		if c.ID != catalog.SerfHealth {
 			index = max(index, c.ModifyIndex)
 		}
 	}
@@ -108,9 +109,23 @@ func commitIndex(snap *state.Snapshot, node string) (index uint64) {
 }
 
 // supersededIn reports whether a current copy shows that the sender has committed since. The notice was retracted or
-// replaced then, and this agent has missed that.
+// replaced then, and this agent has missed that. Rows that servers write too prove nothing: the checks of holds, and
+// instances with tag rules, whose checks repeat their tags.
 func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
-	return health.Reports(snap.NodeCondition(node)) && commitIndex(snap, node) > n.index
+	if !health.Reports(snap.NodeCondition(node)) {
+		return false
+	}
+	hasRules := map[string]bool{}
+	for _, i := range snap.InstancesOn(node) {
+		if len(i.TagRules) > 0 {
+			hasRules[i.ID] = true
+		} else if i.ModifyIndex > n.index {
+			return true
+		}
+	}
+	return slices.ContainsFunc(snap.ChecksOn(node), func(c *catalog.Check) bool {
+		return c.ModifyIndex > n.index && c.ID != catalog.SerfHealth && !c.IsHold() && !hasRules[c.ServiceID]
+	})
 }
 
 // exclusions returns what a node's facts change for some of its instances in a copy of the catalog. It calls has for
