@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -29,12 +30,12 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	if d.rewriteAll || d.rewriteChecks || outputs && y.outputsDeferred {
 		y.compareAllAt, y.outputsDeferred = time.Time{}, false
 	}
-	y.rewriteAll = false
+	y.rewriteNode, y.rewriteAll = y.rewriteNode || y.rewriteAll, false
 	var refused error
 	for more := true; more; {
 		var r error
 		if r, more, err = y.round(ctx, &d); err != nil {
-			y.rewriteAll = y.rewriteAll || d.rewriteAll
+			y.rewriteNode, y.rewriteAll = true, y.rewriteAll || d.rewriteAll
 			return false, err
 		}
 		refused = cmp.Or(refused, r)
@@ -66,14 +67,28 @@ func (y *Syncer) registerNode(ctx context.Context, node catalog.Node, now time.T
 		delete(y.refused, rowKey{})
 		return true, nil
 	}
+	denied, err := y.sendNode(ctx, node, now)
+	return err == nil && (!denied || have == nil || have.ID == node.ID), err
+}
+
+// sendNode writes the node's row. A denial by ACLs is no error.
+func (y *Syncer) sendNode(ctx context.Context, node catalog.Node, now time.Time) (denied bool, err error) {
 	s := step{key: "the node", command: &command.Register{Node: node}, secret: y.secrets().service("")}
-	if len(y.denied.due([]step{s}, y.cfg.Snapshot().ACLIndex(), now)) > 0 {
-		_, err = y.apply(ctx, &s)
-		if !y.recordDenial(&s, err) {
-			return err == nil, err
-		}
+	if len(y.denied.due([]step{s}, y.cfg.Snapshot().ACLIndex(), now)) == 0 {
+		return true, nil
 	}
-	return have == nil || have.ID == node.ID, nil
+	_, err = y.apply(ctx, &s)
+	if denied = y.recordDenial(&s, err); !denied && err != nil {
+		return false, err
+	}
+	y.rewriteNode = false
+	return denied, nil
+}
+
+// registersInstance reports whether a step writes an instance's row.
+func registersInstance(s step) bool {
+	r, is := s.command.(*command.Register)
+	return is && r.Instance != nil
 }
 
 // round plans from the current state and sends the plan. If an urgent change arrives, it stops between two batches and
@@ -95,6 +110,11 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 	for steps := range batches(p.steps) {
 		if more {
 			return refused, true, nil
+		}
+		if y.rewriteNode && slices.ContainsFunc(steps, registersInstance) {
+			if _, err := y.sendNode(ctx, d.node, time.Now()); err != nil {
+				return refused, false, err
+			}
 		}
 		r, err := y.send(ctx, steps)
 		if err != nil {

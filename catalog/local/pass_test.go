@@ -231,8 +231,8 @@ func TestAFailedCommandIsSentAgainFailuresFirst(t *testing.T) {
 				if lost {
 					want = "+0 a=passing " // the snapshot shows that the write arrived
 				}
-				if got := b.wrote(before); len(got) != 1 || got[0] != want {
-					t.Errorf("wrote %q, want %q", got, want)
+				if got := b.wrote(before); len(got) != 2 || got[0] != "" || got[1] != want { // the node precedes a new instance
+					t.Errorf("wrote %q, want the node and %q", got, want)
 				}
 			})
 		})

@@ -309,6 +309,63 @@ func TestOldSnapshotOfAVanishedRow(t *testing.T) {
 	})
 }
 
+// A host returns with its old copy, after the leader has removed its node and created it again without meta.
+func TestReturningHostIsHeldAtOnce(t *testing.T) {
+	node, down := self, catalog.Errorf(catalog.Unavailable, "no leader")
+	node.Meta = map[string]string{"rack": "r1"}
+	for _, how := range []string{"restarts", "restarts with a new instance", "was cut off with a new instance", "reports a result"} {
+		t.Run(how, func(t *testing.T) {
+			r, store := newReplica(), open(t, "", func(c *Config) { c.Node = func() catalog.Node { return node } })
+			commit := func(commands ...command.Command) {
+				for _, c := range commands {
+					_, err := r.Apply(t.Context(), c)
+					must(t, err)
+				}
+			}
+			snapshot := r.state.Snapshot
+			cfg := SyncConfig{Store: store, Applier: r, Snapshot: func() *state.Snapshot { return snapshot() }}
+			syncer := NewSyncer(cfg)
+			sync := func() {
+				for range 2 { // the first pass may only find that rows have vanished
+					_, _ = syncer.pass(t.Context(), time.Now())
+				}
+			}
+			commit(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
+			must(t, store.Register(svc("a", ttl("c")), false))
+			sync()
+			old := snapshot()
+			snapshot = func() *state.Snapshot { return old }
+			commit(&command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{NodeMeta: node.Meta}}, Force: true},
+				&command.Deregister{Node: "n1"}, &command.Register{Node: self})
+
+			id := "a"
+			if strings.HasSuffix(how, "new instance") {
+				id = "b"
+				must(t, store.Register(svc(id), false))
+			}
+			switch strings.Fields(how)[0] {
+			case "restarts":
+				syncer = NewSyncer(cfg)
+			case "was":
+				r.before = func(command.Command) error { return down }
+				sync()
+			case "reports":
+				must(t, store.Report("c", health.Result{Status: catalog.Passing, Seen: time.Now()}))
+			}
+			held := func() bool { return r.state.Snapshot().Check("n1", catalog.HoldCheckID(id)) != nil }
+			r.before = func(command.Command) error {
+				if r.state.Snapshot().Instance("n1", id) != nil && !held() {
+					t.Error("the instance is registered before it is held")
+				}
+				return nil
+			}
+			if sync(); !held() {
+				t.Error("the instance is not held")
+			}
+		})
+	}
+}
+
 func TestDeregistrationBeatsALateSync(t *testing.T) {
 	inBubble(t, nil, func(b *fixture) {
 		// The registration is committed, but its response is lost.
