@@ -201,6 +201,19 @@ func TestARestoreCountsTheSameSize(t *testing.T) {
 	}
 }
 
+func TestHoldsCountForTheRateButNeedNoRoom(t *testing.T) {
+	s, n1 := newFullStore(t), catalog.Selection{Node: "n1"}
+	hold, lift := &command.SetHold{Hold: catalog.Hold{Selection: n1}}, &command.LiftHold{Selection: n1}
+	if err := cmp.Or(s.commit(t, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}), s.commit(t, hold)); err != nil {
+		t.Errorf("past the limit of data: %v", err)
+	}
+	s.Rates.Logger = slog.New(slog.DiscardHandler)
+	s.Rates.Set(RateConfig{Mode: Enforcing})
+	if held, lifted := s.commit(t, hold), s.commit(t, lift); catalog.CodeOf(held) != catalog.Busy || lifted != nil {
+		t.Errorf("past the rate: set: %v; lift: %v", held, lifted)
+	}
+}
+
 func TestHealthPassesAFullGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFullStore(t)

@@ -51,7 +51,7 @@ func needsOf(c command.Command, snap *state.Snapshot) (n needs) {
 			n.setKey(snap, part.Key, part.Value, part.Acquire != "" || part.Release != "", part.CAS && part.Index == 0)
 		case *command.Txn:
 			n.txn(snap, part)
-		case *command.DeleteKey, *command.FireEvent: // the number of events is bounded
+		case *command.DeleteKey, *command.FireEvent, *command.SetHold: // the numbers of events and holds are bounded
 			n.size, n.bulk = n.size+commandBytes, true
 		case *command.SetPreparedQuery:
 			n.size, n.bulk = n.size+commandBytes, true

@@ -27,6 +27,12 @@ const (
 	holdReserve = 64
 )
 
+// Limits of the holds that a token for one node or one service can set. A hold that names both counts for the service.
+const (
+	maxNodeHolds    = 16
+	maxServiceHolds = 64
+)
+
 func holdsTable() descriptor {
 	return &tableDescriptor[catalog.Hold]{
 		rowType: rowType[catalog.Hold]{
@@ -48,14 +54,10 @@ func applySetHold(t *tx, c *command.SetHold) (command.Result, error) {
 		return command.Result{}, err
 	}
 	h.ID, h.CreateIndex, h.ModifyIndex = h.Selection.String(), t.index, t.index
-	limit := maxHolds
-	if h.Selection.Node == "" && h.Selection.Service == "" {
-		limit += holdReserve
-	}
 	if old := t.hold(h.ID); old != nil {
 		h.CreateIndex = old.CreateIndex
-	} else if t.holds.len() >= limit {
-		return command.Result{}, catalog.Errorf(catalog.TooLarge, "there are %d holds, which is the limit; lift some", t.holds.len())
+	} else if err := t.requireRoomForHold(&h.Selection); err != nil {
+		return command.Result{}, err
 	}
 	selected := t.selected(&h.Selection)
 	if !c.Force {
@@ -68,6 +70,28 @@ func applySetHold(t *tx, c *command.SetHold) (command.Result, error) {
 	t.touch(resHolds)
 	t.syncHoldChecks(selected)
 	return command.Result{OK: true}, nil
+}
+
+// requireRoomForHold returns a TooLarge error if a new hold would exceed a limit.
+func (t *tables) requireRoomForHold(s *catalog.Selection) error {
+	limit, alike := maxHolds, 0
+	for h := range t.holds.all() {
+		if catalog.EqualFold(h.Selection.Service, s.Service) && (s.Service != "" || catalog.EqualFold(h.Selection.Node, s.Node)) {
+			alike++
+		}
+	}
+	switch {
+	case s.Service == "" && s.Node == "":
+		limit += holdReserve
+	case s.Service != "" && alike >= maxServiceHolds:
+		return catalog.Errorf(catalog.TooLarge, "service %q has %d holds, which is the limit; lift some", s.Service, alike)
+	case s.Service == "" && alike >= maxNodeHolds:
+		return catalog.Errorf(catalog.TooLarge, "node %q has %d holds, which is the limit; lift some", s.Node, alike)
+	}
+	if t.holds.len() >= limit {
+		return catalog.Errorf(catalog.TooLarge, "there are %d holds, which is the limit; lift some", t.holds.len())
+	}
+	return nil
 }
 
 func applyLiftHold(t *tx, c *command.LiftHold) (command.Result, error) {

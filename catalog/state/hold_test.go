@@ -142,9 +142,9 @@ func TestHoldNeedsForceForTheLastInstance(t *testing.T) {
 func TestHoldsAreRefused(t *testing.T) {
 	s := zonedState(t)
 	for n := range maxHolds {
-		apply(t, s, holdOn(catalog.Selection{Service: "spam", Tag: fmt.Sprint(n)}))
+		apply(t, s, holdOn(catalog.Selection{Service: fmt.Sprint("spam", n)}))
 	}
-	apply(t, s, holdOn(catalog.Selection{Zone: "a"}), holdOn(catalog.Selection{Service: "spam", Tag: "0"}))
+	apply(t, s, holdOn(catalog.Selection{Zone: "a"}), holdOn(catalog.Selection{Service: "spam0"}))
 	for name, c := range map[string]struct {
 		at   *State
 		do   command.Command
@@ -158,6 +158,28 @@ func TestHoldsAreRefused(t *testing.T) {
 	} {
 		if _, err := c.at.Apply(c.at.Applied()+1, c.do); catalog.CodeOf(err) != c.want {
 			t.Errorf("%s: got %v, want %s", name, err, c.want)
+		}
+	}
+}
+
+func TestOneOwnerCannotUseUpTheHolds(t *testing.T) {
+	s := zonedState(t)
+	for n := range 64 {
+		apply(t, s, holdOn(catalog.Selection{Node: "n1", Tag: fmt.Sprint(n % 16)}), holdOn(catalog.Selection{Node: "n2", Service: "web", Tag: fmt.Sprint(n)}))
+	}
+	for _, c := range []struct {
+		selection catalog.Selection
+		want      catalog.Code
+	}{
+		{catalog.Selection{Node: "N1"}, catalog.TooLarge},
+		{catalog.Selection{Service: "WEB"}, catalog.TooLarge},
+		{catalog.Selection{Node: "n1", Tag: "0"}, ""}, // it exists
+		{catalog.Selection{Node: "n1", Service: "db"}, ""},
+		{catalog.Selection{Node: "n2"}, ""},
+		{catalog.Selection{Zone: "a"}, ""},
+	} {
+		if _, err := s.Apply(s.Applied()+1, holdOn(c.selection)); catalog.CodeOf(err) != c.want {
+			t.Errorf("%v: got %v, want %q", &c.selection, err, c.want)
 		}
 	}
 }
