@@ -8,6 +8,8 @@ type ACLSource struct {
 	// Lineage and Index identify the primary's rows that the copies equal. They are zero before the first copy.
 	Lineage Lineage `json:",omitzero"`
 	Index   uint64  `json:",omitempty"`
+	// Paused is set when the primary has gone back in time. Its index may pass Index again, with other rows.
+	Paused bool `json:",omitempty"`
 	// HadPrimary stays true when the copying ends. The state sets it.
 	HadPrimary bool `json:",omitempty"`
 }

@@ -22,8 +22,8 @@ type CopyPlan struct {
 	// Changes must apply in order. They end access before they add any, and delete policies and roles last.
 	Changes    []Change
 	Collisions []Collision
-	// Changed and Deleted name the existing rows that get another content, or go.
-	Changed, Deleted []string
+	// Added, Changed and Deleted name the rows that come, get another content, or go.
+	Added, Changed, Deleted []string
 }
 
 // Skipped counts the rows that are not copied, apart from the anonymous token.
@@ -123,7 +123,9 @@ func (p *copyPlanner) policy(want Policy) {
 	p.wanted[rowKey{ofPolicy, want.ID}] = true
 	want.Name, want.PrimaryName = p.nameFor(ofPolicy, want.ID, want.Name)
 	same := known && old.Name == want.Name && old.Description == want.Description && old.Rules == want.Rules && slices.Equal(old.Datacenters, want.Datacenters)
-	if known && !same {
+	if !known {
+		p.Added = append(p.Added, "policy "+want.Name)
+	} else if !same {
 		p.Changed = append(p.Changed, "policy "+old.Name)
 	}
 	if !same || !old.Copied || old.PrimaryName != want.PrimaryName {
@@ -147,7 +149,9 @@ func (p *copyPlanner) role(want Role) {
 	p.wanted[rowKey{ofRole, want.ID}] = true
 	want.Name, want.PrimaryName = p.nameFor(ofRole, want.ID, want.Name)
 	same := known && bytes.Equal(old.Hash, want.contentHash())
-	if known && !same {
+	if !known {
+		p.Added = append(p.Added, "role "+want.Name)
+	} else if !same {
 		p.Changed = append(p.Changed, "role "+old.Name)
 	}
 	if !same || !old.Copied || old.PrimaryName != want.PrimaryName {
@@ -185,7 +189,9 @@ func (p *copyPlanner) token(want *Token) {
 	replaces := known && id != AnonymousID && (old.secretKey() != want.secretKey() || old.Local || old.AuthMethod != want.AuthMethod || old.Workload != want.Workload ||
 		!sameExpiry(old.ExpirationTime, want.ExpirationTime) || !sameExpiry(want.ExpirationTime, old.ExpirationTime))
 	same := known && !replaces && bytes.Equal(old.Hash, want.Hash)
-	if known && !same {
+	if !known {
+		p.Added = append(p.Added, want.String())
+	} else if !same {
 		p.Changed = append(p.Changed, old.String())
 	}
 	if replaces {

@@ -39,4 +39,13 @@ type ACLPrimaryResult struct {
 	Collisions []acl.Collision
 	// Changed and Deleted name the existing rows that get another content, or go.
 	Changed, Deleted []string
+	// Added names the new rows, if the primary is not the one that the copies came from, or was restored.
+	Added []string `json:",omitempty"`
+	// Abandons names a working primary whose revocations no longer arrive afterwards.
+	Abandons string `json:",omitempty"`
+}
+
+// NeedsForce reports whether the request does something that an operator must agree to.
+func (r ACLPrimaryResult) NeedsForce() bool {
+	return len(r.Collisions)+len(r.Changed)+len(r.Deleted)+len(r.Added) > 0 || r.Abandons != ""
 }

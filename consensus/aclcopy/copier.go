@@ -168,6 +168,37 @@ type comparison struct {
 	originals acl.Originals
 	tables    acl.Tables
 	skipped   int
+	// diverged is when the primary's rows stopped continuing the copies, or zero.
+	diverged time.Time
+}
+
+// pauseEvidence is how long the primary must seem restored before the pause is stored. One version may be older than
+// the copies only because an operator's request has fetched a newer one.
+const pauseEvidence = 2 * time.Second
+
+// continues reports whether a version is a later one of the rows that the copies equal.
+func (v version) continues(source catalog.ACLSource) bool {
+	return source.Lineage == v.lineage && source.Index <= v.index && !source.Paused
+}
+
+// diverges reports whether there are copies, and a version does not continue them.
+func (v version) diverges(source catalog.ACLSource) bool {
+	return source.Lineage != (catalog.Lineage{}) && !v.continues(source)
+}
+
+// pause returns the reason why nothing is copied. It stores the pause, so that only an operator ends it.
+func (c *Copier) pause(ctx context.Context, source catalog.ACLSource, v version, last *comparison) error {
+	if last.diverged.IsZero() {
+		last.diverged = v.received
+	}
+	if !source.Paused && v.received.Sub(last.diverged) >= pauseEvidence {
+		source.Paused = true
+		if err := c.commit(ctx, &command.CopyACL{Source: source}); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%[1]s was restored or rebuilt. Its rows differ from the copies, so copying has paused: "+
+		"`muster acl replication -primary %[1]s` lists what would change, and resumes it with -force", source.Primary)
 }
 
 // catchUp makes the copies equal to a version of the primary's rows.
@@ -184,16 +215,14 @@ func (c *Copier) catchUp(ctx context.Context, primary string, v version, last *c
 		var plan acl.CopyPlan
 		if last.originals != v.Originals || last.tables != snap.ACL() {
 			if plan = snap.ACL().PlanCopies(v.Originals, primary, false, time.Now()); len(plan.Changes) == 0 {
-				*last = comparison{v.Originals, snap.ACL(), plan.Skipped()}
+				*last = comparison{originals: v.Originals, tables: snap.ACL(), skipped: plan.Skipped()}
 			}
 		}
-		continues := source.Lineage == v.lineage && source.Index <= v.index
-		switch {
-		case len(plan.Changes) == 0 && continues && source.Index == v.index:
+		if len(plan.Changes) > 0 && v.diverges(source) {
+			return c.pause(ctx, source, v, last)
+		}
+		if last.diverged = (time.Time{}); len(plan.Changes) == 0 && v.continues(source) && source.Index == v.index {
 			return nil
-		case len(plan.Changes) > 0 && !continues && source.Lineage != (catalog.Lineage{}):
-			return fmt.Errorf("%[1]s was restored or rebuilt. Its rows differ from the copies, so copying has paused: "+
-				"`muster acl replication -primary %[1]s` lists what would change, and resumes it", primary)
 		}
 		if err := c.write(ctx, source, v, plan.Changes, false); err != nil {
 			return err
@@ -204,8 +233,8 @@ func (c *Copier) catchUp(ctx context.Context, primary string, v version, last *c
 
 // write commits changes in as many entries as they need. Only the last one names the version's index.
 func (c *Copier) write(ctx context.Context, source catalog.ACLSource, v version, changes []acl.Change, adopt bool) error {
-	if source.Lineage != v.lineage || source.Index > v.index {
-		source.Lineage, source.Index = v.lineage, 0
+	if !v.continues(source) {
+		source.Lineage, source.Index, source.Paused = v.lineage, 0, false
 	}
 	for {
 		n, err := entryLength(changes)
@@ -261,10 +290,16 @@ func (c *Copier) SetPrimary(ctx context.Context, r api.ACLPrimaryRequest) (out a
 		plan = snap.ACL().PlanCopies(v.Originals, out.Primary, r.Adopt, time.Now())
 	}
 	out.Collisions, out.Changed, out.Deleted = append([]acl.Collision{}, plan.Collisions...), append([]string{}, plan.Changed...), append([]string{}, plan.Deleted...)
-	if r.DryRun || !r.Force && len(out.Collisions)+len(out.Changed)+len(out.Deleted) > 0 {
+	source := snap.ACLSource().Next()
+	if v.diverges(source) {
+		out.Added = plan.Added // some of them may have been revoked
+	}
+	if status := c.Status(); out.Primary == "" && status.Running {
+		out.Abandons = status.SourceDatacenter
+	}
+	if r.DryRun || !r.Force && out.NeedsForce() {
 		return out, nil
 	}
-	source := snap.ACLSource().Next()
 	source.Primary = out.Primary
 	// Many rows take longer than a request may wait for a quorum. Each entry has its own timeout.
 	if err := c.write(context.WithoutCancel(ctx), source, v, plan.Changes, r.Adopt); err != nil {

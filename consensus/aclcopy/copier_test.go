@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -90,4 +91,54 @@ func TestRevocationDuringSetPrimary(t *testing.T) {
 			t.Error("the revoked token is back")
 		}
 	})
+}
+
+// The primary starts from an old copy of its data directory, in which a revoked token is still valid.
+func TestPauseLastsUntilAnOperatorEndsIt(t *testing.T) {
+	c, last, began := newSecondary(t), new(comparison), time.Now()
+	receive := func(index uint64, hasRoot bool) error {
+		m := withRoot()
+		if m.Index = index; !hasRoot {
+			m.Delta = acl.Delta{}
+		}
+		c.Primary = primaryFunc(func() rpc.ACLMessage { return m })
+		v, err := version{}.with(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.received = began
+		return c.catchUp(t.Context(), "dc1", v, last)
+	}
+	for _, step := range []struct {
+		name            string
+		index           uint64
+		hasRoot, pauses bool
+	}{
+		{"the revocation", 5, false, false},
+		{"one late version", 1, true, true},
+		{"a later change", 6, false, false},
+		{"the restore", 1, true, true},
+		{"a heartbeat", 1, true, true},
+		{"the index passes that of the copies", 9, true, true},
+	} {
+		began = began.Add(pauseEvidence)
+		if err := receive(step.index, step.hasRoot); (err != nil) != step.pauses || c.Snapshot().ACL().HasSecret(rootSecret) {
+			t.Fatalf("%s: error %v, the revoked token works: %v", step.name, err, c.Snapshot().ACL().HasSecret(rootSecret))
+		}
+	}
+	if out, err := c.SetPrimary(t.Context(), api.ACLPrimaryRequest{Primary: "dc1"}); err != nil || out.Done || len(out.Added) != 1 {
+		t.Errorf("without Force: %+v, %v", out, err)
+	}
+	setPrimary(t, c, "dc1")
+	if err := receive(10, false); err != nil || c.Snapshot().ACL().HasSecret(rootSecret) {
+		t.Errorf("a revocation after the pause has not arrived: %v", err)
+	}
+}
+
+func TestLeavingAWorkingPrimaryNeedsForce(t *testing.T) {
+	c := newSecondary(t)
+	c.progress = progress{primary: "dc1", success: time.Now()}
+	if out, err := c.SetPrimary(t.Context(), api.ACLPrimaryRequest{Primary: "dc2"}); err != nil || out.Done || out.Abandons != "dc1" {
+		t.Errorf("%+v, %v", out, err)
+	}
 }

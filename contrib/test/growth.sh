@@ -150,7 +150,7 @@ is 'ams:current lon:revoked' links fra
 is 'ams:current fra:behind' links lon
 await_match 30 'lon gets no more changes' '*behind:*' admin lon acl replication
 is 200 knows lon "$root"
-await 30 'lon becomes a primary' admin lon acl replication -primary lon
+await 30 'lon becomes a primary' admin lon acl replication -primary lon -force
 
 touch "$tmp/done"
 wait $client

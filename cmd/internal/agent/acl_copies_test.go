@@ -157,6 +157,15 @@ func TestExistingDatacenterStartsToCopy(t *testing.T) {
 	if code, text := a.call("PUT", as(rootToken, "/v1/acl/policy/"+renamed.ID), `{"Name": "agents-dc1"}`); code != 400 || !strings.Contains(text, "?dc=dc1") {
 		t.Errorf("an update that would rename the original: %d %s", code, text)
 	}
+	for path, name := range map[string]string{"/v1/acl/token": "agents", "/v1/acl/role": "agents-dc1"} {
+		body := `{"Policies": [{"Name": "` + name + `"}]}`
+		if path == "/v1/acl/role" {
+			body = `{"Name": "r", ` + body[1:]
+		}
+		if code, text := a.call("PUT", as(rootToken, path), body); code != 400 || !strings.Contains(text, "by its ID") {
+			t.Errorf("a link to %s, which is another row in the primary: %d %s", name, code, text)
+		}
+	}
 	answer[acl.Policy](a, "PUT", as(rootToken, "/v1/acl/policy/"+own.ID), `{"Name": "mine"}`)
 	testwait.Equal(t, "the name that is free again", "agents", func() string {
 		return answer[acl.Policy](a, "GET", as(rootToken, "/v1/acl/policy/"+renamed.ID), "").Name

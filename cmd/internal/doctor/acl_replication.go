@@ -33,7 +33,7 @@ func evaluateReplication(r api.ACLReplication) []Finding {
 		return fail("they keep working, but revocations do not arrive. See MusterTokenCopiesBehind in the runbook",
 			"the copies of the tokens of %s are %v behind: %s", r.SourceDatacenter, lag, why)
 	case !r.Running:
-		return warn("run doctor again in a few seconds", "the copies of the tokens of %s are %v behind: %s", r.SourceDatacenter, lag, why)
+		return warn("if this lasts, see MusterTokenCopiesBehind in the runbook", "the copies of the tokens of %s are %v behind: %s", r.SourceDatacenter, lag, why)
 	case r.Skipped > 0:
 		return warn("`muster acl replication -dry-run -primary "+r.SourceDatacenter+"` lists them",
 			"%d tokens, policies or roles of %s collide with own ones, and are not copied", r.Skipped, r.SourceDatacenter)

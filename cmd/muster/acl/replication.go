@@ -77,18 +77,24 @@ func printPrimaryResult(w io.Writer, r api.ACLPrimaryResult) {
 		}
 		fmt.Fprintln(w, console.Cell(fmt.Sprintf("collides: %s %s %s, because %s", k.Kind, cmp.Or(k.Name, k.ID), outcome, k.Reason)))
 	}
+	for _, name := range r.Added {
+		fmt.Fprintln(w, "adds:", console.Cell(name))
+	}
 	for _, name := range r.Changed {
 		fmt.Fprintln(w, "changes:", console.Cell(name))
 	}
 	for _, name := range r.Deleted {
 		fmt.Fprintln(w, "deletes:", console.Cell(name))
 	}
+	if r.Abandons != "" {
+		fmt.Fprintf(w, "ends: the copying from %s, which works. Its revocations no longer arrive here\n", console.Cell(r.Abandons))
+	}
 	switch {
 	case r.Done && r.Primary == "":
 		fmt.Fprintln(w, "This datacenter is now a primary, and keeps its copies.")
 	case r.Done:
 		fmt.Fprintf(w, "This datacenter now copies the tokens, policies and roles of %s.\n", r.Primary)
-	case len(r.Collisions)+len(r.Changed)+len(r.Deleted) == 0:
+	case !r.NeedsForce():
 		fmt.Fprintln(w, "No row collides, changes or goes.")
 	}
 }

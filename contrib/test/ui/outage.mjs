@@ -36,8 +36,10 @@ export const steps = {
       await shows(view.locator("#notices"), /knows no leader, so writes fail\. The data is from .*\d\d:\d\d, except for nodes that gossip lists as failed/);
       for (const { name } of dead) await shows(peer(view, name), /failed\s+voter/);
       await shows(view.locator(".card", { hasText: "an election needs 2 of 3 voters" }), /1 of 3\s+alive/);
-      assert.doesNotMatch(await view.locator("main table").first().innerText(), /follower|healthy/);
-      assert.equal(await view.locator(".card .badge.passing").count(), 0);
+      await eventually(async () => { // the page loads its parts one by one
+        assert.doesNotMatch(await view.locator("main table").first().innerText(), /follower|healthy/);
+        assert.equal(await view.locator(".card .badge.passing").count(), 0);
+      });
       await shot("outage");
       await visit(view, agent.base, "#/services", "stale");
       await shows(view.locator("tr[data-key=consul]"), /1 of 3\s+s[23]: Gossip lists this node as failed/);

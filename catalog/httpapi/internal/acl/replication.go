@@ -108,8 +108,30 @@ func (h *handlers) forwardGlobal(r *endpoint.Request, snap *state.Snapshot) (res
 	case row.renamed:
 		return res, false, catalog.Errorf(catalog.Invalid, "the copy has another name than its original: change it with -datacenter %[1]s, or ?dc=%[1]s", primary)
 	}
+	if name := ambiguousLink(r, snap.ACL()); name != "" {
+		return res, false, catalog.Errorf(catalog.Invalid, "%.80q does not name the same row in the primary datacenter: link it by its ID, or use -datacenter %[2]s, or ?dc=%[2]s", name, primary)
+	}
 	res, err = r.ForwardToPrimary(primary)
 	return res, err == nil, err
+}
+
+// ambiguousLink returns a name by which a request links an own row or a renamed copy, or "". The primary would link
+// another row, which may grant more.
+func ambiguousLink(r *endpoint.Request, t acl.Tables) string {
+	var in acl.Token                // a role has its policies in the same field
+	_ = acl.DecodeBody(r.Body, &in) // the primary reports errors
+	for _, link := range in.Policies {
+		p, known := t.PolicyNamed(link.Name)
+		if builtin := p.ID == acl.GlobalManagementID || p.ID == acl.GlobalReadOnlyID; link.ID == "" && known && !builtin && (!p.Copied || p.PrimaryName != "") {
+			return link.Name
+		}
+	}
+	for _, link := range in.Roles {
+		if role, known := t.RoleNamed(link.Name); link.ID == "" && known && (!role.Copied || role.PrimaryName != "") {
+			return link.Name
+		}
+	}
+	return ""
 }
 
 // checkBootstrap refuses a first bootstrap in a secondary datacenter. Consul does too, so users with Consul's config
