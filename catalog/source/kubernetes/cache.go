@@ -19,8 +19,7 @@ type cache struct {
 	changed  chan struct{} // has room for one signal
 
 	mu       sync.Mutex
-	feeds    [4]feedState
-	uid      string // of the cluster
+	feeds    [3]feedState
 	services map[serviceKey]*kubeapi.Service
 	slices   map[serviceKey]map[string]*kubeapi.EndpointSlice // by their names
 	owners   map[string]serviceKey                            // by NAMESPACE/NAME of a slice, whose label can change
@@ -31,9 +30,13 @@ type cache struct {
 
 // feedState is the state of the list and watch of one resource.
 type feedState struct {
-	listed bool
-	err    error // nil while the watch works
+	listed  bool
+	cluster string // the UID of the cluster that was listed
+	err     error  // nil while the watch works
 }
+
+// errMixed is the state while only some of the watches have moved to another cluster.
+var errMixed = errors.New("the kubeconfig leads to another cluster than before")
 
 // errConnecting is the state before the API server has answered or failed.
 var errConnecting = errors.New("the first list is not complete yet")
@@ -61,11 +64,6 @@ func (c *cache) follow(ctx context.Context, api *kubeapi.Client) {
 	work.Go(func() {
 		kubeapi.Follow(ctx, api, kubeapi.Nodes, &feed[kubeapi.Node]{c, &c.feeds[2], keepNode, c.putNode, c.clearNodes})
 	})
-	work.Go(func() {
-		keep := func(*kubeapi.Namespace) bool { return true }
-		put := func(n *kubeapi.Namespace, _ bool) { c.uid = n.Metadata.UID }
-		kubeapi.Follow(ctx, api, kubeapi.SystemNamespace, &feed[kubeapi.Namespace]{c, &c.feeds[3], keep, put, func() { c.uid = "" }})
-	})
 	work.Wait()
 }
 
@@ -83,13 +81,13 @@ func (f *feed[T]) Set(object *T)       { f.cache.update(func() { f.put(object, t
 func (f *feed[T]) Delete(object *T)    { f.cache.update(func() { f.put(object, false) }) }
 func (f *feed[T]) Watching(err error)  { f.cache.update(func() { f.state.err = err }) }
 
-func (f *feed[T]) Replace(all []*T) {
+func (f *feed[T]) Replace(cluster string, all []*T) {
 	f.cache.update(func() {
 		f.clear()
 		for _, object := range all {
 			f.put(object, true)
 		}
-		f.state.listed = true
+		f.state.listed, f.state.cluster = true, cluster
 	})
 }
 
@@ -182,26 +180,30 @@ func (c *cache) clearNodes() {
 
 // news is what has happened in the cluster since the last look.
 type news struct {
-	listed  bool                   // every resource has been listed; before that, changed is empty
-	err     error                  // nil while all watches work
-	uid     string                 // of the cluster
-	changed map[serviceKey]objects //
+	listed  bool   // every resource has been listed, in one cluster; before that, changed is empty
+	err     error  // nil while all watches work
+	uid     string // of the cluster
+	changed map[serviceKey]objects
 }
 
 // take returns the news, and forgets them.
 func (c *cache) take() news {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := news{listed: true, uid: c.uid}
+	n := news{listed: true}
 	for _, f := range c.feeds {
 		n.listed = n.listed && f.listed
 		if f.err != nil && (n.err == nil || errors.Is(n.err, errConnecting)) {
 			n.err = f.err
 		}
 	}
+	if n.listed && slices.ContainsFunc(c.feeds[1:], func(f feedState) bool { return f.cluster != c.feeds[0].cluster }) {
+		n.listed, n.err = false, errMixed
+	}
 	if !n.listed {
 		return n
 	}
+	n.uid = c.feeds[0].cluster
 	if c.shared == nil {
 		c.shared = maps.Clone(c.machines)
 		c.touchAll()

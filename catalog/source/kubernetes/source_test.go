@@ -274,7 +274,7 @@ func TestAChangeCostsWhatItChanges(t *testing.T) {
 }
 
 func TestNothingIsRemovedBeforeACompleteList(t *testing.T) {
-	for _, resource := range []string{"services", "endpointslices", "nodes", "namespaces"} {
+	for resource, failure := range map[string]string{"services": "services", "endpointslices": "endpointslices", "nodes": "nodes", "namespaces": "services: identify the cluster"} {
 		inWorld(t, func(w *world) {
 			prod := w.newCluster("1")
 			prod.set("web", 1, 2)
@@ -284,7 +284,7 @@ func TestNothingIsRemovedBeforeACompleteList(t *testing.T) {
 			prod.fail(resource)
 			a := w.start("a", "prod", prod)
 			w.expect(5*time.Minute, "web", 1, 2)
-			w.expectLease("a", "5m0s ago: agent a: list "+resource+": status 503")
+			w.expectLease("a", "5m0s ago: agent a: list "+failure+": status 503")
 			a.expectStatus("status 503")
 			prod.Intercept(nil)
 			w.expect(recovery, "web", 1)

@@ -19,8 +19,8 @@ type Listener[T any] interface {
 	// Keep removes what the listener does not need from an object, and reports whether it needs the object at all. Every
 	// object passes through it first, so that a long list takes little memory.
 	Keep(*T) bool
-	// Replace delivers a complete list.
-	Replace(all []*T)
+	// Replace delivers a complete list, and the UID of the cluster that it and the following changes come from.
+	Replace(cluster string, all []*T)
 	// Set delivers a new or changed object, and Delete a deleted one.
 	Set(*T)
 	Delete(*T)
@@ -64,6 +64,7 @@ type follower[T any] struct {
 	resource Resource
 	to       Listener[T]
 
+	cluster  string // UID at the last list
 	version  string // of the last list, change or bookmark
 	failures int    // since the last stable watch
 	backoff  wait.Backoff
@@ -83,10 +84,36 @@ func (f *follower[T]) listAndWatch(ctx context.Context) error {
 		} else if err == nil { // a server that ends every watch at once must not cause a busy loop
 			err = wait.Sleep(ctx, min(f.backoff.Next(), time.Second))
 		}
+		if err == nil {
+			err = f.checkCluster(ctx)
+		}
 		if err != nil {
 			return fmt.Errorf("watch %s: %w", f.resource.Name, err)
 		}
 	}
+}
+
+var errOtherCluster = errors.New("the kubeconfig now leads to another cluster")
+
+// checkCluster returns an error unless the next watch reaches the cluster of the last list. Each request reads the
+// kubeconfig again, and its context or its server's address may have changed.
+func (f *follower[T]) checkCluster(ctx context.Context) error {
+	uid, err := f.client.clusterUID(ctx)
+	if err == nil && uid != f.cluster {
+		err = errOtherCluster
+	}
+	return err
+}
+
+func (c *Client) clusterUID(ctx context.Context) (string, error) {
+	p, err := readPage[Namespace](ctx, c, SystemNamespace, url.Values{})
+	if err != nil {
+		return "", fmt.Errorf("identify the cluster: %w", err)
+	}
+	if len(p.Items) != 1 || p.Items[0] == nil {
+		return "", errors.New("the cluster has no namespace kube-system")
+	}
+	return p.Items[0].Metadata.UID, nil
 }
 
 // page is a part of a list.
@@ -102,7 +129,7 @@ type page[T any] struct {
 func (f *follower[T]) list(ctx context.Context) error {
 	var all []*T
 	for query := (url.Values{"limit": {strconv.Itoa(pageSize)}}); ; {
-		p, err := f.readPage(ctx, query)
+		p, err := readPage[T](ctx, f.client, f.resource, query)
 		if err != nil {
 			return err
 		}
@@ -112,18 +139,21 @@ func (f *follower[T]) list(ctx context.Context) error {
 			}
 		}
 		if p.Metadata.Continue == "" {
+			if f.cluster, err = f.client.clusterUID(ctx); err != nil {
+				return err
+			}
 			f.version = p.Metadata.ResourceVersion
-			f.to.Replace(all)
+			f.to.Replace(f.cluster, all)
 			return nil
 		}
 		query.Set("continue", p.Metadata.Continue)
 	}
 }
 
-func (f *follower[T]) readPage(ctx context.Context, query url.Values) (p page[T], err error) {
+func readPage[T any](ctx context.Context, c *Client, r Resource, query url.Values) (p page[T], err error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	body, err := f.client.get(ctx, f.resource, query)
+	body, err := c.get(ctx, r, query)
 	if err != nil {
 		return p, err
 	}

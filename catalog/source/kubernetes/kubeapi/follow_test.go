@@ -47,7 +47,7 @@ func (l *transcript) Set(n *kubeapi.Node)       { l.note("set " + n.Metadata.Nam
 func (l *transcript) Delete(n *kubeapi.Node)    { l.note("delete " + n.Metadata.Name) }
 func (l *transcript) Watching(err error)        { l.note(fmt.Sprint("watching: ", err)) }
 
-func (l *transcript) Replace(all []*kubeapi.Node) {
+func (l *transcript) Replace(_ string, all []*kubeapi.Node) {
 	line := "list"
 	for _, n := range all {
 		line += " " + n.Metadata.Name
@@ -103,10 +103,14 @@ func TestFollow(t *testing.T) {
 			{"a bookmark saves a list", func() { expire(); time.Sleep(time.Hour + time.Second/2) }, "watching: <nil>"},
 			{"an expired version is no failure", func() { expire(); api.Intercept(nil) }, listed},
 			{"a short throttling is no failure", func() { api.Intercept(refuse(429, 3, "")) }, ""},
-			{"a long one is", func() { api.Intercept(refuse(429, 4, "")) }, "watching: watch nodes: status 429: refused by the test; " + listed},
+			{"a long one is", func() { api.Intercept(refuse(429, 4, "")) }, "watching: watch nodes: identify the cluster: status 429: refused by the test; " + listed},
 			{"half a list is not delivered", func() { expire(); api.Intercept(refuse(410, 2, "continue")) }, "watching: list nodes: status 410: refused by the test; " + listed},
 			{"a reply from something else", func() { expire(); api.Intercept(refuse(200, 2, "limit")) }, "watching: list nodes: the reply is not a list of Kubernetes; " + listed},
-			{"a refusal", func() { api.Intercept(refuse(403, 1, "")) }, "watching: watch nodes: status 403: refused by the test; " + listed},
+			{"another cluster", func() {
+				api.Set(&kubeapi.Namespace{Metadata: kubeapi.Metadata{Name: "kube-system", UID: "other"}})
+				api.Intercept(nil)
+			}, "watching: watch nodes: the kubeconfig now leads to another cluster; " + listed},
+			{"a refusal", func() { api.Intercept(refuse(403, 1, "")) }, "watching: watch nodes: identify the cluster: status 403: refused by the test; " + listed},
 		} {
 			step.do()
 			time.Sleep(30 * time.Second)
