@@ -61,6 +61,21 @@ check 'the names in the catalog' 'consul shop-balanced shop-nodes web' "$(http v
 kube prod -n shop delete service unwritable
 await_match 30 'the source is current' '*muster_source_current{source="kubernetes"} 1*' http pod 'agent/metrics?format=prometheus'
 
+step 'a service account logs in'
+openssl rsa -in accounts.key -pubout -out accounts.pub 2>/dev/null
+jq -n --rawfile key accounts.pub '{
+    JWTValidationPubKeys: [$key], BoundAudiences: ["muster"],
+    ClaimMappings: {"/kubernetes.io/namespace": "namespace", "/kubernetes.io/serviceaccount/name": "account"}
+  }' | at vm acl auth-method create -name k8s -max-token-ttl 24h -config - >/dev/null
+# shellcheck disable=SC2016 # muster fills in the variable
+at vm acl binding-rule create -method k8s -selector 'value.namespace == "shop"' -bind-type service -bind-name '${value.account}' >/dev/null
+kube prod -n shop create serviceaccount cart
+log_in() { kube prod -n "$1" create token "$2" --audience "$3" | at vm login -method k8s -bearer-token-file - -token-sink-file login.token; }
+log_in shop cart muster
+await_match 30 'its token' '*cart*' at vm acl token read -self -token-file login.token
+await_match 0 'another audience is refused' '*403*aud*' log_in shop cart vault
+await_match 0 'another namespace is refused' '*403*' log_in muster muster muster
+
 step 'a pod stops being ready'
 drive unready web-2
 is "10.1.0.1 ${ip[vm]}" query web
