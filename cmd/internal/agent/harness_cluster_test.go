@@ -166,10 +166,14 @@ func (c *testCluster) kill(a *testAgent) {
 	a.dead = true
 }
 
-// restart starts an agent again on its data directory.
+// restart starts an agent again on its data directory, with new ports. Under the race detector a server keeps its
+// ports, because raft 1.8.0 has a harmless race when a follower's address changes (updateLastAppended).
 func (c *testCluster) restart(a *testAgent) *testAgent {
 	c.t.Helper()
 	delete(c.by, a.name)
+	if raceEnabled() && !a.client {
+		return c.restartInPlace(a)
+	}
 	return c.start(a.setup)
 }
 
