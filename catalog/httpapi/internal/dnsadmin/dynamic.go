@@ -167,6 +167,7 @@ func (h *handlers) deleteDNSRecords(r *endpoint.Request) (endpoint.Response, err
 	if r.Query.Get("key") == "" && r.Query.Get("name") == "" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "name: say which records, such as name=host.dhcp or key=dhcp")
 	}
+	r.CatchUp() // a follower may lack a record that was just written
 	rows, _, err := h.matchingRecords(r, r.UnfilteredSnapshot())
 	if err != nil {
 		return endpoint.Response{}, err
