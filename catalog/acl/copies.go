@@ -208,7 +208,7 @@ func (p *copyPlanner) token(want *Token) {
 // its original, because the row may deny something. An own row with the same ID may grant anything.
 func (p *copyPlanner) missingLink(g *Grants, roles []Link) string {
 	for _, link := range g.Policies {
-		if !isBuiltinPolicy(link.ID) && !p.wanted[rowKey{ofPolicy, link.ID}] {
+		if !IsBuiltinPolicy(link.ID) && !p.wanted[rowKey{ofPolicy, link.ID}] {
 			return fmt.Sprintf("its policy %s is not copied", link.ID)
 		}
 	}

@@ -35,7 +35,7 @@ func (t Tables) DeltaFrom(earlier Tables, private func(id string) bool) (d Delta
 				d.Tokens = append(d.Tokens, row.Redact())
 			}
 		case *Policy:
-			if !isBuiltinPolicy(row.ID) && !private(row.ID) {
+			if !IsBuiltinPolicy(row.ID) && !private(row.ID) {
 				d.Policies = append(d.Policies, row.Canonical())
 			}
 		case *Role:
@@ -46,7 +46,8 @@ func (t Tables) DeltaFrom(earlier Tables, private func(id string) bool) (d Delta
 	return d
 }
 
-func isBuiltinPolicy(id string) bool { return id == GlobalManagementID || id == GlobalReadOnlyID }
+// IsBuiltinPolicy reports whether an ID is that of a policy which every datacenter has.
+func IsBuiltinPolicy(id string) bool { return id == GlobalManagementID || id == GlobalReadOnlyID }
 
 // Originals is an immutable version of a primary datacenter's global rows. The zero value is empty. Two versions are ==
 // if no row has changed between them.
@@ -76,7 +77,7 @@ func (o Originals) With(d Delta) (Originals, error) {
 		o.tokens = o.tokens.With(t.AccessorID, &t)
 	}
 	for _, p := range d.Policies {
-		if !isUUID(p.ID) || isBuiltinPolicy(p.ID) || p.Name == "" {
+		if !isUUID(p.ID) || IsBuiltinPolicy(p.ID) || p.Name == "" {
 			return o, errorf(Invalid, "the policy %.40q is built in, or lacks its ID or name", p.ID)
 		}
 		p.Copied, p.PrimaryName, p.CreateIndex, p.ModifyIndex = true, "", 0, 0

@@ -105,7 +105,7 @@ func (a *aclPlanner) planPolicies(ctx context.Context, rows []acl.Policy) error 
 	byID := index(have, func(p *acl.Policy) string { return p.ID })
 	a.policies = newNameBook(have, rows, func(p *acl.Policy) (id, name string) { return p.ID, p.Name })
 	for _, row := range rows {
-		if row.ID == acl.GlobalManagementID || row.ID == acl.GlobalReadOnlyID {
+		if acl.IsBuiltinPolicy(row.ID) {
 			continue
 		}
 		want := acl.Policy{ID: row.ID, Name: row.Name, Description: row.Description, Rules: row.Rules, Datacenters: row.Datacenters}

@@ -37,7 +37,7 @@ func (b *nameBook) clash(kind, name string) string {
 	id := b.muster[catalog.Fold(name)]
 	if now, imported := b.consul[id]; imported {
 		return fmt.Sprintf("%s %s has this name in muster, and %q in Consul; import twice with -overwrite", kind, id, now)
-	} else if id == acl.GlobalManagementID || id == acl.GlobalReadOnlyID {
+	} else if acl.IsBuiltinPolicy(id) {
 		return "a built-in policy of muster has this name; rename it in Consul"
 	}
 	return ""

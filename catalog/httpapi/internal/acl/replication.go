@@ -121,8 +121,7 @@ func ambiguousLink(r *endpoint.Request, t acl.Tables) string {
 	var in acl.Token                // a role has its policies in the same field
 	_ = acl.DecodeBody(r.Body, &in) // the primary reports errors
 	for _, link := range in.Policies {
-		p, known := t.PolicyNamed(link.Name)
-		if builtin := p.ID == acl.GlobalManagementID || p.ID == acl.GlobalReadOnlyID; link.ID == "" && known && !builtin && (!p.Copied || p.PrimaryName != "") {
+		if p, known := t.PolicyNamed(link.Name); link.ID == "" && known && !acl.IsBuiltinPolicy(p.ID) && (!p.Copied || p.PrimaryName != "") {
 			return link.Name
 		}
 	}
