@@ -79,6 +79,37 @@ export const steps = {
     await check.locator(".turns li", { hasText: "orders again" }).first().waitFor();
   },
 
+  async "an update during a click does not swallow it"({ view, agent }) {
+    const setStatus = (Status) => agent.put("/v1/catalog/register", { Node: "busy", Address: "192.0.2.9", Service: { ID: "busy-1", Service: "busy", Port: 80 }, Check: { Name: "load", ServiceID: "busy-1", Status } });
+    // clickDuring holds the button down until the page has the new status. The paused clock keeps the press short for the page.
+    async function clickDuring(target, status, sign) {
+      await target.hover();
+      await view.mouse.down();
+      await setStatus(status);
+      await eventually(async () => {
+        await view.clock.runFor(20);
+        assert.ok(await sign.isVisible());
+      });
+      await view.mouse.up();
+      await view.clock.runFor(20);
+    }
+    await setStatus("passing");
+    await view.clock.install();
+    await visit(view, agent.base, "#/services/busy");
+    await view.locator(".pane dt", { hasText: "Weights" }).waitFor();
+    await view.clock.pauseAt(Date.now() + 10000);
+    await clickDuring(view.locator(".check summary"), "warning", view.locator(".head .badge.warning"));
+    await view.clock.resume();
+    await view.locator(".check.warning .turns li").waitFor();
+
+    await visit(view, agent.base, "#/services?filter=busy");
+    await view.clock.pauseAt(Date.now() + 20000);
+    await clickDuring(row(view, "busy").getByRole("link"), "critical", view.locator(".count", { hasText: "without a healthy instance" }));
+    await view.clock.resume();
+    await view.locator(".pane h2", { hasText: "busy-1" }).waitFor();
+    await agent.put("/v1/catalog/deregister", { Node: "busy" });
+  },
+
   async "a burst of changes costs few requests"({ view, agent, measurements }) {
     // The page's initial requests must not be counted.
     await Promise.all([view.waitForResponse("**/v1/catalog/datacenters*"), view.waitForResponse("**/v1/agent/checks/standing*"), visit(view, agent.base, "#/services")]);

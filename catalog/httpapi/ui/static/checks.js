@@ -15,9 +15,8 @@ export async function checkStates(app, node) {
   return new Map((await get("/v1/agent/checks/standing")).map((s) => [s.CheckID, s]));
 }
 
-// checkList shows checks, worst first. open keeps the expanded histories across redraws. known is the result of
-// checkStates.
-export function checkList(app, checks, open, known) {
+// checkList shows checks, worst first. known is the result of checkStates.
+export function checkList(app, checks, known) {
   if (checks.length === 0) return h("p", { class: "empty" }, "No checks. DNS always includes it.");
   const rows = checks.map((c) => ({ check: c, status: statusOf(c), name: c.Name || c.CheckID })).sort(order);
   return h("ul", { class: "checks" }, rows.map(({ check, status, name }) => {
@@ -29,20 +28,17 @@ export function checkList(app, checks, open, known) {
       check.Notes && h("p", { class: "dim" }, check.Notes),
       now && (now.Status === check.Status ? h("p", { class: "dim" }, `${status} `, time(now.Since, now.OrBefore ? "atLeast" : "for"))
         : app.freshness.stale && h("p", null, "On its agent this check is ", badge(now.Status), ". The catalog does not have that yet.")),
-      history(app, check, open));
+      history(app, check));
   }));
 }
 
-function history(app, check, open) {
+function history(app, check) {
   const body = h("div");
-  const key = `${check.Node}/${check.CheckID}`;
-  const box = h("details", { class: "history" }, h("summary", null, "History"), body);
+  const box = h("details", { class: "history", "data-key": `${check.Node}/${check.CheckID}` }, h("summary", null, "History"), body);
   box.addEventListener("toggle", () => {
-    if (!box.open) return void open.delete(key);
-    open.add(key);
+    if (!box.open) return;
     transitionsOf(app, check).then(([transitions, none]) => body.replaceChildren(show(transitions, none)), (error) => body.replaceChildren(error.message));
   });
-  box.open = open.has(key);
   return box;
 }
 

@@ -1,5 +1,6 @@
 // DOM helpers. Text is always set as text, never as HTML, because names and outputs are untrusted.
 
+import { afterClick } from "./click.js";
 import { ago } from "./health.js";
 
 // h creates an element. Function properties become listeners, and the others attributes. null and false are skipped.
@@ -105,10 +106,15 @@ export function coalesce(milliseconds, call) {
   return later;
 }
 
-// redraw replaces an element's children, and keeps the focus on the control at the same position.
+// redraw replaces an element's children. It keeps the focus on the control at the same position, and keeps details
+// elements with the same data-key open or closed.
 export function redraw(box, ...children) {
-  const focusable = () => [...box.querySelectorAll("a, button, summary, input, select")];
-  const at = focusable().indexOf(document.activeElement);
-  box.replaceChildren(...children.flat(3).filter((c) => c !== null && c !== undefined && c !== false));
-  if (at >= 0) focusable()[at]?.focus({ preventScroll: true });
+  afterClick(box, () => {
+    const focusable = () => [...box.querySelectorAll("a, button, summary, input, select")];
+    const details = () => [...box.querySelectorAll("details[data-key]")];
+    const at = focusable().indexOf(document.activeElement), open = new Map(details().map((d) => [d.dataset.key, d.open]));
+    box.replaceChildren(...children.flat(3).filter((c) => c !== null && c !== undefined && c !== false));
+    for (const d of details()) d.open = open.get(d.dataset.key) ?? d.open;
+    if (at >= 0) focusable()[at]?.focus({ preventScroll: true });
+  });
 }

@@ -1,6 +1,7 @@
 // A table of any length that renders only the visible rows.
 
 import { access, noResults } from "./api.js";
+import { afterClick } from "./click.js";
 import { h } from "./dom.js";
 
 const overscan = 8; // rows rendered above and below the visible ones
@@ -24,7 +25,7 @@ export class List {
       if (event.target.closest("a, button") || String(getSelection())) return;
       event.target.closest("tr")?.querySelector("a")?.click();
     });
-    this.sizes = new ResizeObserver(() => { this.rowHeight = null; this.#draw(); });
+    this.sizes = new ResizeObserver(() => { this.rowHeight = null; this.#update(); });
     this.sizes.observe(this.element);
     access.addEventListener("change", this.#explain);
   }
@@ -42,7 +43,7 @@ export class List {
     this.note.hidden = items.length > 0;
     this.#explain();
     this.table.setAttribute("aria-rowcount", items.length + 1);
-    this.#draw();
+    this.#update();
   }
 
   // move moves the focus by a number of rows. If no row has the focus, it goes to the first.
@@ -89,6 +90,8 @@ export class List {
     const [first, last] = this.#range();
     if (first < this.first && this.first > 0 || last > this.last) this.#draw();
   }
+
+  #update() { afterClick(this.body, () => this.#draw()); }
 
   #draw() {
     const at = this.#focused(), held = at < 0 ? null : document.activeElement.closest("tr").dataset.key;

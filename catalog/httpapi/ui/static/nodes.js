@@ -100,7 +100,7 @@ export function nodesPage(app, route) {
 
 export function nodePage(app, route) {
   const [name] = route.parts;
-  const body = h("div"), open = new Set();
+  const body = h("div");
   const peers = new Peers(app, () => show());
   const timeline = new Timeline(app, route, { node: name }, () => [app.catalog.nodes.get(name.toLowerCase())].flatMap((node) => (node ? app.catalog.registered(node) : [])));
   let drawn = "", known = new Map();
@@ -124,7 +124,7 @@ export function nodePage(app, route) {
         facts([["Address", node.row.Address], ["Agent", badge(peers.state(name))], ["Round trip", peers.isSelf(name) ? "this agent" : milliseconds(peers.rtt(name))],
           ["Kind", member && (member.Tags.role === "consul" ? "server" : "client")], ["Version", member?.Tags.muster], ["ID", node.row.ID],
           ...Object.entries(node.row.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])]),
-        h("h2", null, "Node checks"), checkList(app, checks, open, known),
+        h("h2", null, "Node checks"), checkList(app, checks, known),
         maintenance(app, node.row.Node, "", checks.some((c) => statusOf(c) === "maintenance")),
         h("h2", null, `Instances (${instances.length})`),
         table("Instances", ["Status", "Instance", ["Service", "wide"], ["Address", "wide"], ["Worst check", "wide"]], instances.slice(0, 500).map((i) => [badge(i.status),

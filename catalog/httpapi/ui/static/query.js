@@ -20,7 +20,7 @@ export function queryPage(app, route) {
 
   async function load() {
     const mine = ++latest;
-    if (!query.get("name")) return void body.replaceChildren(h("p", { class: "empty" }, "Type a service, or a full name such as web.service.consul."));
+    if (!query.get("name")) return redraw(body, h("p", { class: "empty" }, "Type a service, or a full name such as web.service.consul."));
     try {
       const e = await get(`/v1/dns/explain?${query}`);
       if (mine !== latest) return;

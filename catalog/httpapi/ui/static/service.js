@@ -18,7 +18,6 @@ const maxExplained = 1000; // instances; the explanation of a larger service tak
 export function servicePage(app, route) {
   const [name, node, id] = route.parts;
   const heading = h("div", { class: "head" }), pane = h("aside", { class: "pane", "aria-label": "Instance" });
-  const open = new Set();
   let chosen = null, shown = "", drawn = "", rows = [], details = null, known = new Map(), notes = new Map();
   const list = new List({
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
@@ -50,7 +49,7 @@ export function servicePage(app, route) {
     if (key !== shown) { details = null; known = new Map(); if (chosen) load(); }
     shown = key;
     if (!chosen) drawn = "";
-    if (!chosen) return void pane.replaceChildren(h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
+    if (!chosen) return redraw(pane, h("p", { class: "empty" }, noResults(id ? `Instance ${id} on ${node} does not exist, or no longer.` : `Service ${name} has no instances. It is not registered, or no longer.`)));
     const checks = app.catalog.checksOf(chosen.node, chosen.id), fingerprint = JSON.stringify([chosen, details, [...known.values()].map((k) => [k.CheckID, k.Status, k.Output, k.Since]), checks]);
     if (fingerprint === drawn) return;
     drawn = fingerprint;
@@ -59,7 +58,7 @@ export function servicePage(app, route) {
       facts([["DNS", chosen.note ? `${chosen.note.short}: ${chosen.note.why}` : ""], ["Address", address(chosen.at, chosen.port)], ["Node", h("a", { href: app.link("nodes", chosen.node) }, chosen.node)],
         ["Tags", chosen.tags.length ? tags(chosen.tags) : ""], ...(details ?? [])]),
       h("h3", null, "Checks"),
-      checkList(app, checks, open, known),
+      checkList(app, checks, known),
       maintenance(app, chosen.node, chosen.id, checks.some((c) => c.CheckID === `_service_maintenance:${chosen.id}`)));
   }
 
