@@ -8,5 +8,6 @@ cd contrib/test/ui
 CHROMIUM=$(type -P chromium)
 export CHROMIUM
 
-PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --silent --no-audit --no-fund
+[ -n "$isolated" ] || PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --loglevel error --no-audit --no-fund
+isolate --net || true # Chromium aborts its requests when an interface of the host changes
 supervise timeout 900 node run.mjs
