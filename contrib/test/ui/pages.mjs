@@ -79,34 +79,32 @@ export const steps = {
     await check.locator(".turns li", { hasText: "orders again" }).first().waitFor();
   },
 
-  async "an update during a click does not swallow it"({ view, agent }) {
+  async "an update keeps a click, the focus and selected text"({ view, agent }) {
     const setStatus = (Status) => agent.put("/v1/catalog/register", { Node: "busy", Address: "192.0.2.9", Service: { ID: "busy-1", Service: "busy", Port: 80 }, Check: { Name: "load", ServiceID: "busy-1", Status } });
-    // clickDuring holds the button down until the page has the new status. The paused clock keeps the press short for the page.
-    async function clickDuring(target, status, sign) {
+    async function update(status) {
+      await setStatus(status);
+      await view.locator(`.check.${status}, tr[data-key=busy] .badge.${status}`).waitFor();
+    }
+    async function clickDuringUpdate(target, status) {
       await target.hover();
       await view.mouse.down();
-      await setStatus(status);
-      await eventually(async () => {
-        await view.clock.runFor(20);
-        assert.ok(await sign.isVisible());
-      });
+      await update(status);
       await view.mouse.up();
-      await view.clock.runFor(20);
     }
     await setStatus("passing");
-    await view.clock.install();
-    await visit(view, agent.base, "#/services/busy");
-    await view.locator(".pane dt", { hasText: "Weights" }).waitFor();
-    await view.clock.pauseAt(Date.now() + 10000);
-    await clickDuring(view.locator(".check summary"), "warning", view.locator(".head .badge.warning"));
-    await view.clock.resume();
-    await view.locator(".check.warning .turns li").waitFor();
-
     await visit(view, agent.base, "#/services?filter=busy");
-    await view.clock.pauseAt(Date.now() + 20000);
-    await clickDuring(row(view, "busy").getByRole("link"), "critical", view.locator(".count", { hasText: "without a healthy instance" }));
-    await view.clock.resume();
-    await view.locator(".pane h2", { hasText: "busy-1" }).waitFor();
+    await clickDuringUpdate(row(view, "busy").getByRole("link"), "warning");
+    await view.locator(".pane dt", { hasText: "Weights" }).waitFor();
+    await clickDuringUpdate(view.locator(".check summary"), "passing");
+    await view.locator(".check .turns li").nth(1).waitFor();
+    await view.keyboard.down("Space"); // closes the history
+    await update("warning");
+    await view.locator(".check .turns li").nth(2).waitFor();
+    await view.keyboard.up("Space");
+    await view.locator(".check .turns").waitFor({ state: "hidden" });
+    await view.locator(".pane dd", { hasText: "192.0.2.9:80" }).selectText();
+    await update("passing");
+    assert.equal(await view.evaluate(() => String(getSelection()).trim()), "192.0.2.9:80");
     await agent.put("/v1/catalog/deregister", { Node: "busy" });
   },
 

@@ -3,7 +3,6 @@
 import { aclPage } from "./acl.js";
 import { access, get, setAccess } from "./api.js";
 import { Catalog } from "./catalog.js";
-import { watchClicks } from "./click.js";
 import { clusterPage } from "./cluster.js";
 import { datacenter, datacenterMenu } from "./datacenter.js";
 import { h, startClock, notice } from "./dom.js";
@@ -156,7 +155,6 @@ addEventListener("hashchange", show);
 addEventListener("beforeunload", (event) => { if (current?.unsaved?.()) event.preventDefault(); });
 showMore(nav);
 startClock();
-watchClicks();
 app.self().then(async ({ Config, DebugConfig }) => {
   ownNode = Config.NodeName.toLowerCase();
   app.domain = DebugConfig?.DNSDomain ?? app.domain;

@@ -2,7 +2,7 @@
 
 import { find, get, path } from "./api.js";
 import { datacenter } from "./datacenter.js";
-import { badge, h, time } from "./dom.js";
+import { badge, h, redraw, time } from "./dom.js";
 import { order, statusOf } from "./health.js";
 
 const maxTransitions = 20;
@@ -21,7 +21,7 @@ export function checkList(app, checks, known) {
   const rows = checks.map((c) => ({ check: c, status: statusOf(c), name: c.Name || c.CheckID })).sort(order);
   return h("ul", { class: "checks" }, rows.map(({ check, status, name }) => {
     const now = known?.get(check.CheckID), output = now?.Status === check.Status ? now.Output : check.Output;
-    return h("li", { class: `check ${status}` },
+    return h("li", { class: `check ${status}`, key: `${check.Node}/${check.CheckID}` },
       h("p", { class: "line" }, badge(status), h("strong", null, name),
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
       output && h("pre", null, output),
@@ -32,14 +32,13 @@ export function checkList(app, checks, known) {
   }));
 }
 
+// history loads a check's status changes while it is open.
 function history(app, check) {
-  const body = h("div");
-  const box = h("details", { class: "history", "data-key": `${check.Node}/${check.CheckID}` }, h("summary", null, "History"), body);
-  box.addEventListener("toggle", () => {
+  async function load({ currentTarget: box }) {
     if (!box.open) return;
-    transitionsOf(app, check).then(([transitions, none]) => body.replaceChildren(show(transitions, none)), (error) => body.replaceChildren(error.message));
-  });
-  return box;
+    redraw(box.lastChild, await transitionsOf(app, check).then(([transitions, none]) => show(transitions, none), (error) => error.message));
+  }
+  return h("details", { class: "history", toggle: load, redraw: load }, h("summary", null, "History"), h("div"));
 }
 
 // transitionsOf returns a check's last status changes, newest first, and the message to show if there are none. The

@@ -1,15 +1,16 @@
 // DOM helpers. Text is always set as text, never as HTML, because names and outputs are untrusted.
 
-import { afterClick } from "./click.js";
 import { ago } from "./health.js";
+import { listen, patchChildren } from "./patch.js";
 
-// h creates an element. Function properties become listeners, and the others attributes. null and false are skipped.
-// Children are elements, strings or lists of them.
+// h creates an element. Function properties become listeners, key identifies it for redraw, and the others become
+// attributes. null and false are skipped. Children are elements, strings or lists of them.
 export function h(tag, properties, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(properties ?? {})) {
     if (value === null || value === undefined || value === false) continue;
-    if (typeof value === "function") element.addEventListener(name, value);
+    if (typeof value === "function") listen(element, name, value);
+    else if (name === "key") element.key = value;
     else element.setAttribute(name, value === true ? "" : value);
   }
   element.append(...children.flat(3).filter((c) => c !== null && c !== undefined && c !== false));
@@ -23,6 +24,11 @@ export function badge(status, text) {
   return h("span", { class: `badge ${/^[a-z]+$/.test(status) ? status : ""}` }, h("span", { "aria-hidden": "true" }, signs[status] ?? "·"), text ?? status);
 }
 
+// instanceID shows an ID in one line. A long one loses its start, because the IDs of a service differ at their ends.
+export function instanceID(tag, properties, id) {
+  return h(tag, { ...properties, class: "instance-id" }, h("bdi", null, id));
+}
+
 export function tags(list) {
   return list.map((t) => h("span", { class: "tag" }, t));
 }
@@ -30,7 +36,7 @@ export function tags(list) {
 // facts returns a list of labels and values. It omits empty values.
 export function facts(pairs) {
   return h("dl", { class: "facts" }, pairs.filter(([, value]) => value !== "" && value !== null && value !== undefined)
-    .map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
+    .map(([name, value]) => h("div", { key: name }, h("dt", null, name), h("dd", null, value))));
 }
 
 const forms = { ago: (then, now) => `${ago(then, now)} ago`, for: (then, now) => `for ${ago(then, now)}`, atLeast: (then, now) => `for at least ${ago(then, now)}`,
@@ -59,12 +65,17 @@ export function startClock() {
 }
 
 // table returns a plain table for a few rows. A title may be [title, class] to set its column's class. On a
-// narrow screen, the cells of class "wide" move below their row, each with its title.
+// narrow screen, the cells of class "wide" move below their row, each with its title. A row is identified by its first
+// link, or else by its first cell.
 export function table(caption, titles, rows) {
   return h("div", { class: "scroll" }, h("table", { class: "plain" },
     h("caption", { class: "hidden" }, caption),
     h("thead", null, h("tr", null, titles.map((t) => h("th", { scope: "col", class: Array.isArray(t) ? t[1] : null }, Array.isArray(t) ? t[0] : t)))),
-    h("tbody", null, rows.map((cells) => h("tr", null, cells.map((c, i) => h("td", Array.isArray(titles[i]) ? { class: titles[i][1], "data-title": titles[i][0] } : null, c)))))));
+    h("tbody", null, rows.map((cells) => {
+      const row = h("tr", null, cells.map((c, i) => h("td", Array.isArray(titles[i]) ? { class: titles[i][1], "data-title": titles[i][0] } : null, c)));
+      row.key = row.querySelector("a")?.href ?? row.firstChild.textContent;
+      return row;
+    }))));
 }
 
 // notice shows a message until the user closes it or another one for the same topic replaces it.
@@ -106,15 +117,10 @@ export function coalesce(milliseconds, call) {
   return later;
 }
 
-// redraw replaces an element's children. It keeps the focus on the control at the same position, and keeps details
-// elements with the same data-key open or closed.
+// redraw makes an element's children equal to new ones. It keeps the existing nodes and drops the new ones where it can,
+// so a listener must not refer to the element that it was created for.
 export function redraw(box, ...children) {
-  afterClick(box, () => {
-    const focusable = () => [...box.querySelectorAll("a, button, summary, input, select")];
-    const details = () => [...box.querySelectorAll("details[data-key]")];
-    const at = focusable().indexOf(document.activeElement), open = new Map(details().map((d) => [d.dataset.key, d.open]));
-    box.replaceChildren(...children.flat(3).filter((c) => c !== null && c !== undefined && c !== false));
-    for (const d of details()) d.open = open.get(d.dataset.key) ?? d.open;
-    if (at >= 0) focusable()[at]?.focus({ preventScroll: true });
-  });
+  const focused = document.activeElement;
+  patchChildren(box, h("div", null, ...children));
+  if (focused !== document.activeElement && box.contains(focused)) focused.focus({ preventScroll: true }); // it has moved
 }

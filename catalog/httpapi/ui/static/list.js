@@ -1,8 +1,7 @@
 // A table of any length that renders only the visible rows.
 
 import { access, noResults } from "./api.js";
-import { afterClick } from "./click.js";
-import { h } from "./dom.js";
+import { h, redraw } from "./dom.js";
 
 const overscan = 8; // rows rendered above and below the visible ones
 const narrow = matchMedia("(width < 45rem)"); // as in style.css
@@ -25,7 +24,7 @@ export class List {
       if (event.target.closest("a, button") || String(getSelection())) return;
       event.target.closest("tr")?.querySelector("a")?.click();
     });
-    this.sizes = new ResizeObserver(() => { this.rowHeight = null; this.#update(); });
+    this.sizes = new ResizeObserver(() => { this.rowHeight = null; this.#draw(); });
     this.sizes.observe(this.element);
     access.addEventListener("change", this.#explain);
   }
@@ -43,7 +42,7 @@ export class List {
     this.note.hidden = items.length > 0;
     this.#explain();
     this.table.setAttribute("aria-rowcount", items.length + 1);
-    this.#update();
+    this.#draw();
   }
 
   // move moves the focus by a number of rows. If no row has the focus, it goes to the first.
@@ -63,11 +62,7 @@ export class List {
   resume(top, key) {
     this.element.scrollTop = top;
     this.#draw();
-    if (key !== undefined) this.#focus(key);
-  }
-
-  #focus(key) {
-    [...this.body.rows].find((r) => r.dataset.key === key)?.querySelector("a")?.focus({ preventScroll: true });
+    if (key !== undefined) [...this.body.rows].find((r) => r.dataset.key === key)?.querySelector("a")?.focus({ preventScroll: true });
   }
 
   #focused() {
@@ -91,18 +86,14 @@ export class List {
     if (first < this.first && this.first > 0 || last > this.last) this.#draw();
   }
 
-  #update() { afterClick(this.body, () => this.#draw()); }
-
   #draw() {
-    const at = this.#focused(), held = at < 0 ? null : document.activeElement.closest("tr").dataset.key;
     [this.first, this.last] = this.#range();
     const rows = this.items.slice(this.first, this.last).map((item, i) => {
       const cells = narrow.matches ? this.#fold(this.cells(item)) : this.cells(item);
       return h("tr", { "aria-rowindex": this.first + i + 2, "data-key": this.key(item) },
         cells.map((c, n) => h(n === 0 ? "th" : "td", { scope: n === 0 && "row", class: this.columns[n].class }, h("div", { class: "cell", title: titleOf(c) }, c))));
     });
-    this.body.replaceChildren(this.#space(this.first), ...rows, this.#space(this.items.length - this.last));
-    if (held !== null) this.#focus(held);
+    redraw(this.body, this.#space(this.first), rows, this.#space(this.items.length - this.last));
   }
 
   #fold(cells) {

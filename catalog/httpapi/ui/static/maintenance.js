@@ -20,7 +20,7 @@ export function command(id, on) {
 export function maintenance(app, node, id, on) {
   if (app.here(node)) return h("button", { type: "button", class: "write", disabled: !access.writable, click: () => setMaintenance(id, !on) }, on ? "End maintenance" : "Start maintenance");
   if (!app.catalog.hasAgent(node)) return "";
-  return h("details", { class: "history", "data-key": "maintenance" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, `Run this on ${node}:`), h("pre", null, command(id, on)));
+  return h("details", { class: "history" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, `Run this on ${node}:`), h("pre", null, command(id, on)));
 }
 
 async function setMaintenance(id, on) {

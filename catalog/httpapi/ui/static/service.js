@@ -1,7 +1,7 @@
 // The page of one service: its instances, the checks of the selected one, and its timeline.
 
 import { get, path, noResults } from "./api.js";
-import { badge, facts, h, redraw, tags, coalesce } from "./dom.js";
+import { badge, facts, h, instanceID, redraw, tags, coalesce } from "./dom.js";
 import { address, dnsNote, matches, order, statusOf } from "./health.js";
 import { datacenter } from "./datacenter.js";
 import { maintenance } from "./maintenance.js";
@@ -23,7 +23,7 @@ export function servicePage(app, route) {
     label: `Instances of ${name}`, empty: "No instance matches.", key: (i) => `${i.node}/${i.id}`,
     columns: [{ title: "Instance" }, { title: "Status", class: "status" }, { title: "Node", class: "wide" }, { title: "Address", class: "wide" }],
     cells: (i) => [
-      h("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i.id),
+      instanceID("a", { href: app.link("services", name, i.node, i.id) + app.wanted(), "aria-current": chosen && chosen.id === i.id && chosen.node === i.node ? "true" : null }, i.id),
       [badge(i.status), i.note && h("span", { class: "dim", title: i.note.why }, ` ${i.note.short}`)], i.node, address(i.at, i.port),
     ],
   });

@@ -1,7 +1,7 @@
 // The past of a service or a node: a strip of health for each instance, and the events below.
 
 import { noResults, request } from "./api.js";
-import { clock, coalesce, h } from "./dom.js";
+import { clock, coalesce, h, instanceID } from "./dom.js";
 import { eventList } from "./events.js";
 import { ago, matches } from "./health.js";
 import { List } from "./list.js";
@@ -122,7 +122,7 @@ export class Timeline {
   #subject(row) {
     const { node, id, service, status } = row;
     const name = !id ? h("strong", null, node ? "the node" : "the service")
-      : status === "absent" ? h("span", null, id) : h("a", { href: this.app.link("services", service, node, id) + this.app.wanted() }, id);
+      : status === "absent" ? instanceID("span", { title: id }, id) : instanceID("a", { href: this.app.link("services", service, node, id) + this.app.wanted() }, id);
     const where = [this.scope.service && node, status === "absent" && "gone"].filter(Boolean).join(" · ");
     return [name, where && h("span", { class: "more", title: where }, where)];
   }
