@@ -174,6 +174,7 @@ func TestOtherLineages(t *testing.T) {
 					t.Errorf("%s: %+v", tt.name, s)
 				}
 				add(t, a.state, registration(999))
+				time.Sleep(minPause)
 				synctest.Wait()
 				sameRows(t, v.State(), a.state)
 				stop()
@@ -210,6 +211,7 @@ func TestLiveRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		add(t, a.state, registration(50))
+		time.Sleep(minPause) // the change may have missed the batch of the restore
 		synctest.Wait()
 		sameRows(t, v.State(), a.state)
 		if s := v.Status(); s.Resyncs != 1 || !s.Connected {
