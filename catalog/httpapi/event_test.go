@@ -290,6 +290,30 @@ func TestEventStreamResets(t *testing.T) {
 	}
 }
 
+// A node or instance that is removed and returns between two messages has lost what belonged to it.
+func TestEventStreamOfRowsThatReturn(t *testing.T) {
+	const n2 = `{"Node": {"Verb": "set", "Node": {"Node": "n2", "Address": "10.0.0.2"}}}`
+	for _, tt := range []struct{ operations, want string }{
+		{`{"Node": {"Verb": "delete", "Node": {"Node": "n2"}}}, ` + n2, "node n2, gone n2/db, gone n2/web-2, gone n2//c2, gone n2//serfHealth"},
+		{`{"Service": {"Verb": "delete", "Node": "n2", "Service": {"ID": "web-2"}}}, {"Service": {"Verb": "set", "Node": "n2", "Service": {"ID": "web-2", "Service": "web"}}}`,
+			"service n2/web-2, gone n2//c2"},
+	} {
+		f := newFixture(t, nil)
+		twoWebs(f)
+		live := follow(t, f, "")
+		live.next()
+		if r := f.do("PUT", "/v1/txn", "["+tt.operations+"]"); r.status != 200 {
+			t.Fatalf("%s: %d %s", tt.operations, r.status, r.body)
+		}
+		if got := live.change(); got != tt.want {
+			t.Errorf("%s: streamed %q, want %q", tt.operations, got, tt.want)
+		}
+		if event, data := follow(t, f, "3").next(); event != "reset" {
+			t.Errorf("%s: resumed with %s %s", tt.operations, event, data)
+		}
+	}
+}
+
 func TestEventStreamBadInput(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, tt := range []struct{ path, header, want string }{

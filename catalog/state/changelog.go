@@ -233,6 +233,29 @@ func (c *Change) Touched(into []RowRef) ([]RowRef, error) {
 	return append(appendTouched(into, command), c.aggregated...), nil
 }
 
+// Removed appends the nodes and instances that the change has removed.
+func (c *Change) Removed(into []RowRef) ([]RowRef, error) {
+	command, err := c.decoded()
+	if err != nil {
+		return into, err
+	}
+	return appendRemoved(into, command), nil
+}
+
+func appendRemoved(into []RowRef, cmd command.Command) []RowRef {
+	switch c := cmd.(type) {
+	case *command.Batch:
+		for _, part := range c.Commands {
+			into = appendRemoved(into, part)
+		}
+	case *command.Deregister:
+		if c.ServiceID != "" || c.CheckID == "" {
+			into = append(into, RowRef{Node: c.Node, ServiceID: c.ServiceID})
+		}
+	}
+	return into
+}
+
 func (c *Change) decoded() (command.Command, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

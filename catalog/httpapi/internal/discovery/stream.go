@@ -90,14 +90,16 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 		return
 	}
 	// A client with a partial view cannot resume: there is no way to tell which deleted rows it was allowed to see.
-	for reset := cannotResume(begin, since, lineage) || since != 0 && v.partial; ; reset = false {
+	reset := cannotResume(begin, since, lineage) || since != 0 && v.partial
+	for resumes := since != 0; ; reset, resumes = false, false {
 		changed, before := changes.Changed(), changes.Snapshot()
 		entries, head, ok := changes.Since(e.sent)
 		permissionsChanged, err := v.refresh()
 		if err != nil {
 			return
 		}
-		if !ok || reset || permissionsChanged {
+		now := changes.Snapshot()
+		if !ok || reset || permissionsChanged || resumes && hasReturned(now, entries) {
 			changes = h.State.Changes()
 			begin = changes.Snapshot()
 			v.remember(begin)
@@ -107,7 +109,6 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 			continue
 		}
 		if len(entries) > 0 {
-			now := changes.Snapshot()
 			if e.sendChanges(v, now, entries) != nil {
 				return
 			}
@@ -131,6 +132,17 @@ func (h *handlers) streamEvents(w http.ResponseWriter, r *http.Request, since ui
 // one.
 func cannotResume(snap *state.Snapshot, since uint64, lineage catalog.Lineage) bool {
 	return since > snap.Index || since > 0 && lineage != catalog.Lineage{} && lineage != snap.Lineage()
+}
+
+// hasReturned reports whether a node or instance that the entries remove exists again. A stream that resumes cannot
+// tell which rows went with it.
+func hasReturned(snap *state.Snapshot, entries []*state.Change) bool {
+	return slices.ContainsFunc(entries, func(entry *state.Change) bool {
+		removed, err := entry.Removed(nil)
+		return err != nil || slices.ContainsFunc(removed, func(t state.RowRef) bool {
+			return t.ServiceID == "" && snap.Node(t.Node) != nil || t.ServiceID != "" && snap.Instance(t.Node, t.ServiceID) != nil
+		})
+	})
 }
 
 // sendChanges sends the rows that the log entries have changed.
@@ -179,6 +191,9 @@ func changedRows(v *streamView, snap *state.Snapshot, entries []*state.Change, s
 		if t.ServiceID != "" {
 			for _, c := range snap.ChecksOfInstance(t.Node, t.ServiceID) {
 				touched = append(touched, state.RowRef{Node: c.Node, CheckID: c.ID})
+			}
+			if i := snap.Instance(t.Node, t.ServiceID); i != nil && i.CreateIndex > since {
+				touched = append(touched, v.checksSeenOf(t)...) // it may have been removed with them, and have returned
 			}
 		}
 		if n := snap.Node(t.Node); n != nil && n.CreateIndex > since && t == (state.RowRef{Node: t.Node}) {
@@ -319,6 +334,16 @@ func (v *streamView) rowsSeenOn(node string) (rows []state.RowRef) {
 		}
 		for _, c := range snap.ChecksOn(node) {
 			rows = append(rows, state.RowRef{Node: node, CheckID: c.ID})
+		}
+	}
+	return rows
+}
+
+// checksSeenOf returns the checks of an instance that the client may have seen.
+func (v *streamView) checksSeenOf(instance state.RowRef) (rows []state.RowRef) {
+	for _, snap := range v.seen {
+		for _, c := range snap.ChecksOfInstance(instance.Node, instance.ServiceID) {
+			rows = append(rows, state.RowRef{Node: instance.Node, CheckID: c.ID})
 		}
 	}
 	return rows
