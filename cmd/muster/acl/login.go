@@ -28,12 +28,19 @@ func LoginCommand(c *console.Console) *cli.Command {
 			&cli.StringFlag{Name: "type", Usage: "`TYPE` of the auth method; there is only jwt", Hidden: true},
 			console.DatacenterFlag(),
 		),
-		Action: s.aclAction("log in", s.login),
+		Action: func(c *cli.Context) error { return consulError("log in", s.login(c)) },
 	}
 }
 
-func (s *commandSet) login(c *cli.Context, agent *client.Client) error {
+func (s *commandSet) login(c *cli.Context) error {
+	if err := console.CheckArgs(c, 0, 0); err != nil {
+		return err
+	}
 	if err := requireFlags(c, "method", "bearer-token-file", "token-sink-file"); err != nil {
+		return err
+	}
+	agent, err := s.AgentWithoutToken(c) // the token file may be the sink, which does not exist yet
+	if err != nil {
 		return err
 	}
 	in := acl.LoginRequest{AuthMethod: c.String("method"), Meta: map[string]string{}}

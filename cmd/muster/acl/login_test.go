@@ -43,7 +43,7 @@ func TestLoginCommands(t *testing.T) {
 		{login + dir, 1, "is no regular file"},
 		{login + dir + "/missing/sink", 1, "no such file or directory"},
 		{"acl token list -method jobs -format json", 0, "[]"},
-		{login + sink + " -meta host=h1", 0, ""},
+		{login + sink + " -meta host=h1 -token-file " + sink, 0, ""},
 		{"acl token read -self -token-file " + sink, 0, "login: {\"host\":\"h1\"}\nLocal:            true\nAuth Method:      jobs\nWorkload:         web\n"},
 		{"logout", 1, "does not come from a login"},
 		{"logout -token-file " + sink, 0, ""},

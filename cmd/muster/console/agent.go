@@ -52,16 +52,29 @@ func (con *Console) Agent(c *cli.Context) (*client.Client, error) { return con.A
 
 // AgentPool is like Agent, for a command with concurrent requests. The client reuses up to conns connections.
 func (con *Console) AgentPool(c *cli.Context, conns int) (*client.Client, error) {
-	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
-	cfg := client.Config{Addr: addr, MaxConns: conns}
-	var err error
-	if cfg.Token, err = con.namedToken(c); err != nil {
+	token, err := con.namedToken(c)
+	if err != nil {
 		return nil, err
 	}
-	if cfg.Token == "" {
+	cfg := client.Config{Token: token, MaxConns: conns}
+	if token == "" {
+		addr, _ := con.Setting(c, "http-addr", "HTTP_ADDR")
 		con.own = &ownToken{configDir: ConfigDir, addressNamed: addr != ""}
 		cfg.TokenFor = con.own.tokenFor
 	}
+	return con.connect(c, cfg)
+}
+
+// AgentWithoutToken is like Agent, for a request that needs no token. It reads no token file.
+func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
+	return con.connect(c, client.Config{})
+}
+
+// connect adds the agent's address and the TLS settings to cfg, and returns the client.
+func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
+	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
+	cfg.Addr = addr
+	var err error
 	if cfg.Secure, err = con.boolEnv(c, "HTTP_SSL", false); err != nil {
 		return nil, err
 	}
