@@ -193,6 +193,9 @@ func (s *commandSet) availableHolds(c *cli.Context, agent *client.Client) (holds
 	ctx, cancel := context.WithTimeout(c.Context, holdsTimeout)
 	defer cancel()
 	holds, err := agent.Holds(ctx, client.Query{Stale: true})
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("no server has answered within %v", holdsTimeout)
+	}
 	if err != nil {
 		fmt.Fprintf(s.Stderr, "Holds are not listed: %s\n", terminal.Printable(explainMissingHolds(err).Error()))
 	}
