@@ -190,7 +190,7 @@ func (p *copyPlanner) token(want *Token) {
 		!sameExpiry(old.ExpirationTime, want.ExpirationTime) || !sameExpiry(want.ExpirationTime, old.ExpirationTime))
 	same := known && !replaces && bytes.Equal(old.Hash, want.Hash)
 	if !known {
-		p.Added = append(p.Added, want.String())
+		p.Added = append(p.Added, fmt.Sprintf("%s %q, created %s", want, want.Description, want.CreateTime.UTC().Format(time.RFC3339)))
 	} else if !same {
 		p.Changed = append(p.Changed, old.String())
 	}

@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,15 +105,25 @@ func TestSecondaryFromConsulsFiles(t *testing.T) {
 	client.awaitSelf(global.SecretID, 403)
 
 	// A restored primary deletes no copy unasked.
+	older := answer[acl.Token](client, "PUT", as(rootToken, "/v1/acl/token"), `{}`)
 	_, snapshot := primary.call("GET", as(rootToken, "/v1/snapshot"), "")
 	newer := answer[acl.Token](primary, "PUT", as(rootToken, "/v1/acl/token"), `{}`)
 	client.awaitSelf(newer.SecretID, 200)
 	primary.mustPut(as(rootToken, "/v1/snapshot"), snapshot)
 	client.awaitReplication("a pause", func(r api.ACLReplication) bool { return !r.Running && strings.Contains(r.LastErrorMessage, "restored") })
+	testwait.Until(t, "the stored pause", func() bool { return server.node.State.Snapshot().ACLSource().Paused })
+	for accessor, want := range map[string]string{older.AccessorID: "dc1 has made the change, but", newer.AccessorID: "dc1 lacks this row, but"} {
+		if code, text := client.call("DELETE", as(rootToken, "/v1/acl/token/"+accessor), ""); code != 409 || !strings.HasPrefix(text, want) {
+			t.Errorf("a revocation during the pause: %d %s, want %s", code, text, want)
+		}
+	}
+	primary.awaitSelf(older.SecretID, 403)
+	deleted := []string{"token " + newer.AccessorID, "token " + older.AccessorID}
+	slices.Sort(deleted)
 	for _, force := range []bool{false, true} {
 		client.awaitSelf(newer.SecretID, 200)
 		r := answer[api.ACLPrimaryResult](client, "PUT", as(rootToken, "/v1/acl/replication"), fmt.Sprintf(`{"Primary": "dc1", "Force": %v}`, force))
-		if r.Done != force || fmt.Sprint(r.Deleted) != "[token "+newer.AccessorID+"]" {
+		if r.Done != force || !slices.Equal(slices.Sorted(slices.Values(r.Deleted)), deleted) {
 			t.Errorf("with Force %v: %+v", force, r)
 		}
 	}

@@ -80,6 +80,9 @@ func printPrimaryResult(w io.Writer, r api.ACLPrimaryResult) {
 	for _, name := range r.Added {
 		fmt.Fprintln(w, "adds:", console.Cell(name))
 	}
+	if len(r.Added) > 0 {
+		fmt.Fprintln(w, "An added row may be a revoked one that a restore has brought back. Delete such rows in the primary.")
+	}
 	for _, name := range r.Changed {
 		fmt.Fprintln(w, "changes:", console.Cell(name))
 	}

@@ -129,7 +129,7 @@ func (h *handlers) logout(r *endpoint.Request) (endpoint.Response, error) {
 		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "Permission denied: the token does not come from a login; delete it with `muster acl token delete`")
 	}
 	if primary := h.primary(snap); token.Copied && primary != "" {
-		return r.ForwardToPrimary(primary)
+		return r.ForwardToPrimary(primary, true)
 	}
 	err = commitAsLeader(r, &command.ChangeACL{Change: acl.Change{DeleteToken: token.AccessorID}})
 	if catalog.CodeOf(err) == catalog.NotFound { // another logout came first

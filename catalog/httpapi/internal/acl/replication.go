@@ -111,7 +111,7 @@ func (h *handlers) forwardGlobal(r *endpoint.Request, snap *state.Snapshot) (res
 	if name := ambiguousLink(r, snap.ACL()); name != "" {
 		return res, false, catalog.Errorf(catalog.Invalid, "%.80q does not name the same row in the primary datacenter: link it by its ID, or use -datacenter %[2]s, or ?dc=%[2]s", name, primary)
 	}
-	res, err = r.ForwardToPrimary(primary)
+	res, err = r.ForwardToPrimary(primary, row.copied && !row.creates)
 	return res, err == nil, err
 }
 

@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -25,8 +26,9 @@ const (
 	copyWait = 2 * time.Second
 )
 
-// ForwardToPrimary returns a response that lets the primary datacenter serve a write. Only servers call it.
-func (r *Request) ForwardToPrimary(primary string) (Response, error) {
+// ForwardToPrimary returns a response that lets the primary datacenter serve a write. Only servers call it. changesCopy
+// says that this datacenter has a copy of the written row.
+func (r *Request) ForwardToPrimary(primary string, changesCopy bool) (Response, error) {
 	if r.Header.Get(toPrimaryHeader) != "" {
 		return Response{}, catalog.Errorf(catalog.Conflict, "%s is no primary datacenter: it copies from %s", r.d.Datacenter, primary)
 	}
@@ -39,7 +41,7 @@ func (r *Request) ForwardToPrimary(primary string) (Response, error) {
 		query.Set("dc", primary)
 		out.URL.RawQuery = query.Encode()
 		out.Header.Set(toPrimaryHeader, "1")
-		next.ServeHTTP(&awaitingCopy{w, out.Context(), r.d.State}, out)
+		next.ServeHTTP(&awaitingCopy{ResponseWriter: w, ctx: out.Context(), state: r.d.State, changesCopy: changesCopy}, out)
 	})), nil
 }
 
@@ -53,27 +55,52 @@ func (r *Request) TellSecondary(res *Response, aclIndex uint64) {
 // awaitingCopy holds back the primary's response until this server has the copy of the written row.
 type awaitingCopy struct {
 	http.ResponseWriter
-	ctx   context.Context
-	state State
+	ctx         context.Context
+	state       State
+	changesCopy bool
+	replaced    bool // the primary's response is dropped
 }
 
-// WriteHeader implements http.ResponseWriter. The write has succeeded also if its copy is late.
+// WriteHeader implements http.ResponseWriter. The write has succeeded also if its copy is late. It has not if the old
+// copy stays in force, because the caller would take a token for revoked.
 func (w *awaitingCopy) WriteHeader(status int) {
-	defer w.ResponseWriter.WriteHeader(status)
 	index, _ := strconv.ParseUint(w.Header().Get(aclIndexHeader), 10, 64) // 0 after an error
 	w.Header().Del(aclIndexHeader)
+	source, outcome := w.await(index), "has made the change"
+	if status == http.StatusNotFound {
+		outcome = "lacks this row"
+	}
+	if w.replaced = (index > 0 || status == http.StatusNotFound) && w.changesCopy && source != nil && source.Paused; !w.replaced {
+		w.ResponseWriter.WriteHeader(status)
+		return
+	}
+	w.Header().Del("Content-Encoding")
+	http.Error(w.ResponseWriter, fmt.Sprintf("%[1]s %[2]s, but the old copy stays valid here, because copying has paused: "+
+		"run `muster acl replication -primary %[1]s`", source.Primary, outcome), http.StatusConflict)
+}
+
+// await waits until the copies have reached an index of the primary, or cannot, and returns their state.
+func (w *awaitingCopy) await(index uint64) *catalog.ACLSource {
 	ctx, cancel := context.WithTimeout(w.ctx, copyWait)
 	defer cancel()
-	for ctx.Err() == nil {
+	for {
 		snap := w.state.Snapshot()
-		if source := snap.ACLSource(); source == nil || source.Index >= index {
-			return
+		if source := snap.ACLSource(); source == nil || source.Index >= index || source.Paused || ctx.Err() != nil {
+			return source
 		}
 		select {
 		case <-snap.ACLSourceChanged():
 		case <-ctx.Done():
 		}
 	}
+}
+
+// Write implements http.ResponseWriter.
+func (w *awaitingCopy) Write(body []byte) (int, error) {
+	if w.replaced {
+		return len(body), nil
+	}
+	return w.ResponseWriter.Write(body)
 }
 
 // Unwrap is for http.ResponseController.
