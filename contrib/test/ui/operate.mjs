@@ -81,6 +81,24 @@ export const steps = {
     await view.locator(".pane h2 .badge.passing").waitFor();
   },
 
+  async "a new order leaves the other rows alone, and takes the focus from the button of another instance"({ view, agent }) {
+    const ids = ["shift-1", "shift-2", "shift-3"];
+    const report = (id, verb) => agent.put(`/v1/agent/check/${verb}/service:${id}`);
+    for (const ID of ids) await agent.put("/v1/agent/service/register", { ID, Name: "shift", Port: 80, Check: { TTL: "1h", Status: "passing" } });
+    await report("shift-3", "fail");
+    await visit(view, agent.base, "#/services/shift");
+    await view.locator(".pane h2", { hasText: "shift-3" }).waitFor();
+    const button = view.getByRole("button", { name: "Start maintenance" });
+    await view.locator(".split > .rows a", { hasText: "shift-1" }).evaluate((link) => getSelection().selectAllChildren(link));
+    await button.focus();
+    await report("shift-3", "pass");
+    await view.locator(".pane h2", { hasText: "shift-1" }).waitFor();
+    assert.deepEqual(await view.locator(".split > .rows tr[data-key] a").allTextContents(), ids);
+    assert.equal(await view.evaluate(() => String(getSelection())), "shift-1");
+    assert.equal(await button.evaluate((b) => b === document.activeElement), false);
+    for (const id of ids) await agent.put(`/v1/agent/service/deregister/${id}`);
+  },
+
   async "a hold is listed and lifted"({ view, agent }) {
     await visit(view, agent.base, "#/services");
     await agent.put("/v1/holds", { Selection: { Service: "cart" }, Reason: "new <b>disk</b>", Force: true });

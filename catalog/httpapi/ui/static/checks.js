@@ -26,10 +26,16 @@ export function checkList(app, checks, known) {
         h("span", { class: "dim" }, [check.Type, check.Interval && `every ${check.Interval}`, check.ServiceID ? "" : "node check"].filter(Boolean).join(" · "))),
       output && h("pre", null, output),
       check.Notes && h("p", { class: "dim" }, check.Notes),
-      now && (now.Status === check.Status ? h("p", { class: "dim" }, `${status} `, time(now.Since, now.OrBefore ? "atLeast" : "for"))
-        : app.freshness.stale && h("p", null, "On its agent this check is ", badge(now.Status), ". The catalog does not have that yet.")),
+      now && stateLine(app, check, now),
       history(app, check));
   }));
+}
+
+// stateLine says what a check's own agent knows. The line stays while the two statuses differ briefly, so the page does not jump.
+function stateLine(app, check, now) {
+  const agrees = now.Status === check.Status;
+  if (!agrees && app.freshness.stale) return h("p", null, "On its agent this check is ", badge(now.Status), ". The catalog does not have that yet.");
+  return h("p", { class: "dim" }, `${statusOf(check)} `, agrees && time(now.Since, now.OrBefore ? "atLeast" : "for"));
 }
 
 // history loads a check's status changes while it is open.

@@ -1,6 +1,6 @@
 // The events of the timeline as lines of text.
 
-import { clock, h } from "./dom.js";
+import { clock, h, redraw } from "./dom.js";
 import { ago, matches } from "./health.js";
 
 const pageSize = 50;
@@ -26,16 +26,13 @@ function authorOf(by) {
 
 // eventList shows events, newest first. set takes them oldest first, with the words that they must contain.
 export function eventList() {
-  let wanted = [], limit = pageSize, drawn = "";
+  let wanted = [], limit = pageSize;
   const lines = h("ol", { class: "events", "aria-label": "Events" }), none = h("p", { class: "empty", hidden: true });
   const more = h("button", { type: "button", hidden: true, click: () => { limit += 4 * pageSize; draw(); } });
   function draw() {
     more.hidden = wanted.length <= limit;
     more.textContent = `Show older events (${wanted.length - limit})`;
-    const shown = wanted.slice(0, limit), fingerprint = JSON.stringify(shown);
-    if (fingerprint === drawn) return; // keeps selected text
-    drawn = fingerprint;
-    lines.replaceChildren(...shown.map((e) => h("li", null,
+    redraw(lines, wanted.slice(0, limit).map((e) => h("li", { key: `${e.Time} ${subjectOf(e)} ${e.Action}` },
       h("time", { datetime: e.Time, title: new Date(e.Time).toString() }, clock(e.Time, true)), " ",
       h("p", null, h("strong", null, subjectOf(e)), " ", h("span", { class: e.Status === "critical" || e.Action === "no healthy instance" ? "bad" : null }, actionOf(e)),
         e.Detail && ` · ${e.Detail}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));

@@ -30,11 +30,13 @@ export function healthOf(counts) {
   return counts.maintenance > 0 ? "maintenance" : "passing";
 }
 
+const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
+
 const urgency = ["passing", "maintenance", "warning", "critical"];
 
 // byUrgency sorts services without a healthy instance first, then those with some trouble.
 export function byUrgency(a, b) {
-  return urgency.indexOf(b.status) - urgency.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+  return urgency.indexOf(b.status) - urgency.indexOf(a.status) || compare(a.name, b.name);
 }
 
 // dnsNote returns what the agent's explanation of an instance adds to its status, as {short, why}. It returns null if the
@@ -64,9 +66,9 @@ export function ago(then, now) {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
-// order sorts by status, worst first, and then by name.
+// order sorts by status, worst first, and then by name and node.
 export function order(a, b) {
-  return ranks.indexOf(b.status) - ranks.indexOf(a.status) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+  return ranks.indexOf(b.status) - ranks.indexOf(a.status) || compare(a.name, b.name) || compare(a.node, b.node);
 }
 
 // address joins a host and a port. Port 0 is omitted.

@@ -16,11 +16,12 @@ export function command(id, on) {
 }
 
 // maintenance returns a button that toggles maintenance on the agent that serves this page. For other agents it shows
-// the CLI command. on is the current state.
+// the CLI command. on is the current state. A button for another target or action is a new one, without the focus.
 export function maintenance(app, node, id, on) {
-  if (app.here(node)) return h("button", { type: "button", class: "write", disabled: !access.writable, click: () => setMaintenance(id, !on) }, on ? "End maintenance" : "Start maintenance");
+  const key = `${node}/${id}/${on}`;
+  if (app.here(node)) return h("button", { key, type: "button", class: "write", disabled: !access.writable, click: () => setMaintenance(id, !on) }, on ? "End maintenance" : "Start maintenance");
   if (!app.catalog.hasAgent(node)) return "";
-  return h("details", { class: "history" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, `Run this on ${node}:`), h("pre", null, command(id, on)));
+  return h("details", { key, class: "history" }, h("summary", null, on ? "End maintenance" : "Start maintenance"), h("p", { class: "dim" }, `Run this on ${node}:`), h("pre", null, command(id, on)));
 }
 
 async function setMaintenance(id, on) {

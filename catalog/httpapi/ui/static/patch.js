@@ -25,8 +25,18 @@ export function patchChildren(box, model) {
     return kept ?? node;
   });
   for (const node of [...old.values()].flat()) node.remove();
+  arrange(box, wanted);
+}
+
+const positions = (nodes) => new Map([...nodes].map((node, i) => [node, i]));
+
+// arrange puts nodes into a box that holds no others. A node that moves loses its state. So of two nodes in the wrong
+// order, the one with the longer way moves.
+function arrange(box, wanted) {
+  const from = positions(box.childNodes), to = positions(wanted);
   let next = box.firstChild;
   for (const node of wanted) {
+    while (from.get(node) > from.get(next) && to.get(next) - to.get(node) > from.get(node) - from.get(next)) next = next.nextSibling;
     if (node === next) next = node.nextSibling;
     else box.insertBefore(node, next);
   }

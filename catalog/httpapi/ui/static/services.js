@@ -17,7 +17,7 @@ export function servicesPage(app, route) {
       bar(s),
       `${healthyOf(s.counts)} of ${s.instances.length}`,
       worstCheck(s.cause, since),
-      tags([...s.tags].slice(0, 8)),
+      tags([...s.tags].sort().slice(0, 8)),
     ],
   });
   const tools = toolbar(app, route, { placeholder: "name, tag or node", failing: "Failing only", change: show });
