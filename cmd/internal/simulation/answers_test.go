@@ -97,8 +97,8 @@ func recordsOf(section, targets []mdns.RR, name, qtype string) (records []string
 		ttl = int(rr.Header().Ttl)
 		srv, isSRV := rr.(*mdns.SRV)
 		if !isSRV {
-			data, _, _ := strings.Cut(strings.ToLower(mdns.Field(rr, 1)), "._") // an instance's name ends with that of its service
-			if !strings.HasPrefix(data, "consul-") {                            // the meta that every agent has
+			data, _, _ := strings.Cut(strings.ToLower(mdns.Field(rr, 1)), "._")               // an instance's name ends with that of its service
+			if !strings.HasPrefix(data, "consul-") && !strings.HasPrefix(data, "external-") { // the meta that agents and sources add
 				records = append(records, data)
 			}
 			continue

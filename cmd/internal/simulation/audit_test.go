@@ -21,6 +21,7 @@ func (c *cluster) heal(plan.Step) bool {
 	}
 	c.repairNetwork(plan.Step{})
 	c.repairDisks(plan.Step{})
+	c.repairAPIServer(plan.Step{})
 	c.resume(plan.Step{})
 	c.start(plan.Step{At: "all"})
 	c.await("a majority elects, and all servers vote", formTime, c.formed)
@@ -30,6 +31,7 @@ func (c *cluster) heal(plan.Step) bool {
 		}
 		return nil
 	})
+	c.awaitPods()
 	// Autopilot removes a dead server from an even number of voters.
 	c.votersKnown = len(c.named("servers"))%2 == 1
 	for _, h := range c.hosts {

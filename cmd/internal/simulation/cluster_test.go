@@ -25,15 +25,16 @@ import (
 // cluster is the state of one run. Only the goroutine that runs the steps uses it.
 type cluster struct {
 	plan.Setup
-	dir      string
-	log      *runLog
-	tally    *tally
-	rng      *rand.Rand
-	world    *model.World
-	net      *memnet.Network
-	hosts    []*host
-	ca       *certs.Authority
-	recursor *memnet.Host
+	dir        string
+	log        *runLog
+	tally      *tally
+	rng        *rand.Rand
+	world      *model.World
+	net        *memnet.Network
+	hosts      []*host
+	ca         *certs.Authority
+	recursor   *memnet.Host
+	kubernetes *kubernetes // nil: there is none
 	// background has the watchers, greedy programs, and agents that were killed and are being closed.
 	background sync.WaitGroup
 	running    context.Context // ends with the run
@@ -162,53 +163,56 @@ var actions = map[string]map[string]action{
 		"login":       (*cluster).login,       // At
 		"tour":        (*cluster).tour,        // At
 		"intrude":     (*cluster).intrude,     // At
-		"kubernetes":  (*cluster).kubernetes,  // two clients At copy a cluster, through faults
+		"pod":         (*cluster).pod,         // Name, its state in Value, Address, AdminPort, Zone; Off deletes it
+		"pod-service": (*cluster).podService,  // Tags, Weight; Off deletes the Service
 	},
 	"fault": {
-		"stop":      (*cluster).stop,      // At
-		"kill":      (*cluster).stop,      // At
-		"power-cut": (*cluster).stop,      // At
-		"bounce":    (*cluster).bounce,    // At stops as Value says, and is back at once
-		"pause":     (*cluster).pause,     // At
-		"disk":      (*cluster).breakDisk, // At; Value is slow, hung or full
-		"partition": (*cluster).partition, // between At and To, or all others
-		"drop":      (*cluster).drop,      // packets from At to To, optionally only for a Port and the protocol in Name
-		"loss":      (*cluster).degrade,   // Size percent of all packets
-		"resets":    (*cluster).degrade,   // Size percent of all TCP writes
-		"delay":     (*cluster).degrade,   // all packets by Time
-		"wipe":      (*cluster).wipe,      // At loses its data
-		"outlast":   (*cluster).outlast,   // the server At is dead for long, and returns when another has died
+		"stop":       (*cluster).stop,           // At
+		"kill":       (*cluster).stop,           // At
+		"power-cut":  (*cluster).stop,           // At
+		"bounce":     (*cluster).bounce,         // At stops as Value says, and is back at once
+		"pause":      (*cluster).pause,          // At
+		"disk":       (*cluster).breakDisk,      // At; Value is slow, hung or full
+		"partition":  (*cluster).partition,      // between At and To, or all others
+		"drop":       (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name
+		"loss":       (*cluster).degrade,        // Size percent of all packets
+		"resets":     (*cluster).degrade,        // Size percent of all TCP writes
+		"delay":      (*cluster).degrade,        // all packets by Time
+		"api-server": (*cluster).breakAPIServer, // of Kubernetes; Value is down or busy
+		"wipe":       (*cluster).wipe,           // At loses its data
+		"outlast":    (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},
 	"step of an operator": {
-		"start":          (*cluster).start,         // At; also powers the host on
-		"resume":         (*cluster).resume,        // all hosts
-		"repair-disk":    (*cluster).repairDisks,   // all hosts
-		"repair-network": (*cluster).repairNetwork, // all faults
-		"promise":        (*cluster).promise,       // see model.World.Promise; within Time
-		"heal":           (*cluster).heal,          // repairs and starts everything, then audits
-		"configure":      (*cluster).configure,     // At, or all servers, reloads Settings
-		"move":           (*cluster).move,          // At gets another address
-		"rename":         (*cluster).rename,        // At gets another node name
-		"grant":          (*cluster).grant,         // At gives the reader Name its Rights; Off deletes its token
-		"revoke":         (*cluster).revoke,        // the token of revocable instances, At
-		"roam":           (*cluster).roam,          // a new token, At, works in both datacenters until it is revoked
-		"exclude":        (*cluster).exclude,       // dc2 from failover, At; Off includes it
-		"lift":           (*cluster).lift,          // the brake, At
-		"hold":           (*cluster).hold,          // asked At; selects the service Name, Zone, Tags, and the host To or with the Value rack its rack; for Time
-		"lift-holds":     (*cluster).liftHolds,     // all, At
-		"leave":          (*cluster).leave,         // At, a client
-		"transfer":       (*cluster).transfer,      // leadership, asked At
-		"save":           (*cluster).save,          // a snapshot, At
-		"restore":        (*cluster).restore,       // At
-		"back-up":        (*cluster).backUp,        // the data directory of At
-		"put-back":       (*cluster).putBack,       // At
-		"recover":        (*cluster).recover,       // At continues alone by peers.json, and the other servers lose their data
-		"add-server":     (*cluster).addServer,     //
-		"retire":         (*cluster).retire,        // the server At leaves for good; with Off it dies
-		"rotate-key":     (*cluster).rotateKey,     // of gossip, At
-		"replace-ca":     (*cluster).replaceCA,     // At
-		"revoke-host":    (*cluster).revokeHost,    // the client At, which then enrolls again
-		"refound":        (*cluster).refound,       // all servers are lost, and one starts from a snapshot
+		"start":             (*cluster).start,           // At; also powers the host on
+		"resume":            (*cluster).resume,          // all hosts
+		"repair-disk":       (*cluster).repairDisks,     // all hosts
+		"repair-network":    (*cluster).repairNetwork,   // all faults
+		"repair-api-server": (*cluster).repairAPIServer, // with the Value compacted, watches must list again
+		"promise":           (*cluster).promise,         // see model.World.Promise; within Time
+		"heal":              (*cluster).heal,            // repairs and starts everything, then audits
+		"configure":         (*cluster).configure,       // At, or all servers, reloads Settings
+		"move":              (*cluster).move,            // At gets another address
+		"rename":            (*cluster).rename,          // At gets another node name
+		"grant":             (*cluster).grant,           // At gives the reader Name its Rights; Off deletes its token
+		"revoke":            (*cluster).revoke,          // the token of revocable instances, At
+		"roam":              (*cluster).roam,            // a new token, At, works in both datacenters until it is revoked
+		"exclude":           (*cluster).exclude,         // dc2 from failover, At; Off includes it
+		"lift":              (*cluster).lift,            // the brake, At
+		"hold":              (*cluster).hold,            // asked At; selects the service Name, Zone, Tags, and the host To or with the Value rack its rack; for Time
+		"lift-holds":        (*cluster).liftHolds,       // all, At
+		"leave":             (*cluster).leave,           // At, a client
+		"transfer":          (*cluster).transfer,        // leadership, asked At
+		"save":              (*cluster).save,            // a snapshot, At
+		"restore":           (*cluster).restore,         // At
+		"back-up":           (*cluster).backUp,          // the data directory of At
+		"put-back":          (*cluster).putBack,         // At
+		"recover":           (*cluster).recover,         // At continues alone by peers.json, and the other servers lose their data
+		"add-server":        (*cluster).addServer,       //
+		"retire":            (*cluster).retire,          // the server At leaves for good; with Off it dies
+		"rotate-key":        (*cluster).rotateKey,       // of gossip, At
+		"replace-ca":        (*cluster).replaceCA,       // At
+		"revoke-host":       (*cluster).revokeHost,      // the client At, which then enrolls again
+		"refound":           (*cluster).refound,         // all servers are lost, and one starts from a snapshot
 	},
 }
 
@@ -226,6 +230,7 @@ func actionOf(do string) (group string, a action) {
 func (c *cluster) install() {
 	c.createCA()
 	c.startRecursor()
+	c.startKubernetes()
 	first := c.addHost("s", 1)
 	if c.Enrolled {
 		c.found(first)
@@ -271,6 +276,7 @@ func (c *cluster) shutDown() {
 		c.reap(h)
 	}
 	c.recursor.PowerOff()
+	c.stopKubernetes()
 	c.stopWorkload()
 	c.background.Wait()
 	time.Sleep(3 * time.Minute) // memberlist's last timers

@@ -76,6 +76,9 @@ func (c *cluster) writeConfig(h *host) {
 	if c.Recursors {
 		cfg["recursors"] = []string{recursorAddr.String()}
 	}
+	if h.CopiesPods {
+		cfg["kubernetes"] = h.kubernetesConfig()
+	}
 	if !c.Enrolled {
 		c.configureByHand(h, cfg)
 	} else if h.Server {
@@ -169,6 +172,8 @@ func (c *cluster) createTokens(at *host) {
 	policy := func(name string) []object { return []object{{"Name": name}} }
 	create("services", object{"Policies": policy("services")})
 	create("revocable", object{"Policies": policy("services"), "AccessorID": revocableAccessor})
+	at.insist("PUT", "/v1/acl/policy", jsonOf(object{"Name": "kubernetes", "Rules": kubernetesRules}))
+	create("kubernetes", object{"Policies": policy("kubernetes")})
 	create("greedy", object{"Policies": policy("global-management")})
 	at.insist("PUT", "/v1/acl/token", jsonOf(object{"SecretID": guestToken, "Policies": policy("public")}))
 	if c.Enrolled {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing/synctest"
@@ -82,7 +83,7 @@ func addressOf(kind string, n int) netip.Addr {
 func (c *cluster) addHost(kind string, n int) *host {
 	h := &host{tally: c.tally, addr: addressOf(kind, n), files: map[string]registration{}, saved: saved{}.clone(), backends: map[string]*backend{}}
 	h.Host = model.Host{Label: fmt.Sprint(kind, n), Datacenter: model.Home, Address: h.addr.String(), Server: kind == "s" || kind == "r", Tokenless: kind == "o"}
-	h.Node = h.Label
+	h.Node, h.CopiesPods = h.Label, slices.Contains(c.Copiers(), h.Label)
 	if h.Settings = c.Settings[h.Label]; h.Server {
 		h.Settings = c.Settings["servers"]
 	}

@@ -1,129 +1,173 @@
 package simulation
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog/source/kubernetes/kubeapi"
 	"muster/catalog/source/kubernetes/kubetest"
+	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
+)
+
+// The steps here follow kubernetes.md. The cluster has one Service, whose pods join the machines of podService.
+
+const (
+	podNamespace, podService = "shop", "web"
+	leaseCheck               = "kubernetes-sync"
 )
 
 var apiServerAddr = netip.MustParseAddrPort("10.0.9.64:80")
 
-// How long a change in Kubernetes may take to reach all agents.
-const (
-	podTime      = 500 * time.Millisecond
-	takeoverTime = 5 * time.Second
-	// outageTime is for a change that waits for servers, and for the source's backoff after them.
-	outageTime = 30 * time.Second
-)
+// kubernetes is a fake API server, and what the steps have stored in it.
+type kubernetes struct {
+	*kubetest.Server
+	http    *http.Server
+	failing bool
+	service *plan.Fields         // nil: it is deleted
+	pods    map[string]plan.Step // by name
+}
 
-// kubernetes lets two clients copy a fake Kubernetes cluster through faults, and then removes the cluster. The model knows
-// nothing of its rows, so the step checks them itself, and plans do not draw it.
-func (c *cluster) kubernetes(s plan.Step) bool {
-	agents := c.named(s.At)
-	if len(agents) != 2 || !c.audited {
+func (c *cluster) startKubernetes() {
+	if !c.Kubernetes {
+		return
+	}
+	k := &kubernetes{Server: kubetest.New("1"), pods: map[string]plan.Step{}}
+	c.kubernetes, k.http = k, &http.Server{Handler: k}
+	listener, err := c.net.AddHost(apiServerAddr.Addr()).Start().Listen("tcp", apiServerAddr.String())
+	must(err)
+	c.background.Go(func() { _ = k.http.Serve(listener) }) // it ends with Close
+	k.Set(&kubeapi.Node{Metadata: kubeapi.Metadata{Name: "worker", Labels: kubeapi.Labels{Region: "eu"}}})
+	c.world.APIServer(true)
+	c.podService(plan.Step{})
+}
+
+func (c *cluster) stopKubernetes() {
+	if c.kubernetes != nil {
+		_ = c.kubernetes.http.Close() // the run is over
+	}
+}
+
+// kubernetesConfig returns the block of an agent that copies the cluster.
+func (h *host) kubernetesConfig() object {
+	kubeconfig, token := filepath.Join(h.dir, "kubeconfig"), filepath.Join(h.dir, "kubernetes.token")
+	must(os.WriteFile(kubeconfig, kubetest.Kubeconfig(apiServerAddr.String()), 0o600))
+	must(os.WriteFile(token, []byte(secret("kubernetes")), 0o600))
+	return object{"cluster": "prod", "kubeconfig": kubeconfig, "acl_token_file": token, "namespaces": object{podNamespace: []string{podService}}}
+}
+
+// kubernetesRules are those that the manual gives the copy.
+var kubernetesRules = fmt.Sprintf(`node %q { policy = "write" } node %q { policy = "write" } service %q { policy = "write" }`, model.PodNode, model.LeaseNode, podService)
+
+func (c *cluster) podService(s plan.Step) bool {
+	k := c.kubernetes
+	if k == nil {
 		return false
 	}
-	c.stopWorkload()
-	api, machine := kubetest.New("1"), c.net.AddHost(apiServerAddr.Addr())
-	listener, err := machine.Start().Listen("tcp", apiServerAddr.String())
-	must(err)
-	server := &http.Server{Handler: api}
-	c.background.Go(func() { _ = server.Serve(listener) }) // it ends with Close
-	defer server.Close()
-	api.Set(&kubeapi.Service{Metadata: kubeapi.Metadata{Namespace: "shop", Name: "pods"}})
-	// change replaces the only pod, and returns its address.
-	change := func() string {
-		address := fmt.Sprint("10.8.0.", c.unique())
-		api.Set(&kubeapi.EndpointSlice{
-			Metadata:  kubeapi.Metadata{Namespace: "shop", Name: "pods", Labels: kubeapi.Labels{Service: "pods"}},
-			Endpoints: []kubeapi.Endpoint{{Addresses: []string{address}}},
-		})
-		return address
+	service := &kubeapi.Service{Metadata: kubeapi.Metadata{Namespace: podNamespace, Name: podService, Annotations: map[string]string{
+		"consul.hashicorp.com/service-tags": strings.Join(s.Tags, ","), "consul.hashicorp.com/service-weight": fmt.Sprint(cmp.Or(s.Weight, 1)),
+	}}}
+	service.Spec.Ports = []kubeapi.Port{{Name: "main", Port: 80}, {Name: "admin", Port: 81}}
+	if k.service = &s.Fields; s.Off {
+		k.service = nil
+		k.Delete(service)
+	} else {
+		k.Set(service)
 	}
-
-	first, second := agents[0], agents[1]
-	for _, h := range agents {
-		c.runSource(h, true)
-		c.expectPod("at the start", change(), takeoverTime)
-	}
-	c.expectPod("in calm weather", change(), podTime)
-	saved := first.demand("GET", "/v1/snapshot", "").body
-
-	c.stopAgent(first, "power-cut")
-	c.expectPod("after the writer's host has vanished", change(), takeoverTime)
-	c.startAgent(first)
-	c.expectPod("after it has returned", change(), takeoverTime)
-	time.Sleep(takeoverTime)
-	c.stopAgent(second, "stop")
-	c.expectPod("after the writer has stopped", change(), podTime)
-	c.startAgent(second)
-
-	servers := c.named("servers")
-	for _, h := range servers {
-		c.stopAgent(h, "kill")
-	}
-	pod := change()
-	time.Sleep(outageTime)
-	for _, h := range servers {
-		c.startAgent(h)
-	}
-	c.expectPod("after an outage of the servers", pod, outageTime)
-	first.insist("PUT", "/v1/snapshot", saved)
-	time.Sleep(takeoverTime)
-	c.expectPod("after a restore", pod, takeoverTime)
-
-	for _, h := range agents {
-		c.runSource(h, false)
-	}
-	change()
-	time.Sleep(outageTime)
-	c.expectPod("without a source", pod, 0)
-	for _, node := range []string{"k8s-prod", "k8s-prod.lease"} {
-		first.demand("PUT", "/v1/catalog/deregister", jsonOf(object{"Node": node}))
-	}
-	time.Sleep(podTime)
-	c.startWorkload()
+	c.world.Pods(k.instances())
 	return true
 }
 
-// runSource restarts an agent with or without the source.
-func (c *cluster) runSource(h *host, on bool) {
-	cfg := object{}
-	if on {
-		kubeconfig, token := filepath.Join(h.dir, "kubeconfig"), filepath.Join(h.dir, "kubernetes.token")
-		must(os.WriteFile(kubeconfig, kubetest.Kubeconfig(apiServerAddr.String()), 0o600))
-		must(os.WriteFile(token, []byte(managementToken), 0o600))
-		cfg["kubernetes"] = object{"cluster": "prod", "kubeconfig": kubeconfig, "acl_token_file": token, "namespaces": object{"shop": []string{"pods"}}}
+// pod writes the slice that has only this pod.
+func (c *cluster) pod(s plan.Step) bool {
+	k := c.kubernetes
+	if k == nil {
+		return false
 	}
-	must(os.WriteFile(filepath.Join(h.configDir(), "kubernetes.json"), []byte(jsonOf(cfg)), 0o600))
-	c.stopAgent(h, "stop")
-	c.startAgent(h)
+	n := slices.Index(plan.Pods, s.Name)
+	s.Address, s.Zone, s.Port = cmp.Or(s.Address, k.pods[s.Name].Address, fmt.Sprint("10.8.0.", n+1)), cmp.Or(s.Zone, "a"), 7900+n
+	ready := s.Value != "critical"
+	slice := &kubeapi.EndpointSlice{
+		Metadata: kubeapi.Metadata{Namespace: podNamespace, Name: s.Name, Labels: kubeapi.Labels{Service: podService}},
+		Ports:    []kubeapi.Port{{Name: "main", Port: s.Port}},
+		Endpoints: []kubeapi.Endpoint{{
+			Addresses: []string{s.Address}, Conditions: kubeapi.Conditions{Ready: &ready, Terminating: s.Value == "terminating"},
+			TargetRef: kubeapi.Reference{Kind: "Pod", Name: s.Name}, NodeName: "worker", Zone: s.Zone,
+		}},
+	}
+	if s.AdminPort > 0 {
+		slice.Ports = append(slice.Ports, kubeapi.Port{Name: "admin", Port: s.AdminPort})
+	}
+	if k.pods[s.Name] = s; s.Off {
+		delete(k.pods, s.Name)
+		k.Delete(slice)
+	} else {
+		k.Set(slice)
+	}
+	c.world.Pods(k.instances())
+	return true
 }
 
-// expectPod waits until every running agent answers with one pod.
-func (c *cluster) expectPod(when, address string, within time.Duration) {
-	began := time.Now()
-	for _, h := range c.hosts {
-		for h.answers() {
-			const name = "pods.service.consul."
-			r := c.ask(h, name, "A", way{transport: "udp"})
-			records, _ := recordsOf(r.Answer, r.Extra, name, "A")
-			if slices.Equal(records, []string{address}) {
-				break
-			}
-			if time.Since(began) >= within {
-				broken("DNS follows Kubernetes", "%s, %s answers %q and not %s within %v", when, h.Label, records, address, within)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
+// instances returns what the manual makes of the Service and its pods.
+func (k *kubernetes) instances() map[string]model.Pod {
+	all := map[string]model.Pod{}
+	if k.service == nil {
+		return all
 	}
-	c.log.note("DNS follows Kubernetes %s, in %v", when, time.Since(began))
+	for name, s := range k.pods {
+		id := podNamespace + "/" + podService + "/" + name
+		pod := model.Pod{Definition: &model.Definition{
+			ID: id, Service: podService, Address: s.Address, Port: s.Port, AdminPort: s.AdminPort, Zone: s.Zone,
+			Tags: append([]string{"k8s"}, k.service.Tags...), Priority: 1, Weight: cmp.Or(k.service.Weight, 1), Check: "ready:" + id,
+		}}
+		if s.Value == "passing" {
+			pod.Status = model.Passing
+		}
+		all[id] = pod
+	}
+	return all
+}
+
+func (c *cluster) breakAPIServer(s plan.Step) bool {
+	k := c.kubernetes
+	if k == nil {
+		return false
+	}
+	status := map[string]int{"down": http.StatusServiceUnavailable, "busy": http.StatusTooManyRequests}[s.Value]
+	k.Intercept(func(*http.Request) int { return status })
+	k.failing, c.audited = true, false
+	c.world.APIServer(false)
+	return true
+}
+
+func (c *cluster) repairAPIServer(s plan.Step) bool {
+	k := c.kubernetes
+	if k == nil || !k.failing {
+		return false
+	}
+	if s.Value == "compacted" {
+		k.Forget()
+	}
+	k.Intercept(nil)
+	k.failing = false
+	c.world.APIServer(true)
+	return true
+}
+
+// awaitPods waits until the model knows the pods exactly, so that an audit covers them.
+func (c *cluster) awaitPods() {
+	c.await("the test works", time.Minute, func() error {
+		if !c.world.PodsKnown() {
+			return errors.New("the model does not know the pods")
+		}
+		return nil
+	})
 }

@@ -26,7 +26,8 @@ type read struct {
 	parse func(body string, into rows) error
 }
 
-// rows are those of a reply, by table and key. The keys of a node's rows start with its name and a slash.
+// rows are those of a reply, by table and key. The keys of a node's rows are its name, the ID of an instance and that of a
+// check, separated by spaces.
 type rows map[model.Table]map[string]string
 
 func (r rows) put(t model.Table, key, row string) {
@@ -52,13 +53,13 @@ type checkJSON struct{ Node, CheckID, ServiceID, ServiceName, Status, Notes stri
 
 func (r rows) node(n nodeJSON) {
 	if n.Node != "" {
-		r.put(model.Nodes, n.Node+"/", model.NodeRow{Name: n.Node, Address: n.Address, Zone: n.Locality.Zone, Rack: n.Meta.Rack}.String())
+		r.put(model.Nodes, n.Node+"  ", model.NodeRow{Name: n.Node, Address: n.Address, Zone: n.Locality.Zone, Rack: n.Meta.Rack}.String())
 	}
 }
 
 func (r rows) instances(node string, all ...serviceJSON) {
 	for _, s := range all {
-		r.put(model.Instances, node+"/"+s.ID+"/", model.InstanceRow{Node: node, ID: s.ID, Service: s.Service, Address: s.Address, Port: s.Port, Tags: s.Tags}.String())
+		r.put(model.Instances, node+" "+s.ID+" ", model.InstanceRow{Node: node, ID: s.ID, Service: s.Service, Address: s.Address, Port: s.Port, Tags: s.Tags}.String())
 	}
 }
 
@@ -67,8 +68,8 @@ func (r rows) checks(all ...checkJSON) {
 		if c.ServiceID == "" || strings.HasPrefix(c.CheckID, "_") {
 			c.Notes = "" // the agent writes them
 		}
-		if !strings.HasPrefix(c.CheckID, workload.CheckPrefix) {
-			r.put(model.Checks, c.Node+"/"+c.ServiceID+"/"+c.CheckID, model.CheckRow{Node: c.Node, ID: c.CheckID, Service: c.ServiceName, Status: c.Status, Notes: c.Notes}.String())
+		if !strings.HasPrefix(c.CheckID, workload.CheckPrefix) && c.CheckID != leaseCheck {
+			r.put(model.Checks, c.Node+" "+c.ServiceID+" "+c.CheckID, model.CheckRow{Node: c.Node, ID: c.CheckID, Service: c.ServiceName, Status: c.Status, Notes: c.Notes}.String())
 		}
 	}
 }

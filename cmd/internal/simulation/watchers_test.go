@@ -134,7 +134,7 @@ var parseChange = whole(func(r rows, change struct {
 	for _, gone := range change.Gone {
 		for _, table := range r {
 			maps.DeleteFunc(table, func(key, _ string) bool {
-				parts := append(strings.SplitN(key, "/", 3), "")
+				parts := strings.SplitN(key, " ", 3)
 				return parts[0] == gone.Node && (gone.ServiceID == "" || parts[1] == gone.ServiceID) && (gone.CheckID == "" || parts[2] == gone.CheckID)
 			})
 		}

@@ -79,7 +79,8 @@ func (w *World) expect(agent string, at Settings, q Question) (e Expectation) {
 
 // ofType returns an address if it is a record of the type, otherwise "".
 func ofType(address, qtype string) string {
-	return when(qtype == "A" && netip.MustParseAddr(address).Is4() || qtype == "AAAA" && netip.MustParseAddr(address).Is6(), address)
+	ip, _ := netip.ParseAddr(address) // a node may have none
+	return when(qtype == "A" && ip.Is4() || qtype == "AAAA" && ip.Is6(), address)
 }
 
 func (w *World) expectNode(in view, q Question) (e Expectation) {

@@ -10,6 +10,7 @@ type Host struct {
 	Label, Node, Datacenter, Address string
 	Server                           bool
 	Tokenless                        bool // the servers may refuse to register it
+	CopiesPods                       bool
 	Settings
 }
 

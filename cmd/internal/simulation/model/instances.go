@@ -95,6 +95,7 @@ type OwnNode struct {
 type node struct {
 	datacenter  string
 	hasAgent    bool
+	copied      bool          // from Kubernetes
 	row         fact[NodeRow] // zero: not registered
 	up          fact[bool]    // its serfHealth; only with an agent
 	check       fact[NodeCheck]

@@ -33,7 +33,7 @@ func (w *World) storedIn(dc string) []anyFact {
 		return all
 	}
 	for _, n := range w.nodes {
-		if !n.hasAgent {
+		if !n.hasAgent && !n.copied {
 			all = append(all, n.facts()...)
 		}
 	}
@@ -87,7 +87,7 @@ func (w *World) Save() Snapshot {
 }
 
 // Restored says that a snapshot has replaced the catalog. What only the servers hold goes back in time. Agents register
-// their own nodes and instances again.
+// their own nodes and instances again, and copy the pods.
 func (w *World) Restored(s Snapshot) {
 	for _, f := range w.storedIn(Home) {
 		if restore := s.restore[f]; restore != nil {
@@ -111,6 +111,9 @@ func (w *World) Restored(s Snapshot) {
 			w.doubtIfRevoked(i)
 		}
 		h.up.tolerate(StartTime+DeathTime+GraceTime, true, false)
+	}
+	for _, f := range w.copiedFacts() {
+		f.mayReturn()
 	}
 	w.newLineage()
 }

@@ -43,7 +43,8 @@ type World struct {
 	guard   Guard
 	guarded map[string]*guarded // by datacenter
 	stored
-	revoked bool // the revocable token may be gone
+	kubernetes kubernetes
+	revoked    bool // the revocable token may be gone
 
 	calmFrom    time.Time // when changes can spread from; zero in bad weather
 	promised    time.Duration
@@ -121,6 +122,7 @@ func (w *World) Advance() {
 	if w.promised > 0 {
 		w.expireDeaths()
 	}
+	defer w.advancePods() // after the hosts
 	if !w.Calm() {
 		return
 	}

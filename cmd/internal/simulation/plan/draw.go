@@ -52,6 +52,7 @@ var uses = []choice{
 		d.onHost(Step{Do: "node-check", Value: one(d, "passing", d.status()), Off: d.chance(4)})
 	}},
 	{3, nil, (*drawer).hold},
+	{12, withKubernetes, (*drawer).rollOut},
 	{5, nil, (*drawer).lock},
 	{2, nil, (*drawer).failOver},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
@@ -106,6 +107,7 @@ var faults = []choice{
 	{2, nil, func(d *drawer) {
 		d.fault(Step{Do: one(d, "loss", "resets", "delay"), Size: one(d, 2, 20), Time: Duration(150 * time.Millisecond)}, "repair-network")
 	}},
+	{4, withKubernetes, (*drawer).loseAPIServer},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "transfer"}) }},
 	{1, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.add(Step{Do: "recover", At: d.server()}) }},
 }
@@ -167,7 +169,7 @@ func (d *drawer) configure(seed uint64) {
 	d.Setup = Setup{
 		Seed: seed, Servers: one(d, 1, 1, 3, 3, 3, 3, 3, 5), Clients: one(d, 1, 2, 2, 3, 4), Remote: d.chance(3),
 		ACL: d.chance(2), TLS: d.chance(3), GossipKey: d.chance(2), Signing: d.chance(2), Transfers: d.chance(2), Recursors: d.chance(3),
-		ShortLog: d.chance(2), Guard: one(d, "", model.AnswerAll, model.LastPassing, model.Brake, model.SlowStart),
+		ShortLog: d.chance(2), Kubernetes: d.chance(3), Guard: one(d, "", model.AnswerAll, model.LastPassing, model.Brake, model.SlowStart),
 		Settings: map[string]model.Settings{"servers": d.settings()},
 	}
 	d.Open = d.ACL && d.chance(2)
@@ -198,7 +200,9 @@ func (d *drawer) prepare() {
 	}
 	for range 2 {
 		d.query()
-		d.watch()
+		if d.watch(); d.Kubernetes {
+			d.pod()
+		}
 	}
 	for n := range d.Steps {
 		d.Steps[n].Wait = 0

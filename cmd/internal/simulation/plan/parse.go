@@ -59,7 +59,7 @@ var statuses = []string{"passing", "warning", "critical"}
 var values = map[string][]string{
 	"backend": statuses, "service": statuses, "node-check": append([]string{""}, statuses...),
 	"disk": {"slow", "hung", "full"}, "bounce": {"stop", "kill"}, "watch": {"", "stream"}, "maintenance": {"", "drain"},
-	"hold": {"", "rack"},
+	"hold": {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy"}, "repair-api-server": {"", "compacted"},
 }
 
 func (p *Plan) parseStep(line string) error {
@@ -79,6 +79,8 @@ func (p *Plan) parseStep(line string) error {
 		return fmt.Errorf("the Value of %s must be one of %q", s.Do, choices)
 	case s.Do == "drop" && (s.At == "" || s.To == ""):
 		return errors.New("drop needs At and To")
+	case s.Do == "pod" && !slices.Contains(Pods, s.Name):
+		return fmt.Errorf("the Name of a pod must be one of %q", Pods)
 	case s.Instance != "" && s.Instance != model.NodeCheckID && !isInstance(s.Instance):
 		return fmt.Errorf("%q is no instance; join one each of %q, %q and %q with dashes", s.Instance, Services, Sources, Checks)
 	}

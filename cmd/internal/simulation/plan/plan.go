@@ -32,10 +32,23 @@ type Setup struct {
 	Transfers bool `json:",omitempty"`
 	Recursors bool `json:",omitempty"`
 	ShortLog  bool `json:",omitempty"` // raft takes snapshots all the time
+	// Kubernetes means that two agents copy a cluster; see [Setup.Copiers].
+	Kubernetes bool `json:",omitempty"`
 	// Guard is that of [model.GuardedService].
 	Guard model.Guard `json:",omitempty"`
 	// Settings are by agent. Servers must agree about the zone, so they share the entry "servers".
 	Settings map[string]model.Settings `json:",omitempty"`
+}
+
+// Copiers returns the hosts that copy Kubernetes.
+func (s Setup) Copiers() []string {
+	switch {
+	case !s.Kubernetes:
+		return nil
+	case s.Clients == 1:
+		return []string{"c1", "s1"}
+	}
+	return []string{"c1", "c2"}
 }
 
 // Step is what a user, an operator or a fault does. The test's table of actions lists the values of Do, and which fields they
@@ -87,6 +100,7 @@ var (
 	Services = []string{"web", model.GuardedService}
 	Sources  = []string{"file", "agent", "catalog", "txn"}
 	Checks   = []string{"none", "ttl", "tcp", "http", "slow"} // a slow check is a TCP check with a long interval
+	Pods     = []string{"p1", "p2", "p3"}
 	Queries  = []string{"p", "q"}
 	Readers  = []string{"ann", "bob"} // the first has its rights by a policy, and the second by a role
 )
