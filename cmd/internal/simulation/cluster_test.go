@@ -323,7 +323,13 @@ func (c *cluster) disturbed() {
 			}
 		}
 	}
-	c.world.Weather(calm && (down == 0 || c.votersKnown && 2*down < servers))
+	calm = calm && (down == 0 || c.votersKnown && 2*down < servers)
+	c.world.Weather(calm)
+	for _, h := range c.hosts {
+		if !calm && servers > c.Servers && h.homeServer() { // a new server takes the seat of a silent one
+			c.world.MayLoseNode(h.Label)
+		}
+	}
 }
 
 // named returns the hosts that the names of a step stand for.

@@ -205,19 +205,27 @@ func (w *World) cutOff() bool {
 
 // Forgotten says that the catalog may have lost a stopped agent's node: it has left, or lost its data.
 func (w *World) Forgotten(label string) {
+	w.MayLoseNode(label)
 	h := w.hosts[label]
 	h.witnessed = nil
-	h.row.tolerate(0, NodeRow{})
 	h.check.mayReturn()
 	h.maintenance.mayReturn()
+	for _, i := range h.instances {
+		i.maintenance.mayReturn()
+		i.claims.mayReturn()
+		i.status.tolerate(i.interval()+2*ChangeTime, Passing, Warning) // an old directory has old results
+	}
+}
+
+// MayLoseNode says that the servers may remove a node, until its agent can register it again.
+func (w *World) MayLoseNode(label string) {
+	h := w.hosts[label]
+	h.row.tolerate(0, NodeRow{})
 	for l := range w.locksOf(label) {
 		l.held.doubt(false)
 	}
 	for _, i := range h.instances {
 		i.definition.tolerate(0, nil)
-		i.maintenance.mayReturn()
-		i.claims.mayReturn()
-		i.status.tolerate(i.interval()+2*ChangeTime, Passing, Warning) // an old directory has old results
 		w.doubtIfRevoked(i)
 	}
 }
