@@ -107,7 +107,7 @@ var faults = []choice{
 	{2, nil, func(d *drawer) {
 		d.fault(Step{Do: one(d, "loss", "resets", "delay"), Size: one(d, 2, 20), Time: Duration(150 * time.Millisecond)}, "repair-network")
 	}},
-	{4, withKubernetes, (*drawer).loseAPIServer},
+	{1, withKubernetes, func(d *drawer) { d.fault(Step{Do: "api-server", Value: "down"}, "repair-api-server") }},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "transfer"}) }},
 	{1, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.add(Step{Do: "recover", At: d.server()}) }},
 }
@@ -201,7 +201,7 @@ func (d *drawer) prepare() {
 	for range 2 {
 		d.query()
 		if d.watch(); d.Kubernetes {
-			d.pod()
+			d.pod(one(d, Pods...), false)
 		}
 	}
 	for n := range d.Steps {
