@@ -85,6 +85,7 @@ func (c *cluster) enroll(h *host) {
 		request["Role"] = "server"
 	}
 	servers := c.named("servers")
+	h.Enrolments++
 	c.setUp(h, invite(servers[slices.IndexFunc(servers, (*host).answers)], request), "enroll")
 }
 

@@ -11,6 +11,7 @@ type Host struct {
 	Server                           bool
 	Tokenless                        bool // the servers may refuse to register it
 	CopiesPods                       bool
+	Enrolments                       int // how often it has enrolled
 	Settings
 }
 
@@ -99,7 +100,7 @@ func (w *World) Started(config Host) {
 	if h.current || h.startTime < MoveTime || h.row.is(current, h.nodeRow()) {
 		h.startTime = StartTime
 	}
-	if h.Node != config.Node || h.Address != config.Address {
+	if h.Node != config.Node || h.Address != config.Address || h.Enrolments != config.Enrolments {
 		h.startTime = MoveTime
 	}
 	h.started = time.Now()

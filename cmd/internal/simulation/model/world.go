@@ -14,7 +14,7 @@ const (
 	GraceTime  = 5 * time.Second        // added for a dead agent whose services still run; and for the locks of a failed node
 	CutOffTime = 30 * time.Second       // added when all clients, and at least three, fall silent together
 	StartTime  = 3 * time.Second        // an agent that starts
-	MoveTime   = 10 * time.Second       // an agent that starts with another address or name
+	MoveTime   = 10 * time.Second       // an agent that starts with another address, name or enrolment
 	TimerTime  = 6 * time.Second        // added for the end of a timed maintenance, which is rounded up to a second
 	// ElectionTime passes before changes spread again after a server has stopped or started.
 	ElectionTime = 3 * time.Second
