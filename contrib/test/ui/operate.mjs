@@ -81,6 +81,18 @@ export const steps = {
     await view.locator(".pane h2 .badge.passing").waitFor();
   },
 
+  async "maintenance works by keyboard"({ view, agent }) {
+    await visit(view, agent.base, "#/services/cart");
+    await view.getByRole("button", { name: "Start maintenance" }).press("Enter");
+    await view.getByLabel("Reason").fill("by keyboard");
+    await view.keyboard.press("Enter");
+    await view.locator(".pane .check.maintenance", { hasText: "by keyboard" }).waitFor();
+    assert.equal(await view.getByRole("dialog").count(), 0);
+    assert.ok(await view.evaluate(() => document.activeElement.matches(".pane")));
+    await view.getByRole("button", { name: "End maintenance" }).press("Enter");
+    await view.locator(".pane h2 .badge.passing").waitFor();
+  },
+
   async "a new order leaves the other rows alone, and takes the focus from the button of another instance"({ view, agent }) {
     const ids = ["shift-1", "shift-2", "shift-3"];
     const report = (id, verb) => agent.put(`/v1/agent/check/${verb}/service:${id}`);

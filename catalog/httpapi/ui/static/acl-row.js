@@ -24,7 +24,10 @@ export function aclRow(app, kind, id) {
   follow(where[kind](id), stop.signal, (row) => {
     title.textContent = row?.Name || row?.Description || id;
     redraw(body, row ? show(app, kind, row) : h("p", { class: "empty" }, "It does not exist, or no longer."));
-  }, (error) => app.showError("acl", error));
+  }, (error) => {
+    app.showError("acl", error);
+    if (error?.status === 403) redraw(body); // a deleted token gets this status too
+  });
   return {
     title: id, up: app.link("access", kind), close: () => { stop.abort(); app.showError("acl", null); }, update() {},
     element: h("section", null, h("h1", null, h("a", { href: app.link("access", kind) }, kind[0].toUpperCase() + kind.slice(1)), h("span", { class: "dim" }, " / "), title), body),
@@ -32,14 +35,14 @@ export function aclRow(app, kind, id) {
 }
 
 function show(app, kind, row) {
-  const links = (to, list) => (list?.length ? list.map((link, i) => [i > 0 && ", ", h("a", { href: app.link("access", to, link.ID) }, link.Name || link.ID)]) : "");
+  const links = (to, list) => (list?.length ? list.map((link, i) => [i > 0 && ", ", h("a", { key: link.ID, href: app.link("access", to, link.ID) }, link.Name || link.ID)]) : "");
   return [
     facts([["ID", row.AccessorID ?? row.ID], ["Description", row.Description], ["Roles", links("roles", row.Roles)], ["Policies", links("policies", row.Policies)],
       ["Identities", identities(row).join("; ")], ["Datacenters", row.Local ? "only this one" : (row.Datacenters ?? []).join(", ")],
       ["Created", row.CreateTime && time(row.CreateTime)], ["Expires", row.ExpirationTime && time(row.ExpirationTime, "until")]]),
     kind === "policies" && [h("h2", null, "Rules"), h("pre", { class: "records" }, row.Rules || "none")],
     kind === "tokens" && [h("h2", null, "Rules of all policies"),
-      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", null, p.Name), h("pre", { class: "records" }, p.Rules || "none")]),
+      (row.ExpandedPolicies ?? []).flatMap((p) => [h("h3", { key: p.ID }, p.Name), h("pre", { key: p.ID, class: "records" }, p.Rules || "none")]),
       !row.ExpandedPolicies?.length && h("p", { class: "empty" }, `None. The default policy (${row.AgentACLDefaultPolicy}) applies.`)],
   ];
 }

@@ -89,7 +89,12 @@ export function notice(topic, text) {
 
 // question prompts for a line of text, which may be empty. It returns null if the user cancels.
 export async function question(title, text, label, verb) {
-  const line = h("input", { id: "question", autocomplete: "off", autofocus: true, maxlength: "200", keydown: (event) => { if (event.key === "Enter") line.closest("dialog").close("yes"); } });
+  function keydown(event) {
+    if (event.key !== "Enter" || event.isComposing) return;
+    event.preventDefault(); // the key would also press the button that gets the focus back
+    line.closest("dialog").close("yes");
+  }
+  const line = h("input", { id: "question", autocomplete: "off", autofocus: true, maxlength: "200", keydown });
   return await confirm(title, text, verb, h("p", { class: "line" }, h("label", { for: "question" }, label), line)) ? line.value.trim() : null;
 }
 
@@ -120,7 +125,15 @@ export function coalesce(milliseconds, call) {
 // redraw makes an element's children equal to new ones. It keeps the existing nodes and drops the new ones where it can,
 // so a listener must not refer to the element that it was created for.
 export function redraw(box, ...children) {
-  const focused = document.activeElement;
+  const focused = box.contains(document.activeElement) && document.activeElement;
   patchChildren(box, h("div", null, ...children));
-  if (focused !== document.activeElement && box.contains(focused)) focused.focus({ preventScroll: true }); // it has moved
+  if (!focused || focused === document.activeElement) return;
+  if (box.contains(focused)) focused.focus({ preventScroll: true }); // it has moved
+  else focusBox(box);
+}
+
+// focusBox takes the focus of a control that is gone, so that Tab continues nearby.
+export function focusBox(box) {
+  box.tabIndex = -1;
+  box.focus({ preventScroll: true });
 }

@@ -1,6 +1,6 @@
 // The events of the timeline as lines of text.
 
-import { clock, h, redraw } from "./dom.js";
+import { clock, focusBox, h, redraw } from "./dom.js";
 import { ago, matches } from "./health.js";
 
 const pageSize = 50;
@@ -28,11 +28,17 @@ function authorOf(by) {
 export function eventList() {
   let wanted = [], limit = pageSize;
   const lines = h("ol", { class: "events", "aria-label": "Events" }), none = h("p", { class: "empty", hidden: true });
-  const more = h("button", { type: "button", hidden: true, click: () => { limit += 4 * pageSize; draw(); } });
+  const more = h("button", { type: "button", hidden: true, click: showMore });
+  function showMore() {
+    const first = limit;
+    limit += 4 * pageSize;
+    draw();
+    if (more.hidden) focusBox(lines.children[first]);
+  }
   function draw() {
     more.hidden = wanted.length <= limit;
     more.textContent = `Show older events (${wanted.length - limit})`;
-    redraw(lines, wanted.slice(0, limit).map((e) => h("li", { key: `${e.Time} ${subjectOf(e)} ${e.Action}` },
+    redraw(lines, wanted.slice(0, limit).map((e) => h("li", { key: `${e.Time} ${e.Index} ${subjectOf(e)} ${e.Action}` },
       h("time", { datetime: e.Time, title: new Date(e.Time).toString() }, clock(e.Time, true)), " ",
       h("p", null, h("strong", null, subjectOf(e)), " ", h("span", { class: e.Status === "critical" || e.Action === "no healthy instance" ? "bad" : null }, actionOf(e)),
         e.Detail && ` · ${e.Detail}`, authorOf(e.By) && h("span", { class: "dim" }, ` · ${authorOf(e.By)}`)))));

@@ -47,5 +47,5 @@ export function worstCheck(check, since) {
 export function hotspotLine(app, instances) {
   const [nodes, critical] = hotspots(instances);
   return nodes.length > 0 && h("p", { class: "hotspot" }, `Of ${critical} critical instances, `,
-    nodes.map(([node, count], i) => [i > 0 && ", ", `${count}${i ? "" : " are"} on `, h("a", { href: app.link("nodes", node) }, node)]), ".");
+    nodes.map(([node, count], i) => [i > 0 && ", ", `${count}${i ? "" : " are"} on `, h("a", { key: node, href: app.link("nodes", node) }, node)]), ".");
 }
