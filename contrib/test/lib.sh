@@ -121,6 +121,10 @@ require() {
   [ "$status" = 0 ] || fail "apt-get install ${missing[*]}"
 }
 
+# The argument of require for a busybox that runs in an empty image. Other packages bring a dynamic one under the same name.
+# shellcheck disable=SC2034 # the container tests read it
+static_busybox=/usr/share/doc/busybox-static/copyright:busybox-static
+
 # conda_program NAME [VERSION]: prints the path of a program that Debian lacks. If it is not in PATH, it is installed from conda-forge into $tmp.
 conda_program() {
   type -P "$1" && return

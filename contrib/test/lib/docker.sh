@@ -2,7 +2,7 @@
 # Sets up Debian's Docker engine with its own socket, storage and namespaces, apart from any Docker of this machine.
 # Source it after setup. It defines start_dockerd, docker, netns_dig, and the command prefixes "${docker[@]}" and "${in_netns[@]}".
 
-require /usr/sbin/dockerd:docker.io iptables:iptables busybox:busybox-static dig:bind9-dnsutils curl:curl jq:jq ip:iproute2
+require /usr/sbin/dockerd:docker.io iptables:iptables "$static_busybox" dig:bind9-dnsutils curl:curl jq:jq ip:iproute2
 
 namespace=muster-ci-$$
 if ! ip netns add "$namespace" 2>/dev/null; then

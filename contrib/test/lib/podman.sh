@@ -2,7 +2,7 @@
 # Sets up podman with its own storage and network namespace, apart from the ports and networks of this machine.
 # Source it after setup. It defines podman, netns_dig, and the command prefixes "${podman[@]}" and "${in_netns[@]}".
 
-require podman:podman runc:runc iptables:iptables busybox:busybox-static dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 \
+require podman:podman runc:runc iptables:iptables "$static_busybox" dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 \
   /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
 
 namespace=muster-ci-$$
