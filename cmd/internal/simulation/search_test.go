@@ -40,14 +40,17 @@ func TestMain(m *testing.M) {
 
 // TestScenarios runs the plans in testdata. Every step must fit.
 func TestScenarios(t *testing.T) {
+	if raceEnabled() {
+		t.Skip("takes minutes with -race; TestSeeds runs the cluster under the detector")
+	}
 	files, err := filepath.Glob("testdata/*.plan")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".plan"), func(t *testing.T) {
-			if strings.Contains(file, "weather-") && (testing.Short() || raceEnabled()) {
-				t.Skip("the table of faults takes too long; it runs without -short and -race")
+			if strings.Contains(file, "weather-") && testing.Short() {
+				t.Skip("the table of faults takes too long for -short")
 			}
 			text, err := os.ReadFile(file)
 			if err != nil {
