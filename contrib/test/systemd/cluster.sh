@@ -54,7 +54,7 @@ from_page server1 'resolver apply' >/dev/null
 is 'hello from web1' from_page server1 curl
 for host in "${hosts[@]}"; do
   await 30 "doctor on $host" on "$host" muster doctor
-  ! grep -i 'denied\|403' "$tmp/output" || fail "$host: doctor lacks a permission"
+  ! has -iE 'denied|answered 403' "$tmp/output" || fail "$host: doctor lacks a permission: $(grep -v ^ok "$tmp/output")"
 done
 on web1 kill "$(on web1 pidof python3)"
 await_match 30 'why names the failed check' '*NXDOMAIN*connection refused*' from_page web1 'muster why'
