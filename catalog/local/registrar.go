@@ -277,6 +277,7 @@ func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 		snap := r.agent.Snapshot()
 		changed := snap.NodeIndex(r.node).Changed
 		if shown(snap) {
+			snap.AwaitCommit()
 			return
 		}
 		r.store.SyncNow()

@@ -17,6 +17,7 @@ type Snapshot struct {
 	// Index is the raft index of the rows. During a commit it may lag behind them.
 	Index      uint64
 	generation Generation
+	committing bool    // the rows are newer than the generation
 	reader     *reader // nil: no ACL filtering
 }
 

@@ -87,8 +87,20 @@ func (s *State) replace(next *tables, index uint64, notify func()) {
 // An index that falls is published together with the rows.
 func (s *State) publish(next *tables, index uint64, notify func()) {
 	was := s.current.Load()
-	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), generation: was.generation})
+	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), generation: was.generation, committing: true})
 	notify()
+}
+
+// AwaitCommit waits until the commit that published the snapshot's rows is complete. Before that, the DNS cache may
+// still answer from older rows. The rest of a commit does no I/O, so the wait is short.
+func (s *Snapshot) AwaitCommit() {
+	for state := s.generation.state; s.committing; {
+		advanced := state.advance.Changed()
+		if state.Snapshot().generation.version > s.generation.version {
+			return
+		}
+		<-advanced
+	}
 }
 
 // advanceTo finishes a commit at a raft index, and logs the changes that led there.

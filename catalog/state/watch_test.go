@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"pgregory.net/rapid"
 
@@ -350,5 +351,30 @@ func TestCompareFold(t *testing.T) {
 		if watchNode(a) != watchNode(catalog.Fold(a)) {
 			t.Fatalf("%q is watched as another in lower case", a)
 		}
+	})
+}
+
+func TestAwaitCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New()
+		s.Snapshot().AwaitCommit() // no commit is under way
+
+		s.publish(newTables(), 1, func() {})
+		during, returned := s.Snapshot(), make(chan struct{})
+		go func() {
+			during.AwaitCommit()
+			close(returned)
+		}()
+		synctest.Wait()
+		if moved(returned) {
+			t.Error("it returned before the generation moved")
+		}
+
+		s.advanceTo(1, nil)
+		synctest.Wait()
+		if !moved(returned) {
+			t.Error("it still waits after the commit")
+		}
+		during.AwaitCommit() // a late caller does not wait for another commit
 	})
 }
