@@ -44,6 +44,7 @@ type Cache struct {
 	table     answerTable // answers from catalog rows
 	synthetic fixedTable  // answers to names that clients can invent
 	denier    denier
+	building  buildLimit
 	seed      maphash.Seed
 
 	// State of the current batch.
@@ -193,6 +194,9 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 				return 0, false
 			}
 			return c.deny(msg, client) // the slow path would send it unsigned too
+		}
+		if !c.building.allows(c.batch) {
+			return 0, false
 		}
 		path = metrics.Miss
 		if resp = c.compileShared(q); resp == nil {

@@ -149,6 +149,7 @@ func (f *fetcher) fetchForQuery(ctx context.Context, keys *dnssec.Keys, u unsign
 			return nil, dnssec.ErrBusy
 		}
 		defer f.forwards.release(signingSlots)
+		endTurn(ctx)
 		if theirs, err = f.fetch(ctx, keys, u); !errors.Is(err, errNoServer) {
 			return theirs, err
 		}

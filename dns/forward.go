@@ -169,6 +169,7 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 			return resolve.Failed(resolve.Overloaded)
 		}
 		defer h.forwards.release(rule)
+		endTurn(ctx)
 		reply = set.recursor.Resolve(ctx, asked, q.client)
 	}
 	if err := reply.Err(); err != nil {

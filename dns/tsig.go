@@ -84,6 +84,7 @@ func (h *Handler) preprocess(ctx context.Context, w ResponseWriter, head wire.He
 		}
 	}
 	if copies && h.transfers != nil && (stream || w.UDP()) {
+		endTurn(ctx)
 		h.transfers.Transfer(ctx, w, msg, key)
 		return w, head, msg, true
 	}
@@ -98,6 +99,7 @@ func (h *Handler) forwardSignedSOA(ctx context.Context, head wire.Header, msg []
 	}
 	ctx, cancel := context.WithTimeout(ctx, signingWait)
 	defer cancel()
+	endTurn(ctx)
 	packed, err := h.fetcher.servers.Query(ctx, msg)
 	if err != nil {
 		h.log.Debug("cannot forward a dns query with a TSIG record", "error", err)

@@ -195,6 +195,7 @@ var ErrNoUpdates = errors.New("the leader runs a version without dynamic updates
 
 // forwardUpdate answers an update with the leader's reply. The leader signs it, so it is passed on unchanged.
 func (h *Handler) forwardUpdate(ctx context.Context, w ResponseWriter, head wire.Header, msg []byte) reply {
+	endTurn(ctx)
 	packed, err := h.updates(ctx, w.Client().Unmap(), w.UDP(), msg)
 	switch {
 	case errors.Is(err, ErrNoUpdates):

@@ -26,6 +26,7 @@ type DNS struct {
 	dropped  prometheus.Counter
 	limits   dnsLimits
 	unsigned map[Unsigned]prometheus.Counter
+	shed     map[Shed]prometheus.Counter
 	domain   *timer // nil without Consul's names
 }
 
@@ -47,6 +48,7 @@ func newDNS(reg prometheus.Registerer) *DNS {
 	})
 	reg.MustRegister(vec, duration, dropped)
 	d := &DNS{queries: map[Path]map[string]map[string]prometheus.Counter{}, types: types, rcodes: rcodes, duration: duration, dropped: dropped, limits: newDNSLimits(reg), unsigned: newUnsigned(reg)}
+	d.shed = newShed(reg)
 	for _, p := range []Path{Hit, Negative, Miss, Slow} {
 		d.queries[p] = map[string]map[string]prometheus.Counter{}
 		for t := range types {
@@ -259,6 +261,30 @@ func (d *DNS) ConnClosed() { d.limits.open.Dec() }
 
 // ConnEnded counts one TCP connection that the server closed or refused.
 func (d *DNS) ConnEnded(why ConnEnd) { d.limits.ends[why].Inc() }
+
+// Shed is the reason why a query got SERVFAIL without being resolved.
+type Shed string
+
+// The possible reasons.
+const (
+	ShedFull Shed = "full" // the queue of the slow path had no room
+	ShedLate Shed = "late" // it waited too long in that queue
+)
+
+func newShed(reg prometheus.Registerer) map[Shed]prometheus.Counter {
+	vec := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "muster_dns_shed_total",
+		Help: "Uncached queries that got SERVFAIL in an overload: their queue was full, or they waited too long (late).",
+	}, []string{"reason"})
+	reg.MustRegister(vec)
+	return map[Shed]prometheus.Counter{
+		ShedFull: vec.WithLabelValues(string(ShedFull)),
+		ShedLate: vec.WithLabelValues(string(ShedLate)),
+	}
+}
+
+// Shed counts one query that was not resolved.
+func (d *DNS) Shed(why Shed) { d.shed[why].Inc() }
 
 // Unsigned is the reason why an answer could not be signed.
 type Unsigned string

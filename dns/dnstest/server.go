@@ -19,6 +19,7 @@ func StartServer(t testing.TB, src resolve.Source, change func(*resolve.Config))
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs = []string{"127.0.0.1:0"}
+	cfg.Limits.Queued = testwait.Timeout // a busy machine is no overload
 	if change != nil {
 		change(&cfg)
 	}

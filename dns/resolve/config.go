@@ -164,13 +164,15 @@ type SOA struct {
 	MinTTL uint32 `key:"min_ttl"`
 }
 
-// Limits bound connections and work. All must be positive.
+// Limits bound connections and work. All but Resolving must be positive.
 type Limits struct {
-	InFlight     int           // queries on the slow path, over all transports; more wait in the kernel
+	InFlight     int           // queries on the slow path, over all transports; more get SERVFAIL
 	Forwards     int           // of those, queries that wait for recursors; more get SERVFAIL
+	Resolving    int           // of those, queries that use a processor; 0 means half of the processors
 	Conns        int           // connections; a new one evicts the longest idle one, or is closed if none is idle
 	ConnsPerHost int           // connections per client address (distant IPv6: per /64); more are closed at once
 	Pipeline     int           // concurrent queries per connection; more are not read yet
+	Queued       time.Duration // time that a query on the slow path may wait for a processor; then it gets SERVFAIL
 	Idle         time.Duration // idle time after which a connection is closed (RFC 7766 section 6.2.3)
 	Read         time.Duration // time for a client to finish sending a query
 	Write        time.Duration // time for a client to read a reply
@@ -191,7 +193,7 @@ func DefaultConfig() Config {
 		RateLimitExempt: slices.Concat(loopback(), private(), shared()),
 		Limits: Limits{
 			InFlight: 4096, Forwards: 1024, Conns: 2048, ConnsPerHost: 200, Pipeline: 32,
-			Idle: 10 * time.Second, Read: 5 * time.Second, Write: 5 * time.Second,
+			Queued: 500 * time.Millisecond, Idle: 10 * time.Second, Read: 5 * time.Second, Write: 5 * time.Second,
 		},
 	}
 }

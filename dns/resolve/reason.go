@@ -43,6 +43,7 @@ const (
 	NoPermission           // Subject names the token and the missing permission; the name may or may not exist
 	UpstreamFailed         // no recursor answered; Subject is the error
 	Overloaded             // too many queries wait for recursors
+	Busy                   // too many queries wait for a processor
 	ForwardLoop            // a recursor sent our own query back
 	AnsweredLocally        // Subject says why an outside name is not forwarded; only explanations have it
 	ClassRefused           // a class other than IN
@@ -182,6 +183,7 @@ var reasons = map[Kind]struct {
 	NoPermission:     {code: dns.ExtendedErrorCodeProhibited},
 	UpstreamFailed:   {code: dns.ExtendedErrorCodeNetworkError},
 	Overloaded:       {text: "too many queries wait for recursors", code: dns.ExtendedErrorCodeNetworkError},
+	Busy:             {text: "this agent is overloaded with queries that are not in its cache"},
 	ForwardLoop:      {text: "a recursor sent this question back to the server that asked it"},
 	ClassRefused:     {text: "only class IN is served", code: dns.ExtendedErrorCodeNotSupported},
 	TypeRefused:      {text: "zone transfers and the like are not served", code: dns.ExtendedErrorCodeNotSupported},

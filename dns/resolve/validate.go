@@ -181,7 +181,7 @@ func (l *Limits) validate(p *problems) {
 		field string
 		value int64
 	}{
-		{"limits.in_flight", int64(l.InFlight)}, {"limits.forwards", int64(l.Forwards)},
+		{"limits.in_flight", int64(l.InFlight)}, {"limits.forwards", int64(l.Forwards)}, {"limits.queued", int64(l.Queued)},
 		{"limits.conns", int64(l.Conns)}, {"limits.conns_per_host", int64(l.ConnsPerHost)},
 		{"limits.pipeline", int64(l.Pipeline)}, {"limits.idle", int64(l.Idle)},
 		{"limits.read", int64(l.Read)}, {"limits.write", int64(l.Write)},

@@ -95,7 +95,6 @@ func (b *batch) handle(i int) {
 	b.flush(i)
 	b.first = i + 1
 	if !ok && b.answerable(query) {
-		b.s.slots <- struct{}{}
 		b.slow(&packetReply{h: b.s.Handler, batchSocket: b.batchSocket, client: client, to: b.replyAddr(i)}, query)
 	}
 }

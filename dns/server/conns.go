@@ -150,10 +150,8 @@ func (s *Server) exchange(c *clientConn, query []byte) ([]byte, error) {
 	if framed, ok := c.cache.serve(query, nil, c, nil); ok {
 		return framed[2:], nil
 	}
-	s.slots <- struct{}{}
-	defer func() { <-s.slots }()
 	w := &bufferedReply{client: c.client}
-	s.ServeWire(s.ctx, w, query)
+	s.serveMiss(s.misses.enter(), w, query)
 	if w.reply == nil {
 		return nil, errNoReply
 	}

@@ -21,3 +21,10 @@ func ReadSingly(s *Server) error {
 
 // Take serves a connection as if it had been accepted.
 func (s *Server) Take(conn stream) { s.serveStreamConn(conn) }
+
+// FillQueue takes all slots of the slow path for good.
+func (s *Server) FillQueue() {
+	for range cap(s.misses.slots) {
+		s.misses.enter()
+	}
+}

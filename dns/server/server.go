@@ -35,8 +35,8 @@ type Server struct {
 	cfg     resolve.Config // as passed to New; only the addresses and Limits are used, which never change
 	binds   []binding
 	conns   connTable
-	slots   chan struct{} // one token per query on the slow path
-	caches  []*tcpCache   // shared by the connections of all transports
+	misses  *missQueue
+	caches  []*tcpCache // shared by the connections of all transports
 
 	handOver chan slowQuery // to a spare goroutine of the slow path
 	spare    atomic.Int32   // number of those goroutines
@@ -99,7 +99,7 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		Handler: h, log: deps.Logger, metrics: deps.Metrics, cfg: cfg, conns: newConnTable(cfg.Limits),
-		slots: make(chan struct{}, cfg.Limits.InFlight), handOver: make(chan slowQuery), closing: make(chan struct{}),
+		misses: newMissQueue(cfg.Limits), handOver: make(chan slowQuery), closing: make(chan struct{}),
 		handshakes: make(chan struct{}, maxHandshakes()),
 	}
 	s.caches = newTCPCaches(h)
@@ -139,7 +139,7 @@ func (s *Server) Start() {
 		}
 		for _, b := range s.binds {
 			for _, c := range b.udp {
-				w := &udpWorker{s: s, cache: s.NewCache(true, workers)}
+				w := &udpWorker{s: s, cache: newCache(s.Handler, true, workers)}
 				s.running.Go(func() { c.serve(w) })
 			}
 			s.running.Go(func() { s.serveTCP(b.tcp) })

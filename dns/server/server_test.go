@@ -134,7 +134,7 @@ func (g *blockingSource) View() resolve.View {
 // sends more than the 128 that miekg/dns allows by default.
 func TestPipeline(t *testing.T) {
 	g := &blockingSource{Source: dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), Unrestricted: make(chan struct{})}
-	s, _ := dnstest.StartServer(t, g, nil)
+	s, _ := dnstest.StartServer(t, g, func(c *resolve.Config) { c.Limits.Resolving = 2 })
 	conn := dial(t, s)
 	const queries = 300
 	go func() {

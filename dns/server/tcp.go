@@ -94,17 +94,20 @@ func (s *Server) serveConn(c *clientConn) {
 		}
 		query = bytes.Clone(query)
 		pipeline <- struct{}{}
-		s.slots <- struct{}{}
-		replies.Go(func() {
-			w := &tcpReply{clientConn: c, query: query, free: sync.OnceFunc(func() { <-s.slots })}
-			s.ServeWire(s.ctx, w, query)
-			w.free()
+		w := &tcpReply{clientConn: c, query: query, miss: s.misses.enter()}
+		serve := func() {
+			s.serveMiss(w.miss, w, query)
 			if w.late {
 				s.metrics.ConnEnded(metrics.ConnSlow)
 			}
 			s.conns.end(c, time.Now())
 			<-pipeline
-		})
+		}
+		if w.miss.hasSlot {
+			replies.Go(serve)
+		} else {
+			serve()
+		}
 	}
 }
 
@@ -248,8 +251,8 @@ func (c *clientConn) read(r *bufio.Reader) ([]byte, error) {
 type tcpReply struct {
 	*clientConn
 	query []byte
-	free  func() // releases the query's slot
-	late  bool   // the write timed out
+	miss  *miss
+	late  bool // the write timed out
 }
 
 func (w *tcpReply) Stream()   {}
@@ -257,9 +260,9 @@ func (w *tcpReply) UDP() bool { return false }
 
 func (w *tcpReply) Client() netip.Addr { return w.client }
 
-// Write sends the reply in one write. It releases the slot first, so that a slow client holds up no other.
+// Write sends the reply in one write. It leaves the queue first, so that a slow client holds up no other.
 func (w *tcpReply) Write(reply []byte) error {
-	w.free()
+	w.miss.leave()
 	var err error
 	w.late, err = w.send(w.appendFramed(make([]byte, 0, 2+len(reply)), reply, w.query))
 	return err
@@ -316,7 +319,7 @@ const maxBatchedReplies = 64 << 10
 func newTCPCaches(h *dns.Handler) []*tcpCache {
 	caches := make([]*tcpCache, runtime.GOMAXPROCS(0))
 	for i := range caches {
-		caches[i] = &tcpCache{cache: h.NewCache(false, len(caches))}
+		caches[i] = &tcpCache{cache: newCache(h, false, len(caches))}
 	}
 	return caches
 }

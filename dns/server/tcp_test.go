@@ -94,6 +94,7 @@ func inBubble(t *testing.T, change func(*resolve.Config), test func(t *testing.T
 		src := &slow{Source: base}
 		s, _ := dnstest.StartServer(t, src, func(c *resolve.Config) {
 			c.Addrs = nil
+			c.Limits.Resolving = 8 // the source waits in its turn
 			if change != nil {
 				change(c)
 			}

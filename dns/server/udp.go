@@ -53,9 +53,14 @@ func (w *udpWorker) answerable(query []byte) bool {
 	return true
 }
 
-// slow answers a copy of the query on another goroutine. The caller has taken a slot, which that goroutine releases.
+// slow answers a copy of the query on another goroutine. If the queue is full, it sheds the query itself.
 func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
-	q := slowQuery{reply, bytes.Clone(query)}
+	m := w.s.misses.enter()
+	if !m.hasSlot {
+		w.s.serveMiss(m, reply, query)
+		return
+	}
+	q := slowQuery{m, reply, bytes.Clone(query)}
 	select {
 	case w.s.handOver <- q:
 	default:
@@ -65,6 +70,7 @@ func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
 
 // slowQuery is a UDP query for the slow path.
 type slowQuery struct {
+	miss  *miss
 	reply dns.ResponseWriter
 	msg   []byte
 }
@@ -73,8 +79,7 @@ type slowQuery struct {
 // stack several times on the way to a recursor.
 func (s *Server) serveSlow(q slowQuery) {
 	for ok := true; ok; q, ok = s.nextSlow() {
-		s.ServeWire(s.ctx, q.reply, q.msg)
-		<-s.slots
+		s.serveMiss(q.miss, q.reply, q.msg)
 	}
 }
 
@@ -150,7 +155,6 @@ func (c singleSocket) serve(w *udpWorker) {
 				w.s.log.Debug("dns reply not sent", "client", reply.Client(), "error", err)
 			}
 		case !ok && w.answerable(msg[:n]):
-			w.s.slots <- struct{}{}
 			w.slow(reply, msg[:n])
 		}
 	}

@@ -113,6 +113,7 @@ func newServer(t *testing.T, listen string) *server.Server {
 	t.Helper()
 	cfg := resolve.DefaultConfig()
 	cfg.Addrs, cfg.NSID = []string{listen}, "me"
+	cfg.Limits.Queued = testwait.Timeout
 	s, err := server.New(cfg, dnstest.LiveSource{State: dnstest.Catalog(t, dnstest.SmallWorld)}, server.Deps{Deps: dnstest.NewDeps()})
 	if err != nil {
 		t.Fatal(err)

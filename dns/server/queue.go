@@ -1,0 +1,107 @@
+package server
+
+import (
+	"cmp"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"muster/dns"
+	"muster/dns/resolve"
+	"muster/metrics"
+)
+
+// missTime is how long misses may keep a processor before others get it. A full batch of hits takes about as long.
+const missTime = 500 * time.Microsecond
+
+// newCache returns the cache of one of several workers.
+func newCache(h *dns.Handler, udp bool, workers int) *dns.Cache {
+	c := h.NewCache(udp, workers)
+	c.LimitBuilding(missTime)
+	return c
+}
+
+// missQueue limits the memory and the CPU time of the slow path. A query first takes a slot, and then waits for a turn.
+type missQueue struct {
+	slots   chan struct{}      // one token per query on the slow path
+	turns   chan time.Duration // the free turns, each with the time that it was used since it last yielded
+	maxWait time.Duration      // for a turn
+}
+
+func newMissQueue(l resolve.Limits) *missQueue {
+	turns := cmp.Or(l.Resolving, max(1, runtime.GOMAXPROCS(0)/2)) // the other half is for cache hits and probes
+	q := &missQueue{slots: make(chan struct{}, l.InFlight), turns: make(chan time.Duration, turns), maxWait: l.Queued}
+	for range turns {
+		q.turns <- 0
+	}
+	return q
+}
+
+// miss is one query's place in a missQueue.
+type miss struct {
+	queue   *missQueue
+	hasSlot bool
+	hasTurn atomic.Bool
+	since   time.Time // the start of its turn, less the time that the turn was used before
+}
+
+// enter returns a place in the queue. It never blocks. If the queue is full, the place has no slot.
+func (q *missQueue) enter() *miss {
+	select {
+	case q.slots <- struct{}{}:
+		return &miss{queue: q, hasSlot: true}
+	default:
+		return &miss{queue: q}
+	}
+}
+
+// awaitTurn reports whether the query got a turn in time.
+func (m *miss) awaitTurn() bool {
+	var used time.Duration
+	select {
+	case used = <-m.queue.turns: // the usual case needs no timer
+	default:
+		select {
+		case used = <-m.queue.turns:
+		case <-time.After(m.queue.maxWait):
+			return false
+		}
+	}
+	if used > missTime {
+		// The scheduler would run one miss after the other for 10 ms, while the sockets overflow.
+		runtime.Gosched()
+		used = 0
+	}
+	m.since = time.Now().Add(-used)
+	m.hasTurn.Store(true)
+	return true
+}
+
+// End implements dns.Turn.
+func (m *miss) End() {
+	if m.hasTurn.Swap(false) {
+		m.queue.turns <- time.Since(m.since)
+	}
+}
+
+// leave gives back the turn and the slot. It is idempotent.
+func (m *miss) leave() {
+	m.End()
+	if m.hasSlot {
+		m.hasSlot = false
+		<-m.queue.slots
+	}
+}
+
+// serveMiss answers a query on the slow path, or sheds it. It waits only if the query has a slot.
+func (s *Server) serveMiss(m *miss, w dns.ResponseWriter, query []byte) {
+	defer m.leave()
+	switch {
+	case !m.hasSlot:
+		s.Shed(w, query, metrics.ShedFull)
+	case !m.awaitTurn():
+		s.Shed(w, query, metrics.ShedLate)
+	default:
+		s.ServeWire(dns.WithTurn(s.ctx, m), w, query)
+	}
+}

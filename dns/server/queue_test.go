@@ -1,0 +1,153 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	mdns "github.com/miekg/dns"
+
+	"muster/catalog/pkg/testwait"
+	"muster/dns"
+	"muster/dns/dnstest"
+	"muster/dns/resolve"
+	"muster/dns/server"
+	"muster/metrics"
+)
+
+// farAway stands for other hosts, each of which fails after a second.
+type farAway struct{ dns.Servers }
+
+func (farAway) fail() error {
+	time.Sleep(time.Second) // virtual time
+	return net.ErrClosed
+}
+
+func (f farAway) Query(context.Context, []byte) ([]byte, error)          { return nil, f.fail() }
+func (f farAway) dial(context.Context, string, string) (net.Conn, error) { return nil, f.fail() }
+func (f farAway) update(context.Context, netip.Addr, bool, []byte) ([]byte, error) {
+	return nil, f.fail()
+}
+
+// TestQueue sends misses at the same time to a server with one turn and five slots.
+func TestQueue(t *testing.T) {
+	const ours, outside, update, signedSOA = "web.service.consul. A", "example.org. A", "consul. ANY", "consul. SOA"
+	type row struct{ ask, want string }
+	for name, c := range map[string]struct {
+		think time.Duration // to resolve a name
+		rows  []row
+		shed  int // for each reason
+	}{
+		"more than it can resolve": {200 * time.Millisecond, []row{
+			{ours, "NOERROR after 200ms"},
+			{ours, "NOERROR after 400ms"},
+			{ours, "NOERROR after 600ms"},
+			{ours, "SERVFAIL after 500ms"},
+			{update, "SERVFAIL after 500ms"},
+			{ours, "SERVFAIL after 0s"},
+			{outside, "SERVFAIL after 0s"},
+		}, 2},
+		"waiting for other hosts takes no turn": {0, []row{
+			{outside, "SERVFAIL after 1s"},
+			{update, "SERVFAIL after 1s"},
+			{signedSOA, "NOERROR after 1s"},
+			{ours, "NOERROR after 0s"},
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			src := &slow{Source: dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), time: c.think}
+			synctest.Test(t, func(t *testing.T) {
+				cfg, reg, far := resolve.DefaultConfig(), metrics.New(metrics.Build{}), farAway{}
+				cfg.Addrs, cfg.Recursors = nil, []string{"192.0.2.1:53"}
+				cfg.Limits.InFlight, cfg.Limits.Forwards, cfg.Limits.Resolving = 5, 2, 1
+				deps := dns.Deps{Metrics: reg.DNS, Dial: far.dial, Updates: far.update, Servers: far}
+				s, err := server.New(cfg, src, server.Deps{Deps: deps})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer s.Close()
+				var clients sync.WaitGroup
+				for i, r := range c.rows {
+					query := dnstest.PackQueryWith(t, r.ask, func(m *mdns.Msg) {
+						dnstest.ForSlowPath(m)
+						m.RecursionDesired = true
+						switch r.ask {
+						case update:
+							m.Opcode = mdns.OpcodeUpdate
+						case signedSOA:
+							m.SetTsig("key.", mdns.HmacSHA256, 300, 1)
+						}
+					})
+					clients.Go(func() {
+						began := time.Now()
+						rcode := rcodeOver(connect(t, s, "127.0.0.1"), query)
+						if got := fmt.Sprint(rcode, " after ", time.Since(began)); got != r.want {
+							t.Errorf("query %d: %s, want %s", i, got, r.want)
+						}
+					})
+					synctest.Wait()
+				}
+				clients.Wait()
+				reg.ExportUnused()
+				page := httptest.NewRecorder()
+				reg.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
+				for _, reason := range []string{"full", "late"} {
+					want := fmt.Sprintf("muster_dns_shed_total{reason=%q} %d\n", reason, c.shed)
+					if !strings.Contains(page.Body.String(), want) {
+						t.Errorf("the metrics lack %s", want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// rcodeOver sends a query, and returns the code of its reply or the error.
+func rcodeOver(conn net.Conn, query []byte) string {
+	c := mdns.Conn{Conn: conn}
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
+	if _, err := c.Write(query); err != nil {
+		return err.Error()
+	}
+	reply, err := c.ReadMsg()
+	if err != nil {
+		return err.Error()
+	}
+	return mdns.RcodeToString[reply.Rcode]
+}
+
+// TestFullQueue checks that cached names are answered while all misses are shed. HTTPS takes the same way as QUIC.
+func TestFullQueue(t *testing.T) {
+	s, cfg := serveSecure(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.World)), nil)
+	s.FillQueue()
+	udp, err := net.Dial("udp", s.Addrs()[0].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer udp.Close()
+	tcp, quic := dial(t, s), dialQUIC(t, s, cfg)
+	for transport, ask := range map[string]func([]byte) string{
+		"udp": func(query []byte) string { return rcodeOver(udp, query) },
+		"tcp": func(query []byte) string { return rcodeOver(tcp, query) },
+		"quic": func(query []byte) string {
+			reply, err := roundTrip(t, quic, framed(query))
+			if err != nil {
+				return err.Error()
+			}
+			return mdns.RcodeToString[int(reply[2+3]&0xf)] // after the length
+		},
+	} {
+		miss := ask(padded(t, 0, "n1.node.consul.", mdns.TypeA, false, dnstest.ForSlowPath))
+		hit := ask(padded(t, 0, "n1.node.consul.", mdns.TypeA, false))
+		if miss != "SERVFAIL" || hit != "NOERROR" {
+			t.Errorf("%s: a miss gets %s, a cached name %s", transport, miss, hit)
+		}
+	}
+}
