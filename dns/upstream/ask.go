@@ -128,6 +128,15 @@ func (r *Resolver) race(ctx context.Context, f *flight, order []member, got *res
 	}
 }
 
+// replyOf marks a reply with the upstream that sent it.
+func (f *flight) replyOf(m member, reply Reply) Reply {
+	reply.from = m.addr
+	if !m.preferred && !f.routes.Random {
+		return reply.asFailover()
+	}
+	return reply
+}
+
 // try asks one upstream and updates its health. A panic becomes an error, so that a bug does not stop the agent.
 func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 	u, timeout := m.upstream, f.routes.Timeout
@@ -150,7 +159,17 @@ func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 			r.check(u, timeout)
 		}
 	}}
+	defer func() {
+		if x.overdue && f.routes.CacheBytes > 0 {
+			r.awaitOverdue(f, m, x)
+		} else {
+			x.udp.close()
+		}
+	}()
 	reply, err := x.ask(ctx, f.question)
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		op.Source = nil // a reused socket would name its first port
+	}
 
 	_, refused := errors.AsType[refusal](err)
 	network, _ := errors.AsType[net.Error](err)
@@ -159,10 +178,7 @@ func (r *Resolver) try(ctx context.Context, f *flight, m member) (reply Reply) {
 		r.metrics.Tried("ok")
 		r.metrics.Replied(time.Since(begun))
 		u.answered(f.question, x.rtt)
-		if reply.from = u.addr; !m.preferred && !f.routes.Random {
-			return reply.asFailover()
-		}
-		return reply
+		return f.replyOf(m, reply)
 	case refused:
 		r.metrics.Tried("refused")
 	case errors.Is(cause, errLoop):

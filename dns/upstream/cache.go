@@ -115,7 +115,7 @@ func (c *replyCache) get(key []byte) *entry {
 }
 
 // put stores the result of a query that began in an epoch. A failure does not replace an answer that is fresh, or
-// expired for less than maxStale. A reply from a failover does not replace a fresh one from the preferred upstream.
+// expired for less than maxStale. Nothing replaces a fresh answer that beats it.
 func (c *replyCache) put(key string, f Reply, epoch uint64, now time.Time, maxStale time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +128,7 @@ func (c *replyCache) put(key string, f Reply, epoch uint64, now time.Time, maxSt
 			old.failed.Store(int64(age))
 			return
 		}
-		if f.failover && !old.reply.failover && old.reply.err == nil && old.fresh(age) {
+		if old.fresh(age) && old.reply.beats(&f) {
 			return
 		}
 		c.remove(old)

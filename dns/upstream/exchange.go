@@ -38,6 +38,9 @@ type exchange struct {
 
 	untested bool // silence may mean that the upstream drops EDNS, and the question can do without
 
+	udp     *socket       // nil until it is connected
+	query   []byte        // as sent over UDP
+	overdue bool          // no reply over UDP came within the timeout
 	rtt     time.Duration // of the reply over UDP
 	misses  int           // packets that were no reply to the query
 	noEDNS  []byte        // the query without EDNS, once it has been sent as a retry
@@ -45,7 +48,7 @@ type exchange struct {
 }
 
 // ask queries over UDP, and again over TCP if the reply is truncated or may be forged. If TCP fails, it returns a
-// truncated reply rather than none.
+// truncated reply rather than none. The caller closes x.udp.
 func (x *exchange) ask(ctx context.Context, q Question) (Reply, error) {
 	mode := x.to.edns.mode(time.Now())
 	edns := q.do || mode != ednsOff
@@ -54,16 +57,22 @@ func (x *exchange) ask(ctx context.Context, q Question) (Reply, error) {
 	if err != nil && !errors.Is(err, errMaybeForged) {
 		return Reply{}, err
 	}
-	fellBack := x.noEDNS != nil && (err != nil || matches(x.noEDNS, msg))
-	if fellBack && err == nil && !x.refused {
+	return x.complete(ctx, q, msg)
+}
+
+// complete turns the reply over UDP into the result of ask. msg is nil if that reply may be forged.
+func (x *exchange) complete(ctx context.Context, q Question, msg []byte) (Reply, error) {
+	edns := hasOPT(x.query)
+	fellBack := x.noEDNS != nil && (msg == nil || matches(x.noEDNS, msg))
+	if fellBack && msg != nil && !x.refused && !x.overdue {
 		x.testEDNS(x.to, q, x.timeout)
 	}
-	if err != nil || isTruncated(msg) {
+	if msg == nil || isTruncated(msg) {
 		whole, failed := x.overTCP(ctx, q.query(true, edns && !fellBack))
 		switch {
 		case failed == nil:
 			msg = whole
-		case err != nil || ctx.Err() != nil:
+		case msg == nil || ctx.Err() != nil:
 			return Reply{}, failed
 		}
 	}
@@ -80,11 +89,11 @@ func (x *exchange) ask(ctx context.Context, q Question) (Reply, error) {
 func (x *exchange) overTCP(ctx context.Context, query []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.timeout)
 	defer cancel()
-	conn, closeConn, err := x.connect(ctx, "tcp")
+	conn, err := x.connect(ctx, "tcp")
 	if err != nil {
 		return nil, err
 	}
-	defer closeConn()
+	defer conn.close()
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(query))), query...)); err != nil {
 		return nil, err
 	}
@@ -100,37 +109,31 @@ func (x *exchange) overTCP(ctx context.Context, query []byte) ([]byte, error) {
 		x.metrics.Tried("mismatch")
 		return nil, errMismatch
 	}
-	x.heard(x.to)
+	x.replied()
 	if isTruncated(reply) {
 		return nil, errTruncatedTCP
 	}
 	return reply, nil
 }
 
-// connect opens a socket to the upstream. It works until the end of ctx or the call of closeConn.
-func (x *exchange) connect(ctx context.Context, network string) (conn net.Conn, closeConn func(), err error) {
-	conn, err = x.dial(ctx, network, x.to.addr.String())
-	if err != nil {
-		return nil, nil, err
+// replied records a reply of any kind. An overdue one does not count, or a slow upstream would come first again.
+func (x *exchange) replied() {
+	if !x.overdue {
+		x.heard(x.to)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	return conn, func() {
-		stop()
-		_ = conn.Close()
-	}, nil
 }
 
 // overUDP sends a query and waits for the matching reply. Packets get lost, so it sends the query again when the reply
 // is late, and when half of the timeout has passed.
 //
-// Each query gets a new connected socket, so the kernel picks a random port and drops packets from other sources. A
-// socket pool would save system calls, but give forgers fixed ports.
+// The socket is connected for this query alone, so the kernel picks a random port and drops packets from other sources.
+// The caller closes x.udp.
 func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
-	conn, closeConn, err := x.connect(ctx, "udp")
+	conn, err := x.connect(ctx, "udp")
 	if err != nil {
 		return nil, err
 	}
-	defer closeConn()
+	x.udp, x.query = conn, query
 	begun := time.Now()
 	delay := x.delay(x.to, x.timeout)
 	if x.untested {
@@ -143,9 +146,13 @@ func (x *exchange) overUDP(ctx context.Context, query []byte) ([]byte, error) {
 		reply, err := x.receive(ctx, conn, query, begun.Add(wait))
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			x.rtt = time.Since(begun)
+			if err == nil {
+				conn.pool = &x.idle
+			}
 			return reply, err
 		}
 		if wait == x.timeout {
+			x.overdue = true
 			x.to.edns.timedOut()
 			return nil, err
 		}
@@ -190,7 +197,7 @@ func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, dea
 		case err != nil:
 			return nil, err
 		case x.noEDNS != nil && matches(x.noEDNS, got):
-			x.heard(x.to)
+			x.replied()
 			if x.refused {
 				x.turnOffEDNS(x.to)
 			}
@@ -201,7 +208,7 @@ func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, dea
 				return nil, errMaybeForged
 			}
 		case hasOPT(query) && refusesEDNS(got):
-			x.heard(x.to)
+			x.replied()
 			if !x.refused {
 				x.refused = true
 				if err := x.sendWithoutEDNS(conn, query); err != nil {
@@ -209,7 +216,7 @@ func (x *exchange) receive(ctx context.Context, conn net.Conn, query []byte, dea
 				}
 			}
 		default:
-			x.heard(x.to)
+			x.replied()
 			if hasOPT(query) {
 				x.to.edns.answered()
 			}

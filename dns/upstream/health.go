@@ -30,6 +30,7 @@ type upstream struct {
 	pinging     atomic.Bool               // a ping is outstanding
 	testingEDNS atomic.Bool               // see testEDNS
 	hedges      hedgeBudget               // for its late replies
+	overdue     chan struct{}             // one token per socket that waits for an overdue reply
 	probes      *rate.Limiter             // of loop probes
 	looped      atomic.Pointer[time.Time] // when it last sent a loop probe back
 
@@ -50,7 +51,8 @@ type health struct {
 func newUpstream(addr netip.AddrPort) *upstream {
 	return &upstream{
 		addr: addr, probes: rate.NewLimiter(rate.Every(probeInterval), probeBurst),
-		health: health{ping: Question{name: []byte{0}, qtype: dns.TypeNS}},
+		overdue: make(chan struct{}, maxOverdue),
+		health:  health{ping: Question{name: []byte{0}, qtype: dns.TypeNS}},
 	}
 }
 
@@ -171,6 +173,7 @@ func (h *health) pingQuery() []byte { return h.ping.query(false, false) }
 func (r *Resolver) send(ctx context.Context, u *upstream, query []byte, timeout time.Duration) error {
 	x := exchange{Resolver: r, to: u, timeout: timeout}
 	_, err := x.overUDP(ctx, query)
+	x.udp.close()
 	return err
 }
 

@@ -42,6 +42,7 @@ type Reply struct {
 	negative  bool           // NXDOMAIN, NODATA or a failure
 	truncated bool           // TC is set
 	failover  bool           // a preferred upstream gave no answer
+	overdue   bool           // it came after the timeout
 	cached    bool           // it comes from the cache, so its addresses are rotated
 	stale     bool           // see Stale
 }
@@ -225,6 +226,19 @@ func (f Reply) asFailover() Reply {
 		binary.BigEndian.PutUint32(f.msg[at:], min(binary.BigEndian.Uint32(f.msg[at:]), uint32(limit/time.Second)))
 	}
 	return f
+}
+
+// beats reports whether a fresh reply is better than one that arrives after it. An overdue one may be the older.
+func (f *Reply) beats(next *Reply) bool {
+	switch {
+	case f.err != nil:
+		return false
+	case next.err != nil:
+		return true
+	case f.failover != next.failover:
+		return next.failover
+	}
+	return next.overdue && !f.overdue
 }
 
 // mentions reports whether the reply has a record of a name at or below a domain, or an alias for such a name. The

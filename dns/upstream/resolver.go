@@ -45,6 +45,7 @@ type Deps struct {
 	Logger  *slog.Logger
 	Metrics *metrics.Recursor
 	// Dial connects to an upstream over "udp" or "tcp". If it is nil, the system's network is used.
+	// A *net.UDPConn may be connected again for later queries.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Lookup finds the addresses of a host name. If it is nil, the system's resolver does.
 	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -63,7 +64,8 @@ type Resolver struct {
 	probes   *loopProbes
 	loopLog  throttle.Log
 	renewals chan struct{} // one token per renewal in the background
-	buffers  sync.Pool     // of *[maxReply]byte
+	idle     socketPool
+	buffers  sync.Pool // of *[maxReply]byte
 
 	// Only Start and Reload set these.
 	started       bool
@@ -107,15 +109,18 @@ func (r *Resolver) Close() {
 	r.cancel()
 	r.mu.Unlock()
 	r.running.Wait()
+	r.idle.close()
 }
 
 // spawn runs work in the background, unless the resolver is closed.
-func (r *Resolver) spawn(work func()) {
+func (r *Resolver) spawn(work func()) (started bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.ctx.Err() == nil {
-		r.running.Go(work)
+	if r.ctx.Err() != nil {
+		return false
 	}
+	r.running.Go(work)
+	return true
 }
 
 // Rule returns the domain of the rule that applies to a question, or "". alone is set if there is no other rule.
@@ -142,12 +147,18 @@ func (r *Resolver) Cached(q Question) (Reply, bool) {
 			r.renew(rt.newFlight(q, netip.Addr{}))
 		}
 		r.metrics.Hit()
-	case e.usableStale(age, rt.MaxStale) && (e.failedLately(age) || rt.ruleFor(q.name).allDown()):
+	case e.usableStale(age, rt.MaxStale) && e.hopeless(age, rt.ruleFor(q.name)):
 		r.metrics.LookedUp("stale")
 	default:
 		return Reply{}, false
 	}
 	return e.aged(age), true
+}
+
+// hopeless reports whether the upstreams cannot be expected to renew an expired entry. One that is always overdue counts
+// as down, but still answers.
+func (e *entry) hopeless(age time.Duration, to *rule) bool {
+	return e.failedLately(age) || to.allDown() && !e.reply.overdue
 }
 
 func (to *rule) allDown() bool {
@@ -226,12 +237,24 @@ func (r *Resolver) fly(ctx context.Context, f *flight) (reply Reply, shared bool
 		if reply.err != nil && repeats {
 			reply.ttl = failureTTL
 		}
-		if cache := f.routes.cache; !errors.Is(reply.err, errCanceled) {
-			cache.put(f.key.question, reply, f.key.epoch, time.Now(), f.routes.MaxStale)
-			r.metrics.Cached(r.routes.Load().cache.size())
+		if errors.Is(reply.err, errCanceled) {
+			return reply
+		}
+		r.store(f, reply)
+		if reply.err != nil || reply.failover { // the overdue reply to an earlier flight may have come meanwhile
+			e, now := f.routes.cache.peek([]byte(f.key.question)), time.Now()
+			if e != nil && e.fresh(now.Sub(e.put)) && e.reply.beats(&reply) {
+				return e.aged(now.Sub(e.put))
+			}
 		}
 		return reply
 	})
+}
+
+// store caches the result of a flight.
+func (r *Resolver) store(f *flight, reply Reply) {
+	f.routes.cache.put(f.key.question, reply, f.key.epoch, time.Now(), f.routes.MaxStale)
+	r.metrics.Cached(r.routes.Load().cache.size())
 }
 
 // Flush removes the cached replies for a fully qualified name and for all names below it, and returns their number. That
