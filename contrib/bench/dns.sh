@@ -2,6 +2,7 @@
 # Measures the cost of muster's DNS, compared with a bare echo, Knot DNS, NSD and Unbound.
 #
 #   contrib/bench/dns.sh [-quick] [-workloads a1k,srv] [-json FILE] [-help for more]
+#   contrib/bench/dns.sh -client [-rows a,a100] [-states calm,no-servers] [-period 150ms] [-rounds 1] [-json FILE]
 #
 # Prints a table of server CPU time per query (user and system, all
 # threads) and queries per second, with ratios to the echo, for each workload:
@@ -31,6 +32,23 @@
 # one CPU, the load has another. Everything uses free ports on
 # loopback. Absolute figures say little on a shared machine: compare ratios of one run.
 #
+# With -client it prints a matrix instead: each kind of name at a client agent, in each state of its cluster.
+# A cell is the CPU time per query as a multiple of a plain A query at a calm client, with the share of path="slow".
+# dns/matrix_cells.go lists the rows. The states are:
+#
+#   calm, no-servers      with its server, and after that has died
+#   knot                  Knot DNS with the same addresses. For a100 it sends only TC
+#   consul, consul-cache  a Consul client with its servers' time, without and with use_cache
+#   enrolled, token       a cluster from muster init, without and with a DNS token that hides a node; no dc2
+#   signed                DNSSEC is on, and the queries have DO
+#   brake, slow-start     two thirds of the instances have failed, or have just recovered
+#   announced             no server, and another client announces a failure
+#   no-majority           at one of two servers, after the other has died
+#   restart               the client has restarted and has not reached a server
+#   churn                 100 health changes a second in the services that are asked for
+#
+# Consul is $CONSUL, or comes from PATH or conda-forge. CONSUL=none leaves it out.
+#
 # SERVER_CPU and LOAD_CPU (default 0 and 1) choose the CPUs. MUSTER names a
 # binary to measure instead of a build of this tree.
 . "$(dirname "$0")/../test/lib.sh"
@@ -40,5 +58,12 @@ setup ''
 build ./contrib/bench/load ./contrib/bench/dns
 gcc -O2 -pthread -o "$tmp/build/echo" contrib/bench/echo/*.c -lssl -lcrypto
 
+if [[ " $* " == *' -client '* ]]; then
+  set -- -net "$(random_net)" "$@"
+  if [ "${CONSUL:-}" != none ]; then
+    consul=${CONSUL:-$(conda_program consul)} || skip 'Consul, which cannot be installed'
+    set -- -consul "$consul" "$@"
+  fi
+fi
 supervise taskset -c "${LOAD_CPU:-1}" "$tmp/build/dns" -dir "$tmp" \
   -muster "$MUSTER" -echo "$tmp/build/echo" -load "$tmp/build/load" -core "${SERVER_CPU:-0}" "$@"

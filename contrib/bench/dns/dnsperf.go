@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -35,23 +36,33 @@ func runDnsperf(ctx context.Context, s *server, file string, period time.Duratio
 	if mode == "doh" {
 		return runH2load(ctx, s, file, period)
 	}
+	flags = append([]string{"-e", "-m", cmp.Or(mode, "udp")}, flags...)
+	found, err := dnsperf(ctx, "127.0.0.1:"+strconv.Itoa(s.portFor(mode)), file, period, flags)
+	if err != nil {
+		return load{}, fmt.Errorf("%s: %w", s.name, err)
+	}
+	return found, nil
+}
+
+// dnsperf is runDnsperf for any IPv4 address. Its queries have no EDNS unless flags say so.
+func dnsperf(ctx context.Context, addr, file string, period time.Duration, flags []string) (load, error) {
+	ctx, cancel := context.WithTimeout(ctx, period+15*time.Second) // dnsperf can hang at an overloaded server
+	defer cancel()
+	host, port, _ := strings.Cut(addr, ":")
 	args := []string{
-		"-s", "127.0.0.1", "-p", strconv.Itoa(s.portFor(mode)), "-d", file, "-e",
+		"-s", host, "-p", port, "-d", file,
 		"-c", strconv.Itoa(clientSockets), "-q", strconv.Itoa(outstanding), "-t", "2", "-W",
 		"-l", strconv.FormatFloat(period.Seconds(), 'f', -1, 64),
 		"-O", "suppress=timeouts,unexpected,congestion,sockready",
 	}
 	args = append(args, flags...)
-	if mode != "" {
-		args = append(args, "-m", mode)
-	}
 	out, err := exec.CommandContext(ctx, "dnsperf", args...).CombinedOutput()
 	if err != nil {
-		return load{}, fmt.Errorf("dnsperf against %s: %w: %.500s", s.name, err, out)
+		return load{}, fmt.Errorf("dnsperf: %w: %.500s", err, out)
 	}
 	found, err := parseDnsperf(string(out))
 	if err != nil {
-		return load{}, fmt.Errorf("dnsperf against %s: %w in %.500q", s.name, err, out)
+		return load{}, fmt.Errorf("dnsperf: %w in %.500q", err, out)
 	}
 	return found, nil
 }

@@ -29,7 +29,8 @@ func version(program string, args ...string) string {
 	out, _ := exec.Command(program, args...).CombinedOutput()
 	for line := range bytes.Lines(out) {
 		text := strings.TrimSpace(string(line))
-		if strings.Contains(strings.ToLower(text), "version ") || strings.HasPrefix(text, "muster ") {
+		first, _, _ := strings.Cut(text, " ")
+		if strings.Contains(strings.ToLower(text), "version ") || first == "muster" || first == "Consul" {
 			return text
 		}
 	}

@@ -5,9 +5,12 @@
 //
 // This program and dnsperf run on the core that it was started on. Each server runs with one worker on the core named
 // by -core. All servers serve the same names and stay up for all rounds. Only one is under load at a time.
+//
+// With -client it measures a matrix instead: each kind of name at a client agent, in each state of its cluster.
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +38,9 @@ type options struct {
 	load      string
 	rate      int     // changes per second under churn
 	upstream  *server // where muster and Unbound forward to; set by startAll
+
+	client bool // measure the matrix instead of the workloads
+	matrixOptions
 }
 
 func main() {
@@ -56,9 +62,15 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	machine := describeMachine(o)
+	if o.consul != "" {
+		machine += "; " + version(o.consul, "version")
+	}
 	fmt.Println(machine)
 	if err := o.record(map[string]any{"machine": machine}); err != nil {
 		return err
+	}
+	if o.client {
+		return runMatrix(ctx, o)
 	}
 	var all []measurement
 	for _, set := range setsOf(o.workloads) {
@@ -89,15 +101,20 @@ func createCertificates(ctx context.Context, o options) error {
 func parse(args []string) (o options, closeJSON func() error, err error) {
 	flags := flag.NewFlagSet("dns.sh", flag.ContinueOnError)
 	chosen := flags.String("workloads", strings.Join(workloadNames(), ","), "what to measure, in this order")
-	flags.DurationVar(&o.period, "period", 10*time.Second, "length of one measurement")
+	flags.DurationVar(&o.period, "period", 0, "length of one measurement (default 10s, with -client 150ms)")
 	quick := flags.Bool("quick", false, "the same as -period 3s")
-	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each figure, of which the median counts")
+	flags.IntVar(&o.rounds, "rounds", 0, "measurements of each figure; the median counts (default 3, with -client 1)")
 	flags.IntVar(&o.rate, "rate", 100, "health changes a second under churn")
 	flags.StringVar(&o.core, "core", "0", "CPU of the servers")
 	flags.StringVar(&o.dir, "dir", "", "directory for everything that is written")
 	flags.StringVar(&o.muster, "muster", "", "the muster program")
 	flags.StringVar(&o.echo, "echo", "", "the echo program")
 	flags.StringVar(&o.load, "load", "", "the load program")
+	flags.BoolVar(&o.client, "client", false, "measure each kind of name at a client agent, in each state")
+	rowList := flags.String("rows", "", "with -client: the kinds of names (default all)")
+	stateList := flags.String("states", "", "with -client: the states and peers (default all)")
+	flags.StringVar(&o.consul, "consul", "", "with -client: the Consul program")
+	flags.StringVar(&o.net, "net", "127.0.53", "with -client: first three octets of the agents' addresses")
 	path := flags.String("json", "", "file for one JSON line per measurement")
 	if err := flags.Parse(args); err != nil {
 		return o, nil, err
@@ -105,13 +122,24 @@ func parse(args []string) (o options, closeJSON func() error, err error) {
 	if *quick {
 		o.period = 3 * time.Second
 	}
+	period, shortest, rounds := 10*time.Second, time.Second, 3
+	if o.client {
+		period, shortest, rounds = 150*time.Millisecond, 10*time.Millisecond, 1
+	}
+	o.period, o.rounds = cmp.Or(o.period, period), cmp.Or(o.rounds, rounds)
 	if o.dir == "" || o.muster == "" || o.echo == "" || o.load == "" {
 		return o, nil, errors.New("-dir, -muster, -echo and -load are needed; dns.sh sets them")
 	}
-	if o.rounds < 1 || o.rate < 1 || o.period < time.Second {
-		return o, nil, errors.New("-rounds and -rate must be at least 1, -period at least 1s")
+	if o.rounds < 1 || o.rate < 1 || o.period < shortest {
+		return o, nil, fmt.Errorf("-rounds and -rate must be at least 1, -period at least %s", shortest)
 	}
 	if o.workloads, err = findWorkloads(*chosen); err != nil {
+		return o, nil, err
+	}
+	if o.rows, err = choose(rows, *rowList, func(r row) string { return r.name }); err != nil {
+		return o, nil, err
+	}
+	if o.states, err = choose(states, *stateList, func(s state) string { return s.name }); err != nil {
 		return o, nil, err
 	}
 	if *path == "" {

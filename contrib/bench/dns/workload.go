@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"muster/contrib/bench/names"
 )
@@ -95,15 +94,7 @@ func workloadNames() []string {
 
 // findWorkloads returns the workloads of a comma-separated list.
 func findWorkloads(list string) ([]*workload, error) {
-	var found []*workload
-	for name := range strings.SplitSeq(list, ",") {
-		at := slices.IndexFunc(workloads(), func(w *workload) bool { return w.name == name })
-		if at < 0 {
-			return nil, fmt.Errorf("workload %q is not one of %s", name, strings.Join(workloadNames(), ", "))
-		}
-		found = append(found, workloads()[at])
-	}
-	return found, nil
+	return choose(workloads(), list, func(w *workload) string { return w.name })
 }
 
 // setsOf returns the catalogs that workloads need, each once.
