@@ -22,6 +22,27 @@ func Verify(r io.Reader, visit func(state.Row)) (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
+	return verifyState(m, st, visit)
+}
+
+// verifyForSaving is [Verify], but accepts the rows of a later release if the archive's checksums match. So backups
+// continue on hosts that are upgraded after the servers.
+func verifyForSaving(r io.Reader) (Meta, error) {
+	m, st, err := Open(r)
+	if err != nil {
+		return Meta{}, err
+	}
+	if _, err := verifyState(m, st, nil); !errors.Is(err, state.ErrUnknownKind) {
+		return m, err
+	}
+	if _, err := io.Copy(io.Discard, st); err != nil {
+		return Meta{}, fmt.Errorf("read snapshot: %w", err)
+	}
+	return m, nil
+}
+
+// verifyState decodes an archive's state, and compares it with the Meta.
+func verifyState(m Meta, st io.Reader, visit func(state.Row)) (Meta, error) {
 	content, err := state.Inspect(st, visit)
 	switch {
 	case err != nil:

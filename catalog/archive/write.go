@@ -114,7 +114,7 @@ func (t *hashingWriter) text() string { return fmt.Sprintf("%x", t.sum.Sum(nil))
 // it.
 func Save(path string, r io.Reader) (m Meta, kept *Kept, err error) {
 	err = atomicfile.ReplaceBy(path, func(w io.Writer) error {
-		if m, err = Verify(io.TeeReader(r, w), nil); err != nil {
+		if m, err = verifyForSaving(io.TeeReader(r, w)); err != nil {
 			return err
 		}
 		kept, err = preserveOld(path, m)

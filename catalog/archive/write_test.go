@@ -2,7 +2,10 @@ package archive
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -157,6 +160,25 @@ func TestSaveKeepsWhatTheNewOneLacks(t *testing.T) {
 			if got, _ := os.ReadFile(kept.Path); !bytes.Equal(got, old) || kept.Index != tc.old.Applied() {
 				t.Errorf("%s: %s does not hold the former snapshot", what, kept.Path)
 			}
+		}
+	}
+}
+
+func TestSaveAcceptsKindsOfLaterReleases(t *testing.T) {
+	rows := persisted(t, sample(t))
+	rows[16] = 200 // the kind of the first record
+	meta, err := json.Marshal(Meta{Format: Format, Version: Version, StateBytes: int64(len(rows))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for sum, saved := range map[[sha256.Size]byte]bool{sha256.Sum256(rows): true, sha256.Sum256(nil): false} {
+		list := sums(meta, fmt.Sprintf("%x", sum))
+		data := gzipped(t, tarred(t, file(metaName, meta), file(stateName, rows), file(sumsName, list)))
+		refused(t, "a later kind", data)
+		path := filepath.Join(t.TempDir(), "a.snap")
+		_, _, err := Save(path, bytes.NewReader(data))
+		if got, _ := os.ReadFile(path); (err == nil) != saved || bytes.Equal(got, data) != saved {
+			t.Errorf("the checksum matches: %v; saved %d of %d bytes: %v", saved, len(got), len(data), err)
 		}
 	}
 }

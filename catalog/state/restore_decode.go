@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -136,12 +137,15 @@ func (p *decodeChunk) decode(r *rowDecoder) error {
 	return nil
 }
 
+// ErrUnknownKind means that a record comes from a later release, or is damaged.
+var ErrUnknownKind = errors.New("unknown kind")
+
 // add decodes one record.
 func (p *decodeChunk) add(r *rowDecoder, k recordKind, body []byte) error {
 	if len(p.runs) == 0 || p.runs[len(p.runs)-1].kind != k {
 		d := schema.byKind[k]
 		if d == nil {
-			return fmt.Errorf("unknown kind %d", k)
+			return fmt.Errorf("%w %d", ErrUnknownKind, k)
 		}
 		p.runs = append(p.runs, kindRun{k, d.newRun()})
 	}
