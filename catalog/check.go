@@ -14,7 +14,7 @@ type Check struct {
 	ID          string // unique on its node
 	Name        string // free text
 	Status      Status
-	Condition   Condition `json:",omitempty"`
+	Condition   Condition `json:",omitempty" level:"5"`
 	Notes       string    `json:",omitempty"` // free text
 	Output      string    `json:",omitempty"` // output of the last probe, at most MaxCheckOutput bytes
 	ServiceID   string    `json:",omitempty"` // empty for a check of the node itself

@@ -17,7 +17,7 @@ type ServiceDefinition struct {
 	ID                string                    `key:"id"` // empty: Name
 	Name              string                    `key:"name"`
 	Tags              []string                  `key:"tags"`
-	TagRules          []TagRuleDefinition       `key:"tag_rules" json:",omitempty"`
+	TagRules          []TagRuleDefinition       `key:"tag_rules" json:",omitempty" level:"5"`
 	Address           string                    `key:"address"` // empty: the node's
 	Port              int                       `key:"port"`
 	Ports             []ServicePort             `key:"ports"` // named ports; one is the default

@@ -16,18 +16,18 @@ type Instance struct {
 	ID                string                    // unique on its node
 	Name              string                    // name of its service
 	Tags              []string                  `json:",omitempty"`
-	TagRules          []TagRule                 `json:",omitempty"` // must not be modified; Tags has the tags that they give now
-	Address           string                    `json:",omitempty"` // empty: the node's address
-	Port              int                       `json:",omitempty"` // 0: none
-	Ports             []ServicePort             `json:",omitempty"` // named ports; Port is the default among them
+	TagRules          []TagRule                 `json:",omitempty" level:"5"` // must not be modified; Tags has the tags that they give now
+	Address           string                    `json:",omitempty"`           // empty: the node's address
+	Port              int                       `json:",omitempty"`           // 0: none
+	Ports             []ServicePort             `json:",omitempty" level:"1"` // named ports; Port is the default among them
 	TaggedAddresses   map[string]ServiceAddress `json:",omitempty"`
 	Meta              map[string]string         `json:",omitempty"`
 	Weights           Weights
-	EnableTagOverride bool         `json:",omitempty"` // others may change the tags, and the agent keeps their changes
-	DNS               *InstanceDNS `json:",omitempty"` // nil: the defaults
-	Locality          *Locality    `json:",omitempty"` // nil: the node's
-	Guard             *Guard       `json:",omitempty"` // nil: none
-	Mesh              *Mesh        `json:",omitempty"` // nil: none
+	EnableTagOverride bool         `json:",omitempty"`           // others may change the tags, and the agent keeps their changes
+	DNS               *InstanceDNS `json:",omitempty"`           // nil: the defaults
+	Locality          *Locality    `json:",omitempty"`           // nil: the node's
+	Guard             *Guard       `json:",omitempty"`           // nil: none
+	Mesh              *Mesh        `json:",omitempty" level:"1"` // nil: none
 	CreateIndex       uint64
 	ModifyIndex       uint64
 }
@@ -56,8 +56,8 @@ func (i *Instance) HasTag(tag string) bool {
 	return slices.ContainsFunc(i.Tags, func(t string) bool { return EqualFold(t, tag) })
 }
 
-// SameAs reports whether two instances are equal apart from their indexes, address limits and tag rules. Followers of
-// older releases drop the last two.
+// SameAs reports whether two instances are equal apart from their indexes and the fields that are newer than
+// [LevelDigests]. Followers of all releases move their indexes by it, so it must not compare more.
 func (i *Instance) SameAs(o *Instance) bool {
 	return i.Node == o.Node && i.ID == o.ID && i.Name == o.Name && slices.Equal(i.Tags, o.Tags) &&
 		i.Address == o.Address && i.Port == o.Port && slices.Equal(i.Ports, o.Ports) && maps.Equal(i.TaggedAddresses, o.TaggedAddresses) &&
@@ -139,14 +139,14 @@ type InstanceDNS struct {
 	// SVCB records (RFC 9460).
 	ALPN []string `key:"alpn" json:",omitempty"`
 	// AddressLimit is the maximum number of A records, and of AAAA records, in an answer with this instance. Each reply
-	// draws them anew. 0 means no limit. Followers of older releases drop it, so a change of it alone moves no index.
-	AddressLimit int `key:"address_limit" json:",omitempty"`
+	// draws them anew. 0 means no limit.
+	AddressLimit int `key:"address_limit" json:",omitempty" level:"5"`
 }
 
 // Preset sets the default priority before decoding.
 func (d *InstanceDNS) Preset() { *d = InstanceDNS{Priority: DefaultPriority} }
 
-// Equal reports whether both have the same settings, apart from AddressLimit. Nil equals only nil.
+// Equal reports whether both have the same settings, as far as [Instance.SameAs] compares them. Nil equals only nil.
 func (d *InstanceDNS) Equal(o *InstanceDNS) bool {
 	if d == nil || o == nil {
 		return d == o
@@ -175,13 +175,6 @@ func (i *Instance) AddressLimit() int {
 		return 0
 	}
 	return i.DNS.AddressLimit
-}
-
-// WithoutAddressLimit returns a copy of the instance as older releases decode it. It must have DNS settings.
-func (i *Instance) WithoutAddressLimit() *Instance {
-	plain, dns := *i, *i.DNS
-	plain.DNS, dns.AddressLimit = &dns, 0
-	return &plain
 }
 
 // Limits of an instance's DNS settings.

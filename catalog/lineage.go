@@ -17,6 +17,8 @@ import (
 // persisted rows need the same check, because older builds stop at what they cannot read. Feed followers have no level,
 // so the feed must carry rows as the servers stored them.
 //
+// A new field of a command, a row or a definition names its level in a tag; see [muster/catalog/pkg/levels].
+//
 // Level 1 adds:
 //   - SetLevel itself, and a lineage that servers compare before they follow each other
 //   - writing a key's current value is no change
@@ -50,7 +52,20 @@ import (
 //   - the tag rules of an instance
 //   - copies of the primary datacenter's tokens, policies and roles
 //   - holds, and the IDs of their checks
-const Level = 5
+//
+// Level 6 adds:
+//   - a registration that changes only an address limit, tag rules or a later field moves the instance's indexes
+//   - raft's snapshots start with their level
+const Level = 6
+
+// RequireKnownLevel returns an error if this build lacks the rules of a level.
+func RequireKnownLevel(level int) error {
+	if level <= Level {
+		return nil
+	}
+	return fmt.Errorf("the cluster uses the rules of level %d, this version of muster knows level %d: upgrade this server",
+		level, Level)
+}
 
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
 // records.
@@ -61,6 +76,9 @@ const LevelDNS = 3
 
 // LevelEnrolment is the level that adds the cluster's CA, invitations and enrolled hosts.
 const LevelEnrolment = 4
+
+// LevelDigests is the first level whose agents compare digests. All of them know the fields up to this level.
+const LevelDigests = 4
 
 // LevelLogins is the level that adds auth methods and binding rules.
 const LevelLogins = 5
@@ -82,6 +100,10 @@ const LevelACLCopies = 5
 
 // LevelHolds is the level that adds holds.
 const LevelHolds = 5
+
+// LevelFields is the level from which every field of a registration moves indexes, and new fields are hashed and saved
+// by their tags alone.
+const LevelFields = 6
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

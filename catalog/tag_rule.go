@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"muster/catalog/pkg/levels"
 )
 
 // TagRuleDefinition gives an instance a tag for as long as its conditions hold.
@@ -28,11 +30,6 @@ type TagRule struct {
 	Failing bool `json:",omitempty"`
 	// ClaimIndex is the raft index at which the claim began, or 0 without a claim. The state sets it.
 	ClaimIndex uint64 `json:",omitempty"`
-}
-
-// SameDefinition reports whether two rules have the same tag, lock and exclusiveness.
-func (r TagRule) SameDefinition(o TagRule) bool {
-	return r.Tag == o.Tag && r.Lock == o.Lock && r.Exclusive == o.Exclusive
 }
 
 // MaxTagRules is the most tag rules of one instance.
@@ -88,15 +85,31 @@ func (i *Instance) AwaitsTag(r TagRule) bool {
 	return r.Exclusive && r.ClaimIndex != 0 && !i.HasTag(r.Tag)
 }
 
-// SameRegistration reports whether two instances are equal apart from what the state sets: their indexes, their claims
-// and the tags that follow from those. Like [Instance.SameAs], it ignores address limits.
-func (i *Instance) SameRegistration(o *Instance) bool {
-	if len(i.TagRules)+len(o.TagRules) == 0 {
-		return i.SameAs(o)
+// SameDefinition reports whether two instances are equal in all that a user defines. It ignores their indexes, their
+// claims, the tags that follow from those, and the results of tag checks.
+func (i *Instance) SameDefinition(o *Instance) bool {
+	a, b := i.defined(), o.defined()
+	return a.SameAs(b) && levels.SameAfter(LevelDigests, a, b)
+}
+
+// defined returns the instance without what its agent and the state make of its tag rules.
+func (i *Instance) defined() *Instance {
+	if len(i.TagRules) == 0 {
+		return i
 	}
-	a, b := *i, *o
-	a.Tags, b.Tags = i.FixedTags(), o.FixedTags()
-	return a.SameAs(&b) && slices.EqualFunc(i.TagRules, o.TagRules, func(x, y TagRule) bool { return x.SameDefinition(y) && x.Failing == y.Failing })
+	plain := *i
+	plain.Tags, plain.TagRules = i.FixedTags(), slices.Clone(i.TagRules)
+	for n := range plain.TagRules {
+		r := &plain.TagRules[n]
+		r.Failing, r.ClaimIndex = false, 0
+	}
+	return &plain
+}
+
+// SameRegistration reports whether two instances have the same definition, and the same results of tag checks.
+func (i *Instance) SameRegistration(o *Instance) bool {
+	sameResult := func(a, b TagRule) bool { return a.Failing == b.Failing }
+	return i.SameDefinition(o) && slices.EqualFunc(i.TagRules, o.TagRules, sameResult)
 }
 
 // tagRules converts the definitions to rules whose checks have not passed yet.

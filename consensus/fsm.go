@@ -202,7 +202,11 @@ type fsmSnapshot struct {
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	s.host.beforePersist()
-	if err := s.view.Persist(sink); err != nil {
+	_, err := sink.Write(levelHeader(s.view.Level()))
+	if err == nil {
+		err = s.view.Persist(sink)
+	}
+	if err != nil {
 		sink.Cancel() // the first error is the one to report
 		return err
 	}
@@ -259,6 +263,9 @@ func (f *fsm) load(rc io.ReadCloser) error {
 
 // restoreState replaces the state by the snapshot at index.
 func (f *fsm) restoreState(in *bufio.Reader, index uint64) error {
+	if err := readLevelHeader(in); err != nil {
+		return fmt.Errorf("header of the snapshot: %w", err)
+	}
 	head, err := in.Peek(len(restoredMagic))
 	switch {
 	case err != nil: // Restore reports a short read

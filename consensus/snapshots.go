@@ -168,7 +168,8 @@ func restoreHeader(h catalog.Ancestry) ([]byte, error) {
 	if len(text) > maxAncestryBytes {
 		return nil, fmt.Errorf("the history has %d bytes, the limit is %d", len(text), maxAncestryBytes)
 	}
-	return append(binary.BigEndian.AppendUint16([]byte(continuedMagic), uint16(len(text))), text...), nil
+	head := append(levelHeader(h.Level), continuedMagic...)
+	return append(binary.BigEndian.AppendUint16(head, uint16(len(text))), text...), nil
 }
 
 // readAncestry reads the ancestry that follows continuedMagic.

@@ -110,7 +110,7 @@ func (t Tables) LoginTokens(method string) iter.Seq[string] {
 	return t.referrers(ofMethod, folded(method), ofToken)
 }
 
-// WithoutLogin returns the token as releases without logins hold it.
+// WithoutLogin returns the token without the fields that only a login may set.
 func (t Token) WithoutLogin() Token {
 	t.AuthMethod, t.Workload = "", ""
 	return t

@@ -242,10 +242,10 @@ func diff[V Row](was, now btree.Map[V], removed, added func(Row)) {
 	now.Diff(was, ifWritten(removed), ifWritten(added))
 }
 
-// Canonical returns the token without its secret, login and derived fields. That form is the same on all agents and releases.
+// Canonical returns the token without its secret and derived fields. That form is the same on servers and clients.
 func (t Token) Canonical() Token {
 	t.Hash, t.Copied = nil, false // older client agents drop the mark
-	return t.WithoutLogin().Redact()
+	return t.Redact()
 }
 
 // Canonical returns the policy without derived fields and built-in rules.

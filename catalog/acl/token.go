@@ -18,8 +18,8 @@ type Token struct {
 	// Local tokens exist in their own datacenter only.
 	Local bool
 	// AuthMethod names the method of the login that made the token, and Workload is the subject of its JWT.
-	AuthMethod string `json:",omitempty"`
-	Workload   string `json:",omitempty"`
+	AuthMethod string `json:",omitempty" level:"5"`
+	Workload   string `json:",omitempty" level:"5"`
 	// ExpirationTTL is the lifetime of a new token. Only requests have it; rows have ExpirationTime.
 	ExpirationTTL  time.Duration `json:",omitempty"`
 	ExpirationTime *time.Time    `json:",omitempty"` // nil: never

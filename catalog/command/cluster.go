@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"fmt"
 	"time"
 
 	"muster/catalog"
@@ -26,8 +25,8 @@ func (c *SetLevel) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &in); err != nil {
 		return err
 	}
-	if in.Level > catalog.Level {
-		return fmt.Errorf("the cluster uses the rules of level %d, this version of muster knows level %d: upgrade this server", in.Level, catalog.Level)
+	if err := catalog.RequireKnownLevel(in.Level); err != nil {
+		return err
 	}
 	*c = SetLevel(in)
 	return nil

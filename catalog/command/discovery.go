@@ -32,7 +32,7 @@ type SetStatus struct {
 	Node      string
 	CheckID   string
 	Status    catalog.Status
-	Condition catalog.Condition `json:",omitempty"`
+	Condition catalog.Condition `json:",omitempty" level:"5"`
 	Output    string            `json:",omitempty"`
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/atomicfile"
+	"muster/catalog/pkg/levels"
 )
 
 // disk stores each registration in its own file, which is replaced atomically. The file name is the hash of the ID,
@@ -165,9 +166,14 @@ func (d *disk) remove(path string) error {
 
 // A record file has the header line "muster-local VERSION SHA256", followed by a JSON body. The hash covers the magic,
 // the version and the body.
+//
+// Releases up to recordLevel refuse a field that they do not know, but read only the body's first value. So that value
+// has no later fields. If the record has any, it follows once more, in full. A release that saves the registration
+// again thereby drops the fields that it does not know.
 const (
 	recordMagic   = "muster-local"
 	recordVersion = "1"
+	recordLevel   = 5
 )
 
 // record is the body of a file: either a service with its attached checks, or a standalone check. Its field names are
@@ -185,8 +191,17 @@ func (r record) id() string {
 	return r.Check.ID
 }
 
-func encodeRecord(r record) ([]byte, error) {
-	body, err := json.MarshalIndent(r, "", "\t")
+func encodeRecord(r record) ([]byte, error) { return encodeRecordFor(recordLevel, r) }
+
+// encodeRecordFor returns a file that the release of a level can read.
+func encodeRecordFor(level int, r record) ([]byte, error) {
+	older := levels.At(level, &r)
+	body, err := json.MarshalIndent(older, "", "\t")
+	if err == nil && older != &r {
+		var full []byte
+		full, err = json.MarshalIndent(r, "", "\t")
+		body = slices.Concat(body, []byte("\n"), full)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("encode registration: %w", err)
 	}
@@ -214,10 +229,16 @@ func decodeRecord(data []byte) (record, error) {
 		return record{}, errors.New("damaged: the checksum does not match")
 	}
 	dec := json.NewDecoder(bytes.NewReader(body))
-	dec.DisallowUnknownFields() // unknown fields would be lost at the next write
+	dec.DisallowUnknownFields() // no release writes any into the first value
 	var r record
 	if err := dec.Decode(&r); err != nil {
 		return record{}, fmt.Errorf("written by another build: %w", err)
+	}
+	if dec.More() {
+		r = record{}
+		if err := json.Unmarshal(body[dec.InputOffset():], &r); err != nil {
+			return record{}, fmt.Errorf("written by another build: %w", err)
+		}
 	}
 	if (r.Service == nil) == (r.Check == nil) {
 		return record{}, errors.New("holds neither one service nor one check")

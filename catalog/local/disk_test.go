@@ -2,11 +2,14 @@ package local
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -220,4 +223,26 @@ func TestDiskFailureChangesNothing(t *testing.T) {
 		t.Errorf("have %q", got)
 	}
 	must(t, os.Rename(s.disk.services+".away", s.disk.services), s.Register(svc("b"), false))
+}
+
+// The address limit stands in for a later field, and level 4 for the release that a client goes back to.
+func TestLaterFieldsAreSavedApart(t *testing.T) {
+	known, full := fullDefinition(), fullDefinition()
+	full.DNS.AddressLimit = 2
+	data, err := encodeRecordFor(4, record{Service: &full})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, body, _ := bytes.Cut(bytes.TrimSpace(data), []byte("\n"))
+	var older record
+	if err := json.NewDecoder(bytes.NewReader(body)).Decode(&older); err != nil || !reflect.DeepEqual(older.Service, &known) {
+		t.Errorf("the older release reads %+v: %v", older.Service, err)
+	}
+	body = bytes.Replace(body, []byte(`"AddressLimit"`), []byte(`"Unknown": 1, "AddressLimit"`), 1)
+	ofNext := fmt.Appendf(nil, "%s %s %s\n%s\n", recordMagic, recordVersion, recordSum(recordVersion, body), body)
+	for release, file := range map[string][]byte{"this": data, "the next": ofNext} {
+		if r, err := decodeRecord(file); err != nil || !reflect.DeepEqual(r.Service, &full) {
+			t.Errorf("a file of %s release has %+v: %v", release, r.Service, err)
+		}
+	}
 }

@@ -170,8 +170,8 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 		}
 		_, unconfirmed := d.unconfirmed.instances[id]
 		unconfirmed = unconfirmed || d.rewriteChecks && len(want.TagRules) > 0 // the row holds results of checks
-		// A catalog below level 5 drops the address limit and tag rules. Each pass offers them again, until they are stored.
-		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) || want.AddressLimit() != have.AddressLimit() {
+		// The catalog drops the fields that its level lacks. Each pass offers them again, until they are stored.
+		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
 			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
 	}

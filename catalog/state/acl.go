@@ -24,8 +24,7 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 	if err := t.protectCopy(c.Change); err != nil && !c.Checked {
 		return command.Result{}, err
 	}
-	change := t.withStorableLogin(c.Change)
-	next, err := t.acl.Apply(t.index, change)
+	next, err := t.acl.Apply(t.index, c.Change)
 	if err != nil {
 		return command.Result{}, wrapACLError(err)
 	}
@@ -40,7 +39,7 @@ func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
 		t.hasher.changeACL(&t.sums, t.acl, next)
 		t.acl = next
 		t.touch(resACL)
-		t.sendToFollowers(tokensTable.audience(), &command.ChangeACL{Change: change.Redact(), Checked: true})
+		t.sendToFollowers(tokensTable.audience(), &command.ChangeACL{Change: c.Change.Redact(), Checked: true})
 	}
 	return command.Result{OK: true}, nil
 }
@@ -105,10 +104,10 @@ type aclDescriptor[T any] struct {
 var tokensTable = &aclDescriptor[acl.Token]{
 	rowType: rowType[acl.Token]{
 		kind: recordToken, name: "ACL tokens", copied: true, since: catalog.LevelACL, resources: aclPrefix,
-		redact:    func(r *acl.Token) *acl.Token { return new(r.Redact()) },
-		hash:      func(h *hasher, r *acl.Token) uint64 { return h.json(recordToken, r.Canonical()) },
-		hashLater: hashLogin,
-		size:      sizeAsKey[acl.Token],
+		redact:     func(r *acl.Token) *acl.Token { return new(r.Redact()) },
+		hash:       func(h *hasher, r *acl.Token) uint64 { return h.json(recordToken, r.Canonical()) },
+		hashLevel5: hashLogin,
+		size:       sizeAsKey[acl.Token],
 	},
 	rows: acl.Tables.TokenRows,
 }

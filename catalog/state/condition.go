@@ -8,11 +8,11 @@ import (
 	"muster/catalog/health"
 )
 
-// withStorableConditions returns a command without the conditions that the current level does not know. Older servers
-// drop them when they decode it. A follower stores what its server stored.
+// withStorableConditions returns a command without the conditions that do not fit their checks. A follower stores
+// what its server stored.
 func (t *tx) withStorableConditions(cmd command.Command) command.Command {
 	unknown := func(id string, status catalog.Status, is catalog.Condition) bool {
-		return is != "" && !t.follower && (t.level < catalog.LevelHealth || !health.Storable(id, status, is))
+		return is != "" && !t.follower && !health.Storable(id, status, is)
 	}
 	switch c := cmd.(type) {
 	case *command.SetStatus:

@@ -53,8 +53,8 @@ type rowType[T any] struct {
 
 	// hash replaces the hash of the redacted record. Its result must be the same in every release; see [DigestVersion].
 	hash func(h *hasher, row *T) uint64
-	// hashLater hashes a field that a later level added, and returns the audience that holds it.
-	hashLater func(h *hasher, row *T) (audience, uint64)
+	// hashLevel5 hashes the fields of that level. Later ones need no function.
+	hashLevel5 func(h *hasher, row *T) uint64
 	// rowAudience is set if rows differ in who holds them.
 	rowAudience func(row *T) audience
 	// size is set if the rows count against the limit of stored data. hashed is the length of the hashed form.

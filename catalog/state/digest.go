@@ -79,15 +79,11 @@ func (r *rowType[T]) count(h *hasher, sums *rowSums, row *T, sign int) {
 	if h == nil {
 		return
 	}
-	sums.hashes[r.audienceOf(row)] += uint64(sign) * r.hashOf(h, row)
+	r.countFields(h, sums, row, uint64(sign))
 	if r.size != nil {
 		size := r.size(row, len(h.w.Data))
 		sums.stored.Services += sign * size.Services
 		sums.stored.Keys += sign * size.Keys
-	}
-	if r.hashLater != nil {
-		who, hash := r.hashLater(h, row)
-		sums.hashes[who] += uint64(sign) * hash
 	}
 }
 

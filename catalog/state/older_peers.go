@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/binary"
 	"hash/fnv"
-	"slices"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -43,6 +42,10 @@ func (t *tables) requireHoldsLevel() error {
 	return t.requireLevel(catalog.LevelHolds, "holds need", "they use")
 }
 
+func (t *tables) requireLoginsLevel() error {
+	return t.requireLevel(catalog.LevelLogins, "logins need", "they use")
+}
+
 func (t *tables) requireLevelFor(c *command.ChangeEnrolment) error {
 	if needsHostsLevel(c) {
 		return t.requireLevel(catalog.LevelHosts, "short-lived hosts and linked datacenters need", "they use")
@@ -73,31 +76,16 @@ func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLeve
 // RequireHoldsLevel returns an error while commands for holds must stay out of the log.
 func (s *Snapshot) RequireHoldsLevel() error { return s.requireHoldsLevel() }
 
+// RequireLoginsLevel returns an error while a [command.ChangeLogins] must stay out of the log.
+func (s *Snapshot) RequireLoginsLevel() error { return s.requireLoginsLevel() }
+
 // RequireLevelFor returns an error while a change must stay out of the log, because an older server would misread it.
 func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error { return s.requireLevelFor(c) }
 
 // Level 0 has no named ports, no mesh settings and no nodes without an address.
 
-// storesLevel1 reports whether registrations keep named ports and mesh settings, and may create a node without an
-// address.
-func (t *tx) storesLevel1() bool { return t.level >= 1 || t.follower }
-
-// stored returns a registration without the parts that the current level dropped.
-func (t *tx) stored(c *command.Register) *command.Register {
-	if t.storesLevel1() || c.Instance == nil {
-		return c
-	}
-	plain := *c
-	plain.Instance = withoutLevel1(c.Instance)
-	return &plain
-}
-
-// withoutLevel1 returns a copy of an instance without the fields that level 0 drops.
-func withoutLevel1(i *catalog.Instance) *catalog.Instance {
-	old := *i
-	old.Ports, old.Mesh = nil, nil
-	return &old
-}
+// needsAddress reports whether a new node needs an address even if the command skips the node update.
+func (t *tx) needsAddress() bool { return t.level == 0 && !t.follower }
 
 // needsLevel1 reports whether a command may have a different result at level 0.
 func needsLevel1(cmd command.Command) bool {
@@ -167,89 +155,23 @@ func (s *Snapshot) ChangedIndex(level int) uint64 {
 	return 0
 }
 
-// Agents below level 5 drop an instance's address limit and tag rules, and a check's condition. They must keep our
-// indexes and digests.
+// Agents of level 5 hash the fields of that level apart from their rows, and leave out the condition of a check.
 
-// withStorableLimit returns a command without an address limit that the current level does not know. Older servers drop
-// it when they decode it. A follower stores what its server stored.
-func (t *tx) withStorableLimit(cmd command.Command) command.Command {
-	c, is := cmd.(*command.Register)
-	if !is || c.Instance == nil || c.Instance.AddressLimit() == 0 || t.follower || t.level >= catalog.LevelAddresses {
-		return cmd
-	}
-	plain := *c
-	plain.Instance = c.Instance.WithoutAddressLimit()
-	return &plain
-}
-
-// setLevel5 stores an instance that differs from the old one at most in its address limit and its tag rules. It moves no
-// index, because followers of older releases see no change and must keep the same indexes.
-func (t *tx) setLevel5(old, i *catalog.Instance) {
-	if old.AddressLimit() == i.AddressLimit() && slices.Equal(old.TagRules, i.TagRules) {
-		return
-	}
-	i.CreateIndex, i.ModifyIndex = old.CreateIndex, old.ModifyIndex
-	put(t, &t.instances, i)
-	t.notify(watchResource(resNode(i.Node)))
-	t.notify(watchResource(resService(i.Name)))
-}
-
-// hashWithoutLevel5 hashes an instance as followers of every level hold it.
-func hashWithoutLevel5(h *hasher, i *catalog.Instance) uint64 {
-	if i.AddressLimit() != 0 {
-		i = i.WithoutAddressLimit()
-	}
-	if len(i.TagRules) > 0 {
-		plain := *i
-		plain.TagRules = nil
-		i = &plain
-	}
-	return hashFields(h, recordInstance, i, rowjson.WriteInstance)
-}
-
-// hashLevel5 hashes an address limit and tag rules apart from their instance, for the followers that know them. So a
-// follower notices what it dropped before its upgrade. The hash is 0 if there is neither.
-func hashLevel5(h *hasher, i *catalog.Instance) (_ audience, sum uint64) {
+// hashLimitAndRules hashes an address limit and tag rules. The hash is 0 if there is neither.
+func hashLimitAndRules(h *hasher, i *catalog.Instance) (sum uint64) {
 	if i.AddressLimit() != 0 {
 		sum += h.binary(recordInstance, i.Node+"\x00"+i.ID, uint64(i.AddressLimit()))
 	}
 	if len(i.TagRules) > 0 {
 		sum += hashFields(h, recordInstance, &catalog.Instance{Node: i.Node, ID: i.ID, TagRules: i.TagRules}, rowjson.WriteInstance)
 	}
-	return catalog.LevelAddresses, sum
+	return sum
 }
 
-// hashWithoutCondition hashes a check as followers of every level hold it.
-func hashWithoutCondition(h *hasher, c *catalog.Check) uint64 {
-	if c.Condition != "" {
-		plain := *c
-		plain.Condition = ""
-		c = &plain
-	}
-	return hashFields(h, recordCheck, c, rowjson.WriteCheck)
-}
-
-// Agents below level 5 drop a token's auth method and workload. The token works there like any other.
-
-func (t *tables) requireLoginsLevel() error {
-	return t.requireLevel(catalog.LevelLogins, "logins need", "they use")
-}
-
-// RequireLoginsLevel returns an error while a [command.ChangeLogins] must stay out of the log.
-func (s *Snapshot) RequireLoginsLevel() error { return s.requireLoginsLevel() }
-
-// withStorableLogin returns a change without the fields of a login, if the current level does not know them.
-func (t *tx) withStorableLogin(c acl.Change) acl.Change {
-	if c.SetToken != nil && !t.follower && t.level < catalog.LevelLogins {
-		c.SetToken = new(c.SetToken.WithoutLogin())
-	}
-	return c
-}
-
-// hashLogin hashes a token's auth method and workload apart from it, like an address limit. The hash is 0 if it has none.
-func hashLogin(h *hasher, t *acl.Token) (audience, uint64) {
+// hashLogin hashes a token's auth method and workload. The hash is 0 if it has none.
+func hashLogin(h *hasher, t *acl.Token) uint64 {
 	if t.AuthMethod == "" {
-		return catalog.LevelLogins, 0
+		return 0
 	}
-	return catalog.LevelLogins, h.binary(recordToken, t.AccessorID+"\x00"+t.AuthMethod+"\x00"+t.Workload)
+	return h.binary(recordToken, t.AccessorID+"\x00"+t.AuthMethod+"\x00"+t.Workload)
 }

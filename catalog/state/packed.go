@@ -232,10 +232,9 @@ func instancesTable() descriptor {
 	return &packedDescriptor[catalog.Instance]{
 		rowType: rowType[catalog.Instance]{
 			kind: recordInstance, name: "services", copied: true,
-			codec:     fastCodec(rowjson.WriteInstance, rowjson.ReadInstance),
-			hash:      hashWithoutLevel5,
-			hashLater: hashLevel5,
-			size:      sizeOfInstance,
+			codec:      fastCodec(rowjson.WriteInstance, rowjson.ReadInstance),
+			hashLevel5: hashLimitAndRules,
+			size:       sizeOfInstance,
 			watches: func(i *catalog.Instance, touch func(watchKey)) {
 				touch(watchAnyRow())
 				touch(watchAnyInstance())
@@ -432,7 +431,6 @@ func checksTable() descriptor {
 		rowType: rowType[catalog.Check]{
 			kind: recordCheck, name: "checks", copied: true,
 			codec: fastCodec(rowjson.WriteCheck, rowjson.ReadCheck),
-			hash:  hashWithoutCondition,
 			size:  sizeAsService[catalog.Check],
 			watches: func(c *catalog.Check, touch func(watchKey)) {
 				touch(watchAnyRow())

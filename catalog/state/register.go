@@ -45,7 +45,7 @@ func planRegister(c *command.Register, t *tx) (node, renamed *catalog.Node, err 
 	}
 	old := t.node(c.Node.Name)
 	if !c.SkipNodeUpdate || old == nil {
-		if c.Node.Address == "" && (!c.SkipNodeUpdate || !t.storesLevel1()) {
+		if c.Node.Address == "" && (!c.SkipNodeUpdate || t.needsAddress()) {
 			return nil, nil, catalog.Errorf(catalog.Invalid, "node %q: address is missing", c.Node.Name)
 		}
 		n := c.Node
@@ -107,9 +107,6 @@ func (t *tx) putNode(n *catalog.Node) {
 }
 
 func (t *tx) putInstance(i *catalog.Instance) {
-	if !t.storesLevel1() {
-		i = withoutLevel1(i)
-	}
 	old := t.instance(i.Node, i.ID)
 	t.noteTagRules(old)
 	t.noteTagRules(i)
@@ -117,7 +114,7 @@ func (t *tx) putInstance(i *catalog.Instance) {
 	i.CreateIndex, i.ModifyIndex = t.index, t.index
 	if old != nil {
 		if i.SameAs(old) {
-			t.setLevel5(old, i)
+			t.putLaterFields(old, i)
 			return
 		}
 		i.CreateIndex = old.CreateIndex
@@ -134,6 +131,13 @@ func (t *tx) putInstance(i *catalog.Instance) {
 	if old != nil && !catalog.EqualFold(old.Name, i.Name) {
 		t.instanceLeftService(old.Name)
 	}
+}
+
+// putAndSendInstance writes a stored instance with a change that no command has, also on the followers.
+func (t *tx) putAndSendInstance(i *catalog.Instance) {
+	sent := &command.Register{Node: *t.node(i.Node), SkipNodeUpdate: true, Instance: new(*i)}
+	t.putInstance(i)
+	t.sendToFollowers(allFollowers, sent)
 }
 
 // refreshChecks updates the service name and tags that an instance's checks repeat.

@@ -76,6 +76,22 @@ func atLevel5(t *testing.T) *State {
 	return s
 }
 
+// withLevel5 registers the instance of [atLevel5] with another address limit and tag rules.
+func withLevel5(limit int, rules ...catalog.TagRule) *command.Register {
+	r := instance("n3", "10.0.0.3", "web3", "web")
+	r.Instance.Node, r.Instance.DNS, r.Instance.TagRules = "n3", &catalog.InstanceDNS{AddressLimit: limit}, rules
+	return r
+}
+
+// editedAtLevel5 adds a login and a hold, and changes that move no index at level 5.
+func editedAtLevel5(t *testing.T) *State {
+	t.Helper()
+	s, rule := atLevel5(t), catalog.TagRule{Tag: "primary", Exclusive: true}
+	apply(t, s, setMethod("a"), holdOn(catalog.Selection{Node: "n3"}))
+	apply(t, s, loginTo(s, "a", 71), withLevel5(2, rule), withLevel5(3, rule))
+	return s
+}
+
 // recordsOf lists the records of a state's snapshot.
 func recordsOf(t *testing.T, s *State) string {
 	t.Helper()
@@ -121,6 +137,7 @@ func TestSnapshotsAndDigestsKeepTheirBytes(t *testing.T) {
 		{"testdata/level4_records.txt", atLevel4(t), recordsOf},
 		{"testdata/level4_sums.txt", atLevel4(t), sumsOf},
 		{"testdata/level5_sums.txt", atLevel5(t), sumsOf},
+		{"testdata/level5_edited_sums.txt", editedAtLevel5(t), sumsOf},
 	} {
 		want, err := os.ReadFile(tc.file)
 		if err != nil {

@@ -32,10 +32,11 @@ func (s *State) Restore(r io.Reader) error {
 // readPersisted reads and verifies a persisted state into empty tables.
 func (t *tables) readPersisted(r io.Reader) (index uint64, err error) {
 	index, chunks, err := readPersisted(r, newDecoder(false), func(recordKind, []byte) {})
-	if err == nil {
-		t.fill(chunks)
+	if err != nil {
+		return 0, err
 	}
-	return index, err
+	t.fill(chunks)
+	return index, catalog.RequireKnownLevel(t.level)
 }
 
 // readPersisted reads and verifies a persisted state. It calls visit for each record before decoding it.
@@ -246,7 +247,7 @@ type Summary struct {
 	Counts catalog.Counts
 }
 
-// Inspect verifies a persisted state without keeping it. It fails for everything that [State.Restore] rejects, and for
+// Inspect verifies a persisted state without keeping it. It fails for all records that [State.Restore] rejects, and for
 // trailing data. If visit is not nil, it is called for each row before the row is verified. A Row is valid only during
 // the call.
 func Inspect(r io.Reader, visit func(Row)) (Summary, error) {

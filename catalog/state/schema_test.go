@@ -87,7 +87,7 @@ func TestReleasedFollowersGetNoNewTables(t *testing.T) {
 		catalog.LevelDNS: {recordDNSRecord},
 	}
 	for _, d := range schema.all {
-		if is := d.info(); is.audience <= 4 && !slices.Contains(want[is.audience], is.kind) {
+		if is := d.info(); is.audience <= releasedLevel && !slices.Contains(want[is.audience], is.kind) {
 			t.Errorf("%s are copied to followers of level %d, which do not know them", is.name, is.audience)
 		}
 	}

@@ -230,19 +230,18 @@ func (t *tx) runEntry(c command.Command) (command.Result, error) {
 
 // run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c command.Command) (command.Result, error) {
-	c = t.withStoredClaims(t.withStorableLimit(t.withStorableConditions(c)))
+	c = t.withStoredClaims(t.withStorableConditions(t.withKnownFields(c)))
 	res, err := dispatch(t, c)
 	if err != nil {
 		return res, err
 	}
 	switch c := c.(type) {
-	case *command.Register:
-		t.sendToFollowers(allFollowers, t.stored(c))
 	case *command.Deregister:
 		if res.OK {
 			t.sendToFollowers(allFollowers, c)
 		}
-	case *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe, *command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
+	case *command.Register, *command.SetStatus, *command.SetLineage, *command.UpdateCoordinates, *command.Observe,
+		*command.AdvanceTransitions, *command.LiftBrake, *command.FireEvent:
 		t.sendToFollowers(allFollowers, c)
 	}
 	t.followHolds()

@@ -14,7 +14,7 @@ import (
 // they need no keys, and those of older releases have the same tags.
 
 // withStoredClaims returns a registration with the claims and the tags that the stored instance has by its rules. What
-// the sender says about them does not count. Below [catalog.LevelTagRules] it drops the rules, as older servers do.
+// the sender says about them does not count.
 func (t *tx) withStoredClaims(cmd command.Command) command.Command {
 	c, is := cmd.(*command.Register)
 	if !is || c.Instance == nil || len(c.Instance.TagRules) == 0 || t.follower {
@@ -22,10 +22,6 @@ func (t *tx) withStoredClaims(cmd command.Command) command.Command {
 	}
 	r, i := *c, *c.Instance
 	r.Instance = &i
-	if t.level < catalog.LevelTagRules {
-		i.TagRules = nil
-		return &r
-	}
 	old := t.instance(c.Node.Name, i.ID)
 	if old == nil || !catalog.EqualFold(old.Name, i.Name) {
 		old = new(catalog.Instance)
@@ -133,7 +129,7 @@ func (t *tx) updateClaims(i *catalog.Instance) {
 	}
 	next.Tags = next.TagsWith(func(r catalog.TagRule) bool { return r.ClaimIndex != 0 && (!r.Exclusive || i.HasTag(r.Tag)) })
 	if !slices.Equal(next.TagRules, i.TagRules) || !slices.Equal(next.Tags, i.Tags) {
-		t.putTags(&next)
+		t.putAndSendInstance(&next)
 	}
 }
 
@@ -191,13 +187,7 @@ func (t *tx) setTag(i *catalog.Instance, tag string, has bool) {
 		}
 		return i.HasTag(r.Tag)
 	})
-	t.putTags(&next)
-}
-
-// putTags writes a stored instance with new claims or tags, also on the followers.
-func (t *tx) putTags(i *catalog.Instance) {
-	t.sendToFollowers(allFollowers, &command.Register{Node: *t.node(i.Node), SkipNodeUpdate: true, Instance: new(*i)})
-	t.putInstance(i)
+	t.putAndSendInstance(&next)
 }
 
 // TagConflict is an exclusive tag that two healthy instances claim.
@@ -261,10 +251,10 @@ func (p authorizer) reportsTagChecks(c *command.Register) bool {
 		return false
 	}
 	old := p.instance(c.Node.Name, c.Instance.ID)
-	if old == nil || !slices.EqualFunc(old.TagRules, c.Instance.TagRules, catalog.TagRule.SameDefinition) {
+	if old == nil {
 		return false
 	}
 	asked := *c.Instance
-	asked.Node, asked.TagRules = old.Node, old.TagRules
-	return asked.SameRegistration(old) && asked.AddressLimit() == old.AddressLimit()
+	asked.Node = old.Node
+	return asked.SameDefinition(old)
 }

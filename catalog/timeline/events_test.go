@@ -33,6 +33,11 @@ func TestEvents(t *testing.T) {
 	onlyPassing := func(on bool) command.Command {
 		return &command.SetZone{Settings: catalog.ZoneSettings{OnlyPassing: on}}
 	}
+	limited := func(limit int) command.Command {
+		r := register("n1", "web-1")
+		r.Instance.DNS = &catalog.InstanceDNS{AddressLimit: limit}
+		return r
+	}
 	moved := register("n1", "web-1")
 	moved.Instance.Name = "api"
 	claiming := func(on, id string, failing bool) command.Command {
@@ -63,7 +68,7 @@ func TestEvents(t *testing.T) {
 			claiming("n1", "web-1", false), claiming("n2", "web-2", false), claiming("n2", "web-2", true), claiming("n2", "web-2", false), claiming("n1", "web-1", true),
 		}, `
 			instance web n1 web-1: changed | now 10.0.0.1:80, tags primary
-			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
+			instance web n2 web-2: changed | new settings; claims the exclusive tag "primary", and does not have it
 			instance web n2 web-2: changed | no longer claims the tag "primary"
 			instance web n2 web-2: changed | claims the exclusive tag "primary", and does not have it
 			instance web n1 web-1: changed | now 10.0.0.1:80; lost the tag "primary"
@@ -103,6 +108,9 @@ func TestEvents(t *testing.T) {
 			instance web n2 web-2: changed | now 10.9.9.9:80 | by d1
 			instance web n2 web-2: deregistered | by d1
 			service web: no healthy instance | none is registered`},
+		{"an address limit", deploy, []command.Command{limited(0), limited(1), limited(1)}, `
+			instance web n1 web-1: changed | new settings | by d1
+			instance web n1 web-1: changed | new settings | by d1`},
 		{"a brake", agent, []command.Command{
 			braking("n1", "web-1"), braking("n2", "web-2"), status("n1", "web-1", catalog.Critical, ""), status("n2", "web-2", catalog.Critical, ""),
 			braking("n3", "web-3"), status("n3", "web-3", catalog.Critical, ""), maintain("n3", "web-3", "x"), &command.Deregister{Node: "n3", CheckID: catalog.ServiceMaintenancePrefix + "web-3"},

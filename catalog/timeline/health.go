@@ -275,7 +275,7 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 	switch {
 	case !samePlace(from.Registration, is.Registration):
 		edits = join("now "+describePlace(is.Registration), edits)
-	case now.instance != nil && !now.instance.SameAs(was.instance):
+	case now.instance != nil && hasNewSettings(was.instance, now.instance):
 		from.Registration, edits = nil, join("new settings", edits)
 	default:
 		from.Registration = nil
@@ -302,6 +302,12 @@ func (d *deriver) compare(was, now subject) (e api.HistoryEvent, changed bool) {
 		e.By = by
 	}
 	return e, true
+}
+
+// hasNewSettings reports whether an instance's definition has changed. A change that moves no index is left out, as it
+// is in the history of older servers.
+func hasNewSettings(was, now *catalog.Instance) bool {
+	return !now.SameAs(was) || now.ModifyIndex != was.ModifyIndex && !now.SameDefinition(was)
 }
 
 const maintenance = string(catalog.Maintenance)

@@ -40,7 +40,7 @@ func loadOver(t testing.TB, copied, source *state.State) (s *stream, received in
 	if err := v.state.Restore(bytes.NewReader(persistedOf(t, copied))); err != nil {
 		t.Fatal(err)
 	}
-	v.replaced()
+	v.replaced(catalog.Level)
 	near, far := net.Pipe()
 	served := make(chan error, 1)
 	go func() {

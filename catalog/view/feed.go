@@ -188,6 +188,7 @@ func (f *feed) status(current time.Time, now *state.Snapshot) (ready bool, err e
 			f.sentKeys = keys
 		}
 	}
+	s.fieldLevel = fieldLevelOf(f.src)
 	s.changed = changedIndexes(now, f.to.Level)
 	k, b := kindStatus, f.payload[:0]
 	if f.digests() && f.at == now.Index {

@@ -39,7 +39,9 @@ type fileHeader struct {
 	ZoneKeys *zonekeys.Set `json:",omitempty"`
 	// Datacenters holds the order of the other datacenters, and which of them are in maintenance.
 	Datacenters *catalog.Datacenters `json:",omitempty"`
-	// Exact is always set; see needsReload.
+	// FieldLevel says which fields the rows have; see fields.go.
+	FieldLevel int `json:",omitempty"`
+	// Exact is always set. Releases of level 4 and 5 reload a copy without it.
 	Exact bool `json:",omitempty"`
 }
 
@@ -203,6 +205,7 @@ func (s *saver) save(last bool) {
 	v := s.view
 	v.mu.Lock()
 	revision, answers, current := v.sync.revisions, v.sync.answers, v.sync.current
+	fieldLevel := v.sync.fieldLevel
 	v.mu.Unlock()
 	if current.IsZero() {
 		return // no server has confirmed anything, so the saved copy is as good
@@ -215,7 +218,7 @@ func (s *saver) save(last bool) {
 	var err error
 	l := fileHeader{
 		Datacenter: v.cfg.Datacenter, Rows: s.header.Rows, Index: rows.Index, Current: current.Round(0).UTC(),
-		ZoneKeys: v.ZoneKeys().Redact(), Datacenters: namesOnly(v.Datacenters()), Exact: true,
+		ZoneKeys: v.ZoneKeys().Redact(), Datacenters: namesOnly(v.Datacenters()), FieldLevel: fieldLevel, Exact: true,
 	}
 	switch {
 	case revision != s.saved || s.header.Rows == 0:
@@ -246,7 +249,8 @@ func (v *View) load() {
 		atomicfile.GiveUp(v.cfg.Logger, s.path, "the copy of the catalog; a server sends it again, and DNS fails until then", err)
 		return
 	}
-	v.state, s.header, v.inexact = state, l, l.needsReload()
+	v.state, s.header = state, l
+	v.sync.fieldLevel = min(l.FieldLevel, catalog.Level)
 	v.zoneKeys.Store(l.ZoneKeys)
 	now := time.Now()
 	v.sync.has, v.sync.status.FromDisk, v.sync.datacenters = true, true, l.Datacenters

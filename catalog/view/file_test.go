@@ -35,7 +35,7 @@ func loaded(t *testing.T, cfg Config) (*View, string) {
 func copyOf(t testing.TB, state *state.State, current time.Time) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "view")
-	l := fileHeader{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, Exact: true}
+	l := fileHeader{Datacenter: "dc1", Rows: 1, Index: state.Applied(), Current: current, FieldLevel: catalog.Level}
 	var b bytes.Buffer
 	if err := writeCopy(&b, l, state.Snapshot()); err != nil {
 		t.Fatal(err)

@@ -30,6 +30,8 @@ type status struct {
 	// zoneKeys holds the public DNSSEC keys in JSON. Nil means unchanged, or none at first. They are sent only with a
 	// serial.
 	zoneKeys []byte
+	// fieldLevel is that of the source's rows. It is one byte at the end, which no release takes for an optional part.
+	fieldLevel int
 }
 
 const (
@@ -63,7 +65,7 @@ func (s status) append(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, s.serial)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.zoneKeys))), s.zoneKeys...)
 	}
-	return b
+	return append(b, byte(s.fieldLevel))
 }
 
 // parseStatus is the inverse of append. It ignores trailing bytes, which later releases may use.
@@ -103,6 +105,11 @@ func parseStatus(b []byte) (s status, err error) {
 		if size > 0 {
 			s.zoneKeys = more[4:][:size]
 		}
+		more = more[4+size:]
+	}
+	s.fieldLevel = sentByOlderRelease
+	if len(more) > 0 {
+		s.fieldLevel = int(more[0])
 	}
 	if s.age < 0 {
 		return s, fmt.Errorf("%w: an age of %d ns", errInvalid, s.age)

@@ -8,6 +8,7 @@ import (
 
 // This file holds what only older releases need. A release is named by the highest [catalog.Level] that it knows.
 //
+//	level 0 to 5   do not say which fields their rows have
 //	level 0 to 4   do not pull
 //	level 0 to 3   have no digests, and their copies can lack the fields of level 1
 //	level 3        reads the indexes of changed rows from the status, and forgets level 1
@@ -21,6 +22,7 @@ const indexPause = 100 * time.Millisecond
 func (f *feed) sendNotReady() error {
 	now := f.src.State().Changes().Snapshot()
 	s := status{sent: f.at, index: now.Index, age: unknownAge, lineage: now.Lineage(), leader: f.src.Leader()}
+	s.fieldLevel = fieldLevelOf(f.src)
 	f.payload = s.append(f.payload[:0])
 	return f.out.send(kindStatus, f.payload)
 }
@@ -46,7 +48,3 @@ func changedIndexes(now *state.Snapshot, followerLevel int) (indexes []uint64) {
 	}
 	return indexes
 }
-
-// needsReload reports whether a release without digests saved the copy. It may lack fields that its servers stored, and
-// those servers send no digest that would show it.
-func (l fileHeader) needsReload() bool { return !l.Exact }

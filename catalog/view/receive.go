@@ -82,7 +82,7 @@ func (s *stream) snapshot(payload []byte, in *frames) error {
 	s.view.setDifference(nil)
 	counts := s.view.state.Snapshot().Counts()
 	log := s.view.cfg.Logger.Info
-	if s.view.replaced() && index < before {
+	if s.view.replaced(s.fieldLevel) && index < before {
 		log = s.view.cfg.Logger.Warn // the cluster was restored or rebuilt
 	}
 	log("catalog received", "server", s.server, "index", index, "index_before", before, "nodes", counts.Nodes,

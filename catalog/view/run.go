@@ -30,7 +30,7 @@ var (
 // follow opens one feed after another until ctx ends.
 func (v *View) follow(ctx context.Context) {
 	backoff, immediate := wait.Backoff{Min: firstBackoff, Max: maxBackoff}, true
-	s := &stream{view: v, staleTimeout: baseStaleTimeout, resync: v.inexact}
+	s := &stream{view: v, staleTimeout: baseStaleTimeout, resync: fieldLevelOf(v) == savedByOlderRelease}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.run(ctx)
@@ -140,6 +140,9 @@ func (s *stream) ended(err error) {
 		s.outage = &outage{server: s.server, since: time.Now(), err: err}
 	}
 	switch {
+	case errors.Is(err, errNewerSource):
+		s.resync = true
+		log.Info("catalog is fetched again after an upgrade", "server", s.server)
 	case errors.Is(err, errInvalid), errors.Is(err, errResync):
 		s.resync = true
 		log.Warn("catalog must be fetched again", "server", s.server, "error", err)

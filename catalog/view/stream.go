@@ -47,6 +47,7 @@ type stream struct {
 	at          uint64     // index that the feed has reached; 0 until a requested snapshot arrives
 	has         bool       // the copy is at that index
 	ready       bool       // the server has reported ready
+	fieldLevel  int        // of the server's rows, as far as this release knows them
 	foreign     bool       // the server has another lineage
 	confirmedAt time.Time  // when the feed last confirmed that the copy is current
 	own         *localCopy // set once checksums were computed for a diff
@@ -131,6 +132,7 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 		s.view.serial.Store(serialKnown | uint64(m.serial))
 	}
 	s.ready = s.ready || m.ready
+	s.fieldLevel = min(m.fieldLevel, catalog.Level)
 	if !m.ready || !s.has {
 		return s.checkStale()
 	}
@@ -143,6 +145,9 @@ func (s *stream) status(payload []byte, theirs *digest) error {
 		return nil
 	}
 	s.foreign = false
+	if ours := s.view.lowerFieldLevel(s.fieldLevel); ours < s.fieldLevel && m.index >= m.sent {
+		return errNewerSource // before the digest is compared, because missing fields are no difference
+	}
 	current := time.Now().Add(-m.age)
 	s.check(m, current, theirs)
 	if err := s.repair(); err != nil {

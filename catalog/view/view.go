@@ -60,8 +60,6 @@ type View struct {
 	cfg   Config
 	state *state.State
 	saver *saver // nil: no file
-	// inexact means that the saved rows are from a release whose copies could differ from its servers'.
-	inexact bool
 
 	serial   atomic.Uint64                // the DNS zones' serial, with serialKnown set once a server has sent it
 	zoneKeys atomic.Pointer[zonekeys.Set] // public DNSSEC keys from the last server
@@ -81,6 +79,7 @@ type syncState struct {
 	disconnectedAt time.Time // since when there is no feed; zero while there is one
 	revisions      uint64    // grows with each change of rows
 	answers        uint64    // the last revision that changed more than coordinates
+	fieldLevel     int       // see fields.go
 	// datacenters is the list from the last server.
 	datacenters *catalog.Datacenters
 }
@@ -229,7 +228,7 @@ func (v *View) changed(onlyCoordinates bool) {
 }
 
 // replaced records that a snapshot replaced the rows, and reports whether there were any before.
-func (v *View) replaced() bool {
+func (v *View) replaced(fieldLevel int) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := &v.sync
@@ -244,6 +243,7 @@ func (v *View) replaced() bool {
 	}
 	s.has, s.revisions = true, s.revisions+1
 	s.answers = s.revisions
+	s.fieldLevel = fieldLevel
 	return again
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/pkg/levels"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
@@ -34,6 +36,42 @@ func (d *Leader) assistOlderLeader(ctx context.Context) {
 		case <-elected:
 		case <-changed:
 		}
+	}
+}
+
+// tooOld reports whether a member is a server that lacks the cluster's level. It takes no part, and answers no query.
+func (s *clusterState) tooOld(m *gossip.Member) bool { return m.Server && m.Level < s.catalog.Level() }
+
+// planOlderRelease removes what a member has left in the catalog when it went back to an older release. It returns the
+// member as the catalog should show it.
+func (s *clusterState) planOlderRelease(d *plan, m gossip.Member) *gossip.Member {
+	tooOld := s.tooOld(&m)
+	if tooOld {
+		m.Server = false
+	}
+	if m.Level >= s.catalog.Level() || m.Status != gossip.Alive || !describes(s.catalog.Node(m.Name), &m) {
+		return &m
+	}
+	if tooOld && s.catalog.Instance(m.Name, catalog.ServersService) != nil {
+		d.commands = append(d.commands, &command.Deregister{Node: m.Name, ServiceID: catalog.ServersService})
+	}
+	if level := max(m.Level, catalog.LevelDigests); level < levels.Newest[catalog.ServiceDefinition]() {
+		s.planUnknownFields(d, m.Name, level)
+	}
+	return &m
+}
+
+// planUnknownFields takes the fields above a level from a node's instances. Its agent cannot see them, so it would never
+// remove them. A tag rule would keep its claim.
+func (s *clusterState) planUnknownFields(d *plan, node string, level int) {
+	for _, i := range s.catalog.InstancesOn(node) {
+		known := *levels.At(level, i)
+		if known.SameDefinition(i) {
+			continue
+		}
+		known.Tags = i.FixedTags()
+		write := &command.TxnService{Verb: "cas", Instance: known} // a newer write of the agent wins
+		d.commands = append(d.commands, &command.Txn{Ops: []command.TxnOp{{Service: write}}})
 	}
 }
 

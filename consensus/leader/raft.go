@@ -32,7 +32,7 @@ func (s *clusterState) planRaft(d *plan) {
 		case claims[m.RPC.String()] > 1:
 			d.wait = true // one of them is gone, and gossip will soon notice
 		case !s.certified(m) && !describes(s.catalog.Node(m.Name), m):
-		case m.Level < s.catalog.Level():
+		case s.tooOld(m):
 			d.tooOld = append(d.tooOld, m.Name)
 		case s.foreign(m) && !slices.ContainsFunc(s.servers, func(r consensus.Server) bool { return catalog.EqualFold(r.ID, m.ID) }):
 			d.foreign = append(d.foreign, m.Name)

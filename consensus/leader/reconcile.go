@@ -96,7 +96,7 @@ func (s *clusterState) decide() plan {
 		switch {
 		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.leaving[catalog.Fold(m.ID)]:
 		case is.Name == m.Name || is.Status != gossip.Alive:
-			s.planRows(&d, &m)
+			s.planRows(&d, s.planOlderRelease(&d, m))
 		case m.Status == gossip.Failed:
 			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
 		}
