@@ -1,0 +1,145 @@
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh and load.sh
+# An enrolled cluster of three servers and two clients is upgraded under load.
+
+rolling() {
+  start_old_cluster
+  start_load c1 c2 s1 s2 s3
+  go_back_before_the_level_rises
+  upgrade_servers
+  use_new_level_beside_old_client
+  upgrade_last_client
+  take_client_back
+  stop_load
+  refuse_old_server
+}
+
+start_old_cluster() {
+  local host
+  init_host s1
+  for host in s2 s3; do enroll_host $host "$(server_invitation s1)"; done
+  for host in c1 c2; do enroll_host $host "$(client_invitation s1)"; done
+  is 's1 s2 s3' read_json s1 /v1/operator/raft/configuration '.Servers[] | select(.Voter).Node'
+  old_level=$(level_at s1)
+  register_web c2
+}
+
+register_web() {
+  write_json "$1" /v1/agent/service/register '{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}'
+}
+expect_web() { is "${ip[c1]} ${ip[c2]}" addresses "$1" web.service; }
+
+# lead HOST: makes a server the leader.
+lead() { await 60 "$1 leads" try_to_lead "$1"; }
+try_to_lead() {
+  [ "$(read_json "$1" /v1/status/leader .)" = "${ip[$1]}:8300" ] ||
+    cli new "$1" operator raft transfer-leader -id "$(<"$work/$1/node-id")"
+}
+
+go_back_before_the_level_rises() {
+  local host
+  step 'two servers and a client are upgraded, and go back'
+  for host in s2 s3 c1; do switch $host new; done
+  lead s2
+  register_web c1
+  if [ "$old_level" -ge 5 ]; then # old and new servers must apply this alike
+    register_pool c1 2
+    register_pool c1 1
+  fi
+  await_load
+  is "$old_level" level_at s2
+  expect_no_alarm c1 c2
+  for host in c1 s3 s2; do switch $host old; done
+  await_load
+  expect_web c1
+  expect_no_alarm c1 c2
+}
+
+upgrade_servers() {
+  local host
+  step 'all servers are upgraded'
+  for host in s3 s2 s1; do
+    switch $host new
+    await_load
+  done
+  for host in s1 s2 s3; do await_new_level $host; done
+  switch c1 new
+}
+
+use_new_level_beside_old_client() {
+  local host was events path=/v1/health/service/pool watchers=()
+  step 'a new address limit wakes watchers, also at an old client'
+  register_pool c1 2
+  is '2 2' read_json s1 "$path?consistent" '.[].Service.DNS.AddressLimit'
+  was=$(index_of s1 "$path?consistent")
+  for host in s1 c1 c2; do
+    index_of $host "$path?index=$was&wait=10m" >"$work/$host.woken" &
+    watchers+=($!)
+  done
+  register_pool c1 1
+  wait "${watchers[@]}"
+  for host in s1 c1 c2; do [ "$(<"$work/$host.woken")" -gt "$was" ] || fail "the index at $host has not moved"; done
+  is 1 count_addresses c1 pool.service
+  events="[.Events[] | select(.Index > $was and .Action == \"changed\").Name] | unique[]"
+  is 'pool1 pool2' read_json s1 '/v1/history?service=pool' "$events"
+  expect_no_alarm c1 c2
+  # The release of level 4 refuses the rows of level 5.
+  [ "$old_level" -lt 5 ] || await 60 'the old program saves a snapshot' cli old c2 snapshot save "$work/old.snap"
+}
+
+upgrade_last_client() {
+  step 'the last client is upgraded, and raises no alarm'
+  switch c2 new
+  is 1 count_addresses c2 pool.service
+  expect_web c2
+  expect_no_alarm c2
+}
+
+take_client_back() {
+  local db='{"service": {"name": "db", "tag_rules": [{"tag": "primary", "exclusive": true}]}}' host
+  step 'a client goes back: it keeps its services, and the claim of a removed rule ends'
+  for host in c1 c2; do
+    configure $host db "$db"
+    await 60 "$host reloads" cli new $host reload
+    is "${ip[c1]}" addresses s1 primary.db.service
+  done
+  is 1 count_rivals
+  [ "$old_level" -lt 5 ] || register_pool c2 3
+  configure c2 db '{"service": {"name": "db"}}'
+  switch c2 old
+  is 0 count_rivals
+  is "${ip[c1]} ${ip[c2]}" addresses c2 db.service
+  [ "$old_level" -lt 5 ] || is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit
+  expect_web c2
+  expect_no_alarm c1 c2
+}
+
+count_rivals() { request s1 /metrics | awk '/^muster_tag_conflict/ { n += $NF } END { print n }'; }
+
+refuse_old_server() {
+  [ "$old_level" -lt "$new_level" ] || return 0
+  step 'an old server takes no part, even if a snapshot has replaced the log'
+  await 60 'a snapshot is saved' cli new s1 snapshot save "$work/new.snap"
+  await 60 'it is restored' cli new s1 snapshot restore "$work/new.snap"
+  await 60 's3 has the snapshot' compgen -G "$work/s3/raft/snapshots/*[0-9]"
+  halt_host s3
+  launch s3 old
+  expect_no_new_data_at s3
+  switch s3 new
+  expect_no_alarm s3
+
+  step 'an old server without data is no name server'
+  halt_host s3
+  rm -r "$work/s3/raft"
+  launch s3 old
+  is 's1 s2' read_json s1 /v1/catalog/service/consul '.[].Node'
+  is "${ip[s1]} ${ip[s2]}" addresses c1 consul.service
+  is "${ip[s1]} ${ip[s2]}" addresses c1 ns
+  expect_no_new_data_at s3
+  switch s3 new
+  is "${ip[s1]} ${ip[s2]} ${ip[s3]}" addresses c1 ns
+  expect_web s3
+}
+
+expect_no_new_data_at() {
+  if poll 3 "$new_level" level_at "$1"; then fail "the old program at $1 has loaded data of the new level"; fi
+}

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds the release before it, and two
+# datacenters. Scripts that get the same $BUILD_DIR share the programs of the releases.
+# Usage: contrib/test/upgrade/run.sh [-full]
+. "$(dirname "$0")/../lib.sh"
+case ${1:-} in
+  -full) export UPGRADE_FULL=yes ;; # isolate passes no arguments on
+  '') ;;
+  *) fail "usage: $0 [-full]" ;;
+esac
+require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
+setup ''
+. contrib/test/upgrade/hosts.sh
+. contrib/test/upgrade/load.sh
+. contrib/test/upgrade/rolling.sh
+. contrib/test/upgrade/datacenters.sh
+
+from=(d89b4530 ${UPGRADE_FULL:+8318bdb5})
+programs=${BUILD_DIR:-$tmp/build}/releases
+for release in "${from[@]}"; do
+  [ ! -x "$programs/$release" ] || continue
+  step "build $release"
+  mkdir -p "$programs" "$tmp/build/tree-$release"
+  git archive "$release" | tar -C "$tmp/build/tree-$release" -x
+  CGO_ENABLED=0 go build -C "$tmp/build/tree-$release" -trimpath -o "$programs/$release.$$" ./cmd/muster
+  mv "$programs/$release.$$" "$programs/$release"
+done
+isolate --net || true # without namespaces, the random network keeps runs apart
+
+for release in "${from[@]}"; do
+  for scenario in rolling ${UPGRADE_FULL:+datacenters}; do
+    step "$scenario, from $release"
+    new_hosts "$programs/$release"
+    "$scenario"
+    remove_hosts
+  done
+done
+echo "upgrade passed (${SECONDS}s)"
