@@ -16,7 +16,7 @@ start_controller
 kube prod create namespace shop >/dev/null
 drive node n1 203.0.113.1
 create_token prod 'service_prefix "shop-" { policy = "write" }'
-set_up pod enroll -invitation-file invitation
+enroll_pod pod
 echo "kubernetes { cluster = \"prod\", kubeconfig = \"$tmp/admin-prod.yaml\", acl_token_file = \"$tmp/prod.token\", namespaces = { shop = [\"shop-*\"] } }" >pod.d/agent.hcl
 
 holds() { http vm 'agent/metrics?format=prometheus' | awk -v want="$1" '$1 == "muster_catalog_rows{table=\"instances\"}" {found = $2 >= want} END {exit !found}'; }

@@ -3,8 +3,9 @@
 # while the clusters are healthy. MusterNoLeader must fire in every job once a datacenter has lost its quorum.
 # Usage: contrib/test/alerts.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
-require prometheus:prometheus dig:bind9-dnsutils curl:curl jq:jq
+require prometheus:prometheus dig:bind9-dnsutils curl:curl jq:jq ip:iproute2
 setup "$@"
+isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
 
 step 'dc1 has servers 1 to 3 and client 4, dc2 has server 5; server 6 is another cluster, which is also called dc1'
@@ -18,9 +19,8 @@ for i in 1 2 3; do agent "$i" -server -bootstrap-expect 3 -retry-join "$net.1" -
 agent 4 -retry-join "$net.1"
 agent 5 -server -bootstrap-expect 1 -datacenter dc2 -retry-join-wan "$net.1"
 agent 6 -server -bootstrap-expect 1
-resolve() { dig "@$net.4" -p 8600 +short +tries=1 +time=2 "$1"; }
-is "$net.1 $net.2 $net.3" resolve consul.service.consul
-is "$net.5" resolve consul.service.dc2.consul
+is "$net.1 $net.2 $net.3" dig_at "$net.4" consul.service.consul
+is "$net.5" dig_at "$net.4" consul.service.dc2.consul
 is true curl -s -X PUT -d blue "http://$net.4:8500/v1/kv/color"
 await_match 30 'the client knows the leader' "\"$net.[123]:*" curl -s "http://$net.4:8500/v1/status/leader"
 leader=${got#\""$net".} leader=${leader%%:*}
@@ -45,10 +45,10 @@ YML
 spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.path="$tmp/tsdb" --web.listen-address="$net.9:9090" \
   --scrape.discovery-reload-interval=100ms
 
-query() { curl -sSf "http://$net.9:9090/api/v1/query" --data-urlencode "query=$1"; }
-value() { query "$1" | jq -r '.data.result[].value[1]'; }
+promql() { curl -sSf "http://$net.9:9090/api/v1/query" --data-urlencode "query=$1"; }
+value() { promql "$1" | jq -r '.data.result[].value[1]'; }
 # series QUERY LABEL...: prints these labels of each series of the result.
-series() { query "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}" || echo 'no answer'; }
+series() { promql "$1" | jq -r '.data.result[].metric | [.[$ARGS.positional[]] // empty] | join("/")' --args "${@:2}" || echo 'no answer'; }
 rule_health() { curl -sSf "http://$net.9:9090/api/v1/rules" | jq -r '[.data.groups[].rules[] | .lastError // .health] | unique[]'; }
 # panel TITLE JOB: prints the queries of the dashboard's panels whose title matches.
 panel() {
@@ -63,7 +63,7 @@ is 16 value 'count(count_over_time(muster:was_leader[1m]) >= 4 and on (job, inst
 is ok rule_health
 is '' series ALERTS alertname job instance
 for job in "${jobs[@]}"; do is 1 value "$(panel '^Leader$' "$job")"; done
-panel . muster | while read -r expr; do query "$expr" >/dev/null || fail "the dashboard's query $expr"; done
+panel . muster | while read -r expr; do promql "$expr" >/dev/null || fail "the dashboard's query $expr"; done
 
 step "healthy, under Consul's names"
 # These are the conditions of widespread alerts. Those on times depend on the machine's load.

@@ -2,25 +2,24 @@
 # Tests the cluster of contrib/cluster/run.sh. It must form, answer on every agent, accept writes after its leader is killed, and stop.
 # Usage: contrib/test/cluster.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
-require dig:bind9-dnsutils curl:curl
+require dig:bind9-dnsutils curl:curl jq:jq ip:iproute2
 setup "$@"
+isolate --net || true # without namespaces, the random network keeps runs apart
 net=$(random_net)
 
 on() { MUSTER_HTTP_ADDR=$net.$1:8500 "$MUSTER" "${@:2}"; }
-resolve() { dig "@$net.$1" -p 8600 +short +tries=1 +time=2 "$2"; }
-member_states() { on 4 members | awk 'NR > 1 {print $1 "=" $3}'; }
-count_voters() { on "$1" operator raft list-peers | grep -c ' true '; }
+member_states() { json '.[] | .Name + "=" + ["none", "alive", "leaving", "left", "failed"][.Status]' on 4 members; }
 
 spawn run contrib/cluster/run.sh -net "$net" -dir "$tmp"
 run=$!
 await 300 'run.sh builds the backend and starts the cluster' grep -Fx 'Ctrl-C stops everything.' "$tmp/run.log"
 for i in 1 2 3 4; do
-  is "$net.1 $net.2 $net.3" resolve "$i" consul.service.consul
-  is "$net.4" resolve "$i" web.service.consul
+  is "$net.1 $net.2 $net.3" dig_at "$net.$i" consul.service.consul
+  is "$net.4" dig_at "$net.$i" web.service.consul
 done
 is 'client1=alive server1=alive server2=alive server3=alive' member_states
-is 3 count_voters 4
-is 'Success! Data written to: color' on 4 kv put color blue
+is 'server1 server2 server3' voters on 4
+await 30 'a write' on 4 kv put color blue
 
 await_match 30 'the client knows the leader' "\"$net.[123]:*" curl -s "http://$net.4:8500/v1/status/leader"
 leader=${got#\""$net".} leader=${leader%%:*}
@@ -30,11 +29,11 @@ for i in 1 2 3; do
   states+=" server$i=alive" survivors+=("$i") addresses+=("$net.$i")
 done
 kill -9 "$(<"$tmp/server$leader.pid")"
-is 'Success! Data written to: color' on 4 kv put color red
+await 30 'a write' on 4 kv put color red
 for i in "${survivors[@]}" 4; do
   is red on "$i" kv get color
-  is "${addresses[*]}" resolve "$i" consul.service.consul
-  is "$net.4" resolve "$i" web.service.consul
+  is "${addresses[*]}" dig_at "$net.$i" consul.service.consul
+  is "$net.4" dig_at "$net.$i" web.service.consul
 done
 is "$states" member_states
 
@@ -42,7 +41,7 @@ start_agent "server$leader" "$net.$leader" -server -bootstrap-expect 3 -retry-jo
 restarted=$!
 is red on "$leader" kv get color
 is 'client1=alive server1=alive server2=alive server3=alive' member_states
-is "$net.1 $net.2 $net.3" resolve "$leader" consul.service.consul
+is "$net.1 $net.2 $net.3" dig_at "$net.$leader" consul.service.consul
 
 kill "$restarted"
 wait "$restarted" || fail "a server exits with $? after SIGTERM"

@@ -3,39 +3,25 @@
 # revocations, a restore and a new gossip key. Then the cluster comes back after all certificates have expired. A second cluster hands its own CA to the servers.
 # Usage: contrib/test/enrolment.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
-require dig:bind9-dnsutils jq:jq curl:curl
+require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
 setup "$@"
+isolate --net || true # without namespaces, the random network keeps runs apart
+. "$repo/contrib/test/lib/hosts.sh"
 
 net=$(random_net) lifetime=8
-declare -A ip=([s1]=$net.1 [s2]=$net.2 [s3]=$net.3 [web1]=$net.11 [web2]=$net.12 [web3]=$net.13 [web4]=$net.14 [own]=$net.21 [new]=$net.22) pid=()
+ip=([s1]=$net.1 [s2]=$net.2 [s3]=$net.3 [web1]=$net.11 [web2]=$net.12 [web3]=$net.13 [web4]=$net.14 [own]=$net.21 [new]=$net.22)
+settings="\"leave_on_terminate\": false, \"enrolment\": {\"certificate_lifetime\": \"${lifetime}s\"}"
 
-# set_up NAME COMMAND: runs init or enroll for a host.
-set_up() {
-  mkdir -p "$tmp/$1.d"
-  echo "{\"client_addr\": \"${ip[$1]}\", \"leave_on_terminate\": false, \"enrolment\": {\"certificate_lifetime\": \"${lifetime}s\"}}" >"$tmp/$1.d/local.json"
-  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" "${@:3}"
-}
-start() {
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  pid[$1]=$!
-}
-enroll() { MUSTER_INVITATION=$2 set_up "$1" enroll; }
-with_token() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/$2 "$MUSTER" "${@:3}"; }
-as_host() { with_token "$1" "$1.d/tokens/host.token" "${@:2}"; }
-admin() { with_token web1 s1.d/tokens/management.token "$@"; }
-query() { dig +short +tries=1 +time=2 -p 8600 "@${ip[$1]}" "$2"; }
-voters() { admin operator raft list-peers -format json | jq -r '.Servers[] | select(.Voter).Node'; }
-refused() { await_match "${patience:-0}" "refused: $1" "*$1*" "${@:2}"; }
+admin() { at web1 "$@"; }
 renewals() { grep -c 'certificate renewed' "$tmp/$1.log"; }
 has_renewed() { [ "$(renewals "$1")" -ge "$2" ]; }
-add_service() { echo "{\"service\": {\"name\": \"$2\"}}" >"$tmp/$1.d/$2.json" && as_host "$1" reload >/dev/null; }
+register() { add_service "$1" "$2" && as_host "$1" reload >/dev/null; }
 
 step 'one command for each host'
-set_up s1 init -format json >"$tmp/init.json" 2>/dev/null
-servers=$(jq -r .ServerInvitation "$tmp/init.json") clients=$(jq -r .ClientInvitation "$tmp/init.json")
+init s1
 refused 'firewalls' enroll web1 "$clients"
 start s1
-await 30 'the first server is ready' curl -fs "${ip[s1]}:8500/v1/health/ready"
+ready s1
 for host in s2 s3; do enroll $host "$servers" >/dev/null && start $host; done
 for host in web1 web2; do enroll $host "$clients" >/dev/null && start $host; done
 refused 'is used up' enroll web3 "$servers"
@@ -43,17 +29,16 @@ refused 's2 is a server' env MUSTER_INVITATION="$clients" "$MUSTER" enroll -conf
 await_match 0 'init again' '*nothing was changed*' set_up s1 init
 await_match 0 'enroll again' '*nothing was changed*' enroll web1 "$clients"
 refused 'holds the state of a cluster' set_up web1 init
-for host in web1 web2; do await 30 "$host registers a service" add_service $host "on-$host"; done
-is "${ip[web1]}" query web2 on-web1.service.consul
-is "${ip[web2]}" query s2 on-web2.service.consul
+for host in web1 web2; do await 30 "$host registers a service" register $host "on-$host"; done
+is "${ip[web1]}" query web2 on-web1.service
+is "${ip[web2]}" query s2 on-web2.service
 refused "lacks permission 'key:write'" as_host web1 kv put a b
 refused "lacks permission 'keyring:read'" as_host web1 keyring -list
 refused "lacks permission 'acl:write'" as_host web1 invite create -role server
 admin snapshot save "$tmp/before.snap" >/dev/null
 
-load() { while [ ! -e "$tmp/done" ]; do for host in s2 web1; do echo "answer: $(query $host on-web1.service.consul)"; done; done >"$tmp/answers"; }
-load &
-client=$!
+ask() { for host in s2 web1; do echo "answer: $(query $host on-web1.service)"; done; }
+start_queries ask
 
 step 'renewals and a new CA'
 await 30 'three renewals' has_renewed web1 3
@@ -66,19 +51,18 @@ start web3
 
 step 'a revoked client stays out, also after a restore'
 admin host revoke web2 >/dev/null
-is '' query web1 on-web2.service.consul
+is '' query web1 on-web2.service
 admin snapshot restore "$tmp/before.snap" >/dev/null
-is '' query web1 on-web2.service.consul
-refused 'ACL not found' with_token s2 web2.d/tokens/host.token catalog services
+is '' query web1 on-web2.service
+refused 'ACL not found' with_token web2.d/tokens/host.token s2 catalog services
 await 30 'it learns that it is revoked' grep 'the host web2 is revoked' "$tmp/web2.log"
-await 30 'a host that is newer than the snapshot registers a service' add_service web3 on-web3
-is "${ip[web3]}" query web1 on-web3.service.consul
+await 30 'a host that is newer than the snapshot registers a service' register web3 on-web3
+is "${ip[web3]}" query web1 on-web3.service
 
 step 'a host misses a new gossip key'
 stop "${pid[web3]}"
 crash "${pid[web2]}"
-alive() { admin members | awk '$3 == "alive" { print $1 }'; }
-is 's1 s2 s3 web1' alive
+is 's1 s2 s3 web1' members alive admin
 key=$("$MUSTER" keygen)
 for change in "-install=$key" "-use=$key" "-remove=$(jq -r .encrypt "$tmp/s1.d/enrolment.json")"; do await 30 "keyring ${change%%=*}" admin keyring "$change"; done
 echo "{\"encrypt\": \"$key\"}" >"$tmp/web3.d/key.json"
@@ -87,19 +71,16 @@ patience=30 refused 'the gossip keys differ' as_host web3 ready
 stop "${pid[web3]}"
 enroll web3 "$(admin invite create -node web3 2>/dev/null)" >/dev/null
 start web3
-is "${ip[web3]}" query web1 on-web3.service.consul
+is "${ip[web3]}" query web1 on-web3.service
 
 step 'the leader is revoked'
-is 's1 s2 s3' voters
+is 's1 s2 s3' voters admin
 admin operator raft transfer-leader -id "$(<"$tmp/s1/node-id")" >/dev/null 2>&1 || true # it may lead already
 await_match 0 'revoke' '*tls ca replace*' admin host revoke s1
-is 's2 s3' voters
+is 's2 s3' voters admin
 await_match 30 'revoke again' '*tls ca replace*' admin host revoke s1
 admin kv put color blue >/dev/null
-touch "$tmp/done"
-wait $client
-[ "$(sort -u "$tmp/answers")" = "answer: ${ip[web1]}" ] || fail "queries failed: $(sort "$tmp/answers" | uniq -c)"
-echo "ok: $(wc -l <"$tmp/answers") queries, 0 failed, $(renewals web1) renewals"
+finish_queries "answer: ${ip[web1]}"
 
 step 'all certificates expire while the cluster is off'
 crash "${pid[@]}"
@@ -116,7 +97,7 @@ cat >"$tmp/own.d/agent.json" <<CONF
    "verify_incoming": true, "verify_server_hostname": true}}}
 CONF
 start own
-own() { with_token own own.token "$@"; }
+own() { with_token own.token own "$@"; }
 import() { own tls ca import -ca "$tmp/$1-agent-ca.pem" -key "$tmp/$1-agent-ca-key.pem"; }
 patience=30 refused 'enrolment needs ACLs' import muster
 stop "${pid[own]}"
@@ -127,8 +108,8 @@ refused "not the CA that signed" import other
 await 30 'the import' import muster
 enroll new "$(own invite create -service db 2>/dev/null)" >/dev/null
 start new
-await 30 'the new host registers a service' add_service new db
-is "${ip[new]}" query own db.service.consul
+await 30 'the new host registers a service' register new db
+is "${ip[new]}" query own db.service
 refused "lacks permission 'service:write'" as_host new services register -name other
 await_match 0 'its successor inherits the limit' '*services db,*' own invite create -node new
 refused 'have not enrolled' own tls ca replace

@@ -3,37 +3,27 @@
 # a new gossip key, an outage and revocations. Meanwhile short-lived hosts come and go, and both copy the tokens of fra.
 # Usage: contrib/test/growth.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
-require dig:bind9-dnsutils jq:jq curl:curl
+require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
 setup "$@"
+isolate --net || true # without namespaces, the random network keeps runs apart
+. "$repo/contrib/test/lib/hosts.sh"
 
 net=$(random_net)
-declare -A ip=([fra]=$net.1 [ams]=$net.2 [lon]=$net.3 [ams2]=$net.4 [web]=$net.11 [dies]=$net.12 [leaves]=$net.13 [next]=$net.14) pid=()
+ip=([fra]=$net.1 [ams]=$net.2 [lon]=$net.3 [ams2]=$net.4 [web]=$net.11 [dies]=$net.12 [leaves]=$net.13 [next]=$net.14)
+settings='"leave_on_terminate": false'
+dig_seconds=5
+for host in "${!ip[@]}"; do add_service "$host" "on-$host"; done
 
-# set_up HOST COMMAND: runs init or enroll for a host. The first server of a datacenter has the name of the datacenter.
-set_up() {
-  mkdir -p "$tmp/$1.d"
-  echo "{\"client_addr\": \"${ip[$1]}\", \"leave_on_terminate\": false, \"service\": {\"name\": \"on-$1\"}}" >"$tmp/$1.d/local.json"
-  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" "${@:3}"
-}
-start() {
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  pid[$1]=$!
-}
-ready() { await 30 "$1 is ready" curl -fs "${ip[$1]}:8500/v1/health/ready"; }
-enroll() { MUSTER_INVITATION=$2 set_up "$1" enroll "${@:3}"; }
-with_token() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/$1.d/tokens/$2.token "$MUSTER" "${@:3}"; }
-admin() { with_token "$1" management "${@:2}"; }
+# admin DATACENTER COMMAND...: the first server of a datacenter has the name of the datacenter.
+admin() { with_token "$1.d/tokens/management.token" "$@"; }
 invite() { admin "$1" invite create "${@:2}" 2>/dev/null; }
-query() { dig +short +tries=1 +time=5 -p 8600 "@${ip[$1]}" "$2.consul"; }
-refused() { await_match "${patience:-0}" "refused: $1" "*$1*" "${@:2}"; }
 ca() { admin "$1" tls ca status -format json | jq -r "$2"; }
 links() { ca "$1" '.Datacenters[] | .Name + ":" + .State'; }
 revoked() { admin fra host list -format json | jq -r '.[] | select(.Revoked).Node'; }
 key_of() { jq -r .encrypt "$tmp/$1.d/enrolment.json"; }
 # change_key DATACENTER NEW OLD
 change_key() { for change in "-install=$2" "-use=$2" "-remove=$3"; do await 30 "keyring ${change%%=*}" admin "$1" keyring "$change"; done; }
-# as TOKEN HOST COMMAND...: runs a command with a secret. knows HOST TOKEN prints the HTTP status of that token there.
-as() { MUSTER_HTTP_ADDR=${ip[$2]}:8500 MUSTER_HTTP_TOKEN=$1 "$MUSTER" "${@:3}"; }
+# knows HOST TOKEN: prints the HTTP status of a token at a host.
 knows() { curl -so /dev/null -w '%{http_code}' -H "X-Consul-Token: $2" "${ip[$1]}:8500/v1/acl/token/self"; }
 # follows READER DATACENTER: a new node of a datacenter reaches the DNS of a host in another one.
 nodes=0
@@ -47,7 +37,7 @@ follows() {
 step 'a datacenter starts from an invitation'
 for dc in fra lon; do set_up $dc init -datacenter $dc >/dev/null && start $dc; done
 ready fra
-refused "lacks permission 'acl:write'" with_token fra host invite create -datacenter ams
+refused "lacks permission 'acl:write'" as_host fra invite create -datacenter ams
 refused 'is this datacenter' admin fra invite create -datacenter fra
 short=$(invite fra -revoke-after 10s -service on-dies -service on-leaves) for_ams=$(invite fra -datacenter ams)
 enroll web "$(invite fra)" >/dev/null && start web
@@ -74,15 +64,14 @@ refused 'the row is a copy' admin ams acl token delete -id "$accessor"
 if grep -rqF -e "$shop" -e "$root" "$tmp/ams"; then fail 'ams has stored a secret of fra'; fi
 await_match 30 'doctor' '*are copied from fra*' admin ams doctor
 
-load() { while [ ! -e "$tmp/done" ]; do echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; done >"$tmp/answers"; }
-load &
-client=$!
+ask() { echo "answer: $(query web on-ams.service.ams)" && sleep 0.05; }
+start_queries ask
 
 step 'short-lived hosts go'
 for host in dies leaves; do is "${ip[$host]}" query fra "on-$host.service"; done
 refused 'has a node called dies' enroll next "$(invite fra)" -node dies
 crash "${pid[dies]}"
-with_token leaves host leave >/dev/null &
+as_host leaves leave >/dev/null &
 
 step 'a datacenter from its own init joins'
 ready lon
@@ -114,15 +103,14 @@ await_match 0 'the limit outlasts the revocation' '*services on-dies,on-leaves,*
 step 'one gossip key for all'
 new_key=$("$MUSTER" keygen)
 change_key ams "$new_key" "$(key_of fra)"
-keys() { admin lon keyring -list | awk '/\[/ { print $1 }' | uniq; }
-is "$new_key" keys
+is "$new_key" json '[.[].Keys | keys[]] | unique[]' admin lon keyring -list
 
 step 'the shared CA is replaced while ams is off'
 shared=$(ca fra .Fingerprint)
 stop "${pid[ams]}"
 admin fra force-leave -wan -prune ams.ams >/dev/null # as gossip forgets it after days
 uses_shared() { ca "$1" ".Replacing or .Fingerprint == \"$shared\""; }
-alive() { admin fra members -wan | awk '$3 == "alive" { print $1 }'; }
+alive() { json '.[].Name' admin fra members -wan -status alive; }
 is 'fra.fra lon.lon' alive
 await_match 0 'replace' '*the datacenter ams may still trust an older CA*' admin fra tls ca replace
 for dc in fra lon; do is false uses_shared $dc; done
@@ -152,8 +140,5 @@ await_match 30 'lon gets no more changes' '*behind:*' admin lon acl replication
 is 200 knows lon "$root"
 await 30 'lon becomes a primary' admin lon acl replication -primary lon -force
 
-touch "$tmp/done"
-wait $client
-[ "$(sort -u "$tmp/answers")" = "answer: ${ip[ams]}" ] || fail "queries failed: $(sort "$tmp/answers" | uniq -c)"
-echo "ok: $(wc -l <"$tmp/answers") queries, 0 failed"
+finish_queries "answer: ${ip[ams]}"
 echo 'growth passed'

@@ -5,58 +5,51 @@
 require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
 setup "$@"
 isolate --net || true # without namespaces, the random network keeps runs apart
+. "$repo/contrib/test/lib/hosts.sh"
 
 net=$(random_net)
-server=$net.1 a1=$net.2 a2=$net.3 b1=$net.4
-token=$tmp/server.d/tokens/management.token
-admin() { MUSTER_HTTP_ADDR=$b1:8500 MUSTER_HTTP_TOKEN_FILE=$token "$MUSTER" "$@"; }
-api() { curl -sS -H "X-Consul-Token: $(<"$token")" "http://$1:8500$2" "${@:3}"; }
-query() { dig +short +tries=1 +time=2 -p 8600 "@$1" "$2.service.consul"; }
-checks() { api "$server" "/v1/health/node/$1" | jq -r '.[] | .CheckID + "=" + .Status'; }
-# set_up NAME ADDRESS ZONE COMMAND
-set_up() {
-  mkdir -p "$tmp/$1.d"
-  echo "{\"client_addr\": \"$2\", \"locality\": {\"region\": \"eu\", \"zone\": \"$3\"}}" >"$tmp/$1.d/local.json"
-  "$MUSTER" "$4" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "$2" -node "$1"
-}
-declare -A pid=()
-start() {
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  pid[$1]=$!
-}
+a1=$net.2 a2=$net.3 b1=$net.4
+ip=([server]=$net.1 [a1]=$a1 [a2]=$a2 [b1]=$b1)
+admin() { at b1 "$@"; }
+checks() { api server "/v1/health/node/$1" | jq -r '.[] | .CheckID + "=" + .Status'; }
+set_zone() { configure "$1" zone "\"locality\": {\"region\": \"eu\", \"zone\": \"$2\"}"; }
 
 step 'a server, two hosts in zone a, and one in zone b'
-invitation=$(set_up server "$server" c init | grep -o '^muster1_.*' | sed -n 2p)
+set_zone server c
+init server
 start server
-await 30 'the server is ready' curl -fs "$server:8500/v1/health/ready"
+ready server
 for host in a1 a2 b1; do
-  MUSTER_INVITATION=$invitation set_up $host "${!host}" "${host%?}" enroll >/dev/null
-  echo '{"service": {"name": "web", "port": 80}}' >"$tmp/$host.d/web.json"
+  set_zone $host "${host%?}"
+  enroll $host "$clients" >/dev/null
+  configure $host web '"service": {"name": "web", "port": 80}'
   start $host
 done
-is "$a1 $a2 $b1" query "$b1" web
-api "$a1" /v1/agent/service/register -f -X PUT -d '{"Name": "db", "Check": {"TTL": "1h", "Status": "passing"}}'
-is "$a1" query "$b1" db
-session=$(api "$a1" /v1/session/create -f -X PUT -d '{"Node": "a1", "NodeChecks": [], "ServiceChecks": [{"ID": "service:db"}]}' | jq -r .ID)
-is true api "$a1" "/v1/kv/leader?acquire=$session" -X PUT
+is "$a1 $a2 $b1" query b1 web.service
+api a1 /v1/agent/service/register -X PUT -d '{"Name": "db", "Check": {"TTL": "1h", "Status": "passing"}}'
+is "$a1" query b1 db.service
+session=$(api a1 /v1/session/create -X PUT -d '{"Node": "a1", "NodeChecks": [], "ServiceChecks": [{"ID": "service:db"}]}' | jq -r .ID)
+is true api a1 "/v1/kv/leader?acquire=$session" -X PUT
 
 step 'a host of zone a dies, and the zone is emptied from another host'
 crash "${pid[a2]}"
 is 'serfHealth=critical' checks a2
 await_match 30 'the last instance of db needs -force' '*db would have no healthy instance*' admin maint -enable -zone a
-is '[]' api "$server" /v1/holds
+is '[]' api server /v1/holds
 admin maint -enable -zone a -reason 'new switch' -force
-for host in "$server" "$a1" "$b1"; do is "$b1" query "$host" web; done
-is maintenance api "$a1" '/v1/agent/health/service/name/web?format=text'
+for host in server a1 b1; do is "$b1" query "$host" web.service; done
+is maintenance api a1 '/v1/agent/health/service/name/web?format=text' --no-fail
 
 step 'the host returns with a new service, and stays out'
 echo '{"service": {"name": "web", "id": "web-2", "port": 81}}' >"$tmp/a2.d/web-2.json"
 start a2
 is '_service_maintenance:_hold:web-2=critical _service_maintenance:_hold:web=critical serfHealth=passing' checks a2
-for host in "$server" "$a1" "$a2" "$b1"; do is "$b1" query "$host" web; done
+for host in server a1 a2 b1; do is "$b1" query "$host" web.service; done
 await_match 30 'why names the hold' '*web-2 on a2: in maintenance*new switch (hold on zone=a)*' admin why web
 await_match 30 'the history names the author' '*hold on zone=a*created*new switch, by token*at b1*' admin history
-if admin history | sed -n '/hold on zone=a/,$p' | has 'on a2 .*entered DNS'; then fail 'an instance on a2 was in DNS for a moment'; fi
+# Since the hold, no instance on a2 was in DNS even for a moment.
+entries='.Events | .[map(.Kind) | index("hold"):] | map(select(.Node == "a2" and .Action == "entered DNS")) | length'
+is 0 json "$entries" admin history
 
 step 'the hold survives a restart of the server'
 stop "${pid[server]}"
@@ -65,9 +58,9 @@ await_match 60 'the hold is listed' '*zone=a*no end*new switch*' admin maint -ho
 
 step 'the hold is lifted, and one with an end expires'
 await 60 'the hold is lifted' admin maint -disable -zone a
-is "$a1 $a2 $b1" query "$b1" web
+is "$a1 $a2 $b1" query b1 web.service
 await 30 'the hold is set' admin maint -enable -node a2 -for 1s
-is '[]' api "$server" /v1/holds
-is "$a1 $a2 $b1" query "$b1" web
-holder() { api "$server" /v1/kv/leader | jq -r '.[0].Session'; }
+is '[]' api server /v1/holds
+is "$a1 $a2 $b1" query b1 web.service
+holder() { api server /v1/kv/leader | jq -r '.[0].Session'; }
 is "$session" holder

@@ -88,7 +88,7 @@ fail() {
   exit 1
 }
 
-# skip WHAT: reports a test that cannot run here. .ci/run repeats the lines of $SKIPPED_LOG in its summary.
+# skip WHAT: reports a test that cannot run here. The script goes on, but .ci/run fails the stage.
 skipped=0
 skip() {
   skipped=$((skipped + 1))
@@ -99,7 +99,9 @@ skip() {
 # --- Programs
 
 # require PROGRAM:PACKAGE...: installs the Debian package of each missing program. A PROGRAM with a leading slash is a file.
-require() {
+# Scripts take turns, because only one apt-get can run, and a program is there before its installation has ended.
+require() { locked /usr/sbin install_missing "$@"; }
+install_missing() {
   local pair missing=() policy=/usr/sbin/policy-rc.d status=0
   for pair; do
     case $pair in
@@ -146,6 +148,14 @@ spawn() { "${@:2}" >>"$tmp/$1.log" 2>&1 & }
 # start_agent NAME ADDRESS FLAG...: spawns an agent with the default ports and the data directory $tmp/NAME.
 start_agent() { spawn "$1" "$MUSTER" agent -node "$1" -bind "$2" -client "$2" -data-dir "$tmp/$1" "${@:3}"; }
 
+# locked PATH COMMAND...: runs a command while it holds a lock on an existing file or directory.
+locked() {
+  {
+    flock 9
+    "${@:2}" 9<&-
+  } 9<"$1"
+}
+
 # supervise COMMAND...: runs a command to its end. Bash delays traps during a foreground command, but not during "wait".
 supervise() {
   "$@" &
@@ -170,6 +180,21 @@ signal_and_wait() {
     wait "${@:2}" || true
   } 2>/dev/null
 }
+
+# --- Asking agents
+
+# dig_at ADDRESS DIG-ARGUMENT...: prints the records of an agent's answer. It waits for $dig_seconds, 2 by default.
+dig_at() { dig "@$1" -p 8600 +short +tries=1 "+time=${dig_seconds:-2}" "${@:2}"; }
+
+# rcode ADDRESS DIG-ARGUMENT...: prints the response code of an agent's answer.
+rcode() { dig "@$1" -p 8600 +tries=1 +time=4 "${@:2}" | sed -n 's/.*status: \([A-Z]*\),.*/\1/p'; }
+
+# json FILTER COMMAND...: runs a command of muster with "-format json", and prints what a filter of jq selects.
+json() { "${@:2}" -format json | jq -r "$1"; }
+
+# members STATUS PREFIX... and voters PREFIX... print names of nodes. PREFIX is a command that runs muster.
+members() { json '.[].Name' "${@:2}" members -status "$1"; }
+voters() { json '.Servers[] | select(.Voter).Node' "$@" operator raft list-peers; }
 
 # --- Waiting
 

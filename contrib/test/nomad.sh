@@ -15,27 +15,23 @@ if [ -z "$isolated" ]; then
   PATH=$PATH:${nomad%/*}
 fi
 isolate --net || fail 'this machine allows no network namespace'
+. "$repo/contrib/test/lib/hosts.sh"
 export DOCKER_HOST=unix://$tmp/no-docker.sock CHECKPOINT_DISABLE=1
 cd "$tmp"
 nomad version | sed -n 1p
 
-declare -A ip=([c1]=127.0.0.1 [s1]=127.0.0.11 [s2]=127.0.0.12 [s3]=127.0.0.13) pid=()
-# set_up HOST COMMAND...: runs init or enroll for a host, and starts its agent.
-set_up() {
-  mkdir "$1.d"
-  echo "{\"client_addr\": \"${ip[$1]}\", \"leave_on_terminate\": false}" >"$1.d/local.json"
-  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" -format json "${@:3}" >"$1.json" 2>>enroll.log
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  pid[$1]=$!
-  await 60 "$1 is ready" curl -fs "${ip[$1]}:8500/v1/health/ready"
+ip=([c1]=127.0.0.1 [s1]=127.0.0.11 [s2]=127.0.0.12 [s3]=127.0.0.13)
+settings='"leave_on_terminate": false'
+admin() { at c1 "$@"; }
+add_host() {
+  enroll "$1" "$2" >>enroll.log
+  start "$1"
+  ready "$1"
 }
-admin() { MUSTER_HTTP_TOKEN_FILE=$tmp/s1.d/tokens/management.token "$MUSTER" "$@"; }
-setup_consul() { CONSUL_HTTP_TOKEN=$(<s1.d/tokens/management.token) nomad setup consul -y "$@" >>setup.log; }
-query() { dig +short +tries=1 +time=2 -p 8600 @127.0.0.1 "$1.service.consul"; }
+leader() { json '.Servers[] | select(.Leader).Node' admin operator raft list-peers; }
+setup_consul() { CONSUL_HTTP_TOKEN=$management nomad setup consul -y "$@" >>setup.log; }
 # example PAGE NAME: prints the example of the manual that starts with the comment NAME.
 example() { sed -n "/^# $2\$/,/^\`\`\`/{/^\`/!p}" "$repo/contrib/docs/$1"; }
-# servers FILTER: prints the names of the servers in raft that match.
-servers() { admin operator raft list-peers -format json | jq -r ".. | objects | select(.Node and $1).Node"; }
 logins() { admin acl token list -method nomad-workloads -format json | jq -r "$1"; }
 # secret_of JOB FIELD: prints the job's token that has a field.
 secret_of() { logins ".[] | select((.Workload | contains(\":$1:\")) and .$2).SecretID"; }
@@ -73,15 +69,17 @@ job "$1" {
 }
 CONF
   await 60 "Nomad takes the job $1" nomad job run -detach "$1.hcl"
-  await_match 60 "$1 is in DNS" 127.0.0.1 query "$1"
+  await_match 60 "$1 is in DNS" 127.0.0.1 query c1 "$1.service"
   await_match 60 "$1 has read its key" "the color of $1" rendered "$1"
 }
 rendered() { cat nomad/data/alloc/*/sleep/local/"$1.color"; }
 
 step 'a cluster from muster init'
-set_up s1 init
-for host in s2 s3; do MUSTER_INVITATION=$(jq -r .ServerInvitation s1.json) set_up $host enroll; done
-MUSTER_INVITATION=$(jq -r .ClientInvitation s1.json) set_up c1 enroll
+init s1
+start s1
+ready s1
+for host in s2 s3; do add_host $host "$servers"; done
+add_host c1 "$clients"
 
 step 'nomad setup consul'
 example acls.md nomad.hcl | admin acl policy create -name nomad -rules - >/dev/null
@@ -106,7 +104,7 @@ rules() { admin acl binding-rule list -format json | jq -r ".[] | $1"; }
 is 'role service' rules .BindType
 run_job plain
 nomad job stop -detach plain >/dev/null
-is '' query plain
+is '' query c1 plain.service
 is 0 logins length
 
 step 'each job gets its own keys'
@@ -118,13 +116,13 @@ admin acl binding-rule update -id "$(rules 'select(.BindType == "role").ID')" -b
 run_job red
 
 step 'the leader dies'
-await_match 60 'three servers vote' 's1 s2 s3' one_line servers .Voter
-leader=$(servers .Leader)
+await_match 60 'three servers vote' 's1 s2 s3' one_line voters admin
+leader=$(leader)
 crash "${pid[$leader]}"
-has_new_leader() { servers .Leader | has -v "$leader"; }
+has_new_leader() { leader | has -v "$leader"; }
 await 60 'a new leader' has_new_leader
 run_job blue
-is 127.0.0.1 query red
+is 127.0.0.1 query c1 red.service
 
 step 'the jobs are apart'
 for pair in red:blue blue:red; do
@@ -140,7 +138,7 @@ await_match 30 'history names the workload' '*global:default:red:main:sleep:cons
 
 step 'the jobs end'
 for job in red blue; do nomad job stop -detach $job >/dev/null; done
-for job in red blue; do is '' query $job; done
+for job in red blue; do is '' query c1 $job.service; done
 is 0 logins length
 answers 403 "$task" GET kv/jobs/blue/color
 setup_consul -destroy || fail 'nomad setup consul -destroy'

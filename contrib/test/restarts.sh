@@ -4,22 +4,17 @@
 # The intervals are long, so that no regular probe hits a gap.
 # Usage: contrib/test/restarts.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
-require dig:bind9-dnsutils jq:jq curl:curl sshd:openssh-server nginx:nginx-light redis-server:redis-server
+require dig:bind9-dnsutils jq:jq curl:curl sshd:openssh-server nginx:nginx-light redis-server:redis-server ip:iproute2
 setup "$@"
+isolate --net || true # without namespaces, the random network keeps runs apart
+. "$repo/contrib/test/lib/hosts.sh"
 
 net=$(random_net)
-server=$net.1 host=$net.2
-admin() { MUSTER_HTTP_ADDR=$host:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/server.d/tokens/management.token "$MUSTER" "$@"; }
-api() { curl -fsS -H "X-Consul-Token: $(<"$tmp/server.d/tokens/management.token")" "http://$host:8500$1" "${@:2}"; }
-query() { dig +short +tries=1 +time=2 -p 8600 "@$server" "$1.service.consul"; }
-answers() { poll "$1" "$3" query "$2" || fail "$2: got '$got', want '$3' within $1 s"; }
-set_up() {
-  mkdir -p "$tmp/$1.d"
-  echo "{\"client_addr\": \"$2\"}" >"$tmp/$1.d/local.json"
-  "$MUSTER" "$3" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "$2" -node "$1"
-}
+host=$net.2
+ip=([server]=$net.1 [host]=$host)
+admin() { at host "$@"; }
+answers() { poll "$1" "$3" query server "$2.service" || fail "$2: got '$got', want '$3' within $1 s"; }
 
-declare -A pid=()
 start_redis() {
   spawn redis redis-server --bind "$host" --port 6379 --save '' --dir "$tmp"
   pid[redis]=$!
@@ -42,10 +37,10 @@ start_nginx web 8080
 start_nginx slow 8081
 
 step 'a server and a client'
-invitation=$(set_up server "$server" init | grep -o '^muster1_.*' | sed -n 2p)
-spawn server "$MUSTER" agent -config-dir "$tmp/server.d"
-await 30 'the server is ready' curl -fs "$server:8500/v1/health/ready"
-MUSTER_INVITATION=$invitation set_up host "$host" enroll >/dev/null
+init server
+start server
+ready server
+enroll host "$clients" >/dev/null
 cat >"$tmp/host.d/services.json" <<EOF
 {
   "check": {"name": "sshd", "tcp": "$host:2222", "interval": "1h"},
@@ -57,9 +52,9 @@ cat >"$tmp/host.d/services.json" <<EOF
   ]
 }
 EOF
-spawn host "$MUSTER" agent -config-dir "$tmp/host.d"
+start host
 for name in bystander redis slow web; do answers 30 $name "$host"; done
-watched() { api /v1/agent/checks/standing | jq '[.[] | select(.Listener == "watched")] | length'; }
+watched() { api host /v1/agent/checks/standing | jq '[.[] | select(.Listener == "watched")] | length'; }
 is 4 watched
 
 # This one starts now, and gets ready after the next steps.
@@ -77,9 +72,9 @@ restart() {
 }
 
 step 'Redis keeps its lock'
-session=$(api /v1/session/create -X PUT -d '{"ServiceChecks": [{"ID": "service:redis"}]}' | jq -r .ID)
-is true api "/v1/kv/redis/primary?acquire=$session" -X PUT
-holder() { api /v1/kv/redis/primary | jq -r '.[0].Session // "nobody"'; }
+session=$(api host /v1/session/create -X PUT -d '{"ServiceChecks": [{"ID": "service:redis"}]}' | jq -r .ID)
+is true api host "/v1/kv/redis/primary?acquire=$session" -X PUT
+holder() { api host /v1/kv/redis/primary | jq -r '.[0].Session // "nobody"'; }
 for _ in 1 2 3 4 5 6 7 8; do restart redis start_redis; done
 [ "$(holder)" = "$session" ] || fail 'a short restart ended the session'
 back=$(admin history redis -format json | jq -r '[.Events[] | select(.Action == "entered DNS")][-1].Time | sub("\\.[0-9]+"; "")')

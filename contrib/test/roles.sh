@@ -6,28 +6,17 @@
 require dig:bind9-dnsutils jq:jq curl:curl redis-server:redis-server ip:iproute2
 setup "$@"
 isolate --net || true
+. "$repo/contrib/test/lib/hosts.sh"
 
 net=$(random_net)
-declare -A ip=([server]=$net.1 [a]=$net.2 [b]=$net.3) agent=() redis=()
-token() { cat "$tmp/server.d/tokens/management.token"; }
-admin() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN=$(token) "$MUSTER" "${@:2}"; }
-api() { curl -fsS -H "X-Consul-Token: $(token)" "http://${ip[$1]}:8500$2" "${@:3}"; }
-query() { dig +short +tries=1 +time=2 -p 8600 "@${ip[$1]}" "$2.service.consul"; }
+ip=([server]=$net.1 [a]=$net.2 [b]=$net.3)
+declare -A redis=()
 tell() { redis-cli -h "${ip[$1]}" "${@:2}" >/dev/null; }
 # primary_is ADDRESS: both clients answer with it, and with no other.
-primary_is() { for host in a b; do await_match 30 "$host answers '$1'" "$1" query $host primary.redis; done; }
-run_agent() {
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  agent[$1]=$!
-}
+primary_is() { for host in a b; do await_match 30 "$host answers '$1'" "$1" query $host primary.redis.service; done; }
 run_redis() {
   spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
   redis[$1]=$!
-}
-set_up() {
-  mkdir -p "$tmp/$1.d"
-  echo "{\"client_addr\": \"${ip[$1]}\"}" >"$tmp/$1.d/local.json"
-  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1"
 }
 # The longer interval is also the timeout. A busy machine must not make the primary lose its tag.
 service_file() {
@@ -35,22 +24,23 @@ service_file() {
 }
 
 step 'a primary and a replica'
-invitation=$(set_up server init | grep -o '^muster1_.*' | sed -n 2p)
-run_agent server
-await 30 'the server is ready' curl -fs "${ip[server]}:8500/v1/health/ready"
+init server
+start server
+ready server
 run_redis a
 run_redis b --replicaof "${ip[a]}" 6379
 for host in a b; do
-  MUSTER_INVITATION=$invitation set_up $host enroll >/dev/null
+  enroll $host "$clients" >/dev/null
   service_file $host >"$tmp/$host.d/redis.json"
-  run_agent $host
+  start $host
 done
 primary_is "${ip[a]}"
-is "${ip[a]} ${ip[b]}" query server redis
+is "${ip[a]} ${ip[b]}" query server redis.service
 critical() { api b /v1/health/state/critical | jq length; }
 is 0 critical
-await_match 30 'why explains the replica' "*the tag's check does not pass*" admin b why primary.redis.service.consul
-await_match 30 'its host shows the check' '*_service_tag:redis:primary*critical*' admin b checks
+await_match 30 'why explains the replica' "*the tag's check does not pass*" at b why primary.redis.service.consul
+tag_check() { json '.[] | select(.CheckID == "_service_tag:redis:primary").Status' at "$1" checks; }
+is critical tag_check b
 
 step 'the primary dies, and the replica is promoted'
 index=$(api b '/v1/health/service/redis?tag=primary' -o /dev/null -w '%header{x-consul-index}')
@@ -63,9 +53,9 @@ is b tagged
 
 step 'the former primary returns as a primary, and takes nothing'
 run_redis a
-await_match 30 'why names both' '*redis on b has the exclusive tag "primary", and redis on a claims it too*' admin a why primary.redis.service.consul
+await_match 30 'why names both' '*redis on b has the exclusive tag "primary", and redis on a claims it too*' at a why primary.redis.service.consul
 await_match 30 'the metric names both' '*muster_tag_conflict{holder="b/redis",rival="a/redis",service="redis",tag="primary"} 1*' api server /metrics
-await_match 30 'the history has the claim' '*claims the exclusive tag "primary"*' admin a history redis
+await_match 30 'the history has the claim' '*claims the exclusive tag "primary"*' at a history redis
 primary_is "${ip[b]}"
 tell a replicaof "${ip[b]}" 6379
 conflicts() { api server /metrics | grep -c '^muster_tag_conflict.* 1$'; }
@@ -76,8 +66,8 @@ changes() { api server /v1/catalog/service/redis?consistent | jq -c '[.[] | [.Mo
 before=$(changes)
 probed() { api "$1" /metrics | awk '/^muster_probe_results_total/ { n += $2 } END { exit n < 3 }'; }
 for host in a b; do
-  crash "${agent[$host]}"
-  run_agent $host
+  crash "${pid[$host]}"
+  start $host
 done
 for host in a b; do await 30 "$host probes again" probed $host; done
 is "$before" changes
@@ -91,23 +81,23 @@ primary_is "${ip[a]}"
 
 step 'a tag follows a lock, with a token that may read it'
 jobs_service='{"Name": "jobs", "TagRules": [{"Tag": "leader", "Lock": "jobs/leader"}]}'
-weak=$(admin a acl token create -service-identity jobs -format json | jq -r .SecretID)
+weak=$(at a acl token create -service-identity jobs -format json | jq -r .SecretID)
 await_match 30 'another token is refused' '*key*jobs/leader*' curl -sS -H "X-Consul-Token: $weak" -X PUT -d "$jobs_service" "${ip[a]}:8500/v1/agent/service/register"
 for host in a b; do api $host /v1/agent/service/register -X PUT -d "$jobs_service"; done
 for host in b a; do
   session=$(api $host /v1/session/create -X PUT -d '{"LockDelay": "0s"}' | jq -r .ID)
   is true api $host "/v1/kv/jobs/leader?acquire=$session" -X PUT
-  is "${ip[$host]}" query b leader.jobs
+  is "${ip[$host]}" query b leader.jobs.service
   is true api $host "/v1/session/destroy/$session" -X PUT
-  is '' query b leader.jobs
+  is '' query b leader.jobs.service
 done
 
 step 'without servers the tag is lost, and not gained'
-crash "${agent[server]}"
+crash "${pid[server]}"
 tell a replicaof "${ip[b]}" 6379
 tell b replicaof no one
-await_match 30 'the check of b passes' '*_service_tag:redis:primary*passing*' admin b checks
+is passing tag_check b
 primary_is ''
-is "${ip[a]} ${ip[b]}" query b redis
-run_agent server
+is "${ip[a]} ${ip[b]}" query b redis.service
+start server
 primary_is "${ip[b]}"

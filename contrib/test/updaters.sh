@@ -11,9 +11,8 @@ isolate --net --mount --pid --fork --kill-child --mount-proc || fail 'this machi
 cd "$tmp"
 server=127.20.0.1 client=127.20.0.2
 
-resolve() { dig "@$1" -p 8600 +short +tries=1 +time=2 "$3" "$2"; }
 # everywhere WANT NAME TYPE: both agents must give this answer.
-everywhere() { is "$1" resolve $server "$2" "$3"; is "$1" resolve $client "$2" "$3"; }
+everywhere() { is "$1" dig_at $server "$2" "$3"; is "$1" dig_at $client "$2" "$3"; }
 export MUSTER_HTTP_ADDR=$client:8500
 
 cat >agent.hcl <<'END'
@@ -45,7 +44,7 @@ everywhere '' scanner.lan.consul TXT
 find_zone_and_send() { printf 'server %s 8600\n%s\nsend\n' "$1" "$2" | nsupdate -k lan.key 2>&1; }
 # 50 changes are a batch of external-dns. These take 12 KiB.
 send_batch() { send "$1" "$(seq -f "update add batch.$1.lan.consul 60 TXT %0200g" 50)" -k lan.key; }
-count_batch() { resolve "$1" "batch.$1.lan.consul" TXT | grep -c '^"'; }
+count_batch() { dig_at "$1" "batch.$1.lan.consul" TXT | grep -c '^"'; }
 for at in $server $client; do
   is '' find_zone_and_send "$at" "update add found.$at.lan.consul 60 A 10.0.0.8"
   everywhere 10.0.0.8 "found.$at.lan.consul" A

@@ -17,7 +17,6 @@ isolate --net || fail 'this machine allows no network namespace'
 spawn muster "$MUSTER" agent -config-dir "$tmp/conf"
 await 30 'the server is ready' "$MUSTER" ready
 admin() { MUSTER_HTTP_TOKEN_FILE=$tmp/conf/tokens/management.token "$MUSTER" "$@"; }
-query() { dig +short +tries=1 +time=2 -p 8600 @127.0.0.1 "$1.service.consul"; }
 # token NAME: prints the secret of a new token with the page's policy NAME.hcl.
 token() {
   sed -n "/^# $1.hcl\$/,/^\`\`\`/{/^\`/!p}" contrib/docs/acls.md >"$tmp/$1.rules"
@@ -32,7 +31,7 @@ mkdir "$tmp/site" && echo 'the shop' >"$tmp/site/index.html"
 spawn shop python3 -m http.server -b 127.0.0.1 -d "$tmp/site" 8081
 admin kv put shop/color blue >/dev/null
 shop services register -name shop -port 8081 -tag traefik.enable=true >/dev/null
-is 127.0.0.1 query shop
+is 127.0.0.1 dig_at 127.0.0.1 shop.service.consul
 is 'consul shop' shop catalog services
 is blue shop kv get shop/color
 is leads shop lock shop/leader echo leads
@@ -59,7 +58,7 @@ await 60 'Vault listens' to_vault GET sys/init
 keys=$(to_vault PUT sys/init '{"secret_shares": 1, "secret_threshold": 1}')
 root=$(jq -r .root_token <<<"$keys")
 to_vault PUT sys/unseal "$(jq '{key: .keys[0]}' <<<"$keys")" >/dev/null
-is 127.0.0.1 query active.vault
+is 127.0.0.1 dig_at 127.0.0.1 active.vault.service.consul
 await 30 'Vault stores a secret' to_vault PUT cubbyhole/a '{"color": "red"}'
 await_match 0 'Vault reads it' '*"color":"red"*' to_vault GET cubbyhole/a
 
@@ -90,9 +89,9 @@ CONF
 install -d -o nobody "$tmp/nomad"
 spawn nomad setpriv --reuid nobody nomad agent -dev -config "$tmp/nomad.hcl" # as root it would change this machine's cgroups
 await 60 'Nomad takes the job' nomad job run -detach "$tmp/job.hcl"
-for name in nomad nomad-client worker; do await_match 60 "$name is in DNS" 127.0.0.1 query $name; done
+for name in nomad nomad-client worker; do await_match 60 "$name is in DNS" 127.0.0.1 dig_at 127.0.0.1 $name.service.consul; done
 nomad job stop -detach worker >/dev/null
-is '' query worker
+is '' dig_at 127.0.0.1 worker.service.consul
 
 refusals() { curl -fsS -H "X-Consul-Token: $(<"$tmp/conf/tokens/management.token")" http://127.0.0.1:8500/metrics | awk '/^muster_acl_refusals_total/ { n += $2 } END { print n + 0 }'; }
 [ "$(refusals)" = 0 ] || fail "a program lacks a permission: $(grep -i refus "$tmp/muster.log")"

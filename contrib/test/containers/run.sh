@@ -48,9 +48,6 @@ done
 podman save -q -o "$tmp/image.tar" docker.io/library/muster
 on_both_engines contrib/test/containers/image.sh "$tmp/image.tar"
 
-# count_lines PATTERN COMMAND...: prints how many lines of the command's output match.
-count_lines() { "${@:2}" | grep -c -- "$1"; }
-
 step 'compose files'
 compose_program=$(conda_program docker-compose) || fail 'docker-compose is missing and micromamba cannot install it: see https://github.com/docker/compose'
 spawn service "${podman[@]}" system service --time 0 "unix://$tmp/docker.sock"
@@ -59,7 +56,7 @@ compose() { DOCKER_HOST=unix://$tmp/docker.sock "${in_netns[@]}" "$compose_progr
 
 compose contrib/cluster/compose.yaml up -d --no-build
 await_match 60 'the service of compose.yaml' '[0-9]*' netns_dig @127.0.0.1 -p 8600 web.service.consul +short
-is 4 count_lines alive compose contrib/cluster/compose.yaml exec -T client muster members
+is 4 json length compose contrib/cluster/compose.yaml exec -T client muster members -status alive
 compose contrib/cluster/compose.yaml down -v
 
 file=contrib/test/containers/consul.yaml
@@ -69,25 +66,26 @@ compose_exec() { compose $file exec -T "$@"; }
 await 60 'a leader' compose_exec server1 consul kv put color blue
 await 60 'the client' compose_exec server2 muster query web.service.consul
 compose $file restart client # it must stay a member, so that its service stays in DNS
-compose_exec server1 muster members >"$tmp/members"
-has -E '^client.*(alive|failed)' "$tmp/members" || fail "a restarted client has left: $(<"$tmp/members")"
-is 1 count_lines '^client.*alive' compose_exec server1 muster members
+client_is() { members "$1" compose_exec server1 muster | has '^client'; }
+client_is 'alive|failed' || fail 'a restarted client has left'
+await 30 'the client is alive' client_is alive
 
 step 'all servers at new addresses, found by name'
 compose $file down
 export SUBNET=172.30.88.0/24 LEAVE=true
 compose $file up -d
 await 60 'the servers at new addresses' compose_exec server1 consul kv get color
-is 3 count_lines '172\.30\.88\.' compose_exec server2 muster operator raft list-peers
+moved='map(select(.Address // .Addr | startswith("172.30.88."))) | length'
+is 3 json ".Servers | $moved" compose_exec server2 muster operator raft list-peers
 await 60 'the client at its new address' compose_exec server2 muster query web.service.consul
-moved='172\.30\.88\..*alive' # gossip takes longer than raft to accept new addresses
-is 4 count_lines "$moved" compose_exec server1 muster members
-is 4 count_lines "$moved" compose_exec client sh -c 'muster members -http-addr "$(hostname -i):8500"'
+# Gossip takes longer than raft to accept new addresses.
+is 4 json "$moved" compose_exec server1 muster members -status alive
+is 4 json "$moved" compose_exec client sh -c 'muster "$@" -http-addr "$(hostname -i):8500"' sh members -status alive
 
 step 'docker stop allows enough time to leave'
 compose $file stop -t 10 client
 [ "$(compose $file ps -a --format json client | jq .ExitCode)" = 0 ] || fail 'the leave was interrupted'
-is 1 count_lines '^client.*left' compose_exec server1 muster members
+await 30 'the client has left' client_is left
 compose $file down -v
 await_engines
 echo 'containers passed'

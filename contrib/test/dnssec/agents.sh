@@ -1,9 +1,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # part of run.sh
 # A server that signs, and a client agent that has no key.
 
-# rcode ADDRESS DIG-ARGUMENT...: prints the response code of an agent.
-rcode() { dig "@$1" -p 8600 +noall +comments +time=4 +tries=1 "${@:2}" | grep -o 'status: [A-Z]*' | cut -d' ' -f2; }
-
 start_server() {
   mkdir -p "$tmp/server" "$tmp/server-data"
   cat >"$tmp/server/muster.json" <<JSON

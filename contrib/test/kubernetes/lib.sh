@@ -2,6 +2,8 @@
 # A real control plane of Kubernetes, and a cluster from muster init beside it. No kubelet runs. Source ../lib.sh first.
 # shellcheck disable=SC2034,SC2154 # ../lib.sh and the scripts share these variables
 
+. "$repo/contrib/test/lib/hosts.sh"
+
 # prepare [MUSTER-BINARY]: installs the programs, and restarts the script in its own network and mount namespaces.
 # $KUBERNETES_BIN may name a directory that has kube-apiserver, kube-controller-manager, kubectl and etcd.
 prepare() {
@@ -38,7 +40,7 @@ unmount_etcd() { umount -l "$tmp/etcd"; }
 # --- Kubernetes
 
 api=192.0.2.1 # the API server refuses to advertise a loopback address
-declare -A pid=() port=([prod]=6443 [stage]=6444)
+declare -A port=([prod]=6443 [stage]=6444)
 
 # start_api CLUSTER: starts an API server. The clusters share etcd, and nothing in it.
 start_api() {
@@ -79,32 +81,27 @@ drive() { "$tmp/build/kubernetes" -api "https://$api:${port[prod]}" -ca "$tmp/ce
 
 # --- muster
 
-declare -A ip=([server]=127.0.1.1 [vm]=127.0.1.2 [pod]=127.0.1.3 [second]=127.0.1.4 [stage]=127.0.1.5)
+ip=([server]=127.0.1.1 [vm]=127.0.1.2 [pod]=127.0.1.3 [second]=127.0.1.4 [stage]=127.0.1.5)
+settings='"leave_on_terminate": false'
+dig_seconds=5
 
-# set_up HOST COMMAND ARG...: runs init or enroll for a host. Its own keys go into HOST.d afterwards.
-set_up() {
-  mkdir -p "$1.d"
-  echo "{\"client_addr\": \"${ip[$1]}\", \"addresses\": {\"dns\": \"${ip[$1]}\"}, \"leave_on_terminate\": false}" >"$1.d/local.json"
-  "$MUSTER" "$2" -config-dir "$tmp/$1.d" -data-dir "$tmp/$1" -bind "${ip[$1]}" -node "$1" "${@:3}" >>enroll.log 2>&1
-}
-start() {
-  spawn "$1" "$MUSTER" agent -config-dir "$tmp/$1.d"
-  pid[$1]=$!
-}
-ready() { await 60 "$1 is ready" curl -fs "${ip[$1]}:8500/v1/health/ready"; }
-
-# at HOST COMMAND...: runs a command of muster at a host's agent, with the management token.
-at() { MUSTER_HTTP_ADDR=${ip[$1]}:8500 MUSTER_HTTP_TOKEN_FILE=$tmp/server.d/tokens/management.token "$MUSTER" "${@:2}"; }
-http() { curl -fsS -H "X-Consul-Token: $(<"$tmp/server.d/tokens/management.token")" "${ip[$1]}:8500/v1/$2" "${@:3}"; }
+http() { api "$1" "/v1/$2" "${@:3}"; }
 
 # start_muster starts the server, and the machine vm with an instance of web.
 start_muster() {
-  set_up server init && start server
+  init server
+  start server
   ready server
   at server invite create -ttl 8760h -revoke-after 30m -service none >invitation 2>>enroll.log
-  MUSTER_INVITATION=$(at server invite create 2>>enroll.log) set_up vm enroll
+  enroll vm "$clients" >>enroll.log
   echo '{"service": {"name": "web", "port": 80}}' >vm.d/web.json
   start vm
+}
+
+# enroll_pod HOST: enrolls a host for the source. Its DNS stays on its own address, whatever the shipped file says.
+enroll_pod() {
+  configure "$1" dns "\"addresses\": {\"dns\": \"${ip[$1]}\"}"
+  set_up "$1" enroll -invitation-file invitation >>enroll.log 2>&1
 }
 
 # create_token CLUSTER RULE...: writes CLUSTER.token, which may write the cluster's nodes and has the rules.

@@ -5,8 +5,7 @@
 . "$repo/contrib/test/kubernetes/lib.sh"
 prepare "$@"
 
-query() { dig +short +tries=1 +time=5 -p 8600 "@${ip[vm]}" "$1.service.consul" "${2:-A}"; }
-srv_ports() { query "$1" SRV | cut -d' ' -f3; }
+srv_ports() { query vm "$1.service" SRV | cut -d' ' -f3; }
 holder() { http vm "health/node/k8s-$1.lease" | jq -r '.[0].Notes | fromjson | select(.Error == null).Agent'; }
 logged() { await 60 "$1 logs '$2'" grep -F "$2" "$1.log"; }
 # soon WANT COMMAND...: like is, with time for an API server to come back.
@@ -35,7 +34,7 @@ kube prod -n muster create token muster >$account/token
 cp certs-prod/apiserver.crt $account/ca.crt
 cp prod.token /run/secrets/muster/token
 for host in pod second; do
-  set_up $host enroll -invitation-file invitation
+  enroll_pod $host
   kube prod -n muster get configmap muster -o 'jsonpath={.data.agent\.hcl}' | sed 's/\["web"\]/["web", "shop-*", "unwritable"]/' >$host.d/agent.hcl
 done
 start_pod() { KUBERNETES_SERVICE_HOST=$api KUBERNETES_SERVICE_PORT=${port[prod]} start pod; }
@@ -44,14 +43,14 @@ kube prod apply -f "$repo/contrib/test/kubernetes/shop.yaml" >/dev/null
 drive node n1 203.0.113.1 node n2 203.0.113.2
 drive pod web web-1 n1 10.1.0.1,fd00::1 pod web web-2 n2 10.1.0.2,fd00::2
 kube prod -n shop patch service shop-balanced --subresource=status -p '{"status": {"loadBalancer": {"ingress": [{"ip": "198.51.100.1"}]}}}'
-soon "10.1.0.1 10.1.0.2 ${ip[vm]}" query web
-is 'fd00::1 fd00::2' query web AAAA
-is '10.1.0.1 10.1.0.2' query k8s.web
-is '10.1.0.1 10.1.0.2' query v2.web
+soon "10.1.0.1 10.1.0.2 ${ip[vm]}" query vm web.service
+is 'fd00::1 fd00::2' query vm web.service AAAA
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
+is '10.1.0.1 10.1.0.2' query vm v2.web.service
 is '8080 8080' srv_ports k8s.web
 is '9090 9090' srv_ports metrics.port.web
-is 198.51.100.1 query shop-balanced
-is '203.0.113.1 203.0.113.2' query shop-nodes
+is 198.51.100.1 query vm shop-balanced.service
+is '203.0.113.1 203.0.113.2' query vm shop-nodes.service
 is '30080 30080' srv_ports shop-nodes
 
 step 'a Service takes only the names that its namespace and the token may'
@@ -78,14 +77,14 @@ await_match 0 'another namespace is refused' '*403*' log_in muster muster muster
 
 step 'a pod stops being ready'
 drive unready web-2
-is "10.1.0.1 ${ip[vm]}" query web
-is 203.0.113.1 query shop-nodes
+is "10.1.0.1 ${ip[vm]}" query vm web.service
+is 203.0.113.1 query vm shop-nodes.service
 await_match 30 why '*shop/web/web-2*k8s-prod*eu/eu-a*kubernetes*Pod web-2 is not ready*' at vm why web
 await_match 30 history '*shop/web/web-2*k8s-prod*' at vm history web
 drive unready web-1
-is '' query shop-balanced
+is '' query vm shop-balanced.service
 drive ready web-1 ready web-2
-is 198.51.100.1 query shop-balanced
+is 198.51.100.1 query vm shop-balanced.service
 
 step 'a second agent, with a plugin for its credentials, takes over'
 cat >plugin <<EOF
@@ -97,7 +96,7 @@ write_kubeconfig prod second '{exec: {apiVersion: client.authentication.k8s.io/v
 echo "kubernetes { kubeconfig = \"$tmp/second.yaml\" }" >second.d/kubeconfig.hcl
 start second
 logged second 'watching Kubernetes'
-is '10.1.0.1 10.1.0.2' query k8s.web
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 before=$(index_of web)
 crash "${pid[pod]}"
 await_match 60 'takeover after a crash' second holder prod
@@ -108,7 +107,7 @@ stop "${pid[second]}"
 await_match 30 why '*Outdated:*cluster prod*current *s ago: agent second*' at vm why web
 await_match 30 doctor '*not in sync with kubernetes (prod) since 20*' at vm doctor
 await_match 30 metric '*muster_kubernetes_age_seconds [1-9]*' http server 'agent/metrics?format=prometheus'
-is '10.1.0.1 10.1.0.2' query k8s.web
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 start_pod
 await_match 60 'a restart of the source' pod holder prod
 check 'a restart changes no row' "$before" "$(index_of web)"
@@ -120,7 +119,7 @@ kube stage apply -f "$repo/contrib/kubernetes/rbac.yaml" -f "$repo/contrib/test/
 kube stage -n muster create token muster >stage-account.token
 write_kubeconfig stage stage '{tokenFile: stage-account.token}'
 create_token stage 'service "web" { policy = "write" }'
-set_up stage enroll -invitation-file invitation
+enroll_pod stage
 start_stage() {
   echo "kubernetes { cluster = \"$1\", kubeconfig = \"$tmp/stage.yaml\", acl_token_file = \"$tmp/$1.token\", namespaces = { shop = [\"web\"] } }" >stage.d/agent.hcl
   start stage
@@ -129,9 +128,9 @@ start_stage prod
 logged stage 'belongs to another cluster'
 stop "${pid[stage]}"
 start_stage stage
-is '10.1.0.1 10.1.0.2 10.2.0.1' query k8s.web
+is '10.1.0.1 10.1.0.2 10.2.0.1' query vm k8s.web.service
 kube stage -n shop delete service web
-is '10.1.0.1 10.1.0.2' query k8s.web
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 crash "${pid[stage]}" "${pid[api-stage]}"
 for node in k8s-stage k8s-stage.lease; do http vm catalog/deregister -X PUT -d "{\"Node\": \"$node\"}" -o /dev/null; done
 
@@ -140,14 +139,14 @@ before=$(index_of web)
 kill -STOP "${pid[api-prod]}"
 await_match 60 why '*Outdated:*cluster prod*' at vm why web
 crash "${pid[api-prod]}" "${pid[controller]}"
-is '10.1.0.1 10.1.0.2' query k8s.web
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 start_api prod
 await_api prod
 start_controller
 await_match 90 'the source is back' '[ps]*' holder prod
 check 'the outage changes no row' "$before" "$(index_of web)"
 drive delete web-2
-soon 10.1.0.1 query k8s.web
+soon 10.1.0.1 query vm k8s.web.service
 
 step 'a rollout under queries'
 drive rollout shop-rollout

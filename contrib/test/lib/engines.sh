@@ -5,8 +5,7 @@
 engine_jobs=()
 on_both_engines() {
   local name
-  # Two installations at once would fail.
-  require /usr/sbin/dockerd:docker.io podman:podman runc:runc catatonit:catatonit iptables:iptables "$static_busybox" dig:bind9-dnsutils \
+  require dockerd:docker.io podman:podman runc:runc catatonit:catatonit iptables:iptables "$static_busybox" dig:bind9-dnsutils \
     curl:curl jq:jq ip:iproute2 /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
   if ! unshare -m true 2>/dev/null; then
     skip 'both engines, because this machine allows no mount namespace'

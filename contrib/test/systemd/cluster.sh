@@ -36,7 +36,6 @@ is 'muster:muster 600 root:muster 640 root:root 600' \
   on server1 stat -c '%U:%G %a' /var/lib/muster/tls/agent-key.pem /etc/muster.d/enrolment.json /etc/muster.d/tokens/management.token
 
 step 'the main job, with no further step'
-alive() { on "$1" muster members | awk '$3 == "alive" { print $1 }'; }
 address=$(on web1 hostname -i)
 from_page web1 /etc/muster.d/web.json
 from_page web1 site
@@ -46,7 +45,7 @@ on server1 sed -i 's/scrape_interval: *15s/scrape_interval: 1s/' /etc/prometheus
 from_page server1 'install -m 600'
 from_page server1 'job_name: services'
 for host in "${hosts[@]}"; do
-  is "${hosts[*]}" alive "$host"
+  is "${hosts[*]}" members alive on "$host" muster
   is "$address" on "$host" dig @127.0.0.1 -p 8600 web.service.consul +short
   on "$host" muster why web.service.consul | has "$address" || fail "$host: why does not name the instance"
 done
@@ -66,13 +65,13 @@ await_match 30 'the tagged instance is a target' "*$address:9100*" on server1 pr
 step 'others need a token'
 status_of() { on "$1" curl -s -o /dev/null -w '%{http_code}' "${@:3}" "http://127.0.0.1:8500$2"; }
 is 403 status_of web1 /metrics
-token=$(on server1 muster acl token create -policy-name prometheus | awk '/SecretID/ { print $2 }')
+token=$(json .SecretID on server1 muster acl token create -policy-name prometheus)
 is 200 status_of web1 /metrics -H "Authorization: Bearer $token"
 is 200 status_of server2 /ui/
 ! on web1 runuser -u nobody muster reload 2>/dev/null || fail 'another user has the token of the host'
 
 step 'the token of a host goes only to its agent'
-on server1 muster host list -http-addr localhost:8500 | has web1 || fail 'a named local address gets no token'
+is "${hosts[*]}" json '.[].Node' on server1 muster host list -http-addr localhost:8500
 on web1 systemctl stop muster
 on web1 systemd-run -q --unit other --uid nobody python3 -m http.server -b 127.0.0.1 -d /usr/share/muster 8500
 await_match 30 "another user's listener" '*nothing was sent*belongs to user 65534*' on web1 muster members

@@ -4,7 +4,7 @@
 # The rpm is also installed on Debian. Systems with dnf or SELinux are not tested.
 # Usage: contrib/test/systemd/run.sh [MUSTER-BINARY]. Needs root.
 . "$(dirname "$0")/../lib.sh"
-require mmdebstrap:mmdebstrap promtool:prometheus
+require mmdebstrap:mmdebstrap promtool:prometheus /usr/share/keyrings/debian-archive-keyring.gpg:debian-archive-keyring
 setup "$@"
 . "$repo/contrib/test/lib/podman.sh"
 . "$repo/contrib/test/lib/packages.sh"
