@@ -23,8 +23,9 @@ func (a *testAgent) history(path string) string {
 	}
 	var lines []string
 	for _, e := range h.Events {
-		if e.Kind == api.HistoryLeader {
-			continue // a busy machine causes elections
+		longElection := e.Action == api.ActionGap && strings.Contains(e.Detail, "knows of no leader")
+		if e.Kind == api.HistoryLeader || longElection {
+			continue // a busy machine causes elections, and slows them down
 		}
 		line := fmt.Sprint(cmp.Or(e.Name, e.Service), " ", e.Action)
 		if by := e.By; by != nil {
