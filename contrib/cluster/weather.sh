@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Puts a cluster through network faults and outages, and prints how long DNS answers were wrong.
 #
-#   contrib/cluster/weather.sh [-run REGEXP] [-parallel N] [-other PROGRAM -other-on servers|clients|half|all]
+#   contrib/cluster/weather.sh [-run REGEXP] [-parallel N] [-wide] [-other PROGRAM -other-on servers|clients|half|all]
 #
 # Each event gets a new cluster of three servers and eight clients. Each host is a network namespace on one bridge. Each client has
 # an instance of "web" with an HTTP check, and a lock. The script asks the DNS of every running agent 20 times a second.
@@ -11,6 +11,7 @@
 #   locks lost        of hosts that stayed alive
 #
 # -other runs another release on some hosts. "half" is every second host. The script exits with 1 if a figure is over its limit.
+# -wide adds 6 s to each deadline, for a shared machine. A missing healthy instance or a lost lock still fails.
 # It takes about 8 minutes with -parallel 1, and needs root.
 # MUSTER names a binary to use instead of a build of this tree. After a failure, the last line says where data and logs are kept.
 . "$(dirname "$0")/../test/lib.sh"

@@ -26,6 +26,10 @@ const (
 	// aftermath is how long answers are watched after the last fault. It exceeds the time in which a dead node loses its locks.
 	aftermath = 14 * second
 	backLimit = second
+	// never is the limit for an instance that has left the answers before the measurement begins.
+	never = time.Nanosecond
+	// slack widens the limits. Each must still end before its event does, or an instance that stays would pass.
+	slack = 6 * second
 )
 
 func events() []event {
@@ -44,8 +48,8 @@ func events() []event {
 		{name: "all servers are down, and an instance dies", limit: 2 * second, run: instanceDiesWithoutServers},
 		{name: "all servers are down, and a host dies", limit: 15 * second, run: hostDiesWithoutServers},
 		{name: "a server loses its peers but keeps its clients", limit: 2 * second, run: serverLosesPeers},
-		{name: "a host returns after a minute", limit: time.Nanosecond, run: func(c *cluster) figures { return hostsReturn(c, c.clients[:1]) }},
-		{name: "a server and two hosts return after a minute", limit: time.Nanosecond, run: func(c *cluster) figures {
+		{name: "a host returns after a minute", limit: never, run: func(c *cluster) figures { return hostsReturn(c, c.clients[:1]) }},
+		{name: "a server and two hosts return after a minute", limit: never, run: func(c *cluster) figures {
 			return hostsReturn(c, []*host{c.clients[0], c.clients[1], c.busiestFollower()})
 		}},
 		{name: "20 % loss, and a host vanishes", limit: 3 * second, run: func(c *cluster) figures {

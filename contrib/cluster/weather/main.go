@@ -22,6 +22,7 @@ type options struct {
 	muster, other, otherOn string
 	dir, run               string
 	parallel               int
+	wide                   bool
 }
 
 // programOf returns the program of the host with a number.
@@ -32,6 +33,14 @@ func (o *options) programOf(n int, server bool) string {
 	return o.muster
 }
 
+// inTime reports whether something took no longer than its limit.
+func (o *options) inTime(took, limit time.Duration) bool {
+	if o.wide && limit != never {
+		limit += slack
+	}
+	return took <= limit
+}
+
 func main() {
 	var o options
 	flag.StringVar(&o.muster, "muster", "muster", "the program")
@@ -40,6 +49,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", ".", "the directory for data and logs")
 	flag.StringVar(&o.run, "run", "", "a regular expression that selects events")
 	flag.IntVar(&o.parallel, "parallel", 1, "clusters that run at the same time")
+	flag.BoolVar(&o.wide, "wide", false, "add "+slack.String()+" to each deadline")
 	flag.Parse()
 	selected, err := regexp.Compile(o.run)
 	if err != nil || o.parallel < 1 || !slices.Contains([]string{"servers", "clients", "half", "all"}, o.otherOn) {
@@ -108,10 +118,10 @@ func run(ctx context.Context, o *options, e event, dir string) row {
 	}
 	dead, healthy, locks := "-", cell(seconds(f.missing), f.missing == 0), "-"
 	if e.limit > 0 {
-		dead = cell(seconds(f.dead), f.dead <= e.limit)
+		dead = cell(seconds(f.dead), o.inTime(f.dead, e.limit))
 	}
 	if f.back > 0 {
-		healthy += "; itself " + cell(seconds(f.back), f.back <= backLimit)
+		healthy += "; itself " + cell(seconds(f.back), o.inTime(f.back, backLimit))
 	}
 	if lost >= 0 {
 		locks = cell(strconv.Itoa(lost), lost == 0)
