@@ -1,4 +1,4 @@
-# Runs each stage of .ci/run as a job of its own. A new stage needs no change here.
+# Runs each stage of ".ci/run all" as a job of its own. A new stage needs no change here.
 name: CI
 
 on:
@@ -39,6 +39,7 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
+        exclude: [{stage: systemd}, {stage: containers}, {stage: sources}] # the job on-runner has them
     steps:
       - uses: actions/checkout@v4
         with:
@@ -52,12 +53,38 @@ jobs:
         env:
           STAGE: ${{ matrix.stage }}
 
+  # These stages start containers. With cgroup v2, an engine inside a container cannot give them their cgroups.
+  on-runner:
+    name: ${{ matrix.stage }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [systemd, containers, sources]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: '1.26'
+          cache: false # root has its own
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: sudo git config --system --add safe.directory '*'
+      - run: sudo env "PATH=$PATH" .ci/run "$STAGE"
+        env:
+          STAGE: ${{ matrix.stage }}
+
   # The one check that a protected branch needs to require.
   passed:
     if: always()
-    needs: stage
+    needs: [stage, on-runner]
     runs-on: ubuntu-latest
     steps:
-      - run: test "$RESULT" = success
+      - run: test "$RESULTS" = 'success success'
         env:
-          RESULT: ${{ needs.stage.result }}
+          RESULTS: ${{ needs.stage.result }} ${{ needs.on-runner.result }}
