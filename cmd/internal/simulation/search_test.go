@@ -74,14 +74,10 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// TestSeeds runs a few fixed seeds.
+// TestSeeds runs one open and one enrolled cluster. The stage simulation of .ci/run has more seeds.
 func TestSeeds(t *testing.T) {
-	seeds := uint64(6)
-	if testing.Short() || raceEnabled() {
-		seeds = 2
-	}
 	total := reach.Counts{}
-	for seed := range seeds {
+	for seed := range uint64(2) {
 		trySeed(t, seed+1, total)
 	}
 	t.Log(total.Line(checkGroup))
