@@ -11,16 +11,16 @@ datacenters() {
   for host in s2 c1 c2; do is 2 count_addresses $host pool.service.dc1; done
   register_pool s1 1
   tick s1 1
-  for host in s2 c1 c2; do is 192.0.2.100 addresses $host ticks.service.dc1; done
+  for host in s2 c1 c2; do is 192.0.2.100 query $host ticks.service.dc1; done
   expect_no_alarm s2 c1 c2
 
   step 'one client is upgraded before its server, and one after it'
   switch c1 new
-  is 192.0.2.100 addresses c1 ticks.service.dc1
+  is 192.0.2.100 query c1 ticks.service.dc1
   halt_host c1
   halt_host s1
   switch s2 new
-  is 192.0.2.100 addresses s2 ticks.service.dc1 # the old copy answers until dc1 is back
+  is 192.0.2.100 query s2 ticks.service.dc1 # the old copy answers until dc1 is back
   boot s1 new
   is 1 count_addresses s2 pool.service.dc1
   boot c1 new
@@ -33,18 +33,19 @@ datacenters() {
 link_datacenters() {
   local host
   init_host s1
-  enroll_host s2 "$(cli old s1 invite create -datacenter dc2 2>>"$tmp/s1.log")"
+  enroll_host s2 "$(at_old s1 invite create -datacenter dc2 2>>"$tmp/s1.log")"
   for host in c1 c2; do enroll_host $host "$(client_invitation s2)"; done
   await 60 'dc2 copies the tokens of dc1' request s2 /v1/acl/token/self
 }
 
 join_datacenters() {
   local host server='"server": true, "bootstrap_expect": 1'
-  configure s1 role "{$server}"
-  configure s2 role "{$server, \"datacenter\": \"dc2\", \"retry_join_wan\": [\"${ip[s1]}\"]}"
-  for host in c1 c2; do configure $host role "{\"datacenter\": \"dc2\", \"retry_join\": [\"${ip[s2]}\"]}"; done
+  configure s1 role "$server"
+  configure s2 role "$server, \"datacenter\": \"dc2\", \"retry_join_wan\": [\"${ip[s1]}\"]"
+  for host in c1 c2; do configure $host role "\"datacenter\": \"dc2\", \"retry_join\": [\"${ip[s2]}\"]"; done
   for host in s1 s2 c1 c2; do
-    configure $host node "{\"node_name\": \"$host\", \"data_dir\": \"$work/$host\", \"bind_addr\": \"${ip[$host]}\"}"
+    configure $host node "\"node_name\": \"$host\", \"data_dir\": \"$tmp/$host\", \"bind_addr\": \"${ip[$host]}\""
+    configure $host local "\"client_addr\": \"${ip[$host]}\", $settings"
     boot $host old
   done
 }

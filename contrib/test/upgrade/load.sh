@@ -11,7 +11,7 @@ start_load() {
   rival=$(write_json "$1" /v1/session/create '{"NodeChecks": []}' | jq -r .ID)
   is true write_json "$1" "/v1/kv/lock?acquire=$holder" ''
   for host; do
-    is 192.0.2.100 addresses "$host" ticks.service
+    is 192.0.2.100 query "$host" ticks.service
     echo 0 >"$work/$host.index"
     repeat watches "$host" &
     loops+=($!)
@@ -52,7 +52,7 @@ tick() {
     "{\"Node\": \"outside\", \"Address\": \"192.0.2.100\", \"Service\": {\"Service\": \"ticks\", \"Port\": $2}}"
 }
 
-queries() { gives 192.0.2.100 addresses "$1" ticks.service; }
+queries() { gives 192.0.2.100 query "$1" ticks.service; }
 
 writes() {
   gives true write_json "$1" "/v1/kv/load/$1/$2?acquire=$rival" '' &&

@@ -18,7 +18,7 @@ start_old_cluster() {
   init_host s1
   for host in s2 s3; do enroll_host $host "$(server_invitation s1)"; done
   for host in c1 c2; do enroll_host $host "$(client_invitation s1)"; done
-  is 's1 s2 s3' read_json s1 /v1/operator/raft/configuration '.Servers[] | select(.Voter).Node'
+  is 's1 s2 s3' voters at s1
   old_level=$(level_at s1)
   register_web c2
 }
@@ -26,13 +26,13 @@ start_old_cluster() {
 register_web() {
   write_json "$1" /v1/agent/service/register '{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}'
 }
-expect_web() { is "${ip[c1]} ${ip[c2]}" addresses "$1" web.service; }
+expect_web() { is "${ip[c1]} ${ip[c2]}" query "$1" web.service; }
 
 # lead HOST: makes a server the leader.
 lead() { await 60 "$1 leads" try_to_lead "$1"; }
 try_to_lead() {
   [ "$(read_json "$1" /v1/status/leader .)" = "${ip[$1]}:8300" ] ||
-    cli new "$1" operator raft transfer-leader -id "$(<"$work/$1/node-id")"
+    at "$1" operator raft transfer-leader -id "$(<"$tmp/$1/node-id")"
 }
 
 go_back_before_the_level_rises() {
@@ -83,7 +83,7 @@ use_new_level_beside_old_client() {
   is 'pool1 pool2' read_json s1 '/v1/history?service=pool' "$events"
   expect_no_alarm c1 c2
   # The release of level 4 refuses the rows of level 5.
-  [ "$old_level" -lt 5 ] || await 60 'the old program saves a snapshot' cli old c2 snapshot save "$work/old.snap"
+  [ "$old_level" -lt 5 ] || await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
 }
 
 upgrade_last_client() {
@@ -95,19 +95,19 @@ upgrade_last_client() {
 }
 
 take_client_back() {
-  local db='{"service": {"name": "db", "tag_rules": [{"tag": "primary", "exclusive": true}]}}' host
+  local db='"service": {"name": "db", "tag_rules": [{"tag": "primary", "exclusive": true}]}' host
   step 'a client goes back: it keeps its services, and the claim of a removed rule ends'
   for host in c1 c2; do
     configure $host db "$db"
-    await 60 "$host reloads" cli new $host reload
-    is "${ip[c1]}" addresses s1 primary.db.service
+    await 60 "$host reloads" at $host reload
+    is "${ip[c1]}" query s1 primary.db.service
   done
   is 1 count_rivals
   [ "$old_level" -lt 5 ] || register_pool c2 3
-  configure c2 db '{"service": {"name": "db"}}'
+  add_service c2 db
   switch c2 old
   is 0 count_rivals
-  is "${ip[c1]} ${ip[c2]}" addresses c2 db.service
+  is "${ip[c1]} ${ip[c2]}" query c2 db.service
   [ "$old_level" -lt 5 ] || is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit
   expect_web c2
   expect_no_alarm c1 c2
@@ -118,9 +118,9 @@ count_rivals() { request s1 /metrics | awk '/^muster_tag_conflict/ { n += $NF } 
 refuse_old_server() {
   [ "$old_level" -lt "$new_level" ] || return 0
   step 'an old server takes no part, even if a snapshot has replaced the log'
-  await 60 'a snapshot is saved' cli new s1 snapshot save "$work/new.snap"
-  await 60 'it is restored' cli new s1 snapshot restore "$work/new.snap"
-  await 60 's3 has the snapshot' compgen -G "$work/s3/raft/snapshots/*[0-9]"
+  await 60 'a snapshot is saved' at s1 snapshot save "$work/new.snap"
+  await 60 'it is restored' at s1 snapshot restore "$work/new.snap"
+  await 60 's3 has the snapshot' compgen -G "$tmp/s3/raft/snapshots/*[0-9]"
   halt_host s3
   launch s3 old
   expect_no_new_data_at s3
@@ -129,14 +129,14 @@ refuse_old_server() {
 
   step 'an old server without data is no name server'
   halt_host s3
-  rm -r "$work/s3/raft"
+  rm -r "$tmp/s3/raft"
   launch s3 old
   is 's1 s2' read_json s1 /v1/catalog/service/consul '.[].Node'
-  is "${ip[s1]} ${ip[s2]}" addresses c1 consul.service
-  is "${ip[s1]} ${ip[s2]}" addresses c1 ns
+  is "${ip[s1]} ${ip[s2]}" query c1 consul.service
+  is "${ip[s1]} ${ip[s2]}" query c1 ns
   expect_no_new_data_at s3
   switch s3 new
-  is "${ip[s1]} ${ip[s2]} ${ip[s3]}" addresses c1 ns
+  is "${ip[s1]} ${ip[s2]} ${ip[s3]}" query c1 ns
   expect_web s3
 }
 

@@ -10,6 +10,7 @@ case ${1:-} in
 esac
 require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2
 setup ''
+. contrib/test/lib/hosts.sh
 . contrib/test/upgrade/hosts.sh
 . contrib/test/upgrade/load.sh
 . contrib/test/upgrade/rolling.sh
