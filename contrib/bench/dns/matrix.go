@@ -156,9 +156,6 @@ func (m *matrix) measureColumn(ctx context.Context, s state, t target) error {
 
 // measureCell checks a row's answer, and returns the round with the median cost.
 func (m *matrix) measureCell(ctx context.Context, t target, r row, rounds int) (cell, error) {
-	if t.signed && r.empty != "" {
-		r.empty = "NOERROR" // a signed denial is compact (RFC 9824)
-	}
 	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	if err := t.await(soon, r.question, r.fits); err != nil {

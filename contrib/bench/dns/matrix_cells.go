@@ -85,5 +85,8 @@ func (s state) has(r row) bool {
 	if s.rows != nil {
 		return slices.Contains(s.rows, r.name)
 	}
+	if s.name == "announced" && r.name == "ns" {
+		return false // gossip fails the only name server
+	}
 	return !s.enrolled || !r.far
 }
