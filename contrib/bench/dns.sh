@@ -44,7 +44,7 @@
 #   brake, slow-start     two thirds of the instances have failed, or have just recovered
 #   announced             no server, and another client announces a failure
 #   no-majority           at one of two servers, after the other has died
-#   restart               the client has restarted and has not reached a server
+#   restart               the client has restarted and has not reached a server; after 5 s its copy is stale
 #   churn                 100 health changes a second in the services that are asked for
 #
 # Consul is $CONSUL, or comes from PATH or conda-forge. CONSUL=none leaves it out.
