@@ -207,6 +207,8 @@ type pingRequest struct {
 	// Older releases ignore the remaining fields, and do not send them.
 	Direct bool // only the member itself may reply
 	Stream bool // reply by TCP
+	// Target is the address that a witness tries. Without it, as up to level 5, the witness tries the one that it knows.
+	Target netip.AddrPort
 }
 
 func (m pingRequest) encode() []byte {
@@ -217,6 +219,9 @@ func (m pingRequest) encode() []byte {
 	e.string(m.Name)
 	e.number(boolToNumber(m.Direct))
 	e.number(boolToNumber(m.Stream))
+	if m.Target.IsValid() {
+		e.address(m.Target)
+	}
 	return e
 }
 
@@ -224,6 +229,9 @@ func decodePingRequest(d *decoder) (pingRequest, error) {
 	m := pingRequest{ID: d.number(math.MaxUint64), From: d.string(maxMemberName), At: d.address(), Name: d.string(maxMemberName)}
 	if len(d.rest) > 0 {
 		m.Direct, m.Stream = d.number(1) == 1, d.number(1) == 1
+	}
+	if len(d.rest) > 0 {
+		m.Target = d.address()
 	}
 	return m, d.err
 }

@@ -101,6 +101,10 @@ func TestMessages(t *testing.T) {
 	if got, err := decodePingRequest(&decoder{rest: bytes.TrimSuffix(ping.encode()[1:], []byte{1, 1})}); err != nil || got.Name != "m" || got.Direct || got.Stream {
 		t.Errorf("ping request of an older release: %+v, %v", got, err)
 	}
+	ping.Target = netip.MustParseAddrPort("[2001:db8::2]:8301")
+	if got, err := decodePingRequest(&decoder{rest: ping.encode()[1:]}); err != nil || got != ping {
+		t.Errorf("ping request for a witness: %+v, %v", got, err)
+	}
 	q := keyRequest{ID: 1, From: "n", Op: keyUse, Key: bytes.Repeat([]byte{7}, 32), At: netip.MustParseAddrPort("[2001:db8::1]:8301")}
 	if got, err := decodeKeyRequest(&decoder{rest: q.encode()[1:]}); err != nil || !reflect.DeepEqual(got, q) {
 		t.Errorf("request: %+v, %v", got, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -47,6 +48,25 @@ func (p *Pool) examineOldAddr(old netip.AddrPort) {
 	defer cancel()
 	if !p.pinger.reach(ctx, p.selfAt(old)) && ctx.Err() == nil {
 		p.failedAddr.Store(&old)
+	}
+}
+
+// offerNewAddr asks a random member to accept this agent's new address. Members do that only after the old one is found
+// dead, and do not say when. So the agent keeps asking while staleAddr is set.
+func (p *Pool) offerNewAddr(list *memberlist.Memberlist, old *netip.AddrPort, others []Member) {
+	m := others[rand.IntN(len(others))]
+	p.staleAddr.Store(nil) // set again by each member that still has the old address
+	if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
+		p.staleAddr.CompareAndSwap(nil, old)
+	}
+	if p.staleAddr.Load() != nil {
+		return
+	}
+	// A member that has just started never had the old address, so it proves nothing. The servers must agree too.
+	for _, s := range others {
+		if s.Server && s.Name != m.Name {
+			p.launch(func() { p.exchange(s) }) // a server that is out of reach learns it from the others
+		}
 	}
 }
 

@@ -97,3 +97,67 @@ func TestTwins(t *testing.T) {
 		}
 	})
 }
+
+// moveBesideRestart starts three servers and a client. It then moves s3, and restarts the client so that it learns the
+// new address first.
+func moveBesideRestart(t *testing.T, n *memoryNet) (s1, s2, moved *Pool) {
+	var cfgs []Config
+	for _, name := range []string{"s1", "s2", "s3"} {
+		cfgs = append(cfgs, n.agent(name, server, defaultTiming))
+	}
+	pools := form(t, append(cfgs, n.agent("c1", defaultTiming))...)
+	time.Sleep(10 * time.Second) // until all broadcasts have ended
+	stop(t, pools[2])
+	stop(t, pools[3])
+	moved = start(t, n.agent("s3", server, defaultTiming))
+	client := start(t, n.agent("c1", defaultTiming, func(c *Config) { c.Bind = pools[3].Addr() }))
+	join(t, client, moved)
+	join(t, moved, pools[0], pools[1])
+	return pools[0], pools[1], moved
+}
+
+func TestWitnessTriesTheAddressInQuestion(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, n *memoryNet) {
+		s1, _, _ := moveBesideRestart(t, n)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if reached, reported := s1.AskWitness(ctx, "c1", "s3", false); reached || !reported {
+			t.Errorf("the witness reported %v, and reached the old address %v", reported, reached)
+		}
+	})
+}
+
+// A member that accepts the new address at once does not end the attempts with the others.
+func TestMovedAgentKeepsAsking(t *testing.T) {
+	for range 5 { // it asks random members
+		inVirtualTime(t, func(t *testing.T, n *memoryNet) {
+			s1, s2, moved := moveBesideRestart(t, n)
+			time.Sleep(2 * time.Second)
+			s1.DeclareFailed("s3", byName(s1)["s3"].Run)
+			time.Sleep(3 * time.Second)
+			for _, p := range []*Pool{s1, s2} {
+				if m := byName(p)["s3"]; m.Status != Alive || m.Addr != moved.Addr().Addr() {
+					t.Errorf("%s has s3 %s at %s", p.cfg.Name, m.Status, m.Addr)
+				}
+			}
+		})
+	}
+}
+
+// A copy of a running agent takes nothing over, although a member that has just started believes it.
+func TestCopyStaysOut(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, n *memoryNet) {
+		pools := form(t, n.agent("s1", server, defaultTiming), n.agent("s2", server, defaultTiming), n.agent("s3", server, defaultTiming))
+		copied := start(t, n.agent("s3", server, defaultTiming))
+		join(t, start(t, n.agent("c1", defaultTiming)), copied)
+		join(t, copied, pools[0], pools[1])
+		for range 600 {
+			time.Sleep(100 * time.Millisecond)
+			for _, p := range pools {
+				if m := byName(p)["s3"]; m.Status != Alive || m.Addr != pools[2].Addr().Addr() {
+					t.Fatalf("%s has s3 %s at %s", p.cfg.Name, m.Status, m.Addr)
+				}
+			}
+		}
+	})
+}

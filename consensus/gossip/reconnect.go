@@ -82,13 +82,8 @@ func (p *Pool) reconnectLoop() {
 				p.log.log(slog.LevelDebug, "cannot retract this agent's old address", "address", old.String(), "error", err)
 			}
 		case rand.IntN(1+retries/8) == 0:
-			// Members accept the new address only after the old one is found dead, and do not say when. So keep asking.
 			retries++
-			m := others[rand.IntN(len(others))]
-			p.staleAddr.Store(nil) // set again if this member still has the old address
-			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
-				p.staleAddr.CompareAndSwap(nil, old)
-			}
+			p.offerNewAddr(list, old, others)
 		}
 		if m, due := p.members.nextContact(time.Now(), rand.Float64); due {
 			var why Mismatch

@@ -116,6 +116,9 @@ func (p *Pool) HasTwinAt(ctx context.Context, at netip.Addr) bool {
 
 // AskWitness asks one member to reach another, and waits for its report until ctx ends. With overTCP, the request and
 // the report do not depend on UDP.
+//
+// The witness tries the address that this agent knows. If it reached a member that has moved, the old address would not
+// be found dead, and this agent would keep refusing the new one.
 func (p *Pool) AskWitness(ctx context.Context, witness, name string, overTCP bool) (reached, reported bool) {
 	w, _, known := p.members.find(witness)
 	if !known || !w.CanWitness() {
@@ -123,6 +126,9 @@ func (p *Pool) AskWitness(ctx context.Context, witness, name string, overTCP boo
 	}
 	q, result, done := p.pinger.newRequest(name)
 	defer done()
+	if m, _, known := p.members.find(name); known {
+		q.Target = netip.AddrPortFrom(m.Addr, m.Port)
+	}
 	if q.Stream = overTCP && w.Announces; q.Stream {
 		p.pinger.sendStream(w, q.encode())
 	} else {
@@ -199,6 +205,9 @@ func (g *pinger) serve(q pingRequest) {
 		g.noteExamined(time.Now())
 		reply(q.From != g.cfg.Name || q.At != g.addr) // see HasTwinAt
 	} else if m, _, known := g.members.find(q.Name); known && !q.Direct {
+		if q.Target.IsValid() {
+			m.Addr, m.Port = q.Target.Addr(), q.Target.Port()
+		}
 		g.limited(g.witnessing, func() {
 			ctx, cancel := context.WithTimeout(g.ctx, witnessTime)
 			defer cancel()
