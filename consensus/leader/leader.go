@@ -268,6 +268,9 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 			missing[r.ID] = true
 		} else if k.Healthy && m != nil && m.Status == gossip.Alive {
 			s.healthy[r.ID] = k.Since
+			if n, is := newcomerOf(k, now); is && r.Voter {
+				s.newcomers = append(s.newcomers, n)
+			}
 		}
 	}
 	trackSince(d.missing, missing, now)

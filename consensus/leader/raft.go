@@ -132,25 +132,6 @@ func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) 
 	}
 }
 
-// replaced reports whether a server is dead, and the others fill all seats without it.
-//
-// A cluster has an odd number of seats, unless bootstrap_expect or min_quorum asks for an even one. So an even number of
-// voters means that a new server has come. The rule needs no stored size, and it never costs a quorum: every majority of
-// four voters contains a majority of any three of them.
-func (s *clusterState) replaced(r consensus.Server, servers []consensus.Server) bool {
-	if _, dead := s.missing[r.ID]; !dead || !s.autopilot.CleanupDeadServers {
-		return false
-	}
-	others := 0
-	for _, other := range servers {
-		if other.Voter && other.ID != r.ID {
-			others++
-		}
-	}
-	least := max(s.expect, int(s.autopilot.MinQuorum))
-	return others >= least && others%2 == 1 || others == least && least > 2
-}
-
 // foreign reports whether a server has the data of another cluster. A server that only missed a restore or a recovery
 // does not.
 func (s *clusterState) foreign(m *gossip.Member) bool {

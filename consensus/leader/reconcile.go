@@ -30,6 +30,8 @@ type clusterState struct {
 	lineage   catalog.Lineage   // random; used if the catalog has none yet
 	// healthy holds since when each healthy server has been alive and caught up, by node ID.
 	healthy map[string]time.Time
+	// newcomers are the voters that may replace older ones.
+	newcomers []newcomer
 	// missing holds since when gossip has not known a catalog node with its ID and address (by name), and since when a raft
 	// server is dead (by ID).
 	missing map[string]time.Time

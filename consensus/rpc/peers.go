@@ -46,6 +46,14 @@ type ServerStatus struct {
 	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.
 	// Servers up to level 3 do not send it.
 	Digest *state.Digest `json:",omitempty"`
+	// Arrival is set by a voter that has joined a running cluster. Servers up to level 5 do not send it.
+	Arrival *Arrival `json:",omitempty"`
+}
+
+// Arrival says when a server got its vote. Its field names are JSON keys.
+type Arrival struct {
+	Older []string      // the node IDs of the voters before it; read-only
+	Age   time.Duration // by its own clock
 }
 
 const (

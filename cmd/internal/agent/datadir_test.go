@@ -148,8 +148,8 @@ var keptFiles = []keptFile{
 	{pattern: "snapshots/muster-*.snap", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": unseen, "locked": unseen}},
 }
 
-// testedElsewhere are files whose damage is tested in their own packages: consensus, consensus/disk, catalog/pkg/restartstate, catalog/timeline and dns.
-var testedElsewhere = []string{"raft/committed", "raft/wal/*", "raft/snapshots/*/*", "local/journal-*", "history/events.v1", "signatures"}
+// testedElsewhere are files whose damage is tested in their own packages: consensus, consensus/disk, consensus/leader, catalog/pkg/restartstate, catalog/timeline and dns.
+var testedElsewhere = []string{"raft/arrival", "raft/committed", "raft/wal/*", "raft/snapshots/*/*", "local/journal-*", "history/events.v1", "signatures"}
 
 // usual is the default reaction to each kind of damage.
 var usual = map[string]string{

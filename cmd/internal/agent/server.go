@@ -54,6 +54,7 @@ type serverRole struct {
 	timeline                 *timeline.Timeline
 	rpc                      *rpc.Server
 	promises                 leader.Promises
+	arrival                  *leader.ArrivalRecorder
 	comparison               *divergence.Comparison
 	transfer                 *transfer.Server
 	answerer                 *dnsbackend.Answerer
@@ -100,6 +101,7 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		return self, 0, err
 	}
 	s.promises.HasState = s.replica.HasState
+	s.arrival = leader.NewArrivalRecorder(self.ID, datadir.Path(cfg.DataDir, "raft/arrival"), s.replica.Servers, a.logs.With("component", "raft"))
 
 	// The timeline must record from the state's first change, and be closed after raft.
 	s.timeline = timeline.Open(timeline.Config{
@@ -181,6 +183,7 @@ func (s *serverRole) Status() rpc.ServerStatus {
 	return rpc.ServerStatus{
 		Term: r.Term(), LastIndex: r.LastIndex(), LastContact: r.LastContact(), Ready: r.Ready(), SlowDisk: r.SlowDisk(), Clock: time.Now().UnixMilli(),
 		Applied: s.node.State.Applied(), Lineage: divergence.LineageID(s.node.Snapshot()), Difference: s.comparison.Difference(),
+		Arrival: s.arrival.Update(),
 	}
 }
 
