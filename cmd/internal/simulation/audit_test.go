@@ -32,8 +32,7 @@ func (c *cluster) heal(plan.Step) bool {
 		return nil
 	})
 	c.awaitPods()
-	// Autopilot removes a dead server from an even number of voters.
-	c.votersKnown = len(c.named("servers"))%2 == 1
+	c.votersKnown = c.keepsAllSeats()
 	for _, h := range c.hosts {
 		c.registered(h) // programs repeat the reports that failed
 	}

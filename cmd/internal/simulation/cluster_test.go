@@ -209,6 +209,7 @@ var actions = map[string]map[string]action{
 		"recover":           (*cluster).recover,         // At continues alone by peers.json, and the other servers lose their data
 		"add-server":        (*cluster).addServer,       //
 		"retire":            (*cluster).retire,          // the server At leaves for good; with Off it dies
+		"replace-servers":   (*cluster).replaceServers,  // all at once; the old ones end as Value says, and At returns
 		"rotate-key":        (*cluster).rotateKey,       // of gossip, At
 		"replace-ca":        (*cluster).replaceCA,       // At
 		"revoke-host":       (*cluster).revokeHost,      // the client At, which then enrolls again
@@ -241,6 +242,7 @@ func (c *cluster) install() {
 		c.join(c.addHost("s", n))
 	}
 	c.createTokens(first)
+	c.keepSeats(first)
 	if c.Remote {
 		remote := c.addHost("r", 1)
 		if c.Enrolled {

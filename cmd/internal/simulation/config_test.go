@@ -148,7 +148,7 @@ func (c *cluster) issueCert(h *host) object {
 }
 
 // maxServers limits how many servers a run ever has.
-const maxServers = 7
+const maxServers = 10
 
 // createTokens creates all tokens of a datacenter, also those of servers that are added later.
 func (c *cluster) createTokens(at *host) {

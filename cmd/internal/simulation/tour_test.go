@@ -42,7 +42,7 @@ var errands = [][3]string{
 	{"PUT", "/v1/dns/flush"},
 	{"PUT", "/v1/event/fire/tour"},
 	{"PUT", "/v1/coordinate/update", `{"Node": "ext-` + anchor + `", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 0.5, "Height": 0.0001}}`},
-	{"PUT", "/v1/operator/autopilot/configuration", `{"CleanupDeadServers": true}`},
+	{"PUT", "/v1/operator/autopilot/configuration?cas=1", `{"CleanupDeadServers": true}`}, // min_quorum must stay
 }
 
 // forbidden are writes that no reader may make. The model would notice their effects.

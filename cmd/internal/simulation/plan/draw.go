@@ -133,6 +133,8 @@ var operations = []choice{
 	{1, func(s Setup) bool { return s.Servers == 3 }, func(d *drawer) {
 		d.add(Step{Do: "add-server"}, Step{Do: "heal"}, Step{Do: "add-server"}, Step{Do: "heal"}, Step{Do: "retire", At: d.server(), Off: true})
 	}},
+	{3, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).replaceServers},
+	{1, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).moveServer},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "move"}) }},
 	{3, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "rename"}) }},
 	{2, func(s Setup) bool { return s.GossipKey }, func(d *drawer) { d.add(Step{Do: "rotate-key", At: d.server()}) }},
