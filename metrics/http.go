@@ -16,6 +16,7 @@ type HTTP struct {
 	requests *requests
 	duration prometheus.Observer
 	inFlight prometheus.Gauge
+	refused  prometheus.Counter
 }
 
 func newHTTP(reg prometheus.Registerer) *HTTP {
@@ -25,6 +26,10 @@ func newHTTP(reg prometheus.Registerer) *HTTP {
 			Name: "muster_http_requests_in_flight",
 			Help: "HTTP requests being served, blocking queries included.",
 		}),
+		refused: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "muster_http_connections_refused_total",
+			Help: "HTTP connections refused because their address has reached limits.http_max_conns_per_client.",
+		}),
 	}
 	duration := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "muster_http_request_duration_seconds",
@@ -32,7 +37,7 @@ func newHTTP(reg prometheus.Registerer) *HTTP {
 		Buckets: latencyBuckets,
 	})
 	h.duration = duration
-	reg.MustRegister(h.requests, h.inFlight, duration)
+	reg.MustRegister(h.requests, h.inFlight, h.refused, duration)
 	return h
 }
 
@@ -41,6 +46,9 @@ func (h *HTTP) Route(template string) { h.requests.add(template) }
 
 // Started counts a request as in flight, until Served is called.
 func (h *HTTP) Started() { h.inFlight.Inc() }
+
+// ConnRefused counts a connection over the limit of its address.
+func (h *HTTP) ConnRefused() { h.refused.Inc() }
 
 // Served records a finished request. The template must have been passed to Route. waits marks a blocking or streaming
 // request, whose duration is not recorded.

@@ -66,7 +66,7 @@ func listenOnOnePort(hosts []string) (bound []net.Listener, port string, err err
 		for _, host := range hosts {
 			addresses = append(addresses, host+port)
 		}
-		if bound, err = listenAll(nil, addresses, SocketFile{}, newConnLimit(10)); !errors.Is(err, syscall.EADDRINUSE) {
+		if bound, err = listenAll(nil, addresses, SocketFile{}, newConnLimit(10, nil, nil)); !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}
 	}

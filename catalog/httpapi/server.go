@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -68,7 +69,7 @@ type Config struct {
 	// ResponseHeaders are added to every response that does not set them itself.
 	ResponseHeaders map[string]string
 	// MaxConnsPerClient limits the connections from one source address. 0 means DefaultMaxConnsPerClient, and a
-	// negative number means no limit. Unix sockets are not limited.
+	// negative number means no limit. Unix sockets are not limited. Heartbeats have some more room; see connLimit.
 	MaxConnsPerClient int
 	// HoldTimeout limits how long a request waits for a leader and a quorum (rpc_hold_timeout). 0: DefaultHoldTimeout.
 	HoldTimeout time.Duration
@@ -86,6 +87,7 @@ type Server struct {
 	dispatcher *endpoint.Dispatcher
 	hosts      atomic.Pointer[hostList]
 	access     access
+	limit      *connLimit
 	plain      []net.Listener
 	secure     []net.Listener // not yet wrapped in TLS
 	http       *http.Server
@@ -121,12 +123,12 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s.metrics.Route(unmatched)
 	s.http = s.newHTTPServer()
-	limit := newConnLimit(cfg.MaxConnsPerClient)
+	s.limit = newConnLimit(cfg.MaxConnsPerClient, s.log, s.metrics)
 	var err error
-	if s.plain, err = listenAll(cfg.Network, cfg.Addresses, cfg.SocketFile, limit); err != nil {
+	if s.plain, err = listenAll(cfg.Network, cfg.Addresses, cfg.SocketFile, s.limit); err != nil {
 		return nil, fmt.Errorf("http: %w", err)
 	}
-	if s.secure, err = listenAll(cfg.Network, cfg.TLSAddresses, cfg.SocketFile, limit); err != nil {
+	if s.secure, err = listenAll(cfg.Network, cfg.TLSAddresses, cfg.SocketFile, s.limit); err != nil {
 		return nil, errors.Join(fmt.Errorf("https: %w", err), closeAll(s.plain))
 	}
 	s.listenControl()
@@ -146,6 +148,7 @@ func (s *Server) newHTTPServer() *http.Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		ConnContext:       markReserved,
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			switch state {
 			case http.StateNew:
@@ -269,7 +272,7 @@ func (s *Server) serve(w *recorder, r *http.Request, rt *endpoint.Route, args ma
 	if s.dispatcher.OverControlSocket(r) {
 		err = guardControl(rt)
 	} else {
-		err = s.guard(r)
+		err = cmp.Or(s.limit.guardReserve(w, r, rt), s.guard(r))
 	}
 	if err == nil && rt == nil {
 		err = endpoint.ErrNoRoute
