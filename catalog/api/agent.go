@@ -237,3 +237,6 @@ type AgentSamples struct {
 	Stddev float64
 	Labels map[string]string
 }
+
+// WarningHeader is set on the response to a change that succeeded, but has a flaw that the caller should know.
+const WarningHeader = "X-Muster-Warning"

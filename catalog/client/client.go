@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"muster/catalog/api"
 )
 
 // Config says which agent a Client talks to, and how.
@@ -37,6 +39,8 @@ type Config struct {
 	Timeout time.Duration
 	// MaxConns limits the connections, and keeps that many open for reuse. 0: no limit.
 	MaxConns int
+	// Warn, if set, receives the agent's warnings about requests that succeeded. It may be called concurrently.
+	Warn func(text string)
 }
 
 const (
@@ -54,6 +58,7 @@ type Client struct {
 	timeout time.Duration
 	http    *http.Client
 	hidden  *atomic.Bool // see [Client.ResultsHidden]
+	warn    func(string) // may be nil
 
 	datacenter string // see [Client.In]
 }
@@ -94,7 +99,7 @@ func New(cfg Config) (*Client, error) {
 		trip, addr = inProcess{cfg.Via}, "this agent"
 	}
 	return &Client{
-		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, hidden: new(atomic.Bool),
+		base: base, addr: addr, token: cfg.Token, timeout: cfg.Timeout, hidden: new(atomic.Bool), warn: cfg.Warn,
 		http: &http.Client{
 			Transport: trip,
 			// Do not follow redirects: the token is only for the configured agent.
@@ -184,6 +189,9 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 	}
 	if h := resp.Header; h.Get("X-Consul-Results-Filtered-By-Acls") == "true" || req.Header.Get(tokenHeader) == "" && h.Get("X-Consul-Default-Acl-Policy") == "deny" {
 		c.hidden.Store(true)
+	}
+	if text := resp.Header.Get(api.WarningHeader); text != "" && c.warn != nil {
+		c.warn(text)
 	}
 	if resp.StatusCode/100 == 2 || resp.StatusCode == call.okStatus {
 		return resp, nil

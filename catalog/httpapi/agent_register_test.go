@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"muster/catalog"
@@ -169,5 +170,20 @@ func TestMistypedAddressIsLogged(t *testing.T) {
 	}
 	if n := strings.Count(f.log.String(), "its address is mistyped"); n != 1 {
 		t.Errorf("logged %d times, want once:\n%s", n, f.log)
+	}
+}
+
+func TestUnsavedChangeWarns(t *testing.T) {
+	f, a := newAgentFixture(t)
+	for _, unsaved := range []error{nil, syscall.ENOSPC} {
+		a.mu.Lock()
+		a.unsaved = unsaved
+		a.mu.Unlock()
+		for _, path := range []string{"service/deregister/a", "check/deregister/c", "maintenance?enable=true"} {
+			r := f.do("PUT", "/v1/agent/"+path, "")
+			if warning := r.header.Get("X-Muster-Warning"); r.status != 200 || strings.Contains(warning, "may undo") != (unsaved != nil) {
+				t.Errorf("%s, unsaved %v: %d, warning %q", path, unsaved, r.status, warning)
+			}
+		}
 	}
 }

@@ -30,6 +30,7 @@ type fakeAgent struct {
 	changed   notify.Notifier
 	call      string // the last call that changes something
 	failure   error  // returned by every such call
+	unsaved   error
 	lines     chan []byte
 	level     string // arguments of the last Subscribe
 }
@@ -123,6 +124,12 @@ func (a *fakeAgent) SetMaintenance(_ *command.Author, id string, on bool, reason
 	}
 	return a.record("maintenance %q %t %q", id, on, reason)
 }
+func (a *fakeAgent) Unsaved() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.unsaved
+}
+
 func (a *fakeAgent) Drain(_ *command.Author, id, reason string) (time.Duration, error) {
 	return 31 * time.Second, a.record("drain %q %q", id, reason)
 }

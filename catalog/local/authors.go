@@ -17,14 +17,6 @@ type Editor struct {
 // restart, the agent is the author of what it has not synced yet.
 func (s *Store) As(by *command.Author) Editor { return Editor{s, by} }
 
-// change is [Store.change] for the editor's author.
-func (ed Editor) change(f func(*edit) error) error {
-	return ed.store.change(func(e *edit) error {
-		e.by = ed.by
-		return f(e)
-	})
-}
-
 // authors holds who last changed each row that is not synced yet. A nil author stands for the agent.
 type authors map[rowKey]*command.Author
 

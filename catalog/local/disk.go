@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
@@ -155,8 +156,11 @@ func (d *disk) write(path string, r record) error {
 }
 
 func (d *disk) remove(path string) error {
-	if err := atomicfile.Remove(path); err != nil {
-		return fmt.Errorf("delete registration: %w", err)
+	// On a read-only disk, even the removal of a missing file fails.
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Remove(path); err != nil {
+			return fmt.Errorf("delete registration: %w", err)
+		}
 	}
 	if err := d.tokens.drop(path); err != nil {
 		return fmt.Errorf("delete the token of a registration: %w", err)

@@ -246,3 +246,65 @@ func TestLaterFieldsAreSavedApart(t *testing.T) {
 		}
 	}
 }
+
+// breakDisk makes every write and removal of a store fail, until the returned function is called.
+func breakDisk(t *testing.T, dir string) (repair func()) {
+	must(t, os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o600))
+	return func() { must(t, os.Remove(dir), os.Rename(dir+".away", dir)) }
+}
+
+func TestOnlyRegistrationsNeedTheDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		change             func(*Store) error
+		want, afterRestart string
+	}{
+		"maintenance": {func(s *Store) error { return s.SetMaintenance("", true, "", 0) },
+			"a b | _node_maintenance=c _service_maintenance:b=c c=c", "a b | _node_maintenance=c _service_maintenance:b=c c=c"},
+		"end of maintenance": {func(s *Store) error { return s.SetMaintenance("b", false, "", 0) }, "a b | c=c", "a b | c=c"},
+		"deregistration":     {func(s *Store) error { return s.Deregister("b") }, "a | c=c", "a | c=c"},
+		"deregistration of a check": {func(s *Store) error { return s.DeregisterCheck("c") },
+			"a b | _service_maintenance:b=c", "a b | _service_maintenance:b=c"},
+		"drain": {func(s *Store) error { _, err := s.Drain("", ""); return err },
+			"a b | _node_maintenance=c _service_maintenance:b=c c=c", "a b | _service_maintenance:b=c c=c"},
+		"reload": {func(s *Store) error {
+			_, err := s.LoadConfig([]catalog.ServiceDefinition{svc("a"), svc("f")}, nil)
+			return err
+		},
+			"a b f | _service_maintenance:b=c", "b | _service_maintenance:b=c"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Join(t.TempDir(), "local")
+			s := open(t, dir)
+			must(t, s.Register(svc("a", ttl("c")), false), s.Register(svc("b"), false), s.SetMaintenance("b", true, "", 0))
+			repair := breakDisk(t, dir)
+			must(t, c.change(s))
+			s.Reap(time.Now())
+			if got := summary(s); got != c.want || s.Unsaved() == nil {
+				t.Errorf("have %q, unsaved: %v; want %q and an error", got, s.Unsaved(), c.want)
+			}
+			if s.Register(svc("new"), false) == nil {
+				t.Error("a registration that is not saved was accepted")
+			}
+			repair()
+			s.Reap(time.Now())
+			must(t, s.Unsaved())
+			if got := summary(open(t, dir)); got != c.afterRestart {
+				t.Errorf("after a restart %q, want %q", got, c.afterRestart)
+			}
+		})
+	}
+}
+
+func TestUnsavedRemovalSparesNewRegistration(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "local")
+	s := open(t, dir)
+	must(t, s.Register(svc("a"), false), s.SetMaintenance("a", true, "", 0))
+	repair := breakDisk(t, dir)
+	must(t, s.Deregister("a"))
+	repair()
+	must(t, s.Register(svc("a", ttl("c")), false))
+	s.SaveAgain()
+	if got := summary(open(t, dir)); got != "a | c=c" {
+		t.Errorf("after a restart %q", got)
+	}
+}

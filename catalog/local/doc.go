@@ -8,8 +8,9 @@
 // The store is the authority for its node. The syncer restores missing rows and removes unknown ones, except those that
 // the leader owns: serfHealth and the servers' service.
 //
-// An HTTP registration is on disk before it becomes visible. Check results never wait for the disk. The field names of
-// saved records, tokens and journal entries are JSON keys, and must not change.
+// An HTTP registration is on disk before it becomes visible. Every other change takes effect first, and is saved as soon
+// as the disk allows. Check results never wait for the disk. The field names of saved records, tokens and journal entries
+// are JSON keys, and must not change.
 //
 // The syncer has one command in flight at a time and sends failures first. Its snapshot may be stale, so it rewrites a
 // row until a snapshot shows the last write.

@@ -106,8 +106,9 @@ func maintenanceCheck(serviceID, reason string, until time.Time) catalog.CheckDe
 
 // Reap ends expired maintenance, fails checks whose restored status is too old, and deregisters services with a check
 // that has been critical for longer than its definition allows. It returns the sorted IDs of those services. A failed
-// removal is logged, and the next call retries it.
+// removal is logged, and the next call retries it. Reap also saves the changes that the disk has refused.
 func (s *Store) Reap(now time.Time) []string {
+	s.SaveAgain()
 	s.expireMaintenance(now)
 	s.failOutdated(now)
 	s.mu.Lock()

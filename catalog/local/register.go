@@ -24,7 +24,7 @@ func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) err
 	if err != nil {
 		return err
 	}
-	err = ed.change(func(e *edit) error {
+	err = ed.changeIfSaved(func(e *edit) error {
 		for _, c := range e.checksOf(n.ID) {
 			if (replaceChecks || catalog.IsTagCheck(c.def.ID)) && !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
 				e.dropCheck(c.def.ID)
@@ -54,7 +54,7 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 	if err != nil {
 		return err
 	}
-	return ed.change(func(e *edit) error {
+	return ed.changeIfSaved(func(e *edit) error {
 		if n.ServiceID != "" && e.service(n.ServiceID) == nil {
 			return catalog.Errorf(catalog.NotFound, "ServiceID %q does not exist: this agent has no such service for the check %q", n.ServiceID, n.ID)
 		}

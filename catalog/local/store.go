@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -59,6 +60,10 @@ type Store struct {
 	waiting []*check
 	// copies holds what LoadCopies last registered, by kind of source and service ID. Guarded by writeMu.
 	copies map[string]map[string]catalog.ServiceDefinition
+	// unsaved names the registrations whose files may be outdated. Only its keys count. Guarded by writeMu.
+	unsaved *table
+	// saveErr says why they could not be saved. It is nil if there are none.
+	saveErr atomic.Pointer[error]
 
 	mu        sync.Mutex
 	table     *table                       // changed under both locks
@@ -88,6 +93,7 @@ func New(cfg Config) (*Store, error) {
 		copies:        map[string]map[string]catalog.ServiceDefinition{},
 		journal:       newStateJournal(cfg.Journal),
 		table:         newTable(),
+		unsaved:       newTable(),
 		instances:     map[string]*catalog.Instance{},
 		states:        map[string]*trackedCheck{},
 		authors:       authors{},
@@ -222,24 +228,6 @@ func (s *Store) Changed() <-chan struct{} { return s.changed.Changed() }
 // ignore most changes of a check's output.
 func (s *Store) Unsynced() (urgent, routine <-chan struct{}) {
 	return s.urgent.Changed(), s.routine.Changed()
-}
-
-// change lets f edit the table, saves the result and then publishes it. If f or the disk fails, nothing changes in
-// memory.
-func (s *Store) change(f func(*edit) error) error {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	e := s.table.edit()
-	if err := f(e); err != nil {
-		return err
-	}
-	if s.disk != nil {
-		if err := s.disk.save(e); err != nil {
-			return err
-		}
-	}
-	s.commit(e)
-	return nil
 }
 
 // commit publishes an edit.

@@ -95,6 +95,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
+	a.closers.add("registrations", func() error { a.store.SaveAgain(); return nil })
 	if _, err := a.store.LoadConfig(cfg.Services, cfg.Checks); err != nil {
 		return fmt.Errorf("services of the configuration: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
 )
 
 // AgentFlags returns a command's own flags, followed by those for connecting to an agent.
@@ -74,6 +75,7 @@ func (con *Console) AgentWithoutToken(c *cli.Context) (*client.Client, error) {
 func (con *Console) connect(c *cli.Context, cfg client.Config) (*client.Client, error) {
 	addr, from := con.Setting(c, "http-addr", "HTTP_ADDR")
 	cfg.Addr = addr
+	cfg.Warn = func(text string) { fmt.Fprintln(con.Stderr, "Warning:", terminal.Printable(text)) }
 	var err error
 	if cfg.Secure, err = con.boolEnv(c, "HTTP_SSL", false); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/http"
 	"reflect"
 	"strings"
 	"time"
@@ -90,7 +91,7 @@ func (h *handlers) agentDeregisterService(r *endpoint.Request) (endpoint.Respons
 	if err := h.authorizeInstanceWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{}, h.Registrations.Deregister(r.Author(), id)
+	return h.warnIfUnsaved(h.Registrations.Deregister(r.Author(), id))
 }
 
 func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response, error) {
@@ -101,7 +102,17 @@ func (h *handlers) agentDeregisterCheck(r *endpoint.Request) (endpoint.Response,
 	if err := h.authorizeCheckWrite(r, id); err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Response{}, h.Registrations.DeregisterCheck(r.Author(), id)
+	return h.warnIfUnsaved(h.Registrations.DeregisterCheck(r.Author(), id))
+}
+
+// warnIfUnsaved returns the response to a change that takes effect without the disk. err is the result of the change.
+func (h *handlers) warnIfUnsaved(err error) (endpoint.Response, error) {
+	unsaved := h.Registrations.Unsaved()
+	if err != nil || unsaved == nil {
+		return endpoint.Response{}, err
+	}
+	warning := "the agent cannot save its changes now, so a restart of it may undo this one: " + unsaved.Error()
+	return endpoint.Response{Header: http.Header{api.WarningHeader: {warning}}}, nil
 }
 
 // unsupportedCheckKeys are the keys of check types that muster cannot run, by folded name.
@@ -231,7 +242,7 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: requires enable=true")
 		}
 	}
-	return endpoint.Response{}, h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration)
+	return h.warnIfUnsaved(h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration))
 }
 
 // agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
