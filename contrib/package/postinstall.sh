@@ -8,6 +8,7 @@ if ! getent passwd muster >/dev/null; then
 fi
 chgrp muster /etc/muster.d /etc/muster.d/muster.json
 install -d -o muster -g muster -m 0700 /var/lib/muster
+[ -e /var/log/muster ] || install -d -o muster -g muster -m 0750 /var/log/muster # for log_file
 
 # This fails in containers. ICMP checks then report the missing setting.
 sysctl -q -p /usr/lib/sysctl.d/50-muster.conf 2>/dev/null || true

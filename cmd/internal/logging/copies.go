@@ -2,18 +2,10 @@ package logging
 
 import (
 	"bytes"
-	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
-
-	"github.com/DeRuina/timberjack"
 
 	"muster/metrics"
 )
@@ -37,54 +29,43 @@ type Copies struct {
 
 type output struct {
 	*Buffer
-	to         io.Closer
+	key        string // of the configuration
+	to         *reopener
 	priorities bool // lines start with their priority
 }
 
-// OpenCopies opens the outputs. It leaves out those that fail, and returns a warning for each. tag names the program in
-// syslog.
+// OpenCopies opens the outputs. It returns a warning for each that fails, and keeps trying those. tag names the program
+// in syslog.
 func OpenCopies(cfg CopyConfig, json bool, tag string) (c *Copies, warnings []string) {
 	c = &Copies{json: json}
-	if cfg.File != "" {
-		if f, err := openFile(cfg); err != nil {
-			warnings = append(warnings, fmt.Sprintf("log_file: nothing is logged there: %v. Let the agent's user write the file, and restart", err))
-		} else {
-			c.outputs = append(c.outputs, output{Buffer: NewBuffer(byLine{f}), to: f})
+	add := func(key string, priorities bool, open func() (io.WriteCloser, error)) {
+		to := newReopener(open)
+		if err := to.problem(); err != nil {
+			warnings = append(warnings, fmt.Sprintf("%s: nothing is logged there yet, and the agent keeps trying: %v", key, err))
 		}
+		c.outputs = append(c.outputs, output{Buffer: NewBuffer(to), key: key, to: to, priorities: priorities})
+	}
+	if cfg.File != "" {
+		add("log_file", false, func() (io.WriteCloser, error) { return openFile(cfg) })
 	}
 	if cfg.Syslog {
-		if w, err := openSyslog("", cfg.SyslogFacility, tag); err != nil {
-			warnings = append(warnings, fmt.Sprintf("enable_syslog: nothing is logged there: %v. Correct that, and restart", err))
-		} else {
-			c.outputs = append(c.outputs, output{Buffer: NewBuffer(byLine{w}), to: w, priorities: true})
-		}
+		add("enable_syslog", true, func() (io.WriteCloser, error) { return openSyslog("", cfg.SyslogFacility, tag) })
 	}
 	return c, warnings
 }
 
-func openFile(cfg CopyConfig) (io.WriteCloser, error) {
-	const mib = 1 << 20
-	f := &timberjack.Logger{
-		Filename: cfg.File, MaxSize: math.MaxInt32, RotationInterval: cmp.Or(cfg.RotateDuration, 24*time.Hour), MaxBackups: cfg.RotateMaxFiles,
+// Problems says, by config key, why an output gets no lines now.
+func (c *Copies) Problems() map[string]string {
+	problems := map[string]string{}
+	if c == nil {
+		return problems
 	}
-	switch info, err := os.Stat(cfg.File); {
-	case strings.HasSuffix(cfg.File, "/"), err == nil && info.IsDir():
-		f.Filename = filepath.Join(cfg.File, "consul.log") // collectors look for this name
-	case err == nil && !info.Mode().IsRegular(): // a rotation would rename a device such as /dev/stdout
-		return nil, errors.New(cfg.File + " is not a regular file")
-	case filepath.Ext(cfg.File) == "":
-		f.Filename += ".log"
+	for _, o := range c.outputs {
+		if err := o.to.problem(); err != nil {
+			problems[o.key] = err.Error()
+		}
 	}
-	if cfg.RotateBytes > 0 {
-		f.MaxSize = (cfg.RotateBytes-1)/mib + 1
-	}
-	if cfg.RotateMaxFiles < 0 {
-		f.MaxBackups = 1
-	}
-	if _, err := f.Write(nil); err != nil { // the library opens the file at its first write
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
+	return problems
 }
 
 // byLine splits a batch, because syslog takes single lines, and a rotation must not wait for the end of a batch.
@@ -131,10 +112,11 @@ func (c *Copies) Close(fatal error) {
 		New(io.Discard, Options{Copies: c}).Error("the agent ends", "error", fatal)
 	}
 	for _, o := range c.outputs {
+		o.to.stopWaiting()
 		o.Close()
 		select {
 		case <-o.done:
-			_ = o.to.Close() // no log is left for an error
+			o.to.close()
 		default:
 		}
 	}

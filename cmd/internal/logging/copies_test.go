@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestLogFile(t *testing.T) {
@@ -49,7 +51,59 @@ func TestOutputThatFailsIsAWarning(t *testing.T) {
 	}
 	c, warnings := OpenCopies(CopyConfig{File: file + "/a.log", Syslog: true, SyslogFacility: "nowhere"}, false, "")
 	defer c.Close(nil)
-	if len(c.outputs) > 0 || len(warnings) != 2 || !strings.HasPrefix(warnings[0], "log_file: ") || !strings.HasPrefix(warnings[1], "enable_syslog: ") {
-		t.Errorf("%d outputs, warnings %q", len(c.outputs), warnings)
+	if len(c.Problems()) != 2 || len(warnings) != 2 || !strings.HasPrefix(warnings[0], "log_file: ") || !strings.HasPrefix(warnings[1], "enable_syslog: ") {
+		t.Errorf("problems %q, warnings %q", c.Problems(), warnings)
+	}
+}
+
+func TestLateOutputGetsEarlierLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "logs")
+		if err := os.WriteFile(dir, nil, 0o600); err != nil { // a file is in the way
+			t.Fatal(err)
+		}
+		c, _ := OpenCopies(CopyConfig{File: dir + "/a.log"}, false, "")
+		defer c.Close(nil)
+		New(io.Discard, Options{Copies: c}).Info("early")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if c.Problems()["log_file"] == "" {
+			t.Error("no problem is reported")
+		}
+		if err := os.Remove(dir); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(reopenInterval)
+		synctest.Wait()
+		if text, err := os.ReadFile(dir + "/a.log"); !strings.Contains(string(text), "early") || len(c.Problems()) > 0 {
+			t.Errorf("the file has %q, %v; problems %q", text, err, c.Problems())
+		}
+	})
+}
+
+func TestLogFileFollowsLogrotate(t *testing.T) {
+	for name, rotate := range map[string]func(path string) error{
+		"copytruncate": func(path string) error { return os.Truncate(path, 0) },
+		"nocreate":     func(path string) error { return os.Rename(path, path+".1") },
+		"create": func(path string) error {
+			return errors.Join(os.Rename(path, path+".1"), os.WriteFile(path, nil, 0o600))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "a.log")
+			r := newReopener(func() (io.WriteCloser, error) { return openFile(CopyConfig{File: path}) })
+			defer r.close()
+			for _, line := range []string{"first\n", "second\n", "third\n"} {
+				if _, err := io.WriteString(r, line); err != nil {
+					t.Fatal(err)
+				}
+				if text, err := os.ReadFile(path); string(text) != line {
+					t.Errorf("the file has %q, %v; want %q", text, err, line)
+				}
+				if err := rotate(path); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
 	}
 }
