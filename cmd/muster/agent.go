@@ -56,9 +56,12 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	if runtime.GOOS == "windows" {
 		return errors.New("agents run on Linux, macOS and FreeBSD; on Windows, muster talks to an agent elsewhere: set -http-addr")
 	}
+	// Files unsets LISTEN_*, so that child processes do not claim the sockets.
+	dns := inheritSockets(activation.Files(true), s.Env("NOTIFY_SOCKET"))
 	load := func() (config.Config, error) { return config.Load(from) }
 	cfg, err := load()
 	if err != nil {
+		dns.turnAway()
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
 	colour := s.Colour(s.Stderr)
@@ -74,17 +77,10 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	sup := &supervisor{signals: signals, leaves: func(sig os.Signal) bool {
 		return sig == os.Interrupt && !cfg.SkipLeaveOnInt || sig == syscall.SIGTERM && cfg.LeaveOnTerm
 	}}
-	// The sockets stay open, so that queries wait in them while the agent moves.
-	inherited := activation.Files(true) // unsets LISTEN_*, so that child processes do not claim the sockets
-	defer func() {
-		for _, f := range inherited {
-			_ = f.Close()
-		}
-	}()
 	build := readBuildInfo()
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
-		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load, Sockets: inherited,
+		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load,
 		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes,
 	}
 	if cfg.DevMode {
@@ -92,7 +88,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	}
 	var a *agent.Agent
 	begin := func() (d daemon, err error) {
-		a, err = startAgent(cfg, opts)
+		a, err = startAgent(cfg, opts, dns)
 		return a, err
 	}
 	if err := sup.start(begin); err != nil {
@@ -113,6 +109,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		}
 		opts.FormerAddr, cfg = cfg.AdvertiseAddr, moved.next
 		err = sup.start(func() (daemon, error) {
+			dns.takeFrom(a)
 			if err := a.Close(); err != nil {
 				return nil, fmt.Errorf("stop at the old address: %w", err)
 			}
@@ -123,9 +120,11 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 }
 
 // startAgent starts an agent and writes its pid file. On error no agent is left running.
-func startAgent(cfg config.Config, opts agent.Options) (*agent.Agent, error) {
+func startAgent(cfg config.Config, opts agent.Options, dns *dnsSockets) (*agent.Agent, error) {
+	opts.Sockets, opts.PreviousSockets = dns.managed, dns.previous
 	a, err := agent.New(cfg, opts)
 	if err != nil {
+		dns.turnAway()
 		return nil, err
 	}
 	limitMemory(a.Logger(), memlimit.FromCgroup)
@@ -134,8 +133,11 @@ func startAgent(cfg config.Config, opts agent.Options) (*agent.Agent, error) {
 		err = pidFile(cfg.PidFile).write()
 	}
 	if err != nil {
-		return nil, errors.Join(err, a.Close())
+		err = errors.Join(err, a.Close())
+		dns.turnAway()
+		return nil, err
 	}
+	dns.started(a)
 	return a, nil
 }
 

@@ -75,6 +75,7 @@ func (c *connTable) begin(conn *clientConn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.busy++
+	conn.used = true
 	return conn.element != nil
 }
 
@@ -115,6 +116,21 @@ func (c *connTable) remove(conn *clientConn) {
 	if c.byHost[conn.host]--; c.byHost[conn.host] == 0 {
 		delete(c.byHost, conn.host)
 	}
+}
+
+// firstQueryTime is how long a server that closes waits for the first query of a connection.
+const firstQueryTime = 250 * time.Millisecond
+
+// expectsQuery reports whether a connection is new and has not sent a query yet.
+func (c *connTable) expectsQuery(now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.order.Front(); e != nil; e = e.Next() {
+		if conn := e.Value.(*clientConn); !conn.used && now.Sub(conn.since) < firstQueryTime {
+			return true
+		}
+	}
+	return false
 }
 
 // stopReading closes the read side of every connection and admits no more. Replies still go out.

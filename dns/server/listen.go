@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -17,70 +18,76 @@ import (
 const bindAttempts = 10
 
 // bind opens the sockets of an address. Port 0 picks one port for all of them.
-func bind(on sockets.Network, addr netip.AddrPort) (binding, error) {
+func (o *opener) bind(addr netip.AddrPort) (binding, error) {
 	for attempt := 1; ; attempt++ {
-		b, err := bindOnce(on, addr, addr.Addr() == netip.IPv6Unspecified())
-		if err == nil {
-			return b, nil
-		}
-		if errors.Is(err, syscall.EADDRINUSE) && addr.Port() != 0 {
-			if addr.Addr() == netip.IPv6Unspecified() { // IPv6 alone is better than no DNS
-				if b, failed := bindOnce(on, addr, false); failed == nil {
-					b.ipv4Err = err
-					return b, nil
-				}
-			}
-			return binding{}, err
-		}
-		if addr.Port() != 0 || attempt == bindAttempts {
-			return binding{}, err
+		b, err := o.bindFamilies(addr)
+		if err == nil || addr.Port() != 0 || attempt == bindAttempts {
+			return b, err
 		}
 	}
 }
 
-// bindOnce opens one TCP socket and the UDP sockets. Each UDP socket has one family, even for "::". Otherwise clients
-// would have IPv4-mapped addresses, which match no configured network.
-func bindOnce(on sockets.Network, addr netip.AddrPort, both bool) (b binding, err error) {
-	defer func() {
-		if err != nil {
-			b.close()
-		}
-	}()
-	tcp, hosts := net.TCPAddrFromAddrPort(addr), map[string]netip.Addr{"6": addr.Addr()}
-	family := "6"
-	switch {
-	case addr.Addr().Is4():
-		family, hosts = "4", map[string]netip.Addr{"4": addr.Addr()}
-	case both:
-		family, hosts["4"] = "", netip.IPv4Unspecified()
-		tcp.IP = nil // all families that the system has
-	}
-	if b.tcp, err = on.Listen("tcp"+family, tcp.String()); err != nil {
+// bindFamilies binds an address, and for "::" also 0.0.0.0. Each socket has one family. Otherwise clients would have
+// IPv4-mapped addresses, which match no configured network.
+func (o *opener) bindFamilies(addr netip.AddrPort) (binding, error) {
+	b, err := o.bindFamily(addr)
+	if addr.Addr() != netip.IPv6Unspecified() {
 		return b, err
 	}
-	b.addr = netip.AddrPortFrom(addr.Addr(), b.tcp.Addr().(*net.TCPAddr).AddrPort().Port())
-	for family, host := range hosts {
-		udp, err := bindUDP(on, "udp"+family, netip.AddrPortFrom(host, b.addr.Port()))
-		b.udp = append(b.udp, udp...)
-		if err != nil && (len(hosts) == 1 || !errors.Is(err, syscall.EAFNOSUPPORT)) { // the system may have no IPv6
-			return b, err
-		}
+	if errors.Is(err, syscall.EAFNOSUPPORT) { // the system has no IPv6
+		b, err = binding{addr: addr}, nil
+	}
+	if err != nil {
+		return b, err
+	}
+	ipv4, err := o.bindFamily(netip.AddrPortFrom(netip.IPv4Unspecified(), b.addr.Port()))
+	switch {
+	case err == nil:
+		b.addr = netip.AddrPortFrom(addr.Addr(), ipv4.addr.Port())
+		b.tcp = append(b.tcp, ipv4.tcp...)
+		b.udp = append(b.udp, ipv4.udp...)
+	case errors.Is(err, syscall.EADDRINUSE) && addr.Port() != 0 && len(b.tcp) > 0: // IPv6 alone is better than no DNS
+		b.ipv4Err = err
+	default:
+		b.close()
+		return binding{}, err
+	}
+	return b, nil
+}
+
+// bindFamily opens one TCP socket and the UDP sockets.
+func (o *opener) bindFamily(addr netip.AddrPort) (binding, error) {
+	l, err := o.listenTCP(socketID{"tcp" + familyOf(addr), addr})
+	if err != nil {
+		return binding{}, err
+	}
+	b := binding{addr: netip.AddrPortFrom(addr.Addr(), addrPortOf(l.Addr()).Port()), tcp: []net.Listener{l}}
+	if b.udp, err = o.bindUDP(socketID{"udp" + familyOf(addr), b.addr}); err != nil {
+		b.close()
+		return binding{}, err
 	}
 	return b, nil
 }
 
 // bindUDP opens the UDP sockets of one address and family. On error it also returns those that are open. Several sockets
 // per address need the kernel's socket options.
-func bindUDP(on sockets.Network, network string, addr netip.AddrPort) (all []udpSocket, err error) {
-	if _, kernel := on.(sockets.System); !kernel {
-		c, err := on.ListenUDP(network, net.UDPAddrFromAddrPort(addr))
+func (o *opener) bindUDP(id socketID) (all []udpSocket, err error) {
+	if _, kernel := o.network.(sockets.System); !kernel {
+		c, err := o.network.ListenUDP(id.network, net.UDPAddrFromAddrPort(id.addr))
 		if err != nil {
 			return nil, err
 		}
 		return []udpSocket{singleSocket{UDPConn: c}}, nil
 	}
-	for range socketsPerAddress() {
-		c, err := listenUDP(network, addr)
+	for previous := o.take(id); previous != nil; previous = o.take(id) { // each may hold queries
+		c, err := adopt(previous.(*net.UDPConn))
+		if err != nil {
+			return all, err
+		}
+		all = append(all, c)
+	}
+	for len(all) < socketsPerAddress() {
+		c, err := whenReleased(o, id, func() (udpSocket, error) { return listenUDP(id.network, id.addr) })
 		if err != nil {
 			return all, err
 		}
@@ -104,25 +111,22 @@ func adoptAll(files []*os.File) (all []inherited, err error) {
 		}
 	}()
 	for _, f := range files {
-		l, c, err := openFile(f)
+		socket, id, err := openFile(f)
 		if err != nil {
 			return all, fmt.Errorf("inherited socket %q: %w", f.Name(), err)
 		}
-		addr := addrPortOf(l, c)
-		i := slices.IndexFunc(all, func(p inherited) bool { return p.addr == addr })
+		i := slices.IndexFunc(all, func(p inherited) bool { return p.addr == id.addr })
 		if i < 0 {
 			i = len(all)
-			all = append(all, inherited{binding: binding{addr: addr}, name: f.Name()})
+			all = append(all, inherited{binding: binding{addr: id.addr, managed: true}, name: f.Name()})
 		}
-		if l != nil {
-			if all[i].tcp != nil {
-				_ = l.Close()
-				return all, fmt.Errorf("inherited socket %q: %s has two TCP sockets", f.Name(), addr)
+		if l, isTCP := socket.(*net.TCPListener); isTCP {
+			if all[i].tcp = append(all[i].tcp, l); len(all[i].tcp) > 1 {
+				return all, fmt.Errorf("inherited socket %q: %s has two TCP sockets", f.Name(), id.addr)
 			}
-			all[i].tcp = l
 			continue
 		}
-		udp, err := adopt(c)
+		udp, err := adopt(socket.(*net.UDPConn))
 		if err != nil {
 			return all, fmt.Errorf("inherited socket %q: %w", f.Name(), err)
 		}
@@ -140,7 +144,7 @@ type inherited struct {
 // validate returns an error if the TCP or the UDP socket is missing.
 func (p *inherited) validate() error {
 	switch {
-	case p.tcp == nil:
+	case len(p.tcp) == 0:
 		return catalog.Errorf(catalog.Invalid, "for %s only a socket for UDP was passed: DNS needs ListenStream= beside ListenDatagram=", p.addr)
 	case len(p.udp) == 0:
 		return catalog.Errorf(catalog.Invalid, "for %s only a socket for TCP was passed: DNS needs ListenDatagram= beside ListenStream=", p.addr)
@@ -148,40 +152,36 @@ func (p *inherited) validate() error {
 	return nil
 }
 
-// openFile returns a file as either a TCP listener or a UDP socket.
-func openFile(f *os.File) (*net.TCPListener, *net.UDPConn, error) {
+// openFile returns a copy of a file as either a *net.TCPListener or a *net.UDPConn.
+func openFile(f *os.File) (io.Closer, socketID, error) {
 	l, err := net.FileListener(f)
 	if err == nil {
 		if tcp, ok := l.(*net.TCPListener); ok {
-			return tcp, nil, nil
+			return tcp, identify(tcp, tcp.Addr()), nil
 		}
 		_ = l.Close()
-		return nil, nil, fmt.Errorf("%s is neither TCP nor UDP", l.Addr().Network())
+		return nil, socketID{}, fmt.Errorf("%s is neither TCP nor UDP", l.Addr().Network())
 	}
 	c, other := net.FilePacketConn(f)
 	if other != nil {
-		return nil, nil, errors.Join(err, other)
+		return nil, socketID{}, errors.Join(err, other)
 	}
 	if udp, ok := c.(*net.UDPConn); ok {
-		return nil, udp, nil
+		return udp, identify(udp, udp.LocalAddr()), nil
 	}
 	_ = c.Close()
-	return nil, nil, fmt.Errorf("%s is neither TCP nor UDP", c.LocalAddr().Network())
+	return nil, socketID{}, fmt.Errorf("%s is neither TCP nor UDP", c.LocalAddr().Network())
 }
 
-func addrPortOf(l *net.TCPListener, c *net.UDPConn) netip.AddrPort {
-	var a netip.AddrPort
-	if l != nil {
-		a = l.Addr().(*net.TCPAddr).AddrPort()
-	} else {
-		a = c.LocalAddr().(*net.UDPAddr).AddrPort()
-	}
-	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+// addrPortOf returns the address of a TCP or UDP socket.
+func addrPortOf(a net.Addr) netip.AddrPort {
+	at := a.(interface{ AddrPort() netip.AddrPort }).AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 }
 
 // listen binds the server's addresses. It uses an inherited socket instead if one has the address, and adds those named
 // SocketName. Other inherited sockets are ignored with a warning.
-func (s *Server) listen(on sockets.Network, files []*os.File) error {
+func (s *Server) listen(o *opener, files []*os.File) error {
 	given, err := adoptAll(files)
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func (s *Server) listen(on sockets.Network, files []*os.File) error {
 			}
 			continue
 		}
-		b, err := bind(on, addr)
+		b, err := o.bind(addr)
 		if err != nil {
 			return err
 		}

@@ -37,13 +37,12 @@ type quicBinding struct {
 }
 
 // listenQUIC binds the addresses of DNS over QUIC (RFC 9250). Connections are served from Start on.
-func (s *Server) listenQUIC(cfg *tls.Config) error {
+func (s *Server) listenQUIC(o *opener, cfg *tls.Config) error {
 	for _, a := range s.cfg.QUICAddrs {
 		if cfg == nil {
 			return errors.New("DNS over QUIC has no certificate")
 		}
-		network, at := networkOf(a)
-		udp, err := net.ListenUDP("udp"+network[len("tcp"):], &net.UDPAddr{IP: at.IP, Port: at.Port, Zone: at.Zone})
+		udp, err := o.listenQUIC(encryptedID("udp", a))
 		if err != nil {
 			return fmt.Errorf("DNS over QUIC: %w", err)
 		}
@@ -58,8 +57,7 @@ func (s *Server) listenQUIC(cfg *tls.Config) error {
 		if err != nil {
 			return errors.Join(fmt.Errorf("DNS over QUIC: %w", err), udp.Close())
 		}
-		addr := udp.LocalAddr().(*net.UDPAddr).AddrPort()
-		s.quic = append(s.quic, quicBinding{netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), udp, t, l})
+		s.quic = append(s.quic, quicBinding{addrPortOf(udp.LocalAddr()), udp, t, l})
 	}
 	return nil
 }

@@ -47,12 +47,13 @@ type Server struct {
 	queue      httpsQueue      // feeds connections to https
 	quic       []quicBinding   // Config.QUICAddrs
 
-	ctx     context.Context // ends when Close stops waiting
-	cancel  context.CancelFunc
-	closing chan struct{}
-	running sync.WaitGroup // every goroutine of the server
-	start   sync.Once
-	close   sync.Once
+	ctx       context.Context // ends when Close stops waiting
+	cancel    context.CancelFunc
+	closing   chan struct{}
+	accepting sync.WaitGroup // the goroutines that accept TCP connections
+	running   sync.WaitGroup // all other goroutines of the server
+	start     sync.Once
+	close     sync.Once
 }
 
 // Deps are the dependencies of a Server and of its handler.
@@ -61,6 +62,9 @@ type Deps struct {
 	// Sockets were opened by the service manager. The server uses those that match its addresses instead of binding,
 	// and all that are named SocketName. The caller keeps the files and may close them after New.
 	Sockets []*os.File
+	// Previous are the sockets of the server that ran before; see [Server.Files]. The server uses those whose address it
+	// still has. It closes the other files, because they may block a new address. The caller closes the rest after New.
+	Previous []*os.File
 	// TLS, HTTPS and QUIC configure the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Each may
 	// be nil if it has no addresses.
 	TLS, HTTPS, QUIC *tls.Config
@@ -71,8 +75,10 @@ type Deps struct {
 // binding holds the UDP and TCP sockets of one address.
 type binding struct {
 	addr netip.AddrPort
-	udp  []udpSocket // the kernel spreads clients over them
-	tcp  net.Listener
+	udp  []udpSocket    // the kernel spreads clients over them
+	tcp  []net.Listener // one per family
+	// managed is set if the sockets belong to the service manager.
+	managed bool
 	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
 	ipv4Err error
 }
@@ -81,8 +87,12 @@ func (b binding) close() {
 	for _, c := range b.udp {
 		c.close()
 	}
-	if b.tcp != nil {
-		_ = b.tcp.Close()
+	b.closeTCP()
+}
+
+func (b binding) closeTCP() {
+	for _, l := range b.tcp {
+		_ = l.Close()
 	}
 }
 
@@ -104,14 +114,16 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s.caches = newTCPCaches(h)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if err = s.listen(deps.Network, deps.Sockets); err == nil {
+	o := newOpener(deps.Network, deps.Previous, cfg, s.log)
+	defer o.close()
+	if err = s.listen(o, deps.Sockets); err == nil {
 		err = s.checkLoop(cfg)
 	}
 	if err == nil {
-		err = s.listenSecure(deps)
+		err = s.listenSecure(o, deps)
 	}
 	if err == nil {
-		err = s.listenQUIC(deps.QUIC)
+		err = s.listenQUIC(o, deps.QUIC)
 	}
 	if err != nil {
 		s.Close()
@@ -142,10 +154,12 @@ func (s *Server) Start() {
 				w := &udpWorker{s: s, cache: newCache(s.Handler, true, workers)}
 				s.running.Go(func() { c.serve(w) })
 			}
-			s.running.Go(func() { s.serveTCP(b.tcp) })
+			for _, l := range b.tcp {
+				s.accepting.Go(func() { s.serveTCP(l) })
+			}
 		}
 		for _, b := range s.secure {
-			s.running.Go(func() { s.serveSecure(b) })
+			s.accepting.Go(func() { s.serveSecure(b) })
 		}
 		for _, b := range s.quic {
 			s.running.Go(func() { s.serveQUIC(b) })
@@ -187,17 +201,12 @@ func (s *Server) checkLoop(cfg resolve.Config) error {
 // idempotent.
 func (s *Server) Close() error {
 	s.close.Do(func() {
+		s.stopAccepting()
 		close(s.closing)
 		for _, b := range s.binds {
 			for _, c := range b.udp {
 				c.wake() // the socket stays open for pending replies
 			}
-			if b.tcp != nil {
-				_ = b.tcp.Close()
-			}
-		}
-		for _, b := range s.secure {
-			_ = b.tcp.Close()
 		}
 		s.closeHTTP()
 		s.closeQUIC()
@@ -219,6 +228,21 @@ func (s *Server) Close() error {
 	})
 	s.running.Wait()
 	return nil
+}
+
+// stopAccepting closes the TCP listeners, and waits for the first query of each new connection. A client retries when a
+// connection that it has used is closed, but not when a new one is.
+func (s *Server) stopAccepting() {
+	for _, b := range s.binds {
+		b.closeTCP()
+	}
+	for _, b := range s.secure {
+		_ = b.tcp.Close()
+	}
+	s.accepting.Wait()
+	for s.conns.expectsQuery(time.Now()) {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // retryRead handles an error from read or accept, and reports whether the loop should continue. Errors such as EMFILE

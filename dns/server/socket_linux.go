@@ -46,6 +46,17 @@ func adopt(c *net.UDPConn) (udpSocket, error) {
 	return adoptBatch(network, raw, addr)
 }
 
+// hasBothFamilies reports whether an IPv6 socket also receives IPv4.
+func hasBothFamilies(c syscall.Conn) (both bool) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // fails only for a closed socket
+			only, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
+			both = err == nil && only == 0
+		})
+	}
+	return both
+}
+
 // shareAddress is setSharing for net.ListenConfig.
 func shareAddress(network, _ string, c syscall.RawConn) error {
 	var err error
@@ -198,6 +209,15 @@ const maxSendWaits = 10
 func (b *batchSocket) waitWritable() {
 	const milliseconds = 100
 	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLOUT}}, milliseconds)
+}
+
+// File implements udpSocket.
+func (b *batchSocket) File() (*os.File, error) {
+	fd, err := unix.FcntlInt(uintptr(b.fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("fcntl", err)
+	}
+	return os.NewFile(uintptr(fd), "udp"), nil
 }
 
 func (b *batchSocket) wake() { _ = b.epoll.SetReadDeadline(time.Unix(1, 0)) }

@@ -11,6 +11,9 @@ import (
 // socketsPerAddress returns 1, because only Linux spreads clients over several sockets.
 func socketsPerAddress() int { return 1 }
 
+// hasBothFamilies returns false. So a socket of both families is never reused, and is bound again.
+func hasBothFamilies(syscall.Conn) bool { return false }
+
 func shareAddress(_, _ string, _ syscall.RawConn) error { return nil }
 
 func listenUDP(network string, addr netip.AddrPort) (udpSocket, error) {

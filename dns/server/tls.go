@@ -27,7 +27,7 @@ type secureBinding struct {
 }
 
 // listenSecure binds the addresses of DNS over TLS and HTTPS.
-func (s *Server) listenSecure(deps Deps) error {
+func (s *Server) listenSecure(o *opener, deps Deps) error {
 	for _, kind := range []struct {
 		name  string
 		addrs []string
@@ -44,30 +44,14 @@ func (s *Server) listenSecure(deps Deps) error {
 			s.https, s.queue = s.newHTTPServer(), httpsQueue{make(chan net.Conn), s.closing}
 		}
 		for _, a := range kind.addrs {
-			network, at := networkOf(a)
-			l, err := deps.Network.Listen(network, at.String())
+			l, err := o.listenTCP(encryptedID("tcp", a))
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.name, err)
 			}
-			addr := l.Addr().(*net.TCPAddr).AddrPort()
-			s.secure = append(s.secure, secureBinding{netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), l, kind.tls, kind.http})
+			s.secure = append(s.secure, secureBinding{addrPortOf(l.Addr()), l, kind.tls, kind.http})
 		}
 	}
 	return nil
-}
-
-// networkOf returns the arguments for net.ListenTCP. "::" means all addresses of both families.
-func networkOf(text string) (string, *net.TCPAddr) {
-	a := netip.MustParseAddrPort(text) // validated
-	tcp := net.TCPAddrFromAddrPort(a)
-	switch {
-	case a.Addr().Is4():
-		return "tcp4", tcp
-	case a.Addr().IsUnspecified():
-		tcp.IP = nil
-		return "tcp", tcp
-	}
-	return "tcp6", tcp
 }
 
 // SecureAddrs returns the addresses of DNS over TLS and over HTTPS, in the order of the configuration.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"time"
 
@@ -34,6 +35,8 @@ type udpSocket interface {
 	// wake ends serve. Replies may still be written.
 	wake()
 	close()
+	// File returns a copy of the socket.
+	File() (*os.File, error)
 }
 
 // udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets
@@ -123,6 +126,9 @@ type singleSocket struct {
 
 func (c singleSocket) wake()  { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 func (c singleSocket) close() { _ = c.Close() }
+
+// File implements udpSocket.
+func (c singleSocket) File() (*os.File, error) { return fileOf(c.UDPConn) }
 
 // read receives a packet, and returns the writer for its reply.
 func (c singleSocket) read(msg []byte, h *dns.Handler) (n int, reply *udpReply, err error) {

@@ -63,6 +63,8 @@ type Options struct {
 	// Sockets are DNS sockets from the service manager; see [dns.Deps]. The caller owns them and may close them after
 	// New.
 	Sockets []*os.File
+	// PreviousSockets are the [Agent.DNSFiles] of the agent that ran before; see [server.Deps].
+	PreviousSockets []*os.File
 	// ControlSocket is [httpapi.Config.ControlSocket]. Empty means none.
 	ControlSocket string
 	// HostAddrs lists the host's addresses for [Agent.Moves]. It needs LoadConfig. If it is nil, the agent does not watch them.
@@ -194,6 +196,14 @@ func (a *Agent) DNSAddrs() []netip.AddrPort {
 		return nil
 	}
 	return a.dns.Addrs()
+}
+
+// DNSFiles returns copies of the sockets that DNS has bound; see [server.Server.Files].
+func (a *Agent) DNSFiles() ([]*os.File, error) {
+	if a.dns == nil {
+		return nil, nil
+	}
+	return a.dns.Files()
 }
 
 // HTTPAddrs returns the addresses that the HTTP API is bound to, or none if it is off.

@@ -23,7 +23,7 @@ import (
 func (a *Agent) buildDNS(cfg *config.Config) error {
 	log := a.logs.With("component", "dns")
 	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, log)
-	deps := server.Deps{Sockets: a.opts.Sockets, Network: a.opts.Network}
+	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
 	deps.Deps = dns.Deps{Logger: log, Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: dnsbackend.Servers{Forwarder: a.forwarder, Logger: log}.Update}
 	deps.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)
@@ -76,6 +76,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		DNSCerts:   a.certs.DNS,
 		Metrics:    a.metrics,
 		Admission:  a.admission,
+		LogCopies:  a.opts.LogCopies,
 	}
 	if a.dns != nil {
 		a.reporter.DNS = a.dns.Handler

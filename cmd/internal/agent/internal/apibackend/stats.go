@@ -16,6 +16,7 @@ import (
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/federation"
+	"muster/cmd/internal/logging"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
@@ -41,6 +42,7 @@ type Reporter struct {
 	HTTPSCerts, DNSCerts *certs.Store   // nil: none
 	Metrics              *metrics.Registry
 	Admission            *admission.Control
+	LogCopies            *logging.Copies // nil: none
 }
 
 // Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
@@ -79,6 +81,12 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
 	if n := len(rp.Store.TagChecks()); n > 0 {
 		out["agent"]["tag_checks"] = strconv.Itoa(n)
+	}
+	if err := rp.Store.Unsaved(); err != nil {
+		out["agent"]["unsaved"] = err.Error()
+	}
+	if problems := rp.LogCopies.Problems(); len(problems) > 0 {
+		out["log"] = problems
 	}
 	if n := rp.excluded(); n > 0 {
 		out["catalog"]["uncommitted"] = strconv.Itoa(n)
