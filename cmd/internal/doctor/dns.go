@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
 )
 
@@ -114,6 +116,10 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 		}
 		out = warn(remedy, "the agent does not find all recursors: %s", shortList(missing))
 	}
+	if len(all) == 0 && isOnlyNameserver(new(hostdns.Host), c.settings) {
+		return fail("set recursors to the resolvers of your network, and reload",
+			"none are set, and /etc/resolv.conf names only this agent: this host cannot resolve other names")
+	}
 	if domains := c.settings.DNSRecursorDomains; len(all) == 0 && len(domains) > 0 {
 		return ok("are set only for %s: other names outside the zones are refused", shortList(domains))
 	}
@@ -124,6 +130,17 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 	}
 	wg.Wait()
 	return append(out, evaluateRecursors(all, results)...)
+}
+
+// isOnlyNameserver reports whether every server in the host's resolv.conf is the agent.
+func isOnlyNameserver(host *hostdns.Host, s settings) bool {
+	var own []netip.AddrPort
+	for _, p := range s.ports() {
+		if p.key == "ports.dns" {
+			own = append(own, p.at)
+		}
+	}
+	return len(s.DNSAddrs) > 0 && host.AsksOnly(own)
 }
 
 // recursorsInUse asks the agent where it forwards the root, and why a file or a host name gives it no address. known is

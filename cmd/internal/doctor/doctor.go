@@ -92,6 +92,8 @@ var allChecks = []check{
 	{name: "recursors", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkRecursors},
 	{name: "secondaries", needs: []precondition{needsAgent}, diagnose: checkSecondaries},
 	{name: "disk", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkDisk},
+	{name: "unsaved", diagnose: checkUnsaved},
+	{name: "log", diagnose: checkLog},
 	{name: "files", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkFiles},
 	{name: "descriptors", needs: []precondition{needsAgent}, diagnose: checkDescriptors},
 	{name: "snapshots", needs: []precondition{needsSettings}, diagnose: checkSnapshots},

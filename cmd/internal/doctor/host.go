@@ -92,7 +92,7 @@ func evaluateFreePorts(wanted []port, all []hostdns.Listener) []Finding {
 	return out
 }
 
-// systemd is the process that holds the agent's ports under socket activation.
+// systemd is the process that holds the agent's DNS ports while it restarts.
 const systemd = "systemd"
 
 // evaluateServedPorts finds ports of a running agent that another process holds, or none.

@@ -62,6 +62,9 @@ func (h *Host) detectEnabled() (*Detection, error) {
 // detectLocal identifies a server on this machine by the owner of its port, or else by pid files and config files.
 func (h *Host) detectLocal(server netip.Addr, listeners []Listener) (*Detection, error) {
 	asked := fmt.Sprintf("%s asks %s", resolvConfPath, server)
+	if h.socketUnitHolds(server) {
+		return &Detection{Resolvconf, fmt.Sprintf("%s, which %s holds for muster", asked, socketUnit)}, nil
+	}
 	for _, l := range listeners {
 		if !l.covers(server) || l.PID == 0 {
 			continue

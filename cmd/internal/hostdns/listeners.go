@@ -37,8 +37,9 @@ func (l *Listener) String() string {
 }
 
 // covers reports whether the socket is bound to the address, or to a wildcard that includes it.
-func (l *Listener) covers(a netip.Addr) bool {
-	own := l.Addr.Addr()
+func (l *Listener) covers(a netip.Addr) bool { return covers(l.Addr.Addr(), a) }
+
+func covers(own, a netip.Addr) bool {
 	return own == a || own.IsUnspecified() && (own.Is6() || a.Is4())
 }
 
@@ -140,10 +141,23 @@ func findOwners(proc string, found []Listener) {
 			continue
 		}
 		for i := range found {
-			l := &found[i]
-			if target == "socket:["+l.inode+"]" && (l.PID == 0 || pid < l.PID) {
-				l.PID, l.Program = pid, programOf(proc, pid)
+			if l := &found[i]; target == "socket:["+l.inode+"]" {
+				l.noteOwner(pid, programOf(proc, pid))
 			}
 		}
+	}
+}
+
+// systemd holds copies of the sockets of other programs.
+const systemd = "systemd"
+
+// noteOwner chooses among the processes that share a socket: the lowest ID, but systemd only if there is no other.
+func (l *Listener) noteOwner(pid int, program string) {
+	better := pid < l.PID
+	if (program == systemd) != (l.Program == systemd) {
+		better = l.Program == systemd
+	}
+	if l.PID == 0 || better {
+		l.PID, l.Program = pid, program
 	}
 }

@@ -267,11 +267,21 @@ func (p *Plan) networkManager(h *Host) error {
 func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 	p.Refused = "resolv.conf cannot select a server for one zone, has no ports, and belongs to another program: muster does not write to it"
 	server := p.Server.Addr()
-	if p.Server.Port() != 53 || !p.forwards() {
+	byUnit := h.socketUnitHolds(server)
+	if unit := h.socketUnitAddrs(); !byUnit && p.Server.Port() != 53 && len(unit) > 0 && !unit[0].IsUnspecified() {
+		server, byUnit = unit[0], true
+	}
+	switch {
+	case byUnit:
+		p.note("%s gives muster port 53 of %s", socketUnit, server)
+		if !p.forwards() {
+			p.Steps = append(p.Steps, "let muster forward all other names: {"+p.recursors(rc)+"}")
+		}
+	case p.Server.Port() != 53 || !p.forwards():
 		p.Steps = append(p.Steps, "let muster answer on port 53, and forward all other names: "+p.portAndRecursors(rc))
 	}
 	for _, l := range p.Port53 {
-		own := l.Program == "muster" || l.PID == 0 && p.Server.Port() == 53
+		own := l.Program == "muster" || l.PID == 0 && p.Server.Port() == 53 || byUnit && (l.PID == 0 || l.Program == systemd)
 		step := fmt.Sprintf("free port 53 of %s, which %s uses", server, &l)
 		if l.covers(server) && !own && !slices.Contains(p.Steps, step) {
 			p.Steps = append(p.Steps, step)
@@ -298,6 +308,11 @@ func (p *Plan) portAndRecursors(rc *resolvConf) string {
 	if p.RecursorFile != "" {
 		return `{"ports": {"dns": 53}}`
 	}
+	return `{"ports": {"dns": 53}, ` + p.recursors(rc) + "}"
+}
+
+// recursors returns that key of the configuration. If muster has none, it proposes the servers of resolv.conf.
+func (p *Plan) recursors(rc *resolvConf) string {
 	recursors := p.Recursors
 	if len(recursors) == 0 {
 		for _, a := range rc.servers {
@@ -309,7 +324,7 @@ func (p *Plan) portAndRecursors(rc *resolvConf) string {
 	if len(recursors) == 0 {
 		recursors = []string{"ADDRESS OF YOUR RESOLVER"}
 	}
-	return fmt.Sprintf(`{"ports": {"dns": 53}, "recursors": ["%s"]}`, strings.Join(recursors, `", "`))
+	return fmt.Sprintf(`"recursors": ["%s"]`, strings.Join(recursors, `", "`))
 }
 
 // resolvconfTool finds the resolvconf program of openresolv or Debian. It ignores resolvectl, which some hosts install

@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// checkUnsaved reports nothing while the agent has saved all changes to its registrations.
+func checkUnsaved(_ context.Context, c *agentInfo) []Finding {
+	if why := c.stat("agent", "unsaved"); why != "" {
+		return fail("repair the disk or free some space before the agent restarts. It then saves them",
+			"a restart would undo maintenance or deregistrations: %s", why)
+	}
+	return nil
+}
+
+// checkLog reports nothing while log_file and syslog get their lines.
+func checkLog(_ context.Context, c *agentInfo) (out []Finding) {
+	if c.self == nil {
+		return nil
+	}
+	problems := c.self.Stats["log"]
+	for _, key := range slices.Sorted(maps.Keys(problems)) {
+		out = append(out, warn("correct that. The agent keeps trying", "%s: nothing is logged there: %s", key, problems[key])...)
+	}
+	return out
+}
