@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Functions for deb.sh and rpm.sh, which run inside a container with systemd.
+# Functions for deb.sh, rpm.sh and lookups.sh, which run inside a container with systemd.
 . "$(dirname "$0")/../lib.sh"
 make_tmp
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs, restarts, reloads, upgrades and removes the packages under a booted systemd.
+# Installs, restarts, reloads, upgrades and removes the packages under a booted systemd, while programs look up names.
 # Then it starts a secured cluster as contrib/docs/start.md does.
 # The rpm is also installed on Debian. Systems with dnf or SELinux are not tested.
 # Usage: contrib/test/systemd/run.sh [MUSTER-BINARY]. Needs root.
@@ -10,7 +10,7 @@ setup "$@"
 . "$repo/contrib/test/lib/packages.sh"
 
 step 'a Debian image with systemd'
-mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl,sudo,python3 \
+mmdebstrap -q --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-resolved,bind9-dnsutils,iproute2,procps,jq,rpm,curl,sudo,python3,dnsmasq-base \
   bookworm "$tmp/debian.tar" 2>"$tmp/debian.log" || fail 'mmdebstrap'
 podman import -q --change 'CMD ["/sbin/init"]' --change 'STOPSIGNAL SIGRTMIN+3' "$tmp/debian.tar" debian >/dev/null
 rm "$tmp/debian.tar"
@@ -26,7 +26,7 @@ boot() { # NAME: starts a host with the packages in /packages
   podman exec "$1" umount /run/systemd/resolve/stub-resolv.conf
   podman exec "$1" systemctl restart systemd-resolved
 }
-for kind in deb rpm; do
+for kind in deb rpm lookups; do
   boot $kind
   podman exec $kind bash /tests/systemd/$kind.sh || fail "$kind: $(podman exec $kind journalctl -u muster --no-pager -n 30)"
   podman rm -f -t 0 $kind >/dev/null
