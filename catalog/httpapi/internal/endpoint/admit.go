@@ -41,11 +41,17 @@ func (r *Request) countedCaller() admission.Caller {
 }
 
 // end gives the request's room back, and counts it for its caller.
-func (r *Request) end(who admission.Caller, status, sent int) {
+func (r *Request) end(who admission.Caller, refused bool, sent int) {
 	for _, leave := range r.leaves {
 		leave()
 	}
-	r.d.Admission.Callers.Count(who, len(r.Body)+sent, status == http.StatusTooManyRequests || status == http.StatusInsufficientStorage)
+	r.d.Admission.Callers.Count(who, len(r.Body)+sent, refused)
+}
+
+// isRefusal reports whether a response, also a forwarded one, turns a request away because of load or the limit of data.
+// Routes that report health answer 429 too, but do not ask for a retry.
+func isRefusal(status int, h http.Header) bool {
+	return status == http.StatusInsufficientStorage || status == http.StatusTooManyRequests && h.Get("Retry-After") != ""
 }
 
 // CheckRoom returns a Full error if a registration adds a row that the catalog has no room for. An empty ID names no row.

@@ -92,7 +92,7 @@ func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, ar
 	var who admission.Caller
 	defer func() {
 		status, bytes := sent()
-		req.end(who, status, bytes)
+		req.end(who, isRefusal(status, w.Header()), bytes)
 	}()
 	res, err := d.dispatch(w, req, rt, m)
 	who = req.countedCaller() // now, because the token may be gone when a long response ends
