@@ -43,6 +43,26 @@ func (c *Check) IsMaintenance() bool {
 	return c.ID == NodeMaintenance || strings.HasPrefix(c.ID, ServiceMaintenancePrefix)
 }
 
+// untilLayout ends the notes of maintenance that expires. The catalog has no other record of that time.
+const untilLayout = " (until " + time.RFC3339 + ")"
+
+// MaintenanceNotes returns the notes of an agent's maintenance check. A zero time means that it has no end.
+func MaintenanceNotes(reason string, until time.Time) string {
+	if until.IsZero() {
+		return reason
+	}
+	return reason + until.Format(untilLayout)
+}
+
+// IsEndlessMaintenance reports whether a check is an agent's maintenance, and has no time at which it expires.
+func (c *Check) IsEndlessMaintenance() bool {
+	if !c.IsMaintenance() || c.IsHold() {
+		return false
+	}
+	_, err := time.Parse(untilLayout, c.Notes[max(strings.LastIndex(c.Notes, " (until "), 0):])
+	return err != nil
+}
+
 // MaxMaintenance is the longest time for maintenance or a hold that ends by itself.
 const MaxMaintenance = 365 * 24 * time.Hour
 

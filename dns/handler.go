@@ -173,6 +173,9 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	} else {
 		h.metrics.ForeignQuery(metrics.Slow, r.qtype, wire.RcodeName(r.rcode), took)
 	}
+	if code == dns.RcodeSuccess && !q.foreign && !q.recursed {
+		h.metrics.OwnAnswer(took)
+	}
 	if set.sampled(h.rng) {
 		h.logQuery(w.Client(), metrics.Slow, q, r, took)
 	}
@@ -268,15 +271,18 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 	case a.Private && set.recurses(q):
 		a, _ = set.answerLocally(q.question, a)
 	case a.AskParent && set.recurses(q):
+		q.recursed = true
 		// NXDOMAIN means that nobody delegates the zone. Passed on, it would deny all our names (RFC 8020).
 		if parent := h.forward(ctx, set, q, a); parent.Rcode == dns.RcodeSuccess || parent.Rcode == dns.RcodeServerFailure {
 			return parent
 		}
 	case a.Outside != "" && set.recurses(q):
+		q.recursed = true
 		return h.follow(ctx, set, q, a)
 	}
 	if set.recurses(q) {
 		if targets := set.resolver.ExternalTargets(&a); len(targets) > 0 {
+			q.recursed = true
 			return h.addTargets(ctx, set, q, a, targets)
 		}
 	}

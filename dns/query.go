@@ -22,6 +22,7 @@ type query struct {
 	size        int  // size limit of a UDP reply
 	stableOrder bool // see resolve.Question
 	foreign     bool // the name turned out to be outside our zones
+	recursed    bool // the answer for one of our names needed the recursors
 	returns     int  // how often an alias has led back into our zones
 	cookie      checkedCookie
 }

@@ -11,7 +11,7 @@ import (
 // consulLines returns the samples with Consul's names, without those of the runtime and with only the 0.99 quantile.
 func consulLines(r *Registry) string {
 	w := httptest.NewRecorder()
-	r.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	r.Handler(Health{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	out := "\n"
 	for line := range strings.Lines(w.Body.String()) {
 		if strings.HasPrefix(line, "consul_") && !strings.HasPrefix(line, "consul_runtime_") &&

@@ -23,6 +23,7 @@ type DNS struct {
 	types    labelSet
 	rcodes   labelSet
 	duration prometheus.Observer
+	own      prometheus.Observer
 	dropped  prometheus.Counter
 	limits   dnsLimits
 	unsigned map[Unsigned]prometheus.Counter
@@ -48,7 +49,7 @@ func newDNS(reg prometheus.Registerer) *DNS {
 	})
 	reg.MustRegister(vec, duration, dropped)
 	d := &DNS{queries: map[Path]map[string]map[string]prometheus.Counter{}, types: types, rcodes: rcodes, duration: duration, dropped: dropped, limits: newDNSLimits(reg), unsigned: newUnsigned(reg)}
-	d.shed = newShed(reg)
+	d.shed, d.own = newShed(reg), newOwnAnswers(reg)
 	for _, p := range []Path{Hit, Negative, Miss, Slow} {
 		d.queries[p] = map[string]map[string]prometheus.Counter{}
 		for t := range types {
@@ -76,7 +77,24 @@ func (d *DNS) Query(path Path, qtype, rcode string, took time.Duration) {
 func (d *DNS) ForeignQuery(path Path, qtype, rcode string, took time.Duration) {
 	d.counter(path, qtype, rcode).Inc()
 	d.duration.Observe(took.Seconds())
+	if path != Slow {
+		d.OwnAnswer(took)
+	}
 }
+
+func newOwnAnswers(reg prometheus.Registerer) prometheus.Observer {
+	h := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:    "muster_dns_own_answer_seconds",
+		Help:    "The same as muster_dns_query_duration_seconds, for the queries that waited for no recursor.",
+		Buckets: []float64{.00001, .0001, .001, .01, .1, 1, 10}, // enough for an alert
+	})
+	reg.MustRegister(h)
+	return h
+}
+
+// OwnAnswer records the duration of a query on the [Slow] path that waited for no recursor. Other paths never wait for
+// one, and need no call.
+func (d *DNS) OwnAnswer(took time.Duration) { d.own.Observe(took.Seconds()) }
 
 // isDomainQuery reports whether consul_dns_domain_query counts this type. Consul counts reverse lookups apart.
 func isDomainQuery(qtype string) bool { return qtype != "PTR" }
@@ -155,6 +173,7 @@ func (t *Tally) Flush(took time.Duration) {
 	t.dirty = t.dirty[:0]
 	t.d.domain.observe(took, domain)
 	t.d.duration.Observe(took.Seconds())
+	t.d.OwnAnswer(took)
 }
 
 // ReplyClass is a kind of reply that has its own rate limit.

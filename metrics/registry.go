@@ -2,11 +2,13 @@
 //
 // Every combination of labels is counted from the start, so counting allocates nothing. A scrape leaves out most of the
 // series that are still zero; see fromStart. Labels come from fixed sets or the configuration, never from a name, path
-// or token that a client sent. Datacenter names are the one exception.
+// or token that a client sent. The exceptions are datacenters, conflicts of tags and [Health].
 package metrics
 
 import (
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -43,6 +45,9 @@ type Registry struct {
 	before []func()
 	consul *ConsulAgent // nil without Consul's names
 	unused bool         // export the series that have counted nothing
+
+	datacenter string
+	maxNames   int
 }
 
 // Build describes the running binary. Its fields, except Datacenter, are the labels of muster_build_info.
@@ -80,6 +85,9 @@ func New(build Build) *Registry {
 		Datacenters: newDatacenters(reg, build.Datacenter),
 		Secondaries: newSecondaries(reg),
 		Updates:     newUpdates(reg),
+
+		datacenter: build.Datacenter,
+		maxNames:   DefaultMaxNames,
 	}
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "muster_build_info",
@@ -91,10 +99,22 @@ func New(build Build) *Registry {
 	return r
 }
 
-// Handler serves the series in the Prometheus text formats.
-func (r *Registry) Handler() http.Handler {
-	return promhttp.HandlerFor(r.gatherer(), promhttp.HandlerOpts{Registry: r.reg})
+// Handler serves the registry's series and those of h in Prometheus' formats.
+func (r *Registry) Handler(h Health) http.Handler {
+	return promhttp.HandlerFor(r.gathererWith(h), promhttp.HandlerOpts{Registry: r.reg})
 }
+
+func (r *Registry) gathererWith(h Health) prometheus.Gatherer {
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := r.gatherer().Gather()
+		families = append(families, h.families(r.datacenter, r.maxNames)...)
+		slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
+		return families, err
+	})
+}
+
+// LimitNames sets how many services, and how many checks, have series of their own. Call it before the first scrape.
+func (r *Registry) LimitNames(n int) { r.maxNames = n }
 
 // BeforeGather registers f to run before each scrape, so that expensive values are computed only on demand. Call it
 // before the first scrape.

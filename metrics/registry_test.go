@@ -22,6 +22,9 @@ func withUnused() *Registry {
 	return r
 }
 
+// oneOfEach makes a scrape export all series about services and checks.
+var oneOfEach = Health{Server: true, Services: []Service{{Name: "web"}}, Checks: []Check{{Service: "web", ID: "up"}}}
+
 // row formats a metric family as a row of the manual's table.
 func row(f *dto.MetricFamily) string {
 	values := map[string][]string{}
@@ -48,7 +51,7 @@ func row(f *dto.MetricFamily) string {
 
 // TestEverySeriesIsDocumented keeps the table in contrib/docs/metrics.md equal to the registry.
 func TestEverySeriesIsDocumented(t *testing.T) {
-	families, err := withUnused().gatherer().Gather()
+	families, err := withUnused().gathererWith(oneOfEach).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +92,7 @@ var (
 // knownSeries returns the registry's families by every name that a query may use.
 func knownSeries(t *testing.T) map[string]*dto.MetricFamily {
 	t.Helper()
-	families, err := withUnused().gatherer().Gather()
+	families, err := withUnused().gathererWith(oneOfEach).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,6 +210,7 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 
 func TestEveryAlertHasATestAndARunbookSection(t *testing.T) {
 	tests, runbook := readFile(t, "../contrib/prometheus/alerts_test.yml"), readFile(t, "../contrib/docs/runbook.md")
+	tests += readFile(t, "../contrib/prometheus/days_test.yml")
 	rules := strings.Split(readFile(t, "../contrib/prometheus/alerts.yml"), "- alert: ")[1:]
 	if len(rules) < 10 {
 		t.Errorf("only %d rules were found", len(rules))

@@ -26,7 +26,7 @@ func idleRegistry(all bool) *Registry {
 
 func scrape(r *Registry) string {
 	w := httptest.NewRecorder()
-	r.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	r.Handler(Health{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	return w.Body.String()
 }
 

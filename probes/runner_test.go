@@ -27,7 +27,7 @@ func TestEveryKindIsRunAndCounted(t *testing.T) {
 	r := New(Config{Metrics: m.Checks})
 	defer r.Close()
 	w := httptest.NewRecorder()
-	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	m.Handler(metrics.Health{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, k := range catalog.Kinds() {
 		if r.kinds[k] == nil {
 			t.Errorf("kind %q has no probe in kinds()", k)

@@ -34,7 +34,7 @@ func newAgent(t *testing.T, adjust func(*httpapi.Deps)) *agent {
 	registry := metrics.New(metrics.Build{})
 	deps := httpapi.Deps{
 		State: a.state, Consensus: a,
-		Metrics: registry.HTTP, MetricsHandler: registry.Handler(), Logger: slog.New(slog.DiscardHandler),
+		Metrics: registry.HTTP, MetricsHandler: registry.Handler, Logger: slog.New(slog.DiscardHandler),
 	}
 	if adjust != nil {
 		adjust(&deps)

@@ -181,7 +181,7 @@ func benchServer(b *testing.B, state *state.State, c Consensus) *Server {
 	b.Helper()
 	m := metrics.New(metrics.Build{})
 	s, err := New(Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1", MaxConnsPerClient: -1}, Deps{
-		State: state, Consensus: c, Readiness: fakeReadiness{}, Metrics: m.HTTP, MetricsHandler: m.Handler(), Logger: slog.New(slog.DiscardHandler),
+		State: state, Consensus: c, Readiness: fakeReadiness{}, Metrics: m.HTTP, MetricsHandler: m.Handler, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		b.Fatal(err)

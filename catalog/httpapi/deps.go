@@ -16,6 +16,7 @@ import (
 	"muster/catalog/httpapi/internal/history"
 	"muster/catalog/httpapi/internal/kv"
 	"muster/catalog/httpapi/internal/operator"
+	"muster/catalog/state"
 	"muster/metrics"
 )
 
@@ -39,10 +40,11 @@ type Deps struct {
 	RecordText     func(*dynamic.Record) (rtype, data string) // formats a dynamic record as in a zone file
 	Readiness      Readiness                                  // needed for /v1/health/ready
 	Metrics        *metrics.HTTP
-	MetricsHandler http.Handler // serves /metrics
-	Series         Series       // for agent/metrics as JSON
-	Logs           Logs         // for agent/monitor
-	UI             http.Handler // serves /ui/; nil: the UI is disabled
+	MetricsHandler func(metrics.Health) http.Handler // serves /metrics
+	Answers        func() *state.Snapshot            // the catalog as DNS sees it, for /metrics; nil on client agents
+	Series         Series                            // for agent/metrics as JSON
+	Logs           Logs                              // for agent/monitor
+	UI             http.Handler                      // serves /ui/; nil: the UI is disabled
 	Logger         *slog.Logger
 }
 
@@ -114,7 +116,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		agent.Routes(agent.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ConsulVersion: cfg.ConsulVersion, EnableDebug: cfg.EnableDebug,
 			Agent: d.Agent, Registrations: d.Registrations, Sources: d.Sources, Readiness: d.Readiness,
-			Series: d.Series, MetricsHandler: d.MetricsHandler, Logs: d.Logs, UI: d.UI,
+			Series: d.Series, MetricsHandler: d.MetricsHandler, Answers: d.Answers, Logs: d.Logs, UI: d.UI,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		discovery.Routes(discovery.Deps{

@@ -143,7 +143,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	cfg := Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1"}
 	deps := Deps{
 		State: state, Consensus: f.consensus, Enrolment: fakeEnrolment{}, Readiness: fakeReadiness{},
-		Metrics: f.metrics.HTTP, MetricsHandler: f.metrics.Handler(),
+		Metrics: f.metrics.HTTP, MetricsHandler: f.metrics.Handler,
 		Logger: slog.New(slog.NewTextHandler(f.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	past := timeline.Open(timeline.Config{

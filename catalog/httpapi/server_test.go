@@ -17,6 +17,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/pkg/testwait"
+	"muster/metrics"
 )
 
 func TestServesEveryAddress(t *testing.T) {
@@ -167,7 +168,9 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 
 func TestPanicIsOneRequestsFailure(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) {
-		d.MetricsHandler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("planted") })
+		d.MetricsHandler = func(metrics.Health) http.Handler {
+			return http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("planted") })
+		}
 		d.UI = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, "half an ")
 			panic("planted")

@@ -93,9 +93,7 @@ func maintenanceCheck(serviceID, reason string, until time.Time) catalog.CheckDe
 	if reason == "" {
 		d.Notes = "Taken out of service manually; no reason was given."
 	}
-	if !until.IsZero() {
-		d.Notes += " (until " + until.Format(time.RFC3339) + ")"
-	}
+	d.Notes = catalog.MaintenanceNotes(d.Notes, until)
 	if serviceID != "" {
 		d.ID = catalog.ServiceMaintenancePrefix + serviceID
 		d.Name = "Service Maintenance Mode"

@@ -209,3 +209,17 @@ func BenchmarkHold(b *testing.B) {
 		do(&command.LiftHold{Selection: zone})
 	}
 }
+
+// BenchmarkCensus measures what a scrape of a server reads, with 100,000 instances of 10,000 services.
+func BenchmarkCensus(b *testing.B) {
+	st := state.New()
+	for i := range 100_000 {
+		if _, err := st.Apply(st.Applied()+1, onHost(i)); err != nil {
+			b.Fatal(err)
+		}
+	}
+	for b.Loop() {
+		st.Snapshot().Census()
+		st.Snapshot().NodesInEndlessMaintenance()
+	}
+}

@@ -213,6 +213,18 @@ func tagsOf(row *instanceRow) []string {
 	return r.Texts()
 }
 
+// isGuarded reports whether an instance has a guard. It allocates nothing.
+func isGuarded(row *instanceRow) bool {
+	r := afterKeys(row)
+	r.Uint()                 // ModifyIndex
+	r.SkipTexts(r.Int())     // Tags
+	r.Uint()                 // CreateIndex
+	r.Int()                  // Port
+	r.SkipTexts(2 * r.Int()) // Meta
+	r.SkipTexts(2 * r.Int()) // Locality
+	return r.Int()&withGuard != 0
+}
+
 func instanceKey(key int) func(*instanceRow) string {
 	return func(i *instanceRow) string { return i.Key(key) }
 }
@@ -418,6 +430,24 @@ func unpackCheck(row *checkRow) *catalog.Check {
 	c.DefinedIndex = r.Uint()
 	c.Definition, _ = row.Extra().(*catalog.CheckDefinition)
 	return c
+}
+
+// unpackHealth sets the fields of a check that [health.Of] reads, and its notes. For most checks it allocates nothing.
+func unpackHealth(row *checkRow, c *catalog.Check) {
+	r := row.Read()
+	r.SkipText() // Node
+	c.ID, c.ServiceID = r.Text(), r.Text()
+	r.SkipText() // ServiceName
+	c.Status = catalog.Status(r.Text())
+	r.SkipTexts(3) // Type, Interval, Timeout
+	c.Notes, c.Output = r.Text(), ""
+	r.SkipTexts(r.Int()) // Name
+	if c.ID == catalog.SerfHealth {
+		c.Output = r.Prose() // older releases state the condition in it
+	} else {
+		r.SkipTexts(r.Int())
+	}
+	c.Condition = catalog.Condition(r.Text())
 }
 
 // Indexes of checks.

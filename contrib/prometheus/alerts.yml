@@ -1,9 +1,71 @@
 # Alert rules for muster. They hold for any choice of scraped agents, in jobs whose names begin with "muster".
+# The alerts about services need a server among them.
 # If a job scrapes several clusters, give the targets of each a label "cluster".
 #
 # Each alert links to its section of the runbook, which every agent shows. Name an agent that those on call can reach:
 #   sed -i '/runbook_url/s|http://[^/]*|http://muster.example.com:8500|' alerts.yml
 groups:
+  - name: muster-services
+    rules:
+      # The servers whose catalog is about as fresh as that of any other in their datacenter. One that is cut off does
+      # not count, and neither a change of leader nor a lost quorum interrupts an alert.
+      - record: muster:current_server
+        expr: >-
+          (muster_datacenter_age_seconds and on (job, cluster, instance, datacenter) muster_services_unnamed)
+          <= on (job, cluster, datacenter) group_left () 10 + min by (job, cluster, datacenter)
+          (muster_datacenter_age_seconds and on (job, cluster, instance, datacenter) muster_services_unnamed)
+
+      # One series for each service: 0 up, 1 degraded, 2 down.
+      - record: muster:service_status
+        expr: >-
+          max by (job, cluster, datacenter, service)
+          (muster_service_status and on (job, cluster, instance) muster:current_server)
+
+      - record: muster:services_unnamed
+        expr: >-
+          max by (job, cluster, datacenter, reason, status)
+          (muster_services_unnamed and on (job, cluster, instance) muster:current_server)
+
+      - alert: MusterServiceDown
+        expr: muster:service_status == 2 or muster:services_unnamed{status="down"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.datacenter }}: {{ with $labels.service }}{{ . }} has{{ else }}{{ $value }} unnamed services have{{ end }}
+            no healthy instance
+          description: >-
+            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks{{ end }} shows the checks that fail.
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+
+      - alert: MusterServiceDegraded
+        # A service that alternates between degraded and down fires this one.
+        expr: >-
+          (muster:service_status > 0
+          unless on (job, cluster, datacenter, service) ALERTS{alertname="MusterServiceDown", alertstate="firing"})
+          or muster:services_unnamed{status="degraded"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.datacenter }}: More than half of the instances of
+            {{ with $labels.service }}{{ . }}{{ else }}{{ $value }} unnamed services{{ end }} fail
+          description: >-
+            {{ with $labels.service }}muster why {{ . }}{{ else }}muster checks{{ end }} shows the checks that fail.
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedegraded"
+
+      - alert: MusterMaintenanceForgotten
+        # The range keeps the day from starting again when the only server restarts.
+        expr: max by (job, cluster, datacenter, kind, name) (last_over_time(muster_maintenance_without_end[5m])) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.datacenter }}: Maintenance without an end has lasted over a day:
+            {{ $labels.kind }} {{ or $labels.name "(unnamed)" }}
+          description: "End it with muster maint -disable, or give it an end with muster maint -enable -for DURATION."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustermaintenanceforgotten"
+
   - name: muster
     rules:
       # 1 for the leader and 0 for other agents, with the label datacenter. An agent that is down keeps its last value.
@@ -21,6 +83,16 @@ groups:
           summary: "The muster agent at {{ $labels.instance }} does not answer"
           description: "Programs on its host may not resolve names. Check that it runs: systemctl status muster"
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdown"
+
+      - alert: MusterNoTargets
+        # Prometheus finds its targets through an agent. If it starts while none answers, no other rule has data.
+        expr: absent(up{job=~"muster.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no muster agent to scrape"
+          description: "All agents may be down. Check the one that Prometheus asks for targets: systemctl status muster"
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternotargets"
 
       - alert: MusterNoLeader
         # No scraped agent knows a leader. Or none answers, and the leader was among them.
@@ -160,13 +232,25 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnserrors"
 
       - alert: MusterDNSSlow
-        expr: histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(muster_dns_query_duration_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(muster_dns_own_answer_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "1 % of the DNS queries to {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
-          description: "Check the recursors, and the CPU load of the machine."
+          summary: "1 % of the DNS answers of {{ $labels.instance }} take over {{ $value | humanizeDuration }}"
+          description: "Waiting for recursors does not count. Check the CPU load of the machine."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdnsslow"
+
+      - alert: MusterRecursorsFail
+        # One dead recursor beside a sound one stays below this share.
+        expr: >-
+          sum by (job, cluster, instance) (rate(muster_recursor_tries_total{result=~"timeout|refused|loop|other"}[5m]))
+          / sum by (job, cluster, instance) (rate(muster_recursor_tries_total{result!~"lost|mismatch"}[5m])) > 0.75
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the queries of {{ $labels.instance }} to its recursors fail"
+          description: "Names outside muster's zones fail, or get expired answers. muster doctor there asks each recursor."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterrecursorsfail"
 
       - alert: MusterFailureSlow
         expr: histogram_quantile(0.99, sum by (job, cluster, datacenter, le) (rate(muster_failure_seen_to_answer_seconds_bucket[15m]))) > 1

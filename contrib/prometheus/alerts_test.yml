@@ -2,6 +2,85 @@
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 tests:
+  - name: services fail, and their alerts outlast the server a and the quorum
+    interval: 1m
+    input_series:
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="a", datacenter="dc1"}', values: '0x9 stale'}
+      - {series: 'muster_services_unnamed{job="muster", instance="a", datacenter="dc1", reason="hidden", status="down"}', values: '1x9 stale'}
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="b", datacenter="dc1"}', values: '0x10 60+60x10'}
+      - {series: 'muster_services_unnamed{job="muster", instance="b", datacenter="dc1", reason="hidden", status="down"}', values: '1x20'}
+      - {series: 'muster_service_status{job="muster", instance="a", datacenter="dc1", service="db"}', values: '2x9 stale'}
+      - {series: 'muster_service_status{job="muster", instance="b", datacenter="dc1", service="db"}', values: '2x20'}
+      - {series: 'muster_service_status{job="muster", instance="b", datacenter="dc1", service="web"}', values: '1x20'}
+      - {series: 'muster_service_status{job="muster", instance="b", datacenter="dc1", service="restarts"}', values: '0 0 2 0x17'}
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: MusterServiceDown
+        exp_alerts: &down
+          - exp_labels: {severity: critical, job: muster, datacenter: dc1, service: db}
+            exp_annotations:
+              summary: "dc1: db has no healthy instance"
+              description: "muster why db shows the checks that fail."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+          - exp_labels: {severity: critical, job: muster, datacenter: dc1, reason: hidden, status: down}
+            exp_annotations:
+              summary: "dc1: 1 unnamed services have no healthy instance"
+              description: "muster checks shows the checks that fail."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedown"
+      - {eval_time: 10m15s, alertname: MusterServiceDown, exp_alerts: *down}
+      - {eval_time: 20m, alertname: MusterServiceDown, exp_alerts: *down}
+      - {eval_time: 4m, alertname: MusterServiceDegraded}
+      - eval_time: 20m
+        alertname: MusterServiceDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, datacenter: dc1, service: web}
+            exp_annotations:
+              summary: "dc1: More than half of the instances of web fail"
+              description: "muster why web shows the checks that fail."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterservicedegraded"
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{service="restarts", alertstate="firing"}[20m])', eval_time: 20m}
+
+  - name: a server that is cut off neither keeps an alert nor hides one, and a service flaps
+    interval: 30s
+    input_series:
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="a", datacenter="dc1"}', values: '0x40'}
+      - {series: 'muster_services_unnamed{job="muster", instance="a", datacenter="dc1", reason="hidden", status="down"}', values: '0x40'}
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="b", datacenter="dc1"}', values: '0+30x40'}
+      - {series: 'muster_services_unnamed{job="muster", instance="b", datacenter="dc1", reason="hidden", status="down"}', values: '0x40'}
+      - {series: 'muster_service_status{job="muster", instance="a", datacenter="dc1", service="db"}', values: '2x4 0x36'}
+      - {series: 'muster_service_status{job="muster", instance="b", datacenter="dc1", service="db"}', values: '2x40'}
+      - {series: 'muster_service_status{job="muster", instance="a", datacenter="dc1", service="web"}', values: '0x4 2x36'}
+      - {series: 'muster_service_status{job="muster", instance="b", datacenter="dc1", service="web"}', values: '0x40'}
+      - {series: 'muster_service_status{job="muster", instance="a", datacenter="dc1", service="flaps"}', values: '1 2 1 2 1 2 1 2 1 2 1 2 1 2'}
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertname=~"MusterService.*", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="MusterServiceDown", service="web"}', value: 1}
+          - {labels: '{alertname="MusterServiceDegraded", service="flaps"}', value: 1}
+
+  - name: Prometheus restarts, and finds no targets
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x5 stale'}
+      - {series: 'up{job="node", instance="a"}', values: '1x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="MusterNoTargets"}', eval_time: 5m}
+      - {expr: 'count(ALERTS{alertname="MusterNoTargets", alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: the recursors of a fail, and one of those of b
+    interval: 1m
+    input_series:
+      - {series: 'muster_recursor_tries_total{job="muster", instance="a", result="ok"}', values: '9x20'}
+      - {series: 'muster_recursor_tries_total{job="muster", instance="a", result="timeout"}', values: '0+9x20'}
+      - {series: 'muster_recursor_tries_total{job="muster", instance="b", result="ok"}', values: '0+9x20'}
+      - {series: 'muster_recursor_tries_total{job="muster", instance="b", result="other"}', values: '0+9x20'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="MusterRecursorsFail", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+
   - name: a server goes down and no leader is left
     interval: 15s
     input_series:
@@ -113,6 +192,7 @@ tests:
   - name: one client is cut off from a healthy datacenter
     interval: 15s
     input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x40'}
       - {series: 'muster_leader_known{job="muster", instance="a", datacenter="dc1"}', values: '1x40'}
       - {series: 'muster_leader_known{job="muster", instance="b", datacenter="dc1"}', values: '0x40'}
       - {series: 'muster_catalog_behind_seconds{job="muster", instance="b"}', values: '0+15x40'}
@@ -167,6 +247,7 @@ tests:
   - name: leaders come and go, a disk stalls, agents fail, a view grows old
     interval: 1m
     input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x30'}
       - {series: 'muster_raft_leader_changes_total{job="muster", instance="a"}', values: '0x15 0+1x15'}
       - {series: 'muster_raft_disk_stalled{job="muster", instance="a"}', values: '0x15 1x15'}
       - {series: 'muster_raft_disk_full{job="muster", instance="a"}', values: '0x15 1x15'}
@@ -193,13 +274,14 @@ tests:
   - name: many checks fail, questions fail and are slow, failures are slow, a certificate ends
     interval: 1m
     input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x30'}
       - {series: 'muster_checks{job="muster", instance="a", status="passing"}', values: '10x10 4x20'}
       - {series: 'muster_checks{job="muster", instance="a", status="critical"}', values: '0x10 6x20'}
       - {series: 'muster_dns_queries_total{job="muster", instance="a", rcode="NOERROR", type="A", path="hit"}', values: '0+90x30'}
       - {series: 'muster_dns_queries_total{job="muster", instance="a", rcode="SERVFAIL", type="A", path="slow"}', values: '0x10 0+10x20'}
-      - {series: 'muster_dns_query_duration_seconds_bucket{job="muster", instance="a", le="0.1"}', values: '0+100x10 1000x20'}
-      - {series: 'muster_dns_query_duration_seconds_bucket{job="muster", instance="a", le="1"}', values: '0+100x30'}
-      - {series: 'muster_dns_query_duration_seconds_bucket{job="muster", instance="a", le="+Inf"}', values: '0+100x30'}
+      - {series: 'muster_dns_own_answer_seconds_bucket{job="muster", instance="a", le="0.1"}', values: '0+100x10 1000x20'}
+      - {series: 'muster_dns_own_answer_seconds_bucket{job="muster", instance="a", le="1"}', values: '0+100x30'}
+      - {series: 'muster_dns_own_answer_seconds_bucket{job="muster", instance="a", le="+Inf"}', values: '0+100x30'}
       - {series: 'muster_datacenter_age_seconds{job="muster", instance="a", datacenter="us"}', values: '0x10 30+60x20'}
       - {series: 'muster_failure_seen_to_answer_seconds_bucket{job="muster", instance="a", le="1"}', values: '0+100x10 1000x20'}
       - {series: 'muster_failure_seen_to_answer_seconds_bucket{job="muster", instance="a", le="10"}', values: '0+100x30'}

@@ -97,7 +97,7 @@ func TestQueue(t *testing.T) {
 				clients.Wait()
 				reg.ExportUnused()
 				page := httptest.NewRecorder()
-				reg.Handler().ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
+				reg.Handler(metrics.Health{}).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
 				for _, reason := range []string{"full", "late"} {
 					want := fmt.Sprintf("muster_dns_shed_total{reason=%q} %d\n", reason, c.shed)
 					if !strings.Contains(page.Body.String(), want) {

@@ -72,6 +72,13 @@ func (r *Reader) SkipText() {
 	}
 }
 
+// SkipTexts skips n strings. A list and prose are a count and that many strings, and a map has twice as many.
+func (r *Reader) SkipTexts(n int) {
+	for range n {
+		r.SkipText()
+	}
+}
+
 // Prose reads a string that [Writer.Prose] wrote.
 func (r *Reader) Prose() string {
 	n := r.Int()

@@ -223,6 +223,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 	if err := s.buildAnswerer(cfg); err != nil {
 		return err
 	}
+	deps.Answers = s.node.Overlay.Snapshot
 	snapshots := &apibackend.Snapshotter{Version: s.opts.Version, Node: s.node, Replica: s.replica}
 	if err := s.buildSnapshots(cfg, snapshots); err != nil {
 		return err

@@ -34,6 +34,7 @@ func (a *Agent) build(cfg *config.Config) error {
 	}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
+	a.metrics.LimitNames(cfg.MaxMetricNames)
 	if cfg.AllSeries {
 		a.metrics.ExportUnused()
 	}

@@ -27,6 +27,7 @@ import (
 	"muster/cmd/internal/logging"
 	"muster/consensus/enroll"
 	"muster/dns/resolve"
+	"muster/metrics"
 )
 
 // Config holds the settings of one agent. [Load] returns it resolved and validated. It shares nothing with the loader,
@@ -83,6 +84,8 @@ type Config struct {
 	ConsulMetrics bool `key:"telemetry.consul_names" reload:"no"` // not in Consul
 	// AllSeries exports every combination of labels from the start, also those that have counted nothing.
 	AllSeries bool `key:"telemetry.all_series" reload:"no"` // not in Consul
+	// MaxMetricNames is how many services, and how many checks, have series of their own. With 0 they are only counted.
+	MaxMetricNames int `key:"telemetry.max_names" least:"0" reload:"no"` // not in Consul
 
 	EnableDebug bool `key:"enable_debug" reload:"no"` // serve /debug/pprof, to this machine only
 
@@ -190,6 +193,7 @@ func DefaultConfig() Config {
 		HTTP:                  HTTPSettings{ConsulVersion: ConsulVersion, Sockets: SocketSettings{Mode: 0o600}},
 		RequestLimits:         admission.RateConfig{Mode: admission.Disabled, Reads: -1, Writes: -1},
 		Limits:                Limits{HTTPMaxConnsPerClient: 200, RPCMaxConnsPerClient: 200, RPCHandshakeTimeout: 5 * time.Second},
+		MaxMetricNames:        metrics.DefaultMaxNames,
 		CheckUpdateInterval:   5 * time.Minute,
 		ExternalProbes:        ExternalProbes{MaxTargets: defaultExternalTargets},
 		Consul:                consul.Settings{Keep: defaultKeep},

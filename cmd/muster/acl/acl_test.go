@@ -43,7 +43,7 @@ func newACLAgent(t *testing.T) *aclAgent {
 	a := &aclAgent{t: t, state: state.New(), set: map[string]string{}}
 	registry := metrics.New(metrics.Build{})
 	api, err := httpapi.New(httpapi.Config{Addresses: []string{"127.0.0.1:0"}, Datacenter: "dc1", Node: "n1"}, httpapi.Deps{
-		State: a.state, Consensus: a, Metrics: registry.HTTP, MetricsHandler: registry.Handler(), Logger: slog.New(slog.DiscardHandler),
+		State: a.state, Consensus: a, Metrics: registry.HTTP, MetricsHandler: registry.Handler, Logger: slog.New(slog.DiscardHandler),
 		ACL: &httpapi.ACL{
 			Resolver: acl.NewResolver("dc1", acl.Deny), Config: acl.DefaultConfig,
 			SetToken: func(kind, secret string) error { a.set[kind] = secret; return nil },

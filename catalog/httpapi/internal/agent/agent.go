@@ -15,6 +15,8 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/internal/endpoint"
+	"muster/catalog/state"
+	"muster/metrics"
 )
 
 // Deps is what the handlers need.
@@ -30,7 +32,8 @@ type Deps struct {
 	Readiness     Readiness
 
 	Series         Series
-	MetricsHandler http.Handler
+	MetricsHandler func(metrics.Health) http.Handler
+	Answers        func() *state.Snapshot // the catalog as DNS sees it; nil on client agents
 	Logs           Logs
 	UI             http.Handler // nil: the UI is disabled
 

@@ -73,7 +73,7 @@ func (h *handlers) agentMetrics(r *endpoint.Request) (endpoint.Response, error) 
 	}
 	switch format {
 	case "prometheus":
-		return endpoint.Response{Handler: h.MetricsHandler}, nil
+		return h.metrics(r)
 	case "", "json":
 	default:
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "format: %.40q is neither prometheus nor json", format)

@@ -43,10 +43,6 @@ func (h *handlers) ui(r *endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Response{Handler: h.UI}, nil
 }
 
-func (h *handlers) metrics(*endpoint.Request) (endpoint.Response, error) {
-	return endpoint.Response{Handler: h.MetricsHandler}, nil
-}
-
 // live succeeds whenever the process can respond.
 func (h *handlers) live(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.Text("alive"), nil
