@@ -32,7 +32,7 @@ export async function fill(agent) {
 export const steps = {
   async "the pages show only what the token may read"({ view, agent, secret }) {
     await visit(view, agent.base, "#/services");
-    await view.getByText("ACLs hide results").waitFor();
+    await view.getByText(/ACLs hide results.*muster acl token create/).waitFor();
     await useToken(view, "misspelt");
     await notice(view, "does not know this token");
     await useToken(view, secret);

@@ -94,7 +94,7 @@ export const steps = {
     await setStatus("passing");
     await visit(view, agent.base, "#/services?filter=busy");
     await clickDuringUpdate(row(view, "busy").getByRole("link"), "warning");
-    await view.locator(".pane dt", { hasText: "Weights" }).waitFor();
+    await view.locator(".pane dt", { hasText: "DNS weight" }).waitFor();
     await clickDuringUpdate(view.locator(".check summary"), "passing");
     await view.locator(".check .turns li").nth(1).waitFor();
     await view.keyboard.down("Space"); // closes the history
@@ -194,7 +194,7 @@ export const steps = {
     await visit(view, agent.base, "#/cluster");
     const card = (name) => view.locator(".card", { hasText: name });
     await card("Leader").getByText("web1").waitFor();
-    await eventually(async () => assert.match(await card("Catalog age").locator(".value").textContent(), /\d+(\.\d+)?m?s/));
+    await eventually(async () => assert.match(await card("Catalog age").locator(".value").textContent(), /^\d+(\.\d+)? m?s$/));
     const before = Number(await card("Catalog index").locator(".value").textContent());
     await agent.put("/v1/kv/empty", "");
     await view.waitForFunction((n) => Number([...document.querySelectorAll(".card")].find((c) => c.textContent.includes("Catalog index")).querySelector(".value").textContent) > n, before);

@@ -2,7 +2,7 @@
 
 import { inDatacenter } from "./datacenter.js";
 import { hides, refusal } from "./refusal.js";
-import { hasToken, headers } from "./token.js";
+import { hasToken, headers, tokenSource } from "./token.js";
 
 // access holds what responses have revealed. writable is false once the agent has refused a write for a reason other
 // than the token. acl is whether ACLs are enabled. hidden is whether they may hide results.
@@ -21,7 +21,7 @@ export function setAccess(what, value) {
 // noResults returns the message for an empty result.
 export function noResults(text) {
   if (!access.hidden) return text;
-  return hasToken ? `${text} ACLs hide what your token may not read.` : "ACLs hide results from requests without a token. Enter a token to see them.";
+  return hasToken ? `${text} ACLs hide what your token may not read.` : `ACLs hide results from requests without a token. Enter a token to see them. ${tokenSource}`;
 }
 
 // Refused is a response with a failure status. byToken means that another token might succeed.

@@ -19,7 +19,7 @@ import { servicesPage } from "./services.js";
 import { sessionsPage } from "./sessions.js";
 import { theme } from "./theme.js";
 import { tokenDialog } from "./token-dialog.js";
-import { hasToken } from "./token.js";
+import { hasToken, tokenSource } from "./token.js";
 
 const catalog = new Catalog(datacenter ? Poll : undefined), freshness = new Freshness();
 const main = document.getElementById("main"), nav = document.getElementById("nav");
@@ -109,7 +109,7 @@ function begin() {
 
 showLive(document.getElementById("live"), catalog, freshness);
 catalog.addEventListener("state", () => {
-  if (!ready && catalog.state === "lost") main.replaceChildren(h("p", { class: "empty" }, catalog.refusal ? "This needs another token." : catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying."));
+  if (!ready && catalog.state === "lost") main.replaceChildren(h("p", { class: "empty" }, catalog.refusal ? `This needs another token. ${tokenSource}` : catalog.failure ? `The agent cannot show the catalog: ${catalog.failure}. Retrying.` : "No answer from the agent. Retrying."));
 });
 catalog.addEventListener("change", ({ detail }) => (ready ? current.update(detail) : begin()));
 freshness.addEventListener("poll", () => {

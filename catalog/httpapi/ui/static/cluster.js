@@ -3,7 +3,7 @@
 import { retryDelay, get, sleep } from "./api.js";
 import { datacenter } from "./datacenter.js";
 import { badge, facts, h, redraw, table, time } from "./dom.js";
-import { memberStatus } from "./health.js";
+import { duration, memberStatus } from "./health.js";
 import { sourceTable } from "./sources.js";
 
 const pollMs = 3000; // ms between two polls; these values have no blocking query
@@ -89,16 +89,16 @@ function show(app, self, raft, health, members, sources) {
       leader ? card("Leader", leader.Node, leader.Address, "passing") : card("Leader", raft.failure ? "unknown" : "none", raft.failure ?? "The cluster refuses writes", "critical"),
       serverCard(servers, health),
       !datacenter && card("Catalog index", catalog.index, `on this agent, ${self.Config.NodeName}`),
-      !datacenter && card("Catalog age", catalog.age, "since this agent's catalog was last current", catalog.ready === "true" && !app.freshness.stale ? "passing" : "warning"),
+      !datacenter && card("Catalog age", duration(catalog.age), "since this agent's catalog was last current", catalog.ready === "true" && !app.freshness.stale ? "passing" : "warning"),
       !datacenter && card("Members", lan.alive, `alive; ${lan.failed} failed, ${lan.left} left`, lan.failed === "0" ? "passing" : "critical")),
     h("h2", null, "Raft peers"),
     table("Raft peers", ["Node", "Health", "Role", ["Address", "wide"], ["Last contact", "wide"], ["Last index", "wide"], ["Behind", "wide"], ["Version", "wide"]], servers.map((s) => [
-      h("a", { href: app.link("nodes", s.Node) }, s.Node), healthBadge(s), roleOf(s), s.Address, s.byLeader?.LastContact ?? "",
+      h("a", { href: app.link("nodes", s.Node) }, s.Node), healthBadge(s), roleOf(s), s.Address, duration(s.byLeader?.LastContact),
       s.index ? String(s.index) : "", leader && s.index ? String(top - s.index) : "", s.version ?? ""])),
     others.length > 0 && h("h2", null, "Other datacenters"),
     others.length > 0 && table("Other datacenters", ["Datacenter", "State", ["Unreachable", "wide"], ["Age of the local copy", "wide"], ["Servers alive", "wide"]], others.map(([name, at]) => [
       name, badge(at.LostSince ? "critical" : "passing", at.LostSince ? "unreachable" : "reachable"), at.LostSince ? time(at.LostSince, "for") : "",
-      at.CopyAge || "no copy", at.Servers ? `${at.Alive} of ${at.Servers}` : ""])),
+      duration(at.CopyAge) || "no copy", at.Servers ? `${at.Alive} of ${at.Servers}` : ""])),
     h("h2", null, "Sources of this agent's services"),
     sourceTable(sources),
     h("h2", null, "This agent"),

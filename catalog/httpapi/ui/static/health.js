@@ -91,6 +91,22 @@ export function roundTrip(a, b) {
   return adjusted > 0 ? adjusted : distance;
 }
 
+// duration rounds a duration as the agent writes it, such as "80.176451ms" or "1m2.5s". Other text stays as it is.
+export function duration(text = "") {
+  const units = { h: 3600, m: 60, s: 1, ms: 1e-3, µs: 1e-6, ns: 1e-9 };
+  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|s|µs|ns)/g)];
+  if (parts.length === 0 || parts.map(([part]) => part).join("") !== text) return text;
+  const seconds = parts.reduce((sum, [, n, unit]) => sum + n * units[unit], 0);
+  return seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : ago(0, seconds * 1000);
+}
+
+// shorten keeps both ends of a long line. A probe's output names its target first, and the cause last.
+export function shorten(line, length) {
+  if (line.length <= length) return line;
+  const cause = line.slice(line.lastIndexOf(": ") + 1).trim();
+  return cause.length < length - 10 ? `${line.slice(0, length - cause.length - 2)}… ${cause}` : line;
+}
+
 // milliseconds formats a number of seconds as milliseconds.
 export function milliseconds(seconds) {
   return seconds === null ? "" : `${(seconds * 1000).toFixed(seconds < 0.01 ? 2 : 1)} ms`;

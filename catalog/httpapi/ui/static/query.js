@@ -2,7 +2,7 @@
 
 import { get } from "./api.js";
 import { badge, facts, h, redraw, table, coalesce } from "./dom.js";
-import { address } from "./health.js";
+import { address, duration } from "./health.js";
 
 const types = ["A", "AAAA", "SRV", "TXT", "ANY", "CNAME", "NS", "SOA", "PTR"];
 
@@ -60,7 +60,7 @@ function explanation(app, e) {
     sections.map(([title, records]) => [h("h3", null, title), h("pre", { class: "records" }, records.join("\n"))]),
     e.Names.map((n) => lookupDetails(app, n)),
     e.Recursors.length > 0 && h("p", null, `${e.Forwarding?.Name ?? "The rest"} is forwarded to ${e.Recursors.join(", ")}.`),
-    h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by ${e.Agent.Node} from its catalog at index ${e.Agent.Index}, last current ${e.Agent.Age} ago.`),
+    h("p", { class: "dim" }, `${e.Message.Size} of ${e.Message.Limit} bytes, ${e.Message.Sent} ${e.Message.Sent === 1 ? "record" : "records"} sent${e.Message.Truncated ? ", truncated" : ""}; answered by ${e.Agent.Node} from its catalog at index ${e.Agent.Index}, last current ${duration(e.Agent.Age)} ago.`),
   ];
 }
 
@@ -68,7 +68,7 @@ function lookupDetails(app, n) {
   const rows = n.Considered.map((i) => [
     i.In ? badge("passing", "in") : badge("critical", "out"),
     i.ID ? h("a", { href: app.link("services", i.Service, i.Node, i.ID) }, i.ID) : h("a", { href: app.link("nodes", i.Node) }, i.Node),
-    [[i.Why, i.GuardWhy, i.RTT && `${i.RTT} away`].filter(Boolean).join("; "),
+    [[i.Why, i.GuardWhy, i.LoopbackOnly && `listens on loopback, but not on ${i.LoopbackOnly}`, i.RTT && `${duration(i.RTT)} away`].filter(Boolean).join("; "),
       i.Checks.filter((c) => c.Against).map((c) => h("p", { class: "against" }, badge(c.Status), " ", c.Name, c.Output && h("span", { class: "dim" }, ` ${c.Output}`)))],
     i.Node, address(i.Addresses[0] ?? "", i.Port), i.Weight === null ? "" : String(i.Weight),
   ]);

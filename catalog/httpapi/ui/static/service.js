@@ -72,7 +72,7 @@ export function servicePage(app, route) {
       if (!rest || chosen?.id !== which || chosen?.node !== where) return;
       known = own;
       app.showError("instance", null);
-      details = [["Source", sourceText(rest.Meta?.["external-source"] ?? source)], ["Weights", `${rest.Weights.Passing} passing, ${rest.Weights.Warning} warning`],
+      details = [["Source", sourceText(rest.Meta?.["external-source"] ?? source)], ["DNS weight", weightText(rest.Weights)],
         ["Guard", rest.Guard ? JSON.stringify(rest.Guard) : ""],
         ...Object.entries(rest.Meta ?? {}).map(([k, v]) => [`meta ${k}`, v])];
       showChosen();
@@ -103,6 +103,8 @@ export function servicePage(app, route) {
     },
   };
 }
+
+function weightText({ Passing, Warning }) { return Passing === Warning ? String(Passing) : `${Passing}, or ${Warning} while a check warns`; }
 
 function validInDNS(name) { return /^[-\w]{1,63}$/.test(name); }
 

@@ -2,7 +2,7 @@
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { hasToken, storeToken } from "./token.js";
+import { hasToken, storeToken, tokenSource } from "./token.js";
 
 export function tokenDialog() {
   const secret = h("input", { type: "password", id: "secret", autocomplete: "off", spellcheck: "false", required: true, autofocus: true });
@@ -19,7 +19,7 @@ export function tokenDialog() {
   };
   const box = h("dialog", { "aria-labelledby": "token-title" }, h("h2", { id: "token-title" }, "Token"), whose,
     h("form", { class: "edit", submit: use }, h("label", { for: "secret" }, "Secret ID"), secret,
-      h("p", { class: "dim" }, "The token is forgotten when you close this tab."),
+      h("p", { class: "dim" }, `${tokenSource} The token is forgotten when you close this tab.`),
       h("div", { class: "actions" },
         hasToken && h("button", { type: "button", class: "danger", click: () => storeToken("") }, "Remove token"),
         h("button", { type: "button", click: () => box.close() }, "Cancel"),

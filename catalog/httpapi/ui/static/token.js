@@ -6,6 +6,8 @@ try { secret = sessionStorage.getItem(storageKey) ?? ""; } catch { /* storage ma
 
 export const hasToken = secret !== "";
 
+export const tokenSource = 'On the first server, "sudo muster acl token create -policy-name ui" prints one as its SecretID.';
+
 // headers returns the headers for every request.
 export function headers() {
   return hasToken ? { "X-Consul-Token": secret } : {};

@@ -2,7 +2,7 @@
 
 import { checkStates } from "./checks.js";
 import { h, time, coalesce } from "./dom.js";
-import { hotspots, statusOf } from "./health.js";
+import { hotspots, shorten, statusOf } from "./health.js";
 
 // Since tracks when checks got their status. It uses the changes that this page has seen, and the agent's state for its
 // own checks.
@@ -36,11 +36,13 @@ export function firstLine(check) {
   return text.split("\n").map((line) => line.trim()).find(Boolean) ?? check.Name;
 }
 
+const shownOutput = 56; // characters that fit into two lines of the list, beside the node and the time
+
 // worstCheck shows a service's worst check, or nothing if all pass.
 export function worstCheck(check, since) {
   if (!check) return "";
   const at = since.of(check);
-  return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${firstLine(check)}` }, h("strong", null, check.Node), `: ${firstLine(check)}`, at && [" · ", time(at, "for")]);
+  return h("span", { class: "trouble", title: `${check.Name} on ${check.Node}: ${firstLine(check)}` }, h("strong", null, check.Node), `: ${shorten(firstLine(check), shownOutput)}`, at && [" · ", time(at, "for")]);
 }
 
 // hotspotLine names the nodes on which failures gather, or returns nothing.

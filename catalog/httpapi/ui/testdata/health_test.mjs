@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 
-const { address, ago, byUrgency, dnsNote, healthOf, healthyOf, matches, milliseconds, order, roundTrip, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
+const { address, ago, byUrgency, dnsNote, duration, healthOf, healthyOf, matches, milliseconds, order, roundTrip, shorten, statusOf, worse, worst } = await import(pathToFileURL(process.argv[2]));
 
 assert.equal(worst([]), "passing");
 assert.equal(worst(["passing", "critical", "warning"]), "critical");
@@ -10,6 +10,13 @@ assert.equal(worst(["critical", "maintenance"]), "maintenance");
 assert.equal(statusOf({ CheckID: "_node_maintenance", Status: "critical" }), "maintenance");
 assert.equal(statusOf({ CheckID: "_service_maintenance:a", Status: "critical" }), "maintenance");
 assert.equal(statusOf({ CheckID: "c", Status: "warning" }), "warning");
+
+for (const [text, want] of [["80.176451ms", "80 ms"], ["312.5µs", "0.31 ms"], ["0s", "0 ms"], ["2.4s", "2 s"], ["1h2m3s", "1 h"], ["never", "never"], [undefined, ""]]) {
+  assert.equal(duration(text), want);
+}
+assert.equal(shorten('HTTP GET http://127.0.0.1:8080/: Get "http://127.0.0.1:8080/": dial tcp 127.0.0.1:8080: connect: connection refused', 52),
+  "HTTP GET http://127.0.0.1:8080/:… connection refused");
+assert.equal(shorten("dial: refused", 52), "dial: refused");
 
 assert.equal(address("10.0.0.1", 80), "10.0.0.1:80");
 assert.equal(address("fe80::1", 80), "[fe80::1]:80");
