@@ -45,6 +45,7 @@ type listenerPoller struct {
 	mu        sync.Mutex
 	timer     *time.Timer // starts the next poll; nil without targets
 	table     socketTable
+	closed    bool
 	broken    bool      // the last lookup failed
 	retryAt   time.Time // set while broken
 	targets   map[netip.AddrPort]*listenTarget
@@ -128,6 +129,7 @@ func (l *listenerPoller) close() {
 	if l.timer != nil {
 		l.timer.Stop()
 	}
+	l.closed = true
 	l.table.close()
 }
 

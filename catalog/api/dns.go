@@ -138,6 +138,8 @@ type ExplainedInstance struct {
 	Checks   []ExplainedCheck
 	// Datacenter is set if the name covers several datacenters.
 	Datacenter string `json:",omitempty"`
+	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.
+	LoopbackOnly string `json:",omitempty"`
 }
 
 // ExplainedCheck is a check of an instance or of its node.

@@ -70,6 +70,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Views:      a.remoteViews,
 		Store:      a.store,
 		Syncer:     a.syncer,
+		Probes:     a.runner,
 		Sources:    sources,
 		Enforcer:   a.enforcer,
 		HTTPSCerts: a.certs.HTTPS,
@@ -96,6 +97,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	if a.dns != nil {
 		deps.DNS = &apibackend.Explainer{
 			Version: a.opts.Version, Node: a.node, DNS: a.dns, Syncer: a.syncer, Observer: a.observer, Registrations: a.registrar, Sources: sources,
+			Probes: a.runner,
 		}
 	}
 	if err := a.role.buildServices(cfg, &deps); err != nil {

@@ -71,7 +71,17 @@ func checkServices(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return slices.Concat(evaluateServices(services), evaluateHoldsAndConflicts(c.stat("catalog", "held_here"), c.stat("catalog", "tag_conflicts")))
+	return slices.Concat(evaluateServices(services), evaluateLoopbackOnly(c.stat("agent", "loopback_only")),
+		evaluateHoldsAndConflicts(c.stat("catalog", "held_here"), c.stat("catalog", "tag_conflicts")))
+}
+
+// evaluateLoopbackOnly reports healthy instances that other hosts cannot reach. It reports nothing if there are none.
+func evaluateLoopbackOnly(addresses string) []Finding {
+	if addresses == "" {
+		return nil
+	}
+	return warn("let the program listen on that address, or on all. `ss -ltnp` names it",
+		"DNS gives out addresses whose port is open only on loopback: %s", addresses)
 }
 
 // evaluateHoldsAndConflicts reports held instances of this host, and conflicts of exclusive tags on any host.

@@ -60,6 +60,8 @@ func TestEvaluateServices(t *testing.T) {
 func TestEvaluateHoldsAndConflicts(t *testing.T) {
 	const conflict = `b/db has "primary" of db, and a/db claims it too`
 	for _, v := range []findingsCase{
+		{"reachable", evaluateLoopbackOnly(""), ""},
+		{"on loopback", evaluateLoopbackOnly("10.0.0.5:80"), "warn DNS gives out addresses whose port is open only on loopback: 10.0.0.5:80"},
 		{"neither", evaluateHoldsAndConflicts("", ""), ""},
 		{"both", evaluateHoldsAndConflicts("2", conflict),
 			"warn instances of this host that a hold keeps out of all answers: 2\nwarn several healthy instances claim an exclusive tag: " + conflict},

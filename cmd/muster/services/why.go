@@ -56,6 +56,7 @@ func (s *commandSet) why(c *cli.Context) error {
 		start, _ := parseTime(c.String("at"), now, false) // timeFlag has accepted it
 		return s.whyAt(c, agent, e, at, at.Sub(start))
 	}
+	addTimes(c.Context, agent, e)
 	if err := s.Show(c, e, func(w io.Writer) { printExplanation(w, e, c.Bool("verbose")) }); err != nil {
 		return err
 	}
@@ -208,6 +209,7 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	}
 	rows = append(rows, datacenterRows(n)...)
 	rows = append(rows, urlRows(n)...)
+	rows = append(rows, loopbackRows(n)...)
 	rows = append(rows, writtenRows(n)...)
 	if b := n.Brake; b != nil {
 		rows = append(rows, []string{"Brake:", brakeText(b)})
@@ -251,6 +253,17 @@ func urlRows(n *api.ExplainedName) [][]string {
 		text += fmt.Sprintf(", and %d more", len(all)-1)
 	}
 	return [][]string{{"Left out:", text}}
+}
+
+// loopbackRows names the instances of the agent's host that other hosts cannot reach.
+func loopbackRows(n *api.ExplainedName) (rows [][]string) {
+	for _, c := range n.Considered {
+		if c.LoopbackOnly != "" {
+			text := fmt.Sprintf("%s listens on loopback, but not on %s, which DNS gives out", c.ID, c.LoopbackOnly)
+			rows = append(rows, []string{"Hint:", terminal.Printable(text)})
+		}
+	}
+	return rows
 }
 
 // writtenRows lists the records from dynamic updates, with the key that wrote each and the time.

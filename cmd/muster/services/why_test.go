@@ -260,11 +260,13 @@ func TestWhyNamesURLsAndListeners(t *testing.T) {
 	var out strings.Builder
 	n := api.ExplainedName{Considered: []api.ExplainedInstance{
 		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []api.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
+		{ID: "b", LoopbackOnly: "10.0.0.5:80"},
 	}}
 	printExplanation(&out, &api.Explanation{Names: []api.ExplainedName{n}}, true)
 	for _, want := range []string{
 		"DNS cannot return an address that is a URL: grpc://10.0.0.5:9000 of a, and 1 more\n",
 		"    Nothing listens on the port.\n",
+		"b listens on loopback, but not on 10.0.0.5:80, which DNS gives out\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)

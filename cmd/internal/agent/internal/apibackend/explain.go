@@ -17,6 +17,7 @@ import (
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/update"
+	"muster/probes"
 	"muster/probes/remote"
 )
 
@@ -27,6 +28,7 @@ type Explainer struct {
 	DNS           *server.Server
 	Syncer        *local.Syncer
 	Observer      *remote.Observer
+	Probes        *probes.Runner
 	Registrations httpapi.Registrations
 	Sources       *Sources
 }
@@ -130,6 +132,9 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.URLs = urlAddresses(i)
 		where := (&catalog.Entry{Node: c.Node, Instance: i}).Locality()
 		out.Region, out.Zone = where.Region, where.Zone
+		if out.In && catalog.EqualFold(c.Node.Name, x.Node.Config().NodeName) {
+			out.LoopbackOnly = unreachableAt(x.Probes, c.Node, i)
+		}
 	}
 	if c.RTT != nil {
 		out.RTT = c.RTT.String()
@@ -139,8 +144,22 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 	}
 	for i, check := range c.Checks {
 		out.Checks[i] = x.check(check, c.Against(check))
+		if why := hostFailure(check); why != "" && c.Health == health.Critical {
+			out.Why = why
+		}
 	}
 	return out
+}
+
+// hostFailure returns the reason if a check fails an instance because of its agent, or else "".
+func hostFailure(c *catalog.Check) string {
+	switch is := health.NodeCondition(c); {
+	case is == health.Dead || c.Condition == health.HostDown:
+		return "its host or its agent is down, or cut off"
+	case is == health.Unsynced:
+		return "its agent is back, and has not reported yet"
+	}
+	return ""
 }
 
 // urlAddresses returns the address and the tagged addresses of an instance that are URLs, sorted.

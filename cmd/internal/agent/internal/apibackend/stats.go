@@ -23,6 +23,7 @@ import (
 	"muster/consensus/rpc"
 	"muster/dns"
 	"muster/metrics"
+	"muster/probes"
 )
 
 // Reporter gathers the state of the agent's components for `muster info`, `muster doctor` and the metrics.
@@ -36,6 +37,7 @@ type Reporter struct {
 	Views                *federation.Views
 	Store                *local.Store
 	Syncer               *local.Syncer
+	Probes               *probes.Runner
 	Sources              *Sources
 	DNS                  *dns.Handler   // nil: DNS is off
 	Enforcer             *auth.Enforcer // nil: ACLs are off
@@ -79,6 +81,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	}
 	rp.Role.addStats(out)
 	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
+	addLoopbackOnly(out["agent"], rp.Probes, rp.Node.State.Snapshot(), cfg.NodeName)
 	if n := len(rp.Store.TagChecks()); n > 0 {
 		out["agent"]["tag_checks"] = strconv.Itoa(n)
 	}
