@@ -118,8 +118,8 @@ func (c Caller) check(d Decision, r Resource, want Level, name string) error {
 	return &PermissionError{AccessorID: c.AccessorID, Resource: r, Level: want, Name: name, Reason: d}
 }
 
-// Recovery returns the caller for acl.tokens.agent_recovery. An agent accepts that token for itself even without a
-// server.
+// Recovery returns the caller for acl.tokens.agent_recovery. An agent accepts that token for its own state, even
+// without a server. The rule for nodes is for its members and its node's checks.
 func Recovery(node string) Caller {
 	rules := []Rule{
 		{Resource: Agent, Name: node, Level: Write, Policy: "agent-recovery"},

@@ -167,6 +167,29 @@ func ParseMode(text string) Mode {
 	return Mode{Enabled: true, DefaultDeny: policy != policyAllow, ReportOnly: report}
 }
 
+// Under returns the mode in which a client with the mode m serves the cluster's data. It refuses what either m or the
+// servers' mode refuses, and nothing else. So a default policy that is only reported never becomes one that is enforced.
+func (m Mode) Under(servers Mode) Mode {
+	switch {
+	case m.strictness() > servers.strictness():
+		return m
+	case m.strictness() == servers.strictness():
+		servers.DefaultDeny = servers.DefaultDeny || m.DefaultDeny
+	}
+	return servers
+}
+
+// strictness orders the modes that are off, that report, and that refuse.
+func (m Mode) strictness() int {
+	switch {
+	case !m.Enabled:
+		return 0
+	case m.ReportOnly:
+		return 1
+	}
+	return 2
+}
+
 // Config returns the default configuration with this mode.
 func (m Mode) Config() Config {
 	c := DefaultConfig()
@@ -245,8 +268,8 @@ func (t AgentTokens) validate() error {
 			return errorf(Invalid, "acl.tokens.%s: is %q, which is the placeholder for a hidden secret", token.key, Hidden)
 		}
 	}
-	if t.InitialManagement == anonymousSecret || t.AgentRecovery == anonymousSecret {
-		return errorf(Invalid, "acl.tokens: %q is the token of everybody, so it must not be that of an operator", anonymousSecret)
+	if t.InitialManagement == AnonymousSecret || t.AgentRecovery == AnonymousSecret {
+		return errorf(Invalid, "acl.tokens: %q is the token of everybody, so it must not be that of an operator", AnonymousSecret)
 	}
 	return nil
 }

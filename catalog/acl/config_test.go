@@ -141,3 +141,20 @@ func TestCutOff(t *testing.T) {
 		}
 	}
 }
+
+func TestModeUnder(t *testing.T) {
+	servers := []string{"off", "allow+report", "deny+report", "allow", "deny"}
+	for client, want := range map[string][]string{
+		"off":          {"off", "allow+report", "deny+report", "allow", "deny"},
+		"allow+report": {"allow+report", "allow+report", "deny+report", "allow", "deny"},
+		"deny+report":  {"deny+report", "deny+report", "deny+report", "allow", "deny"},
+		"allow":        {"allow", "allow", "allow", "allow", "deny"},
+		"deny":         {"deny", "deny", "deny", "deny", "deny"},
+	} {
+		for i, server := range servers {
+			if got := ParseMode(client).Under(ParseMode(server)).String(); got != want[i] {
+				t.Errorf("%s under %s is %s, want %s", client, server, got, want[i])
+			}
+		}
+	}
+}

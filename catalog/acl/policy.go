@@ -123,10 +123,12 @@ const (
 	GlobalManagementID = "00000000-0000-0000-0000-000000000001" // a policy
 	GlobalReadOnlyID   = "00000000-0000-0000-0000-000000000002" // a policy
 
-	reservedIDs     = "00000000-0000-0000-0000-0000000000"
-	reservedNames   = "builtin/"
-	anonymousSecret = "anonymous"
+	reservedIDs   = "00000000-0000-0000-0000-0000000000"
+	reservedNames = "builtin/"
 )
+
+// AnonymousSecret is the secret of the anonymous token.
+const AnonymousSecret = "anonymous"
 
 // builtinPolicies returns new rows for the built-in policies. They can be renamed, but their rules are fixed.
 func builtinPolicies() []*Policy {
@@ -159,5 +161,5 @@ func builtinRules(id string) (rules string, builtin bool) {
 }
 
 func anonymousToken() *Token {
-	return &Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token"}
+	return &Token{AccessorID: AnonymousID, SecretID: AnonymousSecret, Description: "Anonymous Token"}
 }

@@ -30,7 +30,7 @@ func NewResolver(datacenter string, fallback Level) *Resolver {
 // token's policies do, so a blocked reader can tell whether a change affects it.
 func (r *Resolver) Resolve(t Tables, secret string, now time.Time) (Caller, error) {
 	if secret == "" {
-		secret = anonymousSecret
+		secret = AnonymousSecret
 	}
 	return r.ResolveHash(t, HashSecret(secret), now)
 }

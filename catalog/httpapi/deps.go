@@ -62,6 +62,7 @@ type (
 	ReplicaStatus = endpoint.ReplicaStatus
 	ACL           = endpoint.ACL
 	Resolver      = endpoint.Resolver
+	ServerRules   = endpoint.ServerRules
 	Refusal       = endpoint.Refusal
 
 	Agent         = agent.Agent

@@ -175,13 +175,16 @@ func TestReportOnly(t *testing.T) {
 	}
 }
 
-// The recovery token works only at its own agent.
+// The recovery token works only at its own agent, and only for that agent's state.
 func TestRecoveryToken(t *testing.T) {
 	g := newACLAgent(t, nil)
 	g.config.Tokens.AgentRecovery = "rescue"
 	client := g.newClient()
 	client.config.Tokens.AgentRecovery = ""
-	for path, want := range map[string]int{"/v1/agent/self": 200, "/v1/agent/members": 200, "/v1/agent/host": 403, "/v1/kv/app/a": 403} {
+	for path, want := range map[string]int{
+		"/v1/agent/self": 200, "/v1/agent/members": 200, "/v1/agent/host": 403, "/v1/kv/app/a": 403,
+		"/v1/catalog/nodes": 403, "/v1/health/state/any?stale": 403, "/v1/dns/explain?name=n2.node.consul": 403,
+	} {
 		if r := g.as("rescue", "GET", path, ""); r.status != want {
 			t.Errorf("%s: %d %s", path, r.status, r.body)
 		}

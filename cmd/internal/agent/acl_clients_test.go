@@ -3,10 +3,13 @@ package agent
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -81,26 +84,90 @@ func TestFirstTokenAndRevokedToken(t *testing.T) {
 	client.shows(as(rootToken, "/metrics"), 200, "muster_acl_refused_registrations 0")
 }
 
-// The servers' ACL mode decides a read, although clients serve reads from their copy.
-func TestAClientWithAnotherModeForwards(t *testing.T) {
+// A client with laxer settings than its servers' shows nothing that they hide, also after a restart without them.
+func TestLaxClientFollowsItsServers(t *testing.T) {
 	scenario(t)
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
 	server.awaitRoot()
+	server.makeTokens()
 	server.mustPut(as(rootToken, "/v1/catalog/register"), `{"Node": "x", "Address": "192.0.2.9", "Service": {"Service": "web"}}`)
-	for name, row := range map[string]struct {
-		settings string
-		follows  bool
-	}{
-		"same":   {`, "default_policy": "deny"`, true},
-		"allow":  {``, false},
-		"report": {`, "default_policy": "deny", "report_only": true`, false},
-	} {
-		client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(row.settings + `, "tokens": {"agent": "` + rootToken + `"}`)})
+	const tokens = `, "tokens": {"agent": "` + rootToken + `", "config_file_service_registration": "` + rootToken + `", "agent_recovery": "rescue"}`
+	closed := func(client *testAgent, modes ...string) {
+		t.Helper()
 		client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
-		testwait.Equal(t, name+" knows the leader", true, func() bool { return client.view().Status().Leader != "" })
-		testwait.Equal(t, name+" serves reads", row.follows, client.role.(*clientRole).place.Following)
-		client.want("GET", "/v1/catalog/services", "", 200, "{}")
+		for _, mode := range modes {
+			client.want("GET", "/v1/catalog/services"+mode, "", 200, "{}")
+			client.shows(as(webToken, "/v1/catalog/services"+mode), 200, `"web"`)
+		}
+		client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
+		client.shows(as("rescue", "/v1/agent/self"), 200, client.name)
+		client.resolves("DNS", "web.service.consul", "192.0.2.9")
+	}
+	var clients []*testAgent
+	for name, settings := range map[string]string{"same": `, "default_policy": "deny"`, "allow": ``, "report": `, "default_policy": "deny", "report_only": true`} {
+		client := c.start(setup{name: name, client: true, dataDir: t.TempDir(), files: aclFile(settings + tokens), tweak: shortHold})
+		testwait.Equal(t, name+" serves reads", true, client.role.(*clientRole).following)
+		closed(client, "", "?stale", "?cached", "?consistent")
+		client.want("GET", as("rescue", "/v1/catalog/nodes"), "", 403, "ACL not found")
+		client.shows(as(rootToken, "/v1/agent/members"), 200, `"s1"`)
+		if got := client.status("PUT", "/v1/agent/force-leave/s1", ""); got != 403 {
+			t.Errorf("force-leave at %s without a token: status %d", name, got)
+		}
+		if name != "same" { // the agent takes the registration, and the servers do not
+			client.mustPut("/v1/agent/service/register", `{"Name": "intruder"}`)
+			client.shows(as(rootToken, "/v1/agent/self"), 200, `"refused service intruder"`)
+		}
+		clients = append(clients, client)
+	}
+
+	c.kill(server)
+	for _, client := range clients {
+		if err := client.Close(); err != nil {
+			t.Fatal(err)
+		}
+		delete(c.by, client.name)
+		closed(c.restartInPlace(client), "?stale", "?cached")
+	}
+}
+
+// An earlier release saved the catalog without the servers' mode. The client does not guess it.
+func TestClientWithoutSavedMode(t *testing.T) {
+	scenario(t)
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	files := aclFile(`, "tokens": {"initial_management": "` + rootToken + `", "agent": "` + rootToken + `"}`)
+	server := c.start(setup{name: "s1", dataDir: t.TempDir(), files: files})
+	server.awaitRoot()
+	c.external("web", "192.0.2.1")
+	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files, tweak: shortHold})
+	const services = "/v1/catalog/services?stale"
+	client.shows(services, 200, `"web"`)
+	c.kill(server)
+	if err := errors.Join(client.Close(), os.Remove(filepath.Join(client.setup.dataDir, "acl-mode"))); err != nil {
+		t.Fatal(err)
+	}
+	delete(c.by, "c1")
+
+	client = c.restartInPlace(client)
+	client.want("GET", services, "", 500, "no server has told this agent its ACL mode yet; try again")
+	client.shows(as(rootToken, services), 200, `"web"`)
+	client.resolves("DNS", "web.service.consul", "192.0.2.1")
+	c.restartInPlace(server)
+	client.shows(services, 200, `"web"`)
+}
+
+// A client that already refuses what its servers only report leaves plain reads to them.
+func TestStrictClientForwards(t *testing.T) {
+	scenario(t)
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	c.start(setup{name: "s1", files: aclFile(denyWithRoot + `, "report_only": true`)}).awaitRoot()
+	c.external("web", "192.0.2.1")
+	client := c.start(setup{name: "c1", client: true, files: aclFile(denyWithRoot)})
+	client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
+	testwait.Equal(t, "the copy is current", true, client.role.(*clientRole).place.Following)
+	client.want("GET", "/v1/catalog/services?stale", "", 200, "{}")
+	if _, text := client.call("GET", "/v1/catalog/services", ""); !strings.Contains(text, `"web"`) {
+		t.Errorf("a plain read: %s", text)
 	}
 }
 

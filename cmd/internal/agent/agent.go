@@ -90,7 +90,7 @@ type Agent struct {
 	host      *identity.Host  // nil: the agent has not enrolled
 	copied    bool            // the data directory is a copy of another host's, so this agent only reads
 	enforcer  *auth.Enforcer  // nil: ACLs are off
-	announced *auth.Announced // set instead of enforcer on a client whose own ACLs are off
+	announced *auth.Announced // nil on servers
 
 	// The local datacenter and the remote ones.
 	node        *cluster.Node

@@ -35,7 +35,7 @@ func (a *Agent) buildClient(cfg *config.Config, self cluster.Self) (cluster.Self
 		return self, err
 	}
 	v.State().KeepChanges(clientChanges)
-	c := &clientRole{Agent: a, place: &cluster.Client{View: v, ACLMode: cfg.ACL.Mode()}}
+	c := &clientRole{Agent: a, place: &cluster.Client{View: v}}
 	a.role, self.Role, self.State = c, c.place, v.State()
 	c.dialer = transport.NewDialer(a.transportConfig(cfg, self, ""))
 	a.closers.add("dialer", c.dialer.Close)
@@ -51,9 +51,7 @@ func (c *clientRole) configureForwarder(f *rpc.ForwarderConfig) {
 		s := v.Status()
 		return catalog.Freshness{KnownLeader: s.Connected && s.Leader != "", LastContact: s.Age}, s.Ready
 	}
-	if f.Announced = c.place.CompareACLMode; c.announced != nil {
-		f.Announced = c.announced.Set
-	}
+	f.Announced = c.announced.Set
 }
 
 func (c *clientRole) addSources(*config.Config) {}
@@ -65,14 +63,20 @@ func (c *clientRole) configureDNS(cfg *config.Config, deps *server.Deps) error {
 
 func (c *clientRole) buildServices(_ *config.Config, deps *httpapi.Deps) error {
 	c.reporter.Role = apibackend.ClientReporter{View: c.place.View}
-	deps.ToServer, deps.Following = c.forwarder.Proxy(), c.place.Following
-	if c.enforcer != nil {
-		deps.ACL.AskServer = func(ctx context.Context, secret string) (acl.Caller, error) {
-			return apibackend.ResolveAtServer(ctx, c.enforcer, c.node, c.forwarder, secret)
+	deps.ToServer, deps.Following = c.forwarder.Proxy(), c.following
+	if c.enforcer == nil {
+		deps.ACL = apibackend.WithoutACL(c.metrics.ACL)
+	} else {
+		deps.ACL.AskServer = func(ctx context.Context, secret string) (acl.ExpandedToken, error) {
+			return apibackend.TokenAtServer(ctx, c.node, c.forwarder, secret)
 		}
 	}
+	deps.ACL.Servers = c.announced
 	return nil
 }
+
+// following reports whether this client answers as a current server does.
+func (c *clientRole) following() bool { return c.place.Following() && c.announced.SameAsServers() }
 
 func (c *clientRole) startCatalog() error {
 	c.background("view", c.place.View.Run)

@@ -141,15 +141,17 @@ func (a *Agent) build(cfg *config.Config) error {
 	return a.buildWatches(cfg) // watches read from the HTTP API
 }
 
-// buildACL sets a.enforcer if ACLs are enabled. Otherwise a client applies the mode that the servers announce.
+// buildACL sets a.enforcer if ACLs are enabled, and a.announced on a client.
 func (a *Agent) buildACL(cfg *config.Config) {
-	log := a.logs.With("component", "acl")
+	settings := auth.Config{
+		ACL: cfg.ACL, Datacenter: cfg.Datacenter, DataDir: cfg.DataDir, Node: a.node, Client: !cfg.Server,
+		Logger: a.logs.With("component", "acl"), Metrics: a.metrics.ACL,
+	}
 	if cfg.ACL.Enabled {
-		a.enforcer = auth.NewEnforcer(auth.Config{
-			ACL: cfg.ACL, Datacenter: cfg.Datacenter, DataDir: cfg.DataDir, Node: a.node, Client: !cfg.Server, Logger: log, Metrics: a.metrics.ACL,
-		})
-	} else if !cfg.Server {
-		a.announced = auth.NewAnnounced(cfg.Datacenter, cfg.DataDir, log)
+		a.enforcer = auth.NewEnforcer(settings)
+	}
+	if !cfg.Server {
+		a.announced = auth.NewAnnounced(settings, a.enforcer)
 	}
 }
 

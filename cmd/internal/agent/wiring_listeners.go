@@ -91,8 +91,6 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	}
 	if a.enforcer != nil {
 		deps.ACL = apibackend.ACL(a.enforcer, a.node, a.store, a.metrics.ACL)
-	} else if a.announced != nil {
-		deps.ACL = apibackend.AnnouncedACL(a.announced, a.metrics.ACL)
 	}
 	if a.dns != nil {
 		deps.DNS = &apibackend.Explainer{

@@ -240,7 +240,7 @@ func (h *handlers) querySource(r *endpoint.Request, q *catalog.PreparedQuery, sn
 	if own == nil || p.caller.Authorizer == nil {
 		return p, nil
 	}
-	caller, err := h.ACL.Resolver.ResolveHash(snap.ACL(), *own, time.Now())
+	caller, err := r.Resolver().ResolveHash(snap.ACL(), *own, time.Now())
 	if err != nil {
 		return p, r.Enforce(err)
 	}

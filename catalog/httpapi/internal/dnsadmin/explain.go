@@ -68,8 +68,8 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 
 // authorizeExplanation requires read access to every service and node that the explanation mentions.
 func (h *handlers) authorizeExplanation(r *endpoint.Request, e *api.Explanation) error {
-	if r.Caller().Authorizer == nil {
-		return nil
+	if _, err := r.VisibleSnapshot(); err != nil || r.Caller().Authorizer == nil { // the rules may be newer than the request
+		return err
 	}
 	read := func(service, node string) (err error) {
 		if service != "" {

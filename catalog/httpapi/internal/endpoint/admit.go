@@ -33,7 +33,7 @@ func (r *Request) EnterLogins() error { return r.enter(&r.d.Admission.Logins, 1,
 func (r *Request) countedCaller() admission.Caller {
 	who := r.caller()
 	if who.Accessor == "" && r.auth.secret != "" {
-		if token, err := r.d.resolve(r.auth.secret, r.d.State.Snapshot().ACL()); err == nil {
+		if token, err := r.resolve(r.auth.secret, r.d.State.Snapshot().ACL()); err == nil {
 			who.Accessor = token.AccessorID
 		}
 	}

@@ -12,13 +12,14 @@ import (
 
 // ACL is what the agent provides for enforcement and for the ACL routes.
 type ACL struct {
-	// Announced is set on a client agent whose own configuration disables ACLs. It returns the servers' mode, which then
-	// applies to catalog data only. SetToken, ResetFile, OlderServers and AskServer are unused in that case.
-	Announced func() acl.Mode
-	Resolver  Resolver
-	// AskServer resolves a secret at a server, for a client agent whose copy cannot decide. The error is Unavailable if
+	// Resolver applies this agent's own configuration. It is nil on a client agent whose configuration disables ACLs.
+	// Only Servers, Config and Refused are used then.
+	Resolver Resolver
+	// Servers judges a client agent's requests for the cluster's data. It is nil on servers.
+	Servers ServerRules
+	// AskServer looks a secret up at a server, for a client agent whose copy cannot decide. The error is Unavailable if
 	// no server was asked or none answered. It is nil on servers.
-	AskServer func(ctx context.Context, secret string) (acl.Caller, error)
+	AskServer func(ctx context.Context, secret string) (acl.ExpandedToken, error)
 	// Config returns the current configuration. A reload replaces the agent's own tokens.
 	Config func() acl.Config
 	// SetToken replaces one of the agent's own tokens. See [acl.AgentTokens.Set].
@@ -36,7 +37,7 @@ type ACL struct {
 }
 
 // Configured reports whether this agent's own configuration enables ACLs. The receiver may be nil.
-func (a *ACL) Configured() bool { return a != nil && a.Announced == nil }
+func (a *ACL) Configured() bool { return a != nil && a.Resolver != nil }
 
 func (a *ACL) count(r Refusal) {
 	if a.Refused != nil {
@@ -49,6 +50,8 @@ type Resolver interface {
 	Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error)
 	// ResolveHash resolves the token of a prepared query. Client agents have only its hash.
 	ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error)
+	// ResolveExpanded resolves a token that a server has returned.
+	ResolveExpanded(acl.ExpandedToken) (acl.Caller, error)
 }
 
 // Refusal describes a denied request, or a denied part of one.
@@ -69,7 +72,8 @@ type authState struct {
 	enforced bool
 	secret   string     // the token that applies; empty: none
 	tables   acl.Tables // the tables in which caller was resolved
-	// followsServers means that the servers' ACL mode decides enforced. mode is the one that was applied last.
+	ownState bool       // the request is about this agent alone
+	// followsServers means that ACL.Servers judges the request. mode is the one that was applied last.
 	followsServers bool
 	mode           acl.Mode
 }
@@ -84,20 +88,29 @@ func (r *Request) Enforced() bool { return r.auth.enforced }
 func (r *Request) Secret() string { return r.auth.secret }
 
 // ReportOnly reports whether denials are only logged. ACLs must be enabled.
-func (r *Request) ReportOnly() bool { return r.d.ACL.ReportOnly != nil && r.d.ACL.ReportOnly() }
+func (r *Request) ReportOnly() bool {
+	if r.auth.followsServers {
+		return r.auth.mode.ReportOnly
+	}
+	return r.d.ACL.ReportOnly != nil && r.d.ACL.ReportOnly()
+}
 
-// FollowACLMode applies the ACL mode that the servers announce now, and reports whether it has changed. If it has, the
-// request must be authenticated again.
-func (r *Request) FollowACLMode() (changed bool) {
-	if !r.auth.followsServers {
-		return false
+// Resolver returns what resolves the tokens of the request. ACLs must apply to it.
+func (r *Request) Resolver() Resolver {
+	if r.auth.followsServers {
+		return r.d.ACL.Servers.Resolver(r.auth.mode)
 	}
-	mode := r.d.ACL.Announced()
-	if mode == r.auth.mode {
-		return false
-	}
-	r.auth = authState{enforced: mode.Enabled, secret: r.auth.secret, followsServers: true, mode: mode}
-	return true
+	return r.d.ACL.Resolver
+}
+
+// chooseRules decides whose ACL settings judge a request, wherever it is served afterwards. An agent's own settings
+// cover its own state. For the cluster's data, a client agent allows nothing that its servers would refuse.
+func (d *Dispatcher) chooseRules(r *Request, rt *Route, m Method) {
+	checked := m.Permission.kind != public && !d.OverControlSocket(r.Request)
+	r.auth = authState{secret: d.secretOf(r), ownState: rt.servesOwnState(m)}
+	r.auth.followsServers = checked && !r.auth.ownState && d.ACL.Servers != nil
+	r.auth.enforced = checked && d.ACL.Configured()
+	r.FollowACLMode()
 }
 
 // secretOf returns the token of a request. The default token replaces a missing one only at the agent that the client
@@ -116,15 +129,15 @@ const unknownTokenTimeout = 2 * time.Second
 // authenticate resolves the caller and checks the route's permission. The error is Unavailable if the token is unknown
 // here and this agent cannot catch up with the leader.
 func (d *Dispatcher) authenticate(r *Request) error {
-	if !r.auth.enforced {
-		return nil
+	if err := d.awaitServerRules(r); err != nil || !r.auth.enforced {
+		return err
 	}
 	tables := d.State.Snapshot().ACL()
-	caller, err := d.resolve(r.auth.secret, tables)
+	caller, err := r.resolve(r.auth.secret, tables)
 	if d.needsServer(r, caller, err) {
 		ctx, cancel := context.WithTimeout(r.Context(), unknownTokenTimeout)
 		defer cancel()
-		if remote, err := d.ACL.AskServer(ctx, r.auth.secret); err == nil || acl.CodeOf(err) == acl.Denied {
+		if remote, err := r.resolveAtServer(ctx); err == nil || acl.CodeOf(err) == acl.Denied {
 			return d.admit(r, tables, remote, err)
 		}
 	}
@@ -134,7 +147,7 @@ func (d *Dispatcher) authenticate(r *Request) error {
 		defer cancel()
 		_, behind := d.waitFresh(ctx, catalog.Default)
 		tables = d.State.Snapshot().ACL()
-		caller, err = d.resolve(r.auth.secret, tables)
+		caller, err = r.resolve(r.auth.secret, tables)
 		if behind != nil && acl.CodeOf(err) == acl.Denied && !r.ReportOnly() {
 			return catalog.Errorf(catalog.Unavailable, "this agent does not know the token and cannot ask the leader: %w", behind)
 		}
@@ -156,16 +169,24 @@ func (r *Request) Reauthenticate(tables acl.Tables) error {
 	if !r.auth.enforced || r.auth.caller.Authorizer != nil && r.auth.tables == tables {
 		return nil
 	}
-	caller, err := r.d.resolve(r.auth.secret, tables)
+	caller, err := r.resolve(r.auth.secret, tables)
 	return r.d.admit(r, tables, caller, err)
 }
 
-func (d *Dispatcher) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
-	recovery := d.ACL.Config().Tokens.AgentRecovery
-	if recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
-		return acl.Recovery(d.Node), nil
+func (r *Request) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
+	recovery := r.d.ACL.Config().Tokens.AgentRecovery
+	if r.auth.ownState && recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
+		return acl.Recovery(r.d.Node), nil
 	}
-	return d.ACL.Resolver.Resolve(tables, secret, time.Now())
+	return r.Resolver().Resolve(tables, secret, time.Now())
+}
+
+func (r *Request) resolveAtServer(ctx context.Context) (acl.Caller, error) {
+	token, err := r.d.ACL.AskServer(ctx, r.auth.secret)
+	if err != nil {
+		return acl.Caller{}, err
+	}
+	return r.Resolver().ResolveExpanded(token)
 }
 
 // admit takes the result of resolving a token. It records the caller and checks the route's permission.
@@ -175,7 +196,7 @@ func (d *Dispatcher) admit(r *Request, tables acl.Tables, caller acl.Caller, err
 			return err
 		}
 		// In report-only mode, an unknown token counts as the anonymous one.
-		if caller, err = d.resolve("", tables); err != nil {
+		if caller, err = r.resolve("", tables); err != nil {
 			return ACLError(err)
 		}
 	}
@@ -273,7 +294,10 @@ func ACLError(err error) error {
 // setDefaultPolicyHeader reports the default policy. Clients use it to decide whether results may be hidden.
 func (d *Dispatcher) setDefaultPolicyHeader(h http.Header) {
 	policy := acl.DefaultConfig().DefaultPolicy
-	if d.ACL != nil {
+	switch {
+	case d.ACL != nil && d.ACL.Servers != nil:
+		policy = d.ACL.Servers.Mode().Config().DefaultPolicy
+	case d.ACL != nil:
 		policy = d.ACL.Config().DefaultPolicy
 	}
 	h.Set("X-Consul-Default-Acl-Policy", policy)

@@ -115,12 +115,7 @@ func (d *Dispatcher) dispatch(w http.ResponseWriter, req *Request, rt *Route, m 
 	req.cached = req.wantsCached(rt.Placement)
 	req.route, req.placement, req.permission = rt.Template, rt.Placement, m.Permission
 	if d.ACL != nil {
-		req.auth.secret = d.secretOf(req)
-		req.auth.enforced = m.Permission.kind != public && !d.OverControlSocket(req.Request)
-		if !d.ACL.Configured() {
-			req.auth.enforced, req.auth.followsServers = false, req.auth.enforced && rt.servesCatalog(m)
-			req.FollowACLMode()
-		}
+		d.chooseRules(req, rt, m)
 	}
 	res, forwarded, err := req.Forward(rt.Placement, req.Query.Get("dc"))
 	if forwarded || err != nil {

@@ -78,9 +78,17 @@ func (rt *Route) Allow() string {
 	return strings.Join(methods, ", ")
 }
 
-// servesCatalog reports whether a method reads or writes the cluster's data, and not only this agent's.
-func (rt *Route) servesCatalog(m Method) bool {
-	return rt.Placement != Local || m.Permission.kind == perObject && !strings.HasPrefix(rt.Template, "/v1/agent/")
+// servesOwnState reports whether a method is about this agent alone, and neither reads nor writes the cluster's data.
+func (rt *Route) servesOwnState(m Method) bool {
+	switch {
+	case rt.Placement != Local:
+		return false
+	case m.Permission == OperatorWrite: // it acts on other agents
+		return false
+	case m.Permission.kind == perObject:
+		return strings.HasPrefix(rt.Template, "/v1/agent/")
+	}
+	return true
 }
 
 // A Permission is what a method requires when ACLs are enabled. The zero value denies everyone, so a route without a

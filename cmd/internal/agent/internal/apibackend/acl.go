@@ -37,30 +37,20 @@ func ACL(x *auth.Enforcer, node *cluster.Node, store *local.Store, m *metrics.AC
 	}
 }
 
-// AnnouncedACL is like [ACL], for a client whose own ACLs are off.
-func AnnouncedACL(x *auth.Announced, m *metrics.ACL) *httpapi.ACL {
-	return &httpapi.ACL{
-		Announced:  x.Mode,
-		Resolver:   x,
-		Refused:    countRefusals(m),
-		Config:     func() acl.Config { return x.Mode().Config() },
-		ReportOnly: func() bool { return x.Mode().ReportOnly },
-	}
+// WithoutACL is like [ACL], for a client whose own ACLs are off.
+func WithoutACL(m *metrics.ACL) *httpapi.ACL {
+	return &httpapi.ACL{Config: acl.DefaultConfig, Refused: countRefusals(m)}
 }
 
 func countRefusals(m *metrics.ACL) func(httpapi.Refusal) {
 	return func(r httpapi.Refusal) { m.Refused(r.What, r.Level, r.Reported) }
 }
 
-// ResolveAtServer resolves a secret on a server while a client has no change feed. This breaks a cycle: the feed needs the
+// TokenAtServer looks a secret up on a server while a client has no change feed. This breaks a cycle: the feed needs the
 // agent's token, and setting that token needs a resolved token.
-func ResolveAtServer(ctx context.Context, x *auth.Enforcer, node *cluster.Node, forwarder *rpc.Forwarder, secret string) (acl.Caller, error) {
+func TokenAtServer(ctx context.Context, node *cluster.Node, forwarder *rpc.Forwarder, secret string) (acl.ExpandedToken, error) {
 	if node.IsServed() && node.Ready() {
-		return acl.Caller{}, catalog.Errorf(catalog.Unavailable, "tokens are resolved locally while the change feed is connected")
+		return acl.ExpandedToken{}, catalog.Errorf(catalog.Unavailable, "tokens are resolved locally while the change feed is connected")
 	}
-	token, err := forwarder.Token(ctx, secret)
-	if err != nil {
-		return acl.Caller{}, err
-	}
-	return x.ResolveExpanded(token)
+	return forwarder.Token(ctx, secret)
 }

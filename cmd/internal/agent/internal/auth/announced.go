@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog/acl"
+	"muster/catalog/httpapi"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
 	"muster/cmd/internal/agent/internal/datadir"
@@ -20,79 +21,140 @@ import (
 // saved copy of the catalog.
 const modeFile = "acl-mode"
 
-// Announced applies the servers' ACL mode to the catalog data of a client whose own ACLs are off.
+// strictest stands in for the servers' mode while that is unknown.
+var strictest = acl.Mode{Enabled: true, DefaultDeny: true}
+
+// Announced applies the servers' ACL mode to the cluster's data on a client. It implements [httpapi.ServerRules].
 type Announced struct {
-	file    string // empty: the mode is not saved
-	log     *slog.Logger
-	allow   *acl.Resolver
-	deny    *acl.Resolver
-	current atomic.Pointer[acl.Mode]
+	own         acl.Mode
+	file        string // empty: the mode is not saved
+	log         *slog.Logger
+	allow, deny *clientResolver
+	servers     atomic.Pointer[acl.Mode]
+	known       chan struct{}
+	setKnown    func()
 
 	mu    sync.Mutex // held while the mode changes
-	saved acl.Mode   // the content of the file
+	heard string     // the last announcement since the start; empty: none
+	saved string     // the mode in the file; empty: none
 }
 
-// NewAnnounced returns the mode saved in dataDir. If that is unreadable, it denies access until a server answers.
-func NewAnnounced(datacenter, dataDir string, log *slog.Logger) *Announced {
-	file := datadir.Path(dataDir, modeFile)
-	x := &Announced{file: file, log: log, allow: acl.NewResolver(datacenter, acl.Write), deny: acl.NewResolver(datacenter, acl.Deny)}
-	if file != "" {
-		switch text, err := os.ReadFile(file); {
-		case err == nil:
-			x.saved = acl.ParseMode(strings.TrimSpace(string(text)))
-		case !errors.Is(err, fs.ErrNotExist):
-			x.saved = acl.Mode{Enabled: true, DefaultDeny: true}
-			log.Error("cannot read the ACL mode of the servers; catalog data needs a token until a server answers", "file", file, "error", err)
-		}
+// NewAnnounced returns the mode that a client has saved, and makes its enforcer follow that. enforcer is nil if the
+// client's own ACLs are off.
+func NewAnnounced(cfg Config, enforcer *Enforcer) *Announced {
+	x := &Announced{
+		own: cfg.ACL.Mode(), file: datadir.Path(cfg.DataDir, modeFile), log: cfg.Logger, known: make(chan struct{}),
+		allow: &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Write), enforcer},
+		deny:  &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Deny), enforcer},
 	}
-	mode := x.saved
-	x.current.Store(&mode)
+	if enforcer != nil {
+		enforcer.announced = x
+	}
+	x.setKnown = sync.OnceFunc(func() { close(x.known) })
+	servers, known := x.load(cfg.Node.Snapshot().Index > 0)
+	x.servers.Store(&servers)
+	if known {
+		x.setKnown()
+	}
 	return x
 }
 
+// load reads the file. hasCopy says that the client starts with a saved catalog.
+func (x *Announced) load(hasCopy bool) (servers acl.Mode, known bool) {
+	text, err := os.ReadFile(x.file)
+	switch {
+	case err == nil:
+		x.saved = strings.TrimSpace(string(text))
+		return acl.ParseMode(x.saved), true
+	case !errors.Is(err, fs.ErrNotExist):
+		x.log.Error("cannot read the ACL mode of the servers; catalog data needs a token until a server answers", "file", x.file, "error", err)
+		return strictest, true
+	case hasCopy && x.own.Enabled: // earlier releases wrote the file only on clients without ACLs
+		return strictest, x.own == strictest
+	}
+	return x.own, true // a server announces its mode before it sends a row
+}
+
 // Mode returns the mode in effect.
-func (x *Announced) Mode() acl.Mode { return *x.current.Load() }
+func (x *Announced) Mode() acl.Mode { return x.own.Under(*x.servers.Load()) }
+
+// SameAsServers reports whether the client allows all that its servers allow.
+func (x *Announced) SameAsServers() bool {
+	servers := *x.servers.Load()
+	return x.own.Under(servers) == servers
+}
+
+// Known implements [httpapi.ServerRules].
+func (x *Announced) Known() <-chan struct{} { return x.known }
 
 // Set applies and saves the mode that a server announces.
-func (x *Announced) Set(mode acl.Mode) {
+func (x *Announced) Set(servers acl.Mode) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if before := x.current.Swap(&mode); *before != mode && mode.Enabled {
-		x.log.Warn("the servers have ACLs and this agent does not; it applies their mode to catalog data. Add the acl block to its configuration", "mode", mode.String())
-	} else if *before != mode {
-		x.log.Info("the servers no longer have ACLs")
+	x.servers.Store(&servers)
+	x.setKnown()
+	text := servers.String()
+	switch {
+	case text == x.heard:
+	case x.Mode() != x.own:
+		x.log.Warn("the servers have stricter ACLs than this agent; it applies their mode to the cluster's data. Give it their acl block",
+			"mode", text, "own", x.own.String())
+	case x.heard != "":
+		x.log.Info("the ACL mode of the servers has changed", "mode", text)
 	}
-	if x.file == "" || x.saved == mode {
+	x.heard = text
+	if x.file == "" || x.saved == text {
 		return
 	}
-	if err := atomicfile.Replace(x.file, []byte(mode.String()+"\n")); err != nil {
+	if err := atomicfile.Replace(x.file, []byte(text+"\n")); err != nil {
 		x.log.Error("cannot save the ACL mode of the servers", "file", x.file, "error", err)
 		return
 	}
-	x.saved = mode
+	x.saved = text
 }
 
-func (x *Announced) resolver() *acl.Resolver {
-	if x.Mode().DefaultDeny {
+// Resolver implements [httpapi.ServerRules].
+func (x *Announced) Resolver(mode acl.Mode) httpapi.Resolver { return x.resolver(mode) }
+
+func (x *Announced) resolver(mode acl.Mode) *clientResolver {
+	if mode.DefaultDeny {
 		return x.deny
 	}
 	return x.allow
 }
 
-// Resolve implements httpapi.Resolver.
-func (x *Announced) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
-	return x.resolver().Resolve(t, secret, now)
-}
-
-// ResolveHash implements httpapi.Resolver.
-func (x *Announced) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
-	return x.resolver().ResolveHash(t, hash, now)
+// enforcing returns the resolver of the mode in effect, or nil if that refuses nothing.
+func (x *Announced) enforcing() *acl.Resolver {
+	mode := x.Mode()
+	if !mode.Enabled || mode.ReportOnly {
+		return nil
+	}
+	return x.resolver(mode).Resolver
 }
 
 // Visible returns the catalog as the anonymous token may read it. An agent without ACLs has no tokens of its own.
 func (x *Announced) Visible(snap *state.Snapshot) *state.Snapshot {
-	if mode := x.Mode(); !mode.Enabled || mode.ReportOnly {
-		return snap
+	return visible(snap, x.enforcing(), "")
+}
+
+// clientResolver resolves tokens with one default policy, unless the client's down_policy decides.
+type clientResolver struct {
+	*acl.Resolver
+	enforcer *Enforcer // nil: the client has no down_policy
+}
+
+// Resolve implements [httpapi.Resolver].
+func (r *clientResolver) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
+	if who, down := r.enforcer.downCaller(); down {
+		return who, nil
 	}
-	return visible(snap, x.resolver(), "")
+	return r.Resolver.Resolve(t, secret, now)
+}
+
+// ResolveHash implements [httpapi.Resolver].
+func (r *clientResolver) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
+	if who, down := r.enforcer.downCaller(); down {
+		return who, nil
+	}
+	return r.Resolver.ResolveHash(t, hash, now)
 }

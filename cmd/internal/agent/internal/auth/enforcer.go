@@ -1,7 +1,7 @@
 // Package auth applies ACLs on one agent: it holds the agent's own tokens, applies down_policy and report-only mode, and
 // decides what DNS may answer. Package acl has the rules themselves.
 //
-// An agent with ACLs enabled has an [Enforcer]. A client without them has an [Announced], which follows the servers.
+// An agent with ACLs enabled has an [Enforcer]. Every client has an [Announced], which follows the servers.
 package auth
 
 import (
@@ -20,15 +20,16 @@ import (
 
 // Enforcer authorizes requests on an agent that has ACLs enabled. It is safe for concurrent use.
 type Enforcer struct {
-	resolver *acl.Resolver
-	settings acl.Config // its tokens are not used, because they change
-	tokens   *tokenStore
-	node     Node
-	client   bool
-	dns      dnsCache
-	everyone map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
-	log      *slog.Logger
-	metrics  *metrics.ACL
+	resolver  *acl.Resolver
+	settings  acl.Config // its tokens are not used, because they change
+	tokens    *tokenStore
+	node      Node
+	client    bool
+	announced *Announced // nil on servers
+	dns       dnsCache
+	everyone  map[acl.Level]*acl.Authorizer // for down_policy; the pointers are stable, so blocking queries need not restart
+	log       *slog.Logger
+	metrics   *metrics.ACL
 }
 
 // Node is this agent; see [cluster.Node].
@@ -41,7 +42,7 @@ type Node interface {
 	RunsOlderRelease(node string) bool
 }
 
-// Config holds the settings and dependencies of an Enforcer.
+// Config holds the settings and dependencies of an Enforcer or an Announced.
 type Config struct {
 	ACL        acl.Config
 	Datacenter string
@@ -93,9 +94,9 @@ func (x *Enforcer) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time)
 	return x.resolver.ResolveHash(t, hash, now)
 }
 
-// downCaller returns the identity of every caller while down_policy applies.
+// downCaller returns the identity of every caller while down_policy applies. x may be nil.
 func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
-	if !x.client {
+	if x == nil || !x.client {
 		return acl.Caller{}, false
 	}
 	forAll, useTables := x.settings.CutOff(x.node.Age(), x.node.Ready())
@@ -176,37 +177,52 @@ func (x *Enforcer) ResolveExpanded(token acl.ExpandedToken) (acl.Caller, error) 
 	return x.resolver.ResolveExpanded(token)
 }
 
-// PredictRefusal returns the error that the servers would return for a command with the agent's token. It returns nil if
-// ACLs are off (x is nil) or only reported. If this agent does not know the token, it leaves the decision to the servers.
-func (x *Enforcer) PredictRefusal(snap *state.Snapshot, c command.Command) error {
-	if x == nil || x.settings.ReportOnly {
+// clusterResolver returns the resolver for the cluster's data, regardless of down_policy. It returns nil if nothing is
+// refused: ACLs are off (x is nil) or only reported.
+func (x *Enforcer) clusterResolver() *acl.Resolver {
+	switch {
+	case x == nil:
+		return nil
+	case x.announced != nil:
+		return x.announced.enforcing()
+	case x.settings.ReportOnly:
 		return nil
 	}
-	if who, err := x.resolver.Resolve(snap.ACL(), x.Secret(""), time.Now()); err == nil {
+	return x.resolver
+}
+
+// PredictRefusal returns the error that the servers would return for a command with the agent's token. If this agent
+// does not know the token, it leaves the decision to the servers. x may be nil.
+func (x *Enforcer) PredictRefusal(snap *state.Snapshot, c command.Command) error {
+	r := x.clusterResolver()
+	if r == nil {
+		return nil
+	}
+	if who, err := r.Resolve(snap.ACL(), x.Secret(""), time.Now()); err == nil {
 		return state.Authorize(c, snap, who)
 	}
 	return nil
 }
 
-// DeniesService reports whether the servers would refuse to let a token write a service. It returns false if ACLs are
-// off (x is nil) or only reported.
+// DeniesService reports whether the servers would refuse to let a token write a service. x may be nil.
 func (x *Enforcer) DeniesService(snap *state.Snapshot, secret, service string) bool {
-	if x == nil || x.settings.ReportOnly {
+	r := x.clusterResolver()
+	if r == nil {
 		return false
 	}
-	who, err := x.resolver.Resolve(snap.ACL(), secret, time.Now())
+	who, err := r.Resolve(snap.ACL(), secret, time.Now())
 	return err != nil || who.Require(acl.Service, acl.Write, service) != nil
 }
 
 // Visible returns the catalog as a token may read it, regardless of down_policy. An invalid token reads nothing.
 func (x *Enforcer) Visible(snap *state.Snapshot, secret string) *state.Snapshot {
-	if x.settings.ReportOnly {
-		return snap
-	}
-	return visible(snap, x.resolver, secret)
+	return visible(snap, x.clusterResolver(), secret)
 }
 
 func visible(snap *state.Snapshot, r *acl.Resolver, secret string) *state.Snapshot {
+	if r == nil {
+		return snap
+	}
 	who, err := r.Resolve(snap.ACL(), secret, time.Now())
 	if err != nil {
 		who = acl.Caller{Authorizer: acl.Compile(acl.Deny)}

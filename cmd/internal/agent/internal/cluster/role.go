@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/acl"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/catalog/zonekeys"
@@ -162,21 +161,16 @@ func (s *Server) tagsExpiry(n *Node) (e expiry) {
 
 // Client is the role of an agent that follows a server.
 type Client struct {
-	View    *view.View
-	ACLMode acl.Mode // of its own configuration
+	View *view.View
 
-	otherACLMode atomic.Bool // its own ACL settings would give other answers than its server's
-	noServer     atomic.Bool // the last result of missesServers
+	noServer atomic.Bool // the last result of missesServers
 }
 
-// Following reports whether this client answers as a current server does: it has the same catalog and the same ACL mode.
+// Following reports whether this client has the same catalog as a current server.
 func (c *Client) Following() bool {
 	s := c.View.Status()
-	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != "" && !c.otherACLMode.Load()
+	return s.Ready && s.Connected && !s.FromDisk && s.Difference == nil && s.Leader != ""
 }
-
-// CompareACLMode takes the mode that a server announces to a client with ACLs of its own.
-func (c *Client) CompareACLMode(server acl.Mode) { c.otherACLMode.Store(server != c.ACLMode) }
 
 // Ready implements [Role].
 func (c *Client) Ready() bool { return c.View.Status().Ready }
