@@ -19,8 +19,8 @@ type Control struct {
 	Bodies, Answers, Lists Gate
 	// Streams bounds the number of answers that are encoded while they are sent. They last long, so no other waits for them.
 	Streams Gate
-	// Logins bounds the logins in flight, which anybody may try.
-	Logins Gate
+	// Logins bounds the logins in flight for each auth method. Anybody may try them.
+	Logins Gates
 	// Commits bounds what a leader has in raft's queue, apart from health.
 	Commits Gate
 
@@ -38,7 +38,7 @@ func New(limit func() int, log *slog.Logger) *Control {
 		Answers: Gate{Work: "large answers", Size: 32 * mib, PerCaller: 8 * mib},
 		Streams: Gate{Work: "large lists of keys", Size: 8, PerCaller: 2},
 		Lists:   Gate{Work: "reads of lists", Size: runtime.GOMAXPROCS(0)},
-		Logins:  Gate{Work: "logins", Size: 64, PerCaller: 8, MaxWaiting: 4096},
+		Logins:  Gates{new: func() *Gate { return &Gate{Work: "logins", Size: 64, PerCaller: 8, MaxWaiting: 4096} }},
 		Commits: Gate{Work: "writes", Size: 2 * mib, MaxWaiting: 16 * mib},
 		limit:   limit,
 	}

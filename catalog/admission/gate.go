@@ -41,6 +41,18 @@ type Gate struct {
 	shares        map[Caller]*share
 }
 
+// Gates are equal gates by name, so that work at one cannot delay the others. Names must be few.
+type Gates struct {
+	new    func() *Gate
+	byName sync.Map
+}
+
+// Of returns the gate with a name.
+func (g *Gates) Of(name string) *Gate {
+	gate, _ := g.byName.LoadOrStore(name, g.new())
+	return gate.(*Gate)
+}
+
 // share is what one caller holds and waits for.
 type share struct {
 	held  int

@@ -278,6 +278,27 @@ func TestBadLoginsAreBounded(t *testing.T) {
 	})
 }
 
+func TestBadLoginsDelayOnlyTheirMethod(t *testing.T) {
+	withLogins(t, func(t *testing.T, f loginFixture) {
+		f.manage("PUT", "/v1/acl/auth-method", `{"Name": "other", "Type": "jwt", `+jobsConfig+`}`, new(acl.AuthMethod))
+		for method, body := range map[string]string{
+			"a withdrawn key": strings.Replace(loginBody(secondKey, "web"), "jobs", "other", 1),
+			"no such method":  `{"AuthMethod": "none"}`,
+		} {
+			var callers sync.WaitGroup
+			for range 64 {
+				callers.Go(func() { f.expect("", "POST acl/login", body, http.StatusForbidden, "") })
+			}
+			synctest.Wait()
+			began := time.Now()
+			if f.login(firstKey, "web"); time.Since(began) > 0 {
+				t.Errorf("logins with %s delay a good one by %v", method, time.Since(began))
+			}
+			callers.Wait()
+		}
+	})
+}
+
 func TestTokensOfAMethodAreBounded(t *testing.T) {
 	withLogins(t, func(_ *testing.T, f loginFixture) {
 		f.setMethod(`"MaxTokens": 5, `)

@@ -27,7 +27,7 @@ func (h *handlers) login(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.DecodeUpTo(maxLoginBytes, &in, endpoint.RejectScopeKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := r.EnterLogins(); err != nil {
+	if err := r.EnterLogins(in.AuthMethod); err != nil {
 		return endpoint.Response{}, err
 	}
 	c, err := h.loginChange(r, &in)

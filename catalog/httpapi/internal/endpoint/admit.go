@@ -26,8 +26,15 @@ func (r *Request) enter(g *admission.Gate, size int, patience time.Duration) err
 	return err
 }
 
-// EnterLogins waits for room among the logins in flight. The error is Busy.
-func (r *Request) EnterLogins() error { return r.enter(&r.d.Admission.Logins, 1, r.d.holdTimeout()) }
+// EnterLogins waits for room among the logins in flight of an auth method. Names of no method share one gate. The error
+// is Busy.
+func (r *Request) EnterLogins(method string) error {
+	name := ""
+	if row := r.d.State.Snapshot().AuthMethod(method); row != nil {
+		name = row.Method.Name
+	}
+	return r.enter(r.d.Admission.Logins.Of(name), 1, r.d.holdTimeout())
+}
 
 // countedCaller is like caller, but also names the token of a forwarded request, which is not authenticated here.
 func (r *Request) countedCaller() admission.Caller {
