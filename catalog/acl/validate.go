@@ -25,8 +25,11 @@ func DecodeBody(body []byte, into any) error {
 	if len(body) > MaxBody {
 		return errorf(TooLarge, "%s decoding failed: the body has %d bytes, the limit is %d", what, len(body), MaxBody)
 	}
+	_, isMethod := into.(*AuthMethod)
+	_, isConfig := into.(*JWTConfig)
 	problems := decode.Decode("", body, into, decode.Options{
-		Known: foreignField,
+		Known:        foreignField,
+		StringAsList: isMethod || isConfig, // Consul decodes only the Config of a method this loosely
 		Texts: map[reflect.Type]decode.TextReader{
 			reflect.TypeFor[time.Time](): readTime,
 			reflect.TypeFor[[]byte]():    readBytes,

@@ -165,6 +165,9 @@ func TestLoginTexts(t *testing.T) {
 			{"PUT acl/auth-method", method(`"Config": {"JWKSURL": "http://127.0.0.1", "JWTSupportedAlgs": ["HS256"]}`), 400, "may only list RS256"},
 			{"PUT acl/auth-method", method(`"Config": {"JWKSURL": "http://127.0.0.1", "ClaimMappings": {"a": "x", "b": "x"}}`), 400, "the same name"},
 			{"PUT acl/auth-method", method(`"MaxTokenTTL": "59s", ` + jobsConfig), 400, "cannot be less than 1m"},
+			{"PUT acl/auth-method", method(`"Config": {"JWKSURL": "http://127.0.0.1", "BoundAudiences": 7}`), 400, "a list"},
+			{"PUT acl/auth-method", method(fmt.Sprintf(`"Config": {"JWTValidationPubKeys": %q, "JWTSupportedAlgs": "EdDSA", "BoundAudiences": "a,b"}`, firstKey.PEM())),
+				200, `-----\n"],"JWTSupportedAlgs":["EdDSA"],"BoundAudiences":["a,b"]`},
 			{"PUT acl/auth-method/m", `{"Type": "jwt", "MaxTokenTTL": 120000000000, ` + jobsConfig + `}`, 200, `"MaxTokenTTL":"2m0s"`},
 
 			{"GET acl/binding-rules?authmethod=m", "", 200, "[]"},

@@ -45,3 +45,40 @@ func TestConsulImportKeepsLogins(t *testing.T) {
 	_, err := m.as("").Login(t.Context(), acl.LoginRequest{AuthMethod: "jobs", BearerToken: key.Sign(nil)}, client.Query{})
 	m.must(err)
 }
+
+// One tool has set up both clusters, or the same settings are written in another way.
+func TestConsulImportFindsEqualMethods(t *testing.T) {
+	t.Parallel()
+	key := testjwt.Key("k").PEM()
+	m := startImporter(t, "-hcl", `acl { enabled = true, default_policy = "deny", tokens { initial_management = "`+consulRoot+`" } }`)
+	type config = map[string]any
+	cases := []struct {
+		algorithms, audiences []string // in muster
+		consul                config
+		want                  string
+	}{
+		{nil, []string{"a"}, config{"BoundAudiences": "a"}, "same"},
+		{[]string{"EdDSA"}, nil, config{"JWTSupportedAlgs": "EdDSA"}, "same"},
+		{[]string{"ES256", "EdDSA"}, []string{"b", "a"}, config{"JWTSupportedAlgs": []any{"EdDSA", "ES256"}, "BoundAudiences": []any{"a", "b"}}, "same"},
+		{nil, []string{"a"}, config{"BoundAudiences": "b"}, "differs"},
+		{[]string{"EdDSA"}, nil, config{}, "differs"},
+	}
+	snap := new(consuldata.Snapshot)
+	for i, c := range cases {
+		name := fmt.Sprint("m", i)
+		own := &acl.JWTConfig{JWTValidationPubKeys: []string{key}, JWTSupportedAlgs: c.algorithms, BoundAudiences: c.audiences}
+		_, err := m.as(consulRoot).AuthMethods().Create(t.Context(), acl.AuthMethod{Name: name, Type: "jwt", Config: own}, client.Query{})
+		m.must(err)
+		c.consul["JWTValidationPubKeys"] = strings.TrimSpace(key)
+		snap.AuthMethods = append(snap.AuthMethods, consuldata.AuthMethod{Name: name, Type: "jwt", TokenLocality: "local", Config: c.consul})
+	}
+	rows := m.apply(snap).Rows
+	if len(rows) != len(cases) {
+		t.Fatalf("the plan is %+v", rows)
+	}
+	for i, row := range rows {
+		if string(row.Outcome) != cases[i].want {
+			t.Errorf("%s: %s (%s), want %s", row.Name, row.Outcome, row.Reason, cases[i].want)
+		}
+	}
+}

@@ -247,7 +247,8 @@ func (d *decoder) members(object *hujson.Object, at path, each func(name string,
 
 func (d *decoder) list(to reflect.Value, v *hujson.Value, at path) {
 	array, ok := v.Value.(*hujson.Array)
-	if _, block := v.Value.(*hujson.Object); block && d.hcl { // a single block
+	_, block := v.Value.(*hujson.Object)
+	if block && d.hcl || d.opts.StringAsList && v.Value.Kind() == '"' {
 		array, ok = &hujson.Array{Elements: []hujson.Value{*v}}, true
 	}
 	if !ok {

@@ -21,6 +21,8 @@ type Options struct {
 	Lenient func(key ForeignKey) bool
 	// Warn, if not nil, receives input that works but should be written differently.
 	Warn func(Problem)
+	// StringAsList lets a string stand for the list that has only this string.
+	StringAsList bool
 	// AllowUnknown ignores unknown keys.
 	AllowUnknown bool
 	// Known, if not nil, is asked about each key that the struct lacks. If it returns known, a non-empty refusal

@@ -1,11 +1,13 @@
 package consulimport
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -46,6 +48,7 @@ func (a *aclPlanner) planMethod(ctx context.Context, row *consuldata.AuthMethod)
 		a.skip(methodKind, row.Name, Refused, err.Error())
 		return nil, nil
 	}
+	written := normalMethod(want)
 	if cfg := want.Config; len(cfg.JWTSupportedAlgs) == 0 && cfg.OIDCDiscoveryURL == "" {
 		cfg.JWTSupportedAlgs = acl.JWTAlgorithms() // Consul enforces its default only with discovery
 	}
@@ -56,14 +59,35 @@ func (a *aclPlanner) planMethod(ctx context.Context, row *consuldata.AuthMethod)
 	case err != nil:
 		return nil, err
 	default:
-		want.Name, want.MaxTokens, want.CreateIndex, want.ModifyIndex = is.Name, is.MaxTokens, is.CreateIndex, is.ModifyIndex
-		a.replace(methodKind, want.Name, sameJSON(is, want), create(api, want))
+		want.Name, want.MaxTokens = is.Name, is.MaxTokens
+		sameEffect, sameText := sameJSON(normalMethod(is), normalMethod(want)), sameJSON(normalMethod(is), written)
+		a.replace(methodKind, want.Name, sameEffect || sameText, create(api, want))
+		if sameText && !sameEffect { // a tool has set up both clusters
+			a.Notes = append(a.Notes, fmt.Sprintf("Warning: the auth method %s has no JWTSupportedAlgs, so muster accepts only RS256", is.Name))
+		}
 	}
 	a.methods[catalog.Fold(want.Name)] = want.Name
 	if a.Rows[len(a.Rows)-1].Outcome == Differs {
 		return nil, nil
 	}
 	return &want, nil
+}
+
+// normalMethod returns the settings of a method that both clusters have, in one form for all ways to write them.
+func normalMethod(m acl.AuthMethod) acl.AuthMethod {
+	m.Name, m.MaxTokens, m.CreateIndex, m.ModifyIndex = "", 0, 0, 0
+	m.TokenLocality = cmp.Or(m.TokenLocality, acl.LocalTokens)
+	cfg := *cmp.Or(m.Config, new(acl.JWTConfig))
+	cfg.JWKSCACert, cfg.OIDCDiscoveryCACert = strings.TrimSpace(cfg.JWKSCACert), strings.TrimSpace(cfg.OIDCDiscoveryCACert)
+	cfg.JWTValidationPubKeys = slices.Clone(cfg.JWTValidationPubKeys)
+	for i, key := range cfg.JWTValidationPubKeys {
+		cfg.JWTValidationPubKeys[i] = strings.TrimSpace(key)
+	}
+	for _, set := range []*[]string{&cfg.JWTValidationPubKeys, &cfg.JWTSupportedAlgs, &cfg.BoundAudiences} {
+		*set = slices.Compact(slices.Sorted(slices.Values(*set)))
+	}
+	m.Config = &cfg
+	return m
 }
 
 // planRule plans a rule of a method, which is nil unless it is imported. With muster's own method of that name, the rule would give
