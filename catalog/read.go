@@ -15,6 +15,9 @@ const (
 	Stale
 	// Consistent waits for the leader's index, confirmed by a quorum.
 	Consistent
+	// WithPrimary is like Default. In a secondary datacenter, the leader first lets its copies of tokens catch up with the
+	// primary, if that is in reach.
+	WithPrimary
 )
 
 // Freshness describes how current a read was.

@@ -31,6 +31,7 @@ type Raft interface {
 // Primary reaches the leaders of other datacenters; see [rpc.Forwarder.FollowACL].
 type Primary interface {
 	FollowACL(ctx context.Context, dc string, receive func(rpc.ACLMessage) error) error
+	ACLIndex(ctx context.Context, dc, addr string) (uint64, error)
 }
 
 // Copier is the leader's duty. All exported fields are required.
@@ -43,6 +44,7 @@ type Copier struct {
 	Logger     *slog.Logger
 
 	writing longlock.Mutex // held from a plan until its last commit
+	rounds  rounds
 
 	mu       sync.Mutex
 	progress progress
@@ -146,6 +148,7 @@ func (c *Copier) receive(ctx context.Context, primary string, newest chan versio
 				return err
 			}
 			attempt = 0
+			c.update(func(p *progress) { p.leader, p.heard = m.From, v.received })
 			select {
 			case <-newest:
 			default:
@@ -156,6 +159,7 @@ func (c *Copier) receive(ctx context.Context, primary string, newest chan versio
 		if ctx.Err() != nil {
 			return
 		}
+		c.update((*progress).lostContact)
 		c.failed(err)
 		if wait.Sleep(ctx, backoff.Delay(attempt)) != nil {
 			return

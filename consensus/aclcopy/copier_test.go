@@ -29,6 +29,8 @@ func (f primaryFunc) FollowACL(_ context.Context, _ string, receive func(rpc.ACL
 	return receive(f())
 }
 
+func (f primaryFunc) ACLIndex(context.Context, string, string) (uint64, error) { return f().Index, nil }
+
 const (
 	rootID     = "10000000-0000-0000-0000-000000000001"
 	rootSecret = "20000000-0000-0000-0000-000000000001"

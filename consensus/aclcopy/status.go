@@ -15,6 +15,8 @@ type progress struct {
 	failing          bool      // that failure came after the last success
 	warned           time.Time // zero if no failure has been logged since the last success
 	skipped          int
+	leader           string    // host:port of the primary's leader
+	heard            time.Time // its last message; zero if it has failed to answer since
 }
 
 const (

@@ -36,7 +36,7 @@ const (
 	// nodeParam names the node that a feed is for.
 	nodeParam = "node"
 	// aclParam asks for tokens and policies in the feed. Its value is the highest catalog level that the follower
-	// supports.
+	// supports. In a request for the index, it asks for that of ACLs too.
 	aclParam = "acl"
 )
 

@@ -104,8 +104,9 @@ func NewForwarder(cfg ForwarderConfig) *Forwarder {
 	f.feeds = &feedClient{f: f, followed: map[string]*feed{}}
 	f.local = &stateWaiter{current: cfg.State, pull: f.feeds.pull, closed: f.ctx.Done()}
 	f.indexes = map[catalog.Consistency]*indexBatcher{
-		catalog.Default:    newIndexBatcher(f, catalog.Default),
-		catalog.Consistent: newIndexBatcher(f, catalog.Consistent),
+		catalog.WithPrimary: newIndexBatcher(f, catalog.WithPrimary),
+		catalog.Default:     newIndexBatcher(f, catalog.Default),
+		catalog.Consistent:  newIndexBatcher(f, catalog.Consistent),
 	}
 	return f
 }

@@ -33,6 +33,7 @@ type ACLMessage struct {
 	Lineage catalog.Lineage
 	Index   uint64 // of the last change of ACLs
 	acl.Delta
+	From string `json:"-"` // the sender's host:port; the receiver sets it
 }
 
 // secondaries may read the hashes of tokens. A certificate gets those from the feed anyway.
@@ -58,7 +59,7 @@ func (s *Server) globalACL(w http.ResponseWriter, r *http.Request, c callers) {
 			return
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(maxWait))
-		if out.Encode(ACLMessage{snap.Lineage(), snap.ACLIndex(), snap.GlobalACL(sent)}) != nil || control.Flush() != nil {
+		if out.Encode(ACLMessage{Lineage: snap.Lineage(), Index: snap.ACLIndex(), Delta: snap.GlobalACL(sent)}) != nil || control.Flush() != nil {
 			return
 		}
 		sent = snap.ACL()
@@ -112,6 +113,31 @@ func (f *Forwarder) FollowACL(ctx context.Context, dc string, receive func(ACLMe
 	return err
 }
 
+// ACLIndex asks the leader of another datacenter, at addr, for the index of its last change of ACLs. An older release
+// answers 0.
+func (f *Forwarder) ACLIndex(ctx context.Context, dc, addr string) (uint64, error) {
+	ctx, cancel := f.bind(acl.WithSecret(ctx, "")) // the route needs no token
+	defer cancel()
+	params := indexParams(catalog.Default)
+	params.Set(aclParam, "1")
+	resp, err := f.roundTrip(ctx, dc, addr, query{path: pathIndex, params: params})
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("ask %s: %w", addr, responseError(resp))
+	}
+	r, err := decodeReply(resp.Body)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("ask %s: %w", addr, err)
+	case r.Effect != effectFinal || r.Code != "":
+		return 0, fmt.Errorf("ask %s: it does not lead", addr)
+	}
+	return r.ACLIndex, nil
+}
+
 var errSilent = errors.New("the server is silent")
 
 func (f *Forwarder) followACLAt(ctx context.Context, dc, addr string, receive func(ACLMessage) error) error {
@@ -134,7 +160,7 @@ func (f *Forwarder) followACLAt(ctx context.Context, dc, addr string, receive fu
 		return fmt.Errorf("ask %s: %w", addr, responseError(resp))
 	}
 	for in := json.NewDecoder(progressReader{resp.Body, silence}); ; {
-		var m ACLMessage
+		m := ACLMessage{From: addr}
 		if err := in.Decode(&m); err != nil {
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)

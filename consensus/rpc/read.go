@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -255,7 +254,7 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 		return position{}, f.noLeaderError()
 	}
 	f.cfg.Metrics.Indexed()
-	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: url.Values{"mode": {modeName(x.mode)}}, relay: relay})
+	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: indexParams(x.mode), relay: relay})
 	switch {
 	case err != nil:
 		return position{}, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"muster/catalog"
@@ -92,6 +93,9 @@ func (s *Server) index(q *request) reply {
 	if !ok {
 		return refuse(catalog.Errorf(catalog.Invalid, "mode is not one of default, consistent"))
 	}
+	if mode == catalog.Default && q.URL.Query().Has(primaryParam) {
+		mode = catalog.WithPrimary
+	}
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
 	}
@@ -99,17 +103,27 @@ func (s *Server) index(q *request) reply {
 	if err != nil {
 		return reply{Effect: effectNone, outcome: outcomeOf(false, err)}
 	}
-	return reply{Index: at.index, Needed: s.cfg.State.Changes().Needed(at.index), Lineage: at.lineage}
+	answer := reply{Index: at.index, Needed: s.cfg.State.Changes().Needed(at.index), Lineage: at.lineage}
+	if q.URL.Query().Has(aclParam) {
+		answer.ACLIndex = s.cfg.State.Snapshot().ACLIndex()
+	}
+	return answer
 }
 
 var modes = map[string]catalog.Consistency{"default": catalog.Default, "consistent": catalog.Consistent}
 
-// modeName is the inverse of modes.
-func modeName(mode catalog.Consistency) string {
-	if mode == catalog.Consistent {
-		return "consistent"
+// primaryParam turns the mode default into [catalog.WithPrimary]. Older servers ignore it, but refuse an unknown mode.
+const primaryParam = "primary"
+
+// indexParams returns the parameters that ask for the index of a mode.
+func indexParams(mode catalog.Consistency) url.Values {
+	switch mode {
+	case catalog.Consistent:
+		return url.Values{"mode": {"consistent"}}
+	case catalog.WithPrimary:
+		return url.Values{"mode": {"default"}, primaryParam: {"1"}}
 	}
-	return "default"
+	return url.Values{"mode": {"default"}}
 }
 
 func (s *Server) peers(*request) reply {

@@ -58,11 +58,13 @@ type reply struct {
 	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
 	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index; older servers do not send it
 	// Needed is the Index of a read for a client, whose copy has no keys. Older servers do not send it.
-	Needed  uint64          `json:",omitempty"`
-	Peers   []string        `json:",omitempty"`
-	Status  *ServerStatus   `json:"Standing,omitempty"`
-	Leases  liveness.Leases `json:",omitzero"`
-	Message []byte          `json:",omitempty"` // a DNS response
+	Needed uint64 `json:",omitempty"`
+	// ACLIndex is that of the last change of ACLs, for a secondary datacenter. Older servers do not send it.
+	ACLIndex uint64          `json:",omitempty"`
+	Peers    []string        `json:",omitempty"`
+	Status   *ServerStatus   `json:"Standing,omitempty"`
+	Leases   liveness.Leases `json:",omitzero"`
+	Message  []byte          `json:",omitempty"` // a DNS response
 	outcome
 	Batch []outcome       `json:",omitempty"`
 	Data  json.RawMessage `json:",omitempty"` // command.Result.Data

@@ -146,6 +146,33 @@ func TestSecondaryFromConsulsFiles(t *testing.T) {
 	client.awaitSelf(webToken, 200)
 }
 
+func TestNewTokenWorksInSecondaryAtOnce(t *testing.T) {
+	scenario(t)
+	primary := startPrimary(t)
+	dc2 := &testCluster{t: t, by: map[string]*testAgent{}}
+	for _, s := range []setup{{name: "s1", expect: 2}, {name: "s2", expect: 2}, {name: "c1", client: true}} {
+		s.dc, s.dataDir, s.files = "dc2", t.TempDir(), secondaryFiles
+		if a := dc2.start(s); !s.client {
+			a.joinPrimary(primary)
+		}
+	}
+	for _, a := range dc2.running() {
+		a.shows(as(webToken, "/v1/catalog/nodes"), 200, `"c1"`)
+	}
+	for range 10 {
+		for _, a := range dc2.running() {
+			token := answer[acl.Token](primary, "PUT", as(rootToken, "/v1/acl/token"), `{}`)
+			a.want("GET", as(token.SecretID, "/v1/catalog/services?stale"), "", 200, "{}")
+		}
+	}
+	if err := primary.Close(); err != nil {
+		t.Error(err)
+	}
+	for _, a := range dc2.running() {
+		a.shows(as("unknown", "/v1/catalog/services"), 403, "ACL not found")
+	}
+}
+
 func TestExistingDatacenterStartsToCopy(t *testing.T) {
 	scenario(t)
 	primary := startPrimary(t)

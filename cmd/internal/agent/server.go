@@ -137,7 +137,7 @@ func (s *serverRole) configureForwarder(f *rpc.ForwarderConfig) {
 
 // member returns the raft member that takes the writes of other agents and of programs.
 func (s *serverRole) member() rpc.Member {
-	return admittedMember{s.replica, s.admission, s.node.State, &s.sources}
+	return admittedMember{secondaryMember{s.replica, s}, s.admission, s.node.State, &s.sources}
 }
 
 // admittedMember lets commands wait for room before they reach raft, and lets the sources refuse them.

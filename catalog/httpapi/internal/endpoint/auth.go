@@ -142,10 +142,10 @@ func (d *Dispatcher) authenticate(r *Request) error {
 		}
 	}
 	if acl.CodeOf(err) == acl.Denied {
-		// The token may be too new to have reached this agent.
+		// The token may be too new to have reached this agent, or this datacenter.
 		ctx, cancel := context.WithTimeout(r.Context(), unknownTokenTimeout)
 		defer cancel()
-		_, behind := d.waitFresh(ctx, catalog.Default)
+		_, behind := d.waitFresh(ctx, catalog.WithPrimary)
 		tables = d.State.Snapshot().ACL()
 		caller, err = r.resolve(r.auth.secret, tables)
 		if behind != nil && acl.CodeOf(err) == acl.Denied && !r.ReportOnly() {
