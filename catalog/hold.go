@@ -14,12 +14,25 @@ import (
 // Hold keeps the instances that it selects in maintenance, including those that register later. Only servers store
 // holds. All agents see their effect: each held instance has one more check; see [Check.IsHold].
 type Hold struct {
-	ID          string // [Selection.String], so a selection has at most one hold
-	Selection   Selection
-	Reason      string    `json:",omitempty"`
-	Until       time.Time `json:",omitzero"` // when the leader lifts it; zero means never
+	ID        string // [Selection.String], so a selection has at most one hold
+	Selection Selection
+	Reason    string    `json:",omitempty"`
+	Until     time.Time `json:",omitzero"` // when the leader lifts it; zero means never
+	// Owner has set the hold last. It is nil for a hold from before level 6, which belongs to everybody.
+	Owner       *HoldOwner `json:",omitempty" level:"6"`
 	CreateIndex uint64
 	ModifyIndex uint64
+}
+
+// HoldOwner is the enrolled host whose own token changes a hold. The zero value stands for any other token.
+type HoldOwner struct {
+	Node string `json:",omitempty" level:"6"`
+	Key  string `json:",omitempty" level:"6"` // of the host, which tells it from a later host with its name
+}
+
+// MayChange reports whether the owner may replace or lift a hold, if its token has the permissions. Both may be nil.
+func (o *HoldOwner) MayChange(h *Hold) bool {
+	return o == nil || o.Key == "" || h == nil || h.Owner == nil || h.Owner.Key == o.Key
 }
 
 // Selection describes instances. An instance must match all fields that are set. It must not be modified.

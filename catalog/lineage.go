@@ -56,6 +56,7 @@ import (
 // Level 6 adds:
 //   - a registration that changes only an address limit, tag rules or a later field moves the instance's indexes
 //   - raft's snapshots start with their level
+//   - the owner of a hold
 const Level = 6
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.

@@ -71,9 +71,13 @@ type PermissionError struct {
 	Level      Level
 	Name       string
 	Reason     Decision // for the log only, because it would reveal the rules to clients
+	Text       string   // if set, the token has the permission, and this says why it does not cover the object
 }
 
 func (e *PermissionError) Error() string {
+	if e.Text != "" {
+		return "Permission denied: " + e.Text
+	}
 	var text strings.Builder
 	text.WriteString("Permission denied: ")
 	if e.AccessorID == AnonymousID {

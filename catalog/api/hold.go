@@ -14,10 +14,14 @@ type Selection struct {
 
 // Hold keeps the instances that it selects in maintenance, including those that register later.
 type Hold struct {
-	ID          string // the selection as text
-	Selection   Selection
-	Reason      string
-	Until       time.Time `json:",omitzero"` // zero: until it is lifted
+	ID        string // the selection as text
+	Selection Selection
+	Reason    string
+	Until     time.Time `json:",omitzero"` // zero: until it is lifted
+	// Host is the enrolled host whose own token has set the hold. It is empty if the caller may not read that node.
+	Host string `json:",omitempty"`
+	// HostRevoked means that this host has been revoked since.
+	HostRevoked bool `json:",omitempty"`
 	CreateIndex uint64
 	ModifyIndex uint64
 }

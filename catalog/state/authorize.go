@@ -68,9 +68,9 @@ func (p authorizer) command(c command.Command) error {
 	case *command.FireEvent:
 		return p.write(acl.Event, c.Name)
 	case *command.SetHold:
-		return c.Hold.Selection.Require(p.Caller, acl.Write)
+		return p.changeHold(&c.Hold.Selection, c.Hold.Owner)
 	case *command.LiftHold:
-		return c.Selection.Require(p.Caller, acl.Write)
+		return p.changeHold(&c.Selection, c.By)
 	case *command.SetPreparedQuery:
 		return p.setQuery(c)
 	case *command.DeletePreparedQuery:

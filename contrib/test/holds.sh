@@ -64,3 +64,21 @@ is '[]' api server /v1/holds
 is "$a1 $a2 $b1" query b1 web.service
 holder() { api server /v1/kv/leader | jq -r '.[0].Session'; }
 is "$session" holder
+
+step 'a host changes only its own holds'
+at server maint -enable -node a2 -reason 'of an operator'
+at b1 maint -enable -service-name web -tag 'v 2' -reason 'of a host'
+await_match 30 "an operator's hold is not lifted" '*403*changes only the holds*' at a2 maint -disable -node a2
+await_match 30 'nor replaced' '*403*changes only the holds*' at a2 maint -enable -node a2 -for 1s
+await_match 30 "another host's hold is not lifted" '*403*changes only the holds*' at a2 maint -disable -service-name web -tag 'v 2'
+reasons() { api server /v1/holds | jq -r '.[].Reason'; }
+is 'of a host of an operator' reasons
+
+step 'the hold of a revoked host stays, and is named'
+lift="*maint -disable -service-name web -tag 'v 2'*"
+revoked=$(at server host revoke -yes b1)
+# shellcheck disable=SC2053 # it is a pattern
+[[ $revoked == $lift ]] || fail "the revocation does not name the hold: $revoked"
+await_match 30 'doctor names the hold' "*set by b1, which is revoked$lift" at a1 doctor
+at server maint -disable -service-name web -tag 'v 2'
+is 'of an operator' reasons

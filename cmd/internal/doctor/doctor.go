@@ -71,6 +71,7 @@ var allChecks = []check{
 	{name: "callers", needs: []precondition{needsAgent}, diagnose: checkCallers},
 	{name: "storage", needs: []precondition{needsAgent}, diagnose: checkStorage},
 	{name: "services", needs: []precondition{needsAgent}, diagnose: checkServices},
+	{name: "holds", diagnose: checkHolds},
 	{name: "sources", needs: []precondition{needsAgent}, diagnose: checkSources},
 	{name: "checks", needs: []precondition{needsAgent}, diagnose: checkHealthChecks},
 	{name: "names", needs: []precondition{needsAgent}, diagnose: checkNames},

@@ -12,10 +12,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
+	"muster/cmd/internal/doctor"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
@@ -204,7 +207,23 @@ It still has the gossip key, with which it can take instances out of DNS. Stop i
 	if h.Role == string(enrolment.Server) {
 		fmt.Fprintf(s.Stdout, "As a server it also had the CA's key and all tokens. Replace the tokens, and first the CA:\n  %s tls ca replace\n", s.Name)
 	}
+	s.nameHoldsOf(c, agent, h.Node)
 	return nil
+}
+
+// nameHoldsOf lists the holds that a revoked host leaves. They stay, because an operator may have set them there with sudo.
+func (s *commandSet) nameHoldsOf(c *cli.Context, agent *client.Client, node string) {
+	holds, err := agent.Holds(c.Context, client.Query{})
+	if err != nil && !client.IsNotFound(err) { // older agents have no holds
+		fmt.Fprintf(s.Stderr, "Holds that it has set may remain, and %q names them. The lookup failed: %s\n", s.Name+" doctor", terminal.Printable(err.Error()))
+	}
+	holds = slices.DeleteFunc(holds, func(h api.Hold) bool { return !catalog.EqualFold(h.Host, node) })
+	if len(holds) > 0 {
+		fmt.Fprintln(s.Stdout, "The holds that it has set stay. Lift those that you do not want:")
+	}
+	for _, h := range holds {
+		fmt.Fprintf(s.Stdout, "  %s %s\n", s.Name, terminal.Printable(doctor.LiftArguments(h.Selection)))
+	}
 }
 
 func (s *commandSet) revokeDatacenter(c *cli.Context, agent *client.Client) error {

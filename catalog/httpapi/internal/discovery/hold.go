@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
@@ -24,7 +25,12 @@ func listHolds(r *endpoint.Request) (endpoint.Response, error) {
 	return r.Read(func(snap *state.Snapshot) (endpoint.Result, error) {
 		holds, index := snap.Holds()
 		return endpoint.Result{Index: index, Value: convert.Each(holds, func(h *catalog.Hold) api.Hold {
-			return api.Hold{ID: h.ID, Selection: api.Selection(h.Selection), Reason: h.Reason, Until: h.Until, CreateIndex: h.CreateIndex, ModifyIndex: h.ModifyIndex}
+			out := api.Hold{ID: h.ID, Selection: api.Selection(h.Selection), Reason: h.Reason, Until: h.Until, CreateIndex: h.CreateIndex, ModifyIndex: h.ModifyIndex}
+			if o := h.Owner; o != nil && o.Key != "" && r.Check(acl.Node, acl.Read, o.Node) == nil {
+				host := snap.Host(o.Key) // the row of a revoked host may be deleted
+				out.Host, out.HostRevoked = o.Node, host == nil || host.Revoked
+			}
+			return out
 		})}, nil
 	})
 }
@@ -48,7 +54,8 @@ func setHold(r *endpoint.Request) (endpoint.Response, error) {
 		hold.Until = catalog.MaintenanceEnd(time.Now(), body.Expires)
 	}
 	cmd := &command.SetHold{Hold: hold, Force: body.Force}
-	if err := mayChangeHold(r, hold.Validate(), cmd); err != nil {
+	cmd.Hold.Owner = new(catalog.HoldOwner)
+	if err := mayChangeHold(r, hold.Validate(), cmd, cmd.Hold.Owner); err != nil {
 		return endpoint.Response{}, err
 	}
 	result, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
@@ -69,8 +76,8 @@ func liftHold(r *endpoint.Request) (endpoint.Response, error) {
 	if err := r.DecodeWith(&body, rejectUnknownKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	cmd := &command.LiftHold{Selection: catalog.Selection(body)}
-	if err := mayChangeHold(r, cmd.Selection.Validate(), cmd); err != nil {
+	cmd := &command.LiftHold{Selection: catalog.Selection(body), By: new(catalog.HoldOwner)}
+	if err := mayChangeHold(r, cmd.Selection.Validate(), cmd, cmd.By); err != nil {
 		return endpoint.Response{}, err
 	}
 	result, err := r.ApplyAuthorized(cmd)
@@ -78,11 +85,17 @@ func liftHold(r *endpoint.Request) (endpoint.Response, error) {
 }
 
 // mayChangeHold returns the first reason against a command: the error of its validation, a missing permission, or a
-// server that would stop at it.
-func mayChangeHold(r *endpoint.Request, invalid error, cmd command.Command) error {
+// server that would stop at it. It fills in the command's owner.
+func mayChangeHold(r *endpoint.Request, invalid error, cmd command.Command, owner *catalog.HoldOwner) error {
 	if invalid != nil {
 		return invalid
 	}
 	r.CatchUp()
-	return cmp.Or(r.AuthorizeCommand(cmd), r.UnfilteredSnapshot().RequireHoldsLevel())
+	snap := r.UnfilteredSnapshot()
+	*owner = *snap.HoldOwner(r.Caller().AccessorID)
+	err := cmp.Or(r.AuthorizeCommand(cmd), snap.RequireHoldsLevel())
+	if r.Enforced() && r.ReportOnly() && state.Authorize(cmd, snap, r.Caller()) != nil {
+		*owner = catalog.HoldOwner{} // otherwise the state would refuse what was only to be reported
+	}
+	return err
 }
