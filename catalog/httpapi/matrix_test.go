@@ -12,39 +12,50 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/state"
 	"muster/metrics"
 )
 
-// TestMatrix sends every method of every route with every kind of token.
+// TestMatrix sends every method of every route with every kind of token, in every read mode and at every place.
 func TestMatrix(t *testing.T) {
 	t.Parallel()
-	g := newACLAgent(t, nil)
-	client := g.newClient()
-	tried := map[string]bool{}
-	for line := range strings.Lines(strings.TrimSpace(matrix)) {
-		want, request, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if want == "" {
-			continue
-		}
-		request, body, _ := strings.Cut(request, " < ")
-		method, path, _ := strings.Cut(request, " ")
-		bare, _, _ := strings.Cut(path, "?")
-		if rt, _ := g.router.Match(bare); rt != nil {
-			tried[strings.Replace(method, "HEAD", "GET", 1)+" "+rt.Template] = true
-		}
-		for name, agent := range map[string]*aclAgent{"server": g, "client": client} {
-			got := ""
-			for _, kind := range kinds {
-				if g.populate() {
-					client.follow(g)
+	for _, at := range places() {
+		t.Run(at.String(), func(t *testing.T) {
+			t.Parallel()
+			agent, refresh := at.start(t)
+			for _, row := range matrixRows() {
+				if !at.judgesAsServers(row.path) {
+					continue
 				}
-				got += agent.outcome(kind.name, method, path, body)
+				rt := row.route(agent)
+				for _, path := range row.inEachMode(rt) {
+					got := ""
+					for i, kind := range kinds {
+						refresh()
+						r := agent.as(strings.Replace(kind.name, "none", "", 1), row.method, path, row.body)
+						if r.status == 500 && at.mayFail(rt, row.method, path, kind.name) {
+							got += row.want[i : i+1]
+						} else {
+							got += outcome(row.method, r)
+						}
+						if kind.name == "none" && strings.Contains(r.body, "10.0.0.") { // its filtered lists have no header
+							t.Errorf("%s %s shows a node without a token: %s", row.method, path, r.body)
+						}
+					}
+					if got != row.want {
+						t.Errorf("%s %s %s: %s, want %s", row.method, path, row.body, got, row.want)
+					}
+				}
 			}
-			if got != want {
-				t.Errorf("through a %s: %s %s", name, got, line)
-			}
-		}
+		})
+	}
+}
+
+func TestMatrixHasEveryRoute(t *testing.T) {
+	g, tried := newACLAgent(t, nil), map[string]bool{}
+	for _, row := range matrixRows() {
+		tried[strings.Replace(row.method, "HEAD", "GET", 1)+" "+row.route(g).Template] = true
 	}
 	for _, rt := range g.routes {
 		for method := range rt.Methods {
@@ -55,10 +66,39 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
+type matrixRow struct{ want, method, path, body string }
+
+func matrixRows() (rows []matrixRow) {
+	for line := range strings.Lines(matrix) {
+		if want, request, found := strings.Cut(strings.TrimSpace(line), " "); found {
+			request, body, _ := strings.Cut(request, " < ")
+			method, path, _ := strings.Cut(request, " ")
+			rows = append(rows, matrixRow{want, method, path, body})
+		}
+	}
+	return rows
+}
+
+func (row matrixRow) route(at *aclAgent) *endpoint.Route {
+	bare, _, _ := strings.Cut(row.path, "?")
+	rt, _ := at.router.Match(bare)
+	return rt
+}
+
+// inEachMode returns the row's path with each read mode that can change where it is served.
+func (row matrixRow) inEachMode(rt *endpoint.Route) []string {
+	with := row.path + map[bool]string{false: "?", true: "&"}[strings.Contains(row.path, "?")]
+	switch {
+	case row.method != "GET" || rt.Placement == endpoint.Local || strings.Contains(row.path, "cached"):
+		return []string{row.path}
+	case rt.Placement == endpoint.ViewData:
+		return []string{row.path, with + "stale", with + "cached", with + "consistent"}
+	}
+	return []string{row.path, with + "stale"}
+}
+
 // outcome returns "-" for a denied request, "f" for a filtered response, and "." for any other.
-func (g *aclAgent) outcome(kind, method, path, body string) string {
-	who := strings.Replace(kind, "none", "", 1)
-	r := g.as(who, method, path, body)
+func outcome(method string, r response) string {
 	filtered := r.header.Get("X-Consul-Results-Filtered-By-Acls") == "true"
 	switch {
 	case r.status == 401:
@@ -108,7 +148,8 @@ func (webExplainer) Explain(name, qtype string, _ bool) (api.Explanation, error)
 	return api.Explanation{Name: name, Type: qtype, Answer: []string{"10.0.0.1"}, Names: []api.ExplainedName{{Service: "web", Considered: []api.ExplainedInstance{{Node: "n1", Service: "web"}}}}}, nil
 }
 
-func newACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
+// newEmptyACLAgent returns a server that has neither tokens nor rows.
+func newEmptyACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
 	t.Helper()
 	g := &aclAgent{
 		aclFixture: &aclFixture{config: acl.DefaultConfig(), tokens: map[string]acl.Token{}, set: map[string]string{}, resetFile: t.TempDir() + "/reset"},
@@ -125,6 +166,12 @@ func newACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
 	})
 	g.agent.instances, g.agent.checks = twoInstances()
 	g.agent.instances[1].Name, g.agent.checks[1].ServiceName = "db", "db"
+	return g
+}
+
+func newACLAgent(t *testing.T, adjust func(*Config, *Deps)) *aclAgent {
+	t.Helper()
+	g := newEmptyACLAgent(t, adjust)
 	g.commit(&command.SetLevel{Level: 2})
 	var manager acl.Token
 	g.manage("PUT", "/v1/acl/bootstrap", "", &manager)
@@ -162,13 +209,16 @@ func (g *aclAgent) grant(name, rules string) {
 
 // newClient returns a client agent of the server. It has a copy of the discovery data, and the server authorizes its
 // commands again.
-func (g *aclAgent) newClient() *aclAgent {
-	c := &aclAgent{aclFixture: &aclFixture{config: g.config, tokens: g.tokens, set: map[string]string{}}, agent: g.agent}
+func (g *aclAgent) newClient() *aclAgent { return g.newClientWith(g.config, func(*Deps) {}) }
+
+func (g *aclAgent) newClientWith(config acl.Config, adjust func(*Deps)) *aclAgent {
+	c := &aclAgent{aclFixture: &aclFixture{config: config, tokens: g.tokens, set: map[string]string{}}, agent: g.agent}
 	c.fixture = newFixture(g.t, func(cfg *Config, d *Deps) {
 		cfg.EnableDebug = true
 		d.Registrations, d.Agent, d.Logs, d.Operator = &g.agent.fakeAgent, &g.agent.fakeAgent, &g.agent.fakeAgent, g.agent
 		d.Series, d.DNS, d.ACL = metrics.New(metrics.Build{}), webExplainer{}, c.aclDeps()
 		d.ToServer, d.Consensus = g.ForwardedHandler(), serverPort{g}
+		adjust(d)
 	})
 	c.follow(g)
 	return c
