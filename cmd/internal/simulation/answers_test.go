@@ -118,6 +118,9 @@ func (c *cluster) checkAnswer(h *host, q model.Question, how way) string {
 		name = strings.ToUpper(name)
 	}
 	r := c.ask(h, name, q.Type, how)
+	if c.checkNarrowAnswer(h, q, r) {
+		return mdns.RcodeToString[r.Rcode]
+	}
 	got, ttl := recordsOf(r.Answer, r.Extra, name, q.Type)
 	if how.transport == "udp" && slices.ContainsFunc(got, func(srv string) bool { return strings.HasSuffix(srv, " ") }) {
 		return c.checkAnswer(h, q, way{"tcp", how.do, how.cookie}) // the address of a target did not fit

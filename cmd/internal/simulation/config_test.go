@@ -84,6 +84,7 @@ func (c *cluster) writeConfig(h *host) {
 	} else if h.Server {
 		cfg["enrolment"] = object{"certificate_lifetime": enrolledLifetime.String()}
 	}
+	c.configurePermissions(h, cfg)
 	// The name sorts after that of the file from enroll, and so overrides it.
 	must(os.WriteFile(filepath.Join(h.configDir(), "host.json"), []byte(jsonOf(cfg)), 0o600))
 }
@@ -176,6 +177,7 @@ func (c *cluster) createTokens(at *host) {
 	create("kubernetes", object{"Policies": policy("kubernetes")})
 	create("greedy", object{"Policies": policy("global-management")})
 	at.insist("PUT", "/v1/acl/token", jsonOf(object{"SecretID": guestToken, "Policies": policy("public")}))
+	c.createDNSTokens(at)
 	if c.Enrolled {
 		return
 	}

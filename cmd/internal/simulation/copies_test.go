@@ -25,18 +25,18 @@ func (c *cluster) roam(s plan.Step) bool {
 	c.resumeCopying(remote)
 	token := parsed[struct{ AccessorID, SecretID string }](h.demand("PUT", "/v1/acl/token", `{}`))
 	reaches := func(promise string, status int) {
-		time.Sleep(time.Second)
 		for _, dc := range []string{model.Home, model.Remote} {
 			if r := h.callWith(token.SecretID, "GET", "/v1/acl/token/self?dc="+dc, ""); r.status != status {
 				broken(promise, "in %s, asked at %s: %v", dc, h.Label, r)
 			}
 		}
 	}
-	reaches("a token is valid in all datacenters", http.StatusOK)
+	reaches("a new token is valid in all datacenters", http.StatusOK)
 	if r := remote.demand("GET", "/v1/acl/tokens", ""); strings.Contains(r.body, token.SecretID) {
 		broken("secrets stay secret", "%s has the secret of a copy: %v", model.Remote, r)
 	}
 	h.demand("DELETE", "/v1/acl/token/"+token.AccessorID, "")
+	time.Sleep(time.Second)
 	reaches("a revocation arrives within a second", http.StatusForbidden)
 	return true
 }

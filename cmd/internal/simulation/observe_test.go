@@ -44,6 +44,8 @@ func (c *cluster) spotCheck(h *host) {
 		c.compareWays(h, c.someQuestion(h))
 	case roll == 3:
 		c.checkRecursion(h)
+	case roll == 12 || roll == 13:
+		c.checkClosed(h)
 	case !c.world.Calm() || !c.world.Current(h.Label):
 	case roll == 4 && h.Server && c.Transfers:
 		c.checkTransfer(h)

@@ -248,7 +248,9 @@ func (c *cluster) checkRead(h *host) {
 	all := model.Selection{Datacenter: h.Datacenter, Reader: c.readerAt(h)}
 	var r read
 	if c.rng.IntN(5) == 0 {
-		r = pick(c, c.ownReads(h, all)...)
+		if r = pick(c, c.ownReads(h, all)...); c.opensToAll(h, r.path) {
+			r.Reader = model.Management
+		}
 	} else {
 		if c.Remote && all.Reader == model.Management {
 			all.Datacenter = pick(c, model.Home, model.Remote)

@@ -124,7 +124,7 @@ func (c *cluster) tourAs(h *host, reader string) {
 		name := map[string]string{"agent": h.Node, "node": h.Node, "service": "web"}[resource]
 		mayAllow, mayRefuse := c.world.Access(reader, resource, name)
 		for _, path := range paths {
-			if resource == "acl" && !c.ACL {
+			if resource == "acl" && !c.ACL || reader != model.Management && c.opensToAll(h, path) {
 				continue
 			}
 			r := h.callWith(tokenOf(reader), "GET", strings.ReplaceAll(path, "NODE", h.Node), "")
@@ -138,6 +138,9 @@ func (c *cluster) tourAs(h *host, reader string) {
 		return
 	}
 	for _, w := range slices.Concat(errands, forbidden) {
+		if c.opensToAll(h, w[1]) {
+			continue
+		}
 		r := h.callWith(tokenOf(reader), w[0], w[1], w[2])
 		if refused := r.status == http.StatusForbidden || r.status == http.StatusConflict && strings.Contains(r.body, "Permission denied"); !refused {
 			broken(promise, "%s %s at %s as %s: %v", w[0], w[1], h.Label, reader, r)

@@ -148,6 +148,7 @@ var operations = []choice{
 func Draw(seed uint64) Plan {
 	d := &drawer{Rand: rand.New(rand.NewPCG(seed, 0))}
 	d.configure(seed)
+	d.permissions()
 	d.prepare()
 	someUses, someFaults := d.subset(uses), d.subset(faults)
 	for round := range 2 {

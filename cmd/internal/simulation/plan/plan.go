@@ -32,6 +32,8 @@ type Setup struct {
 	Transfers bool `json:",omitempty"`
 	Recursors bool `json:",omitempty"`
 	ShortLog  bool `json:",omitempty"` // raft takes snapshots all the time
+	// Permissions are by client. One without an entry has the acl block of the servers.
+	Permissions map[string]Permissions `json:",omitempty"`
 	// Kubernetes means that two agents copy a cluster; see [Setup.Copiers].
 	Kubernetes bool `json:",omitempty"`
 	// Guard is that of [model.GuardedService].
