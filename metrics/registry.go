@@ -33,6 +33,7 @@ type Registry struct {
 	Observers *Observers
 	Sources   *Sources
 	Log       *Log
+	Config    *Config
 	ACL       *ACL
 	Cluster   *Cluster
 	Load      *Load
@@ -78,6 +79,7 @@ func New(build Build) *Registry {
 		Observers: newObservers(reg),
 		Sources:   newSources(reg),
 		Log:       newLog(reg),
+		Config:    newConfig(reg),
 		ACL:       newACL(reg),
 		Load:      newLoad(reg),
 		Cluster:   newCluster(reg, build.Datacenter),

@@ -182,6 +182,8 @@ type ExplainedAgent struct {
 	Ready  bool   // the catalog is loaded
 	Index  uint64 // index of that catalog at this agent
 	Age    string // since it was last known to be current, as a Go duration; "0s" on a leader
+	// Files says why the agent does not run with what its config files say. It is empty if the agent does.
+	Files string `json:",omitempty"`
 }
 
 // DNSKey is a TSIG key for dynamic updates and zone transfers.

@@ -56,6 +56,19 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 	return d, nil
 }
 
+// DefinitionError says which service or check LoadConfig has refused. One of the IDs is set.
+type DefinitionError struct {
+	ServiceID, CheckID string
+	Orphan             bool // the check's service is not registered
+	Err                error
+}
+
+// Error implements error.
+func (e *DefinitionError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the reason.
+func (e *DefinitionError) Unwrap() error { return e.Err }
+
 // finishStartup marks the config as loaded. The checks in waiting belong to services whose files are damaged, or that a
 // source may still bring.
 func (s *Store) finishStartup(waiting []*check) {
@@ -86,7 +99,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 		n, err := s.admitService(def, fromConfig)
 		switch {
 		case err != nil:
-			errs = append(errs, err)
+			errs = append(errs, &DefinitionError{ServiceID: label(def.ID, def.Name), Err: err})
 		case t.services[n.ID] != nil:
 			errs = append(errs, catalog.Errorf(catalog.Invalid, "service id %q is defined twice", n.ID))
 		default:
@@ -99,7 +112,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 	for _, def := range checks {
 		n, err := s.admitCheck(def, fromConfig)
 		if err != nil {
-			errs = append(errs, err)
+			errs = append(errs, &DefinitionError{CheckID: label(def.ID, def.Name), Err: err})
 			continue
 		}
 		addCheck(n, false)
@@ -139,7 +152,8 @@ func (e *edit) load(wanted *table) error {
 	var errs []error
 	for _, c := range wanted.checks {
 		if c.def.ServiceID != "" && e.service(c.def.ServiceID) == nil {
-			errs = append(errs, catalog.Errorf(catalog.Invalid, "check %q: service_id %q is not registered", c.def.ID, c.def.ServiceID))
+			err := catalog.Errorf(catalog.Invalid, "check %q: service_id %q is not registered", c.def.ID, c.def.ServiceID)
+			errs = append(errs, &DefinitionError{CheckID: c.def.ID, Orphan: true, Err: err})
 			continue
 		}
 		e.putCheck(c)

@@ -43,6 +43,9 @@ func (s *commandSet) agentCommand() *cli.Command {
 				return err
 			}
 			from := config.LoadOptions{Dev: c.Bool("dev"), Paths: *paths, Texts: c.StringSlice("hcl"), Flags: flags}
+			if c.Bool("check") {
+				return s.checkRestart(from)
+			}
 			if c.Bool("dry-run") {
 				return s.rehearseAdoption(c, from)
 			}
@@ -58,8 +61,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	}
 	// Files unsets LISTEN_*, so that child processes do not claim the sockets.
 	dns := inheritSockets(activation.Files(true), s.Env("NOTIFY_SOCKET"))
-	load := func() (config.Config, error) { return config.Load(from) }
-	cfg, err := load()
+	cfg, err := config.Start(from.Load, config.ReadFiles(from.Paths))
 	if err != nil {
 		dns.turnAway()
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
@@ -80,7 +82,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	build := readBuildInfo()
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
-		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: load,
+		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: from.Load,
 		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes,
 	}
 	if cfg.DevMode {
@@ -157,6 +159,7 @@ func (p *pathList) String() string { return strings.Join(*p, " ") }
 func agentFlags(paths *pathList) []cli.Flag {
 	flags := []cli.Flag{
 		console.SwitchFlag("dev", "run a server on loopback that keeps everything in memory, with the UI"),
+		console.SwitchFlag("check", "start nothing; exit with 1 if an agent should not be restarted with these flags and files"),
 		console.SwitchFlag("dry-run", "with -adopt-consul, while Consul still runs: list what the adoption would lose, and start nothing"),
 		&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "read settings, services and checks from `FILE` (repeatable; later ones override)"},
 		&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "read the *.json and *.hcl files of `DIR` in alphabetical order (repeatable)"},

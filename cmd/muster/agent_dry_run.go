@@ -5,16 +5,34 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
 	"muster/cmd/internal/adoption"
+	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
+
+// checkRestart fails if an agent cannot start with a configuration, or would lose services. It prints the mistakes with
+// which the agent would start.
+func (s *commandSet) checkRestart(from config.LoadOptions) error {
+	cfg, err := config.Start(from.Load, config.ReadFiles(from.Paths))
+	if err != nil {
+		return fmt.Errorf("the configuration cannot be used:\n%w", err)
+	}
+	if err := agent.CheckRestart(&cfg); err != nil {
+		return err
+	}
+	for _, line := range slices.Concat(cfg.Origin.Mistakes, cfg.Origin.Substitutes()) {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(line))
+	}
+	return nil
+}
 
 // rehearseAdoption prints what an agent with this configuration would lose when it adopts Consul's.
 func (s *commandSet) rehearseAdoption(c *cli.Context, from config.LoadOptions) error {

@@ -28,7 +28,7 @@ func (s *commandSet) doctorCommand() *cli.Command {
 		Name:  "doctor",
 		Usage: "find problems of an agent and its machine, and say what to do",
 		Description: "Each line is a finding: ok, warn (works, but not well or not for long), FAIL, or skip (cannot be checked from here).\n" +
-			"If no agent runs, doctor checks the files of -config-dir. The exit code is 1 if anything is FAIL.",
+			"If no agent runs, doctor checks the files of -config-dir, or else of " + console.ConfigDir + ". The exit code is 1 if anything is FAIL.",
 		Flags: console.AgentFlags(
 			&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "also check `FILE` of the agent's configuration (repeatable)"},
 			&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "also check the files of `DIR` (repeatable)"},
@@ -48,7 +48,11 @@ func (s *commandSet) doctor(c *cli.Context, paths []string) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	found := doctor.Run(ctx, doctor.Target{Agent: agent, Version: readBuildInfo().Version, Paths: paths})
+	target := doctor.Target{Agent: agent, Version: readBuildInfo().Version, Paths: paths}
+	if addr, _ := s.Setting(c, "http-addr", "HTTP_ADDR"); addr == "" { // a named agent may be on another host
+		target.DefaultDir = console.ConfigDir
+	}
+	found := doctor.Run(ctx, target)
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
 	}

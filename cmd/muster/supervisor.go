@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -25,7 +24,7 @@ const (
 
 // daemon is a running agent.
 type daemon interface {
-	// Reload applies the configuration again, all or nothing, and logs what changed.
+	// Reload applies the configuration again, all or nothing, and logs what changed or why nothing did.
 	Reload() (string, error)
 	// Leave removes the agent from the cluster permanently.
 	Leave(ctx context.Context) error
@@ -120,13 +119,7 @@ func (s *supervisor) run(ctx context.Context) error {
 func (s *supervisor) reload() {
 	s.manager.reloading()
 	defer s.manager.ready()
-	_, err := s.daemon.Reload()
-	if err == nil {
-		return
-	}
-	for problem := range strings.Lines(err.Error()) {
-		s.log.Error("configuration not reloaded", "problem", strings.TrimSpace(problem))
-	}
+	_, _ = s.daemon.Reload() // it logs the result
 }
 
 // stop closes the daemon. It leaves the cluster first if the signal asks for that.

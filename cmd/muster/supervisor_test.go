@@ -78,7 +78,7 @@ func TestSupervise(t *testing.T) {
 		{name: "a signal that leaves", signals: []os.Signal{os.Interrupt}, did: "leave close", logged: `error="no leader"`},
 		{name: "SIGHUP reloads", signals: []os.Signal{syscall.SIGHUP, syscall.SIGTERM}, did: "reload close"},
 		{name: "a reload that fails", signals: []os.Signal{syscall.SIGHUP, syscall.SIGTERM}, reload: errors.New("a.json:1:2\nb.json:3:4"),
-			did: "reload close", logged: "problem=b.json:3:4"},
+			did: "reload close"},
 		{name: "SIGHUP while stopping", signals: []os.Signal{syscall.SIGTERM, syscall.SIGHUP}, stops: 5 * time.Second, did: "close"},
 		{name: "a second signal", signals: []os.Signal{syscall.SIGTERM, os.Interrupt}, stops: time.Minute, did: "close", err: "by a second signal"},
 		{name: "too slow", signals: []os.Signal{syscall.SIGTERM}, stops: time.Minute, did: "close", err: "did not stop within 10s"},

@@ -13,10 +13,25 @@ install -d -o muster -g muster -m 0700 /var/lib/muster
 # This fails in containers. ICMP checks then report the missing setting.
 sysctl -q -p /usr/lib/sysctl.d/50-muster.conf 2>/dev/null || true
 
+# Succeeds unless a restart would stop a running agent for good. The new program checks the files with the flags, the
+# user and the groups of that agent.
+can_restart() {
+  pid=$(systemctl show -p MainPID --value muster.service)
+  [ "$(tr '\0' '\n' 2>/dev/null <"/proc/$pid/cmdline" | sed -n 2p)" = agent ] || return 0
+  ids() { sed -n "s/^$1:[[:space:]]*//p" "/proc/$pid/status"; }
+  tail -z -n +3 "/proc/$pid/cmdline" | xargs -0 \
+    chroot --userspec="$(ids Uid | cut -f1):$(ids Gid | cut -f1)" --groups="$(ids Groups | xargs | tr ' ' ,)" / \
+    /usr/bin/muster agent -check
+}
+
 # A new agent is not started, because it is not configured yet. A running agent restarts with the new binary.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A socket that an earlier version enabled lacks the link that starts it with the agent.
   if systemctl -q is-enabled muster-dns.socket 2>/dev/null; then systemctl reenable muster-dns.socket; fi
-  systemctl try-restart muster.service muster-containers.service
+  if can_restart; then
+    systemctl try-restart muster.service muster-containers.service
+  else
+    echo "muster was NOT restarted, and the old version keeps running. Correct the above, then run: systemctl restart muster" >&2
+  fi
 fi

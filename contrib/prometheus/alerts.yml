@@ -270,6 +270,15 @@ groups:
           description: "Replace the files, then run muster reload. No restart is needed."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercertificateexpires"
 
+      - alert: MusterConfigWrong
+        expr: muster_config_mistakes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agent at {{ $labels.instance }} does not use its config files as they are"
+          description: "Its last start or reload found a mistake. Run muster doctor there, correct the file, and reload."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+
       - alert: MusterGossipRefused
         # The range is much shorter than "for", so that one burst is not enough.
         expr: sum by (job, cluster, instance, reason) (increase(muster_gossip_refused_total{reason=~"key|name"}[4m])) > 0

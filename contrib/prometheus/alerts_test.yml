@@ -107,6 +107,22 @@ tests:
               description: "Agents continue to answer DNS. Check that most servers run, and reach each other on port 8300."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musternoleader"
 
+  - name: a reload is refused, and only one host is corrected
+    interval: 1m
+    input_series:
+      - {series: 'muster_config_mistakes{job="muster", instance="a"}', values: '0 2x9'}
+      - {series: 'muster_config_mistakes{job="muster", instance="b"}', values: '0 1x2 0x6'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MusterConfigWrong}
+      - eval_time: 7m
+        alertname: MusterConfigWrong
+        exp_alerts:
+          - exp_labels: {severity: warning, job: muster, instance: a}
+            exp_annotations:
+              summary: "The agent at a does not use its config files as they are"
+              description: "Its last start or reload found a mistake. Run muster doctor there, correct the file, and reload."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+
   - name: a server is missing
     interval: 15s
     input_series:

@@ -29,6 +29,7 @@ import (
 	"muster/cmd/internal/agent/internal/autojoin"
 	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/dnsbackend"
 	"muster/cmd/internal/agent/internal/federation"
 	"muster/cmd/internal/agent/internal/identity"
@@ -58,8 +59,8 @@ type Options struct {
 	LogJournal bool
 	// LogCopies also receive the log. It may be nil.
 	LogCopies *logging.Copies
-	// LoadConfig reads the configuration again for Reload. If it is nil, Reload fails.
-	LoadConfig func() (config.Config, error)
+	// LoadConfig has built the agent's configuration, and builds it again for Reload. If it is nil, Reload fails.
+	LoadConfig config.Loader
 	// Sockets are DNS sockets from the service manager; see [dns.Deps]. The caller owns them and may close them after
 	// New.
 	Sockets []*os.File
@@ -83,6 +84,7 @@ type Agent struct {
 	opts      Options
 	started   time.Time
 	cfg       atomic.Pointer[config.Config] // replaced by Reload
+	files     *configfiles.Status
 	logs      *logging.Logger
 	metrics   *metrics.Registry
 	admission *admission.Control
@@ -288,7 +290,7 @@ func (a *Agent) StatusLine() (string, error) {
 			critical++
 		}
 	}
-	return fmt.Sprintf("%s of %s, %s; index %d; %d services, %d checks (%d critical) of its own",
+	return a.files.Headline() + fmt.Sprintf("%s of %s, %s; index %d; %d services, %d checks (%d critical) of its own",
 		role, cfg.Datacenter, place, a.node.State.Snapshot().Index, len(a.store.Instances()), len(checks), critical), nil
 }
 
@@ -325,8 +327,9 @@ func (a *Agent) Moves() <-chan config.Config { return a.moves }
 
 // watchAddress follows the host's addresses until the agent must move, or ctx ends.
 func (a *Agent) watchAddress(ctx context.Context) {
+	load := func() (config.Config, error) { return config.Start(a.opts.LoadConfig, a.config().Origin.Files.Again()) }
 	w := &address.Watcher{
-		Running: a.config(), Host: a.opts.HostAddrs, Load: a.opts.LoadConfig, Agent: address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
+		Running: a.config(), Host: a.opts.HostAddrs, Load: load, Agent: address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
 		Logger: a.logs.With("component", "address"),
 	}
 	if next := w.Run(ctx); next != nil {

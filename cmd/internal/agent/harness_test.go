@@ -124,6 +124,8 @@ type setup struct {
 	tweak   func(*config.Config)
 	network sockets.Network
 	after   *testAgent // take over this agent's server and gossip ports; nil: new ports
+
+	configDir string // empty: a new one
 }
 
 // startAgent starts an agent with the given config files, by name. Without a data directory it runs in dev mode.
@@ -148,6 +150,7 @@ func (s setup) start(t testing.TB) *testAgent {
 func (s setup) make(t testing.TB) (*testAgent, error) {
 	t.Helper()
 	a := &testAgent{t: t, setup: s, dir: t.TempDir(), http: &http.Client{Transport: &http.Transport{}}}
+	a.dir = cmp.Or(s.configDir, a.dir)
 	for name, text := range s.files {
 		a.write(name, text)
 	}
@@ -177,8 +180,8 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 		}
 	}
 	o := config.LoadOptions{Dev: s.dataDir == "", Paths: []string{a.dir}, Flags: flags}
-	load := func() (config.Config, error) {
-		cfg, err := config.Load(o)
+	load := func(files *config.Files) (config.Config, error) {
+		cfg, err := o.Load(files)
 		cfg.LeaveDrainTime = 0
 		// A running probe outlives its pool. With WAN timing that takes seconds, which would delay the leak check.
 		cfg.Gossip.WAN.Timing = gossip.LANTiming()
@@ -187,7 +190,7 @@ func (s setup) make(t testing.TB) (*testAgent, error) {
 		}
 		return cfg, err
 	}
-	cfg, err := load()
+	cfg, err := config.Start(load, config.ReadFiles(o.Paths))
 	if err != nil {
 		t.Fatal(err)
 	}

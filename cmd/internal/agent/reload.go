@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -21,29 +22,40 @@ import (
 func (a *Agent) Reload() (string, error) {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
-	if a.opts.LoadConfig == nil {
+	origin := a.config().Origin
+	if a.opts.LoadConfig == nil || origin == nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
 	}
-	next, err := a.opts.LoadConfig()
+	var changed string
+	next, err := a.opts.LoadConfig(origin.Files.Afresh())
+	if err == nil {
+		changed, err = a.apply(next)
+	}
+	a.files.Reloaded(err)
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
+	return changed, nil
+}
+
+// apply makes a configuration the running one, all or nothing. The caller holds reloadMu.
+func (a *Agent) apply(next config.Config) (string, error) {
 	old, asWritten := a.config(), next
 	next.PendingRestart = config.KeepFixed(old, &next)
 	if err := certstore.CheckDomain(old, &next); err != nil {
-		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+		return "", err
 	}
 	certificates, err := a.certs.Prepare(&next, a.logs.Logger)
 	if err != nil {
-		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+		return "", err
 	}
 	if _, err := certstore.Load(&asWritten); err != nil && len(next.PendingRestart) > 0 {
-		return "", catalog.Errorf(catalog.Invalid, "reload: the agent would not start again with this configuration: %w", err)
+		return "", fmt.Errorf("the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
 	for _, z := range a.zones {
 		if err := z.Reload(a.dnsConfig(&next)); err != nil {
-			return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+			return "", err
 		}
 	}
 	diff, err := a.store.LoadConfig(next.Services, next.Checks)
@@ -51,7 +63,7 @@ func (a *Agent) Reload() (string, error) {
 		for _, z := range a.zones {
 			_ = z.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
 		}
-		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
+		return "", err
 	}
 	newCerts := slices.ContainsFunc(certificates, (*certs.Change).Any) // before Commit, which replaces what they are compared with
 	for _, c := range certificates {

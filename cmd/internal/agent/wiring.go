@@ -14,6 +14,7 @@ import (
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/watches"
@@ -32,6 +33,8 @@ func (a *Agent) build(cfg *config.Config) error {
 	for _, w := range cfg.Warnings {
 		a.logs.Warn("configuration", "warning", w)
 	}
+
+	a.files = &configfiles.Status{Config: a.config, Load: a.opts.LoadConfig, Logger: a.logs.Logger}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
 	a.metrics.LimitNames(cfg.MaxMetricNames)
@@ -97,7 +100,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 	a.closers.add("registrations", func() error { a.store.SaveAgain(); return nil })
-	if _, err := a.store.LoadConfig(cfg.Services, cfg.Checks); err != nil {
+	if err := cfg.Admit(a.opts.LoadConfig, a.store); err != nil {
 		return fmt.Errorf("services of the configuration: %w", err)
 	}
 	a.store.SetGuard(cfg.DefaultGuard())

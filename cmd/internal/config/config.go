@@ -128,6 +128,11 @@ type Config struct {
 	Services []catalog.ServiceDefinition // valid and with unique IDs, but not normalized
 	Checks   []catalog.CheckDefinition   // top-level checks; valid and unique, but not normalized
 
+	// StrictServiceFiles makes a mistake in a service file stop the start, like one in settings; see [Start]. Not in Consul.
+	StrictServiceFiles bool `key:"strict_service_files"`
+	// Origin says which files the configuration comes from. It is nil after the function [Load].
+	Origin *Origin
+
 	Watches []Watch // without duplicates
 
 	DisableRemoteExec bool `key:"disable_remote_exec"` // refuse `muster exec`

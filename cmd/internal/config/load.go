@@ -32,9 +32,29 @@ type LoadOptions struct {
 	Template  func(string) (string, error) // evaluates a go-sockaddr template; nil uses the host's interfaces
 }
 
-// Load reads config files, applies flags, and returns settings with which an agent can start. In a directory it reads
-// *.json and *.hcl in name order. The error lists all problems, one per line.
+// Load reads config files, applies flags, and returns settings with which an agent can start. The error lists all
+// problems, one per line.
 func Load(o LoadOptions) (Config, error) {
+	cfg, err := o.Load(ReadFiles(o.Paths))
+	cfg.Origin = nil // so that equal settings are equal values
+	return cfg, err
+}
+
+// Loader builds an agent's configuration from a reading of its files. [LoadOptions.Load] is one.
+type Loader func(*Files) (Config, error)
+
+// refusal is the error of a configuration with mistakes. It also has the settings that [Start] needs.
+type refusal struct {
+	problems decode.Problems
+	dataDir  string
+	strict   bool
+}
+
+// Error implements error.
+func (r *refusal) Error() string { return r.problems.Join("\n") }
+
+// Load is like the function [Load], but takes a reading of o.Paths, and sets [Config.Origin].
+func (o LoadOptions) Load(files *Files) (Config, error) {
 	if o.Hostname == nil {
 		o.Hostname = os.Hostname
 	}
@@ -44,20 +64,21 @@ func Load(o LoadOptions) (Config, error) {
 	if o.Template == nil {
 		o.Template = evaluator(o.HostAddrs)
 	}
-	b := newBuilder(o)
+	b := builderOf(o, files)
 	b.evaluate = o.Template
 	b.findPrivate(o.HostAddrs)
 	b.build()
 	b.complete(o)
 	b.portClashes()
 	fatal, tolerated := b.sorted().Split()
-	if err := fatal.Err(); err != nil {
-		return Config{}, err
+	if len(fatal) > 0 {
+		return Config{}, &refusal{fatal, b.cfg.DataDir, b.cfg.StrictServiceFiles}
 	}
 	for _, p := range tolerated {
 		b.warn(p.Error())
 	}
-	b.cfg.Warnings, b.cfg.Skipped = b.warnings, b.skipped
+	b.cfg.Warnings, b.cfg.Skipped = b.warnings, files.skipped
+	b.cfg.Origin = &Origin{Files: files, services: b.serviceIDs, checks: b.checkIDs}
 	return b.cfg, nil
 }
 
@@ -79,11 +100,15 @@ type builder struct {
 	tlsEndpoints []*tlsEndpoint               // after tls(), only those in use
 	cfg          Config
 	extra        *extraKeys
+	serviceIDs   claims
+	checkIDs     claims
 	validateOnly bool // flags and the machine are unknown
 	private      bool // the machine has no public address
 }
 
-func newBuilder(o LoadOptions) *builder {
+func newBuilder(o LoadOptions) *builder { return builderOf(o, ReadFiles(o.Paths)) }
+
+func builderOf(o LoadOptions, files *Files) *builder {
 	b := &builder{cfg: DefaultConfig(), pending: map[string]pendingText{}}
 	if o.Dev {
 		b.cfg = DevConfig()
@@ -91,9 +116,7 @@ func newBuilder(o LoadOptions) *builder {
 	keys := keysOf(&b.cfg)
 	b.extra = keys.Others
 	b.reader = newReader(keys, b.decoders())
-	for _, p := range o.Paths {
-		b.path(p)
-	}
+	b.read(files)
 	for _, text := range o.Texts {
 		b.files = append(b.files, hclFlag)
 		b.decode(hclFlag, []byte(text))

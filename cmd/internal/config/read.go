@@ -3,11 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/user"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -58,7 +56,6 @@ type reader struct {
 	keys     fileKeys // the target of decoding
 	opts     decode.Options
 	warnings []string
-	skipped  []string // see [Config.Skipped]
 }
 
 func newReader(keys fileKeys, texts map[reflect.Type]decode.TextReader) *reader {
@@ -75,14 +72,20 @@ func (r *reader) given(key string) bool {
 	return slices.ContainsFunc(r.sources, func(s *source) bool { return s.pos.Has(key) && !s.invalid(key) })
 }
 
-func (r *reader) file(path string) {
-	r.files = append(r.files, path)
-	data, err := readLimited(path)
-	if err != nil {
-		r.fail(path, err)
-		return
+// read decodes a reading of the files.
+func (r *reader) read(files *Files) {
+	r.warnings = append(r.warnings, files.warnings...)
+	for _, f := range files.list {
+		r.files = append(r.files, f.path)
+		if f.err != nil {
+			r.problems = append(r.problems, unreadable(f.path, f.err))
+			continue
+		}
+		r.decode(f.path, f.text)
+		if f.onlySettings {
+			r.sources[len(r.sources)-1].keys.registrations = registrations{}
+		}
 	}
-	r.decode(path, data)
 }
 
 func (r *reader) decode(name string, data []byte) {
@@ -100,25 +103,12 @@ func (r *reader) decode(name string, data []byte) {
 	r.sources = append(r.sources, s)
 }
 
-// readLimited reads a file or pipe up to one byte past the limit, so that the decoder can report it as too large.
-func readLimited(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
-}
-
-func (r *reader) fail(path string, err error) {
-	if !slices.Contains(r.files, path) {
-		r.files = append(r.files, path)
-	}
+func unreadable(path string, err error) decode.Problem {
 	message := "cannot be read: " + withoutPath(err)
 	if errors.Is(err, fs.ErrPermission) {
 		message += permissionHint(path)
 	}
-	r.problems = append(r.problems, decode.Problem{File: path, Message: message})
+	return decode.Problem{File: path, Message: message}
 }
 
 // permissionHint says how to read a file without making it world-readable. Another group than the agent's would lock
@@ -192,70 +182,4 @@ func cutIndex(key string) (list string, index int, rest string) {
 		return "", 0, ""
 	}
 	return list, index, rest
-}
-
-// path reads a file of any name, or the *.json and *.hcl files of a directory in name order. It skips subdirectories.
-func (r *reader) path(path string) {
-	info, err := os.Stat(path)
-	if err != nil {
-		r.fail(path, err)
-		return
-	}
-	if !info.IsDir() {
-		r.file(path)
-		return
-	}
-	entries, err := os.ReadDir(path) // sorted by name
-	if err != nil {
-		r.fail(path, err)
-		return
-	}
-	before := len(r.files)
-	for _, e := range entries {
-		name := filepath.Join(path, e.Name())
-		if info, err := os.Stat(name); err == nil && info.IsDir() {
-			continue
-		}
-		if read, why := fileByName(e.Name()); read {
-			r.file(name)
-		} else if why != "" {
-			r.warnings = append(r.warnings, name+": skipped: "+why)
-			r.skipped = append(r.skipped, name+" ("+why+")")
-		}
-	}
-	if len(r.files) == before {
-		r.warnings = append(r.warnings, path+": holds no configuration: no file here ends in .json or .hcl")
-	}
-}
-
-// ignoredSuffixes mark files that are skipped without a warning: backups of editors and package managers, and
-// certificates.
-var ignoredSuffixes = []string{
-	"~", "#", ".bak", ".swp", ".swo", ".tmp", ".orig", ".rej",
-	".dpkg-old", ".dpkg-dist", ".dpkg-new", ".dpkg-tmp", ".ucf-old", ".ucf-dist", ".rpmsave", ".rpmnew", ".rpmorig",
-	".pem", ".crt", ".cer", ".key",
-}
-
-// IsConfigFile reports whether an agent reads a file with this name in a config directory.
-func IsConfigFile(name string) bool {
-	read, _ := fileByName(name)
-	return read
-}
-
-// fileByName decides whether to read a file in a config directory. why is the warning for a skipped file, or "" if
-// nobody would take it for configuration.
-func fileByName(name string) (read bool, why string) {
-	ext := filepath.Ext(name)
-	config := ext == ".json" || ext == ".hcl"
-	switch {
-	case strings.HasPrefix(name, ".#"): // an Emacs lock, which is a dangling link
-		return false, ""
-	case strings.HasPrefix(name, ".") && config:
-		return false, "hidden files are not read"
-	case strings.HasPrefix(name, "."), slices.ContainsFunc(ignoredSuffixes, func(end string) bool { return strings.HasSuffix(name, end) }):
-		return false, ""
-	case config:
-		return true, ""
-	}
-	return false, "its name does not end in .json or .hcl"
 }

@@ -36,6 +36,7 @@ func (c *Config) DefaultGuard() *catalog.Guard {
 // registrations collects the services and checks of all files, validates each, and checks that their IDs are unique.
 func (b *builder) registrations() {
 	services, checks := claims{}, claims{}
+	b.serviceIDs, b.checkIDs = services, checks
 	firstServices, firstChecks := originals[catalog.ServiceDefinition]{}, originals[catalog.CheckDefinition]{}
 	for _, s := range b.sources {
 		for _, p := range s.services() {

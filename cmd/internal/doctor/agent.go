@@ -81,6 +81,10 @@ func collectInfo(ctx context.Context, p Target) agentInfo {
 	}()
 	c.queryAgent(ctx)
 	c.configFiles = <-files
+	if c.needsDefaultDir() {
+		c.Paths = []string{p.DefaultDir}
+		c.configFiles = readDefaultDir(ctx, p)
+	}
 	if c.cfg != nil && !c.hasSettings {
 		c.loadErr = c.decodeSettings(c.cfg.Settings(c.cfg.NodeID))
 	}

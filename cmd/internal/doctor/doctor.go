@@ -48,6 +48,8 @@ type Target struct {
 	Version string        // of this program
 	Paths   []string      // the agent's config files and directories; empty if unknown
 	Timeout time.Duration // for each check; zero means five seconds
+	// DefaultDir takes the place of Paths if no agent answers and it exists.
+	DefaultDir string
 }
 
 const defaultTimeout = 5 * time.Second
@@ -66,6 +68,7 @@ type precondition func(*agentInfo) string
 var allChecks = []check{
 	{name: "agent", diagnose: checkAgent},
 	{name: "config", needs: []precondition{needsConfigFiles}, diagnose: checkConfig},
+	{name: "reload", needs: []precondition{needsAgent}, diagnose: checkReload},
 	{name: "catalog", needs: []precondition{needsAgent, needsActiveServer}, diagnose: checkCatalog},
 	{name: "connections", needs: []precondition{needsAgent}, diagnose: checkConnections},
 	{name: "callers", needs: []precondition{needsAgent}, diagnose: checkCallers},

@@ -136,14 +136,13 @@ func (c *cluster) launch(h *host) {
 		Paths: []string{h.configDir()}, Flags: object{"data_dir": h.dataDir()},
 		HostAddrs: func() ([]netip.Addr, error) { return []netip.Addr{addr}, nil },
 	}
-	load := func() (config.Config, error) { return config.Load(options) }
-	cfg, err := load()
+	cfg, err := config.Start(options.Load, config.ReadFiles(options.Paths))
 	if err != nil {
 		broken("every agent starts", "%s refuses its configuration: %v", h.Label, err)
 	}
 	h.process, h.gone, h.disk = h.machine.Start(), new(atomic.Bool), &faultyDisk{dir: filepath.Join(h.dataDir(), "raft"), tally: c.tally, dc: h.Datacenter}
 	h.agent, err = agent.New(cfg, agent.Options{
-		Version: "0.0.0-test", LogOutput: agentLog{c.log, h.Label, h.gone}, LoadConfig: load, Network: h.process, OpenRaftBackend: h.disk.open,
+		Version: "0.0.0-test", LogOutput: agentLog{c.log, h.Label, h.gone}, LoadConfig: options.Load, Network: h.process, OpenRaftBackend: h.disk.open,
 	})
 	if err == nil {
 		err = h.agent.Start()

@@ -78,7 +78,15 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 		printName(w, &e.Names[i], i > 0, verbose)
 	}
 	fmt.Fprintln(w)
-	console.Table(w, slices.Concat(deliveryRows(e), biasRows(e), recoveryRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+	console.Table(w, slices.Concat(deliveryRows(e), biasRows(e), recoveryRows(e), fileRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+}
+
+// fileRows says that the agent does not run with what its config files say.
+func fileRows(e *api.Explanation) [][]string {
+	if e.Agent.Files == "" {
+		return nil
+	}
+	return [][]string{{"Config files:", e.Agent.Files}}
 }
 
 // biasRows says which address of a service glibc on this host prefers.

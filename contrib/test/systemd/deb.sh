@@ -45,6 +45,11 @@ configure "\"ports\": {\"http\": -2}, $(service 82)"
 ! systemctl reload muster 2>/dev/null || fail 'the reload of an invalid configuration succeeded'
 [ "$(query_web)" = 192.0.2.81 ] || fail 'the invalid configuration took effect'
 await 30 'the journal has the error' logged_error 'ports.http'
+
+step 'an upgrade does not restart the agent into wrong settings'
+running=$(systemctl show -p MainPID muster)
+dpkg -i /packages/new/*.deb 2>&1 | has 'NOT restarted' || fail 'the package does not say so'
+[ "$(systemctl show -p MainPID muster)" = "$running" ] || fail 'the agent was restarted'
 configure "$(service 80)"
 systemctl restart muster
 

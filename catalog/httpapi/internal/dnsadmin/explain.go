@@ -58,6 +58,9 @@ func (h *handlers) explain(r *endpoint.Request) (endpoint.Response, error) {
 			Withheld: fmt.Sprintf("the token lacks agent:read on %q", e.Agent.Node),
 		}
 	}
+	if e.Agent.Files != "" && r.Check(acl.Agent, acl.Read, e.Agent.Node) != nil && !r.ReportOnly() {
+		e.Agent.Files = "they differ from what the agent runs with; the details need agent:read"
+	}
 	if len(e.Answer) == 0 {
 		if why := h.invalidNameReason(r, name); why != "" {
 			e.Reason = why

@@ -14,6 +14,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/dns/resolve"
 	"muster/dns/server"
 	"muster/dns/update"
@@ -31,6 +32,7 @@ type Explainer struct {
 	Probes        *probes.Runner
 	Registrations httpapi.Registrations
 	Sources       *Sources
+	Files         *configfiles.Status
 }
 
 // Explain implements httpapi.Explainer. A name without a dot is short for a service in the agent's domain.
@@ -54,6 +56,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 		Agent: api.ExplainedAgent{
 			Node: cfg.NodeName, Datacenter: cfg.Datacenter, Version: x.Version,
 			CopyOf: ans.Copy.Datacenter, Ready: e.Ready, Index: e.Index, Age: e.Age.String(),
+			Files: x.Files.Summary(),
 		},
 	}
 	out.Forwarding, out.Recursors = forwarding(x.DNS.ExplainForwarding(&e))

@@ -15,6 +15,7 @@ import (
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
+	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/federation"
 	"muster/cmd/internal/logging"
 	"muster/consensus/certs"
@@ -39,6 +40,7 @@ type Reporter struct {
 	Syncer               *local.Syncer
 	Probes               *probes.Runner
 	Sources              *Sources
+	Files                *configfiles.Status
 	DNS                  *dns.Handler   // nil: DNS is off
 	Enforcer             *auth.Enforcer // nil: ACLs are off
 	HTTPSCerts, DNSCerts *certs.Store   // nil: none
@@ -69,6 +71,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			"ready": strconv.FormatBool(rp.Node.Ready()),
 			"age":   rp.Node.Age().Round(time.Millisecond).String(),
 		},
+		"config":      rp.Files.Stats(),
 		"callers":     rp.callerStats(),
 		"storage":     rp.storageStats(),
 		"differences": rp.differenceStats(),

@@ -1,0 +1,178 @@
+// Package configfiles keeps track of whether an agent runs with what its config files say, and reports it if not.
+package configfiles
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"muster/catalog/pkg/longlock"
+	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/config"
+	"muster/cmd/internal/terminal"
+)
+
+// Status knows the mistakes of the last start or reload. It is safe for concurrent use.
+type Status struct {
+	Config func() *config.Config // the running configuration
+	Load   config.Loader
+	Logger *slog.Logger
+
+	mistakes atomic.Pointer[[]string]
+	lastLook atomic.Pointer[look]
+	saveMu   longlock.Mutex
+	unsaved  bool // the last save has failed
+}
+
+// look is a reading of the files, and the error of loading it.
+type look struct {
+	files *config.Files
+	err   error
+}
+
+// Started takes over the mistakes with which the agent has started, and saves the accepted files.
+func (s *Status) Started() {
+	if o := s.Config().Origin; o != nil && len(o.Mistakes) > 0 {
+		s.mistakes.Store(&o.Mistakes)
+		for _, m := range o.Mistakes {
+			s.Logger.Error("the agent starts although a service file is wrong", "problem", m)
+		}
+		for _, line := range o.Substitutes() {
+			s.Logger.Warn("configuration", "warning", line)
+		}
+	}
+	s.save()
+}
+
+// Reloaded takes the result of a reload.
+func (s *Status) Reloaded(err error) {
+	if err == nil {
+		s.mistakes.Store(nil)
+		s.save()
+		return
+	}
+	mistakes := problemsIn(err)
+	s.mistakes.Store(&mistakes)
+	for _, m := range mistakes {
+		s.Logger.Error("configuration not reloaded", "problem", m)
+	}
+}
+
+func problemsIn(err error) []string { return strings.Split(strings.TrimSpace(err.Error()), "\n") }
+
+// save only logs a failure, because the agent runs well without the copy.
+func (s *Status) save() {
+	s.saveMu.Lock()
+	defer s.saveMu.Unlock()
+	err := s.Config().SaveAccepted()
+	if err != nil && !s.unsaved {
+		s.Logger.Warn("a start with a wrong service file would use older definitions; the agent keeps trying", "error", err)
+	}
+	s.unsaved = err != nil
+}
+
+func (s *Status) isUnsaved() bool {
+	s.saveMu.Lock()
+	defer s.saveMu.Unlock()
+	return s.unsaved
+}
+
+// Mistakes returns the mistakes of the last start or reload.
+func (s *Status) Mistakes() []string {
+	if m := s.mistakes.Load(); m != nil {
+		return *m
+	}
+	return nil
+}
+
+const (
+	saveRetry      = 10 * time.Second
+	remindInterval = 10 * time.Minute
+)
+
+// Run repeats a save that has failed, and reminds of mistakes in the log, until ctx ends.
+func (s *Status) Run(ctx context.Context) {
+	for reminded := time.Now(); wait.Sleep(ctx, saveRetry) == nil; {
+		if s.isUnsaved() {
+			s.save()
+		}
+		switch m := s.Mistakes(); {
+		case len(m) == 0:
+			reminded = time.Now()
+		case time.Since(reminded) >= remindInterval:
+			s.Logger.Error("the config files are still not in use: correct them, and reload", "mistakes", len(m), "first", m[0])
+			reminded = time.Now()
+		}
+	}
+}
+
+// changes returns the files that differ from those in use, and why they would be refused.
+func (s *Status) changes() (changed []string, err error) {
+	origin := s.Config().Origin
+	if origin == nil {
+		return nil, nil
+	}
+	last := s.lastLook.Load()
+	if last == nil {
+		last = &look{files: origin.Files}
+	}
+	now := &look{files: last.files.Again(), err: last.err}
+	if len(now.files.Changed(last.files)) > 0 {
+		_, now.err = s.Load(now.files)
+	}
+	s.lastLook.Store(now)
+	if changed = now.files.Changed(origin.Files); len(changed) == 0 {
+		return nil, nil
+	}
+	return changed, now.err
+}
+
+// Stats returns the group "config" of `muster info`. It looks at the files.
+func (s *Status) Stats() map[string]string {
+	mistakes := s.Mistakes()
+	out := map[string]string{"mistakes": strconv.Itoa(len(mistakes))}
+	if len(mistakes) > 0 {
+		out["first_mistake"] = mistakes[0]
+	}
+	changed, err := s.changes()
+	if len(changed) > 0 {
+		out["changed_files"] = someOf(changed)
+	}
+	if err != nil {
+		out["next_mistake"] = problemsIn(err)[0]
+	}
+	return out
+}
+
+// Summary says in a few words why the agent does not run with what the files say, or is "". It looks at the files.
+func (s *Status) Summary() string {
+	switch changed, err := s.changes(); {
+	case err != nil:
+		return "not in use because of a mistake: " + problemsIn(err)[0]
+	case len(changed) > 0:
+		return "changed since the last reload: " + someOf(changed)
+	case len(s.Mistakes()) > 0:
+		return "the last start or reload found a mistake: " + s.Mistakes()[0]
+	}
+	return ""
+}
+
+// Headline returns the start of the agent's status line, or "" if there is no mistake.
+func (s *Status) Headline() string {
+	m := s.Mistakes()
+	if len(m) == 0 {
+		return ""
+	}
+	return terminal.Count(len(m), "mistake") + " in the config files (" + terminal.OneLine(m[0]) + "); "
+}
+
+func someOf(paths []string) string {
+	const shown = 5
+	if len(paths) > shown {
+		return strings.Join(paths[:shown], ", ") + " and " + strconv.Itoa(len(paths)-shown) + " more"
+	}
+	return strings.Join(paths, ", ")
+}

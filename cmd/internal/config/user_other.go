@@ -1,0 +1,10 @@
+//go:build !linux
+
+package config
+
+import "io/fs"
+
+// owner is the user and the group of a file. They are known only on Linux.
+type owner struct{ uid, gid uint32 }
+
+func ownerOf(fs.FileInfo) owner { return owner{} }

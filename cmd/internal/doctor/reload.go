@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strconv"
+
+	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
+)
+
+// checkReload finds out whether the agent runs with what its config files say.
+func checkReload(_ context.Context, c *agentInfo) []Finding {
+	return evaluateReload(c.self.Stats["config"])
+}
+
+func evaluateReload(stats map[string]string) []Finding {
+	const repair = "correct the files, and run `muster reload`. `muster validate` and the log list all mistakes"
+	mistakes, err := strconv.Atoi(stats["mistakes"])
+	switch changed := stats["changed_files"]; {
+	case err != nil:
+		return skip("this version of the agent does not tell")
+	case stats["next_mistake"] != "":
+		return fail(repair, "the agent cannot use the changes of %s: %s", changed, stats["next_mistake"])
+	case mistakes > 0:
+		return fail(repair, "the last start or reload found %s: %s", terminal.Count(mistakes, "mistake"), stats["first_mistake"])
+	case changed != "":
+		return warn("run `muster reload`", "changed since the last reload: %s", changed)
+	}
+	return ok("the agent runs with its present config files")
+}
+
+// needsDefaultDir reports whether only the default directory can tell why no agent answers.
+func (c *agentInfo) needsDefaultDir() bool {
+	if _, unreachable := errors.AsType[*client.UnreachableError](c.agentErr); !unreachable || len(c.Paths) > 0 {
+		return false
+	}
+	_, err := os.Stat(c.DefaultDir)
+	return err == nil
+}
+
+// readDefaultDir has a timeout of its own, because a hung agent may have used up that of ctx.
+func readDefaultDir(ctx context.Context, p Target) configFiles {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.Timeout)
+	defer cancel()
+	return readConfigFiles(ctx, []string{p.DefaultDir})
+}
