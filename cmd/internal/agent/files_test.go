@@ -1,10 +1,14 @@
 package agent
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"muster/catalog/pkg/testwait"
 )
 
 // reloads checks the status of a reload over HTTP, and a part of its reply.
@@ -72,5 +76,43 @@ func TestAcceptedFilesThatCannotBeSavedStopNothing(t *testing.T) {
 	a.reloads(200, "+1 service")
 	if n := strings.Count(a.log.String(), "save the accepted config files"); n != 1 {
 		t.Errorf("the log names the failure %d times", n)
+	}
+}
+
+func TestReloadNamesServicesThatDNSLacks(t *testing.T) {
+	a := startAgent(t, "", nil)
+	a.write("a.json", `{"services": [{"name": "web", "address": "10.0.0.311"}, {"name": "my.api"}], "session_ttl_min": "1s"}`)
+	a.reloads(200, "\nWarning: session_ttl_min: without effect")
+	a.reloads(200, `"10.0.0.311" is not an IP address, and DNS leaves it out of service "web"`)
+	a.reloads(200, `"my.api"`)
+	if reply, err := a.Reload(); err != nil || strings.Count(reply, "\nWarning: ") != 2 {
+		t.Errorf("other warnings are repeated: %q, %v", reply, err)
+	}
+}
+
+func TestReloadNamesServicesThatACLsRefuse(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"acl.json": `{"acl": {"enabled": true, "default_policy": "deny", "tokens": {"initial_management": "root"}}}`})
+	a.write("a.json", `{"services": [{"name": "web"}, {"name": "db", "token": "root"}]}`)
+	testwait.Equal(t, "the refused services", "web", func() string {
+		reply, _ := a.Reload()
+		return strings.Join(regexp.MustCompile(`web|db`).FindAllString(reply, -1), " ")
+	})
+}
+
+func TestAutoReloadFollowsAConfigMap(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"a.json": `{"auto_reload_config": true}`})
+	in := func(name string) string { return filepath.Join(a.dir, name) }
+	for i, address := range []string{"192.0.2.1", "192.0.2.2"} {
+		version := "..v" + address
+		err := os.Mkdir(in(version), 0o700)
+		a.write(version+"/web.json", `{"service": {"name": "web", "address": "`+address+`"}}`)
+		err = errors.Join(err, os.Symlink(version, in("..new")), os.Rename(in("..new"), in("..data")))
+		if i == 0 {
+			err = errors.Join(err, os.Symlink("..data/web.json", in("web.json")))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.resolves(version, "web.service.consul", address)
 	}
 }

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"reflect"
 	"slices"
@@ -9,7 +11,9 @@ import (
 	"muster/catalog"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/certstore"
+	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/terminal"
 	"muster/consensus/certs"
 )
 
@@ -18,28 +22,66 @@ import (
 // restart keep their running values.
 //
 // It returns one line for the operator: what changed, which keys wait for a restart, and which files were skipped.
+// Each warning follows on a line of its own.
 // After an error nothing has changed, and the error lists every problem of the configuration.
 func (a *Agent) Reload() (string, error) {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
-	origin := a.config().Origin
-	if a.opts.LoadConfig == nil || origin == nil {
+	old := a.config()
+	if a.opts.LoadConfig == nil || old.Origin == nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
 	}
 	var changed string
-	next, err := a.opts.LoadConfig(origin.Files.Afresh())
+	next, err := a.opts.LoadConfig(old.Origin.Files.Afresh())
 	if err == nil {
-		changed, err = a.apply(next)
+		changed, err = a.apply(next, a.zones)
 	}
 	a.files.Reloaded(err)
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
-	return changed, nil
+	lines := []string{terminal.OneLine(changed)}
+	for _, w := range a.reloadWarnings(old, &next) {
+		lines = append(lines, "Warning: "+terminal.OneLine(w))
+	}
+	return strings.Join(lines, "\n"), nil
 }
 
-// apply makes a configuration the running one, all or nothing. The caller holds reloadMu.
-func (a *Agent) apply(next config.Config) (string, error) {
+// reloadWarnings returns the warnings that are new, and one for each service that DNS lacks.
+func (a *Agent) reloadWarnings(old, next *config.Config) []string {
+	warnings := slices.DeleteFunc(slices.Clone(next.Warnings), func(w string) bool {
+		known := slices.Contains(old.Warnings, w) || strings.Contains(w, ": skipped: ") // the first line has those
+		return known && !slices.Contains(next.NotInDNS, w)
+	})
+	if a.enforcer == nil || !a.node.Ready() {
+		return warnings
+	}
+	snap := a.node.State.Snapshot()
+	for _, s := range next.Services {
+		tokens := a.enforcer.Tokens()
+		if a.enforcer.DeniesService(snap, cmp.Or(string(s.Token), tokens.ForServices()), s.Name) {
+			warnings = append(warnings, fmt.Sprintf("DNS leaves out service %q, because ACLs refuse its registration. "+
+				"Give it a token that may write it; an enrolled host's own token writes only the services of its invitation", s.Name))
+		}
+	}
+	return warnings
+}
+
+// followFiles applies changes of the files until ctx ends.
+func (a *Agent) followFiles(ctx context.Context) {
+	f := &configfiles.Follower{Status: a.files, Lock: &a.reloadMu, Apply: func(next config.Config) error {
+		zones := a.zones
+		if reflect.DeepEqual(a.config().DNSConfig(), next.DNSConfig()) {
+			zones = nil // they would take the hosts file as it is, and a script may be rewriting it
+		}
+		_, err := a.apply(next, zones)
+		return err
+	}}
+	f.Run(ctx)
+}
+
+// apply makes a configuration the running one, all or nothing. zones get its DNS settings. The caller holds reloadMu.
+func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 	old, asWritten := a.config(), next
 	next.PendingRestart = config.KeepFixed(old, &next)
 	if err := certstore.CheckDomain(old, &next); err != nil {
@@ -53,14 +95,14 @@ func (a *Agent) apply(next config.Config) (string, error) {
 		return "", fmt.Errorf("the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.
-	for _, z := range a.zones {
+	for _, z := range zones {
 		if err := z.Reload(a.dnsConfig(&next)); err != nil {
 			return "", err
 		}
 	}
 	diff, err := a.store.LoadConfig(next.Services, next.Checks)
 	if err != nil {
-		for _, z := range a.zones {
+		for _, z := range zones {
 			_ = z.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
 		}
 		return "", err

@@ -89,6 +89,9 @@ func (a *Agent) Start() error {
 	if !a.copied {
 		a.background("remote execution", a.runRemoteExec)
 	}
+	if cfg := a.config(); cfg.AutoReload && cfg.Origin != nil {
+		a.background("automatic reload", a.followFiles)
+	}
 	if a.opts.HostAddrs != nil {
 		a.background("address watch", a.watchAddress)
 	}

@@ -128,6 +128,8 @@ type Config struct {
 	Services []catalog.ServiceDefinition // valid and with unique IDs, but not normalized
 	Checks   []catalog.CheckDefinition   // top-level checks; valid and unique, but not normalized
 
+	// AutoReload applies changes of the config files and certificates without a reload.
+	AutoReload bool `key:"auto_reload_config" reload:"no"`
 	// StrictServiceFiles makes a mistake in a service file stop the start, like one in settings; see [Start]. Not in Consul.
 	StrictServiceFiles bool `key:"strict_service_files"`
 	// Origin says which files the configuration comes from. It is nil after the function [Load].
@@ -143,6 +145,8 @@ type Config struct {
 	PendingRestart []string
 	// Warnings are one-line messages for the operator that do not prevent a start.
 	Warnings []string
+	// NotInDNS are those of the Warnings that name a service which DNS lacks.
+	NotInDNS []string
 	// Skipped lists the files in config directories that were not read because of their names, each with the reason.
 	Skipped []string
 }

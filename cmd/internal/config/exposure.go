@@ -168,6 +168,11 @@ func unauthenticated(listen []string, endpoint certs.Config) []string {
 	return listen
 }
 
+// needsToken reports whether ACLs deny a request that brings no token.
+func (c *Config) needsToken() bool {
+	return c.ACL.Enabled && c.ACL.DefaultPolicy == "deny" && !c.ACL.ReportOnly && c.ACL.Tokens.Default == ""
+}
+
 // warnExposure warns about HTTP and DNS listeners that anyone can reach, because they do not authenticate connections.
 func (b *builder) warnExposure() {
 	c := &b.cfg
@@ -184,7 +189,8 @@ func (b *builder) warnExposure() {
 			if err != nil || ap.Addr().IsLoopback() {
 				continue
 			}
-			if a := ap.Addr(); a.IsUnspecified() || isPublic(a) {
+			guarded := strings.HasPrefix(s.what, "HTTP") && c.needsToken()
+			if a := ap.Addr(); !guarded && (a.IsUnspecified() || isPublic(a)) {
 				b.warn(fmt.Sprintf("%s listens on %s: everyone who can reach this machine may use it", s.what, text))
 			}
 			if strings.HasPrefix(s.what, "HTTP") && c.EnableScriptChecks {

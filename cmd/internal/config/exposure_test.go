@@ -32,3 +32,18 @@ func TestValidateWarnsOfWildcard(t *testing.T) {
 		t.Errorf("warnings %q, problems %v", warnings, problems)
 	}
 }
+
+func TestOpenHTTPIsAWarningUnlessACLsDeny(t *testing.T) {
+	for acl, want := range map[string]bool{
+		`"enabled": false, "default_policy": "deny"`:                            true,
+		`"enabled": true, "default_policy": "allow"`:                            true,
+		`"enabled": true, "default_policy": "deny", "report_only": true`:        true,
+		`"enabled": true, "default_policy": "deny", "tokens": {"default": "x"}`: true,
+		`"enabled": true, "default_policy": "deny"`:                             false,
+	} {
+		warnings, problems := Validate([]string{write(t, file{"a.json", `{"addresses": {"http": "0.0.0.0"}, "acl": {` + acl + `}}`})})
+		if got := strings.Contains(strings.Join(warnings, "\n"), "HTTP listens on"); got != want || len(problems) > 0 {
+			t.Errorf("%s: warnings %q, problems %v", acl, warnings, problems)
+		}
+	}
+}

@@ -72,6 +72,7 @@ var Flags = []Flag{
 	{"log-rotate-duration", "log_rotate_duration", "start a new log file after `TIME`", "24h"},
 	{"log-rotate-max-files", "log_rotate_max_files", "keep `N` older log files", "0, all"},
 	{"syslog", "enable_syslog", "also log to syslog", ""},
+	{"auto-reload-config", "auto_reload_config", "reload when config files or certificates change", ""},
 	{"pid-file", "pid_file", "write the process id to `FILE`", ""},
 	{"ui", "ui", "serve the web UI", ""},
 	{"ui-dir web-ui", "ui_dir", "serve `DIR` instead of the built-in web UI", ""},
@@ -154,7 +155,6 @@ type ForeignFlag struct {
 
 // ForeignFlags are the Consul flags that muster lacks. Existing compose files and systemd units have them.
 var ForeignFlags = []ForeignFlag{
-	{"auto-reload-config", "auto_reload_config", true},
 	{"check_output_max_size", "check_output_max_size", false},
 	{"config-format", "", false}, // the format is detected from the content
 	{"default-query-time", "default_query_time", false},

@@ -172,7 +172,6 @@ var foreignGroups = []foreignGroup{
 		telemetry.circonus_check_id telemetry.circonus_check_instance_id telemetry.circonus_check_search_tag telemetry.circonus_check_tags
 		telemetry.circonus_submission_interval telemetry.circonus_submission_url`, advice: hasMetrics},
 	{keys: `ui_config.content_path ui_content_path`, advice: oneUI},
-	{keys: `auto_reload_config`, advice: "changed files are read on `muster reload` or SIGHUP"},
 	{keys: `default_query_time max_query_time`, advice: "blocking queries wait 5m unless they say otherwise, and 10m at most"},
 	{keys: autoEncryptKey, advice: "fetches no certificate here: run `muster enroll` on this host, or set verify_outgoing, cert_file and key_file"}, // see builder.autoEncrypt
 	{keys: `auto_config auto_encrypt.allow_tls`, advice: "hosts get their certificates and settings with `muster enroll`"},
@@ -236,11 +235,12 @@ var onceForeign = strings.Fields(`acl.enabled acl.default_policy acl.down_policy
 	acl.enable_token_persistence acl.enable_token_replication acl.policy_ttl acl.role_ttl acl.token_ttl acl.tokens
 	acl_datacenter primary_datacenter auto_encrypt translate_wan_addrs http_config.response_headers
 	advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan_ipv4 advertise_addr_wan_ipv6
-	service.ports service.token check.token watch.token limits.request_limits
+	auto_reload_config service.ports service.token check.token watch.token limits.request_limits
 	enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
 
 // onceIgnored are keys that a release accepted with any value. A wrong one does not keep the agent from starting.
-var onceIgnored = strings.Fields(`primary_datacenter enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
+var onceIgnored = strings.Fields(`auto_reload_config primary_datacenter
+	enable_syslog syslog_facility log_file log_rotate_bytes log_rotate_duration log_rotate_max_files`)
 
 func wasIgnored(key string) bool {
 	return slices.ContainsFunc(onceIgnored, func(name string) bool { return decode.Fold(name) == decode.Fold(key) })

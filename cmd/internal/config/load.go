@@ -83,11 +83,13 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 }
 
 // Validate checks config files like Load, but skips what depends on flags or on the machine that the agent will run on.
+// Run by root, it also reports the files that the agent's user cannot read.
 func Validate(paths []string) (warnings []string, problems decode.Problems) {
 	b := newBuilder(LoadOptions{Paths: paths})
 	b.validateOnly = true
 	b.build()
 	b.portClashes()
+	b.checkAccess(paths)
 	return b.warnings, b.sorted()
 }
 

@@ -104,12 +104,14 @@ func (b *builder) service(s *source, p located[catalog.ServiceDefinition], servi
 	b.cfg.Services = append(b.cfg.Services, def)
 	decoded := !s.invalid(p.at)
 	b.definition(s, p.at, decoded, def.Validate())
-	b.checkMistypedIP(s, p.at+".address", def.Address)
+	b.checkMistypedIP(s, p.at+".address", def.Name, def.Address)
 	for _, name := range sortedKeys(def.TaggedAddresses) {
-		b.checkMistypedIP(s, p.at+".tagged_addresses."+name+".address", def.TaggedAddresses[name].Address)
+		b.checkMistypedIP(s, p.at+".tagged_addresses."+name+".address", def.Name, def.TaggedAddresses[name].Address)
 	}
 	if err := catalog.ValidServiceName(def.Name); err != nil && def.Name != "" && s.pos.Has(p.at+".name") {
-		b.warn(s.pos.Problem(p.at+".name", err.Error()+"; the service can be found only over HTTP").Error())
+		warning := s.pos.Problem(p.at+".name", err.Error()+"; the service can be found only over HTTP").Error()
+		b.warn(warning)
+		b.cfg.NotInDNS = append(b.cfg.NotInDNS, warning)
 	}
 	normal := def.Normalize()
 	own := b.claim(services, "service id", normal.ID, s, idPath(s, p.at))
@@ -171,11 +173,12 @@ func (b *builder) check(s *source, p located[catalog.CheckDefinition], checks cl
 
 // checkMistypedIP reports an address that can only be a mistyped IP address. The agent still starts, because earlier
 // releases took it for a host name.
-func (b *builder) checkMistypedIP(s *source, at, address string) {
+func (b *builder) checkMistypedIP(s *source, at, service, address string) {
 	if catalog.MistypedIP(address) {
-		p := s.problem(at, fmt.Sprintf("%q is not an IP address, and DNS leaves it out", address))
+		p := s.problem(at, fmt.Sprintf("%q is not an IP address, and DNS leaves it out of service %q", address, service))
 		p.Tolerated = true
 		b.problems = append(b.problems, p)
+		b.cfg.NotInDNS = append(b.cfg.NotInDNS, p.Error())
 	}
 }
 

@@ -171,6 +171,7 @@ var actions = map[string]map[string]action{
 		"kill":       (*cluster).stop,           // At
 		"power-cut":  (*cluster).stop,           // At
 		"bounce":     (*cluster).bounce,         // At stops as Value says, and is back at once
+		"typo":       (*cluster).typo,           // the same, while all its service files are wrong
 		"pause":      (*cluster).pause,          // At
 		"disk":       (*cluster).breakDisk,      // At; Value is slow, hung or full
 		"partition":  (*cluster).partition,      // between At and To, or all others

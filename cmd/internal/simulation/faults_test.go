@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -45,6 +47,25 @@ func (c *cluster) bounce(s plan.Step) bool {
 	c.registered(h)
 	c.disturbed()
 	return true
+}
+
+// typo restarts an agent while its service files are cut off, and a new one has a misspelt key. No answer may change.
+func (c *cluster) typo(s plan.Step) bool {
+	h := c.answering(s.At)
+	if h == nil {
+		return false
+	}
+	added := filepath.Join(h.configDir(), "typo.json")
+	must(os.WriteFile(added, []byte(`{"service": {"name": "web", "id": "typo", "prot": 80}}`), 0o600))
+	defer func() { must(os.Remove(added)) }()
+	for id := range h.files {
+		path := filepath.Join(h.configDir(), id+".json")
+		text, err := os.ReadFile(path)
+		must(err)
+		must(os.WriteFile(path, text[:len(text)/2], 0o600))
+		defer func() { must(os.WriteFile(path, text, 0o600)) }()
+	}
+	return c.bounce(s)
 }
 
 func (c *cluster) pause(s plan.Step) bool {

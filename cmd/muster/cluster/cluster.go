@@ -7,11 +7,13 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
+	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )
 
@@ -77,9 +79,13 @@ func (s *commandSet) reloadCommand() *cli.Command {
 		Usage: "reload the agent's configuration",
 		Flags: console.AgentFlags(),
 		Action: s.ControlAction(func(c *cli.Context, agent *client.Client) error {
-			changes, err := agent.Reload(c.Context)
+			reply, err := agent.Reload(c.Context)
 			if err != nil {
 				return err
+			}
+			changes, warnings, _ := strings.Cut(reply, "\n")
+			if warnings != "" {
+				fmt.Fprintln(s.Stderr, terminal.Printable(warnings))
 			}
 			if changes != "" {
 				changes = ": " + changes

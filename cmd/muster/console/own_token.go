@@ -9,12 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+
+	"muster/cmd/internal/config"
 )
 
 // The package's directories.
 const (
-	ConfigDir = "/etc/muster.d"
-	DataDir   = "/var/lib/muster"
+	ConfigDir = config.PackageConfigDir
+	DataDir   = config.PackageDataDir
 )
 
 // Files in a config directory that `muster init` and `muster enroll` write.

@@ -131,13 +131,14 @@ func (h *handlers) agentSources(*endpoint.Request) (endpoint.Response, error) {
 	return endpoint.JSON(sources), nil
 }
 
-// agentReload reloads the configuration and responds with a summary of the changes.
+// agentReload reloads the configuration and responds with a summary of the changes, and a line for each warning.
 func (h *handlers) agentReload(r *endpoint.Request) (endpoint.Response, error) {
 	changed, err := h.Agent.Reload(r.Context())
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	return endpoint.Text(endpoint.OneLine(changed)), nil
+	const warning = "\nWarning: "
+	return endpoint.Text(strings.Join(convert.Each(strings.Split(changed, warning), endpoint.OneLine), warning)), nil
 }
 
 func (h *handlers) agentLeave(r *endpoint.Request) (endpoint.Response, error) {

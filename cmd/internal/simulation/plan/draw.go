@@ -57,6 +57,7 @@ var uses = []choice{
 	{2, nil, (*drawer).failOver},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
+	{2, nil, func(d *drawer) { d.onHost(Step{Do: "typo", Value: one(d, "stop", "kill")}) }},
 	{3, nil, func(d *drawer) { d.onHost(Step{Do: "configure", Settings: d.settings()}) }},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "move"}) }},
 	{4, nil, func(d *drawer) {
