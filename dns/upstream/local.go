@@ -1,17 +1,13 @@
 package upstream
 
 import (
-	"bytes"
 	"errors"
 	"iter"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
-
-	"muster/dns/internal/wire"
 )
 
 // specialTTL is the TTL of answers for special names, in seconds. They never change.
@@ -78,97 +74,13 @@ func addressRecords(q Question, ttl uint32, addrs ...netip.Addr) (records []dns.
 	return records
 }
 
-// hosts is what a hosts file says. Its keys are lower-case names in wire format. It is immutable, and nil has no names.
-type hosts struct {
-	addrs    map[string][]netip.Addr
-	pointers map[string]string // the first name of each address, by its reverse name
-	file     os.FileInfo       // when it was read; nil if that failed
-	err      error
-}
-
-// answer answers A, AAAA and PTR questions. A name without an address of the type has none: the upstream's would lead
-// programs past the file. The TTL is 0, so that an edit takes effect at once.
-func (h *hosts) answer(q Question) (*dns.Msg, bool) {
-	if h == nil {
-		return nil, false
-	}
-	if addrs := h.addrs[string(q.name)]; addrs != nil && (q.qtype == dns.TypeA || q.qtype == dns.TypeAAAA) {
-		return &dns.Msg{Answer: addressRecords(q, 0, addrs...)}, true
-	}
-	if name := h.pointers[string(q.name)]; name != "" && q.qtype == dns.TypePTR {
-		return &dns.Msg{Answer: []dns.RR{&dns.PTR{Hdr: q.header(0), Ptr: name}}}, true
-	}
-	return nil, false
-}
-
-// has reports whether the file may answer a name.
-func (h *hosts) has(name []byte) bool {
-	return h != nil && (h.addrs[string(name)] != nil || h.pointers[string(name)] != "")
-}
-
-// readHosts returns the names of a hosts file, which are those from before if the file is unchanged. They also stay while
-// it cannot be read, because an editor may be replacing it.
-func (r *Resolver) readHosts(path string, before *hosts) *hosts {
-	if path == "" {
-		return nil
-	}
-	if before == nil {
-		before = &hosts{}
-	}
-	info, err := os.Stat(path)
-	if was := before.file; err == nil && was != nil && os.SameFile(was, info) && was.ModTime().Equal(info.ModTime()) && was.Size() == info.Size() {
-		return before
-	}
-	text, err := readText(path)
-	if err != nil {
-		if before.err == nil {
-			r.log.Warn("cannot read the hosts file, and keeps trying", "file", path, "error", err, "kept", len(before.addrs))
-		}
-		return &hosts{addrs: before.addrs, pointers: before.pointers, err: err}
-	}
-	h, skipped := parseHosts(text)
-	if h.file = info; len(skipped) > 0 {
-		r.log.Warn("hosts file has words that are no address or name, and they are skipped", "file", path, "count", len(skipped), "first", skipped[0])
-	}
-	return h
-}
-
-// parseHosts parses lines of an address and its names. It also returns the words that it cannot use.
-func parseHosts(text string) (h *hosts, skipped []string) {
-	h = &hosts{addrs: map[string][]netip.Addr{}, pointers: map[string]string{}}
-	for words := range wordsByLine(text, "#") {
-		addr, err := netip.ParseAddr(words[0])
-		if err != nil || addr.Zone() != "" {
-			skipped = append(skipped, words[0])
-			continue
-		}
-		addr = addr.Unmap()
-		reverse, _ := dns.ReverseAddr(addr.String()) // it is an address
-		pointer, _ := wireName(reverse)
-		for _, word := range words[1:] {
-			name, err := wireName(dns.Fqdn(word))
-			if err != nil || len(name) > wire.MaxName {
-				skipped = append(skipped, word)
-				continue
-			}
-			if lowerName(name); !slices.Contains(h.addrs[string(name)], addr) {
-				h.addrs[string(name)] = append(h.addrs[string(name)], addr)
-			}
-			if h.pointers[string(pointer)] == "" {
-				h.pointers[string(pointer)] = dns.Fqdn(word)
-			}
-		}
-	}
-	return h, skipped
-}
-
-// readText reads a regular file, without the byte order mark that some editors write.
+// readText reads a regular file, without the byte order mark that some editors write. CR also ends a line.
 func readText(path string) (string, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return "", errors.New("is not a regular file")
 	}
 	text, err := os.ReadFile(path)
-	return string(bytes.TrimPrefix(text, []byte("\ufeff"))), err
+	return strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r", "\n"), err
 }
 
 // wordsByLine yields the words of each line that has any. Each character of comment starts a comment, also within a word.

@@ -149,14 +149,14 @@ func (r *Resolver) reload(cfg Config) {
 	if was := r.routes.Load(); was.HostsFile == cfg.HostsFile {
 		names = was.hosts
 	}
-	names = r.readHosts(cfg.HostsFile, names)
+	names = r.readHosts(cfg.HostsFile, names, 0)
 	r.install(ctx, cfg, known, names)
 	if len(known) == 0 && names == nil {
 		return
 	}
 	r.spawn(func() {
 		for wait.SleepOrWake(ctx, fileInterval, nil) == nil {
-			known, names = r.readSources(ctx, &cfg, known), r.readHosts(cfg.HostsFile, names)
+			known, names = r.readSources(ctx, &cfg, known), r.readHosts(cfg.HostsFile, names, hostsSettleTime)
 			r.install(ctx, cfg, known, names)
 		}
 	})

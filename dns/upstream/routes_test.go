@@ -138,6 +138,9 @@ func TestHostsFileIsFollowed(t *testing.T) {
 				err = os.Remove(cfg.HostsFile)
 			}
 			time.Sleep(fileInterval + ms)
+			if c.want == "cache" {
+				time.Sleep(hostsSettleTime)
+			}
 			got := "nothing"
 			if _, hit := s.AnswerCached(make([]byte, 512), q.key()[:len(q.name)+2], false, true, time.Now()); hit {
 				got = "cache"

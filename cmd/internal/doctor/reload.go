@@ -12,7 +12,12 @@ import (
 
 // checkReload finds out whether the agent runs with what its config files say.
 func checkReload(_ context.Context, c *agentInfo) []Finding {
-	return evaluateReload(c.self.Stats["config"])
+	found := evaluateReload(c.self.Stats["config"])
+	if why := c.stat("config", "hosts_file_error"); why != "" {
+		found = append(found, fail("restore it, or remove dns_config.hosts_file. Until then the agent has only the names that it read before",
+			"the hosts file cannot be read: %s", why)...)
+	}
+	return found
 }
 
 func evaluateReload(stats map[string]string) []Finding {

@@ -101,6 +101,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		out["serf_lan"]["verdicts_paused"] = paused.Round(time.Millisecond).String()
 	}
 	if rp.DNS != nil {
+		if err := rp.DNS.Recursors().HostsFileError(); err != nil {
+			out["config"]["hosts_file_error"] = err.Error()
+		}
 		if records := rp.DNS.NotConfirmed(); len(records) > 0 {
 			out["dnssec"] = map[string]string{"not_confirmed": firstOf(records)}
 		}
