@@ -81,16 +81,33 @@ func (d *CheckDefinition) validateTimes(p *Problems) {
 	}
 }
 
-// validHostPort accepts host:port, and :port for this host.
+// validHostPort accepts host:port, and :port for this host. The port may have a name from /etc/services.
 func validHostPort(s string) error {
 	_, port, err := net.SplitHostPort(s)
 	if err != nil {
 		return Errorf(Invalid, "%q is not host:port", s)
 	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
+	n, err := strconv.Atoi(port)
+	switch {
+	case err != nil && !isPortName(port):
+		return Errorf(Invalid, "%q: port %q is neither a number nor a name in /etc/services", s, port)
+	case err == nil && (n < 1 || n > 65535):
 		return Errorf(Invalid, "%q: port %q is outside 1..65535", s, port)
 	}
 	return nil
+}
+
+func hasPortName(address string) bool {
+	_, port, _ := net.SplitHostPort(address) // validHostPort reports the error
+	_, err := strconv.Atoi(port)
+	return err != nil && isPortName(port)
+}
+
+func isPortName(name string) bool {
+	return slices.ContainsFunc([]string{"tcp", "udp"}, func(network string) bool {
+		n, err := net.LookupPort(network, name)
+		return err == nil && n > 0
+	})
 }
 
 // maxExpectBytes bounds an expect pattern. Matching time grows with its length.
@@ -276,6 +293,8 @@ func (d *CheckDefinition) ValidateObserved() Problems {
 				p.add(key, "other agents cannot probe a %s check; they can probe %s", s.kind, strings.Join(can, ", "))
 			case s.address != nil && strings.HasPrefix(s.address(d), ":"):
 				p.add(key, "%q has no host, so other agents would probe themselves; write host:port", s.address(d))
+			case s.address != nil && hasPortName(s.address(d)):
+				p.add(key, "%q: other agents may not know the port's name; write its number", s.address(d))
 			}
 		}
 	}

@@ -90,3 +90,25 @@ func TestPidFile(t *testing.T) {
 		}
 	}
 }
+
+func TestFileFromTheFutureMustStillChange(t *testing.T) {
+	def := &catalog.CheckDefinition{File: t.TempDir(), MaxAge: time.Minute}
+	start := time.Now()
+	var last lastChange
+	for _, c := range []struct {
+		date, now time.Duration // after start
+		want      catalog.Status
+	}{
+		{time.Hour, 0, catalog.Passing},
+		{time.Hour, 2 * time.Minute, catalog.Critical},
+		{time.Hour, time.Hour, catalog.Critical},
+		{2 * time.Hour, time.Hour, catalog.Passing},
+	} {
+		if err := os.Chtimes(def.File, start, start.Add(c.date)); err != nil {
+			t.Fatal(err)
+		}
+		if res := fileResult(def, &last, start.Add(c.now)); res.Status != c.want {
+			t.Errorf("dated %v, at %v: %v", c.date, c.now, res)
+		}
+	}
+}

@@ -34,6 +34,9 @@ func (d *decoder) read(to reflect.Value, v *hujson.Value, at path, read TextRead
 	}
 }
 
+// replacement is what HCL's escapes, such as \xff, become if their bytes are not UTF-8.
+const replacement = "\ufffd"
+
 func (d *decoder) scalar(to reflect.Value, v *hujson.Value, at path) {
 	if to.Type() == durationType {
 		d.duration(to, v, at)
@@ -46,6 +49,9 @@ func (d *decoder) scalar(to reflect.Value, v *hujson.Value, at path) {
 			return
 		}
 		to.SetString(text(v.Value))
+		if d.hcl && strings.Contains(to.String(), replacement) && !bytes.Contains(d.lines.text, []byte(replacement)) {
+			d.tolerate(v.StartOffset, at, `has an escape for a byte above 127, which becomes U+FFFD; write only UTF-8 text, such as "\u00e9"`)
+		}
 	case reflect.Bool:
 		if k := v.Value.Kind(); k != 't' && k != 'f' {
 			d.wants(v, at, "true or false")

@@ -121,3 +121,18 @@ func TestScriptOfATagRuleIsLocated(t *testing.T) {
 		t.Errorf("problems: %v", problems)
 	}
 }
+
+func TestTargetsAndDataOfChecks(t *testing.T) {
+	for keys, want := range map[string]string{
+		`tcp = "localhost:https"`:            "",
+		`tcp = "localhost:80o"`:              "neither a number nor a name",
+		`tcp = "db:https", observers = 3`:    "write its number",
+		`udp = ":53", send = "\x01\xc3\xa9"`: "",
+		`udp = ":53", send = "\x01\xff"`:     "check.send: has an escape for a byte above 127",
+	} {
+		got := validateText(`check { name = "c", interval = "1s", ` + keys + ` }`).sorted().Join("; ")
+		if (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: %q, want %q", keys, got, want)
+		}
+	}
+}
