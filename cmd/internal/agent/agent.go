@@ -84,7 +84,7 @@ type Agent struct {
 	opts      Options
 	started   time.Time
 	cfg       atomic.Pointer[config.Config] // replaced by Reload
-	files     *configfiles.Status
+	cfgFiles  *configfiles.Status
 	logs      *logging.Logger
 	metrics   *metrics.Registry
 	admission *admission.Control
@@ -290,7 +290,7 @@ func (a *Agent) StatusLine() (string, error) {
 			critical++
 		}
 	}
-	return a.files.Headline() + fmt.Sprintf("%s of %s, %s; index %d; %d services, %d checks (%d critical) of its own",
+	return a.cfgFiles.Headline() + fmt.Sprintf("%s of %s, %s; index %d; %d services, %d checks (%d critical) of its own",
 		role, cfg.Datacenter, place, a.node.State.Snapshot().Index, len(a.store.Instances()), len(checks), critical), nil
 }
 

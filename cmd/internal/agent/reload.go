@@ -36,7 +36,7 @@ func (a *Agent) Reload() (string, error) {
 	if err == nil {
 		changed, err = a.apply(next, a.zones)
 	}
-	a.files.Reloaded(err)
+	a.cfgFiles.Reloaded(err)
 	if err != nil {
 		return "", catalog.Errorf(catalog.Invalid, "reload: %w", err)
 	}
@@ -69,7 +69,7 @@ func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 
 // followFiles applies changes of the files until ctx ends.
 func (a *Agent) followFiles(ctx context.Context) {
-	f := &configfiles.Follower{Status: a.files, Lock: &a.reloadMu, Apply: func(next config.Config) error {
+	f := &configfiles.Follower{Status: a.cfgFiles, Lock: &a.reloadMu, Apply: func(next config.Config) error {
 		zones := a.zones
 		if reflect.DeepEqual(a.config().DNSConfig(), next.DNSConfig()) {
 			zones = nil // they would take the hosts file as it is, and a script may be rewriting it

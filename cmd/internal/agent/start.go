@@ -81,8 +81,8 @@ func (a *Agent) Start() error {
 		a.role.startDNS()
 	}
 	a.logDNSAddrs()
-	a.files.Started()
-	a.background("config files", a.files.Run)
+	a.cfgFiles.Started()
+	a.background("config files", a.cfgFiles.Run)
 	a.http.Start()
 	a.closers.add("watches", func() error { a.watches.Close(); return nil })
 	a.watches.Set(a.config().Watches)

@@ -35,7 +35,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		a.logs.Warn("configuration", "warning", w)
 	}
 
-	a.files = &configfiles.Status{Config: a.config, Load: a.opts.LoadConfig, Logger: a.logs.Logger}
+	a.cfgFiles = &configfiles.Status{Config: a.config, Load: a.opts.LoadConfig, Logger: a.logs.Logger}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
 	a.metrics.LimitNames(cfg.MaxMetricNames)

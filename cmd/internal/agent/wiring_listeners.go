@@ -72,7 +72,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Syncer:     a.syncer,
 		Probes:     a.runner,
 		Sources:    sources,
-		Files:      a.files,
+		Files:      a.cfgFiles,
 		Enforcer:   a.enforcer,
 		HTTPSCerts: a.certs.HTTPS,
 		DNSCerts:   a.certs.DNS,
@@ -96,7 +96,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	if a.dns != nil {
 		deps.DNS = &apibackend.Explainer{
 			Version: a.opts.Version, Node: a.node, DNS: a.dns, Syncer: a.syncer, Observer: a.observer, Registrations: a.registrar, Sources: sources,
-			Probes: a.runner, Files: a.files,
+			Probes: a.runner, Files: a.cfgFiles,
 		}
 	}
 	if err := a.role.buildServices(cfg, &deps); err != nil {
