@@ -45,19 +45,17 @@ type QueryAnswer struct {
 // datacenters last. It reads only from source.
 func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 	a := QueryAnswer{Service: q.Service.Service}
-	var firstSeen []Entry
-	fit, lost := q.Service.targets(home, source)
-	for i, target := range slices.Concat(fit, lost) {
+	try := func(target QueryTarget) (found bool) {
 		entries, err := source.Entries(target.Datacenter, target.Service)
 		if CodeOf(err) == NotFound {
-			continue
+			return false
 		}
-		if i > 0 {
+		if target != (QueryTarget{"", q.Service.Service}) {
 			a.Failovers++
 		}
 		if err != nil {
 			a.Unknown = err
-			continue
+			return false
 		}
 		a.Datacenter, a.Service, a.Seen = target.Datacenter, target.Service, entries
 		for _, e := range entries {
@@ -65,15 +63,20 @@ func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 				a.Found = append(a.Found, e)
 			}
 		}
-		if len(a.Found) > 0 {
+		return len(a.Found) > 0
+	}
+	if try(QueryTarget{"", q.Service.Service}) {
+		return a // before the other datacenters are read, so that a cached answer does not depend on them
+	}
+	local := a.Seen
+	fit, lost := q.Service.targets(home, source)
+	for i, target := range slices.Concat(fit, lost) {
+		if i > 0 && try(target) {
 			a.Lost, a.Unknown = i >= len(fit), nil
 			return a
 		}
-		if i == 0 {
-			firstSeen = entries
-		}
 	}
-	a.Datacenter, a.Service, a.Seen = "", q.Service.Service, firstSeen // the local instances best explain an empty answer
+	a.Datacenter, a.Service, a.Seen = "", q.Service.Service, local // the local instances best explain an empty answer
 	return a
 }
 

@@ -35,8 +35,8 @@ const (
 // Each worker has its own Cache, which is not safe for concurrent use. For each batch of queries the worker calls
 // Begin, then Answer for each query, then End.
 //
-// A response never outlives the rows it was made from. It is checked before each use, unless the catalog's
-// [state.Generation] is unchanged since the last check and it reads no other datacenter.
+// A response never outlives what it was made from. Its [resolve.Validity] is checked once in each batch that uses it. One
+// that read only local rows needs no check while the catalog's [state.Generation] is unchanged.
 type Cache struct {
 	h   *Handler
 	udp bool
@@ -48,13 +48,11 @@ type Cache struct {
 	seed      maphash.Seed
 
 	// State of the current batch.
-	set        *settings
+	inputs
 	view       resolve.View
-	serial     uint32          // SOA serial
-	access     *resolve.Access // permissions that the cached responses were made with
-	signing    *dnssec.Keys    // keys that they were signed with; nil if DNSSEC is off
+	serial     uint32 // SOA serial
 	now        time.Time
-	usable     bool   // the view is ready and fresh, so cached responses may be used
+	usable     bool   // the view is ready and not too old, so cached responses may be used
 	batch      uint64 // counts calls of Begin
 	validSince uint64 // batch in which generation was first seen; responses used since then are valid
 	generation state.Generation
@@ -69,13 +67,21 @@ type Cache struct {
 	scratch []byte                      // buffer for packing single records
 	large   []byte                      // buffer for oversized UDP replies; see answerLarge
 	text    [2 * wire.MaxErrorText]byte // buffers of extendedErrors
-	errors  [2 * (wire.ErrorSize + wire.MaxErrorText)]byte
+	errors  [3 * (wire.ErrorSize + wire.MaxErrorText)]byte
 	tally   *metrics.Tally
 	flushed time.Time
 	took    time.Duration // duration of the last batch
 
 	hitCells    map[uint32]int        // see hitCell
 	cookieCells [len(cookieNames)]int // metrics cells by cookie state
+}
+
+// inputs are what all responses depend on. A change of one clears the cache.
+type inputs struct {
+	set     *settings
+	access  *resolve.Access
+	signing *dnssec.Keys // nil if DNSSEC is off
+	stale   bool         // the view is older than Config.StaleAfter
 }
 
 // NewCache returns a cache for one worker, for UDP or for TCP. The memory limit is divided by the number of workers.
@@ -97,16 +103,17 @@ func (h *Handler) NewCache(udp bool, workers int) *Cache {
 func (c *Cache) Begin() {
 	set, view, before := c.h.current.Load(), c.h.src.View(), c.now
 	c.now, c.batch, c.pathLimits = time.Now(), c.batch+1, c.h.paths.Any()
-	c.usable = view.Ready && view.Age <= set.cfg.StaleAfter
+	usable, stale := set.resolver.Freshness(&view)
+	c.usable = usable
 	if set != c.set {
 		c.set = set
 		c.clear()
 	}
-	if !c.usable {
+	if !usable {
 		return
 	}
-	now := view.Snapshot.Generation()
-	if view.Access != c.access || view.Signing != c.signing || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
+	in, now := inputs{set, view.Access, view.Signing, stale}, view.Snapshot.Generation()
+	if in != c.inputs || !now.SameState(c.generation) || c.signing != nil && clockSetBack(before, c.now) {
 		c.clear()
 	}
 	if now != c.generation {
@@ -115,7 +122,7 @@ func (c *Cache) Begin() {
 		c.table.scheduleSweep(version - c.version)
 		c.version = version
 	}
-	c.view, c.serial, c.access, c.signing, c.generation = view, view.ZoneSerial(), view.Access, view.Signing, now
+	c.inputs, c.view, c.serial, c.generation = in, view, view.ZoneSerial(), now
 }
 
 // clear drops all responses.
@@ -129,7 +136,7 @@ func (c *Cache) End() {
 	c.view = resolve.View{}
 	c.took = time.Since(c.now)
 	if c.table.unswept > 0 {
-		c.table.sweepScheduled(c.validSince)
+		c.table.sweepScheduled(c.validSince, c.now)
 	}
 	if c.now.Sub(c.flushed) > flushInterval {
 		c.FlushMetrics()
@@ -175,17 +182,10 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	if !c.usable {
 		return 0, false
 	}
-	hash := maphash.Bytes(c.seed, q.wireKey())
-	if c.limited() {
-		hash = ^hash // a different answer needs a different slot
-	}
-	signs := c.wantsSignatures()
-	if signs {
-		hash ^= 1 // likewise
-	}
-	resp := c.find(hash, q.wireKey())
-	if resp == nil || signs && resp.renew.Before(c.now) {
-		if !signs {
+	v, hash := c.variant(), maphash.Bytes(c.seed, q.wireKey())
+	resp := c.find(hash ^ uint64(v))
+	if resp == nil {
+		if v&signedVariant == 0 {
 			if size, ok = c.deny(msg, client); ok {
 				return size, true
 			}
@@ -195,37 +195,82 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 			}
 			return c.deny(msg, client) // the slow path would send it unsigned too
 		}
-		if !c.building.allows(c.batch) {
-			return 0, false
-		}
-		path = metrics.Miss
-		if resp = c.compileShared(q); resp == nil {
-			return 0, false
-		}
-		c.store(hash, resp)
-	}
-	if resp.slow {
-		if resp.reason.Kind == resolve.NotInZone {
-			return c.forward(msg, client)
-		}
-		return 0, false
+		resp, path = c.miss(hash, v), metrics.Miss
 	}
 	var to replyParams
 	c.fillParams(&to, client)
-	to.text = q.edns.Present && resp.errors < resp.text && resolve.InNetworks(c.set.cfg.ExplainNetworks, client)
-	if int(resp.maxSize)+q.optSize(nil) >= to.limit {
-		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
-		if c.raiseLimit(&to, client) {
-			return c.answerLarge(msg, n, resp, path, &to, client)
+	if resp != nil && resp.completes && to.recursion && msg[2]&wire.BitRD != 0 {
+		if resp.instances >= c.h.large.minInstances {
+			return 0, false // it would be built again each second
+		}
+		v |= completedFor(q.edns.DO, msg[3]&wire.BitCD != 0)
+		if resp = c.find(hash ^ uint64(v)); resp == nil {
+			resp, path = c.miss(hash, v), metrics.Miss
 		}
 	}
-	if size = resp.write(msg, q, &to, &c.picker); size == 0 {
+	switch {
+	case resp == nil:
+		return 0, false
+	case resp.slow && resp.reason.Kind == resolve.NotInZone:
+		return c.forward(msg, client)
+	case resp.slow:
+		return 0, false
+	}
+	return c.reply(msg, n, resp, path, &to, client)
+}
+
+// miss builds and stores a variant of the response to the current query. It returns nil if the slow path must answer.
+func (c *Cache) miss(hash uint64, v variant) *packedResponse {
+	if !c.building.allows(c.batch) {
+		return nil
+	}
+	resp := c.compileShared(v)
+	if resp != nil {
+		c.store(hash^uint64(v), resp)
+	}
+	return resp
+}
+
+// reply is Answer from a valid response.
+func (c *Cache) reply(msg []byte, n int, resp *packedResponse, path metrics.Path, to *replyParams, client netip.Addr) (size int, ok bool) {
+	q := &c.query
+	resp = c.personalize(resp, to, client)
+	if int(resp.maxSize)+q.optSize(nil) >= to.limit {
+		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
+		if c.raiseLimit(to, client) {
+			return c.answerLarge(msg, n, resp, path, to, client)
+		}
+	}
+	if size = resp.write(msg, q, to, &c.picker); size == 0 {
 		return 0, false
 	}
 	if size = c.rateLimit(msg, size, resp.rcode(), client); size > 0 {
 		c.count(path, msg, resp, client)
 	}
 	return size, true
+}
+
+// personalize returns the response that a reply is written from, and sets the parameters that depend on it.
+func (c *Cache) personalize(resp *packedResponse, to *replyParams, client netip.Addr) *packedResponse {
+	if of := resp.choice; of != nil {
+		resp = of.responses[c.picker.Pick(&of.plan, 1, 0, nil, 0)[0]]
+	}
+	if resp.unsigned {
+		to.markTC = c.udp && c.set.cfg.EnableTruncate
+	}
+	if resp.fixed == resp.errors || !c.query.edns.Present || !resolve.InNetworks(c.set.cfg.ExplainNetworks, client) {
+		return resp
+	}
+	to.texts = resp.data[resp.errors:resp.text]
+	if resp.oldCopy != "" {
+		if len(to.texts) == 0 {
+			to.texts = resp.data[resp.fixed:resp.errors]
+		}
+		view, _ := c.view.Remote.DNSView(resp.oldCopy)
+		age := resolve.RemoteCopy{Datacenter: resp.oldCopy, Age: view.Age}.AppendAge(c.text[:0])
+		to.texts = append(wire.AppendError(c.errors[:0], resolve.StaleCode(resp.rcode()), age), to.texts[wire.ErrorSize:]...)
+	}
+	return resp
 }
 
 // forward answers a query outside our zones from the recursors' cache. Workers keep no copies, which a flush would have
@@ -270,15 +315,39 @@ func (c *Cache) wantsSignatures() bool { return c.signing != nil && c.query.edns
 // limited reports whether Config.UDPAnswerLimit applies to the current query.
 func (c *Cache) limited() bool { return !c.query.edns.Present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
 
-// find returns the cached response to a question if it is still valid, or nil.
-func (c *Cache) find(hash uint64, key []byte) *packedResponse {
+// variant returns the variant that the current query gets, apart from the recursors.
+func (c *Cache) variant() variant {
+	switch {
+	case c.wantsSignatures():
+		return signedVariant
+	case c.limited():
+		return limitedVariant
+	}
+	return 0
+}
+
+// completedFor returns the variant with the recursors' records for a query's flags.
+func completedFor(do, cd bool) variant {
+	v := completedVariant
+	if do {
+		v |= withDO
+	}
+	if cd {
+		v |= withCD
+	}
+	return v
+}
+
+// find returns the cached response to the current query if it is still valid, or nil.
+func (c *Cache) find(hash uint64) *packedResponse {
+	key := c.query.wireKey()
 	s := c.table.find(hash, key)
 	if s == nil {
 		if s = c.synthetic.find(hash, key); s == nil {
 			return nil
 		}
 	}
-	if (s.used < c.validSince || s.remote) && !s.valid() {
+	if (s.used < c.validSince || s.conditional && s.used < c.batch) && !s.Holds(c.now) {
 		return nil
 	}
 	s.used = c.batch
@@ -290,8 +359,8 @@ func (c *Cache) find(hash uint64, key []byte) *packedResponse {
 // other questions without limit, so those go into the fixed table, where they evict nothing important.
 func (c *Cache) store(hash uint64, resp *packedResponse) {
 	s := answerSlot{hash: hash, used: c.batch, packedResponse: resp}
-	if (resp.positive() || resp.reason.Kind == resolve.WrongFamily) && len(resp.watches) > 0 {
-		c.table.sweep(sweptPerChange, c.validSince)
+	if (resp.positive() || resp.reason.Kind == resolve.WrongFamily) && len(resp.Watches) > 0 {
+		c.table.sweep(sweptPerChange, c.validSince, c.now)
 		c.table.store(s, c.picker.Rand)
 		return
 	}
@@ -299,7 +368,7 @@ func (c *Cache) store(hash uint64, resp *packedResponse) {
 	c.synthetic.store(s)
 }
 
-// fillParams sets the per-client reply parameters, except for text and seed. It takes a pointer because returning the
+// fillParams sets the per-client reply parameters, except for texts and seed. It takes a pointer because returning the
 // struct causes a store-forwarding stall.
 func (c *Cache) fillParams(to *replyParams, client netip.Addr) {
 	to.limit, to.serial, to.recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client)
@@ -375,6 +444,9 @@ func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
 
 // count updates the metrics and the query log for a query that the cache answered.
 func (c *Cache) count(path metrics.Path, msg []byte, resp *packedResponse, client netip.Addr) {
+	if resp.unsigned {
+		c.h.metrics.Unsigned(metrics.UnsignedNoServer)
+	}
 	if path == metrics.Hit {
 		c.tally.Count(resp.cell)
 	} else {

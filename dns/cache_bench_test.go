@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -197,5 +198,59 @@ func BenchmarkSlowPath(b *testing.B) {
 	for b.Loop() {
 		w.Replies = w.Replies[:0]
 		h.ServeWire(b.Context(), w, query)
+	}
+}
+
+// fleetCatalog returns the service web with one instance on each node. The rows have what agents register.
+func fleetCatalog(b *testing.B, instances int) *state.State {
+	s := state.New()
+	for i := range instances {
+		ip := fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255)
+		if _, err := s.Apply(s.Applied()+1, &command.Register{
+			Node: catalog.Node{
+				Name: fmt.Sprint("host-", i), Datacenter: "dc1", Address: ip, Meta: map[string]string{"rack": "r1"},
+				TaggedAddresses: map[string]string{"lan": ip, "lan_ipv4": ip, "wan": ip, "wan_ipv4": ip},
+			},
+			Instance: &catalog.Instance{ID: "web", Name: "web", Port: 80, Tags: []string{"v1"}, Weights: catalog.DefaultWeights},
+			Checks: []*catalog.Check{
+				{ID: "serfHealth", Name: "Serf Health Status", Status: catalog.Passing, Output: "Agent alive and reachable"},
+				{ID: "service:web", ServiceID: "web", Name: "Service 'web' check", Status: catalog.Passing, Output: "TCP connect " + ip + ":80: Success"},
+			},
+		}); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return s
+}
+
+// BenchmarkMissAfterChange asks for a service after one of its instances has failed or recovered. The change is not
+// timed. With 500 instances or more, "patched" and "rebuilt" differ.
+func BenchmarkMissAfterChange(b *testing.B) {
+	for _, n := range []int{6, 100, 1000, 10000} {
+		rows := fleetCatalog(b, n)
+		for how, largeFrom := range map[string]int{"patched": 500, "rebuilt": n + 1} {
+			if n < largeFrom && how == "patched" {
+				continue
+			}
+			b.Run(fmt.Sprint(n, "/", how), func(b *testing.B) {
+				h := dnstest.NewHandler(b, dnstest.LiveSource{State: rows}, nil)
+				dns.LargeFrom(h, largeFrom)
+				cache, out, query := h.NewCacheDriver(true, 1), make([]byte, 1232), dnstest.PackQuery(b, "web.service.consul.", mdns.TypeA, 0)
+				b.ReportAllocs()
+				var asking time.Duration // stopping the benchmark's own timer takes longer than a miss
+				for i := 0; b.Loop(); i++ {
+					status := []catalog.Status{catalog.Critical, catalog.Passing}[i%2]
+					if _, err := rows.Apply(rows.Applied()+1, &command.SetStatus{Node: "host-1", CheckID: "service:web", Status: status}); err != nil {
+						b.Fatal(err)
+					}
+					began := time.Now()
+					if _, ok := cache.Answer(out, query, dnstest.Localhost); !ok {
+						dnstest.Exchange(h, query, true)
+					}
+					asking += time.Since(began)
+				}
+				b.ReportMetric(float64(asking.Nanoseconds())/float64(b.N), "ns/op")
+			})
+		}
 	}
 }

@@ -82,7 +82,11 @@ func (c *Cache) packErrors(code uint16, why *resolve.Reason, withText bool) []by
 		}
 		return wire.Printable(r.Append(c.text[:0]))
 	}
-	errors := wire.AppendError(c.errors[:0], code, text(why))
+	errors := c.errors[:0]
+	if c.stale {
+		errors = wire.AppendError(errors, resolve.StaleCode(dns.RcodeNameError), nil)
+	}
+	errors = wire.AppendError(errors, code, text(why))
 	if c.wantsSignatures() {
 		busy := resolve.Reason{Kind: resolve.SigningBusy}
 		errors = wire.AppendError(errors, busy.Code(), text(&busy))
@@ -145,8 +149,11 @@ func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
 // layout; the slow path must answer then.
 func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
 	q := &c.query
-	resp := c.compileSubset(q, resolve.Subset{}, false)
-	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.errors-resp.fixed != wire.ErrorSize ||
+	resp, errors := c.compile(0), uint32(wire.ErrorSize)
+	if c.stale {
+		errors += wire.ErrorSize
+	}
+	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.errors-resp.fixed != errors ||
 		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
 		return nil
 	}

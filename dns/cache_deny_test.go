@@ -57,6 +57,8 @@ func TestDenialsMatchSlowPath(t *testing.T) {
 				p.change(t)
 			case 3:
 				p.reload(t)
+			case 4:
+				p.disturb(t)
 			default:
 				for range 5 {
 					asked++

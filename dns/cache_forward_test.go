@@ -98,6 +98,12 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			catalogState, cfg := state.New(), drawForwarding(t)
+			for name, address := range map[string]string{"hosted": "www.example.com", "dangling": "none.example.com"} {
+				node := catalog.Node{Name: "cloud", Datacenter: "dc1", Address: "192.0.2.200"}
+				if _, err := catalogState.Apply(catalogState.Applied()+1, &command.Register{Node: node, Instance: &catalog.Instance{ID: name, Name: name, Address: address}}); err != nil {
+					t.Fatal(err)
+				}
+			}
 			src := &adjustable{resolve.View{Snapshot: catalogState.Snapshot(), Ready: true}}
 			h := forwardingHandler(t, cfg, src)
 			caches := map[bool]dns.CacheDriver{true: h.NewCacheDriver(true, 1), false: h.NewCacheDriver(false, 1)}
@@ -141,7 +147,7 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 			}
 		})
 	})
-	for _, name := range []string{"www.example.com.", "none.example.com.", "9.0.0.10.in-addr.arpa."} {
+	for _, name := range []string{"www.example.com.", "none.example.com.", "9.0.0.10.in-addr.arpa.", "hosted.service.consul.", "dangling.service.consul."} {
 		if forwarded[name] == 0 {
 			t.Errorf("the fast path never forwarded %s, only %v", name, forwarded)
 		}
@@ -166,6 +172,7 @@ func drawOutsideQuery(t *rapid.T) []byte {
 	name := rapid.SampledFrom([]string{
 		"www.example.com.", "9.0.0.10.in-addr.arpa.", "none.example.com.", "near-512.example.com.", "over-1232.example.com.",
 		"failing.example.com.", "consul.example.com.", "_dns.resolver.arpa.", ".",
+		"hosted.service.consul.", "dangling.service.consul.",
 	}).Draw(t, "name")
 	packed := make([]byte, 255)
 	end, err := mdns.PackDomainName(mixCase(name, rapid.Uint64().Draw(t, "case")), packed, 0, nil, false)

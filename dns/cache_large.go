@@ -48,8 +48,7 @@ type largeAnswer struct {
 
 	mu         sync.Mutex      // held while the response is built
 	resp       *packedResponse // nil if it cannot be cached
-	set        *settings
-	access     *resolve.Access
+	inputs     inputs
 	generation state.Generation // when the response was built, or failed to build
 	// version is the version of the snapshot that the response was built from.
 	version uint64
@@ -106,7 +105,7 @@ func (s *largeAnswers) dropOutdated(now time.Time) {
 		if now.Sub(l.used) < keepOutdated || !l.mu.TryLock() { // a locked entry is in use
 			continue
 		}
-		if l.resp == nil || !l.resp.valid() || l.resp.instances < s.minInstances {
+		if l.resp == nil || !l.resp.Holds(now) || l.resp.instances < s.minInstances {
 			delete(s.entries, key)
 			s.bytes -= l.size
 		}
@@ -138,10 +137,11 @@ func (s *largeAnswers) setSize(l *largeAnswer, size int) {
 
 // compileShared is compile, but shares large responses between workers. It returns nil if a large response must be
 // rebuilt. The slow path does that, so that the worker is not held up.
-func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
-	if c.wantsSignatures() {
-		return c.compile(q)
+func (c *Cache) compileShared(v variant) *packedResponse {
+	if v&^limitedVariant != 0 {
+		return c.compile(v)
 	}
+	q := &c.query
 	var space [wire.MaxName + 3]byte
 	key := q.largeKey(space[:0], c.udp, c.limited())
 	if l := c.h.large.find(key, c.now); l != nil {
@@ -154,8 +154,8 @@ func (c *Cache) compileShared(q *simpleQuery) *packedResponse {
 		}
 		return l.copyFor(c, q)
 	}
-	resp := c.compile(q)
-	if resp != nil && resp.instances >= c.h.large.minInstances {
+	resp := c.compile(v)
+	if resp != nil && resp.choice == nil && resp.instances >= c.h.large.minInstances {
 		l := c.h.large.add(key, c.now)
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -176,14 +176,14 @@ func (l *largeAnswer) get(c *Cache, q *simpleQuery) *packedResponse {
 		return nil
 	}
 	var resp *packedResponse
-	if l.set == c.set && l.access == c.access && l.generation.SameState(c.generation) {
+	if l.inputs == c.inputs && l.generation.SameState(c.generation) {
 		resp = c.patch(l, q)
 		if resp != nil && c.h.large.patched != nil {
-			c.h.large.patched(resp, c.compile(q))
+			c.h.large.patched(resp, c.compile(c.variant()))
 		}
 	}
 	if resp == nil {
-		resp = c.compile(q)
+		resp = c.compile(c.variant())
 	}
 	l.put(c, resp)
 	return l.copyFor(c, q)
@@ -191,15 +191,15 @@ func (l *largeAnswer) get(c *Cache, q *simpleQuery) *packedResponse {
 
 // valid reports whether building the response again would give the same result.
 func (l *largeAnswer) valid(c *Cache) bool {
-	if l.set != c.set || l.access != c.access || !l.generation.SameState(c.generation) {
+	if l.inputs != c.inputs || !l.generation.SameState(c.generation) {
 		return false
 	}
-	return l.resp == nil && l.generation == c.generation || l.resp != nil && l.resp.valid()
+	return l.resp == nil && l.generation == c.generation || l.resp != nil && l.resp.Holds(c.now)
 }
 
 // copyFor returns a shallow copy of the response with the worker's own metrics cell.
 func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
-	if l.resp == nil {
+	if l.resp == nil || l.resp.choice != nil { // the cells of a choice belong to the worker that built it
 		return nil
 	}
 	own := *l.resp
@@ -208,7 +208,7 @@ func (l *largeAnswer) copyFor(c *Cache, q *simpleQuery) *packedResponse {
 }
 
 func (l *largeAnswer) put(c *Cache, resp *packedResponse) {
-	l.resp, l.set, l.access, l.generation, l.version = resp, c.set, c.access, c.generation, c.view.Snapshot.Version()
+	l.resp, l.inputs, l.generation, l.version = resp, c.inputs, c.generation, c.view.Snapshot.Version()
 	size := slotBytes
 	if resp != nil {
 		size = resp.size
@@ -243,13 +243,14 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 		return reply{}, false
 	}
 	resp := l.get(c, &c.query)
-	if resp == nil || resp.slow || c.set != set {
+	if resp == nil || resp.slow || c.set != set || resp.completes && set.recurses(q) {
 		return reply{}, false
 	}
 	to := replyParams{
-		limit: q.limit(), serial: c.serial, recursion: set.offersRecursion(q.client), text: resolve.InNetworks(set.cfg.ExplainNetworks, q.client),
+		limit: q.limit(), serial: c.serial, recursion: set.offersRecursion(q.client),
 		markTC: q.udp && set.cfg.EnableTruncate, seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
+	resp = c.personalize(resp, &to, q.client)
 	buf = append(buf, make([]byte, max(0, min(q.limit(), math.MaxUint16)-len(buf)))...)
 	n := resp.write(buf, &c.query, &to, &c.picker)
 	if n == 0 {
@@ -282,7 +283,7 @@ func (a ringPosition) compare(b ringPosition) int {
 // size.
 func (c *Cache) patchable(q *simpleQuery, a *resolve.Answer, deps *resolve.Dependencies) bool {
 	switch {
-	case deps.Sample == nil, deps.Coupled, c.set.cfg.ARecordLimit > 0, c.limited():
+	case deps.Sample == nil, deps.Coupled, len(deps.Conditions) > 0, c.set.cfg.ARecordLimit > 0, c.limited():
 		return false
 	case q.qtype != dns.TypeA && q.qtype != dns.TypeAAAA && q.qtype != dns.TypeSRV:
 		return false
@@ -328,14 +329,14 @@ func (c *Cache) patch(l *largeAnswer, q *simpleQuery) *packedResponse {
 	if witness == 0 {
 		return nil
 	}
-	part := c.compileSubset(q, resolve.Subset{Service: old.patch.service, Entries: entries}, false)
+	part := c.compileSubset(0, resolve.Subset{Service: old.patch.service, Entries: entries})
 	if part == nil || part.patch.service == "" || part.fixed != old.fixed || part.errors != old.errors || part.serial != old.serial ||
 		!bytes.Equal(part.data[:part.text], old.data[:old.text]) {
 		return nil
 	}
 	if len(old.patch.order) == 0 && len(part.patch.order) == 0 { // no instance has a record of this type
 		resp := *old
-		resp.watches = part.watches
+		resp.Validity = part.Validity
 		return &resp
 	}
 	return old.merge(part, changed, witness)
@@ -347,7 +348,7 @@ func (resp *packedResponse) merge(part *packedResponse, changed map[uint64]bool,
 		return nil
 	}
 	next := *resp
-	next.watches, next.selection, next.maxRecord = part.watches, nil, 0
+	next.Validity, next.selection, next.maxRecord = part.Validity, nil, 0
 	next.data = append(make([]byte, 0, len(resp.data)+len(part.data)-int(part.text)), resp.data[:resp.text]...)
 	next.patch.order = make([]ringPosition, 0, len(resp.patch.order)+len(part.patch.order))
 	c := &selection{at: make([]uint32, 0, cap(next.patch.order)+1), smallest: math.MaxInt}

@@ -23,7 +23,8 @@ import (
 )
 
 // TestCacheMatchesSlowPath checks that a cached reply equals the slow path's, except for the ID, letter case, and the
-// selection and order of records. It uses random catalogs, settings and queries, with changes and reloads in between.
+// selection and order of records. It uses random catalogs, settings and queries. In between, rows change here and in other
+// datacenters, copies age, failures are announced, and the settings are reloaded.
 func TestCacheMatchesSlowPath(t *testing.T) {
 	dnstest.Slow(t)
 	answered := 0
@@ -31,11 +32,13 @@ func TestCacheMatchesSlowPath(t *testing.T) {
 		p := newPair(t)
 		queries := [][]byte{drawQuery(t), drawQuery(t), drawQuery(t), drawQuery(t)} // only a few, so that changes hit cached answers
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
-			switch rapid.IntRange(0, 9).Draw(t, "step") {
+			switch rapid.IntRange(0, 13).Draw(t, "step") {
 			case 0, 1, 2:
 				p.change(t)
 			case 3:
 				p.reload(t)
+			case 4, 5:
+				p.disturb(t)
 			default:
 				if p.ask(t, queries[rapid.IntRange(0, 3).Draw(t, "query")]) {
 					answered++
@@ -51,6 +54,7 @@ func TestCacheMatchesSlowPath(t *testing.T) {
 // pair has UDP and TCP caches, and a handler to compare them with.
 type pair struct {
 	state *state.State
+	src   *agentSource
 	h     *dns.Handler
 	slow  *dns.Handler // caches nothing
 	cfg   resolve.Config
@@ -59,12 +63,12 @@ type pair struct {
 
 func newPair(t *rapid.T) *pair {
 	p := &pair{state: state.New()}
-	p.cfg = drawConfig(t)
+	p.src, p.cfg = newAgentSource(p.state, drawCatalog(t), drawCatalog(t)), drawConfig(t)
 	var err error
-	if p.h, err = dns.NewHandler(p.cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps()); err != nil {
+	if p.h, err = dns.NewHandler(p.cfg, p.src, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
-	if p.slow, err = dns.NewHandler(p.cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps()); err != nil {
+	if p.slow, err = dns.NewHandler(p.cfg, p.src, dnstest.NewDeps()); err != nil {
 		t.Fatal(err)
 	}
 	dns.LargeFrom(p.h, rapid.SampledFrom([]int{1, 5, math.MaxInt}).Draw(t, "large"))
@@ -90,6 +94,40 @@ func newPair(t *rapid.T) *pair {
 	return p
 }
 
+func drawCatalog(t *rapid.T) *state.State {
+	s := state.New()
+	for range rapid.IntRange(0, 8).Draw(t, "remote rows") {
+		_, _ = s.Apply(s.Applied()+1, drawChange(t))
+	}
+	return s
+}
+
+// disturb changes an input other than the local rows and the settings.
+func (p *pair) disturb(t *rapid.T) {
+	ages := rapid.SampledFrom([]time.Duration{0, 0, 6 * time.Second, 7 * time.Second, 20 * time.Second, 2 * time.Minute, 2 * time.Hour})
+	dc := p.src.copies[rapid.SampledFrom([]string{"dc2", "dc3"}).Draw(t, "datacenter")]
+	switch rapid.IntRange(0, 9).Draw(t, "input") {
+	case 0, 1:
+		p.src.age = ages.Draw(t, "age")
+	case 2, 3:
+		dc.age = ages.Draw(t, "age of the copy")
+	case 4:
+		*rapid.SampledFrom([]*bool{&dc.unknown, &dc.loading, &dc.stopped}).Draw(t, "flag") = rapid.Bool().Draw(t, "set")
+	case 5:
+		dc.State = drawCatalog(t)
+	case 6:
+		var failed []state.Exclusion
+		for i := range p.state.Snapshot().Instances {
+			if len(failed) < 5 && rapid.Bool().Draw(t, "announced") {
+				failed = append(failed, state.Exclusion{Node: i.Node, ID: i.ID})
+			}
+		}
+		p.src.Set(failed)
+	default:
+		_, _ = dc.Apply(dc.Applied()+1, drawChange(t))
+	}
+}
+
 func (p *pair) reload(t *rapid.T) {
 	p.cfg = drawConfig(t)
 	for _, h := range []*dns.Handler{p.h, p.slow} {
@@ -108,6 +146,8 @@ func drawConfig(t *rapid.T) resolve.Config {
 	cfg.DisableCompression = some("compression", 0, 0, 1) == 1
 	cfg.EnableAdditionalNodeMetaTXT = rapid.Bool().Draw(t, "meta")
 	cfg.NSID = rapid.SampledFrom([]string{"", "agent-1"}).Draw(t, "nsid")
+	cfg.MaxStale, cfg.FailoverMaxAge = time.Hour, 10*time.Second
+	cfg.MaxStaleOf = map[string]time.Duration{"dc2": time.Minute}
 	cfg.ServiceMetaTXT = []string{"m*"}
 	cfg.NodeTTL = time.Duration(some("node_ttl", 0, 7)) * time.Second
 	if some("static", 0, 1) == 1 {
@@ -197,6 +237,7 @@ func drawPrepared(t *rapid.T) command.Command {
 	q := catalog.PreparedQuery{ID: id, Name: some("name", "q", "q", "b.q", "none"), TTL: some("ttl", "", "9s"), Service: catalog.ServiceQuery{
 		Service: some("service", "s0", "S1", "nothing"), Near: some("near", "", "", "n1", "_agent", "_ip"), OnlyPassing: rapid.Bool().Draw(t, "passing"),
 	}}
+	q.Service.Failover.NearestN = rapid.IntRange(0, 2).Draw(t, "failover")
 	switch rapid.IntRange(0, 9).Draw(t, "prepared") {
 	case 0:
 		return &command.DeletePreparedQuery{ID: id}
@@ -210,7 +251,7 @@ func drawPrepared(t *rapid.T) command.Command {
 		q.Name, q.Template = some("prefix", "", "q-", "q"), &catalog.QueryTemplate{Regexp: some("regexp", "", "^q-(.*)$", `^(.*)\.q`)}
 		q.Service.Service = some("of the name", "${match(1)}", "${name.full}", "${name.suffix}")
 	case 6:
-		q.Service.Failover.Targets = []catalog.QueryTarget{{Service: "s2"}}
+		q.Service.Failover = catalog.QueryFailover{Targets: []catalog.QueryTarget{{Service: "s2"}, {Datacenter: "dc3"}}}
 	case 7:
 		q.Service.IgnoreCheckIDs = []string{"ci1", "ci2", "node"}
 	}
@@ -230,6 +271,8 @@ func drawAddress(t *rapid.T, of string) string {
 		return "s0.service.consul"
 	case n == 2:
 		return "www.example.com"
+	case n == 3:
+		return "s0.service.dc2.consul"
 	case n < 8:
 		return fmt.Sprintf("2001:db8::%x", n)
 	}
@@ -241,6 +284,8 @@ func drawQuery(t *rapid.T) []byte {
 		"s0.service.consul.", "s1.service.consul.", "s2.service.dc1.consul.", "s0.service.dc1.dc.consul.", "s0.service.alt.",
 		"blue.s0.service.consul.", "v1.x.s0.service.consul.", "x.s0.service.consul.", "x.blue.s0.service.consul.",
 		"_s0._tcp.service.consul.", "_s0._tcp.consul.", "_s0._blue.service.consul.", "nothing.service.consul.", "s0.service.dc9.consul.",
+		"s0.service.dc2.consul.", "s1.service.dc2.consul.", "s0.service.dc3.consul.", "n0.node.dc2.consul.", "q.query.dc2.consul.",
+		"s0.service.all.dcs.consul.", "s1.service.nearest.dcs.consul.", "s2.service.nearest.dcs.consul.",
 		"n0.node.consul.", "n1.node.consul.", "b.node.consul.", "nobody.node.consul.", "0a000109.addr.consul.", "zz.addr.consul.",
 		"w.consul.", "x.w.consul.", "w.alt.", "y.x.w.consul.", "_acme-challenge.s0.service.consul.", "_acme-challenge.consul.",
 		"consul.", "alt.", "ns.consul.", "service.consul.", "consul.service.consul.", "fixed.consul.", "to.consul.", "q.query.consul.", "q.query.consul.", "q-s0.query.consul.", "_q._x.query.consul.", "b.q.query.dc1.consul.", "_q.query.consul.",
@@ -326,7 +371,7 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 		}
 	}
 	w := &dnstest.Writer{From: client, OverUDP: udp}
-	want := exchange(w, p.slow, query) // asking a recursor would give an error, and so a mismatch
+	want := withSameAliases(t, unpack(t, got), func() []byte { return exchange(w, p.slow, query) }) // a recursor would give an error
 	if maxSize := udpLimit(unpack(t, query), client); udp && len(got) > maxSize {
 		t.Fatalf("%d octets over UDP for a client that takes %d", len(got), maxSize)
 	}
@@ -335,6 +380,20 @@ func (p *pair) ask(t *rapid.T, query []byte) bool {
 	}
 	p.compare(t, unpack(t, blankCookie(got)), unpack(t, blankCookie(want)), query, udp)
 	return true
+}
+
+// withSameAliases asks until the reply has drawn the same host names as another. It gives up after many tries.
+func withSameAliases(t *rapid.T, like *mdns.Msg, ask func() []byte) (reply []byte) {
+	aliases := func(m *mdns.Msg) string {
+		all := slices.DeleteFunc(slices.Concat(m.Answer, m.Extra), func(rr mdns.RR) bool { return rr.Header().Rrtype != mdns.TypeCNAME })
+		return strings.ToLower(fmt.Sprint(sections(&mdns.Msg{Answer: all})))
+	}
+	for range 500 {
+		if reply = ask(); aliases(unpack(t, reply)) == aliases(like) {
+			break
+		}
+	}
+	return reply
 }
 
 // udpLimit returns the size limit of a UDP reply. On loopback only the client's size counts.
@@ -372,7 +431,7 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 		return
 	}
 	// Both may be subsets. They must then come from the same RRset.
-	all := p.universe(t, query, udp)
+	all := p.universe(t, got, query, udp)
 	whole := sections(all)
 	if len(whole[0]) <= len(g[0]) && len(whole[2]) <= len(g[2]) {
 		t.Fatalf("cache says\n%s\nslow path\n%s", got, want)
@@ -397,14 +456,14 @@ func (p *pair) compare(t *rapid.T, got, want *mdns.Msg, query []byte, udp bool) 
 }
 
 // universe returns the answer to a query without any limit of size or count.
-func (p *pair) universe(t *rapid.T, query []byte, udp bool) *mdns.Msg {
+func (p *pair) universe(t *rapid.T, like *mdns.Msg, query []byte, udp bool) *mdns.Msg {
 	cfg := p.cfg
 	cfg.ARecordLimit, cfg.UDPAnswerLimit = 0, 0
-	h, err := dns.NewHandler(cfg, dnstest.LiveSource{State: p.state}, dnstest.NewDeps())
+	h, err := dns.NewHandler(cfg, p.src, dnstest.NewDeps())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return unpack(t, dns.FullReply(h, query, udp))
+	return unpack(t, withSameAliases(t, like, func() []byte { return dns.FullReply(h, query, udp) }))
 }
 
 // sameSize reports whether all answer records have the same size, so that all selections do.

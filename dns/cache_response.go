@@ -3,7 +3,6 @@ package dns
 import (
 	"bytes"
 	"encoding/binary"
-	"time"
 
 	"muster/dns/balance"
 	"muster/dns/internal/wire"
@@ -27,16 +26,19 @@ type packedResponse struct {
 	slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
 	anew                bool   // each reply draws its own selection
-	remote              bool   // it reads other datacenters, so the catalog's generation does not show that it is valid
+	conditional         bool   // it has Conditions, so the catalog's generation does not show that it is valid
+	completes           bool   // clients that may use the recursors get another response
+	unsigned            bool   // the client wants signatures, and no server is in reach
 	selection           *selection
-	cell                int // metrics cell
-	instances           int // as in resolve.Answer
+	choice              *choice // if set, each reply is one of these responses
+	cell                int     // metrics cell
+	oldCopy             string  // the datacenter whose age the first extended error gives, if any
+	instances           int     // as in resolve.Answer
 	patch               patchInfo
 
-	watches []<-chan struct{} // the response is valid until one of them is closed
-	reason  resolve.Reason
-	size    int       // approximate memory use in bytes
-	renew   time.Time // when the first signature is due for renewal, if it is signed
+	resolve.Validity
+	reason resolve.Reason
+	size   int // approximate memory use in bytes
 }
 
 // key returns the cache key: query name and type.
@@ -51,24 +53,12 @@ func (resp *packedResponse) positive() bool {
 	return resp.maxRecord > 0 || resp.data[6]|resp.data[7] != 0
 }
 
-// valid reports whether the rows that the response was made from are unchanged.
-func (resp *packedResponse) valid() bool {
-	for _, m := range resp.watches {
-		select {
-		case <-m:
-			return false
-		default:
-		}
-	}
-	return true
-}
-
 // replyParams holds the parts of a reply that depend on the client or the time.
 type replyParams struct {
 	limit     int          // bytes
 	serial    uint32       // SOA serial
 	recursion bool         // the client may use the recursors
-	text      bool         // the client may see EDE texts
+	texts     []byte       // the extended errors with their texts, if there are any that the client may see
 	markTC    bool         // set TC when records are left out
 	seed      balance.Seed // selects the records if not all are sent
 }
@@ -77,8 +67,8 @@ type replyParams struct {
 // and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
 func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
 	errors := resp.data[resp.fixed:resp.errors]
-	if texts := resp.data[resp.errors:resp.text]; to.text && len(texts) > 0 && int(resp.fixed)+q.optSize(texts) <= to.limit {
-		errors = texts
+	if len(to.texts) > 0 && int(resp.fixed)+q.optSize(to.texts) <= to.limit {
+		errors = to.texts
 	}
 	space := to.limit - int(resp.fixed) - q.optSize(errors)
 	if space < int(resp.maxRecord) {

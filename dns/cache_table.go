@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 	"math/rand/v2"
+	"time"
 )
 
 type answerSlot struct {
@@ -102,18 +103,18 @@ func (t *answerTable) scheduleSweep(changes uint64) {
 }
 
 // sweepScheduled does a part of the scheduled sweeping.
-func (t *answerTable) sweepScheduled(validSince uint64) {
+func (t *answerTable) sweepScheduled(validSince uint64, now time.Time) {
 	n := min(t.unswept, maxSweptPerBatch)
 	t.unswept -= n
-	t.sweep(n, validSince)
+	t.sweep(n, validSince, now)
 }
 
 // sweep drops the outdated responses in the next n slots, and shrinks a table that is nearly empty. Responses that were
 // used in batch validSince or later need no check.
-func (t *answerTable) sweep(n int, validSince uint64) {
+func (t *answerTable) sweep(n int, validSince uint64, now time.Time) {
 	for range min(n, len(t.slots)) {
 		at := t.hand & uint64(len(t.slots)-1)
-		for s := &t.slots[at]; s.packedResponse != nil && s.used < validSince && !s.valid(); {
+		for s := &t.slots[at]; s.packedResponse != nil && s.used < validSince && !s.Holds(now); {
 			t.drop(at) // this may move another response into the slot
 		}
 		t.hand++

@@ -233,15 +233,15 @@ func TestNoOldAnswerAfterApply(t *testing.T) {
 	workers.Wait()
 }
 
-// TestStaleViewsAreNotCached checks that the cache leaves stale views to the slow path.
-func TestStaleViewsAreNotCached(t *testing.T) {
+// TestUnusableViews checks that the cache leaves a view that gives SERVFAIL to the slow path.
+func TestUnusableViews(t *testing.T) {
 	s := dnstest.Catalog(t, dnstest.SmallWorld)
 	v := resolve.View{Snapshot: s.Snapshot(), Ready: true}
 	src := &adjustable{v}
 	d, _ := newMeteredCache(t, src, nil)
 	d.ask("web.service.consul. A")
 	for name, view := range map[string]resolve.View{
-		"not ready": {}, "stale": {Snapshot: v.Snapshot, Ready: true, Age: 6e9},
+		"not ready": {}, "too old": {Snapshot: v.Snapshot, Ready: true, Age: resolve.DefaultConfig().MaxStale + 1},
 	} {
 		src.view = view
 		if got, path := d.ask("web.service.consul. A"); path != "" {

@@ -38,7 +38,9 @@ func (h *Handler) resolveSigned(ctx context.Context, set *settings, q resolve.Qu
 		why, label = resolve.SigningBusy, metrics.UnsignedBusy
 	case errors.Is(err, errNotConfirmed):
 		why, label = resolve.NotConfirmed, metrics.UnsignedNotConfirmed
-	case !errors.Is(err, errNoServer):
+	case errors.Is(err, errNoServer):
+		h.signed.add(signedQuestion(q)) // workers cache the unsigned answer until a server is back
+	default:
 		h.log.Error("dns answer not signed", "error", err)
 		why, label = resolve.InternalError, metrics.UnsignedError
 	}
@@ -81,42 +83,63 @@ func (h *Handler) SignFor(request []byte) ([]byte, error) {
 	return reply, nil
 }
 
-// neverRenew is the renewal delay for answers that have no signature although the client set DO.
-const neverRenew = 100 * 365 * 24 * time.Hour
-
 // usualOPT is the room that a signed response leaves for OPT: enough for a cookie, which most validators send, and an
 // extended error.
 const usualOPT = wire.EmptyOPTSize + 4 + cookie.ReplySize + wire.ErrorSize
 
-// addSignatures adds cached signatures to an answer. ok is false if one is missing or due for renewal; only the slow
-// path signs.
-func (c *Cache) addSignatures(q resolve.Question, a *resolve.Answer, deps *resolve.Dependencies) (renew time.Time, ok bool) {
-	s := resolve.Signer{Resolver: c.set.resolver, View: c.view, Rand: c.h.rng, Deps: deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
-		signed := c.h.signatures.Lookup(c.signing, set, c.now)
-		if signed == nil || !c.now.Before(signed.Renew) {
-			return nil, errNoSignature
-		}
-		return signed, nil
-	}}
-	if s.Sign(q.Name, q.Type, q.UDP, a) != nil {
-		return renew, false
+// resolveSigned is [Handler.resolveSigned] with cached signatures. ok is false if one is missing or due for renewal;
+// only the slow path signs.
+func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) {
+	signed, rng := signedQuestion(q), b.h.rng // randomness only affects the order
+	a = b.set.resolver.ResolveTracked(signed, b.view, rng, b.deps)
+	s := resolve.Signer{Resolver: b.set.resolver, View: b.view, Rand: rng, Deps: b.deps, Get: b.cachedSignature}
+	switch err := s.Sign(q.Name, q.Type, q.UDP, &a); {
+	case errors.Is(err, errNoServer):
+		return b.resolveUnsigned(q)
+	case err != nil:
+		return a, false
+	case !a.Signed:
+		return a, true
 	}
-	if !a.Signed {
-		return c.now.Add(neverRenew), true
+	b.deps.Until(s.Renew)
+	if hasType(a.Answer, dns.TypeSOA) {
+		b.deps.PerReply = true // the signature covers the serial, which changes without a watch firing
 	}
-	if slices.ContainsFunc(a.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeSOA }) {
-		return renew, false // the signature covers the serial, which changes without a watch firing
-	}
-	if c.udp {
+	if b.udp {
 		m := &dns.Msg{Compress: true, Question: []dns.Question{{Name: q.Name, Qtype: q.Type, Qclass: dns.ClassINET}}, Answer: a.Answer, Ns: a.Ns, Extra: a.Extra}
 		if !wire.FitSigned(m, wire.UDPSize-usualOPT) {
 			a.Extra = m.Extra // with more glue, every query would take the slow path
 		}
 	}
-	if len(deps.Draws) != 1 || len(deps.Draws[0].Shares) != trailingAddresses(a) {
-		deps.Draws = nil
+	if draws := b.deps.Draws; len(draws) != 1 || len(draws[0].Shares) != trailingAddresses(&a) {
+		b.deps.Draws = nil
 	}
-	return s.Renew, true
+	return a, true
+}
+
+func (b *builder) cachedSignature(set dnssec.Set) (*dnssec.Signed, error) {
+	signed := b.h.signatures.Lookup(b.signing, set, b.now)
+	switch {
+	case signed != nil && b.now.Before(signed.Renew):
+		return signed, nil
+	case signed == nil && !set.Optional && b.h.fetcher != nil && b.h.fetcher.down.Load():
+		return nil, errNoServer
+	}
+	return nil, errNoSignature
+}
+
+// resolveUnsigned returns the answer that a client agent sends while no server signs.
+func (b *builder) resolveUnsigned(q resolve.Question) (a resolve.Answer, ok bool) {
+	if b.deps.Choice != nil { // the other answers may have a signature
+		b.deps.PerReply = true
+		return a, true
+	}
+	down := &b.h.fetcher.down
+	b.deps.While(func(time.Time) bool { return down.Load() })
+	b.deps.Draws = nil
+	a = b.set.resolver.ResolveTracked(q, b.view, b.rng, b.deps)
+	a.Unsigned = resolve.NotSigned
+	return a, true
 }
 
 // trailingAddresses counts the address records of one owner at the end of an answer. They can be shuffled.

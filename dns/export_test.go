@@ -162,7 +162,7 @@ func CheckPatches(h *Handler, failed func(what string)) *int {
 		*n++
 		a, b := *resp, *rebuilt
 		for _, i := range []*packedResponse{&a, &b} {
-			i.watches, i.size, i.cell, i.instances, i.patch.sample = nil, 0, 0, 0, nil
+			i.Watches, i.size, i.cell, i.instances, i.patch.sample = nil, 0, 0, 0, nil
 		}
 		if !reflect.DeepEqual(a, b) {
 			failed(fmt.Sprintf("patched\n%+v\n%+v\nanew\n%+v\n%+v", a, a.selection, b, b.selection))

@@ -77,17 +77,21 @@ func (h *Handler) comeBack(ctx context.Context, set *settings, q *query, name st
 // follow completes an answer whose last CNAME leaves our zones. The added records keep the recursor's TTLs.
 func (h *Handler) follow(ctx context.Context, set *settings, q *query, a resolve.Answer) resolve.Answer {
 	rest := h.askRecursors(ctx, set, q, dns.Question{Name: a.Outside, Qtype: q.question.Qtype, Qclass: dns.ClassINET}, part)
-	rest = h.comeBack(ctx, set, q, a.Outside, rest)
+	return withRest(a, h.comeBack(ctx, set, q, a.Outside, rest), q.question.Qtype)
+}
+
+// withRest appends the recursors' answer for a.Outside.
+func withRest(a, rest resolve.Answer, qtype uint16) resolve.Answer {
 	switch rest.Rcode {
 	case dns.RcodeRefused: // the target has no recursors or is hidden, so the client follows the alias itself
 		return a
 	case dns.RcodeServerFailure:
 		return rest
 	}
-	chain := chainFrom(a.Outside, q.question.Qtype, rest.Answer)
+	chain := chainFrom(a.Outside, qtype, rest.Answer)
 	a.Rcode, a.Truncated, a.Stale, a.Passed = rest.Rcode, rest.Truncated, a.Stale || rest.Stale, rest.Passed
 	a.Answer = append(a.Answer, chain...)
-	if !hasType(chain, q.question.Qtype) {
+	if !hasType(chain, qtype) {
 		a.Ns = rest.Ns // has the TTL for negative caching
 	}
 	return a
@@ -182,13 +186,19 @@ func (h *Handler) askRecursors(ctx context.Context, set *settings, q *query, que
 			return resolve.Answer{Rcode: int(packed[3] & 0xf), Packed: packed}
 		}
 	}
+	a := h.unpackReply(&reply, asked)
+	if exists && a.Rcode == dns.RcodeNameError {
+		return resolve.Answer{}
+	}
+	return a
+}
+
+// unpackReply turns a recursor's reply into an answer.
+func (h *Handler) unpackReply(reply *upstream.Reply, asked upstream.Question) resolve.Answer {
 	m, err := reply.Message(asked)
 	if err != nil {
 		h.log.Error("cannot decode a recursor's reply", "error", err)
 		return resolve.Failed(resolve.InternalError)
-	}
-	if exists && m.Rcode == dns.RcodeNameError {
-		return resolve.Answer{}
 	}
 	return resolve.Answer{
 		Rcode: m.Rcode, Answer: m.Answer, Ns: m.Ns, Extra: m.Extra,
@@ -305,18 +315,30 @@ const targetWait = 500 * time.Millisecond
 func (h *Handler) addTargets(ctx context.Context, set *settings, q *query, a resolve.Answer, targets []string) resolve.Answer {
 	ctx, cancel := context.WithTimeout(ctx, targetWait)
 	defer cancel()
-	types := []uint16{dns.TypeA, dns.TypeAAAA}
-	found := make([][]dns.RR, len(targets)*len(types))
+	questions := addressQuestions(targets)
+	found := make([][]dns.RR, len(questions))
 	var asking sync.WaitGroup
-	for i, target := range targets {
-		for k, qtype := range types {
-			asking.Go(func() {
-				rest := h.askRecursors(ctx, set, q, dns.Question{Name: target, Qtype: qtype, Qclass: dns.ClassINET}, part)
-				found[i*len(types)+k] = chainFrom(target, qtype, rest.Answer)
-			})
-		}
+	for i, question := range questions {
+		asking.Go(func() {
+			found[i] = chainFrom(question.Name, question.Qtype, h.askRecursors(ctx, set, q, question, part).Answer)
+		})
 	}
 	asking.Wait()
+	return withExtra(a, found)
+}
+
+// addressQuestions returns the questions for both address families of each name.
+func addressQuestions(names []string) (questions []dns.Question) {
+	for _, name := range names {
+		for _, qtype := range [...]uint16{dns.TypeA, dns.TypeAAAA} {
+			questions = append(questions, dns.Question{Name: name, Qtype: qtype, Qclass: dns.ClassINET})
+		}
+	}
+	return questions
+}
+
+// withExtra adds records to the additional section, each once.
+func withExtra(a resolve.Answer, found [][]dns.RR) resolve.Answer {
 	a.Extra = slices.Clip(a.Extra)
 	for _, records := range found {
 		for _, rr := range records {

@@ -204,6 +204,7 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 	if r, ok := h.answerLarge(set, msg, q, false); ok {
 		return r
 	}
+	q.room = q.limit()
 	a := h.answerQuestion(ctx, set, q)
 	qtype := dns.TypeToString[q.question.Qtype]
 	if a.Packed != nil {
@@ -224,9 +225,9 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 		return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
 	}
 	packed, cut, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
-	if cut && a.Authoritative && a.Outside == "" {
+	if cut && a.Authoritative && a.Outside == "" && !a.InSelectionOrder(q.room) {
 		// The dropped records were random. Resolve again so that the client's seed selects them.
-		q.stableOrder = true
+		q.room = 1
 		a = h.answerQuestion(ctx, set, q)
 		m = set.compose(q, a)
 		packed, _, err = wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
@@ -293,7 +294,7 @@ func (h *Handler) answerQuestion(ctx context.Context, set *settings, q *query) (
 func (h *Handler) resolveOwn(ctx context.Context, set *settings, q *query, name string) resolve.Answer {
 	view, question := h.src.View(), resolve.Question{
 		Name: name, Type: q.question.Qtype, UDP: q.udp, NoEDNS: !q.edns.Present, Client: q.edns.Origin(q.client),
-		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), StableOrder: q.stableOrder,
+		Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()), Room: q.room,
 	}
 	if view.Signing != nil && q.edns.DO {
 		return h.resolveSigned(ctx, set, question, view)

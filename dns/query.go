@@ -11,20 +11,20 @@ import (
 
 // query is a parsed query message.
 type query struct {
-	msg         *dns.Msg // header and question only
-	question    dns.Question
-	head        []byte // the header and the question as they were sent
-	end         int    // offset after the question
-	edns        wire.EDNS
-	ad          bool // as in wire.Header
-	client      netip.Addr
-	udp         bool
-	size        int  // size limit of a UDP reply
-	stableOrder bool // see resolve.Question
-	foreign     bool // the name turned out to be outside our zones
-	recursed    bool // the answer for one of our names needed the recursors
-	returns     int  // how often an alias has led back into our zones
-	cookie      checkedCookie
+	msg      *dns.Msg // header and question only
+	question dns.Question
+	head     []byte // the header and the question as they were sent
+	end      int    // offset after the question
+	edns     wire.EDNS
+	ad       bool // as in wire.Header
+	client   netip.Addr
+	udp      bool
+	size     int  // size limit of a UDP reply
+	room     int  // see resolve.Question
+	foreign  bool // the name turned out to be outside our zones
+	recursed bool // the answer for one of our names needed the recursors
+	returns  int  // how often an alias has led back into our zones
+	cookie   checkedCookie
 }
 
 // readQuery parses a message that is not a response. A code other than NOERROR means that it gets only an error reply.

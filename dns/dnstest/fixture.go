@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -101,32 +103,41 @@ service n1 _under addr=10.9.0.1
 
 // Remote returns datacenters whose views come from a function. nearest lists those that follow dc1 by distance.
 func Remote(view func(dc string) (resolve.View, bool), nearest ...string) resolve.Datacenters {
-	return remote{view, append([]string{"dc1"}, nearest...)}
+	return &remote{view: view, nearest: nearest, list: new(resolve.Standings)}
 }
 
 type remote struct {
 	view    func(dc string) (resolve.View, bool)
 	nearest []string
+
+	mu   sync.Mutex
+	list *resolve.Standings
 }
 
-func (r remote) DNSView(dc string) (resolve.View, bool) { return r.view(dc) }
-func (r remote) Nearest() []string                      { return r.nearest }
+func (r *remote) DNSView(dc string) (resolve.View, bool) { return r.view(dc) }
 
-// Standings never changes its list, so it does not suit a test that caches answers while a datacenter ages.
-func (r remote) Standings() *resolve.Standings {
-	list := new(resolve.Standings)
-	for _, dc := range r.nearest[1:] {
+func (r *remote) Standings() *resolve.Standings {
+	var few [8]resolve.Standing // a cache hit calls this, and must not allocate
+	others := few[:0]
+	for _, dc := range r.nearest {
 		v, _ := r.view(dc)
 		s := resolve.Standing{Name: dc, Missing: !v.Ready}
 		if v.Stopped {
 			s.Status = catalog.FailoverStopped
-		} else if v.Age > resolve.DefaultConfig().FailoverMaxAge {
+		} else if v.Age > failoverMaxAge {
 			s.Status = catalog.FailoverLost
 		}
-		list.Others = append(list.Others, s)
+		others = append(others, s)
 	}
-	return list
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Equal(others, r.list.Others) {
+		r.list = &resolve.Standings{Others: append([]resolve.Standing(nil), others...)}
+	}
+	return r.list
 }
+
+var failoverMaxAge = resolve.DefaultConfig().FailoverMaxAge
 
 // LiveSource is a source that follows a state.
 type LiveSource struct{ *state.State }

@@ -38,8 +38,7 @@ func (l *lookup) catalogOwner(q request) string {
 		if !q.belowKeyword() || q.span != spanNone { // older releases accept records at names for several datacenters
 			return ""
 		}
-		l.snap.markUncacheable() // a datacenter of this name can join at any time
-		if l.view.knows(q.dc) {
+		if _, is := l.copyOf(q.dc); is.known {
 			return "datacenter " + q.dc
 		}
 		return ""

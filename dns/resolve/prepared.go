@@ -34,7 +34,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	got := q.Run(l.dc, source)
 	there := l
 	if got.Datacenter != "" {
-		there, _ = l.inDatacenter(got.Datacenter, l.maxAge) // Run has just read it
+		there = source.last
 	}
 	var tally Tally
 	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
@@ -78,9 +78,7 @@ func (l *lookup) runAs(q *catalog.PreparedQuery) *lookup {
 	c := *l
 	c.snap.aclFilter = newACLFilter(own)
 	c.snap.watch(l.view.Snapshot.ACLChanged())
-	if !own.Expires.IsZero() {
-		c.snap.markUncacheable() // the cache would not notice the expiry
-	}
+	c.snap.Until(own.Expires)
 	return &c
 }
 
@@ -133,6 +131,7 @@ func (l *lookup) rank(q *catalog.PreparedQuery, got catalog.QueryAnswer, w insta
 // querySource gives a prepared query access to the datacenters that a lookup knows.
 type querySource struct {
 	*lookup
+	last  *lookup // in the other datacenter that was read last
 	stale bool
 	why   Kind // why the last unavailable datacenter could not be read
 }
@@ -142,7 +141,7 @@ func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 	if dc == "" {
 		return p.snap.Entries(service), nil
 	}
-	there, view := p.inDatacenter(dc, p.maxAge)
+	there, view := p.inDatacenter(dc)
 	if there == nil {
 		if view == UnknownDatacenter {
 			return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
@@ -151,29 +150,24 @@ func (p *querySource) Entries(dc, service string) ([]catalog.Entry, error) {
 		return nil, catalog.Errorf(catalog.Unavailable, "datacenter %q cannot be asked", dc)
 	}
 	entries := there.snap.Entries(service)
-	p.stale = there.stale
+	p.last, p.stale = there, there.stale
 	return entries, nil
 }
 
 // Datacenters implements catalog.QuerySource.
-func (p *querySource) Datacenters() []string {
-	if p.view.Remote == nil {
-		return nil
+func (p *querySource) Datacenters() (names []string) {
+	for _, dc := range p.standings().Others {
+		names = append(names, dc.Name)
 	}
-	p.snap.markUncacheable()
-	return p.view.Remote.Nearest()
+	return names
 }
 
 // FailoverStatus implements catalog.QuerySource.
 func (p *querySource) FailoverStatus(dc string) catalog.FailoverStatus {
-	if p.view.Remote == nil {
-		return catalog.FailoverOK
-	}
-	p.snap.markUncacheable()
-	switch v, _ := p.view.Remote.DNSView(dc); {
-	case v.Stopped:
+	switch _, is := p.copyOf(dc); {
+	case is.stopped:
 		return catalog.FailoverStopped
-	case v.Age > p.cfg.FailoverMaxAge:
+	case is.lost:
 		return catalog.FailoverLost
 	}
 	return catalog.FailoverOK

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/state"
 	"muster/dns/balance"
+	"muster/dns/internal/wire"
 )
 
 // reader is a lookup's access to a snapshot. It records what was read in the Dependencies, if there are any, and
@@ -17,69 +19,6 @@ type reader struct {
 	*Dependencies
 	*aclFilter
 	translateWAN bool // return WAN addresses for nodes and instances
-}
-
-// Dependencies records what an answer was made from, so that a cache knows how long it is valid.
-type Dependencies struct {
-	Watches []<-chan struct{} // each is closed when a row that was read changes
-	Draws   []Draw
-	// Remote is set if some of the Watches can fire while the local catalog does not change.
-	Remote bool
-	// Uncacheable is set if the answer depends on something that Watches does not cover: the age of another datacenter's
-	// copy, the client's address or the time.
-	Uncacheable bool
-
-	Service string          // the service whose instances were answered, if any
-	Sample  []state.RowRef  // a few of the instances
-	Coupled bool            // some record depends on more than one instance
-	only    []catalog.Entry // if not nil, replaces the instances of Service
-}
-
-// addService records that the answer is made from a service's instances. Like all these methods, it does nothing on
-// nil.
-func (w *Dependencies) addService(name string, live []candidate) {
-	if w == nil {
-		return
-	}
-	w.Coupled = w.Coupled || w.Sample != nil // a second service
-	w.Service = name
-	for _, i := range [...]int{0, len(live) / 2, len(live) - 1} {
-		w.Sample = append(w.Sample, state.RowRef{Node: live[i].Instance.Node, ServiceID: live[i].Instance.ID})
-	}
-}
-
-// markCoupled records that instances affect each other's records, so the answer cannot be patched one instance at a
-// time. Every feature that couples instances must call it.
-func (w *Dependencies) markCoupled(coupled bool) {
-	if w != nil && coupled {
-		w.Coupled = true
-	}
-}
-
-func (w *Dependencies) markUncacheable() {
-	if w != nil {
-		w.Uncacheable = true
-	}
-}
-
-// Draw describes a selection among the last len(Shares) answer records.
-type Draw struct {
-	Owner  string // owner of the records
-	Shares []balance.Share
-	Quota
-}
-
-func (w *Dependencies) watch(changed <-chan struct{}) {
-	if w != nil {
-		w.Watches = append(w.Watches, changed)
-	}
-}
-
-// watchRemote watches the list of datacenters. Call it before a cacheable read of another datacenter.
-func (w *Dependencies) watchRemote(changed <-chan struct{}) {
-	if w != nil {
-		w.Watches, w.Remote = append(w.Watches, changed), true
-	}
 }
 
 func (r reader) Entries(service string) []catalog.Entry {
@@ -158,7 +97,7 @@ func (r reader) HasPreparedQueryBelow(suffix string) bool {
 // OrderFrom adds no watch. It reads a row only for "_ip", and such answers are not cached.
 func (r reader) OrderFrom(near string, o catalog.QueryOrigin) string {
 	if near == "_ip" {
-		r.markUncacheable()
+		r.markPerReply()
 	}
 	return r.snap.NearNode(near, o)
 }
@@ -198,14 +137,13 @@ func (l *lookup) pick(shares []balance.Share, q Quota) []int {
 		seed = 0
 	}
 	if l.signed && keep == 1 && len(shares) > 1 { // a signature for each record is affordable, and spreads the load
-		l.snap.markUncacheable()
-		return balance.Choose(l.rng, shares, keep, 0, false)
+		return []int{l.pickOne(shares)}
 	}
 	if l.signed {
 		return balance.Choose(l.rng, shares, keep, signedSeed, true)
 	}
 	if l.snap.Dependencies == nil || len(shares) < 2 && l.snap.only == nil {
-		return balance.Choose(l.rng, shares, keep, seed, l.stableOrder)
+		return balance.Choose(l.rng, shares, keep, seed, overflows(keep, l.room))
 	}
 	l.snap.Draws = append(l.snap.Draws, Draw{l.name, shares, q})
 	all := make([]int, len(shares))
@@ -214,3 +152,33 @@ func (l *lookup) pick(shares []balance.Share, q Quota) []int {
 	}
 	return all
 }
+
+// pickOne returns the index of one share, which is drawn anew for each reply. Unlike with pick, the rest of the answer
+// may depend on it. So a tracked lookup adds a Choice, and the cache resolves each possible answer.
+func (l *lookup) pickOne(shares []balance.Share) int {
+	deps := l.snap.Dependencies
+	if deps == nil {
+		return balance.Choose(l.rng, shares, 1, 0, false)[0]
+	}
+	possible := balance.Possible(shares)
+	if len(possible) == 1 {
+		return possible[0]
+	}
+	if deps.Choice != nil || deps.Chosen >= len(possible) { // a second choice, or a remote copy has just changed
+		deps.PerReply = true
+		return possible[0]
+	}
+	for _, i := range possible {
+		deps.Choice = append(deps.Choice, shares[i])
+	}
+	return possible[deps.Chosen]
+}
+
+// smallestRecord is the size of an A record with a compressed owner. No selectable record is shorter.
+const smallestRecord = 2 + wire.RecordFixed + net.IPv4len
+
+// overflows reports whether n records certainly do not fit a reply of this size. Size 0 means any.
+func overflows(n, size int) bool { return size > 0 && n*smallestRecord > size }
+
+// InSelectionOrder reports whether the records that end an answer are in the order of selection for this Question.Room.
+func (a *Answer) InSelectionOrder(room int) bool { return overflows(len(a.Answer)-MaxAliases, room) }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -196,18 +195,22 @@ var reasons = map[Kind]struct {
 // Code returns the extended error code (RFC 8914). It has no meaning for OK.
 func (r Reason) Code() uint16 { return reasons[r.Kind].code }
 
+// StaleCode returns the extended error code that marks an answer as stale.
+func StaleCode(rcode int) uint16 {
+	if rcode == dns.RcodeNameError {
+		return dns.ExtendedErrorCodeStaleNXDOMAINAnswer
+	}
+	return dns.ExtendedErrorCodeStaleAnswer
+}
+
 // ExtendedErrors returns an answer's extended errors (RFC 8914): staleness, the reason, why signatures are missing, and
 // those of a recursor.
 func (a *Answer) ExtendedErrors(withText bool) []dns.EDNS0 {
 	var out []dns.EDNS0
 	if a.Stale {
-		code := dns.ExtendedErrorCodeStaleAnswer
-		if a.Rcode == dns.RcodeNameError {
-			code = dns.ExtendedErrorCodeStaleNXDOMAINAnswer
-		}
-		e := &dns.EDNS0_EDE{InfoCode: code}
+		e := &dns.EDNS0_EDE{InfoCode: StaleCode(a.Rcode)}
 		if c := a.Copy; withText && c.Datacenter != "" {
-			e.ExtraText = string(wire.Printable(fmt.Appendf(nil, "the copy of datacenter %q is %v old", c.Datacenter, c.Age.Round(time.Second))))
+			e.ExtraText = string(c.AppendAge(nil))
 		}
 		out = append(out, e)
 	}

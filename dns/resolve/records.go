@@ -132,15 +132,15 @@ func (g *glue) addHost(host string) {
 	}
 }
 
-// maxTargets limits the SRV targets that are looked up for one reply.
-const maxTargets = 16
+// MaxTargets limits the SRV targets that are looked up for one reply.
+const MaxTargets = 16
 
 // ExternalTargets returns the distinct SRV targets of an answer that are outside our zones, up to 16.
 func (r *Resolver) ExternalTargets(a *Answer) []string {
 	var out []string
 	for _, rr := range a.Answer {
 		srv, ok := rr.(*dns.SRV)
-		if !ok || len(out) == maxTargets {
+		if !ok || len(out) == MaxTargets {
 			break
 		}
 		same := func(name string) bool { return catalog.EqualFold(name, srv.Target) }

@@ -25,7 +25,7 @@ type Question struct {
 	skipDynamic bool         // ignore dynamic records
 	everyAlias  bool         // answer a CNAME query with all host names, of which a client gets one
 	Seed        balance.Seed // selects the records when a limit drops some; 0 picks a random seed
-	StableOrder bool         // not all records will fit, so order them as the seed selects them
+	Room        int          // size limit of the reply, or 0; a set that cannot fit comes in the order of selection
 	Signed      bool         // the answer will be signed, so all clients get the same selection
 }
 
@@ -139,11 +139,20 @@ type Subset struct {
 	Entries []catalog.Entry
 }
 
-// ResolveTracked is Resolve for an answer that will be cached. It also returns what the answer depends on. Where Resolve
+// Restrict applies a subset to the lookup that gets the dependencies.
+func (w *Dependencies) Restrict(only Subset) { w.Service, w.only = only.Service, only.Entries }
+
+// ResolveTracked is Resolve for an answer that will be cached. It adds what the answer depends on to deps. Where Resolve
 // would select and shuffle records, the answer has all of them, and Dependencies.Draws says how to select.
-func (r *Resolver) ResolveTracked(q Question, v View, rng *rand.Rand, only Subset) (Answer, *Dependencies) {
-	deps := &Dependencies{Service: only.Service, only: only.Entries}
-	return r.resolve(q, v, rng, nil, deps), deps
+//
+// The caller checks two inputs itself: the result of [Resolver.Freshness], and the view's Access.
+func (r *Resolver) ResolveTracked(q Question, v View, rng *rand.Rand, deps *Dependencies) Answer {
+	return r.resolve(q, v, rng, nil, deps)
+}
+
+// Freshness reports whether a view may be answered from, and whether its answers are marked as stale.
+func (r *Resolver) Freshness(v *View) (usable, stale bool) {
+	return v.Ready && v.Age <= r.maxAge, v.Age > r.cfg.StaleAfter
 }
 
 // resolve is Resolve with an optional trace and optional dependency tracking.
@@ -173,7 +182,7 @@ func (r *Resolver) resolve(q Question, v View, rng *rand.Rand, t *trace, w *Depe
 	default:
 		return notInZone()
 	}
-	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, stableOrder: q.StableOrder, signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias, trace: t}
+	l := &lookup{Resolver: r, view: v, snap: seen, dc: r.cfg.Datacenter, rng: rng, udp: q.UDP, limited: q.UDP && q.NoEDNS, client: q.Client, seed: q.Seed, room: q.Room, signed: q.Signed, skipDynamic: q.skipDynamic, everyAlias: q.everyAlias, trace: t}
 	a := l.in(z, labels, q.Name).answer(labels, q.Type)
 	a.Stale = a.Stale || v.Age > r.cfg.StaleAfter
 	a.Private = z == private && !z.designated
@@ -204,7 +213,7 @@ type lookup struct {
 	prefers     bool
 	client      netip.Addr
 	seed        balance.Seed
-	stableOrder bool
+	room        int // as in Question
 	signed      bool
 	skipDynamic bool       // as in Question
 	everyAlias  bool       // as in Question
@@ -276,7 +285,7 @@ func (l *lookup) fromCatalog(r request, qtype uint16) Answer {
 	if r.span == spanNone && !l.cfg.isLocal(r) {
 		return l.remoteDatacenter(r, qtype)
 	}
-	home, _ := l.inDatacenter(l.cfg.Datacenter, l.maxAge) // a CNAME may have led here from another datacenter
+	home, _ := l.inDatacenter(l.cfg.Datacenter) // a CNAME may have led here from another datacenter
 	if r.span != spanNone {
 		return home.spanning(r, qtype)
 	}
@@ -410,64 +419,4 @@ func (l *lookup) follower(name string) (lookupTarget func(qtype uint16) Answer, 
 		next.visited = visited
 		return next.answer(labels, qtype)
 	}, true
-}
-
-// RemoteCopy identifies this agent's copy of another datacenter's catalog. The zero value means none.
-type RemoteCopy struct {
-	Datacenter string
-	Index      uint64
-	Age        time.Duration
-}
-
-// remoteDatacenter answers a name in another datacenter from this agent's copy of its catalog.
-func (l *lookup) remoteDatacenter(r request, qtype uint16) Answer {
-	limit, own := l.maxAgeOf[catalog.Fold(r.dc)]
-	if !own {
-		limit = l.maxAge
-	}
-	there, why := l.inDatacenter(r.dc, limit)
-	switch {
-	case there != nil:
-		a := there.local(r, qtype)
-		a.Stale = a.Stale || there.stale
-		if a.Copy == (RemoteCopy{}) { // otherwise an alias or a prepared query has set it
-			a.Copy = there.copy
-		}
-		return a
-	case why == UnknownDatacenter:
-		return l.nxdomain(Reason{Kind: why, Subject: r.dc})
-	}
-	return Failed(why)
-}
-
-// inDatacenter returns a copy of the lookup that reads another datacenter, or nil and the reason. limit is the maximum
-// age of that datacenter's catalog.
-func (l *lookup) inDatacenter(dc string, limit time.Duration) (there *lookup, why Kind) {
-	if catalog.EqualFold(dc, l.cfg.Datacenter) {
-		c := *l
-		c.snap, c.dc, c.stale, c.copy = reader{l.view.Snapshot, l.snap.Dependencies, l.snap.aclFilter, false}, l.cfg.Datacenter, false, RemoteCopy{}
-		return &c, OK
-	}
-	if l.view.Remote == nil {
-		return nil, UnknownDatacenter
-	}
-	l.snap.markUncacheable()
-	return l.inCopy(dc, limit)
-}
-
-// inCopy is inDatacenter for another datacenter. The caller decides whether the answer may be cached.
-func (l *lookup) inCopy(dc string, limit time.Duration) (there *lookup, why Kind) {
-	v, known := l.view.Remote.DNSView(dc)
-	switch {
-	case !known:
-		return nil, UnknownDatacenter
-	case !v.Ready:
-		return nil, NotReady
-	case v.Age > limit:
-		return nil, TooStale
-	}
-	c := *l
-	c.copy = RemoteCopy{catalog.Fold(dc), v.Snapshot.Index, v.Age}
-	c.snap, c.dc, c.stale = reader{v.Snapshot, l.snap.Dependencies, l.snap.aclFilter, l.cfg.TranslateWAN}, catalog.Fold(dc), v.Age > l.cfg.StaleAfter
-	return &c, OK
 }

@@ -229,8 +229,7 @@ func (l *lookup) addressAnswer(live []candidate, ttl uint32, qtype uint16) Answe
 			return l.found(all, NoSuchType)
 		}
 		hosts = l.prefer(hosts)
-		pick := l.pick(shares(hosts), Quota{Keep: 1})[0]
-		return l.alias(hosts[pick].at.host, ttl, qtype)
+		return l.alias(hosts[l.pickOne(shares(hosts))].at.host, ttl, qtype)
 	}
 	lacking := WrongFamily
 	if len(v4)+len(v6) == 0 {

@@ -39,7 +39,7 @@ func (l *lookup) pickAddresses(shares []balance.Share, q Quota) []int {
 		selected[n] = shares[i]
 	}
 	unsigned := *l
-	unsigned.signed, unsigned.stableOrder = false, false
+	unsigned.signed, unsigned.room = false, 0
 	order := unsigned.pick(selected, Quota{Keep: len(selected)})
 	for n, i := range order {
 		order[n] = picks[i]

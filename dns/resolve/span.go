@@ -42,8 +42,6 @@ type Standings struct {
 	Others []Standing // nearest first
 	// Partial is set if there may be more datacenters, because the agent has not reached a server yet.
 	Partial bool
-	// Changed is closed when the list is outdated.
-	Changed <-chan struct{}
 }
 
 // Standing says whether answers may use the copy of another datacenter.
@@ -51,8 +49,6 @@ type Standing struct {
 	Name    string
 	Status  catalog.FailoverStatus
 	Missing bool // there is no copy yet
-	// Stale is set if the copy is older than Config.StaleAfter. No lookup reads it, but its change outdates cached answers.
-	Stale bool
 }
 
 // part is what one datacenter has of a service.
@@ -155,11 +151,7 @@ func (s *survey) every() []part {
 
 // others returns the other datacenters, and makes the answer depend on that list.
 func (s *survey) others() []Standing {
-	if s.home.view.Remote == nil {
-		return nil
-	}
-	list := s.home.view.Remote.Standings()
-	s.home.snap.watchRemote(list.Changed)
+	list := s.home.standings()
 	if list.Partial {
 		s.unknown = Reason{Kind: NoCopy}
 	}
@@ -185,10 +177,7 @@ func (s *survey) readAll(others []Standing, status catalog.FailoverStatus, enoug
 
 // open returns a lookup in another datacenter. If it returns nil, it records the reason.
 func (s *survey) open(dc Standing) *lookup {
-	there, why := s.home.inCopy(dc.Name, s.home.maxAge)
-	if there == nil || dc.Status == catalog.FailoverLost {
-		s.home.snap.markUncacheable() // no watch tells when the copy becomes too old
-	}
+	there, why := s.home.inDatacenter(dc.Name)
 	switch {
 	case there != nil:
 		there.stale = there.stale || dc.Status == catalog.FailoverLost

@@ -117,7 +117,7 @@ func TestAgeOfACurrentCopy(t *testing.T) {
 type currentStandings struct{ resolve.Datacenters }
 
 func (currentStandings) Standings() *resolve.Standings {
-	return &resolve.Standings{Others: []resolve.Standing{{Name: "dc2", Stale: true}}}
+	return &resolve.Standings{Others: []resolve.Standing{{Name: "dc2"}}}
 }
 
 // Datacenters and tags have the names of the new labels here, and keep their meaning.

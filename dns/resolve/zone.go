@@ -23,9 +23,7 @@ type Source interface{ View() View }
 type Datacenters interface {
 	// DNSView returns this agent's view of another datacenter, or false if it is unknown. Names are case-insensitive.
 	DNSView(dc string) (View, bool)
-	// Nearest returns the names of all known datacenters, nearest first.
-	Nearest() []string
-	// Standings returns the current list of the other datacenters.
+	// Standings returns the list of the other datacenters. The pointer changes only with the list.
 	Standings() *Standings
 }
 

@@ -10,20 +10,13 @@ import (
 
 // standings publishes the list of the other datacenters for DNS. One goroutine sets it, and many read it.
 type standings struct {
-	list    atomic.Pointer[resolve.Standings]
-	changed chan struct{}
+	list atomic.Pointer[resolve.Standings]
 }
 
 // set replaces the list if it differs, which outdates the cached answers that depend on it.
 func (s *standings) set(others []resolve.Standing, partial bool) {
-	if old := s.list.Load(); old != nil && old.Partial == partial && slices.Equal(old.Others, others) {
-		return
-	}
-	outdated := s.changed
-	s.changed = make(chan struct{})
-	s.list.Store(&resolve.Standings{Others: others, Partial: partial, Changed: s.changed})
-	if outdated != nil {
-		close(outdated)
+	if old := s.list.Load(); old == nil || old.Partial != partial || !slices.Equal(old.Others, others) {
+		s.list.Store(&resolve.Standings{Others: others, Partial: partial})
 	}
 }
 
@@ -39,7 +32,7 @@ func (vs *Views) publish(names []string) {
 			continue
 		}
 		now := vs.Freshness(dc)
-		others = append(others, resolve.Standing{Name: dc, Status: now.FailoverStatus, Missing: now.Missing, Stale: now.Age > vs.Node.Config().DNS.StaleAfter})
+		others = append(others, resolve.Standing{Name: dc, Status: now.FailoverStatus, Missing: now.Missing})
 	}
 	vs.standings.set(others, !vs.wasReady) // only this goroutine writes failed and wasReady
 }

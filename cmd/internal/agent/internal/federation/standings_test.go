@@ -21,14 +21,9 @@ func TestStandingsChangeOnlyIfTheyDiffer(t *testing.T) {
 		{[]resolve.Standing{{Name: "us"}}, false, false},
 		{[]resolve.Standing{{Name: "us", Status: catalog.FailoverLost}}, false, true},
 	} {
-		before, changed := s.list.Load(), false
+		before := s.list.Load()
 		s.set(step.others, step.partial)
-		select {
-		case <-before.Changed:
-			changed = true
-		default:
-		}
-		if changed != step.changes {
+		if changed := s.list.Load() != before; changed != step.changes {
 			t.Errorf("%+v: changed %v", step, changed)
 		}
 	}

@@ -55,7 +55,11 @@ func NewViews(dir *Directory, forwarder *rpc.Forwarder, savedDir string, open fu
 	if !cfg.Server { // a server has the list in its raft log
 		vs.saved = savedViews(savedDir, vs.own)
 	}
-	vs.standings.set(nil, true)
+	var loading []resolve.Standing
+	for _, dc := range vs.saved {
+		loading = append(loading, resolve.Standing{Name: dc, Missing: true})
+	}
+	vs.standings.set(loading, true)
 	return vs
 }
 
