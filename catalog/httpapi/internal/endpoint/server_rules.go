@@ -31,9 +31,9 @@ func (r *Request) FollowACLMode() (changed bool) {
 	return true
 }
 
-// ServersAreStricter reports whether the servers may refuse what this agent's own configuration allows.
+// ServersAreStricter reports whether the servers are known to refuse some of what this agent's own configuration allows.
 func (r *Request) ServersAreStricter() bool {
-	if r.d.ACL.Servers == nil {
+	if r.d.ACL.Servers == nil || !isClosed(r.d.ACL.Servers.Known()) {
 		return false
 	}
 	mode := r.d.ACL.Servers.Mode()

@@ -44,8 +44,8 @@ type Announced struct {
 func NewAnnounced(cfg Config, enforcer *Enforcer) *Announced {
 	x := &Announced{
 		own: cfg.ACL.Mode(), file: datadir.Path(cfg.DataDir, modeFile), log: cfg.Logger, known: make(chan struct{}),
-		allow: &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Write), enforcer},
-		deny:  &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Deny), enforcer},
+		allow: &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Write), acl.Mode{Enabled: true}, enforcer},
+		deny:  &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Deny), strictest, enforcer},
 	}
 	if enforcer != nil {
 		enforcer.announced = x
@@ -140,12 +140,13 @@ func (x *Announced) Visible(snap *state.Snapshot) *state.Snapshot {
 // clientResolver resolves tokens with one default policy, unless the client's down_policy decides.
 type clientResolver struct {
 	*acl.Resolver
+	mode     acl.Mode  // has that default policy
 	enforcer *Enforcer // nil: the client has no down_policy
 }
 
 // Resolve implements [httpapi.Resolver].
 func (r *clientResolver) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
-	if who, down := r.enforcer.downCaller(); down {
+	if who, down := r.enforcer.downCaller(r.mode); down {
 		return who, nil
 	}
 	return r.Resolver.Resolve(t, secret, now)
@@ -153,7 +154,7 @@ func (r *clientResolver) Resolve(t acl.Tables, secret string, now time.Time) (ac
 
 // ResolveHash implements [httpapi.Resolver].
 func (r *clientResolver) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
-	if who, down := r.enforcer.downCaller(); down {
+	if who, down := r.enforcer.downCaller(r.mode); down {
 		return who, nil
 	}
 	return r.Resolver.ResolveHash(t, hash, now)

@@ -80,7 +80,7 @@ func (x *Enforcer) Config() acl.Config {
 
 // Resolve implements httpapi.Resolver. While the servers are unreachable, down_policy decides instead of the token.
 func (x *Enforcer) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
-	if who, down := x.downCaller(); down {
+	if who, down := x.downCaller(x.settings.Mode()); down {
 		return who, nil
 	}
 	return x.resolver.Resolve(t, secret, now)
@@ -88,18 +88,21 @@ func (x *Enforcer) Resolve(t acl.Tables, secret string, now time.Time) (acl.Call
 
 // ResolveHash implements httpapi.Resolver.
 func (x *Enforcer) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
-	if who, down := x.downCaller(); down {
+	if who, down := x.downCaller(x.settings.Mode()); down {
 		return who, nil
 	}
 	return x.resolver.ResolveHash(t, hash, now)
 }
 
-// downCaller returns the identity of every caller while down_policy applies. x may be nil.
-func (x *Enforcer) downCaller() (who acl.Caller, is bool) {
+// downCaller returns the identity of every caller while down_policy applies. That may leave the decision to the default
+// policy of mode. x may be nil.
+func (x *Enforcer) downCaller(mode acl.Mode) (who acl.Caller, is bool) {
 	if x == nil || !x.client {
 		return acl.Caller{}, false
 	}
-	forAll, useTables := x.settings.CutOff(x.node.Age(), x.node.Ready())
+	settings := x.settings
+	settings.DefaultPolicy = mode.Config().DefaultPolicy
+	forAll, useTables := settings.CutOff(x.node.Age(), x.node.Ready())
 	if useTables {
 		return acl.Caller{}, false
 	}

@@ -58,6 +58,16 @@ func TestDownPolicy(t *testing.T) {
 			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
 				t.Errorf("%s, view %+v: %v, %v", downPolicy, v, who.Decide(acl.Key, "k"), err)
 			}
+
+			// A client that allows by default decides the same for the data of servers that deny.
+			lax := Config{ACL: settings, Datacenter: "dc1", Logger: x.log, Client: true, Node: x.node}
+			lax.ACL.DefaultPolicy = "allow"
+			rules := NewAnnounced(lax, NewEnforcer(lax))
+			rules.Set(settings.Mode())
+			who, err = rules.Resolver(rules.Mode()).Resolve(store.Snapshot().ACL(), "secret2", time.Now())
+			if err != nil || who.Decide(acl.Key, "k").Level != want[i] {
+				t.Errorf("%s, view %+v, at a lax client: %v, %v", downPolicy, v, who.Decide(acl.Key, "k"), err)
+			}
 		}
 	}
 }
