@@ -55,6 +55,7 @@ func (p place) mayFail(rt *endpoint.Route, method, path, kind string) bool {
 // start returns the agent, and a function that restores the rows which each request expects.
 func (p place) start(t *testing.T) (_ *aclAgent, refresh func()) {
 	leader := newACLAgent(t, nil)
+	leader.commit(&command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}})
 	switch p.role {
 	case "leader":
 		return leader, func() { leader.populate() }

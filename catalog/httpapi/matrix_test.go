@@ -458,7 +458,7 @@ const matrix = `
 ---..---. GET /v1/operator/brakes
 .--...... GET /v1/holds
 ----..--. PUT /v1/holds < {"Selection":{"Service":"web"},"DryRun":true}
-----.-.-. PUT /v1/holds < {"Selection":{"Node":"n1"},"DryRun":true}
+----.-f-. PUT /v1/holds < {"Selection":{"Node":"n1"},"DryRun":true}
 ----.---. PUT /v1/holds < {"Selection":{"Zone":"a"},"DryRun":true}
 ----..--. PUT /v1/holds/lift < {"Service":"web"}
 ----.---. PUT /v1/holds/lift < {"Tag":"v1"}

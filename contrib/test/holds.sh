@@ -67,18 +67,18 @@ is "$session" holder
 
 step 'a host changes only its own holds'
 at server maint -enable -node a2 -reason 'of an operator'
-at b1 maint -enable -service-name web -tag 'v 2' -reason 'of a host'
-await_match 30 "an operator's hold is not lifted" '*403*changes only the holds*' at a2 maint -disable -node a2
-await_match 30 'nor replaced' '*403*changes only the holds*' at a2 maint -enable -node a2 -for 1s
-await_match 30 "another host's hold is not lifted" '*403*changes only the holds*' at a2 maint -disable -service-name web -tag 'v 2'
+as_host b1 maint -enable -service-name web -tag 'v 2' -reason 'of a host'
+refused 'changes only the holds' as_host a2 maint -disable -node a2
+refused 'changes only the holds' as_host a2 maint -enable -node a2 -for 1s
+refused 'changes only the holds' as_host a2 maint -disable -service-name web -tag 'v 2'
+as_host a2 maint -enable -service-name web -tag own
+as_host a2 maint -disable -service-name web -tag own
 reasons() { api server /v1/holds | jq -r '.[].Reason'; }
 is 'of a host of an operator' reasons
 
 step 'the hold of a revoked host stays, and is named'
 lift="*maint -disable -service-name web -tag 'v 2'*"
-revoked=$(at server host revoke -yes b1)
-# shellcheck disable=SC2053 # it is a pattern
-[[ $revoked == $lift ]] || fail "the revocation does not name the hold: $revoked"
-await_match 30 'doctor names the hold' "*set by b1, which is revoked$lift" at a1 doctor
+await_match 0 'the revocation names the hold' "$lift" at server host revoke -yes b1
+await_match 30 'doctor names the hold' "*set by b1, which is revoked$lift" as_host a1 doctor
 at server maint -disable -service-name web -tag 'v 2'
 is 'of an operator' reasons

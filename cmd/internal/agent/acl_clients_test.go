@@ -162,7 +162,7 @@ func TestStrictClientForwards(t *testing.T) {
 	c := &testCluster{t: t, by: map[string]*testAgent{}}
 	c.start(setup{name: "s1", files: aclFile(denyWithRoot + `, "report_only": true`)}).awaitRoot()
 	c.external("web", "192.0.2.1")
-	client := c.start(setup{name: "c1", client: true, files: aclFile(denyWithRoot)})
+	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: aclFile(denyWithRoot)})
 	client.shows(as(rootToken, "/v1/catalog/services?stale"), 200, `"web"`)
 	testwait.Equal(t, "the copy is current", true, client.role.(*clientRole).place.Following)
 	client.want("GET", "/v1/catalog/services?stale", "", 200, "{}")

@@ -157,7 +157,7 @@ func TestNewTokenWorksInSecondaryAtOnce(t *testing.T) {
 		}
 	}
 	for _, a := range dc2.running() {
-		a.shows(as(webToken, "/v1/catalog/nodes"), 200, `"c1"`)
+		a.shows(as(webToken, "/v1/catalog/nodes?stale"), 200, `"c1"`)
 	}
 	for range 10 {
 		for _, a := range dc2.running() {
