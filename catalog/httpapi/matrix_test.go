@@ -26,6 +26,9 @@ func TestMatrix(t *testing.T) {
 			agent, refresh := at.start(t)
 			for _, row := range matrixRows() {
 				if !at.judgesAsServers(row.path) {
+					if r := agent.as("manager", row.method, row.path, row.body); r.status == 403 || r.body == endpoint.InternalErrorText {
+						t.Errorf("%s %s as manager: %d %s", row.method, row.path, r.status, r.body)
+					}
 					continue
 				}
 				rt := row.route(agent)

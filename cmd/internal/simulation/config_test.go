@@ -84,7 +84,7 @@ func (c *cluster) writeConfig(h *host) {
 	} else if h.Server {
 		cfg["enrolment"] = object{"certificate_lifetime": enrolledLifetime.String()}
 	}
-	c.configurePermissions(h, cfg)
+	c.writePermissions(h)
 	// The name sorts after that of the file from enroll, and so overrides it.
 	must(os.WriteFile(filepath.Join(h.configDir(), "host.json"), []byte(jsonOf(cfg)), 0o600))
 }

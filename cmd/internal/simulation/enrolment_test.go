@@ -86,7 +86,9 @@ func (c *cluster) enroll(h *host) {
 	}
 	servers := c.named("servers")
 	h.Enrolments++
+	must(os.RemoveAll(h.permissionsFile())) // enroll refuses to be overridden
 	c.setUp(h, invite(servers[slices.IndexFunc(servers, (*host).answers)], request), "enroll")
+	c.writePermissions(h)
 }
 
 // enrollServers admits the stopped servers again, after they have lost their data.

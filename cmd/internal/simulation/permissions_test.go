@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -26,23 +28,23 @@ func (c *cluster) createDNSTokens(at *host) {
 	}
 }
 
-// configurePermissions changes the acl block of a client, or overrides that of enroll.
-func (c *cluster) configurePermissions(h *host, cfg object) {
+// permissionsFile sorts after the other files, and so overrides their acl block.
+func (h *host) permissionsFile() string { return filepath.Join(h.configDir(), "permissions.json") }
+
+// writePermissions gives a client its own ACL settings.
+func (c *cluster) writePermissions(h *host) {
 	p, differs := c.Permissions[h.Label]
 	if !differs {
 		return
 	}
-	if cfg["acl"] == nil {
-		cfg["acl"] = object{"tokens": object{}}
-	}
-	block := cfg["acl"].(object)
-	block["report_only"] = p.Report
+	block := object{"report_only": p.Report}
 	if p.Allow {
 		block["default_policy"] = "allow"
 	}
 	if p.DNS != "" {
-		block["tokens"].(object)["dns"] = secret(p.DNS)
+		block["tokens"] = object{"dns": secret(p.DNS)}
 	}
+	must(os.WriteFile(h.permissionsFile(), []byte(jsonOf(object{"acl": block})), 0o600))
 }
 
 // opensToAll reports whether a path is about a client's own state, and the client's own settings refuse nobody.

@@ -95,9 +95,9 @@ func (r *Request) ReportOnly() bool {
 	return r.d.ACL.ReportOnly != nil && r.d.ACL.ReportOnly()
 }
 
-// Resolver returns what resolves the tokens of the request. ACLs must apply to it.
+// Resolver returns what resolves the tokens of the request. The dispatcher must have an ACL.
 func (r *Request) Resolver() Resolver {
-	if r.auth.followsServers {
+	if r.auth.followsServers || !r.d.ACL.Configured() {
 		return r.d.ACL.Servers.Resolver(r.auth.mode)
 	}
 	return r.d.ACL.Resolver
