@@ -59,7 +59,7 @@ export const steps = {
     await view.locator(".pane h2", { hasText: "checkout-1" }).waitFor();
     await shownText(view, "a heartbeat of the order queue");
     await shownText(view, "2.4.1");
-    await shownText(view, "3 passing, 1 warning");
+    await shownText(view, "3, or 1 while a check warns");
     await eventually(async () => assert.match(view.url(), /#\/services\/checkout\/web1\/checkout-1$/));
   },
 
@@ -194,7 +194,7 @@ export const steps = {
     await visit(view, agent.base, "#/cluster");
     const card = (name) => view.locator(".card", { hasText: name });
     await card("Leader").getByText("web1").waitFor();
-    await eventually(async () => assert.match(await card("Catalog age").locator(".value").textContent(), /^\d+(\.\d+)? m?s$/));
+    await eventually(async () => assert.match(await card("Catalog age").locator(".value").textContent(), /^\D\d+(\.\d+)? m?s$/));
     const before = Number(await card("Catalog index").locator(".value").textContent());
     await agent.put("/v1/kv/empty", "");
     await view.waitForFunction((n) => Number([...document.querySelectorAll(".card")].find((c) => c.textContent.includes("Catalog index")).querySelector(".value").textContent) > n, before);
@@ -210,7 +210,7 @@ export const steps = {
       await row.locator(".badge.passing").waitFor();
       await us.kill("SIGKILL");
       await row.locator(".badge.critical", { hasText: "unreachable" }).waitFor();
-      await eventually(async () => assert.match(await row.textContent(), /for \d+ s.*\ds/));
+      await eventually(async () => assert.match(await row.textContent(), /for \d+ s.*\d s/));
     } finally { await us.stop(); }
     await agent.put("/v1/agent/force-leave/us1.us?wan&prune");
   },
