@@ -3,6 +3,7 @@ package apibackend
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"muster/catalog"
 	"muster/catalog/state"
@@ -29,6 +30,6 @@ func addLoopbackOnly(stats map[string]string, runner *probes.Runner, snap *state
 		}
 	}
 	if len(all) > 0 {
-		stats["loopback_only"] = firstOf(all)
+		stats["loopback_only"] = firstOf(slices.Compact(slices.Sorted(slices.Values(all))))
 	}
 }
