@@ -33,7 +33,7 @@ var fromStart = map[string][]labelFilter{
 	"muster_http_requests_total":    {{"route": "/metrics", "code": "200"}},
 	"muster_probe_duration_seconds": {{"kind": "http"}},
 	"muster_probe_results_total":    {{"status": "none"}},
-	"muster_recursor_tries_total":   {{"result": "ok"}, {"result": "timeout"}, {"result": "refused"}},
+	"muster_recursor_tries_total":   {{}},
 	"muster_rpc_forwards_total":     {{"result": "ok"}},
 }
 
