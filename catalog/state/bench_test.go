@@ -220,6 +220,5 @@ func BenchmarkCensus(b *testing.B) {
 	}
 	for b.Loop() {
 		st.Snapshot().Census()
-		st.Snapshot().NodesInEndlessMaintenance()
 	}
 }

@@ -58,7 +58,7 @@ func TestCensusAgreesWithEntries(t *testing.T) {
 			}
 			want = append(want, ServiceCensus{Service: catalog.Fold(name), Census: health.Count(groups, snap.brake(name).Holds(), health.Settings{})})
 		}
-		got := snap.Census()
+		got := snap.Census().Services
 		if !slices.EqualFunc(got, want, func(a, b ServiceCensus) bool { return a.Service == b.Service && a.Census == b.Census }) {
 			rt.Errorf("%+v, want %+v", got, want)
 		}
@@ -81,11 +81,11 @@ func TestCensusFindsMaintenanceWithoutEnd(t *testing.T) {
 		maintain("n1", "web-n1", catalog.MaintenanceNotes("deployment", time.Unix(1e9, 0))),
 		maintain("n2", "web-n2", catalog.MaintenanceNotes("deployment", time.Time{})),
 	)
-	if got := s.Snapshot().NodesInEndlessMaintenance(); !slices.Equal(got, []string{"n1"}) {
+	if got := s.Snapshot().Census().EndlessMaintenance; !slices.Equal(got, []string{"n1"}) {
 		t.Errorf("nodes: %q", got)
 	}
 	want := []ServiceCensus{{"db", health.Census{Maintenance: 1}, 0}, {"web", health.Census{Maintenance: 2}, 1}}
-	if got := s.Snapshot().Census(); !slices.Equal(got, want) {
+	if got := s.Snapshot().Census().Services; !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

@@ -432,6 +432,15 @@ func unpackCheck(row *checkRow) *catalog.Check {
 	return c
 }
 
+// isPlainlyPassing reports whether a check passes, and has no ID that means more. It reads only the start of the row.
+func isPlainlyPassing(row *checkRow) bool {
+	r := row.Read()
+	r.SkipText() // Node
+	c := catalog.Check{ID: r.Text()}
+	r.SkipTexts(2) // ServiceID, ServiceName
+	return catalog.Status(r.Text()) == catalog.Passing && c.ID != catalog.SerfHealth && !c.IsMaintenance()
+}
+
 // unpackHealth sets the fields of a check that [health.Of] reads, and its notes. For most checks it allocates nothing.
 func unpackHealth(row *checkRow, c *catalog.Check) {
 	r := row.Read()

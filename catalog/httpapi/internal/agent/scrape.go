@@ -20,7 +20,7 @@ func (h *handlers) metrics(r *endpoint.Request) (endpoint.Response, error) {
 	if h.Answers != nil {
 		snap := h.Answers()
 		census := snap.Census()
-		health.Server, health.Services, health.Maintenance = true, s.services(census), s.maintenance(snap, census)
+		health.Server, health.Services, health.Maintenance = true, s.services(census.Services), s.maintenance(snap, census)
 	}
 	return endpoint.Response{Handler: h.MetricsHandler(health)}, nil
 }
@@ -64,17 +64,17 @@ func (s scraper) services(census []state.ServiceCensus) []metrics.Service {
 	return out
 }
 
-func (s scraper) maintenance(snap *state.Snapshot, census []state.ServiceCensus) (out []metrics.Maintenance) {
+func (s scraper) maintenance(snap *state.Snapshot, census state.Census) (out []metrics.Maintenance) {
 	holds, _ := snap.Holds()
 	for _, h := range holds {
 		if h.Until.IsZero() {
 			out = append(out, metrics.Maintenance{Kind: "hold", Name: h.ID, Hidden: s.hidesHold(h)})
 		}
 	}
-	for _, node := range snap.NodesInEndlessMaintenance() {
+	for _, node := range census.EndlessMaintenance {
 		out = append(out, metrics.Maintenance{Kind: "node", Name: node, Hidden: s.hidesName(acl.Node, node)})
 	}
-	for _, c := range census {
+	for _, c := range census.Services {
 		if c.EndlessMaintenance > 0 {
 			out = append(out, metrics.Maintenance{Kind: "service", Name: c.Service, Hidden: s.hidesName(acl.Service, c.Service)})
 		}
