@@ -48,7 +48,8 @@ await 30 'a policy' put acl/policy '{"Name": "limited", "Rules": "service \"db\"
 put acl/token "{\"SecretID\": \"$limited\", \"Policies\": [{\"Name\": \"limited\"}]}"
 deploy db-1 web-1 web-2 web-3 web-4 web-5 batch-1 batch-2
 
-sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; s/\[[0-9]+m\]/[5s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
+# Changes of leader keep their range: over a few samples, increase() would extrapolate one change to several.
+sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[5s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
 targets="http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=muster', refresh_interval: 1s}]"
 cat >"$tmp/prometheus.yml" <<YML
 global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
@@ -126,6 +127,7 @@ done
 step 'the leader dies, and the alerts go on'
 active_since() { curl -sSf "http://$net.9:9090/api/v1/alerts" | jq -r '.data.alerts[] | select(.labels.job == "muster" and .labels.service == "db" and .state == "firing").activeAt'; }
 since=$(active_since)
+[ -n "$since" ] || fail 'the alert for db has no start'
 await_match 30 'the client knows the leader' "\"$net.[123]:*" curl -s "http://$net.4:8500/v1/status/leader"
 leader=${got#\""$net".} leader=${leader%%:*}
 crash "${pid[$leader]}"
