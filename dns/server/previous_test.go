@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -179,7 +180,9 @@ func TestTurnAway(t *testing.T) {
 func TestCloseAnswersNewConnection(t *testing.T) {
 	inBubble(t, nil, func(t *testing.T, s *server.Server, _ *slow) {
 		c := &mdns.Conn{Conn: connect(t, s, "192.0.2.1")}
-		go s.Close()
+		var closing sync.WaitGroup
+		defer closing.Wait()
+		closing.Go(func() { _ = s.Close() })
 		time.Sleep(100 * time.Millisecond) // the query is still on its way
 		if err := c.WriteMsg(new(mdns.Msg).SetQuestion("web.service.consul.", mdns.TypeA)); err != nil {
 			t.Fatal(err)

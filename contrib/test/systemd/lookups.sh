@@ -118,7 +118,8 @@ undisturbed full_disk
 
 step 'a changed address'
 configure "$settings"', "addresses": {"dns": "127.0.0.1 127.0.0.3"}'
-undisturbed systemctl restart muster
+add_address() { systemctl restart muster; }
+undisturbed add_address
 is 192.0.2.80 dig @127.0.0.3 +short web.service.consul
 configure '"ports": {"dns": 8600}'
 systemctl restart muster
@@ -143,10 +144,10 @@ configure "$settings"
 is 192.0.2.80 query web # the unit has kept trying
 drop_in=/etc/systemd/system/muster.service.d
 mkdir $drop_in
-for mistake in $'ExecStart=\nExecStart=/usr/bin/muster agent -no-such-flag' 'ReadWritePaths=/no/such/directory'; do
-  printf '[Service]\n%s\n' "$mistake" >$drop_in/mistake.conf
+for command in '/usr/bin/muster agent -no-such-flag' /no/such/program; do
+  printf '[Service]\nExecStart=\nExecStart=%s\n' "$command" >$drop_in/mistake.conf
   systemctl daemon-reload
-  cannot_start "${mistake##*$'\n'}"
+  cannot_start "$command"
   rm $drop_in/mistake.conf
   systemctl daemon-reload
   is 192.0.2.80 query web
@@ -158,7 +159,7 @@ configure '"ports": {"dns": 8600}'
 systemctl enable muster-dns.socket 2>/dev/null
 systemctl start muster
 is 192.0.2.80 query web
-cp "$tmp/udp.conf" /etc/resolv.conf
+cp --remove-destination "$tmp/udp.conf" /etc/resolv.conf
 is FAIL finding recursors
 muster resolver plan -format json >"$tmp/plan" || true # it has manual steps
 jq -e '.Resolver == "resolvconf" and (.Steps | all(contains("port 53") | not))' "$tmp/plan" >/dev/null || fail "resolver plan: $(<"$tmp/plan")"
