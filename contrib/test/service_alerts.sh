@@ -49,10 +49,10 @@ put acl/token "{\"SecretID\": \"$limited\", \"Policies\": [{\"Name\": \"limited\
 deploy db-1 web-1 web-2 web-3 web-4 web-5 batch-1 batch-2
 
 # Changes of leader keep their range: over a few samples, increase() would extrapolate one change to several.
-sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[5s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
-targets="http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=muster', refresh_interval: 1s}]"
+sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[12s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
+targets="http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=muster', refresh_interval: 5s}]"
 cat >"$tmp/prometheus.yml" <<YML
-global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
+global: {scrape_interval: 3s, scrape_timeout: 3s, evaluation_interval: 3s}
 rule_files: [alerts.yml]
 scrape_configs:
   - {job_name: muster, $targets}
@@ -60,7 +60,7 @@ scrape_configs:
 YML
 start_prometheus() {
   spawn prometheus prometheus --config.file="$tmp/prometheus.yml" --storage.tsdb.path="$tmp/tsdb" --web.listen-address="$net.9:9090" \
-    --scrape.discovery-reload-interval=100ms --query.lookback-delta=10s
+    --scrape.discovery-reload-interval=100ms --query.lookback-delta=15s
 }
 promql() { curl -sSf "http://$net.9:9090/api/v1/query" --data-urlencode "query=$1"; }
 value() { promql "$1" | jq -r '.data.result[].value[1]'; }
@@ -82,7 +82,7 @@ is '' series '{job="muster-limited", service="db"}' __name__
 
 step 'an ordinary day: lookups, a deployment, scaling down, maintenance and rolling restarts'
 look_up() {
-  while sleep 0.2; do
+  while sleep 0.5; do
     dig_at "$net.4" web.service.consul || true
     dig_seconds=1 dig_at "$net.4" "$RANDOM.example.com" || true
   done
@@ -101,7 +101,7 @@ for i in 1 2 3 4; do
   is 1 value 'max(muster_autopilot_failure_tolerance)'
 done
 # The slow recursor and the maintenance have lasted longer than any alert waits.
-slow='histogram_quantile(0.99, rate(muster_dns_query_duration_seconds_bucket{job="muster"}[5s])) > 0.1'
+slow='histogram_quantile(0.99, rate(muster_dns_query_duration_seconds_bucket{job="muster"}[12s])) > 0.1'
 poll 60 1 value "count_over_time(count($slow)[${wait_seconds}s:1s]) >= bool $wait_seconds" || fail 'the recursor is not slow'
 is 2 value 'max(muster_service_instances{job="muster", service="batch", status="maintenance"})'
 is '' series 'count_over_time(ALERTS{alertstate="firing"}[1h])' alertname job instance service
