@@ -69,7 +69,7 @@ func (c *Cache) compileSubset(v variant, only resolve.Subset) (resp *packedRespo
 
 // build builds one response. chosen selects the answer if there is a choice.
 func (b *builder) build(query *query, chosen int) (resp *packedResponse) {
-	b.deps, b.source.used = &resolve.Dependencies{Chosen: chosen}, false
+	b.deps, b.source.used = &resolve.Dependencies{Chosen: chosen, Recent: &b.h.recent}, false
 	b.deps.Restrict(b.only)
 	a, ok := b.resolve(query.question)
 	if !ok {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	mdns "github.com/miekg/dns"
@@ -113,7 +114,9 @@ func TestAccessChangeAppliesAtOnce(t *testing.T) {
 }
 
 // TestCapturedAccess checks that a prepared query uses its own token, and resolves it again when tokens change.
-func TestCapturedAccess(t *testing.T) {
+func TestCapturedAccess(t *testing.T) { synctest.Test(t, testCapturedAccess) }
+
+func testCapturedAccess(t *testing.T) {
 	state := dnstest.Catalog(t, dnstest.ACLWorld)
 	dnstest.AddPreparedQueries(t, state, catalog.PreparedQuery{Name: "own", Service: dnstest.QueryFor("db")}, catalog.PreparedQuery{Name: "plain", Service: dnstest.QueryFor("db")})
 	src := &aclSource{dnstest.LiveSource{State: state}, dnstest.ReadToken(t, "service:web node:*")}
@@ -141,7 +144,11 @@ func TestCapturedAccess(t *testing.T) {
 	own = dnstest.ReadToken(t, readsAll)
 	own.Expires = time.Now().Add(time.Hour)
 	dnstest.Apply(t, state, &command.ChangeACL{Change: acl.Change{DeletePolicy: dnstest.PreparedID(9)}})
-	try("own.query.consul. A", "", "")
+	try("own.query.consul. A", "10.2.0.1", "miss")
+	try("own.query.consul. A", "10.2.0.1", "hit")
+	own = dnstest.ReadToken(t, "node:*")
+	time.Sleep(time.Hour)
+	try("own.query.consul. A", "REFUSED", "miss")
 }
 
 // TestCacheWithGuards is TestCacheMatchesSlowPath for services with guards: braked, in slow start, or all critical.

@@ -130,9 +130,9 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 					client := netip.MustParseAddr(rapid.SampledFrom([]string{"127.0.0.1", "10.0.0.5", "::ffff:10.0.0.5", "192.0.2.1"}).Draw(t, "client"))
 					out := make([]byte, mdns.MaxMsgSize)
 					n, fast := caches[udp].Answer(out, query, client)
-					got, want := unrotated(inLower(out[:n])), unrotated(inLower(exchange(&dnstest.Writer{From: client, OverUDP: udp}, h, query)))
+					want := exchange(&dnstest.Writer{From: client, OverUDP: udp}, h, query)
 					synctest.Wait() // for a refresh
-					if fast && (!bytes.Equal(got, want) || !bytes.Equal(questionIn(out), questionIn(query))) {
+					if fast && (!bytes.Equal(unrotated(inLower(out[:n])), unrotated(inLower(want))) || !bytes.Equal(questionIn(out), questionIn(query))) {
 						t.Fatalf("cache says\n%s\nslow path\n%s", unpack(t, out[:n]), unpack(t, want))
 					}
 					if !bytes.Contains(want, []byte(fromUpstream)) {
@@ -141,7 +141,7 @@ func TestForwardedMatchesSlowPath(t *testing.T) {
 					if asked := unpack(t, want); !asked.RecursionDesired || !cfg.RecursorNetworks[0].Contains(client.Unmap()) {
 						t.Fatalf("%s may not recurse, and gets\n%s", client, asked)
 					} else if fast {
-						forwarded[asked.Question[0].Name]++
+						forwarded[strings.ToLower(asked.Question[0].Name)]++
 					}
 				}
 			}

@@ -141,6 +141,7 @@ func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.D
 	if c.Weighted() && c.Keep > maxWeighted {
 		return false
 	}
+	c.at = make([]uint32, 0, len(records)+1)
 	for _, i := range order {
 		if !p.addRecord(resp, c, records[i]) {
 			return false
@@ -183,6 +184,9 @@ func (p *packer) addRecord(resp *packedResponse, c *selection, rr dns.RR) bool {
 	c.at = append(c.at, uint32(len(resp.data)))
 	resp.data = append(resp.data, p.scratch[p.at:end]...)
 	resp.maxRecord, c.smallest = max(resp.maxRecord, uint16(end-p.at)), min(c.smallest, end-p.at)
+	if target == "" { // it has no glue
+		return true
+	}
 	folded := catalog.Fold(target)
 	index, known := p.targets[folded]
 	if !known {

@@ -141,7 +141,6 @@ func setWeb(t *testing.T, rows *state.State, guard catalog.Guard, statuses ...ca
 // TestRepeatedQueriesAreCached finds a kind of name that an agent resolves anew for each query in some state. A repeated
 // query must also allocate nothing.
 func TestRepeatedQueriesAreCached(t *testing.T) {
-	dnstest.Slow(t)
 	perClient := []string{"near-ip.query.consul. A"}
 	for _, c := range []struct {
 		state  string
@@ -314,7 +313,7 @@ func TestCachedAliasesSpreadTheLoad(t *testing.T) {
 node n 10.0.0.1
 service n db id=a addr=a.example.com weights=3/1
 service n db id=b addr=b.example.com
-service n db id=c addr=c.example.com priority=1
+service n db id=c addr=c.example.com priority=5
 service n pool addr=near-512.example.com`)), nil)
 		a.cache.Seed()
 		count := func(ask string, record int) map[string]int {

@@ -343,8 +343,20 @@ func TestSignedAnswersWithALimitOfOne(t *testing.T) {
 			}
 			seen[m.Answer[1].(*mdns.A).A.String()] = true
 		}
-		if _, cached := c.NewCacheDriver(true, 1).Answer(make([]byte, 1232), query, dnstest.Localhost); len(seen) != 2 || cached {
-			t.Errorf("addresses %v, cached %t", seen, cached)
+		cache, out, cached := c.NewCacheDriver(true, 1), make([]byte, 1232), map[string]bool{}
+		for range 100 {
+			n, ok := cache.Answer(out, query, dnstest.Localhost)
+			if !ok {
+				t.Fatal("not from the cache")
+			}
+			m := unpack(t, out[:n])
+			if says, err := validated(m, c.keys, "web.service.consul.", mdns.TypeA); err != nil || says != "A NOERROR" {
+				t.Fatalf("from the cache: %s, %v", says, err)
+			}
+			cached[m.Answer[1].(*mdns.A).A.String()] = true
+		}
+		if len(seen) != 2 || len(cached) != 2 {
+			t.Errorf("addresses %v, and from the cache %v", seen, cached)
 		}
 	})
 }

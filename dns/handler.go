@@ -87,6 +87,7 @@ type Handler struct {
 	signatures      *dnssec.SignatureCache
 	signed          signedQuestions
 	large           largeAnswers
+	recent          resolve.RecentEntries
 	fetcher         *fetcher // nil on servers
 	updates         UpdateForwarder
 	forwardErrorLog throttle.Log

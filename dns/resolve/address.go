@@ -63,8 +63,10 @@ func addressesFrom(address, tagged4, tagged6 string) addresses {
 	case main.Is6():
 		a.v6 = main
 	}
-	if ip := parseIP(tagged4); ip.Is4() {
-		a.v4 = ip
+	if tagged4 != address { // agents register both
+		if ip := parseIP(tagged4); ip.Is4() {
+			a.v4 = ip
+		}
 	}
 	if ip := parseIP(tagged6); ip.Is6() {
 		a.v6 = ip
@@ -100,7 +102,7 @@ func nodeAddresses(n *catalog.Node) addresses {
 func instanceAddresses(e *catalog.Entry, asked string) addresses {
 	i := e.Instance
 	address := i.Address
-	if catalog.EqualFold(dns.Fqdn(address), asked) {
+	if n := len(address); (n == len(asked) || n+1 == len(asked)) && catalog.EqualFold(dns.Fqdn(address), asked) { // Fqdn allocates
 		address = ""
 	}
 	own := addressesFrom(address, i.TaggedAddresses[lanIPv4].Address, i.TaggedAddresses[lanIPv6].Address)

@@ -32,9 +32,9 @@ const maxWeight = 65535
 // 1 cannot be divided. Only the proportions matter.
 func slowStart(live []candidate) {
 	largest, starting := 1, false
-	for _, c := range live {
-		largest = max(largest, c.weight)
-		starting = starting || c.ramp < catalog.RampSteps
+	for i := range live {
+		largest = max(largest, live[i].weight)
+		starting = starting || live[i].ramp < catalog.RampSteps
 	}
 	if !starting {
 		return

@@ -29,9 +29,16 @@ func (r reader) Entries(service string) []catalog.Entry {
 		r.watch(r.snap.ServiceIndex(service).Changed)
 		return r.only
 	}
-	e, changed := r.snap.WatchEntries(service)
+	e, changed := r.watchEntries(service)
 	r.watch(changed)
 	return r.translated(r.entries(service, e))
+}
+
+func (r reader) watchEntries(service string) ([]catalog.Entry, <-chan struct{}) {
+	if r.Dependencies != nil && r.Recent != nil {
+		return r.Recent.watchEntries(r.snap, service)
+	}
+	return r.snap.WatchEntries(service)
 }
 
 // translated returns the entries with their WAN addresses, if those apply.

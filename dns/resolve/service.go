@@ -60,7 +60,7 @@ func (l *lookup) service(r request, qtype uint16) Answer {
 	useNamedPort(live, r.tag)
 	l.prefers = true
 	l.snap.addService(r.service, live)
-	l.snap.markCoupled(r.tag != "" || l.cfg.SortByRTT || l.cfg.PreferLocal || !l.snap.Unrestricted() || l.snap.translateWAN || slices.ContainsFunc(entries, affectsOthers))
+	l.snap.markCoupled(r.tag != "" || l.cfg.SortByRTT || l.cfg.PreferLocal || !l.snap.Unrestricted() || l.snap.translateWAN)
 	a := l.serve(r, live, l.serviceTTL(r.service, live), qtype)
 	if len(a.Answer) > 0 || qtype == dns.TypeA || qtype == dns.TypeAAAA { // clients can invent other types, which must not fill the cache of large answers
 		a.Instances = len(entries)
@@ -113,11 +113,6 @@ func (l *lookup) active(live []candidate) []candidate {
 	return filterCandidates(live, func(c *candidate) bool { return c.priority() == best })
 }
 
-// affectsOthers reports whether an instance can change the records of other instances.
-func affectsOthers(e catalog.Entry) bool {
-	return e.Instance.DNS != nil && e.Instance.DNS.TTL != nil || !health.Of(e.Instance, e.Checks, nil).Independent()
-}
-
 // filterCandidates returns the candidates that match. The result may be the argument itself, so it must not be
 // modified.
 func filterCandidates(live []candidate, has func(*candidate) bool) []candidate {
@@ -151,6 +146,7 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		e := &entries[i]
 		is := health.Of(e.Instance, w.counted(e.Checks), l.snap.Transition(e.Instance))
 		is.Unselected = !w.matches(e)
+		l.snap.markCoupled(!is.Independent() || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil)
 		facts = append(facts, health.Group{Instance: is, Count: 1})
 	}
 	service := health.Survey(facts, braked, health.Settings{OnlyPassing: w.onlyPassing, ByTag: w.byTag})
@@ -181,8 +177,8 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		live = append(live, c)
 	}
 	slowStart(live)
-	for _, c := range live {
-		c.seen.setWeight(c.weight, c.ramp)
+	for i := range live {
+		live[i].seen.setWeight(live[i].weight, live[i].ramp)
 	}
 	return live
 }
@@ -269,9 +265,23 @@ func (l *lookup) addressSet(in []candidate, ttl uint32, qtype uint16) []dns.RR {
 		addrs, w = append(addrs, a), append(w, c.share())
 	}
 	picks := l.pickAddresses(w, l.limit(len(addrs), l.cfg.ARecordLimit, l.addressLimit(in)))
-	out := make([]dns.RR, 0, len(picks))
-	for _, i := range picks {
-		out = append(out, addressRecord(l.name, addrs[i], ttl))
+	return addressRecords(l.name, addrs, picks, ttl)
+}
+
+// addressRecords returns the records of the picked addresses. For IPv4 it needs three allocations in all.
+func addressRecords(owner string, addrs []netip.Addr, picks []int, ttl uint32) []dns.RR {
+	out := make([]dns.RR, len(picks))
+	if len(picks) == 0 || !addrs[0].Is4() {
+		for n, i := range picks {
+			out[n] = addressRecord(owner, addrs[i], ttl)
+		}
+		return out
+	}
+	records, data := make([]dns.A, len(picks)), make([][4]byte, len(picks))
+	for n, i := range picks {
+		data[n] = addrs[i].As4()
+		records[n] = dns.A{Hdr: header(owner, dns.TypeA, ttl), A: data[n][:]}
+		out[n] = &records[n]
 	}
 	return out
 }
@@ -332,12 +342,12 @@ func useNamedPort(live []candidate, selector string) {
 	}
 }
 
-func (c candidate) share() balance.Share {
+func (c *candidate) share() balance.Share {
 	return balance.Share{Priority: c.order, Weight: c.weight, Instance: c.Instance}
 }
 
 // priority returns the candidate's SRV priority (RFC 2782).
-func (c candidate) priority() int { return min(max(c.Instance.Priority(), 0), 65535) }
+func (c *candidate) priority() int { return min(max(c.Instance.Priority(), 0), 65535) }
 
 func shares(in []candidate) []balance.Share {
 	out := make([]balance.Share, len(in))

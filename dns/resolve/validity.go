@@ -43,6 +43,9 @@ type Dependencies struct {
 	// PerReply is set if the answer differs for each reply in a way that Draws and Choice do not describe.
 	PerReply bool
 
+	// Recent is set by the caller, and makes reading a service again cheaper. It may be nil.
+	Recent *RecentEntries
+
 	Service string          // the service whose instances were answered, if any
 	Sample  []state.RowRef  // a few of the instances
 	Coupled bool            // some record depends on more than one instance
