@@ -56,6 +56,9 @@ func upstreamReply(query *mdns.Msg) *mdns.Msg {
 		m.Rcode = mdns.RcodeServerFailure
 	default:
 		add(&m.Answer, "%s 300 CNAME %s.example.com.", name, fromUpstream)
+		if first == "www" && query.Question[0].Qtype == mdns.TypeAAAA { // without it, NODATA is not cached
+			add(&m.Ns, "example.com. 300 SOA ns.example.com. h.example.com. 1 2 3 4 40")
+		}
 		for i := range map[string]int{"near-512": 27, "over-1232": 80}[first] + 1 {
 			add(&m.Answer, "%s.example.com. 60 A 192.0.2.%d", fromUpstream, i)
 		}
