@@ -235,7 +235,7 @@ func (c *Cache) miss(hash uint64, v variant) *packedResponse {
 func (c *Cache) reply(msg []byte, n int, resp *packedResponse, path metrics.Path, to *replyParams, client netip.Addr) (size int, ok bool) {
 	q := &c.query
 	resp = c.personalize(resp, to, client)
-	if int(resp.maxSize)+q.optSize(nil) >= to.limit {
+	if int(resp.maxSize)+q.optSize(to.texts) >= to.limit {
 		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
 		if c.raiseLimit(to, client) {
 			return c.answerLarge(msg, n, resp, path, to, client)

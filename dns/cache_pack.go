@@ -33,7 +33,7 @@ func (c *Cache) pack(query *query, a *resolve.Answer, draws []resolve.Draw, patc
 	if err != nil || len(msg) > dns.MaxMsgSize || !bytes.Equal(msg[wire.HeaderSize:wire.HeaderSize+q.name+2], q.wireKey()) {
 		return nil
 	}
-	resp := &packedResponse{data: msg, fixed: uint32(len(msg))}
+	resp := &packedResponse{data: msg, fixed: uint32(len(msg)), signed: a.Signed}
 	if !resp.findSerial() || !resp.addErrors(a) {
 		return nil
 	}

@@ -28,6 +28,7 @@ type packedResponse struct {
 	anew                bool   // each reply draws its own selection
 	conditional         bool   // it has Conditions, so the catalog's generation does not show that it is valid
 	completes           bool   // clients that may use the recursors get another response
+	signed              bool   // it has signatures
 	unsigned            bool   // the client wants signatures, and no server is in reach
 	selection           *selection
 	choice              *choice // if set, each reply is one of these responses
@@ -67,15 +68,17 @@ type replyParams struct {
 // and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
 func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
 	errors := resp.data[resp.fixed:resp.errors]
-	if len(to.texts) > 0 && int(resp.fixed)+q.optSize(to.texts) <= to.limit {
-		errors = to.texts
-	}
 	space := to.limit - int(resp.fixed) - q.optSize(errors)
 	if space < int(resp.maxRecord) {
 		return 0
 	}
 	writeHeader(msg, resp.data, to.recursion)
 	n := q.end()
+	if resp.signed && space < int(resp.keep)*int(resp.maxRecord) && to.markTC { // a part of a signed RRset is invalid
+		msg[2] |= wire.BitTC
+		clear(msg[6:wire.HeaderSize])
+		return q.putOPT(msg, n, errors)
+	}
 	n += copy(msg[n:], resp.data[n:resp.fixed])
 	if resp.serial > 0 {
 		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
@@ -83,10 +86,14 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 	if resp.anew {
 		to.seed = balance.Seed(p.Rand.Uint64())
 	}
+	whole := true
 	if resp.selection != nil {
-		n = resp.writeSelection(msg, n, n+space, to, p)
+		n, whole = resp.writeSelection(msg, n, n+space, to, p)
 	} else if resp.maxRecord > 0 {
-		n = resp.writeShuffled(msg, n, space, to, p)
+		n, whole = resp.writeShuffled(msg, n, space, to, p)
+	}
+	if len(to.texts) > 0 && whole && n+q.optSize(to.texts) <= to.limit { // a text never displaces a record
+		errors = to.texts
 	}
 	return q.putOPT(msg, n, errors)
 }
@@ -101,8 +108,9 @@ func writeHeader(msg, like []byte, recursion bool) {
 	copy(msg[4:wire.HeaderSize], like[4:wire.HeaderSize])
 }
 
-// writeShuffled appends selectable records of equal size and priority in random order.
-func (resp *packedResponse) writeShuffled(msg []byte, n, space int, to *replyParams, p *balance.Picker) int {
+// writeShuffled appends selectable records of equal size and priority in random order. whole is false if some
+// did not fit.
+func (resp *packedResponse) writeShuffled(msg []byte, n, space int, to *replyParams, p *balance.Picker) (end int, whole bool) {
 	records, each := resp.data[resp.text:], int(resp.maxRecord)
 	m := min(int(resp.keep), space/each)
 	addCount(msg[6:], m)
@@ -112,7 +120,7 @@ func (resp *packedResponse) writeShuffled(msg []byte, n, space int, to *replyPar
 	for _, i := range p.Some(len(records)/each, m, to.seed) {
 		n += copy(msg[n:], records[int(i)*each:][:each])
 	}
-	return n
+	return n, m == int(resp.keep)
 }
 
 // addCount adds n to a big-endian 16-bit field.
@@ -139,7 +147,7 @@ func (resp *packedResponse) record(i uint32) []byte {
 }
 
 // writeSelection appends to msg[:n] as many records as fit in limit bytes, then their glue. It sets the counts and TC.
-func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyParams, p *balance.Picker) int {
+func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyParams, p *balance.Picker) (end int, whole bool) {
 	c := resp.selection
 	picks := resp.picks(limit-n, to, p)
 	first := n
@@ -155,7 +163,7 @@ func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyPa
 	case c.targetOf != nil:
 		return resp.writeGlue(msg, first, n, limit, picks)
 	}
-	return n
+	return n, len(picks) == c.Keep
 }
 
 // picks selects as many records as fit in space bytes.
@@ -180,7 +188,7 @@ const maxPointer = 1<<14 - 1
 
 // writeGlue appends the glue of the picked records, once per target, until a record does not fit. The picked records
 // start at offset first.
-func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []uint32) int {
+func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []uint32) (_ int, whole bool) {
 	c, at, records := resp.selection, first, 0
 	defer func() { addCount(msg[10:], records) }()
 	for k, i := range picks {
@@ -194,7 +202,7 @@ func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []u
 					end = resp.putFarGlue(msg[:limit], n, g, record, first, resp.record(picks[0]))
 				}
 				if end == 0 {
-					return n
+					return n, false
 				}
 				n = end
 				records++
@@ -202,7 +210,7 @@ func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []u
 		}
 		at += len(record)
 	}
-	return n
+	return n, true
 }
 
 // putGlue appends a glue record for the answer record at offset at. It returns the new end, or 0 if the record does not

@@ -338,3 +338,31 @@ service n pool addr=near-512.example.com`)), nil)
 		}
 	})
 }
+
+// TestFullRepliesMatchSlowPath grows a service of a lost datacenter past the size of a reply. The text of the extended
+// error must go before a record does, and a signed set is sent whole or not at all.
+func TestFullRepliesMatchSlowPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		there := state.New()
+		src := newAgentSource(state.New(), there)
+		src.copies["dc2"].age, src.signing = time.Minute, newSigning(t)
+		a := newAgent(t, src, nil)
+		shape := func(reply []byte) string {
+			m := unpack(t, reply)
+			return fmt.Sprint(len(m.Answer), " records, TC ", m.Truncated, m.IsEdns0())
+		}
+		for n := range 80 {
+			dnstest.Apply(t, there, &command.Register{
+				Node:     catalog.Node{Name: fmt.Sprint("n", n), Address: fmt.Sprint("10.9.0.", n+1)},
+				Instance: &catalog.Instance{ID: "web", Name: "web", Weights: catalog.DefaultWeights},
+			})
+			for _, do := range []bool{false, true} {
+				query := dnstest.PackQueryWith(t, "web.service.dc2.consul. A", func(m *mdns.Msg) { m.SetEdns0(1232, do) })
+				want := shape(dnstest.Exchange(a.Handler, query, true))
+				if reply, fast := a.serve(query, dnstest.Localhost); !fast || shape(reply) != want {
+					t.Errorf("%d instances, DO %t, cached %t: %s, want %s", n+1, do, fast, shape(reply), want)
+				}
+			}
+		}
+	})
+}

@@ -87,12 +87,14 @@ func (h *Handler) SignFor(request []byte) ([]byte, error) {
 // extended error.
 const usualOPT = wire.EmptyOPTSize + 4 + cookie.ReplySize + wire.ErrorSize
 
-// resolveSigned is [Handler.resolveSigned] with cached signatures. ok is false if one is missing or due for renewal;
-// only the slow path signs.
+// resolveSigned is [Handler.resolveSigned] with cached signatures. ok is false if the slow path must get one first.
 func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) {
 	signed, rng := signedQuestion(q), b.h.rng // randomness only affects the order
 	a = b.set.resolver.ResolveTracked(signed, b.view, rng, b.deps)
-	s := resolve.Signer{Resolver: b.set.resolver, View: b.view, Rand: rng, Deps: b.deps, Get: b.cachedSignature}
+	due := unsigned{question: signed, index: b.view.Snapshot.Index}
+	s := resolve.Signer{Resolver: b.set.resolver, View: b.view, Rand: rng, Deps: b.deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
+		return b.cachedSignature(set, &due)
+	}}
 	switch err := s.Sign(q.Name, q.Type, q.UDP, &a); {
 	case errors.Is(err, errNoServer):
 		return b.resolveUnsigned(q)
@@ -101,7 +103,9 @@ func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) 
 	case !a.Signed:
 		return a, true
 	}
-	b.deps.Until(s.Renew)
+	if len(due.sets) > 0 {
+		b.h.fetcher.later(due)
+	}
 	if hasType(a.Answer, dns.TypeSOA) {
 		b.deps.PerReply = true // the signature covers the serial, which changes without a watch firing
 	}
@@ -117,15 +121,30 @@ func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) 
 	return a, true
 }
 
-func (b *builder) cachedSignature(set dnssec.Set) (*dnssec.Signed, error) {
-	signed := b.h.signatures.Lookup(b.signing, set, b.now)
+// renewalCheck is how long a client agent caches an answer while it waits for new signatures.
+const renewalCheck = time.Second
+
+// cachedSignature returns the signatures of an RRset. A client agent uses those that are due for renewal, and notes them.
+func (b *builder) cachedSignature(set dnssec.Set, due *unsigned) (*dnssec.Signed, error) {
+	signed, client := b.h.signatures.Lookup(b.signing, set, b.now), b.h.fetcher
 	switch {
 	case signed != nil && b.now.Before(signed.Renew):
+		b.deps.Until(signed.Renew)
 		return signed, nil
-	case signed == nil && !set.Optional && b.h.fetcher != nil && b.h.fetcher.down.Load():
-		return nil, errNoServer
+	case client == nil:
+		return nil, errNoSignature
+	case signed != nil:
+		due.sets = append(due.sets, set)
+		b.deps.Until(b.now.Add(renewalCheck))
+		return signed, nil
+	case !client.down.Load():
+		return nil, errNoSignature
 	}
-	return nil, errNoSignature
+	b.deps.While(func(time.Time) bool { return client.down.Load() })
+	if set.Optional {
+		return &dnssec.Signed{Records: set.Records}, nil
+	}
+	return nil, errNoServer
 }
 
 // resolveUnsigned returns the answer that a client agent sends while no server signs.
@@ -134,8 +153,6 @@ func (b *builder) resolveUnsigned(q resolve.Question) (a resolve.Answer, ok bool
 		b.deps.PerReply = true
 		return a, true
 	}
-	down := &b.h.fetcher.down
-	b.deps.While(func(time.Time) bool { return down.Load() })
 	b.deps.Draws = nil
 	a = b.set.resolver.ResolveTracked(q, b.view, b.rng, b.deps)
 	a.Unsigned = resolve.NotSigned

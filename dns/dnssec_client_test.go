@@ -213,6 +213,35 @@ func TestSignaturesAreRenewedInTheBackground(t *testing.T) {
 	})
 }
 
+func TestSignedAnswersStayCachedThroughALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows := dnstest.Catalog(t, signedCatalog)
+		server := newSigningServer(t, rows, nil)
+		c := server.client(t, rows, "", nil)
+		cache, out, query := c.NewCacheDriver(true, 1), make([]byte, 1232), signedQuery(t, "web.service.consul.", mdns.TypeA)
+		expiry := func() uint32 {
+			n, ok := cache.Answer(out, query, dnstest.Localhost)
+			if !ok {
+				t.Fatal("not from the cache")
+			}
+			return unpack(t, out[:n]).Answer[0].(*mdns.RRSIG).Expiration
+		}
+		c.exchange(query)
+		first := expiry()
+		time.Sleep(dnssec.Validity * 3 / 4)
+		server.gone.Store(true)
+		if expiry() != first {
+			t.Error("the signature changed without a server")
+		}
+		time.Sleep(time.Minute)
+		server.gone.Store(false)
+		time.Sleep(time.Minute)
+		if expiry() <= first {
+			t.Error("the signature is not renewed")
+		}
+	})
+}
+
 func TestDamagedSignatureFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rows, file := dnstest.Catalog(t, signedCatalog), filepath.Join(t.TempDir(), "signatures")

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -54,8 +53,6 @@ type Signer struct {
 	Rand     *rand.Rand
 	Deps     *Dependencies // of the answer; nil unless it will be cached
 	Get      func(dnssec.Set) (*dnssec.Signed, error)
-
-	Renew time.Time // set by Sign: when the first signature is due for renewal
 }
 
 // Sign signs the answer to a question. Records outside our zones stay unsigned.
@@ -104,7 +101,7 @@ func (s *Signer) section(records []dns.RR, extra bool) ([]dns.RR, error) {
 			continue
 		}
 		unifyTTL(set)
-		signed, err := s.signSet(dnssec.Set{Records: set, Zone: z.origin, Synthetic: s.isSynthetic(z, owner), Optional: extra})
+		signed, err := s.Get(dnssec.Set{Records: set, Zone: z.origin, Synthetic: s.isSynthetic(z, owner), Optional: extra})
 		if err != nil {
 			return nil, err
 		}
@@ -115,14 +112,6 @@ func (s *Signer) section(records []dns.RR, extra bool) ([]dns.RR, error) {
 		}
 	}
 	return out, nil
-}
-
-func (s *Signer) signSet(set dnssec.Set) (*dnssec.Signed, error) {
-	signed, err := s.Get(set)
-	if err == nil && (s.Renew.IsZero() || signed.Renew.Before(s.Renew)) {
-		s.Renew = signed.Renew
-	}
-	return signed, err
 }
 
 // endOfAliases returns the last name of the CNAME chain that starts at name.
@@ -169,14 +158,14 @@ func (s *Signer) deny(name string, qtype uint16, a *Answer) error {
 	if err != nil {
 		return err
 	}
-	soa, err := s.signSet(dnssec.Set{Records: a.Ns[:1], Zone: z.origin, AnySerial: true})
+	soa, err := s.Get(dnssec.Set{Records: a.Ns[:1], Zone: z.origin, AnySerial: true})
 	if err != nil {
 		return err
 	}
 	a.Ns = append(slices.Clone(soa.Records), soa.Signatures...)
 	proofAt := len(a.Ns)
 	for _, set := range proof {
-		signed, err := s.signSet(set)
+		signed, err := s.Get(set)
 		if err != nil {
 			return err
 		}
