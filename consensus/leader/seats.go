@@ -58,13 +58,18 @@ func (s *clusterState) replaced(r consensus.Server, servers []consensus.Server) 
 // hasSuccessor reports whether a newcomer takes the seat of a dead server. others counts the voters that would remain.
 //
 // A newcomer shrinks the cluster only to the size that it found. So each replaces one server, however many come together,
-// and a new leader need not know what the last one has removed.
+// and a new leader need not know what the last one has removed. One that found an even number has filled an empty seat,
+// and replaces nobody.
 func (s *clusterState) hasSuccessor(r consensus.Server, others int) bool {
 	died := s.missing[r.ID]
 	if m := s.raftMembers()[catalog.Fold(r.ID)]; m != nil && m.Status == gossip.Failed && m.Since.Before(died) {
 		died = m.Since // before this leader's term
 	}
 	return slices.ContainsFunc(s.newcomers, func(n newcomer) bool {
-		return others >= len(n.older) && slices.Contains(n.older, r.ID) && died.Sub(n.voted) <= replaceTime
+		seats := len(n.older)
+		if seats%2 == 0 {
+			seats++
+		}
+		return others >= seats && slices.Contains(n.older, r.ID) && died.Sub(n.voted) <= replaceTime
 	})
 }

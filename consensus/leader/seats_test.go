@@ -125,6 +125,7 @@ func TestReplacement(t *testing.T) {
 		{name: "a server that left was that one", founders: 5, steps: "+6 1m <1 1m -2 2h", want: "23456"},
 		{name: "a death is no replacement", founders: 5, steps: "-1 -2 2h", want: "12345"},
 		{name: "nor is a restart", founders: 5, steps: "-1 1m -2 5s +2 2h", want: "12345"},
+		{name: "nor is a server that left and returns", founders: 5, steps: "<5 1m +5 1m -1 1s -2 2h", want: "12345"},
 		{name: "nor is a new server that has died", steps: "+4 +5 1m -4 -5 2h", want: "12345"},
 		{name: "not before the older one is dead for 10 s", steps: "+4 +5 1m -1 9s", want: "12345"},
 		{name: "which a new leader counts again", steps: "+4 +5 1m -1 9s elect 9s", want: "12345"},
