@@ -3,7 +3,6 @@ package dns
 import (
 	"math/rand/v2"
 	"runtime/debug"
-	"slices"
 
 	"github.com/miekg/dns"
 
@@ -61,7 +60,7 @@ func (c *Cache) compileSubset(v variant, only resolve.Subset) (resp *packedRespo
 		resp = b.buildChoice(query, resp)
 	}
 	if resp != nil {
-		resp.conditional = len(resp.Conditions) > 0
+		resp.conditional = !resp.OnlyWatches()
 		resp.computeSize()
 	}
 	return resp
@@ -134,7 +133,7 @@ func (b *builder) buildChoice(query *query, first *packedResponse) *packedRespon
 		if next == nil {
 			return nil
 		}
-		whole.Watches, whole.Conditions = slices.Concat(whole.Watches, next.Watches), slices.Concat(whole.Conditions, next.Conditions)
+		whole.Validity = whole.And(&next.Validity)
 		if next.slow {
 			break
 		}
@@ -156,9 +155,9 @@ func (b *builder) buildChoice(query *query, first *packedResponse) *packedRespon
 
 // computeSize estimates the response's memory use.
 func (resp *packedResponse) computeSize() {
-	const perCondition = 128
+	const perCondition = 96
 	resp.size = slotBytes + cap(resp.data) + len(resp.reason.Subject) + 16*cap(resp.patch.order)
-	resp.size += 8*cap(resp.Watches) + perCondition*cap(resp.Conditions)
+	resp.size += 8*cap(resp.Watches) + perCondition*len(resp.Conditions)
 	if resp.selection != nil {
 		resp.size += resp.selection.bytes()
 	}

@@ -283,7 +283,7 @@ func (a ringPosition) compare(b ringPosition) int {
 // size.
 func (c *Cache) patchable(q *simpleQuery, a *resolve.Answer, deps *resolve.Dependencies) bool {
 	switch {
-	case deps.Sample == nil, deps.Coupled, len(deps.Conditions) > 0, c.set.cfg.ARecordLimit > 0, c.limited():
+	case deps.Sample == nil, deps.Coupled, !deps.OnlyWatches(), c.set.cfg.ARecordLimit > 0, c.limited():
 		return false
 	case q.qtype != dns.TypeA && q.qtype != dns.TypeAAAA && q.qtype != dns.TypeSRV:
 		return false

@@ -26,7 +26,7 @@ type packedResponse struct {
 	slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
 	anew                bool   // each reply draws its own selection
-	conditional         bool   // it has Conditions, so the catalog's generation does not show that it is valid
+	conditional         bool   // it needs more than watches, so the catalog's generation does not show that it is valid
 	completes           bool   // clients that may use the recursors get another response
 	signed              bool   // it has signatures
 	unsigned            bool   // the client wants signatures, and no server is in reach

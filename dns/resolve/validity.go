@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"slices"
 	"time"
 
 	"muster/catalog"
@@ -13,6 +14,23 @@ type Validity struct {
 	Watches []<-chan struct{} // each is closed when a row that was read changes
 	// Conditions cover all other inputs. They allocate nothing, and any goroutine may call them.
 	Conditions []func(now time.Time) bool
+	End        time.Time // zero means never
+}
+
+// OnlyWatches reports whether the answer stays valid until a watch fires.
+func (v *Validity) OnlyWatches() bool { return len(v.Conditions) == 0 && v.End.IsZero() }
+
+// And returns the validity of something that is made from two answers.
+func (v *Validity) And(o *Validity) Validity {
+	return Validity{slices.Concat(v.Watches, o.Watches), slices.Concat(v.Conditions, o.Conditions), earlier(v.End, o.End)}
+}
+
+// earlier returns the earlier of two ends.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }
 
 // Holds reports whether the answer is still valid.
@@ -29,7 +47,7 @@ func (v *Validity) Holds(now time.Time) bool {
 			return false
 		}
 	}
-	return true
+	return v.End.IsZero() || now.Before(v.End)
 }
 
 // Dependencies records what an answer was made from, and what a cache must do anew for each reply. Its methods do
@@ -74,8 +92,8 @@ func (w *Dependencies) While(holds func(now time.Time) bool) {
 
 // Until ends the answer's validity at a time. The zero time means never.
 func (w *Dependencies) Until(end time.Time) {
-	if w != nil && !end.IsZero() {
-		w.While(func(now time.Time) bool { return now.Before(end) })
+	if w != nil {
+		w.End = earlier(w.End, end)
 	}
 }
 
