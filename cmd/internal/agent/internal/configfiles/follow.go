@@ -85,6 +85,10 @@ func (f *Follower) look(now time.Time) {
 	if !ok {
 		return
 	}
+	partial := len(ready.Changed(f.files.seen)) > 0
+	if partial && (!f.failingSince.IsZero() || len(f.Status.Mistakes()) > 0) {
+		return // the wrong file may be the one that is left out, and it may have checks for the others
+	}
 	differs := len(ready.Changed(running.Origin.Files)) > 0 || len(f.Status.Mistakes()) > 0
 	changed := len(ready.Changed(f.tried)) > 0 && differs
 	settled := f.unfinished && !slices.Equal(unsettled, f.waitedFor)
@@ -97,7 +101,6 @@ func (f *Follower) look(now time.Time) {
 		clear(f.certs.at)
 	}
 	next, err := f.Status.Load(ready)
-	partial := len(ready.Changed(f.files.seen)) > 0
 	if err == nil {
 		partial = next.KeepDefinitions(running, unsettled) || partial
 		err = f.Apply(next)

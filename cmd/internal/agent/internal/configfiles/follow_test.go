@@ -56,7 +56,8 @@ func TestFollower(t *testing.T) {
 		"a new file during a rewrite": {{"a.hcl", "", second, "a b"}, {"c.hcl", c, second, "a b c"}},
 		"a mistake": {
 			{"c.hcl", `service { nam = "c" }`, 4 * second, "a b"}, {wait: 2 * second, want: "a b (mistake)"},
-			{"d.hcl", service("d"), 9 * second, "a b (mistake)"}, {"c.hcl", c, second, "a b c d"},
+			{"d.hcl", service("d"), 9 * second, "a b (mistake)"}, {"c.hcl", "service {", 9 * second, "a b (mistake)"},
+			{"c.hcl", c, second, "a b c d"},
 		},
 		"a wrong file is removed": {{"c.hcl", "service {", 6 * second, "a b (mistake)"}, {"c.hcl", gone, second, "a b"}},
 		"settings are emptied": {
