@@ -150,7 +150,7 @@ func TestStartWithWrongFiles(t *testing.T) {
 		{"wrong settings", nil, texts{"acl.json": `{"acl": {"enabld": true}}`}, "no start"},
 		{"settings beside a wrong service", nil, texts{"api.json": `{"service": {"prot": 1}, "acl": {"enabled": true}}`}, "no start"},
 		{"a misspelt setting", nil, texts{"api.json": `{"service": {"name": "api"}, "encrpyt": "x"}`}, "no start"},
-		{"a key between server and service", nil, texts{"api.json": `{"servce": true}`}, "no start"},
+		{"a key between server and service", nil, texts{"api.json": `{"servi": true}`}, "no start"},
 		{"one of Consul's settings", nil, texts{"api.json": `{"service": {"name": "api"}, "serf_lan_allowed_cidrs": ["10.0.0.0/8"]}`}, "no start"},
 		{"settings after a missing brace", nil, texts{"api.json": `{"service": {"name": "api", "acl": {"enabled": true}}`}, "no start"},
 		{"ports after a missing brace", nil, texts{"api.json": `{"service": {"name": "api", "ports": {"http": -1}}`}, "no start"},
