@@ -53,3 +53,30 @@ func TestAdoptionDryRun(t *testing.T) {
 		}
 	}
 }
+
+// TestAgentCheck checks the exit codes on which the packages decide whether to restart an agent.
+func TestAgentCheck(t *testing.T) {
+	t.Parallel()
+	data, config := t.TempDir(), t.TempDir()
+	flags := []string{"-config-dir", config, "-data-dir", data, "-bind", "127.0.0.1", "-server", "-bootstrap"}
+	check := func(text string, want int) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(config, "a.json"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, stderr, code := consoletest.Run(t, program, "", nil, append([]string{"agent", "-check"}, flags...)...); code != want {
+			t.Errorf("%s: exit code %d, want %d: %s", text, code, want, stderr)
+		}
+	}
+	const typo = `{"service": {"name": "web", "prot": 80}}`
+	check(typo, 1) // a first start
+	check(`{"service": {"name": "web"}}`, 0)
+	startProcess(t, flags...)
+	check(typo, 0)
+	check(`{"acl": {"enabld": true}}`, 1)
+	check(`{"cert_file": "/none.pem", "key_file": "/none.key"}`, 1)
+	if err := os.WriteFile(filepath.Join(data, "accepted-files"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	check(typo, 1) // web would be lost
+}

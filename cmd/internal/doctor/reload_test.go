@@ -1,8 +1,13 @@
 package doctor
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"muster/catalog/client"
 )
 
 func TestEvaluateReload(t *testing.T) {
@@ -21,5 +26,20 @@ func TestEvaluateReload(t *testing.T) {
 		if got := evaluateReload(c.stats); len(got) != 1 || got[0].Level != c.level || !strings.Contains(got[0].Text, c.text) {
 			t.Errorf("%v: %v, want %s %s", c.stats, got, c.level, c.text)
 		}
+	}
+}
+
+func TestDefaultDirIsCheckedWhenNoAgentAnswers(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "a.json"), []byte(`{"prots": 1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	agent, err := client.New(client.Config{Addr: "unix://" + filepath.Join(dir, "none")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := collectInfo(t.Context(), Target{Agent: agent, DefaultDir: dir, Timeout: time.Minute})
+	if got := checkConfig(t.Context(), &c); got[0].Level != Fail || !strings.Contains(got[0].Text, "a.json:1:2: prots") {
+		t.Errorf("findings: %v", got)
 	}
 }
