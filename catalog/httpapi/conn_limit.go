@@ -25,13 +25,18 @@ const (
 	tooManyConns = "too many connections from this address: see limits.http_max_conns_per_client"
 )
 
-// reservedRoutes are the heartbeats and renewals. Without them, a healthy service leaves DNS or loses its lock.
+// reservedRoutes are the heartbeats, the renewals, and the ways to take an instance out. Without them, a healthy service
+// leaves DNS or loses its lock, and a broken one stays.
 var reservedRoutes = map[string]bool{
 	"/v1/agent/check/pass/{id}":   true,
 	"/v1/agent/check/warn/{id}":   true,
 	"/v1/agent/check/fail/{id}":   true,
 	"/v1/agent/check/update/{id}": true,
 	"/v1/session/renew/{id}":      true,
+
+	"/v1/agent/maintenance":              true,
+	"/v1/agent/service/maintenance/{id}": true,
+	"/v1/agent/service/deregister/{id}":  true,
 }
 
 // connLimit limits the open connections of each source address. All programs of a host share one address, so the watches

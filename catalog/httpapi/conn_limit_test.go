@@ -24,6 +24,7 @@ func TestHeartbeatsPassConnectionLimit(t *testing.T) {
 		"PUT /v1/agent/check/pass/c":                                 200,
 		"PUT /v1/agent/check/fail/c":                                 200,
 		"PUT /v1/session/renew/00000000-0000-4000-8000-000000000001": 500, // from its handler: the fixture tracks no sessions
+		"PUT /v1/agent/maintenance?enable=true":                      200,
 		"GET /v1/health/service/web":                                 429,
 		"GET /nothing":                                               429,
 	} {
