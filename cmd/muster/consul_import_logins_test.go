@@ -60,8 +60,8 @@ func TestConsulImportFindsEqualMethods(t *testing.T) {
 		{nil, []string{"a"}, config{"BoundAudiences": "a"}, "same"},
 		{[]string{"EdDSA"}, nil, config{"JWTSupportedAlgs": "EdDSA"}, "same"},
 		{[]string{"ES256", "EdDSA"}, []string{"b", "a"}, config{"JWTSupportedAlgs": []any{"EdDSA", "ES256"}, "BoundAudiences": []any{"a", "b"}}, "same"},
-		{nil, []string{"a"}, config{"BoundAudiences": "b"}, "differs"},
-		{[]string{"EdDSA"}, nil, config{}, "differs"},
+		{nil, []string{"a"}, config{"BoundAudiences": "b"}, "replaced"},
+		{[]string{"EdDSA"}, nil, config{}, "replaced"},
 	}
 	snap := new(consuldata.Snapshot)
 	for i, c := range cases {

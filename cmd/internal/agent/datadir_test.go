@@ -137,6 +137,7 @@ var keptFiles = []keptFile{
 	{pattern: "gossip/keyring.json", want: map[string]string{"locked": stops}},
 	{pattern: "gossip-wan/members.json"},
 	{pattern: "gossip-wan/keyring.json", want: map[string]string{"locked": stops}},
+	{pattern: "acl-mode"},
 	{pattern: "view/dc1"},
 	{pattern: "view/dc1.seen"},
 	{pattern: "view/dc2", late: true},
@@ -303,7 +304,7 @@ func writtenDirs(t *testing.T) (written []writtenDir) {
 		for _, a := range all {
 			for _, k := range keptFiles {
 				switch onServer := strings.HasPrefix(k.pattern, "raft") || strings.HasPrefix(k.pattern, "snap") || strings.Contains(k.pattern, "wan"); {
-				case strings.HasSuffix(k.pattern, ".seen"), onServer && a.client, k.pattern == "view/dc1" && !a.client:
+				case strings.HasSuffix(k.pattern, ".seen"), onServer && a.client, (k.pattern == "view/dc1" || k.pattern == "acl-mode") && !a.client:
 					continue
 				}
 				if found, err := filepath.Glob(filepath.Join(a.dataDir, k.pattern)); err != nil || len(found) == 0 {

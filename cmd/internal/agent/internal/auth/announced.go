@@ -62,17 +62,27 @@ func NewAnnounced(cfg Config, enforcer *Enforcer) *Announced {
 // load reads the file. hasCopy says that the client starts with a saved catalog.
 func (x *Announced) load(hasCopy bool) (servers acl.Mode, known bool) {
 	text, err := os.ReadFile(x.file)
+	servers = acl.ParseMode(strings.TrimSpace(string(text)))
+	if err == nil && string(text) != servers.String()+"\n" {
+		err = errors.New("damaged: it holds no ACL mode")
+	}
 	switch {
 	case err == nil:
-		x.saved = strings.TrimSpace(string(text))
-		return acl.ParseMode(x.saved), true
+		x.saved = servers.String()
+		return servers, true
 	case !errors.Is(err, fs.ErrNotExist):
-		x.log.Error("cannot read the ACL mode of the servers; catalog data needs a token until a server answers", "file", x.file, "error", err)
-		return strictest, true
-	case hasCopy && x.own.Enabled: // earlier releases wrote the file only on clients without ACLs
-		return strictest, x.own == strictest
+		atomicfile.GiveUp(x.log, x.file, "the ACL mode of the servers; HTTP withholds the catalog until one answers", err)
+	case !hasCopy:
+		return x.own, true // a server announces its mode before it sends a row
+	case !x.own.Enabled && !x.wasDamaged(): // an earlier release wrote the file only on such a client, once the servers had ACLs
+		return x.own, true
 	}
-	return x.own, true // a server announces its mode before it sends a row
+	return strictest, x.own == strictest
+}
+
+func (x *Announced) wasDamaged() bool {
+	_, err := os.Lstat(x.file + atomicfile.DamagedSuffix)
+	return err == nil
 }
 
 // Mode returns the mode in effect.

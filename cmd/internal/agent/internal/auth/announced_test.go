@@ -1,0 +1,42 @@
+package auth
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"muster/catalog/acl"
+)
+
+// A client with a saved catalog does not take a lost mode for "off", also at its second start.
+func TestSavedMode(t *testing.T) {
+	const missing, unknown = "missing", "unknown"
+	for _, c := range []struct{ own, file, want string }{
+		{"allow", "deny\n", "deny"},
+		{"allow", "off\n", "off"},
+		{"allow", missing, unknown},
+		{"deny", missing, "deny"},
+		{"off", missing, "off"},
+		{"off", "", unknown},
+		{"off", "allow", unknown}, // the start of allow+report
+		{"deny+report", "\x00\x00", unknown},
+	} {
+		x := &Announced{own: acl.ParseMode(c.own), file: filepath.Join(t.TempDir(), modeFile), log: slog.New(slog.DiscardHandler)}
+		if c.file != missing {
+			if err := os.WriteFile(x.file, []byte(c.file), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for start := range 2 {
+			servers, known := x.load(true)
+			got := servers.String()
+			if !known && servers == strictest {
+				got = unknown
+			}
+			if got != c.want {
+				t.Errorf("%+v, start %d: %s", c, start+1, got)
+			}
+		}
+	}
+}
