@@ -38,9 +38,9 @@ func (p place) String() string { return p.role + " with " + p.mode }
 
 // judgesAsServers is false for the paths that a client's own settings cover, if those differ.
 func (p place) judgesAsServers(path string) bool {
-	own := []string{"/v1/agent/", "/metrics", "/debug/", "/v1/dns/flush", "/v1/internal/acl/"}
+	own := []string{"/v1/agent/", "/metrics", "/debug/", "/v1/dns/flush"}
 	if p.mode == "off" {
-		own = append(own, "/v1/acl/")
+		own = append(own, "/v1/acl/", "/v1/internal/acl/")
 	}
 	return p.mode == "deny" || strings.Contains(path, "force-leave") ||
 		!slices.ContainsFunc(own, func(prefix string) bool { return strings.HasPrefix(path, prefix) })

@@ -85,7 +85,7 @@ func (rt *Route) servesOwnState(m Method) bool {
 		return false
 	case m.Permission == OperatorWrite: // it acts on other agents
 		return false
-	case m.Permission.kind == perObject:
+	case m.Permission.kind == perObject || m.Permission.kind == anyToken:
 		return strings.HasPrefix(rt.Template, "/v1/agent/")
 	}
 	return true
