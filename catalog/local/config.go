@@ -19,6 +19,16 @@ import (
 // Call it once at startup, even with no definitions. Until then the store cannot tell saved checks of configured
 // services from checks whose service is gone.
 func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (Diff, error) {
+	return s.loadConfig(services, checks, false)
+}
+
+// LoadIncompleteConfig is LoadConfig for a start at which a config file is wrong. The saved checks and the maintenance
+// of missing services wait for the next LoadConfig.
+func (s *Store) LoadIncompleteConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition) (Diff, error) {
+	return s.loadConfig(services, checks, true)
+}
+
+func (s *Store) loadConfig(services []catalog.ServiceDefinition, checks []catalog.CheckDefinition, incomplete bool) (Diff, error) {
 	wanted, err := s.admitConfig(services, checks)
 	if err != nil {
 		return Diff{}, err
@@ -36,7 +46,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 				e.markCheck(c.def.ID)
 			case e.service(c.def.ServiceID) != nil:
 				e.putCheck(c)
-			case s.disk.mayReturn(c.def.ServiceID), s.awaitsSource(""):
+			case incomplete, s.disk.mayReturn(c.def.ServiceID), s.awaitsSource(""):
 				waiting = append(waiting, c)
 			default:
 				e.markCheck(c.def.ID) // deletes its file
@@ -49,7 +59,7 @@ func (s *Store) LoadConfig(services []catalog.ServiceDefinition, checks []catalo
 	if err != nil {
 		return Diff{}, err
 	}
-	s.finishStartup(waiting)
+	s.finishStartup(waiting, incomplete)
 	for _, c := range lost {
 		s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", c.def.ID, "service", c.def.ServiceID)
 	}
@@ -69,12 +79,12 @@ func (e *DefinitionError) Error() string { return e.Err.Error() }
 // Unwrap returns the reason.
 func (e *DefinitionError) Unwrap() error { return e.Err }
 
-// finishStartup marks the config as loaded. The checks in waiting belong to services whose files are damaged, or that a
-// source may still bring.
-func (s *Store) finishStartup(waiting []*check) {
+// finishStartup marks the config as loaded. The checks in waiting belong to services whose files are damaged or wrong,
+// or that a source may still bring.
+func (s *Store) finishStartup(waiting []*check, incomplete bool) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	s.waiting = waiting
+	s.waiting, s.incomplete = waiting, incomplete
 	if s.disk != nil {
 		maps.DeleteFunc(s.disk.unusable, func(path string, _ bool) bool { return filepath.Dir(path) == s.disk.checks })
 	}

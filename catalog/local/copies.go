@@ -58,7 +58,7 @@ func (s *Store) LoadCopies(kind string, services []catalog.ServiceDefinition, re
 	s.writeMu.Lock()
 	s.copies[kind] = copies
 	if !s.awaitsSource(kind) {
-		s.waiting = slices.DeleteFunc(s.waiting, func(c *check) bool { return !s.disk.mayReturn(c.def.ServiceID) })
+		s.waiting = slices.DeleteFunc(s.waiting, func(c *check) bool { return !s.incomplete && !s.disk.mayReturn(c.def.ServiceID) })
 		s.mu.Lock()
 		s.journal.sourceLoaded = true
 		s.mu.Unlock()
@@ -83,7 +83,7 @@ func (s *Store) awaitsSource(except string) bool {
 // dropWaiting deletes the saved checks that wait for a service that no source has.
 func (s *Store) dropWaiting(e *edit) {
 	for _, c := range s.waiting {
-		if id := c.def.ID; e.check(id) == nil && !s.disk.mayReturn(c.def.ServiceID) {
+		if id := c.def.ID; e.check(id) == nil && !s.incomplete && !s.disk.mayReturn(c.def.ServiceID) {
 			e.markCheck(id) // deletes its file
 			s.cfg.Logger.Warn("check dropped: its service is no longer registered", "check", id, "service", c.def.ServiceID)
 		}

@@ -146,3 +146,27 @@ func TestReap(t *testing.T) {
 		})
 	}
 }
+
+func TestMaintenanceOutlastsAnIncompleteConfig(t *testing.T) {
+	dir, db := t.TempDir(), []catalog.ServiceDefinition{svc("db")}
+	s := open(t, dir)
+	load(t, s, db)
+	must(t, s.SetMaintenance("db", true, "x", 0))
+	startWithout := func() {
+		s = open(t, dir)
+		_, err := s.LoadIncompleteConfig(nil, nil)
+		must(t, err)
+	}
+	startWithout()
+	startWithout()
+	load(t, s, db)
+	if got := inMaintenance(s); got != "_service_maintenance:db: x" {
+		t.Errorf("after the file is corrected: %q", got)
+	}
+	startWithout()
+	load(t, s, nil)
+	load(t, s, db)
+	if got := inMaintenance(s); got != "" {
+		t.Errorf("after the service was removed on purpose: %q", got)
+	}
+}

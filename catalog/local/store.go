@@ -58,6 +58,8 @@ type Store struct {
 	// waiting holds saved checks whose service is not registered yet, for example because the config is not loaded.
 	// Guarded by writeMu.
 	waiting []*check
+	// incomplete is set while a wrong config file may hold the services of those checks. Guarded by writeMu.
+	incomplete bool
 	// copies holds what LoadCopies last registered, by kind of source and service ID. Guarded by writeMu.
 	copies map[string]map[string]catalog.ServiceDefinition
 	// unsaved names the registrations whose files may be outdated. Only its keys count. Guarded by writeMu.

@@ -25,12 +25,14 @@ type acceptedFile struct {
 	SHA256   []byte
 	Settings bool   `json:",omitempty"` // it has settings. Its text is not kept then, and so neither are their secrets
 	Text     string `json:",omitempty"`
+	// ServiceChecks counts the checks that name their service, in a file with settings.
+	ServiceChecks int `json:",omitempty"`
 }
 
 func accept(text []byte) acceptedFile {
 	sum := sha256.Sum256(text)
-	if outlineOf(text).hasSettings() {
-		return acceptedFile{SHA256: sum[:], Settings: true}
+	if o := outlineOf(text); o.hasSettings() {
+		return acceptedFile{SHA256: sum[:], Settings: true, ServiceChecks: o.serviceChecks()}
 	}
 	return acceptedFile{SHA256: sum[:], Text: string(text)}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +17,8 @@ type Origin struct {
 	Files *Files
 	// Mistakes are those in service files with which the agent has started.
 	Mistakes []string
+	// FirstPlace is where the first of Mistakes is; see [PlaceOf].
+	FirstPlace string
 	// Unrecorded is set if there are Mistakes, and no accepted versions were found. Services may be missing then.
 	Unrecorded bool
 
@@ -24,19 +27,29 @@ type Origin struct {
 }
 
 // Start loads the configuration for the start of an agent. If the agent has run before, a mistake in a service file does
-// not stop it: that file's last accepted version stands in, or nothing if the file is new.
+// not stop it: that file's last accepted version stands in, or nothing if the file is new. A service file that has
+// become empty is wrong too, because a write to a full disk leaves one.
 //
 // A service file has only services and checks. A mistake in any other file is an error, because its settings may
 // restrict access. So is a mistake in a file that could be either.
 func Start(load Loader, files *Files) (Config, error) {
 	cfg, err := load(files)
-	refused, is := errors.AsType[*refusal](err)
-	if !is {
+	var f *fallback
+	if refused, is := errors.AsType[*refusal](err); is {
+		f = newFallback(files, refused.dataDir, refused.strict)
+	} else if err == nil && slices.ContainsFunc(files.list, configFile.isEmpty) {
+		f = newFallback(files, cfg.DataDir, cfg.StrictServiceFiles)
+	}
+	if f == nil {
 		return cfg, err
 	}
-	f := newFallback(files, refused.dataDir, refused.strict)
-	if f == nil {
-		return Config{}, err
+	if emptied := f.emptied(); len(emptied) > 0 {
+		if err = errors.Join(err, emptied.Err()); !f.avoid(emptied) {
+			return Config{}, err
+		}
+	}
+	if err == nil {
+		return cfg, nil
 	}
 	if cfg, ok := f.resolve(load); ok {
 		return cfg, nil
@@ -48,7 +61,11 @@ func Start(load Loader, files *Files) (Config, error) {
 // handles them as [Start] does, and changes c to match.
 func (c *Config) Admit(load Loader, store *local.Store) error {
 	for {
-		_, err := store.LoadConfig(c.Services, c.Checks)
+		give := store.LoadConfig
+		if c.Origin != nil && len(c.Origin.Mistakes) > 0 {
+			give = store.LoadIncompleteConfig
+		}
+		_, err := give(c.Services, c.Checks)
 		refused, is := errors.AsType[*local.DefinitionError](err)
 		if !is || c.Origin == nil {
 			return err
@@ -93,7 +110,11 @@ type candidate struct {
 	serviceFile bool
 	definitions bool // it shows services or checks
 	looseChecks bool // it may have checks for the services of other files
+	gaveChecks  bool // such checks may have left it
+	vanished    bool // only its accepted version is left
 	use         version
+
+	lost, gained []string // names of services and checks, compared with the accepted version
 }
 
 func newCandidate(f configFile, accepted acceptedFile) *candidate {
@@ -102,7 +123,15 @@ func newCandidate(f configFile, accepted acceptedFile) *candidate {
 	c.definitions = now.hasDefinitions() || before.hasDefinitions()
 	c.serviceFile = c.definitions && !accepted.Settings && !now.mayHaveSettings(before)
 	c.looseChecks = now.hasLooseChecks() || before.hasLooseChecks()
+	c.gaveChecks = c.changed && before.hasLooseChecks() || now.serviceChecks() < accepted.ServiceChecks
+	c.lost, c.gained = before.namesBeyond(now), now.namesBeyond(before)
 	return c
+}
+
+// mayHaveMovedTo reports whether definitions may have gone from c to a wrong file.
+func (c *candidate) mayHaveMovedTo(wrong *candidate) bool {
+	return c.vanished && wrong.accepted.Text == "" ||
+		slices.ContainsFunc(c.lost, func(name string) bool { return slices.Contains(wrong.gained, name) })
 }
 
 // fallback looks for versions of the files with which an agent can start. It only ever moves a file to a later
@@ -114,6 +143,7 @@ type fallback struct {
 	recorded bool     // accepted versions were found
 	orphans  []string // IDs of checks that are left out, because their service is missing
 	mistakes []string
+	first    decode.Problem // of the mistakes
 }
 
 // newFallback returns nil if every mistake stops the start.
@@ -139,8 +169,38 @@ func newFallback(read *Files, dataDir string, strict bool) *fallback {
 			f.files = append(f.files, c)
 		}
 	}
+	for _, file := range read.list {
+		delete(accepted, absolute(file.path))
+	}
+	for _, path := range sortedKeys(accepted) {
+		c := newCandidate(configFile{path: path}, accepted[path])
+		c.vanished = true
+		f.files, f.byPath[path] = append(f.files, c), c
+	}
 	f.files = append(f.files, last...)
 	return f
+}
+
+func (f configFile) isEmpty() bool { return f.err == nil && len(bytes.TrimSpace(f.text)) == 0 }
+
+// emptied returns a problem for each empty file that had services or checks.
+func (f *fallback) emptied() (problems decode.Problems) {
+	for _, c := range f.files {
+		if c.serviceFile && !c.vanished && c.isEmpty() {
+			problems = append(problems, decode.Problem{File: c.path, Message: "is empty, but had services or checks; restore it, or delete it"})
+		}
+	}
+	return problems
+}
+
+// note records a mistake once.
+func (f *fallback) note(p decode.Problem) {
+	if len(f.mistakes) == 0 {
+		f.first = p
+	}
+	if text := p.Error(); !slices.Contains(f.mistakes, text) {
+		f.mistakes = append(f.mistakes, text)
+	}
 }
 
 // holds reports whether a file is not used as it is. f may be nil.
@@ -160,7 +220,7 @@ func (f *fallback) resolve(load Loader) (Config, bool) {
 			return slices.Contains(f.orphans, c.Normalize().ID)
 		})
 		cfg.Origin.fallback, cfg.Origin.Unrecorded = f, !f.recorded
-		cfg.Origin.Mistakes = slices.Clone(f.mistakes)
+		cfg.Origin.Mistakes, cfg.Origin.FirstPlace = slices.Clone(f.mistakes), placeOf(f.first)
 		return cfg, true
 	}
 }
@@ -169,6 +229,7 @@ func (f *fallback) inUse() *Files {
 	var list []configFile
 	for _, c := range f.files {
 		switch {
+		case c.use == asItIs && c.vanished:
 		case c.use == asItIs:
 			list = append(list, c.configFile)
 		case !c.serviceFile:
@@ -184,22 +245,20 @@ func (f *fallback) inUse() *Files {
 
 // avoid gives up as little as it can to get rid of some problems. It returns false if nothing is left to give up.
 func (f *fallback) avoid(problems decode.Problems) bool {
-	for _, p := range problems {
-		if text := p.Error(); !slices.Contains(f.mistakes, text) {
-			f.mistakes = append(f.mistakes, text)
-		}
-	}
 	var wrong []*candidate
 	for _, p := range problems {
+		f.note(p)
 		if c := f.byPath[p.File]; c != nil && c.serviceFile {
 			wrong = append(wrong, c)
 		}
 	}
 	if revert(wrong) {
-		// The checks that are lost may be for a service that another file has added or changed.
-		if slices.ContainsFunc(wrong, func(c *candidate) bool { return c.looseChecks }) {
-			f.revertAll()
+		// The checks that are lost may be for a service that another file has added or changed, or come from another file.
+		if slices.ContainsFunc(wrong, func(c *candidate) bool { return c.looseChecks }) ||
+			slices.ContainsFunc(f.files, func(c *candidate) bool { return c.gaveChecks }) {
+			return f.revertAll()
 		}
+		revert(slices.DeleteFunc(slices.Clone(f.files), func(c *candidate) bool { return !slices.ContainsFunc(wrong, c.mayHaveMovedTo) }))
 		return true
 	}
 	// A change can also make another file wrong. For example, a service takes the name of a record.
@@ -217,13 +276,18 @@ func revert(files []*candidate) (done bool) {
 }
 
 // revertAll gives up all changed definitions. A file with settings has no saved version, so it loses all of its own.
-func (f *fallback) revertAll() {
+// revertAll returns false if a service would lose a check in that way.
+func (f *fallback) revertAll() bool {
 	revert(f.files)
 	for _, c := range f.files {
+		if c.changed && c.accepted.ServiceChecks > 0 {
+			return false
+		}
 		if c.changed && c.definitions && !c.serviceFile {
 			c.use = noDefinitions
 		}
 	}
+	return true
 }
 
 // drop leaves out service files that are wrong even as they were accepted, unless other files need their checks.
@@ -243,7 +307,8 @@ func (f *fallback) dropOrphan(id string, at decode.Problem) bool {
 	if c == nil || c.changed && c.use == asItIs || !c.serviceFile && len(f.mistakes) == 0 || slices.Contains(f.orphans, id) {
 		return false
 	}
-	f.orphans, f.mistakes = append(f.orphans, id), append(f.mistakes, at.Error())
+	f.orphans = append(f.orphans, id)
+	f.note(at)
 	return true
 }
 
@@ -254,6 +319,8 @@ func (o *Origin) Substitutes() (lines []string) {
 	}
 	for _, c := range o.fallback.files {
 		switch {
+		case c.use == lastAccepted && c.vanished:
+			lines = append(lines, fmt.Sprintf("%s is gone, but a wrong file may replace it: the agent uses its last accepted services and checks", c.path))
 		case c.use == lastAccepted && c.accepted.Text != "":
 			lines = append(lines, fmt.Sprintf("%s: the agent uses its last accepted services and checks", c.path))
 		case c.use != asItIs:

@@ -147,6 +147,36 @@ func TestStartWithWrongFiles(t *testing.T) {
 			texts{"on.json": removed}, "no start",
 		},
 
+		{"a rename with a typo", texts{"db.json": db}, texts{"db.json": removed, "10-db.json": db[:20]}, asBefore + " db:5"},
+		{"a service moves into a wrong file", texts{"db.json": db}, texts{"db.json": "{}", "b.json": db[:35]}, asBefore + " db:5"},
+		{
+			"a file is merged into a wrong one", texts{"db.json": db},
+			texts{"db.json": removed, "api.json": `{"services": [{"name": "api"}, {"name": "db", "prot": 5}]}`}, asBefore + " db:5",
+		},
+		{
+			"a check's file is renamed with a typo", texts{"db.json": db, "sql.json": dbCheck},
+			texts{"sql.json": removed, "k.json": dbCheck[:60]}, "[sql] " + asBefore + " db:5",
+		},
+		{
+			"a check moves into its wrong service", texts{"db.json": db, "sql.json": dbCheck},
+			texts{"sql.json": "{}", "db.json": `{"service": {"name": "db", "check": {"tll": "1m"}}}`}, "[sql] " + asBefore + " db:5",
+		},
+		{
+			"a check moves from settings into a wrong file", texts{"db.json": db, "s.json": `{"ui": true, ` + dbCheck[1:]},
+			texts{"s.json": `{"ui": true}`, "sql.json": dbCheck[:60]}, "no start",
+		},
+		{"an emptied file", nil, texts{"api.json": ""}, asBefore},
+		{"an emptied file of checks", texts{"db.json": db, "sql.json": dbCheck}, texts{"sql.json": "\n"}, "[sql] " + asBefore + " db:5"},
+
+		{"a setting lacks a quote", nil, texts{"x.json": `{"service":{"name":"x","port":80},"acl:{"enabled":true,"default_policy":"deny"}}`}, "no start"},
+		{"two quotes are missing", nil, texts{"x.json": `{"service":{"name":"x,"port":80},"acl:{"enabled":true}}`}, "no start"},
+		{"a URL looks like a comment", nil, texts{"x.json": `{"service":{"name":"x,"check":{"http":"http://h/a#x"}},"acl":{"enabled":true}}`}, "no start"},
+		{"also with two slashes", nil, texts{"x.json": `{"service":{"name":"x,"check":{"http":"http://h//a"}},"acl":{"enabled":true}}`}, "no start"},
+		{"also without any quote", nil, texts{"x.json": `{"service":{"check":{"http":http://h/a#x}},"acl":{"enabled":true}}`}, "no start"},
+		{"port for ports", nil, texts{"x.hcl": "service { name = \"x\" }\nport { http = -1 }"}, "no start"},
+		{"address for addresses", nil, texts{"x.hcl": "service { name = \"x\" }\naddress { http = \"127.0.0.1\" }"}, "no start"},
+		{"a dotted setting", nil, texts{"x.hcl": "service { name = \"x\"\nacl.enabled true"}, "no start"},
+		{"a misspelt setting without =", nil, texts{"x.hcl": "service { name = \"x\" }\nverify_incomin true"}, "no start"},
 		{"wrong settings", nil, texts{"acl.json": `{"acl": {"enabld": true}}`}, "no start"},
 		{"settings beside a wrong service", nil, texts{"api.json": `{"service": {"prot": 1}, "acl": {"enabled": true}}`}, "no start"},
 		{"a misspelt setting", nil, texts{"api.json": `{"service": {"name": "api"}, "encrpyt": "x"}`}, "no start"},
@@ -182,6 +212,16 @@ func TestStartWithWrongFiles(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestFileThatWasAcceptedEmptyIsNoMistake(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, texts{"a.json": ""})
+	for range 2 {
+		if cfg, err := m.start(); err != nil || len(cfg.Origin.Mistakes) > 0 {
+			t.Fatalf("%+v, %v", cfg.Origin, err)
+		}
 	}
 }
 

@@ -2,10 +2,12 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"muster/catalog/pkg/decode"
 )
@@ -52,6 +54,19 @@ type refusal struct {
 
 // Error implements error.
 func (r *refusal) Error() string { return r.problems.Join("\n") }
+
+// PlaceOf says where the first mistake of a refused configuration is. It leaves out the message, which may quote a secret.
+func PlaceOf(err error) string {
+	if refused, is := errors.AsType[*refusal](err); is {
+		return placeOf(refused.problems[0])
+	}
+	return placeOf(decode.Problem{})
+}
+
+func placeOf(p decode.Problem) string {
+	p.Message = ""
+	return cmp.Or(strings.TrimSuffix(p.Error(), ": "), "see `muster validate` or the agent's log")
+}
 
 // Load is like the function [Load], but takes a reading of o.Paths, and sets [Config.Origin].
 func (o LoadOptions) Load(files *Files) (Config, error) {

@@ -1,12 +1,12 @@
 package config
 
 import (
-	"bytes"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"muster/catalog/pkg/decode"
 )
@@ -15,7 +15,10 @@ import (
 // parsed. Where the syntax leaves doubt, a word counts as a key.
 type outline struct {
 	keys     []seenKey
-	unclosed int // brackets that are open at the end
+	names    []string // the names and IDs of services and checks
+	unsure   []string // the folded words of lines in which strings and comments cannot be told from the rest
+	unclosed int      // brackets that are open at the end
+	surplus  int      // closing brackets that close nothing
 }
 
 // seenKey is a word in the place of a key. Its names are folded.
@@ -32,15 +35,44 @@ var tokenPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile("```.*|" + `://|(?s:/\*.*?\*/)|//.*|#.*|"(?:[^"\\\n]|\\.)*"|[\w.-]+|[][{}:=,]`)
 })
 
-func tokensOf(text []byte) []string {
-	text = bytes.ReplaceAll(text, []byte{0}, nil) // UTF-16
-	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	return slices.DeleteFunc(tokenPattern().FindAllString(string(text), -1), func(t string) bool {
+func tokensOf(text string) []string {
+	return slices.DeleteFunc(tokenPattern().FindAllString(text, -1), func(t string) bool {
 		return strings.ContainsAny(t[:1], "`/#") || t == "://"
 	})
 }
 
-func outlineOf(text []byte) (o outline) {
+func inWord(r rune) bool { return r == '_' || r == '-' || unicode.IsLetter(r) || unicode.IsDigit(r) }
+
+// lacksQuote reports whether a line has a quote outside its strings, or a word that touches a string's end or a comment.
+func lacksQuote(line string) bool {
+	end := 0
+	for _, at := range tokenPattern().FindAllStringIndex(line, -1) {
+		switch first := line[at[0]]; {
+		case strings.Contains(line[end:at[0]], `"`),
+			first == '"' && at[1] < len(line) && inWord(rune(line[at[1]])),
+			(first == '#' || first == '/') && at[0] > 0 && (inWord(rune(line[at[0]-1])) || line[at[0]-1] == '/'):
+			return true
+		}
+		end = at[1]
+	}
+	return strings.Contains(line[end:], `"`)
+}
+
+// unsureWords returns the words that a missing quote may hide in what looks like a string or a comment.
+func unsureWords(text string) (words []string) {
+	inComment := false
+	for line := range strings.Lines(text) {
+		if inComment || lacksQuote(line) {
+			words = append(words, strings.FieldsFunc(decode.Fold(line), func(r rune) bool { return !inWord(r) })...)
+			inComment = inComment || strings.Contains(line, "/*")
+		}
+	}
+	return words
+}
+
+func outlineOf(data []byte) (o outline) {
+	text := strings.NewReplacer("\x00", "", "\r", "\n").Replace(string(data)) // NUL is from UTF-16
+	o.unsure = unsureWords(text)
 	type bracket struct {
 		key  string
 		list bool
@@ -62,12 +94,18 @@ func outlineOf(text []byte) (o outline) {
 			}
 			open = append(open, bracket{last, t == "["})
 		case "}", "]":
+			if len(open) == 0 {
+				o.surplus++
+			}
 			open = open[:max(len(open)-1, 0)]
 		case ":", "=", ",":
 		default:
 			hasValue := i+1 < len(tokens) && slices.Contains([]string{":", "=", "{"}, tokens[i+1])
 			isValue := i > 0 && (tokens[i-1] == ":" || tokens[i-1] == "=") || in.list && t[0] == '"'
 			isLabel := i > 0 && t[0] == '"' && slices.Contains(registrationKeys, tokens[i-1]) // service "web" {
+			if isLabel || isValue && (last == "name" || last == "id") {
+				o.names = append(o.names, strings.Trim(t, `"`))
+			}
 			if !isLabel && (hasValue || !isValue) {
 				last = decode.Fold(strings.Trim(t, `"`))
 				o.keys = append(o.keys, seenKey{name: last, parent: in.key, depth: max(len(open)-root, 0), hasValue: hasValue})
@@ -145,6 +183,25 @@ func (o outline) hasLooseChecks() bool {
 	})
 }
 
+// serviceChecks counts the checks that name their service.
+func (o outline) serviceChecks() (n int) {
+	for _, k := range o.keys {
+		if k.name == "serviceid" {
+			n++
+		}
+	}
+	return n
+}
+
+// namesBeyond returns the names that another outline lacks.
+func (o outline) namesBeyond(other outline) []string {
+	others := slices.Sorted(slices.Values(other.names))
+	return slices.DeleteFunc(slices.Clone(o.names), func(name string) bool {
+		_, found := slices.BinarySearch(others, name)
+		return found
+	})
+}
+
 // hasSettings reports whether a valid file has settings.
 func (o outline) hasSettings() bool {
 	return slices.ContainsFunc(o.keys, func(k seenKey) bool { return k.depth == 0 && !slices.Contains(registrationKeys, k.name) })
@@ -154,14 +211,24 @@ func (o outline) hasSettings() bool {
 // harmless, a valid service file, do not count.
 func (o outline) mayHaveSettings(harmless outline) bool {
 	names, known := keyNames(), harmless.counts()
+	for _, word := range o.unsure {
+		_, isSetting := slices.BinarySearch(names.settings, word)
+		_, ofDefinition := names.definitions[word]
+		if isSetting && !(ofDefinition && slices.ContainsFunc(harmless.keys, func(k seenKey) bool { return k.name == word })) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(o.keys, func(k seenKey) bool {
-		_, isSetting := slices.BinarySearch(names.settings, k.name)
+		top, _, _ := strings.Cut(k.name, ".")
+		_, isSetting := slices.BinarySearch(names.settings, top)
 		_, ofDefinition := names.definitions[k.name]
 		switch {
 		case known[k] > 0:
 			return false
 		case !isSetting: // a misspelt setting is one too
-			return k.depth == 0 && k.hasValue && !ofDefinition && k.registrationKey() == ""
+			fellOut := o.surplus > 0 && ofDefinition // of a service that was closed too early
+			cutOff := o.unclosed > 0 && !k.hasValue && k == o.keys[len(o.keys)-1]
+			return k.depth == 0 && k.registrationKey() == "" && !fellOut && !cutOff
 		case k.depth <= o.unclosed: // with the missing brackets, it may be a key of the file itself
 			return true
 		}

@@ -1,6 +1,10 @@
 package config
 
-import "slices"
+import (
+	"slices"
+
+	"muster/catalog"
+)
 
 // Ready returns the files to use while some are being written. Those in busy stay as they are in running. So do those in
 // unsettled that have lost settings. ok is false if such a file is missing, because its place in the order is unknown.
@@ -40,8 +44,8 @@ func losesSettings(was, now configFile) bool {
 	return false
 }
 
-// KeepDefinitions adds the services and checks that running has from some files, if c lacks them. It reports whether
-// there were any. Both configurations have an Origin.
+// KeepDefinitions adds the services and checks that running has from some files, if c lacks them. A service that has
+// lost a check stays as it was. It reports whether there were any. Both configurations have an Origin.
 func (c *Config) KeepDefinitions(running *Config, files []string) (kept bool) {
 	keep := func(id string, before, now claims) bool {
 		if _, defined := now[id]; defined || !slices.Contains(files, before[id].File) {
@@ -50,9 +54,22 @@ func (c *Config) KeepDefinitions(running *Config, files []string) (kept bool) {
 		now[id], kept = before[id], true
 		return true
 	}
+	index := map[string]int{}
+	for i, s := range c.Services {
+		index[s.Normalize().ID] = i
+	}
+	isGone := func(k catalog.CheckDefinition) bool {
+		_, defined := c.Origin.checks[k.ID]
+		return !defined
+	}
 	for _, s := range running.Services {
-		if keep(s.Normalize().ID, running.Origin.services, c.Origin.services) {
+		was := s.Normalize()
+		switch i, defined := index[was.ID]; {
+		case keep(was.ID, running.Origin.services, c.Origin.services):
 			c.Services = append(c.Services, s)
+		case defined && slices.Contains(files, running.Origin.services[was.ID].File) &&
+			len(c.Services[i].Normalize().Checks) < len(was.Checks) && slices.ContainsFunc(was.Checks, isGone):
+			c.Services[i], kept = s, true
 		}
 	}
 	for _, k := range running.Checks {

@@ -30,7 +30,7 @@ func service(name string) string { return fmt.Sprintf("service { name = %q }\n",
 func describe(s *Status) string {
 	var words []string
 	for _, d := range s.Config().Services {
-		words = append(words, d.Name)
+		words = append(words, d.Name+strings.Repeat("+check", len(d.Normalize().Checks)))
 	}
 	slices.Sort(words)
 	words = append(words, s.Config().DNS.Recursors...)
@@ -52,6 +52,10 @@ func TestFollower(t *testing.T) {
 		"a slow rewrite": {
 			{"a.hcl", "", 4 * second, "a b"}, {"a.hcl", a[:9], 4 * second, "a b"}, {"a.hcl", a, 4 * second, "a b"},
 			{"a.hcl", a + b, 9 * second, "a b"},
+		},
+		"a check leaves its service": {
+			{"c.hcl", `service { name = "c", check { ttl = "1m" } }`, 6 * second, "a b c+check"},
+			{"c.hcl", c, 4 * second, "a b c+check"}, {wait: 2 * second, want: "a b c"},
 		},
 		"a new file during a rewrite": {{"a.hcl", "", second, "a b"}, {"c.hcl", c, second, "a b c"}},
 		"a mistake": {

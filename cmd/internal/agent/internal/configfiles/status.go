@@ -21,10 +21,16 @@ type Status struct {
 	Load   config.Loader
 	Logger *slog.Logger
 
-	mistakes atomic.Pointer[[]string]
+	mistakes atomic.Pointer[mistakes]
 	lastLook atomic.Pointer[look]
 	saveMu   longlock.Mutex
 	unsaved  bool // the last save has failed
+}
+
+// mistakes are those of one start or reload. Their texts may quote secrets, so only the log gets them.
+type mistakes struct {
+	texts      []string
+	firstPlace string
 }
 
 // look is a reading of the files, and the error of loading it.
@@ -36,7 +42,7 @@ type look struct {
 // Started takes over the mistakes with which the agent has started, and saves the accepted files.
 func (s *Status) Started() {
 	if o := s.Config().Origin; o != nil && len(o.Mistakes) > 0 {
-		s.mistakes.Store(&o.Mistakes)
+		s.mistakes.Store(&mistakes{o.Mistakes, o.FirstPlace})
 		for _, m := range o.Mistakes {
 			s.Logger.Error("the agent starts although a service file is wrong", "problem", m)
 		}
@@ -54,14 +60,12 @@ func (s *Status) Reloaded(err error) {
 		s.save()
 		return
 	}
-	mistakes := problemsIn(err)
-	s.mistakes.Store(&mistakes)
-	for _, m := range mistakes {
+	texts := strings.Split(strings.TrimSpace(err.Error()), "\n")
+	s.mistakes.Store(&mistakes{texts, config.PlaceOf(err)})
+	for _, m := range texts {
 		s.Logger.Error("configuration not reloaded", "problem", m)
 	}
 }
-
-func problemsIn(err error) []string { return strings.Split(strings.TrimSpace(err.Error()), "\n") }
 
 // save only logs a failure, because the agent runs well without the copy.
 func (s *Status) save() {
@@ -81,11 +85,13 @@ func (s *Status) isUnsaved() bool {
 }
 
 // Mistakes returns the mistakes of the last start or reload.
-func (s *Status) Mistakes() []string {
+func (s *Status) Mistakes() []string { return s.last().texts }
+
+func (s *Status) last() mistakes {
 	if m := s.mistakes.Load(); m != nil {
 		return *m
 	}
-	return nil
+	return mistakes{}
 }
 
 const (
@@ -132,17 +138,17 @@ func (s *Status) changes() (changed []string, err error) {
 
 // Stats returns the group "config" of `muster info`. It looks at the files.
 func (s *Status) Stats() map[string]string {
-	mistakes := s.Mistakes()
-	out := map[string]string{"mistakes": strconv.Itoa(len(mistakes))}
-	if len(mistakes) > 0 {
-		out["first_mistake"] = mistakes[0]
+	m := s.last()
+	out := map[string]string{"mistakes": strconv.Itoa(len(m.texts))}
+	if len(m.texts) > 0 {
+		out["first_mistake"] = m.firstPlace
 	}
 	changed, err := s.changes()
 	if len(changed) > 0 {
 		out["changed_files"] = someOf(changed)
 	}
 	if err != nil {
-		out["next_mistake"] = problemsIn(err)[0]
+		out["next_mistake"] = config.PlaceOf(err)
 	}
 	return out
 }
@@ -151,22 +157,22 @@ func (s *Status) Stats() map[string]string {
 func (s *Status) Summary() string {
 	switch changed, err := s.changes(); {
 	case err != nil:
-		return "not in use because of a mistake: " + problemsIn(err)[0]
+		return "not in use because of a mistake: " + config.PlaceOf(err)
 	case len(changed) > 0:
 		return "changed since the last reload: " + someOf(changed)
 	case len(s.Mistakes()) > 0:
-		return "the last start or reload found a mistake: " + s.Mistakes()[0]
+		return "the last start or reload found a mistake: " + s.last().firstPlace
 	}
 	return ""
 }
 
 // Headline returns the start of the agent's status line, or "" if there is no mistake.
 func (s *Status) Headline() string {
-	m := s.Mistakes()
-	if len(m) == 0 {
+	m := s.last()
+	if len(m.texts) == 0 {
 		return ""
 	}
-	return terminal.Count(len(m), "mistake") + " in the config files (" + terminal.OneLine(m[0]) + "); "
+	return terminal.Count(len(m.texts), "mistake") + " in the config files (" + terminal.OneLine(m.firstPlace) + "); "
 }
 
 func someOf(paths []string) string {
