@@ -39,10 +39,13 @@ func (p place) String() string { return p.role + " with " + p.mode }
 // judgesAsServers is false for the paths that a client's own settings cover, if those differ.
 func (p place) judgesAsServers(path string) bool {
 	own := []string{"/v1/agent/", "/metrics", "/debug/", "/v1/dns/flush"}
+	shared := []string{"force-leave"}
 	if p.mode == "off" {
 		own = append(own, "/v1/acl/", "/v1/internal/acl/")
+	} else {
+		shared = append(shared, "members", "register", "maintenance", "drain", "check/pass", "check/warn", "check/fail", "check/update")
 	}
-	return p.mode == "deny" || strings.Contains(path, "force-leave") ||
+	return p.mode == "deny" || slices.ContainsFunc(shared, func(part string) bool { return strings.Contains(path, part) }) ||
 		!slices.ContainsFunc(own, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 

@@ -102,6 +102,18 @@ func TestLaxClientFollowsItsServers(t *testing.T) {
 		}
 		client.shows("/v1/dns/explain?name=web", 403, "Permission denied")
 		client.shows(as("rescue", "/v1/agent/self"), 200, client.name)
+		client.shows(as("rescue", "/v1/agent/members"), 200, client.name)
+		client.want("GET", "/v1/agent/members", "", 200, "[]")
+		for _, write := range [][2]string{
+			{"service/register", `{"Name": "web", "Check": {"CheckID": "up", "TTL": "1h"}}`},
+			{"check/fail/up"}, {"service/maintenance/web?enable=true"}, {"service/deregister/web"},
+		} {
+			path, body := "/v1/agent/"+write[0], write[1]
+			if got := client.status("PUT", path, body); got != 403 {
+				t.Errorf("%s at %s without a token: status %d", path, client.name, got)
+			}
+			client.mustPut(as(webToken, path), body)
+		}
 		client.resolves("DNS", "web.service.consul", "192.0.2.9")
 	}
 	var clients []*testAgent
@@ -114,10 +126,6 @@ func TestLaxClientFollowsItsServers(t *testing.T) {
 		if got := client.status("PUT", "/v1/agent/force-leave/s1", ""); got != 403 {
 			t.Errorf("force-leave at %s without a token: status %d", name, got)
 		}
-		if name != "same" { // the agent takes the registration, and the servers do not
-			client.mustPut("/v1/agent/service/register", `{"Name": "intruder"}`)
-			client.shows(as(rootToken, "/v1/agent/self"), 200, `"refused service intruder"`)
-		}
 		clients = append(clients, client)
 	}
 
@@ -129,6 +137,25 @@ func TestLaxClientFollowsItsServers(t *testing.T) {
 		delete(c.by, client.name)
 		closed(c.restartInPlace(client), "?stale", "?cached")
 	}
+}
+
+// A registration that the default token has allowed outlives that token.
+func TestLaxClientChangesItsDefaultToken(t *testing.T) {
+	scenario(t)
+	c := &testCluster{t: t, by: map[string]*testAgent{}}
+	server := c.start(setup{name: "s1", files: aclFile(denyWithRoot)})
+	server.awaitRoot()
+	server.makeTokens()
+	files := aclFile(`, "tokens": {"agent": "` + rootToken + `", "default": "` + webToken + `"}`)
+	client := c.start(setup{name: "c1", client: true, dataDir: t.TempDir(), files: files})
+	testwait.Equal(t, "the client serves reads", true, client.role.(*clientRole).following)
+	client.mustPut("/v1/agent/service/register", `{"Name": "web", "Address": "192.0.2.1"}`)
+	c.everywhere("registered", "web.service.consul", "192.0.2.1")
+
+	client.mustPut(as(rootToken, "/v1/agent/token/default"), `{"Token": "`+rootToken+`"}`)
+	server.revoke(webToken)
+	client.mustPut("/v1/agent/service/maintenance/web?enable=true", "")
+	c.everywhere("in maintenance", "web.service.consul", "")
 }
 
 // An earlier release saved the catalog without the servers' mode. The client does not guess it.
@@ -151,6 +178,9 @@ func TestClientWithoutSavedMode(t *testing.T) {
 	client = c.restartInPlace(client)
 	client.want("GET", services, "", 500, "no server has told this agent its ACL mode yet; try again")
 	client.shows(as(rootToken, services), 200, `"web"`)
+	client.mustPut("/v1/agent/service/register", `{"Name": "db", "Check": {"CheckID": "up", "TTL": "1h"}}`)
+	client.mustPut("/v1/agent/check/pass/up", "")
+	client.mustPut(as(rootToken, "/v1/agent/service/maintenance/db?enable=true"), "")
 	client.resolves("DNS", "web.service.consul", "192.0.2.1")
 	c.restartInPlace(server)
 	client.shows(services, 200, `"web"`)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -50,8 +51,12 @@ func (c *cluster) writePermissions(h *host) {
 // opensToAll reports whether a path is about a client's own state, and the client's own settings refuse nobody.
 func (c *cluster) opensToAll(h *host, path string) bool {
 	p := c.Permissions[h.Label]
-	return (p.Allow || p.Report) && (strings.HasPrefix(path, "/v1/agent/") || path == "/metrics" || path == "/v1/dns/flush")
+	own := strings.HasPrefix(path, "/v1/agent/") && !sharedWithCluster.MatchString(path)
+	return (p.Allow || p.Report) && (own || path == "/metrics" || path == "/v1/dns/flush")
 }
+
+// sharedWithCluster matches the paths below /v1/agent/ that the servers' mode covers too.
+var sharedWithCluster = regexp.MustCompile(`/(members|force-leave|(de)?register|maintenance|drain|check/(pass|warn|fail|update))\b`)
 
 // checkNarrowAnswer checks a reply that the agent's token for DNS restricts. It returns false for any other.
 func (c *cluster) checkNarrowAnswer(h *host, q model.Question, r *mdns.Msg) bool {

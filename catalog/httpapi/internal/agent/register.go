@@ -333,12 +333,7 @@ func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.Ser
 // registrationToken returns the token with which the agent syncs a registration to the catalog. It is the request's
 // token, whatever the body says. Empty means the agent's own token, which may change.
 func (h *handlers) registrationToken(r *endpoint.Request) acl.Secret {
-	switch {
-	case !r.Enforced():
-		return ""
-	case r.ServersAreStricter(): // they must judge the caller, who would otherwise borrow the agent's permissions
-		return acl.Secret(cmp.Or(r.Secret(), acl.AnonymousSecret))
-	case r.Secret() == string(h.ACL.Config().Tokens.Default):
+	if !r.Enforced() || r.Secret() == string(h.ACL.Config().Tokens.Default) {
 		return ""
 	}
 	return acl.Secret(r.Secret())

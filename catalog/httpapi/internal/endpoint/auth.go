@@ -72,7 +72,7 @@ type authState struct {
 	enforced bool
 	secret   string     // the token that applies; empty: none
 	tables   acl.Tables // the tables in which caller was resolved
-	ownState bool       // the request is about this agent alone
+	scope    scope
 	// followsServers means that ACL.Servers judges the request. mode is the one that was applied last.
 	followsServers bool
 	mode           acl.Mode
@@ -107,8 +107,8 @@ func (r *Request) Resolver() Resolver {
 // cover its own state. For the cluster's data, a client agent allows nothing that its servers would refuse.
 func (d *Dispatcher) chooseRules(r *Request, rt *Route, m Method) {
 	checked := m.Permission.kind != public && !d.OverControlSocket(r.Request)
-	r.auth = authState{secret: d.secretOf(r), ownState: rt.servesOwnState(m)}
-	r.auth.followsServers = checked && !r.auth.ownState && d.ACL.Servers != nil
+	r.auth = authState{secret: d.secretOf(r), scope: rt.scopeOf(m)}
+	r.auth.followsServers = checked && d.followsServers(r.auth.scope)
 	r.auth.enforced = checked && d.ACL.Configured()
 	r.FollowACLMode()
 }
@@ -175,7 +175,7 @@ func (r *Request) Reauthenticate(tables acl.Tables) error {
 
 func (r *Request) resolve(secret string, tables acl.Tables) (acl.Caller, error) {
 	recovery := r.d.ACL.Config().Tokens.AgentRecovery
-	if r.auth.ownState && recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
+	if r.auth.scope != clusterData && recovery != "" && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1 {
 		return acl.Recovery(r.d.Node), nil
 	}
 	return r.Resolver().Resolve(tables, secret, time.Now())

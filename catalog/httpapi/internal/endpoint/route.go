@@ -78,17 +78,26 @@ func (rt *Route) Allow() string {
 	return strings.Join(methods, ", ")
 }
 
-// servesOwnState reports whether a method is about this agent alone, and neither reads nor writes the cluster's data.
-func (rt *Route) servesOwnState(m Method) bool {
+// A scope says whose data a method reads or writes.
+type scope int
+
+const (
+	clusterData scope = iota
+	sharedState       // kept by this agent, and shared with the cluster: its members, and changes that it syncs to the catalog
+	ownState          // about this agent alone
+)
+
+func (rt *Route) scopeOf(m Method) scope {
+	underAgent := strings.HasPrefix(rt.Template, "/v1/agent/")
 	switch {
-	case rt.Placement != Local:
-		return false
-	case m.Permission == OperatorWrite: // it acts on other agents
-		return false
-	case m.Permission.kind == perObject || m.Permission.kind == anyToken:
-		return strings.HasPrefix(rt.Template, "/v1/agent/")
+	case rt.Placement != Local, m.Permission == OperatorWrite: // the latter acts on other agents
+		return clusterData
+	case !underAgent && (m.Permission.kind == perObject || m.Permission.kind == anyToken):
+		return clusterData
+	case underAgent && m.Name == http.MethodPut && m.Permission != AgentWrite, rt.Template == "/v1/agent/members":
+		return sharedState
 	}
-	return true
+	return ownState
 }
 
 // A Permission is what a method requires when ACLs are enabled. The zero value denies everyone, so a route without a

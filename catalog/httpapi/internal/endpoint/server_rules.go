@@ -27,17 +27,22 @@ func (r *Request) FollowACLMode() (changed bool) {
 	if mode == r.auth.mode {
 		return false
 	}
-	r.auth = authState{enforced: mode.Enabled, secret: r.auth.secret, followsServers: true, mode: mode}
+	r.auth = authState{enforced: mode.Enabled, secret: r.auth.secret, scope: r.auth.scope, followsServers: true, mode: mode}
 	return true
 }
 
-// ServersAreStricter reports whether the servers are known to refuse some of what this agent's own configuration allows.
-func (r *Request) ServersAreStricter() bool {
-	if r.d.ACL.Servers == nil || !isClosed(r.d.ACL.Servers.Known()) {
+// followsServers reports whether ACL.Servers judges the requests of a scope.
+//
+// Heartbeats and maintenance cannot wait for a server, so an agent's own settings cover its shared state while it lacks
+// the servers' mode or their tokens. They also do if its ACLs are off: it then has no token that a caller could borrow.
+func (d *Dispatcher) followsServers(s scope) bool {
+	switch {
+	case d.ACL.Servers == nil:
 		return false
+	case s == sharedState:
+		return d.ACL.Configured() && isClosed(d.ACL.Servers.Known()) && d.State.Snapshot().Index > 0
 	}
-	mode := r.d.ACL.Servers.Mode()
-	return !mode.ReportOnly && mode != r.d.ACL.Config().Mode()
+	return s == clusterData
 }
 
 // awaitServerRules waits until the servers' mode is known, unless the request gets the same answer in every mode. A

@@ -21,6 +21,10 @@ import (
 // saved copy of the catalog.
 const modeFile = "acl-mode"
 
+// modeMark starts the file of a client with ACLs. Such a client trusts no other: an earlier release stopped updating the
+// file once the client had ACLs. A client without them writes no mark, so that an earlier release can read its file.
+const modeMark = "servers: "
+
 // strictest stands in for the servers' mode while that is unknown.
 var strictest = acl.Mode{Enabled: true, DefaultDeny: true}
 
@@ -36,7 +40,7 @@ type Announced struct {
 
 	mu    sync.Mutex // held while the mode changes
 	heard string     // the last announcement since the start; empty: none
-	saved string     // the mode in the file; empty: none
+	saved string     // the content of the file; empty: none
 }
 
 // NewAnnounced returns the mode that a client has saved, and makes its enforcer follow that. enforcer is nil if the
@@ -61,16 +65,17 @@ func NewAnnounced(cfg Config, enforcer *Enforcer) *Announced {
 
 // load reads the file. hasCopy says that the client starts with a saved catalog.
 func (x *Announced) load(hasCopy bool) (servers acl.Mode, known bool) {
-	text, err := os.ReadFile(x.file)
-	servers = acl.ParseMode(strings.TrimSpace(string(text)))
-	if err == nil && string(text) != servers.String()+"\n" {
+	content, err := os.ReadFile(x.file)
+	text, marked := strings.CutPrefix(string(content), modeMark)
+	servers = acl.ParseMode(strings.TrimSpace(text))
+	if err == nil && text != servers.String()+"\n" {
 		err = errors.New("damaged: it holds no ACL mode")
 	}
 	switch {
-	case err == nil:
-		x.saved = servers.String()
+	case err == nil && (marked || !x.own.Enabled):
+		x.saved = string(content)
 		return servers, true
-	case !errors.Is(err, fs.ErrNotExist):
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		atomicfile.GiveUp(x.log, x.file, "the ACL mode of the servers; HTTP withholds the catalog until one answers", err)
 	case !hasCopy:
 		return x.own, true // a server announces its mode before it sends a row
@@ -113,14 +118,18 @@ func (x *Announced) Set(servers acl.Mode) {
 		x.log.Info("the ACL mode of the servers has changed", "mode", text)
 	}
 	x.heard = text
-	if x.file == "" || x.saved == text {
+	content := text + "\n"
+	if x.own.Enabled {
+		content = modeMark + content
+	}
+	if x.file == "" || x.saved == content {
 		return
 	}
-	if err := atomicfile.Replace(x.file, []byte(text+"\n")); err != nil {
+	if err := atomicfile.Replace(x.file, []byte(content)); err != nil {
 		x.log.Error("cannot save the ACL mode of the servers", "file", x.file, "error", err)
 		return
 	}
-	x.saved = text
+	x.saved = content
 }
 
 // Resolver implements [httpapi.ServerRules].

@@ -13,8 +13,13 @@ import (
 func TestSavedMode(t *testing.T) {
 	const missing, unknown = "missing", "unknown"
 	for _, c := range []struct{ own, file, want string }{
-		{"allow", "deny\n", "deny"},
-		{"allow", "off\n", "off"},
+		{"allow", "servers: deny\n", "deny"},
+		{"allow", "servers: off\n", "off"},
+		{"allow", "deny+report\n", unknown}, // left from the time when the client had no ACLs
+		{"allow", "servers: ", unknown},
+		{"deny", "allow\n", "deny"},
+		{"off", "deny+report\n", "deny+report"},
+		{"off", "servers: deny\n", "deny"},
 		{"allow", missing, unknown},
 		{"deny", missing, "deny"},
 		{"off", missing, "off"},
