@@ -357,7 +357,7 @@ func TestFullRepliesMatchSlowPath(t *testing.T) {
 				Instance: &catalog.Instance{ID: "web", Name: "web", Weights: catalog.DefaultWeights},
 			})
 			for _, do := range []bool{false, true} {
-				query := dnstest.PackQueryWith(t, "web.service.dc2.consul. A", func(m *mdns.Msg) { m.SetEdns0(1224, do) })
+				query := dnstest.PackQueryWith(t, "web.service.dc2.consul. A", func(m *mdns.Msg) { m.SetEdns0(1228, do) })
 				want := shape(dnstest.Exchange(a.Handler, query, true))
 				if reply, fast := a.serve(query, dnstest.Localhost); !fast || shape(reply) != want {
 					t.Errorf("%d instances, DO %t, cached %t: %s, want %s", n+1, do, fast, shape(reply), want)
