@@ -30,8 +30,8 @@ build_old_packages() {
     mkdir -p "$tree" "$old_packages/$release.new"
     git archive "$release" | tar -C "$tree" -x
     CGO_ENABLED=0 go build -C "$tree" -trimpath -o "$tree/muster" ./cmd/muster
-    # An upgrade never runs muster-discover, so any file can replace it.
-    MUSTER_DISCOVER=/bin/true "$tree/contrib/package/build.sh" "$tree/muster" "$tree/out" >/dev/null
+    # An upgrade never runs muster-discover, so any Go program can replace it.
+    MUSTER_DISCOVER=$tree/muster "$tree/contrib/package/build.sh" "$tree/muster" "$tree/out" >/dev/null
     mv "$tree"/out/*.deb "$old_packages/$release.new"
     mv "$old_packages/$release.new" "$old_packages/$release"
     rm -rf "$tree"
