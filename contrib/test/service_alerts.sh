@@ -43,6 +43,11 @@ deploy() {
     put "agent/check/pass/service:$id"
   done
 }
+# find_leader sets $leader to the number of the leading server.
+find_leader() {
+  await_match 30 'the client knows the leader' "\"$net.[123]:*" curl -s "http://$net.4:8500/v1/status/leader"
+  leader=${got#\""$net".} leader=${leader%%:*}
+}
 fail_checks() { for id; do put "agent/check/fail/service:$id"; done; }
 await 30 'a policy' put acl/policy '{"Name": "limited", "Rules": "service \"db\" { policy = \"deny\" }"}'
 put acl/token "{\"SecretID\": \"$limited\", \"Policies\": [{\"Name\": \"limited\"}]}"
@@ -93,7 +98,8 @@ for n in 1 2 3 4 5; do put "agent/service/deregister/web-$n"; done
 muster maint -enable -service-name db -for 1h -force
 for id in batch-1 batch-2; do muster maint -enable -service "$id" -for 1h; done
 fail_checks db-1 batch-1 batch-2
-for i in 1 2 3 4; do
+find_leader
+for i in $((leader % 3 + 1)) $(((leader + 1) % 3 + 1)) "$leader" 4; do # the leader last, as the manual says
   stop "${pid[$i]}"
   agent "$i"
   await 60 "n$i is back" curl -sf "http://$net.$i:8500/v1/health/ready"
@@ -128,8 +134,7 @@ step 'the leader dies, and the alerts go on'
 active_since() { curl -sSf "http://$net.9:9090/api/v1/alerts" | jq -r '.data.alerts[] | select(.labels.job == "muster" and .labels.service == "db" and .state == "firing").activeAt'; }
 since=$(active_since)
 [ -n "$since" ] || fail 'the alert for db has no start'
-await_match 30 'the client knows the leader' "\"$net.[123]:*" curl -s "http://$net.4:8500/v1/status/leader"
-leader=${got#\""$net".} leader=${leader%%:*}
+find_leader
 crash "${pid[$leader]}"
 is 1 value "sum(muster_raft_is_leader{job=\"muster\", instance!=\"$net.$leader:8500\"})"
 is 2 value 'count(muster:current_server{job="muster"})'
