@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/adoption"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/migration/adoption"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/muster/console"
 )

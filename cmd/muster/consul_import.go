@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
-	"muster/cmd/internal/consulimport"
+	"muster/cmd/internal/migration/consuldata"
+	"muster/cmd/internal/migration/consulimport"
 	"muster/cmd/muster/console"
 )
 

@@ -10,7 +10,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/client"
 	"muster/catalog/pkg/testjwt"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 func TestConsulImportKeepsLogins(t *testing.T) {

@@ -13,14 +13,14 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/command"
-	"muster/cmd/internal/consuldata"
-	"muster/cmd/internal/consulimport"
+	"muster/cmd/internal/migration/consuldata"
+	"muster/cmd/internal/migration/consulimport"
 	"muster/cmd/muster/console/consoletest"
 )
 
 // The snapshot and its secrets come from record.sh beside it.
 const (
-	consulSnapshot = "../internal/consuldata/testdata/consul.snap"
+	consulSnapshot = "../internal/migration/consuldata/testdata/consul.snap"
 	consulRoot     = "11111111-0000-4000-8000-000000000001"
 	consulApp      = "22222222-0000-4000-8000-000000000002"
 )

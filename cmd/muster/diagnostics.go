@@ -14,11 +14,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/internal/bundle"
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/doctor"
 	"muster/cmd/internal/terminal"
-	"muster/cmd/internal/top"
+	"muster/cmd/internal/tools/bundle"
+	"muster/cmd/internal/tools/doctor"
+	"muster/cmd/internal/tools/top"
 	"muster/cmd/muster/console"
 )
 

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/cmd/internal/doctor"
+	"muster/cmd/internal/tools/doctor"
 	"muster/cmd/muster/console/consoletest"
 )
 

@@ -17,7 +17,7 @@ import (
 func consulDir(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../consuldata/testdata/data-dir")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../migration/consuldata/testdata/data-dir")); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range files {

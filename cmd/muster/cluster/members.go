@@ -18,7 +18,7 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/cmd/internal/doctor"
+	"muster/cmd/internal/tools/doctor"
 	"muster/cmd/muster/console"
 )
 

@@ -14,7 +14,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/zonekeys"
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
 

@@ -17,8 +17,8 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
-	"muster/cmd/internal/doctor"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/doctor"
 	"muster/cmd/muster/console"
 )
 

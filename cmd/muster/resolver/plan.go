@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console/consoletest"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/client"
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
 

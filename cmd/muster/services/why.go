@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog/api"
-	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 )
 

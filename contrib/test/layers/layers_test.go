@@ -38,7 +38,7 @@ var layers = [][]string{
 
 // libraryOwners lists the libraries that only some directories, with their subdirectories, may import.
 var libraryOwners = map[string][]string{
-	"charm.land/bubbletea/v2":             {"cmd/internal/top"},
+	"charm.land/bubbletea/v2":             {"cmd/internal/tools/top"},
 	"github.com/go-jose/go-jose/v4":       {"catalog/httpapi/internal/login"},
 	"github.com/hashicorp/memberlist":     {"consensus/gossip"},
 	"github.com/hashicorp/raft":           {"consensus"},

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 )
 
 // PortHint adds advice to a listen error: which process has the port, and which flag sets it.

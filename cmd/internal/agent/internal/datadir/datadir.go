@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"muster/catalog/pkg/atomicfile"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // Prepare creates the data directory, or accepts an existing one with its mode. The files in it are always private. An

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/metrics"
 )
 

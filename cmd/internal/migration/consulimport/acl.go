@@ -13,7 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // aclPlanner plans policies, roles, auth methods, binding rules and tokens.

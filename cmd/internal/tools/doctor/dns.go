@@ -15,8 +15,8 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/cmd/internal/hostdns"
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/hostdns"
 )
 
 // lookup is the result of resolving a name.

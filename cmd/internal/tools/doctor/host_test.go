@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/hostdns"
+	"muster/cmd/internal/tools/hostdns"
 	"muster/metrics"
 )
 

@@ -10,7 +10,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 func (p *Plan) planQueries(ctx context.Context, snap *consuldata.Snapshot) error {

@@ -9,7 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // nameBook says who has which names of policies, or of roles.

@@ -16,7 +16,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/source/consul"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // planNodes plans the external nodes, which have no agent to register them, and what agents need to adopt the others.

@@ -16,7 +16,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/doctor"
+	"muster/cmd/internal/tools/doctor"
 )
 
 // Config says what to collect.

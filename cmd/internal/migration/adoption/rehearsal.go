@@ -12,7 +12,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/local"
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // Rehearsal is the outcome that an adoption would have.

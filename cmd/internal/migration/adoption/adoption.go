@@ -14,7 +14,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/atomicfile"
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // Agent is the agent that adopts.

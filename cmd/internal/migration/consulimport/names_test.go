@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/catalog/acl"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // Consul has the node Web1 with the service db, and another policy for the service api.

@@ -16,7 +16,7 @@ import (
 	"muster/catalog/client"
 	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // Conns is the number of concurrent writes. Raft commits them together.

@@ -12,7 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // planLogins plans auth methods and their binding rules.

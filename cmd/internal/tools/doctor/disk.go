@@ -17,7 +17,7 @@ import (
 	"muster/catalog/pkg/atomicfile"
 	"muster/cmd/internal/terminal"
 
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // diskFacts describes the data directory.

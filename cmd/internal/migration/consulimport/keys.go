@@ -16,7 +16,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/pkg/parallel"
 	"muster/catalog/source/consul"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // planKeys treats Consul's sessions as ended: their keys are released or deleted, as each session asks. It reads muster's

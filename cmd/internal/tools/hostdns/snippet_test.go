@@ -21,7 +21,7 @@ func TestSnippetsMatchContrib(t *testing.T) {
 	} {
 		var want strings.Builder
 		for i, file := range tc.files {
-			text, err := os.ReadFile("../../../contrib/" + file)
+			text, err := os.ReadFile("../../../../contrib/" + file)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -7,7 +7,7 @@ import (
 
 	"muster/catalog/acl"
 	"muster/catalog/client"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 func TestCopiesAreLeftOut(t *testing.T) {

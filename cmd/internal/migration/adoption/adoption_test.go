@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/config"
-	"muster/cmd/internal/consuldata"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 func TestEnrolledHostKeepsItsOwnToken(t *testing.T) {
