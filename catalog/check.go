@@ -38,11 +38,6 @@ type Condition string
 // MaxCheckOutput is how many bytes of a probe's output are kept.
 const MaxCheckOutput = 4096
 
-// IsMaintenance reports whether maintenance mode or a hold created the check.
-func (c *Check) IsMaintenance() bool {
-	return c.ID == NodeMaintenance || strings.HasPrefix(c.ID, ServiceMaintenancePrefix)
-}
-
 // untilLayout ends the notes of maintenance that expires. The catalog has no other record of that time.
 const untilLayout = " (until " + time.RFC3339 + ")"
 
@@ -56,7 +51,7 @@ func MaintenanceNotes(reason string, until time.Time) string {
 
 // IsEndlessMaintenance reports whether a check is an agent's maintenance, and has no time at which it expires.
 func (c *Check) IsEndlessMaintenance() bool {
-	if !c.IsMaintenance() || c.IsHold() {
+	if c.Origin() != FromMaintenance {
 		return false
 	}
 	_, err := time.Parse(untilLayout, c.Notes[max(strings.LastIndex(c.Notes, " (until "), 0):])

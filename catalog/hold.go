@@ -12,7 +12,7 @@ import (
 )
 
 // Hold keeps the instances that it selects in maintenance, including those that register later. Only servers store
-// holds. All agents see their effect: each held instance has one more check; see [Check.IsHold].
+// holds. All agents see their effect: each held instance has one more check; see [FromHold].
 type Hold struct {
 	ID        string // [Selection.String], so a selection has at most one hold
 	Selection Selection
@@ -138,20 +138,6 @@ func (s *Selection) Require(who acl.Caller, level acl.Level) error {
 		return who.Require(acl.Node, level, s.Node)
 	}
 	return cmp.Or(who.RequireBelow(acl.Service, level, ""), who.RequireBelow(acl.Node, level, ""))
-}
-
-// holdCheckPrefix starts like the ID of every maintenance check of an instance. So Consul's clients and older releases
-// treat the check as one.
-const holdCheckPrefix = ServiceMaintenancePrefix + "_hold:"
-
-// HoldCheckID returns the ID of the check that an instance has while it is held.
-func HoldCheckID(instanceID string) string { return holdCheckPrefix + instanceID }
-
-// IsHold reports whether the check shows that its instance is held. The state writes and removes such a check, so
-// whoever compares the catalog with its own registrations must ignore it.
-func (c *Check) IsHold() bool {
-	id, is := strings.CutPrefix(c.ID, holdCheckPrefix)
-	return is && id != "" && id == c.ServiceID
 }
 
 // HoldEffect is what a hold does to one service.

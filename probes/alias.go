@@ -92,7 +92,8 @@ func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckD
 		if s.Instance(node, id) == nil {
 			return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("node %q has no service with id %q", node, id)}}
 		}
-		checks = append(checks, slices.DeleteFunc(s.ChecksOfInstance(node, id), (*catalog.Check).IsHold)...)
+		ofHold := func(k *catalog.Check) bool { return k.Origin() == catalog.FromHold }
+		checks = append(checks, slices.DeleteFunc(s.ChecksOfInstance(node, id), ofHold)...)
 	}
 	if catalog.EqualFold(node, self) {
 		checks = slices.DeleteFunc(checks, func(k *catalog.Check) bool { return k.ID == def.ID })

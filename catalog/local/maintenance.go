@@ -57,6 +57,26 @@ func (ed Editor) Drain(serviceID, reason string) (since time.Time, err error) {
 	return since, err
 }
 
+// Strand starts maintenance of a node that others cannot reach. Existing maintenance is left unchanged.
+func (s *Store) Strand(reason string) error {
+	return s.change(func(e *edit) error {
+		if e.check(catalog.NodeMaintenance) == nil {
+			e.putCheck(&check{def: maintenanceCheck("", reason, time.Time{}), from: fromStranding})
+		}
+		return nil
+	})
+}
+
+// EndStranding ends the maintenance that Strand has started, and no other.
+func (s *Store) EndStranding() error {
+	return s.change(func(e *edit) error {
+		if c := e.check(catalog.NodeMaintenance); c != nil && c.from == fromStranding {
+			e.dropCheck(catalog.NodeMaintenance)
+		}
+		return nil
+	})
+}
+
 // expireMaintenance ends maintenance whose duration has passed.
 func (s *Store) expireMaintenance(now time.Time) {
 	over := func(c *check) bool { return c != nil && !c.until.IsZero() && !now.Before(c.until) }

@@ -31,7 +31,7 @@ func (r rows) addStored(snap *state.Snapshot, node string, instances []*catalog.
 		}
 	}
 	for _, c := range checks {
-		if c.ID != catalog.SerfHealth && c.ServiceID != catalog.ServersService && !c.IsHold() {
+		if !c.Origin().ByServers() && c.ServiceID != catalog.ServersService {
 			r.checks[c.ID] = snap.AsSeenBy(node, c)
 		}
 	}

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"strings"
 	"unicode/utf8"
 
 	"muster/catalog"
@@ -162,7 +161,7 @@ func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.Ch
 
 // checkAllowed rejects a check that is valid but not allowed on this agent.
 func (s *Store) checkAllowed(c *catalog.CheckDefinition, from origin) error {
-	if c.ID == catalog.SerfHealth || c.ID == catalog.NodeMaintenance || strings.HasPrefix(c.ID, catalog.ServiceMaintenancePrefix) {
+	if catalog.OriginOfCheck(c.ID, c.ServiceID) != catalog.FromRegistration {
 		return reservedID(c.ID)
 	}
 	if !utf8.ValidString(c.ID) {

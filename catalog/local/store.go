@@ -391,7 +391,7 @@ func (s *Store) ServiceSynced(snap *state.Snapshot, id string) bool {
 	if id != "" && !instanceSynced(instance, snap.Instance(node, id)) {
 		return false
 	}
-	have := slices.DeleteFunc(snap.ChecksOfInstance(node, id), func(c *catalog.Check) bool { return c.ID == catalog.SerfHealth || c.IsHold() })
+	have := slices.DeleteFunc(snap.ChecksOfInstance(node, id), func(c *catalog.Check) bool { return c.Origin().ByServers() })
 	return len(have) == len(checks) && !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return !checkSynced(snap, node, c.ID, c) })
 }
 

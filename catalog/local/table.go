@@ -14,10 +14,11 @@ import (
 type origin byte
 
 const (
-	fromConfig origin = iota + 1 // a config file; removed when the files no longer define it
-	fromHTTP                     // the agent's HTTP API; saved to disk
-	fromDrain                    // Drain; lasts until the process exits
-	fromSource                   // a watched source; never saved to disk
+	fromConfig    origin = iota + 1 // a config file; removed when the files no longer define it
+	fromHTTP                        // the agent's HTTP API; saved to disk
+	fromDrain                       // Drain; lasts until the process exits
+	fromSource                      // a watched source; never saved to disk
+	fromStranding                   // Strand; lasts until the process exits
 )
 
 // service is a registered service instance. It is immutable.

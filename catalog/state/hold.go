@@ -196,8 +196,8 @@ func (t *tx) followHolds() {
 // syncHoldChecks writes or removes the hold's check of each instance.
 func (t *tx) syncHoldChecks(entries []catalog.Entry) {
 	for _, e := range entries {
-		want, have := t.holdCheck(e), t.check(e.Node.Name, catalog.HoldCheckID(e.Instance.ID))
-		switch held := have != nil && have.IsHold(); {
+		want, have := t.wantedHoldCheck(e), t.holdCheck(e.Node.Name, e.Instance.ID)
+		switch held := have != nil; {
 		case want == nil && held:
 			t.deregisterCheck(have)
 			t.sendToFollowers(allFollowers, &command.Deregister{Node: have.Node, CheckID: have.ID})
@@ -208,9 +208,9 @@ func (t *tx) syncHoldChecks(entries []catalog.Entry) {
 	}
 }
 
-// holdCheck returns the check that the holds give an instance, or nil. Its notes describe the first hold that selects
+// wantedHoldCheck returns the check that the holds give an instance, or nil. Its notes describe the first hold that selects
 // the instance. They are replicated, so their form may change only with a level.
-func (t *tables) holdCheck(e catalog.Entry) *catalog.Check {
+func (t *tables) wantedHoldCheck(e catalog.Entry) *catalog.Check {
 	var first *catalog.Hold
 	matches := 0
 	for h := range t.holds.all() {
@@ -234,15 +234,27 @@ func (t *tables) holdCheck(e catalog.Entry) *catalog.Check {
 	}
 }
 
+// HoldCheck returns the check of a held instance, or nil.
+func (s *Snapshot) HoldCheck(node, id string) *catalog.Check {
+	return ifVisible(s, s.holdCheck(node, id))
+}
+
+func (t *tables) holdCheck(node, id string) *catalog.Check {
+	if c := t.check(node, catalog.HoldCheckID(id)); c != nil && c.Origin() == catalog.FromHold {
+		return c
+	}
+	return nil
+}
+
 // belongsToHold reports whether commands must leave a stored check alone. c may be nil. A follower has no holds, so it
 // repeats the writes of its server.
 func (t *tables) belongsToHold(c *catalog.Check) bool {
-	return t.holds.len() > 0 && c != nil && c.IsHold()
+	return t.holds.len() > 0 && c != nil && c.Origin() == catalog.FromHold
 }
 
 // refuseHoldCheck returns an error if a registration on a node would add or replace a hold's check.
 func (t *tx) refuseHoldCheck(node string, c *catalog.Check) error {
-	if !t.follower && t.level >= catalog.LevelHolds && c.IsMaintenance() && (c.IsHold() || t.belongsToHold(t.check(node, c.ID))) {
+	if !t.follower && t.level >= catalog.LevelHolds && c.IsMaintenance() && (c.Origin() == catalog.FromHold || t.belongsToHold(t.check(node, c.ID))) {
 		return ErrHoldCheck(c.ID)
 	}
 	return nil

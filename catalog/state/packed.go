@@ -438,7 +438,7 @@ func isPlainlyPassing(row *checkRow) bool {
 	r.SkipText() // Node
 	c := catalog.Check{ID: r.Text()}
 	r.SkipTexts(2) // ServiceID, ServiceName
-	return catalog.Status(r.Text()) == catalog.Passing && c.ID != catalog.SerfHealth && !c.IsMaintenance()
+	return catalog.Status(r.Text()) == catalog.Passing && c.Origin() == catalog.FromRegistration
 }
 
 // unpackHealth sets the fields of a check that [health.Of] reads, and its notes. For most checks it allocates nothing.

@@ -291,7 +291,7 @@ func (t *tx) registrations(name string, on *catalog.Node) []*command.Register {
 	for i := range t.instances.rows(byID, instancesOn(name)) {
 		checks := slices.Collect(t.checks.rows(checksByOwner, checksOf(name, i.ID)))
 		if t.level >= catalog.LevelHolds { // the holds select the instance anew
-			checks = slices.DeleteFunc(checks, (*catalog.Check).IsHold)
+			checks = slices.DeleteFunc(checks, func(c *catalog.Check) bool { return c.Origin() == catalog.FromHold })
 		}
 		all = append(all, &command.Register{Node: *on, Instance: i, Checks: checks})
 	}

@@ -53,6 +53,7 @@ var queries = map[string]func(*Snapshot) []any{
 	"Transition":            func(s *Snapshot) []any { return all(s.Transition("n1", "a")) },
 	"Transitions":           func(s *Snapshot) []any { return all(s.Transitions()) },
 	"Holds":                 func(s *Snapshot) []any { return all(s.Holds()) },
+	"HoldCheck":             func(s *Snapshot) []any { return all(s.HoldCheck("n1", "a")) },
 	"HoldEffects":           func(s *Snapshot) []any { return all(s.HoldEffects(&catalog.Selection{Node: "n1"})) },
 	"Brakes":                func(s *Snapshot) []any { return all(s.Brakes()) },
 	"WatchBrake":            func(s *Snapshot) []any { return all(s.WatchBrake("web")) },
@@ -131,6 +132,7 @@ func fullState(t testing.TB) *State {
 	put(next, &next.transitions, &catalog.HealthTransition{Node: "n1", ID: "a", Service: "web"})
 	put(next, &next.brakes, &catalog.Brake{Service: "web"})
 	put(next, &next.holds, &catalog.Hold{ID: "zone=a", Selection: catalog.Selection{Zone: "a"}})
+	put(next, &next.checks, &catalog.Check{Node: "n1", ID: catalog.HoldCheckID("a"), ServiceID: "a", ServiceName: "web"})
 	put(next, &next.delays, &catalog.LockDelay{Key: "app/a"})
 	s.replace(next.tables, s.Applied()+1, func() {})
 	return s

@@ -345,7 +345,7 @@ func describeChecks(was, now subject) string {
 	own := func(s subject) map[string]bool {
 		ids := map[string]bool{}
 		for _, c := range s.checks {
-			if c.ServiceID == owner && !c.IsMaintenance() && c.ID != catalog.SerfHealth {
+			if c.ServiceID == owner && c.Origin() == catalog.FromRegistration {
 				ids[c.ID] = true
 			}
 		}

@@ -124,7 +124,7 @@ func (n notice) supersededIn(snap *state.Snapshot, node string) bool {
 		}
 	}
 	return slices.ContainsFunc(snap.ChecksOn(node), func(c *catalog.Check) bool {
-		return c.ModifyIndex > n.index && c.ID != catalog.SerfHealth && !c.IsHold() && !hasRules[c.ServiceID]
+		return c.ModifyIndex > n.index && !c.Origin().ByServers() && !hasRules[c.ServiceID]
 	})
 }
 

@@ -179,7 +179,7 @@ func (p *plan) compare(d *Direction, want, is *Host) {
 		}
 	}
 	for _, c := range is.Checks {
-		if c.IsHold() && !d.AlwaysRename { // a hold selects the copy in muster
+		if c.Origin() == catalog.FromHold && !d.AlwaysRename { // a hold selects the copy in muster
 			continue
 		}
 		if !known[c.ID] && (c.ServiceID == "" || instances[c.ServiceID]) { // other checks are removed with their instance

@@ -25,4 +25,6 @@ func TestStranded(t *testing.T) {
 	a.want("PUT", "/v1/agent/maintenance?enable=true&reason=repair", "", 200, "")
 	set(gone, "", "repair")
 	set(back, "", "repair")
+	a.want("PUT", "/v1/agent/maintenance?enable=true&reason=the+host+has+lost+the+address+twice", "", 200, "")
+	set(back, "", "twice")
 }

@@ -211,7 +211,7 @@ func (s *commandSet) warnOfHolds(c *cli.Context, agent *client.Client, id string
 	}
 	held := map[string][]string{} // instance IDs, by the description of their hold
 	for _, k := range checks {
-		if k.CheckID == catalog.HoldCheckID(k.ServiceID) && (id == "" || id == k.ServiceID) {
+		if catalog.OriginOfCheck(k.CheckID, k.ServiceID) == catalog.FromHold && (id == "" || id == k.ServiceID) {
 			held[k.Notes] = append(held[k.Notes], k.ServiceID)
 		}
 	}

@@ -11,16 +11,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/muster/console"
-)
-
-// IDs of the maintenance checks. They are the same as Consul's.
-const (
-	nodeMaintenance    = "_node_maintenance"
-	serviceMaintenance = "_service_maintenance:" // followed by the instance ID
 )
 
 func (s *commandSet) maintCommand() *cli.Command {
@@ -107,7 +102,7 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 	}
 	found := []api.HealthCheck{}
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
-		if id == nodeMaintenance || strings.HasPrefix(id, serviceMaintenance) {
+		if catalog.OriginOfCheck(id, checks[id].ServiceID) == catalog.FromMaintenance {
 			found = append(found, checks[id])
 		}
 	}
@@ -125,10 +120,10 @@ func (s *commandSet) maintList(c *cli.Context, agent *client.Client) error {
 			if i+len(holds) > 0 {
 				fmt.Fprintln(w)
 			}
-			if check.CheckID == nodeMaintenance {
+			if check.CheckID == catalog.NodeMaintenance {
 				fmt.Fprintf(w, "Node:\n  Name:    %s\n  Reason:  %s\n", check.Node, check.Notes)
 			} else {
-				fmt.Fprintf(w, "Service:\n  ID:      %s\n  Reason:  %s\n", strings.TrimPrefix(check.CheckID, serviceMaintenance), check.Notes)
+				fmt.Fprintf(w, "Service:\n  ID:      %s\n  Reason:  %s\n", strings.TrimPrefix(check.CheckID, catalog.ServiceMaintenancePrefix), check.Notes)
 			}
 		}
 	})
@@ -179,7 +174,7 @@ func (s *commandSet) drain(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		_, was := before[nodeMaintenance]
+		_, was := before[catalog.NodeMaintenance]
 		undo = !was
 	}
 	delay, err := agent.Drain(c.Context, service, c.String("reason"))

@@ -222,7 +222,7 @@ func (h *handlers) agentHealthByName(r *endpoint.Request) (endpoint.Response, er
 
 // withHold adds the check of an instance that is held, so that load balancers that probe this agent follow holds.
 func withHold(r *endpoint.Request, i *catalog.Instance, checks []*catalog.Check) []*catalog.Check {
-	if c := r.UnfilteredSnapshot().Check(i.Node, catalog.HoldCheckID(i.ID)); c != nil && c.IsHold() {
+	if c := r.UnfilteredSnapshot().HoldCheck(i.Node, i.ID); c != nil {
 		return append(checks, c)
 	}
 	return checks

@@ -205,7 +205,8 @@ func (d *nodeDiff) replaceCopy(n *consuldata.Node, want api.Node, is *api.NodeIn
 		}
 	}
 	for _, c := range is.Checks {
-		if checks[c.CheckID] == nil && c.CheckID != catalog.HoldCheckID(c.ServiceID) && (c.ServiceID == "" || services[c.ServiceID] != nil) {
+		ofHold := catalog.OriginOfCheck(c.CheckID, c.ServiceID) == catalog.FromHold
+		if checks[c.CheckID] == nil && !ofHold && (c.ServiceID == "" || services[c.ServiceID] != nil) {
 			d.ops[c.ServiceID] = append(d.ops[c.ServiceID], txnOp{Check: &txnRow{Verb: "delete", Check: &api.HealthCheck{Node: n.Node, CheckID: c.CheckID}}})
 		}
 	}

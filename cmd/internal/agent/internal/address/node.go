@@ -7,9 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
-	"muster/catalog"
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
@@ -45,23 +43,14 @@ func (n Node) RoutesFrom(source netip.Addr) bool {
 	})
 }
 
-// strandedReason begins the reason of the maintenance that SetStranded starts.
-const strandedReason = "the host has lost the address "
-
 // SetStranded keeps this node in maintenance while its address is gone, and ends that for the zero Addr. Maintenance
 // carries a reason, is exempt from guards, and also holds in this agent's own answers without a server. An operator's
 // maintenance stays as it is.
 func (n Node) SetStranded(gone netip.Addr) error {
 	if !gone.IsValid() {
-		ours := func(c *catalog.Check) bool {
-			return c.ID == catalog.NodeMaintenance && strings.HasPrefix(c.Notes, strandedReason)
-		}
-		if !slices.ContainsFunc(n.Store.Checks(), ours) {
-			return nil
-		}
-		return n.Store.SetMaintenance("", false, "", 0)
+		return n.Store.EndStranding()
 	}
-	if _, err := n.Store.Drain("", strandedReason+gone.String()); err != nil {
+	if err := n.Store.Strand("the host has lost the address " + gone.String()); err != nil {
 		return fmt.Errorf("start maintenance: %w", err)
 	}
 	if !n.Cluster.IsLastVoter() {

@@ -143,7 +143,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 func addHoldsAndConflicts(stats map[string]string, snap *state.Snapshot, node string) {
 	held := 0
 	for _, i := range snap.InstancesOn(node) {
-		if c := snap.Check(node, catalog.HoldCheckID(i.ID)); c != nil && c.IsHold() {
+		if snap.HoldCheck(node, i.ID) != nil {
 			held++
 		}
 	}
