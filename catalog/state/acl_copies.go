@@ -79,7 +79,7 @@ func (c *carrier) writeAsCopy(k recordKind, body []byte) bool {
 	if json.Unmarshal(body, row) != nil { // readPersisted reports it
 		return false
 	}
-	if _, *mark = c.now.acl.Target(change); *mark {
+	if _, *mark = tablesOf(c.now).acl.Target(change); *mark {
 		c.out.record(k, row)
 	}
 	return *mark
@@ -97,11 +97,11 @@ func (t *tables) requireACLCopiesLevel() error {
 }
 
 // RequireACLCopiesLevel returns an error while a [command.CopyACL] must stay out of the log.
-func (s *Snapshot) RequireACLCopiesLevel() error { return s.requireACLCopiesLevel() }
+func (s *Snapshot) RequireACLCopiesLevel() error { return tablesOf(s).requireACLCopiesLevel() }
 
 // ACLSource returns where this datacenter's copies of tokens come from. It is nil if that is not decided, and on client
 // agents.
-func (s *Snapshot) ACLSource() *catalog.ACLSource { return s.aclSource }
+func (s *Snapshot) ACLSource() *catalog.ACLSource { return tablesOf(s).aclSource }
 
 // ACLSourceChanged returns a channel that closes when the result of ACLSource may have changed.
 func (s *Snapshot) ACLSourceChanged() <-chan struct{} { return s.watch(watchACLSource()) }
@@ -110,10 +110,10 @@ func (s *Snapshot) ACLSourceChanged() <-chan struct{} { return s.watch(watchACLS
 // enrolled hosts are not among them: a host that may register services here must not do so elsewhere.
 func (s *Snapshot) GlobalACL(earlier acl.Tables) acl.Delta {
 	var ofHosts map[string]bool
-	return s.acl.DeltaFrom(earlier, func(id string) bool {
+	return tablesOf(s).acl.DeltaFrom(earlier, func(id string) bool {
 		if ofHosts == nil {
 			ofHosts = map[string]bool{}
-			for h := range s.hosts.all() {
+			for h := range tablesOf(s).hosts.all() {
 				ofHosts[h.Token], ofHosts[h.Policy] = true, true
 			}
 		}

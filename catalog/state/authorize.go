@@ -28,7 +28,7 @@ func Authorize(c command.Command, s *Snapshot, who acl.Caller) error {
 // AuthorizeAgent is Authorize for a command from an agent. If older reports true for a node, node:write also removes
 // the checks of its services. Agents of earlier releases end maintenance that way.
 func AuthorizeAgent(c command.Command, s *Snapshot, who acl.Caller, older func(node string) bool) error {
-	err := authorizer{s.tables, who, older}.command(c)
+	err := authorizer{tablesOf(s), who, older}.command(c)
 	if _, denial := errors.AsType[*acl.PermissionError](err); denial {
 		return catalog.Errorf(catalog.Denied, "%w", err)
 	}

@@ -26,7 +26,7 @@ type ServiceCensus struct {
 //
 // Every scrape of a server calls it. So it reads each check and each instance once, and unpacks few of them.
 func (s *Snapshot) Census() Census {
-	hosts, endless := s.troubledHosts()
+	hosts, endless := tablesOf(s).troubledHosts()
 	out := Census{EndlessMaintenance: endless}
 	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
 	var service ServiceCensus
@@ -34,11 +34,11 @@ func (s *Snapshot) Census() Census {
 	var checks []*catalog.Check
 	finishService := func() {
 		if len(groups) > 0 {
-			service.Census = health.Count(groups, s.brake(service.Service).Holds(), settings)
+			service.Census = health.Count(groups, tablesOf(s).brake(service.Service).Holds(), settings)
 			out.Services = append(out.Services, service)
 		}
 	}
-	for row := range s.instances.packed.rows(instancesByService, nil) {
+	for row := range tablesOf(s).instances.packed.rows(instancesByService, nil) {
 		keys := row.Read()
 		node, id, name := keys.Text(), keys.Text(), keys.Text()
 		if name != service.Service && !catalog.EqualFold(name, service.Service) {
@@ -51,7 +51,7 @@ func (s *Snapshot) Census() Census {
 		}
 		is := health.Of(nil, checks, nil)
 		if is.Status == catalog.Critical && isGuarded(row) { // guards keep only critical instances
-			is = health.Of(unpackInstance(row), checks, s.transition(node, id))
+			is = health.Of(unpackInstance(row), checks, tablesOf(s).transition(node, id))
 		}
 		groups = addToGroups(groups, is)
 		if slices.ContainsFunc(checks, isEndlessForInstance) {

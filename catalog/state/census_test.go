@@ -56,7 +56,7 @@ func TestCensusAgreesWithEntries(t *testing.T) {
 			for _, e := range snap.Entries(name) {
 				groups = append(groups, health.Group{Instance: health.Of(e.Instance, e.Checks, snap.Transition(e.Node.Name, e.Instance.ID)), Count: 1})
 			}
-			want = append(want, ServiceCensus{Service: catalog.Fold(name), Census: health.Count(groups, snap.brake(name).Holds(), health.Settings{})})
+			want = append(want, ServiceCensus{Service: catalog.Fold(name), Census: health.Count(groups, tablesOf(snap).brake(name).Holds(), health.Settings{})})
 		}
 		got := snap.Census().Services
 		if !slices.EqualFunc(got, want, func(a, b ServiceCensus) bool { return a.Service == b.Service && a.Census == b.Census }) {

@@ -351,7 +351,7 @@ func ForLevel(steps []*Change, level int) []*Change {
 func (c *ChangeLog) RowsForLevel(level int) *RowStream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for level = min(level, catalog.Level); level > 0 && c.head.sums.hashes[level] == 0; {
+	for level = min(level, catalog.Level); level > 0 && tablesOf(c.head).sums.hashes[level] == 0; {
 		level--
 	}
 	return c.share(level)

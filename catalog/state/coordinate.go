@@ -56,12 +56,12 @@ func (t *tx) removeCoordinate(node string) {
 
 // Coordinates returns all node coordinates, sorted by node.
 func (s *Snapshot) Coordinates() ([]*catalog.NodeCoordinate, QueryIndex) {
-	return visible(s, collect(s.coordinates.rows(byID, nil))), s.queryIndex(resCoordinates)
+	return visible(s, collect(tablesOf(s).coordinates.rows(byID, nil))), s.queryIndex(resCoordinates)
 }
 
 // Coordinate returns a node's coordinate, or nil.
 func (s *Snapshot) Coordinate(node string) (*catalog.NodeCoordinate, QueryIndex) {
-	return ifVisible(s, s.coordinate(node)), s.queryIndex(resCoordinate(node), resCoordinateGone)
+	return ifVisible(s, tablesOf(s).coordinate(node)), s.queryIndex(resCoordinate(node), resCoordinateGone)
 }
 
 // WatchNear is [Snapshot.Near] with a channel that closes when any coordinate changes.
@@ -77,7 +77,7 @@ type Near struct {
 }
 
 // Near returns the estimates from a node, which need not exist.
-func (s *Snapshot) Near(node string) Near { return Near{s, node, s.coordinate(node)} }
+func (s *Snapshot) Near(node string) Near { return Near{s, node, tablesOf(s).coordinate(node)} }
 
 // RTT estimates the round-trip time to a node, which is 0 for the origin itself. ok is false if either coordinate is
 // unknown.
@@ -88,7 +88,7 @@ func (n Near) RTT(node string) (rtt time.Duration, ok bool) {
 	if n.at == nil {
 		return 0, false
 	}
-	there := n.snap.coordinate(node)
+	there := tablesOf(n.snap).coordinate(node)
 	if there == nil {
 		return 0, false
 	}

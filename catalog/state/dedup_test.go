@@ -117,17 +117,17 @@ func TestOnceExpires(t *testing.T) {
 		at(10+DedupWindow, 0, "19") // the first one again
 		at(11+DedupWindow, 100, "100")
 		at(11+2*DedupWindow, 0, "100") // it was retried in between
-		if n := s.Snapshot().dedup.len(); n != 21 {
+		if n := tablesOf(s.Snapshot()).dedup.len(); n != 21 {
 			t.Errorf("%d entries; a retry must not evict any", n)
 		}
 		at(20+2*DedupWindow, 101, "101")
-		if n := s.Snapshot().dedup.len(); n != 22-maxDedupEvictions {
+		if n := tablesOf(s.Snapshot()).dedup.len(); n != 22-maxDedupEvictions {
 			t.Errorf("%d are remembered, want so few less: %d", n, maxDedupEvictions)
 		}
 		for i := range 3 {
 			at(uint64(21+2*DedupWindow+i), 200+i, fmt.Sprint(200+i))
 		}
-		if n := s.Snapshot().dedup.len(); n != 5 { // 0, 101, 200, 201 and 202
+		if n := tablesOf(s.Snapshot()).dedup.len(); n != 5 { // 0, 101, 200, 201 and 202
 			t.Errorf("%d are remembered", n)
 		}
 		at(30+2*DedupWindow, 5, "5")
@@ -145,11 +145,11 @@ func TestOnceIsBounded(t *testing.T) {
 		o.Command = &command.FireEvent{Name: "deploy", Seed: uint64(i)}
 		apply(t, s, o)
 	}
-	n, charged := s.Snapshot().dedup.len(), s.current.Load().dedupBytes
+	n, charged := tablesOf(s.Snapshot()).dedup.len(), tablesOf(s.current.Load()).dedupBytes
 	if n != fit || charged != fit*each {
 		t.Errorf("%d are remembered, charged with %d bytes", n, charged)
 	}
-	if after := restoredFrom(t, s).current.Load().dedupBytes; after != charged {
+	if after := tablesOf(restoredFrom(t, s).current.Load()).dedupBytes; after != charged {
 		t.Errorf("charged with %d bytes after a restart, %d before", after, charged)
 	}
 }

@@ -45,7 +45,7 @@ type Stored struct {
 }
 
 // Stored returns the size of the rows. A client has no keys.
-func (s *Snapshot) Stored() Stored { return s.sums.stored }
+func (s *Snapshot) Stored() Stored { return tablesOf(s).sums.stored }
 
 // rowOverhead is the memory that a row takes besides its canonical form.
 const rowOverhead = 100
@@ -66,7 +66,7 @@ func (s *rowSums) upTo(last audience) (sum uint64) {
 
 // FeedDigest returns the digest of the rows that a follower of the given level holds.
 func (s *Snapshot) FeedDigest(level int) uint64 {
-	return s.sums.upTo(followersOf(level))
+	return tablesOf(s).sums.upTo(followersOf(level))
 }
 
 // hasher hashes rows for one goroutine. A nil hasher does nothing, because trial batches need no digest.
@@ -200,8 +200,8 @@ type cachedHash struct {
 	hash uint64
 }
 
-// record stores the digest at an index. restart discards the earlier digests.
-func (l *digestLog) record(h *hasher, t *tables, index uint64, restart bool) {
+// logDigest stores the digest at an index. restart discards the earlier digests.
+func (t *tables) logDigest(l *digestLog, h *hasher, index uint64, restart bool) {
 	if l.singles == nil {
 		l.singles = make([]cachedHash, len(schema.singles))
 	}
@@ -244,8 +244,8 @@ func blindSum(sum uint64) uint64 {
 
 // recordDigest stores the digest at an index. A follower stores none, because its server sends a digest only when both
 // are at the same index.
-func (s *State) recordDigest(t *tables, index uint64, restart bool) {
+func recordDigest(s *State, t *tables, index uint64, restart bool) {
 	if !s.follower {
-		s.digests.record(&s.hasher, t, index, restart)
+		t.logDigest(&s.digests, &s.hasher, index, restart)
 	}
 }

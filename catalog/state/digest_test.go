@@ -24,7 +24,7 @@ func drawForState(t *rapid.T, s *Snapshot) command.Command {
 	node := rapid.SampledFrom(modelNodes).Draw(t, "node")
 	switch rapid.IntRange(0, 15).Draw(t, "table") {
 	case 0:
-		return &command.SetLevel{Level: s.level + 1 - s.level/catalog.Level, Lineage: s.lineage}
+		return &command.SetLevel{Level: tablesOf(s).level + 1 - tablesOf(s).level/catalog.Level, Lineage: tablesOf(s).lineage}
 	case 1, 2, 3: // level 1 fields, and renames
 		r := drawRegister(t, node)
 		r.Node.ID = rapid.SampledFrom([]string{"", queryID(1), queryID(2)}).Draw(t, "node id")

@@ -177,12 +177,12 @@ func (t *tables) usage(key string) dynamic.Usage {
 }
 
 // RecordUsage returns how much a TSIG key has written. An empty name gives the total.
-func (s *Snapshot) RecordUsage(key string) dynamic.Usage { return s.usage(key) }
+func (s *Snapshot) RecordUsage(key string) dynamic.Usage { return tablesOf(s).usage(key) }
 
 // WatchRecords returns the dynamic records at a name, and whether there are any below it. The channel closes when that
 // may have changed.
 func (s *Snapshot) WatchRecords(owner dynamic.Name) (at []*dynamic.Record, below bool, changed <-chan struct{}) {
-	for r := range s.records.rows(byID, recordsFrom(owner)) {
+	for r := range tablesOf(s).records.rows(byID, recordsFrom(owner)) {
 		if r.Owner != owner {
 			below = true
 			break
@@ -194,7 +194,7 @@ func (s *Snapshot) WatchRecords(owner dynamic.Name) (at []*dynamic.Record, below
 
 // HasRecords reports whether there is a dynamic record at or below a name.
 func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
-	return s.records.len() > 0 && s.records.first(byID, recordsFrom(owner)) != nil
+	return tablesOf(s).records.len() > 0 && tablesOf(s).records.first(byID, recordsFrom(owner)) != nil
 }
 
 // Records returns the dynamic records of one TSIG key, or all of them for an empty name. Each name comes before the
@@ -202,9 +202,9 @@ func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
 func (s *Snapshot) Records(key string) ([]*dynamic.Record, QueryIndex) {
 	m := s.RecordsQueryIndex()
 	if key != "" {
-		return collect(s.records.rows(recordsByKey, recordsOfKey(key))), m
+		return collect(tablesOf(s).records.rows(recordsByKey, recordsOfKey(key))), m
 	}
-	return collect(s.records.rows(byID, nil)), m
+	return collect(tablesOf(s).records.rows(byID, nil)), m
 }
 
 // RecordsQueryIndex returns the query index of all dynamic records.
@@ -213,7 +213,7 @@ func (s *Snapshot) RecordsQueryIndex() QueryIndex { return s.queryIndex(resRecor
 // ExpiredRecords returns a command that deletes expired records, or nil. It also returns when to call again. ok is
 // false if no other record expires.
 func (s *Snapshot) ExpiredRecords(now time.Time) (c *command.DropRecords, next time.Time, ok bool) {
-	for r := range s.records.rows(recordsByExpiry, nil) {
+	for r := range tablesOf(s).records.rows(recordsByExpiry, nil) {
 		if r.Ends().After(now) {
 			return c, r.Ends(), true
 		}
@@ -229,7 +229,7 @@ func (s *Snapshot) ExpiredRecords(now time.Time) (c *command.DropRecords, next t
 
 // RecordsIndex returns the raft index of the last change to a dynamic record, or 0. It is the Basis of a
 // [command.ChangeRecords].
-func (s *Snapshot) RecordsIndex() uint64 { return s.recordsIndex() }
+func (s *Snapshot) RecordsIndex() uint64 { return tablesOf(s).recordsIndex() }
 
 func (t *tables) recordsIndex() uint64 {
 	if v := t.version(resRecords); v != nil {
@@ -303,12 +303,12 @@ func applyDeleteTSIGKey(t *tx, c *command.DeleteTSIGKey) (command.Result, error)
 
 // TSIGKey returns the key with the given name, ignoring case, or nil. Client agents hold no keys.
 func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
-	return s.tsigKeys.first(byID, tsigKeyNamed(dynamic.KeyName(name)))
+	return tablesOf(s).tsigKeys.first(byID, tsigKeyNamed(dynamic.KeyName(name)))
 }
 
 // TSIGKeys returns all keys with their secrets, sorted by name.
 func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, QueryIndex) {
-	return collect(s.tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
+	return collect(tablesOf(s).tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
 }
 
 func zoneKeysRow() descriptor {
@@ -345,18 +345,18 @@ func applySetZoneKeys(t *tx, c *command.SetZoneKeys) (command.Result, error) {
 }
 
 // ZoneKeySet returns the DNSSEC keys. It is nil if signing is off, and on client agents.
-func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return s.zoneKeys }
+func (s *Snapshot) ZoneKeySet() *zonekeys.Set { return tablesOf(s).zoneKeys }
 
 // ZoneKeysRestored reports whether the keys come from a restored snapshot.
 func (s *Snapshot) ZoneKeysRestored() bool {
-	return s.zoneKeys != nil && s.zoneKeys.ModifyIndex < s.versionIndex(resRestored)
+	return tablesOf(s).zoneKeys != nil && tablesOf(s).zoneKeys.ModifyIndex < s.versionIndex(resRestored)
 }
 
 // ZoneKeys is ZoneKeySet with its query index.
 func (s *Snapshot) ZoneKeys() (*zonekeys.Set, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resRestored)), Changed: s.watch(watchZoneKeys())}
-	if s.zoneKeys != nil {
-		m.Index = max(m.Index, s.zoneKeys.ModifyIndex)
+	if tablesOf(s).zoneKeys != nil {
+		m.Index = max(m.Index, tablesOf(s).zoneKeys.ModifyIndex)
 	}
-	return s.zoneKeys, m
+	return tablesOf(s).zoneKeys, m
 }

@@ -185,7 +185,7 @@ func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) 
 
 // MayEnroll returns the error with which the admission of a host would fail. It keeps refused attempts out of the log.
 func (s *Snapshot) MayEnroll(h *enrolment.Host) error {
-	return s.mayEnroll(h, s.invitation(h.Invitation))
+	return tablesOf(s).mayEnroll(h, tablesOf(s).invitation(h.Invitation))
 }
 
 // revokeHost marks a host as revoked, and deletes its token and policy. The row keeps the policy's service limit.
@@ -224,30 +224,34 @@ func (t *tables) hostNamed(node string) *enrolment.Host {
 }
 
 // Trust returns the cluster's CAs with their private keys. It is nil if the servers have none, and on client agents.
-func (s *Snapshot) Trust() *enrolment.Trust { return s.trust }
+func (s *Snapshot) Trust() *enrolment.Trust { return tablesOf(s).trust }
 
 // TrustChanged returns a channel that closes when the CAs or the links may have changed, or a host may have been revoked.
 func (s *Snapshot) TrustChanged() <-chan struct{} { return s.watch(watchTrust()) }
 
 // Invitation returns the invitation with an ID, or nil.
-func (s *Snapshot) Invitation(id string) *enrolment.Invitation { return s.invitation(id) }
+func (s *Snapshot) Invitation(id string) *enrolment.Invitation { return tablesOf(s).invitation(id) }
 
 // Invitations returns all invitations.
-func (s *Snapshot) Invitations() []*enrolment.Invitation { return collect(s.invitations.all()) }
+func (s *Snapshot) Invitations() []*enrolment.Invitation {
+	return collect(tablesOf(s).invitations.all())
+}
 
 // Host returns the host with a key, which may be revoked, or nil.
-func (s *Snapshot) Host(key string) *enrolment.Host { return s.host(key) }
+func (s *Snapshot) Host(key string) *enrolment.Host { return tablesOf(s).host(key) }
 
 // HostNamed returns the host that holds a node name, or nil. revoked means that only revoked hosts had the name.
 func (s *Snapshot) HostNamed(node string) (h *enrolment.Host, revoked bool) {
-	if h := s.hostNamed(node); h != nil {
+	if h := tablesOf(s).hostNamed(node); h != nil {
 		return h, false
 	}
-	return nil, len(collect(s.hostsNamed(node))) > 0
+	return nil, len(collect(tablesOf(s).hostsNamed(node))) > 0
 }
 
 // Hosts returns all hosts by name, including the revoked ones.
-func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hostsByNode, nil)) }
+func (s *Snapshot) Hosts() []*enrolment.Host {
+	return collect(tablesOf(s).hosts.rows(hostsByNode, nil))
+}
 
 // CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,
 // invitations and hosts of s. So a restore neither lets a revoked host back in, nor locks out one that enrolled later.
@@ -257,13 +261,13 @@ func (s *Snapshot) Hosts() []*enrolment.Host { return collect(s.hosts.rows(hosts
 // A datacenter that copies tokens, or has done so, also keeps its primary, and its copies stay copies.
 func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) error {
 	c := carrier{now: s, skipToken: map[string]bool{}, skipPolicy: map[string]bool{}}
-	for h := range s.hosts.all() {
+	for h := range tablesOf(s).hosts.all() {
 		c.skipToken[h.Token], c.skipPolicy[h.Policy] = h.Revoked, h.Revoked
 	}
 	var readErr error
 	keep := func(kinds ...recordKind) {
 		for _, k := range kinds {
-			schema.byKind[k].persist(c.out, s.tables, serversOnly)
+			schema.byKind[k].persist(c.out, tablesOf(s), serversOnly)
 		}
 	}
 	err := (&Snapshot{Index: index}).persist(w, func(p *persister) {
@@ -275,8 +279,8 @@ func (s *Snapshot) CarryEnrolment(w io.Writer, saved io.Reader, index uint64) er
 		} else {
 			keep(recordToken, recordPolicy, recordRole, recordBootstrap, recordAuthMethod, recordBindingRule)
 		}
-		if s.aclSource.EverCopied() || s.aclSource != nil && !c.hasACL {
-			p.record(recordACLSource, new(s.aclSource.Next())) // the last record counts; its version refuses plans from before the restore
+		if tablesOf(s).aclSource.EverCopied() || tablesOf(s).aclSource != nil && !c.hasACL {
+			p.record(recordACLSource, new(tablesOf(s).aclSource.Next())) // the last record counts; its version refuses plans from before the restore
 		}
 		p.record(recordVersion, &version{Resource: resACL}) // without it, tokens are not persisted; the restore sets the index
 	})
@@ -300,24 +304,24 @@ type carrier struct {
 func (c *carrier) copy(k recordKind, body []byte) {
 	switch k {
 	case recordTrust, recordInvitation:
-		if c.now.trust != nil {
+		if tablesOf(c.now).trust != nil {
 			return
 		}
 	case recordBootstrap:
 		c.hasACL = true
 	case recordHost:
-		if c.now.trust == nil {
+		if tablesOf(c.now).trust == nil {
 			break
 		}
 		var h enrolment.Host
-		if json.Unmarshal(body, &h) != nil || c.now.host(h.Key) != nil {
+		if json.Unmarshal(body, &h) != nil || tablesOf(c.now).host(h.Key) != nil {
 			return
 		}
-		if c.now.mayHaveForgotten(&h) {
+		if tablesOf(c.now).mayHaveForgotten(&h) {
 			c.skipToken[h.Token], c.skipPolicy[h.Policy] = true, true
 			return
 		}
-		if c.now.hostNamed(h.Node) != nil {
+		if tablesOf(c.now).hostNamed(h.Node) != nil {
 			h.Revoked, c.skipToken[h.Token], c.skipPolicy[h.Policy] = true, true, true
 		}
 		c.out.record(k, &h)
@@ -341,9 +345,9 @@ func (c *carrier) copy(k recordKind, body []byte) {
 // addTokens writes the tokens and policies of hosts that the persisted state lacks. Such a token loses its other links,
 // whose targets may be missing too.
 func (c *carrier) addTokens() {
-	for h := range c.now.hosts.all() {
-		token, hasToken := c.now.acl.Token(h.Token)
-		policy, hasPolicy := c.now.acl.Policy(h.Policy)
+	for h := range tablesOf(c.now).hosts.all() {
+		token, hasToken := tablesOf(c.now).acl.Token(h.Token)
+		policy, hasPolicy := tablesOf(c.now).acl.Policy(h.Policy)
 		if !hasToken || !hasPolicy || c.skipToken[h.Token] {
 			continue
 		}

@@ -54,7 +54,7 @@ func eventID(seed, index uint64) string {
 func (s *Snapshot) Events(keep func(*catalog.Event) bool) ([]*catalog.Event, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resEventFloor)), Changed: s.watch(watchResource(resEvents))}
 	var out []*catalog.Event
-	for e := range s.events.rows(byID, nil) {
+	for e := range tablesOf(s).events.rows(byID, nil) {
 		if !keep(e) {
 			continue
 		}

@@ -107,7 +107,7 @@ func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
 	if i.Guard == nil {
 		return
 	}
-	s := &Snapshot{tables: t.tables}
+	s := &Snapshot{rows: t.tables}
 	checks := slices.Concat(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID))
 	to := catalog.Worst(checks)
 	if is != nil {
@@ -199,7 +199,7 @@ func (t *tables) countFailed(service string) int {
 // countHealthy counts the healthy instances of a service, and stops at limit.
 func (t *tables) countHealthy(service string, limit int) int {
 	n := 0
-	s := &Snapshot{tables: t}
+	s := &Snapshot{rows: t}
 	onNode := map[string]bool{}
 	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
 		if n >= limit {
@@ -231,27 +231,27 @@ func (t *tables) failurePinned(failure *catalog.HealthTransition) bool {
 
 // Transition returns an instance's health transition, or nil.
 func (s *Snapshot) Transition(node, id string) *catalog.HealthTransition {
-	return ifVisible(s, s.transition(node, id))
+	return ifVisible(s, tablesOf(s).transition(node, id))
 }
 
 // Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
 // changes.
 func (s *Snapshot) Transitions() ([]*catalog.HealthTransition, <-chan struct{}) {
-	return visible(s, collect(s.transitions.rows(byID, nil))), s.watch(watchAnyGuard())
+	return visible(s, collect(tablesOf(s).transitions.rows(byID, nil))), s.watch(watchAnyGuard())
 }
 
 // FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
 func (s *Snapshot) FailurePinned(failure *catalog.HealthTransition) bool {
-	return s.failurePinned(failure)
+	return tablesOf(s).failurePinned(failure)
 }
 
 // Brakes returns all brakes, sorted by service.
 func (s *Snapshot) Brakes() ([]*catalog.Brake, QueryIndex) {
-	return visible(s, collect(s.brakes.rows(byID, nil))), s.queryIndex(resBrakes)
+	return visible(s, collect(tablesOf(s).brakes.rows(byID, nil))), s.queryIndex(resBrakes)
 }
 
 // WatchBrake returns a service's brake, or nil. The channel closes when the brake or a transition of the service
 // changes.
 func (s *Snapshot) WatchBrake(service string) (*catalog.Brake, <-chan struct{}) {
-	return ifVisible(s, s.brake(service)), s.watch(watchGuards(service))
+	return ifVisible(s, tablesOf(s).brake(service)), s.watch(watchGuards(service))
 }

@@ -131,7 +131,7 @@ func (t *tables) selected(s *catalog.Selection) (entries []catalog.Entry) {
 // healthySelected yields, for each healthy instance of a service, whether a selection matches it.
 func (t *tables) healthySelected(service string, s *catalog.Selection) iter.Seq[bool] {
 	return func(yield func(bool) bool) {
-		snap := &Snapshot{tables: t}
+		snap := &Snapshot{rows: t}
 		settings := health.Settings{OnlyPassing: t.zone.OnlyPassing()}
 		for i := range t.instances.rows(instancesByService, instancesOf(service)) {
 			if e := snap.EntryOf(i); health.Alone(health.Of(i, e.Checks, nil), settings).In() && !yield(s.Matches(e.Node, i)) {
@@ -236,7 +236,7 @@ func (t *tables) wantedHoldCheck(e catalog.Entry) *catalog.Check {
 
 // HoldCheck returns the check of a held instance, or nil.
 func (s *Snapshot) HoldCheck(node, id string) *catalog.Check {
-	return ifVisible(s, s.holdCheck(node, id))
+	return ifVisible(s, tablesOf(s).holdCheck(node, id))
 }
 
 func (t *tables) holdCheck(node, id string) *catalog.Check {
@@ -269,13 +269,13 @@ func ErrHoldCheck(id string) error {
 func (s *Snapshot) Holds() ([]*catalog.Hold, QueryIndex) {
 	index := s.queryIndex(resHolds)
 	index.Index = max(index.Index, s.versionIndex(resRestored))
-	return visible(s, collect(s.holds.all())), index
+	return visible(s, collect(tablesOf(s).holds.all())), index
 }
 
 // HoldEffects returns what a hold on a selection would do to each service, sorted by name. The counts include instances
 // on nodes that ACLs hide, because the decision to force a hold depends on them.
 func (s *Snapshot) HoldEffects(selection *catalog.Selection) (effects []catalog.HoldEffect) {
-	services := byService(s.selected(selection))
+	services := byService(tablesOf(s).selected(selection))
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		if s.hides(acl.Service, name) {
 			continue
@@ -288,7 +288,7 @@ func (s *Snapshot) HoldEffects(selection *catalog.Selection) (effects []catalog.
 			}
 		}
 		effect.Nodes = slices.Compact(effect.Nodes)
-		for selected := range s.healthySelected(name, selection) {
+		for selected := range tablesOf(s).healthySelected(name, selection) {
 			if selected {
 				effect.Healthy++
 			} else {

@@ -12,7 +12,9 @@ import (
 // hold may commit between the two.
 
 // HoldOwner returns who owns the holds that a token sets.
-func (s *Snapshot) HoldOwner(accessor string) *catalog.HoldOwner { return s.holdOwner(accessor) }
+func (s *Snapshot) HoldOwner(accessor string) *catalog.HoldOwner {
+	return tablesOf(s).holdOwner(accessor)
+}
 
 func (t *tables) holdOwner(accessor string) *catalog.HoldOwner {
 	for h := range t.hosts.all() {

@@ -221,7 +221,7 @@ func TestHoldsKeepSessionsAndOverrideGuards(t *testing.T) {
 	apply(t, s, &command.CreateSession{Session: catalog.Session{ID: queryID(1), Node: "n1", ServiceChecks: []string{"web"}, Behavior: catalog.ReleaseKeys}}, lock("leader", queryID(1)))
 	hold := holdOn(catalog.Selection{Service: "web"})
 	apply(t, s, hold)
-	if transitions, _ := s.Snapshot().Transitions(); len(transitions) > 0 || s.Snapshot().braked("web") {
+	if transitions, _ := s.Snapshot().Transitions(); len(transitions) > 0 || tablesOf(s.Snapshot()).braked("web") {
 		t.Errorf("the hold counts as a failure: %d transitions", len(transitions))
 	}
 	apply(t, s, &command.LiftHold{Selection: hold.Hold.Selection})

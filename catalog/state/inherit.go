@@ -31,7 +31,9 @@ func (t *tables) reservesName(name string) bool {
 
 // Inherited returns an instance as Consul's catalog has it on the node of an agent, without the marks of a copy. It
 // returns nil if there is no such copy. It ignores ACLs.
-func (s *Snapshot) Inherited(node, id string) *catalog.Instance { return s.inherited(node, id) }
+func (s *Snapshot) Inherited(node, id string) *catalog.Instance {
+	return tablesOf(s).inherited(node, id)
+}
 
 func (t *tables) inherited(node, id string) *catalog.Instance {
 	from := t.copyOfAgent(node)

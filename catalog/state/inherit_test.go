@@ -30,7 +30,7 @@ func TestOnlyTheCopyOfAnAgentYieldsItsName(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := s.Snapshot().reservesName("H1"); got != c.reserved {
+		if got := tablesOf(s.Snapshot()).reservesName("H1"); got != c.reserved {
 			t.Errorf("%s: reserved is %t", name, got)
 		}
 	}

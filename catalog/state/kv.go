@@ -122,12 +122,12 @@ func (t *tx) removeKey(p *catalog.Pair) {
 // Pair returns a key's pair, or nil. A deleted key keeps the index of its deletion.
 func (s *Snapshot) Pair(key string) (*catalog.Pair, QueryIndex) {
 	m := QueryIndex{Index: 1, Changed: s.watch(watchPair(key))}
-	p := s.pair(key)
+	p := tablesOf(s).pair(key)
 	if p != nil {
 		m.Index = max(p.ModifyIndex, s.versionIndex(resRestored))
 		return ifVisible(s, p), m
 	}
-	if g := s.tombstone(key); g != nil {
+	if g := tablesOf(s).tombstone(key); g != nil {
 		m.Index = g.Index
 	}
 	m.Index = max(m.Index, s.versionIndex(resTombstoneFloor))
@@ -138,13 +138,13 @@ func (s *Snapshot) Pair(key string) (*catalog.Pair, QueryIndex) {
 func (s *Snapshot) Pairs(prefix string) ([]*catalog.Pair, QueryIndex) {
 	m := QueryIndex{Index: max(1, s.versionIndex(resTombstoneFloor)), Changed: s.watch(watchPairs(prefix))}
 	var out []*catalog.Pair
-	for p := range s.keys.rows(byID, pairsBelow(prefix)) {
+	for p := range tablesOf(s).keys.rows(byID, pairsBelow(prefix)) {
 		m.Index = max(m.Index, p.ModifyIndex)
 		if !hidden(s, p) {
 			out = append(out, p)
 		}
 	}
-	for g := range s.tombstones.rows(byID, tombstonesBelow(prefix)) {
+	for g := range tablesOf(s).tombstones.rows(byID, tombstonesBelow(prefix)) {
 		m.Index = max(m.Index, g.Index)
 	}
 	return out, m
@@ -272,8 +272,8 @@ func (t *tx) removeCheck(c *catalog.Check) {
 
 // LocksOn returns the keys that the sessions of a node hold.
 func (s *Snapshot) LocksOn(node string) (keys []string) {
-	for session := range s.sessions.rows(sessionsByNode, sessionsOn(node)) {
-		for _, p := range visible(s, collect(s.keys.rows(pairsBySession, pairsHeldBy(session.ID)))) {
+	for session := range tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)) {
+		for _, p := range visible(s, collect(tablesOf(s).keys.rows(pairsBySession, pairsHeldBy(session.ID)))) {
 			keys = append(keys, p.Key)
 		}
 	}
@@ -282,22 +282,22 @@ func (s *Snapshot) LocksOn(node string) (keys []string) {
 
 // Session returns a session, or nil.
 func (s *Snapshot) Session(id string) (*catalog.Session, QueryIndex) {
-	return ifVisible(s, s.session(id)), s.queryIndex(resSession(id), resSessionGone)
+	return ifVisible(s, tablesOf(s).session(id)), s.queryIndex(resSession(id), resSessionGone)
 }
 
 // Sessions returns all sessions, sorted by ID.
 func (s *Snapshot) Sessions() ([]*catalog.Session, QueryIndex) {
-	return visible(s, collect(s.sessions.rows(byID, nil))), s.queryIndex(resSessions)
+	return visible(s, collect(tablesOf(s).sessions.rows(byID, nil))), s.queryIndex(resSessions)
 }
 
 // SessionsOn returns a node's sessions, sorted by ID.
 func (s *Snapshot) SessionsOn(node string) ([]*catalog.Session, QueryIndex) {
-	return visible(s, collect(s.sessions.rows(sessionsByNode, sessionsOn(node)))), s.queryIndex(resSessionsOn(node), resSessionGone)
+	return visible(s, collect(tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)))), s.queryIndex(resSessionsOn(node), resSessionGone)
 }
 
 // Delays returns the running lock delays. The channel closes when they change.
 func (s *Snapshot) Delays() ([]*catalog.LockDelay, <-chan struct{}) {
-	return visible(s, collect(s.delays.rows(byID, nil))), s.watch(watchDelays())
+	return visible(s, collect(tablesOf(s).delays.rows(byID, nil))), s.watch(watchDelays())
 }
 
 // ChecksIndex returns the query index of all checks.

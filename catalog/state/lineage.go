@@ -52,7 +52,7 @@ func levelRow() descriptor {
 }
 
 // Level returns the version of the rules in effect; see [catalog.Level].
-func (s *Snapshot) Level() int { return s.level }
+func (s *Snapshot) Level() int { return tablesOf(s).level }
 
 func lineageRow() descriptor {
 	return &singleDescriptor[catalog.Lineage]{
@@ -80,7 +80,7 @@ func applySetLineage(t *tx, c *command.SetLineage) (command.Result, error) {
 }
 
 // Lineage returns the state's lineage, or zero if none is set.
-func (s *Snapshot) Lineage() catalog.Lineage { return s.lineage }
+func (s *Snapshot) Lineage() catalog.Lineage { return tablesOf(s).lineage }
 
 // branchLineage derives the lineage that branches from l at index. The result is never zero, even if l is.
 func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
@@ -89,7 +89,7 @@ func branchLineage(l catalog.Lineage, index uint64) catalog.Lineage {
 }
 
 // Ancestry returns the lineage of the state and its origins.
-func (s *Snapshot) Ancestry() catalog.Ancestry { return s.tables.ancestry() }
+func (s *Snapshot) Ancestry() catalog.Ancestry { return tablesOf(s).ancestry() }
 
 // LineageChanged returns a channel that closes when the lineage may have changed.
 func (s *Snapshot) LineageChanged() <-chan struct{} { return s.watch(watchLineage()) }
@@ -109,7 +109,7 @@ func (s *State) RestoreAs(r io.Reader, index uint64, h catalog.Ancestry) error {
 	if n := len(h.Origins); n > 0 && h.Origins[n-1].Index == 0 {
 		h.Origins[n-1].Index = index
 	}
-	return s.restoreAt(r, index, func(t *tables) { t.setAncestry(h) })
+	return restoreAt(s, r, index, func(t *tables) { t.setAncestry(h) })
 }
 
 // Continue starts a new lineage from the current rows at a higher index. All query indexes rise to it.
@@ -117,14 +117,14 @@ func (s *State) Continue(index uint64, h catalog.Ancestry) error {
 	if index < s.Applied() {
 		return fmt.Errorf("continue history: index %d is below %d", index, s.Applied())
 	}
-	t := s.begin()
+	t := beginTx(s)
 	t.versions = newTables().versions
-	for v := range s.Snapshot().versions.rows(byID, nil) {
+	for v := range tablesOf(s.Snapshot()).versions.rows(byID, nil) {
 		t.versions.put(t.batch, &version{v.Resource, v.Index})
 	}
 	t.raiseIndexes(index)
 	t.setAncestry(h)
 	t.resetZoneIndex(index)
-	s.replace(t.tables, index, func() { s.watches.notifyAll(t.batch) })
+	replaceTables(s, t.tables, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }

@@ -48,4 +48,4 @@ func (t *tables) mayLink(l *enrolment.Link) error {
 }
 
 // MayLink returns the error with which the admission of a datacenter would fail. It keeps refused attempts out of the log.
-func (s *Snapshot) MayLink(l *enrolment.Link) error { return s.mayLink(l) }
+func (s *Snapshot) MayLink(l *enrolment.Link) error { return tablesOf(s).mayLink(l) }

@@ -161,16 +161,16 @@ func (t *tables) rulesOf(method string) []*acl.BindingRule {
 }
 
 // AuthMethod returns the auth method with a name, ignoring case, or nil.
-func (s *Snapshot) AuthMethod(name string) *acl.StoredMethod { return s.method(name) }
+func (s *Snapshot) AuthMethod(name string) *acl.StoredMethod { return tablesOf(s).method(name) }
 
 // AuthMethods returns all auth methods by name.
-func (s *Snapshot) AuthMethods() []*acl.StoredMethod { return collect(s.methods.all()) }
+func (s *Snapshot) AuthMethods() []*acl.StoredMethod { return collect(tablesOf(s).methods.all()) }
 
 // BindingRule returns the binding rule with an ID, or nil.
-func (s *Snapshot) BindingRule(id string) *acl.BindingRule { return s.bindingRule(id) }
+func (s *Snapshot) BindingRule(id string) *acl.BindingRule { return tablesOf(s).bindingRule(id) }
 
 // BindingRules returns the binding rules of an auth method, or all for "", by ID.
-func (s *Snapshot) BindingRules(method string) []*acl.BindingRule { return s.rulesOf(method) }
+func (s *Snapshot) BindingRules(method string) []*acl.BindingRule { return tablesOf(s).rulesOf(method) }
 
 // LoginsIndex returns the query index of all auth methods and binding rules.
 func (s *Snapshot) LoginsIndex() QueryIndex { return s.queryIndex(resLogins, resRestored) }

@@ -95,7 +95,7 @@ func TestOlderFollowersHoldLoginTokensAsOrdinaryOnes(t *testing.T) {
 	if got, want := older.Snapshot().FeedDigest(4), source.Snapshot().FeedDigest(4); got != want {
 		t.Errorf("the digest of level 4 is %x, want %x", got, want)
 	}
-	if hashes := &source.Snapshot().sums.hashes; hashes[5] == atLevel5(t).Snapshot().sums.hashes[5] {
+	if hashes := &tablesOf(source.Snapshot()).sums.hashes; hashes[5] == tablesOf(atLevel5(t).Snapshot()).sums.hashes[5] {
 		t.Error("the digest of level 5 does not cover the login")
 	}
 }

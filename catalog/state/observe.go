@@ -287,14 +287,14 @@ func (t *tables) isObserved(c *catalog.Check) bool {
 // Observed returns the checks that need remote observers, sorted by node and ID. The channel closes when these checks,
 // their definitions or the available observers may have changed.
 func (s *Snapshot) Observed() ([]*catalog.Check, <-chan struct{}) {
-	return visible(s, collect(s.checks.rows(checksObserved, nil))), s.watch(watchObserving())
+	return visible(s, collect(tablesOf(s).checks.rows(checksObserved, nil))), s.watch(watchObserving())
 }
 
 // Observers returns the nodes whose agents are alive and accept checks, sorted by name.
 func (s *Snapshot) Observers() []*catalog.Node {
 	var out []*catalog.Node
-	for n := range s.nodes.rows(nodesObserving, nil) {
-		if s.alive(n.Name) && !hidden(s, n) {
+	for n := range tablesOf(s).nodes.rows(nodesObserving, nil) {
+		if tablesOf(s).alive(n.Name) && !hidden(s, n) {
 			out = append(out, n)
 		}
 	}
@@ -303,28 +303,28 @@ func (s *Snapshot) Observers() []*catalog.Node {
 
 // HasAgent reports whether a node has an agent, alive or failed.
 func (s *Snapshot) HasAgent(node string) bool {
-	return ifVisible(s, s.check(node, catalog.SerfHealth)) != nil
+	return ifVisible(s, tablesOf(s).check(node, catalog.SerfHealth)) != nil
 }
 
 // Observation returns one observer's result for a check, or nil.
 func (s *Snapshot) Observation(node, check, observer string) *catalog.Observation {
-	return ifVisible(s, s.observation(node, check, observer))
+	return ifVisible(s, tablesOf(s).observation(node, check, observer))
 }
 
 // Observations returns all results for a check, sorted by observer.
 func (s *Snapshot) Observations(node, check string) []*catalog.Observation {
-	return visible(s, collect(s.observations.rows(byID, observationsOf(node, check))))
+	return visible(s, collect(tablesOf(s).observations.rows(byID, observationsOf(node, check))))
 }
 
 // ObservationsBy returns all results of an observer, sorted by node and check.
 func (s *Snapshot) ObservationsBy(observer string) []*catalog.Observation {
-	return visible(s, collect(s.observations.rows(byObserver, observationsBy(observer))))
+	return visible(s, collect(tablesOf(s).observations.rows(byObserver, observationsBy(observer))))
 }
 
 // NeedsAggregation reports whether a check's stored status differs from what its observations call for. That happens
 // when an expected observer leaves without having reported.
 func (s *Snapshot) NeedsAggregation(c *catalog.Check) bool {
-	status, _ := s.aggregatedStatus(c)
+	status, _ := tablesOf(s).aggregatedStatus(c)
 	return status != c.Status
 }
 
@@ -336,7 +336,7 @@ func (s *Snapshot) AsSeenBy(observer string, c *catalog.Check) *catalog.Check {
 	}
 	k := *c
 	k.Status, k.Output = "", ""
-	if o := s.observation(c.Node, c.ID, observer); o != nil {
+	if o := tablesOf(s).observation(c.Node, c.ID, observer); o != nil {
 		k.Status, k.Output = o.Status, o.Output
 	}
 	return &k

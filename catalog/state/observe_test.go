@@ -249,9 +249,9 @@ func TestObservationsHold(t *testing.T) {
 			s.Apply(i+1, drawObserved(t))
 		}
 		snap := s.Snapshot()
-		for o := range snap.observations.rows(byID, nil) {
+		for o := range tablesOf(snap).observations.rows(byID, nil) {
 			k := snap.Check(o.Node, o.CheckID)
-			if k == nil || k.Definition == nil || !catalog.EqualFold(o.Node, o.Observer) && !snap.observes(o.Observer) {
+			if k == nil || k.Definition == nil || !catalog.EqualFold(o.Node, o.Observer) && !tablesOf(snap).observes(o.Observer) {
 				t.Fatalf("%+v of %+v", o, k)
 			}
 		}

@@ -62,25 +62,27 @@ func needsHostsLevel(c *command.ChangeEnrolment) bool {
 
 // RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
 // a server stops at a command that it does not know.
-func (s *Snapshot) RequireACLLevel() error { return s.requireACLLevel() }
+func (s *Snapshot) RequireACLLevel() error { return tablesOf(s).requireACLLevel() }
 
 // RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log.
-func (s *Snapshot) RequireDNSLevel() error { return s.requireDNSLevel() }
+func (s *Snapshot) RequireDNSLevel() error { return tablesOf(s).requireDNSLevel() }
 
 // RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log.
-func (s *Snapshot) RequireDNSSECLevel() error { return s.requireDNSSECLevel() }
+func (s *Snapshot) RequireDNSSECLevel() error { return tablesOf(s).requireDNSSECLevel() }
 
 // RequireEnrolmentLevel returns an error while every [command.ChangeEnrolment] must stay out of the log.
-func (s *Snapshot) RequireEnrolmentLevel() error { return s.requireEnrolmentLevel() }
+func (s *Snapshot) RequireEnrolmentLevel() error { return tablesOf(s).requireEnrolmentLevel() }
 
 // RequireHoldsLevel returns an error while commands for holds must stay out of the log.
-func (s *Snapshot) RequireHoldsLevel() error { return s.requireHoldsLevel() }
+func (s *Snapshot) RequireHoldsLevel() error { return tablesOf(s).requireHoldsLevel() }
 
 // RequireLoginsLevel returns an error while a [command.ChangeLogins] must stay out of the log.
-func (s *Snapshot) RequireLoginsLevel() error { return s.requireLoginsLevel() }
+func (s *Snapshot) RequireLoginsLevel() error { return tablesOf(s).requireLoginsLevel() }
 
 // RequireLevelFor returns an error while a change must stay out of the log, because an older server would misread it.
-func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error { return s.requireLevelFor(c) }
+func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error {
+	return tablesOf(s).requireLevelFor(c)
+}
 
 // Level 0 has no named ports, no mesh settings and no nodes without an address.
 
@@ -141,7 +143,7 @@ func (t *tables) computeMixTag() uint64 {
 // MixTag returns a hash of the rows at the time the cluster reached level 1, or 0 before that. Agents of level 3
 // treat a server that gossips a different tag as having different data, so it must be computed as they do.
 // Later ones compare a [Digest].
-func (s *Snapshot) MixTag() uint64 { return s.mixTag }
+func (s *Snapshot) MixTag() uint64 { return tablesOf(s).mixTag }
 
 // ChangedIndex returns the index of the last change to the rows that level 2 or 3 adds to the feed, or 0. Followers of
 // level 3 compare it with their own, to detect a copy that an older release made without these rows.

@@ -37,7 +37,7 @@ func TestOlderReleasesAgreeWithoutAddressLimits(t *testing.T) {
 				t.Errorf("level %d stores %d, want %d", level, got, limit)
 			}
 			if a.FeedDigest(4) != b.FeedDigest(4) || (a.FeedDigest(5) == b.FeedDigest(5)) != (limit == 0) {
-				t.Errorf("level %d, limit %d: the sums are %x and %x", level, limit, a.sums.hashes, b.sums.hashes)
+				t.Errorf("level %d, limit %d: the sums are %x and %x", level, limit, tablesOf(a).sums.hashes, tablesOf(b).sums.hashes)
 			}
 		}
 	}

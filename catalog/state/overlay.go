@@ -108,11 +108,11 @@ func (o *Overlay) Snapshot() *Snapshot {
 		return last.snapshot
 	}
 	start := cmp.Or(last, l.base.Swap(nil))
-	if start == nil || start.from.tables != from.tables {
+	if start == nil || tablesOf(start.from) != tablesOf(from) {
 		start = &derived{snapshot: from}
 	}
 	with := *from
-	with.generation.layer, with.tables = l, start.snapshot.tables
+	with.generation.layer, with.rows = l, start.snapshot.rows
 	next := &derived{from: from, snapshot: &with, applied: start.applied, failures: start.failures}
 	if next.applied < len(l.exclusions) {
 		next.apply(l.exclusions[next.applied:])
@@ -124,7 +124,7 @@ func (o *Overlay) Snapshot() *Snapshot {
 // apply writes more exclusions to a private copy of the tables, with the code that applies commands. So guards react as
 // they do to a committed failure.
 func (d *derived) apply(exclusions []Exclusion) {
-	rows := *d.snapshot.tables
+	rows := *tablesOf(d.snapshot)
 	// No row of the tables has this batch, so they do not change. Without a zone, writes record no zone changes.
 	rows.batch, rows.zone = math.MaxUint64-uint64(d.applied), nil
 	t := &tx{tables: &rows, index: d.from.Index, follower: true}
@@ -138,8 +138,8 @@ func (d *derived) apply(exclusions []Exclusion) {
 			}
 		}
 	}
-	rows.batch, rows.zone = d.from.batch, d.from.zone
-	d.snapshot.tables, d.applied, d.failures = &rows, d.applied+len(exclusions), failures
+	rows.batch, rows.zone = tablesOf(d.from).batch, tablesOf(d.from).zone
+	d.snapshot.rows, d.applied, d.failures = &rows, d.applied+len(exclusions), failures
 }
 
 // expireFailure does for an exclusion what the leader's timer does for a committed failure. It reports whether the

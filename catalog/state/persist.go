@@ -25,7 +25,7 @@ const (
 func (s *Snapshot) Persist(w io.Writer) error {
 	return s.persist(w, func(p *persister) {
 		for _, d := range schema.all {
-			d.persist(p, s.tables, serversOnly)
+			d.persist(p, tablesOf(s), serversOnly)
 		}
 	})
 }
@@ -43,10 +43,10 @@ func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
 	return s.persist(w, func(p *persister) {
 		for _, d := range schema.all {
 			if d.info().audience <= reader && d.info().kind != recordVersion {
-				d.persist(p, s.tables, reader)
+				d.persist(p, tablesOf(s), reader)
 			}
 		}
-		schema.byKind[recordVersion].persist(p, s.tables, reader)
+		schema.byKind[recordVersion].persist(p, tablesOf(s), reader)
 	})
 }
 

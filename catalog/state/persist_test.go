@@ -212,7 +212,7 @@ func TestLargeStoredRowIsRead(t *testing.T) {
 	if err := restored.Restore(&saved); err != nil {
 		t.Fatal(err)
 	}
-	if k := restored.Snapshot().check("n", "k"); k == nil || k.Notes != text || k.ServiceTags[0] != text {
+	if k := tablesOf(restored.Snapshot()).check("n", "k"); k == nil || k.Notes != text || k.ServiceTags[0] != text {
 		t.Error("the check did not come back whole")
 	}
 }

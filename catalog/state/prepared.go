@@ -89,13 +89,13 @@ func (t *tx) removeQueriesOf(session string) {
 
 // PreparedQueries returns all prepared queries, sorted by ID.
 func (s *Snapshot) PreparedQueries() ([]*catalog.PreparedQuery, QueryIndex) {
-	return visible(s, collect(s.queries.rows(byID, nil))), s.queryIndex(resQueries)
+	return visible(s, collect(tablesOf(s).queries.rows(byID, nil))), s.queryIndex(resQueries)
 }
 
 // PreparedQuery returns the query with an ID, or nil. The index is the query's own, but the channel closes for any
 // query.
 func (s *Snapshot) PreparedQuery(id string) (*catalog.PreparedQuery, QueryIndex) {
-	q, m := s.query(id), s.queryIndex(resQueries)
+	q, m := tablesOf(s).query(id), s.queryIndex(resQueries)
 	if q != nil {
 		m.Index = max(q.ModifyIndex, s.versionIndex(resRestored))
 		if hasRule(q) { // otherwise knowing the ID is enough
@@ -116,7 +116,7 @@ func (s *Snapshot) HasPreparedQuery(name string) bool { return s.findQuery(name)
 
 func (s *Snapshot) findQuery(name string) *catalog.PreparedQuery {
 	if catalog.IsUUID(name) {
-		if q := s.query(name); q != nil && q.Template == nil { // a template needs a name to expand
+		if q := tablesOf(s).query(name); q != nil && q.Template == nil { // a template needs a name to expand
 			return q
 		}
 		return nil
@@ -124,12 +124,12 @@ func (s *Snapshot) findQuery(name string) *catalog.PreparedQuery {
 	if name == "" {
 		return nil
 	}
-	if q := s.queryNamed(name, false); q != nil && q.Template == nil {
+	if q := tablesOf(s).queryNamed(name, false); q != nil && q.Template == nil {
 		return q
 	}
 	for key := name; ; {
 		// Templates are sorted in reverse, so this finds the greatest prefix that is not after key.
-		t := s.queries.first(queriesByPrefix, templatesUpTo(key))
+		t := tablesOf(s).queries.first(queriesByPrefix, templatesUpTo(key))
 		if t == nil || len(t.Name) <= len(name) && catalog.EqualFold(t.Name, name[:len(t.Name)]) {
 			return t
 		}
@@ -148,10 +148,10 @@ func foldedPrefixLen(a, b string) int {
 
 // HasPreparedQueryBelow reports whether a query's name ends in "." + suffix, or a template could match such a name.
 func (s *Snapshot) HasPreparedQueryBelow(suffix string) bool {
-	if first := s.queries.first(queriesBySuffix, nil); first != nil && suffixKey(first) == "" {
+	if first := tablesOf(s).queries.first(queriesBySuffix, nil); first != nil && suffixKey(first) == "" {
 		return true // templates that match dots sort first
 	}
-	return s.queries.first(queriesBySuffix, queriesEnding("."+suffix)) != nil
+	return tablesOf(s).queries.first(queriesBySuffix, queriesEnding("."+suffix)) != nil
 }
 
 // WatchPreparedQueryBelow is [Snapshot.HasPreparedQueryBelow] with a watch channel.
@@ -281,7 +281,7 @@ func (s *Snapshot) NearNode(near string, o catalog.QueryOrigin) string {
 		return o.Agent
 	case "_ip":
 		if o.Client.IsValid() {
-			if at := s.allNodesAt(o.Client); len(at) > 0 {
+			if at := tablesOf(s).allNodesAt(o.Client); len(at) > 0 {
 				return at[0].Name
 			}
 		}

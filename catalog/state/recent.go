@@ -94,7 +94,7 @@ func (r *recentRows) since(batch uint64) (rows []recentRow, ok bool) {
 }
 
 // Version returns a number that grows with each version of the rows.
-func (s *Snapshot) Version() uint64 { return s.batch }
+func (s *Snapshot) Version() uint64 { return tablesOf(s).batch }
 
 // ChangedInstances names the instances of a service that may have changed or been removed since a [Snapshot.Version].
 // The list may include instances of other services. ok is false if there are more than limit, if that version is too
@@ -118,7 +118,7 @@ func (s *Snapshot) ChangedInstances(service string, since uint64, limit int) (na
 		if r.id != "" {
 			note(r.node, r.id)
 		} else {
-			for i := range s.instances.rows(byID, instancesOn(r.node)) {
+			for i := range tablesOf(s).instances.rows(byID, instancesOn(r.node)) {
 				if catalog.EqualFold(i.Name, service) {
 					note(i.Node, i.ID)
 				}
@@ -145,7 +145,7 @@ func (s *Snapshot) ChangedOn(node string, since uint64) (ids []string, ok bool) 
 		case r.observed == "":
 			ids = append(ids, r.id)
 		default:
-			if c := s.check(node, r.observed); c != nil { // a removed check has its own entry
+			if c := tablesOf(s).check(node, r.observed); c != nil { // a removed check has its own entry
 				ids = append(ids, c.ServiceID)
 			}
 		}

@@ -61,13 +61,13 @@ type Writes struct {
 	ACL         struct{ Old, New acl.Tables }
 }
 
-// begin starts the list of a log entry.
-func (w *Writes) begin(t *tables) {
+// beginWrites starts the list of a log entry.
+func (t *tables) beginWrites(w *Writes) {
 	w.Autopilot.Old, w.Datacenters.Old, w.ZoneKeys.Old, w.Trust.Old, w.ACL.Old = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
 	w.Zone.Old = t.zone
 }
 
-func (w *Writes) end(t *tables) {
+func (t *tables) endWrites(w *Writes) {
 	w.Autopilot.New, w.Datacenters.New, w.ZoneKeys.New, w.Trust.New, w.ACL.New = t.autopilot, t.datacenters, t.zoneKeys, t.trust, t.acl
 	w.Zone.New = t.zone
 }
@@ -83,21 +83,21 @@ func (r *rowType[T]) noteWrite(w *Writes, old, row *T) {
 // DiffDiscovery returns the writes of the rows that decide health, from one snapshot to another.
 func DiffDiscovery(was, now *Snapshot) *Writes {
 	return &Writes{
-		Nodes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Node] { return &s.nodes },
-			func(s *Snapshot, n *catalog.Node) *catalog.Node { return s.node(n.Name) }, (*catalog.Node).SameAs),
-		Instances: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Instance] { return &s.instances },
-			func(s *Snapshot, i *catalog.Instance) *catalog.Instance { return s.instance(i.Node, i.ID) },
+		Nodes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Node] { return &tablesOf(s).nodes },
+			func(s *Snapshot, n *catalog.Node) *catalog.Node { return tablesOf(s).node(n.Name) }, (*catalog.Node).SameAs),
+		Instances: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Instance] { return &tablesOf(s).instances },
+			func(s *Snapshot, i *catalog.Instance) *catalog.Instance { return tablesOf(s).instance(i.Node, i.ID) },
 			func(a, b *catalog.Instance) bool { return a.SameAs(b) && a.SameDefinition(b) }),
-		Checks: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Check] { return &s.checks },
-			func(s *Snapshot, c *catalog.Check) *catalog.Check { return s.check(c.Node, c.ID) }, (*catalog.Check).SameAs),
-		Brakes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Brake] { return &s.brakes },
-			func(s *Snapshot, b *catalog.Brake) *catalog.Brake { return s.brake(b.Service) }, func(a, b *catalog.Brake) bool { return *a == *b }),
-		Transitions: diffRows(was, now, func(s *Snapshot) anyTable[catalog.HealthTransition] { return &s.transitions },
+		Checks: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Check] { return &tablesOf(s).checks },
+			func(s *Snapshot, c *catalog.Check) *catalog.Check { return tablesOf(s).check(c.Node, c.ID) }, (*catalog.Check).SameAs),
+		Brakes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Brake] { return &tablesOf(s).brakes },
+			func(s *Snapshot, b *catalog.Brake) *catalog.Brake { return tablesOf(s).brake(b.Service) }, func(a, b *catalog.Brake) bool { return *a == *b }),
+		Transitions: diffRows(was, now, func(s *Snapshot) anyTable[catalog.HealthTransition] { return &tablesOf(s).transitions },
 			func(s *Snapshot, t *catalog.HealthTransition) *catalog.HealthTransition {
-				return s.transition(t.Node, t.ID)
+				return tablesOf(s).transition(t.Node, t.ID)
 			},
 			func(a, b *catalog.HealthTransition) bool { return *a == *b }),
-		Zone: Write[catalog.Zone]{was.zone, now.zone},
+		Zone: Write[catalog.Zone]{tablesOf(was).zone, tablesOf(now).zone},
 	}
 }
 

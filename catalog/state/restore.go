@@ -25,7 +25,7 @@ func (s *State) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
-	s.replace(t, index, func() { s.watches.notifyAll(t.batch) })
+	replaceTables(s, t, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }
 
@@ -165,10 +165,10 @@ const resRestored = "restored"
 // but the applied index and every query index rise to index, so all blocking queries return. The state continues under
 // a new lineage. The same bytes at the same index give equal states.
 func (s *State) RestoreAt(r io.Reader, index uint64) error {
-	return s.restoreAt(r, index, func(t *tables) { t.lineage = branchLineage(t.lineage, index) })
+	return restoreAt(s, r, index, func(t *tables) { t.lineage = branchLineage(t.lineage, index) })
 }
 
-func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
+func restoreAt(s *State, r io.Reader, index uint64, name func(*tables)) error {
 	s.batch++
 	t := newTables()
 	t.batch = s.batch
@@ -182,7 +182,7 @@ func (s *State) restoreAt(r io.Reader, index uint64, name func(*tables)) error {
 	t.raiseIndexes(index)
 	name(t)
 	t.resetZoneIndex(index)
-	s.replace(t, index, func() { s.watches.notifyAll(t.batch) })
+	replaceTables(s, t, index, func() { s.watches.notifyAll(t.batch) })
 	return nil
 }
 

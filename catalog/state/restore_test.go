@@ -53,7 +53,7 @@ func restoreMany(t *testing.T, a *State) {
 	if err := b.Restore(bytes.NewReader(persistedBytes(t, a))); err != nil {
 		t.Fatal(err)
 	}
-	now := b.current.Load().tables
+	now := tablesOf(b.current.Load())
 	checkIndexes(t, "nodes", &now.nodes.packed)
 	checkIndexes(t, "instances", &now.instances.packed)
 	checkIndexes(t, "checks", &now.checks.packed)
@@ -70,7 +70,7 @@ func restoreMany(t *testing.T, a *State) {
 	if !bytes.Equal(persistedBytes(t, a), persistedBytes(t, b)) {
 		t.Error("the restored state diverged")
 	}
-	checkIndexes(t, "instances", &b.current.Load().instances.packed)
+	checkIndexes(t, "instances", &tablesOf(b.current.Load()).instances.packed)
 }
 
 func register(node, id string) *command.Register {
@@ -119,7 +119,7 @@ func TestRestoreOfRowsOutOfOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	now := s.current.Load().tables
+	now := tablesOf(s.current.Load())
 	for i := range now.instances.rows(byID, nil) {
 		got = append(got, fmt.Sprint(i.Node, i.ID, ":", i.Port))
 	}

@@ -26,7 +26,7 @@ func laterWrites() []command.Command {
 func TestEveryTableHasADescriptor(t *testing.T) {
 	s := atLevel5(t)
 	apply(t, s, laterWrites()...)
-	fields := reflect.ValueOf(restoredFrom(t, s).Snapshot().tables).Elem()
+	fields := reflect.ValueOf(tablesOf(restoredFrom(t, s).Snapshot())).Elem()
 	for field, value := range fields.Fields() {
 		rows, isTable := reflect.NewAt(field.Type, value.Addr().UnsafePointer()).Interface().(interface{ len() int })
 		if value.IsZero() || isTable && rows.len() == 0 {

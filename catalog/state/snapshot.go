@@ -13,13 +13,19 @@ import (
 // Snapshot is a consistent read-only view of a State. It is safe for concurrent use. The rows that it returns must not
 // be modified.
 type Snapshot struct {
-	*tables
+	rows any // a *tables; see [tablesOf]
 	// Index is the raft index of the rows. During a commit it may lag behind them.
 	Index      uint64
 	generation Generation
 	committing bool    // the rows are newer than the generation
 	reader     *reader // nil: no ACL filtering
 }
+
+// tablesOf returns a snapshot's rows.
+//
+// Go compiles all generic tables again in each package that can reach their type, which takes seconds per package. So
+// no field or method signature of an exported type leads to [tables].
+func tablesOf(s *Snapshot) *tables { return s.rows.(*tables) }
 
 // QueryIndex says when a query's result last changed, and when to query again.
 type QueryIndex struct {
@@ -32,10 +38,10 @@ type QueryIndex struct {
 
 // queryIndex returns a resource's query index. If the resource does not exist, it uses the first fallback that does.
 func (s *Snapshot) queryIndex(resource string, fallback ...string) QueryIndex {
-	v := s.version(resource)
+	v := tablesOf(s).version(resource)
 	for _, f := range fallback {
 		if v == nil {
-			v = s.version(f)
+			v = tablesOf(s).version(f)
 		}
 	}
 	m := QueryIndex{Index: 1, Changed: s.watch(watchResource(resource))}
@@ -55,7 +61,7 @@ func (s *Snapshot) NodeIndex(node string) QueryIndex { return s.queryIndex(resNo
 
 // Node returns a node by name, ignoring case, or nil.
 func (s *Snapshot) Node(name string) *catalog.Node {
-	return ifVisible(s, s.node(name))
+	return ifVisible(s, tablesOf(s).node(name))
 }
 
 // NodeByID returns the node with a UUID, or nil.
@@ -63,16 +69,18 @@ func (s *Snapshot) NodeByID(id string) *catalog.Node {
 	if id == "" {
 		return nil
 	}
-	return ifVisible(s, s.nodeByUUID(id))
+	return ifVisible(s, tablesOf(s).nodeByUUID(id))
 }
 
 // Nodes returns all nodes, sorted by name.
 func (s *Snapshot) Nodes() ([]*catalog.Node, QueryIndex) {
-	return visible(s, collect(s.nodes.rows(byID, nil))), s.queryIndex(resNodes)
+	return visible(s, collect(tablesOf(s).nodes.rows(byID, nil))), s.queryIndex(resNodes)
 }
 
 // NodesAt returns the nodes whose address is a, followed by those that have it as lan_ipv4 or lan_ipv6.
-func (s *Snapshot) NodesAt(a netip.Addr) []*catalog.Node { return visible(s, s.allNodesAt(a)) }
+func (s *Snapshot) NodesAt(a netip.Addr) []*catalog.Node {
+	return visible(s, tablesOf(s).allNodesAt(a))
+}
 
 func (t *tables) allNodesAt(a netip.Addr) []*catalog.Node {
 	tagged := taggedAt(a, nodeKey(byFamily(a, nodeIPv4, nodeIPv6)))
@@ -82,32 +90,32 @@ func (t *tables) allNodesAt(a netip.Addr) []*catalog.Node {
 // InstancesAt is like NodesAt for instances with their own address.
 func (s *Snapshot) InstancesAt(a netip.Addr) []*catalog.Instance {
 	tagged := taggedAt(a, instanceKey(byFamily(a, instanceIPv4, instanceIPv6)))
-	all := collect(s.instances.rows(instancesByAddress, instancesAt(a)))
-	return visible(s, append(all, collect(s.instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
+	all := collect(tablesOf(s).instances.rows(instancesByAddress, instancesAt(a)))
+	return visible(s, append(all, collect(tablesOf(s).instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
 }
 
 // Instance returns one instance on a node, or nil.
 func (s *Snapshot) Instance(node, id string) *catalog.Instance {
-	return ifVisible(s, s.instance(node, id))
+	return ifVisible(s, tablesOf(s).instance(node, id))
 }
 
 // InstancesOn returns a node's instances, sorted by ID.
 func (s *Snapshot) InstancesOn(node string) []*catalog.Instance {
-	return visible(s, collect(s.instances.rows(byID, instancesOn(node))))
+	return visible(s, collect(tablesOf(s).instances.rows(byID, instancesOn(node))))
 }
 
 // InstancesOf returns a service's instances, sorted by node and ID.
 func (s *Snapshot) InstancesOf(service string) []*catalog.Instance {
-	return visible(s, collect(s.instances.rows(instancesByService, instancesOf(service))))
+	return visible(s, collect(tablesOf(s).instances.rows(instancesByService, instancesOf(service))))
 }
 
 // Instances yields every instance, sorted by node and ID.
 func (s *Snapshot) Instances(yield func(*catalog.Instance) bool) {
 	if s.reader == nil {
-		s.instances.rows(byID, nil)(yield)
+		tablesOf(s).instances.rows(byID, nil)(yield)
 		return
 	}
-	for i := range s.instances.rows(byID, nil) {
+	for i := range tablesOf(s).instances.rows(byID, nil) {
 		if !hidden(s, i) && !yield(i) {
 			return
 		}
@@ -116,7 +124,7 @@ func (s *Snapshot) Instances(yield func(*catalog.Instance) bool) {
 
 // HasService reports whether a service has any instance.
 func (s *Snapshot) HasService(service string) bool {
-	i := s.instances.packed.first(instancesByService, instancesOf(service))
+	i := tablesOf(s).instances.packed.first(instancesByService, instancesOf(service))
 	return i != nil && !s.hides(acl.Service, i.Key(instanceName))
 }
 
@@ -125,7 +133,7 @@ func (s *Snapshot) HasService(service string) bool {
 func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 	out := map[string][]string{}
 	tags := tagSets{}
-	for i := range s.instances.packed.all() {
+	for i := range tablesOf(s).instances.packed.all() {
 		if name := i.Key(instanceName); !s.hides(acl.Service, name) && !s.hides(acl.Node, i.Key(instanceNode)) {
 			tags.add(name, tagsOf(i))
 		}
@@ -138,7 +146,7 @@ func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 
 // Check returns one check of a node or of an instance on it, or nil.
 func (s *Snapshot) Check(node, id string) *catalog.Check {
-	return ifVisible(s, s.check(node, id))
+	return ifVisible(s, tablesOf(s).check(node, id))
 }
 
 // NodeCondition returns the condition of a node's agent. It is empty for a node without one.
@@ -148,18 +156,18 @@ func (s *Snapshot) NodeCondition(node string) catalog.Condition {
 
 // ChecksOn returns all checks on a node, including those of its instances, sorted by ID.
 func (s *Snapshot) ChecksOn(node string) []*catalog.Check {
-	return visible(s, collect(s.checks.rows(byID, checksOn(node))))
+	return visible(s, collect(tablesOf(s).checks.rows(byID, checksOn(node))))
 }
 
 // ChecksOfInstance returns an instance's checks. An empty ID gives the node's own checks.
 func (s *Snapshot) ChecksOfInstance(node, id string) []*catalog.Check {
-	return visible(s, collect(s.checks.rows(checksByOwner, checksOf(node, id))))
+	return visible(s, collect(tablesOf(s).checks.rows(checksByOwner, checksOf(node, id))))
 }
 
 // ChecksOfService returns the checks of all instances of a service.
 func (s *Snapshot) ChecksOfService(service string) []*catalog.Check {
 	var out []*catalog.Check
-	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
+	for i := range tablesOf(s).instances.rows(instancesByService, instancesOf(service)) {
 		out = append(out, s.ChecksOfInstance(i.Node, i.ID)...)
 	}
 	return out
@@ -168,7 +176,7 @@ func (s *Snapshot) ChecksOfService(service string) []*catalog.Check {
 // ChecksIn returns all checks with a status. "any" matches every check.
 func (s *Snapshot) ChecksIn(status catalog.Status) ([]*catalog.Check, QueryIndex) {
 	var out []*catalog.Check
-	for c := range s.checks.rows(byID, nil) {
+	for c := range tablesOf(s).checks.rows(byID, nil) {
 		if (status == "any" || c.Status == status) && !hidden(s, c) {
 			out = append(out, c)
 		}
@@ -184,7 +192,7 @@ func (s *Snapshot) Entries(service string) []catalog.Entry {
 		checks []*catalog.Check
 	}
 	hosts := map[string]host{}
-	for i := range s.instances.rows(instancesByService, instancesOf(service)) {
+	for i := range tablesOf(s).instances.rows(instancesByService, instancesOf(service)) {
 		if hidden(s, i) {
 			continue // a caller that may read the instance may also read its node and checks
 		}
@@ -195,7 +203,7 @@ func (s *Snapshot) Entries(service string) []catalog.Entry {
 		}
 		checks := make([]*catalog.Check, 0, len(on.checks)+1)
 		checks = append(checks, on.checks...)
-		for c := range s.checks.rows(checksByOwner, checksOf(i.Node, i.ID)) {
+		for c := range tablesOf(s).checks.rows(checksByOwner, checksOf(i.Node, i.ID)) {
 			checks = append(checks, c)
 		}
 		out = append(out, catalog.Entry{Node: on.node, Instance: i, Checks: checks})
@@ -213,7 +221,7 @@ func collect[T any](seq func(yield func(*T) bool)) []*T {
 
 // versionIndex returns the index of a resource's last change, or 0.
 func (s *Snapshot) versionIndex(resource string) uint64 {
-	if v := s.version(resource); v != nil {
+	if v := tablesOf(s).version(resource); v != nil {
 		return v.Index
 	}
 	return 0
@@ -221,7 +229,7 @@ func (s *Snapshot) versionIndex(resource string) uint64 {
 
 // Counts returns how many rows there are.
 func (s *Snapshot) Counts() catalog.Counts {
-	return catalog.Counts{Nodes: s.nodes.len(), Instances: s.instances.len(), Checks: s.checks.len(), Keys: s.keys.len()}
+	return catalog.Counts{Nodes: tablesOf(s).nodes.len(), Instances: tablesOf(s).instances.len(), Checks: tablesOf(s).checks.len(), Keys: tablesOf(s).keys.len()}
 }
 
 // RowsIndex returns the query index of all nodes, instances and checks. It scans the instances.
@@ -235,7 +243,7 @@ func (s *Snapshot) RowsIndex() QueryIndex {
 func (s *Snapshot) InstancesIndex() QueryIndex {
 	m := s.queryIndex(resServiceList) // covers removed instances, which leave no row
 	m.Changed = s.watch(watchAnyInstance())
-	for i := range s.instances.packed.all() {
+	for i := range tablesOf(s).instances.packed.all() {
 		m.Index = max(m.Index, instanceModified(i))
 	}
 	return m
@@ -244,7 +252,7 @@ func (s *Snapshot) InstancesIndex() QueryIndex {
 // HasNodeBelow reports whether a node's name ends in "." + suffix, which makes suffix an empty non-terminal in DNS. It
 // scans the nodes.
 func (s *Snapshot) HasNodeBelow(suffix string) bool {
-	for n := range s.nodes.rows(byID, nil) {
+	for n := range tablesOf(s).nodes.rows(byID, nil) {
 		cut := len(n.Name) - len(suffix)
 		if cut > 0 && n.Name[cut-1] == '.' && catalog.EqualFold(n.Name[cut:], suffix) && !hidden(s, n) {
 			return true
@@ -259,7 +267,7 @@ func (s *Snapshot) ServiceNames(limit int) ([]string, QueryIndex) {
 	var out []string
 	last := "" // sorts before every name
 	for len(out) < limit {
-		i := s.instances.packed.first(instancesByService, instancesPast(last))
+		i := tablesOf(s).instances.packed.first(instancesByService, instancesPast(last))
 		if i == nil {
 			break
 		}
@@ -302,7 +310,7 @@ func (s tagSets) add(service string, tags []string) {
 // service. Otherwise it covers the list of services.
 func (s *Snapshot) WatchEntries(service string) ([]catalog.Entry, <-chan struct{}) {
 	entries := s.Entries(service)
-	if len(entries) == 0 && s.instances.packed.first(instancesByService, instancesOf(service)) == nil {
+	if len(entries) == 0 && tablesOf(s).instances.packed.first(instancesByService, instancesOf(service)) == nil {
 		return nil, s.queryIndex(resServiceList).Changed
 	}
 	return entries, s.ServiceIndex(service).Changed

@@ -38,7 +38,7 @@ type State struct {
 // New returns an empty state at index 0.
 func New() *State {
 	s := &State{maxChangeBytes: maxChangeBytes}
-	s.current.Store(&Snapshot{tables: newTables(), generation: Generation{state: s}})
+	s.current.Store(&Snapshot{rows: newTables(), generation: Generation{state: s}})
 	s.changes.Store(newChangeLog(s.current.Load(), s.maxChangeBytes))
 	return s
 }
@@ -62,32 +62,32 @@ func (s *State) Applied() uint64 { return s.applied.Load() }
 
 // Advance moves the applied index past a log entry without a command.
 func (s *State) Advance(index uint64) {
-	s.recordDigest(s.current.Load().tables, index, false)
+	recordDigest(s, tablesOf(s.current.Load()), index, false)
 	s.advanceTo(index, nil)
 }
 
-// replace publishes rows that do not derive from the current ones, at a raft index.
-func (s *State) replace(next *tables, index uint64, notify func()) {
+// replaceTables publishes rows that do not derive from the current ones, at a raft index.
+func replaceTables(s *State, next *tables, index uint64, notify func()) {
 	if s.recorder != nil {
-		s.recorder.Replaced(s.current.Load(), &Snapshot{tables: next, Index: index, generation: Generation{state: s}})
+		s.recorder.Replaced(s.current.Load(), &Snapshot{rows: next, Index: index, generation: Generation{state: s}})
 	}
 	s.recent.reset(next.batch)
-	s.recordDigest(next, index, true)
-	s.publish(next, index, notify)
+	recordDigest(s, next, index, true)
+	publishTables(s, next, index, notify)
 	s.changes.Swap(newChangeLog(s.nextGeneration(index), s.maxChangeBytes)).end()
 	s.zones.reset()
 	s.advance.Notify()
 }
 
-// publish starts a commit. The order of a commit gives three guarantees:
+// publishTables starts a commit. The order of a commit gives three guarantees:
 //   - A reader that a watch wakes finds the new rows.
 //   - A reader that sees the new generation finds all affected watches fired.
 //   - A reader that sees the new index finds both.
 //
 // An index that falls is published together with the rows.
-func (s *State) publish(next *tables, index uint64, notify func()) {
+func publishTables(s *State, next *tables, index uint64, notify func()) {
 	was := s.current.Load()
-	s.current.Store(&Snapshot{tables: next, Index: min(was.Index, index), generation: was.generation, committing: true})
+	s.current.Store(&Snapshot{rows: next, Index: min(was.Index, index), generation: was.generation, committing: true})
 	notify()
 }
 
@@ -112,7 +112,7 @@ func (s *State) advanceTo(index uint64, changes []*Change) {
 // nextGeneration publishes the current rows under a new generation and index.
 func (s *State) nextGeneration(index uint64) *Snapshot {
 	was := s.current.Load()
-	now := &Snapshot{tables: was.tables, Index: index, generation: was.generation.next()}
+	now := &Snapshot{rows: tablesOf(was), Index: index, generation: was.generation.next()}
 	s.current.Store(now)
 	s.applied.Store(index)
 	return now
@@ -183,39 +183,39 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 		return nil
 	}
 	out := make([]ApplyResult, len(steps))
-	t := s.begin()
+	t := beginTx(s)
 	var changes []*Change
-	zones := s.zones.begin(s.current.Load())
+	zones := newZoneRecorder(&s.zones, s.current.Load())
 	for i, step := range steps {
 		if step.Command == nil {
-			s.recordDigest(t.tables, step.Index, false)
+			recordDigest(s, t.tables, step.Index, false)
 			continue
 		}
 		// Commands validate before they write, so a failed one leaves nothing to undo.
 		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
-		out[i].Result, out[i].Err = s.runRecorded(t, &steps[i])
+		out[i].Result, out[i].Err = runRecorded(s, t, &steps[i])
 		zones.afterEntry(t)
-		s.recordDigest(t.tables, step.Index, false)
+		recordDigest(s, t.tables, step.Index, false)
 		if len(t.feed) > 0 {
 			changes = append(changes, t.change())
 		}
 	}
-	s.publish(t.tables, steps[len(steps)-1].Index, func() { s.watches.notify(t.batch, t.touched) })
+	publishTables(s, t.tables, steps[len(steps)-1].Index, func() { s.watches.notify(t.batch, t.touched) })
 	s.advanceTo(steps[len(steps)-1].Index, changes)
 	zones.end()
 	return out
 }
 
 // runRecorded applies an entry's command, and tells the recorder what it wrote.
-func (s *State) runRecorded(t *tx, entry *LogEntry) (command.Result, error) {
+func runRecorded(s *State, t *tx, entry *LogEntry) (command.Result, error) {
 	if s.recorder == nil {
 		return t.runEntry(entry.Command)
 	}
 	t.writes = &s.writes
-	t.writes.begin(t.tables)
+	t.beginWrites(t.writes)
 	res, err := t.runEntry(entry.Command)
-	t.writes.end(t.tables)
-	s.unpublished = Snapshot{tables: t.tables, Index: entry.Index, generation: Generation{state: s}}
+	t.endWrites(t.writes)
+	s.unpublished = Snapshot{rows: t.tables, Index: entry.Index, generation: Generation{state: s}}
 	s.recorder.Applied(entry, t.writes, &s.unpublished)
 	s.writes, s.unpublished = Writes{}, Snapshot{} // releases the rows
 	return res, err

@@ -199,7 +199,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 	if _, m := s.Snapshot().Pairs("k/"); m.Index != s.Applied() {
 		t.Errorf("index of k/ is %d, want that of the last deletion, %d", m.Index, s.Applied())
 	}
-	if n := s.Snapshot().tombstones.len(); n != maxTombstones {
+	if n := tablesOf(s.Snapshot()).tombstones.len(); n != maxTombstones {
 		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
 }

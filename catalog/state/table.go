@@ -103,9 +103,9 @@ type tx struct {
 	follower   bool    // see [NewFollower]
 }
 
-// begin starts a batch on the current tables.
-func (s *State) begin() *tx {
-	next := *s.current.Load().tables
+// beginTx starts a batch on the current tables.
+func beginTx(s *State) *tx {
+	next := *tablesOf(s.current.Load())
 	s.batch++
 	next.batch = s.batch
 	return &tx{tables: &next, batches: &s.batch, recent: s.recent.begin(s.batch), hasher: &s.hasher, follower: s.follower}

@@ -199,13 +199,13 @@ type TagConflict struct {
 // TagConflicts returns one conflict for each healthy instance that claims a tag which another has. It ignores ACLs.
 func (s *Snapshot) TagConflicts() (conflicts []TagConflict) {
 	var exclusive []exclusiveTag
-	for row := range s.instances.packed.rows(instancesWithTagRules, nil) {
+	for row := range tablesOf(s).instances.packed.rows(instancesWithTagRules, nil) {
 		exclusive = appendExclusiveTags(exclusive, row.Key(instanceName), tagRulesOf(row))
 	}
 	for _, x := range sortedExclusiveTags(exclusive) {
-		holder, rivals := s.claimants(x)
+		holder, rivals := tablesOf(s).claimants(x)
 		for _, rival := range rivals {
-			if holder != nil && s.healthOf(rival).Status.Healthy() {
+			if holder != nil && tablesOf(s).healthOf(rival).Status.Healthy() {
 				conflicts = append(conflicts, TagConflict{x.tag, holder, rival})
 			}
 		}

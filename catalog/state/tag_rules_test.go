@@ -183,7 +183,7 @@ func checkTags(t *rapid.T, s *Snapshot) {
 		if has && !claims || claims && !has && !r.Exclusive {
 			t.Fatalf("%+v claims the tag: %t", i, claims)
 		}
-		eligible := r.Exclusive && claims && s.healthOf(i).MayHoldTag()
+		eligible := r.Exclusive && claims && tablesOf(s).healthOf(i).MayHoldTag()
 		eligibleClaim, eligibleHolder = eligibleClaim || eligible, eligibleHolder || eligible && has
 		if has && r.Exclusive {
 			holders++

@@ -73,7 +73,7 @@ func (s *Snapshot) readTxn(c *command.Txn, what string, cost func(command.TxnRow
 		return command.TxnResult{Errors: errs}
 	}
 	total := 0
-	out := runTxn(&tx{tables: s.tables}, c, func(r command.TxnRow) bool {
+	out := runTxn(&tx{tables: tablesOf(s)}, c, func(r command.TxnRow) bool {
 		if s.hidesRow(r) {
 			return false
 		}

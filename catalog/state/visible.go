@@ -90,7 +90,7 @@ func readable[P protectedRow](s *Snapshot, row P) bool {
 	case *catalog.Check:
 		return (r.ServiceID == "" || s.canRead(acl.Service, r.ServiceName)) && s.canRead(acl.Node, r.Node)
 	case *catalog.Observation:
-		c := s.check(r.Node, r.CheckID)
+		c := tablesOf(s).check(r.Node, r.CheckID)
 		return c != nil && readable(s, c)
 	case *catalog.NodeCoordinate:
 		return s.canRead(acl.Node, r.Node)
@@ -140,7 +140,7 @@ func (s *Snapshot) deniedOps(c *command.Txn) []command.TxnError {
 	if s.reader == nil {
 		return nil
 	}
-	if r, refused := errors.AsType[*TxnDeniedError](authorizer{tables: s.tables, Caller: s.reader.Caller}.txn(c)); refused {
+	if r, refused := errors.AsType[*TxnDeniedError](authorizer{tables: tablesOf(s), Caller: s.reader.Caller}.txn(c)); refused {
 		return r.Errors
 	}
 	return nil

@@ -68,10 +68,10 @@ var queries = map[string]func(*Snapshot) []any{
 	"PreparedQuery":         func(s *Snapshot) []any { return all(s.PreparedQuery(queryID(1))) },
 	"PreparedQueries":       func(s *Snapshot) []any { return all(s.PreparedQueries()) },
 	"TxnRows": func(s *Snapshot) []any {
-		return all(s.TxnRows([]command.TxnRow{{KV: s.pair("app/a")}, {Node: s.node("n1")}, {Service: s.instance("n1", "a")}, {Check: s.check("n1", "up")}}))
+		return all(s.TxnRows([]command.TxnRow{{KV: tablesOf(s).pair("app/a")}, {Node: tablesOf(s).node("n1")}, {Service: tablesOf(s).instance("n1", "a")}, {Check: tablesOf(s).check("n1", "up")}}))
 	},
 	"FilterResult": func(s *Snapshot) []any {
-		res, _ := command.TxnResult{Rows: []command.TxnRow{{KV: s.pair("app/a")}}}.Encode()
+		res, _ := command.TxnResult{Rows: []command.TxnRow{{KV: tablesOf(s).pair("app/a")}}}.Encode()
 		res, err := s.FilterResult(res)
 		rows, _, _ := res.Txn()
 		return all(rows, err)
@@ -128,13 +128,13 @@ func fullState(t testing.TB) *State {
 		lock("app/lock", "s1"),
 	)
 	apply(t, s, &command.Observe{Node: "n1", CheckID: "up", Observer: "n2", Defined: s.Snapshot().Check("n1", "up").DefinedIndex, Status: catalog.Passing})
-	next := s.begin()
+	next := beginTx(s)
 	put(next, &next.transitions, &catalog.HealthTransition{Node: "n1", ID: "a", Service: "web"})
 	put(next, &next.brakes, &catalog.Brake{Service: "web"})
 	put(next, &next.holds, &catalog.Hold{ID: "zone=a", Selection: catalog.Selection{Zone: "a"}})
 	put(next, &next.checks, &catalog.Check{Node: "n1", ID: catalog.HoldCheckID("a"), ServiceID: "a", ServiceName: "web"})
 	put(next, &next.delays, &catalog.LockDelay{Key: "app/a"})
-	s.replace(next.tables, s.Applied()+1, func() {})
+	replaceTables(s, next.tables, s.Applied()+1, func() {})
 	return s
 }
 

@@ -274,9 +274,9 @@ func TestWatchesOfPrefixes(t *testing.T) {
 func TestDuringACommit(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetKey{Key: []byte("k")})
-	before, next, notified := s.Snapshot(), s.begin(), false
+	before, next, notified := s.Snapshot(), beginTx(s), false
 	put(next, &next.keys, &catalog.Pair{Key: "k", ModifyIndex: 2})
-	s.replace(next.tables, 2, func() {
+	replaceTables(s, next.tables, 2, func() {
 		notified = true
 		now := s.Snapshot()
 		if p, _ := now.Pair("k"); p.ModifyIndex != 2 {
@@ -359,7 +359,7 @@ func TestAwaitCommit(t *testing.T) {
 		s := New()
 		s.Snapshot().AwaitCommit() // no commit is under way
 
-		s.publish(newTables(), 1, func() {})
+		publishTables(s, newTables(), 1, func() {})
 		during, returned := s.Snapshot(), make(chan struct{})
 		go func() {
 			during.AwaitCommit()

@@ -82,20 +82,22 @@ func (t *tables) resetZoneIndex(index uint64) {
 
 // ZoneSerial returns the serial of the zones' SOA records. ok is false before level 3.
 func (s *Snapshot) ZoneSerial() (serial uint32, ok bool) {
-	if s.zone == nil {
+	if tablesOf(s).zone == nil {
 		return 0, false
 	}
-	return s.zone.Serial(), true
+	return tablesOf(s).zone.Serial(), true
 }
 
 // OnlyPassing reports whether the servers leave instances in warning out of answers. An agent's own setting may differ.
-func (s *Snapshot) OnlyPassing() bool { return s.zone.OnlyPassing() }
+func (s *Snapshot) OnlyPassing() bool { return tablesOf(s).zone.OnlyPassing() }
 
 // HasTSIGKeys reports whether there is any TSIG key.
-func (s *Snapshot) HasTSIGKeys() bool { return s.tsigKeys.len() > 0 }
+func (s *Snapshot) HasTSIGKeys() bool { return tablesOf(s).tsigKeys.len() > 0 }
 
 // Zone returns the zones' metadata, or nil before level 3. The channel closes when it changes.
-func (s *Snapshot) Zone() (*catalog.Zone, <-chan struct{}) { return s.zone, s.watch(watchZone()) }
+func (s *Snapshot) Zone() (*catalog.Zone, <-chan struct{}) {
+	return tablesOf(s).zone, s.watch(watchZone())
+}
 
 // ZoneJournal keeps a snapshot for each recent zone serial, for incremental transfers. Snapshots share unchanged rows,
 // so a version is cheap. All servers have the same versions, however they batch the log. It is safe for concurrent use.
@@ -165,13 +167,13 @@ type zoneRecorder struct {
 	versions []ZoneVersion
 }
 
-// begin returns a recorder for the versions after a snapshot.
-func (j *ZoneJournal) begin(before *Snapshot) zoneRecorder {
+// newZoneRecorder returns a recorder for the versions after a snapshot.
+func newZoneRecorder(j *ZoneJournal, before *Snapshot) zoneRecorder {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: before.zone, level: before.level}
-	if z.kept && len(j.versions) == 0 && before.zone != nil {
-		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: before.zone.Serial()})
+	z := zoneRecorder{journal: j, kept: j.limit > 0, before: before, zone: tablesOf(before).zone, level: tablesOf(before).level}
+	if z.kept && len(j.versions) == 0 && tablesOf(before).zone != nil {
+		z.versions = append(z.versions, ZoneVersion{Snapshot: before, Serial: tablesOf(before).zone.Serial()})
 	}
 	return z
 }
@@ -197,7 +199,7 @@ func (z *zoneRecorder) afterEntry(t *tx) {
 	}
 	rows := *t.tables
 	z.versions = append(z.versions, ZoneVersion{
-		Snapshot: &Snapshot{tables: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Delta: parts, SettingsChanged: reshaped,
+		Snapshot: &Snapshot{rows: &rows, Index: t.index, generation: z.before.generation}, Serial: t.zone.Serial(), Delta: parts, SettingsChanged: reshaped,
 	})
 	*t.batches++
 	t.batch = *t.batches
