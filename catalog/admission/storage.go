@@ -46,32 +46,38 @@ const (
 // needsOf compares keys with those in snap. If that is nil, it finds only size and bulk.
 func needsOf(c command.Command, snap *state.Snapshot) (n needs) {
 	for _, part := range command.Parts(c) {
-		switch part := part.(type) {
-		case *command.SetKey:
-			n.setKey(snap, part.Key, part.Value, part.Acquire != "" || part.Release != "", part.CAS && part.Index == 0)
-		case *command.Txn:
-			n.txn(snap, part)
-		case *command.DeleteKey, *command.FireEvent, *command.SetHold: // the numbers of events and holds are bounded
-			n.size, n.bulk = n.size+commandBytes, true
-		case *command.SetPreparedQuery:
-			n.size, n.bulk = n.size+commandBytes, true
-			n.adds(noReserve)
-		case *command.CreateSession:
+		switch part.Spec().Cost {
+		case command.Queued:
+			n.queue(addsNothing)
+		case command.Stored:
+			n.queue(noReserve)
+		case command.Reserved:
 			n.size += commandBytes
 			n.adds(wholeReserve)
-		case *command.ChangeLogins:
-			if part.Login != nil || part.SetRule != nil && !part.Update {
-				n.size += commandBytes
-				n.adds(wholeReserve)
-			}
-		case *command.ChangeACL: // an update may take rights away, so it always passes
-			if !part.Update && (part.SetToken != nil || part.SetPolicy != nil || part.SetRole != nil) {
-				n.size += commandBytes
-				n.adds(wholeReserve)
-			}
+		case command.ByKeys:
+			n.keys(snap, part)
 		}
 	}
 	return n
+}
+
+// queue adds a small command that waits at the gate.
+func (n *needs) queue(c claim) {
+	n.size += commandBytes
+	n.bulk = true
+	n.adds(c)
+}
+
+// keys adds a command that writes keys. If it cannot tell which, the command is refused at the limit.
+func (n *needs) keys(snap *state.Snapshot, c command.Command) {
+	switch c := c.(type) {
+	case *command.SetKey:
+		n.setKey(snap, c.Key, c.Value, c.Acquire != "" || c.Release != "", c.CAS && c.Index == 0)
+	case *command.Txn:
+		n.txn(snap, c)
+	default:
+		n.queue(noReserve)
+	}
 }
 
 // txn adds a transaction's operations on keys. The others carry health, as those of consul-esm do.
@@ -80,7 +86,7 @@ func (n *needs) txn(snap *state.Snapshot, t *command.Txn) {
 		if op.Action() == command.TxnSetKey {
 			n.setKey(snap, op.KV.Key, op.KV.Value, op.KV.Verb == "lock" || op.KV.Verb == "unlock", op.KV.Verb == "cas" && op.KV.Index == 0)
 		} else if op.KV != nil {
-			n.size, n.bulk = n.size+commandBytes, true
+			n.queue(addsNothing)
 		}
 	}
 }

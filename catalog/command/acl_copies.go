@@ -15,8 +15,6 @@ type CopyACL struct {
 	Adopt bool `json:",omitempty"`
 }
 
-func (*CopyACL) kind() kind { return kindCopyACL }
-
 // StartCopying returns the command with which a new datacenter becomes the secondary of another.
 func StartCopying(primary string) *CopyACL {
 	return &CopyACL{Source: catalog.ACLSource{Version: 1, Primary: catalog.Fold(primary)}, Changes: []acl.Change{acl.AdoptAnonymous()}, Adopt: true}

@@ -156,7 +156,7 @@ func encodeFast(c Command) ([]byte, bool) {
 		return nil, false
 	}
 	w := rowjson.Writer{Data: make([]byte, 2, 160+(len(set.Key)+len(set.Value))*4/3)}
-	w.Data[0], w.Data[1] = formatVersion, byte(c.kind())
+	w.Data[0], w.Data[1] = formatVersion, byte(c.Spec().kind)
 	w.Begin()
 	if isOnce {
 		writeOnce(&w, once, set)
@@ -170,7 +170,7 @@ func encodeFast(c Command) ([]byte, bool) {
 func writeOnce(w *rowjson.Writer, c *Once, set *SetKey) {
 	w.Text("ID", hex.EncodeToString(c.ID[:]))
 	w.OptionalUint("Origin", c.Origin)
-	w.Uint("Kind", uint64(set.kind()))
+	w.Uint("Kind", uint64(set.Spec().kind))
 	w.Object("Body")
 	writeSetKey(w, set)
 	w.Close()

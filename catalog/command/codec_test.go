@@ -22,27 +22,27 @@ func TestFastCodec(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
-		if data, err := Encode(c); err != nil || string(data[2:]) != string(body) || kind(data[1]) != c.kind() || data[0] != formatVersion {
+		if data, err := Encode(c); err != nil || string(data[2:]) != string(body) || kind(data[1]) != c.Spec().kind || data[0] != formatVersion {
 			t.Fatalf("written: %v\n%s, want\n%s", err, data, body)
 		}
-		want := newCommand(c.kind())
+		want := newCommand(c.Spec().kind)
 		if err := json.Unmarshal(body, want); err != nil {
 			t.Fatalf("%v", err)
 		}
-		got, decoded := decodeFast(c.kind(), body)
+		got, decoded := decodeFast(c.Spec().kind, body)
 		if decoded && !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s is read as\n%+v, want\n%+v", body, got, want)
 		}
 		return decoded
 	}
-	for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, kindDeleteKey} {
+	for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, new(DeleteKey).Spec().kind} {
 		filled := func(text func() string) Command {
 			c := newCommand(k)
 			testfill.Fill(reflect.ValueOf(c).Elem(), text)
 			return c
 		}
 		c := filled(func() string { return "text" })
-		if !compare(t, c) && k != kindDeleteKey {
+		if !compare(t, c) && k != new(DeleteKey).Spec().kind {
 			t.Errorf("%T falls back to encoding/json", c)
 		}
 		if !compare(t, &Once{ID: [16]byte{1, 2, 255}, Origin: 7, Command: c}) {
@@ -87,7 +87,7 @@ func FuzzFastDecode(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, kindDeleteKey} {
+		for _, k := range []kind{kindRegister, kindSetStatus, kindSetKey, new(DeleteKey).Spec().kind} {
 			if got, ok := decodeFast(k, text); ok {
 				want := newCommand(k)
 				if err := json.Unmarshal(text, want); err != nil || !reflect.DeepEqual(got, want) {

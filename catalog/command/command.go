@@ -13,7 +13,7 @@ import (
 // Command is one change to the replicated state, and the only way to change it. [Encode] turns it into a raft log
 // entry.
 type Command interface {
-	kind() kind
+	Spec() Spec
 }
 
 // Result is what a command returns besides its error.
@@ -71,13 +71,4 @@ func Parts(c Command) []Command {
 		return c.Commands
 	}
 	return []Command{c}
-}
-
-// LeaderOnly reports whether only the leader has a reason to commit a command.
-func LeaderOnly(c Command) bool {
-	switch c.(type) {
-	case *SetLevel, *SetLineage, *SetDatacenters, *SetZone, *RaiseSerial, *EndDelays, *AdvanceTransitions:
-		return true
-	}
-	return false
 }

@@ -18,9 +18,3 @@ type LiftHold struct {
 	// By is who lifts it. It is nil for the leader.
 	By *catalog.HoldOwner `json:",omitempty" level:"6"`
 }
-
-// ChangesHold reports whether a command sets or lifts a hold.
-func ChangesHold(c Command) bool { return c.kind() == kindSetHold || c.kind() == kindLiftHold }
-
-func (*SetHold) kind() kind  { return kindSetHold }
-func (*LiftHold) kind() kind { return kindLiftHold }

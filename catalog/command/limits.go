@@ -119,7 +119,7 @@ func WithinRequestLimits(c Command) error {
 		if _, is := part.(*SetPreparedQuery); is && len(parts) > 1 { // the quota check handles one query at a time
 			return catalog.Errorf(catalog.Invalid, "a prepared query cannot be part of a batch")
 		}
-		if ChangesHold(part) && len(parts) > 1 { // each may write the checks of all instances
+		if part.Spec().Feature == Holds && len(parts) > 1 { // each may write the checks of all instances
 			return catalog.Errorf(catalog.Invalid, "a hold cannot be part of a batch")
 		}
 		if err := size.add(part); err != nil {

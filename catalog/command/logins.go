@@ -21,5 +21,3 @@ type ChangeLogins struct {
 
 // IssuerKeys replaces [acl.StoredMethod.Keys].
 type IssuerKeys struct{ Method, Keys string }
-
-func (*ChangeLogins) kind() kind { return kindChangeLogins }

@@ -18,7 +18,7 @@ const (
 )
 
 func applyChangeACL(t *tx, c *command.ChangeACL) (command.Result, error) {
-	if err := t.requireACLLevel(); err != nil && !c.Checked {
+	if err := command.RequireLevel(c, t.level); err != nil && !c.Checked {
 		return command.Result{}, err
 	}
 	if err := t.protectCopy(c.Change); err != nil && !c.Checked {

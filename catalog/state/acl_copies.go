@@ -20,7 +20,7 @@ func watchACLSource() watchKey { return watchResource("acl-source") }
 
 // applyCopyACL sends its changes to followers as ordinary ones, which every release with ACLs understands.
 func applyCopyACL(t *tx, c *command.CopyACL) (command.Result, error) {
-	if err := t.requireACLCopiesLevel(); err != nil {
+	if err := command.RequireLevel(c, t.level); err != nil {
 		return command.Result{}, err
 	}
 	if c.Source.Version != t.aclSource.Next().Version {
@@ -91,13 +91,6 @@ func (t *tx) keepOwnACL(newLevel int) {
 		t.aclSource = new(t.aclSource.Next())
 	}
 }
-
-func (t *tables) requireACLCopiesLevel() error {
-	return t.requireLevel(catalog.LevelACLCopies, "tokens across datacenters need", "they use")
-}
-
-// RequireACLCopiesLevel returns an error while a [command.CopyACL] must stay out of the log.
-func (s *Snapshot) RequireACLCopiesLevel() error { return tablesOf(s).requireACLCopiesLevel() }
 
 // ACLSource returns where this datacenter's copies of tokens come from. It is nil if that is not decided, and on client
 // agents.

@@ -36,6 +36,16 @@ func AuthorizeAgent(c command.Command, s *Snapshot, who acl.Caller, older func(n
 }
 
 func (p authorizer) command(c command.Command) error {
+	switch c.Spec().Permission {
+	case command.ACLWrite:
+		return p.write(acl.ACL, "")
+	case command.OperatorWrite:
+		return p.write(acl.Operator, "")
+	}
+	return p.byRows(c)
+}
+
+func (p authorizer) byRows(c command.Command) error {
 	switch c := c.(type) {
 	case *command.Once:
 		return p.command(c.Command)
@@ -75,19 +85,6 @@ func (p authorizer) command(c command.Command) error {
 		return p.setQuery(c)
 	case *command.DeletePreparedQuery:
 		return p.storedQuery(c.ID)
-	case *command.ChangeLogins: // includes logins, which the leader's HTTP API commits without calling Authorize
-		return p.write(acl.ACL, "")
-	case *command.ChangeEnrolment: // an invitation yields a token, and for a server all secrets
-		return p.write(acl.ACL, "")
-	case *command.CopyACL:
-		return p.write(acl.ACL, "")
-	case *command.ChangeACL: // includes bootstrap, which the leader's HTTP API commits without calling Authorize
-		return p.write(acl.ACL, "")
-	case *command.SetFailover, *command.LiftBrake, *command.SetAutopilot, *command.SetZoneKeys, *command.SetTSIGKey, *command.DeleteTSIGKey, *command.ChangeRecords, *command.DropRecords:
-		return p.write(acl.Operator, "")
-	}
-	if command.LeaderOnly(c) {
-		return p.write(acl.Operator, "")
 	}
 	return catalog.Errorf(catalog.Denied, "Permission denied: no permission covers %T", c)
 }

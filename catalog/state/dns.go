@@ -88,7 +88,7 @@ func usageOf(key string) btree.Span[dynamic.Usage] {
 
 func applyChangeRecords(t *tx, c *command.ChangeRecords) (command.Result, error) {
 	if !c.Checked {
-		if err := t.requireDNSLevel(); err != nil {
+		if err := command.RequireLevel(c, t.level); err != nil {
 			return command.Result{}, err
 		}
 		key := t.tsigKeys.first(byID, tsigKeyNamed(c.Key))
@@ -124,7 +124,7 @@ func applyChangeRecords(t *tx, c *command.ChangeRecords) (command.Result, error)
 }
 
 func applyDropRecords(t *tx, c *command.DropRecords) (command.Result, error) {
-	if err := t.requireDNSLevel(); err != nil && !c.Checked {
+	if err := command.RequireLevel(c, t.level); err != nil && !c.Checked {
 		return command.Result{}, err
 	}
 	dropped := &command.DropRecords{Checked: true}
@@ -257,7 +257,7 @@ func tsigKeyNamed(name string) btree.Span[dynamic.Key] {
 }
 
 func applySetTSIGKey(t *tx, c *command.SetTSIGKey) (command.Result, error) {
-	if err := t.requireDNSLevel(); err != nil {
+	if err := command.RequireLevel(c, t.level); err != nil {
 		return command.Result{}, err
 	}
 	k := c.Key
@@ -289,7 +289,7 @@ func applySetTSIGKey(t *tx, c *command.SetTSIGKey) (command.Result, error) {
 }
 
 func applyDeleteTSIGKey(t *tx, c *command.DeleteTSIGKey) (command.Result, error) {
-	if err := t.requireDNSLevel(); err != nil {
+	if err := command.RequireLevel(c, t.level); err != nil {
 		return command.Result{}, err
 	}
 	old := t.tsigKeys.first(byID, tsigKeyNamed(c.Name))
@@ -320,7 +320,7 @@ func zoneKeysRow() descriptor {
 }
 
 func applySetZoneKeys(t *tx, c *command.SetZoneKeys) (command.Result, error) {
-	if err := t.requireDNSSECLevel(); err != nil {
+	if err := command.RequireLevel(c, t.level); err != nil {
 		return command.Result{}, err
 	}
 	index := uint64(0)

@@ -58,7 +58,7 @@ func trustRow() descriptor {
 func watchTrust() watchKey { return watchResource("trust") }
 
 func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, error) {
-	err := t.requireLevelFor(c)
+	err := command.RequireLevel(c, t.level)
 	switch {
 	case err != nil:
 	case c.SetTrust != nil:

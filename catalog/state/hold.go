@@ -50,7 +50,7 @@ func (t *tables) hold(id string) *catalog.Hold {
 
 func applySetHold(t *tx, c *command.SetHold) (command.Result, error) {
 	h := c.Hold
-	if err := cmp.Or(t.requireHoldsLevel(), h.Validate(), t.requireHoldOwner(&h.Selection, h.Owner)); err != nil {
+	if err := cmp.Or(command.RequireLevel(c, t.level), h.Validate(), t.requireHoldOwner(&h.Selection, h.Owner)); err != nil {
 		return command.Result{}, err
 	}
 	h.ID, h.CreateIndex, h.ModifyIndex = h.Selection.String(), t.index, t.index
@@ -95,7 +95,7 @@ func (t *tables) requireRoomForHold(s *catalog.Selection) error {
 }
 
 func applyLiftHold(t *tx, c *command.LiftHold) (command.Result, error) {
-	if err := cmp.Or(t.requireHoldsLevel(), t.requireHoldOwner(&c.Selection, c.By)); err != nil {
+	if err := cmp.Or(command.RequireLevel(c, t.level), t.requireHoldOwner(&c.Selection, c.By)); err != nil {
 		return command.Result{}, err
 	}
 	h := t.hold(c.Selection.String())

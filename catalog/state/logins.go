@@ -38,7 +38,7 @@ func bindingRulesTable() descriptor {
 }
 
 func applyChangeLogins(t *tx, c *command.ChangeLogins) (command.Result, error) {
-	err := t.requireLoginsLevel()
+	err := command.RequireLevel(c, t.level)
 	switch {
 	case err != nil:
 	case c.SetMethod != nil:

@@ -13,76 +13,9 @@ import (
 // This file has what exists only for agents and clusters of older levels; see [catalog.Level]. A rule that is one
 // comparison with the level stays in the function that applies it.
 
-// requireLevel returns an error while the cluster is below a level. needs and uses are parts of its text, such as "ACLs
-// need" and "they use".
-func (t *tables) requireLevel(level int, needs, uses string) error {
-	if t.level >= level {
-		return nil
-	}
-	return catalog.Errorf(catalog.Unavailable, "%s a newer version of muster on every server: %s rules of level %d, the cluster is at level %d", needs, uses, level, t.level)
-}
-
-func (t *tables) requireACLLevel() error {
-	return t.requireLevel(catalog.LevelACL, "ACLs need", "they use")
-}
-
-func (t *tables) requireDNSLevel() error {
-	return t.requireLevel(catalog.LevelDNS, "dynamic DNS updates need", "they use")
-}
-
-func (t *tables) requireDNSSECLevel() error {
-	return t.requireLevel(catalog.LevelDNS, "DNSSEC needs", "it uses")
-}
-
-func (t *tables) requireEnrolmentLevel() error {
-	return t.requireLevel(catalog.LevelEnrolment, "enrolment needs", "it uses")
-}
-
-func (t *tables) requireHoldsLevel() error {
-	return t.requireLevel(catalog.LevelHolds, "holds need", "they use")
-}
-
-func (t *tables) requireLoginsLevel() error {
-	return t.requireLevel(catalog.LevelLogins, "logins need", "they use")
-}
-
-func (t *tables) requireLevelFor(c *command.ChangeEnrolment) error {
-	if needsHostsLevel(c) {
-		return t.requireLevel(catalog.LevelHosts, "short-lived hosts and linked datacenters need", "they use")
-	}
-	return t.requireEnrolmentLevel()
-}
-
-// needsHostsLevel reports whether a change uses anything that [catalog.LevelHosts] adds.
-func needsHostsLevel(c *command.ChangeEnrolment) bool {
-	return c.EndHosts != nil || len(c.ForgetHosts) > 0 || c.SetLink != nil || c.AdmitDatacenter != nil ||
-		c.SetTrust != nil && len(c.SetTrust.Links) > 0 ||
-		c.Invite != nil && (c.Invite.RevokeAfter != 0 || c.Invite.Datacenter != "")
-}
-
-// RequireACLLevel returns an error while a [command.ChangeACL] must stay out of the log. Senders call it first, because
-// a server stops at a command that it does not know.
-func (s *Snapshot) RequireACLLevel() error { return tablesOf(s).requireACLLevel() }
-
-// RequireDNSLevel returns an error while commands for TSIG keys and DNS records must stay out of the log.
-func (s *Snapshot) RequireDNSLevel() error { return tablesOf(s).requireDNSLevel() }
-
-// RequireDNSSECLevel returns an error while a [command.SetZoneKeys] must stay out of the log.
-func (s *Snapshot) RequireDNSSECLevel() error { return tablesOf(s).requireDNSSECLevel() }
-
-// RequireEnrolmentLevel returns an error while every [command.ChangeEnrolment] must stay out of the log.
-func (s *Snapshot) RequireEnrolmentLevel() error { return tablesOf(s).requireEnrolmentLevel() }
-
-// RequireHoldsLevel returns an error while commands for holds must stay out of the log.
-func (s *Snapshot) RequireHoldsLevel() error { return tablesOf(s).requireHoldsLevel() }
-
-// RequireLoginsLevel returns an error while a [command.ChangeLogins] must stay out of the log.
-func (s *Snapshot) RequireLoginsLevel() error { return tablesOf(s).requireLoginsLevel() }
-
-// RequireLevelFor returns an error while a change must stay out of the log, because an older server would misread it.
-func (s *Snapshot) RequireLevelFor(c *command.ChangeEnrolment) error {
-	return tablesOf(s).requireLevelFor(c)
-}
+// Require returns an error while a server lacks a feature. The leader refuses its commands anyway. Callers ask first to
+// save work, or to wait for the feature.
+func (s *Snapshot) Require(f command.Feature) error { return f.Require(s.Level()) }
 
 // Level 0 has no named ports, no mesh settings and no nodes without an address.
 

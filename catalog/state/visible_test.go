@@ -94,14 +94,14 @@ var unfiltered = map[string][]string{
 		"ServiceIndex", "NodeIndex", "RecordsQueryIndex", "InstancesIndex", "RowsIndex", "ChecksIndex", "TokensIndex", "PoliciesIndex", "RolesIndex", "ACLChanged", "LineageChanged", "Version", "AwaitCommit",
 	},
 	"is about the state as a whole, and its route asks for a permission": {
-		"RequireHoldsLevel", "HoldOwner", "OnlyPassing", "ACL", "ACLIndex", "RequireACLLevel", "RequireDNSLevel", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "RequireDNSSECLevel", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
+		"Require", "HoldOwner", "OnlyPassing", "ACL", "ACLIndex", "HasTSIGKeys", "TSIGKey", "TSIGKeys", "ExpiredRecords", "HasRecords", "RecordUsage", "Records", "RecordsIndex", "WatchRecords", "ZoneKeys", "ZoneKeySet", "ZoneKeysRestored", "Zone", "ZoneSerial", "Autopilot", "ChangedIndex", "Counts", "Datacenters", "FeedDigest", "Ancestry", "Level", "Lineage", "MixTag", "Generation", "Persist", "PersistDiscovery", "Chunks", "Stored",
 	},
 	"is about logins, and its route asks for a permission or a JWT": {
-		"AuthMethod", "AuthMethods", "BindingRule", "BindingRules", "LoginsIndex", "RequireLoginsLevel",
+		"AuthMethod", "AuthMethods", "BindingRule", "BindingRules", "LoginsIndex",
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
-		"ACLSource", "ACLSourceChanged", "GlobalACL", "RequireACLCopiesLevel",
-		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "RequireLevelFor", "RequireEnrolmentLevel", "CarryEnrolment",
+		"ACLSource", "ACLSourceChanged", "GlobalACL",
+		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "CarryEnrolment",
 	},
 	"is for the agent's own registrations, and on no route":                       {"Inherited"},
 	"is for metrics, whose route asks for a permission":                           {"TagConflicts"},

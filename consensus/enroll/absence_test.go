@@ -163,7 +163,7 @@ func TestNothingNewBelowLevelHosts(t *testing.T) {
 			{Invite: &enrolment.Invitation{RevokeAfter: time.Minute}}, {EndHosts: &command.EndHosts{}}, {ForgetHosts: []string{"key"}},
 			{Invite: &enrolment.Invitation{Datacenter: "dc2"}}, {SetLink: &enrolment.Link{}}, {AdmitDatacenter: &enrolment.Link{}},
 		} {
-			c.refused(c.state.Snapshot().RequireLevelFor(change), "newer version of muster on every server")
+			c.refused(c.state.Snapshot().Require(change.Spec().Feature), "newer version of muster on every server")
 			_, err := c.Apply(t.Context(), change)
 			c.refused(err, "newer version of muster on every server")
 		}

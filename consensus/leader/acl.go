@@ -34,7 +34,7 @@ func (c *tokenClock) run(ctx context.Context) {
 		snap := c.snapshot()
 		changed, lineage := snap.ACLChanged(), snap.LineageChanged()
 		next := time.Now().Add(idleInterval) // a reload may change the secret
-		if snap.RequireACLLevel() == nil {
+		if snap.Require(command.ACLs) == nil {
 			secret := c.initial()
 			err := c.maintain(ctx, snap.ACL(), secret, secret != made)
 			if ctx.Err() != nil {

@@ -65,7 +65,7 @@ func (n *datacenterSync) run(ctx context.Context) {
 		lineageChanged := snap.LineageChanged()
 		now, queryIndex := snap.Datacenters()
 		pause := datacenterInterval
-		if snap.Level() >= datacentersLevel {
+		if snap.Require(command.Federation) == nil {
 			err := n.commit(ctx, now, n.desired(now, members, time.Now()))
 			if ctx.Err() != nil {
 				return
@@ -103,9 +103,6 @@ func (n *datacenterSync) poll(ctx context.Context, heard chan<- map[string]Greet
 		_ = wait.SleepOrWake(ctx, datacenterInterval-greetInterval, membersChanged)
 	}
 }
-
-// datacentersLevel is the catalog level that introduced the list of datacenters.
-const datacentersLevel = 2
 
 // commit writes the list to the catalog if it has changed.
 func (n *datacenterSync) commit(ctx context.Context, was *catalog.Datacenters, known []catalog.Datacenter) error {

@@ -174,6 +174,9 @@ func (s *Server) apply(q *request) reply {
 	if follower, leader := s.notLeader(); follower {
 		return s.redirect(q, leader)
 	}
+	if err := command.RequireLevel(c, s.cfg.State.Snapshot().Level()); err != nil {
+		return refuse(err)
+	}
 	if s.cfg.Access != nil { // checked on the leader, which has the newest tokens and rows
 		if _, is := command.Parts(c)[0].(*command.SetPreparedQuery); is {
 			s.queryQuota.Lock()
@@ -213,23 +216,15 @@ func (s *Server) validate(ctx context.Context, c command.Command) error {
 	}
 	for _, part := range command.Parts(c) {
 		change, isACL := part.(*command.ChangeACL)
-		_, isEnrolment := part.(*command.ChangeEnrolment)
 		_, isLogins := part.(*command.ChangeLogins)
-		_, isCopy := part.(*command.CopyACL)
-		switch {
-		case isCopy:
-			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader copies tokens, policies and roles")
-		case isEnrolment:
-			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader changes the CA, invitations and hosts")
+		switch sender := part.Spec().Sender; {
+		case sender == command.FromLeader:
+			return catalog.Errorf(catalog.Denied, "Permission denied: only the leader commits a %T", part)
 		case (isACL || isLogins) && s.cfg.Access == nil: // the token would become valid when ACLs are turned on
 			return catalog.Errorf(catalog.Denied, "%w", acl.ErrDisabled)
-		case isLogins && s.cfg.State.Snapshot().RequireLoginsLevel() != nil: // an older server would stop at it
-			return s.cfg.State.Snapshot().RequireLoginsLevel()
-		case command.ChangesHold(part) && s.cfg.State.Snapshot().RequireHoldsLevel() != nil:
-			return s.cfg.State.Snapshot().RequireHoldsLevel()
 		case isACL && change.Checked:
 			return catalog.Errorf(catalog.Denied, "only servers may mark an ACL change as checked")
-		case command.LeaderOnly(part) && !peerOf(ctx).MaySpeakRaft():
+		case sender == command.FromServers && !peerOf(ctx).MaySpeakRaft():
 			return errServersOnly
 		}
 	}

@@ -69,7 +69,6 @@ func TestReach(t *testing.T) {
 
 // These patterns find what exists in the product's sources and in its manual.
 var (
-	commandKind = regexp.MustCompile(`func \(\w* ?\*(\w+)\) kind\(\)`)
 	newRoute    = regexp.MustCompile(`NewRoute\((prefix ?\+ ?)?"([^"]+)"`)
 	routePrefix = regexp.MustCompile(`const prefix = "(.*)"`)
 	namesTable  = regexp.MustCompile(`(?s)\n## Names\n.*?\n\|.*?\n\n`)
@@ -83,10 +82,8 @@ func reportReach(t *testing.T, total reach.Counts, name string) {
 			total.Add(group, name, 0)
 		}
 	}
-	for _, source := range filesOf(t, "catalog/command/*.go") {
-		for _, match := range commandKind.FindAllStringSubmatch(source, -1) {
-			total.Add(commandGroup, match[1], 0)
-		}
+	for _, c := range command.All() {
+		total.Add(commandGroup, reflect.TypeOf(c).Elem().Name(), 0)
 	}
 	kinds := firstName.FindAllStringSubmatch(namesTable.FindString(filesOf(t, "contrib/docs/dns.md")[0]), -1)
 	if kinds == nil {

@@ -140,7 +140,7 @@ func (h *handlers) commit(r *endpoint.Request, c acl.Change) (*state.Snapshot, e
 
 // requireLevel fails until all servers support ACLs. The error names the servers to upgrade.
 func (h *handlers) requireLevel(r *endpoint.Request) error {
-	err := r.UnfilteredSnapshot().RequireACLLevel()
+	err := r.UnfilteredSnapshot().Require(command.ACLs)
 	if err == nil {
 		return nil
 	}

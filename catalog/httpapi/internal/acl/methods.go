@@ -74,7 +74,7 @@ func (h *handlers) writeLogins(change loginsFunc) endpoint.Handler {
 	return func(r *endpoint.Request) (endpoint.Response, error) {
 		snap, err := h.freshSnapshot(r)
 		if err == nil {
-			err = cmp.Or(r.Reauthenticate(snap.ACL()), snap.RequireLoginsLevel())
+			err = cmp.Or(r.Reauthenticate(snap.ACL()), snap.Require(command.Logins))
 		}
 		var c *command.ChangeLogins
 		if err == nil {

@@ -93,7 +93,7 @@ func mayChangeHold(r *endpoint.Request, invalid error, cmd command.Command, owne
 	r.CatchUp()
 	snap := r.UnfilteredSnapshot()
 	*owner = *snap.HoldOwner(r.Caller().AccessorID)
-	err := cmp.Or(r.AuthorizeCommand(cmd), snap.RequireHoldsLevel())
+	err := cmp.Or(r.AuthorizeCommand(cmd), snap.Require(command.Holds))
 	if r.Enforced() && r.ReportOnly() && state.Authorize(cmd, snap, r.Caller()) != nil {
 		*owner = catalog.HoldOwner{} // otherwise the state would refuse what was only to be reported
 	}

@@ -78,7 +78,7 @@ func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) 
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Action: %.40q is not one of enable, roll, confirm and disable", body.Action)
 	}
 	snap := r.UnfilteredSnapshot()
-	if err := snap.RequireDNSSECLevel(); err != nil {
+	if err := snap.Require(command.DNSSEC); err != nil {
 		return endpoint.Response{}, err
 	}
 	old := snap.ZoneKeySet()
@@ -175,7 +175,7 @@ func (h *handlers) importZoneKeys(r *endpoint.Request) (endpoint.Response, error
 		return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "%w", err)
 	}
 	snap := r.UnfilteredSnapshot()
-	if err := snap.RequireDNSSECLevel(); err != nil {
+	if err := snap.Require(command.DNSSEC); err != nil {
 		return endpoint.Response{}, err
 	}
 	return h.setZoneKeys(r, snap.ZoneKeySet(), next)

@@ -30,7 +30,7 @@ func (h *handlers) updateRoutes() []endpoint.Route {
 
 // changeDNS commits a command. It fails until all servers support dynamic DNS.
 func (h *handlers) changeDNS(r *endpoint.Request, c command.Command) error {
-	if err := r.UnfilteredSnapshot().RequireDNSLevel(); err != nil {
+	if err := r.UnfilteredSnapshot().Require(command.Updates); err != nil {
 		return err
 	}
 	_, err := r.Apply(c)

@@ -32,7 +32,7 @@ func (e *Enrolment) commit(ctx context.Context, c *command.ChangeEnrolment) erro
 	if e.Enforcer == nil {
 		return errNeedsACLs
 	}
-	if err := e.Node.State.Snapshot().RequireLevelFor(c); err != nil {
+	if err := e.Node.State.Snapshot().Require(c.Spec().Feature); err != nil {
 		return err
 	}
 	_, err := e.Replica.Apply(ctx, c)
