@@ -203,3 +203,12 @@ func (m *authorizerCache) prune(t Tables) {
 		}
 	}
 }
+
+// Callers maps secrets to callers. See [Resolver.Resolve]. An agent that reaches no server applies its down policy.
+type Callers interface {
+	Resolve(t Tables, secret string, now time.Time) (Caller, error)
+	// ResolveHash resolves the token of a prepared query. Client agents have only its hash.
+	ResolveHash(t Tables, hash SecretHash, now time.Time) (Caller, error)
+	// ResolveExpanded resolves a token that a server has returned.
+	ResolveExpanded(ExpandedToken) (Caller, error)
+}

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 
+	"muster/catalog"
+	rules "muster/catalog/acl"
 	"muster/catalog/admission"
 	"muster/catalog/api"
 	"muster/catalog/dynamic"
@@ -59,9 +61,9 @@ type (
 	State         = endpoint.State
 	Forwarding    = endpoint.Cluster
 	Datacenters   = endpoint.Datacenters
-	ReplicaStatus = endpoint.ReplicaStatus
+	ReplicaStatus = catalog.ReplicaStatus
 	ACL           = endpoint.ACL
-	Resolver      = endpoint.Resolver
+	Resolver      = rules.Callers
 	ServerRules   = endpoint.ServerRules
 	Refusal       = endpoint.Refusal
 

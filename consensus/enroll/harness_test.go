@@ -133,7 +133,7 @@ func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
 // server returns a server with the cluster's state, which knows the given other servers.
 func (c *cluster) server(raft Raft, others []string) *Server {
 	return &Server{
-		Raft: raft, Node: fakeNode{cluster: c, own: c.state, servers: others}, Datacenter: c, Logger: slog.New(slog.DiscardHandler),
+		Raft: raft, Node: fakeNode{cluster: c, own: c.state, servers: others}, Datacenter: c, Keyring: c.Keyring, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 

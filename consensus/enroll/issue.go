@@ -179,11 +179,3 @@ func (i Issuer) proof(trust *enrolment.Trust, fingerprints []string) (*tls.Certi
 	pair, err := tls.X509KeyPair(append(pem.Cert, certs.Encode(ca.Certificate().Raw)...), pem.Key)
 	return &pair, err
 }
-
-// CheckPeer returns an error if the peer of a connection is a revoked host.
-func CheckPeer(snap *state.Snapshot, peer *x509.Certificate) error {
-	if h := snap.Host(KeyOf(peer)); h != nil && h.Revoked {
-		return fmt.Errorf("the host %s is revoked", h.Node)
-	}
-	return nil
-}

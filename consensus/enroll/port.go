@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/catalog/enrolment"
 	"muster/catalog/state"
@@ -44,6 +45,32 @@ func (p Port) CheckPeer(peer tls.ConnectionState) error {
 		}
 	}
 	return CheckPeer(snap, chain[0])
+}
+
+// clientUnit marks the certificates of enrolled clients, as the unit of their subject. An operator's own certificates
+// lack it, and need no row.
+const clientUnit = "enrolled client"
+
+// CheckClient returns an error for the certificate of an enrolled client that has no row in this datacenter. Such a
+// client was revoked long ago, or belongs to another datacenter with the same CA, whose revocations are not known here.
+func (i Issuer) CheckClient(snap *state.Snapshot, c *x509.Certificate) error {
+	switch {
+	case !slices.Contains(c.Subject.OrganizationalUnit, clientUnit), snap.Trust() == nil, snap.Host(KeyOf(c)) != nil:
+		return nil
+	case !slices.Contains(c.DNSNames, certs.ClientName(i.Datacenter, i.Domain)):
+		return fmt.Errorf("%s is a client of another datacenter", c.Subject.CommonName)
+	case time.Since(certs.IssuedAt(c)) < day: // this server may not have applied its enrolment yet
+		return nil
+	}
+	return errors.New("the certificate belongs to no enrolled host: the host is revoked, and must enroll again")
+}
+
+// CheckPeer returns an error if the peer of a connection is a revoked host.
+func CheckPeer(snap *state.Snapshot, peer *x509.Certificate) error {
+	if h := snap.Host(KeyOf(peer)); h != nil && h.Revoked {
+		return fmt.Errorf("the host %s is revoked", h.Node)
+	}
+	return nil
 }
 
 // ServerConfig implements transport.TLS.
@@ -108,6 +135,13 @@ func (i Issuer) linkOf(trust *enrolment.Trust, chain []*x509.Certificate) (*enro
 		}
 	}
 	return nil, nil
+}
+
+// MayUseName reports whether the holder of a certificate may act as a node. An enrolled host has its own name only. A
+// certificate that an operator has issued has any name that no enrolled host has.
+func MayUseName(snap *state.Snapshot, node string, cert *x509.Certificate) bool {
+	holder, _ := snap.HostNamed(node)
+	return holder == snap.Host(KeyOf(cert))
 }
 
 // MayLease is [MayUseName], except for the servers of linked datacenters. They have no node here, and would otherwise

@@ -3,7 +3,6 @@ package enroll
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,15 +13,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/pkg/wait"
-	"muster/catalog/state"
 )
-
-// MayUseName reports whether the holder of a certificate may act as a node. An enrolled host has its own name only. A
-// certificate that an operator has issued has any name that no enrolled host has.
-func MayUseName(snap *state.Snapshot, node string, cert *x509.Certificate) bool {
-	holder, _ := snap.HostNamed(node)
-	return holder == snap.Host(KeyOf(cert))
-}
 
 // Refusal says why this enrolled host is out of the cluster. The zero value means that it is not. It is safe for
 // concurrent use.

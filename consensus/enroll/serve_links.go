@@ -79,6 +79,6 @@ func (s *Server) changeKeys(ctx context.Context, q KeyringRequest, chain []*x509
 	case !linked:
 		return r, catalog.Errorf(catalog.Denied, "the caller is no server of a linked datacenter: see `muster tls ca status` in %s", s.Node.Issuer().Datacenter)
 	}
-	r.Keyrings, err = s.Datacenter.Keyring(ctx, q)
+	r.Keyrings, err = s.Keyring(ctx, q)
 	return r, err
 }

@@ -106,8 +106,6 @@ type Datacenter interface {
 	LiveServer(node string) string
 	// WANGossip returns the keys of the WAN pool, and the addresses of this datacenter's servers in it.
 	WANGossip() (keys [][]byte, addrs []string)
-	// Keyring lists or changes the gossip keys of this datacenter's agents.
-	Keyring(context.Context, KeyringRequest) ([]api.Keyring, error)
 }
 
 // Server enrolls hosts and renews their certificates. All exported fields are required.
@@ -115,7 +113,9 @@ type Server struct {
 	Raft       Raft
 	Node       Node
 	Datacenter Datacenter
-	Logger     *slog.Logger
+	// Keyring lists or changes the gossip keys of this datacenter's agents.
+	Keyring func(context.Context, KeyringRequest) ([]api.Keyring, error)
+	Logger  *slog.Logger
 
 	failures failures
 	refusals throttle.Log // by address

@@ -37,19 +37,12 @@ func withSpan(r request, label string) request {
 	return r
 }
 
-// Standings lists the other datacenters. It is immutable.
-type Standings struct {
-	Others []Standing // nearest first
-	// Partial is set if there may be more datacenters, because the agent has not reached a server yet.
-	Partial bool
-}
-
-// Standing says whether answers may use the copy of another datacenter.
-type Standing struct {
-	Name    string
-	Status  catalog.FailoverStatus
-	Missing bool // there is no copy yet
-}
+type (
+	// Standings lists the other datacenters.
+	Standings = catalog.Standings
+	// Standing is one entry of that list.
+	Standing = catalog.Standing
+)
 
 // part is what one datacenter has of a service.
 type part struct {

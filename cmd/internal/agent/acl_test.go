@@ -335,7 +335,7 @@ func TestOwnTokens(t *testing.T) {
 // Without ACLs nothing is authorized, and tokens are ignored.
 func TestNoACLs(t *testing.T) {
 	a := startAgent(t, "", nil)
-	if a.enforcer != nil || a.server().leaderConfig(a.config(), nil).InitialManagement != nil || a.syncACLs() != nil || a.enforcer.RPCAccess() != nil {
+	if a.enforcer != nil || a.server().leaderConfig(a.config(), nil).InitialManagement != nil || a.syncACLs() != nil {
 		t.Error("something asks for permissions")
 	}
 	if a.status("PUT", as("unknown", "/v1/kv/a"), "1") != 200 {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl/auth"
 	"muster/catalog/admission"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
@@ -25,18 +26,17 @@ import (
 	"muster/catalog/source"
 	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/agent/internal/apibackend"
-	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/autojoin"
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/dnsbackend"
-	"muster/cmd/internal/agent/internal/federation"
-	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/leave"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
+	"muster/consensus/certs"
+	"muster/consensus/enroll"
+	"muster/consensus/federation"
 	"muster/consensus/logstore"
 	"muster/consensus/rpc"
 	"muster/dns/resolve"
@@ -88,11 +88,11 @@ type Agent struct {
 	logs      *logging.Logger
 	metrics   *metrics.Registry
 	admission *admission.Control
-	certs     certstore.Stores
-	host      *identity.Host  // nil: the agent has not enrolled
-	copied    bool            // the data directory is a copy of another host's, so this agent only reads
-	enforcer  *auth.Enforcer  // nil: ACLs are off
-	announced *auth.Announced // nil on servers
+	certs     certs.Stores
+	host      *enroll.Identity // nil: the agent has not enrolled
+	copied    bool             // the data directory is a copy of another host's, so this agent only reads
+	enforcer  *auth.Enforcer   // nil: ACLs are off
+	announced *auth.Announced  // nil on servers
 
 	// The local datacenter and the remote ones.
 	node        *cluster.Node

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/config"
 )
 
@@ -15,6 +14,5 @@ func CheckRestart(cfg *config.Config) error {
 		return errors.New("the agent would start without the services of these files, because it has saved no accepted version of them:\n" +
 			strings.Join(o.Mistakes, "\n"))
 	}
-	_, err := certstore.Load(cfg)
-	return err
+	return cfg.ListenerCerts().Check()
 }

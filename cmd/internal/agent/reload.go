@@ -10,7 +10,6 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/local"
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/terminal"
@@ -84,14 +83,14 @@ func (a *Agent) followFiles(ctx context.Context) {
 func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 	old, asWritten := a.config(), next
 	next.PendingRestart = config.KeepFixed(old, &next)
-	if err := certstore.CheckDomain(old, &next); err != nil {
+	if err := config.CheckDomain(old, &next); err != nil {
 		return "", err
 	}
-	certificates, err := a.certs.Prepare(&next, a.logs.Logger)
+	certificates, err := a.certs.Prepare(next.ListenerCerts(), a.logs.Logger)
 	if err != nil {
 		return "", err
 	}
-	if _, err := certstore.Load(&asWritten); err != nil && len(next.PendingRestart) > 0 {
+	if err := asWritten.ListenerCerts().Check(); err != nil && len(next.PendingRestart) > 0 {
 		return "", fmt.Errorf("the agent would not start again with this configuration: %w", err)
 	}
 	// Steps that can fail come first. If the services fail to load, DNS is rolled back.

@@ -25,9 +25,7 @@ import (
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/dnsbackend"
-	"muster/cmd/internal/agent/internal/federation"
 	"muster/cmd/internal/agent/internal/leave"
-	"muster/cmd/internal/agent/internal/trust"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/aclcopy"
@@ -58,7 +56,7 @@ type serverRole struct {
 	comparison               *divergence.Comparison
 	transfer                 *transfer.Server
 	answerer                 *dnsbackend.Answerer
-	trust                    *trust.Server
+	trust                    *enroll.Duties
 	leader                   *leader.Leader
 	operator                 *apibackend.Operator
 	copier                   *aclcopy.Copier // nil: ACLs are off
@@ -87,7 +85,7 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		BeforeSnapshot:    func() { s.timeline.Sync() },
 		Locate:            func(id string) string { return a.node.ServerAddr(id) },
 		Level:             func(id string) int { return a.node.LevelOf(id) },
-		Bootstrap:         cfg.Bootstrap && !cluster.JoinsBeforeBootstrap(cfg) || trust.FoundingFile(cfg) != "",
+		Bootstrap:         cfg.Bootstrap && !cluster.JoinsBeforeBootstrap(cfg) || enroll.FoundingIn(cfg.DataDir) != "",
 		Seed:              datadir.Path(cfg.DataDir, enroll.SeedFile),
 		ForgetDivergence:  !cfg.WithdrawIfDataDiffers,
 		Logger:            a.logs.With("component", "raft"),
@@ -119,10 +117,14 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 // configureForwarder also builds the RPC server, which must be closed after the forwarder.
 func (s *serverRole) configureForwarder(f *rpc.ForwarderConfig) {
 	f.Dial, f.Member, f.Address, f.DNS = s.rpcLayer.DialContext, s.member(), s.addr, s.answerDNS
-	f.Remote = (&federation.Directory{Node: s.node}).Servers
+	f.Remote = s.directory().Servers
+	var access rpc.Access
+	if s.enforcer != nil {
+		access = s.enforcer
+	}
 	s.rpc = rpc.NewServer(rpc.ServerConfig{
 		Listener: s.rpcLayer, Address: s.addr, Member: f.Member,
-		State: s.node.State, Datacenter: f.Datacenter, Feed: s.feedSource, Access: s.enforcer.RPCAccess(),
+		State: s.node.State, Datacenter: f.Datacenter, Feed: s.feedSource, Access: access,
 		API:   http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.http.ForwardedHandler().ServeHTTP(w, r) }),
 		Peers: s, Relay: func() *rpc.Forwarder { return s.forwarder },
 		DNS: s.answerDNS,
@@ -235,10 +237,15 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 
 	// The leader's duties include the links, and a link can begin what an operator otherwise asks for.
 	enrolment := &apibackend.Enrolment{Logger: s.logs.With("component", "enrolment")}
-	s.trust = trust.NewServer(s.node, s.replica, func(ctx context.Context) error {
+	pools := &enroll.Pools{
+		Node: s.node, LAN: s.node.LAN, WAN: s.node.WAN, Certs: s.certs.RPC, ACL: cfg.ACL.Mode(), PlainGossip: !cfg.Gossip.VerifyIncoming,
+	}
+	linker := &enroll.Linker{Raft: s.replica, Node: s.node, Certs: s.certs.RPC, WAN: pools, Dial: s.node.Dial, Logger: enrolment.Logger}
+	linker.Replace = func(ctx context.Context) error {
 		_, err := enrolment.ReplaceCA(ctx)
 		return err
-	}, enrolment.Logger)
+	}
+	s.trust = &enroll.Duties{Pools: pools, DataDir: cfg.DataDir, Raft: s.replica, Linker: linker, Logger: enrolment.Logger}
 	if s.enforcer != nil {
 		s.copier = &aclcopy.Copier{
 			Datacenter: cfg.Datacenter, Config: s.enforcer.Config, Snapshot: s.node.State.Snapshot, Raft: s.replica, Primary: s.forwarder,
@@ -361,12 +368,25 @@ func (s *serverRole) startDuties() error {
 	s.background("comparison", s.comparison.Run)
 
 	if cfg.Enrolment.Step == enroll.Accepts { // its cluster is open anyway, and DNS must not wait
-		s.background("enrolment in place", func(ctx context.Context) { s.trust.LeadEnrolment(ctx, s.http.ForwardedHandler()) })
+		s.background("enrolment in place", func(ctx context.Context) { s.trust.LeadEnrolment(ctx, s.takeLeadership) })
 	} else if err := s.trust.Found(); err != nil {
 		return err
 	}
-	s.background("enrolment", func(ctx context.Context) { s.trust.Serve(ctx, s.enrolmentLayer, s.operator) })
+	hosts := &enroll.Server{Raft: s.replica, Node: s.node, Datacenter: s.trust.Pools, Keyring: s.operator.KeyringForLink, Logger: s.trust.Logger}
+	s.background("enrolment", func(ctx context.Context) { hosts.Serve(ctx, s.enrolmentLayer) })
 	s.background("revocations", func(ctx context.Context) { s.trust.WatchRevocations(ctx, s.recheckPeers) })
+	return nil
+}
+
+func (s *serverRole) takeLeadership(ctx context.Context) error {
+	c, err := s.selfClient("")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.TransferLeader(ctx, s.node.ID, ""); err != nil {
+		return fmt.Errorf("this server must lead, so run `muster operator raft transfer-leader -id %s`: %w", s.node.ID, err)
+	}
 	return nil
 }
 

@@ -10,13 +10,13 @@ import (
 
 	"muster/catalog/client"
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/agent/internal/dnsbackend"
-	"muster/cmd/internal/agent/internal/federation"
-	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/remoteexec"
 	"muster/cmd/internal/config"
+	"muster/consensus/certs"
+	"muster/consensus/enroll"
+	"muster/consensus/federation"
 	"muster/consensus/gossip"
 	"muster/consensus/overlay"
 )
@@ -35,17 +35,17 @@ func (a *Agent) Start() error {
 		return err
 	}
 	if a.host != nil {
-		a.background("renewal", a.host.Renewer.Run)
+		a.background("renewal", a.tags.Renewer.Run)
 	}
 	if a.host != nil && !a.copied {
-		a.background("refusals", func(ctx context.Context) { a.host.WatchRefusals(ctx, a.role.recheckPeers) })
+		a.background("refusals", a.watchRefusals)
 	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
 	if a.dns != nil && a.enforcer != nil {
 		a.background("dns access", func(ctx context.Context) { a.dnsSource.LogAccess(ctx, a.current) })
 	}
-	if a.certs != (certstore.Stores{}) {
+	if a.certs != (certs.Stores{}) {
 		a.background("certificate watch", func(ctx context.Context) { a.certs.WatchExpiry(ctx, a.logs.Logger, a.host != nil) })
 	}
 	a.background("brake watch", func(ctx context.Context) {
@@ -101,13 +101,27 @@ func (a *Agent) Start() error {
 	return nil
 }
 
+// watchRefusals reports why the servers refuse this host, until ctx ends. It takes a revoked host out of the cluster.
+func (a *Agent) watchRefusals(ctx context.Context) {
+	n := a.node
+	enroll.RefusalWatch{Renewer: a.tags.Renewer, KeyFile: a.config().TLS.RPC.KeyFile, Node: n, Refusal: n.Refusal}.Run(ctx)
+	if !n.Refusal.Revoked() {
+		return
+	}
+	n.Revoke(n.Refusal.Err())
+	a.role.recheckPeers()
+	if err := n.LeaveGossip(ctx, a.host.Logger); err != nil { // frees the name for a successor
+		a.host.Logger.Warn("cannot leave gossip", "error", err)
+	}
+}
+
 // awaitOwnNode returns true when this agent may register its node. If it finds that it is a copy, it ends the agent.
 func (a *Agent) awaitOwnNode(ctx context.Context) bool {
 	if a.host == nil {
 		return true
 	}
 	err := a.host.AwaitOwnNode(ctx, a.current)
-	if errors.Is(err, identity.ErrRestart) {
+	if errors.Is(err, enroll.ErrRestart) {
 		a.restart(*a.config())
 	} else if err != nil && ctx.Err() == nil {
 		a.fail(err)
@@ -162,7 +176,7 @@ func (a *Agent) startGossip() error {
 		})
 	}
 	if a.node.WAN != nil {
-		a.background("wan flood", func(ctx context.Context) { federation.FloodJoin(ctx, a.node, a.logs.Logger) })
+		a.background("wan flood", func(ctx context.Context) { federation.FloodJoin(ctx, a.node.LAN, a.node.WAN, a.node.ID, a.logs.Logger) })
 	}
 	a.background("tags", func(ctx context.Context) { a.tags.Publish(ctx, a.store, &a.syncState) })
 	return nil

@@ -5,17 +5,15 @@ import (
 	"runtime"
 
 	"muster/catalog/acl"
+	"muster/catalog/acl/auth"
 	"muster/catalog/client"
 	"muster/catalog/health"
 	"muster/catalog/local"
 	"muster/catalog/pkg/restartstate"
 	"muster/catalog/state"
-	"muster/cmd/internal/agent/internal/auth"
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/datadir"
-	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
@@ -60,17 +58,16 @@ func (a *Agent) build(cfg *config.Config) error {
 	if self.ID, err = datadir.NodeID(dir, cfg.NodeID, a.logs.Logger); err != nil {
 		return err
 	}
-	if err := identity.CopyError(cfg); err != nil {
+	if err := placeOf(cfg).CopyError(); err != nil && cfg.Enrolment.Renew {
 		if cfg.Server { // a copy would vote a second time
 			return err
 		}
 		a.copied = true
 		self.Refusal.Set(err, a.logs.With("component", "enrolment"))
 	}
-	if a.certs, err = certstore.Load(cfg); err != nil {
+	if a.certs, err = cfg.ListenerCerts().Load(a.logs.Logger); err != nil {
 		return err
 	}
-	a.certs.LogWarnings(a.logs.Logger)
 	self.Certs = a.certs.RPC
 
 	// The catalog, membership, and the connections to servers.
@@ -161,7 +158,7 @@ func (a *Agent) buildACL(cfg *config.Config) {
 
 // applier returns what commits this agent's own writes.
 func (a *Agent) applier() auth.Applier {
-	return auth.Applier{Node: a.node, Forwarder: a.forwarder, Enforcer: a.enforcer}
+	return auth.Applier{Node: a.config().NodeName, IsLeader: a.node.IsLeader, Commit: a.forwarder.Apply, Enforcer: a.enforcer}
 }
 
 // syncACLs returns the ACLs for the syncer, or nil if they are off.

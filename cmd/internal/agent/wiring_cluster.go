@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/admission"
@@ -15,10 +16,9 @@ import (
 	"muster/cmd/internal/agent/internal/autojoin"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
-	"muster/cmd/internal/agent/internal/federation"
-	"muster/cmd/internal/agent/internal/identity"
 	"muster/cmd/internal/config"
 	"muster/consensus/enroll"
+	"muster/consensus/federation"
 	"muster/consensus/gossip"
 	"muster/consensus/rpc"
 	"muster/consensus/transport"
@@ -66,8 +66,15 @@ func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) 
 	})
 
 	open := func(dc string) (*view.View, error) { return a.newView(cfg, dc) }
-	a.remoteViews = federation.NewViews(&federation.Directory{Node: a.node}, a.forwarder, datadir.Path(cfg.DataDir, viewDir), open, a.logs.Logger)
+	a.remoteViews = federation.NewViews(a.directory(), a.forwarder, datadir.Path(cfg.DataDir, viewDir), open, a.logs.Logger)
 	return a.buildHost(cfg)
+}
+
+func (a *Agent) directory() *federation.Directory {
+	return &federation.Directory{
+		Datacenter: a.config().Datacenter, Server: a.config().Server, WAN: a.node.WAN, Node: a.node,
+		MaxAge: func() time.Duration { return a.config().DNS.FailoverMaxAge },
+	}
 }
 
 // buildForwarder builds the RPC client for the servers.
@@ -95,8 +102,15 @@ func (a *Agent) buildHost(cfg *config.Config) (err error) {
 		Store: a.certs.RPC, CAFile: cfg.TLS.RPC.CAFile, CertFile: cfg.TLS.RPC.CertFile, Files: &a.reloadMu, Installed: a.role.recheckPeers,
 		Node: a.node, Dial: a.node.Dial, Logger: log,
 	})
-	a.host = &identity.Host{Node: a.node, Renewer: a.tags.Renewer, FormerAddr: a.opts.FormerAddr, Logger: log}
+	a.host = &enroll.Identity{
+		Place: placeOf(cfg), ID: a.node.ID, FormerAddr: a.opts.FormerAddr, LAN: a.node.LAN, Snapshot: a.node.Snapshot, Logger: log,
+	}
 	return err
+}
+
+func placeOf(cfg *config.Config) enroll.Place {
+	file := datadir.Path(cfg.DataDir, enroll.MachineFile)
+	return enroll.Place{Name: cfg.NodeName, Server: cfg.Server, Addr: cfg.AdvertiseAddr, MachineFile: file}
 }
 
 // viewDir, in the data directory, holds the saved copies of views.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/catalog"
 	"muster/catalog/pkg/decode"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
@@ -36,6 +37,28 @@ func (c *Config) HTTPSCerts() certs.Config { return c.withIdentity(c.TLS.HTTPS) 
 
 // DNSCerts returns the complete TLS settings of DNS over TLS, HTTPS and QUIC.
 func (c *Config) DNSCerts() certs.Config { return c.withIdentity(c.TLS.DNS) }
+
+// ListenerCerts returns the TLS settings of the listeners that are open.
+func (c *Config) ListenerCerts() certs.Listeners {
+	var https, dns certs.Config
+	if len(c.HTTPSListen()) > 0 {
+		https = c.HTTPSCerts()
+	}
+	if c.EncryptsDNS() {
+		dns = c.DNSCerts()
+	}
+	return certs.Listeners{c.RPCCerts(), https, dns}
+}
+
+// CheckDomain returns an error if a client would stop trusting its servers after a reload from old to next.
+func CheckDomain(old, next *Config) error {
+	if next.Server || !next.TLS.RPC.VerifyServerHostname || catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
+		return nil
+	}
+	return fmt.Errorf("domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
+		"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
+		certs.ServerName(old.Datacenter, old.DNS.Domain), certs.ServerName(next.Datacenter, next.DNS.Domain), old.DNS.Domain)
+}
 
 // Issuer returns the settings with which a server signs the certificates of enrolled hosts.
 func (c *Config) Issuer() enroll.Issuer {

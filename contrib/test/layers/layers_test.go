@@ -28,6 +28,8 @@ var layers = [][]string{
 	{"catalog/state", "catalog/client", "catalog/watch"},
 	// Copies and sources of the state.
 	{"catalog/admission", "catalog/archive", "catalog/local", "catalog/source", "catalog/timeline", "catalog/view"},
+	// ACLs as one agent applies them to all of these.
+	{"catalog/acl/auth"},
 	// Network protocols. Only the layers above connect them.
 	{"catalog/httpapi", "consensus", "dns", "probes"},
 	// Configuration and diagnostics, the agent, and programs.

@@ -14,7 +14,7 @@ import (
 type ACL struct {
 	// Resolver applies this agent's own configuration. It is nil on a client agent whose configuration disables ACLs.
 	// Only Servers, Config and Refused are used then.
-	Resolver Resolver
+	Resolver acl.Callers
 	// Servers judges a client agent's requests for the cluster's data. It is nil on servers.
 	Servers ServerRules
 	// AskServer looks a secret up at a server, for a client agent whose copy cannot decide. The error is Unavailable if
@@ -43,15 +43,6 @@ func (a *ACL) count(r Refusal) {
 	if a.Refused != nil {
 		a.Refused(r)
 	}
-}
-
-// Resolver maps secrets to callers. See [acl.Resolver.Resolve]. An agent that reaches no server applies its down policy.
-type Resolver interface {
-	Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error)
-	// ResolveHash resolves the token of a prepared query. Client agents have only its hash.
-	ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error)
-	// ResolveExpanded resolves a token that a server has returned.
-	ResolveExpanded(acl.ExpandedToken) (acl.Caller, error)
 }
 
 // Refusal describes a denied request, or a denied part of one.
@@ -96,7 +87,7 @@ func (r *Request) ReportOnly() bool {
 }
 
 // Resolver returns what resolves the tokens of the request. The dispatcher must have an ACL.
-func (r *Request) Resolver() Resolver {
+func (r *Request) Resolver() acl.Callers {
 	if r.auth.followsServers || !r.d.ACL.Configured() {
 		return r.d.ACL.Servers.Resolver(r.auth.mode)
 	}

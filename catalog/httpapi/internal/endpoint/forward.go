@@ -71,7 +71,7 @@ type Datacenters interface {
 	// Unavailable while the replica is missing.
 	Snapshot(dc string) (*state.Snapshot, error)
 	// Freshness describes that replica.
-	Freshness(dc string) ReplicaStatus
+	Freshness(dc string) catalog.ReplicaStatus
 
 	// The other methods are called only on servers.
 
@@ -95,7 +95,9 @@ func (OnlyDatacenter) Snapshot(dc string) (*state.Snapshot, error) {
 }
 
 // Freshness implements [Datacenters].
-func (OnlyDatacenter) Freshness(string) ReplicaStatus { return ReplicaStatus{KnownLeader: true} }
+func (OnlyDatacenter) Freshness(string) catalog.ReplicaStatus {
+	return catalog.ReplicaStatus{KnownLeader: true}
+}
 
 // Proxy implements [Datacenters].
 func (OnlyDatacenter) Proxy(string) (http.Handler, bool) { return nil, false }
@@ -108,16 +110,6 @@ func (o OnlyDatacenter) Remove(_ context.Context, dc string) error {
 
 // Coordinates implements [Datacenters].
 func (OnlyDatacenter) Coordinates() []api.CoordinateDatacenter { return nil }
-
-// ReplicaStatus describes an agent's replica of another datacenter's catalog.
-type ReplicaStatus struct {
-	Age            time.Duration // since it was last known to be current
-	KnownLeader    bool          // that datacenter is believed to have a leader
-	Missing        bool          // nothing has been received yet
-	Old            bool          // Age exceeds failover_max_age
-	FailoverStatus catalog.FailoverStatus
-	Reason         string // why that datacenter took itself out of failover
-}
 
 // hop is where a request is served. A request is only ever forwarded to a greater hop, so it cannot loop even if agents
 // disagree about each other's roles.

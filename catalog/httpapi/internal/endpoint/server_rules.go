@@ -11,7 +11,7 @@ type ServerRules interface {
 	// Mode returns the agent's own mode under the one that its servers have announced last; see [acl.Mode.Under].
 	Mode() acl.Mode
 	// Resolver returns the resolver with the default policy of a mode.
-	Resolver(acl.Mode) Resolver
+	Resolver(acl.Mode) acl.Callers
 	// Known is open while the agent has a saved catalog, but has never learnt its servers' mode. Mode denies by default
 	// meanwhile.
 	Known() <-chan struct{}

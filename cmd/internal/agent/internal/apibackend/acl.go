@@ -5,9 +5,9 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/acl"
+	"muster/catalog/acl/auth"
 	"muster/catalog/httpapi"
 	"muster/catalog/local"
-	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/consensus/rpc"

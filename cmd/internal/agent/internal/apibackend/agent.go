@@ -14,6 +14,7 @@ import (
 	"muster/catalog/httpapi"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/enroll"
+	"muster/consensus/federation"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
@@ -105,7 +106,7 @@ func apiMember(m *gossip.Member) api.AgentMember {
 		if h := m.Tags[leader.TagLineage]; strings.Contains(h, ".") { // otherwise the server is still loading its data
 			tags[leader.TagLineage] = h
 		}
-		if _, port, err := net.SplitHostPort(m.Tags[cluster.TagWAN]); err == nil {
+		if _, port, err := net.SplitHostPort(m.Tags[federation.TagWAN]); err == nil {
 			tags["wan_join_port"] = port
 		}
 	}

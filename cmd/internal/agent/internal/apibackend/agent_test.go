@@ -4,13 +4,13 @@ import (
 	"net/netip"
 	"testing"
 
-	"muster/cmd/internal/agent/internal/cluster"
+	"muster/consensus/federation"
 	"muster/consensus/gossip"
 )
 
 // A server's WAN gossip port shows in its tags, as in Consul.
 func TestMemberHasWANPortTag(t *testing.T) {
-	m := gossip.Member{Server: true, RPC: netip.MustParseAddrPort("10.0.0.1:8300"), Tags: map[string]string{cluster.TagWAN: "[2001:db8::1]:8402"}}
+	m := gossip.Member{Server: true, RPC: netip.MustParseAddrPort("10.0.0.1:8300"), Tags: map[string]string{federation.TagWAN: "[2001:db8::1]:8402"}}
 	if got := apiMember(&m).Tags["wan_join_port"]; got != "8402" {
 		t.Errorf("port %q", got)
 	}

@@ -17,7 +17,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/state"
-	"muster/cmd/internal/agent/internal/certstore"
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
@@ -137,7 +136,7 @@ func (s *Self) certError() error {
 	case !s.Config().Server && s.IsServed(): // servers without verify_incoming do not ask for the certificate
 		return nil
 	}
-	return certstore.ServerPortError(s.Certs, s.Config().Enrolment.Renew)
+	return certs.ServerPortError(s.Certs, s.Config().Enrolment.Renew)
 }
 
 // gossipError returns an error if this agent's gossip keys keep it out of the cluster. The others then see it as failed,

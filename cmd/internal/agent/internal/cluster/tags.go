@@ -13,6 +13,7 @@ import (
 	"muster/catalog/local"
 	"muster/catalog/pkg/notify"
 	"muster/consensus/enroll"
+	"muster/consensus/federation"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 )
@@ -24,8 +25,6 @@ const (
 	// tagDatacenters lists the remote datacenters that a server knows, separated by spaces. It is for clients, which
 	// are not in the WAN pool.
 	tagDatacenters = "datacenters"
-	// TagWAN is a server's WAN gossip address as host:port. It is absent if the server is not in the WAN pool.
-	TagWAN = "wan"
 )
 
 // maxDatacentersTag limits the length of that tag, because all tags must fit in one packet.
@@ -123,7 +122,7 @@ func (tg *Tags) current(inSync bool) map[string]string {
 		t[enroll.Tag] = strconv.FormatUint(generation, 10)
 	}
 	if tg.Node.WAN != nil {
-		t[TagWAN] = tg.Node.WAN.Addr().String()
+		t[federation.TagWAN] = tg.Node.WAN.Addr().String()
 		if others := tg.joinDatacenters(tg.Node.Datacenters()[1:]); others != "" {
 			t[tagDatacenters] = others
 		}

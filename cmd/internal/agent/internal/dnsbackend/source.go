@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"muster/catalog"
+	"muster/catalog/acl/auth"
 	"muster/catalog/state"
 	"muster/catalog/zonekeys"
-	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
-	"muster/cmd/internal/agent/internal/federation"
+	"muster/consensus/federation"
 	"muster/dns/dnssec"
 	"muster/dns/resolve"
 )
@@ -22,12 +23,25 @@ type Source struct {
 	log      *slog.Logger
 	remote   resolve.Datacenters
 
-	keys atomic.Pointer[loadedKeys] // caches the parsed zone keys
+	keys   atomic.Pointer[loadedKeys] // caches the parsed zone keys
+	access atomic.Pointer[loadedAccess]
 }
 
 // NewSource returns the source for an agent. enforcer is nil if ACLs are off.
 func NewSource(node *cluster.Node, enforcer *auth.Enforcer, views *federation.Views, log *slog.Logger) *Source {
-	return &Source{node: node, enforcer: enforcer, log: log, remote: views}
+	return &Source{node: node, enforcer: enforcer, log: log, remote: datacenters{views}}
+}
+
+// datacenters implements [resolve.Datacenters].
+type datacenters struct{ *federation.Views }
+
+func (d datacenters) DNSView(dc string) (resolve.View, bool) {
+	v, known := d.Find(dc)
+	if v == nil {
+		return resolve.View{}, known
+	}
+	s := v.Status()
+	return resolve.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: d.OutOfFailover(dc, v)}, true
 }
 
 // View implements resolve.Source. It is on the hot path and must not allocate.
@@ -38,12 +52,43 @@ func (s *Source) View() resolve.View {
 	}
 	v.Serial, v.HasSerial = s.node.FeedSerial()
 	if s.enforcer != nil && v.Ready { // before that, the tokens may be missing
-		v.Access = s.enforcer.DNSAccess(v.Snapshot, v.Age)
+		v.Access = s.accessOf(s.enforcer.DNSReader(v.Snapshot, v.Age))
 	}
 	if v.Ready {
 		v.Signing = s.signing(v.Snapshot)
 	}
 	return v
+}
+
+type loadedAccess struct {
+	reader *auth.Reader
+	access *resolve.Access
+}
+
+// accessOf returns the same pointer for as long as it gets the same reader.
+func (s *Source) accessOf(r *auth.Reader) *resolve.Access {
+	if r == nil {
+		return nil
+	}
+	last := s.access.Load()
+	if last == nil || last.reader != r {
+		last = &loadedAccess{r, resolve.NewAccess(r.Who, r.Err)}
+		last.access.Captured = s.captured
+		s.access.Store(last)
+	}
+	return last.access
+}
+
+// captured returns what a prepared query may read with its own token, or nil if it has none.
+func (s *Source) captured(q *catalog.PreparedQuery) *resolve.Access {
+	hash := q.Captured()
+	if hash == nil {
+		return nil
+	}
+	r, expires := s.enforcer.QueryReader(*hash)
+	own := resolve.NewAccess(r.Who, r.Err)
+	own.Expires = expires
+	return own
 }
 
 type loadedKeys struct {

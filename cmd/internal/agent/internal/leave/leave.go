@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl/auth"
 	"muster/catalog/command"
 	"muster/catalog/local"
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/agent/internal/auth"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus"
 	"muster/consensus/leader"

@@ -20,7 +20,7 @@ import (
 func newTestViews(t *testing.T, broken *bool) (views *Views, logged *bytes.Buffer) {
 	logged = new(bytes.Buffer)
 	return &Views{
-		own: "DC1", followers: map[string]*follower{}, failed: map[string]bool{},
+		Directory: &Directory{Datacenter: "DC1"}, followers: map[string]*follower{}, failed: map[string]bool{},
 		open: func(dc string) (*view.View, error) {
 			if *broken {
 				return nil, errors.New("the disk is broken")
@@ -45,7 +45,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 			views.follow(ctx, dc)
 		}
 	}
-	if _, known := views.find("dc5"); !known {
+	if _, known := views.Find("dc5"); !known {
 		t.Error("a datacenter is reported as unknown before the first attempt to follow it")
 	}
 	for range 3 {
@@ -53,7 +53,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 			follow(fmt.Sprintf("dc%d", i))
 		}
 	}
-	if _, known := views.find("dc5"); known {
+	if _, known := views.Find("dc5"); known {
 		t.Error("a datacenter that is not followed is known")
 	}
 	if lines := strings.Count(logged.String(), "\n"); lines != maxViews || len(views.failed) != maxViews || len(views.followers) > 0 {
@@ -61,7 +61,7 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 	}
 	broken = false
 	follow("dc1", "DC2", "dc2", "../dc3")
-	if v, known := views.find("Dc2"); len(views.followers) != 1 || v == nil || !known {
+	if v, known := views.Find("Dc2"); len(views.followers) != 1 || v == nil || !known {
 		t.Error("one is followed when it can be, once; the own one never")
 	}
 	cancel()

@@ -11,7 +11,6 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
-	"muster/dns/resolve"
 )
 
 func aclID(n int) string { return fmt.Sprintf("10000000-0000-4000-8000-%012d", n) }
@@ -29,18 +28,17 @@ func token(n, policy int, expires *time.Time) *command.ChangeACL {
 	}}}
 }
 
-// DNSAccess follows each change, and returns the same pointer while the permissions are unchanged.
-func TestDNSAccess(t *testing.T) {
+// DNSReader follows each change, and returns the same pointer while the permissions are unchanged.
+func TestDNSReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := state.New()
 		log := slog.New(slog.DiscardHandler)
-		x := &Enforcer{
-			resolver: acl.NewResolver("dc1", acl.Deny), settings: acl.DefaultConfig(), tokens: newTokenStore(acl.AgentTokens{}, "", log), log: log,
-			client: true,
-		}
+		settings := acl.DefaultConfig()
+		settings.DefaultPolicy = "deny"
+		x := NewEnforcer(Config{ACL: settings, Datacenter: "dc1", Client: true, Logger: log})
 		x.settings.DownPolicy = "deny"
 		tomorrow := time.Now().Add(24 * time.Hour)
-		var last *resolve.Access
+		var last *Reader
 		for _, step := range []struct {
 			name    string
 			do      command.Command
@@ -70,18 +68,18 @@ func TestDNSAccess(t *testing.T) {
 				}
 			}
 			if step.secrets != nil {
-				x.tokens.configure(*step.secrets)
+				x.ConfigureTokens(*step.secrets)
 			}
 			time.Sleep(step.wait)
-			access := x.DNSAccess(state.Snapshot(), step.age)
-			got := x.dns.last.Load().who.AccessorID
-			if err := x.dns.last.Load().err; err != nil {
+			access := x.DNSReader(state.Snapshot(), step.age)
+			got := x.dns.last.Load().Who.AccessorID
+			if err := x.dns.last.Load().Err; err != nil {
 				got = err.Error()
 			}
 			if got != step.want || (access != last) != step.changes {
 				t.Errorf("%s: %s, changed %t; want %s, %t", step.name, got, access != last, step.want, step.changes)
 			}
-			if n := testing.AllocsPerRun(10, func() { x.DNSAccess(state.Snapshot(), step.age) }); n > 0 {
+			if n := testing.AllocsPerRun(10, func() { x.DNSReader(state.Snapshot(), step.age) }); n > 0 {
 				t.Errorf("%s: %v allocations", step.name, n)
 			}
 			last = access

@@ -1,4 +1,4 @@
-package certstore
+package certs
 
 import (
 	"bytes"

@@ -23,17 +23,14 @@ import (
 const tokensFile = "acl-tokens.json"
 
 // Tokens returns the agent's own tokens.
-func (x *Enforcer) Tokens() acl.AgentTokens { return *x.tokens.current() }
-
-// SetToken replaces the agent's token of one kind, and saves it if token persistence is enabled.
-func (x *Enforcer) SetToken(kind, secret string) error { return x.tokens.replace(kind, secret) }
+func (x *Enforcer) Tokens() acl.AgentTokens { return *x.current() }
 
 // AdoptTokens saves the tokens of another agent, by kind. Tokens that this agent has saved itself stay.
 func (x *Enforcer) AdoptTokens(tokens map[string]string) error {
 	for kind, secret := range tokens {
 		name, err := new(acl.AgentTokens).Set(kind, secret)
-		if err == nil && secret != "" && !x.tokens.saved(name) {
-			err = x.tokens.replace(kind, secret)
+		if err == nil && secret != "" && !x.saved(name) {
+			err = x.SetToken(kind, secret)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", tokensFile, err)
@@ -42,12 +39,9 @@ func (x *Enforcer) AdoptTokens(tokens map[string]string) error {
 	return nil
 }
 
-// ConfigureTokens applies the tokens of a reloaded configuration. Saved tokens still override them.
-func (x *Enforcer) ConfigureTokens(tokens acl.AgentTokens) { x.tokens.configure(tokens) }
-
 // Secret returns the token for the agent's own requests. dc names a remote datacenter, or is empty for the local one.
 func (x *Enforcer) Secret(dc string) string {
-	t := x.tokens.current()
+	t := x.current()
 	if dc != "" && t.Replication != "" {
 		return string(t.Replication)
 	}
@@ -87,7 +81,7 @@ func newTokenStore(configured acl.AgentTokens, file string, log *slog.Logger) *t
 			atomicfile.GiveUp(log, file, "the tokens that were set with muster acl set-agent-token; set them again", err)
 		}
 	}
-	t.configure(configured)
+	t.ConfigureTokens(configured)
 	return t
 }
 
@@ -100,8 +94,8 @@ func (t *tokenStore) saved(name string) bool {
 	return t.set[name] != ""
 }
 
-// configure applies the tokens of a configuration. Tokens saved in the file still override them.
-func (t *tokenStore) configure(configured acl.AgentTokens) {
+// ConfigureTokens applies the tokens of a configuration. Tokens saved in the file still override them.
+func (t *tokenStore) ConfigureTokens(configured acl.AgentTokens) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.file == "" {
@@ -116,9 +110,9 @@ func (t *tokenStore) configure(configured acl.AgentTokens) {
 	t.active.Store(&next)
 }
 
-// replace sets the token of one kind; see [acl.AgentTokens.Set]. After an empty secret, the next restart uses the
-// configured token again.
-func (t *tokenStore) replace(kind, secret string) error {
+// SetToken sets the token of one kind, and saves it if there is a file; see [acl.AgentTokens.Set]. After an empty
+// secret, the next restart uses the configured token again.
+func (t *tokenStore) SetToken(kind, secret string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := *t.current()
@@ -157,7 +151,7 @@ var dnsNeeds = []need{{acl.Node, acl.Read, ""}, {acl.Service, acl.Read, ""}}
 // permissions, expiry and errors. It also lists the registrations that ACLs refuse. `muster doctor` evaluates the
 // result.
 func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal) map[string]string {
-	out, tables, secrets := map[string]string{}, s.ACL(), x.tokens.current()
+	out, tables, secrets := map[string]string{}, s.ACL(), x.current()
 	add := func(kind string, who acl.Caller, err error, needs ...need) {
 		if err != nil {
 			out[kind+"_error"] = err.Error()
@@ -176,13 +170,13 @@ func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal
 	}
 	who, err := x.dnsCaller(tables, secrets.ForDNS(), downRule{useTables: true})
 	add("dns", who, err, dnsNeeds...)
-	who, err = x.resolver.Resolve(tables, secrets.ForAgent(), time.Now())
+	who, err = x.Resolver.Resolve(tables, secrets.ForAgent(), time.Now())
 	add("agent", who, err, need{acl.Node, acl.Write, node})
 	for kind, secret := range map[string]acl.Secret{
 		"default": secrets.Default, "config_file_service_registration": secrets.ConfigFileServiceRegistration,
 	} {
 		if secret != "" {
-			who, err = x.resolver.Resolve(tables, string(secret), time.Now())
+			who, err = x.Resolver.Resolve(tables, string(secret), time.Now())
 			add(kind, who, err)
 		}
 	}
@@ -200,7 +194,7 @@ func (x *Enforcer) Stats(s *state.Snapshot, node string, refused []local.Refusal
 // any more. tokens is by service ID.
 func (x *Enforcer) NoteGoneTokens(stats map[string]string, s *state.Snapshot, node string, tokens map[string]string) {
 	for id, secret := range tokens {
-		if _, err := x.resolver.Resolve(s.ACL(), secret, time.Now()); err != nil && s.Instance(node, id) != nil {
+		if _, err := x.Resolver.Resolve(s.ACL(), secret, time.Now()); err != nil && s.Instance(node, id) != nil {
 			stats["gone token of "+id] = err.Error()
 		}
 	}

@@ -1,5 +1,4 @@
-// Package certstore loads the certificates of the agent's listeners, and warns before they expire.
-package certstore
+package certs
 
 import (
 	"cmp"
@@ -8,71 +7,54 @@ import (
 	"log/slog"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/config"
-	"muster/consensus/certs"
 )
 
 // Stores holds the certificates of each listener. A nil store means plaintext.
-type Stores struct{ RPC, HTTPS, DNS *certs.Store }
+type Stores struct{ RPC, HTTPS, DNS *Store }
 
-// all returns the stores in the order of tlsListeners.
-func (s Stores) all() []*certs.Store { return []*certs.Store{s.RPC, s.HTTPS, s.DNS} }
+// Listeners has the settings of the server port, of HTTPS and of DNS, in this order.
+type Listeners [3]Config
 
-// tlsListeners are the listeners that can have certificates, in the order of [Stores.all].
-var tlsListeners = []struct {
-	name string
-	open func(*config.Config) bool
-	cfg  func(*config.Config) certs.Config
-}{
-	{"the server port", func(*config.Config) bool { return true }, (*config.Config).RPCCerts},
-	{"https", func(c *config.Config) bool { return len(c.HTTPSListen()) > 0 }, (*config.Config).HTTPSCerts},
-	{"dns", (*config.Config).EncryptsDNS, (*config.Config).DNSCerts},
-}
+var listenerNames = [...]string{"the server port", "https", "dns"}
 
-// Load reads the certificates of all listeners.
-func Load(cfg *config.Config) (Stores, error) {
-	stores := make([]*certs.Store, len(tlsListeners))
-	for i, d := range tlsListeners {
-		c := d.cfg(cfg)
-		if !c.On() || !d.open(cfg) {
+func (s Stores) all() []*Store { return []*Store{s.RPC, s.HTTPS, s.DNS} }
+
+// Load reads the certificates of the listeners that use TLS, and logs what is unusual about them.
+func (l Listeners) Load(log *slog.Logger) (_ Stores, err error) {
+	var stores [len(l)]*Store
+	for i, cfg := range l {
+		if !cfg.On() {
 			continue
 		}
-		var err error
-		if stores[i], err = certs.New(c); err != nil {
-			return Stores{}, fmt.Errorf("tls of %s: %w", d.name, err)
+		if stores[i], err = New(cfg); err != nil {
+			return Stores{}, fmt.Errorf("tls of %s: %w", listenerNames[i], err)
+		}
+		for _, w := range stores[i].Warnings() {
+			log.Warn("certificates", "of", listenerNames[i], "warning", w)
 		}
 	}
 	return Stores{stores[0], stores[1], stores[2]}, nil
 }
 
-// LogWarnings logs what is unusual about the loaded certificates.
-func (s Stores) LogWarnings(log *slog.Logger) {
-	for i, store := range s.all() {
-		if store == nil {
-			continue
-		}
-		for _, w := range store.Warnings() {
-			log.Warn("certificates", "of", tlsListeners[i].name, "warning", w)
-		}
-	}
+// Check returns the error that Load would return.
+func (l Listeners) Check() error {
+	_, err := l.Load(slog.New(slog.DiscardHandler))
+	return err
 }
 
 // Prepare reads the certificates of a new configuration. They take effect when the returned changes are committed.
-func (s Stores) Prepare(next *config.Config, log *slog.Logger) ([]*certs.Change, error) {
-	var changes []*certs.Change
+func (s Stores) Prepare(next Listeners, log *slog.Logger) (changes []*Change, _ error) {
 	for i, store := range s.all() {
 		if store == nil {
 			continue
 		}
-		d := tlsListeners[i]
-		change, err := store.Prepare(d.cfg(next))
+		change, err := store.Prepare(next[i])
 		if err != nil {
-			return nil, fmt.Errorf("tls of %s: %w", d.name, err)
+			return nil, fmt.Errorf("tls of %s: %w", listenerNames[i], err)
 		}
 		for _, w := range change.Warnings() {
-			log.Warn("certificates", "of", d.name, "warning", w)
+			log.Warn("certificates", "of", listenerNames[i], "warning", w)
 		}
 		changes = append(changes, change)
 	}
@@ -86,14 +68,14 @@ const expiryWarning = 30 * 24 * time.Hour
 // WatchExpiry logs certificates that expire soon, have expired or are not valid yet, until ctx ends. enrolled means that the agent
 // renews the certificate of the server port.
 func (s Stores) WatchExpiry(ctx context.Context, log *slog.Logger, enrolled bool) {
-	notices := make([]expiryNotice, len(tlsListeners))
+	notices := make([]expiryNotice, len(listenerNames))
 	if enrolled {
 		notices[0].hint = enrolledHint
 	}
 	for ctx.Err() == nil {
 		for i, store := range s.all() {
 			if store != nil {
-				notices[i].log(log, tlsListeners[i].name, store.Start(), store.Expiry(), time.Now())
+				notices[i].log(log, listenerNames[i], store.Start(), store.Expiry(), time.Now())
 			}
 		}
 		_ = wait.Sleep(ctx, 10*time.Second)
@@ -134,7 +116,7 @@ const (
 )
 
 // ServerPortError returns an error with a remedy if the certificate of the server port is outside its time.
-func ServerPortError(c *certs.Store, enrolled bool) error {
+func ServerPortError(c *Store, enrolled bool) error {
 	hint := renewHint
 	if enrolled {
 		hint = enrolledHint
@@ -146,14 +128,4 @@ func ServerPortError(c *certs.Store, enrolled bool) error {
 		return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
 	}
 	return nil
-}
-
-// CheckDomain returns an error if a client would stop trusting its servers after a reload from old to next.
-func CheckDomain(old, next *config.Config) error {
-	if next.Server || !next.TLS.RPC.VerifyServerHostname || catalog.EqualFold(old.DNS.Domain, next.DNS.Domain) {
-		return nil
-	}
-	return fmt.Errorf("domain: this agent only trusts servers with a certificate for %s, because of verify_server_hostname. "+
-		"If the certificate of every server also has the name %s, restart this agent; otherwise set domain back to %q",
-		certs.ServerName(old.Datacenter, old.DNS.Domain), certs.ServerName(next.Datacenter, next.DNS.Domain), old.DNS.Domain)
 }

@@ -10,18 +10,17 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/httpapi"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
 	"muster/consensus/rpc"
-	"muster/dns/resolve"
 )
 
 // Views keeps a view of the catalog of every remote datacenter. A view is opened when the datacenter is first seen and
@@ -29,11 +28,10 @@ import (
 type Views struct {
 	*Directory
 	forwarder *rpc.Forwarder
-	own       string
 	saved     []string // datacenters with a copy on disk from an earlier run; followed until the list is complete
 	open      func(dc string) (*view.View, error)
 	log       *slog.Logger
-	standings standings
+	standings atomic.Pointer[catalog.Standings] // only Run sets it
 
 	mu        sync.Mutex
 	wasReady  bool                 // ready has been true
@@ -50,23 +48,22 @@ type follower struct {
 
 // NewViews returns views that Run opens with open. savedDir holds the copies saved by an earlier run, and may be empty.
 func NewViews(dir *Directory, forwarder *rpc.Forwarder, savedDir string, open func(dc string) (*view.View, error), log *slog.Logger) *Views {
-	cfg := dir.Node.Config()
-	vs := &Views{Directory: dir, forwarder: forwarder, own: cfg.Datacenter, open: open, log: log, followers: map[string]*follower{}, failed: map[string]bool{}}
-	if !cfg.Server { // a server has the list in its raft log
-		vs.saved = savedViews(savedDir, vs.own)
+	vs := &Views{Directory: dir, forwarder: forwarder, open: open, log: log, followers: map[string]*follower{}, failed: map[string]bool{}}
+	if !dir.Server { // a server has the list in its raft log
+		vs.saved = savedViews(savedDir, vs.Datacenter)
 	}
-	var loading []resolve.Standing
+	var loading []catalog.Standing
 	for _, dc := range vs.saved {
-		loading = append(loading, resolve.Standing{Name: dc, Missing: true})
+		loading = append(loading, catalog.Standing{Name: dc, Missing: true})
 	}
-	vs.standings.set(loading, true)
+	vs.setStandings(loading, true)
 	return vs
 }
 
 // ready reports whether the list of datacenters is reliable. Until that has been so once, no datacenter is reported as
 // nonexistent.
 func (vs *Views) ready() bool {
-	if vs.Node.Config().Server {
+	if vs.Server {
 		return vs.Node.Ready()
 	}
 	return vs.Node.IsCurrent()
@@ -96,8 +93,8 @@ const (
 func (vs *Views) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var joined <-chan struct{}
-		if vs.Node.WAN != nil {
-			joined = vs.Node.WAN.Changed()
+		if vs.WAN != nil {
+			joined = vs.WAN.Changed()
 		}
 		ready := vs.ready() // before the list, or a stale list could count as reliable
 		names, all := vs.remotes()
@@ -168,7 +165,7 @@ func (vs *Views) admit(names []string, ready bool) (admitted []string) {
 	for _, dc := range names {
 		dc = catalog.Fold(dc)
 		switch {
-		case dc == catalog.Fold(vs.own), vs.followers[dc] != nil, catalog.ValidServiceName(dc) != nil:
+		case dc == catalog.Fold(vs.Datacenter), vs.followers[dc] != nil, catalog.ValidServiceName(dc) != nil:
 		case len(vs.followers)+len(vs.failed) >= maxViews && !vs.failed[dc]:
 		default:
 			vs.followers[dc] = &follower{}
@@ -201,12 +198,12 @@ func (vs *Views) retain(keep []string) {
 
 // View returns the view of a datacenter, if the datacenter is known and its saved copy is loaded.
 func (vs *Views) View(dc string) (*view.View, bool) {
-	v, _ := vs.find(dc)
+	v, _ := vs.Find(dc)
 	return v, v != nil
 }
 
-// find returns the view of a datacenter, or nil if it has none yet, and whether the datacenter may exist.
-func (vs *Views) find(dc string) (v *view.View, known bool) {
+// Find returns the view of a datacenter, or nil if it has none yet, and whether the datacenter may exist.
+func (vs *Views) Find(dc string) (v *view.View, known bool) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	f := vs.followers[catalog.Fold(dc)]
@@ -219,7 +216,7 @@ func (vs *Views) find(dc string) (v *view.View, known bool) {
 // Snapshot returns a remote datacenter's catalog for prepared queries over HTTP. It returns the data regardless of its
 // age, because the agent has nothing newer.
 func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
-	v, known := vs.find(dc)
+	v, known := vs.Find(dc)
 	switch {
 	case !known:
 		return nil, catalog.Errorf(catalog.NotFound, "no datacenter %q", dc)
@@ -229,28 +226,18 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 	return v.State().Snapshot(), nil
 }
 
-// DNSView returns what DNS answers from for a remote datacenter, and whether the datacenter may exist.
-func (vs *Views) DNSView(dc string) (resolve.View, bool) {
-	v, known := vs.find(dc)
-	if v == nil {
-		return resolve.View{}, known
-	}
-	s := v.Status()
-	return resolve.View{Snapshot: v.State().Snapshot(), Ready: s.Ready, Age: s.Age, Stopped: vs.outOfFailover(dc, v)}, true
-}
-
 // Freshness describes the age and usability of this agent's copy of a remote datacenter.
-func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
+func (vs *Views) Freshness(dc string) catalog.ReplicaStatus {
 	v, _ := vs.View(dc)
 	if v == nil {
-		return httpapi.ReplicaStatus{Missing: true}
+		return catalog.ReplicaStatus{Missing: true}
 	}
 	s := v.Status()
-	c := httpapi.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.Node.Config().DNS.FailoverMaxAge}
+	c := catalog.ReplicaStatus{Age: s.Age, Missing: !s.Ready, Old: s.Age > vs.MaxAge()}
 	c.KnownLeader = s.Connected && s.Leader != "" && !c.Old // a client's server keeps reporting the last known leader
 	c.Reason, _ = v.Datacenters().StoppedFor(dc)
 	switch {
-	case vs.outOfFailover(dc, v):
+	case vs.OutOfFailover(dc, v):
 		c.FailoverStatus = catalog.FailoverStopped
 	case c.Old:
 		c.FailoverStatus = catalog.FailoverLost
@@ -258,8 +245,8 @@ func (vs *Views) Freshness(dc string) httpapi.ReplicaStatus {
 	return c
 }
 
-// outOfFailover reports whether a datacenter is excluded from failover, either here or by its own operator.
-func (vs *Views) outOfFailover(dc string, v *view.View) bool {
+// OutOfFailover reports whether a datacenter is excluded from failover, either here or by its own operator.
+func (vs *Views) OutOfFailover(dc string, v *view.View) bool {
 	_, byItself := v.Datacenters().StoppedFor(dc)
 	_, here := vs.Node.Replicated().StoppedFor(dc)
 	return byItself || here
@@ -267,7 +254,7 @@ func (vs *Views) outOfFailover(dc string, v *view.View) bool {
 
 // ForLeader returns what the leader needs to track remote datacenters, or nil if this server is not in the WAN pool.
 func (vs *Views) ForLeader() leader.WAN {
-	if vs.Node.WAN == nil {
+	if vs.WAN == nil {
 		return nil
 	}
 	return leaderWAN{vs}
@@ -277,11 +264,9 @@ func (vs *Views) ForLeader() leader.WAN {
 type leaderWAN struct{ *Views }
 
 func (w leaderWAN) Members() ([]gossip.Member, <-chan struct{}) {
-	changed := w.Node.WAN.Changed() // before the read, so that no change is missed
-	return w.Node.WAN.MembersAndPruned(), changed
+	changed := w.WAN.Changed() // before the read, so that no change is missed
+	return w.WAN.MembersAndPruned(), changed
 }
-
-func (w leaderWAN) Distances() map[string]time.Duration { return w.distances() }
 
 func (w leaderWAN) Greet(ctx context.Context, dc, addr string) (leader.Greeting, error) {
 	return w.forwarder.Peek(ctx, dc, addr)
@@ -298,7 +283,7 @@ func (w leaderWAN) Held(dc string) catalog.Lineage {
 // Proxy returns a handler that forwards requests to a remote datacenter, and whether the datacenter may exist.
 func (vs *Views) Proxy(dc string) (http.Handler, bool) {
 	dc = catalog.Fold(dc)
-	if _, known := vs.find(dc); !known && len(vs.Servers(dc)) == 0 {
+	if _, known := vs.Find(dc); !known && len(vs.Servers(dc)) == 0 {
 		return nil, false
 	}
 	return vs.forwarder.ProxyTo(dc, func() []string { return vs.Servers(dc) }), true
@@ -307,7 +292,7 @@ func (vs *Views) Proxy(dc string) (http.Handler, bool) {
 // checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the
 // same datacenter name.
 func (vs *Views) checkFeedServer(dc, server string) {
-	if d := vs.Node.Replicated().Find(dc); vs.Node.WAN != nil && d != nil && len(d.Others) > 0 &&
+	if d := vs.Node.Replicated().Find(dc); vs.WAN != nil && d != nil && len(d.Others) > 0 &&
 		slices.Contains(vs.Node.RemoteServers(dc), server) && !slices.Contains(vs.Servers(dc), server) {
 		vs.forwarder.Refollow(dc)
 	}
@@ -319,17 +304,17 @@ const removeTimeout = 3 * time.Second
 // Remove forces all servers of a datacenter to leave. None of them may be alive. If gossip has already forgotten some
 // of them, it deletes the datacenter from the replicated list instead.
 func (vs *Views) Remove(ctx context.Context, dc string) error {
-	if vs.Node.WAN == nil {
+	if vs.WAN == nil {
 		return catalog.Errorf(catalog.Invalid, "this agent is in no WAN pool: ask a server that has a serf_wan port")
 	}
-	for _, m := range vs.Node.WAN.Members() {
+	for _, m := range vs.WAN.Members() {
 		if !catalog.EqualFold(m.Datacenter, dc) || m.Status == gossip.Left {
 			continue
 		}
 		if m.Status != gossip.Failed && !m.Remembered {
 			return catalog.Errorf(catalog.Conflict, "%s is alive: stop the servers of %s first", m.Name, dc)
 		}
-		if err := vs.Node.WAN.ForceLeave(m.Name, true); err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
+		if err := vs.WAN.ForceLeave(m.Name, true); err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
 			return err
 		}
 	}

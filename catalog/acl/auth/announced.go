@@ -8,13 +8,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"muster/catalog/acl"
-	"muster/catalog/httpapi"
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
-	"muster/cmd/internal/agent/internal/datadir"
 )
 
 // modeFile, in the data directory, stores the ACL mode that the servers announced. After a restart it protects the
@@ -33,7 +30,7 @@ type Announced struct {
 	own         acl.Mode
 	file        string // empty: the mode is not saved
 	log         *slog.Logger
-	allow, deny *clientResolver
+	allow, deny *callers
 	servers     atomic.Pointer[acl.Mode]
 	known       chan struct{}
 	setKnown    func()
@@ -47,9 +44,9 @@ type Announced struct {
 // client's own ACLs are off.
 func NewAnnounced(cfg Config, enforcer *Enforcer) *Announced {
 	x := &Announced{
-		own: cfg.ACL.Mode(), file: datadir.Path(cfg.DataDir, modeFile), log: cfg.Logger, known: make(chan struct{}),
-		allow: &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Write), acl.Mode{Enabled: true}, enforcer},
-		deny:  &clientResolver{acl.NewResolver(cfg.Datacenter, acl.Deny), strictest, enforcer},
+		own: cfg.ACL.Mode(), file: cfg.path(modeFile), log: cfg.Logger, known: make(chan struct{}),
+		allow: &callers{acl.NewResolver(cfg.Datacenter, acl.Write), acl.Mode{Enabled: true}, enforcer},
+		deny:  &callers{acl.NewResolver(cfg.Datacenter, acl.Deny), strictest, enforcer},
 	}
 	if enforcer != nil {
 		enforcer.announced = x
@@ -133,9 +130,9 @@ func (x *Announced) Set(servers acl.Mode) {
 }
 
 // Resolver implements [httpapi.ServerRules].
-func (x *Announced) Resolver(mode acl.Mode) httpapi.Resolver { return x.resolver(mode) }
+func (x *Announced) Resolver(mode acl.Mode) acl.Callers { return x.resolver(mode) }
 
-func (x *Announced) resolver(mode acl.Mode) *clientResolver {
+func (x *Announced) resolver(mode acl.Mode) *callers {
 	if mode.DefaultDeny {
 		return x.deny
 	}
@@ -154,27 +151,4 @@ func (x *Announced) enforcing() *acl.Resolver {
 // Visible returns the catalog as the anonymous token may read it. An agent without ACLs has no tokens of its own.
 func (x *Announced) Visible(snap *state.Snapshot) *state.Snapshot {
 	return visible(snap, x.enforcing(), "")
-}
-
-// clientResolver resolves tokens with one default policy, unless the client's down_policy decides.
-type clientResolver struct {
-	*acl.Resolver
-	mode     acl.Mode  // has that default policy
-	enforcer *Enforcer // nil: the client has no down_policy
-}
-
-// Resolve implements [httpapi.Resolver].
-func (r *clientResolver) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
-	if who, down := r.enforcer.downCaller(r.mode); down {
-		return who, nil
-	}
-	return r.Resolver.Resolve(t, secret, now)
-}
-
-// ResolveHash implements [httpapi.Resolver].
-func (r *clientResolver) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
-	if who, down := r.enforcer.downCaller(r.mode); down {
-		return who, nil
-	}
-	return r.Resolver.ResolveHash(t, hash, now)
 }

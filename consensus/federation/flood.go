@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"muster/catalog/pkg/wait"
-	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
 )
 
 const (
+	// TagWAN is a server's WAN gossip address as host:port. It is absent if the server is not in the WAN pool.
+	TagWAN = "wan"
 	// Bounds of the backoff while a server is missing from the WAN pool.
 	minFloodRetry, maxFloodRetry = 2 * time.Second, 20 * time.Second
 	// floodInterval is the minimum time between two passes, because membership changes come in bursts.
@@ -19,13 +20,13 @@ const (
 
 // FloodJoin joins the local servers to each other in the WAN pool until ctx ends. It is then enough for one of them to
 // join a remote server.
-func FloodJoin(ctx context.Context, node *cluster.Node, log *slog.Logger) {
+func FloodJoin(ctx context.Context, lan, wan *gossip.Pool, nodeID string, log *slog.Logger) {
 	backoff, failing := wait.Backoff{Min: minFloodRetry, Max: maxFloodRetry}, false
 	for ctx.Err() == nil {
-		lanChanged, wanChanged := node.LAN.Changed(), node.WAN.Changed() // before the read, so that no change is missed
+		lanChanged, wanChanged := lan.Changed(), wan.Changed() // before the read, so that no change is missed
 		var retry <-chan time.Time
-		if missing := missingFromWAN(node.LAN.Members(), node.WAN.Members(), node.ID); len(missing) > 0 {
-			_, err := node.WAN.Join(ctx, missing)
+		if missing := missingFromWAN(lan.Members(), wan.Members(), nodeID); len(missing) > 0 {
+			_, err := wan.Join(ctx, missing)
 			if err != nil && ctx.Err() == nil && !failing {
 				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", missing, "error", err)
 			}
@@ -53,7 +54,7 @@ func missingFromWAN(lan, wan []gossip.Member, self string) []string {
 	}
 	var out []string
 	for _, m := range lan {
-		if at := m.Tags[cluster.TagWAN]; at != "" && m.ID != self && m.Server && m.Status == gossip.Alive && !m.Remembered && !met[m.ID] {
+		if at := m.Tags[TagWAN]; at != "" && m.ID != self && m.Server && m.Status == gossip.Alive && !m.Remembered && !met[m.ID] {
 			out = append(out, at)
 		}
 	}

@@ -7,22 +7,21 @@ package auth
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/state"
-	"muster/cmd/internal/agent/internal/datadir"
-	"muster/consensus/rpc"
 	"muster/metrics"
 )
 
 // Enforcer authorizes requests on an agent that has ACLs enabled. It is safe for concurrent use.
 type Enforcer struct {
-	resolver  *acl.Resolver
-	settings  acl.Config // its tokens are not used, because they change
-	tokens    *tokenStore
+	*callers
+	settings acl.Config // its tokens are not used, because they change
+	*tokenStore
 	node      Node
 	client    bool
 	announced *Announced // nil on servers
@@ -32,7 +31,7 @@ type Enforcer struct {
 	metrics   *metrics.ACL
 }
 
-// Node is this agent; see [cluster.Node].
+// Node is this agent as a member of its datacenter.
 type Node interface {
 	Snapshot() *state.Snapshot
 	Ready() bool
@@ -53,45 +52,61 @@ type Config struct {
 	Metrics    *metrics.ACL
 }
 
+// path returns where a file is saved, or "" if nothing is.
+func (c Config) path(name string) string {
+	if c.DataDir == "" {
+		return ""
+	}
+	return filepath.Join(c.DataDir, name)
+}
+
 // NewEnforcer returns an Enforcer, with the saved tokens if token persistence is enabled.
 func NewEnforcer(cfg Config) *Enforcer {
 	file := ""
 	if cfg.ACL.EnableTokenPersistence {
-		file = datadir.Path(cfg.DataDir, tokensFile)
+		file = cfg.path(tokensFile)
 	}
-	return &Enforcer{
-		resolver: acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()),
-		settings: cfg.ACL,
-		tokens:   newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
-		node:     cfg.Node,
-		client:   cfg.Client,
-		everyone: map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
-		log:      cfg.Logger,
-		metrics:  cfg.Metrics,
+	x := &Enforcer{
+		settings:   cfg.ACL,
+		tokenStore: newTokenStore(cfg.ACL.Tokens, file, cfg.Logger),
+		node:       cfg.Node,
+		client:     cfg.Client,
+		everyone:   map[acl.Level]*acl.Authorizer{acl.Deny: acl.Compile(acl.Deny), acl.Write: acl.Compile(acl.Write)},
+		log:        cfg.Logger,
+		metrics:    cfg.Metrics,
 	}
+	x.callers = &callers{acl.NewResolver(cfg.Datacenter, cfg.ACL.Fallback()), cfg.ACL.Mode(), x}
+	return x
 }
 
 // Config returns the ACL settings with the tokens currently in use.
 func (x *Enforcer) Config() acl.Config {
 	c := x.settings
-	c.Tokens = *x.tokens.current()
+	c.Tokens = *x.current()
 	return c
 }
 
-// Resolve implements httpapi.Resolver. While the servers are unreachable, down_policy decides instead of the token.
-func (x *Enforcer) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
-	if who, down := x.downCaller(x.settings.Mode()); down {
-		return who, nil
-	}
-	return x.resolver.Resolve(t, secret, now)
+// callers resolves tokens with one default policy, unless the client's down_policy decides.
+type callers struct {
+	*acl.Resolver
+	mode     acl.Mode  // has that default policy
+	enforcer *Enforcer // nil: the client has no down_policy
 }
 
-// ResolveHash implements httpapi.Resolver.
-func (x *Enforcer) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
-	if who, down := x.downCaller(x.settings.Mode()); down {
+// Resolve implements [acl.Callers].
+func (r *callers) Resolve(t acl.Tables, secret string, now time.Time) (acl.Caller, error) {
+	if who, down := r.enforcer.downCaller(r.mode); down {
 		return who, nil
 	}
-	return x.resolver.ResolveHash(t, hash, now)
+	return r.Resolver.Resolve(t, secret, now)
+}
+
+// ResolveHash implements [acl.Callers].
+func (r *callers) ResolveHash(t acl.Tables, hash acl.SecretHash, now time.Time) (acl.Caller, error) {
+	if who, down := r.enforcer.downCaller(r.mode); down {
+		return who, nil
+	}
+	return r.Resolver.ResolveHash(t, hash, now)
 }
 
 // downCaller returns the identity of every caller while down_policy applies. That may leave the decision to the default
@@ -154,14 +169,6 @@ func (x *Enforcer) Permit(ctx context.Context, c command.Command) error {
 	})
 }
 
-// RPCAccess returns the checks for the server port. It returns nil if x is nil, which means that ACLs are off.
-func (x *Enforcer) RPCAccess() rpc.Access {
-	if x == nil {
-		return nil
-	}
-	return x
-}
-
 // Mode implements [rpc.Access].
 func (x *Enforcer) Mode() acl.Mode { return x.settings.Mode() }
 
@@ -175,11 +182,6 @@ func (x *Enforcer) Accessor(ctx context.Context) string {
 	return who.AccessorID
 }
 
-// ResolveExpanded returns the caller for a token that a server has resolved.
-func (x *Enforcer) ResolveExpanded(token acl.ExpandedToken) (acl.Caller, error) {
-	return x.resolver.ResolveExpanded(token)
-}
-
 // clusterResolver returns the resolver for the cluster's data, regardless of down_policy. It returns nil if nothing is
 // refused: ACLs are off (x is nil) or only reported.
 func (x *Enforcer) clusterResolver() *acl.Resolver {
@@ -191,7 +193,7 @@ func (x *Enforcer) clusterResolver() *acl.Resolver {
 	case x.settings.ReportOnly:
 		return nil
 	}
-	return x.resolver
+	return x.Resolver
 }
 
 // PredictRefusal returns the error that the servers would return for a command with the agent's token. If this agent

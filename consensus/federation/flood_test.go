@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
 )
 
@@ -14,7 +13,7 @@ func TestMissingFromWAN(t *testing.T) {
 	members := func(words ...string) (out []gossip.Member) {
 		for _, w := range words {
 			name, is, _ := strings.Cut(w, " ")
-			m := gossip.Member{Name: name, ID: "id-" + name, Server: name[0] == 's', Status: gossip.Alive, Tags: map[string]string{cluster.TagWAN: name + ":8302"}}
+			m := gossip.Member{Name: name, ID: "id-" + name, Server: name[0] == 's', Status: gossip.Alive, Tags: map[string]string{TagWAN: name + ":8302"}}
 			switch is {
 			case "":
 			case "remembered":

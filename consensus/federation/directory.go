@@ -11,12 +11,26 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/cmd/internal/agent/internal/cluster"
 	"muster/consensus/gossip"
 )
 
 // Directory knows which datacenters exist, how far away they are, and which of their servers to use.
-type Directory struct{ Node *cluster.Node }
+type Directory struct {
+	Datacenter string // the local one
+	Server     bool
+	WAN        *gossip.Pool         // nil on clients, and where it is off
+	MaxAge     func() time.Duration // of a copy that failover prefers
+	Node       Node
+}
+
+// Node is this agent as a member of its own datacenter.
+type Node interface {
+	Ready() bool                      // it has a catalog
+	IsCurrent() bool                  // that catalog follows the cluster
+	Replicated() *catalog.Datacenters // the catalog's list, or nil
+	Datacenters() []string            // those that gossip knows, the local one first
+	RemoteServers(dc string) []string // the RPC addresses of live servers in the WAN pool
+}
 
 // remotes returns the names of the remote datacenters, nearest first, and whether the list is complete. Without the
 // replicated list it falls back to gossip, which forgets datacenters.
@@ -25,10 +39,10 @@ func (dir *Directory) remotes() (names []string, all bool) {
 	if list == nil {
 		return dir.nearestByGossip()[1:], false
 	}
-	own := catalog.Fold(dir.Node.Config().Datacenter)
+	own := catalog.Fold(dir.Datacenter)
 	var met []gossip.Member // none on a client
-	if dir.Node.WAN != nil {
-		met = dir.Node.WAN.MembersAndPruned()
+	if dir.WAN != nil {
+		met = dir.WAN.MembersAndPruned()
 	}
 	for i := range list.Known {
 		if d := &list.Known[i]; d.Name != own && !haveLeft(d, met) {
@@ -58,13 +72,13 @@ func haveLeft(d *catalog.Datacenter, members []gossip.Member) bool {
 // datacenter use the same order.
 func (dir *Directory) Nearest() []string {
 	others, _ := dir.remotes()
-	return append([]string{dir.Node.Config().Datacenter}, others...)
+	return append([]string{dir.Datacenter}, others...)
 }
 
 // nearestByGossip returns the datacenters that gossip knows: the local one, then the others by distance. Those without
 // an estimate come last, by name.
 func (dir *Directory) nearestByGossip() []string {
-	names, distances := dir.Node.Datacenters(), dir.distances()
+	names, distances := dir.Node.Datacenters(), dir.Distances()
 	slices.SortStableFunc(names[1:], func(x, y string) int { return cmp.Compare(distanceOf(distances, x), distanceOf(distances, y)) })
 	return names
 }
@@ -78,7 +92,7 @@ func (dir *Directory) Servers(dc string) []string {
 		return at
 	}
 	others := map[string]bool{}
-	for _, m := range dir.Node.WAN.Members() {
+	for _, m := range dir.WAN.Members() {
 		if slices.ContainsFunc(d.Others, func(o catalog.OtherServer) bool { return o.Name == m.Name }) {
 			others[m.RPC.String()] = true
 		}
@@ -88,12 +102,12 @@ func (dir *Directory) Servers(dc string) []string {
 
 // Coordinates returns the WAN coordinates of this server and of the servers it has pinged, by datacenter.
 func (dir *Directory) Coordinates() []api.CoordinateDatacenter {
-	if dir.Node.WAN == nil {
+	if dir.WAN == nil {
 		return nil
 	}
-	at := dir.Node.WAN.Coordinates()
+	at := dir.WAN.Coordinates()
 	var out []api.CoordinateDatacenter
-	members := dir.Node.WAN.Members()
+	members := dir.WAN.Members()
 	slices.SortStableFunc(members, func(x, y gossip.Member) int { return cmp.Compare(x.Datacenter, y.Datacenter) })
 	for _, m := range members {
 		c, known := at[m.Name]
@@ -111,12 +125,12 @@ func (dir *Directory) Coordinates() []api.CoordinateDatacenter {
 	return out
 }
 
-// distances returns the median round-trip time from this server to each datacenter's servers, by folded name.
-func (dir *Directory) distances() map[string]time.Duration {
-	if dir.Node.WAN == nil {
+// Distances returns the median round-trip time from this server to each datacenter's servers, by folded name.
+func (dir *Directory) Distances() map[string]time.Duration {
+	if dir.WAN == nil {
 		return nil
 	}
-	own, ok := dir.Node.WAN.Coordinate()
+	own, ok := dir.WAN.Coordinate()
 	if !ok {
 		return nil
 	}

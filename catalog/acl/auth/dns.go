@@ -7,11 +7,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/state"
-	"muster/dns/resolve"
 )
+
+// Reader is the token with which DNS reads. With an error, it reads nothing.
+type Reader struct {
+	Who acl.Caller
+	Err error
+}
 
 // dnsCache caches the access of DNS, which asks for it with every batch of queries.
 type dnsCache struct {
@@ -25,10 +29,9 @@ type dnsAccess struct {
 	secret string
 	rule   downRule
 
-	who     acl.Caller
-	err     error
-	expires time.Time       // zero: never
-	access  *resolve.Access // nil: everything, because refusals are only reported
+	Reader
+	expires time.Time // zero: never
+	access  *Reader   // nil: refusals are only reported
 }
 
 // downRule says whether the local ACL tables decide, or down_policy gives everybody the same level.
@@ -37,10 +40,10 @@ type downRule struct {
 	useTables bool
 }
 
-// DNSAccess returns what DNS may answer from a snapshot of the given age. It returns the same pointer, without
-// allocating, for as long as the DNS token's permissions are unchanged.
-func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *resolve.Access {
-	tables, secret, rule := s.ACL(), x.tokens.current().ForDNS(), downRule{useTables: true}
+// DNSReader returns as whom DNS reads a snapshot of the given age, or nil if nothing is refused. It returns the same
+// pointer, without allocating, for as long as the DNS token's permissions are unchanged.
+func (x *Enforcer) DNSReader(s *state.Snapshot, age time.Duration) *Reader {
+	tables, secret, rule := s.ACL(), x.current().ForDNS(), downRule{useTables: true}
 	if x.client {
 		rule.forAll, rule.useTables = x.settings.CutOff(age, true)
 	}
@@ -54,34 +57,26 @@ func (x *Enforcer) DNSAccess(s *state.Snapshot, age time.Duration) *resolve.Acce
 		return last.access
 	}
 	now := &dnsAccess{tables: tables, secret: secret, rule: rule}
-	now.who, now.err = x.dnsCaller(tables, secret, rule)
-	now.expires = expiryOf(tables, now.who)
+	now.Who, now.Err = x.dnsCaller(tables, secret, rule)
+	now.expires = expiryOf(tables, now.Who)
 	switch {
-	case last != nil && last.who == now.who && last.err == now.err:
+	case last != nil && last.Reader == now.Reader:
 		now.access = last.access
 	case x.settings.ReportOnly:
 		now.log(x.log, "DNS would refuse names")
 	default:
-		now.access = resolve.NewAccess(now.who, now.err)
-		now.access.Captured = x.captured
+		now.access = new(now.Reader)
 		now.log(x.log, "DNS refuses names")
 	}
 	x.dns.last.Store(now)
 	return now.access
 }
 
-// captured returns what a prepared query may read with its own token, or nil if it has none. An unknown token may read
-// nothing.
-func (x *Enforcer) captured(q *catalog.PreparedQuery) *resolve.Access {
-	hash := q.Captured()
-	if hash == nil {
-		return nil
-	}
+// QueryReader returns the reader for a prepared query's own token, and when it expires. Zero means never.
+func (x *Enforcer) QueryReader(hash acl.SecretHash) (Reader, time.Time) {
 	tables := x.node.Snapshot().ACL()
-	who, err := x.ResolveHash(tables, *hash, time.Now())
-	own := resolve.NewAccess(who, err)
-	own.Expires = expiryOf(tables, who)
-	return own
+	who, err := x.ResolveHash(tables, hash, time.Now())
+	return Reader{who, err}, expiryOf(tables, who)
 }
 
 // valid reports whether the inputs are unchanged and the token has not expired.
@@ -99,10 +94,10 @@ func (x *Enforcer) dnsCaller(t acl.Tables, secret string, rule downRule) (acl.Ca
 	case !rule.useTables:
 		return acl.Caller{AccessorID: acl.AnonymousID, Authorizer: x.everyone[rule.forAll]}, nil
 	}
-	who, err := x.resolver.ResolveDNS(t, secret, time.Now())
+	who, err := x.Resolver.ResolveDNS(t, secret, time.Now())
 	if errors.Is(err, acl.ErrNotBootstrapped) {
 		// When ACLs are being turned on, agents get their tokens before the tokens exist. Nothing is restricted yet.
-		return x.resolver.ResolveDNS(t, "", time.Now())
+		return x.Resolver.ResolveDNS(t, "", time.Now())
 	}
 	return who, err
 }
@@ -110,15 +105,15 @@ func (x *Enforcer) dnsCaller(t acl.Tables, secret string, rule downRule) (acl.Ca
 // log describes the new access of DNS. If the token is unusable or lacks a permission, it warns with the given message.
 func (d *dnsAccess) log(log *slog.Logger, warning string) {
 	lacks := ""
-	if d.err == nil {
-		lacks = missingPermissions(d.who, dnsNeeds)
+	if d.Err == nil {
+		lacks = missingPermissions(d.Who, dnsNeeds)
 	}
 	switch {
-	case d.err != nil:
-		log.Warn(warning, "reason", "the token in acl.tokens.dns, else acl.tokens.default, cannot be used", "error", d.err)
+	case d.Err != nil:
+		log.Warn(warning, "reason", "the token in acl.tokens.dns, else acl.tokens.default, cannot be used", "error", d.Err)
 	case lacks != "":
-		log.Warn(warning, "accessor", d.who.AccessorID, "lacks", lacks)
-	case d.who.AccessorID == acl.AnonymousID:
+		log.Warn(warning, "accessor", d.Who.AccessorID, "lacks", lacks)
+	case d.Who.AccessorID == acl.AnonymousID:
 		log.Info("everyone who can reach DNS sees all names and addresses; acl.tokens.dns restricts this")
 	}
 }
