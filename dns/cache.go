@@ -12,6 +12,7 @@ import (
 	"muster/dns/balance"
 	"muster/dns/cookie"
 	"muster/dns/dnssec"
+	"muster/dns/internal/answers"
 	"muster/dns/internal/wire"
 	"muster/dns/ratelimit"
 	"muster/dns/resolve"
@@ -22,8 +23,6 @@ const (
 	// cacheBytes limits the cached responses of all workers together. Each worker gets at least minCacheBytes, so that
 	// its cache stays useful on a host with many processors.
 	cacheBytes, minCacheBytes = 128 << 20, 8 << 20
-	// slotBytes is the overhead of a cached response: the struct and two table slots.
-	slotBytes = 400
 	// flushInterval is the longest time that a busy worker holds back its metrics.
 	flushInterval = 100 * time.Millisecond
 	// maxNamedType stands for itself and all higher query types, which the metrics count as "other".
@@ -41,8 +40,8 @@ type Cache struct {
 	h   *Handler
 	udp bool
 
-	table     answerTable // answers from catalog rows
-	synthetic fixedTable  // answers to names that clients can invent
+	table     answers.Table      // answers from catalog rows
+	synthetic answers.FixedTable // answers to names that clients can invent
 	denier    denier
 	building  buildLimit
 	seed      maphash.Seed
@@ -58,13 +57,13 @@ type Cache struct {
 	generation state.Generation
 	version    uint64 // of the snapshot in which generation was first seen
 	pathLimits bool   // some networks have a path MTU below the usual reply size
-	query      simpleQuery
+	query      answers.Query
+	cookie     checkedCookie // of that query
 
 	picker  balance.Picker
 	source  trackedSource
-	rng     *rand.Rand                  // reads from source
-	packBuf [1024]byte                  // buffer for packing most responses
-	scratch []byte                      // buffer for packing single records
+	rng     *rand.Rand // reads from source
+	buffers answers.Buffers
 	large   []byte                      // buffer for oversized UDP replies; see answerLarge
 	text    [2 * wire.MaxErrorText]byte // buffers of extendedErrors
 	errors  [3 * (wire.ErrorSize + wire.MaxErrorText)]byte
@@ -88,7 +87,7 @@ type inputs struct {
 func (h *Handler) NewCache(udp bool, workers int) *Cache {
 	c := &Cache{
 		h: h, udp: udp, seed: maphash.MakeSeed(), tally: h.metrics.NewTally(), hitCells: map[uint32]int{},
-		table:  answerTable{maxBytes: max(cacheBytes/workers, minCacheBytes)},
+		table:  answers.Table{MaxBytes: max(cacheBytes/workers, minCacheBytes)},
 		picker: balance.Picker{Rand: rand.NewPCG(rand.Uint64(), rand.Uint64())},
 	}
 	c.rng = rand.New(&c.source)
@@ -119,7 +118,7 @@ func (c *Cache) Begin() {
 	if now != c.generation {
 		c.validSince = c.batch
 		version := view.Snapshot.Version()
-		c.table.scheduleSweep(version - c.version)
+		c.table.ScheduleSweep(version - c.version)
 		c.version = version
 	}
 	c.inputs, c.view, c.serial, c.generation = in, view, view.ZoneSerial(), now
@@ -127,7 +126,7 @@ func (c *Cache) Begin() {
 
 // clear drops all responses.
 func (c *Cache) clear() {
-	c.table, c.synthetic = answerTable{maxBytes: c.table.maxBytes}, fixedTable{}
+	c.table, c.synthetic = answers.Table{MaxBytes: c.table.MaxBytes}, answers.FixedTable{}
 	c.denier.reset()
 }
 
@@ -135,9 +134,7 @@ func (c *Cache) clear() {
 func (c *Cache) End() {
 	c.view = resolve.View{}
 	c.took = time.Since(c.now)
-	if c.table.unswept > 0 {
-		c.table.sweepScheduled(c.validSince, c.now)
-	}
+	c.table.SweepScheduled(c.validSince, c.now)
 	if c.now.Sub(c.flushed) > flushInterval {
 		c.FlushMetrics()
 	}
@@ -155,13 +152,13 @@ func (c *Cache) FlushMetrics() {
 // If ok is false, the query is unchanged and the caller must pass it to [Handler.ServeWire].
 func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
 	q := &c.query
-	if !q.read(msg[:n]) {
+	if !q.Read(msg[:n]) {
 		return 0, false
 	}
 	c.answerOptions(client)
 	size, ok = c.answer(msg, n, client)
-	if ok && q.cookie.state != cookie.None { // otherwise the slow path counts it
-		c.tally.Count(c.cookieCells[q.cookie.state])
+	if ok && c.cookie.state != cookie.None { // otherwise the slow path counts it
+		c.tally.Count(c.cookieCells[c.cookie.state])
 	}
 	return size, ok
 }
@@ -169,20 +166,20 @@ func (c *Cache) Answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 // answerOptions prepares the reply to the EDNS options of the current query. No cached response depends on them.
 func (c *Cache) answerOptions(client netip.Addr) {
 	q := &c.query
-	q.cookie.check(c.h.cookies, q.edns.Cookie, client, c.now)
-	q.options = c.set.appendOptions(q.options[:0], &q.edns, &q.cookie, c.udp, false)
+	c.cookie.check(c.h.cookies, q.EDNS.Cookie, client, c.now)
+	q.Options = c.set.appendOptions(q.Options[:0], &q.EDNS, &c.cookie, c.udp, false)
 }
 
 // answer is Answer for the current query.
 func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool) {
 	q, path := &c.query, metrics.Hit
-	if c.set.recursor != nil && c.set.resolver.Outside(q.key[:q.name]) {
+	if c.set.recursor != nil && c.set.resolver.Outside(q.Key[:q.NameLen]) {
 		return c.forward(msg, client) // needs no catalog
 	}
 	if !c.usable {
 		return 0, false
 	}
-	v, hash := c.variant(), maphash.Bytes(c.seed, q.wireKey())
+	v, hash := c.variant(), maphash.Bytes(c.seed, q.WireKey())
 	resp := c.find(hash ^ uint64(v))
 	if resp == nil {
 		if v&signedVariant == 0 {
@@ -197,13 +194,13 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 		}
 		resp, path = c.miss(hash, v), metrics.Miss
 	}
-	var to replyParams
+	var to answers.ReplyParams
 	c.fillParams(&to, client)
-	if resp != nil && resp.completes && to.recursion && msg[2]&wire.BitRD != 0 {
-		if resp.instances >= c.h.large.minInstances {
+	if resp != nil && resp.Completes && to.Recursion && msg[2]&wire.BitRD != 0 {
+		if resp.Instances >= c.h.large.minInstances {
 			return 0, false // it would be built again each second
 		}
-		v |= completedFor(q.edns.DO, msg[3]&wire.BitCD != 0)
+		v |= completedFor(q.EDNS.DO, msg[3]&wire.BitCD != 0)
 		if resp = c.find(hash ^ uint64(v)); resp == nil {
 			resp, path = c.miss(hash, v), metrics.Miss
 		}
@@ -211,16 +208,16 @@ func (c *Cache) answer(msg []byte, n int, client netip.Addr) (size int, ok bool)
 	switch {
 	case resp == nil:
 		return 0, false
-	case resp.slow && resp.reason.Kind == resolve.NotInZone:
+	case resp.Slow && resp.Reason.Kind == resolve.NotInZone:
 		return c.forward(msg, client)
-	case resp.slow:
+	case resp.Slow:
 		return 0, false
 	}
 	return c.reply(msg, n, resp, path, &to, client)
 }
 
 // miss builds and stores a variant of the response to the current query. It returns nil if the slow path must answer.
-func (c *Cache) miss(hash uint64, v variant) *packedResponse {
+func (c *Cache) miss(hash uint64, v variant) *answers.Response {
 	if !c.building.allows(c.batch) {
 		return nil
 	}
@@ -232,43 +229,44 @@ func (c *Cache) miss(hash uint64, v variant) *packedResponse {
 }
 
 // reply is Answer from a valid response.
-func (c *Cache) reply(msg []byte, n int, resp *packedResponse, path metrics.Path, to *replyParams, client netip.Addr) (size int, ok bool) {
+func (c *Cache) reply(msg []byte, n int, resp *answers.Response, path metrics.Path, to *answers.ReplyParams, client netip.Addr) (size int, ok bool) {
 	q := &c.query
 	resp = c.personalize(resp, to, client)
-	if int(resp.maxSize)+q.optSize(to.texts) >= to.limit {
-		to.seed = balance.ClientSeed(q.edns.Origin(client), c.now.Unix())
+	if int(resp.MaxSize)+q.OPTSize(to.Texts) >= to.Limit {
+		to.Seed = balance.ClientSeed(q.EDNS.Origin(client), c.now.Unix())
 		if c.raiseLimit(to, client) {
 			return c.answerLarge(msg, n, resp, path, to, client)
 		}
 	}
-	if size = resp.write(msg, q, to, &c.picker); size == 0 {
+	if size = resp.Write(msg, q, to, &c.picker); size == 0 {
 		return 0, false
 	}
-	if size = c.rateLimit(msg, size, resp.rcode(), client); size > 0 {
+	if size = c.rateLimit(msg, size, resp.Rcode(), client); size > 0 {
 		c.count(path, msg, resp, client)
 	}
 	return size, true
 }
 
 // personalize returns the response that a reply is written from, and sets the parameters that depend on it.
-func (c *Cache) personalize(resp *packedResponse, to *replyParams, client netip.Addr) *packedResponse {
-	if of := resp.choice; of != nil {
-		resp = of.responses[c.picker.Pick(&of.plan, 1, 0, nil, 0)[0]]
+func (c *Cache) personalize(resp *answers.Response, to *answers.ReplyParams, client netip.Addr) *answers.Response {
+	if of := resp.Choice; of != nil {
+		resp = of.Responses[c.picker.Pick(&of.Plan, 1, 0, nil, 0)[0]]
 	}
-	if resp.unsigned {
-		to.markTC = c.udp && c.set.cfg.EnableTruncate
+	if resp.Unsigned {
+		to.MarkTC = c.udp && c.set.cfg.EnableTruncate
 	}
-	if resp.fixed == resp.errors || !c.query.edns.Present || !resolve.InNetworks(c.set.cfg.ExplainNetworks, client) {
+	if !resp.HasErrors() || !c.query.EDNS.Present || !resolve.InNetworks(c.set.cfg.ExplainNetworks, client) {
 		return resp
 	}
-	to.texts = resp.data[resp.errors:resp.text]
-	if resp.oldCopy != "" {
-		if len(to.texts) == 0 {
-			to.texts = resp.data[resp.fixed:resp.errors]
+	codes, texts := resp.Errors()
+	to.Texts = texts
+	if resp.OldCopy != "" {
+		if len(to.Texts) == 0 {
+			to.Texts = codes
 		}
-		view, _ := c.view.Remote.DNSView(resp.oldCopy)
-		age := resolve.RemoteCopy{Datacenter: resp.oldCopy, Age: view.Age}.AppendAge(c.text[:0])
-		to.texts = append(wire.AppendError(c.errors[:0], resolve.StaleCode(resp.rcode()), age), to.texts[wire.ErrorSize:]...)
+		view, _ := c.view.Remote.DNSView(resp.OldCopy)
+		age := resolve.RemoteCopy{Datacenter: resp.OldCopy, Age: view.Age}.AppendAge(c.text[:0])
+		to.Texts = append(wire.AppendError(c.errors[:0], resolve.StaleCode(resp.Rcode()), age), to.Texts[wire.ErrorSize:]...)
 	}
 	return resp
 }
@@ -277,19 +275,19 @@ func (c *Cache) personalize(resp *packedResponse, to *replyParams, client netip.
 // to find. Refusals are left to the slow path.
 func (c *Cache) forward(msg []byte, client netip.Addr) (size int, ok bool) {
 	q := &c.query
-	var to replyParams
+	var to answers.ReplyParams
 	c.fillParams(&to, client)
-	room := to.limit - q.optSize(nil)
-	if !to.recursion || msg[2]&wire.BitRD == 0 || c.set.cfg.DisableCompression || room < q.end() {
+	room := to.Limit - q.OPTSize(nil)
+	if !to.Recursion || msg[2]&wire.BitRD == 0 || c.set.cfg.DisableCompression || room < q.End() {
 		return 0, false
 	}
-	aliases := !c.set.resolver.FollowsFromWire(q.key[:q.name]) // otherwise an alias may lead into our zones
-	if size, ok = c.set.recursor.AnswerCached(msg[:room], q.wireKey(), q.edns.DO, aliases, c.now); !ok {
+	aliases := !c.set.resolver.FollowsFromWire(q.Key[:q.NameLen]) // otherwise an alias may lead into our zones
+	if size, ok = c.set.recursor.AnswerCached(msg[:room], q.WireKey(), q.EDNS.DO, aliases, c.now); !ok {
 		return 0, false
 	}
 	rcode := int(msg[3] & 0xf)
-	if size = c.rateLimit(msg, q.putOPT(msg, size, nil), rcode, client); size > 0 {
-		c.tally.Count(c.hitCell(q.qtype, rcode, true))
+	if size = c.rateLimit(msg, q.PutOPT(msg, size, nil), rcode, client); size > 0 {
+		c.tally.Count(c.hitCell(q.Qtype, rcode, true))
 		c.log(metrics.Hit, msg, client, rcode, &resolve.Reason{})
 	}
 	return size, true
@@ -310,10 +308,10 @@ func (c *Cache) hitCell(qtype uint16, rcode int, foreign bool) int {
 }
 
 // wantsSignatures reports whether the reply to the current query is signed.
-func (c *Cache) wantsSignatures() bool { return c.signing != nil && c.query.edns.DO }
+func (c *Cache) wantsSignatures() bool { return c.signing != nil && c.query.EDNS.DO }
 
 // limited reports whether Config.UDPAnswerLimit applies to the current query.
-func (c *Cache) limited() bool { return !c.query.edns.Present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
+func (c *Cache) limited() bool { return !c.query.EDNS.Present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
 
 // variant returns the variant that the current query gets, apart from the recursors.
 func (c *Cache) variant() variant {
@@ -339,71 +337,71 @@ func completedFor(do, cd bool) variant {
 }
 
 // find returns the cached response to the current query if it is still valid, or nil.
-func (c *Cache) find(hash uint64) *packedResponse {
-	key := c.query.wireKey()
-	s := c.table.find(hash, key)
+func (c *Cache) find(hash uint64) *answers.Response {
+	key := c.query.WireKey()
+	s := c.table.Find(hash, key)
 	if s == nil {
-		if s = c.synthetic.find(hash, key); s == nil {
+		if s = c.synthetic.Find(hash, key); s == nil {
 			return nil
 		}
 	}
-	if (s.used < c.validSince || s.conditional && s.used < c.batch) && !s.Holds(c.now) {
+	if (s.Used < c.validSince || s.Conditional && s.Used < c.batch) && !s.Holds(c.now) {
 		return nil
 	}
-	s.used = c.batch
-	return s.packedResponse
+	s.Used = c.batch
+	return s.Response
 }
 
 // store caches a response and replaces any other for the same question. Positive answers from catalog rows go into the
 // main table, and so does NODATA for the other address family, which most clients ask for too. Clients can invent all
 // other questions without limit, so those go into the fixed table, where they evict nothing important.
-func (c *Cache) store(hash uint64, resp *packedResponse) {
-	s := answerSlot{hash: hash, used: c.batch, packedResponse: resp}
-	if (resp.positive() || resp.reason.Kind == resolve.WrongFamily) && len(resp.Watches) > 0 {
-		c.table.sweep(sweptPerChange, c.validSince, c.now)
-		c.table.store(s, c.picker.Rand)
+func (c *Cache) store(hash uint64, resp *answers.Response) {
+	s := answers.Slot{Hash: hash, Used: c.batch, Response: resp}
+	if (resp.Positive() || resp.Reason.Kind == resolve.WrongFamily) && len(resp.Watches) > 0 {
+		c.table.Sweep(answers.SweptPerChange, c.validSince, c.now)
+		c.table.Store(s, c.picker.Rand)
 		return
 	}
-	c.table.remove(hash, resp.key())
-	c.synthetic.store(s)
+	c.table.Remove(hash, resp.Key())
+	c.synthetic.Store(s)
 }
 
 // fillParams sets the per-client reply parameters, except for texts and seed. It takes a pointer because returning the
 // struct causes a store-forwarding stall.
-func (c *Cache) fillParams(to *replyParams, client netip.Addr) {
-	to.limit, to.serial, to.recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client)
-	to.markTC = c.udp && (c.set.cfg.EnableTruncate || c.wantsSignatures())
+func (c *Cache) fillParams(to *answers.ReplyParams, client netip.Addr) {
+	to.Limit, to.Serial, to.Recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client)
+	to.MarkTC = c.udp && (c.set.cfg.EnableTruncate || c.wantsSignatures())
 	if c.udp {
-		to.limit = c.query.edns.UDPLimit()
+		to.Limit = c.query.EDNS.UDPLimit()
 		if c.pathLimits {
-			to.limit = c.h.paths.Limit(client, to.limit, c.now)
+			to.Limit = c.h.paths.Limit(client, to.Limit, c.now)
 		}
 	}
 }
 
 // raiseLimit raises the size limit if the client may get an oversized UDP reply, and reports whether it did.
-func (c *Cache) raiseLimit(to *replyParams, client netip.Addr) bool {
-	if !c.udp || c.query.edns.Size <= wire.UDPSize {
+func (c *Cache) raiseLimit(to *answers.ReplyParams, client netip.Addr) bool {
+	if !c.udp || c.query.EDNS.Size <= wire.UDPSize {
 		return false
 	}
-	maxSize := c.h.paths.Limit(client, c.set.udpSize(c.query.edns, client), c.now)
+	maxSize := c.h.paths.Limit(client, c.set.udpSize(c.query.EDNS, client), c.now)
 	if maxSize <= wire.UDPSize {
 		return false
 	}
-	to.limit = maxSize
+	to.Limit = maxSize
 	return true
 }
 
 // answerLarge finishes Answer in a buffer that fits any reply.
-func (c *Cache) answerLarge(msg []byte, n int, resp *packedResponse, path metrics.Path, to *replyParams, client netip.Addr) (size int, ok bool) {
+func (c *Cache) answerLarge(msg []byte, n int, resp *answers.Response, path metrics.Path, to *answers.ReplyParams, client netip.Addr) (size int, ok bool) {
 	if c.large == nil {
 		c.large = make([]byte, dns.MaxMsgSize)
 	}
 	copy(c.large, msg[:n])
-	if size = resp.write(c.large, &c.query, to, &c.picker); size == 0 {
+	if size = resp.Write(c.large, &c.query, to, &c.picker); size == 0 {
 		return 0, false
 	}
-	if size = c.rateLimit(c.large, size, resp.rcode(), client); size > 0 {
+	if size = c.rateLimit(c.large, size, resp.Rcode(), client); size > 0 {
 		c.count(path, c.large, resp, client)
 	}
 	if size <= wire.UDPSize {
@@ -423,7 +421,7 @@ func (c *Cache) Reply(msg []byte, size int) []byte {
 
 // rateLimit applies the rate limit to the reply in msg[:n], and returns the size of what is to be sent.
 func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
-	if !c.udp || c.query.cookie.state == cookie.Good {
+	if !c.udp || c.cookie.state == cookie.Good {
 		return n
 	}
 	class := ratelimit.ClassOf(rcode)
@@ -433,33 +431,33 @@ func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
 		return 0
 	case ratelimit.Truncate:
 		c.h.metrics.Limited(rateNames[class], metrics.LimitSlip)
-		e := &c.query.edns
+		e := &c.query.EDNS
 		// The reply has the query's ID, flags and question at the same offsets, so it can stand in for the query.
-		return len(appendSlip(msg[:0], msg, c.query.end(), slip{
-			rcode: rcode, ra: c.set.offersRecursion(client), edns: e.Present, do: e.DO, cookie: c.query.cookie.reply(),
+		return len(appendSlip(msg[:0], msg, c.query.End(), slip{
+			rcode: rcode, ra: c.set.offersRecursion(client), edns: e.Present, do: e.DO, cookie: c.cookie.reply(),
 		}))
 	}
 	return n
 }
 
 // count updates the metrics and the query log for a query that the cache answered.
-func (c *Cache) count(path metrics.Path, msg []byte, resp *packedResponse, client netip.Addr) {
-	if resp.unsigned {
+func (c *Cache) count(path metrics.Path, msg []byte, resp *answers.Response, client netip.Addr) {
+	if resp.Unsigned {
 		c.h.metrics.Unsigned(metrics.UnsignedNoServer)
 	}
 	if path == metrics.Hit {
-		c.tally.Count(resp.cell)
+		c.tally.Count(resp.Cell)
 	} else {
-		c.h.metrics.Query(path, dns.TypeToString[c.query.qtype], wire.RcodeName(resp.rcode()), time.Since(c.now))
+		c.h.metrics.Query(path, dns.TypeToString[c.query.Qtype], wire.RcodeName(resp.Rcode()), time.Since(c.now))
 	}
-	c.log(path, msg, client, resp.rcode(), &resp.reason)
+	c.log(path, msg, client, resp.Rcode(), &resp.Reason)
 }
 
 // log writes a sample of the queries to the query log. msg is the reply.
 func (c *Cache) log(path metrics.Path, msg []byte, client netip.Addr, rcode int, why *resolve.Reason) {
 	if c.set.cfg.QueryLog > 0 && c.set.sampled(c.h.rng) {
 		name, _, _ := dns.UnpackDomainName(msg, wire.HeaderSize) // in the client's case; already validated
-		q := &query{question: dns.Question{Name: name, Qtype: c.query.qtype, Qclass: dns.ClassINET}}
+		q := &query{question: dns.Question{Name: name, Qtype: c.query.Qtype, Qclass: dns.ClassINET}}
 		c.h.logQuery(client, path, q, reply{rcode: rcode, reason: *why}, time.Since(c.now))
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/miekg/dns"
 
 	"muster/dns/balance"
-	"muster/dns/internal/wire"
+	"muster/dns/internal/answers"
 	"muster/dns/resolve"
 )
 
@@ -20,6 +20,7 @@ const (
 	completedVariant                     // with the recursors' records, which depend on the next two flags
 	withDO
 	withCD
+	anyOverUDP // it gets fewer records; only large responses are shared between UDP and TCP
 )
 
 // maxChoices limits the answers among which a reply chooses. A miss resolves them all.
@@ -35,39 +36,39 @@ type builder struct {
 
 // compile resolves the current query and packs the answer. The response is marked slow if each reply has to be resolved
 // again. It is nil if there is nothing to cache yet; the slow path then reports any error.
-func (c *Cache) compile(v variant) *packedResponse { return c.compileSubset(v, resolve.Subset{}) }
+func (c *Cache) compile(v variant) *answers.Response { return c.compileSubset(v, resolve.Subset{}) }
 
 // compileSubset is compile for a subset of a service's instances.
-func (c *Cache) compileSubset(v variant, only resolve.Subset) (resp *packedResponse) {
+func (c *Cache) compileSubset(v variant, only resolve.Subset) (resp *answers.Response) {
 	q := &c.query
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("panic while caching a dns answer", "name", q.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("panic while caching a dns answer", "name", q.WireKey(), "panic", p, "stack", string(debug.Stack()))
 			resp = nil
 		}
 	}()
-	name, _, err := dns.UnpackDomainName(q.wireKey(), 0)
+	name, _, err := dns.UnpackDomainName(q.WireKey(), 0)
 	if err != nil {
 		return nil
 	}
-	query := &query{question: dns.Question{Name: name, Qtype: q.qtype, Qclass: dns.ClassINET}, udp: c.udp}
+	query := &query{question: dns.Question{Name: name, Qtype: q.Qtype, Qclass: dns.ClassINET}, udp: c.udp}
 	query.msg = &dns.Msg{Question: []dns.Question{query.question}}
 	if _, done := c.set.earlyAnswer(query); done {
 		return nil
 	}
 	b := builder{Cache: c, variant: v, only: only}
-	if resp = b.build(query, 0); resp != nil && !resp.slow && b.deps.Choice != nil {
+	if resp = b.build(query, 0); resp != nil && !resp.Slow && b.deps.Choice != nil {
 		resp = b.buildChoice(query, resp)
 	}
 	if resp != nil {
-		resp.conditional = !resp.OnlyWatches()
-		resp.computeSize()
+		resp.Conditional = !resp.OnlyWatches()
+		resp.ComputeSize()
 	}
 	return resp
 }
 
 // build builds one response. chosen selects the answer if there is a choice.
-func (b *builder) build(query *query, chosen int) (resp *packedResponse) {
+func (b *builder) build(query *query, chosen int) (resp *answers.Response) {
 	b.deps, b.source.used = &resolve.Dependencies{Chosen: chosen, Recent: &b.h.recent}, false
 	b.deps.Restrict(b.only)
 	a, ok := b.resolve(query.question)
@@ -85,19 +86,14 @@ func (b *builder) build(query *query, chosen int) (resp *packedResponse) {
 		a.Extra = nil
 	}
 	if fast {
-		resp = b.pack(query, &a, b.deps.Draws, patchable)
-	}
-	if resp != nil && patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
-		resp.patch.service, resp.patch.sample = b.deps.Service, b.deps.Sample
-	} else if resp != nil {
-		resp.patch = patchInfo{}
+		resp = b.buffers.Pack(&b.query, b.set.compose(query, a), &a, b.deps, patchable)
 	}
 	if resp == nil {
-		resp = slowResponse(&b.query)
+		resp = answers.Slow(&b.query)
 	}
-	resp.name, resp.completes, resp.unsigned = uint8(b.query.name), completes, a.Unsigned != resolve.OK
-	resp.cell = b.hitCell(b.query.qtype, resp.rcode(), false)
-	resp.Validity, resp.reason, resp.instances = b.deps.Validity, a.Reason, a.Instances
+	resp.Completes, resp.Unsigned = completes, a.Unsigned != resolve.OK
+	resp.Cell = b.hitCell(b.query.Qtype, resp.Rcode(), false)
+	resp.Validity, resp.Reason, resp.Instances = b.deps.Validity, a.Reason, a.Instances
 	return resp
 }
 
@@ -111,22 +107,10 @@ func (b *builder) resolve(of dns.Question) (a resolve.Answer, ok bool) {
 	return b.set.resolver.ResolveTracked(q, b.view, b.rng, b.deps), true
 }
 
-// slowResponse returns a response that only says that the slow path answers the question.
-func slowResponse(q *simpleQuery) *packedResponse {
-	data := append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.name+2), q.wireKey()...)
-	return &packedResponse{data: data, name: uint8(q.name), slow: true}
-}
-
-// choice holds the responses of which each reply draws one.
-type choice struct {
-	plan      balance.Plan
-	responses []*packedResponse // in the plan's order
-}
-
 // buildChoice builds the other answers of a choice. It caches all or none, because the slow path would draw again and
 // so favour the cached ones.
-func (b *builder) buildChoice(query *query, first *packedResponse) *packedResponse {
-	shares, all := b.deps.Choice, []*packedResponse{first}
+func (b *builder) buildChoice(query *query, first *answers.Response) *answers.Response {
+	shares, all := b.deps.Choice, []*answers.Response{first}
 	whole := *first
 	for len(shares) <= maxChoices && len(all) < len(shares) {
 		next := b.build(query, len(all))
@@ -134,39 +118,23 @@ func (b *builder) buildChoice(query *query, first *packedResponse) *packedRespon
 			return nil
 		}
 		whole.Validity = whole.And(&next.Validity)
-		if next.slow {
+		if next.Slow {
 			break
 		}
-		whole.completes = whole.completes || next.completes
+		whole.Completes = whole.Completes || next.Completes
 		all = append(all, next)
 	}
 	if len(all) < len(shares) {
-		slow := slowResponse(&b.query)
+		slow := answers.Slow(&b.query)
 		slow.Validity = whole.Validity
 		return slow
 	}
 	plan, order := balance.NewPlan(shares, 1)
-	whole.choice = &choice{plan: plan}
+	whole.Choice = &answers.Choice{Plan: plan}
 	for _, i := range order {
-		whole.choice.responses = append(whole.choice.responses, all[i])
+		whole.Choice.Responses = append(whole.Choice.Responses, all[i])
 	}
 	return &whole
-}
-
-// computeSize estimates the response's memory use.
-func (resp *packedResponse) computeSize() {
-	const perCondition = 96
-	resp.size = slotBytes + cap(resp.data) + len(resp.reason.Subject) + 16*cap(resp.patch.order)
-	resp.size += 8*cap(resp.Watches) + perCondition*len(resp.Conditions)
-	if resp.selection != nil {
-		resp.size += resp.selection.bytes()
-	}
-	if resp.choice != nil {
-		for _, one := range resp.choice.responses {
-			one.computeSize()
-			resp.size += one.size
-		}
-	}
 }
 
 // trackedSource is a random source that records whether it was used. Answers that used it cannot be cached.

@@ -1,12 +1,12 @@
 package dns
 
 import (
-	"encoding/binary"
 	"net/netip"
 	"runtime/debug"
 
 	"github.com/miekg/dns"
 
+	"muster/dns/internal/answers"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
 	"muster/metrics"
@@ -21,7 +21,7 @@ const (
 // denier answers NXDOMAIN for names that are not in the catalog. Clients can invent such names without limit, so it
 // stores nothing per name. It reads the current snapshot, so it needs no watches.
 type denier struct {
-	templates []nxdomainTemplate // by zone and kind, built on first use
+	templates []answers.Denial // by zone and kind, built on first use
 	index     *resolve.NameIndex
 	cells     [deniedTypes]int16 // metrics cell plus 1; 0 if not looked up yet, negative if the type is always refused
 }
@@ -48,10 +48,10 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 			return 0, false
 		}
 	}
-	var to replyParams
+	var to answers.ReplyParams
 	c.fillParams(&to, client)
-	errors := c.extendedErrors(form.code, &why, q.end()+len(form.soa), &to, client)
-	if size = form.write(msg, q, &to, errors); size == 0 {
+	errors := c.extendedErrors(form.Code, &why, q.End()+len(form.SOA), &to, client)
+	if size = form.Write(msg, q, &to, errors); size == 0 {
 		return 0, false
 	}
 	if c.wantsSignatures() {
@@ -66,10 +66,10 @@ func (c *Cache) deny(msg []byte, client netip.Addr) (size int, ok bool) {
 
 // extendedErrors packs the extended errors for a reply that has n bytes before its OPT record. The texts are included if
 // the client may see them and they fit. The result is valid until the next call.
-func (c *Cache) extendedErrors(code uint16, why *resolve.Reason, n int, to *replyParams, client netip.Addr) []byte {
-	withText := c.query.edns.Present && resolve.InNetworks(c.set.cfg.ExplainNetworks, client)
+func (c *Cache) extendedErrors(code uint16, why *resolve.Reason, n int, to *answers.ReplyParams, client netip.Addr) []byte {
+	withText := c.query.EDNS.Present && resolve.InNetworks(c.set.cfg.ExplainNetworks, client)
 	errors := c.packErrors(code, why, withText)
-	if withText && n+c.query.optSize(errors) > to.limit {
+	if withText && n+c.query.OPTSize(errors) > to.Limit {
 		return c.packErrors(code, why, false)
 	}
 	return errors
@@ -98,17 +98,17 @@ func (c *Cache) packErrors(code uint16, why *resolve.Reason, withText bool) []by
 func (c *Cache) absent() (origin string, why resolve.Reason, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.h.log.Error("panic while checking whether a dns name exists", "name", c.query.wireKey(), "panic", p, "stack", string(debug.Stack()))
+			c.h.log.Error("panic while checking whether a dns name exists", "name", c.query.WireKey(), "panic", p, "stack", string(debug.Stack()))
 			ok = false
 		}
 	}()
-	return c.set.resolver.Absent(c.query.key[:c.query.name], c.view, c.denier.index)
+	return c.set.resolver.Absent(c.query.Key[:c.query.NameLen], c.view, c.denier.index)
 }
 
 // deniedCell returns the metrics cell for NXDOMAIN replies to the current query type. If ok is false, the type does not
 // get a fast NXDOMAIN, because its answer may not depend on the name.
 func (c *Cache) deniedCell() (cell int, ok bool) {
-	qtype := c.query.qtype
+	qtype := c.query.Qtype
 	if qtype >= deniedTypes {
 		return 0, false
 	}
@@ -122,23 +122,10 @@ func (c *Cache) deniedCell() (cell int, ok bool) {
 	return int(*known) - 1, *known > 0
 }
 
-// nxdomainTemplate is the NXDOMAIN reply for one zone and one kind of reason, without the query name. It is cut from
-// the resolver's answer to the first such name.
-type nxdomainTemplate struct {
-	zone string // origin in wire format
-	kind resolve.Kind
-
-	head     [wire.HeaderSize]byte
-	soa      []byte   // the authority section
-	pointers []uint16 // offsets in soa of compression pointers to the origin in the question
-	serial   int      // offset in soa of the serial
-	code     uint16   // of the extended error
-}
-
 // find returns the template for a zone and a kind of reason, or nil.
-func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
+func (d *denier) find(origin string, kind resolve.Kind) *answers.Denial {
 	for i := range d.templates {
-		if d.templates[i].zone == origin && d.templates[i].kind == kind {
+		if d.templates[i].Zone == origin && d.templates[i].Kind == kind {
 			return &d.templates[i]
 		}
 	}
@@ -147,66 +134,11 @@ func (d *denier) find(origin string, kind resolve.Kind) *nxdomainTemplate {
 
 // buildTemplate builds a template from the answer to the current query. It returns nil if that answer has an unexpected
 // layout; the slow path must answer then.
-func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *nxdomainTemplate {
-	q := &c.query
-	resp, errors := c.compile(0), uint32(wire.ErrorSize)
-	if c.stale {
-		errors += wire.ErrorSize
-	}
-	if resp == nil || resp.slow || resp.reason.Kind != kind || resp.rcode() != dns.RcodeNameError || resp.errors-resp.fixed != errors ||
-		resp.serial == 0 || binary.BigEndian.Uint64(resp.data[4:]) != 1<<48|1<<16 { // one question, one authority record
+func (c *Cache) buildTemplate(origin string, kind resolve.Kind) *answers.Denial {
+	d := answers.NewDenial(&c.query, c.compile(0), origin, c.stale)
+	if d == nil || d.Kind != kind {
 		return nil
 	}
-	n := q.end()
-	d := nxdomainTemplate{
-		zone: origin, kind: kind, head: [wire.HeaderSize]byte(resp.data), soa: resp.data[n:resp.fixed], serial: int(resp.serial) - n,
-		code: resp.reason.Code(),
-	}
-	if !d.findPointers(q) {
-		return nil
-	}
-	c.denier.templates = append(c.denier.templates, d)
-	return &c.denier.templates[len(c.denier.templates)-1]
-}
-
-// origin returns a compression pointer to the zone's origin in the question (RFC 1035 section 4.1.4).
-func (d *nxdomainTemplate) origin(q *simpleQuery) uint16 {
-	return 0xc000 | uint16(wire.HeaderSize+q.name-len(d.zone))
-}
-
-// findPointers locates the compression pointers in the SOA record's owner, MNAME and RNAME. It fails unless all point
-// to the origin.
-func (d *nxdomainTemplate) findPointers(q *simpleQuery) bool {
-	at := 0
-	for _, between := range []int{wire.RecordFixed, 0, 0} {
-		end, compressed, ok := wire.SkipName(d.soa, at)
-		if !ok {
-			return false
-		}
-		if compressed {
-			if binary.BigEndian.Uint16(d.soa[end-2:]) != d.origin(q) {
-				return false
-			}
-			d.pointers = append(d.pointers, uint16(end-2))
-		}
-		at = end + between
-	}
-	return at == d.serial
-}
-
-// write replaces the query in msg by its reply and returns the size. If the reply does not fit, write returns 0 and
-// leaves msg unchanged.
-func (d *nxdomainTemplate) write(msg []byte, q *simpleQuery, to *replyParams, errors []byte) int {
-	n := q.end()
-	if n+len(d.soa)+q.optSize(errors) > to.limit {
-		return 0
-	}
-	writeHeader(msg, d.head[:], to.recursion)
-	soa := msg[n:]
-	n += copy(soa, d.soa)
-	for _, at := range d.pointers {
-		binary.BigEndian.PutUint16(soa[at:], d.origin(q))
-	}
-	binary.BigEndian.PutUint32(soa[d.serial:], to.serial)
-	return q.putOPT(msg, n, errors)
+	c.denier.templates = append(c.denier.templates, *d)
+	return d
 }

@@ -32,11 +32,11 @@ func (b *builder) complete(a *resolve.Answer) bool {
 
 // follow is [Handler.follow].
 func (b *builder) follow(a *resolve.Answer) bool {
-	rest, ok := b.peek(dns.Question{Name: a.Outside, Qtype: b.query.qtype, Qclass: dns.ClassINET})
+	rest, ok := b.peek(dns.Question{Name: a.Outside, Qtype: b.query.Qtype, Qclass: dns.ClassINET})
 	if !ok || b.set.resolver.FollowsFrom(a.Outside) && hasType(rest.Answer, dns.TypeCNAME) { // it may lead back to us
 		return false
 	}
-	*a = withRest(*a, rest, b.query.qtype)
+	*a = withRest(*a, rest, b.query.Qtype)
 	if n := trailingAddresses(a); n > 1 { // many programs use only the first
 		owner := a.Answer[len(a.Answer)-1].Header().Name
 		b.deps.Draws = append(b.deps.Draws, resolve.Draw{Owner: owner, Shares: make([]balance.Share, n), Quota: resolve.Quota{Keep: n}})

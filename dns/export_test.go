@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/dns/dnssec"
+	"muster/dns/internal/answers"
 	"muster/dns/internal/wire"
 	"muster/dns/resolve"
 )
@@ -42,7 +43,7 @@ func (c CacheDriver) Again(out, query []byte, client netip.Addr) (n int, ok bool
 func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok bool) {
 	c.c.Begin()
 	defer c.c.End()
-	if !c.c.usable || !c.c.query.read(query) {
+	if !c.c.usable || !c.c.query.Read(query) {
 		return 0, false
 	}
 	copy(out, query)
@@ -51,10 +52,16 @@ func (c CacheDriver) Denies(out, query []byte, client netip.Addr) (n int, ok boo
 }
 
 // Stored returns the number of responses in the main table, and their size in bytes.
-func (c CacheDriver) Stored() (answers, bytes int) { return c.c.table.count, c.c.table.bytes }
+func (c CacheDriver) Stored() (responses, bytes int) {
+	responses, _, bytes = c.c.table.Usage()
+	return responses, bytes
+}
 
 // Slots returns the size of the main table.
-func (c CacheDriver) Slots() int { return len(c.c.table.slots) }
+func (c CacheDriver) Slots() int {
+	_, slots, _ := c.c.table.Usage()
+	return slots
+}
 
 // LargeStored returns the number of shared large responses.
 func LargeStored(h *Handler) int { return int(h.large.count.Load()) }
@@ -86,14 +93,14 @@ func FullReply(h *Handler, msg []byte, udp bool) []byte {
 // NewCacheDriverOf returns a cache whose main table has the given size limit.
 func (h *Handler) NewCacheDriverOf(bytes int) CacheDriver {
 	c := h.NewCache(true, 1)
-	c.table.maxBytes = bytes
+	c.table.MaxBytes = bytes
 	return CacheDriver{c}
 }
 
 // Has reports whether the main table has a response to the query.
 func (c CacheDriver) Has(query []byte) bool {
-	q := new(simpleQuery)
-	return q.read(query) && c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()) != nil
+	q := new(answers.Query)
+	return q.Read(query) && c.c.table.Find(maphash.Bytes(c.c.seed, q.WireKey()), q.WireKey()) != nil
 }
 
 // FlushMetrics calls [Cache.FlushMetrics].
@@ -104,11 +111,11 @@ func (c CacheDriver) Seed() CacheDriver { c.c.picker.Rand.Seed(1, 2); return c }
 
 // CachedResponse returns the identity of the cached response to a query.
 func CachedResponse(c CacheDriver, query []byte) any {
-	q := new(simpleQuery)
-	if !q.read(query) {
+	q := new(answers.Query)
+	if !q.Read(query) {
 		return nil
 	}
-	return c.c.table.find(maphash.Bytes(c.c.seed, q.wireKey()), q.wireKey()).packedResponse
+	return c.c.table.Find(maphash.Bytes(c.c.seed, q.WireKey()), q.WireKey()).Response
 }
 
 // SignedSets returns the RRsets that the answer to a question needs signed, split into synthetic and known ones.
@@ -152,20 +159,20 @@ func AnswerLarge(h *Handler, msg []byte, client netip.Addr, udp bool) (reply []b
 
 // CachedBytes returns the address of a cached response's bytes. The response must be cached.
 func CachedBytes(c CacheDriver, query []byte) *byte {
-	return &CachedResponse(c, query).(*packedResponse).data[0]
+	return &CachedResponse(c, query).(*answers.Response).Key()[0]
 }
 
 // CheckPatches compares each patched response with a rebuilt one. It returns a counter of the patches.
 func CheckPatches(h *Handler, failed func(what string)) *int {
 	n := new(int)
-	h.large.patched = func(resp, rebuilt *packedResponse) {
+	h.large.patched = func(resp, rebuilt *answers.Response) {
 		*n++
 		a, b := *resp, *rebuilt
-		for _, i := range []*packedResponse{&a, &b} {
-			i.Watches, i.size, i.cell, i.instances, i.patch.sample = nil, 0, 0, 0, nil
+		for _, i := range []*answers.Response{&a, &b} {
+			i.Watches, i.Size, i.Cell, i.Instances, i.Patch.Sample = nil, 0, 0, 0, nil
 		}
 		if !reflect.DeepEqual(a, b) {
-			failed(fmt.Sprintf("patched\n%+v\n%+v\nanew\n%+v\n%+v", a, a.selection, b, b.selection))
+			failed(fmt.Sprintf("patched\n%+v\nanew\n%+v", a, b))
 		}
 	}
 	return n

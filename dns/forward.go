@@ -223,7 +223,7 @@ func (s *settings) passOn(q *query, reply *upstream.Reply) []byte {
 	msg := make([]byte, reply.Size(), size)
 	copy(msg, q.head)
 	if reply.Write(msg, q.edns.DO); q.edns.Present {
-		addCount(msg[10:], 1)
+		wire.AddCount(msg[10:], 1)
 		msg = wire.AppendOPT(msg, q.edns.DO, options, nil)
 	}
 	return msg

@@ -183,3 +183,8 @@ func TXTStrings(text string) []string {
 	}
 	return out
 }
+
+// AddCount adds n to a big-endian 16-bit field.
+func AddCount(count []byte, n int) {
+	binary.BigEndian.PutUint16(count, binary.BigEndian.Uint16(count)+uint16(n))
+}

@@ -1,4 +1,4 @@
-package dns
+package answers
 
 import (
 	"bytes"
@@ -17,9 +17,16 @@ import (
 // maxWeighted limits the records of a weighted selection, which takes quadratic time.
 const maxWeighted = 256
 
-// pack packs an answer. It returns nil if a record's bytes depend on its position in the message.
-func (c *Cache) pack(query *query, a *resolve.Answer, draws []resolve.Draw, patchable bool) *packedResponse {
-	q, m := &c.query, c.set.compose(query, *a)
+// Buffers are the memory that one worker reuses for packing.
+type Buffers struct {
+	message [1024]byte // fits most responses
+	scratch []byte     // for single records
+}
+
+// Pack packs m, which is the message of an answer to q. It returns nil if a record's bytes depend on its position in the
+// message. With patchable, the result can be merged if none of its records has glue.
+func (b *Buffers) Pack(q *Query, m *dns.Msg, a *resolve.Answer, deps *resolve.Dependencies, patchable bool) *Response {
+	draws := deps.Draws
 	var records, glue []dns.RR
 	if len(draws) > 0 {
 		fixed := len(m.Answer) - len(draws[0].Shares)
@@ -29,11 +36,11 @@ func (c *Cache) pack(query *query, a *resolve.Answer, draws []resolve.Draw, patc
 		m.Answer, records = m.Answer[:fixed], m.Answer[fixed:]
 		m.Extra, glue = nil, m.Extra
 	}
-	msg, err := m.PackBuffer(c.packBuf[:])
-	if err != nil || len(msg) > dns.MaxMsgSize || !bytes.Equal(msg[wire.HeaderSize:wire.HeaderSize+q.name+2], q.wireKey()) {
+	msg, err := m.PackBuffer(b.message[:])
+	if err != nil || len(msg) > dns.MaxMsgSize || !bytes.Equal(msg[wire.HeaderSize:wire.HeaderSize+q.NameLen+2], q.WireKey()) {
 		return nil
 	}
-	resp := &packedResponse{data: msg, fixed: uint32(len(msg)), signed: a.Signed}
+	resp := &Response{data: msg, fixed: uint32(len(msg)), name: uint8(q.NameLen), signed: a.Signed}
 	if !resp.findSerial() || !resp.addErrors(a) {
 		return nil
 	}
@@ -41,18 +48,23 @@ func (c *Cache) pack(query *query, a *resolve.Answer, draws []resolve.Draw, patc
 		resp.serial = 0 // a signature covers the serial, or the SOA record is a recursor's
 	}
 	if records != nil {
-		p := packer{names: c.set.compressionTable(m), scratch: c.scratch, at: int(resp.fixed), positions: patchable, targets: make(map[string]uint32, len(glue))}
+		p := packer{names: compressionTable(m), scratch: b.scratch, at: int(resp.fixed), positions: patchable, targets: make(map[string]uint32, len(glue))}
 		ok := p.packDraw(resp, records, draws[0], glue)
-		c.scratch = p.scratch
+		b.scratch = p.scratch
 		if !ok {
 			return nil
 		}
 	}
-	resp.maxSize = uint16(min(len(resp.data), math.MaxUint16))
+	resp.MaxSize = uint16(min(len(resp.data), math.MaxUint16))
 	if records != nil && draws[0].Keep < len(records) {
-		resp.maxSize = math.MaxUint16
+		resp.MaxSize = math.MaxUint16
 	}
-	resp.data = bytes.Clone(resp.data) // trim it, and free packBuf for the next response
+	if patchable && (resp.selection == nil || resp.selection.targetOf == nil) {
+		resp.Patch.Service, resp.Patch.Sample = deps.Service, deps.Sample
+	} else {
+		resp.Patch = patchInfo{}
+	}
+	resp.data = bytes.Clone(resp.data) // trim it, and free the buffer for the next response
 	return resp
 }
 
@@ -64,9 +76,9 @@ func drawnFrom(d resolve.Draw, records []dns.RR) bool {
 }
 
 // addErrors appends the extended errors, without and with their texts. It fails if the answer needs any other option.
-func (resp *packedResponse) addErrors(a *resolve.Answer) bool {
+func (resp *Response) addErrors(a *resolve.Answer) bool {
 	if a.Stale {
-		resp.oldCopy, a.Copy = a.Copy.Datacenter, resolve.RemoteCopy{} // each reply adds the copy's age
+		resp.OldCopy, a.Copy = a.Copy.Datacenter, resolve.RemoteCopy{} // each reply adds the copy's age
 	}
 	var withTexts []byte
 	for _, o := range a.ExtendedErrors(true) {
@@ -86,7 +98,7 @@ func (resp *packedResponse) addErrors(a *resolve.Answer) bool {
 }
 
 // findSerial locates the SOA serial. It fails if there is more than one SOA record.
-func (resp *packedResponse) findSerial() bool {
+func (resp *Response) findSerial() bool {
 	off, _, ok := wire.SkipName(resp.data, wire.HeaderSize)
 	if off += 4; !ok {
 		return false
@@ -117,8 +129,8 @@ type packer struct {
 }
 
 // compressionTable returns the names in a message with their offsets, or nil if compression is off.
-func (s *settings) compressionTable(m *dns.Msg) map[string]int {
-	if s.cfg.DisableCompression {
+func compressionTable(m *dns.Msg) map[string]int {
+	if !m.Compress {
 		return nil
 	}
 	names := map[string]int{}
@@ -135,7 +147,7 @@ func (s *settings) compressionTable(m *dns.Msg) map[string]int {
 
 // packDraw appends a draw's records and their glue to a response. It fails if a record's bytes depend on its position
 // in the message.
-func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.Draw, glue []dns.RR) bool {
+func (p *packer) packDraw(resp *Response, records []dns.RR, from resolve.Draw, glue []dns.RR) bool {
 	plan, order := balance.NewPlan(from.Shares, from.Keep)
 	c := &selection{Plan: plan, smallest: dns.MaxMsgSize}
 	if c.Weighted() && c.Keep > maxWeighted {
@@ -153,10 +165,10 @@ func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.D
 		glue = nil // it would never fit
 	}
 	if p.positions {
-		resp.patch.order = make([]ringPosition, len(order))
+		resp.Patch.order = make([]ringPosition, len(order))
 		for i, at := range order {
 			s := from.Shares[at]
-			resp.patch.order[i] = ringPosition{s.Priority, s.Position()}
+			resp.Patch.order[i] = ringPosition{s.Priority, s.Position()}
 		}
 	}
 	if len(glue) == 0 {
@@ -172,7 +184,7 @@ func (p *packer) packDraw(resp *packedResponse, records []dns.RR, from resolve.D
 	return true
 }
 
-func (p *packer) addRecord(resp *packedResponse, c *selection, rr dns.RR) bool {
+func (p *packer) addRecord(resp *Response, c *selection, rr dns.RR) bool {
 	target, ok := targetOf(rr)
 	if !ok {
 		return false
@@ -272,7 +284,7 @@ func (c *selection) bytes() int {
 }
 
 // addGlue packs the glue of all targets, each record as if it directly followed its answer record.
-func (p *packer) addGlue(resp *packedResponse, c *selection, glue []dns.RR) bool {
+func (p *packer) addGlue(resp *Response, c *selection, glue []dns.RR) bool {
 	if c.shared && slices.ContainsFunc(glue, isTXT) {
 		return false // the TXT records depend on which instance is picked first
 	}
@@ -295,7 +307,7 @@ func (p *packer) addGlue(resp *packedResponse, c *selection, glue []dns.RR) bool
 
 // packGlue packs one glue record. If its owner is a pointer to the target name, back is that name's offset in the
 // answer record.
-func (p *packer) packGlue(resp *packedResponse, c *selection, rr dns.RR, of targetRecord) (msg []byte, back uint16, ok bool) {
+func (p *packer) packGlue(resp *Response, c *selection, rr dns.RR, of targetRecord) (msg []byte, back uint16, ok bool) {
 	if _, before := p.names[of.target]; p.names != nil && !before && rr.Header().Name == of.target {
 		p.grow(2 + dns.Len(rr))
 		if end, ok := wire.PackWithoutOwner(rr, p.scratch, 2); ok {

@@ -1,4 +1,4 @@
-package dns
+package answers
 
 import (
 	"bytes"
@@ -9,9 +9,9 @@ import (
 	"muster/dns/resolve"
 )
 
-// packedResponse is an answer in wire format. It is packed once; each reply copies it and patches what differs. It is
+// Response is an answer in wire format. It is packed once; each reply copies it and patches what differs. It is
 // immutable. The fields that a hit reads come first, and fill one CPU cache line.
-type packedResponse struct {
+type Response struct {
 	// data holds four parts in a row:
 	//  1. The header, the lower-case question and the records that every reply has.
 	//  2. The extended errors, as options of the OPT record.
@@ -21,70 +21,110 @@ type packedResponse struct {
 	fixed, errors, text uint32 // ends of the first three parts
 	keep                uint32 // selectable records per reply, if they fit
 	maxRecord           uint16 // size of the largest selectable record; 0 if there are none
-	maxSize             uint16 // size of the longest reply without OPT; 65535 if it is longer or a limit always drops records
+	MaxSize             uint16 // size of the longest reply without OPT; 65535 if it is longer or a limit always drops records
 	name                uint8  // length of the query name
-	slow                bool   // the slow path or the recursors answer; data has just the question
+	Slow                bool   // the slow path or the recursors answer; data has just the question
 	serial              uint16 // offset of the SOA serial, which each reply patches; 0 if there is none
 	anew                bool   // each reply draws its own selection
-	conditional         bool   // it needs more than watches, so the catalog's generation does not show that it is valid
-	completes           bool   // clients that may use the recursors get another response
+	Conditional         bool   // it needs more than watches, so the catalog's generation does not show that it is valid
+	Completes           bool   // clients that may use the recursors get another response
 	signed              bool   // it has signatures
-	unsigned            bool   // the client wants signatures, and no server is in reach
+	Unsigned            bool   // the client wants signatures, and no server is in reach
 	selection           *selection
-	choice              *choice // if set, each reply is one of these responses
-	cell                int     // metrics cell
-	oldCopy             string  // the datacenter whose age the first extended error gives, if any
-	instances           int     // as in resolve.Answer
-	patch               patchInfo
+	Choice              *Choice // if set, each reply is one of these responses
+	Cell                int     // metrics cell
+	OldCopy             string  // the datacenter whose age the first extended error gives, if any
+	Instances           int     // as in resolve.Answer
+	Patch               patchInfo
 
 	resolve.Validity
-	reason resolve.Reason
-	size   int // approximate memory use in bytes
+	Reason resolve.Reason
+	Size   int // approximate memory use in bytes
 }
 
-// key returns the cache key: query name and type.
-func (resp *packedResponse) key() []byte {
+// Key returns the cache key: query name and type.
+func (resp *Response) Key() []byte {
 	return resp.data[wire.HeaderSize : wire.HeaderSize+int(resp.name)+2]
 }
 
-func (resp *packedResponse) rcode() int { return int(resp.data[3] & 0xf) }
+// Rcode returns the response code.
+func (resp *Response) Rcode() int { return int(resp.data[3] & 0xf) }
 
-// positive reports whether the response has answer records.
-func (resp *packedResponse) positive() bool {
+// Positive reports whether the response has answer records.
+func (resp *Response) Positive() bool {
 	return resp.maxRecord > 0 || resp.data[6]|resp.data[7] != 0
 }
 
-// replyParams holds the parts of a reply that depend on the client or the time.
-type replyParams struct {
-	limit     int          // bytes
-	serial    uint32       // SOA serial
-	recursion bool         // the client may use the recursors
-	texts     []byte       // the extended errors with their texts, if there are any that the client may see
-	markTC    bool         // set TC when records are left out
-	seed      balance.Seed // selects the records if not all are sent
+// Slow returns a response that only says that the slow path answers the question.
+func Slow(q *Query) *Response {
+	data := append(make([]byte, wire.HeaderSize, wire.HeaderSize+q.NameLen+2), q.WireKey()...)
+	return &Response{data: data, name: uint8(q.NameLen), Slow: true}
 }
 
-// write replaces the query in msg by its reply and returns the size. msg must hold to.limit bytes. If the fixed part
-// and one record do not fit, write returns 0 and leaves msg unchanged for the slow path.
-func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p *balance.Picker) int {
+// Choice holds the responses of which each reply draws one.
+type Choice struct {
+	Plan      balance.Plan
+	Responses []*Response // in the plan's order
+}
+
+// SlotBytes is the overhead of a cached response: the struct and two table slots.
+const SlotBytes = 400
+
+// ComputeSize estimates the response's memory use.
+func (resp *Response) ComputeSize() {
+	const perCondition = 96
+	resp.Size = SlotBytes + cap(resp.data) + len(resp.Reason.Subject) + 16*cap(resp.Patch.order)
+	resp.Size += 8*cap(resp.Watches) + perCondition*len(resp.Conditions)
+	if resp.selection != nil {
+		resp.Size += resp.selection.bytes()
+	}
+	if resp.Choice != nil {
+		for _, one := range resp.Choice.Responses {
+			one.ComputeSize()
+			resp.Size += one.Size
+		}
+	}
+}
+
+// Errors returns the packed extended errors, without and with their texts. The second is empty if none has a text.
+func (resp *Response) Errors() (codes, texts []byte) {
+	return resp.data[resp.fixed:resp.errors], resp.data[resp.errors:resp.text]
+}
+
+// HasErrors reports whether the response has extended errors.
+func (resp *Response) HasErrors() bool { return resp.fixed != resp.errors }
+
+// ReplyParams holds the parts of a reply that depend on the client or the time.
+type ReplyParams struct {
+	Limit     int          // bytes
+	Serial    uint32       // SOA serial
+	Recursion bool         // the client may use the recursors
+	Texts     []byte       // the extended errors with their texts, if there are any that the client may see
+	MarkTC    bool         // set TC when records are left out
+	Seed      balance.Seed // selects the records if not all are sent
+}
+
+// Write replaces the query in msg by its reply and returns the size. msg must hold to.Limit bytes. If the fixed part
+// and one record do not fit, Write returns 0 and leaves msg unchanged for the slow path.
+func (resp *Response) Write(msg []byte, q *Query, to *ReplyParams, p *balance.Picker) int {
 	errors := resp.data[resp.fixed:resp.errors]
-	space := to.limit - int(resp.fixed) - q.optSize(errors)
+	space := to.Limit - int(resp.fixed) - q.OPTSize(errors)
 	if space < int(resp.maxRecord) {
 		return 0
 	}
-	writeHeader(msg, resp.data, to.recursion)
-	n := q.end()
-	if resp.signed && space < int(resp.keep)*int(resp.maxRecord) && to.markTC { // a part of a signed RRset is invalid
+	writeHeader(msg, resp.data, to.Recursion)
+	n := q.End()
+	if resp.signed && space < int(resp.keep)*int(resp.maxRecord) && to.MarkTC { // a part of a signed RRset is invalid
 		msg[2] |= wire.BitTC
 		clear(msg[6:wire.HeaderSize])
-		return q.putOPT(msg, n, errors)
+		return q.PutOPT(msg, n, errors)
 	}
 	n += copy(msg[n:], resp.data[n:resp.fixed])
 	if resp.serial > 0 {
-		binary.BigEndian.PutUint32(msg[resp.serial:], to.serial)
+		binary.BigEndian.PutUint32(msg[resp.serial:], to.Serial)
 	}
 	if resp.anew {
-		to.seed = balance.Seed(p.Rand.Uint64())
+		to.Seed = balance.Seed(p.Rand.Uint64())
 	}
 	whole := true
 	if resp.selection != nil {
@@ -92,10 +132,10 @@ func (resp *packedResponse) write(msg []byte, q *simpleQuery, to *replyParams, p
 	} else if resp.maxRecord > 0 {
 		n, whole = resp.writeShuffled(msg, n, space, to, p)
 	}
-	if len(to.texts) > 0 && whole && n+q.optSize(to.texts) <= to.limit { // a text never displaces a record
-		errors = to.texts
+	if len(to.Texts) > 0 && whole && n+q.OPTSize(to.Texts) <= to.Limit { // a text never displaces a record
+		errors = to.Texts
 	}
-	return q.putOPT(msg, n, errors)
+	return q.PutOPT(msg, n, errors)
 }
 
 // writeHeader turns the query's header in msg into a reply header like the template. It keeps the ID, RD and CD.
@@ -110,22 +150,17 @@ func writeHeader(msg, like []byte, recursion bool) {
 
 // writeShuffled appends selectable records of equal size and priority in random order. whole is false if some
 // did not fit.
-func (resp *packedResponse) writeShuffled(msg []byte, n, space int, to *replyParams, p *balance.Picker) (end int, whole bool) {
+func (resp *Response) writeShuffled(msg []byte, n, space int, to *ReplyParams, p *balance.Picker) (end int, whole bool) {
 	records, each := resp.data[resp.text:], int(resp.maxRecord)
 	m := min(int(resp.keep), space/each)
-	addCount(msg[6:], m)
-	if m < int(resp.keep) && to.markTC {
+	wire.AddCount(msg[6:], m)
+	if m < int(resp.keep) && to.MarkTC {
 		msg[2] |= wire.BitTC
 	}
-	for _, i := range p.Some(len(records)/each, m, to.seed) {
+	for _, i := range p.Some(len(records)/each, m, to.Seed) {
 		n += copy(msg[n:], records[int(i)*each:][:each])
 	}
 	return n, m == int(resp.keep)
-}
-
-// addCount adds n to a big-endian 16-bit field.
-func addCount(count []byte, n int) {
-	binary.BigEndian.PutUint16(count, binary.BigEndian.Uint16(count)+uint16(n))
 }
 
 // selection describes a response's selectable records when a plain shuffle is not enough: they differ in size, priority
@@ -142,22 +177,22 @@ type selection struct {
 	tail     int  // length of the suffix that all target names share
 }
 
-func (resp *packedResponse) record(i uint32) []byte {
+func (resp *Response) record(i uint32) []byte {
 	return resp.data[resp.selection.at[i]:resp.selection.at[i+1]]
 }
 
 // writeSelection appends to msg[:n] as many records as fit in limit bytes, then their glue. It sets the counts and TC.
-func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyParams, p *balance.Picker) (end int, whole bool) {
+func (resp *Response) writeSelection(msg []byte, n, limit int, to *ReplyParams, p *balance.Picker) (end int, whole bool) {
 	c := resp.selection
 	picks := resp.picks(limit-n, to, p)
 	first := n
 	for _, i := range picks {
 		n += copy(msg[n:], resp.record(i))
 	}
-	addCount(msg[6:], len(picks))
+	wire.AddCount(msg[6:], len(picks))
 	switch {
 	case len(picks) < c.Keep:
-		if to.markTC {
+		if to.MarkTC {
 			msg[2] |= wire.BitTC
 		}
 	case c.targetOf != nil:
@@ -167,13 +202,13 @@ func (resp *packedResponse) writeSelection(msg []byte, n, limit int, to *replyPa
 }
 
 // picks selects as many records as fit in space bytes.
-func (resp *packedResponse) picks(space int, to *replyParams, p *balance.Picker) []uint32 {
+func (resp *Response) picks(space int, to *ReplyParams, p *balance.Picker) []uint32 {
 	c := resp.selection
 	sizes := c.at
 	if c.smallest == int(resp.maxRecord) {
 		sizes = nil // all have the same size
 	}
-	return p.Pick(&c.Plan, min(c.Keep, space/c.smallest), to.seed, sizes, space)
+	return p.Pick(&c.Plan, min(c.Keep, space/c.smallest), to.Seed, sizes, space)
 }
 
 // glueRecord locates one additional record in a packed response. Its owner is a pointer to the target name, which is
@@ -188,9 +223,9 @@ const maxPointer = 1<<14 - 1
 
 // writeGlue appends the glue of the picked records, once per target, until a record does not fit. The picked records
 // start at offset first.
-func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []uint32) (_ int, whole bool) {
+func (resp *Response) writeGlue(msg []byte, first, n, limit int, picks []uint32) (_ int, whole bool) {
 	c, at, records := resp.selection, first, 0
-	defer func() { addCount(msg[10:], records) }()
+	defer func() { wire.AddCount(msg[10:], records) }()
 	for k, i := range picks {
 		record := resp.record(i)
 		if target := c.targetOf[i]; !c.shared || c.isFirst(target, picks[:k]) {
@@ -215,7 +250,7 @@ func (resp *packedResponse) writeGlue(msg []byte, first, n, limit int, picks []u
 
 // putGlue appends a glue record for the answer record at offset at. It returns the new end, or 0 if the record does not
 // fit.
-func (resp *packedResponse) putGlue(msg []byte, n int, g glueRecord, at int) (end int) {
+func (resp *Response) putGlue(msg []byte, n int, g glueRecord, at int) (end int) {
 	rr := resp.data[g.from:g.to]
 	if n+len(rr) > len(msg) {
 		return 0
@@ -229,7 +264,7 @@ func (resp *packedResponse) putGlue(msg []byte, n int, g glueRecord, at int) (en
 
 // putFarGlue is putGlue for an answer record beyond maxPointer. It spells out the target name up to the common suffix,
 // and points to that suffix in the first answer record.
-func (resp *packedResponse) putFarGlue(msg []byte, n int, g glueRecord, record []byte, first int, firstRecord []byte) (end int) {
+func (resp *Response) putFarGlue(msg []byte, n int, g glueRecord, record []byte, first int, firstRecord []byte) (end int) {
 	from, to := targetIn(record)
 	_, firstEnd := targetIn(firstRecord)
 	name, rest := record[from:to-resp.selection.tail], resp.data[g.from+2:g.to]
