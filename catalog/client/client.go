@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -202,7 +203,10 @@ func (c *Client) do(httpClient *http.Client, call apiCall, req *http.Request) (*
 		return nil, c.transportError(ctx, call, err)
 	}
 	line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	return nil, &Error{Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(line)}
+	return nil, &Error{
+		Method: call.method, Path: call.fullPath(), Status: resp.StatusCode, Message: strings.TrimSpace(line),
+		Code: cmp.Or(api.ErrorCode(resp.Header.Get(api.ErrorHeader)), codeByText(resp.StatusCode, line)),
+	}
 }
 
 // call performs a call within the client's timeout and returns the whole response body.
@@ -261,9 +265,10 @@ func (c *Client) In(datacenter string) *Client {
 
 // Error is a response with a failure status.
 type Error struct {
-	Method, Path string // of the request
-	Status       int    // HTTP status code
-	Message      string // first line of the body; may be empty
+	Method, Path string        // of the request
+	Status       int           // HTTP status code
+	Message      string        // first line of the body; may be empty
+	Code         api.ErrorCode // empty if the status tells the cause
 }
 
 // Error implements error.
@@ -287,6 +292,12 @@ func (e *UnreachableError) Error() string {
 
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// HasCode reports whether the agent responded with an error of this code.
+func HasCode(err error, code api.ErrorCode) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == code
+}
 
 // IsNotFound reports whether the agent responded with 404.
 func IsNotFound(err error) bool {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/catalog/api"
 )
 
 func TestAddress(t *testing.T) {
@@ -104,6 +106,26 @@ func TestErrors(t *testing.T) {
 		_, err := c.Key(t.Context(), "k", Query{})
 		if err == nil || !strings.HasPrefix(err.Error(), tc.text) || IsNotFound(err) != tc.notFound {
 			t.Errorf("%s: got %v (not found: %v)", tc.name, err, IsNotFound(err))
+		}
+	}
+}
+
+func TestErrorCodes(t *testing.T) {
+	for _, c := range []struct {
+		header, text string
+		want         api.ErrorCode
+	}{
+		{"token_unchecked", "in other words", api.TokenUnchecked},
+		{"", "this agent does not know the token and cannot ask the leader: no leader", api.TokenUnchecked},
+		{"", "the server was lost; the write may or may not have been applied", api.OutcomeUnknown},
+		{"", "No cluster leader", ""},
+	} {
+		agent := clientTo(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(api.ErrorHeader, c.header)
+			http.Error(w, c.text, http.StatusInternalServerError)
+		}, nil)
+		if _, err := agent.Key(t.Context(), "k", Query{}); !HasCode(err, c.want) {
+			t.Errorf("got %#v, want code %q", err, c.want)
 		}
 	}
 }

@@ -338,6 +338,10 @@ func TestUnknownTokenAtLaggingServer(t *testing.T) {
 			t.Errorf("%v: %s %s: %d %s", c.late, c.method, c.path, r.status, r.body)
 		}
 	}
+	g.consensus.fail(errBehind)
+	if got := g.do("GET", "/v1/agent/services", "", header).header.Get("X-Muster-Error"); got != "token_unchecked" {
+		t.Errorf("the error's code is %q, want token_unchecked", got)
+	}
 }
 
 // A blocking query that is forwarded midway does not wait longer than it asked for.

@@ -157,6 +157,9 @@ func (c *core) syncWith(list *memberlist.Memberlist, at netip.AddrPort) error {
 	if strings.Contains(text, ErrNameTaken.Error()) {
 		return fmt.Errorf("%w: %s", ErrNameTaken, text)
 	}
+	if why := MismatchIn(text); why != "" {
+		return &MismatchError{why, text}
+	}
 	return errors.New(text)
 }
 

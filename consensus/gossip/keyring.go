@@ -217,7 +217,23 @@ const (
 	OtherKey     Mismatch = "the gossip keys differ"
 )
 
-// MismatchIn finds the mismatch in the text of a join error, such as that of JoinError. memberlist has no typed errors
+// MismatchError is the error of a join that failed for a mismatch.
+type MismatchError struct {
+	Mismatch Mismatch
+	text     string // from memberlist
+}
+
+func (e *MismatchError) Error() string { return e.text }
+
+// MismatchOf returns the mismatch that made a join fail, if any.
+func MismatchOf(err error) Mismatch {
+	if e, is := errors.AsType[*MismatchError](err); is {
+		return e.Mismatch
+	}
+	return ""
+}
+
+// MismatchIn finds the mismatch in the text of a join error, such as an agent's statistics show. memberlist has no typed errors
 // for it, and the peer's error arrives as text after "remote error".
 func MismatchIn(text string) Mismatch {
 	_, remote, theirs := strings.Cut(text, "remote error: ")

@@ -86,11 +86,8 @@ func (p *Pool) reconnectLoop() {
 			p.offerNewAddr(list, old, others)
 		}
 		if m, due := p.members.nextContact(time.Now(), rand.Float64); due {
-			var why Mismatch
-			if err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port)); err != nil {
-				why = MismatchIn(err.Error())
-			}
-			p.members.setMismatch(m.Name, why)
+			err := p.syncWith(list, netip.AddrPortFrom(m.Addr, m.Port))
+			p.members.setMismatch(m.Name, MismatchOf(err))
 		}
 	}
 }

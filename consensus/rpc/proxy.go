@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/api"
 	"muster/catalog/command"
 )
 
@@ -85,6 +86,7 @@ func (f *Forwarder) proxyError(w http.ResponseWriter, r *http.Request, err error
 		class, text = "gone", "the request was canceled"
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		text = "the server was lost; " + command.ErrOutcomeUnknown.Error()
+		w.Header().Set(api.ErrorHeader, string(api.OutcomeUnknown))
 	case errors.Is(err, errNoServer) && lost != noDatacenter:
 		text = "no server is known"
 	}

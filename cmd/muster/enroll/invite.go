@@ -15,7 +15,6 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
-	"muster/catalog/command"
 	"muster/catalog/enrolment"
 	"muster/cmd/internal/terminal"
 	"muster/cmd/internal/tools/doctor"
@@ -193,7 +192,7 @@ func (s *commandSet) revokeHost(c *cli.Context, agent *client.Client, node strin
 		return err
 	}
 	h, err := agent.RevokeHost(c.Context, node)
-	if err != nil && strings.Contains(err.Error(), command.ErrOutcomeUnknown.Error()) {
+	if client.HasCode(err, api.OutcomeUnknown) {
 		h, err = agent.RevokeHost(c.Context, node) // a revoked server drops the request that went through it
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 	"crypto/subtle"
+	"errors"
 	"net/http"
 	"time"
 
@@ -140,11 +141,13 @@ func (d *Dispatcher) authenticate(r *Request) error {
 		tables = d.State.Snapshot().ACL()
 		caller, err = r.resolve(r.auth.secret, tables)
 		if behind != nil && acl.CodeOf(err) == acl.Denied && !r.ReportOnly() {
-			return catalog.Errorf(catalog.Unavailable, "this agent does not know the token and cannot ask the leader: %w", behind)
+			return catalog.Errorf(catalog.Unavailable, "%w: %w", errTokenUnchecked, behind)
 		}
 	}
 	return d.admit(r, tables, caller, err)
 }
+
+var errTokenUnchecked = errors.New("this agent does not know the token and cannot ask the leader")
 
 // needsServer reports whether a token might be denied only because this agent's copy is missing or outdated.
 func (d *Dispatcher) needsServer(r *Request, caller acl.Caller, err error) bool {

@@ -26,6 +26,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/admission"
+	"muster/catalog/api"
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/pkg/decode"
@@ -174,8 +175,13 @@ func (d *Dispatcher) SendError(w http.ResponseWriter, err error) {
 		res.Status, text = http.StatusInternalServerError, InternalErrorText
 	default:
 		res.Status, text = catalog.CodeOf(err).HTTPStatus(), errorText(err)
-		if catalog.CodeOf(err) == catalog.Busy {
+		switch {
+		case catalog.CodeOf(err) == catalog.Busy:
 			res.Header = http.Header{"Retry-After": {"1"}}
+		case errors.Is(err, errTokenUnchecked):
+			res.Header = http.Header{api.ErrorHeader: {string(api.TokenUnchecked)}}
+		case errors.Is(err, command.ErrOutcomeUnknown):
+			res.Header = http.Header{api.ErrorHeader: {string(api.OutcomeUnknown)}}
 		}
 	}
 	d.setDefaultPolicyHeader(w.Header())

@@ -31,7 +31,7 @@ func TestEvaluateTokens(t *testing.T) {
 			`warn ACL modes differ: it is "off" on n2, and "deny+report" on the servers`},
 		{"ACLs off", checkTokens(t.Context(), &agentInfo{self: &api.AgentSelf{}}), ""},
 		{"no agent", checkTokens(t.Context(), &agentInfo{}), ""},
-		{"the host is revoked", evaluateAgentError(&client.Error{Status: http.StatusInternalServerError, Message: "cannot ask the leader"}, "", false, nil),
+		{"the host is revoked", evaluateAgentError(&client.Error{Status: http.StatusInternalServerError, Code: api.TokenUnchecked, Message: "cannot ask the leader"}, "", false, nil),
 			"FAIL it runs, but cannot check the token: cannot ask the leader"},
 		{"doctor itself has no token", evaluateAgentError(&client.Error{Status: http.StatusForbidden, Message: "Permission denied: anonymous token. The anonymous token is used"}, "", false, nil),
 			"FAIL it runs, but refuses the request: Permission denied: anonymous token"},

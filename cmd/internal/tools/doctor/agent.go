@@ -203,7 +203,7 @@ func evaluateAgentError(agentErr error, at string, known bool, configured []stri
 	if refusal, is := errors.AsType[*client.Error](agentErr); is && refusal.Status == http.StatusForbidden {
 		why, _, _ := strings.Cut(refusal.Message, ". ")
 		return fail("give doctor a token with agent:read, in -token-file or MUSTER_HTTP_TOKEN. On an enrolled host, sudo does that", "it runs, but refuses the request: %s", why)
-	} else if is && strings.Contains(refusal.Message, "cannot ask the leader") {
+	} else if is && refusal.Code == api.TokenUnchecked {
 		return fail("see its log, and check that it reaches a leader on port 8300. If `muster host list` on a server shows this host as revoked, enroll it again",
 			"it runs, but cannot check the token: %s", refusal.Message)
 	}

@@ -130,8 +130,8 @@ func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
 	switch _, err := pool.Join(ctx, []string{address}); {
 	case err == nil && wan:
 		return a.checkJoined(ctx, address)
-	case wan && gossip.MismatchIn(err.Error()) != "":
-		return catalog.Errorf(catalog.Conflict, "join %s: %s, and all datacenters need the same key. %s", address, gossip.MismatchIn(err.Error()), joinHelp)
+	case wan && gossip.MismatchOf(err) != "":
+		return catalog.Errorf(catalog.Conflict, "join %s: %s, and all datacenters need the same key. %s", address, gossip.MismatchOf(err), joinHelp)
 	case err == nil, errors.Is(err, gossip.ErrOnlySelf): // joining oneself succeeds, as in Consul
 		return nil
 	default:

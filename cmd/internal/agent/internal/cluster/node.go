@@ -154,9 +154,7 @@ func (n *Node) gossipError() error {
 // shutOut returns why the running servers do not understand the agent with an ID, if that is so for most of them. A
 // server that has missed the same change of keys does understand it.
 func shutOut(id string, members []gossip.Member, joinErr error) (why gossip.Mismatch) {
-	if joinErr != nil {
-		why = gossip.MismatchIn(joinErr.Error())
-	}
+	why = gossip.MismatchOf(joinErr)
 	self, with, against := 0, 0, 0
 	for _, m := range members {
 		switch {

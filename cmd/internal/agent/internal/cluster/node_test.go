@@ -16,7 +16,7 @@ func TestShutOut(t *testing.T) {
 		remembered = gossip.Member{Server: true, Status: gossip.Alive, Remembered: true}
 		dead       = gossip.Member{Server: true, Status: gossip.Failed}
 		odd        = gossip.Member{Server: true, Status: gossip.Failed, Mismatch: gossip.OtherKey}
-		otherKey   = errors.New("remote error: no installed keys could decrypt the message")
+		otherKey   = &gossip.MismatchError{Mismatch: gossip.OtherKey}
 	)
 	for _, row := range []struct {
 		name    string
