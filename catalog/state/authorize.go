@@ -36,6 +36,9 @@ func AuthorizeAgent(c command.Command, s *Snapshot, who acl.Caller, older func(n
 }
 
 func (p authorizer) command(c command.Command) error {
+	if c == nil {
+		return catalog.Errorf(catalog.Denied, "Permission denied: the command is missing")
+	}
 	switch c.Spec().Permission {
 	case command.ACLWrite:
 		return p.write(acl.ACL, "")

@@ -179,7 +179,9 @@ func TestOlderAgentRemovesChecks(t *testing.T) {
 	}
 }
 
-type unknownCommand struct{ command.Command }
+type unknownCommand struct{}
+
+func (unknownCommand) Spec() command.Spec { return command.Spec{} }
 
 func TestAuthorizeDeniesUnknownCommands(t *testing.T) {
 	for _, c := range []command.Command{nil, unknownCommand{}, &command.Once{}, &command.Batch{Commands: []command.Command{unknownCommand{}}}} {
