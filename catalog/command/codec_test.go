@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"muster/catalog"
 	"muster/catalog/internal/testfill"
 	_ "muster/catalog/pkg/testseed"
 )
@@ -137,5 +138,37 @@ func TestReleasedCommandsKeepTheirBytes(t *testing.T) {
 		if again, err := Encode(c); err != nil || !bytes.Equal(again, entry) {
 			t.Errorf("%T: %v\n got %q\nwant %q", c, err, again, entry)
 		}
+	}
+}
+
+// BenchmarkFastCodec shows what codec_fast.go saves each server and client that reads a command.
+func BenchmarkFastCodec(b *testing.B) {
+	for name, c := range map[string]Command{
+		"register": &Register{
+			Node:     catalog.Node{Name: "node-1", Address: "10.0.0.1"},
+			Instance: &catalog.Instance{ID: "api-1", Name: "api", Port: 8080, Tags: []string{"v2"}},
+			Checks:   []*catalog.Check{{ID: "service:api-1", ServiceID: "api-1", Status: catalog.Passing}},
+		},
+		"key of 100 B":   &Once{Command: &SetKey{Key: []byte("app/key"), Value: make([]byte, 100)}},
+		"key of 512 KiB": &Once{Command: &SetKey{Key: []byte("app/key"), Value: make([]byte, 512<<10)}},
+	} {
+		data, err := Encode(c)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Run(name+"/fast", func(b *testing.B) {
+			for b.Loop() {
+				if _, err := Decode(data); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+		b.Run(name+"/json", func(b *testing.B) {
+			for b.Loop() {
+				if err := json.Unmarshal(data[2:], newCommand(c.Spec().kind)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

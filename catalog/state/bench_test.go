@@ -222,3 +222,12 @@ func BenchmarkCensus(b *testing.B) {
 		st.Snapshot().Census()
 	}
 }
+
+// BenchmarkFastCodec shows what package rowjson saves.
+func BenchmarkFastCodec(b *testing.B) {
+	b.Run("restore/rowjson", BenchmarkRestore)
+	b.Run("persist/rowjson", BenchmarkPersist)
+	state.WithoutFastCodec(b)
+	b.Run("restore/json", BenchmarkRestore)
+	b.Run("persist/json", BenchmarkPersist)
+}

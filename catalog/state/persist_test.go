@@ -223,3 +223,14 @@ func TestUnreadableRowIsNotWritten(t *testing.T) {
 		t.Errorf("persist: %v, want an error that names the limit", err)
 	}
 }
+
+// WithoutFastCodec makes snapshots use encoding/json until a benchmark ends.
+func WithoutFastCodec(b *testing.B) {
+	fast := schema
+	b.Cleanup(func() { schema = fast })
+	schema = newSchema()
+	schema.byKind[recordNode].(*packedDescriptor[catalog.Node]).codec = codec[catalog.Node]{}
+	schema.byKind[recordInstance].(*packedDescriptor[catalog.Instance]).codec = codec[catalog.Instance]{}
+	schema.byKind[recordCheck].(*packedDescriptor[catalog.Check]).codec = codec[catalog.Check]{}
+	schema.byKind[recordVersion].(*tableDescriptor[version]).codec = codec[version]{}
+}
