@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -105,12 +106,19 @@ func (d *Direction) withOriginMeta(meta map[string]string) map[string]string {
 	return out
 }
 
+// noAddress is the address of the copy of a node that has none, such as the node of a Kubernetes cluster. Neither side
+// updates a node without an address. This name never resolves (RFC 6761).
+const noAddress = "no-address.invalid"
+
 func (d *Direction) node(n *catalog.Node, name, id string) catalog.Node {
 	meta := d.withOriginMeta(n.Meta)
 	if d.Servers != "" {
 		meta[metaServers] = d.Servers
 	}
-	return catalog.Node{ID: id, Name: name, Address: n.Address, Datacenter: d.Datacenter, TaggedAddresses: n.TaggedAddresses, Meta: meta}
+	return catalog.Node{
+		ID: id, Name: name, Address: cmp.Or(n.Address, noAddress), Datacenter: d.Datacenter,
+		TaggedAddresses: n.TaggedAddresses, Meta: meta,
+	}
 }
 
 // instance copies the fields of an instance that both APIs support.
@@ -187,12 +195,24 @@ const (
 func (d *Direction) ownEndpoints(side []Host) map[endpoint]standing {
 	out := map[endpoint]standing{}
 	for n := range side {
-		h := &side[n]
+		h := side[n].onlyFailures()
 		for _, i := range h.Instances {
 			if h.own(i) {
 				e := h.endpoint(i)
 				out[e] = max(out[e], d.standing(h, i))
 			}
+		}
+	}
+	return out
+}
+
+// onlyFailures returns the host with only its critical checks. Each instance searches them, and the node of a Kubernetes
+// cluster has thousands of instances.
+func (h *Host) onlyFailures() *Host {
+	out := &Host{Node: h.Node, Instances: h.Instances}
+	for _, c := range h.Checks {
+		if c.Status == catalog.Critical {
+			out.Checks = append(out.Checks, c)
 		}
 	}
 	return out

@@ -123,15 +123,15 @@ func ServiceNames(hosts []Host) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// NodeNames returns the DNS names, without the domain, of both sides' nodes. It omits servers of muster that run
-// nothing else, which no client of Consul asks for.
+// NodeNames returns the DNS names, without the domain, of both sides' nodes. It omits those that no client of Consul
+// asks for: nodes without an address, and servers of muster that run nothing else.
 func NodeNames(consul, muster []Host) []string {
 	names := map[string]bool{}
 	muster = slices.DeleteFunc(slices.Clone(muster), func(h Host) bool {
 		return len(h.Instances) == 1 && h.Instances[0].ID == catalog.ServersService
 	})
 	for _, h := range slices.Concat(consul, muster) {
-		if !h.copied(nil) && catalog.ValidNodeName(h.Node.Name) == nil {
+		if !h.copied(nil) && h.Node.Address != "" && catalog.ValidNodeName(h.Node.Name) == nil {
 			names[catalog.Fold(h.Node.Name)+".node."] = true
 		}
 	}

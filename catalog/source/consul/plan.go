@@ -119,6 +119,9 @@ func (d *Direction) copyOf(h *Host, name, id string, taken map[endpoint]standing
 	with := map[string]bool{"": true}
 	for _, i := range h.Instances {
 		e := h.endpoint(i)
+		if e.address == "" { // its copy would be answered with noAddress
+			continue
+		}
 		if h.own(i) && (taken[e] == unregistered || (spare[e] || taken[e] == silent) && !h.hasFailed(i)) {
 			out.Instances = append(out.Instances, d.instance(i, name))
 			with[i.ID] = true

@@ -278,3 +278,25 @@ func BenchmarkPlan(b *testing.B) {
 		}
 	}
 }
+
+func TestNodesWithoutAnAddressAreCopied(t *testing.T) {
+	muster, consul := newTable(t), newTable(t)
+	for name, side := range map[string]*table{"m": muster, "c": consul} {
+		for service, address := range map[string]string{"pod-" + name: "10.1.0.1", "nowhere": ""} {
+			i := &catalog.Instance{ID: service, Name: service, Address: address, Port: 80}
+			side.apply(&command.Register{Node: catalog.Node{Name: name}, SkipNodeUpdate: true, Instance: i})
+		}
+	}
+	converge(t, muster, consul)
+	for side, want := range map[*table]string{
+		muster: "m  nowhere:80 pod-m:80; ~c no-address.invalid pod-c:80",
+		consul: "c  nowhere:80 pod-c:80; ~m-muster no-address.invalid pod-m:80",
+	} {
+		if side.String() != want {
+			t.Errorf("got %s, want %s", side, want)
+		}
+	}
+	if names := NodeNames(HostsOf(consul.state.Snapshot()), HostsOf(muster.state.Snapshot())); len(names) > 0 {
+		t.Errorf("a comparison asks for %q", names)
+	}
+}
