@@ -16,6 +16,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/source/consul"
+	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/migration/consuldata"
 )
 
@@ -59,6 +60,10 @@ func (p *Plan) planNodes(ctx context.Context, snap *consuldata.Snapshot) error {
 		default:
 			if warning := p.owners.Doubled(n.Node); warning != "" {
 				p.Notes = append(p.Notes, "Warning: "+warning)
+			}
+			if kubernetes.LeftByConsulK8s(n.Node, n.NodeMeta) {
+				problem, remedy := kubernetes.DescribeLeftover(n.Node, p.muster.Addr())
+				p.Notes = append(p.Notes, "Warning: "+problem+"; "+remedy)
 			}
 			p.planNode(n, is)
 		}

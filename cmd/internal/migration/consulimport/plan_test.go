@@ -10,6 +10,8 @@ import (
 
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/source/consul"
+	"muster/cmd/internal/migration/consuldata"
 )
 
 // The name of each key is the agent's response to its write. The tests of the command use a real agent.
@@ -69,5 +71,23 @@ func TestBatchesOfKeys(t *testing.T) {
 	}
 	if got, want := fmt.Sprint(sizes), "[2 1 1 1 128 2]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestTheNodeOfConsulK8sIsImportedWithAWarning(t *testing.T) {
+	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Consul-Index", "1")
+		fmt.Fprint(w, "[]")
+	})
+	muster, err := client.New(client.Config{Via: empty})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &Plan{muster: muster, owners: new(consul.Owners)}
+	if err := p.planNodes(t.Context(), &consuldata.Snapshot{Nodes: []*consuldata.Node{{Node: "db"}, {Node: "k8s-sync"}}}); err != nil {
+		t.Fatal(err)
+	}
+	if p.Writes() != 2 || len(p.Notes) != 1 || !strings.Contains(p.Notes[0], `-d '{"Node":"k8s-sync"}'`) {
+		t.Errorf("%d writes with the notes %q", p.Writes(), p.Notes)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
+	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/terminal"
 )
 
@@ -151,7 +152,22 @@ func checkSources(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return evaluateSources(sources)
+	nodes, err := c.Agent.Nodes(ctx, client.Query{})
+	if err != nil { // checkNames reports it
+		return evaluateSources(sources)
+	}
+	return append(evaluateSources(sources), evaluateLeftovers(nodes, c.Agent.Addr())...)
+}
+
+// evaluateLeftovers reports imported nodes that no source updates. It reports nothing if there are none.
+func evaluateLeftovers(nodes []api.Node, agent string) (found []Finding) {
+	for _, n := range nodes {
+		if kubernetes.LeftByConsulK8s(n.Node, n.Meta) {
+			problem, remedy := kubernetes.DescribeLeftover(n.Node, agent)
+			found = append(found, warn(remedy, "%s", problem)...)
+		}
+	}
+	return found
 }
 
 // evaluateSources counts the services of each source, and warns of sources that are out of date.

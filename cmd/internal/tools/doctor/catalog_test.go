@@ -75,6 +75,8 @@ func TestEvaluateSources(t *testing.T) {
 	registered := []api.AgentSource{{Name: "file", Kind: "file", Current: true, Services: 1}, {Name: "http", Kind: "http", Current: true}}
 	with := func(s api.AgentSource) []Finding { return evaluateSources(append(registered[:2:2], s)) }
 	for _, v := range []findingsCase{
+		{"consul-k8s", evaluateLeftovers([]api.Node{{Node: "db"}, {Node: "k8s-sync"}}, "http://127.0.0.1:8510"),
+			`warn nobody updates the node "k8s-sync" of consul-k8s in muster, so DNS keeps its pods after they are gone`},
 		{"registered", evaluateSources(registered), "ok 1 service from files, 0 services from the HTTP API"},
 		{"current", with(api.AgentSource{Name: "podman", Kind: "containers", Current: true, Services: 3, Error: "reset"}),
 			"ok 1 service from files, 0 services from the HTTP API, 3 services from containers (podman)"},
