@@ -235,8 +235,10 @@ func newSources(reg prometheus.Registerer) *Sources {
 	return s
 }
 
-// SetKubernetesAge records the age of the most outdated Kubernetes cluster.
-func (s *Sources) SetKubernetesAge(age time.Duration) { s.kubernetesAge.Set(age.Seconds()) }
+// SetAges records the age of the most outdated copy, by kind of source. Only Kubernetes has a series for it.
+func (s *Sources) SetAges(oldest map[string]time.Duration) {
+	s.kubernetesAge.Set(oldest["kubernetes"].Seconds())
+}
 
 // Set replaces the series of all sources, by kind.
 func (s *Sources) Set(all map[string]SourceReading) {

@@ -20,6 +20,7 @@ import (
 	"muster/catalog/command"
 	"muster/catalog/health"
 	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
 )
 
 // A Source copies the services of an external system. Its methods may be called concurrently.
@@ -34,6 +35,9 @@ type Source interface {
 	// Refuse returns an error for another writer's command that would change data which the external system owns. Servers
 	// call it for every write, so it must not block.
 	Refuse(command.Command) error
+	// Copies returns what a catalog says about the copies of this kind, for the agent's status, explanations and gauges.
+	// A source that stores no such state returns nil, and reports only through its [Handle].
+	Copies(snap *state.Snapshot, now time.Time) []Copy
 }
 
 // Spec says how a source runs.
@@ -45,6 +49,8 @@ type Spec struct {
 	OnLeader bool
 	// Local says that the source calls [Handle.Register].
 	Local bool
+	// Idle says that this agent does not run the source. It still reports the copies of other agents.
+	Idle bool
 }
 
 // Registrations holds the services of this node. local.Registrar implements it.
@@ -61,7 +67,7 @@ type Set struct {
 func (s *Set) Add(src Source, log *slog.Logger) {
 	spec, answered := src.Spec(), make(chan struct{})
 	h := &Handle{Logger: log.With("component", spec.Kind), source: src, spec: spec, answered: answered, answer: sync.OnceFunc(func() { close(answered) })}
-	if !spec.OnLeader {
+	if !spec.OnLeader && !spec.Idle {
 		h.Show("")
 	}
 	s.handles = append(s.handles, h)
@@ -81,7 +87,7 @@ func (s *Set) LocalKinds() (kinds []string) {
 func (s *Set) Run(ctx context.Context, local Registrations) {
 	var work sync.WaitGroup
 	for _, h := range s.handles {
-		if !h.spec.OnLeader {
+		if !h.spec.OnLeader && !h.spec.Idle {
 			h.local = local
 			work.Go(func() { h.source.Run(ctx, h) })
 		}
@@ -93,7 +99,7 @@ func (s *Set) Run(ctx context.Context, local Registrations) {
 func (s *Set) Lead(term context.Context) {
 	var work sync.WaitGroup
 	for _, h := range s.handles {
-		if h.spec.OnLeader {
+		if h.spec.OnLeader && !h.spec.Idle {
 			work.Go(func() { h.source.Run(term, h) })
 		}
 	}
@@ -141,6 +147,14 @@ func (s *Set) Statuses() (out []Status) {
 			out = append(out, h.status)
 		}
 		h.mu.Unlock()
+	}
+	return out
+}
+
+// Copies returns the copies of all sources in a catalog.
+func (s *Set) Copies(snap *state.Snapshot) (out []Copy) {
+	for _, h := range s.handles {
+		out = append(out, h.source.Copies(snap, time.Now())...)
 	}
 	return out
 }

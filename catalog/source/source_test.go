@@ -12,6 +12,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/state"
 )
 
 func TestSourceReportsTransitions(t *testing.T) {
@@ -57,6 +58,8 @@ type fake struct {
 func (f *fake) Spec() Spec                   { return f.spec }
 func (f *fake) Reload(*Handle) string        { return f.changed }
 func (f *fake) Refuse(command.Command) error { return f.refusal }
+
+func (f *fake) Copies(*state.Snapshot, time.Time) []Copy { return []Copy{{Kind: f.spec.Kind}} }
 
 func (f *fake) Run(ctx context.Context, h *Handle) {
 	f.start(h)
@@ -120,4 +123,34 @@ func TestSourceOnLeader(t *testing.T) {
 			t.Errorf("a follower reloads %q and refuses with %v", changed, err)
 		}
 	})
+}
+
+func TestAnIdleSourceOnlyReportsCopies(t *testing.T) {
+	var s Set
+	s.Add(&fake{spec: Spec{Kind: "idle", Idle: true}, start: func(*Handle) { t.Fatal("it runs") }}, slog.Default())
+	s.Run(t.Context(), nil)
+	if statuses, copies := s.Statuses(), s.Copies(nil); len(statuses) != 0 || len(copies) != 1 {
+		t.Errorf("the statuses are %v, and the copies %v", statuses, copies)
+	}
+}
+
+func TestACopyAmendsAStatus(t *testing.T) {
+	ours, its := time.Unix(1, 0), time.Unix(2, 0)
+	current, failing := Status{Current: true, Since: ours, Error: "past"}, Status{Since: ours, Error: "own"}
+	for name, c := range map[string]struct {
+		status Status
+		copy   Copy
+		want   Status
+	}{
+		"current":             {current, Copy{}, current},
+		"incomplete":          {current, Copy{Error: "refused", Since: its}, Status{Error: "refused", Since: its}},
+		"of unknown age":      {current, Copy{Error: "lapsed", Outdated: "old"}, Status{Error: "lapsed", Since: ours}},
+		"failing, incomplete": {failing, Copy{Error: "refused", Since: its}, failing},
+		"failing, outdated":   {failing, Copy{Error: "lapsed", Outdated: "old", Since: its}, Status{Error: "own", Since: its}},
+	} {
+		c.copy.Amend(&c.status)
+		if c.status != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, c.status, c.want)
+		}
+	}
 }

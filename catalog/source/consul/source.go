@@ -168,6 +168,9 @@ func (s *Source) Reload(h *source.Handle) (changed string) {
 	return "sync with Consul"
 }
 
+// Copies implements [source.Source].
+func (s *Source) Copies(*state.Snapshot, time.Time) []source.Copy { return nil }
+
 // Refuse implements [source.Source]. It refuses writes to keys that Consul owns. The sync would overwrite them, and both
 // systems could grant the same lock.
 func (s *Source) Refuse(c command.Command) error {

@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/health"
 	"muster/catalog/source"
+	"muster/catalog/state"
 )
 
 // Settings configure the registration of this host's containers as services.
@@ -91,6 +93,9 @@ func (c *Source) Reload(*source.Handle) (changed string) {
 	}
 	return ""
 }
+
+// Copies implements [source.Source].
+func (s *Source) Copies(*state.Snapshot, time.Time) []source.Copy { return nil }
 
 // Refuse implements [source.Source]. An engine owns no data of the catalog.
 func (c *Source) Refuse(command.Command) error { return nil }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/catalog/pkg/notify"
 	"muster/catalog/source/kubernetes/kubeapi"
@@ -26,14 +27,34 @@ type cache struct {
 	machines map[string]machine
 	shared   map[string]machine // a copy of machines for readers; nil after a change
 	dirty    map[serviceKey]bool
+	taken    picture
+	failed   error // of the last news; it lasts until they are live again
 }
 
 // feedState is the state of the list and watch of one resource.
 type feedState struct {
-	listed  bool
-	cluster string // the UID of the cluster that was listed
-	err     error  // nil while the watch works
+	cluster   string    // the UID of the cluster that was listed
+	err       error     // nil while the watch works
+	confirmed time.Time // when a request last reached the storage
+	paused    time.Time // since when no watch is open; zero while one is
+	caughtUp  time.Time // when the open watch has delivered what happened before it began
 }
+
+// behind reports whether the resource may lack changes that the others have.
+func (f feedState) behind() bool {
+	return f.err != nil || !f.paused.IsZero() || time.Now().Before(f.caughtUp)
+}
+
+const (
+	// maxReplayTime limits how long a new watch counts as behind. The server does not say when it has sent the changes of
+	// the pause, so it gets as long for that as the pause took.
+	maxReplayTime = 250 * time.Millisecond
+	// maxUnconfirmed is how long the objects count as current after a request has reached the storage.
+	maxUnconfirmed = 45 * time.Second
+)
+
+// errUnconfirmed is the state after maxUnconfirmed, if no request has failed for good.
+var errUnconfirmed = errors.New("the API server is too busy or too slow to confirm that its watches are current")
 
 // errMixed is the state while only some of the watches have moved to another cluster.
 var errMixed = errors.New("the kubeconfig leads to another cluster than before")
@@ -43,7 +64,7 @@ var errConnecting = errors.New("the first list is not complete yet")
 
 func newCache(settings *Settings) *cache {
 	c := &cache{
-		settings: settings, changed: make(chan struct{}, 1), services: map[serviceKey]*kubeapi.Service{},
+		settings: settings, failed: errConnecting, changed: make(chan struct{}, 1), services: map[serviceKey]*kubeapi.Service{},
 		slices: map[serviceKey]map[string]*kubeapi.EndpointSlice{}, owners: map[string]serviceKey{}, machines: map[string]machine{}, dirty: map[serviceKey]bool{},
 	}
 	for i := range c.feeds {
@@ -79,7 +100,19 @@ type feed[T any] struct {
 func (f *feed[T]) Keep(object *T) bool { return f.keep(object) }
 func (f *feed[T]) Set(object *T)       { f.cache.update(func() { f.put(object, true) }) }
 func (f *feed[T]) Delete(object *T)    { f.cache.update(func() { f.put(object, false) }) }
-func (f *feed[T]) Watching(err error)  { f.cache.update(func() { f.state.err = err }) }
+func (f *feed[T]) Paused()             { f.cache.update(func() { f.state.paused = time.Now() }) }
+func (f *feed[T]) Confirmed()          { f.cache.update(func() { f.state.confirmed = time.Now() }) }
+
+func (f *feed[T]) Watching(err error) {
+	f.cache.update(func() {
+		f.state.err = err
+		if err == nil {
+			replay := min(time.Since(f.state.paused), maxReplayTime)
+			f.state.paused, f.state.caughtUp = time.Time{}, time.Now().Add(replay)
+			time.AfterFunc(replay, func() { notify.Signal(f.cache.changed) })
+		}
+	})
+}
 
 func (f *feed[T]) Replace(cluster string, all []*T) {
 	f.cache.update(func() {
@@ -87,7 +120,7 @@ func (f *feed[T]) Replace(cluster string, all []*T) {
 		for _, object := range all {
 			f.put(object, true)
 		}
-		f.state.listed, f.state.cluster = true, cluster
+		f.state.cluster, f.state.paused = cluster, time.Now()
 	})
 }
 
@@ -178,44 +211,71 @@ func (c *cache) clearNodes() {
 	c.shared = nil
 }
 
+// picture describes the objects that [cache.take] has returned so far.
+type picture struct {
+	complete  bool      // false until the first are returned
+	uid       string    // of their cluster
+	confirmed time.Time // when they were last known to be current
+}
+
 // news is what has happened in the cluster since the last look.
 type news struct {
-	listed  bool   // every resource has been listed, in one cluster; before that, changed is empty
-	err     error  // nil while all watches work
-	uid     string // of the cluster
+	picture
+	live    bool  // no resource is behind; otherwise changed is empty
+	err     error // why the picture does not count as current
 	changed map[serviceKey]objects
 }
 
-// take returns the news, and forgets them.
-func (c *cache) take() news {
+// take returns the news, and forgets them. Changes wait while any resource is behind. The watches resume at different
+// times, and a new Service with old slices would bring back pods that are gone.
+func (c *cache) take() (n news) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := news{listed: true}
+	n.err = c.failure()
+	n.live = n.err == nil && !slices.ContainsFunc(c.feeds[:], feedState.behind)
+	if n.live {
+		oldest := slices.MinFunc(c.feeds[:], func(a, b feedState) int { return a.confirmed.Compare(b.confirmed) })
+		c.taken = picture{complete: true, uid: oldest.cluster, confirmed: oldest.confirmed}
+		n.changed = c.takeChanged()
+	}
+	n.picture = c.taken
+	switch {
+	case n.err != nil:
+	case !n.live && c.failed != nil:
+		n.err = c.failed
+	case time.Since(n.confirmed) > maxUnconfirmed:
+		n.err = errUnconfirmed
+	}
+	c.failed = n.err
+	return n
+}
+
+// failure returns why not all resources are watched in one cluster, or nil.
+func (c *cache) failure() (err error) {
 	for _, f := range c.feeds {
-		n.listed = n.listed && f.listed
-		if f.err != nil && (n.err == nil || errors.Is(n.err, errConnecting)) {
-			n.err = f.err
+		if f.err != nil && (err == nil || errors.Is(err, errConnecting)) {
+			err = f.err
 		}
 	}
-	if n.listed && slices.ContainsFunc(c.feeds[1:], func(f feedState) bool { return f.cluster != c.feeds[0].cluster }) {
-		n.listed, n.err = false, errMixed
+	if err == nil && slices.ContainsFunc(c.feeds[1:], func(f feedState) bool { return f.cluster != c.feeds[0].cluster }) {
+		return errMixed
 	}
-	if !n.listed {
-		return n
-	}
-	n.uid = c.feeds[0].cluster
+	return err
+}
+
+func (c *cache) takeChanged() map[serviceKey]objects {
 	if c.shared == nil {
 		c.shared = maps.Clone(c.machines)
 		c.touchAll()
 	}
 	if len(c.dirty) == 0 {
-		return n
+		return nil
 	}
-	n.changed = make(map[serviceKey]objects, len(c.dirty))
+	changed := make(map[serviceKey]objects, len(c.dirty))
 	for key := range c.dirty {
 		byName := func(a, b *kubeapi.EndpointSlice) int { return cmp.Compare(a.Metadata.Name, b.Metadata.Name) }
-		n.changed[key] = objects{c.services[key], slices.SortedFunc(maps.Values(c.slices[key]), byName), c.shared}
+		changed[key] = objects{c.services[key], slices.SortedFunc(maps.Values(c.slices[key]), byName), c.shared}
 	}
 	c.dirty = map[serviceKey]bool{}
-	return n
+	return changed
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/catalog/source"
 	"muster/catalog/state"
 )
 
@@ -44,6 +45,30 @@ func Clusters(snap *state.Snapshot, now time.Time) (all []Cluster) {
 		}
 	}
 	return all
+}
+
+// Copies implements [source.Source].
+func (s *Source) Copies(snap *state.Snapshot, now time.Time) (all []source.Copy) {
+	for _, c := range Clusters(snap, now) {
+		all = append(all, c.report(now))
+	}
+	return all
+}
+
+func (c Cluster) report(now time.Time) source.Copy {
+	out := source.Copy{Kind: Kind, Name: c.Name, Node: c.Node, Age: c.Age(now)}
+	for _, r := range c.Refused {
+		text := fmt.Sprintf("the copy of the Kubernetes cluster %s %s", c.Name, r)
+		out.Refused = append(out.Refused, source.Refusal{Service: r.Name, Text: text})
+	}
+	switch {
+	case c.Lapse != "":
+		out.Error, out.Since, out.Outdated = c.Lapse, c.Confirmed, c.Warning(now)
+	case len(c.Refused) > 0:
+		first := slices.MinFunc(c.Refused, func(a, b Refusal) int { return a.Since.Compare(b.Since) })
+		out.Error, out.Since = c.Refused.String(), first.Since
+	}
+	return out
 }
 
 // removalCommand returns the shell command that removes the copy of a cluster.

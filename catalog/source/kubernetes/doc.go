@@ -10,11 +10,13 @@
 //
 // The invariants:
 //   - Nothing is written before every resource has been listed completely. After a failure, the last state stays.
+//   - Changes are taken only while no watch is behind the others.
+//   - The lease is renewed only after a request has reached the storage of the API server. Open watches prove nothing.
 //   - Every transaction compares the index of the lease. An agent that has lost the lease therefore writes nothing.
 //   - The writer compares wanted and stored rows, and never replays events. A lost write, a restore and an operator's
 //     deletion are all repaired that way.
 //   - An instance that differs, and that the token may not correct, is removed.
 //   - Only instances that carry the cluster's name are removed.
 //
-// All agents with the source follow the API server, so a takeover needs no new list.
+// All agents with the source follow the API server, so a takeover needs no new list. [role] has the election.
 package kubernetes

@@ -37,7 +37,7 @@ const (
 type lease struct {
 	Agent      string    // node of the holder
 	ClusterUID string    `json:",omitempty"` // tells clusters with the same name apart
-	Confirmed  time.Time `json:",omitzero"`  // when the rows were last known to be current
+	Confirmed  time.Time `json:",omitzero"`  // when the holder last reached the cluster's storage
 	Error      string    `json:",omitempty"` // why the holder does not follow the cluster
 	Refused    Refusals  `json:",omitempty"` // no reason for a takeover, because the next agent would get them too
 
@@ -69,13 +69,19 @@ func (l *lease) lapse(snap *state.Snapshot, now time.Time) string {
 	return ""
 }
 
-// needsRenewal reports whether the holder must write the lease, given its present problem and when it last did.
-// The text of a failure may change with each attempt, so that alone waits for the interval.
-func (l *lease) needsRenewal(problem string, written, now time.Time) bool {
-	if problem == "" || l.Error == "" {
-		return problem != l.Error || now.Sub(l.Confirmed).Abs() >= renewInterval
+// needsRenewal reports whether the holder must replace the lease by next. written is when it last wrote one.
+func (l *lease) needsRenewal(next *lease, written, now time.Time) bool {
+	switch {
+	case !l.Refused.sameServices(next.Refused):
+		return true
+	case l.Error == "" && next.Error == "":
+		return !next.Confirmed.Equal(l.Confirmed) && now.Sub(l.Confirmed).Abs() >= renewInterval
+	case l.Error == next.Error:
+		return false
+	case l.Error == "", next.Error == "", l.Error == errConnecting.Error():
+		return true
 	}
-	return problem != l.Error && (now.Sub(written) >= renewInterval || l.Error == errConnecting.Error())
+	return now.Sub(written) >= renewInterval // the text of a failure may change with each attempt
 }
 
 // canWrite reports whether the leader knows a node's agent to be alive and connected.

@@ -36,6 +36,7 @@ type Agent struct {
 	Current          <-chan struct{} // closed when the catalog has caught up with the cluster
 	Applier          Applier
 	Room             func(*state.Snapshot) error // returns an error if the catalog has no room for a new instance
+	Guard            func() *catalog.Guard       // returns the present default guard, or nil
 	Network          sockets.Network             // nil means the host's network
 }
 
@@ -47,8 +48,8 @@ type Source struct {
 	// Only Run uses the rest.
 	handle    *source.Handle
 	writer    writer
-	holds     bool      // the lease named this agent at the last look
-	confirmed time.Time // when all watches last worked
+	role      role      // at the last look
+	confirmed time.Time // of the last news, if they came from the cluster of the lease
 	renewed   time.Time // when this agent last wrote the lease
 	tested    time.Time // when this agent last tested its token as a standby
 	unfit     error     // why that test failed
@@ -56,13 +57,15 @@ type Source struct {
 	oldNames  []string  // that it found
 }
 
-// NewSource returns the source for settings that name a cluster.
+// NewSource returns the source for an agent. Without a cluster in the settings, it only reports the copies of others.
 func NewSource(settings Settings, agent Agent) *Source {
 	return &Source{settings: settings, agent: agent}
 }
 
 // Spec implements [source.Source].
-func (s *Source) Spec() source.Spec { return source.Spec{Kind: Kind} }
+func (s *Source) Spec() source.Spec {
+	return source.Spec{Kind: Kind, Idle: s.settings.Cluster == ""}
+}
 
 // Reload implements [source.Source]. New settings need a restart.
 func (s *Source) Reload(*source.Handle) (changed string) { return "" }
@@ -105,6 +108,7 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 		snap, news := s.agent.Snapshot(), objects.take()
 		// The lease and the health of its holder are checks.
 		checks, rows := snap.ChecksIndex().Changed, snap.NodeIndex(nodeName(s.settings.Cluster)).Changed
+		s.writer.setGuard(s.agent.Guard())
 		for key, o := range news.changed {
 			s.writer.want(key, s.settings.translate(o))
 		}
@@ -132,34 +136,26 @@ func (s *Source) Run(ctx context.Context, h *source.Handle) {
 // step takes or renews the lease if that is due, and otherwise writes the holder's instances.
 func (s *Source) step(ctx context.Context, snap *state.Snapshot, news news) error {
 	now, l := time.Now(), readLease(snap, s.settings.Cluster)
-	if news.err == nil {
-		s.confirmed = now
-	}
-	s.setHolds(catalog.EqualFold(l.Agent, s.agent.Node), l.Agent)
+	s.setRole(l.roleOf(s.agent.Node, news, snap, now), l.Agent)
 	if err := s.checkOwnership(snap, &l, news); err != nil {
 		s.writer.pause()
 		s.confirmed = time.Time{}
 		return err
 	}
-	// Without a lease, no other agent would learn that the first list fails.
-	firstFailure := l.stored == nil && !news.listed && !errors.Is(news.err, errConnecting)
-	// An agent that is itself taken for dead would lose the lease again at once.
-	if !s.holds && (news.err != nil && !firstFailure || l.lapse(snap, now) == "" || !canWrite(snap, s.agent.Node)) {
+	s.confirmed = news.confirmed
+	if s.role == standby {
 		s.testToken(ctx, &l, now)
 		return nil
 	}
 	if err := s.createNodes(ctx, snap); err != nil {
 		return err
 	}
-	problem := ""
-	if news.err != nil {
-		problem = news.err.Error()
-	}
+	next := s.nextLease(l, news.err)
+	next.ClusterUID = cmp.Or(l.ClusterUID, news.uid)
 	switch {
-	case !s.holds || l.needsRenewal(problem, s.renewed, now) || !l.Refused.sameServices(s.writer.refusals()):
-		l.ClusterUID = cmp.Or(l.ClusterUID, news.uid)
-		return s.writeLease(ctx, l, problem)
-	case news.listed && snap.Node(nodeName(s.settings.Cluster)) != nil:
+	case s.role != holder, l.needsRenewal(&next, s.renewed, now):
+		return s.writeLease(ctx, next)
+	case news.complete && snap.Node(nodeName(s.settings.Cluster)) != nil:
 		s.writer.pass(ctx, snap, func(ctx context.Context, ops []command.TxnOp) error {
 			return s.commit(ctx, append([]command.TxnOp{l.fence()}, ops...))
 		})
@@ -198,23 +194,24 @@ func (s *Source) logOldNames(now time.Time) {
 	s.scanned, s.oldNames = now, found
 }
 
-func (s *Source) setHolds(holds bool, holder string) {
+// setRole notes when this agent gains or loses the lease, which names writer.
+func (s *Source) setRole(next role, writer string) {
 	switch {
-	case holds == s.holds:
-	case holds:
+	case next == s.role:
+	case next == holder:
 		s.unfit = nil
 		s.handle.Logger.Info("this agent writes the instances of the cluster", "cluster", s.settings.Cluster)
-	default:
-		s.handle.Logger.Info("this agent no longer writes the instances of the cluster", "cluster", s.settings.Cluster, "writer", holder)
+	case s.role == holder:
+		s.handle.Logger.Info("this agent no longer writes the instances of the cluster", "cluster", s.settings.Cluster, "writer", writer)
 		s.writer.pause()
 	}
-	s.holds = holds
+	s.role = next
 }
 
 // checkOwnership returns an error if the cluster's name or one of its nodes belongs to something else.
 func (s *Source) checkOwnership(snap *state.Snapshot, l *lease, news news) error {
 	cluster := s.settings.Cluster
-	if news.listed && l.ClusterUID != "" && l.ClusterUID != news.uid {
+	if news.complete && l.ClusterUID != "" && l.ClusterUID != news.uid {
 		return fmt.Errorf("the name %q belongs to another cluster: change kubernetes.cluster, or deregister the node %s if this cluster replaces it", cluster, leaseNodeName(cluster))
 	}
 	for _, name := range []string{nodeName(cluster), leaseNodeName(cluster)} {
@@ -240,13 +237,20 @@ func (s *Source) createNodes(ctx context.Context, snap *state.Snapshot) error {
 	return nil
 }
 
-// writeLease stores this agent as the holder. problem says why it does not follow the cluster, or is empty. It is no error
-// if another agent was faster.
-func (s *Source) writeLease(ctx context.Context, l lease, problem string) error {
-	l.Agent, l.Error, l.Refused = s.agent.Node, problem, s.writer.refusals()
+// nextLease returns a lease with this agent as its holder. problem says why it does not follow the cluster, or is nil.
+func (s *Source) nextLease(l lease, problem error) lease {
+	l.Agent, l.Error, l.Refused = s.agent.Node, "", s.writer.refusals()
+	if problem != nil {
+		l.Error = problem.Error()
+	}
 	if !s.confirmed.IsZero() {
 		l.Confirmed = s.confirmed.UTC().Truncate(time.Millisecond)
 	}
+	return l
+}
+
+// writeLease stores a lease. It is no error if another agent was faster.
+func (s *Source) writeLease(ctx context.Context, l lease) error {
 	op, err := l.replace(s.settings.Cluster)
 	if err == nil {
 		err = s.commit(ctx, []command.TxnOp{op})
@@ -269,7 +273,7 @@ func (s *Source) release(ended context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ended), releaseTimeout)
 	defer cancel()
-	if err := s.writeLease(ctx, l, "it has stopped"); err != nil {
+	if err := s.writeLease(ctx, s.nextLease(l, errors.New("it has stopped"))); err != nil {
 		s.handle.Logger.Warn("cannot release the lease: another agent takes over when this one is found dead", "error", err)
 	}
 }

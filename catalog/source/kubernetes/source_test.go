@@ -110,12 +110,16 @@ func (w *world) newCluster(uid string) fakeCluster {
 
 // set writes a Service and its slice. A pod is a number, which is negative if it is not ready.
 func (c fakeCluster) set(service string, pods ...int) {
+	c.Set(sliceOf(service, pods...))
+	c.Set(annotated("shop", service, nil))
+}
+
+func sliceOf(service string, pods ...int) *kubeapi.EndpointSlice {
 	slice := &kubeapi.EndpointSlice{Metadata: kubeapi.Metadata{Namespace: "shop", Name: service, Labels: kubeapi.Labels{Service: service}}}
 	for _, n := range pods {
 		slice.Endpoints = append(slice.Endpoints, kubeapi.Endpoint{Addresses: []string{fmt.Sprint("10.1.0.", max(n, -n))}, Conditions: kubeapi.Conditions{Ready: new(n > 0)}})
 	}
-	c.Set(slice)
-	c.Set(annotated("shop", service, nil))
+	return slice
 }
 
 func (c fakeCluster) fail(path string) {
@@ -135,6 +139,7 @@ type fakeAgent struct {
 	cutOff   atomic.Bool
 	full     atomic.Bool
 	badToken atomic.Bool
+	guard    atomic.Pointer[catalog.Guard]
 	log      bytes.Buffer // read it after stop
 }
 
@@ -165,7 +170,7 @@ func (w *world) start(node, name string, c fakeCluster) *fakeAgent {
 	}
 	a.sources.Add(NewSource(
 		Settings{Cluster: name, Kubeconfig: c.kubeconfig, Namespaces: map[string][]string{"shop": {"*"}}},
-		Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Network: host},
+		Agent{Node: node, Snapshot: w.state.Snapshot, Current: current, Applier: a, Room: room, Guard: a.guard.Load, Network: host},
 	), slog.New(slog.NewTextHandler(&a.log, nil)))
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
@@ -302,6 +307,7 @@ func TestTakeover(t *testing.T) {
 		"death":         {func(w *world, a *fakeAgent, _ fakeCluster) { a.cutOff.Store(true); w.setCondition("a", health.Dead) }, moment},
 		"false verdict": {func(w *world, _ *fakeAgent, _ fakeCluster) { w.setCondition("a", health.Announcing) }, moment},
 		"no API server": {func(_ *world, _ *fakeAgent, api fakeCluster) { api.fail("") }, time.Second},
+		"no storage":    {func(_ *world, _ *fakeAgent, api fakeCluster) { api.LoseStorage() }, 30 * time.Second},
 		"no renewal":    {func(_ *world, a *fakeAgent, _ fakeCluster) { a.cutOff.Store(true) }, leaseTime + tick},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -322,6 +328,111 @@ func TestTakeover(t *testing.T) {
 				w.expect(time.Minute, "web", 1, -2)
 				w.expectLease("b", "")
 			})
+		})
+	}
+}
+
+func TestRowsAgeFromTheLastRequestThatReachedTheStorage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		prod.set("web", 1, 2)
+		a := w.start("a", "prod", prod)
+		time.Sleep(15 * time.Second)
+		prod.LoseStorage()
+		prod.set("web", 1, -2)
+		w.expect(30*time.Second, "web", 1, 2)
+		w.expectLease("a", "35s ago: agent a: watch services: read from the API server's storage")
+		a.expectStatus("storage")
+		w.expect(10*time.Minute, "web", 1, 2)
+		if c := a.sources.Copies(w.state.Snapshot())[0]; c.Age.Round(time.Second) != 635*time.Second || c.Error == "" || c.Outdated == "" {
+			t.Errorf("the agent reports %+v", c)
+		}
+		prod.Intercept(nil)
+		w.expect(recovery, "web", 1, -2)
+		w.expectLease("a", "")
+	})
+}
+
+func TestABusyServerKeepsItsWatchesAndConfirmsNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		prod := w.newCluster("1")
+		var status atomic.Int64
+		prod.Intercept(func(*http.Request) int { return int(status.Load()) })
+		w.start("a", "prod", prod)
+		status.Store(http.StatusTooManyRequests)
+		time.Sleep(time.Minute)
+		w.expectLease("a", "1m0s ago: agent a: the API server is too busy")
+		prod.set("web", 1)
+		w.expect(moment, "web", 1)
+		status.Store(0)
+		time.Sleep(recovery)
+		w.expectLease("a", "")
+	})
+}
+
+func TestANewServiceDoesNotMeetOldSlices(t *testing.T) {
+	for _, status := range []int{http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusGone} {
+		inWorld(t, func(w *world) {
+			prod := w.newCluster("1")
+			prod.set("web", 1)
+			prod.Delete(annotated("shop", "web", nil))
+			w.start("a", "prod", prod)
+			var recovered atomic.Bool
+			prod.Intercept(func(r *http.Request) int {
+				if recovered.Load() || r.URL.Path != kubeapi.EndpointSlices.Path {
+					return 0
+				}
+				return status
+			})
+			prod.set("web", 2)
+			w.expect(3*time.Second, "web")
+			recovered.Store(true)
+			w.expect(recovery, "web", 2)
+			if n := w.takeWrites(); n != 2 {
+				t.Errorf("after status %d, %d rows were written, want one instance and its check", status, n)
+			}
+		})
+	}
+}
+
+// expectAnswer compares the pods of web that DNS has, with those that guards keep.
+func (w *world) expectAnswer(after time.Duration, want ...int) {
+	w.Helper()
+	time.Sleep(after)
+	snap := w.state.Snapshot()
+	entries := snap.Entries("web")
+	var groups []health.Group
+	for _, e := range entries {
+		groups = append(groups, health.Group{Instance: health.Of(e.Instance, e.Checks, snap.Transition(e.Node.Name, e.Instance.ID)), Count: 1})
+	}
+	brake, _ := snap.WatchBrake("web")
+	var got []int
+	for n, e := range entries {
+		if health.Survey(groups, brake.Holds(), health.Settings{}).Decide(groups[n].Instance).In() {
+			got = append(got, int(netip.MustParseAddr(e.Instance.Address).As4()[3]))
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.Fatalf("the answer has the pods %v, want %v", got, want)
+	}
+}
+
+func TestAGuardKeepsUnreadyPodsButNoneThatEnd(t *testing.T) {
+	for _, guard := range []catalog.Guard{{BrakePercent: 50}, {WhenAllCritical: catalog.AnswerAll}, {WhenAllCritical: catalog.AnswerLastPassing}} {
+		inWorld(t, func(w *world) {
+			prod := w.newCluster("1")
+			prod.set("web", 1, 2, 3, 4)
+			a := w.start("a", "prod", prod)
+			a.guard.Store(&guard)
+			w.expectAnswer(tick, 1, 2, 3, 4)
+			prod.set("web", -1, -2, -3, -4)
+			w.expectAnswer(moment, 1, 2, 3, 4)
+			slice := sliceOf("web", -1, -2, -3)
+			slice.Endpoints[2].Conditions.Terminating = true
+			prod.Set(slice)
+			w.expectAnswer(moment, 1, 2)
+			a.guard.Store(nil)
+			w.expectAnswer(tick)
 		})
 	}
 }

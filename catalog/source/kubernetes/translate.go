@@ -55,6 +55,20 @@ func (a *addresses) add(text string) bool {
 	return true
 }
 
+// within returns the addresses of some families. No families means all.
+func (a addresses) within(families []string) (out addresses) {
+	if len(families) == 0 {
+		return a
+	}
+	if slices.Contains(families, kubeapi.IPv4) {
+		out.v4 = a.v4
+	}
+	if slices.Contains(families, kubeapi.IPv6) {
+		out.v6 = a.v6
+	}
+	return out
+}
+
 // first returns the address for clients that take only one.
 func (a addresses) first() string {
 	if ip := cmp.Or(a.v4, a.v6); ip.IsValid() {
@@ -71,8 +85,23 @@ const (
 	notReady
 	terminating
 	noPort      // the pod lacks the default port
-	noEndpoints // of a node or a load balancer
+	noneReady   // of a node or a load balancer: one of its pods may recover
+	noEndpoints // of the same: none can
 )
+
+// inFront returns the readiness of a node or a load balancer that leads to only this pod.
+func (r readiness) inFront() readiness {
+	switch r {
+	case ready:
+		return ready
+	case notReady:
+		return noneReady
+	}
+	return noEndpoints
+}
+
+// mayBeKept reports whether a guard applies. A failed readiness probe may be wrong, but the other failures are certain.
+func (r readiness) mayBeKept() bool { return r == ready || r == notReady || r == noneReady }
 
 func readinessOf(c kubeapi.Conditions) readiness {
 	switch {
@@ -192,9 +221,7 @@ func (o objects) pods(port defaultPort) map[string]target {
 func frontsOf(pods map[string]target, fronts []string, ports []catalog.ServicePort) map[string]target {
 	state := noEndpoints
 	for _, pod := range pods {
-		if pod.readiness == ready {
-			state = ready
-		}
+		state = min(state, pod.readiness.inFront())
 	}
 	out := map[string]target{}
 	for _, address := range fronts {
@@ -214,10 +241,10 @@ func frontsOf(pods map[string]target, fronts []string, ports []catalog.ServicePo
 func (o objects) nodesOf(pods map[string]target, internal bool, ports []catalog.ServicePort) map[string]target {
 	out := map[string]target{}
 	for _, pod := range pods {
-		m := o.machines[pod.node]
-		at := cmp.Or(m.external, m.internal)
-		if internal {
-			at = m.internal
+		m, families := o.machines[pod.node], o.service.Spec.IPFamilies
+		at := m.internal.within(families)
+		if !internal {
+			at = cmp.Or(m.external.within(families), at)
 		}
 		if at == (addresses{}) {
 			continue
@@ -226,9 +253,8 @@ func (o objects) nodesOf(pods map[string]target, internal bool, ports []catalog.
 		if !known {
 			t = target{targetFacts{addresses: at, readiness: noEndpoints, ref: kubeapi.Reference{Kind: "Node", Name: pod.node}, node: pod.node, region: m.region}, ports}
 		}
-		if t.zone = max(t.zone, pod.zone); pod.readiness == ready {
-			t.readiness = ready
-		}
+		t.zone = max(t.zone, pod.zone)
+		t.readiness = min(t.readiness, pod.readiness.inFront())
 		out[pod.node] = t
 	}
 	return out
@@ -248,11 +274,12 @@ func splitID(id string) (key serviceKey, target string) {
 
 var readinessTexts = [...]string{
 	ready: "is ready", notReady: "is not ready", terminating: "is terminating",
-	noPort: "lacks the container port that the Service targets", noEndpoints: "has no ready endpoint",
+	noPort:    "lacks the container port that the Service targets",
+	noneReady: "has no ready endpoint", noEndpoints: "has no ready endpoint",
 }
 
 // rows returns the instance with an ID and its check, or nil.
-func (s *service) rows(id string) (*catalog.Instance, *catalog.Check) {
+func (s *service) rows(id string, guard *catalog.Guard) (*catalog.Instance, *catalog.Check) {
 	_, name := splitID(id)
 	t, exists := s.targets[name]
 	if !exists {
@@ -260,6 +287,9 @@ func (s *service) rows(id string) (*catalog.Instance, *catalog.Check) {
 	}
 	cluster := s.meta[metaCluster]
 	i := &catalog.Instance{Node: nodeName(cluster), ID: id, Name: s.name, Tags: s.tags, Address: t.first(), Meta: maps.Clone(s.meta), Weights: s.weights}
+	if t.readiness.mayBeKept() {
+		i.Guard = guard
+	}
 	if len(t.ports) > 0 {
 		if i.Port = t.ports[0].Port; t.ports[0].Name != "" {
 			i.Ports = t.ports

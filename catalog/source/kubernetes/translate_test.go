@@ -116,11 +116,14 @@ func TestInstances(t *testing.T) {
 		balancer    = "{spec: {type: LoadBalancer, ports: [{port: 443, nodePort: 30443}]}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {hostname: lb.example.com}, {}]}}}"
 		namedTarget = "spec: {ports: [{name: http, port: 80, targetPort: http}, {name: metrics, port: 9090, targetPort: 9090}]}"
 		onlyMetrics = "[{ports: [{name: metrics, port: 9090}], endpoints: [{addresses: [10.0.0.1], " + podA + "}]}]"
+		onFamilies  = "[{endpoints: [{addresses: [10.0.0.1], nodeName: dual}, {addresses: [10.0.0.2], nodeName: n2}, {addresses: [10.0.0.3], nodeName: split}]}]"
 		nodePort    = "spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}"
 	)
 	machines := map[string]machine{
-		"n1": machineOf(parse[*kubeapi.Node](t, "{metadata: {labels: {topology.kubernetes.io/region: eu}}, status: {addresses: [{type: InternalIP, address: 172.16.0.1}, {type: ExternalIP, address: 203.0.113.1}]}}")),
-		"n2": machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: Hostname, address: n2}, {type: InternalIP, address: 172.16.0.2}]}")),
+		"n1":    machineOf(parse[*kubeapi.Node](t, "{metadata: {labels: {topology.kubernetes.io/region: eu}}, status: {addresses: [{type: InternalIP, address: 172.16.0.1}, {type: ExternalIP, address: 203.0.113.1}]}}")),
+		"dual":  machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: InternalIP, address: 172.16.0.3}, {type: InternalIP, address: 'fd00::3'}]}")),
+		"split": machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: InternalIP, address: 172.16.0.4}, {type: ExternalIP, address: '2001:db8::4'}]}")),
+		"n2":    machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: Hostname, address: n2}, {type: InternalIP, address: 172.16.0.2}]}")),
 	}
 	for _, c := range []struct {
 		name            string
@@ -160,6 +163,12 @@ func TestInstances(t *testing.T) {
 		{name: "node port", service: nodePort, slices: onNodes, want: []string{"passing 203.0.113.1 30080 eu/: Node n1 is ready", "critical 172.16.0.2 30080: Node n2 has no ready endpoint"}},
 		{name: "internal IPs", settings: Settings{InternalIPs: true}, service: nodePort, slices: onNodes,
 			want: []string{"passing 172.16.0.1 30080 eu/: Node n1 is ready", "critical 172.16.0.2 30080: Node n2 has no ready endpoint"}},
+		{name: "node port of IPv4", service: "spec: {type: NodePort, ipFamilies: [IPv4]}", slices: onFamilies,
+			want: []string{"passing 172.16.0.3 0: Node dual is ready", "passing 172.16.0.2 0: Node n2 is ready", "passing 172.16.0.4 0: Node split is ready"}},
+		{name: "node port of IPv6", service: "spec: {type: NodePort, ipFamilies: [IPv6]}", slices: onFamilies,
+			want: []string{"passing fd00::3 0: Node dual is ready", "passing 2001:db8::4 0: Node split is ready"}},
+		{name: "node port of both", service: "spec: {type: NodePort, ipFamilies: [IPv6, IPv4]}", slices: onFamilies,
+			want: []string{"passing 172.16.0.3 0 fd00::3: Node dual is ready", "passing 172.16.0.2 0: Node n2 is ready", "passing 2001:db8::4 0: Node split is ready"}},
 		{name: "external name", service: "spec: {type: ExternalName}", slices: oneSlice, problem: "its type is ExternalName"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -175,7 +184,7 @@ func TestInstances(t *testing.T) {
 			}
 			var got []string
 			for _, name := range slices.Sorted(maps.Keys(s.targets)) {
-				i, check := s.rows("shop/web/" + name)
+				i, check := s.rows("shop/web/"+name, nil)
 				got = append(got, describe(i, check))
 				d := catalog.ServiceDefinition{Name: i.Name, Address: i.Address, Port: i.Port, Ports: i.Ports, Locality: i.Locality}
 				if invalid := d.Validate(); len(invalid) > 0 {
@@ -196,5 +205,22 @@ func TestTheLimitOfPortsKeepsTheDefault(t *testing.T) {
 	}
 	if got := (defaultPort{name: "p1999"}).among(ports); len(got) != maxPorts || got[0].Port != 1999 {
 		t.Errorf("%d ports, the first is %v", len(got), got[0])
+	}
+}
+
+func TestOnlyWhatMayRecoverHasTheGuard(t *testing.T) {
+	settings := Settings{Namespaces: map[string][]string{"shop": {"web"}}}
+	machines := map[string]machine{"n1": machineOf(parse[*kubeapi.Node](t, "status: {addresses: [{type: InternalIP, address: 172.16.0.1}]}"))}
+	for target, spec := range map[string]string{"10.0.0.1": "{}", "n1": "{type: NodePort}", "192.0.2.9": "{externalIPs: [192.0.2.9]}"} {
+		for conditions, want := range map[string]bool{"{}": true, "{ready: false}": true, "{terminating: true}": false} {
+			s := settings.translate(objects{
+				parse[*kubeapi.Service](t, "{metadata: {namespace: shop, name: web}, spec: "+spec+"}"),
+				parse[[]*kubeapi.EndpointSlice](t, "[{endpoints: [{addresses: [10.0.0.1], nodeName: n1, conditions: "+conditions+"}]}]"),
+				machines,
+			})
+			if i, _ := s.rows("shop/web/"+target, new(catalog.Guard)); (i.Guard != nil) != want {
+				t.Errorf("%s with %s has the guard %v", target, conditions, i.Guard)
+			}
+		}
 	}
 }

@@ -26,6 +26,7 @@ type writer struct {
 
 	wanted map[serviceKey]service
 	count  int // of wanted instances
+	guard  *catalog.Guard
 
 	active  bool            // the fields below are up to date
 	version uint64          // of the catalog at the last pass
@@ -68,6 +69,13 @@ func (w *writer) want(key serviceKey, now service) {
 		if _, exists := now.targets[name]; !exists {
 			w.pending[key.instanceID(name)] = true
 		}
+	}
+}
+
+// setGuard sets the guard of the instances. After a change, the next pass compares everything.
+func (w *writer) setGuard(g *catalog.Guard) {
+	if !w.guard.Equal(g) {
+		w.guard, w.active = g, false
 	}
 }
 
@@ -126,7 +134,7 @@ type changes struct {
 func (w *writer) plan(snap *state.Snapshot, id string, to map[serviceKey]*changes) {
 	key, _ := splitID(id)
 	s, node := w.wanted[key], nodeName(w.cluster)
-	want, check := s.rows(id)
+	want, check := s.rows(id, w.guard)
 	have := snap.Instance(node, id)
 	var registration, update, removal []command.TxnOp
 	if have != nil && catalog.EqualFold(have.Meta[metaCluster], w.cluster) {

@@ -30,6 +30,11 @@ func newFixture(t *testing.T) *fixture {
 		if r.Header.Get("Authorization") == "Bearer revoked" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
+		if r.URL.Path == "/peer" {
+			fmt.Fprintln(w, r.RemoteAddr)
+			http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
 		fmt.Fprintf(w, "%s, %d certificates", r.Header.Get("Authorization"), len(r.TLS.PeerCertificates))
 	}))
 	server.EnableHTTP2, server.TLS, server.Config.ErrorLog = true, &tls.Config{ClientAuth: tls.RequestClientCert}, log.New(io.Discard, "", 0)
@@ -120,5 +125,34 @@ func TestPluginRunsOnlyWhenItsCredentialsAreUsedUp(t *testing.T) {
 	} {
 		f.write("output", fmt.Sprintf(`{"apiVersion": "v1", "status": {"token": %q, "expirationTimestamp": %q}}`, step.token, step.expires))
 		f.expect(c, step.want)
+	}
+}
+
+// Behind a load balancer, only the connection of a watch leads to its server.
+func TestARequestBesideAWatchSharesItsConnection(t *testing.T) {
+	f := newFixture(t)
+	c := f.client(trusting, "")
+	open := func(beside *reply) (body *reply, peer string) {
+		body, err := c.send(t.Context(), "/peer", nil, beside)
+		if err == nil {
+			_, err = fmt.Fscanln(body, &peer)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return body, peer
+	}
+	watch, want := open(nil)
+	defer watch.Close()
+	for range 2 {
+		probe, got := open(watch)
+		probe.Close()
+		if got != want {
+			t.Errorf("the request comes from %s, and the watch from %s", got, want)
+		}
+	}
+	f.url += "/other"
+	if _, err := f.client(trusting, "").send(t.Context(), "/peer", nil, watch); err == nil {
+		t.Error("the credentials of another server use the connection")
 	}
 }

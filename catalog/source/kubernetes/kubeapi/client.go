@@ -2,8 +2,8 @@
 //
 // It replaces client-go, whose package initialization costs every agent memory, also one without this source.
 //
-// Requests are rare, because a watch lasts for minutes. So each request reads the credentials again and opens its own
-// connection. Rotated tokens, certificates and CAs then need no further code.
+// Each request reads the credentials again, and each page and watch opens its own connection. Rotated tokens,
+// certificates and CAs then need no further code.
 package kubeapi
 
 import (
@@ -39,6 +39,8 @@ const (
 	// pingTime is how long a connection may be idle before a ping, and how long the reply may take. A watch is silent
 	// while nothing changes, so only a ping finds a frozen server.
 	pingTime = 5 * time.Second
+	// idleTime closes a connection that was still busy when its reply was closed.
+	idleTime = time.Second
 	// maxThrottled is how often a request is repeated after status 429 before it counts as failed.
 	maxThrottled = 3
 	// maxRetryAfter limits the pause that a server can ask for.
@@ -57,13 +59,31 @@ func (s *Status) Error() string {
 	return fmt.Sprintf("status %d: %s", s.Code, cmp.Or(catalog.FirstLine(s.Message), http.StatusText(s.Code)))
 }
 
-// get returns the body of a successful response. After status 429 it waits as long as the server asks, and tries again.
-func (c *Client) get(ctx context.Context, r Resource, query url.Values) (io.ReadCloser, error) {
+// hasStatus reports whether an error is a refusal with a code.
+func hasStatus(err error, code int) bool {
+	refusal, is := errors.AsType[*Status](err)
+	return is && refusal.Code == code
+}
+
+// reply is the body of a successful response, with the way to the server that sent it.
+type reply struct {
+	io.ReadCloser
+	server    string
+	transport *http.Transport
+}
+
+func (r *reply) Close() error {
+	defer r.transport.CloseIdleConnections()
+	return r.ReadCloser.Close()
+}
+
+// get returns a successful response. After status 429 it waits as long as the server asks, and tries again.
+func (c *Client) get(ctx context.Context, r Resource, query url.Values) (*reply, error) {
 	if r.Selector != "" {
 		query.Set("fieldSelector", r.Selector)
 	}
 	for throttled := 0; ; throttled++ {
-		body, err := c.send(ctx, r.Path, query)
+		body, err := c.send(ctx, r.Path, query, nil)
 		refusal, is := errors.AsType[*Status](err)
 		if !is || refusal.Code != http.StatusTooManyRequests {
 			return body, err
@@ -74,10 +94,20 @@ func (c *Client) get(ctx context.Context, r Resource, query url.Values) (io.Read
 	}
 }
 
-func (c *Client) send(ctx context.Context, path string, query url.Values) (io.ReadCloser, error) {
+// send makes one request. Unless beside is nil, the request shares the connection of that reply, which HTTP/2 allows.
+func (c *Client) send(ctx context.Context, path string, query url.Values, beside *reply) (*reply, error) {
 	a, err := c.loadAccess(ctx)
 	if err != nil {
 		return nil, err
+	}
+	out := &reply{server: a.server.String()}
+	switch {
+	case beside == nil:
+		out.transport = c.newTransport(a)
+	case beside.server == out.server:
+		out.transport = beside.transport
+	default:
+		return nil, errors.New("the kubeconfig now names another server")
 	}
 	target := a.server.JoinPath(path)
 	target.RawQuery = query.Encode()
@@ -90,25 +120,30 @@ func (c *Client) send(ctx context.Context, path string, query url.Values) (io.Re
 	if a.token != "" {
 		req.Header.Set("Authorization", "Bearer "+a.token)
 	}
-	transport := &http.Transport{
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return sockets.OrSystem(c.Network).Dial(ctx, &net.Dialer{Timeout: connectTimeout}, network, address)
-		},
-		Proxy: a.proxy, TLSClientConfig: a.tls, TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: pageTimeout, DisableKeepAlives: true,
-		ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{SendPingTimeout: pingTime, PingTimeout: pingTime},
-	}
-	res, err := transport.RoundTrip(req) // follows no redirect, so the credentials reach only the configured server
+	res, err := out.transport.RoundTrip(req) // follows no redirect, so the credentials reach only the configured server
 	if err != nil {
 		return nil, err
 	}
+	out.ReadCloser = res.Body
 	if res.StatusCode == http.StatusOK {
-		return res.Body, nil
+		return out, nil
 	}
-	defer res.Body.Close()
+	defer out.Close()
 	if res.StatusCode == http.StatusUnauthorized {
 		c.plugin.forget()
 	}
 	return nil, refusalOf(res)
+}
+
+func (c *Client) newTransport(a *access) *http.Transport {
+	return &http.Transport{
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return sockets.OrSystem(c.Network).Dial(ctx, &net.Dialer{Timeout: connectTimeout}, network, address)
+		},
+		Proxy: a.proxy, TLSClientConfig: a.tls,
+		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: pageTimeout, IdleConnTimeout: idleTime,
+		ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{SendPingTimeout: pingTime, PingTimeout: pingTime},
+	}
 }
 
 func refusalOf(res *http.Response) *Status {

@@ -1,6 +1,7 @@
 package kubeapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,12 +10,13 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
 
 	"muster/catalog/pkg/wait"
 )
 
-// A Listener receives the objects of one resource, from one goroutine. It owns them, and must not block.
+// A Listener receives the objects of one resource. It owns them, and must not block.
 type Listener[T any] interface {
 	// Keep removes what the listener does not need from an object, and reports whether it needs the object at all. Every
 	// object passes through it first, so that a long list takes little memory.
@@ -26,6 +28,10 @@ type Listener[T any] interface {
 	Delete(*T)
 	// Watching gets nil when changes arrive as they happen, and otherwise the reason why they do not.
 	Watching(error)
+	// Paused says that a watch has ended, which need not be a failure. Changes are late until the next Watching(nil).
+	Paused()
+	// Confirmed says that a request has just reached the server's storage. Only this call may overlap with the others.
+	Confirmed()
 }
 
 const (
@@ -35,6 +41,10 @@ const (
 	maxWatchTime = 10 * time.Minute
 	// stableWatch is how long a watch must last to count as working.
 	stableWatch = 5 * time.Second
+	// probeInterval is the time between two reads from the storage during a watch.
+	probeInterval = 10 * time.Second
+	// probeTimeout limits such a read. It gives an overloaded server the time to refuse a queued request.
+	probeTimeout = 20 * time.Second
 )
 
 // Follow lists a resource and then watches it, until ctx ends.
@@ -49,8 +59,8 @@ func Follow[T any](ctx context.Context, c *Client, r Resource, to Listener[T]) {
 			return
 		}
 		// Status 410 means that the server has forgotten the version. That is routine, unless it repeats.
-		refusal, is := errors.AsType[*Status](err)
-		if f.failures++; !is || refusal.Code != http.StatusGone || f.failures > 1 {
+		f.failures++
+		if !hasStatus(err, http.StatusGone) || f.failures > 1 {
 			to.Watching(err)
 		}
 		if wait.Sleep(ctx, f.backoff.Next()) != nil {
@@ -76,6 +86,7 @@ func (f *follower[T]) listAndWatch(ctx context.Context) error {
 		return fmt.Errorf("list %s: %w", f.resource.Name, err)
 	}
 	for {
+		f.to.Confirmed() // by the list, or by checkCluster
 		began := time.Now()
 		err := f.watch(ctx)
 		if time.Since(began) >= stableWatch {
@@ -157,6 +168,11 @@ func readPage[T any](ctx context.Context, c *Client, r Resource, query url.Value
 	if err != nil {
 		return p, err
 	}
+	return decodePage[T](body)
+}
+
+// decodePage reads and closes a reply.
+func decodePage[T any](body *reply) (p page[T], err error) {
 	defer body.Close()
 	if err = json.NewDecoder(body).Decode(&p); err == nil && p.Metadata.ResourceVersion == "" {
 		err = errors.New("the reply is not a list of Kubernetes") // as an empty list, it would remove every instance
@@ -183,6 +199,47 @@ func (f *follower[T]) watch(ctx context.Context) error {
 	}
 	defer body.Close()
 	f.to.Watching(nil)
+	var probing sync.WaitGroup
+	var lost error
+	probing.Go(func() {
+		lost = f.probeStorage(ctx, body)
+		cancel()
+	})
+	err = f.deliverAll(body)
+	f.to.Paused()
+	cancel()
+	probing.Wait()
+	return cmp.Or(lost, err)
+}
+
+// probeStorage returns an error when the server of a watch no longer reaches its storage, or nil when ctx ends. Such a
+// server keeps its watches open and answers pings.
+func (f *follower[T]) probeStorage(ctx context.Context, watch *reply) error {
+	for wait.Sleep(ctx, probeInterval) == nil {
+		switch err := f.readOne(ctx, watch); {
+		case err == nil:
+			f.to.Confirmed()
+		case hasStatus(err, http.StatusTooManyRequests): // the watch may still work, and a new list would add to the load
+		case ctx.Err() == nil:
+			return fmt.Errorf("read from the API server's storage: %w", err)
+		}
+	}
+	return nil
+}
+
+// readOne lists one object. It names no version, so the server must ask its storage for the newest. It uses the
+// connection of the watch, because a load balancer would give a new one to a healthy server.
+func (f *follower[T]) readOne(ctx context.Context, watch *reply) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	body, err := f.client.send(ctx, f.resource.Path, url.Values{"limit": {"1"}}, watch)
+	if err == nil {
+		_, err = decodePage[struct{}](body)
+	}
+	return err
+}
+
+func (f *follower[T]) deliverAll(body io.Reader) error {
 	for events := json.NewDecoder(body); ; {
 		var e event
 		if err := events.Decode(&e); errors.Is(err, io.EOF) {

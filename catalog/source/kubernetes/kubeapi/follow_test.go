@@ -45,6 +45,8 @@ func (l *transcript) take() string {
 func (l *transcript) Keep(n *kubeapi.Node) bool { return n.Metadata.Name != "unwanted" }
 func (l *transcript) Set(n *kubeapi.Node)       { l.note("set " + n.Metadata.Name) }
 func (l *transcript) Delete(n *kubeapi.Node)    { l.note("delete " + n.Metadata.Name) }
+func (l *transcript) Paused()                   {}
+func (l *transcript) Confirmed()                {}
 func (l *transcript) Watching(err error)        { l.note(fmt.Sprint("watching: ", err)) }
 
 func (l *transcript) Replace(_ string, all []*kubeapi.Node) {
@@ -110,6 +112,8 @@ func TestFollow(t *testing.T) {
 				api.Set(&kubeapi.Namespace{Metadata: kubeapi.Metadata{Name: "kube-system", UID: "other"}})
 				api.Intercept(nil)
 			}, "watching: watch nodes: the kubeconfig now leads to another cluster; " + listed},
+			{"a lost storage", api.LoseStorage, "watching: watch nodes: read from the API server's storage: context deadline exceeded"},
+			{"its return", func() { api.Intercept(nil) }, listed},
 			{"a refusal", func() { api.Intercept(refuse(403, 1, "")) }, "watching: watch nodes: identify the cluster: status 403: refused by the test; " + listed},
 		} {
 			step.do()

@@ -60,7 +60,14 @@ type ServiceSpec struct {
 	Type        string   `json:"type,omitempty"`
 	Ports       []Port   `json:"ports,omitempty"`
 	ExternalIPs []string `json:"externalIPs,omitempty"`
+	IPFamilies  []string `json:"ipFamilies,omitempty"`
 }
+
+// The address families of a Service.
+const (
+	IPv4 = "IPv4"
+	IPv6 = "IPv6"
+)
 
 // The types of a Service, apart from ClusterIP.
 const (

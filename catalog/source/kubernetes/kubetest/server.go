@@ -2,6 +2,7 @@
 package kubetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -26,6 +27,7 @@ type Server struct {
 	events    []event // the version of an event is its index plus 1
 	forgotten int     // earlier versions get status 410
 	intercept func(*http.Request) (status int)
+	lostAt    int // the version at which it lost its storage; 0 while it has it
 }
 
 type event struct {
@@ -82,13 +84,36 @@ func (s *Server) Forget() {
 }
 
 // Intercept shows each later request to a function, which returns a status to refuse it with, or 0. It also ends the
-// open watches.
+// open watches, and the loss of the storage.
 func (s *Server) Intercept(f func(*http.Request) (status int)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.intercept = f
+	s.intercept, s.lostAt = f, 0
 	s.events = append(s.events, event{Type: endWatches})
 	s.changed.Notify()
+}
+
+// LoseStorage cuts the server off from its etcd. Watches stay open and get no changes, and lists wait.
+func (s *Server) LoseStorage() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lostAt = cmp.Or(s.lostAt, len(s.events))
+}
+
+// awaitStorage returns when the server has its storage, or the request has ended.
+func (s *Server) awaitStorage(r *http.Request) {
+	for r.Context().Err() == nil {
+		s.mu.Lock()
+		lost, changed := s.lostAt > 0, s.changed.Changed()
+		s.mu.Unlock()
+		if !lost {
+			return
+		}
+		select {
+		case <-changed:
+		case <-r.Context().Done():
+		}
+	}
 }
 
 const endWatches = "end"
@@ -96,10 +121,13 @@ const endWatches = "end"
 func (s *Server) state() (events []event, forgotten int, intercept func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.events, s.forgotten, s.intercept
+	return s.events[:cmp.Or(s.lostAt, len(s.events))], s.forgotten, s.intercept
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.FormValue("watch") == "" {
+		s.awaitStorage(r)
+	}
 	events, forgotten, intercept := s.state()
 	if intercept != nil {
 		if status := intercept(r); status != 0 {

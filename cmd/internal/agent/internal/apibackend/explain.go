@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/api"
@@ -12,7 +11,6 @@ import (
 	"muster/catalog/httpapi"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/local"
-	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/dns/resolve"
@@ -81,7 +79,7 @@ func (x *Explainer) name(s *resolve.Step) api.ExplainedName {
 		out.Written = append(out.Written, convert.DNSRecord(r, update.Text))
 	}
 	out.HiddenBy = s.Written.HiddenBy
-	explainClusters(kubernetes.Clusters(x.Node.State.Snapshot(), time.Now()), x.Node.Config().Datacenter, s, &out)
+	explainCopies(x.Sources.External.Copies(x.Node.State.Snapshot()), x.Node.Config().Datacenter, s, &out)
 	for _, r := range x.Syncer.Refusals() {
 		if s.Service != "" && catalog.EqualFold(r.Service, s.Service) {
 			out.Refused = append(out.Refused, fmt.Sprintf("this agent cannot register instance %q: %s", r.ServiceID, r.Reason))

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/catalog"
-	"muster/catalog/source/kubernetes"
 	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/metrics"
@@ -70,11 +69,11 @@ func (rp *Reporter) updateSourceGauges() {
 		all[s.Kind] = metrics.SourceReading{Current: s.Current && (r.Current || !more), Services: r.Services + s.Services}
 	}
 	rp.Metrics.Sources.Set(all)
-	oldest, now := time.Duration(0), time.Now()
-	for _, c := range kubernetes.Clusters(rp.Node.State.Snapshot(), now) {
-		oldest = max(oldest, c.Age(now))
+	oldest := map[string]time.Duration{}
+	for _, c := range rp.Sources.External.Copies(rp.Node.State.Snapshot()) {
+		oldest[c.Kind] = max(oldest[c.Kind], c.Age)
 	}
-	rp.Metrics.Sources.SetKubernetesAge(oldest)
+	rp.Metrics.Sources.SetAges(oldest)
 }
 
 // ages returns the age of each datacenter's catalog in seconds, or NaN if this agent has no copy.

@@ -1,8 +1,6 @@
 package apibackend
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -10,7 +8,6 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/local"
 	"muster/catalog/source"
-	"muster/catalog/source/kubernetes"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/dns/resolve"
 )
@@ -40,54 +37,45 @@ func (src *Sources) Of(i *catalog.Instance) string {
 	return "agent"
 }
 
-// List returns the sources of this agent, and the Kubernetes clusters that any agent copies. A cluster that nobody keeps
-// current has the time at which it last was.
-func (src *Sources) List() []api.AgentSource {
-	out, snap := src.own(), src.Node.State.Snapshot()
-	for _, c := range kubernetes.Clusters(snap, time.Now()) {
-		at := slices.IndexFunc(out, func(s api.AgentSource) bool { return s.Kind == kubernetes.Kind && s.Name == c.Name })
+// List returns the sources of this agent, and the copies that other agents write. A copy that nobody keeps current has
+// the time at which it last was.
+func (src *Sources) List() (out []api.AgentSource) {
+	all, snap := src.own(), src.Node.State.Snapshot()
+	for _, c := range src.External.Copies(snap) {
+		at := slices.IndexFunc(all, func(s source.Status) bool { return s.Kind == c.Kind && s.Name == c.Name })
 		if at < 0 {
-			at, out = len(out), append(out, api.AgentSource{Name: c.Name, Kind: kubernetes.Kind, Current: true, Since: src.Started})
+			at = len(all)
+			all = append(all, source.Status{Name: c.Name, Kind: c.Kind, Current: true, Since: src.Started})
 		}
-		s := &out[at]
-		s.Services = len(snap.InstancesOn(c.Node))
-		if c.Lapse == "" {
-			if s.Current && len(c.Refused) > 0 {
-				first := slices.MinFunc(c.Refused, func(a, b kubernetes.Refusal) int { return a.Since.Compare(b.Since) })
-				s.Current, s.Since, s.Error = false, first.Since, c.Refused.String()
-			}
-			continue
-		}
-		if s.Current || s.Error == "" {
-			s.Error = c.Lapse
-		}
-		s.Current, s.Since = false, cmp.Or(c.Confirmed, s.Since)
+		all[at].Services = len(snap.InstancesOn(c.Node))
+		c.Amend(&all[at])
+	}
+	for _, s := range all {
+		out = append(out, api.AgentSource{Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
 	}
 	return out
 }
 
-// explainClusters adds what the Kubernetes clusters have to do with a name: the refusals of its service, and a warning
-// for each cluster that nobody keeps current. That is a cluster with one of the candidates, or any if a service has none.
-func explainClusters(clusters []kubernetes.Cluster, datacenter string, s *resolve.Step, out *api.ExplainedName) {
+// explainCopies adds what copies have to do with a name: the refusals of its service, and a warning for each copy that
+// nobody keeps current. That is a copy with one of the candidates, or any if a service has none.
+func explainCopies(copies []source.Copy, datacenter string, s *resolve.Step, out *api.ExplainedName) {
 	local := s.Service != "" && (s.Datacenter == "" || catalog.EqualFold(s.Datacenter, datacenter))
-	for _, cluster := range clusters {
-		isOn := func(c *resolve.Considered) bool {
-			return c.Node.Name == cluster.Node && c.Node.Datacenter == datacenter
+	for _, c := range copies {
+		isOn := func(i *resolve.Considered) bool { return i.Node.Name == c.Node && i.Node.Datacenter == datacenter }
+		if c.Outdated != "" && (local && len(s.Considered) == 0 || slices.ContainsFunc(s.Considered, isOn)) {
+			out.Outdated = append(out.Outdated, c.Outdated)
 		}
-		if cluster.Lapse != "" && (local && len(s.Considered) == 0 || slices.ContainsFunc(s.Considered, isOn)) {
-			out.Outdated = append(out.Outdated, cluster.Warning(time.Now()))
-		}
-		for _, r := range cluster.Refused {
-			if local && catalog.EqualFold(r.Name, s.Service) {
-				out.Refused = append(out.Refused, fmt.Sprintf("the copy of the Kubernetes cluster %s %s", cluster.Name, r))
+		for _, r := range c.Refused {
+			if local && catalog.EqualFold(r.Service, s.Service) {
+				out.Refused = append(out.Refused, r.Text)
 			}
 		}
 	}
 }
 
 // own returns the sources that this agent runs, with their sync state.
-func (src *Sources) own() []api.AgentSource {
-	out := []api.AgentSource{
+func (src *Sources) own() []source.Status {
+	out := []source.Status{
 		{Name: local.SourceFile, Kind: local.SourceFile, Current: true, Since: src.Started},
 		{Name: local.SourceHTTP, Kind: local.SourceHTTP, Current: true, Since: src.Started},
 	}
@@ -99,8 +87,5 @@ func (src *Sources) own() []api.AgentSource {
 			}
 		}
 	}
-	for _, s := range src.External.Statuses() {
-		out = append(out, api.AgentSource{Name: s.Name, Kind: s.Kind, Current: s.Current, Since: s.Since, Error: s.Error, Services: s.Services})
-	}
-	return out
+	return append(out, src.External.Statuses()...)
 }

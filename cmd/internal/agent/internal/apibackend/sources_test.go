@@ -5,14 +5,14 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/api"
-	"muster/catalog/source/kubernetes"
+	"muster/catalog/source"
 	"muster/dns/resolve"
 )
 
-func TestExplainClusters(t *testing.T) {
-	clusters := []kubernetes.Cluster{
-		{Name: "prod", Node: "k8s-prod", Lapse: "agent a: it has stopped"},
-		{Name: "stage", Node: "k8s-stage", Refused: kubernetes.Refusals{{Service: "shop/db", Name: "db", Error: "Permission denied"}}},
+func TestExplainCopies(t *testing.T) {
+	copies := []source.Copy{
+		{Name: "prod", Node: "k8s-prod", Outdated: "agent a: it has stopped"},
+		{Name: "stage", Node: "k8s-stage", Refused: []source.Refusal{{Service: "db", Text: "Permission denied"}}},
 	}
 	for _, c := range []struct {
 		name, service, datacenter, node string
@@ -32,7 +32,7 @@ func TestExplainClusters(t *testing.T) {
 			step.Considered[0].Node = &catalog.Node{Name: c.node, Datacenter: "dc1"}
 		}
 		var out api.ExplainedName
-		if explainClusters(clusters, "dc1", &step, &out); len(out.Outdated) != c.outdated || len(out.Refused) != c.refused {
+		if explainCopies(copies, "dc1", &step, &out); len(out.Outdated) != c.outdated || len(out.Refused) != c.refused {
 			t.Errorf("%s: outdated %q, refused %q", c.name, out.Outdated, out.Refused)
 		}
 	}
