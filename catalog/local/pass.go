@@ -26,21 +26,21 @@ func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error)
 	if outputs {
 		y.flushed = now
 	}
-	d.rewriteAll, d.rewriteChecks, d.sendOutputs = y.rewriteAll, y.rewriteChecks, outputs
-	if d.rewriteAll || d.rewriteChecks || outputs && y.outputsDeferred {
-		y.compareAllAt, y.outputsDeferred = time.Time{}, false
+	d.copyIs = y.doubt.passBegins()
+	d.sendOutputs = outputs
+	if d.copyIs != copyTrusted || outputs && y.outputsDeferred {
+		y.compareAllAt = time.Time{}
+		y.outputsDeferred = false
 	}
-	y.rewriteNode, y.rewriteAll = y.rewriteNode || y.rewriteAll, false
 	var refused error
 	for more := true; more; {
 		var r error
 		if r, more, err = y.round(ctx, &d); err != nil {
-			y.rewriteNode, y.rewriteAll = true, y.rewriteAll || d.rewriteAll
+			y.doubt.passFailed(d.copyIs)
 			return false, err
 		}
 		refused = cmp.Or(refused, r)
 	}
-	y.rewriteChecks = false
 	return true, refused
 }
 
@@ -81,7 +81,7 @@ func (y *Syncer) sendNode(ctx context.Context, node catalog.Node, now time.Time)
 	if denied = y.recordDenial(&s, err); !denied && err != nil {
 		return false, err
 	}
-	y.rewriteNode = false
+	y.doubt.nodeAnswered()
 	return denied, nil
 }
 
@@ -111,7 +111,7 @@ func (y *Syncer) round(ctx context.Context, d *planner) (refused error, more boo
 		if more {
 			return refused, true, nil
 		}
-		if y.rewriteNode && slices.ContainsFunc(steps, registersInstance) {
+		if y.doubt.node == nodeInDoubt && slices.ContainsFunc(steps, registersInstance) {
 			if _, err := y.sendNode(ctx, d.node, time.Now()); err != nil {
 				return refused, false, err
 			}
@@ -227,8 +227,9 @@ func (y *Syncer) send(ctx context.Context, steps []step) (refused, err error) {
 		switch {
 		case out.Err != nil:
 			refused = cmp.Or(refused, out.Err)
-			// A row vanished after the comparison, so the snapshot is stale. Rewrite everything.
-			y.rewriteAll = y.rewriteAll || catalog.CodeOf(out.Err) == catalog.NotFound
+			if catalog.CodeOf(out.Err) == catalog.NotFound {
+				y.doubt.rowVanished()
+			}
 		case !steps[i].failedAt.IsZero():
 			y.cfg.Observe(time.Since(steps[i].failedAt))
 		}

@@ -92,9 +92,8 @@ type planner struct {
 	// snapshot is the source of have. It holds the aggregate status of checks with observers.
 	snapshot *state.Snapshot
 	// unconfirmed holds rows whose last write the snapshot may not include. They are written again.
-	unconfirmed   rows
-	rewriteAll    bool // rewrite every row
-	rewriteChecks bool // rewrite every check
+	unconfirmed rows
+	copyIs      copyState
 	// sendOutputs includes checks whose only change is their output.
 	sendOutputs bool
 	// syncedTags holds, by service ID, the registered tags that last reached the catalog. Registering different tags
@@ -168,14 +167,20 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 			kept.Tags = cmp.Or(d.catalogTags(id), want).Tags
 			want = &kept
 		}
-		_, unconfirmed := d.unconfirmed.instances[id]
-		unconfirmed = unconfirmed || d.rewriteChecks && len(want.TagRules) > 0 // the row holds results of checks
 		// The catalog drops the fields that its level lacks. Each pass offers them again, until they are stored.
-		if have == nil || unconfirmed || d.rewriteAll || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
+		if have == nil || d.mustRewriteInstance(want) || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
 			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
 	}
 	return out
+}
+
+// mustRewriteInstance reports whether an instance must be written even if the snapshot matches.
+func (d *planner) mustRewriteInstance(i *catalog.Instance) bool {
+	if _, unconfirmed := d.unconfirmed.instances[i.ID]; unconfirmed || d.copyIs == copyOutdated {
+		return true
+	}
+	return d.copyIs == copyOfAnyAge && len(i.TagRules) > 0 // the row holds results of checks
 }
 
 // retagged reports whether an instance was registered with new tags since its tags last reached the catalog.
@@ -249,7 +254,7 @@ func (d *planner) checkToRegister(want *catalog.Check) *catalog.Check {
 // mustRewrite reports whether a check must be written even if the snapshot matches.
 func (d *planner) mustRewrite(checkID string) bool {
 	_, unconfirmed := d.unconfirmed.checks[checkID]
-	return unconfirmed || d.rewriteAll || d.rewriteChecks
+	return unconfirmed || d.copyIs != copyTrusted
 }
 
 // statusStep returns the step that writes the result of a check that the catalog already has.

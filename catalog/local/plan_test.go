@@ -120,7 +120,10 @@ func TestPlan(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			d := planner{node: self, want: tt.want, have: tt.have, unconfirmed: tt.sent, rewriteAll: tt.all, sendOutputs: tt.outputs}
+			d := planner{node: self, want: tt.want, have: tt.have, unconfirmed: tt.sent, sendOutputs: tt.outputs}
+			if tt.all {
+				d.copyIs = copyOutdated
+			}
 			got := d.plan()
 			var words []string
 			for _, s := range got.steps {

@@ -82,14 +82,7 @@ type Syncer struct {
 	syncedTags map[string][]string
 	// overriddenTags holds the catalog's tags of services with EnableTagOverride or tag rules, by service ID.
 	overriddenTags map[string][]string
-	// rewriteAll makes the next pass register everything again.
-	rewriteAll bool
-	// rewriteChecks makes the next pass register every check again. It is set for the first pass, because the snapshot
-	// at startup may be of any age: a check that is critical in it may still be passing on the servers.
-	rewriteChecks bool
-	// rewriteNode sends the node before the next instance, because the snapshot may be stale. The leader creates a removed
-	// node again without meta and locality, so holds that select by those would miss its instances.
-	rewriteNode bool
+	doubt          doubt
 	// flushed is when output-only changes were last sent.
 	flushed         time.Time
 	outputsDeferred bool // some outputs wait for the next flush
@@ -126,7 +119,7 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 		cfg.OnSyncState = func(bool) {}
 	}
 	return &Syncer{
-		cfg: cfg, sent: newRows(), refused: refusedRows{}, authors: authors{}, rewriteChecks: true, rewriteNode: true,
+		cfg: cfg, sent: newRows(), refused: refusedRows{}, authors: authors{}, doubt: doubtAtStart(),
 		changes: cfg.Store.Follow(), syncedTags: map[string][]string{}, overriddenTags: map[string][]string{},
 		backoff: wait.Backoff{Min: minPause, Max: maxPause},
 	}

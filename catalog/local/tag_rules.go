@@ -72,8 +72,7 @@ func (d *planner) tagFallback(want *catalog.Instance) []step {
 		now := want.TagRule(r.Tag)
 		row.TagRules[n].Failing = now.Failing || now.Tag == "" || now.Lock != r.Lock
 	}
-	_, unconfirmed := d.unconfirmed.instances[want.ID]
-	if len(row.TagRules) == 0 || slices.Equal(row.TagRules, have.TagRules) && !unconfirmed && !d.rewriteChecks {
+	if len(row.TagRules) == 0 || slices.Equal(row.TagRules, have.TagRules) && !d.mustRewriteInstance(have) {
 		return nil
 	}
 	w := newRows()
