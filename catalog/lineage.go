@@ -57,6 +57,8 @@ import (
 //   - a registration that changes only an address limit, tag rules or a later field moves the instance's indexes
 //   - raft's snapshots start with their level
 //   - the owner of a hold
+//   - an exclusive tag waits for a failed holder unless a rival was promoted, and may go to an instance that a guard keeps
+//   - the condition of a new check that has not failed yet
 const Level = 6
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -92,6 +94,9 @@ const LevelAddresses = 5
 
 // LevelTagRules is the level that adds tags which follow a check or a lock, and exclusive tags.
 const LevelTagRules = 5
+
+// LevelRoles is the level from which an exclusive tag moves at once only if the role has moved.
+const LevelRoles = 6
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5

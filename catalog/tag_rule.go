@@ -30,6 +30,9 @@ type TagRule struct {
 	Failing bool `json:",omitempty"`
 	// ClaimIndex is the raft index at which the claim began, or 0 without a claim. The state sets it.
 	ClaimIndex uint64 `json:",omitempty"`
+	// Promoted says that the instance ran without the role just before its check passed. Its agent reports it, and the
+	// state keeps the value with which the claim began.
+	Promoted bool `json:",omitempty" level:"6"`
 }
 
 // MaxTagRules is the most tag rules of one instance.
@@ -53,6 +56,9 @@ func (i *Instance) TagRule(tag string) TagRule {
 	return TagRule{}
 }
 
+// HasTagRule reports whether a tag follows a rule.
+func (i *Instance) HasTagRule(tag string) bool { return i.TagRule(tag).Tag != "" }
+
 // FixedTags returns the tags that follow no rule. The result must not be modified.
 func (i *Instance) FixedTags() []string { return i.TagsWith(func(TagRule) bool { return false }) }
 
@@ -68,7 +74,7 @@ func (i *Instance) TagsWith(applies func(TagRule) bool) []string {
 	}
 	var tags []string
 	for _, tag := range i.Tags {
-		if i.TagRule(tag).Tag == "" {
+		if !i.HasTagRule(tag) {
 			tags = append(tags, tag)
 		}
 	}
@@ -99,9 +105,8 @@ func (i *Instance) defined() *Instance {
 	}
 	plain := *i
 	plain.Tags, plain.TagRules = i.FixedTags(), slices.Clone(i.TagRules)
-	for n := range plain.TagRules {
-		r := &plain.TagRules[n]
-		r.Failing, r.ClaimIndex = false, 0
+	for n, r := range plain.TagRules {
+		plain.TagRules[n] = TagRule{Tag: r.Tag, Lock: r.Lock, Exclusive: r.Exclusive}
 	}
 	return &plain
 }
@@ -110,6 +115,18 @@ func (i *Instance) defined() *Instance {
 func (i *Instance) SameRegistration(o *Instance) bool {
 	sameResult := func(a, b TagRule) bool { return a.Failing == b.Failing }
 	return i.SameDefinition(o) && slices.EqualFunc(i.TagRules, o.TagRules, sameResult)
+}
+
+// KeepsTagRules reports whether a registration over HTTP leaves the rules of the registered instance in place. old may
+// be nil.
+//
+// A program that reads a service and registers it again sends neither checks nor rules, and sends the rules' tags as
+// plain ones. So rules stay as checks do. They stay with replaceChecks too if one of their tags would become fixed.
+func (d *ServiceDefinition) KeepsTagRules(old *Instance, replaceChecks bool) bool {
+	if old == nil || len(old.TagRules) == 0 || d.TagRules != nil || d.EnableTagOverride || !EqualFold(old.Name, d.Name) {
+		return false
+	}
+	return !replaceChecks || slices.ContainsFunc(d.Tags, old.HasTagRule)
 }
 
 // tagRules converts the definitions to rules whose checks have not passed yet.

@@ -83,14 +83,14 @@ func (c *check) resolveAlias(snap *state.Snapshot, node string) aliasResult {
 // end no session.
 func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckDefinition) aliasResult {
 	if s.Node(node) == nil {
-		return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("there is no node %q", node)}}
+		return aliasResult{Result: Result{Status: catalog.Critical, Output: fmt.Sprintf("there is no node %q", node)}}
 	}
 	checks := slices.DeleteFunc(s.ChecksOfInstance(node, ""), func(k *catalog.Check) bool {
 		return k.Type == string(catalog.KindAlias)
 	})
 	if id := def.AliasService; id != "" {
 		if s.Instance(node, id) == nil {
-			return aliasResult{Result: Result{catalog.Critical, fmt.Sprintf("node %q has no service with id %q", node, id)}}
+			return aliasResult{Result: Result{Status: catalog.Critical, Output: fmt.Sprintf("node %q has no service with id %q", node, id)}}
 		}
 		ofHold := func(k *catalog.Check) bool { return k.Origin() == catalog.FromHold }
 		checks = append(checks, slices.DeleteFunc(s.ChecksOfInstance(node, id), ofHold)...)
@@ -102,14 +102,14 @@ func aliasTargetResult(s *state.Snapshot, node, self string, def *catalog.CheckD
 		for _, k := range checks {
 			if k.Status == bad {
 				return aliasResult{
-					Result:      Result{bad, fmt.Sprintf("check %q of the target is %s: %s", k.Name, bad, k.Output)},
+					Result:      Result{Status: bad, Output: fmt.Sprintf("check %q of the target is %s: %s", k.Name, bad, k.Output)},
 					unconfirmed: bad == catalog.Critical && !slices.ContainsFunc(checks, health.Confirmed),
 				}
 			}
 		}
 	}
 	if len(checks) == 0 {
-		return aliasResult{Result: Result{catalog.Passing, "the target has no checks"}}
+		return aliasResult{Result: Result{Status: catalog.Passing, Output: "the target has no checks"}}
 	}
-	return aliasResult{Result: Result{catalog.Passing, fmt.Sprintf("all %d checks of the target pass", len(checks))}}
+	return aliasResult{Result: Result{Status: catalog.Passing, Output: fmt.Sprintf("all %d checks of the target pass", len(checks))}}
 }

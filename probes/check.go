@@ -115,7 +115,7 @@ func (c *check) applyResult(res Result, seen time.Time, by trigger) (counted boo
 	c.state, counted = c.state.next(res.Status, seen, by, c.thresholds)
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
 	c.save()
-	c.reportOrLog(c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
+	c.reportOrLog(res.reply(), c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
 	return counted
 }
 
@@ -137,13 +137,13 @@ func (c *check) setStatus(res aliasResult, seen time.Time) bool {
 	if res.unconfirmed {
 		c.state.gapSince = seen
 	}
-	return c.reportOrLog(res.Output, seen)
+	return c.reportOrLog(res.reply(), res.Output, seen)
 }
 
 // reportOrLog reports the status and returns whether that succeeded. It logs only the first of consecutive errors. The
 // caller holds mu.
-func (c *check) reportOrLog(output string, seen time.Time) bool {
-	err := c.report(output, seen)
+func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time) bool {
+	err := c.report(reply, output, seen)
 	if err != nil && !c.reportFailed {
 		c.log.Error("cannot report check status", "status", c.state.status, "error", err)
 	}
@@ -152,10 +152,10 @@ func (c *check) reportOrLog(output string, seen time.Time) bool {
 }
 
 // report passes the status to Config.Report and logs status changes. The caller holds mu.
-func (c *check) report(output string, seen time.Time) error {
+func (c *check) report(reply catalog.Status, output string, seen time.Time) error {
 	s := c.state.status
 	output = truncate(output, outputLimit(&c.def))
-	res := health.Result{Status: s, Output: output, Seen: seen}
+	res := health.Result{Status: s, Output: output, Seen: seen, Reply: reply}
 	if c.state.unconfirmed() {
 		res.Condition = health.Unconfirmed
 	}
@@ -204,7 +204,7 @@ func (c *check) recoverPanic(run func() Result) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.log.Error("probe panicked", "panic", p, "stack", string(debug.Stack()))
-			res = Result{catalog.Critical, fmt.Sprintf("the probe itself broke, see the agent's log: %v", p)}
+			res = Result{Status: catalog.Critical, Output: fmt.Sprintf("the probe itself broke, see the agent's log: %v", p)}
 		}
 	}()
 	return run()

@@ -39,7 +39,7 @@ func probeDNS(ctx context.Context, def *catalog.CheckDefinition, policy *egress)
 		return errorResult(ctx, what, err)
 	}
 	status, text := evaluateReply(def, qtype, reply)
-	return Result{status, what + ": " + text}
+	return Result{Status: status, Output: what + ": " + text}
 }
 
 // exchange sends a query and returns its reply. It skips replies to other queries.

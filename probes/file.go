@@ -44,12 +44,12 @@ func (l *lastChange) age(date, now time.Time) time.Duration {
 func fileResult(def *catalog.CheckDefinition, last *lastChange, now time.Time) Result {
 	info, err := os.Stat(def.File)
 	if err != nil {
-		return Result{catalog.Critical, fmt.Sprintf("file %q: %v", def.File, err)}
+		return Result{Status: catalog.Critical, Output: fmt.Sprintf("file %q: %v", def.File, err)}
 	}
 	age := last.age(info.ModTime(), now)
 	text := fmt.Sprintf("file %q: %d bytes, changed %v ago", def.File, info.Size(), age.Round(time.Millisecond))
 	if def.MaxAge > 0 && age > def.MaxAge {
-		return Result{catalog.Critical, fmt.Sprintf("%s, which is over %v", text, def.MaxAge)}
+		return Result{Status: catalog.Critical, Output: fmt.Sprintf("%s, which is over %v", text, def.MaxAge)}
 	}
-	return Result{catalog.Passing, text}
+	return Result{Status: catalog.Passing, Output: text}
 }

@@ -72,7 +72,7 @@ func probeGRPC(ctx context.Context, conn *grpc.ClientConn, what, service string)
 		return errorResult(ctx, what, fmt.Errorf("%v: %s", s.Code(), s.Message()))
 	}
 	if resp.Status != healthpb.HealthCheckResponse_SERVING {
-		return Result{catalog.Critical, what + ": " + resp.Status.String()}
+		return Result{Status: catalog.Critical, Output: what + ": " + resp.Status.String()}
 	}
-	return Result{catalog.Passing, what + ": SERVING"}
+	return Result{Status: catalog.Passing, Output: what + ": SERVING"}
 }

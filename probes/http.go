@@ -119,7 +119,7 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 	defer abort()
 	req, err := newRequest(request, def)
 	if err != nil {
-		return Result{catalog.Critical, fmt.Sprintf("HTTP %s: %v", methodOf(def), err)}
+		return Result{Status: catalog.Critical, Output: fmt.Sprintf("HTTP %s: %v", methodOf(def), err)}
 	}
 	what := "HTTP " + req.Method + " " + catalog.HideURLTokens(req.URL.Redacted())
 	resp, err := client.Do(req)
@@ -137,7 +137,7 @@ func probeHTTP(ctx context.Context, client *http.Client, def *catalog.CheckDefin
 		return errorResult(ctx, what+": "+resp.Status+", then the body broke off", err)
 	}
 	status, reason := wanted.evaluate(resp, body, def.HTTP2)
-	return Result{status, what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)}
+	return Result{Status: status, Output: what + ": " + resp.Status + reason + " Output: " + bodyOrRedirect(resp, body)}
 }
 
 // read returns the start of a body and discards the rest. It fails only if a pattern is expected and the start is

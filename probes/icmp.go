@@ -78,7 +78,7 @@ func probeICMP(ctx context.Context, def *catalog.CheckDefinition, policy *egress
 	if err := awaitEcho(conn, f, payload); err != nil {
 		return errorResult(ctx, what, err)
 	}
-	return Result{catalog.Passing, fmt.Sprintf("%s: answer from %v in %v", what, ip, time.Since(sent).Round(time.Microsecond))}
+	return Result{Status: catalog.Passing, Output: fmt.Sprintf("%s: answer from %v in %v", what, ip, time.Since(sent).Round(time.Microsecond))}
 }
 
 // awaitEcho reads until it gets the reply that carries payload. It skips late and unrelated replies.

@@ -44,7 +44,7 @@ func probeOSService(socket string) probe {
 		if err != nil {
 			return errorResult(ctx, what, err)
 		}
-		return Result{state.status(), what + ": " + state.String()}
+		return Result{Status: state.status(), Output: what + ": " + state.String()}
 	}
 }
 

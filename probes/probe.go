@@ -16,6 +16,16 @@ import (
 type Result struct {
 	Status catalog.Status // Passing, Warning or Critical; empty if the probe was inconclusive
 	Output string         // for humans; may hold any bytes, and is truncated later
+	// Unanswered says that the probe failed without a reply of its target.
+	Unanswered bool
+}
+
+// reply returns the result as [health.Result.Reply].
+func (r Result) reply() catalog.Status {
+	if r.Unanswered {
+		return ""
+	}
+	return r.Status
 }
 
 // A probe tests a check's target once. It returns soon after ctx ends. Calls for one check never overlap.
@@ -74,7 +84,7 @@ func errorResult(ctx context.Context, what string, err error) Result {
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
-	return Result{catalog.Critical, fmt.Sprintf("%s: %v", what, err)}
+	return Result{Status: catalog.Critical, Output: fmt.Sprintf("%s: %v", what, err), Unanswered: true}
 }
 
 // outputLimit returns how many bytes of output a check keeps.

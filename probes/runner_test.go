@@ -48,7 +48,7 @@ func scripted(results string) probe {
 	var calls atomic.Int64
 	return func(context.Context, *catalog.CheckDefinition) Result {
 		i := min(int(calls.Add(1)), len(results)) - 1
-		return Result{letters[results[i]], "saw " + results[i:i+1]}
+		return Result{Status: letters[results[i]], Output: "saw " + results[i:i+1]}
 	}
 }
 
@@ -130,7 +130,7 @@ func TestRemovedCheckIsNotReported(t *testing.T) {
 		r := newRunner(t, o, nil, nil)
 		deaf := func(context.Context, *catalog.CheckDefinition) Result {
 			<-time.After(5 * time.Second)
-			return Result{catalog.Passing, "too late"}
+			return Result{Status: catalog.Passing, Output: "too late"}
 		}
 		r.stubProbe(deaf)
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("c", 10*time.Second)}, nil)
@@ -194,7 +194,7 @@ func TestInconclusiveProbeKeepsStatus(t *testing.T) {
 		var calls atomic.Int64
 		r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 			if n := calls.Add(1); n == 1 || n == 5 {
-				return Result{catalog.Passing, ""}
+				return Result{Status: catalog.Passing, Output: ""}
 			}
 			return errorResult(ctx, "TCP", fmt.Errorf("dial: %w", os.NewSyscallError("socket", syscall.EMFILE)))
 		})
@@ -236,7 +236,7 @@ func TestOutputIsCapped(t *testing.T) {
 		o := &recorder{}
 		r := newRunner(t, o, nil, nil)
 		r.stubProbe(func(context.Context, *catalog.CheckDefinition) Result {
-			return Result{catalog.Critical, strings.Repeat("\xffx", 9000)}
+			return Result{Status: catalog.Critical, Output: strings.Repeat("\xffx", 9000)}
 		})
 		tiny := tcpCheck("tiny", time.Minute)
 		tiny.OutputMaxSize, tiny.Status, tiny.FailuresBeforeCritical = 50, catalog.Passing, 2

@@ -201,10 +201,14 @@ func (r *Runner) acquireSlot(ctx context.Context, extra bool) (release func(), o
 	}
 }
 
-// timeoutOf returns the timeout of the definition. The default is fallback, capped at the interval.
+// timeoutOf returns the timeout of the definition. The default is fallback, capped at the interval. The check
+// of a tag has no cap: its interval is short so that a switchover shows soon, and a busy primary still has its role.
 func timeoutOf(def *catalog.CheckDefinition, fallback time.Duration) time.Duration {
 	if def.Timeout > 0 {
 		return def.Timeout
+	}
+	if catalog.IsTagCheck(def.ID) {
+		return fallback
 	}
 	return min(fallback, max(def.Interval, catalog.MinInterval))
 }

@@ -28,7 +28,7 @@ func (s *spy) probe(ctx context.Context, _ *catalog.CheckDefinition) Result {
 	defer s.leave()
 	select {
 	case <-time.After(s.takes):
-		return Result{catalog.Passing, "ok"}
+		return Result{Status: catalog.Passing, Output: "ok"}
 	case <-ctx.Done():
 		return errorResult(ctx, "spy", ctx.Err())
 	}
@@ -108,7 +108,7 @@ func TestFirstProbesSpreadOut(t *testing.T) {
 			r := newRunner(t, &recorder{}, nil, func(cfg *Config) { cfg.MaxInitialDelay = c.firstWithin })
 			r.stubProbe(func(ctx context.Context, def *catalog.CheckDefinition) Result {
 				if _, again := known.LoadOrStore(def.ID, true); again {
-					return Result{catalog.Passing, "ok"}
+					return Result{Status: catalog.Passing, Output: "ok"}
 				}
 				return s.probe(ctx, def)
 			})
@@ -293,7 +293,7 @@ func TestLoadOfManyChecksIsSpread(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			seconds[int(time.Since(began)/time.Second)]++
-			return Result{catalog.Passing, ""}
+			return Result{Status: catalog.Passing, Output: ""}
 		})
 		var defs []catalog.CheckDefinition
 		for i := range 1000 {
@@ -380,7 +380,7 @@ func TestWokenProbesDoNotWaitForSlowOnes(t *testing.T) {
 			if def.ID == "slow" {
 				<-ctx.Done()
 			}
-			return Result{catalog.Passing, ""}
+			return Result{Status: catalog.Passing, Output: ""}
 		})
 		r.Reconcile([]catalog.CheckDefinition{tcpCheck("quick", time.Hour)}, nil)
 		advance(time.Second)

@@ -40,14 +40,14 @@ func (s *script) probe(ctx context.Context, def *catalog.CheckDefinition) Result
 func scriptResult(killed error, end child.Exit, output string) Result {
 	switch {
 	case killed != nil && !end.Success(): // a script that succeeds just as it times out passes
-		return Result{catalog.Critical, fmt.Sprintf("killed: %v. Output: %s", killed, output)}
+		return Result{Status: catalog.Critical, Output: fmt.Sprintf("killed: %v. Output: %s", killed, output), Unanswered: true}
 	case end.Code() == 0:
-		return Result{catalog.Passing, output}
+		return Result{Status: catalog.Passing, Output: output}
 	case end.Signal() != 0, output == "":
 		output = fmt.Sprintf("%v. Output: %s", end, output) // the output alone does not explain the failure
 	}
 	if end.Code() == 1 {
-		return Result{catalog.Warning, output}
+		return Result{Status: catalog.Warning, Output: output}
 	}
-	return Result{catalog.Critical, output}
+	return Result{Status: catalog.Critical, Output: output}
 }

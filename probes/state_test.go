@@ -136,11 +136,11 @@ func TestFlappingOutput(t *testing.T) {
 		{catalog.Passing, held + "saw\n(critical: success 1 of 2 in a row)"},
 	} {
 		v = v.apply(c.saw, start.Add(time.Duration(i)*time.Second), th)
-		if got := v.output(Result{c.saw, "saw"}, th, 1000); got != c.want {
+		if got := v.output(Result{Status: c.saw, Output: "saw"}, th, 1000); got != c.want {
 			t.Errorf("result %d: %q, want %q", i, got, c.want)
 		}
 	}
-	if got, want := v.output(Result{catalog.Passing, strings.Repeat("x", 200)}, th, 120), 120; len(got) != want || !strings.HasSuffix(got, "in a row)") {
+	if got, want := v.output(Result{Status: catalog.Passing, Output: strings.Repeat("x", 200)}, th, 120), 120; len(got) != want || !strings.HasSuffix(got, "in a row)") {
 		t.Errorf("cut to %d bytes: %q", len(got), got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"time"
 
 	"muster/catalog"
 )
@@ -29,16 +30,42 @@ func openTCP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 			}
 		}
 		if expect == nil {
-			return Result{catalog.Passing, what + ": Success"}
+			return Result{Status: catalog.Passing, Output: what + ": Success"}
 		}
-		output, err := readUntil(conn, expect)
+		var reply io.Reader = conn
+		if catalog.IsTagCheck(def.ID) && def.Timeout == 0 {
+			reply = &briefReply{conn: conn, pause: max(def.Interval, catalog.MinInterval)}
+		}
+		output, err := readUntil(reply, expect)
 		if err != nil {
 			res := errorResult(ctx, what, err)
 			res.Output = withOutput(res.Output+".", output)
+			res.Unanswered = len(output) == 0
 			return res
 		}
-		return Result{catalog.Passing, withOutput(what+": Success", output)}
+		return Result{Status: catalog.Passing, Output: withOutput(what+": Success", output)}
 	}, func() {}
+}
+
+// briefReply ends a reply that has begun and then pauses. So a target that denies a role and keeps the connection open
+// does not keep its claim for the whole timeout.
+type briefReply struct {
+	conn  io.ReadCloser
+	pause time.Duration
+	begun bool
+}
+
+func (r *briefReply) Read(p []byte) (int, error) {
+	if !r.begun {
+		r.begun = true
+		return r.conn.Read(p)
+	}
+	limit := time.AfterFunc(r.pause, func() { _ = r.conn.Close() }) // the probe's context owns the deadline
+	n, err := r.conn.Read(p)
+	if !limit.Stop() {
+		err = fmt.Errorf("the answer does not match, and no more came within %v", r.pause)
+	}
+	return n, err
 }
 
 // readUntil reads until the data matches pattern, up to MaxCheckOutput bytes. Without a match, the error gives the

@@ -110,3 +110,32 @@ func TestTCPHalfOpen(t *testing.T) {
 	}
 	t.Skip("THIS KERNEL NEVER FILLS A LISTENER'S QUEUE: half-open connections are not tested")
 }
+
+func TestTCPCheckOfATag(t *testing.T) {
+	def := catalog.CheckDefinition{ID: catalog.TagCheckID("db", "primary"), Expect: "role:master", Interval: catalog.MinInterval}
+	if got := timeoutOf(&def, 10*time.Second); got != 10*time.Second {
+		t.Errorf("the timeout is %v", got)
+	}
+	says := func(after time.Duration, text string) string {
+		return listen(t, func(c *net.TCPConn) {
+			time.Sleep(after)
+			io.WriteString(c, text)
+			c.Read(make([]byte, 1))
+		})
+	}
+	for _, c := range []struct {
+		target string
+		reply  catalog.Status
+		want   string // part of the output
+	}{
+		{says(2*def.Interval, "role:master"), catalog.Passing, "Success"},
+		{says(0, "role:slave"), catalog.Critical, "no more came"},
+		{closedPort(t), "", "refused"},
+		{listen(t, func(*net.TCPConn) {}), "", "closed without an answer"},
+	} {
+		def.TCP = c.target
+		if res := runProbe(t, openTCP, def, longTimeout); res.reply() != c.reply || !strings.Contains(res.Output, c.want) {
+			t.Errorf("got %+v, want the reply %q, saying %q", res, c.reply, c.want)
+		}
+	}
+}

@@ -75,7 +75,7 @@ func (c *check) expire(now time.Time) time.Duration {
 		c.state = checkState{status: catalog.Critical}
 		c.recordMetrics(Result{Status: catalog.Critical}, 0)
 		c.save()
-		c.ttl.expired = c.reportOrLog(c.expiredOutput(), now) // a failed report is repeated at the next call
+		c.ttl.expired = c.reportOrLog("", c.expiredOutput(), now) // a failed report is repeated at the next call
 	}
 	return c.def.TTL
 }
@@ -100,7 +100,7 @@ func (c *check) resendTTL(now time.Time) {
 	if c.ttl.expired {
 		output = c.expiredOutput()
 	}
-	c.reportOrLog(output, now)
+	c.reportOrLog("", output, now)
 }
 
 // update handles a heartbeat: it reports the status and output, and extends the deadline. If the report fails, nothing
@@ -113,7 +113,7 @@ func (c *check) update(s catalog.Status, output string, now time.Time) error {
 	}
 	was := c.state
 	c.state = checkState{status: s}
-	if err := c.report(output, now); err != nil {
+	if err := c.report(s, output, now); err != nil {
 		c.state = was
 		return err
 	}

@@ -30,13 +30,13 @@ func openUDP(def *catalog.CheckDefinition, policy *egress) (probe, func()) {
 		n, err := conn.Read(buf)
 		switch {
 		case err == nil && expect != nil && !expect.Match(buf[:n]):
-			return Result{catalog.Critical, withOutput(fmt.Sprintf("%s: the answer does not match %q.", what, expect), buf[:n])}
+			return Result{Status: catalog.Critical, Output: withOutput(fmt.Sprintf("%s: the answer does not match %q.", what, expect), buf[:n])}
 		case err == nil:
-			return Result{catalog.Passing, withOutput(what+": Success", buf[:n])}
+			return Result{Status: catalog.Passing, Output: withOutput(what+": Success", buf[:n])}
 		case errors.Is(err, syscall.ECONNREFUSED):
-			return Result{catalog.Critical, what + ": refused, nothing listens"}
+			return Result{Status: catalog.Critical, Output: what + ": refused, nothing listens", Unanswered: true}
 		case expect == nil && errors.Is(err, os.ErrDeadlineExceeded) && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return Result{catalog.Passing, what + ": not refused"}
+			return Result{Status: catalog.Passing, Output: what + ": not refused"}
 		}
 		return errorResult(ctx, what, err)
 	}, func() {}

@@ -64,6 +64,14 @@ type UpdateCoordinates struct {
 	Updates []catalog.NodeCoordinate // at most MaxCoordinateUpdates
 }
 
+// GrantTag gives an exclusive tag to the claim that has waited for it. If another claim is next by now, or the holder has
+// recovered since, nothing changes and the Result is not OK. It requires level 6.
+type GrantTag struct {
+	Service, Tag string
+	ClaimIndex   uint64 // identifies the claim
+	FailedIndex  uint64 `json:",omitempty"` // identifies the holder's failure
+}
+
 // AdvanceTransitions expires recorded failures and advances slow starts.
 type AdvanceTransitions struct {
 	Transitions []TransitionRef `json:"Turns"`

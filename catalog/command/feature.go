@@ -18,6 +18,7 @@ var (
 	Enrolment  = Feature{catalog.LevelEnrolment, "enrolment needs", "it uses"}
 	Hosts      = Feature{catalog.LevelHosts, "short-lived hosts and linked datacenters need", "they use"}
 	Holds      = Feature{catalog.LevelHolds, "holds need", "they use"}
+	Roles      = Feature{catalog.LevelRoles, "tags that wait for their holder need", "they use"}
 	Logins     = Feature{catalog.LevelLogins, "logins need", "they use"}
 	ACLCopies  = Feature{catalog.LevelACLCopies, "tokens across datacenters need", "they use"}
 )

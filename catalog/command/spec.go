@@ -60,6 +60,7 @@ func (*SetStatus) Spec() Spec          { return Spec{kindSetStatus, always, From
 func (*Observe) Spec() Spec            { return Spec{10, always, FromAgents, ByRows, Free} }
 func (*AdvanceTransitions) Spec() Spec { return Spec{30, always, FromServers, OperatorWrite, Free} }
 func (*LiftBrake) Spec() Spec          { return Spec{31, always, FromAgents, OperatorWrite, Free} }
+func (*GrantTag) Spec() Spec           { return Spec{33, Roles, FromServers, OperatorWrite, Free} }
 func (*SetHold) Spec() Spec            { return Spec{35, Holds, FromAgents, ByRows, Queued} }
 func (*LiftHold) Spec() Spec           { return Spec{36, Holds, FromAgents, ByRows, Free} }
 func (*UpdateCoordinates) Spec() Spec  { return Spec{50, always, FromAgents, ByRows, Free} }
@@ -134,7 +135,7 @@ const (
 func All() []Command {
 	return []Command{
 		&Batch{}, &Once{},
-		&Register{}, &Deregister{}, &SetStatus{}, &Observe{}, &AdvanceTransitions{}, &LiftBrake{},
+		&Register{}, &Deregister{}, &SetStatus{}, &Observe{}, &AdvanceTransitions{}, &LiftBrake{}, &GrantTag{},
 		&SetHold{}, &LiftHold{}, &UpdateCoordinates{},
 		&SetKey{}, &DeleteKey{}, &CreateSession{}, &DestroySession{}, &EndDelays{}, &Txn{},
 		&FireEvent{}, &SetPreparedQuery{}, &DeletePreparedQuery{},

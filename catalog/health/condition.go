@@ -33,6 +33,10 @@ const (
 // instance out, and ends no session.
 const Unconfirmed catalog.Condition = "unconfirmed"
 
+// Pending is the condition of a check that is critical only because it is new: it has not passed yet, and nothing has
+// failed. It moves no exclusive tag.
+const Pending catalog.Condition = "pending"
+
 // The conditions of the checks that an overlay adds. The catalog never stores them.
 const (
 	// Uncommitted carries a change that the instance's agent knows, and the catalog lacks.
@@ -90,13 +94,13 @@ func FromOverlay(c *catalog.Check) bool {
 	return c.Condition == Uncommitted || c.Condition == Removed || c.Condition == HostDown
 }
 
-// Storable reports whether the catalog may store a check's condition at [catalog.LevelHealth]. This is a rule of the
+// Storable reports whether the catalog may store a check's condition at a level. This is a rule of the
 // replicated state, so a new condition needs a new level.
-func Storable(id string, status catalog.Status, is catalog.Condition) bool {
+func Storable(level int, id string, status catalog.Status, is catalog.Condition) bool {
 	if id == catalog.SerfHealth {
 		return nodeChecks[is].Status == status
 	}
-	return is == Unconfirmed && status == catalog.Critical
+	return status == catalog.Critical && (is == Unconfirmed || is == Pending && level >= catalog.LevelRoles)
 }
 
 // Result is a check's status after a probe or a heartbeat.
@@ -105,6 +109,9 @@ type Result struct {
 	Condition catalog.Condition // Unconfirmed or empty
 	Output    string
 	Seen      time.Time
+	// Reply is what the target itself has just said, before thresholds. It is empty if the target said nothing, as after
+	// a timeout, a refused connection or an expired TTL.
+	Reply catalog.Status
 }
 
 // AppliesTo reports whether a result may change a check. An unconfirmed failure takes only its own instance out. A check

@@ -51,10 +51,6 @@ func Of(i *catalog.Instance, checks []*catalog.Check, transition *catalog.Health
 // are not independent themselves.
 func (i Instance) Independent() bool { return !i.Guarded && i.Agent == "" && i.Evidence != HostDown }
 
-// MayHoldTag reports whether the instance may gain an exclusive tag, and keeps it against other claims. The claim of an
-// agent that does not report may be outdated. This is a rule of the replicated state.
-func (i Instance) MayHoldTag() bool { return i.Status.Healthy() && i.Agent == "" }
-
 // Settings are the parts of the configuration and of the question that the decision reads.
 type Settings struct {
 	OnlyPassing bool // instances in warning are out

@@ -21,6 +21,7 @@ type trackedCheck struct {
 	reported      bool           // a result arrived, even if it changed nothing
 	resumed       time.Time      // when the status was restored from the previous process, or zero
 	transitions   []catalog.Transition
+	role          roleState // of the check of a tag
 }
 
 // notRunReason returns the output of a check that is critical because it may not run.
@@ -48,6 +49,9 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 			row.Condition = old.row.Condition
 		}
 	}
+	if old == nil && mayRun && startsPending(&row) {
+		row.Condition = health.Pending
+	}
 	st.check, st.row = c, &row
 	if old == nil || old.check != c {
 		st.fingerprint = restartstate.Fingerprint(c.def)
@@ -65,6 +69,11 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 	return st.withResult(health.Result{Status: catalog.Critical, Output: notRunReason(c), Seen: now})
 }
 
+// startsPending reports whether a new check is [health.Pending]. The catalog stores no condition for a check with observers.
+func startsPending(row *catalog.Check) bool {
+	return row.Status == catalog.Critical && row.Origin() == catalog.FromRegistration && row.Definition == nil
+}
+
 // withResult returns the state after a result.
 func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 	row := *old.row
@@ -78,6 +87,9 @@ func (old *trackedCheck) withResult(res health.Result) *trackedCheck {
 		}
 	}
 	row.Status, row.Condition, row.Output = res.Status, res.Condition, res.Output
+	if old.row.Condition == health.Pending && res.Status == catalog.Critical && res.Reply.Healthy() {
+		row.Condition = health.Pending // it needs more successes in a row
+	}
 	return &st
 }
 
@@ -108,6 +120,7 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	st := old.withResult(res)
 	s.states[checkID] = st
 	if catalog.IsTagCheck(checkID) {
+		st.role = old.role.after(res, s.healthySince(st.row.ServiceID, old.role.denied))
 		s.applyTagChecks(st.row.ServiceID)
 	}
 	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition

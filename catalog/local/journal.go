@@ -62,6 +62,7 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 		row.Output = k.Output
 	} else {
 		row.Status, row.Output = k.Status, k.Output
+		row.Condition = ""
 		if !edited {
 			row.Condition = k.Condition
 		}

@@ -48,6 +48,7 @@ func (s *Store) Adopt(snap *state.Snapshot) {
 		next, row := *st, *st.row
 		seen := snap.AsSeenBy(node, have)
 		row.Status, row.Output = seen.Status, seen.Output
+		row.Condition = ""
 		next.row, next.resumed = &row, now
 		if row.Status != catalog.Critical {
 			next.criticalSince = time.Time{}

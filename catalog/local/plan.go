@@ -357,6 +357,9 @@ func sameInstance(want, have *catalog.Instance) bool {
 // sameStatus reports whether the catalog has a check's status, and its confirmation. A catalog below
 // [catalog.LevelHealth] stores every failure as confirmed, so that direction is no difference.
 func sameStatus(want, have *catalog.Check) bool {
+	if have.Condition == health.Pending && want.Condition != health.Pending {
+		return false
+	}
 	return want.Status == have.Status && (health.Confirmed(have) || !health.Confirmed(want))
 }
 

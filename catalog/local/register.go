@@ -9,7 +9,7 @@ import (
 
 // Register registers a service instance and its checks from the HTTP API, and saves them to disk. An existing service
 // with the same ID is replaced. A check that keeps its ID keeps its status. Existing checks that def omits stay, unless
-// replaceChecks is set. The store retains def, so the caller must not modify its maps and slices.
+// replaceChecks is set. So do tag rules. The store retains def, so the caller must not modify its maps and slices.
 //
 // On error nothing is registered. The code is Invalid for a bad definition, Denied for a forbidden script check,
 // Conflict for a check ID that has another owner, TooLarge if it does not fit a raft entry, and Unavailable or Internal
@@ -24,8 +24,13 @@ func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) err
 		return err
 	}
 	err = ed.changeIfSaved(func(e *edit) error {
+		keepsRules := e.keepTagRules(&n, replaceChecks)
 		for _, c := range e.checksOf(n.ID) {
-			if (replaceChecks || catalog.IsTagCheck(c.def.ID)) && !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
+			replaced := replaceChecks
+			if catalog.IsTagCheck(c.def.ID) {
+				replaced = !keepsRules
+			}
+			if replaced && !hasCheck(n, c.def.ID) && c.def.Kind() != catalog.KindNone {
 				e.dropCheck(c.def.ID)
 			}
 		}

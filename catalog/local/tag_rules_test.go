@@ -59,7 +59,7 @@ func TestATagFollowsItsCheck(t *testing.T) {
 		if got := summary(b.store); got != "a | c=p" {
 			t.Errorf("the store lists %q", got)
 		}
-		must(t, b.store.Register(svc("a", ttl("c")), false)) // refused
+		must(t, b.store.Register(svc("a", ttl("c")), true)) // refused
 		pause(soon)
 		b.wantTags(t, "v1")
 		if b.store.Check(primaryCheck) != nil {
@@ -120,6 +120,91 @@ func TestOnlyRulesDefineTagChecks(t *testing.T) {
 	for n, err := range []error{s.RegisterCheck(standalone), s.Register(svc("a", standalone), false), s.DeregisterCheck(primaryCheck)} {
 		if catalog.CodeOf(err) != catalog.Invalid {
 			t.Errorf("call %d: %v", n, err)
+		}
+	}
+}
+
+func TestOnlyADenialLeadsToAPromotion(t *testing.T) {
+	results := map[string]struct {
+		check         string
+		status, reply catalog.Status
+	}{
+		"denies": {primaryCheck, catalog.Critical, catalog.Critical},
+		"silent": {primaryCheck, catalog.Critical, ""},
+		"nearly": {primaryCheck, catalog.Critical, catalog.Passing},
+		"passes": {primaryCheck, catalog.Passing, catalog.Passing},
+		"down":   {"c", catalog.Critical, ""},
+		"up":     {"c", catalog.Passing, catalog.Passing},
+	}
+	for script, want := range map[string]bool{
+		"up denies passes":               true,
+		"up denies nearly passes passes": true,
+		"up silent denies passes":        true,
+		"up passes":                      false,
+		"up denies passes silent passes": false,
+		"up denies silent nearly passes": false,
+		"up denies down up passes":       false,
+		"down denies passes up passes":   false,
+	} {
+		s, now := open(t, ""), time.Now()
+		must(t, s.Register(withPrimary(ttl("")), false))
+		for word := range strings.FieldsSeq(script) {
+			now = now.Add(time.Second)
+			r := results[word]
+			must(t, s.Report(r.check, health.Result{Status: r.status, Reply: r.reply, Seen: now}))
+		}
+		if got := s.Instance("a").TagRule("primary").Promoted; got != want {
+			t.Errorf("%s: promoted is %t", script, got)
+		}
+	}
+}
+
+func TestANewCheckIsPendingUntilItFails(t *testing.T) {
+	for level, pending := range map[int]catalog.Condition{catalog.LevelRoles - 1: "", catalog.LevelRoles: health.Pending} {
+		inBubble(t, func(*Config, *SyncConfig, *fixture) {}, func(b *fixture) {
+			want := func(is catalog.Condition) {
+				t.Helper()
+				pause(5 * time.Second)
+				before := b.applied()
+				pause(10 * time.Minute)
+				if c := b.state.Snapshot().Check("n1", "c"); c.Condition != is || b.applied() != before {
+					t.Errorf("level %d: the condition is %q, want %q; %d needless writes", level, c.Condition, is, b.applied()-before)
+				}
+			}
+			b.setLevel(t, level)
+			must(t, b.store.Register(svc("a", ttl("c")), false))
+			want(pending)
+			must(t, b.store.Report("c", health.Result{Status: catalog.Critical, Reply: catalog.Passing}))
+			want(pending)
+			b.report(t, "c", catalog.Critical)
+			want("")
+		})
+	}
+}
+
+func TestARegistrationWithoutRulesKeepsThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		tags          []string
+		rules         []catalog.TagRuleDefinition
+		replaceChecks bool
+		kept          bool
+	}{
+		"read from the holder":      {tags: []string{"v1", "Primary"}, kept: true},
+		"read from a replica":       {tags: []string{"v1"}, kept: true},
+		"a tag would become fixed":  {tags: []string{"v1", "primary"}, replaceChecks: true, kept: true},
+		"all checks are replaced":   {tags: []string{"v1"}, replaceChecks: true},
+		"an empty list removes all": {tags: []string{"v1"}, rules: []catalog.TagRuleDefinition{}},
+	} {
+		dir := t.TempDir()
+		s := open(t, dir)
+		again := svc("a")
+		again.Tags, again.TagRules = c.tags, c.rules
+		must(t, s.Register(withPrimary(ttl("")), false), s.Register(again, c.replaceChecks))
+		for _, s := range []*Store{s, open(t, dir)} {
+			i := s.Instance("a")
+			if strings.Join(i.Tags, " ") != "v1" || i.HasTagRule("primary") != c.kept || (s.Check(primaryCheck) != nil) != c.kept {
+				t.Errorf("%s: tags %q, rules %+v, check %+v", name, i.Tags, i.TagRules, s.Check(primaryCheck))
+			}
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // what its server stored.
 func (t *tx) withStorableConditions(cmd command.Command) command.Command {
 	unknown := func(id string, status catalog.Status, is catalog.Condition) bool {
-		return is != "" && !t.follower && !health.Storable(id, status, is)
+		return is != "" && !t.follower && !health.Storable(t.level, id, status, is)
 	}
 	switch c := cmd.(type) {
 	case *command.SetStatus:

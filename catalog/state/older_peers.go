@@ -8,6 +8,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/internal/rowjson"
+	"muster/catalog/pkg/levels"
 )
 
 // This file has what exists only for agents and clusters of older levels; see [catalog.Level]. A rule that is one
@@ -98,7 +99,8 @@ func hashLimitAndRules(h *hasher, i *catalog.Instance) (sum uint64) {
 		sum += h.binary(recordInstance, i.Node+"\x00"+i.ID, uint64(i.AddressLimit()))
 	}
 	if len(i.TagRules) > 0 {
-		sum += hashFields(h, recordInstance, &catalog.Instance{Node: i.Node, ID: i.ID, TagRules: i.TagRules}, rowjson.WriteInstance)
+		rules := levels.At(catalog.LevelTagRules, i.TagRules)
+		sum += hashFields(h, recordInstance, &catalog.Instance{Node: i.Node, ID: i.ID, TagRules: rules}, rowjson.WriteInstance)
 	}
 	return sum
 }

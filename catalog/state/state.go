@@ -282,6 +282,8 @@ func dispatch(t *tx, c command.Command) (command.Result, error) {
 		return applyEndDelays(t, c)
 	case *command.FireEvent:
 		return applyFireEvent(t, c)
+	case *command.GrantTag:
+		return applyGrantTag(t, c)
 	case *command.LiftBrake:
 		return applyLiftBrake(t, c)
 	case *command.LiftHold:

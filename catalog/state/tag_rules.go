@@ -3,38 +3,26 @@ package state
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/tags"
 )
 
 // Servers turn tag rules into plain tags at the end of each log entry. Followers get the result as registrations, so
 // they need no keys, and those of older releases have the same tags.
 
-// withStoredClaims returns a registration with the claims and the tags that the stored instance has by its rules. What
-// the sender says about them does not count.
+// withStoredClaims returns a registration as [tags.Registered] leaves it.
 func (t *tx) withStoredClaims(cmd command.Command) command.Command {
 	c, is := cmd.(*command.Register)
 	if !is || c.Instance == nil || len(c.Instance.TagRules) == 0 || t.follower {
 		return cmd
 	}
-	r, i := *c, *c.Instance
-	r.Instance = &i
-	old := t.instance(c.Node.Name, i.ID)
-	if old == nil || !catalog.EqualFold(old.Name, i.Name) {
-		old = new(catalog.Instance)
-	}
-	i.TagRules = slices.Clone(i.TagRules)
-	for n, rule := range i.TagRules {
-		i.TagRules[n].ClaimIndex = old.TagRule(rule.Tag).ClaimIndex
-	}
-	// A tag that becomes exclusive is granted anew, because several instances may have it.
-	i.Tags = i.TagsWith(func(rule catalog.TagRule) bool {
-		was := old.TagRule(rule.Tag)
-		return was.ClaimIndex != 0 && was.Exclusive == rule.Exclusive && old.HasTag(rule.Tag)
-	})
+	r := *c
+	r.Instance = tags.Registered(c.Instance, t.instance(c.Node.Name, c.Instance.ID))
 	return &r
 }
 
@@ -71,65 +59,34 @@ func (t *tx) noteLock(sessionID string) {
 	}
 }
 
-// exclusiveTag names an exclusive tag of a service. Both parts are folded.
-type exclusiveTag struct{ service, tag string }
-
-// appendExclusiveTags appends the exclusive tags of an instance's rules.
-func appendExclusiveTags(tags []exclusiveTag, service string, rules []catalog.TagRule) []exclusiveTag {
-	for _, r := range rules {
-		if r.Exclusive {
-			tags = append(tags, exclusiveTag{catalog.Fold(service), catalog.Fold(r.Tag)})
-		}
-	}
-	return tags
-}
-
-func sortedExclusiveTags(tags []exclusiveTag) []exclusiveTag {
-	slices.SortFunc(tags, func(a, b exclusiveTag) int {
-		return cmp.Or(cmp.Compare(a.service, b.service), cmp.Compare(a.tag, b.tag))
-	})
-	return slices.Compact(tags)
-}
-
 // settleTags updates the claims and the tags of the queued instances, and of those that claim the same exclusive tags.
 func (t *tx) settleTags() {
 	if len(t.unsettled) == 0 {
 		return
 	}
-	var exclusive []exclusiveTag
+	var roles []tags.Role
 	done := map[RowRef]bool{}
 	for _, noted := range t.unsettled {
-		exclusive = appendExclusiveTags(exclusive, noted.Name, noted.TagRules)
+		roles = tags.AppendRoles(roles, noted.Name, noted.TagRules)
 		if at := (RowRef{Node: noted.Node, ServiceID: noted.ID}); !done[at] {
 			done[at] = true
 			t.updateClaims(t.instance(noted.Node, noted.ID))
 		}
 	}
 	t.followHolds() // claims decide who is held, and that decides who is eligible
-	for _, x := range sortedExclusiveTags(exclusive) {
-		t.grant(x)
+	for _, role := range tags.Distinct(roles) {
+		t.settleRole(role)
 	}
 	t.unsettled, t.reselect = nil, nil // with what the writes above have queued, which is settled
 }
 
-// updateClaims starts and ends an instance's claims. A claim that ends loses its tag. A new one gets the tag unless that
-// is exclusive. i may be nil.
+// updateClaims starts and ends an instance's claims. i may be nil.
 func (t *tx) updateClaims(i *catalog.Instance) {
 	if i == nil {
 		return
 	}
-	next := *i
-	next.TagRules = slices.Clone(i.TagRules)
-	for n := range next.TagRules {
-		if r := &next.TagRules[n]; r.Failing || r.Lock != "" && !t.holdsLock(i.Node, r.Lock) {
-			r.ClaimIndex = 0
-		} else if r.ClaimIndex == 0 {
-			r.ClaimIndex = t.index
-		}
-	}
-	next.Tags = next.TagsWith(func(r catalog.TagRule) bool { return r.ClaimIndex != 0 && (!r.Exclusive || i.HasTag(r.Tag)) })
-	if !slices.Equal(next.TagRules, i.TagRules) || !slices.Equal(next.Tags, i.Tags) {
-		t.putAndSendInstance(&next)
+	if next, changed := tags.Settled(i, t.index, func(key string) bool { return t.holdsLock(i.Node, key) }); changed {
+		t.putAndSendInstance(next)
 	}
 }
 
@@ -143,51 +100,89 @@ func (t *tables) holdsLock(node, key string) bool {
 	return s != nil && catalog.EqualFold(s.Node, node)
 }
 
-// grant decides who has an exclusive tag. The holder keeps it while it is eligible, so a former primary that returns
-// takes nothing. Otherwise the eligible instance with the newest claim gets it. Without one, nothing changes.
-func (t *tx) grant(x exclusiveTag) {
-	holder, rivals := t.claimants(x)
-	if len(rivals) == 0 || holder != nil && t.healthOf(holder).MayHoldTag() {
-		return
+// settleRole moves an exclusive tag if that needs no wait. It wakes the leader, which keeps the time of the other moves.
+func (t *tx) settleRole(role tags.Role) {
+	contest := t.contest(role)
+	if heir, wait := contest.Decide(t.level); wait == tags.AtOnce {
+		t.grant(contest, heir)
 	}
-	slices.SortStableFunc(rivals, func(a, b *catalog.Instance) int {
-		return cmp.Compare(b.TagRule(x.tag).ClaimIndex, a.TagRule(x.tag).ClaimIndex)
-	})
-	n := slices.IndexFunc(rivals, func(i *catalog.Instance) bool { return t.healthOf(i).MayHoldTag() })
-	if n < 0 {
-		return
+	if len(contest.Rivals) > 0 {
+		t.notify(watchContests())
 	}
-	if holder != nil {
-		t.setTag(holder, x.tag, false)
-	}
-	t.setTag(rivals[n], x.tag, true)
 }
 
-// claimants returns the instance that has an exclusive tag, or nil, and the others that claim it.
-func (t *tables) claimants(x exclusiveTag) (holder *catalog.Instance, rivals []*catalog.Instance) {
-	for row := range t.instances.packed.rows(instancesByService, instancesOf(x.service)) {
-		if r := (&catalog.Instance{TagRules: tagRulesOf(row)}).TagRule(x.tag); !r.Exclusive || r.ClaimIndex == 0 {
+func applyGrantTag(t *tx, c *command.GrantTag) (command.Result, error) {
+	if err := command.RequireLevel(c, t.level); err != nil {
+		return command.Result{}, err
+	}
+	contest := t.contest(tags.Role{Service: c.Service, Tag: c.Tag})
+	heir, wait := contest.Decide(t.level)
+	if heir == nil || heir.Rule.ClaimIndex != c.ClaimIndex || wait != tags.AtOnce && contest.Holder.FailedIndex != c.FailedIndex {
+		return command.Result{}, nil
+	}
+	t.grant(contest, heir)
+	return command.Result{OK: true}, nil
+}
+
+func (t *tx) grant(contest tags.Contest, heir *tags.Claimant) {
+	if contest.Holder != nil {
+		t.putAndSendInstance(tags.Set(contest.Holder.Instance, contest.Tag, false))
+	}
+	t.putAndSendInstance(tags.Set(heir.Instance, contest.Tag, true))
+}
+
+// contest collects the claims to a role.
+func (t *tables) contest(role tags.Role) tags.Contest {
+	contest := tags.Contest{Role: role}
+	survey := sync.OnceValue(func() health.Service { return t.surveyGuards(role.Service) })
+	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
+		if r := (&catalog.Instance{TagRules: tagRulesOf(row)}).TagRule(role.Tag); !r.Exclusive || r.ClaimIndex == 0 {
 			continue
 		}
-		if i := unpackInstance(row); i.HasTag(x.tag) {
-			holder = i
-		} else {
-			rivals = append(rivals, i)
+		i := unpackInstance(row)
+		c := tags.NewClaimant(i, role.Tag, t.checksFor(i))
+		if i.HasTag(role.Tag) {
+			contest.Holder = c
+			continue
 		}
+		c.Kept = i.Guard != nil && c.Status == catalog.Critical && survey().Decide(t.guardedHealthOf(i)).Kept()
+		contest.Rivals = append(contest.Rivals, c)
 	}
-	return holder, rivals
+	return contest
 }
 
-// setTag gives or takes the tag of one rule.
-func (t *tx) setTag(i *catalog.Instance, tag string, has bool) {
-	next := *i
-	next.Tags = i.TagsWith(func(r catalog.TagRule) bool {
-		if catalog.EqualFold(r.Tag, tag) {
-			return has
+// surveyGuards returns what decides whether a guard keeps an instance of a service.
+func (t *tables) surveyGuards(service string) health.Service {
+	var all []health.Group
+	for i := range t.instances.rows(instancesByService, instancesOf(service)) {
+		all = append(all, health.Group{Instance: t.guardedHealthOf(i), Count: 1})
+	}
+	return health.Survey(all, t.braked(service), health.Settings{})
+}
+
+// Contests returns the roles that an instance claims and does not have. The channel closes when the claims to such a
+// role change, or the health of its claimants. It ignores ACLs.
+func (s *Snapshot) Contests() ([]tags.Contest, <-chan struct{}) {
+	return tablesOf(s).contests(), s.watch(watchContests())
+}
+
+func (t *tables) contests() (contests []tags.Contest) {
+	claims := func(r catalog.TagRule) bool { return r.Exclusive && r.ClaimIndex != 0 }
+	var roles []tags.Role
+	for row := range t.instances.packed.rows(instancesWithTagRules, nil) {
+		if !slices.ContainsFunc(tagRulesOf(row), claims) {
+			continue
 		}
-		return i.HasTag(r.Tag)
-	})
-	t.putAndSendInstance(&next)
+		if i := unpackInstance(row); slices.ContainsFunc(i.TagRules, i.AwaitsTag) {
+			roles = tags.AppendRoles(roles, i.Name, i.TagRules)
+		}
+	}
+	for _, role := range tags.Distinct(roles) {
+		if contest := t.contest(role); len(contest.Rivals) > 0 {
+			contests = append(contests, contest)
+		}
+	}
+	return contests
 }
 
 // TagConflict is an exclusive tag that two healthy instances claim.
@@ -198,15 +193,10 @@ type TagConflict struct {
 
 // TagConflicts returns one conflict for each healthy instance that claims a tag which another has. It ignores ACLs.
 func (s *Snapshot) TagConflicts() (conflicts []TagConflict) {
-	var exclusive []exclusiveTag
-	for row := range tablesOf(s).instances.packed.rows(instancesWithTagRules, nil) {
-		exclusive = appendExclusiveTags(exclusive, row.Key(instanceName), tagRulesOf(row))
-	}
-	for _, x := range sortedExclusiveTags(exclusive) {
-		holder, rivals := tablesOf(s).claimants(x)
-		for _, rival := range rivals {
-			if holder != nil && tablesOf(s).healthOf(rival).Status.Healthy() {
-				conflicts = append(conflicts, TagConflict{x.tag, holder, rival})
+	for _, c := range tablesOf(s).contests() {
+		for _, rival := range c.Rivals {
+			if c.Holder != nil && rival.Status.Healthy() {
+				conflicts = append(conflicts, TagConflict{c.Tag, c.Holder.Instance, rival.Instance})
 			}
 		}
 	}
@@ -215,11 +205,21 @@ func (s *Snapshot) TagConflicts() (conflicts []TagConflict) {
 
 // healthOf reduces an instance's committed rows, without those of its guard.
 func (t *tables) healthOf(i *catalog.Instance) health.Instance {
+	return health.Of(i, t.checksFor(i), nil)
+}
+
+// guardedHealthOf is healthOf with the rows of the guard.
+func (t *tables) guardedHealthOf(i *catalog.Instance) health.Instance {
+	return health.Of(i, t.checksFor(i), t.transition(i.Node, i.ID))
+}
+
+// checksFor returns the checks of an instance's node, and then its own.
+func (t *tables) checksFor(i *catalog.Instance) []*catalog.Check {
 	checks := make([]*catalog.Check, 0, 4)
 	for _, owner := range [...]string{"", i.ID} {
 		checks = slices.AppendSeq(checks, t.checks.rows(checksByOwner, checksOf(i.Node, owner)))
 	}
-	return health.Of(i, checks, nil)
+	return checks
 }
 
 // sizeOfInstance counts the tag rules too, which the hashed form lacks.

@@ -33,29 +33,40 @@ func tagStep(text string) command.Command {
 	maintenance := catalog.ServiceMaintenancePrefix + "db"
 	forged := db(node, catalog.TagRule{Exclusive: true, Failing: true, ClaimIndex: 99})
 	forged.Instance.Tags = []string{"primary", "v1"}
+	guarded := func(failing bool) command.Command {
+		c := db(node, catalog.TagRule{Exclusive: true, Failing: failing})
+		c.Instance.Guard = &catalog.Guard{BrakePercent: 50}
+		return c
+	}
 	return map[string]command.Command{
-		"claims":              db(node, catalog.TagRule{Exclusive: true}),
-		"resigns":             db(node, catalog.TagRule{Exclusive: true, Failing: true}),
-		"passes":              db(node, catalog.TagRule{}),
-		"fails":               db(node, catalog.TagRule{Failing: true}),
-		"follows":             db(node, catalog.TagRule{Lock: "db/leader"}),
-		"follows and fails":   db(node, catalog.TagRule{Lock: "db/leader", Failing: true}),
-		"sends the tag":       forged,
-		"has no rule":         instance(node, "10.0.0.1", "db", "db"),
-		"deregisters":         &command.Deregister{Node: node, ServiceID: "db"},
-		"leaves":              &command.Deregister{Node: node},
-		"lives":               on(health.NodeCheck(node, health.Alive)),
-		"dies":                on(health.NodeCheck(node, health.Dead)),
-		"is cut off":          on(health.NodeCheck(node, health.Announcing)),
-		"enters maintenance":  on(&catalog.Check{ID: maintenance, ServiceID: "db", Status: catalog.Critical}),
-		"ends maintenance":    &command.Deregister{Node: node, CheckID: maintenance},
-		"opens a session":     session(node, func(s *catalog.Session) { s.Node, s.NodeChecks = node, nil }),
-		"ends its session":    &command.DestroySession{ID: node},
-		"locks":               lock("db/leader", node),
-		"locks another key":   lock("db/other", node),
-		"unlocks":             unlock("db/leader", node),
-		"deletes the key":     &command.DeleteKey{Key: []byte("db/"), Tree: true},
-		"takes the lock of a": &command.Batch{Commands: []command.Command{unlock("db/leader", "a"), lock("db/leader", node)}},
+		"is promoted":          db(node, catalog.TagRule{Exclusive: true, Promoted: true}),
+		"claims with a brake":  guarded(false),
+		"resigns with a brake": guarded(true),
+		"gets a check":         on(&catalog.Check{ID: "up", ServiceID: "db", Status: catalog.Critical, Condition: health.Pending}),
+		"is down":              on(&catalog.Check{ID: "up", ServiceID: "db", Status: catalog.Critical}),
+		"is up":                on(&catalog.Check{ID: "up", ServiceID: "db", Status: catalog.Passing}),
+		"claims":               db(node, catalog.TagRule{Exclusive: true}),
+		"resigns":              db(node, catalog.TagRule{Exclusive: true, Failing: true}),
+		"passes":               db(node, catalog.TagRule{}),
+		"fails":                db(node, catalog.TagRule{Failing: true}),
+		"follows":              db(node, catalog.TagRule{Lock: "db/leader"}),
+		"follows and fails":    db(node, catalog.TagRule{Lock: "db/leader", Failing: true}),
+		"sends the tag":        forged,
+		"has no rule":          instance(node, "10.0.0.1", "db", "db"),
+		"deregisters":          &command.Deregister{Node: node, ServiceID: "db"},
+		"leaves":               &command.Deregister{Node: node},
+		"lives":                on(health.NodeCheck(node, health.Alive)),
+		"dies":                 on(health.NodeCheck(node, health.Dead)),
+		"is cut off":           on(health.NodeCheck(node, health.Announcing)),
+		"enters maintenance":   on(&catalog.Check{ID: maintenance, ServiceID: "db", Status: catalog.Critical}),
+		"ends maintenance":     &command.Deregister{Node: node, CheckID: maintenance},
+		"opens a session":      session(node, func(s *catalog.Session) { s.Node, s.NodeChecks = node, nil }),
+		"ends its session":     &command.DestroySession{ID: node},
+		"locks":                lock("db/leader", node),
+		"locks another key":    lock("db/other", node),
+		"unlocks":              unlock("db/leader", node),
+		"deletes the key":      &command.DeleteKey{Key: []byte("db/"), Tree: true},
+		"takes the lock of a":  &command.Batch{Commands: []command.Command{unlock("db/leader", "a"), lock("db/leader", node)}},
 	}[what]
 }
 
@@ -108,6 +119,59 @@ func TestWhoHasATag(t *testing.T) {
 	}
 }
 
+// waitedGrant returns the command that the leader commits when the heir has waited, or nil.
+func waitedGrant(s *Snapshot) command.Command {
+	for _, c := range tablesOf(s).contests() {
+		if heir, _ := c.Decide(s.Level()); heir != nil && c.Holder != nil {
+			return &command.GrantTag{Service: c.Service, Tag: c.Tag, ClaimIndex: heir.Rule.ClaimIndex, FailedIndex: c.Holder.FailedIndex}
+		}
+	}
+	return nil
+}
+
+// Each script starts with a as the holder and b as a replica, and ends with the result of primaries.
+func TestATagMovesWithItsRole(t *testing.T) {
+	const braked = "a claims with a brake; b resigns with a brake; a is up; b is up; a is down; b is down; "
+	for _, c := range []struct{ script, atLevel5, atLevel6 string }{
+		{"a dies; b is promoted", "b", "b"},
+		{"a dies; b claims", "b", "a/b"},
+		{"b is promoted; a dies; b is promoted; a lives", "b/a", "a/b"},
+		{"b is promoted; b leaves; a dies; b is promoted", "b", "a/b"},
+		{"a gets a check; b is promoted", "b", "a/b"},
+		{"b claims; a gets a check; a is down; decide; commit", "b", "b"},
+		{"b claims; a dies; decide; a lives; commit", "b/a", "a/b"},
+		{"b claims; a dies; decide; a lives; a dies; commit", "b", "a/b"},
+		{braked + "a resigns with a brake; b claims with a brake", "", "b"},
+		{braked + "b claims with a brake", "a", "a"},
+	} {
+		for level, want := range map[int]string{5: c.atLevel5, 6: c.atLevel6} {
+			s := New()
+			apply(t, s, &command.SetLevel{Level: level}, tagStep("a claims"), tagStep("b resigns"))
+			var grant command.Command
+			for step := range strings.SplitSeq(c.script, "; ") {
+				switch {
+				case step == "decide":
+					grant = waitedGrant(s.Snapshot())
+				case step != "commit":
+					apply(t, s, logged(t, tagStep(step)))
+				case grant != nil:
+					apply(t, s, logged(t, grant))
+				}
+			}
+			if got := primaries(s.Snapshot()); got != want {
+				t.Errorf("level %d: after %q the tag is at %q, want %q", level, c.script, got, want)
+			}
+			for release := catalog.LevelDigests; release <= catalog.Level; release++ {
+				follower := NewFollower()
+				followAsRelease(t, follower, s, release)
+				if follower.Snapshot().FeedDigest(release) != s.Snapshot().FeedDigest(release) {
+					t.Errorf("level %d: after %q a follower of level %d differs", level, c.script, release)
+				}
+			}
+		}
+	}
+}
+
 func TestOlderServersGiveNoTag(t *testing.T) {
 	s := New()
 	apply(t, s, &command.SetLevel{Level: catalog.LevelTagRules - 1}, tagStep("a claims"), tagStep("b passes"))
@@ -137,18 +201,22 @@ func withoutTagRules(cmd command.Command) command.Command {
 // release and of older ones, and a server that starts from a snapshot, have the same rows.
 func TestTagRulesInAnyOrder(t *testing.T) {
 	steps := rapid.SampledFrom([]string{
-		"claims", "claims", "claims", "resigns", "passes", "follows", "has no rule", "deregisters", "leaves", "lives", "dies", "is cut off",
+		"claims", "claims", "is promoted", "resigns", "passes", "follows", "has no rule", "deregisters", "leaves", "lives", "dies", "is cut off",
 		"enters maintenance", "ends maintenance", "opens a session", "ends its session", "locks", "unlocks", "deletes the key",
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		server, follower, older := New(), NewFollower(), NewFollower()
-		_, _ = server.Apply(1, &command.SetLevel{Level: catalog.LevelTagRules})
+		level := rapid.IntRange(catalog.LevelTagRules, catalog.Level).Draw(t, "level")
+		_, _ = server.Apply(1, &command.SetLevel{Level: level})
 		for range rapid.IntRange(1, 40).Draw(t, "entries") {
 			batch := &command.Batch{}
 			for range rapid.IntRange(1, 3).Draw(t, "commands") {
 				batch.Commands = append(batch.Commands, tagStep(rapid.SampledFrom(dbNodes).Draw(t, "node")+" "+steps.Draw(t, "step")))
 			}
 			_, _ = server.Apply(server.Applied()+1, logged(t, batch)) // some steps fail, such as a lock without a session
+			if grant := waitedGrant(server.Snapshot()); grant != nil {
+				_, _ = server.Apply(server.Applied()+1, grant) // checkTags shows a failure
+			}
 			checkTags(t, server.Snapshot())
 		}
 		changes, _, _ := server.Changes().Since(0)
@@ -158,7 +226,7 @@ func TestTagRulesInAnyOrder(t *testing.T) {
 			_, _ = older.Apply(c.Index, withoutTagRules(logged(t, cmd)))
 		}
 		snap := server.Snapshot()
-		if snap.FeedDigest(5) != follower.Snapshot().FeedDigest(5) || snap.FeedDigest(4) != older.Snapshot().FeedDigest(4) {
+		if snap.FeedDigest(level) != follower.Snapshot().FeedDigest(level) || snap.FeedDigest(4) != older.Snapshot().FeedDigest(4) {
 			t.Fatal("a follower differs")
 		}
 		var saved bytes.Buffer
@@ -169,7 +237,7 @@ func TestTagRulesInAnyOrder(t *testing.T) {
 		if err := restored.Restore(&saved); err != nil {
 			t.Fatal(err)
 		}
-		if got := restored.Snapshot(); got.FeedDigest(5) != snap.FeedDigest(5) || !reflect.DeepEqual(got.TagConflicts(), snap.TagConflicts()) {
+		if got := restored.Snapshot(); got.FeedDigest(level) != snap.FeedDigest(level) || !reflect.DeepEqual(got.TagConflicts(), snap.TagConflicts()) {
 			t.Fatal("the restored state differs")
 		}
 	})
@@ -183,7 +251,7 @@ func checkTags(t *rapid.T, s *Snapshot) {
 		if has && !claims || claims && !has && !r.Exclusive {
 			t.Fatalf("%+v claims the tag: %t", i, claims)
 		}
-		eligible := r.Exclusive && claims && tablesOf(s).healthOf(i).MayHoldTag()
+		eligible := r.Exclusive && claims && tablesOf(s).healthOf(i).Status.Healthy() && tablesOf(s).healthOf(i).Agent == ""
 		eligibleClaim, eligibleHolder = eligibleClaim || eligible, eligibleHolder || eligible && has
 		if has && r.Exclusive {
 			holders++

@@ -120,6 +120,7 @@ func watchZone() watchKey                    { return watchKind('s') }
 func watchLineage() watchKey                 { return watchKind('h') }
 func watchObserving() watchKey               { return watchKind('w') }
 func watchDelays() watchKey                  { return watchKind('d') }
+func watchContests() watchKey                { return watchKind('e') }
 func watchAnyGuard() watchKey                { return watchKind('g') }
 func watchGuards(service string) watchKey    { return watchKind('t').folded(service) }
 func watchPair(key string) watchKey          { return watchKind('k').text(key) }

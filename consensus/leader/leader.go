@@ -31,6 +31,8 @@ type Config struct {
 	Raft       raft
 	Snapshot   func() *state.Snapshot
 	Cluster    Cluster
+	// Exclusions returns the failures that this server knows, and the catalog lacks.
+	Exclusions func() []state.Exclusion
 	// Status returns this server's status, and Ask that of the server at an address.
 	Status   func() rpc.ServerStatus
 	Ask      func(ctx context.Context, address string) (rpc.ServerStatus, error)
@@ -161,6 +163,11 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	grace := &graceClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, silentSince: d.monitor.SilentSince, log: d.cfg.Logger}
 	grace.grace = func() time.Duration { return d.cfg.Limits().Serving }
 	work.Go(func() { grace.run(ctx) })
+	roles := &tagClock{
+		applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, exclusions: d.cfg.Exclusions, limits: d.cfg.Limits, silence: d.monitor,
+		log: d.cfg.Logger,
+	}
+	work.Go(func() { roles.run(ctx) })
 	guards := &guardClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { guards.run(ctx) })
 	zoneKeys := &zoneKeyClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.health.commonTime, log: d.cfg.Logger}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -111,7 +110,7 @@ func (c *SessionClock) due(snap *state.Snapshot, now time.Time) (commands []comm
 	return commands, next
 }
 
-// applyAll commits commands that end sessions, in batches.
+// applyAll commits commands in batches.
 func applyAll(ctx context.Context, to applier, commands []command.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
@@ -119,7 +118,7 @@ func applyAll(ctx context.Context, to applier, commands []command.Command) error
 	for part := range slices.Chunk(commands, maxBatch) {
 		res, err := to.Apply(ctx, &command.Batch{Commands: part})
 		if err != nil {
-			return fmt.Errorf("end sessions: %w", err)
+			return err
 		}
 		for _, out := range res.Batch {
 			errs = append(errs, out.Err)

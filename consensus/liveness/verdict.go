@@ -71,6 +71,9 @@ type Limits struct {
 	CutOff time.Duration
 }
 
+// Detection returns the time from an agent's last answer to its [Verdict.Since].
+func (l Limits) Detection() time.Duration { return leaseTime + l.Silence }
+
 // DefaultSilence is Limits.Silence with the default gossip timing. With the lease, an agent has 1.6 s to answer.
 const DefaultSilence = 600 * time.Millisecond
 

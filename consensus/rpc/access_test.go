@@ -326,6 +326,7 @@ var commandMatrix = []struct {
 	{byLeader, &command.SetZone{}},
 	{byLeader, &command.RaiseSerial{}},
 	{byLeader, &command.EndDelays{}},
+	{byLeader, &command.GrantTag{}},
 	{byLeader, &command.AdvanceTransitions{}},
 }
 

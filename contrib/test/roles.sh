@@ -18,9 +18,8 @@ run_redis() {
   spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
   redis[$1]=$!
 }
-# The longer interval is also the timeout. A busy machine must not make the primary lose its tag.
 service_file() {
-  sed -n '/^## Tags that follow a role/,/^```$/p' contrib/docs/services.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/; s/\"1s\"/\"4s\"/"
+  sed -n '/^## Tags that follow a role/,/^```$/p' contrib/docs/services.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
 }
 
 step 'a primary and a replica'
@@ -57,6 +56,41 @@ await_match 30 'why names both' '*redis on b has the exclusive tag "primary", an
 await_match 30 'the metric names both' '*muster_tag_conflict{holder="b/redis",rival="a/redis",service="redis",tag="primary"} 1*' api server /metrics
 await_match 30 'the history has the claim' '*claims the exclusive tag "primary"*' at a history redis
 primary_is "${ip[b]}"
+
+# The former primary would keep the tag, so each of these steps would show even a short loss of it.
+step 'the primary is busy for longer than the interval'
+tell b client pause 2500 all
+tell b ping
+primary_is "${ip[b]}"
+
+step 'a reload adds a check, which passes only after the grace'
+service_file b | jq '.service.checks = [{id: "slow", tcp: .service.check.tcp, interval: "1s", success_before_passing: 8}]' >"$tmp/b.d/redis.json"
+at b reload >/dev/null
+slow_check() { api server /v1/health/checks/redis | jq -r '.[] | select(.CheckID == "slow").Status'; }
+await_match 30 'the new check passes' passing slow_check
+primary_is "${ip[b]}"
+
+step 'a script reads the service and registers it again'
+for host in a b; do
+  read_back=$(api $host /v1/agent/service/redis | jq '.Name = .Service | .Meta.edited = "yes"')
+  is false jq 'tostring | contains("INFO replication")' <<<"$read_back"
+  api $host /v1/agent/service/register -X PUT -d "$read_back"
+done
+edited() { api server /v1/catalog/service/redis | jq '[.[] | select(.ServiceMeta.edited)] | length'; }
+is 2 edited
+primary_is "${ip[b]}"
+tell b replicaof "${ip[a]}" 6379
+primary_is "${ip[a]}"
+
+step 'a failed holder loses the tag to an older claim after the grace'
+tell b replicaof no one
+await_match 30 'both claim the tag' '*redis on b claims it too*' at a why primary.redis.service.consul
+api a /v1/agent/check/register -X PUT -d '{"Name": "disk", "ServiceID": "redis", "TTL": "1h"}'
+api a /v1/agent/check/fail/disk -X PUT
+primary_is "${ip[b]}"
+api a /v1/agent/check/deregister/disk -X PUT
+for host in a b; do at $host reload >/dev/null; done
+is 0 edited
 tell a replicaof "${ip[b]}" 6379
 conflicts() { api server /metrics | grep -c '^muster_tag_conflict.* 1$'; }
 is 0 conflicts

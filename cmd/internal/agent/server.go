@@ -304,7 +304,7 @@ func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionCl
 	return leader.Config{
 		InitialManagement: initial, Duties: duties,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: s.node.ID, Expect: cfg.BootstrapExpect,
-		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node,
+		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node, Exclusions: s.node.Overlay.Exclusions,
 		Status: s.Status, Ask: s.forwarder.Status,
 		WAN: s.remoteViews.ForLeader(), Sessions: sessions,
 		Gossip: s.node.LAN, Leases: s.leasesOf, Limits: s.livenessLimits,

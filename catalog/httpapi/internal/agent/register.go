@@ -48,7 +48,7 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 		unsupported.mark(fmt.Sprintf("checks[%d]", i), &def.Checks[i])
 	}
 	id := cmp.Or(def.ID, def.Name)
-	if err := cmp.Or(h.authorizeRegisterService(r, def), r.CheckRoom(h.Node, id)); err != nil {
+	if err := cmp.Or(h.authorizeRegisterService(r, def, replace), r.CheckRoom(h.Node, id)); err != nil {
 		return endpoint.Response{}, err
 	}
 	def.Token = h.registrationToken(r)
@@ -303,7 +303,7 @@ func (h *handlers) authorizeCheckWrite(r *endpoint.Request, id string) error {
 
 // authorizeRegisterService requires write access to the new name, to the name that the ID has now, and to the owners of
 // all checks that the registration replaces.
-func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.ServiceDefinition) error {
+func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.ServiceDefinition, replaceChecks bool) error {
 	if r.Caller().Authorizer == nil {
 		return nil
 	}
@@ -314,7 +314,11 @@ func (h *handlers) authorizeRegisterService(r *endpoint.Request, def catalog.Ser
 	if err := h.authorizeInstanceWrite(r, def.ID); err != nil {
 		return err
 	}
-	for _, rule := range def.TagRules { // the tag reveals who holds the lock
+	rules := def.Instance().TagRules
+	if old := h.Registrations.Instance(def.ID); def.KeepsTagRules(old, replaceChecks) {
+		rules = old.TagRules
+	}
+	for _, rule := range rules { // the tag reveals who holds the lock
 		if rule.Lock == "" {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/health"
 	"muster/catalog/state"
+	"muster/catalog/tags"
 	"muster/dns/resolve"
 	"muster/metrics"
 )
@@ -32,7 +33,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 			continue
 		}
 		for _, r := range c.Instance.TagRules {
-			holder := holderOf(s, c.Instance.Name, r.Tag)
+			holder := holderOf(s, c, r.Tag)
 			if holder != nil && c.Instance.AwaitsTag(r) && c.Status.Healthy() {
 				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
@@ -41,6 +42,7 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 			}
 		}
 	}
+	out.Conflicts = append(out.Conflicts, holdersByDatacenter(s, asked)...)
 	for _, i := range x.Registrations.Instances() {
 		if len(i.TagRules) == 0 || !catalog.EqualFold(i.Name, s.Service) {
 			continue
@@ -51,14 +53,35 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 	}
 }
 
-// holderOf returns the considered instance that has an exclusive tag, or nil.
-func holderOf(s *resolve.Step, service, tag string) *catalog.Instance {
+// holdsRole reports whether a considered instance has a tag, and that is exclusive.
+func holdsRole(c *resolve.Considered, tag string) bool {
+	return c.Instance != nil && c.Instance.TagRule(tag).Exclusive && c.Instance.HasTag(tag)
+}
+
+// holderOf returns the instance that has an exclusive tag in the service and datacenter of another, or nil.
+func holderOf(s *resolve.Step, other *resolve.Considered, tag string) *catalog.Instance {
 	for _, c := range s.Considered {
-		if i := c.Instance; i != nil && i.TagRule(tag).Exclusive && i.HasTag(tag) && catalog.EqualFold(i.Name, service) {
-			return i
+		if holdsRole(c, tag) && c.Datacenter == other.Datacenter && catalog.EqualFold(c.Instance.Name, other.Instance.Name) {
+			return c.Instance
 		}
 	}
 	return nil
+}
+
+// holdersByDatacenter describes each asked tag that is exclusive, and has holders from several datacenters in the answer.
+func holdersByDatacenter(s *resolve.Step, asked []string) (remarks []string) {
+	for _, tag := range slices.Compact(slices.Clone(asked)) {
+		var holders []string
+		for _, c := range s.Considered {
+			if holdsRole(c, tag) && c.Verdict.In() && c.Datacenter != "" {
+				holders = append(holders, fmt.Sprintf("%s on %s in %s", c.Instance.ID, c.Instance.Node, c.Datacenter))
+			}
+		}
+		if len(holders) > 1 {
+			remarks = append(remarks, fmt.Sprintf("the exclusive tag %q has one holder in each datacenter: %s", tag, strings.Join(holders, ", ")))
+		}
+	}
+	return remarks
 }
 
 // tagCheckPasses reports whether this agent runs the check of a rule, and its latest result passes.
@@ -88,7 +111,7 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
 	case maintenance >= 0:
 		return fmt.Sprintf(": it claims it, but is in maintenance: %s", catalog.FirstLine(c.Checks[maintenance].Notes))
-	case !health.Of(c.Instance, c.Checks, nil).MayHoldTag():
+	case !tags.NewClaimant(c.Instance, r.Tag, c.Checks).Fit():
 		return ": it claims it, but is not healthy, or its agent cannot reach a server"
 	}
 	return ": it claims it, and the servers have not granted it"

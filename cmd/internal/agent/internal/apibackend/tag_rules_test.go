@@ -28,3 +28,25 @@ func TestWhyUntagged(t *testing.T) {
 		}
 	}
 }
+
+func TestEachDatacenterHasItsHolder(t *testing.T) {
+	claimant := func(node, datacenter string, verdict resolve.Verdict, tags ...string) *resolve.Considered {
+		i := &catalog.Instance{Node: node, ID: "db", Name: "db", Tags: tags, TagRules: []catalog.TagRule{{Tag: "primary", Exclusive: true, ClaimIndex: 7}}}
+		return &resolve.Considered{Instance: i, Datacenter: datacenter, Verdict: verdict}
+	}
+	rival := claimant("c", "dc2", resolve.LacksTag)
+	s := &resolve.Step{Considered: []*resolve.Considered{
+		claimant("a", "dc1", resolve.Answered, "primary"), claimant("b", "dc2", resolve.Answered, "primary"), rival,
+	}}
+	want := `the exclusive tag "primary" has one holder in each datacenter: db on a in dc1, db on b in dc2`
+	if got := holdersByDatacenter(s, []string{"primary", "primary"}); len(got) != 1 || got[0] != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if got := holderOf(s, rival, "primary"); got.Node != "b" {
+		t.Errorf("the rival in dc2 waits for %s", got.Node)
+	}
+	s.Considered = s.Considered[1:]
+	if got := holdersByDatacenter(s, []string{"primary"}); got != nil {
+		t.Errorf("one holder: %q", got)
+	}
+}

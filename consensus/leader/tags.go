@@ -1,0 +1,178 @@
+package leader
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/command"
+	"muster/catalog/health"
+	"muster/catalog/pkg/wait"
+	"muster/catalog/state"
+	"muster/catalog/tags"
+	"muster/consensus/liveness"
+)
+
+const (
+	// returnTime is how long the holder of an exclusive tag may take to report again after an outage. It covers the
+	// backoffs of the feed, of gossip and of the sync.
+	returnTime = 15 * time.Second
+	// contestInterval is the longest time between two passes while a claim waits. Guards and gossip wake nobody.
+	contestInterval = 500 * time.Millisecond
+)
+
+// silence is what the [liveness.Monitor] knows about silent nodes.
+type silence interface {
+	SilentSince(node string) time.Time
+	PausedFor() time.Duration
+}
+
+// tagClock keeps the times of [tags.Wait] while this server leads. A new leader starts them again.
+type tagClock struct {
+	applier    applier
+	snapshot   func() *state.Snapshot
+	exclusions func() []state.Exclusion
+	limits     func() liveness.Limits
+	silence    silence
+	log        *slog.Logger
+
+	timers map[tags.Role]tagTimer
+	// claimed holds when the waiting claims began, by their raft index. The time is zero for those from before this term.
+	claimed map[uint64]time.Time
+}
+
+// tagTimer runs while a rival could replace a holder.
+type tagTimer struct {
+	holder state.RowRef
+	began  time.Time
+	outage time.Time // when the servers last seemed to be cut off, or zero
+}
+
+// run works for one term, until ctx ends.
+func (c *tagClock) run(ctx context.Context) {
+	for retry := (retrier{}); ; {
+		snap := c.snapshot()
+		contests, changed := snap.Contests()
+		grants, next := c.due(snap, contests, time.Now())
+		err := applyAll(ctx, c.applier, grants)
+		if ctx.Err() != nil {
+			return
+		}
+		retry.record(err, c.log, "cannot move an exclusive tag, trying again")
+		if wait.Sleep(ctx, graceMinInterval) != nil || wait.SleepOrWake(ctx, time.Until(next), changed) != nil {
+			return
+		}
+	}
+}
+
+// due starts and stops timers to match the contests. It returns the grants that are due, and when to check again if
+// nothing changes.
+func (c *tagClock) due(snap *state.Snapshot, contests []tags.Contest, now time.Time) (grants []command.Command, next time.Time) {
+	c.noteClaims(contests, now)
+	next = now.Add(time.Hour)
+	running := map[tags.Role]tagTimer{}
+	for _, contest := range contests {
+		next = earlier(next, now.Add(contestInterval))
+		heir, waits := contest.Decide(snap.Level())
+		if snap.Level() < catalog.LevelRoles || waits == tags.Never || waits == tags.AfterAnnouncement && !c.announced(contest) {
+			continue
+		}
+		grant := &command.GrantTag{Service: contest.Service, Tag: contest.Tag, ClaimIndex: heir.Rule.ClaimIndex}
+		if waits != tags.AtOnce {
+			timer := c.timerOf(snap, contest, now)
+			running[contest.Role] = timer
+			if end := c.end(timer, contest.Holder, heir, waits); now.Before(end) {
+				next = earlier(next, end)
+				continue
+			}
+			grant.FailedIndex = contest.Holder.FailedIndex
+		}
+		grants = append(grants, grant)
+	}
+	c.timers = running
+	return grants, next
+}
+
+// noteClaims records when new claims began, and forgets those that no longer wait.
+func (c *tagClock) noteClaims(contests []tags.Contest, now time.Time) {
+	firstPass := c.claimed == nil
+	claimed := map[uint64]time.Time{}
+	for _, contest := range contests {
+		for _, rival := range contest.Rivals {
+			at, known := c.claimed[rival.Rule.ClaimIndex]
+			if !known && !firstPass {
+				at = now
+			}
+			claimed[rival.Rule.ClaimIndex] = at
+		}
+		if contest.Holder != nil { // its claim is not new when it loses the tag
+			claimed[contest.Holder.Rule.ClaimIndex] = time.Time{}
+		}
+	}
+	c.claimed = claimed
+}
+
+// timerOf continues or starts the timer of a contest that has a holder.
+func (c *tagClock) timerOf(snap *state.Snapshot, contest tags.Contest, now time.Time) tagTimer {
+	holder := state.RowRef{Node: contest.Holder.Instance.Node, ServiceID: contest.Holder.Instance.ID}
+	timer := c.timers[contest.Role]
+	if timer.holder != holder {
+		timer = tagTimer{holder: holder, began: now}
+	}
+	if !contest.Holder.Heard() && (c.silence.PausedFor() > 0 || awayWithAllClients(snap, holder.Node)) {
+		timer.outage = now
+	}
+	return timer
+}
+
+// end returns when the heir gets the tag.
+func (c *tagClock) end(timer tagTimer, holder, heir *tags.Claimant, waits tags.Wait) time.Time {
+	limits := c.limits()
+	grace := limits.Serving
+	if waits == tags.AfterReturnTime || !timer.outage.IsZero() {
+		return wait.Later(timer.began, timer.outage).Add(max(grace, returnTime))
+	}
+	silent := c.silence.SilentSince(holder.Instance.Node)
+	if holder.Node != health.Dead || silent.IsZero() {
+		return timer.began.Add(grace)
+	}
+	// A quick promotion reaches the catalog before the verdict on the holder's node.
+	if heir.PromotedAfter(0) && c.claimed[heir.Rule.ClaimIndex].After(silent.Add(-limits.Detection())) {
+		return timer.began
+	}
+	return earlier(silent, timer.began).Add(grace)
+}
+
+// announced reports whether the holder's agent says by gossip that the instance must not be answered for the tag.
+func (c *tagClock) announced(contest tags.Contest) bool {
+	i := contest.Holder.Instance
+	return slices.ContainsFunc(c.exclusions(), func(x state.Exclusion) bool {
+		if x.ID != i.ID || !catalog.EqualFold(x.Node, i.Node) || x.Kind == state.HostDown {
+			return false
+		}
+		return x.Kind != state.Untagged || catalog.EqualFold(x.Tag, contest.Tag)
+	})
+}
+
+// awayWithAllClients reports whether a node is one of several clients, of which none reports. The servers are then
+// probably the ones that are cut off, and a rival on one of them must wait.
+func awayWithAllClients(snap *state.Snapshot, node string) bool {
+	isServer := func(node string) bool { return snap.Instance(node, catalog.ServersService) != nil }
+	if isServer(node) {
+		return false
+	}
+	away := 0
+	nodes, _ := snap.Nodes()
+	for _, n := range nodes {
+		switch is := snap.NodeCondition(n.Name); {
+		case is == "" || isServer(n.Name) || n.Copied():
+		case is == health.Alive:
+			return false
+		default:
+			away++
+		}
+	}
+	return away > 1
+}
