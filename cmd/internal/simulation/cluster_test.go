@@ -180,6 +180,7 @@ var actions = map[string]map[string]action{
 		"resets":     (*cluster).degrade,        // Size percent of all TCP writes
 		"delay":      (*cluster).degrade,        // all packets by Time
 		"api-server": (*cluster).breakAPIServer, // of Kubernetes; Value is down or busy
+		"challenge":  (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
 		"wipe":       (*cluster).wipe,           // At loses its data
 		"outlast":    (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},

@@ -95,7 +95,7 @@ func (r registration) service() object {
 
 func (r registration) forAgent() object {
 	s, check := r.service(), object{"Notes": r.Notes}
-	s["Name"], s["TagRules"] = r.Service, r.rules
+	s["Name"], s["TagRules"] = r.Service, append([]object{}, r.rules...) // only an empty list removes rules
 	target := fmt.Sprint("127.0.0.1:", r.Port)
 	switch r.check {
 	case "none":

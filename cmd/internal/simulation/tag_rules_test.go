@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"muster/cmd/internal/simulation/model"
@@ -34,6 +36,57 @@ func (c *cluster) promote(s plan.Step) bool {
 				c.checkAnswer(at, model.Question{Kind: model.TagName, Datacenter: at.Datacenter, Subject: r.Service, Tags: tag, Type: "SRV"}, way{transport: "udp"})
 			}
 		}
+	}
+	return true
+}
+
+// challenges are the faults of a holder that has a rival.
+var challenges = map[string]struct {
+	cut            string // "servers", or empty for the holder's host
+	onlyTCP        bool   // only TCP to and from the servers is cut, so gossip goes on
+	lasts          time.Duration
+	resigns, moves bool
+}{
+	"blip":        {lasts: 2500 * time.Millisecond},
+	"outage":      {cut: "servers", lasts: 36 * time.Second},
+	"blocked":     {onlyTCP: true, lasts: 30 * time.Second},
+	"absence":     {lasts: model.DeathTime + model.GraceTime + 2*time.Second, moves: true},
+	"resignation": {onlyTCP: true, lasts: 30 * time.Second, resigns: true, moves: true},
+}
+
+// challenge lets the holder of a contested tag suffer a fault, and requires that the tag stays or moves.
+func (c *cluster) challenge(s plan.Step) bool {
+	h, server, fault := c.homeAgent(s.At), c.homeAgent("leader"), challenges[s.Value]
+	if h == nil || server == nil || !c.world.Contested(h.Label, s.Instance) {
+		return false
+	}
+	holds := func() bool {
+		type node struct {
+			Services map[string]struct{ Tags []string }
+		}
+		n, err := decode[node](server.call("GET", "/v1/catalog/node/"+h.Node+"?stale", ""))
+		must(err)
+		return slices.Contains(n.Services[s.Instance].Tags, model.PrimaryTag)
+	}
+	if !holds() {
+		return false
+	}
+	c.observe(model.DeathTime) // the rival's promotion comes well before the fault
+	if fault.onlyTCP {
+		c.drop(plan.Step{At: h.Label, To: "servers", Name: "tcp"})
+		c.drop(plan.Step{At: "servers", To: h.Label, Name: "tcp"})
+	} else {
+		c.partition(plan.Step{At: cmp.Or(fault.cut, h.Label)})
+	}
+	if fault.resigns {
+		c.promote(plan.Step{At: h.Label, Instance: s.Instance, Off: true})
+	}
+	c.observe(fault.lasts)
+	during := holds()
+	c.repairNetwork(s)
+	c.observe(model.HealTime + model.StartTime + model.GraceTime)
+	if after := holds(); during == fault.moves || after == fault.moves {
+		broken("a tag moves only with its role", "%s on %s has it during the %s: %t, and afterwards: %t", s.Instance, h.Label, s.Value, during, after)
 	}
 	return true
 }

@@ -108,6 +108,7 @@ type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
 	claims      fact[bool] // the check of PrimaryTag passes
+	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
 	maintenance fact[bool]
 	last        Registration // at the last call of Registered
 }

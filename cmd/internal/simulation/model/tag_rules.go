@@ -34,13 +34,16 @@ func (w *World) withRuleTags(label string, i *instance, in view, ways []state) [
 		locked = slices.Clone(l.held.possible(in))
 	}
 	primary := slices.Clone(i.claims.possible(in))
-	// Gaining a tag needs the servers. The model does not know which of several claims has the exclusive one.
+	// Gaining a tag needs the servers.
 	settled := in != stale && w.Calm() && time.Since(w.calmFrom) >= StartTime && h.current && len(i.definition.possible(in)) == 1
 	if !settled {
 		locked = append(locked, false)
 	}
-	if !settled || !always(ways, func(s state) bool { return s.healthy(false) }) || w.mayHaveRival(i, ways[first].Service, in) {
+	if !settled || !always(ways, func(s state) bool { return s.healthy(false) }) || w.mayHaveRival(i, ways[first].Service, in) && !w.holdsRole(h, i) {
 		primary = append(primary, false)
+	}
+	if settled && w.anyRival(h, i, w.holdsRole) {
+		primary = []bool{false}
 	}
 	return withTag(withTag(ways, PrimaryTag, primary...), LeaderTag, locked...)
 }

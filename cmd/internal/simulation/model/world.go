@@ -119,6 +119,7 @@ func (w *World) Advance() {
 	w.advanceLocks()
 	w.advanceHolds()
 	w.advanceGuards()
+	w.advanceRoles()
 	if w.promised > 0 {
 		w.expireDeaths()
 	}

@@ -1,5 +1,7 @@
 package plan
 
+import "time"
+
 // failOver registers two instances with tag rules, and moves the role between them. Sometimes both claim it.
 func (d *drawer) failOver() {
 	var pair [2]*Step
@@ -14,5 +16,14 @@ func (d *drawer) failOver() {
 	d.add(Step{Do: "lock", At: pair[0].At}, promote(pair[0], false))
 	d.add(one(d, promote(pair[0], true), promote(pair[0], true), Step{Do: "bounce", At: pair[0].At, Value: "kill"}, Step{Do: "lock", At: pair[0].At, Off: true}))
 	d.add(promote(pair[1], false))
+	if one(d, true, false) {
+		d.wait(3 * time.Second)
+		d.add(promote(pair[0], false))
+		d.wait(3 * time.Second)
+		fault := one(d, "blip", "outage", "blocked", "absence", "resignation")
+		for _, s := range pair { // it fits only the holder
+			d.add(Step{Do: "challenge", At: s.At, Instance: s.Instance, Value: fault})
+		}
+	}
 	d.last = pair[1]
 }
