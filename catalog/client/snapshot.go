@@ -17,6 +17,9 @@ const snapshotPath = "/v1/snapshot"
 // refuse or forward the request before the body is sent.
 const continueTimeout = 5 * time.Second
 
+// warningBytes limits the warnings of a restore. It leaves room for two lines about each hold.
+const warningBytes = 4 << 20
+
 // SaveSnapshot returns the cluster's state as an archive. The caller reads, verifies and closes it. It comes from the
 // leader, or with q.Stale from any server. A read fails if no data arrives within the client's timeout.
 func (c *Client) SaveSnapshot(ctx context.Context, q Query) (io.ReadCloser, error) {
@@ -33,7 +36,7 @@ func (c *Client) SaveSnapshot(ctx context.Context, q Query) (io.ReadCloser, erro
 
 // RestoreSnapshot replaces the cluster's state by an archive of the given size. It fails if the upload stalls for the
 // client's timeout, or if the restore takes more than 15 minutes after the upload. Only in the second case is the
-// outcome unknown.
+// outcome unknown. Each line of warning is one warning.
 func (c *Client) RestoreSnapshot(ctx context.Context, archive io.Reader, size int64, datacenter string) (warning string, err error) {
 	ctx, stall := c.withStallTimeout(ctx)
 	defer stall.end()
@@ -52,7 +55,7 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.Reader, size in
 		return "", err
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, errorBytes))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, warningBytes))
 	return strings.TrimSpace(string(text)), err
 }
 

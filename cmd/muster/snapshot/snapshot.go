@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -197,8 +198,8 @@ func (s *commandSet) restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if warning != "" {
-		fmt.Fprintf(s.Stderr, "Warning: %s\n", warning)
+	for line := range strings.Lines(warning) {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.Printable(strings.TrimSpace(line)))
 	}
 	fmt.Fprintln(s.Stdout, "Restored snapshot")
 	return nil

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -95,44 +97,76 @@ func (h *handlers) putSnapshot(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	r.ClearWriteDeadline()
 	return endpoint.Response{Blocked: true, Handler: http.HandlerFunc(func(w http.ResponseWriter, upload *http.Request) {
-		warning, err := h.restoreFrom(upload.Context(), endpoint.StreamBody(w, upload.Body))
+		warnings, err := h.restoreFrom(upload.Context(), endpoint.StreamBody(w, upload.Body), r.UnfilteredSnapshot)
 		if upload.Context().Err() != nil {
 			err = endpoint.ErrClientGone
 		}
-		r.Finish(w, warning, err)
+		r.Finish(w, strings.Join(warnings, "\n"), err)
 	})}, nil
 }
 
-// restoreFrom receives an archive and verifies all of it before it touches the state. It returns a warning for the
-// operator, if there is one.
-func (h *handlers) restoreFrom(ctx context.Context, body io.Reader) (warning string, err error) {
+// restoreFrom receives an archive and verifies all of it before it touches the state. It returns warnings for the
+// operator, of one line each.
+func (h *handlers) restoreFrom(ctx context.Context, body io.Reader, current func() *state.Snapshot) (warnings []string, err error) {
 	file, err := spool(h.Snapshots.Spool(), body, maxSnapshotBytes)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer file.Close() // the file is already unlinked, so a close error loses nothing
 	meta, err := archive.Verify(file, nil)
 	if err != nil {
-		return "", archiveError(err)
+		return nil, archiveError(err)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return "", err
+		return nil, err
 	}
 	_, state, err := archive.Open(file)
 	if err != nil {
-		return "", archiveError(err)
+		return nil, archiveError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.RestoreTimeout)
 	defer cancel()
+	before, _ := current().Holds()
 	if err := h.Snapshots.Restore(ctx, state); err != nil {
-		return "", err
+		return nil, err
 	}
 	h.Log.Warn("the state was replaced by a snapshot", "index", meta.Index, "created", meta.Created, "datacenter", meta.Datacenter, "node", meta.Node)
 	if meta.Datacenter != "" && !catalog.EqualFold(meta.Datacenter, h.Datacenter) {
-		warning = fmt.Sprintf("the snapshot is from datacenter %s, and was restored into %s; nodes without an agent here count as failed, and are removed after ten minutes", meta.Datacenter, h.Datacenter)
+		warnings = append(warnings, fmt.Sprintf("the snapshot is from datacenter %s, and was restored into %s; nodes without an agent here count as failed, and are removed after ten minutes", meta.Datacenter, h.Datacenter))
 		h.Log.Warn("the snapshot is from another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
 	}
-	return warning, nil
+	after, _ := current().Holds()
+	return append(warnings, changedHolds(before, after)...), nil
+}
+
+// changedHolds describes what a restore has done to the holds. It gives the reason and the end, so that the operator can
+// set a hold again.
+func changedHolds(before, after []*catalog.Hold) (lines []string) {
+	lacks := func(holds []*catalog.Hold, h *catalog.Hold) bool {
+		return !slices.ContainsFunc(holds, func(o *catalog.Hold) bool { return o.ID == h.ID && o.Until.Equal(h.Until) })
+	}
+	for _, h := range before {
+		if lacks(after, h) {
+			lines = append(lines, "the restore has dropped the hold on "+describeHold(h))
+		}
+	}
+	for _, h := range after {
+		if lacks(before, h) {
+			lines = append(lines, "the restore has brought back the hold on "+describeHold(h))
+		}
+	}
+	return lines
+}
+
+func describeHold(h *catalog.Hold) string {
+	text := h.ID
+	if !h.Until.IsZero() {
+		text += " until " + h.Until.UTC().Format(time.RFC3339)
+	}
+	if h.Reason != "" {
+		text += ": " + h.Reason
+	}
+	return text
 }
 
 // archiveError blames the client for a bad archive, but not for a failing disk.
