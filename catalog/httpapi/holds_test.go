@@ -17,9 +17,7 @@ func TestHolds(t *testing.T) {
 	if r := f.do("PUT", "/v1/holds", `{"Selection":{"Zone":"a"}}`); r.status == 200 || !strings.Contains(r.body, "holds need a newer version of muster on every server") {
 		t.Errorf("below level 5: %d %s", r.status, r.body)
 	}
-	if _, err := f.state.Apply(f.state.Applied()+1, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}); err != nil {
-		t.Fatal(err)
-	}
+	f.reachLevel()
 	const preview = `{"ID":"zone=a","Services":[{"Service":"web","Nodes":["n1"],"Selected":1,"Healthy":1,"Left":1}]}`
 	for _, step := range []struct {
 		request, body string
@@ -44,5 +42,58 @@ func TestHolds(t *testing.T) {
 		if r := f.do(method, path, step.body); r.status != step.status || !strings.Contains(r.body, step.want) {
 			t.Errorf("%s %s: %d %s, want %d %s", step.request, step.body, r.status, r.body, step.status, step.want)
 		}
+	}
+}
+
+func TestHealthShowsAHoldAsMaintenanceOnce(t *testing.T) {
+	f := newFixture(t, nil)
+	f.reachLevel()
+	f.put("/v1/catalog/register", `{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"}}`)
+	const id = `"CheckID":"_service_maintenance:web"`
+	for _, step := range []struct {
+		path, body    string
+		shown, stored int
+	}{
+		{"/v1/holds", `{"Selection":{"Node":"n1"},"Force":true}`, 1, 0},
+		{"/v1/catalog/register", `{"Node":"n1","SkipNodeUpdate":true,"Check":{` + id + `,"Name":"own","ServiceID":"web","Status":"critical"}}`, 1, 1},
+		{"/v1/catalog/deregister", `{"Node":"n1",` + id + `}`, 1, 0},
+		{"/v1/holds/lift", `{"Node":"n1"}`, 0, 0},
+	} {
+		if r := f.do("PUT", step.path, step.body); r.status != 200 {
+			t.Fatalf("%s: %+v", step.path, r)
+		}
+		for path, want := range map[string]int{
+			"/v1/health/node/n1":        step.shown,
+			"/v1/health/checks/web":     step.shown,
+			"/v1/health/service/web":    step.shown,
+			"/v1/health/state/critical": step.shown,
+			"/v1/health/state/any?filter=CheckID==%22_service_maintenance:web%22": step.shown,
+			"/v1/health/state/passing": 0,
+			"/v1/internal/ui/nodes":    step.stored,
+		} {
+			if got := f.get(path); strings.Count(got, id) != want {
+				t.Errorf("after %s, %s has not %d such checks: %s", step.path, path, want, got)
+			}
+		}
+	}
+}
+
+func TestRestoreNamesTheHoldsThatItChanges(t *testing.T) {
+	f, _ := newSnapshotFixture(t)
+	f.reachLevel()
+	f.do("PUT", "/v1/holds", `{"Selection":{"Zone":"stays"}}`)
+	f.do("PUT", "/v1/holds", `{"Selection":{"Zone":"lifted"}}`)
+	saved := f.get("/v1/snapshot")
+	f.do("PUT", "/v1/holds/lift", `{"Zone":"lifted"}`)
+	f.do("PUT", "/v1/holds", `{"Selection":{"Zone":"later"},"Reason":"disks"}`)
+	const want = "the restore has dropped the hold on zone=later: disks\nthe restore has brought back the hold on zone=lifted"
+	if r := f.do("PUT", "/v1/snapshot", saved); r.status != 200 || r.body != want {
+		t.Errorf("got %d %q, want %q", r.status, r.body, want)
+	}
+}
+
+func (f *fixture) reachLevel() {
+	if _, err := f.state.Apply(f.state.Applied()+1, &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}); err != nil {
+		f.t.Fatal(err)
 	}
 }

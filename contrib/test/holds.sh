@@ -43,7 +43,7 @@ is maintenance api a1 '/v1/agent/health/service/name/web?format=text' --no-fail
 step 'the host returns with a new service, and stays out'
 echo '{"service": {"name": "web", "id": "web-2", "port": 81}}' >"$tmp/a2.d/web-2.json"
 start a2
-is '_service_maintenance:_hold:web-2=critical _service_maintenance:_hold:web=critical serfHealth=passing' checks a2
+is "$(printf '_service_maintenance:%s=critical ' _hold:web-2 _hold:web web-2 web)serfHealth=passing" checks a2
 for host in server a1 a2 b1; do is "$b1" query "$host" web.service; done
 await_match 30 'why names the hold' '*web-2 on a2: in maintenance*new switch (hold on zone=a)*' admin why web
 await_match 30 'the history names the author' '*hold on zone=a*created*new switch, by token*at b1*' admin history

@@ -185,6 +185,7 @@ func everything(s model.Selection) read {
 func (c *cluster) blockingReads(all model.Selection) []read {
 	node, service, tagged, healthy, state := all, all, all, all, all
 	node.Node, service.Service, state.Status = pick(c, c.world.NodeNames(all.Datacenter)...), pick(c, plan.Services...), pick(c, "", "", "passing", "warning", "critical")
+	node.HoldsAsMaintenance, service.HoldsAsMaintenance, state.HoldsAsMaintenance = true, true, true
 	tagged.Service, tagged.Tag = service.Service, pick(c, "", "", "v1")
 	healthy.Service, healthy.Tag, healthy.Status = service.Service, tagged.Tag, pick(c, "", "passing")
 	instances := service.Service + "?"

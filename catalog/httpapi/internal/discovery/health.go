@@ -1,6 +1,8 @@
 package discovery
 
 import (
+	"slices"
+
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/api"
@@ -67,7 +69,7 @@ func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([
 			_, result.AlsoIndex = snap.Nodes()
 		}
 		checks := []*api.HealthCheck{}
-		for _, c := range rows {
+		for _, c := range withMaintenanceOfHolds(snap, rows) {
 			if meta == nil || hasMeta(snap.Node(c.Node), meta) {
 				checks = append(checks, convert.Check(c))
 			}
@@ -77,6 +79,28 @@ func (h *handlers) readChecks(r *endpoint.Request, find func(*state.Snapshot) ([
 		result.Value = checks
 		return result, err
 	})
+}
+
+// withMaintenanceOfHolds repeats each check of a hold under the ID of its instance's own maintenance, unless that ID is
+// in use. Fabio knows maintenance only by this ID, and otherwise routes to an instance with one passing check.
+func withMaintenanceOfHolds(snap *state.Snapshot, checks []*catalog.Check) []*catalog.Check {
+	ofHold := func(c *catalog.Check) bool { return c.Origin() == catalog.FromHold }
+	if !slices.ContainsFunc(checks, ofHold) {
+		return checks
+	}
+	shown := make([]*catalog.Check, 0, len(checks)+1)
+	for _, c := range checks {
+		shown = append(shown, c)
+		if !ofHold(c) {
+			continue
+		}
+		repeated := *c
+		repeated.ID = catalog.ServiceMaintenancePrefix + c.ServiceID
+		if snap.Check(c.Node, repeated.ID) == nil {
+			shown = append(shown, &repeated)
+		}
+	}
+	return shown
 }
 
 // healthService lists the instances of a service with their nodes and checks. ?passing omits an instance unless all its
@@ -99,6 +123,7 @@ func (h *handlers) healthService(r *endpoint.Request) (endpoint.Response, error)
 		entries := []*api.ServiceEntry{}
 		for _, e := range snap.Entries(service) {
 			if hasTags(e.Instance, tags) && hasMeta(e.Node, meta) && (!passing || e.Status() == catalog.Passing) {
+				e.Checks = withMaintenanceOfHolds(snap, e.Checks)
 				entries = append(entries, convert.Entry(e))
 			}
 		}

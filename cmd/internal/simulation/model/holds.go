@@ -52,8 +52,8 @@ func (w *World) held(dc string, row NodeRow, d *Definition, in view) []bool {
 
 func or(a, b bool) bool { return a || b }
 
-// addHoldChecks adds the check that each held instance of a node has.
-func (w *World) addHoldChecks(e *Expectation, n *node, s Selection, r Rights) {
+// addHoldChecks adds the check that each held instance of a node has. Its ID is a prefix and the instance's.
+func (w *World) addHoldChecks(e *Expectation, n *node, prefix string, s Selection, r Rights) {
 	for _, i := range n.instances {
 		var ways []string
 		for _, row := range n.row.possible(current) {
@@ -63,7 +63,7 @@ func (w *World) addHoldChecks(e *Expectation, n *node, s Selection, r Rights) {
 					ways = append(ways, "")
 					continue
 				}
-				check := CheckRow{Node: row.Name, ID: "_service_maintenance:_hold:" + d.ID, Service: d.Service, Status: "critical"}
+				check := CheckRow{Node: row.Name, ID: prefix + d.ID, Service: d.Service, Status: "critical"}
 				ways = append(ways, each(w.held(n.datacenter, row, d, current), func(on bool) string { return when(on, check.String()) })...)
 			}
 		}

@@ -62,6 +62,7 @@ type Selection struct {
 	Status             string // of checks; for instances, "passing" selects those whose checks all pass
 	Query              string // the instances that this prepared query finds
 	Local              bool   // what the agent of Node holds itself. Its instances need no right to the node
+	HoldsAsMaintenance bool   // a hold also shows as the instance's own maintenance, as in /v1/health
 }
 
 // ExpectRows returns the rows of a table that a reply with the status 200 holds. All agents must be current.
@@ -85,7 +86,10 @@ func (w *World) rows(agent string, t Table, s Selection, r Rights) (e Expectatio
 				continue
 			} else if t == Checks {
 				n.addChecks(&e, s, r)
-				w.addHoldChecks(&e, n, s, r)
+				w.addHoldChecks(&e, n, "_service_maintenance:_hold:", s, r)
+				if s.HoldsAsMaintenance {
+					w.addHoldChecks(&e, n, "_service_maintenance:", s, r)
+				}
 			} else {
 				e.add(each(n.row.possible(current), func(row NodeRow) string { return when(s.showsNode(r, row), row.String()) })...)
 			}
