@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -140,6 +142,68 @@ func (s *Selection) Require(who acl.Caller, level acl.Level) error {
 	return cmp.Or(who.RequireBelow(acl.Service, level, ""), who.RequireBelow(acl.Node, level, ""))
 }
 
+// Limits of the number of holds. The reserve is for those that name neither a node nor a service, so that the owner of
+// one service cannot keep an operator from emptying a zone.
+const (
+	maxHolds    = 1024
+	holdReserve = 64
+)
+
+// Limits of the holds that a token for one node or one service can set. A hold that names both counts for the service.
+const (
+	maxNodeHolds    = 16
+	maxServiceHolds = 64
+)
+
+// RequireRoom returns a TooLarge error if a new hold with the selection would exceed a limit.
+func (s *Selection) RequireRoom(holds iter.Seq[*Hold]) error {
+	limit, all, alike := maxHolds, 0, 0
+	for h := range holds {
+		all++
+		if EqualFold(h.Selection.Service, s.Service) && (s.Service != "" || EqualFold(h.Selection.Node, s.Node)) {
+			alike++
+		}
+	}
+	switch {
+	case s.Service == "" && s.Node == "":
+		limit += holdReserve
+	case s.Service != "" && alike >= maxServiceHolds:
+		return Errorf(TooLarge, "service %q has %d holds, which is the limit; lift some", s.Service, alike)
+	case s.Service == "" && alike >= maxNodeHolds:
+		return Errorf(TooLarge, "node %q has %d holds, which is the limit; lift some", s.Node, alike)
+	}
+	if all >= limit {
+		return Errorf(TooLarge, "there are %d holds, which is the limit; lift some", all)
+	}
+	return nil
+}
+
+// CheckOfHolds returns the check that the holds give an instance, or nil. Its notes describe the first hold that selects
+// the instance. They are replicated, so their form may change only with a level.
+func CheckOfHolds(holds iter.Seq[*Hold], e Entry) *Check {
+	var first *Hold
+	matches := 0
+	for h := range holds {
+		if h.Selection.Matches(e.Node, e.Instance) {
+			first, matches = cmp.Or(first, h), matches+1
+		}
+	}
+	if first == nil {
+		return nil
+	}
+	notes := cmp.Or(first.Reason, "No reason was given") + " (hold on " + first.ID
+	if !first.Until.IsZero() {
+		notes += " until " + first.Until.UTC().Format(time.RFC3339)
+	}
+	if matches > 1 {
+		notes += fmt.Sprintf(", and %d more", matches-1)
+	}
+	return &Check{
+		Node: e.Node.Name, ID: HoldCheckID(e.Instance.ID), ServiceID: e.Instance.ID, Name: "Maintenance Hold",
+		Status: Critical, Type: string(Maintenance), Notes: notes + ")",
+	}
+}
+
 // HoldEffect is what a hold does to one service.
 type HoldEffect struct {
 	Service string
@@ -147,4 +211,13 @@ type HoldEffect struct {
 	// Selected counts the instances that the hold selects. Healthy counts the healthy ones among them, and Left the
 	// healthy ones that it does not select.
 	Selected, Healthy, Left int
+	// Kept and KeptAfter count the service's critical instances that a guard keeps, without and with the hold.
+	Kept, KeptAfter int
+	Roles           []string // the tags of rules that lose all their holders, sorted
 }
+
+// TakesLastHealthy reports whether the service loses its last healthy instance.
+func (e HoldEffect) TakesLastHealthy() bool { return e.Healthy > 0 && e.Left == 0 }
+
+// TakesLastKept reports whether the hold empties a name that a guard keeps.
+func (e HoldEffect) TakesLastKept() bool { return e.Kept > 0 && e.KeptAfter+e.Left == 0 }

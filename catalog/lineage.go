@@ -59,6 +59,8 @@ import (
 //   - the owner of a hold
 //   - an exclusive tag waits for a failed holder unless a rival was promoted, and may go to an instance that a guard keeps
 //   - the condition of a new check that has not failed yet
+//   - a hold needs force to empty a name that a guard keeps, and its end restores the guard's failures
+//   - a zone transfer has NS records even if no server is healthy
 const Level = 6
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -106,6 +108,12 @@ const LevelACLCopies = 5
 
 // LevelHolds is the level that adds holds.
 const LevelHolds = 5
+
+// LevelHeldGuards is the level from which holds respect the instances that guards keep.
+const LevelHeldGuards = 6
+
+// LevelNameServers is the level from which a transferred zone names servers that are out, if it has no others.
+const LevelNameServers = 6
 
 // LevelFields is the level from which every field of a registration moves indexes, and new fields are hashed and saved
 // by their tags alone.

@@ -35,15 +35,13 @@ type QueryAnswer struct {
 	Found      []Entry
 	// Seen holds all instances at the target that the answer is about, including Found.
 	Seen []Entry
-	// Lost means that the datacenter is [FailoverLost] and no other has an instance.
-	Lost bool
 	// Unknown is set if nothing was found and a target could not be queried. An empty result is then not certain.
 	Unknown error
 }
 
 // Run finds the instances for a rendered query. It tries the local datacenter, then each failover target, and lost
-// datacenters last. It reads only from source.
-func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
+// datacenters last. It reads only from source. healthy judges an instance; package health has it.
+func (q *PreparedQuery) Run(home string, source QuerySource, healthy func(*Entry) bool) QueryAnswer {
 	a := QueryAnswer{Service: q.Service.Service}
 	try := func(target QueryTarget) (found bool) {
 		entries, err := source.Entries(target.Datacenter, target.Service)
@@ -58,9 +56,9 @@ func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 			return false
 		}
 		a.Datacenter, a.Service, a.Seen = target.Datacenter, target.Service, entries
-		for _, e := range entries {
-			if q.Service.Matches(&e) && q.Service.Accepts(q.Service.Status(&e)) {
-				a.Found = append(a.Found, e)
+		for i := range entries {
+			if e := &entries[i]; q.Service.Matches(e) && healthy(e) {
+				a.Found = append(a.Found, *e)
 			}
 		}
 		return len(a.Found) > 0
@@ -69,10 +67,9 @@ func (q *PreparedQuery) Run(home string, source QuerySource) QueryAnswer {
 		return a // before the other datacenters are read, so that a cached answer does not depend on them
 	}
 	local := a.Seen
-	fit, lost := q.Service.targets(home, source)
-	for i, target := range slices.Concat(fit, lost) {
+	for i, target := range slices.Concat(q.Service.targets(home, source)) {
 		if i > 0 && try(target) {
-			a.Lost, a.Unknown = i >= len(fit), nil
+			a.Unknown = nil
 			return a
 		}
 	}
@@ -143,19 +140,6 @@ func hasPairs(have, want map[string]string) bool {
 		}
 	}
 	return true
-}
-
-// Status returns the worst status among the checks that the query does not ignore.
-func (s *ServiceQuery) Status(e *Entry) Status {
-	if len(s.IgnoreCheckIDs) == 0 {
-		return e.Status()
-	}
-	return Worst(slices.DeleteFunc(slices.Clone(e.Checks), func(c *Check) bool { return slices.Contains(s.IgnoreCheckIDs, c.ID) }))
-}
-
-// Accepts reports whether a status is healthy enough for the query.
-func (s *ServiceQuery) Accepts(status Status) bool {
-	return status == Passing || status == Warning && !s.OnlyPassing
 }
 
 // QueryOrigin identifies who runs a query, for sorting by distance.

@@ -1,6 +1,9 @@
 package catalog
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // ReplicaStatus describes an agent's replica of another datacenter's catalog.
 type ReplicaStatus struct {
@@ -24,4 +27,12 @@ type Standing struct {
 	Name    string
 	Status  FailoverStatus
 	Missing bool // there is no copy yet
+	// Presumed means that the copy was current until this agent lost all its feeds. Its age then says nothing about the
+	// datacenter, which keeps its place in a failover.
+	Presumed bool
+}
+
+// IsPresumed returns [Standing.Presumed] of a datacenter.
+func (s *Standings) IsPresumed(dc string) bool {
+	return slices.ContainsFunc(s.Others, func(o Standing) bool { return o.Presumed && EqualFold(o.Name, dc) })
 }

@@ -104,7 +104,7 @@ type ExplainedName struct {
 // ExplainedDatacenter says whether an answer may use the copy of another datacenter.
 type ExplainedDatacenter struct {
 	Name   string
-	Status string // "current", "out of reach", "in maintenance" or "not loaded"
+	Status string // "current", "presumed current", "out of reach", "in maintenance" or "not loaded"
 }
 
 // ExplainedTTL is the TTL of records or of a negative answer, and its origin.
@@ -132,7 +132,8 @@ type ExplainedInstance struct {
 	Verdict   string // such as "answered", "critical", "lacks-tag"
 	Why       string // human-readable form of Verdict
 	// Guard is the guard that affects the instance, if any. "brake", "last-passing", "all-critical" and "last-of-name"
-	// keep it in answers although it is critical. "slow-start" raises its weight gradually.
+	// keep it in answers although it is critical, and "last-server" in the NS records.
+	// "slow-start" raises its weight gradually.
 	Guard    string
 	GuardWhy string // human-readable form of the field above
 	Checks   []ExplainedCheck

@@ -51,7 +51,14 @@ type HoldEffect struct {
 	Selected int      // instances that the hold selects
 	Healthy  int      // the healthy ones among them
 	Left     int      // healthy instances that it does not select
+	// Kept and KeptAfter count the service's critical instances that a guard keeps in DNS, without and with the hold.
+	Kept      int `json:",omitempty"`
+	KeptAfter int `json:",omitempty"`
+	// Roles are the tags of rules that lose all their present holders.
+	Roles []string `json:",omitempty"`
 }
 
-// Empties reports whether the service loses its last healthy instance.
-func (e HoldEffect) Empties() bool { return e.Healthy > 0 && e.Left == 0 }
+// Empties reports whether the service loses its last healthy instance, or the last that a guard keeps.
+func (e HoldEffect) Empties() bool {
+	return e.Left == 0 && (e.Healthy > 0 || e.Kept > 0 && e.KeptAfter == 0)
+}

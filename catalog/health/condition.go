@@ -4,7 +4,7 @@
 // contribute, and [Service.Decide] gives the [Verdict]. All three are pure. The resolver, the zone's serial and the
 // history differ only in the rows and the settings that they pass.
 //
-// HTTP reads, and the choice of a prepared query's datacenter, follow the statuses alone.
+// Prepared queries over HTTP, and the choice of their datacenter, use [Criteria.Healthy], which no guard affects.
 package health
 
 import (

@@ -10,6 +10,7 @@ const (
 	LastPassing Verdict = "last-passing"
 	AllCritical Verdict = "all-critical"
 	LastOfName  Verdict = "last-of-name"
+	LastServer  Verdict = "last-server"
 )
 
 // The verdicts of instances that are out.
@@ -28,6 +29,7 @@ var verdictTexts = map[Verdict]string{
 	LastPassing:  "all are critical, this one was among the last to pass",
 	AllCritical:  "all are critical, and it is to be answered then",
 	LastOfName:   "gossip considers its host dead, but the name has no other instance",
+	LastServer:   "no server is healthy, and the zone needs name servers",
 	Critical:     "critical",
 	Maintenance:  "in maintenance",
 	Deregistered: "deregistered",
@@ -57,5 +59,5 @@ func (v Verdict) In() bool { return v == Healthy || v.Kept() }
 
 // Kept reports whether the instance is in the answer although it is critical.
 func (v Verdict) Kept() bool {
-	return v == ByBrake || v == LastPassing || v == AllCritical || v == LastOfName
+	return v == ByBrake || v == LastPassing || v == AllCritical || v == LastOfName || v == LastServer
 }

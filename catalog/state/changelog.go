@@ -130,6 +130,7 @@ type Change struct {
 	level      int                    // the lowest follower level that understands all of it
 	without    [catalog.Level]*Change // for each lower level, the part that it understands, or nil
 	level1     bool                   // it registers something that level 0 drops or rejects
+	rulesLevel int                    // the lowest follower level that derives the same rows from it
 
 	mu      sync.Mutex
 	command command.Command // nil once encoded
@@ -315,6 +316,7 @@ func (t *tx) change() *Change {
 	}
 	c := t.changeFor(level)
 	c.level, c.aggregated = level, t.aggregated
+	c.rulesLevel = t.rulesLevel
 	for lower := range level {
 		c.without[lower] = t.changeFor(lower)
 	}
@@ -330,6 +332,12 @@ func (t *tx) changeFor(level int) *Change {
 		}
 	}
 	return newChange(t.index, done)
+}
+
+// Derivable reports whether a follower of a level has the rules to derive our rows from the changes. Otherwise it needs
+// the rows themselves.
+func Derivable(steps []*Change, level int) bool {
+	return !slices.ContainsFunc(steps, func(c *Change) bool { return c.rulesLevel > level })
 }
 
 // ForLevel returns the changes as a follower of the given level receives them.

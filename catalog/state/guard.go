@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 )
 
 const transitionsByService = 1
@@ -102,13 +103,18 @@ func (t *tx) guardCheck(was, is *catalog.Check) {
 	}
 }
 
+// checksCovering returns the checks of an instance's node, and its own.
+func (t *tables) checksCovering(i *catalog.Instance) []*catalog.Check {
+	s := &Snapshot{rows: t}
+	return slices.Concat(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID))
+}
+
 // guardInstance is guardCheck for one instance.
 func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
 	if i.Guard == nil {
 		return
 	}
-	s := &Snapshot{rows: t.tables}
-	checks := slices.Concat(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID))
+	checks := t.checksCovering(i)
 	to := catalog.Worst(checks)
 	if is != nil {
 		checks = slices.DeleteFunc(checks, func(c *catalog.Check) bool { return c.ID == is.ID })
@@ -116,58 +122,74 @@ func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
 	if was != nil {
 		checks = append(checks, was)
 	}
-	if from := catalog.Worst(checks); from != to {
-		// A new check that has not passed yet does not count as a failure.
-		t.recordTransition(i, from, to, was == nil)
+	switch from := catalog.Worst(checks); {
+	case from == to:
+	case is == nil && to == catalog.Critical && health.WasKept(was):
+		t.restoreFailure(i, was.Condition)
+	default:
+		t.recordTransition(i, health.StatusChange{From: from, To: to, ByNewCheck: was == nil})
 	}
 }
 
-// recordTransition records a change of an instance's health. newCheck means that a new check caused it.
-func (t *tx) recordTransition(i *catalog.Instance, from, to catalog.Status, newCheck bool) {
+// recordTransition records a change of an instance's health.
+func (t *tx) recordTransition(i *catalog.Instance, change health.StatusChange) {
 	old := t.transition(i.Node, i.ID)
-	switch {
-	case from.Healthy() && to == catalog.Critical && !newCheck && i.Guard.TracksFailures():
-		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Failed: true})
-		t.maybeEngageBrake(i)
-		return
-	case from.Healthy() == to.Healthy() && to != catalog.Maintenance:
-		return
-	case to.Healthy() && i.Guard.SlowStart > 0 && !(old != nil && old.Failed && t.braked(i.Name)):
-		// An instance that a brake kept in the answers never lost its traffic, so it needs no slow start.
+	change.Braked = old != nil && old.Failed && t.braked(i.Name)
+	switch change.Step(i.Guard) {
+	case health.CountFailure:
+		t.putFailure(i)
+		t.maybeEngageBrake(i, health.Failures.EngageBrake)
+	case health.StartSlowly:
 		put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index})
-	case old != nil:
-		remove(t, &t.transitions, old)
+		t.maybeReleaseBrake(i.Name)
+	case health.Forget:
+		if old != nil {
+			remove(t, &t.transitions, old)
+		}
+		t.maybeReleaseBrake(i.Name)
 	}
-	t.maybeReleaseBrake(i.Name)
 }
 
-// maybeEngageBrake brakes a service if too many of its instances have failed. i is the latest to fail.
-func (t *tx) maybeEngageBrake(i *catalog.Instance) {
-	percent := i.Guard.BrakePercent
-	if percent <= 0 || t.brake(i.Name) != nil {
+func (t *tx) putFailure(i *catalog.Instance) {
+	put(t, &t.transitions, &catalog.HealthTransition{Node: i.Node, ID: i.ID, Service: i.Name, Index: t.index, Failed: true})
+}
+
+// restoreFailure gives a guard the failure back that a hold has ended. The brake returns unless it would have been
+// released by now.
+func (t *tx) restoreFailure(i *catalog.Instance, was catalog.Condition) {
+	if !i.Guard.TracksFailures() {
 		return
 	}
-	failed := t.countFailed(i.Name)
-	if failed < 2 {
+	t.rulesLevel = catalog.LevelHeldGuards
+	t.putFailure(i)
+	if was != health.WasBraked {
 		return
 	}
-	enough := 100*failed/percent + 1 // with this many instances, the failures stay within percent
-	if of := failed + t.countHealthy(i.Name, enough-failed); 100*failed > percent*of {
-		put(t, &t.brakes, &catalog.Brake{Service: i.Name, Index: t.index, Percent: percent, Failed: failed, Of: of})
+	if b := t.brake(i.Name); b != nil && b.Index == t.index { // its counts lack this instance
+		remove(t, &t.brakes, b)
+	}
+	t.maybeEngageBrake(i, health.Failures.SustainBrake)
+}
+
+// maybeEngageBrake brakes a service if a rule finds that too many of its instances have failed. i is the latest to fail.
+func (t *tx) maybeEngageBrake(i *catalog.Instance, tooMany func(health.Failures) (of int, yes bool)) {
+	if i.Guard.BrakePercent <= 0 || t.brake(i.Name) != nil {
+		return
+	}
+	f := t.failures(i.Name, i.Guard.BrakePercent)
+	if of, yes := tooMany(f); yes {
+		put(t, &t.brakes, &catalog.Brake{Service: i.Name, Index: t.index, Percent: f.Percent, Failed: f.Count, Of: of})
 		t.touch(resBrakes)
 	}
 }
 
-// maybeReleaseBrake releases a service's brake once the failed share is down to half the threshold. The gap keeps the
-// brake from flapping.
+// maybeReleaseBrake releases a service's brake if too few failures are left.
 func (t *tx) maybeReleaseBrake(service string) {
 	b := t.brake(service)
 	if b == nil {
 		return
 	}
-	failed, percent := t.countFailed(service), max(b.Percent, 1)
-	enough := 200*failed/percent + 1
-	if failed == 0 || 200*failed <= percent*(failed+t.countHealthy(service, enough-failed)) {
+	if _, sustain := t.failures(service, max(b.Percent, 1)).SustainBrake(); !sustain {
 		remove(t, &t.brakes, b)
 		t.touch(resBrakes)
 	}
@@ -185,15 +207,15 @@ func (t *tx) removeTransitionOf(i *catalog.Instance) {
 	}
 }
 
-// countFailed counts the instances of a service that failed recently.
-func (t *tables) countFailed(service string) int {
-	n := 0
+// failures counts the instances of a service that failed recently.
+func (t *tables) failures(service string, percent int) health.Failures {
+	f := health.Failures{Percent: percent, Healthy: func(limit int) int { return t.countHealthy(service, limit) }}
 	for transition := range t.transitions.rows(transitionsByService, transitionsOf(service)) {
 		if transition.Failed {
-			n++
+			f.Count++
 		}
 	}
-	return n
+	return f
 }
 
 // countHealthy counts the healthy instances of a service, and stops at limit.

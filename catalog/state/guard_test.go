@@ -15,7 +15,8 @@ import (
 
 // guardScript runs a transcript against a service "web" with one instance per node. Each line is a verb and instance
 // names. "new" registers, and "pass", "warn" and "fail" report. The other verbs are "maint", "unmaint", "gone",
-// "node-fail", "node-pass", "forget" (expires a failure), "ramp N" (advances a slow start) and "lift".
+// "node-fail", "node-pass", "forget" (expires a failure), "ramp N" (advances a slow start) and "lift". "hold" and "unhold"
+// take nodes, or "web" for the service.
 func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 	t.Helper()
 	for line := range strings.SplitSeq(script, ";") {
@@ -55,6 +56,10 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 				c = &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{{ID: catalog.ServiceMaintenancePrefix + "web", ServiceID: "web", Status: catalog.Critical}}}
 			case "unmaint":
 				c = &command.Deregister{Node: n, CheckID: catalog.ServiceMaintenancePrefix + "web"}
+			case "hold":
+				c = holdOn(nodeOrWeb(n))
+			case "unhold":
+				c = &command.LiftHold{Selection: nodeOrWeb(n)}
 			case "gone":
 				c = &command.Deregister{Node: n, ServiceID: "web"}
 			case "forget":
@@ -69,6 +74,13 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 			apply(t, s, c)
 		}
 	}
+}
+
+func nodeOrWeb(name string) catalog.Selection {
+	if name == "web" {
+		return catalog.Selection{Service: name}
+	}
+	return catalog.Selection{Node: name}
 }
 
 // guardsOf formats brakes and transitions, such as "brake 2/4: a fell, b ramp 3".

@@ -2,12 +2,10 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/acl"
@@ -19,19 +17,6 @@ import (
 // ordinary commands, in the change of the entry that causes them.
 
 const resHolds = "holds" // any hold
-
-// Limits of the number of holds. The reserve is for those that name neither a node nor a service, so that the owner of
-// one service cannot keep an operator from emptying a zone.
-const (
-	maxHolds    = 1024
-	holdReserve = 64
-)
-
-// Limits of the holds that a token for one node or one service can set. A hold that names both counts for the service.
-const (
-	maxNodeHolds    = 16
-	maxServiceHolds = 64
-)
 
 func holdsTable() descriptor {
 	return &tableDescriptor[catalog.Hold]{
@@ -56,7 +41,7 @@ func applySetHold(t *tx, c *command.SetHold) (command.Result, error) {
 	h.ID, h.CreateIndex, h.ModifyIndex = h.Selection.String(), t.index, t.index
 	if old := t.hold(h.ID); old != nil {
 		h.CreateIndex = old.CreateIndex
-	} else if err := t.requireRoomForHold(&h.Selection); err != nil {
+	} else if err := h.Selection.RequireRoom(t.holds.all()); err != nil {
 		return command.Result{}, err
 	}
 	selected := t.selected(&h.Selection)
@@ -70,28 +55,6 @@ func applySetHold(t *tx, c *command.SetHold) (command.Result, error) {
 	t.touch(resHolds)
 	t.syncHoldChecks(selected)
 	return command.Result{OK: true}, nil
-}
-
-// requireRoomForHold returns a TooLarge error if a new hold would exceed a limit.
-func (t *tables) requireRoomForHold(s *catalog.Selection) error {
-	limit, alike := maxHolds, 0
-	for h := range t.holds.all() {
-		if catalog.EqualFold(h.Selection.Service, s.Service) && (s.Service != "" || catalog.EqualFold(h.Selection.Node, s.Node)) {
-			alike++
-		}
-	}
-	switch {
-	case s.Service == "" && s.Node == "":
-		limit += holdReserve
-	case s.Service != "" && alike >= maxServiceHolds:
-		return catalog.Errorf(catalog.TooLarge, "service %q has %d holds, which is the limit; lift some", s.Service, alike)
-	case s.Service == "" && alike >= maxNodeHolds:
-		return catalog.Errorf(catalog.TooLarge, "node %q has %d holds, which is the limit; lift some", s.Node, alike)
-	}
-	if t.holds.len() >= limit {
-		return catalog.Errorf(catalog.TooLarge, "there are %d holds, which is the limit; lift some", t.holds.len())
-	}
-	return nil
 }
 
 func applyLiftHold(t *tx, c *command.LiftHold) (command.Result, error) {
@@ -128,33 +91,46 @@ func (t *tables) selected(s *catalog.Selection) (entries []catalog.Entry) {
 	return entries
 }
 
-// healthySelected yields, for each healthy instance of a service, whether a selection matches it.
-func (t *tables) healthySelected(service string, s *catalog.Selection) iter.Seq[bool] {
-	return func(yield func(bool) bool) {
-		snap := &Snapshot{rows: t}
-		settings := health.Settings{OnlyPassing: t.zone.OnlyPassing()}
+// members yields the instances of a service, as a hold on a selection finds them.
+func (s *Snapshot) members(service string, selection *catalog.Selection) iter.Seq[health.Member] {
+	return func(yield func(health.Member) bool) {
+		t, unfiltered := tablesOf(s), &Snapshot{rows: s.rows}
 		for i := range t.instances.rows(instancesByService, instancesOf(service)) {
-			if e := snap.EntryOf(i); health.Alone(health.Of(i, e.Checks, nil), settings).In() && !yield(s.Matches(e.Node, i)) {
+			e := unfiltered.EntryOf(i)
+			m := health.Member{Instance: health.Of(i, e.Checks, t.transition(i.Node, i.ID)), Selected: selection.Matches(e.Node, i)}
+			for _, rule := range i.TagRules {
+				if i.HasTag(rule.Tag) && !s.hides(acl.Node, i.Node) {
+					m.Roles = append(m.Roles, catalog.Fold(rule.Tag))
+				}
+			}
+			if !yield(m) {
 				return
 			}
 		}
 	}
 }
 
-// countEmptied counts the services that have healthy instances, all of which a selection matches.
+// countEmptied counts the services for which a hold needs force.
 func (t *tables) countEmptied(s *catalog.Selection, selected []catalog.Entry) (n int) {
 	for service := range byService(selected) {
-		emptied := false
-		for emptied = range t.healthySelected(service, s) {
-			if !emptied {
-				break
-			}
-		}
-		if emptied {
+		if t.empties(s, service) {
 			n++
 		}
 	}
 	return n
+}
+
+func (t *tables) empties(s *catalog.Selection, service string) bool {
+	settings := health.Settings{OnlyPassing: t.zone.OnlyPassing()}
+	var members []health.Member
+	for m := range (&Snapshot{rows: t}).members(service, s) {
+		if !m.Selected && health.Alone(m.Instance, settings).In() {
+			return false // the usual case reads few instances of a large service
+		}
+		members = append(members, m)
+	}
+	effect := health.HoldEffect(members, t.brake(service), settings)
+	return effect.TakesLastHealthy() || t.level >= catalog.LevelHeldGuards && effect.TakesLastKept()
 }
 
 // byService groups entries by the folded name of their service.
@@ -195,43 +171,50 @@ func (t *tx) followHolds() {
 
 // syncHoldChecks writes or removes the hold's check of each instance.
 func (t *tx) syncHoldChecks(entries []catalog.Entry) {
-	for _, e := range entries {
-		want, have := t.wantedHoldCheck(e), t.holdCheck(e.Node.Name, e.Instance.ID)
-		switch held := have != nil; {
-		case want == nil && held:
+	kept := t.keptConditions(entries) // before any write, because the first may release a brake
+	for n, e := range entries {
+		want, have := catalog.CheckOfHolds(t.holds.all(), e), t.holdCheck(e.Node.Name, e.Instance.ID)
+		switch {
+		case want == nil && have != nil:
 			t.deregisterCheck(have)
 			t.sendToFollowers(allFollowers, &command.Deregister{Node: have.Node, CheckID: have.ID})
-		case want != nil && (!held || have.Notes != want.Notes):
-			t.putCheck(new(*want))
-			t.sendToFollowers(allFollowers, &command.Register{Node: catalog.Node{Name: want.Node}, SkipNodeUpdate: true, Checks: []*catalog.Check{want}})
+		case want != nil && have == nil:
+			t.putHoldCheck(want, kept[n])
+		case want != nil && have.Notes != want.Notes:
+			t.putHoldCheck(want, have.Condition)
 		}
 	}
 }
 
-// wantedHoldCheck returns the check that the holds give an instance, or nil. Its notes describe the first hold that selects
-// the instance. They are replicated, so their form may change only with a level.
-func (t *tables) wantedHoldCheck(e catalog.Entry) *catalog.Check {
-	var first *catalog.Hold
-	matches := 0
-	for h := range t.holds.all() {
-		if h.Selection.Matches(e.Node, e.Instance) {
-			first, matches = cmp.Or(first, h), matches+1
+func (t *tx) putHoldCheck(c *catalog.Check, condition catalog.Condition) {
+	c.Condition = condition
+	t.putCheck(new(*c))
+	t.sendToFollowers(allFollowers, &command.Register{Node: catalog.Node{Name: c.Node}, SkipNodeUpdate: true, Checks: []*catalog.Check{c}})
+}
+
+// keptConditions returns, for each instance, the condition that says how its guard keeps it, or none.
+func (t *tables) keptConditions(entries []catalog.Entry) []catalog.Condition {
+	conditions := make([]catalog.Condition, len(entries))
+	if t.level < catalog.LevelHeldGuards {
+		return conditions
+	}
+	allCritical := map[string]bool{} // by service, because the count may read all its instances
+	for n, e := range entries {
+		i := e.Instance
+		switch failure := t.transition(i.Node, i.ID); {
+		case i.Guard == nil || failure == nil || !failure.Failed:
+		case t.braked(i.Name):
+			conditions[n] = health.WasBraked
+		case i.Guard.WhenAllCritical == catalog.AnswerLastPassing:
+			if _, known := allCritical[i.Name]; !known {
+				allCritical[i.Name] = t.countHealthy(i.Name, 1) == 0
+			}
+			if allCritical[i.Name] {
+				conditions[n] = health.WasLastPassing
+			}
 		}
 	}
-	if first == nil {
-		return nil
-	}
-	notes := cmp.Or(first.Reason, "No reason was given") + " (hold on " + first.ID
-	if !first.Until.IsZero() {
-		notes += " until " + first.Until.UTC().Format(time.RFC3339)
-	}
-	if matches > 1 {
-		notes += fmt.Sprintf(", and %d more", matches-1)
-	}
-	return &catalog.Check{
-		Node: e.Node.Name, ID: catalog.HoldCheckID(e.Instance.ID), ServiceID: e.Instance.ID, Name: "Maintenance Hold",
-		Status: catalog.Critical, Type: string(catalog.Maintenance), Notes: notes + ")",
-	}
+	return conditions
 }
 
 // HoldCheck returns the check of a held instance, or nil.
@@ -276,25 +259,20 @@ func (s *Snapshot) Holds() ([]*catalog.Hold, QueryIndex) {
 // on nodes that ACLs hide, because the decision to force a hold depends on them.
 func (s *Snapshot) HoldEffects(selection *catalog.Selection) (effects []catalog.HoldEffect) {
 	services := byService(tablesOf(s).selected(selection))
+	settings := health.Settings{OnlyPassing: s.OnlyPassing()}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		if s.hides(acl.Service, name) {
 			continue
 		}
 		entries := services[name]
-		effect := catalog.HoldEffect{Service: entries[0].Instance.Name, Selected: len(entries)}
+		effect := health.HoldEffect(slices.Collect(s.members(name, selection)), tablesOf(s).brake(name), settings)
+		effect.Service = entries[0].Instance.Name
 		for _, e := range entries {
 			if !s.hides(acl.Node, e.Node.Name) {
 				effect.Nodes = append(effect.Nodes, e.Node.Name)
 			}
 		}
 		effect.Nodes = slices.Compact(effect.Nodes)
-		for selected := range tablesOf(s).healthySelected(name, selection) {
-			if selected {
-				effect.Healthy++
-			} else {
-				effect.Left++
-			}
-		}
 		effects = append(effects, effect)
 	}
 	return effects

@@ -141,7 +141,7 @@ func TestHoldNeedsForceForTheLastInstance(t *testing.T) {
 
 func TestHoldsAreRefused(t *testing.T) {
 	s := zonedState(t)
-	for n := range maxHolds {
+	for n := range 1024 {
 		apply(t, s, holdOn(catalog.Selection{Service: fmt.Sprint("spam", n)}))
 	}
 	apply(t, s, holdOn(catalog.Selection{Zone: "a"}), holdOn(catalog.Selection{Service: "spam0"}))

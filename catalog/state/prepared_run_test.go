@@ -10,6 +10,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/health"
 )
 
 // mapSource holds each datacenter's instances by service. A nil datacenter cannot be queried.
@@ -77,7 +78,7 @@ func TestRunChooses(t *testing.T) {
 	} {
 		q.Service = "web"
 		p := &mapSource{in: map[string]map[string][]catalog.Entry{"": {"web": web}}}
-		got := (&catalog.PreparedQuery{Service: q}).Run("dc1", p)
+		got := (&catalog.PreparedQuery{Service: q}).Run("dc1", p, health.CriteriaOf(&q).Healthy)
 		if namesOf(got.Found) != strings.TrimSpace(want) || len(got.Seen) != 4 || got.Failovers != 0 || got.Unknown != nil {
 			t.Errorf("%+v: %q, want %q; %+v", q, namesOf(got.Found), want, got)
 		}
@@ -109,7 +110,7 @@ func TestRunFailsOver(t *testing.T) {
 		p := &mapSource{nearest: []string{"dc1", "dc2", "dc3"}, in: map[string]map[string][]catalog.Entry{
 			"": {"web": down, "spare": {entry("one", catalog.Passing)}}, "dc2": {"web": down}, "dc3": up("three"), "dc5": nil,
 		}}
-		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p)
+		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p, health.Criteria{}.Healthy)
 		if asked := strings.Join(p.asked, " "); asked != tt.asked {
 			t.Errorf("%s: asked %s, want %s", tt.name, asked, tt.asked)
 		}
@@ -154,9 +155,10 @@ func TestRunUsesLostDatacentersLast(t *testing.T) {
 			nearest: []string{"dc1", "us", "ap"}, status: map[string]catalog.FailoverStatus{"us": tt.us, "ap": tt.ap},
 			in: map[string]map[string][]catalog.Entry{"": {}, "us": {"web": {entry("us-1", catalog.Passing)}}, "US": nil, "ap": ap},
 		}
-		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p)
-		if asked := strings.Join(p.asked, " "); asked != tt.asked || namesOf(got.Found) != tt.found || got.Lost != tt.lost {
-			t.Errorf("%s: asked %s, found %q, lost %v; want %s, %q, %v", tt.name, asked, namesOf(got.Found), got.Lost, tt.asked, tt.found, tt.lost)
+		got := (&catalog.PreparedQuery{Service: catalog.ServiceQuery{Service: "web", Failover: tt.failover}}).Run("dc1", p, health.Criteria{}.Healthy)
+		fromLost := p.FailoverStatus(got.Datacenter) == lost
+		if asked := strings.Join(p.asked, " "); asked != tt.asked || namesOf(got.Found) != tt.found || fromLost != tt.lost {
+			t.Errorf("%s: asked %s, found %q, lost %v; want %s, %q, %v", tt.name, asked, namesOf(got.Found), fromLost, tt.asked, tt.found, tt.lost)
 		}
 	}
 }

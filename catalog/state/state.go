@@ -193,6 +193,7 @@ func (s *State) ApplyAll(steps []LogEntry) []ApplyResult {
 		}
 		// Commands validate before they write, so a failed one leaves nothing to undo.
 		t.index, t.feed, t.aggregated = step.Index, t.feed[:0], nil
+		t.rulesLevel = 0
 		out[i].Result, out[i].Err = runRecorded(s, t, &steps[i])
 		zones.afterEntry(t)
 		recordDigest(s, t.tables, step.Index, false)

@@ -94,6 +94,7 @@ type tx struct {
 	touched    []watchKey
 	feed       []feedCommand       // the current entry's successful commands, for the ChangeLog
 	aggregated []RowRef            // for the current entry; see Change
+	rulesLevel int                 // for the current entry; see Change
 	unsettled  []*catalog.Instance // of the current entry; see [tx.settleTags]
 	reselect   []RowRef            // see [tx.noteForHolds]
 	zoneBefore zoneBefore

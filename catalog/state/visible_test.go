@@ -202,7 +202,7 @@ func TestPermissionsOfRows(t *testing.T) {
 		{"service web read", func(s *Snapshot) []string { n, _ := s.ServiceNames(1); return n }, []string{"web"}},
 		{"service WEB read, node N2 read", func(s *Snapshot) []string { return names(collect(s.Instances)) }, []string{"n2/web"}},
 		{"node n1 read", checks, []string{catalog.SerfHealth}},
-		{"node n1 read, service web read", checks, []string{catalog.SerfHealth, "up"}},
+		{"node n1 read, service web read", checks, []string{catalog.HoldCheckID("a"), catalog.SerfHealth, "up"}},
 		{"service web read", checks, nil},
 		{"service web read", serviceList, nil},
 		{"service web read, node n2 read", serviceList, []string{"web"}},

@@ -63,7 +63,8 @@ func (t *tx) setZone(z *catalog.Zone) {
 
 // reshapesZones reports whether the same rows give other records after a change of level.
 func reshapesZones(from, to int) bool {
-	return from < catalog.LevelAddresses && to >= catalog.LevelAddresses
+	reaches := func(level int) bool { return from < level && to >= level }
+	return reaches(catalog.LevelAddresses) || reaches(catalog.LevelNameServers)
 }
 
 // resetZoneIndex makes index the zones' last change, if the state's level has a zone row.

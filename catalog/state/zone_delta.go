@@ -27,6 +27,7 @@ type dnsView struct {
 	// notCritical says that it passes or warns, answered or not. That keeps when_all_critical of the others from applying.
 	notCritical bool
 	claims      *catalog.Instance // the stored row, answered or not; it shadows dynamic records
+	serverRank  health.ServerRank
 }
 
 // ZoneDelta names the rows whose DNS records may have changed.
@@ -150,8 +151,14 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 			is.Agent = health.Unheard
 		}
 	}
-	// A server in warning stays in the NS records.
-	if health.MayBeIn(is, health.Settings{OnlyPassing: t.zone.Settings.OnlyPassing && !catalog.EqualFold(i.Name, catalog.ServersService)}) {
+	// A server in warning stays in the NS records, and any other may be the last.
+	server := catalog.EqualFold(i.Name, catalog.ServersService)
+	mayBeIn := health.MayBeIn(is, health.Settings{OnlyPassing: t.zone.Settings.OnlyPassing && !server})
+	if server && t.level >= catalog.LevelNameServers {
+		mayBeIn = true
+		s.serverRank = health.RankServer(t.checksCovering(i))
+	}
+	if mayBeIn {
 		s.Instance, s.node, s.health = i, t.node(node), is
 	}
 	return s
@@ -162,6 +169,9 @@ func (s dnsView) sameRecords(o dnsView, settings *catalog.ZoneSettings) bool {
 	a, b := s.Instance, o.Instance
 	if a == nil || b == nil {
 		return a == b && s.notCritical == o.notCritical && (!s.notCritical || catalog.EqualFold(s.claims.Name, o.claims.Name))
+	}
+	if s.serverRank != o.serverRank {
+		return false
 	}
 	// With only_passing, a server in warning is still in the NS records, but not in the answers for its service.
 	byStatus := settings.Sums == nil || settings.OnlyPassing || a.Guard != nil || b.Guard != nil

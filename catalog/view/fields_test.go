@@ -106,3 +106,32 @@ func TestFieldLevelEndsEveryFormOfStatus(t *testing.T) {
 		}
 	}
 }
+
+// An older follower would not restore a guard's failure at the end of a hold. It gets the rows, and finds no difference.
+func TestFollowerWithoutARuleLoadsRows(t *testing.T) {
+	for level, reloads := range map[int]uint64{5: 1, 6: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			s, r := state.New(), registration(1)
+			r.Instance.Guard = &catalog.Guard{WhenAllCritical: catalog.AnswerLastPassing}
+			r.Checks = []*catalog.Check{{ID: "up", ServiceID: r.Instance.ID, Status: catalog.Passing}}
+			add(t, s, &command.SetLevel{Level: catalog.Level}, r)
+			a, node := newServer("a", s), catalog.Selection{Node: r.Node.Name}
+			a.level = level
+			v, _, stop := following(t, Config{}, a)
+			defer stop()
+			for _, c := range []command.Command{
+				&command.SetStatus{Node: r.Node.Name, CheckID: "up", Status: catalog.Critical},
+				&command.SetHold{Hold: catalog.Hold{Selection: node}, Force: true},
+				&command.LiftHold{Selection: node},
+			} {
+				time.Sleep(time.Second)
+				add(t, s, c)
+			}
+			time.Sleep(time.Second)
+			sameRows(t, v.State(), s)
+			if got := v.Status(); got.Resyncs != reloads || got.Differences != 0 {
+				t.Errorf("level %d: %+v, want %d reloads and no difference", level, got, reloads)
+			}
+		})
+	}
+}

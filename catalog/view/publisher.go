@@ -145,8 +145,12 @@ func positionOf(src Source, log *state.ChangeLog) position {
 // if that follower needs a snapshot.
 func (p position) changesSince(index uint64, level int) (list []*state.Change, ok bool) {
 	list, _, ok = p.log.Follow(index)
-	list = state.ForLevel(slices.DeleteFunc(list, func(c *state.Change) bool { return c.Index > p.head.Index }), level)
-	return list, ok && !slices.ContainsFunc(list, tooLong)
+	list = slices.DeleteFunc(list, func(c *state.Change) bool { return c.Index > p.head.Index })
+	if !ok || !state.Derivable(list, level) {
+		return nil, false
+	}
+	list = state.ForLevel(list, level)
+	return list, !slices.ContainsFunc(list, tooLong)
 }
 
 // tooLong reports whether a change exceeds a message. A transaction can, because each of its checks repeats its

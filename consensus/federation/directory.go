@@ -27,6 +27,7 @@ type Directory struct {
 type Node interface {
 	Ready() bool                      // it has a catalog
 	IsCurrent() bool                  // that catalog follows the cluster
+	Age() time.Duration               // since it was last known to be current
 	Replicated() *catalog.Datacenters // the catalog's list, or nil
 	Datacenters() []string            // those that gossip knows, the local one first
 	RemoteServers(dc string) []string // the RPC addresses of live servers in the WAN pool

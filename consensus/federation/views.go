@@ -32,6 +32,7 @@ type Views struct {
 	open      func(dc string) (*view.View, error)
 	log       *slog.Logger
 	standings atomic.Pointer[catalog.Standings] // only Run sets it
+	presumed  presumptions                      // only Run uses it
 
 	mu        sync.Mutex
 	wasReady  bool                 // ready has been true
@@ -228,6 +229,15 @@ func (vs *Views) Snapshot(dc string) (*state.Snapshot, error) {
 
 // Freshness describes the age and usability of this agent's copy of a remote datacenter.
 func (vs *Views) Freshness(dc string) catalog.ReplicaStatus {
+	c := vs.replicaStatus(dc)
+	if c.FailoverStatus == catalog.FailoverLost && vs.Standings().IsPresumed(dc) {
+		c.FailoverStatus = catalog.FailoverOK
+	}
+	return c
+}
+
+// replicaStatus is Freshness without presumptions.
+func (vs *Views) replicaStatus(dc string) catalog.ReplicaStatus {
 	v, _ := vs.View(dc)
 	if v == nil {
 		return catalog.ReplicaStatus{Missing: true}

@@ -175,6 +175,10 @@ names() {
   links cut us
   await_across 'us is cut off' 10.66.3.9 10.66.3.9
   await_match 20 'why names the lost datacenter' '*us (out of reach)*far*ap*10.66.3.9*' on eu 2 why web.service.all.dcs.consul
+  kill -STOP "${pid[eu1]}"
+  await_match 20 'the client has lost its server' '*ap (presumed current)*' on eu 2 why web.service.all.dcs.consul
+  for name in all nearest; do is 10.66.3.9 across 2 $name; done
+  kill -CONT "${pid[eu1]}"
   links restore us
   await_across 'us is back' '10.66.2.9 10.66.3.9' 10.66.2.9
   touch "$tmp/done"

@@ -144,6 +144,11 @@ still_follow() {
   for s in "$knot" "$nsd" "$bind" "$core"; do await_match 90 "$s has $1" 10.3.0.1 resolve "$s" "$1.service.consul"; done
 }
 
+# A zone without NS records is invalid, so servers stay in them if all are held.
+"$MUSTER" maint -enable -service-name consul -force
+still_follow while-the-servers-are-held
+"$MUSTER" maint -disable -service-name consul
+
 # With this tag, a name of the service web has just over 255 octets.
 rule=traefik.http.routers.web.rule=$(printf 'Host(shop%d.example.com) || ' {0..9})
 register web "${rule:0:231}"

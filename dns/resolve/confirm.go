@@ -35,7 +35,7 @@ func (s *Signer) Confirm(claim *dnssec.Set) bool {
 	owner := catalog.Fold(head.Name)
 	claim.Synthetic = s.isSynthetic(z, owner)
 	claimed := dataOf(claim.Records, owner, head.Rrtype)
-	for other := range s.otherAgents(head.Rrtype, s.metaKeysFor(claim.Records)) {
+	for other := range s.otherAgents(head.Rrtype, claim.Records[0]) {
 		a := other.resolve(owner, head.Rrtype)
 		possible := dataOf(a.Answer, owner, head.Rrtype)
 		if a.indivisible {
@@ -54,7 +54,7 @@ func (s *Signer) confirmDenial(z *zone, claim *dnssec.Set) bool {
 	if s.Resolver.zoneOf(splitName(name)) != z {
 		return false
 	}
-	for other := range s.otherAgents(qtype, [][]string{nil}) {
+	for other := range s.otherAgents(qtype, claim.Records[0]) {
 		a := other.resolve(name, qtype)
 		if !a.denies() || len(a.Answer) > 0 {
 			continue
@@ -77,50 +77,70 @@ func (s *Signer) resolve(name string, qtype uint16) Answer {
 	return s.Resolver.Resolve(Question{Name: name, Type: qtype, Signed: true, everyAlias: true}, s.View, s.Rand)
 }
 
-// otherAgents yields signers for the settings that can give an agent other records than this one has. Settings that
-// only select among the records are off.
-func (s *Signer) otherAgents(qtype uint16, metaKeys [][]string) iter.Seq[*Signer] {
-	accesses := []*Access{nil}
-	if qtype == dns.TypeNS { // a server whose node is hidden has another name
-		accesses = append(accesses, NewAccess(acl.Caller{}, errors.New("no token")))
-	}
-	return func(yield func(*Signer) bool) {
-		r, other := *s.Resolver, *s
-		r.cfg.ARecordLimit, r.cfg.PreferLocal, r.cfg.SortByRTT, r.unlimited, other.Resolver = 0, false, false, true, &r
-		for _, other.View.Access = range accesses {
-			for _, r.cfg.TranslateWAN = range []bool{false, true} {
-				for _, r.cfg.OnlyPassing = range []bool{false, true} {
-					for _, r.metaKeys = range metaKeys {
-						// An agent answers with a stand-by if it is of an older release, or may not read the others.
-						for _, r.withStandBys = range []bool{false, true} {
-							// It may also notice earlier or later that a datacenter is lost.
-							for _, r.anyDatacenter = range []bool{false, true} {
-								if !yield(&other) {
-									return
-								}
-							}
-						}
-					}
-				}
-			}
-		}
-	}
+// variant is one way in which another agent can have records that this server would not answer with.
+type variant func(*Signer)
+
+// seesOtherStandings is an agent that notices earlier or later that a datacenter is lost.
+func seesOtherStandings(s *Signer) { s.Resolver.anyDatacenter = true }
+
+// runsOlderRelease also stands for an agent that answers with a stand-by because it may not read the others.
+func runsOlderRelease(s *Signer) {
+	s.Resolver.withStandBys = true
+	s.Resolver.onlyHealthyServers = true
 }
 
-// metaKeysFor returns the values of Config.ServiceMetaTXT that may have led to the records. A service has a TXT record
-// for each key, but a DNS-SD instance has one for all its keys.
-func (s *Signer) metaKeysFor(records []dns.RR) [][]string {
-	txt, ok := records[0].(*dns.TXT)
-	if !ok {
-		return [][]string{nil}
-	}
+func answersOnlyPassing(s *Signer) { s.Resolver.cfg.OnlyPassing = true }
+
+func translatesWAN(s *Signer) { s.Resolver.cfg.TranslateWAN = true }
+
+// readsNoNode is an agent that has other names for the servers, because their nodes are hidden from it.
+func readsNoNode(s *Signer) { s.View.Access = NewAccess(acl.Caller{}, errors.New("no token")) }
+
+// publishesMetaOf is an agent whose Config.ServiceMetaTXT has only the keys of a record. A service has a TXT record for
+// each key, but a DNS-SD instance has one for all its keys.
+func publishesMetaOf(txt *dns.TXT) variant {
 	var keys []string
 	for _, text := range txt.Txt {
 		if key, _, ok := strings.Cut(text, "="); ok {
 			keys = append(keys, unescape(key))
 		}
 	}
-	return [][]string{{"*"}, keys}
+	return func(s *Signer) { s.Resolver.metaKeys = keys }
+}
+
+// otherAgents yields a signer for each combination of the variants that may have led to a claimed record. Each signer is
+// valid until the next. Settings that only select among the records are off.
+func (s *Signer) otherAgents(qtype uint16, claimed dns.RR) iter.Seq[*Signer] {
+	plain := *s.Resolver
+	plain.unlimited = true
+	plain.metaKeys = nil
+	plain.cfg.ARecordLimit = 0
+	plain.cfg.PreferLocal, plain.cfg.SortByRTT, plain.cfg.OnlyPassing, plain.cfg.TranslateWAN = false, false, false, false
+
+	variants := []variant{seesOtherStandings, runsOlderRelease, answersOnlyPassing, translatesWAN}
+	if txt, is := claimed.(*dns.TXT); is {
+		plain.metaKeys = []string{"*"}
+		variants = append(variants, publishesMetaOf(txt))
+	}
+	if qtype == dns.TypeNS {
+		variants = append(variants, readsNoNode)
+	}
+	return func(yield func(*Signer) bool) {
+		other := *s
+		other.Resolver = new(Resolver)
+		for combination := range 1 << len(variants) {
+			*other.Resolver = plain
+			other.View.Access = nil
+			for bit, apply := range variants {
+				if combination&(1<<bit) != 0 {
+					apply(&other)
+				}
+			}
+			if !yield(&other) {
+				return
+			}
+		}
+	}
 }
 
 // dataOf returns the data of the records with an owner and a type, in wire format. It leaves out the numbers of an SOA

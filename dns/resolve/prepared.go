@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/health"
 )
 
 // preparedQuery parses the labels left of "query": a name, which may have dots, or _NAME._ANY as in RFC 2782.
@@ -31,15 +32,15 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 	l.step.query(q)
 	source := &querySource{lookup: l}
 	defer func() { a.Stale = a.Stale || source.stale }() // also for negative answers
-	got := q.Run(l.dc, source)
+	criteria := health.CriteriaOf(&q.Service)
+	got := q.Run(l.dc, source, criteria.Healthy)
 	there := l
 	if got.Datacenter != "" {
 		there = source.last
 	}
 	var tally Tally
-	live := there.candidates(got.Seen, there.rank(q, got, instanceFilter{
-		matches: q.Service.Matches, mismatch: Unwanted, byTag: len(q.Service.Tags) > 0, ignored: q.Service.IgnoreCheckIDs, onlyPassing: q.Service.OnlyPassing,
-	}), &tally)
+	filter := instanceFilter{Criteria: criteria, matches: q.Service.Matches, mismatch: Unwanted}
+	live := there.candidates(got.Seen, there.rank(q, got, filter), &tally)
 	switch {
 	case len(live) == 0 && got.Unknown != nil:
 		return Failed(source.why)
@@ -58,7 +59,7 @@ func (l *lookup) prepared(r request, qtype uint16) (a Answer) {
 		ttl = l.serviceTTL(got.Service, live)
 	}
 	a = there.serve(r, live, ttl, qtype)
-	a.Stale = a.Stale || there.stale || got.Lost
+	a.Stale = a.Stale || there.stale || got.Datacenter != "" && there.copy.Age > l.cfg.FailoverMaxAge
 	if a.Copy == (RemoteCopy{}) {
 		a.Copy = there.copy
 	}
@@ -167,7 +168,7 @@ func (p *querySource) FailoverStatus(dc string) catalog.FailoverStatus {
 	switch _, is := p.copyOf(dc); {
 	case is.stopped:
 		return catalog.FailoverStopped
-	case is.lost:
+	case is.lost && !p.standings().IsPresumed(dc):
 		return catalog.FailoverLost
 	}
 	return catalog.FailoverOK

@@ -152,6 +152,7 @@ func TestPreparedQueriesSkipLostDatacenters(t *testing.T) {
 		{"both well", 0, 0, false, "10.1.0.1", ""},
 		{"us is lost", lost, 0, false, "10.2.0.1", ""},
 		{"both are lost", lost, lost, false, "10.1.0.1", `3 the copy of datacenter "us" is 3s old`},
+		{"us was lost before this agent was cut off", 2 * lost, lost, false, "10.2.0.1", `3 the copy of datacenter "ap" is 3s old`},
 		{"us is taken out", 0, 0, true, "10.2.0.1", ""},
 		{"us is taken out, ap is lost", 0, lost, true, "10.2.0.1", `3 the copy of datacenter "ap" is 3s old`},
 	} {
@@ -163,6 +164,7 @@ func TestPreparedQueriesSkipLostDatacenters(t *testing.T) {
 				Snapshot: home.Snapshot(), Ready: true,
 				Remote: dnstest.Remote(func(dc string) (resolve.View, bool) { v, known := views[catalog.Fold(dc)]; return v, known }, "us", "ap"),
 			}
+			src.Remote = fixedStandings{src.Remote, &resolve.Standings{Others: []resolve.Standing{{Name: "us"}, {Name: "ap", Presumed: tt.ap < tt.us}}}}
 			h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.FailoverMaxAge = 2 * time.Second })
 			for _, name := range []string{"listed.query.consul.", "nearest.query.consul."} {
 				dnstest.Run(t, h, []dnstest.Case{{Ask: name + " A", Answer: name + " A " + tt.want, EDNS: "1232", EDE: tt.ede}})

@@ -81,6 +81,8 @@ type Resolver struct {
 	metaKeys  []string
 	// withStandBys gives address answers the instances of all priorities, as older releases do.
 	withStandBys bool
+	// onlyHealthyServers leaves a zone without NS records if no server is healthy, as older releases do.
+	onlyHealthyServers bool
 	// unlimited ignores the address limits of instances.
 	unlimited bool
 	// anyDatacenter gives a name for several datacenters the instances of them all, whatever their standing.

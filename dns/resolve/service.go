@@ -26,20 +26,18 @@ type candidate struct {
 
 // instanceFilter selects the instances of a service, and says how healthy they must be.
 type instanceFilter struct {
-	matches     func(*catalog.Entry) bool
-	byTag       bool     // matches depends on tags
-	mismatch    Verdict  // verdict for instances that do not match
-	ignored     []string // IDs of checks that do not count
-	onlyPassing bool
-	rank        func(*catalog.Entry) int // takes precedence over the priority; may be nil
+	health.Criteria
+	matches  func(*catalog.Entry) bool
+	mismatch Verdict                  // verdict for instances that do not match
+	rank     func(*catalog.Entry) int // takes precedence over the priority; may be nil
 }
 
 // tagFilter selects the instances that match a name's tag part; see [health.TagMatcher].
 func (l *lookup) tagFilter(entries []catalog.Entry, tag string) instanceFilter {
 	carries := health.TagMatcher(entries, tag)
 	return instanceFilter{
-		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag, byTag: tag != "",
-		onlyPassing: l.cfg.OnlyPassing,
+		matches: func(e *catalog.Entry) bool { return carries(e.Instance) }, mismatch: LacksTag,
+		Criteria: health.Criteria{Settings: health.Settings{OnlyPassing: l.cfg.OnlyPassing, ByTag: tag != ""}},
 	}
 }
 
@@ -138,18 +136,18 @@ func (c candidate) hasIP() bool { return c.at.v4.IsValid() || c.at.v6.IsValid() 
 
 // candidates returns the instances that match a filter and are in the answer. It counts all that match in tally.
 func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Tally) []candidate {
-	tally.OnlyPassing = w.onlyPassing
+	tally.OnlyPassing = w.OnlyPassing
 	braked := l.braked(entries)
 	var few [8]health.Group // most services need no allocation
 	facts := slices.Grow(few[:0], len(entries))
 	for i := range entries {
 		e := &entries[i]
-		is := health.Of(e.Instance, w.counted(e.Checks), l.snap.Transition(e.Instance))
+		is := health.Of(e.Instance, w.Counted(e.Checks), l.snap.Transition(e.Instance))
 		is.Unselected = !w.matches(e)
 		l.snap.markCoupled(!is.Independent() || e.Instance.DNS != nil && e.Instance.DNS.TTL != nil)
 		facts = append(facts, health.Group{Instance: is, Count: 1})
 	}
-	service := health.Survey(facts, braked, health.Settings{OnlyPassing: w.onlyPassing, ByTag: w.byTag})
+	service := health.Survey(facts, braked, w.Settings)
 	l.stale = l.stale || service.Stale()
 	live := make([]candidate, 0, len(entries))
 	for i := range facts {
@@ -181,15 +179,6 @@ func (l *lookup) candidates(entries []catalog.Entry, w instanceFilter, tally *Ta
 		live[i].seen.setWeight(live[i].weight, live[i].ramp)
 	}
 	return live
-}
-
-// counted returns the checks that the filter does not ignore.
-func (w instanceFilter) counted(checks []*catalog.Check) []*catalog.Check {
-	if len(w.ignored) == 0 {
-		return checks
-	}
-	// Ignoring serfHealth ignores its failure. A node that does not report still yields.
-	return slices.DeleteFunc(slices.Clone(checks), func(c *catalog.Check) bool { return c.Status != catalog.Passing && slices.Contains(w.ignored, c.ID) })
 }
 
 // noInstance answers a service name that has no healthy instance with the tag.

@@ -44,6 +44,13 @@ type (
 	Standing = catalog.Standing
 )
 
+func isCurrent(dc Standing) bool { return dc.Status == catalog.FailoverOK }
+
+func isLost(dc Standing) bool { return dc.Status == catalog.FailoverLost && !dc.Presumed }
+
+// wasCurrent reports whether a datacenter was current when this agent could last tell.
+func wasCurrent(dc Standing) bool { return dc.Status != catalog.FailoverStopped && !isLost(dc) }
+
 // part is what one datacenter has of a service.
 type part struct {
 	*lookup
@@ -121,14 +128,18 @@ func (s *survey) choose() []part {
 		return s.parts // this answer does not depend on the others
 	}
 	others := s.others()
-	s.readAll(others, catalog.FailoverOK, part.healthy)
+	usable := wasCurrent
+	if s.parts[0].healthy() { // nothing needs to be presumed
+		usable = isCurrent
+	}
+	s.readAll(others, usable, part.healthy)
 	if chosen := s.those(part.healthy); len(chosen) > 0 {
 		return chosen
 	}
 	if chosen := s.those(part.answers); len(chosen) > 0 {
 		return chosen
 	}
-	s.readAll(others, catalog.FailoverLost, part.answers)
+	s.readAll(others, isLost, part.answers)
 	return s.those(part.answers)
 }
 
@@ -152,10 +163,10 @@ func (s *survey) others() []Standing {
 	return list.Others
 }
 
-// readAll reads the datacenters that have a status. For the nearest, it stops at the first that is enough.
-func (s *survey) readAll(others []Standing, status catalog.FailoverStatus, enough func(part) bool) {
+// readAll reads the datacenters that are wanted. For the nearest, it stops at the first that is enough.
+func (s *survey) readAll(others []Standing, wanted func(Standing) bool, enough func(part) bool) {
 	for _, dc := range others {
-		if dc.Status != status {
+		if !wanted(dc) {
 			continue
 		}
 		there := s.open(dc)

@@ -38,11 +38,16 @@ func threeDatacenters(t *testing.T, words string) resolve.View {
 			register.Instance.Guard = &catalog.Guard{WhenAllCritical: catalog.AnswerAll}
 		}
 		dnstest.Apply(t, s, register)
-		age := map[string]time.Duration{"lost": time.Minute, "ancient": 100 * 365 * 24 * time.Hour}[copyIs]
+		age := map[string]time.Duration{"lost": time.Minute, "presumed": time.Minute, "ancient": 100 * 365 * 24 * time.Hour}[copyIs]
 		views[fmt.Sprint("dc", n+1)] = resolve.View{Snapshot: s.Snapshot(), Ready: copyIs != "missing", Stopped: copyIs == "stopped", Age: age}
 	}
 	home := views["dc1"]
 	home.Remote = dnstest.Remote(func(dc string) (resolve.View, bool) { v, ok := views[dc]; return v, ok }, "dc2", "dc3")
+	list := &resolve.Standings{Others: slices.Clone(home.Remote.Standings().Others)}
+	for n, word := range strings.Fields(words)[1:] {
+		list.Others[n].Presumed = strings.HasSuffix(word, "/presumed")
+	}
+	home.Remote = fixedStandings{home.Remote, list}
 	return home
 }
 
@@ -64,6 +69,13 @@ func TestWhichDatacentersAnswer(t *testing.T) {
 		{"down down/lost none", "NXDOMAIN stale", "NXDOMAIN stale"},
 		{"down up/ancient none", "SERVFAIL", "SERVFAIL"},
 		{"up/lost up/lost up/lost", "1 stale", "1 stale"},
+
+		{"up/lost up/presumed up/presumed", "1 stale", "1 stale"},
+		{"kept/lost up/presumed up/presumed", "2 3 stale", "2 stale"},
+		{"down/lost up/lost up/presumed", "3 stale", "3 stale"},
+		{"down/lost kept/presumed up/presumed", "3 stale", "3 stale"},
+		{"kept/lost up/lost down/presumed", "1 stale", "1 stale"},
+		{"down up/presumed up", "2 3 stale", "2 stale"},
 
 		{"up up/stopped up", "1 3", "1"},
 		{"up/stopped up up", "1 2 3", "1"},
@@ -99,7 +111,7 @@ func TestWhichDatacentersAnswer(t *testing.T) {
 // A long failover_max_age keeps a copy in the answer, but does not make it young.
 func TestAgeOfACurrentCopy(t *testing.T) {
 	view := threeDatacenters(t, "down up/lost none")
-	view.Remote = currentStandings{view.Remote}
+	view.Remote = fixedStandings{view.Remote, &resolve.Standings{Others: []resolve.Standing{{Name: "dc2"}}}}
 	for maxStale, want := range map[time.Duration]string{time.Hour: "NOERROR true", 30 * time.Second: "SERVFAIL false"} {
 		cfg := resolve.DefaultConfig()
 		cfg.MaxStale = maxStale
@@ -114,11 +126,12 @@ func TestAgeOfACurrentCopy(t *testing.T) {
 	}
 }
 
-type currentStandings struct{ resolve.Datacenters }
-
-func (currentStandings) Standings() *resolve.Standings {
-	return &resolve.Standings{Others: []resolve.Standing{{Name: "dc2"}}}
+type fixedStandings struct {
+	resolve.Datacenters
+	list *resolve.Standings
 }
+
+func (f fixedStandings) Standings() *resolve.Standings { return f.list }
 
 // Datacenters and tags have the names of the new labels here, and keep their meaning.
 func TestNamesOfSeveralDatacenters(t *testing.T) {

@@ -168,15 +168,26 @@ func (l *lookup) apex(qtype uint16) (a Answer) {
 	return l.nodata(Reason{Kind: NoSuchType})
 }
 
-// servers returns the servers whose checks are not critical. A warning never hides a server, even with only_passing,
-// because a zone needs name servers.
+// servers returns the name servers: those of the best [health.ServerRank] among the servers with an address.
 func (l *lookup) servers(tally *Tally) []candidate {
-	var out []candidate
 	entries := l.snap.Servers()
+	best := health.ServerDown
+	if l.onlyHealthyServers {
+		best = health.ServerHealthy
+	}
+	for i := range entries {
+		if e := &entries[i]; len(instanceAddresses(e, l.name).all()) > 0 {
+			best = min(best, health.RankServer(e.Checks))
+		}
+	}
+	var out []candidate
 	for i := range entries {
 		e := &entries[i]
 		is := health.Of(e.Instance, e.Checks, nil)
 		verdict := health.Alone(is, health.Settings{})
+		if !verdict.In() && health.RankServer(e.Checks) == best {
+			verdict = health.LastServer
+		}
 		tally.add(is)
 		switch at, seen := instanceAddresses(e, l.name), l.step.considerEntry(e, is, verdict, l.name); {
 		case !verdict.In():
@@ -189,7 +200,7 @@ func (l *lookup) servers(tally *Tally) []candidate {
 	return out
 }
 
-// nameServers returns the healthy servers, the zone's NS records, and their glue.
+// nameServers returns the name servers, the zone's NS records, and their glue.
 func (l *lookup) nameServers() (live []candidate, ns, addrs []dns.RR) {
 	l.step.ttl(l.nodeTTL, nodeTTLKey)
 	g := glue{lookup: l, ttl: l.nodeTTL, seen: map[string]bool{}}
@@ -211,7 +222,7 @@ func (l *lookup) nameServers() (live []candidate, ns, addrs []dns.RR) {
 	return live, ns, g.records
 }
 
-// nameServer answers ns.DOMAIN, the SOA's MNAME, with the addresses of the healthy servers.
+// nameServer answers ns.DOMAIN, the SOA's MNAME, with the addresses of the name servers.
 func (l *lookup) nameServer(qtype uint16) Answer {
 	var tally Tally
 	live := l.servers(&tally)

@@ -87,14 +87,12 @@ func TestApexAndNonTerminals(t *testing.T) {
 }
 
 func TestNoServers(t *testing.T) {
-	state := dnstest.Catalog(t, `
-		node s 10.0.0.1
-		service s consul port=8300 status=critical`)
+	state := dnstest.Catalog(t, "node s 10.0.0.1")
 	consul := dnstest.SOA("consul.", "consul.", state)
 	dnstest.Run(t, dnstest.NewHandler(t, dnstest.SourceOf(state), nil), []dnstest.Case{
 		{Ask: "consul. SOA", Answer: consul},
 		{Ask: "consul. NS", Ns: consul},
-		{Ask: "ns.consul. A", Ns: consul, EDNS: "1232", EDE: "0 1 instance: 1 critical"},
+		{Ask: "ns.consul. A", Ns: consul, EDNS: "1232", EDE: `0 no service "consul"`},
 	})
 }
 

@@ -138,6 +138,15 @@ func printPreview(w io.Writer, p *api.HoldPreview) {
 	if len(p.Services) > 0 {
 		console.Table(w, rows)
 	}
+	for _, e := range p.Services {
+		service := terminal.Printable(e.Service)
+		if e.Kept != e.KeptAfter {
+			fmt.Fprintf(w, "Critical instances of %s that a guard keeps in DNS: %d now, %d after.\n", service, e.Kept, e.KeptAfter)
+		}
+		for _, role := range e.Roles {
+			fmt.Fprintf(w, "The role %s.%s loses its holder.\n", terminal.Printable(role), service)
+		}
+	}
 	if p.Partial {
 		fmt.Fprintln(w, "The hold also selects services or nodes that this token may not read.")
 	} else if len(p.Services) == 0 {

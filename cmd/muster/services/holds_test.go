@@ -11,6 +11,7 @@ func TestMaintWithHolds(t *testing.T) {
 	const holds = `200 [{"ID":"node=n1"},{"ID":"zone=a","Reason":"disks","Until":"2026-01-02T03:04:05Z"}]`
 	safe := map[string]string{set: `200 {"ID":"zone=a","Services":[{"Service":"web","Nodes":["n1","n2"],"Selected":2,"Healthy":1,"Left":3}]}`}
 	last := map[string]string{set: `200 {"ID":"zone=a","Services":[{"Service":"db","Nodes":["n1"],"Selected":1,"Healthy":1}]}`}
+	kept := map[string]string{set: `200 {"ID":"zone=a","Services":[{"Service":"db","Nodes":["n1"],"Selected":1,"Kept":1,"Roles":["primary"]}]}`}
 	const head = "\nService  Selected  Healthy now  Healthy after  Nodes\n"
 	const web, db = head + "web      2         4            3              n1, n2\n", head + "db       1         1            0              n1\n"
 	const done = "The hold on zone=a is set until you lift it\n"
@@ -27,6 +28,9 @@ zone=a   2026-01-02T03:04:05Z  disks
 			Requests: set + ` <- {"Selection":{"Node":"n1","Service":"web","Tag":"v1","NodeMeta":{"rack":"r1"},"Region":"eu"},"DryRun":true}`},
 		{Args: "maint -enable -zone a", Responses: last, Stdout: db, Code: 1, Stderr: "db would have no healthy instance; add -force",
 			Requests: set + ` <- {"Selection":{"Zone":"a"},"DryRun":true}`},
+		{Args: "maint -enable -zone a", Responses: kept, Code: 1, Stderr: "add -force", Requests: set + ` <- {"Selection":{"Zone":"a"},"DryRun":true}`,
+			Stdout: head + "db       1         0            0              n1\n" +
+				"Critical instances of db that a guard keeps in DNS: 1 now, 0 after.\nThe role primary.db loses its holder.\n"},
 		{Args: "maint -enable -zone a -force", Responses: last, Stdout: db + done,
 			Requests: set + ` <- {"Selection":{"Zone":"a"},"Force":true,"DryRun":true}` + "\n" + set + ` <- {"Selection":{"Zone":"a"},"Force":true}`},
 		{Args: "maint -disable -zone a", Responses: map[string]string{lift: "200 true"}, Requests: lift + ` <- {"Zone":"a"}`, Stdout: "The hold is lifted\n"},

@@ -60,7 +60,8 @@ func setHold(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	result, err := r.RunQuery(func(snap *state.Snapshot) (endpoint.Result, error) {
 		effects := convert.Each(snap.HoldEffects(&hold.Selection), func(e catalog.HoldEffect) api.HoldEffect {
-			return api.HoldEffect{Service: e.Service, Nodes: convert.NonNil(e.Nodes), Selected: e.Selected, Healthy: e.Healthy, Left: e.Left}
+			e.Nodes = convert.NonNil(e.Nodes)
+			return api.HoldEffect(e)
 		})
 		return endpoint.Result{Value: api.HoldPreview{ID: hold.Selection.String(), Until: hold.Until, Services: effects, Partial: snap.Omitted()}}, nil
 	})

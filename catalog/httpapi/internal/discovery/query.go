@@ -15,6 +15,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/command"
+	"muster/catalog/health"
 	"muster/catalog/httpapi/convert"
 	"muster/catalog/httpapi/internal/endpoint"
 	"muster/catalog/state"
@@ -321,7 +322,7 @@ func (h *handlers) executePreparedQuery(r *endpoint.Request) (endpoint.Response,
 		if err != nil {
 			return nil, err
 		}
-		got := q.Run(h.Datacenter, source)
+		got := q.Run(h.Datacenter, source, health.CriteriaOf(&q.Service).Healthy)
 		if got.Unknown != nil {
 			return nil, got.Unknown
 		}

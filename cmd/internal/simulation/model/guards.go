@@ -39,6 +39,12 @@ func (g *guarded) forget() {
 	g.keeps.allow(false, true)
 }
 
+// follows reports whether the model's knowledge lasts through a state. Maintenance ends a failure, but the end of a hold
+// restores one that the guard kept.
+func (g *guarded) follows(s state) bool {
+	return !s.maintenance || s.onlyHeld && g.keeps.is(latest, true)
+}
+
 func (w *World) guardOf(service string) Guard {
 	if service != GuardedService {
 		return ""
@@ -65,7 +71,7 @@ func (w *World) advanceGuards() {
 			if len(ways) > 1 {
 				g.changed = time.Now()
 			}
-			fixed = fixed && always(ways, func(s state) bool { return s.Definition == first.Definition && s.node == first.node && !s.maintenance })
+			fixed = fixed && always(ways, func(s state) bool { return s.Definition == first.Definition && s.node == first.node && g.follows(s) })
 			if always(ways, state.critical) {
 				failing++
 			}

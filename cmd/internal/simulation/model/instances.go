@@ -246,6 +246,7 @@ type state struct {
 	node        NodeRow
 	status      Status // of its check and its node together
 	maintenance bool   // its own, its node's, or a hold
+	onlyHeld    bool   // a hold is its only maintenance
 }
 
 // statuses returns what the checks of a node may say together.
@@ -300,8 +301,10 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 				continue
 			}
 			for _, s := range statuses {
-				for _, m := range combine(maintenance, w.held(n.datacenter, row, d, in), or) {
-					ways = append(ways, state{d, row, s, m})
+				for _, own := range maintenance {
+					for _, held := range w.held(n.datacenter, row, d, in) {
+						ways = append(ways, state{d, row, s, own || held, held && !own})
+					}
 				}
 			}
 		}

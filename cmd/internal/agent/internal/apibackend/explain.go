@@ -107,6 +107,8 @@ func standingText(dc resolve.Standing) string {
 		return "in maintenance"
 	case dc.Missing:
 		return "not loaded"
+	case dc.Status == catalog.FailoverLost && dc.Presumed:
+		return "presumed current"
 	case dc.Status == catalog.FailoverLost:
 		return "out of reach"
 	}
