@@ -61,6 +61,7 @@ import (
 //   - the condition of a new check that has not failed yet
 //   - a hold needs force to empty a name that a guard keeps, and its end restores the guard's failures
 //   - a zone transfer has NS records even if no server is healthy
+//   - a host that was revoked only for its absence may return
 const Level = 6
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -102,6 +103,9 @@ const LevelRoles = 6
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5
+
+// LevelReturns is the level that records which hosts were revoked only for their absence.
+const LevelReturns = 6
 
 // LevelACLCopies is the level that adds copies of another datacenter's tokens, policies and roles.
 const LevelACLCopies = 5

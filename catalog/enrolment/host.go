@@ -30,6 +30,10 @@ type Host struct {
 	// RevokeAfter is that of its invitation. Ended is when the leader found a marked host revoked, or revoked it.
 	RevokeAfter time.Duration `json:",omitempty"`
 	Ended       time.Time     `json:",omitzero"`
+	// Lapsed means that it was revoked only for its absence, so it may return. An operator's revocation of the name clears it.
+	Lapsed bool `json:",omitempty" level:"6"`
+	// Former is the key that a host had before it lapsed and returned.
+	Former string `json:",omitempty" level:"6"`
 }
 
 const (
@@ -41,6 +45,14 @@ const (
 
 // ShortLived reports whether the leader revokes the host when it stays away.
 func (h *Host) ShortLived() bool { return h.RevokeAfter > 0 }
+
+// ReturnsAs returns a Denied error unless h, which may be nil, has lapsed and next takes its place.
+func (h *Host) ReturnsAs(next *Host) error {
+	if h == nil || !h.Lapsed || h.Role != next.Role || !catalog.EqualFold(h.Node, next.Node) {
+		return catalog.Errorf(catalog.Denied, "%[1]s cannot return by itself: admit it with `muster invite create -node %[1]s`", next.Node)
+	}
+	return nil
+}
 
 // ErrNameOfServer refuses a server's name to a client. The server would be locked out, and keep its vote.
 func ErrNameOfServer(node string) error {

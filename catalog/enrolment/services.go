@@ -1,6 +1,11 @@
 package enrolment
 
-import "muster/catalog/acl"
+import (
+	"slices"
+
+	"muster/catalog"
+	"muster/catalog/acl"
+)
 
 // AnyService alone in [Host.Services] means that the host had no limit.
 const AnyService = "*"
@@ -22,4 +27,20 @@ func ServicesIn(policy acl.Policy) (services []string) {
 		}
 	}
 	return services
+}
+
+// ServicesAfter returns what the invitation lets a host register. None means any service. former is its row before a
+// return, or nil. A return widens nothing, because an operator may have narrowed the host's policy.
+func (i *Invitation) ServicesAfter(former *Host) ([]string, error) {
+	if former == nil || slices.Equal(former.Services, []string{AnyService}) {
+		return i.Services, nil
+	}
+	both := slices.DeleteFunc(slices.Clone(former.Services), func(name string) bool {
+		return len(i.Services) > 0 && !slices.Contains(i.Services, name)
+	})
+	if len(both) == 0 {
+		return nil, catalog.Errorf(catalog.Denied,
+			"the former policy of %[1]s names no service of this invitation: admit it with `muster invite create -node %[1]s`", former.Node)
+	}
+	return both, nil
 }

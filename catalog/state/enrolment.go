@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"muster/catalog"
@@ -77,10 +78,8 @@ func applyChangeEnrolment(t *tx, c *command.ChangeEnrolment) (command.Result, er
 		err = t.setLink(c.SetLink)
 	case c.AdmitDatacenter != nil:
 		err = t.admitDatacenter(c.AdmitDatacenter)
-	case t.hostNamed(c.RevokeHost) == nil:
-		err = catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", c.RevokeHost)
 	default:
-		t.revokeHost(t.hostNamed(c.RevokeHost))
+		err = t.revokeName(c.RevokeHost)
 	}
 	return command.Result{OK: err == nil}, err
 }
@@ -171,13 +170,19 @@ func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) 
 	if err := invitation.Admits(h); err != nil {
 		return err
 	}
+	if h.Former != "" {
+		if err := t.host(h.Former).ReturnsAs(h); err != nil {
+			return err
+		}
+	}
+	releasesName := invitation.Node != "" && h.Former == ""
 	switch holder := t.hostNamed(h.Node); {
 	case t.host(h.Key) != nil:
 		return catalog.Errorf(catalog.Denied, "this key has enrolled before")
 	case holder != nil && holder.Role == enrolment.Server && h.Role != enrolment.Server:
 		return enrolment.ErrNameOfServer(holder.Node)
 	case h.Adopted && holder == nil && t.level >= catalog.LevelHosts:
-	case invitation.Node == "" && (t.reservesName(h.Node) || holder != nil):
+	case !releasesName && (t.reservesName(h.Node) || holder != nil):
 		return catalog.Errorf(catalog.Conflict, "the cluster has a node called %[1]s: choose another name with -node, or release this one with `muster invite create -role %[2]s -node %[1]s`", h.Node, h.Role)
 	}
 	return nil
@@ -187,6 +192,27 @@ func (t *tables) mayEnroll(h *enrolment.Host, invitation *enrolment.Invitation) 
 func (s *Snapshot) MayEnroll(h *enrolment.Host) error {
 	return tablesOf(s).mayEnroll(h, tablesOf(s).invitation(h.Invitation))
 }
+
+// revokeName revokes the holder of a name, and bars the return of all hosts that have lapsed with it.
+func (t *tx) revokeName(node string) error {
+	hosts := t.revocable(node)
+	if len(hosts) == 0 {
+		return catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", node)
+	}
+	for _, h := range hosts {
+		barred := *h
+		barred.Lapsed = false
+		t.revokeHost(&barred)
+	}
+	return nil
+}
+
+func (t *tables) revocable(node string) []*enrolment.Host {
+	return slices.DeleteFunc(collect(t.hostsNamed(node)), func(h *enrolment.Host) bool { return h.Revoked && !h.Lapsed })
+}
+
+// Revocable reports whether a host has a name, or may return with it.
+func (s *Snapshot) Revocable(node string) bool { return len(tablesOf(s).revocable(node)) > 0 }
 
 // revokeHost marks a host as revoked, and deletes its token and policy. The row keeps the policy's service limit.
 func (t *tx) revokeHost(h *enrolment.Host) {

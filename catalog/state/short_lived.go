@@ -1,6 +1,7 @@
 package state
 
 import (
+	"muster/catalog"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
 )
@@ -16,6 +17,8 @@ func (t *tx) endHosts(c *command.EndHosts) {
 		if ended.Ended = c.At; h.Revoked {
 			put(t, &t.hosts, &ended)
 		} else if h.ShortLived() {
+			_, hasToken := t.acl.Token(h.Token) // an operator may have deleted it to lock the host out
+			ended.Lapsed = hasToken && t.level >= catalog.LevelReturns
 			t.revokeHost(&ended)
 		}
 	}

@@ -101,7 +101,7 @@ var unfiltered = map[string][]string{
 	},
 	"is about enrolment, and its route asks for a permission or a secret": {
 		"ACLSource", "ACLSourceChanged", "GlobalACL",
-		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Hosts", "MayEnroll", "MayLink", "CarryEnrolment",
+		"Trust", "TrustChanged", "Invitation", "Invitations", "Host", "HostNamed", "Revocable", "Hosts", "MayEnroll", "MayLink", "CarryEnrolment",
 	},
 	"is for the agent's own registrations, and on no route":                       {"Inherited"},
 	"is for metrics, whose route asks for a permission":                           {"TagConflicts"},

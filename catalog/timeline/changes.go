@@ -51,6 +51,8 @@ func (d *deriver) changes(w *state.Writes) {
 	for _, h := range w.Hosts {
 		detail := "enrolled as " + string(h.Row().Role)
 		switch row := h.Row(); {
+		case h.Old != nil && h.Old.Lapsed && !row.Lapsed:
+			detail = "revoked"
 		case h.Old != nil && h.Old.Revoked: // the leader dates or deletes the row of a short-lived host
 			continue
 		case !row.Ended.IsZero():

@@ -25,6 +25,7 @@ import (
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
 	"muster/cmd/muster/console"
+	"muster/cmd/muster/enroll"
 )
 
 func (s *commandSet) agentCommand() *cli.Command {
@@ -83,7 +84,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
 		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: from.Load,
-		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes,
+		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes, EnrollAgain: enroll.Again(s.Console, from.Paths),
 	}
 	if cfg.DevMode {
 		opts.HostAddrs = nil // a restart would lose its data

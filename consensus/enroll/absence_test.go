@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/enrolment"
 	"muster/catalog/health"
@@ -22,6 +23,7 @@ type fleet struct {
 	hosts   map[string]*host
 	members map[string]gossip.Status
 	watch   *AbsenceWatch
+	saved   []byte
 }
 
 func newFleet(c *cluster) *fleet {
@@ -58,6 +60,17 @@ func (f *fleet) do(steps string) {
 		case "never started":
 			f.apply(&command.Deregister{Node: name})
 			delete(f.members, name)
+		case "is revoked":
+			f.apply(&command.ChangeEnrolment{RevokeHost: name})
+		case "loses its token":
+			h, _ := f.state.Snapshot().HostNamed(name)
+			f.apply(&command.ChangeACL{Change: acl.Change{DeleteToken: h.Token}})
+		case "gets a successor":
+			must(f.enroll(name, f.invite(enrolment.Invitation{Role: enrolment.Client, Node: name, MaxUses: 1, RevokeAfter: time.Minute})))
+		case "is saved":
+			f.saved = f.snapshot()
+		case "is restored":
+			f.restore(f.saved)
 		case "frozen":
 			time.Sleep(must(time.ParseDuration(name)))
 		case "leader":

@@ -45,6 +45,8 @@ type Host struct {
 	ID      string
 	HasData bool
 	Key     crypto.Signer
+	// Former is the key of a host that returns. Set it only after [Lapsed], because older servers ignore it.
+	Former string
 	// CAs are those that the host trusts already, as a member of a cluster. If it is set, the servers must prove that
 	// they hold one of these, instead of the ticket's.
 	CAs  []*x509.Certificate
@@ -61,7 +63,7 @@ func (h Host) Enroll(ctx context.Context, t Ticket) (Grant, error) {
 	if len(h.CAs) > 0 {
 		c.cas = fingerprints(h.CAs)
 	}
-	r, err := c.askLeader(ctx, t.Servers, request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData})
+	r, err := c.askLeader(ctx, t.Servers, request{Secret: t.Secret, Node: h.Node, Role: t.Role, ID: h.ID, HasData: h.HasData, Former: h.Former})
 	if err != nil {
 		return Grant{}, err
 	}

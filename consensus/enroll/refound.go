@@ -54,9 +54,11 @@ func (r *Recovery) Clients() []*enrolment.Host {
 
 // Revoke revokes a host, and removes its node.
 func (r *Recovery) Revoke(node string) error {
-	if h, revoked := r.state.Snapshot().HostNamed(node); h == nil && !revoked {
+	snap := r.state.Snapshot()
+	if LastHolder(snap, node) == nil {
 		return fmt.Errorf("the snapshot has no host called %.80q", node)
-	} else if revoked {
+	}
+	if !snap.Revocable(node) {
 		return nil
 	}
 	return r.apply(&command.ChangeEnrolment{RevokeHost: node}, &command.Deregister{Node: node})
@@ -66,8 +68,11 @@ func (r *Recovery) Revoke(node string) error {
 func (r *Recovery) KeepRevocations(seed io.Reader) error {
 	earlier := state.New()
 	err := earlier.Restore(seed)
-	for _, h := range r.Clients() {
-		if was := earlier.Snapshot().Host(h.Key); err == nil && was != nil && was.Revoked {
+	for _, h := range r.state.Snapshot().Hosts() {
+		if h.Role != enrolment.Client || h.Revoked && !h.Lapsed {
+			continue
+		}
+		if was := earlier.Snapshot().Host(h.Key); err == nil && was != nil && was.Revoked && !was.Lapsed {
 			err = r.Revoke(h.Node)
 		}
 	}

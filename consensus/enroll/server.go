@@ -39,6 +39,7 @@ type request struct {
 	Role       enrolment.Role `json:",omitempty"`
 	ID         string         `json:",omitempty"` // as in [Host]
 	HasData    bool           `json:",omitempty"`
+	Former     string         `json:",omitempty"`
 }
 
 // reply is a server's answer. It has an Error or Certificates. Only an enrolment gets a Token and the Cluster.
@@ -48,6 +49,7 @@ type reply struct {
 	Code    catalog.Code `json:",omitempty"`
 	Leader  string       `json:",omitempty"` // where to ask instead
 	Servers []string     `json:",omitempty"` // where else to ask, if that fails
+	Lapsed  bool         `json:",omitempty"` // a renewal is refused, and the host may return
 	// The other fields are for other datacenters.
 	Description *description     `json:",omitempty"`
 	Links       []enrolment.Link `json:",omitempty"`
@@ -165,7 +167,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 	}
 	r, err := s.answer(ctx, q, conn.ConnectionState().PeerCertificates, source)
 	if err != nil {
-		r = reply{Error: err.Error(), Code: catalog.CodeOf(err)}
+		r = reply{Error: err.Error(), Code: catalog.CodeOf(err), Lapsed: r.Lapsed}
 	}
 	_ = json.NewEncoder(conn).Encode(r) // a host that gets no reply asks again
 	return err
@@ -181,7 +183,11 @@ func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificat
 	case q.Keyring != nil:
 		return s.changeKeys(ctx, *q.Keyring, chain)
 	case q.Renew:
-		r.Certificates, err = s.Node.Issuer().Renew(s.Node.Snapshot(), peer)
+		snap := s.Node.Snapshot()
+		if h := snap.Host(KeyOf(peer)); h != nil {
+			r.Lapsed = h.Lapsed
+		}
+		r.Certificates, err = s.Node.Issuer().Renew(snap, peer)
 		return r, err
 	case !s.Raft.IsLeader():
 		r = reply{Error: errNoLeader, Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Node.ServerAddrs()}
@@ -215,7 +221,10 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 	if err := catalog.ValidNodeName(q.Node); err != nil {
 		return Grant{}, err
 	}
-	host := enrolment.Host{Key: KeyOf(peer), Node: q.Node, Role: q.Role, Invitation: invitation.ID, Enrolled: time.Now().UTC().Truncate(time.Second)}
+	host := enrolment.Host{
+		Key: KeyOf(peer), Former: q.Former, Node: q.Node, Role: q.Role, Invitation: invitation.ID,
+		Enrolled: time.Now().UTC().Truncate(time.Second),
+	}
 	if !repeats(snap.Host(host.Key), &host, invitation) {
 		if err := s.checkInPlace(snap, &host, q, invitation); err != nil {
 			return Grant{}, err
@@ -229,7 +238,11 @@ func (s *Server) enroll(ctx context.Context, q request, peer *x509.Certificate, 
 			return Grant{}, catalog.Errorf(catalog.Conflict, "the server %[1]s runs at %[2]s, and this request comes from %[3]s: first run `muster host revoke %[1]s`, which also takes its vote",
 				holder.Node, at, source)
 		}
-		admission := enrolment.NewAdmission(host, invitation.Services, uuid.NewString)
+		services, err := invitation.ServicesAfter(snap.Host(host.Former))
+		if err != nil {
+			return Grant{}, err
+		}
+		admission := enrolment.NewAdmission(host, services, uuid.NewString)
 		if _, err := s.Raft.Apply(ctx, &command.ChangeEnrolment{Admit: admission}); err != nil {
 			return Grant{}, err
 		}

@@ -59,16 +59,19 @@ spec:
         - name: agent
           image: *image
           args: [agent]
+          env: # with this, an agent that was revoked for its absence enrolls again
+            - {name: MUSTER_INVITATION_FILE, value: /run/secrets/muster/invitation}
           ports:
             - {name: dns-udp, containerPort: 8600, protocol: UDP}
             - {name: dns-tcp, containerPort: 8600, protocol: TCP}
             - {name: gossip-udp, containerPort: 8301, protocol: UDP}
             - {name: gossip-tcp, containerPort: 8301, protocol: TCP}
-          # This tests only that DNS listens. An agent without servers must stay behind the Service, and answer from its copy.
+          # A revoked agent is not ready. One without servers is, and answers from its copy.
           readinessProbe:
-            tcpSocket: {port: 8600}
+            exec: {command: [muster, ready]}
             initialDelaySeconds: 2
             periodSeconds: 2
+            timeoutSeconds: 5
           resources:
             requests: {cpu: 50m, memory: 128Mi}
           securityContext: *restricted

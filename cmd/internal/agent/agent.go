@@ -72,6 +72,9 @@ type Options struct {
 	HostAddrs func() ([]netip.Prefix, error)
 	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
 	FormerAddr netip.Addr
+	// EnrollAgain replaces a client's credentials if it was revoked for its absence, and reports whether it has. It needs
+	// LoadConfig. If it is nil, such an agent stays out.
+	EnrollAgain func(ctx context.Context, servers []string) (bool, error)
 
 	// Network carries all traffic of DNS, HTTP, probes and the cluster. Nil means the host's network.
 	Network sockets.Network
@@ -320,9 +323,9 @@ func (c *closers) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// Moves delivers a configuration when the host has replaced this agent's address, or the agent has found that it is a
-// copy. The caller then closes the agent, and starts another
-// with that configuration and [Options.FormerAddr].
+// Moves delivers a configuration when the host has replaced this agent's address, or the agent has enrolled again or
+// found that it is a copy. The caller then closes the agent, and starts another with
+// that configuration and [Options.FormerAddr].
 func (a *Agent) Moves() <-chan config.Config { return a.moves }
 
 // watchAddress follows the host's addresses until the agent must move, or ctx ends.

@@ -39,6 +39,9 @@ func (a *Agent) Start() error {
 	}
 	if a.host != nil && !a.copied {
 		a.background("refusals", a.watchRefusals)
+		if a.opts.EnrollAgain != nil && !a.config().Server {
+			a.background("return", a.awaitReturn)
+		}
 	}
 	a.background("other datacenters", a.remoteViews.Run)
 	// The listeners start last, when there is data to serve.
@@ -113,6 +116,20 @@ func (a *Agent) watchRefusals(ctx context.Context) {
 	if err := n.LeaveGossip(ctx, a.host.Logger); err != nil { // frees the name for a successor
 		a.host.Logger.Warn("cannot leave gossip", "error", err)
 	}
+}
+
+// awaitReturn restarts this agent with its new credentials, once it has enrolled again.
+func (a *Agent) awaitReturn(ctx context.Context) {
+	attempt := func() (bool, error) { return a.opts.EnrollAgain(ctx, a.node.ServerAddrs()) }
+	if !enroll.AwaitReturn(ctx, a.node, attempt, a.host.Logger) {
+		return
+	}
+	next, err := config.Start(a.opts.LoadConfig, a.config().Origin.Files.Again())
+	if err != nil {
+		a.fail(fmt.Errorf("the configuration after the new enrolment: %w", err))
+		return
+	}
+	a.restart(next)
 }
 
 // awaitOwnNode returns true when this agent may register its node. If it finds that it is a copy, it ends the agent.

@@ -214,6 +214,7 @@ var actions = map[string]map[string]action{
 		"replace-servers":   (*cluster).replaceServers,  // all at once; the old ones end as Value says, and At returns
 		"rotate-key":        (*cluster).rotateKey,       // of gossip, At
 		"replace-ca":        (*cluster).replaceCA,       // At
+		"lapse":             (*cluster).lapse,           // the client At stays away until it is revoked, and returns
 		"revoke-host":       (*cluster).revokeHost,      // the client At, which then enrolls again
 		"refound":           (*cluster).refound,         // all servers are lost, and one starts from a snapshot
 	},

@@ -84,6 +84,11 @@ func (c *cluster) enroll(h *host) {
 	if h.Server {
 		request["Role"] = "server"
 	}
+	c.enrollWith(h, request)
+}
+
+// enrollWith runs enroll with a new invitation.
+func (c *cluster) enrollWith(h *host, request object) {
 	servers := c.named("servers")
 	h.Enrolments++
 	must(os.RemoveAll(h.permissionsFile())) // enroll refuses to be overridden
@@ -176,6 +181,31 @@ func (c *cluster) revokeHost(s plan.Step) bool {
 	})
 	c.loseData(h)
 	c.enroll(h)
+	return c.heal(s)
+}
+
+// lapse makes a client short-lived, and keeps it away until it is revoked. It returns with its data and an invitation that
+// names no node.
+func (c *cluster) lapse(s plan.Step) bool {
+	h := c.homeAgent(s.At)
+	if h == nil || h.Server || !c.Enrolled || !c.audited {
+		return false
+	}
+	c.stopWorkload()
+	c.loseData(h)
+	c.enrollWith(h, object{"Role": "client", "Node": h.Node, "RevokeAfter": 20 * time.Second})
+	c.heal(s)
+	c.stopWorkload()
+	c.leaveAndStop(h)
+	c.await("an absent host is revoked", time.Minute, func() error {
+		all, err := decode[[]api.EnrolledHost](c.named("servers")[0].call("GET", "/v1/operator/enrolment/hosts", ""))
+		if slices.ContainsFunc(all, func(e api.EnrolledHost) bool { return e.Node == h.Node && !e.Revoked }) {
+			return fmt.Errorf("%s is still admitted", h.Label)
+		}
+		return err
+	})
+	h.followDataDir()
+	c.enrollWith(h, object{"Role": "client"})
 	return c.heal(s)
 }
 

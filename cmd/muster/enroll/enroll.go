@@ -100,7 +100,8 @@ func (s *commandSet) enrollCommand() *cli.Command {
 		Name:  "enroll",
 		Usage: "join a secured cluster with an invitation",
 		Description: "It asks for the invitation, or reads it from standard input, -invitation-file or MUSTER_INVITATION.\n" +
-			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing.",
+			"The host gets a certificate that renews itself, the gossip keys and a token. A second run changes nothing,\n" +
+			"unless the host was revoked for its absence: then it enrolls again.",
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "invitation-file", Usage: "read the invitation from `FILE` (or MUSTER_INVITATION_FILE)"},
 			&cli.StringSliceFlag{Name: "server-addr", Usage: "first ask the server at `HOST[:PORT]`, then those of the invitation (repeatable)"},
@@ -111,7 +112,7 @@ func (s *commandSet) enrollCommand() *cli.Command {
 }
 
 // readTicket never takes the invitation from an argument, which other users could see.
-func (s *commandSet) readTicket(c *cli.Context) (enroll.Ticket, error) {
+func (s *commandSet) readTicket(c flags) (enroll.Ticket, error) {
 	text, err := s.Env("MUSTER_INVITATION"), error(nil)
 	in, isFile := s.Stdin.(*os.File)
 	switch file := cmp.Or(c.String("invitation-file"), s.Env("MUSTER_INVITATION_FILE")); {
@@ -172,6 +173,13 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if t.Datacenter != "" {
 		return s.foundInvited(c, h, t)
 	}
+	status, err := s.returnIfLapsed(c.Context, h, t)
+	if err != nil {
+		return err
+	}
+	if status == enroll.Lapsed {
+		return s.finish(c, h, outcome{Changed: true}, "%s was revoked for its absence, and has enrolled again as a %s of %s.")
+	}
 	me := enroll.Host{Node: cmp.Or(c.String("node"), t.Node, h.before.NodeName), Dial: s.dial}
 	server := h.before.Server
 	invitation, done := h.done()
@@ -190,7 +198,8 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if !done && len(me.CAs) == 0 {
 		me.ID, me.HasData = h.nodeID(), h.hasState()
 	}
-	sameCA := slices.ContainsFunc(me.CAs, func(ca *x509.Certificate) bool { return enroll.Fingerprint(ca) == t.CA })
+	sameCluster := status == enroll.Admitted ||
+		slices.ContainsFunc(me.CAs, func(ca *x509.Certificate) bool { return enroll.Fingerprint(ca) == t.CA })
 	switch {
 	case h.copied != "":
 		fmt.Fprintf(h.out, "This machine is a copy of the host %s: %s. It enrolls as a host of its own.\n", h.earlier.NodeName, h.copied)
@@ -200,7 +209,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		return errors.New("this host is a server by its files, and the invitation is for a client")
 	case me.HasData && !server && t.Role == enrolment.Server:
 		return errors.New("this host is a client by its files, and the invitation is for a server")
-	case done && sameCA && t.Node == "":
+	case done && sameCluster && t.Node == "":
 		return s.finish(c, h, outcome{}, "%s is a %s of %s already, and nothing was changed. To enroll it again, use `muster invite create -role %[2]s -node %[1]s`."+h.doubt())
 	case (done || h.hasState()) && me.ID == "" && (t.Node == "" || len(me.CAs) == 0):
 		return fmt.Errorf("%w. To enroll it in the same cluster, use `%s invite create -role %s -node %s`", h.errHasState(), s.Name, t.Role, me.Node)
@@ -230,10 +239,7 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 	if err := h.install(me.Node, t.Role, keyPEM, grant, t.ID()); err != nil {
 		return err
 	}
-	unused, _ := fs.Glob(h.data.FS(), "tls/pending-*.pem") // the pattern is valid
-	for _, name := range unused {
-		_ = h.data.Remove(name) // a leftover does no harm
-	}
+	h.dropPendingKeys()
 	return s.finish(c, h, outcome{Changed: true}, "%s has enrolled as a %s of %s.")
 }
 
@@ -283,4 +289,11 @@ func (h *host) pendingKey(name string) (crypto.Signer, []byte, error) {
 		return nil, nil, err
 	}
 	return key, text, h.data.write(name, text, 0o600)
+}
+
+func (h *host) dropPendingKeys() {
+	unused, _ := fs.Glob(h.data.FS(), "tls/pending-*.pem") // the pattern is valid
+	for _, name := range unused {
+		_ = h.data.Remove(name) // a leftover does no harm
+	}
 }

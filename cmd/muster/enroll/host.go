@@ -115,7 +115,17 @@ func openHost(c *cli.Context) (*host, error) {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return nil, err
 	}
-	dir, err := filepath.Abs(c.String("config-dir"))
+	return openHostIn(c.String("config-dir"), c)
+}
+
+// flags are those of [hostFlags].
+type flags interface {
+	String(name string) string
+	IsSet(name string) bool
+}
+
+func openHostIn(configDir string, c flags) (*host, error) {
+	dir, err := filepath.Abs(configDir)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +145,7 @@ func (h *host) close() {
 }
 
 // load reads the configuration without console.SettingsFile, whose certificates may be gone, and opens the data directory.
-func (h *host) load(c *cli.Context) error {
+func (h *host) load(c flags) error {
 	earlier := &h.earlier
 	if text, err := h.conf.ReadFile(console.SettingsFile); err == nil {
 		strict := json.NewDecoder(bytes.NewReader(text))
@@ -192,7 +202,7 @@ func (h *host) load(c *cli.Context) error {
 
 // compareMachine finds out whether the data directory was copied from another machine. An operator who gives another name
 // to a machine that differs says so too.
-func (h *host) compareMachine(c *cli.Context, dataDir string) {
+func (h *host) compareMachine(c flags, dataDir string) {
 	file, _ := os.ReadFile(filepath.Join(dataDir, enroll.MachineFile)) // most hosts have not enrolled yet
 	enrolled, now := enroll.ParseMachine(file), enroll.ThisMachine()
 	h.sign, h.copied = enrolled.DoubtAbout(now), enrolled.CopiedTo(now)

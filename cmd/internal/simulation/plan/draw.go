@@ -141,6 +141,7 @@ var operations = []choice{
 	{2, func(s Setup) bool { return s.GossipKey }, func(d *drawer) { d.add(Step{Do: "rotate-key", At: d.server()}) }},
 	{3, enrolled, func(d *drawer) { d.add(Step{Do: "replace-ca", At: d.server()}) }},
 	{5, enrolled, func(d *drawer) { d.add(Step{Do: "revoke-host", At: one(d, d.hosts[d.Servers:][:d.Clients]...)}) }},
+	{2, enrolled, func(d *drawer) { d.add(Step{Do: "lapse", At: one(d, d.hosts[d.Servers:][:d.Clients]...)}) }},
 	{3, enrolled, func(d *drawer) { d.add(Step{Do: "refound"}) }},
 }
 

@@ -137,12 +137,12 @@ func (e *Enrolment) Hosts() []api.EnrolledHost {
 // that.
 func (e *Enrolment) RevokeHost(ctx context.Context, node string) (api.EnrolledHost, error) {
 	snap := e.Node.State.Snapshot()
-	host, revoked := snap.HostNamed(node)
+	host := enroll.LastHolder(snap, node)
 	switch {
 	case e.Enforcer == nil:
 		return api.EnrolledHost{}, errNeedsACLs
-	case revoked: // a request that went through the revoked server loses its reply, and the command sends it again
-		return hostOf(enroll.LastHolder(snap, node)), nil
+	case host != nil && !snap.Revocable(node): // a request that went through the revoked server loses its reply, and the command sends it again
+		return hostOf(host), nil
 	case host == nil:
 		return api.EnrolledHost{}, catalog.Errorf(catalog.NotFound, "no enrolled host is called %.80q", node)
 	case catalog.EqualFold(node, e.Node.Config().NodeName):
