@@ -11,15 +11,7 @@ require capsh:libcap2-bin
 
 step 'base images'
 root=$tmp/root
-mkdir -p "$root"/{bin,etc,tmp,proc,sys,dev,packages,usr/local/bin}
-chmod 755 "$root"
-chmod 1777 "$root/tmp"
-cp "$(command -v busybox)" "$root/bin/busybox"
-for applet in $(busybox --list); do [ "$applet" = busybox ] || ln -s busybox "$root/bin/$applet"; done
-printf 'root:x:0:0::/:/bin/sh\n' >"$root/etc/passwd"
-printf 'root:x:0:\nnogroup:x:65533:\n' >"$root/etc/group"
-printf '#!/bin/sh\nfor n; do :; done\necho "$n:x:8600:65533::/:/bin/false" >>/etc/passwd\n' >"$root/bin/adduser" # Debian's busybox has none
-chmod +x "$root/bin/adduser"
+busybox_root "$root"
 tar -C "$root" -c . | podman import -q --change 'ENV PATH=/usr/local/go/bin:/bin' --change 'ENV GOPROXY=off' --change 'ENV GOMODCACHE=/modules' \
   --change 'ENV GOTOOLCHAIN=local' - docker.io/library/golang:1.26-alpine >/dev/null
 # package NAME PROGRAM...: lets a stand-in for apk install this machine's programs, with their libraries.

@@ -41,3 +41,18 @@ default_subnet="10.77.0.0/16"
 default_ulimits=["nofile=20000:20000","nproc=4096:4096"]
 CONF
 export CONTAINERS_CONF=$tmp/containers.conf
+
+# busybox_root DIRECTORY: creates the files of a stand-in for Alpine.
+# shellcheck disable=SC2016 # the shell in the container expands these
+busybox_root() {
+  local root=$1 applet
+  mkdir -p "$root"/{bin,etc,tmp,proc,sys,dev,packages,usr/local/bin}
+  chmod 755 "$root"
+  chmod 1777 "$root/tmp"
+  cp "$(command -v busybox)" "$root/bin/busybox"
+  for applet in $(busybox --list); do [ "$applet" = busybox ] || ln -s busybox "$root/bin/$applet"; done
+  printf 'root:x:0:0::/:/bin/sh\n' >"$root/etc/passwd"
+  printf 'root:x:0:\nnogroup:x:65533:\n' >"$root/etc/group"
+  printf '#!/bin/sh\nfor n; do :; done\necho "$n:x:8600:65533::/:/bin/false" >>/etc/passwd\n' >"$root/bin/adduser" # Debian's busybox has none
+  chmod +x "$root/bin/adduser"
+}
