@@ -179,7 +179,7 @@ var actions = map[string]map[string]action{
 		"loss":       (*cluster).degrade,        // Size percent of all packets
 		"resets":     (*cluster).degrade,        // Size percent of all TCP writes
 		"delay":      (*cluster).degrade,        // all packets by Time
-		"api-server": (*cluster).breakAPIServer, // of Kubernetes; Value is down or busy
+		"api-server": (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
 		"challenge":  (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
 		"wipe":       (*cluster).wipe,           // At loses its data
 		"outlast":    (*cluster).outlast,        // the server At is dead for long, and returns when another has died

@@ -142,7 +142,11 @@ func (c *cluster) breakAPIServer(s plan.Step) bool {
 		return false
 	}
 	status := map[string]int{"down": http.StatusServiceUnavailable, "busy": http.StatusTooManyRequests}[s.Value]
-	k.Intercept(func(*http.Request) int { return status })
+	if s.Value == "no-storage" {
+		k.LoseStorage()
+	} else {
+		k.Intercept(func(*http.Request) int { return status })
+	}
 	k.failing, c.audited = true, false
 	c.world.APIServer(false)
 	return true

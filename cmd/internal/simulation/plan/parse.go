@@ -59,7 +59,7 @@ var statuses = []string{"passing", "warning", "critical"}
 var values = map[string][]string{
 	"backend": statuses, "service": statuses, "node-check": append([]string{""}, statuses...),
 	"disk": {"slow", "hung", "full"}, "bounce": {"stop", "kill"}, "watch": {"", "stream"}, "maintenance": {"", "drain"},
-	"hold": {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy"}, "repair-api-server": {"", "compacted"},
+	"hold": {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy", "no-storage"}, "repair-api-server": {"", "compacted"},
 }
 
 func (p *Plan) parseStep(line string) error {

@@ -21,7 +21,7 @@ func (d *drawer) rollOut() {
 	switch d.IntN(4) {
 	case 0:
 	case 1:
-		d.add(Step{Do: "api-server", Value: one(d, "down", "busy")})
+		d.add(Step{Do: "api-server", Value: one(d, "down", "busy", "no-storage")})
 		repair = []Step{{Do: "repair-api-server", Value: one(d, "", "compacted", "compacted")}}
 	default:
 		at := one(d, d.Copiers()...)
