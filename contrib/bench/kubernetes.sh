@@ -14,7 +14,7 @@ start_muster
 await_api prod
 start_controller
 kube prod create namespace shop >/dev/null
-drive node n1 203.0.113.1
+drive node n1 203.0.113.1 2001:db8::1
 create_token prod 'service_prefix "shop-" { policy = "write" }'
 enroll_pod pod
 echo "kubernetes { cluster = \"prod\", kubeconfig = \"$tmp/admin-prod.yaml\", acl_token_file = \"$tmp/prod.token\", namespaces = { shop = [\"shop-*\"] } }" >pod.d/agent.hcl

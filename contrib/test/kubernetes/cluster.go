@@ -79,9 +79,9 @@ func (c *cluster) write(method, path, template string, args ...any) error {
 	return err
 }
 
-func (c *cluster) createNode(name, address string) error {
+func (c *cluster) createNode(name, v4, v6 string) error {
 	return c.write(http.MethodPost, "/api/v1/nodes", `{"metadata": {"name": %q, "labels": {"topology.kubernetes.io/region": "eu", "topology.kubernetes.io/zone": "eu-a"}},
-		"status": {"addresses": [{"type": "InternalIP", "address": %q}]}}`, name, address)
+		"status": {"addresses": [{"type": "InternalIP", "address": %q}, {"type": "InternalIP", "address": %q}]}}`, name, v4, v6)
 }
 
 // createService creates a Service that selects the pods of the app with its name.

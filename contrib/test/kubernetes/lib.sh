@@ -5,14 +5,14 @@
 . "$repo/contrib/test/lib/hosts.sh"
 
 # prepare [MUSTER-BINARY]: installs the programs, and restarts the script in its own network and mount namespaces.
-# $KUBERNETES_BIN may name a directory that has kube-apiserver, kube-controller-manager, kubectl and etcd.
+# $KUBERNETES_BIN may name a directory that has kube-apiserver, kube-controller-manager, kubectl, etcd and consul.
 prepare() {
   require dig:bind9-dnsutils curl:curl jq:jq ip:iproute2 openssl:openssl
   setup "$@"
   if [ -z "$isolated" ]; then
     if [ -z "${KUBERNETES_BIN:-}" ]; then
       export KUBERNETES_BIN=$tmp/conda/bin
-      micromamba create -q -y -p "$tmp/conda" -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 >&2 || {
+      micromamba create -q -y -p "$tmp/conda" -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 consul >&2 || {
         skip 'Kubernetes, because it cannot be installed'
         exit
       }
@@ -40,11 +40,11 @@ unmount_etcd() { umount -l "$tmp/etcd"; }
 # --- Kubernetes
 
 api=192.0.2.1 # the API server refuses to advertise a loopback address
-declare -A port=([prod]=6443 [stage]=6444)
+declare -A port=([prod]=6443 [stage]=6444 [twin]=6445)
 
-# start_api CLUSTER: starts an API server. The clusters share etcd, and nothing in it.
+# start_api NAME [CLUSTER ETCD-PORT]: starts an API server. The clusters share etcd, and nothing in it.
 start_api() {
-  spawn "api-$1" kube-apiserver --etcd-servers http://127.0.0.1:2379 --etcd-prefix "/$1" --cert-dir "$tmp/certs-$1" \
+  spawn "api-$1" kube-apiserver --etcd-servers "http://127.0.0.1:${3:-2379}" --etcd-prefix "/${2:-$1}" --cert-dir "$tmp/certs-$1" \
     --bind-address $api --advertise-address $api --secure-port "${port[$1]}" --authorization-mode RBAC --token-auth-file tokens.csv \
     --service-account-issuer https://kubernetes.test --service-account-key-file accounts.key --service-account-signing-key-file accounts.key \
     --service-cluster-ip-range 10.96.0.0/16,fd96::/112 --disable-admission-plugins ServiceAccount --profiling=false

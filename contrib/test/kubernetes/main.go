@@ -18,7 +18,7 @@ type command struct {
 }
 
 var commands = map[string]command{
-	"node":    {2, func(c *cluster, a []string) error { return c.createNode(a[0], a[1]) }},                               // NAME ADDRESS
+	"node":    {3, func(c *cluster, a []string) error { return c.createNode(a[0], a[1], a[2]) }},                         // NAME IPV4 IPV6
 	"pod":     {4, func(c *cluster, a []string) error { return c.startPod(a[0], a[1], a[2], strings.Split(a[3], ",")) }}, // APP NAME NODE ADDRESSES
 	"ready":   {1, func(c *cluster, a []string) error { return c.setReady(a[0], true) }},                                 // POD
 	"unready": {1, func(c *cluster, a []string) error { return c.setReady(a[0], false) }},                                // POD

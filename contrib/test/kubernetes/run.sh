@@ -40,7 +40,7 @@ done
 start_pod() { KUBERNETES_SERVICE_HOST=$api KUBERNETES_SERVICE_PORT=${port[prod]} start pod; }
 start_pod
 kube prod apply -f "$repo/contrib/test/kubernetes/shop.yaml" >/dev/null
-drive node n1 203.0.113.1 node n2 203.0.113.2
+drive node n1 203.0.113.1 2001:db8::1 node n2 203.0.113.2 2001:db8::2
 drive pod web web-1 n1 10.1.0.1,fd00::1 pod web web-2 n2 10.1.0.2,fd00::2
 kube prod -n shop patch service shop-balanced --subresource=status -p '{"status": {"loadBalancer": {"ingress": [{"ip": "198.51.100.1"}]}}}'
 soon "10.1.0.1 10.1.0.2 ${ip[vm]}" query vm web.service
@@ -51,6 +51,7 @@ is '8080 8080' srv_ports k8s.web
 is '9090 9090' srv_ports metrics.port.web
 is 198.51.100.1 query vm shop-balanced.service
 is '203.0.113.1 203.0.113.2' query vm shop-nodes.service
+is '' query vm shop-nodes.service AAAA
 is '30080 30080' srv_ports shop-nodes
 
 step 'a Service takes only the names that its namespace and the token may'
@@ -85,6 +86,32 @@ drive unready web-1
 is '' query vm shop-balanced.service
 drive ready web-1 ready web-2
 is 198.51.100.1 query vm shop-balanced.service
+
+step 'an import names the node of consul-k8s, with the command that removes it'
+consul_ip=127.0.1.9
+spawn consul consul agent -dev -node consul -bind $consul_ip -client $consul_ip -hcl 'disable_update_check = true'
+pid[consul]=$!
+await 60 Consul curl -fsS -X PUT $consul_ip:8500/v1/catalog/register -d '{
+  "Node": "k8s-sync", "Address": "127.0.0.1", "NodeMeta": {"external-source": "kubernetes"}, "Service": {"Service": "old", "Address": "10.1.0.9"}}'
+await_match 30 import '*node "k8s-sync" of consul-k8s*deregister*' at server consul import -from $consul_ip:8500
+is 10.1.0.9 query vm old.service
+await_match 30 doctor '*k8s-sync* of consul-k8s*deregister*' at vm doctor -format json
+TOKEN=$management sh -c "$(jq -r '.. | strings' <<<"$got" | grep -o 'curl .*k8s-sync.*')"
+is '' query vm old.service
+
+step 'the sync gives Consul the pods'
+in_consul() { dig @$consul_ip -p 8600 +short "$1.consul" | sort; }
+configure server sync "\"consul\": {\"address\": \"$consul_ip:8500\"}"
+at server reload
+is '10.1.0.1 10.1.0.2' in_consul k8s.web.service
+drive unready web-2
+is 10.1.0.1 in_consul k8s.web.service
+drive ready web-2
+is '10.1.0.1 10.1.0.2' in_consul k8s.web.service
+await_match 30 'the sync is current' '*muster_source_current{source="consul"} 1*' http server 'agent/metrics?format=prometheus'
+configure server sync ''
+at server reload
+crash "${pid[consul]}"
 
 step 'a second agent, with a plugin for its credentials, takes over'
 cat >plugin <<EOF
@@ -133,6 +160,28 @@ kube stage -n shop delete service web
 is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 crash "${pid[stage]}" "${pid[api-stage]}"
 for node in k8s-stage k8s-stage.lease; do http vm catalog/deregister -X PUT -d "{\"Node\": \"$node\"}" -o /dev/null; done
+
+step "the writer's API server loses its etcd, and keeps its watches open"
+spawn gateway etcd gateway start --endpoints 127.0.0.1:2379 --listen-addr 127.0.0.1:2479
+pid[gateway]=$!
+start_api twin prod 2479
+await_api twin
+stop "${pid[pod]}" "${pid[second]}"
+write_kubeconfig twin second "{tokenFile: $account/token}"
+start second
+await_match 60 'the writer uses the second API server' second holder prod
+crash "${pid[gateway]}"
+drive unready web-2
+await_match 60 why "*Outdated:*agent second*API server's storage*" at vm why web
+await_match 30 metric '*muster_kubernetes_age_seconds [1-9]*' http server 'agent/metrics?format=prometheus'
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
+start_pod
+await_match 60 'the agent with another API server takes over' pod holder prod
+is 10.1.0.1 query vm k8s.web.service
+write_kubeconfig prod second "{tokenFile: $account/token}"
+crash "${pid[api-twin]}"
+drive ready web-2
+is '10.1.0.1 10.1.0.2' query vm k8s.web.service
 
 step 'the API server freezes, and restarts'
 before=$(index_of web)
