@@ -33,7 +33,7 @@ const serverAddr = "10.0.0.1:8300"
 
 // cluster is a founded cluster of one server, with a real server port on a virtual network. Use it within synctest.
 type cluster struct {
-	t        *testing.T
+	t        testing.TB
 	network  *memnet.Network
 	addr     string // of the server
 	state    *state.State
@@ -67,7 +67,7 @@ func newKey() (crypto.Signer, []byte) {
 	return must(key, err), text
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t testing.TB) *cluster {
 	network := memnet.New(1)
 	other := network.AddHost(netip.MustParseAddr("10.0.0.2")).Start()
 	c := (&cluster{t: t, network: network, dial: func(ctx context.Context, network, addr string) (net.Conn, error) {

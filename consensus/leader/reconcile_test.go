@@ -25,7 +25,7 @@ import (
 // member builds a member from a description like "s1 server alive", "c1#other failed@2", "x left dc2" or "c1 synced".
 // Its ID derives from its name, unless # gives another. Its address is 10.0.0.N, where N is the number in its name or
 // after @.
-func member(t *testing.T, words string, now time.Time) gossip.Member {
+func member(t testing.TB, words string, now time.Time) gossip.Member {
 	t.Helper()
 	m := gossip.Member{Status: gossip.Alive, Datacenter: "dc1", Build: "1", Since: now.Add(-time.Hour)}
 	address := ""
