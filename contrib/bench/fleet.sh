@@ -19,7 +19,9 @@
 #
 # With -agents 100 as the first flag it starts so many real clients, each with five checked services. It measures their CPU time when idle,
 # through a pause of the servers and at 100 changes of health a second. It then kills servers and clients, and registers 2,100 services
-# at one agent. -parts selects among these. CONSUL names a Consul binary to measure afterwards.
+# at one agent. -parts selects among these. CONSUL names a Consul binary to measure afterwards. -enrolled adds a column for a
+# cluster from `muster init`, with TLS, ACLs and encrypted gossip. A server's figures are the mean of the three. The traffic is
+# all that passes the loopback interface, so other programs must not use it.
 #
 # With -instances N it measures something else: how long a server and a client with N instances take to start, and what it
 # takes to save and restore a snapshot of them.

@@ -65,7 +65,7 @@ func measureAgents(ctx context.Context, o options, all []*subject, out io.Writer
 		s.cluster = fleet.New(fleet.Options{Muster: s.program, Dir: filepath.Join(o.dir, fmt.Sprint(i)), Net: fmt.Sprintf("%s.%d", o.net, i+1), Servers: 3, Clients: o.agents})
 		table.labels = append(table.labels, s.label)
 		c := &crowd{Cluster: s.cluster, options: o, figures: table, column: i}
-		err := c.start(ctx, s.settings, backend.Addr().String())
+		err := c.start(ctx, s, backend.Addr().String())
 		for _, p := range parts {
 			if err == nil && slices.Contains(o.parts, p.name) {
 				err = p.measure(c, ctx)
@@ -83,7 +83,7 @@ func (c *crowd) record(what, wanted, format string, args ...any) {
 }
 
 // start starts the servers, and then all clients.
-func (c *crowd) start(ctx context.Context, settings map[string]any, backend string) error {
+func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
 	for i, a := range c.Clients() {
 		var services []map[string]any
 		for k := range 5 {
@@ -97,7 +97,12 @@ func (c *crowd) start(ctx context.Context, settings map[string]any, backend stri
 	}
 	for _, a := range c.Agents {
 		a.Settings["disable_update_check"] = true // Consul would ask its maker
-		maps.Copy(a.Settings, settings)
+		maps.Copy(a.Settings, s.settings)
+	}
+	if s.enrolled {
+		if err := c.Enroll(ctx); err != nil {
+			return err
+		}
 	}
 	if err := startAll(ctx, c.Servers()); err != nil {
 		return err
@@ -113,11 +118,18 @@ func (c *crowd) start(ctx context.Context, settings map[string]any, backend stri
 		return err
 	}
 	c.record(fmt.Sprintf("%d agents start, until all are healthy", c.agents), "", "%.1f s", time.Since(began).Seconds())
-	return wait.Sleep(ctx, c.settle)
+	if err := wait.Sleep(ctx, c.settle); err != nil {
+		return err
+	}
+	return c.recordTotals("after the start")
 }
 
+// startAll starts the agents that do not run yet.
 func startAll(ctx context.Context, agents []*fleet.Agent) error {
 	for _, a := range agents {
+		if a.Running() {
+			continue
+		}
 		if err := errors.Join(a.Start(), wait.Sleep(ctx, 30*time.Millisecond)); err != nil {
 			return err
 		}
@@ -185,15 +197,6 @@ func cpuTime(agents []*fleet.Agent, work func() error) (used, took time.Duration
 	return used, time.Since(began), errors.Join(failed, err)
 }
 
-// recordClientCPU records the mean share of a core that a client uses while work runs.
-func (c *crowd) recordClientCPU(ctx context.Context, when, wanted string, work func(context.Context) error) error {
-	used, took, err := cpuTime(c.Clients(), func() error { return work(ctx) })
-	if err == nil {
-		c.record("CPU of a client "+when, wanted, "%.2f %%", 100*used.Seconds()/took.Seconds()/float64(c.agents))
-	}
-	return err
-}
-
 // measurePause stops the servers' processes, as a hypervisor does.
 func (c *crowd) measurePause(ctx context.Context) error {
 	const pause, wanted = 8 * time.Second, "<= twice idle"
@@ -203,15 +206,15 @@ func (c *crowd) measurePause(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := c.recordClientCPU(ctx, "when idle", "", func(ctx context.Context) error { return wait.Sleep(ctx, 10*time.Second) }); err != nil {
+	if err := c.recordCost(ctx, "when idle", "", func(ctx context.Context) error { return wait.Sleep(ctx, 10*time.Second) }); err != nil {
 		return err
 	}
-	if err := c.recordClientCPU(ctx, "while the servers pause for 8 s", wanted, func(ctx context.Context) error {
+	if err := c.recordCost(ctx, "while the servers pause for 8 s", wanted, func(ctx context.Context) error {
 		return errors.Join(signal(syscall.SIGSTOP), wait.Sleep(ctx, pause), signal(syscall.SIGCONT))
 	}); err != nil {
 		return err
 	}
-	return c.recordClientCPU(ctx, "in the 8 s after that", wanted, func(ctx context.Context) error {
+	return c.recordCost(ctx, "in the 8 s after that", wanted, func(ctx context.Context) error {
 		return c.recordFewest(ctx, "the servers continue", c.Servers()[0], pause, c.agents)
 	})
 }
@@ -233,7 +236,7 @@ func (c *crowd) measureChanges(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	err = c.recordClientCPU(ctx, "at 100 changes of health a second", "<= 1 %", func(ctx context.Context) error {
+	err = c.recordCost(ctx, "at 100 changes of health a second", "<= 1 %", func(ctx context.Context) error {
 		for i := range total {
 			err := c.Call(ctx, leader, "PUT", "/v1/catalog/register", map[string]any{
 				"Node": fmt.Sprint("x", i%51), "Address": c.net + ".0.2", "Service": map[string]string{"Service": "ext"}, // an odd number, so that each write flips
@@ -245,10 +248,11 @@ func (c *crowd) measureChanges(ctx context.Context) error {
 		}
 		return nil
 	})
-	if err == nil {
-		c.record("  changes a second that the servers took", "100", "%.0f", total/time.Since(began).Seconds())
+	if err != nil {
+		return err
 	}
-	return err
+	c.record("  changes a second that the servers took", "100", "%.0f", total/time.Since(began).Seconds())
+	return c.recordTotals("after the changes")
 }
 
 // measureFailures kills the leader, then all servers, and then a third of the clients.

@@ -39,9 +39,10 @@ type options struct {
 
 	instances int // if not 0, measure a catalog of this size instead
 
-	agents int      // if not 0, measure this many real clients instead
-	parts  []string // of that measurement
-	consul string   // binary to compare it with, if any
+	agents   int      // if not 0, measure this many real clients instead
+	parts    []string // of that measurement
+	enrolled bool     // also measure a cluster from `muster init`
+	consul   string   // binary to compare it with, if any
 }
 
 func main() {
@@ -65,6 +66,7 @@ func parse(args []string) (o options, err error) {
 	f.IntVar(&o.instances, "instances", 0, "measure instead how agents start, save and restore with so many instances")
 	f.IntVar(&o.agents, "agents", 0, "measure instead so many real clients with five checked services each")
 	f.StringVar(&o.consul, "consul", "", "with -agents: a Consul binary to measure afterwards")
+	f.BoolVar(&o.enrolled, "enrolled", false, "with -agents: also measure a cluster with TLS, ACLs and encrypted gossip")
 	selected := f.String("parts", "pause,changes,failures,services", "with -agents: what to measure after the start")
 	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0 skips this part")
 	f.IntVar(&o.members, "members", 0, "agents that do nothing but gossip and join before the clients are measured again; 1,000 take a minute on two cores")
@@ -81,6 +83,9 @@ func parse(args []string) (o options, err error) {
 	if o.agents < 0 || o.agents > maxAgents {
 		return o, fmt.Errorf("-agents must be from 1 to %d", maxAgents)
 	}
+	if o.enrolled && o.agents == 0 {
+		return o, errors.New("-enrolled needs -agents")
+	}
 	o.parts = strings.Split(*selected, ",")
 	for _, name := range o.parts {
 		if !slices.ContainsFunc(parts, func(p part) bool { return p.name == name }) {
@@ -96,6 +101,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		return err
 	}
 	all := []*subject{{label: "this tree", program: o.muster, settings: o.settings}}
+	if o.enrolled {
+		all = append(all, &subject{label: "enrolled", program: o.muster, settings: o.settings, enrolled: true})
+	}
 	if o.released != "" {
 		all = append(all, &subject{label: "released", program: o.released})
 	}

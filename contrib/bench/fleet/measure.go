@@ -16,6 +16,7 @@ import (
 // subject is a binary under test and its cluster.
 type subject struct {
 	label, program string
+	enrolled       bool
 	settings       map[string]any
 	cluster        *fleet.Cluster
 	results        results

@@ -66,11 +66,11 @@ func forgetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
-// field returns a numeric field of /proc/PID/status.
+// field returns the first number after a label, in a file like /proc/PID/status.
 func field(status, name string) (int, error) {
 	for line := range strings.Lines(status) {
 		label, value, _ := strings.Cut(line, ":")
-		if label != name {
+		if strings.TrimSpace(label) != name {
 			continue
 		}
 		value, _, _ = strings.Cut(strings.TrimSpace(value), " ")

@@ -45,6 +45,7 @@ type Cluster struct {
 	servers int
 	spares  int
 	http    *http.Client
+	token   string // set by Enroll
 }
 
 // New returns a cluster whose agents are not started.
@@ -124,6 +125,9 @@ func (c *Cluster) Call(ctx context.Context, a *Agent, method, path string, body 
 	req, err := http.NewRequestWithContext(ctx, method, a.HTTP()+path, bytes.NewReader(data))
 	if err != nil {
 		return err
+	}
+	if c.token != "" {
+		req.Header.Set("X-Consul-Token", c.token)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
