@@ -209,6 +209,19 @@ func (s *Store) CheckIssuer(chain []*x509.Certificate) error {
 	return err
 }
 
+// CheckIssuerOf is CheckIssuer for the peer of a connection. It does not verify the signatures of a chain again that the
+// handshake has verified, because a server checks thousands of connections after each revocation.
+func (s *Store) CheckIssuerOf(peer tls.ConnectionState) error {
+	trusted, now := s.current.Load().cas, time.Now()
+	untimely := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }
+	for _, chain := range peer.VerifiedChains {
+		if root := chain[len(chain)-1]; slices.ContainsFunc(trusted, root.Equal) && !slices.ContainsFunc(chain, untimely) {
+			return nil
+		}
+	}
+	return s.CheckIssuer(peer.PeerCertificates)
+}
+
 // Own returns this agent's certificate and key, or nil. The caller must not modify them.
 func (s *Store) Own() *tls.Certificate { return s.current.Load().own }
 

@@ -110,7 +110,7 @@ func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
 	c.first = c.install(key, keyPEM, Grant{Certificates: c.founding.Certificates, Token: c.founding.Token})
 	c.mux = must(transport.Listen(transport.Config{Addr: c.addr, Network: server, TLS: c.port(c.first), CheckPeer: func(s tls.ConnectionState) error {
 		if len(c.state.Snapshot().Trust().Links) == 0 { // with links, the tests rely on Port alone
-			return cmp.Or(c.first.store.CheckIssuer(s.PeerCertificates), c.checkPeer(s))
+			return cmp.Or(c.first.store.CheckIssuerOf(s), c.checkPeer(s))
 		}
 		return c.checkPeer(s)
 	}}))

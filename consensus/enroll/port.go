@@ -40,7 +40,7 @@ func (p Port) CheckPeer(peer tls.ConnectionState) error {
 		return p.Refusal.Err()
 	}
 	if p.Enrolled {
-		if err := p.CheckIssuer(chain); err != nil {
+		if err := p.CheckIssuerOf(peer); err != nil {
 			return err
 		}
 	}
