@@ -105,7 +105,7 @@ func (w LineageWatch) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := w.LAN.Changed() // before the read, so that no change is missed
 		snap := w.State.Snapshot()
-		others := outnumbered(w.LAN.Members(), w.Datacenter, snap.Ancestry())
+		others := outnumbered(w.LAN.Servers(), w.Datacenter, snap.Ancestry())
 		switch {
 		case others == "":
 			if end != nil {

@@ -15,8 +15,8 @@ import (
 type Pools struct {
 	Node interface {
 		Node
-		// AdmittedMembers is like Members, but revoked hosts have left.
-		AdmittedMembers() ([]gossip.Member, <-chan struct{})
+		// LiveServers returns the servers that are alive and not revoked.
+		LiveServers() []gossip.Member
 		// ServerNamed returns the name of the server with a host:port, or "".
 		ServerNamed(addr string) string
 	}
@@ -36,11 +36,8 @@ func (p *Pools) Settings() Cluster {
 	if p.Certs == nil {
 		c.Step = Open
 	}
-	members, _ := p.Node.AdmittedMembers()
-	for _, m := range members {
-		if m.Server && m.Status == gossip.Alive {
-			c.Join = append(c.Join, netip.AddrPortFrom(m.Addr, m.Port).String())
-		}
+	for _, m := range p.Node.LiveServers() {
+		c.Join = append(c.Join, netip.AddrPortFrom(m.Addr, m.Port).String())
 	}
 	slices.Sort(c.Join)
 	return c
@@ -48,9 +45,8 @@ func (p *Pools) Settings() Cluster {
 
 // LiveServer returns the IP address of the live server with a name, or "".
 func (p *Pools) LiveServer(node string) string {
-	members, _ := p.Node.AdmittedMembers()
-	for _, m := range members {
-		if m.Server && m.Status == gossip.Alive && catalog.EqualFold(m.Name, node) {
+	for _, m := range p.Node.LiveServers() {
+		if catalog.EqualFold(m.Name, node) {
 			return m.RPC.Addr().String()
 		}
 	}

@@ -25,7 +25,7 @@ func FloodJoin(ctx context.Context, lan, wan *gossip.Pool, nodeID string, log *s
 	for ctx.Err() == nil {
 		lanChanged, wanChanged := lan.Changed(), wan.Changed() // before the read, so that no change is missed
 		var retry <-chan time.Time
-		if missing := missingFromWAN(lan.Members(), wan.Members(), nodeID); len(missing) > 0 {
+		if missing := missingFromWAN(lan.Servers(), wan.Members(), nodeID); len(missing) > 0 {
 			_, err := wan.Join(ctx, missing)
 			if err != nil && ctx.Err() == nil && !failing {
 				log.Warn("cannot join this datacenter's servers in the WAN pool, trying again", "tried", missing, "error", err)

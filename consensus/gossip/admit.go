@@ -96,7 +96,7 @@ func (t *memberTable) noteContest(name string) {
 	defer t.mu.Unlock()
 	if e := t.byName[name]; e != nil && t.now().Sub(e.Contested) >= time.Second { // refusals come in bursts
 		e.Contested = t.now()
-		t.markChanged()
+		t.markChanged(e)
 	}
 }
 

@@ -268,5 +268,5 @@ func (t *memberTable) setMismatch(name string, why Mismatch) {
 	if e.Mismatch = why; why != "" {
 		t.log.throttled("mismatch", slog.LevelWarn, "member runs, but gossip with it fails", "member", name, "reason", string(why))
 	}
-	t.markChanged()
+	t.markChanged(e)
 }

@@ -3,9 +3,11 @@ package gossip
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -67,9 +69,15 @@ type memberTable struct {
 	mu       sync.Mutex
 	byName   map[string]*entry
 	nameByID map[string]string // the member that was last seen with each ID
-	changed  notify.Notifier
-	version  uint64   // counts changes
-	peers    []*entry // see livePeers; nil after a change
+
+	// markChanged keeps the remaining fields up to date.
+	changed notify.Notifier
+	wakeAt  time.Time // of the last wake-up for a client, or of the one that is due
+	version uint64    // counts changes
+	servers subset
+	live    subset   // see alivePeers
+	older   subset   // the live ones below level 4
+	peers   []*entry // see livePeers; nil after a change of live
 }
 
 // retention is how long failed and departed members stay in the table.
@@ -102,7 +110,7 @@ type entry struct {
 func newMemberTable(self string, keep retention, report *asyncLog, m *metrics.GossipPool) *memberTable {
 	return &memberTable{
 		self: self, retention: keep, log: report, metrics: m, now: time.Now,
-		byName: map[string]*entry{}, nameByID: map[string]string{},
+		byName: map[string]*entry{}, nameByID: map[string]string{}, servers: subset{}, live: subset{}, older: subset{},
 	}
 }
 
@@ -143,7 +151,7 @@ func (t *memberTable) updateStatus(e *entry, since time.Time) {
 		e.tries, e.nextTry, e.Mismatch = 0, time.Time{}, ""
 		t.logTransition(e, was)
 	}
-	t.markChanged()
+	t.markChanged(e)
 }
 
 func (t *memberTable) logTransition(e *entry, was Status) {
@@ -166,27 +174,24 @@ func (t *memberTable) logTransition(e *entry, was Status) {
 	}
 }
 
-func (t *memberTable) markChanged() {
-	t.version++
-	t.peers = nil
-	t.changed.Notify()
-}
-
 // list returns the members sorted by name, with or without the pruned ones.
 func (t *memberTable) list(pruned bool) []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list := make([]Member, 0, len(t.byName))
-	for _, e := range t.byName {
+	return sortedMembers(t.byName, pruned)
+}
+
+// sortedMembers sorts pointers, because a Member is large. The table's mu must be held.
+func sortedMembers(byName map[string]*entry, pruned bool) []Member {
+	entries := slices.SortedFunc(maps.Values(byName), func(x, y *entry) int { return strings.Compare(x.Name, y.Name) })
+	list := make([]Member, 0, len(entries))
+	for _, e := range entries {
 		if pruned || !e.hidden() {
 			list = append(list, e.Member)
 		}
 	}
-	slices.SortFunc(list, compareNames)
 	return list
 }
-
-func compareNames(x, y Member) int { return cmp.Compare(x.Name, y.Name) }
 
 // count returns the number of visible members per status.
 func (t *memberTable) count() map[string]int {
@@ -201,9 +206,6 @@ func (t *memberTable) count() map[string]int {
 	return counts
 }
 
-// changes returns a channel that is closed at the next change.
-func (t *memberTable) changes() <-chan struct{} { return t.changed.Changed() }
-
 // alivePeers returns the other members that are alive and were seen since this agent started.
 func (t *memberTable) alivePeers() []Member {
 	t.mu.Lock()
@@ -215,15 +217,10 @@ func (t *memberTable) alivePeers() []Member {
 	return list
 }
 
-// livePeers returns the entries of alivePeers, in any order. It scans the table only after a change. mu must be held.
+// livePeers returns the entries of alivePeers, in any order. mu must be held.
 func (t *memberTable) livePeers() []*entry {
 	if t.peers == nil {
-		t.peers = []*entry{}
-		for _, e := range t.byName {
-			if e.alive && !e.Remembered && e.Name != t.self {
-				t.peers = append(t.peers, e)
-			}
-		}
+		t.peers = slices.Collect(maps.Values(t.live))
 	}
 	return t.peers
 }
@@ -232,7 +229,7 @@ func (t *memberTable) livePeers() []*entry {
 func (t *memberTable) countPeers() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.livePeers())
+	return len(t.live)
 }
 
 // find returns a member and its run, even if it is hidden.
@@ -349,7 +346,7 @@ func (t *memberTable) forget(e *entry) {
 	if !e.hidden() {
 		t.log.log(slog.LevelInfo, "member forgotten", "member", e.Name, "id", e.ID, "status", string(e.Status))
 	}
-	t.markChanged()
+	t.markChanged(e)
 }
 
 // forgetID removes an entry from nameByID, unless its ID has another name by now.

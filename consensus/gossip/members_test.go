@@ -146,6 +146,9 @@ func TestSample(t *testing.T) {
 		name := fmt.Sprint("n", i)
 		b.byName[name] = &entry{Member: Member{Name: name}, alive: true}
 	}
+	for _, e := range b.byName {
+		b.markChanged(e)
+	}
 	const draws = 10_000
 	times := map[string]int{}
 	for range draws {

@@ -36,7 +36,14 @@ func (g *pinger) reportIf(reached bool, id uint64) {
 // hasOlderPeer reports whether a live member other than the named one is below level 4, and so knows no failure
 // messages.
 func (t *memberTable) hasOlderPeer(except string) bool {
-	return len(t.sample(1, func(m *Member) bool { return !m.Announces && m.Name != except })) > 0
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name := range t.older {
+		if name != except {
+			return true
+		}
+	}
+	return false
 }
 
 // leaveFor makes memberlist consider a member dead. It accepts a death only from the member itself, so this agent leaves

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -220,14 +219,7 @@ func (p *Pool) MembersAndPruned() []Member { return p.members.list(true) }
 func (p *Pool) Servers() []Member {
 	p.members.mu.Lock()
 	defer p.members.mu.Unlock()
-	var list []Member
-	for _, e := range p.members.byName {
-		if e.Server && !e.hidden() {
-			list = append(list, e.Member)
-		}
-	}
-	slices.SortFunc(list, compareNames)
-	return list
+	return sortedMembers(p.members.servers, false)
 }
 
 // Absent returns the members that are not Alive, in any order, and the number of those that are. It leaves out pruned
@@ -259,7 +251,8 @@ func (p *Pool) MemberByID(id string) (Member, bool) { return p.members.findByID(
 // answer.
 func (p *Pool) Met() (met, waiting bool) { return p.members.met() }
 
-// Changed returns a channel that is closed at the next change of Members.
+// Changed returns a channel that is closed after the next change of Members. In a large pool, changes of clients that
+// follow each other closely share one wake-up, which comes up to 0.1 s late for each 1,000 members.
 func (p *Pool) Changed() <-chan struct{} { return p.members.changes() }
 
 // Silence returns the time since the last packet from any member.

@@ -78,8 +78,8 @@ func (p *Pool) restore(f membersFile) {
 		e.setMeta(k.Addr, m)
 		e.Status, e.Since = e.status(), k.Since
 		p.members.byName[k.Name] = e
+		p.members.markChanged(e)
 	}
-	p.members.markChanged()
 }
 
 // save writes members.json.

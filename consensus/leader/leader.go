@@ -197,6 +197,10 @@ const (
 	applyTimeout    = 5 * time.Second // for the changes of one pass
 )
 
+// passGap is the least time between two passes: 2 ms for each full 100 members. A pass reads all members, so one for each
+// change would take a whole core while many hosts change.
+func passGap(members int) time.Duration { return time.Duration(members/100) * 2 * time.Millisecond }
+
 // reconcileLoop reconciles immediately, whenever the members, the verdicts, the nodes or the servers' service change, and at
 // intervals.
 func (d *Leader) reconcileLoop(ctx context.Context) {
@@ -229,6 +233,9 @@ func (d *Leader) reconcileLoop(ctx context.Context) {
 				return
 			}
 		}
+		if wait.Sleep(ctx, passGap(len(members))) != nil {
+			return
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -255,7 +262,7 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 	}
 	rand.Read(s.lineage[:]) // never fails
 	missing := map[string]bool{}
-	present := map[string]bool{}
+	present := make(map[string]bool, len(members))
 	for _, m := range members {
 		// Without enrolment, the leader takes ID and address from gossip.
 		if snap.Trust() == nil || describes(snap.Node(m.Name), &m) {
@@ -268,7 +275,7 @@ func (d *Leader) observe(members []gossip.Member, snap *state.Snapshot, now time
 			missing[catalog.Fold(n.Name)] = true
 		}
 	}
-	known := Holders(members)
+	known := s.holders()
 	for _, r := range s.servers {
 		m := known[catalog.Fold(r.ID)]
 		if k, _ := d.health.get(r.ID); d.Dead(r.ID, m) {

@@ -28,6 +28,7 @@ func (c monitored) Leases(ctx context.Context, server liveness.Member, known uin
 
 func (c monitored) Members() (out []liveness.Member, changed <-chan struct{}) {
 	members, changed := c.cfg.Cluster.AdmittedMembers()
+	out = make([]liveness.Member, 0, len(members))
 	for _, m := range members {
 		if m.Status == gossip.Left { // one that is leaving may die first, or be dead already after a force-leave
 			continue

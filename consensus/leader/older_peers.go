@@ -44,13 +44,13 @@ func (s *clusterState) tooOld(m *gossip.Member) bool { return m.Server && m.Leve
 
 // planOlderRelease removes what a member has left in the catalog when it went back to an older release. It returns the
 // member as the catalog should show it.
-func (s *clusterState) planOlderRelease(d *plan, m gossip.Member) *gossip.Member {
+func (s *clusterState) planOlderRelease(d *plan, m gossip.Member) gossip.Member {
 	tooOld := s.tooOld(&m)
 	if tooOld {
 		m.Server = false
 	}
 	if m.Level >= s.catalog.Level() || m.Status != gossip.Alive || !describes(s.catalog.Node(m.Name), &m) {
-		return &m
+		return m
 	}
 	if tooOld && s.catalog.Instance(m.Name, catalog.ServersService) != nil {
 		d.commands = append(d.commands, &command.Deregister{Node: m.Name, ServiceID: catalog.ServersService})
@@ -58,7 +58,7 @@ func (s *clusterState) planOlderRelease(d *plan, m gossip.Member) *gossip.Member
 	if level := max(m.Level, catalog.LevelDigests); level < levels.Newest[catalog.ServiceDefinition]() {
 		s.planUnknownFields(d, m.Name, level)
 	}
-	return &m
+	return m
 }
 
 // planUnknownFields takes the fields above a level from a node's instances. Its agent cannot see them, so it would never

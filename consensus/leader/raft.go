@@ -45,10 +45,12 @@ func (s *clusterState) planRaft(d *plan) {
 
 // raftMembers returns the members of this datacenter that are servers, by folded ID.
 func (s *clusterState) raftMembers() map[string]*gossip.Member {
-	byID := Holders(s.members)
-	maps.DeleteFunc(byID, func(_ string, m *gossip.Member) bool {
-		return !m.Server || !catalog.EqualFold(m.Datacenter, s.datacenter)
-	})
+	byID := map[string]*gossip.Member{}
+	for id, m := range s.holders() {
+		if m.Server && catalog.EqualFold(m.Datacenter, s.datacenter) {
+			byID[id] = m
+		}
+	}
 	return byID
 }
 

@@ -44,6 +44,16 @@ type clusterState struct {
 	// leaving holds the servers that are about to leave, by folded node ID. They are not registered again, and stay in
 	// raft as non-voters.
 	leaving map[string]bool
+
+	byID map[string]*gossip.Member // see holders
+}
+
+// holders returns the [Holders] of the members. Callers share the map.
+func (s *clusterState) holders() map[string]*gossip.Member {
+	if s.byID == nil {
+		s.byID = Holders(s.members)
+	}
+	return s.byID
 }
 
 // plan lists the changes to make, in this order.
@@ -86,19 +96,20 @@ func (s *clusterState) decide() plan {
 	if level := s.commonLevel(); level > s.catalog.Level() {
 		d.commands = append(d.commands, &command.SetLevel{Level: level, Lineage: lineage})
 	}
-	members := map[string]*gossip.Member{} // by folded name
+	members := make(map[string]*gossip.Member, len(s.members)) // by folded name
 	for i := range s.members {
 		if m := &s.members[i]; catalog.EqualFold(m.Datacenter, s.datacenter) {
 			members[catalog.Fold(m.Name)] = m
 		}
 	}
-	now := Holders(s.members)
+	now := s.holders()
 	for _, m := range s.members {
 		is := now[catalog.Fold(m.ID)]
 		switch {
 		case members[catalog.Fold(m.Name)] == nil, m.Status == gossip.Alive && s.leaving[catalog.Fold(m.ID)]:
 		case is.Name == m.Name || is.Status != gossip.Alive:
-			s.planRows(&d, s.planOlderRelease(&d, m))
+			shown := s.planOlderRelease(&d, m)
+			s.planRows(&d, &shown)
 		case m.Status == gossip.Failed:
 			d.expel = append(d.expel, m.Name) // the old name of a renamed agent, which will not come back
 		}
@@ -261,8 +272,11 @@ func (s *clusterState) planUnknownNodes(d *plan, members map[string]*gossip.Memb
 	// Servers that were founded from a snapshot know nothing of the clients until one has joined and told them the others.
 	metClients := slices.ContainsFunc(s.members, func(m gossip.Member) bool { return !m.Server && s.now.Sub(m.Since) >= clientsTellOthers })
 	for _, n := range nodes {
+		if members[catalog.Fold(n.Name)] != nil {
+			continue
+		}
 		health := s.catalog.Check(n.Name, catalog.SerfHealth)
-		if members[catalog.Fold(n.Name)] != nil || health == nil {
+		if health == nil {
 			continue
 		}
 		host, _ := s.catalog.HostNamed(n.Name)
@@ -290,7 +304,7 @@ func taggedAddresses(a netip.Addr) map[string]string {
 // Holders returns the current member for each node ID, by folded ID. A renamed agent stays listed under its old names
 // for days. The live member wins, and otherwise the one that started last.
 func Holders(members []gossip.Member) map[string]*gossip.Member {
-	by := map[string]*gossip.Member{}
+	by := make(map[string]*gossip.Member, len(members))
 	for i := range members {
 		m, id := &members[i], catalog.Fold(members[i].ID)
 		if old := by[id]; old == nil || succeeds(m, old) {

@@ -127,8 +127,6 @@ func (m *Monitor) PausedFor() time.Duration {
 func (p Pause) holds(now time.Time) bool { return !p.Began.IsZero() && now.Before(p.Until) }
 
 const (
-	// passGap is the least time between two passes, so that one covers many examinations.
-	passGap = 20 * time.Millisecond
 	// busyInterval is the time between two passes while a member has no lease.
 	busyInterval = 50 * time.Millisecond
 	// firstReportTime is how long examinations wait for the servers' first reports.
@@ -143,6 +141,12 @@ const (
 	coolDown = 5 * time.Second
 )
 
+// passGap is the least time between two passes, or between two lists from one server, so that each covers many changes.
+// It grows with the members that they read. It stays far below leaseTime, because a server's reports are its lease.
+func passGap(members int) time.Duration {
+	return min(max(20*time.Millisecond, time.Duration(members)*10*time.Microsecond), leaseTime/4)
+}
+
 // Run decides until ctx ends, and then forgets all evidence. It may be called again.
 func (m *Monitor) Run(ctx context.Context) {
 	var work sync.WaitGroup
@@ -154,7 +158,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.setMembers(ctx, &work, members, examsFrom)
 	for {
 		next := m.pass(ctx, &work, time.Now())
-		if wait.Sleep(ctx, passGap) != nil {
+		if wait.Sleep(ctx, passGap(len(members))) != nil {
 			return
 		}
 		select {
@@ -253,7 +257,7 @@ func (m *Monitor) askForLeases(ctx context.Context, n *node, server Member) {
 		m.mu.Unlock()
 		if isNews {
 			m.wake()
-			_ = wait.Sleep(ctx, passGap)
+			_ = wait.Sleep(ctx, passGap(len(report.Holders)))
 		}
 	}
 }

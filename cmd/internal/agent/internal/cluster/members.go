@@ -35,6 +35,15 @@ func (n *Node) AdmittedMembers() ([]gossip.Member, <-chan struct{}) {
 	return members, changed
 }
 
+// LiveServers returns the servers among AdmittedMembers that are alive. It does not read the clients.
+func (n *Node) LiveServers() []gossip.Member {
+	snap := n.State.Snapshot()
+	return slices.DeleteFunc(n.LAN.Servers(), func(m gossip.Member) bool {
+		_, revoked := snap.HostNamed(m.Name)
+		return revoked || m.Remembered || !isAlive(m)
+	})
+}
+
 // ServerAddrs returns the RPC addresses of the local servers that gossip considers alive. If none is alive, it returns
 // the failed ones: this agent may be the one that was cut off, and gossip is slow to recover from a partition. Servers
 // with another lineage are left out.
@@ -130,8 +139,8 @@ func (n *Node) Datacenters() []string {
 			}
 		}
 	case !n.Config().Server:
-		for _, m := range n.LAN.Members() {
-			if m.Server && m.Status != gossip.Left {
+		for _, m := range n.LAN.Servers() {
+			if m.Status != gossip.Left {
 				for _, name := range strings.Fields(m.Tags[tagDatacenters]) {
 					add(name)
 				}

@@ -29,12 +29,11 @@ func (n *Node) RequireTagRules() error {
 
 func (n *Node) serversBelow(level int) []string {
 	var out []string
-	for _, m := range n.LAN.Members() {
-		if m.Server && m.Status != gossip.Left && m.Level < level {
+	for _, m := range n.LAN.Servers() {
+		if m.Status != gossip.Left && m.Level < level {
 			out = append(out, m.Name)
 		}
 	}
-	slices.Sort(out)
 	return out
 }
 
