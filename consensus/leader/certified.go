@@ -48,7 +48,7 @@ func (s *clusterState) planUncertified(d *plan, m *gossip.Member, node *catalog.
 		d.evict = append(d.evict, m.Name)
 	}
 	d.wait = d.wait || s.verdicts[m.Name].Leased
-	if s.catalog.Check(m.Name, catalog.SerfHealth) == nil || s.records(node, health.Dead) {
+	if recorded := s.catalog.Check(m.Name, catalog.SerfHealth); recorded == nil || s.records(recorded, health.Dead) {
 		return
 	}
 	d.wait = true

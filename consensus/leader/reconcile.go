@@ -131,7 +131,7 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 	case verdict.State == liveness.Failed && ours && s.catalog.Trust() != nil && !describes(node, m): // the agent has registered a new address
 		s.planUncertified(d, m, node)
 	case verdict.State == liveness.Failed:
-		if ours && !s.records(node, health.Dead) {
+		if ours && !s.records(recorded, health.Dead) {
 			d.commands = append(d.commands, failure(node))
 		}
 	case !ours && m.Status != gossip.Alive: // wait for gossip's current record of it
@@ -143,7 +143,7 @@ func (s *clusterState) planRows(d *plan, m *gossip.Member) {
 		}
 		was := health.NodeCondition(recorded)
 		is := s.conditionOf(m, verdict, was, otherID)
-		if !otherID && s.registered(m, node, is) {
+		if !otherID && s.records(recorded, is) && s.registered(m, node) {
 			return
 		}
 		var own *catalog.Node
@@ -181,12 +181,9 @@ func (s *clusterState) freeName(node *catalog.Node) command.Command {
 	return &command.Deregister{Node: node.Name}
 }
 
-// registered reports whether a live member's rows are up to date.
-func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, is catalog.Condition) bool {
+// registered reports whether a live member's node is up to date, and its instance if it is a server.
+func (s *clusterState) registered(m *gossip.Member, node *catalog.Node) bool {
 	if node == nil || node.ID == "" || node.Address != m.Addr.String() {
-		return false
-	}
-	if !s.records(node, is) {
 		return false
 	}
 	have := s.catalog.Instance(m.Name, catalog.ServersService)
@@ -200,23 +197,24 @@ func (s *clusterState) registered(m *gossip.Member, node *catalog.Node, is catal
 
 // records reports whether a node's check serfHealth is that of a condition. Rows from before catalog.LevelHealth lack the
 // typed one, and are written again.
-func (s *clusterState) records(node *catalog.Node, is catalog.Condition) bool {
-	c := s.catalog.Check(node.Name, catalog.SerfHealth)
-	return c != nil && c.SameAs(health.NodeCheck(node.Name, is)) && (c.Condition == is || s.catalog.Level() < catalog.LevelHealth)
+func (s *clusterState) records(c *catalog.Check, is catalog.Condition) bool {
+	return c != nil && c.SameAs(health.NodeCheck(c.Node, is)) && (c.Condition == is || s.catalog.Level() < catalog.LevelHealth)
 }
 
 // awaitsSync reports whether a member that had failed is alive again, but has not yet updated its service rows. A
 // member whose check still passes is left alone: it was back before anyone noticed, and its own report is as fast as
 // the leader's.
 func (s *clusterState) awaitsSync(m *gossip.Member, v liveness.Verdict) bool {
+	// The tags of a member that gossip considers dead are from before its absence.
+	if m.Status == gossip.Alive && m.Tags[TagSynced] == "1" && (v.Leased || s.mayHaveServer(m)) {
+		return false
+	}
 	name := m.Name
 	if n := s.catalog.NodeByID(m.ID); n != nil {
 		name = n.Name // the agent may have been renamed before its rows were
 	}
 	health := s.catalog.Check(name, catalog.SerfHealth)
-	// The tags of a member that gossip considers dead are from before its absence.
-	synced := m.Status == gossip.Alive && m.Tags[TagSynced] == "1" && (v.Leased || s.mayHaveServer(m))
-	if synced || health == nil || health.Status != catalog.Critical {
+	if health == nil || health.Status != catalog.Critical {
 		return false
 	}
 	for _, i := range s.catalog.InstancesOn(name) {
