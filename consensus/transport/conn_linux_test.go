@@ -3,11 +3,14 @@
 package transport
 
 import (
+	"errors"
 	"net"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/catalog/pkg/testwait"
 )
 
 func TestLimitSilence(t *testing.T) {
@@ -34,5 +37,33 @@ func TestLimitSilence(t *testing.T) {
 	}
 	if set != 700 {
 		t.Errorf("the limit is %d ms", set)
+	}
+}
+
+func TestNoHandshakeWithAPeerThatHasGivenUp(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	m := &Mux{cfg: Config{FirstByteTimeout: testwait.Timeout}}
+	for proto, want := range map[byte]error{ProtoTLS: errSilent, ProtoEnroll: errSilent, ProtoRPC: nil} {
+		peer, err := net.Dial("tcp", ln.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := peer.Write([]byte{proto, 'h', 'i'}); err != nil || peerHasClosed(c) {
+			t.Fatalf("a peer that waits counts as gone, or cannot write: %v", err)
+		}
+		peer.Close()
+		testwait.Until(t, "the peer's close", func() bool { return peerHasClosed(c) })
+		if _, err := m.admit(newConn(c, m)); !errors.Is(err, want) {
+			t.Errorf("protocol %d: got %v, want %v", proto, err, want)
+		}
 	}
 }

@@ -205,8 +205,8 @@ func (m *Mux) logRefusal(msg string, args ...any) {
 	}
 }
 
-// errSilent reports a peer that connected and closed without sending anything, as a port check does.
-var errSilent = errors.New("it closed the connection without sending anything")
+// errSilent reports a peer that closed before it got a reply, as a port check does.
+var errSilent = errors.New("it closed the connection before a reply")
 
 // admit performs the TLS handshake if the peer asks for one, reads the protocol byte, and checks that the peer may use
 // that protocol. It runs in the connection's own goroutine.
@@ -219,6 +219,9 @@ func (m *Mux) admit(c *conn) (proto byte, err error) {
 	}
 	policy := m.cfg.TLS
 	switch {
+	case (proto == ProtoTLS || proto == ProtoEnroll) && peerHasClosed(c.raw):
+		// Attempts pile up while a server stalls. Their handshakes would keep it from the peers that still wait.
+		return 0, errSilent
 	case proto == ProtoEnroll:
 		return proto, nil
 	case proto != ProtoTLS && policy != nil && policy.VerifyIncoming():
