@@ -111,10 +111,7 @@ func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
 		return err
 	}
 	began := time.Now()
-	if err := startAll(ctx, c.Clients()); err != nil {
-		return err
-	}
-	if err := c.awaitHealthy(ctx, c.Servers()[0], c.agents); err != nil {
+	if err := c.startClients(ctx); err != nil {
 		return err
 	}
 	c.record(fmt.Sprintf("%d agents start, until all are healthy", c.agents), "", "%.1f s", time.Since(began).Seconds())
@@ -122,6 +119,29 @@ func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
 		return err
 	}
 	return c.recordTotals("after the start")
+}
+
+// clientNiceness stands for the servers' own machines. Among equals, a server would get a hundredth of this one.
+const clientNiceness = 10
+
+// startClients starts each wave when the one before is healthy.
+func (c *crowd) startClients(ctx context.Context) error {
+	started := 0
+	for wave := range slices.Chunk(c.Clients(), c.wave) {
+		if err := startAll(ctx, wave); err != nil {
+			return err
+		}
+		for _, a := range wave {
+			if err := syscall.Setpriority(syscall.PRIO_PGRP, a.PID(), clientNiceness); err != nil {
+				return fmt.Errorf("lower the priority of %s: %w", a.Name, err)
+			}
+		}
+		started += len(wave)
+		if err := c.awaitHealthy(ctx, c.Servers()[0], started); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startAll starts the agents that do not run yet.

@@ -41,6 +41,7 @@ type options struct {
 
 	agents   int      // if not 0, measure this many real clients instead
 	parts    []string // of that measurement
+	wave     int      // clients that start together
 	enrolled bool     // also measure a cluster from `muster init`
 	consul   string   // binary to compare it with, if any
 }
@@ -67,6 +68,7 @@ func parse(args []string) (o options, err error) {
 	f.IntVar(&o.agents, "agents", 0, "measure instead so many real clients with five checked services each")
 	f.StringVar(&o.consul, "consul", "", "with -agents: a Consul binary to measure afterwards")
 	f.BoolVar(&o.enrolled, "enrolled", false, "with -agents: also measure a cluster with TLS, ACLs and encrypted gossip")
+	f.IntVar(&o.wave, "wave", 20, "with -agents: how many clients start together; all at once can overload two cores")
 	selected := f.String("parts", "pause,changes,failures,services", "with -agents: what to measure after the start")
 	f.IntVar(&o.followers, "followers", 1000, "clients that do nothing but follow the servers, for the last part; 0 skips this part")
 	f.IntVar(&o.members, "members", 0, "agents that do nothing but gossip and join before the clients are measured again; 1,000 take a minute on two cores")
@@ -85,6 +87,9 @@ func parse(args []string) (o options, err error) {
 	}
 	if o.enrolled && o.agents == 0 {
 		return o, errors.New("-enrolled needs -agents")
+	}
+	if o.wave < 1 {
+		return o, errors.New("-wave must be at least 1")
 	}
 	o.parts = strings.Split(*selected, ",")
 	for _, name := range o.parts {
