@@ -25,14 +25,24 @@ func (r *Replica) Apply(ctx context.Context, c command.Command) (command.Result,
 	if err := command.RequireLevel(c, r.state.Snapshot().Level()); err != nil && r.IsLeader() {
 		return command.Result{}, err
 	}
-	start := time.Now()
+	start, before := time.Now(), r.state.Applied()
 	response, err := r.commit(ctx, data)
 	if err != nil {
 		r.cfg.Metrics.ApplyFailed()
 		return command.Result{}, err
 	}
+	if r.state.Changes().Needed(r.state.Applied()) > before {
+		r.AnnounceCommit() // followers and their clients answer DNS from this change
+	}
 	r.cfg.Metrics.Committed(time.Since(start), keyWrites(c))
 	return response.result, response.err
+}
+
+// AnnounceCommit tells the followers the commit index now, because somebody waits for one of them. It does not block.
+func (r *Replica) AnnounceCommit() {
+	if r.hasFollowers() {
+		r.transport.Hurry()
+	}
 }
 
 // keyWrites counts the parts of a command that set or delete keys.

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -333,5 +335,36 @@ func TestConsistencyHeaders(t *testing.T) {
 	}
 	if r := f.do("GET", "/v1/catalog/nodes?cached&consistent", ""); r.status != http.StatusBadRequest || r.body != "cached and consistent cannot be combined" {
 		t.Errorf("%d %s", r.status, r.body)
+	}
+}
+
+// The leader fails while a read blocks, so the status shows whether the read asks it again.
+func TestWokenReadAsksTheLeaderOnlyInDoubt(t *testing.T) {
+	current := catalog.Freshness{KnownLeader: true}
+	for _, c := range []struct {
+		name, params, written string
+		local                 catalog.Freshness
+		want                  int
+	}{
+		{"a change", "", "a", current, 200},
+		{"a consistent read", "&consistent", "a", current, 500},
+		{"a timeout", "", "other", current, 500},
+		{"a state that lags", "", "a", catalog.Freshness{KnownLeader: true, LastContact: time.Second}, 500},
+		{"no leader", "", "a", catalog.Freshness{}, 500},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t, withoutNetwork)
+			f.put("/v1/kv/a", "old")
+			f.consensus.stale.Store(&c.local)
+			out := f.begin(t.Context(), "/v1/kv/a?index=1&wait=1s"+c.params)
+			synctest.Wait()
+			f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
+			if _, err := f.state.Apply(2, &command.SetKey{Key: []byte(c.written)}); err != nil {
+				t.Fatal(err)
+			}
+			if r := <-out; r.status != c.want {
+				t.Errorf("%s: %d %s, want %d", c.name, r.status, r.body, c.want)
+			}
+		})
 	}
 }

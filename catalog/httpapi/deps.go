@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -100,7 +101,7 @@ func (d *Deps) datacenters(cfg Config) Datacenters {
 	return d.Datacenters
 }
 
-func newDispatcher(cfg Config, d Deps, closing <-chan struct{}) *endpoint.Dispatcher {
+func newDispatcher(cfg Config, d Deps, closing context.Context) *endpoint.Dispatcher {
 	if d.Admission == nil {
 		d.Admission = admission.New(func() int { return 0 }, d.Logger)
 	}

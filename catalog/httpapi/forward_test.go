@@ -373,3 +373,20 @@ func TestStaleReadWithoutState(t *testing.T) {
 		}
 	}
 }
+
+func TestShortCallGetsNoLargeValue(t *testing.T) {
+	f := newFixture(t, withoutNetwork)
+	f.put("/v1/kv/a/b", strings.Repeat("x", 32<<10))
+	f.put("/v1/kv/a//b", strings.Repeat("x", 32<<10+1))
+	for path, want := range map[string]int{"a/b": 200, "a//b": 303, "a//b?raw": 303, "missing": 404} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/kv/"+path, nil)
+		r.Header.Set("X-Muster-Short", "1")
+		f.ForwardedHandler().ServeHTTP(w, r)
+		if w.Code != want {
+			t.Errorf("%s: %d, want %d", path, w.Code, want)
+		}
+	}
+	if r := f.do("GET", "/v1/kv/a//b", "", "X-Muster-Short", "1"); r.status != 200 {
+		t.Errorf("a program that sends the header gets %d", r.status)
+	}
+}

@@ -42,7 +42,8 @@ const (
 // fakeConsensus applies commands at once, one index each.
 type fakeConsensus struct {
 	state *state.State
-	empty atomic.Bool // nothing is loaded, so stale reads fail
+	empty atomic.Bool                       // nothing is loaded, so stale reads fail
+	stale atomic.Pointer[catalog.Freshness] // of stale reads; nil: an old state without a leader
 
 	mu       sync.Mutex
 	index    uint64
@@ -68,6 +69,9 @@ func (f *fakeConsensus) Read(_ context.Context, mode catalog.Consistency) (catal
 	f.reads = append(f.reads, mode)
 	if mode == catalog.Stale && f.empty.Load() {
 		return catalog.Freshness{}, catalog.Errorf(catalog.Unavailable, "still being loaded")
+	}
+	if fresh := f.stale.Load(); mode == catalog.Stale && fresh != nil {
+		return *fresh, nil
 	}
 	if mode == catalog.Stale {
 		return catalog.Freshness{LastContact: 1500 * time.Millisecond}, nil

@@ -93,7 +93,7 @@ type Server struct {
 	http       *http.Server
 	csrf       *http.CrossOriginProtection
 
-	closing  chan struct{} // closed when blocking queries and streams must end
+	endWaits context.CancelFunc // ends blocking queries and streams
 	stopOnce sync.Once
 	stopErr  error
 	serving  sync.WaitGroup // running Serve calls
@@ -108,15 +108,16 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if cfg.MaxConnsPerClient == 0 {
 		cfg.MaxConnsPerClient = DefaultMaxConnsPerClient
 	}
+	closing, endWaits := context.WithCancel(context.Background())
 	s := &Server{
 		cfg: cfg, metrics: deps.Metrics, log: deps.Logger,
-		access:  access{blocked: cfg.BlockedPaths, writers: cfg.WritesFrom},
-		csrf:    http.NewCrossOriginProtection(),
-		closing: make(chan struct{}),
+		access:   access{blocked: cfg.BlockedPaths, writers: cfg.WritesFrom},
+		csrf:     http.NewCrossOriginProtection(),
+		endWaits: endWaits,
 	}
 	s.AllowHosts(cfg.AllowedHosts)
-	s.dispatcher = newDispatcher(cfg, deps, s.closing)
-	s.routes = routes(cfg, deps, s.closing)
+	s.dispatcher = newDispatcher(cfg, deps, closing)
+	s.routes = routes(cfg, deps, closing.Done())
 	s.router = endpoint.NewRouter(s.routes)
 	for _, rt := range s.routes {
 		s.metrics.Route(rt.Template)
@@ -188,7 +189,7 @@ func (s *Server) serveOn(ln net.Listener, serve func() error) {
 // finish. Close returns when all connections have ended. It may be called more than once, and without Start.
 func (s *Server) Close() error {
 	s.stopOnce.Do(func() {
-		close(s.closing)
+		s.endWaits()
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
 		err := s.http.Shutdown(ctx)

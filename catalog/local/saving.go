@@ -36,6 +36,9 @@ func (ed Editor) change(f func(*edit) error) error {
 	if s.disk == nil {
 		return nil
 	}
+	if ed.by != nil {
+		s.SyncNow() // a caller waits for both the servers and the disk
+	}
 	// The edit is saved alone, because a full disk can still delete files.
 	if err := s.disk.save(e); err != nil {
 		maps.Copy(s.unsaved.services, e.dirty.services)

@@ -12,7 +12,10 @@ import (
 
 // nudgeDelay is how long a nudge waits for one of raft's own messages to carry the commit index. A busy leader
 // therefore sends almost no nudges.
-const nudgeDelay = time.Millisecond
+const nudgeDelay = 2 * time.Millisecond
+
+// quietTime is the time without commits after which a nudge does not wait, because no such message is likely.
+const quietTime = 10 * time.Millisecond
 
 // pipeline wraps raft's replication pipeline to one follower.
 //
@@ -28,6 +31,7 @@ type pipeline struct {
 	transport *Transport
 	responses chan raft.AppendFuture
 	committed chan struct{}
+	awaited   chan struct{} // see [Transport.Hurry]
 	done      chan struct{}
 	once      sync.Once
 	err       error
@@ -43,7 +47,7 @@ func newPipeline(inner raft.AppendPipeline, to raft.ServerID, t *Transport, next
 	p := &pipeline{
 		AppendPipeline: inner, to: to, transport: t, next: next,
 		responses: make(chan raft.AppendFuture), committed: make(chan struct{}, 1), done: make(chan struct{}),
-		sending: make(chan struct{}, 1),
+		awaited: make(chan struct{}, 1), sending: make(chan struct{}, 1),
 	}
 	t.work.Go(p.relay)
 	t.work.Go(p.nudgeLoop)
@@ -109,16 +113,19 @@ func (p *pipeline) relay() {
 }
 
 func (p *pipeline) nudgeLoop() {
-	delay := time.NewTimer(0)
+	delay := time.NewTimer(nudgeDelay)
 	defer delay.Stop()
+	var lastCommit time.Time
 	for {
 		select {
 		case <-p.committed:
-		case <-p.done:
-			return
-		}
-		delay.Reset(nudgeDelay)
-		select {
+			if time.Since(lastCommit) >= quietTime {
+				p.nudge()
+			}
+			lastCommit = time.Now()
+			delay.Reset(nudgeDelay) // while commits follow each other, their entries carry the index
+		case <-p.awaited:
+			p.nudge()
 		case <-delay.C:
 			p.nudge()
 		case <-p.done:

@@ -114,6 +114,8 @@ func TestNudge(t *testing.T) {
 		}
 		tr.NotifyCommit(logstore.Position{Index: 6, Term: 2})
 		quiet("the follower knows")
+		tr.NotifyCommit(logstore.Position{Index: 6, Term: 2}) // ends the quiet time
+		synctest.Wait()
 		tr.NotifyCommit(logstore.Position{Index: 7, Term: 2})
 		send(7, nil)
 		quiet("raft was quicker")
@@ -124,6 +126,35 @@ func TestNudge(t *testing.T) {
 		}
 		tr.NotifyCommit(logstore.Position{Index: 8, Term: 2})
 		tr.work.Wait()
+	})
+}
+
+func TestNudgeWaitsOnlyAtABusyLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inner, p, tr := newFakePipeline()
+		defer p.Close()
+		for i, tc := range []struct {
+			name        string
+			pause, want time.Duration
+			hurry       bool
+		}{
+			{name: "after a quiet time", pause: quietTime},
+			{name: "soon after another commit", pause: 2 * nudgeDelay, want: nudgeDelay},
+			{name: "the same, but a writer waits", pause: 2 * nudgeDelay, hurry: true},
+		} {
+			time.Sleep(tc.pause)
+			index := tr.cfg.Replica.LastIndex() + uint64(i) + 1
+			go p.AppendEntries(&raft.AppendEntriesRequest{Term: 2, LeaderCommitIndex: index - 1, Entries: entries(2, index)}, nil)
+			<-inner.sent
+			began := time.Now()
+			tr.NotifyCommit(logstore.Position{Index: index, Term: 2})
+			if tc.hurry {
+				tr.Hurry()
+			}
+			if req := <-inner.sent; req.LeaderCommitIndex != index || time.Since(began) != tc.want {
+				t.Errorf("%s: commit %d after %v, want %d after %v", tc.name, req.LeaderCommitIndex, time.Since(began), index, tc.want)
+			}
+		}
 	})
 }
 

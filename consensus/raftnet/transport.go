@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"muster/catalog/pkg/notify"
 	"muster/consensus/logstore"
 )
 
@@ -229,10 +230,19 @@ func (t *Transport) NotifyCommit(at logstore.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p := range t.pipelines {
-		select {
-		case p.committed <- struct{}{}:
-		default:
-		}
+		notify.Signal(p.committed)
+	}
+}
+
+// Hurry sends the last commit without the usual delay, unless later entries are under way. It does not block.
+func (t *Transport) Hurry() {
+	if t.cfg.Replica.LastIndex() > t.lastCommit.Load().Index {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for p := range t.pipelines {
+		notify.Signal(p.awaited)
 	}
 }
 

@@ -207,6 +207,9 @@ var routes = map[string]endpoint{
 	pathIndex: {method: http.MethodGet, callers: everyone, answer: (*Server).index},
 	pathPeers: {method: http.MethodGet, callers: everyone, answer: (*Server).peers},
 
+	// Each request on this connection passes this table.
+	pathCalls: {method: http.MethodGet, callers: everyone, stream: (*Server).shortCalls},
+
 	// Servers need these to form a cluster, before any token exists.
 	pathPromise: {method: http.MethodGet, callers: servers, answer: (*Server).promise},
 	pathStatus:  {method: http.MethodGet, callers: servers, answer: (*Server).status},

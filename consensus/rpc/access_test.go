@@ -22,6 +22,7 @@ import (
 	"muster/catalog/pkg/testwait"
 	"muster/catalog/state"
 	"muster/consensus/certs"
+	"muster/consensus/rpc/internal/calls"
 	"muster/consensus/transport"
 )
 
@@ -51,6 +52,7 @@ type port struct {
 	*node
 	t       *testing.T
 	client  *http.Client
+	calls   *callPool
 	token   string
 	applied atomic.Int64
 	commits atomic.Bool // also apply them
@@ -104,7 +106,11 @@ func openPortAt(t *testing.T, c credential, level int) *port {
 	p.client = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "", mux.Addr().String())
 	}}}
-	t.Cleanup(func() { dialer.Close(); server.Close(); mux.Close() })
+	conns := newConnPool(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "", mux.Addr().String())
+	})
+	p.calls = newCallPool(conns)
+	t.Cleanup(func() { conns.close(); p.calls.close(); dialer.Close(); server.Close(); mux.Close() })
 	return p
 }
 
@@ -212,6 +218,8 @@ func (p *port) call(method, target string, body []byte) reply {
 		return refuse(catalog.Errorf(catalog.Denied, "%w", responseError(resp)))
 	case resp.StatusCode == http.StatusConflict && target == pathGlobalACL: // admitted, but there are no tokens
 		return reply{}
+	case resp.StatusCode == http.StatusUpgradeRequired && target == pathCalls:
+		return reply{}
 	case resp.StatusCode != http.StatusOK:
 		text, _ := io.ReadAll(resp.Body)
 		p.t.Fatalf("%s: %s %s", target, resp.Status, text)
@@ -228,6 +236,22 @@ func (p *port) call(method, target string, body []byte) reply {
 func (p *port) send(c command.Command) reply {
 	p.t.Helper()
 	return p.call(http.MethodPost, pathApply, []byte(encoded(p.t, c)))
+}
+
+// sendShort is send as a short call.
+func (p *port) sendShort(c command.Command) reply {
+	p.t.Helper()
+	resp, _, err := p.calls.do(testwait.Context(p.t), "server", calls.Request{
+		Method: http.MethodPost, Target: pathApply, Header: http.Header{tokenHeader: {p.token}}, Body: []byte(encoded(p.t, c)),
+	})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	r, err := parseReply(resp.Body)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return r
 }
 
 // columns are the credentials of the matrix. In a row, a letter admits the credential with that letter, and a dot refuses it.
@@ -262,6 +286,7 @@ var columns = []struct {
 var routeMatrix = []struct{ admits, target string }{
 	{"0usnxaom LCNMDSH rwfF", "/rpc/index?mode=default"},
 	{"0usnxaom LCNMDSH rwfF", "/rpc/peers"},
+	{"0usnxaom LCNMDSH rwfF", "/rpc/calls"},
 	{"0usnxaom .....SH rwf.", "/rpc/promise?founder=x"},
 	{"0usnxaom .....SH rwf.", "/rpc/standing"},
 	{"0usnxaom .....SH rwf.", "/rpc/leases"},
@@ -365,6 +390,7 @@ func TestMatrix(t *testing.T) {
 					if admitted := check(row.admits, eff, p.send(c)); admitted != (p.applied.Load() > before) {
 						t.Errorf("%s: reached raft: %v", eff, !admitted)
 					}
+					check(row.admits, eff+" as a short call", p.sendShort(c))
 				}
 			}
 		})

@@ -6,6 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog"
@@ -26,7 +29,7 @@ type write struct {
 
 // Apply commits a command, locally if this server leads, and otherwise at the leader. It waits through elections and
 // retries when that is safe, until ctx ends, or for 10 s if ctx has no deadline. It then waits up to a second for the
-// local state to show the write.
+// local state to show the write. A client does not wait for keys and sessions, which it does not hold.
 //
 // An error that is not the command's own is Busy, Full or Unavailable. The last wraps command.ErrNothingWritten or
 // command.ErrOutcomeUnknown.
@@ -94,7 +97,7 @@ func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *wri
 	if err := w.encode(); err != nil {
 		return command.Result{}, effectFinal, err
 	}
-	r, sent, err := f.callLeader(ctx, addr, query{path: pathApply, body: w.encoded, relay: relay})
+	r, sent, err := f.callLeader(ctx, addr, query{path: pathApply, body: w.encoded, relay: relay, short: hasShortResult(w.command)})
 	switch {
 	case err != nil && sent:
 		return command.Result{}, effectUnknown, err
@@ -103,15 +106,25 @@ func (f *Forwarder) forward(ctx context.Context, addr string, relay bool, w *wri
 	case r.Effect == effectNotLeader:
 		return command.Result{}, effectNone, fmt.Errorf("%s is not the leader", addr)
 	}
-	f.observeIndex(r.Index)
+	raise(&f.seenIndex, r.Index)
 	res, err := r.result()
 	if r.Effect == effectFinal && err == nil && len(res.Batch) != w.parts {
 		return command.Result{}, effectFinal, fmt.Errorf("%s answered a batch of %d commands with %d outcomes", addr, w.parts, len(res.Batch))
 	}
 	if r.Effect == effectFinal {
-		f.local.catchUp(ctx, r.Index) // also for a key: the server that feeds this agent then has it, and answers stale reads
+		raise(&f.local.shown, r.Index)
+		f.local.catchUp(ctx, f.neededIndex(r))
 	}
 	return res, r.Effect, err
+}
+
+// hasShortResult reports whether the result of a command has no values of keys.
+func hasShortResult(c command.Command) bool {
+	readsKeys := func(op command.TxnOp) bool { return op.KV != nil && strings.HasPrefix(op.KV.Verb, "get") }
+	return !slices.ContainsFunc(command.Parts(c), func(part command.Command) bool {
+		txn, is := part.(*command.Txn)
+		return is && slices.ContainsFunc(txn.Ops, readsKeys)
+	})
 }
 
 // makeIdempotent wraps the command in a Once. It must be called before the first attempt.
@@ -138,10 +151,10 @@ func (f *Forwarder) origin() uint64 {
 	return max(f.cfg.State().Applied(), f.seenIndex.Load())
 }
 
-// observeIndex records an index that the log has reached.
-func (f *Forwarder) observeIndex(index uint64) {
-	for known := f.seenIndex.Load(); index > known; known = f.seenIndex.Load() {
-		if f.seenIndex.CompareAndSwap(known, index) {
+// raise sets highest to index, unless it is higher.
+func raise(highest *atomic.Uint64, index uint64) {
+	for known := highest.Load(); index > known; known = highest.Load() {
+		if highest.CompareAndSwap(known, index) {
 			return
 		}
 	}

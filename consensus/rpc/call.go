@@ -17,6 +17,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/consensus/rpc/internal/calls"
 )
 
 // query is a request to a server.
@@ -25,6 +26,25 @@ type query struct {
 	params url.Values
 	body   []byte // makes the request a POST
 	relay  bool   // a follower forwards it to the leader, instead of naming the leader
+	short  bool   // the reply is short, so the request may be a short call
+}
+
+// method returns the HTTP method.
+func (q query) method() string {
+	if q.body != nil {
+		return http.MethodPost
+	}
+	return http.MethodGet
+}
+
+// url returns the path and the parameters as a URL.
+func (q query) url() url.URL {
+	params := url.Values{}
+	maps.Copy(params, q.params)
+	if q.relay {
+		params.Set(relayParam, "1")
+	}
+	return url.URL{Path: q.path, RawQuery: params.Encode()}
 }
 
 // callLeader sends a query to addr. If that server names another as the leader, it sends the query there. If this agent
@@ -77,7 +97,7 @@ func (f *Forwarder) untilDeposed(ctx context.Context, addr string) (context.Cont
 	ctx, cancel := context.WithCancelCause(ctx)
 	known, changed := f.leader()
 	ended := make(chan struct{})
-	go func() {
+	watch := time.AfterFunc(watchLeaderAfter, func() {
 		defer close(ended)
 		for now := known; ; now, changed = f.leader() {
 			if now != "" && now != known && now != addr {
@@ -86,6 +106,7 @@ func (f *Forwarder) untilDeposed(ctx context.Context, addr string) (context.Cont
 			}
 			select {
 			case <-changed:
+			case <-time.After(leaderRecheck):
 			case <-f.ctx.Done():
 				cancel(errClosed)
 				return
@@ -93,12 +114,48 @@ func (f *Forwarder) untilDeposed(ctx context.Context, addr string) (context.Cont
 				return
 			}
 		}
-	}()
-	return ctx, func() { cancel(nil); cancelTimeout(); <-ended }
+	})
+	return ctx, func() {
+		cancel(nil)
+		cancelTimeout()
+		if !watch.Stop() {
+			<-ended
+		}
+	}
 }
+
+const (
+	// watchLeaderAfter spares most attempts a goroutine, because they end sooner.
+	watchLeaderAfter = 50 * time.Millisecond
+	// leaderRecheck is for clients, which get no signal when their feed names another leader.
+	leaderRecheck = 200 * time.Millisecond
+)
 
 // call makes one request. sent is false if there was no connection to send it on.
 func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, sent bool, _ error) {
+	if !q.short || len(q.body) > calls.MaxRequestBytes {
+		return f.callByHTTP(ctx, addr, q)
+	}
+	u := q.url()
+	req := calls.Request{Method: q.method(), Target: u.RequestURI(), Header: http.Header{}, Body: q.body}
+	f.setHeaders(ctx, "", req.Header)
+	resp, sent, err := f.calls.do(ctx, addr, req)
+	switch {
+	case errors.Is(err, calls.ErrDeclined):
+		return f.callByHTTP(ctx, addr, q)
+	case err != nil:
+		return reply{}, sent, fmt.Errorf("ask %s: %w", addr, err)
+	case resp.Status != http.StatusOK:
+		return reply{}, true, fmt.Errorf("ask %s: status %d: %.512s", addr, resp.Status, resp.Body)
+	}
+	r, err := parseReply(resp.Body)
+	if err != nil {
+		return reply{}, true, fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return r, true, nil
+}
+
+func (f *Forwarder) callByHTTP(ctx context.Context, addr string, q query) (_ reply, sent bool, _ error) {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	req, err := f.newRequest(ctx, "", addr, q)
@@ -123,36 +180,35 @@ func (f *Forwarder) call(ctx context.Context, addr string, q query) (_ reply, se
 	return r, true, nil
 }
 
-// newRequest builds a request with the context's token, or else the agent's own.
 func (f *Forwarder) newRequest(ctx context.Context, dc, addr string, q query) (*http.Request, error) {
-	method, body := http.MethodGet, io.Reader(nil)
-	if q.body != nil {
-		method, body = http.MethodPost, bytes.NewReader(q.body)
-	}
-	params := url.Values{}
-	maps.Copy(params, q.params)
-	if q.relay {
-		params.Set(relayParam, "1")
-	}
-	u := url.URL{Scheme: "http", Host: addr, Path: q.path, RawQuery: params.Encode()}
-	req, err := http.NewRequestWithContext(ctx, method, u.String(), body)
+	u := q.url()
+	u.Scheme, u.Host = "http", addr
+	req, err := http.NewRequestWithContext(ctx, q.method(), u.String(), bytes.NewReader(q.body))
 	if err != nil {
 		return nil, fmt.Errorf("ask %s: %w", addr, err)
 	}
+	f.setHeaders(ctx, dc, req.Header)
+	return req, nil
+}
+
+// setHeaders passes on the deadline, author and token of a context. Without a token it uses the agent's own.
+func (f *Forwarder) setHeaders(ctx context.Context, dc string, h http.Header) {
 	if deadline, ok := ctx.Deadline(); ok {
-		setWait(req.Header, deadline)
+		setWait(h, deadline)
+	}
+	if f.cfg.Member == nil {
+		h.Set(clientHeader, "1")
 	}
 	secret, known := acl.SecretIn(ctx)
 	if !known && f.cfg.Secret != nil {
 		secret = f.cfg.Secret(dc)
 	}
 	if secret != "" {
-		req.Header.Set(tokenHeader, secret)
+		h.Set(tokenHeader, secret)
 	}
 	if by := command.AuthorIn(ctx); by != nil {
-		req.Header.Set(command.AuthorHeader, string(by.Encode()))
+		h.Set(command.AuthorHeader, string(by.Encode()))
 	}
-	return req, nil
 }
 
 // responseError returns the status and body of a failed response as an error.

@@ -193,7 +193,7 @@ func (f *Forwarder) sendUpdate(ctx context.Context, m Message, q query) ([]byte,
 			case err == nil && (r.Effect == effectUnknown || r.Effect == effectTooLate):
 				return nil, effectUnknown.err(r.Text)
 			case err == nil && r.Effect == effectFinal:
-				f.observeIndex(r.Index)
+				raise(&f.seenIndex, r.Index)
 				f.local.catchUp(ctx, r.Index) // so that the client can read its write here
 				return r.Message, r.outcome.err()
 			case err == nil:

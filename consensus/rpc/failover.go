@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +23,12 @@ const maxBufferedBytes = 256 << 10
 
 // failover is a RoundTripper that tries a list of servers in order.
 type failover struct {
-	f       *Forwarder
-	dc      string
-	servers func() []string
-	hold    time.Duration // how long to keep trying once no server is reachable
+	f        *Forwarder
+	dc       string
+	servers  func() []string
+	hold     time.Duration     // how long to keep trying once no server is reachable
+	first    func() string     // optional; returns a server to try before the others
+	answered func(http.Header) // optional; gets the header of each response
 }
 
 // Bounds of the pause between two rounds. It grows because thousands of requests may wait. A change of leader ends it
@@ -45,6 +48,9 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 		_, changed := c.f.leader()
 		resp, again, err := c.round(ctx, req, body)
 		if err == nil {
+			if c.answered != nil {
+				c.answered(resp.Header)
+			}
 			resp.Body = &cancelOnClose{resp.Body, cancel}
 			return resp, nil
 		}
@@ -59,11 +65,23 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
+// order returns the servers in the order in which to try them.
+func (c *failover) order() []string {
+	servers := c.f.balancer.order(c.servers())
+	if c.first == nil {
+		return servers
+	}
+	if i := slices.Index(servers, c.first()); i > 0 {
+		return slices.Concat(servers[i:i+1], servers[:i], servers[i+1:])
+	}
+	return servers
+}
+
 // round tries each server once. With an error, again reports whether the round may be repeated.
 func (c *failover) round(ctx context.Context, req *http.Request, body *reusableBody) (_ *http.Response, again bool, err error) {
 	policy := retryPolicyOf(req)
 	err = errNoServer
-	for n, addr := range c.f.balancer.order(c.servers()) {
+	for n, addr := range c.order() {
 		if n > 0 {
 			c.f.cfg.Metrics.Retried("http")
 		}

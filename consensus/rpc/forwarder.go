@@ -73,6 +73,7 @@ type ForwarderConfig struct {
 type Forwarder struct {
 	cfg           ForwarderConfig
 	conns         *connPool
+	calls         *callPool
 	feeds         *feedClient
 	local         *stateWaiter
 	balancer      *balancer
@@ -85,6 +86,7 @@ type Forwarder struct {
 	seenIndex   atomic.Uint64          // the highest log index seen in a reply to a write
 	relayServer atomic.Pointer[string] // the server that last relayed to the leader, or nil
 	messages    chan struct{}          // semaphore for DNS messages in flight
+	buffers     bufferPool
 	closeOnce   sync.Once
 }
 
@@ -101,6 +103,7 @@ func NewForwarder(cfg ForwarderConfig) *Forwarder {
 		leaderBreaker: newBreaker(), remoteBreaker: newBreaker(), messages: make(chan struct{}, maxMessages),
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.calls = newCallPool(f.conns)
 	f.feeds = &feedClient{f: f, followed: map[string]*feed{}}
 	f.local = &stateWaiter{current: cfg.State, pull: f.feeds.pull, closed: f.ctx.Done()}
 	f.indexes = map[catalog.Consistency]*indexBatcher{
@@ -117,6 +120,7 @@ func (f *Forwarder) Close() error {
 	f.closeOnce.Do(func() {
 		f.cancel()
 		f.conns.close()
+		f.calls.close()
 		for _, x := range f.indexes {
 			x.close()
 		}
@@ -252,6 +256,8 @@ type Member interface {
 	Read(ctx context.Context, mode catalog.Consistency) (catalog.Freshness, error)
 	// ReadIndex returns the index that a state must reach to serve the mode. This member must lead.
 	ReadIndex(ctx context.Context, mode catalog.Consistency) (uint64, error)
+	// AnnounceCommit makes the other servers apply what is committed without delay, if this member leads.
+	AnnounceCommit()
 	// LeaderWatch returns the leader's host:port, or "", and a channel that is closed at the next change.
 	LeaderWatch() (addr string, changed <-chan struct{})
 	// IsLeader reports whether this member leads and serves reads.

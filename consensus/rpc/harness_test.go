@@ -49,8 +49,9 @@ type node struct {
 	ready  atomic.Bool
 	lags   atomic.Bool // it does not apply what others write
 
-	faults  atomic.Pointer[faults]
-	indexed atomic.Int64 // ReadIndex calls
+	faults    atomic.Pointer[faults]
+	indexed   atomic.Int64 // ReadIndex calls
+	announced atomic.Int64 // AnnounceCommit calls
 }
 
 // faults are hooks in a member. Each may be nil.
@@ -161,6 +162,8 @@ func (c *cluster) written() []command.Command {
 }
 
 func (n *node) Diverged() error { return n.diverged }
+
+func (n *node) AnnounceCommit() { n.announced.Add(1) }
 
 func (n *node) Paused() error { return n.paused }
 

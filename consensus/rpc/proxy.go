@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/catalog"
@@ -45,8 +46,10 @@ func (f *Forwarder) ProxyTo(dc string, servers func() []string) http.Handler {
 }
 
 func (f *Forwarder) proxy(servers func() []string, hold time.Duration) http.Handler {
-	return f.newProxy(&failover{f: f, servers: servers, hold: hold}, "no server is in reach")
+	return f.newProxy(&failover{f: f, servers: servers, hold: hold}, noServer)
 }
+
+const noServer = "no server is in reach"
 
 // newProxy returns a reverse proxy. unreachable is the error text when no server can be reached.
 func (f *Forwarder) newProxy(by http.RoundTripper, lost string) http.Handler {
@@ -58,9 +61,10 @@ func (f *Forwarder) newProxy(by http.RoundTripper, lost string) http.Handler {
 				r.Out.Header.Del(name)
 			}
 		},
-		Transport: by,
+		Transport:  by,
+		BufferPool: &f.buffers,
 		ModifyResponse: func(resp *http.Response) error {
-			f.cfg.Metrics.Proxied(strconv.Itoa(resp.StatusCode/100) + "xx")
+			f.countProxied(resp.StatusCode)
 			if resp.StatusCode == http.StatusServiceUnavailable { // older servers send this during an upgrade
 				resp.StatusCode = catalog.Unavailable.HTTPStatus()
 			}
@@ -71,11 +75,27 @@ func (f *Forwarder) newProxy(by http.RoundTripper, lost string) http.Handler {
 	}
 }
 
+func (f *Forwarder) countProxied(status int) { f.cfg.Metrics.Proxied(strconv.Itoa(status/100) + "xx") }
+
+// bufferPool implements httputil.BufferPool. Without one, each response allocates a buffer.
+type bufferPool struct{ pool sync.Pool }
+
+type copyBuffer [32 << 10]byte
+
+func (p *bufferPool) Get() []byte {
+	if b, ok := p.pool.Get().(*copyBuffer); ok {
+		return b[:]
+	}
+	return new(copyBuffer)[:]
+}
+
+func (p *bufferPool) Put(b []byte) { p.pool.Put((*copyBuffer)(b)) }
+
 // strippedHeaders are never sent to a server. They come from browsers, other proxies and protocol upgrades.
 // ReverseProxy removes X-Forwarded-* itself.
 var strippedHeaders = []string{
 	"Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Fetch-Dest", "Sec-Fetch-User",
-	"X-Real-Ip", "Connection", "Upgrade",
+	"X-Real-Ip", "Connection", "Upgrade", shortHeader,
 }
 
 // proxyError answers a request that no server served.

@@ -24,11 +24,24 @@ type puller struct {
 	highest uint64
 }
 
+// local returns the feed of the local datacenter, or nil.
+func (c *feedClient) local() *feed {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.followed[c.f.cfg.Datacenter], c.followed[""])
+}
+
+// localServer returns the server of that feed, or "" if there is none.
+func (c *feedClient) localServer() string {
+	if fd := c.local(); fd != nil {
+		return fd.server
+	}
+	return ""
+}
+
 // pull asks the server of the local feed for everything up to an index. It never blocks.
 func (c *feedClient) pull(index uint64) {
-	c.mu.Lock()
-	fd := cmp.Or(c.followed[c.f.cfg.Datacenter], c.followed[""])
-	c.mu.Unlock()
+	fd := c.local()
 	if fd == nil || fd.puller == nil {
 		return
 	}

@@ -80,6 +80,7 @@ type stateWaiter struct {
 	pull    func(index uint64) // hurries a client's feed; it may be nil
 	closed  <-chan struct{}
 	missed  atomic.Pointer[position] // the last position that the state did not reach in time
+	shown   atomic.Uint64            // the highest index of writes and reads at other servers; see catchUpWithShown
 }
 
 // awaitWithin waits a short time for the local state to reach a position. After a miss it does not wait again until the
@@ -132,6 +133,16 @@ func (w *stateWaiter) await(ctx context.Context, at position) error {
 // catchUp waits briefly for the local state to show a forwarded write.
 func (w *stateWaiter) catchUp(ctx context.Context, index uint64) {
 	_ = w.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
+}
+
+// catchUpWithShown waits briefly for a client's copy to reach what its programs have written or read. The server that
+// feeds the copy then has that too, and can answer a stale read of keys.
+func (w *stateWaiter) catchUpWithShown(ctx context.Context) {
+	index := w.shown.Load()
+	w.catchUp(ctx, index)
+	if ctx.Err() == nil {
+		w.shown.CompareAndSwap(index, 0) // the indexes of a rebuilt cluster are lower
+	}
 }
 
 // position is an index in one lineage. A zero lineage is unknown and matches any.
@@ -254,7 +265,7 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 		return position{}, f.noLeaderError()
 	}
 	f.cfg.Metrics.Indexed()
-	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: indexParams(x.mode), relay: relay})
+	r, _, err := f.callLeader(f.ctx, addr, query{path: pathIndex, params: indexParams(x.mode), relay: relay, short: true})
 	switch {
 	case err != nil:
 		return position{}, err
@@ -263,8 +274,14 @@ func (x *indexBatcher) fetch(attempt int) (position, error) {
 	case r.Code != "":
 		return position{}, errors.New(r.Text)
 	}
-	if f.cfg.Member == nil && r.Needed > 0 { // a client holds no keys, so it needs only the last change that its feed carries
-		return position{r.Lineage, r.Needed}, nil
+	return position{r.Lineage, f.neededIndex(r)}, nil
+}
+
+// neededIndex returns the index that the local state must reach for a reply. A client holds no keys, so it needs only
+// the last change that its feed carries.
+func (f *Forwarder) neededIndex(r reply) uint64 {
+	if f.cfg.Member == nil && r.Needed > 0 {
+		return r.Needed
 	}
-	return position{r.Lineage, r.Index}, nil
+	return r.Index
 }

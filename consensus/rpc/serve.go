@@ -38,6 +38,21 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// shortCalls serves a connection for short calls.
+func (s *Server) shortCalls(w http.ResponseWriter, r *http.Request, _ callers) {
+	s.calls.ServeHTTP(w, r)
+}
+
+// isShortCall reports whether a request may use such a connection, which keeps each response in memory.
+func isShortCall(r *http.Request) bool {
+	return r.URL.Path == pathApply || r.URL.Path == pathIndex || isShort(r, r.URL.Query())
+}
+
+func (s *Server) shortCall(w http.ResponseWriter, r *http.Request) {
+	r.Header.Set(shortHeader, "1")
+	s.route(w, r)
+}
+
 // beginRequest counts a request in handlers, unless Close has finished with the connections. An HTTP/2 request can
 // outlive its connection, and even start after it has closed.
 func (s *Server) beginRequest() bool {
@@ -81,7 +96,11 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, rt endpoint) {
 		q.body = nil // a request with a body would be relayed as POST
 	}
 	_ = control.SetReadDeadline(time.Time{}) // lets net/http notice when the caller disconnects
-	rt.answer(s, q).send(w)
+	answer := rt.answer(s, q)
+	if answer.Index > 0 && r.Header.Get(clientHeader) == "" {
+		s.cfg.Member.AnnounceCommit() // the caller now waits until a follower has that index
+	}
+	answer.send(w)
 }
 
 // refuse returns the reply to a request that is not executed.
@@ -193,6 +212,7 @@ func (s *Server) apply(q *request) reply {
 	}
 	if answer.Effect == effectFinal || answer.Effect == effectTooLate {
 		answer.Index = s.cfg.State.Applied() // at least the command's index, so that a retry is not too late again
+		answer.Needed = s.cfg.State.Changes().Needed(answer.Index)
 	}
 	return answer
 }

@@ -13,6 +13,7 @@ import (
 	"muster/catalog/state"
 	"muster/catalog/view"
 	"muster/consensus/liveness"
+	"muster/consensus/rpc/internal/calls"
 	"muster/metrics"
 )
 
@@ -65,8 +66,9 @@ type ServerConfig struct {
 
 // Server answers other agents on the server port.
 type Server struct {
-	cfg  ServerConfig
-	http *http.Server
+	cfg   ServerConfig
+	http  *http.Server
+	calls *calls.Server
 
 	closing   context.Context // ends when Close begins
 	cancel    context.CancelFunc
@@ -92,6 +94,9 @@ func NewServer(cfg ServerConfig) *Server {
 	}
 	s := &Server{cfg: cfg, answering: make(chan struct{}, maxAnswering), feeder: view.NewFeeder(maxLoads)}
 	s.closing, s.cancel = context.WithCancel(context.Background())
+	s.calls = &calls.Server{
+		Accepts: isShortCall, Handler: http.HandlerFunc(s.shortCall), Closing: s.closing, Drain: drainTimeout, Logger: cfg.Logger,
+	}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)

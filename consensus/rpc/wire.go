@@ -21,11 +21,15 @@ const (
 	pathIndex = "/rpc/index"
 	pathPeers = "/rpc/peers"
 	pathFeed  = "/rpc/feed"
+	pathCalls = "/rpc/calls"
 )
 
 // relayParam asks a follower to forward the request to the leader. The follower removes it, so there is at most one
 // extra hop.
 const relayParam = "relay"
+
+// clientHeader marks the requests of a client agent, which waits only for reply.Needed. Older clients do not send it.
+const clientHeader = "Muster-Client"
 
 // waitHeader carries the caller's remaining timeout in milliseconds. A deadline would not work, because clocks differ.
 const waitHeader = "Muster-Wait"
@@ -57,7 +61,7 @@ type reply struct {
 	Leader  string          `json:",omitempty"`     // "" if none is known
 	Index   uint64          `json:",omitempty"`     // the state must reach this index to show the result
 	Lineage catalog.Lineage `json:",omitzero"`      // the lineage of Index; older servers do not send it
-	// Needed is the Index of a read for a client, whose copy has no keys. Older servers do not send it.
+	// Needed replaces Index for a client, whose copy has no keys. Older servers send it only for reads, or never.
 	Needed uint64 `json:",omitempty"`
 	// ACLIndex is that of the last change of ACLs, for a secondary datacenter. Older servers do not send it.
 	ACLIndex uint64          `json:",omitempty"`
@@ -140,6 +144,10 @@ func decodeReply(from io.Reader) (reply, error) {
 	if err != nil {
 		return reply{}, fmt.Errorf("reply: %w", err)
 	}
+	return parseReply(body)
+}
+
+func parseReply(body []byte) (reply, error) {
 	if len(body) > maxReplyBytes {
 		return reply{}, fmt.Errorf("reply is over %d bytes", maxReplyBytes)
 	}

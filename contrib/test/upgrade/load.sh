@@ -56,6 +56,7 @@ queries() { gives 192.0.2.100 query "$1" ticks.service; }
 
 writes() {
   gives true write_json "$1" "/v1/kv/load/$1/$2?acquire=$rival" '' &&
+    gives "$rival" read_json "$1" "/v1/kv/load/$1/$2" '.[0].Session' &&
     gives false write_json "$1" "/v1/kv/lock?acquire=$rival" '' &&
     tick "$@"
 }

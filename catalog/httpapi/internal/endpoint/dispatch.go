@@ -71,7 +71,7 @@ type Dispatcher struct {
 	ACL       *ACL // nil: ACLs are disabled
 	Admission *admission.Control
 	Log       *slog.Logger
-	Closing   <-chan struct{} // closed when blocking queries and streams must end
+	Closing   context.Context // ends when blocking queries and streams must end
 
 	shapes decode.Shapes // caches the layout of the types that bodies decode into
 	lists  sharedLists
@@ -225,17 +225,9 @@ func (d *Dispatcher) holdTimeout() time.Duration { return cmp.Or(d.HoldTimeout, 
 // untilClosing returns a context that also ends when the server closes. The caller must call release.
 func (d *Dispatcher) untilClosing(ctx context.Context) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		select {
-		case <-d.Closing:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	stop := context.AfterFunc(d.Closing, cancel)
 	return ctx, func() {
+		stop()
 		cancel()
-		<-done
 	}
 }

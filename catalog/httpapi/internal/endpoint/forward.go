@@ -25,6 +25,8 @@ const (
 	behindHeader = "X-Muster-Behind"
 	// translateHeader asks a remote datacenter for WAN addresses.
 	translateHeader = "X-Muster-From-Afar"
+	// shortHeader marks a request from a connection that carries only short responses. The server port sets it.
+	shortHeader = "X-Muster-Short"
 )
 
 // Placement says which agents can serve a route.
@@ -140,6 +142,15 @@ func (r *Request) Forwarded() bool { return r.Header.Get(hopHeader) != "" }
 // FromRemoteDatacenter is like Forwarded, for a request whose last hop crossed datacenters.
 func (r *Request) FromRemoteDatacenter() bool {
 	return r.Header.Get(hopHeader) == strconv.Itoa(int(remoteDatacenter))
+}
+
+// CheckSize returns ErrNotShort if a value is too large for the way that the request has come. The agent that forwarded
+// it then asks its preferred server, so large values do not all come from the leader.
+func (r *Request) CheckSize(bytes int) error {
+	if bytes > smallBytes && FromAgent(r.Request) && r.Header.Get(shortHeader) != "" {
+		return ErrNotShort
+	}
+	return nil
 }
 
 // IsLocalDatacenter reports whether dc is empty or names this datacenter.
@@ -310,7 +321,7 @@ func wantsWANAddresses(r *Request) bool {
 // then serves all of it. That is safe because a handler that fails this way has changed nothing. A server that stops
 // leaves the forwarding to the agent that asked it.
 func (d *Dispatcher) forwardIfBehind(r *Request, res Response, err error) (Response, error) {
-	if err != nil && r.isRead() && FromAgent(r.Request) && catalog.CodeOf(err) == catalog.Unavailable && isClosed(d.Closing) {
+	if err != nil && r.isRead() && FromAgent(r.Request) && catalog.CodeOf(err) == catalog.Unavailable && d.Closing.Err() != nil {
 		return askAnother(err), nil
 	}
 	if !errors.Is(err, catalog.ErrBehind) {

@@ -126,11 +126,15 @@ func (r *Request) read(find finder) (Response, error) {
 	defer waiter.Stop()
 	res := Response{}
 	done := opts.index == 0
+	var meta QueryMeta
 	for {
 		done = done || r.d.isForeignIndex(r.Context(), opts.index) // at each wake-up, because a client agent's copy can go back
-		meta, err := r.d.waitFreshFor(r.Context(), opts)
-		if err != nil {
-			return res, err
+		// A change that wakes a default read is newer than the state that the leader has confirmed for it.
+		confirmed := res.Blocked && !done && meta.Mode == catalog.Default && r.d.keepsUp(r.Context())
+		if !confirmed {
+			if meta, err = r.d.waitFreshFor(r.Context(), opts); err != nil {
+				return res, err
+			}
 		}
 		if done {
 			opts.index = 0
@@ -148,6 +152,15 @@ func (r *Request) read(find finder) (Response, error) {
 			return res, err
 		}
 	}
+}
+
+// maxLag is a little more than the time between two heartbeats of a client's feed.
+const maxLag = 750 * time.Millisecond
+
+// keepsUp reports whether the local state follows a leader, and has had all its writes a moment ago.
+func (d *Dispatcher) keepsUp(ctx context.Context) bool {
+	fresh, err := d.Consensus.Read(ctx, catalog.Stale)
+	return err == nil && fresh.KnownLeader && fresh.LastContact < maxLag
 }
 
 func (res Response) withResult(result Result, meta QueryMeta) Response {
@@ -310,7 +323,7 @@ func (w *Waiter) Wait(changed, alsoChanged <-chan struct{}) (done bool, err erro
 			err = catalog.Errorf(catalog.Unavailable, "%w", catalog.ErrBehind)
 		case <-w.timer.C:
 			done = true
-		case <-r.d.Closing:
+		case <-r.d.Closing.Done():
 			done = true
 		case <-r.Context().Done():
 			err = ErrClientGone

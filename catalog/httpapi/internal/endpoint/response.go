@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/catalog"
@@ -136,12 +137,17 @@ func (res *Response) write(w http.ResponseWriter, body []byte, contentType strin
 	_, _ = w.Write(body) // fails only if the client is gone
 }
 
+// compressors holds gzip writers, because a new one allocates over a megabyte.
+var compressors = sync.Pool{New: func() any {
+	z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	return z
+}}
+
 func compress(body []byte) []byte {
 	var b bytes.Buffer
-	z, err := gzip.NewWriterLevel(&b, gzip.BestSpeed)
-	if err != nil {
-		panic("httpapi: gzip level: " + err.Error()) // the level is a constant
-	}
+	z := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(z)
+	z.Reset(&b)
 	_, _ = z.Write(body) // writes to a bytes.Buffer do not fail
 	_ = z.Close()
 	return b.Bytes()
@@ -178,6 +184,8 @@ var (
 	ErrNoDatacenter = Errorf(http.StatusInternalServerError, "No path to datacenter")
 	// ErrNoRoute answers paths that no route serves.
 	ErrNoRoute = Errorf(http.StatusNotFound, "no such endpoint: muster does not serve this path of Consul's API")
+	// ErrNotShort is for other agents only; see [Request.CheckSize].
+	ErrNotShort = Errorf(http.StatusSeeOther, "the value is too large for a short call")
 	// ErrClientGone ends a request whose client has disconnected. The status, borrowed from nginx, separates such
 	// requests from failures in the metrics.
 	ErrClientGone = Errorf(499, "the client went away")

@@ -3,6 +3,7 @@ package kv
 
 import (
 	"encoding/base64"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -77,9 +78,9 @@ func (h *handlers) getKey(r *endpoint.Request) (endpoint.Response, error) {
 		case pair == nil:
 			return endpoint.Result{Index: index, Missing: true}, nil
 		case raw:
-			return endpoint.Result{Raw: convert.NonNil(pair.Value), Index: index}, nil
+			return endpoint.Result{Raw: convert.NonNil(pair.Value), Index: index}, r.CheckSize(len(pair.Value))
 		}
-		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Index: index}, nil
+		return endpoint.Result{Value: []*api.Pair{convert.Pair(pair)}, Index: index}, r.CheckSize(len(pair.Value))
 	}))
 	if raw {
 		// A stored value must not run as a script in a browser that opens it.
@@ -100,7 +101,7 @@ func withSlashFallback(key string, find func(snap *state.Snapshot, key string) (
 	}
 	return func(snap *state.Snapshot) (endpoint.Result, error) {
 		result, err := find(snap, key)
-		if err == nil && !result.Missing || trimmed == key || trimmed == "" {
+		if err == nil && !result.Missing || errors.Is(err, endpoint.ErrNotShort) || trimmed == key || trimmed == "" {
 			return result, err
 		}
 		other, err := find(snap, trimmed)
