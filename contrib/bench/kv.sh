@@ -1,99 +1,105 @@
 #!/usr/bin/env bash
-# Measures HTTP writes and reads of keys, compared with etcd 3.4.
+# Measures what programs do at the client agent of their host, beside the last release and Consul. It takes 3 minutes.
 #
-#   contrib/bench/kv.sh [-seconds 10] [-rounds 3] [-connections 64] [-value 100] [-keys 1000] [-servers "1 3"] [-threads 1] [-json FILE]
+#   contrib/bench/kv.sh [-seconds 0.6] [-rounds 3] [-rows REGEXP]
+#   contrib/bench/kv.sh -leader ...    keys at the leader, beside etcd; see kv/leader.sh
 #
-# wrk writes values of -value bytes to random keys, and then reads them. It uses muster's /v1/kv with default consistency,
-# and the linearizable /v3/kv/put and /v3/kv/range of etcd's gateway. Both store their data in TMPDIR. With three servers,
-# requests go to the leader. Rounds alternate between the programs. Results are medians, and ratios are the medians of the
-# rounds' ratios. Flushes are counted for the whole disk, so they include the machine's other work. With one wrk thread per CPU,
-# p99 mostly shows how the kernel schedules wrk and the server. Absolute numbers mean little on a shared machine.
+# Each program gets two clusters of three servers and two clients: an open one, and one with TLS, ACLs and encrypted
+# gossip. The clusters take short turns, and each round has another leader. Results are the means of the rounds.
+# The measurement begins after SETTLE seconds, 60 by default, because a client then collects garbage more often.
 #
-# Targets for one server: puts >= 1.5x etcd's, gets >= 3x etcd's, and a p99 no worse than etcd's.
-#
-# wrk and etcd-server are installed from Debian if missing. Everything listens in 127.77.0.0/16 (Linux only).
-# MUSTER names a binary to measure instead of a build of this tree.
+# MUSTER names a binary to measure instead of a build of this tree, and RELEASED one of the last release. Consul is
+# $CONSUL, or comes from PATH or conda-forge. Either may be "none". Everything listens on loopback (Linux only).
+[ "${1:-}" != -leader ] || exec "$(dirname "$0")/kv/leader.sh" "${@:2}"
 . "$(dirname "$0")/../test/lib.sh"
-
-seconds=10 rounds=3 connections=64 value=100 keys=1000 sizes='1 3' threads=1 json=/dev/null
-while [ $# -gt 0 ]; do
-  case $1 in
-    -seconds) seconds=$2 ;;
-    -rounds) rounds=$2 ;;
-    -connections) connections=$2 ;;
-    -value) value=$2 ;;
-    -keys) keys=$2 ;;
-    -servers) sizes=$2 ;;
-    -threads) threads=$2 ;;
-    -json) json=$2 ;;
-    *) sed -n '2,/^\. /s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
-  esac
-  shift 2
-done
-require wrk:wrk etcd:etcd-server curl:curl jq:jq column:bsdextrautils
+case ${RELEASED:-} in '' | none) ;; *) RELEASED=$(realpath "$RELEASED") ;; esac
+case ${CONSUL:-} in '' | none) ;; *) CONSUL=$(realpath "$CONSUL") ;; esac
+require curl:curl jq:jq
 setup ''
-disk=/sys/class/block/$(basename "$(df --output=source "$tmp" | tail -n 1)")/stat
+. contrib/test/lib/hosts.sh
+. contrib/test/lib/packages.sh
+at_exit crash_all
+build ./contrib/bench/kv
+CONSUL=${CONSUL:-$(conda_program consul)}
+if [ -z "${RELEASED:-}" ]; then
+  RELEASED=$tmp/build/released
+  mkdir "$tmp/tree"
+  git archive "${releases[-1]}" | tar -x -C "$tmp/tree"
+  CGO_ENABLED=0 go build -C "$tmp/tree" -trimpath -o "$RELEASED" ./cmd/muster
+fi
 
-# start_muster N, start_etcd N: start N servers and set $url to the leader's.
-start_muster() {
-  local i join=()
-  for i in $(seq "$1"); do join+=(-retry-join "127.77.1.$i"); done
-  for i in $(seq "$1"); do
-    start_agent "m$i" "127.77.1.$i" -server -bootstrap-expect "$1" "${join[@]}"
-  done
-  await 30 'muster starts' curl -sf -X PUT -d x http://127.77.1.1:8500/v1/kv/started
-  url=http://$(curl -s http://127.77.1.1:8500/v1/status/leader | tr -d '"' | cut -d: -f1):8500
-}
-start_etcd() {
-  local i cluster=''
-  for i in $(seq "$1"); do cluster+=${cluster:+,}e$i=http://127.77.2.$i:2380; done
-  for i in $(seq "$1"); do
-    spawn "e$i" etcd --name "e$i" --data-dir "$tmp/e$i" --initial-cluster "$cluster" --logger zap --log-level error \
-      --listen-client-urls "http://127.77.2.$i:2379" --advertise-client-urls "http://127.77.2.$i:2379" \
-      --listen-peer-urls "http://127.77.2.$i:2380" --initial-advertise-peer-urls "http://127.77.2.$i:2380"
-  done
-  await 30 'etcd starts' curl -sf -d '{"key":"eA==","value":"eA=="}' http://127.77.2.1:2379/v3/kv/put
-  for i in $(seq "$1"); do
-    if curl -s -d '{}' "http://127.77.2.$i:2379/v3/maintenance/status" | jq -e '.leader == .header.member_id' >/dev/null; then
-      url=http://127.77.2.$i:2379
-    fi
+# The functions start_... start the program $MUSTER on the hosts that they are given. The servers come first.
+
+start_open() {
+  local host
+  for host in "${@:1:3}"; do configure "$host" role '"server": true, "bootstrap_expect": 3'; done
+  for host; do
+    configure "$host" local "\"node_name\": \"$host\", \"data_dir\": \"$tmp/$host\", \"disable_update_check\": true,
+      \"bind_addr\": \"${ip[$host]}\", \"client_addr\": \"${ip[$host]}\",
+      \"retry_join\": [\"${ip[$1]}\", \"${ip[$2]}\", \"${ip[$3]}\"], \"retry_interval\": \"1s\""
+    start "$host"
   done
 }
 
-flushes() { awk '{print $16}' "$disk"; }
+start_enrolled() {
+  local host
+  init "$1"
+  start "$1"
+  ready "$1"
+  for host in "${@:2:2}"; do enroll "$host" "$servers"; done
+  for host in "${@:4}"; do enroll "$host" "$clients"; done
+  for host in "${@:2}"; do start "$host"; done
+} >>"$tmp/enroll.log" 2>&1
 
-# load SERVER PUT|GET: prints {"rate":, "p50":, "p99":, "errors":, "flushes":}; latencies in ms, the others per second.
-load() {
-  local before after out
-  before=$(flushes)
-  out=$(SERVER=$1 VERB=$2 VALUE=$value KEYS=$keys wrk -t "$threads" -c "$connections" -d "${seconds}s" -s contrib/bench/kv/kv.lua "$url" | tail -n 1)
-  after=$(flushes)
-  jq -c ".flushes = ($after - $before) / $seconds" <<<"$out"
+# It uses the keys that Consul 1.7 also knows.
+start_secured_consul() {
+  local host key cert
+  (cd "$tmp" && "$MUSTER" tls ca create && "$MUSTER" tls cert create -server && "$MUSTER" tls cert create -client) >/dev/null
+  key=$("$MUSTER" keygen)
+  management=$(</proc/sys/kernel/random/uuid)
+  for host; do
+    cert=$tmp/dc1-client-consul-0
+    [[ $host != *-s? ]] || cert=$tmp/dc1-server-consul-0
+    configure "$host" security "\"encrypt\": \"$key\",
+      \"ca_file\": \"$tmp/consul-agent-ca.pem\", \"cert_file\": \"$cert.pem\", \"key_file\": \"$cert-key.pem\",
+      \"verify_incoming\": true, \"verify_outgoing\": true, \"verify_server_hostname\": true,
+      \"acl\": {\"enabled\": true, \"default_policy\": \"deny\", \"tokens\": {\"master\": \"$management\", \"agent\": \"$management\"}}"
+  done
+  start_open "$@"
 }
 
-for servers in $sizes; do
-  for round in $(seq "$rounds"); do
-    for server in etcd muster; do
-      "start_$server" "$servers"
-      for verb in PUT GET; do
-        got=$(load "$server" "$verb")
-        echo "$servers server(s), round $round: $server $verb $got" >&2
-        jq -c --arg server "$server" --arg verb "$verb" ". + {servers: $servers, round: $round, server: \$server, verb: \$verb}" <<<"$got" >>"$tmp/results"
-      done
-      stop_all
-      rm -rf "$tmp"/m[0-9]* "$tmp"/e[0-9]*
-    done
-  done
+net=$(random_net) clusters=()
+
+# add_cluster PROGRAM SETUP BINARY FUNCTION
+add_cluster() {
+  local host hosts=("$1-$2"-{s1,s2,s3,c1,c2}) pids=''
+  [ "$3" != none ] || return 0
+  [ "$2" != open ] || echo "$1: $("$3" version | sed -n 1p)"
+  for host in "${hosts[@]}"; do ip[$host]=$net.$((${#ip[@]} + 1)); done
+  management=''
+  MUSTER=$3 "$4" "${hosts[@]}"
+  for host in "${hosts[@]}"; do pids+=${pids:+,}${pid[$host]}; done
+  clusters+=("{\"Program\": \"$1\", \"Setup\": \"$2\", \"Management\": \"$management\", \"PIDs\": [$pids],
+    \"Here\": \"${ip[$1-$2-c1]}\", \"Far\": \"${ip[$1-$2-c2]}\"}")
+}
+
+# is_complete HOST: its cluster has three voters and five healthy nodes.
+is_complete() {
+  api "$1" /v1/operator/raft/configuration | jq -e '[.Servers[] | select(.Voter)] | length == 3' &&
+    api "$1" /v1/health/state/passing | jq -e '[.[] | select(.CheckID == "serfHealth")] | length == 5'
+}
+
+echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), load average $(cut -d' ' -f1-3 /proc/loadavg)"
+add_cluster muster open "$MUSTER" start_open
+add_cluster released open "$RELEASED" start_open
+add_cluster consul open "$CONSUL" start_open
+add_cluster muster enrolled "$MUSTER" start_enrolled
+add_cluster released enrolled "$RELEASED" start_enrolled
+add_cluster consul enrolled "$CONSUL" start_secured_consul
+supervise sleep "${SETTLE:-60}"
+for cluster in "${clusters[@]}"; do
+  name=$(jq -r '.Program + "-" + .Setup' <<<"$cluster")
+  management=$(jq -r .Management <<<"$cluster")
+  await 90 "the cluster $name starts" is_complete "$name-c1"
 done
-
-echo "machine: $(nproc) x $(sed -n 's/^model name.*: //p' /proc/cpuinfo | sed -n 1p), $(uname -sr), $("$MUSTER" version | sed -n 1p), $(etcd --version | sed -n 1p), load average $(cut -d' ' -f1-3 /proc/loadavg)"
-jq -s -f contrib/bench/kv/table.jq "$tmp/results" >"$tmp/table"
-cp "$tmp/table" "$json"
-{
-  echo 'servers verb server requests/s p50(ms) p99(ms) errors/s flushes/s requests_x_etcd p99_x_etcd'
-  jq -r '.[] | [.servers, .verb, .server, .rate, .p50, .p99, .errors, .flushes, .of_etcd, .p99_of_etcd] | map(if type == "number" then . * 100 | round / 100 else . end | tostring) | join(" ")' "$tmp/table"
-} | column -t
-jq -r '.[] | select(.servers == 1 and .server == "muster") | . as $m
-  | {PUT: 1.5, GET: 3}[.verb] as $want
-  | (if .of_etcd >= $want then "reached" else "missed" end) + ": \(.verb) \(.of_etcd * 100 | round / 100)x etcd, wanted >= \($want)",
-    (if .p99_of_etcd <= 1 then "reached" else "missed" end) + ": \(.verb) p99 \(.p99_of_etcd * 100 | round / 100)x etcd, wanted <= 1"' "$tmp/table"
+supervise "$tmp/build/kv" "$@" "${clusters[@]}"
