@@ -183,9 +183,10 @@ func everything(s model.Selection) read {
 
 // blockingReads returns a read of each route that takes ?index and ?dc, with drawn parameters.
 func (c *cluster) blockingReads(all model.Selection) []read {
-	node, service, tagged, healthy, state := all, all, all, all, all
+	ofHealth := all
+	ofHealth.HoldsAsMaintenance = true
+	node, service, tagged, healthy, state := ofHealth, ofHealth, all, ofHealth, ofHealth
 	node.Node, service.Service, state.Status = pick(c, c.world.NodeNames(all.Datacenter)...), pick(c, plan.Services...), pick(c, "", "", "passing", "warning", "critical")
-	node.HoldsAsMaintenance, service.HoldsAsMaintenance, state.HoldsAsMaintenance = true, true, true
 	tagged.Service, tagged.Tag = service.Service, pick(c, "", "", "v1")
 	healthy.Service, healthy.Tag, healthy.Status = service.Service, tagged.Tag, pick(c, "", "passing")
 	instances := service.Service + "?"
@@ -313,7 +314,8 @@ func (c *cluster) compareRows(h *host, r read, got rows) error {
 		if slices.Contains(r.whole, t) {
 			continue
 		}
-		visible := c.world.ExpectRows(h.Label, t, model.Selection{Datacenter: r.Datacenter, Reader: r.Reader}).May
+		all := model.Selection{Datacenter: r.Datacenter, Reader: r.Reader, HoldsAsMaintenance: r.HoldsAsMaintenance}
+		visible := c.world.ExpectRows(h.Label, t, all).May
 		if err := (model.Expectation{May: visible}).Check(slices.Sorted(maps.Values(found)), 0); err != nil {
 			return fmt.Errorf("the table %s %w", t, err)
 		}
