@@ -16,6 +16,8 @@
 # for -flip-for. Throughout, every agent gets a query for the service every 2 ms. Finally two clients get 100 plain checks each,
 # one with disable_listener_watch, and their CPU time is compared for -cost-for.
 #
+# With -consul PROGRAM, a cluster of Consul then gets the plain checks, and each instance is killed once.
+#
 # It prints a table and one line of JSON. They show the time until no agent returns the dead instance, both from its death and from
 # its detection by the probe, and the time until a restarted instance is back. It also prints the agents' own metrics for this,
 # and how many raft log entries the flips caused.

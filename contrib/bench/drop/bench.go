@@ -73,7 +73,7 @@ func (b *bench) open(ctx context.Context, kind string) (*service, error) {
 		if err := e.start(); err != nil {
 			return s, err
 		}
-		check := map[string]any{"id": s.id(i), "tcp": e.address}
+		check := map[string]any{"CheckID": s.id(i), "tcp": e.address}
 		for k, v := range checks[kind] {
 			check[k] = v
 		}
@@ -169,19 +169,25 @@ type drop struct {
 	back        bool          // an agent showed the dead instance again
 }
 
-// drop kills an endpoint, waits until no agent shows it, and restarts it.
-func (s *service) drop(ctx context.Context, i int) (drop, error) {
+// kill kills an endpoint, and waits until no agent shows it.
+func (s *service) kill(ctx context.Context, i int) (died, gone time.Time, err error) {
 	e := s.endpoints[i]
 	if _, err := s.await(ctx, i, true); err != nil {
-		return drop{}, err
+		return died, gone, err
 	}
 	e.awaitUptime(ctx, minUptime)
 	_ = wait.Sleep(ctx, time.Duration(s.rng.Int64N(int64(maxJitter))))
-	died, err := e.kill()
-	if err != nil {
-		return drop{}, err
+	if died, err = e.kill(); err != nil {
+		return died, gone, err
 	}
-	gone, err := s.await(ctx, i, false)
+	gone, err = s.await(ctx, i, false)
+	return died, gone, err
+}
+
+// drop kills an endpoint, waits until no agent shows it, and restarts it.
+func (s *service) drop(ctx context.Context, i int) (drop, error) {
+	e := s.endpoints[i]
+	died, gone, err := s.kill(ctx, i)
 	if err != nil {
 		return drop{}, err
 	}

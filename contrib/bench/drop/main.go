@@ -24,6 +24,7 @@ import (
 
 type options struct {
 	muster, dir, net string
+	consul           string // path of a program to compare with
 	drops            int
 	kinds            []string
 	every            time.Duration
@@ -42,6 +43,7 @@ func main() {
 	var o options
 	kinds, at := "", ""
 	flag.StringVar(&o.muster, "muster", "", "the binary to measure")
+	flag.StringVar(&o.consul, "consul", "", "a Consul program, to measure the kind plain with it too")
 	flag.StringVar(&o.dir, "dir", "", "directory for data and logs, which must be empty")
 	flag.StringVar(&o.net, "net", "", "first three octets of all addresses, such as 127.0.7 (default: random)")
 	flag.IntVar(&o.drops, "drops", 200, "how many endpoints of each kind are killed, without and with load")
@@ -88,11 +90,20 @@ func run(ctx context.Context, o options, r *report) (err error) {
 			return fmt.Errorf("-kinds: %q is not one of plain, interval, hold, pid", k)
 		}
 	}
+	err = withCluster(ctx, o.muster, o, func(b *bench) error { return b.measure(ctx, o, r) })
+	if err == nil && o.consul != "" {
+		r.Consul, err = measureConsul(ctx, o)
+	}
+	return err
+}
+
+// withCluster runs a cluster of a program for the time of a measurement.
+func withCluster(ctx context.Context, program string, o options, measure func(*bench) error) (err error) {
 	rng := rand.New(rand.NewPCG(o.seed, 0))
 	if o.net == "" {
 		o.net = fmt.Sprintf("127.%d.%d", 1+rng.IntN(254), rng.IntN(256)) // concurrent runs must not collide
 	}
-	c := fleet.New(fleet.Options{Muster: o.muster, Dir: o.dir, Net: o.net, Servers: servers, Clients: clients})
+	c := fleet.New(fleet.Options{Muster: program, Dir: o.dir, Net: o.net, Servers: servers, Clients: clients})
 	defer func() {
 		if err = errors.Join(err, c.KillAll()); ctx.Err() != nil {
 			err = errors.New("interrupted")
@@ -100,11 +111,14 @@ func run(ctx context.Context, o options, r *report) (err error) {
 			err = fmt.Errorf("%w (logs are in %s)", err, o.dir)
 		}
 	}()
+	for _, a := range c.Agents {
+		a.Settings["disable_update_check"] = true // Consul would ask its maker
+		a.Settings["retry_interval"] = "2s"       // Consul's default delays the start
+	}
 	if err := c.Start(ctx); err != nil {
 		return err
 	}
-	b := &bench{Cluster: c, rng: rng, net: o.net, dir: o.dir, every: o.every}
-	return b.measure(ctx, o, r)
+	return measure(&bench{Cluster: c, rng: rng, net: o.net, dir: o.dir, every: o.every})
 }
 
 // measure runs all phases.

@@ -23,6 +23,8 @@ type report struct {
 
 	Cost *cost `json:"cpu_percent,omitempty"`
 
+	Consul *peer `json:"consul,omitempty"`
+
 	Verdict string `json:"verdict"` // "ok", or the error
 }
 
@@ -128,6 +130,9 @@ func (r *report) print(out io.Writer) {
 	if c := r.Cost; c != nil {
 		fmt.Fprintf(out, "cost: %d watched checks add %.2f %% of a core (wanted %.1f): %.2f with the watch, %.2f without; load average of the machine %.1f\n",
 			costChecks, c.added(), costTarget, c.Watching, c.Off, c.Machine)
+	}
+	if p := r.Consul; p != nil {
+		fmt.Fprintf(out, "%s, plain, %d drops: %s from its death\n", p.Version, instances, pair(p.DeathP50, p.DeathP99, 0, 0))
 	}
 	fmt.Fprintf(out, "verdict: %s\n", r.Verdict)
 	line, err := json.Marshal(r)
