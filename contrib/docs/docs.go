@@ -3,7 +3,7 @@ package docs
 
 import "embed"
 
-// Pages are the files of the manual, in Markdown.
+// Pages are the files of the manual, in Markdown, and their diagrams.
 //
-//go:embed *.md
+//go:embed *.md diagrams/*.svg
 var Pages embed.FS

@@ -18,6 +18,9 @@ import (
 	"muster/contrib/docs"
 )
 
+// diagrams is the directory of the embedded images. Screenshots are too large to embed.
+const diagrams = "diagrams/"
+
 // Manual returns a handler for a file below /ui/ if it is a page of the manual. Pages are served as docs/NAME.md, so
 // that the links between them work. Agents serve them even if the UI is disabled, because alerts link to the runbook.
 func Manual(file string) (http.Handler, bool) {
@@ -34,13 +37,18 @@ func Manual(file string) (http.Handler, bool) {
 			http.ServeFileFS(w, r, static, "static/manual.css")
 		}), true
 	}
-	markdown, err := fs.ReadFile(docs.Pages, name)
+	content, err := fs.ReadFile(docs.Pages, name)
 	if err != nil {
 		return nil, false // embedded files fail only if they do not exist
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
-		page, err := render(markdown)
+		if strings.HasPrefix(name, diagrams) {
+			w.Header().Set("Content-Type", mediaTypes[".svg"])
+			http.ServeFileFS(w, r, docs.Pages, name)
+			return
+		}
+		page, err := render(content)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -72,8 +80,8 @@ var (
 // renderer parses Markdown as code hosts do, so that transcripts stay inside their list items.
 var renderer = goldmark.New(goldmark.WithExtensions(extension.Table))
 
-// render converts a page to HTML. It drops what is not embedded: raw HTML, images, and links to repository files, whose
-// text it keeps.
+// render converts a page to HTML. It drops what is not embedded: raw HTML, screenshots, and links to repository files,
+// whose text it keeps.
 func render(markdown []byte) ([]byte, error) {
 	source := comment.ReplaceAll(markdown, nil)
 	tree := renderer.Parser().Parse(text.NewReader(source))
@@ -85,7 +93,9 @@ func render(markdown []byte) ([]byte, error) {
 		}
 		switch n := n.(type) {
 		case *ast.Image:
-			missing = append(missing, n)
+			if !bytes.HasPrefix(n.Destination, []byte(diagrams)) {
+				missing = append(missing, n)
+			}
 		case *ast.Link:
 			if bytes.HasPrefix(n.Destination, []byte("../")) {
 				missing = append(missing, n)

@@ -51,3 +51,28 @@ func TestRunbookLinks(t *testing.T) {
 		t.Error("there are other files than pages")
 	}
 }
+
+func TestDiagramsAreServed(t *testing.T) {
+	for _, c := range []struct{ page, diagram string }{
+		{"cluster.md", "diagrams/cluster.svg"},
+		{"cluster.md", "diagrams/failure.svg"},
+		{"resolver.md", "diagrams/lookup.svg"},
+		{"migration.md", "diagrams/migration.svg"},
+	} {
+		page, hasPage := Manual("docs/" + c.page)
+		diagram, hasDiagram := Manual("docs/" + c.diagram)
+		if !hasPage || !hasDiagram {
+			t.Fatalf("%s or %s is not served", c.page, c.diagram)
+		}
+		if !strings.Contains(request(page, "/").Body.String(), `<img src="`+c.diagram+`"`) {
+			t.Errorf("%s does not show %s", c.page, c.diagram)
+		}
+		w := request(diagram, "/")
+		if w.Header().Get("Content-Type") != "image/svg+xml" || !strings.HasPrefix(w.Body.String(), "<svg") {
+			t.Errorf("%s: %v\n%s", c.diagram, w.Header(), w.Body)
+		}
+		if strings.Contains(w.Body.String(), "style") {
+			t.Errorf("%s has inline styles, which the content security policy blocks", c.diagram)
+		}
+	}
+}

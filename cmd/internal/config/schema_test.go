@@ -244,8 +244,8 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		}
 		try(file, text)
 	}
-	for _, page := range []string{"contrib/docs/services.md", "contrib/docs/topology.md", "contrib/docs/configuration.md", "contrib/docs/dns.md", "contrib/docs/zones.md", "contrib/docs/guards.md", "contrib/docs/keys.md", "contrib/docs/acls.md"} {
-		text, err := os.ReadFile("../../../" + page)
+	for _, page := range strings.Fields("acls configuration dns guards keys load lookups operations resolver services topology zones") {
+		text, err := os.ReadFile("../../../contrib/docs/" + page + ".md")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// This file follows "A client with other settings" in acls.md, and "With ACLs" in dns.md. The model knows neither: a
+// This file follows "A client with other settings" in security.md, and "With ACLs" in dns.md. The model knows neither: a
 // client's settings must not change what any other check expects of the cluster's data.
 
 // hiddenService is what [plan.NarrowToken] may not read.

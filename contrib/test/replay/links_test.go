@@ -71,25 +71,18 @@ func TestIndexListsEveryPageOnce(t *testing.T) {
 	}
 }
 
-// releasedLinks are the pages and anchors that released programs, alerts and examples name. They stay in use after an upgrade.
-var releasedLinks = map[string]string{
-	"changes.md":    "encrypt-the-gossip-of-a-running-cluster",
-	"commands.md":   "exec",
-	"dns.md":        "encrypted-dns nearest-first order-and-choice other-names secondary-servers the-dns-block with-acls your-own-records",
-	"guards.md":     "drain",
-	"metrics.md":    "in-place-of-consuls",
-	"operations.md": "a-new-key-for-gossip upgrades",
-	"runbook.md":    "",
-	"security.md":   "the-gossip-key who-registers",
-}
-
+// The file lists the pages and headings that programs, alerts, the schema and examples name, in any release. They stay in
+// use after an upgrade.
 func TestReleasedLinksKeepWorking(t *testing.T) {
-	for page, want := range releasedLinks {
+	links, err := os.ReadFile("testdata/released-links.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for target := range strings.FieldsSeq(string(links)) {
+		page, anchor, _ := strings.Cut(target, "#")
 		have := anchors(t, filepath.Join(repoRoot, "contrib/docs", page))
-		for anchor := range strings.FieldsSeq(want) {
-			if !have[anchor] {
-				t.Errorf("%s has no heading for #%s: keep one, with a link to the new place", page, anchor)
-			}
+		if anchor != "" && !have[anchor] {
+			t.Errorf("%s has no heading for #%s: keep one, with a link to the new place", page, anchor)
 		}
 	}
 }

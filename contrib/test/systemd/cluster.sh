@@ -1,11 +1,11 @@
 # shellcheck shell=bash disable=SC2154 # uses lib.sh
-# The steps of contrib/docs/start.md, on four booted hosts. run.sh sources it.
+# The steps of contrib/docs/start.md and prometheus.md, on four booted hosts. run.sh sources it.
 
 hosts=(server1 server2 server3 web1)
 on() { podman exec -i "$@"; }
 
-# from_page HOST TEXT: runs the sh block of the page that contains TEXT, or else the host's commands in transcripts that do.
-# The page's steps up to the installation are left out, because the hosts have no network.
+# from_page HOST TEXT: runs the sh block of these pages that contains TEXT, or else the host's commands in transcripts that do.
+# The steps up to the installation are left out, because the hosts have no network.
 from_page() {
   local commands
   commands=$(awk -v prompt="$1\$ " -v text="$2" '
@@ -13,9 +13,20 @@ from_page() {
     !installed { next }
     /^```/ { if (kind == "```sh" && index(block, text)) printf "%s", block; kind = $0; block = ""; next }
     { block = block $0 "\n" }
-    index($0, prompt) == 1 && index($0, text) { print substr($0, length(prompt) + 1) }' "$repo/contrib/docs/start.md")
-  [ -n "$commands" ] || fail "start.md has no command with $2"
+    index($0, prompt) == 1 && index($0, text) { print substr($0, length(prompt) + 1) }' "$repo"/contrib/docs/{start,prometheus}.md)
+  [ -n "$commands" ] || fail "the pages have no command with $2"
   podman exec -w /root "$1" bash -e -o pipefail -c "$commands"
+}
+
+# add_job TEXT: gives Prometheus the job of prometheus.md that contains TEXT.
+add_job() {
+  local job
+  job=$(awk -v text="$1" '
+    /^```/ { if (kind == "```yaml" && index(block, text)) printf "%s", block; kind = $0; block = ""; next }
+    { block = block $0 "\n" }' "$repo/contrib/docs/prometheus.md")
+  [ -n "$job" ] || fail "prometheus.md has no job with $1"
+  on server1 tee -a /etc/prometheus/prometheus.yml <<<"$job" >/dev/null
+  on server1 systemctl restart prometheus
 }
 
 step 'four hosts with the package'
@@ -43,7 +54,8 @@ from_page web1 'muster reload'
 on web1 muster services register -name exporter -port 9100 -tag metrics
 on server1 sed -i 's/scrape_interval: *15s/scrape_interval: 1s/' /etc/prometheus/prometheus.yml # to save time
 from_page server1 'install -m 600'
-from_page server1 'job_name: services'
+from_page server1 'job_name: muster'
+add_job 'job_name: services'
 for host in "${hosts[@]}"; do
   is "${hosts[*]}" members alive on "$host" muster
   is "$address" on "$host" dig @127.0.0.1 -p 8600 web.service.consul +short
@@ -84,7 +96,8 @@ for host in "${hosts[@]}"; do
 done
 instances() { on server1 dig @127.0.0.1 -p 8600 muster.service.consul +short | wc -l; }
 is 4 instances # Prometheus asks only once a minute
-from_page server1 'sd?service=muster'
+on server1 sed -i '/job_name: muster/,/targets:/d' /etc/prometheus/prometheus.yml
+add_job 'sd?service=muster'
 await_match 60 'four agents are scraped' '*=> 4 @*' on server1 promtool query instant http://127.0.0.1:9090 'sum(up{job="muster", instance!~"127.*"})'
 
 step 'a purge removes the credentials'

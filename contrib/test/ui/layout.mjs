@@ -92,10 +92,11 @@ export const steps = {
 export const manualSteps = {
   async "the manual fits a phone, and links into it find their heading"({ view, agent }) {
     await view.setViewportSize({ width: 360, height: 740 });
-    for (const name of ["configuration.md", "dns.md", "runbook.md"]) {
+    for (const name of ["cluster.md", "configuration.md", "dns.md", "runbook.md"]) {
       await view.goto(`${agent.base}/ui/docs/${name}`);
       const cut = await view.evaluate(() => [...document.querySelectorAll("html, table")].filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.innerText.slice(0, 60)));
       assert.deepEqual(cut, [], name);
+      assert.ok(await view.evaluate(() => [...document.images].every((i) => i.naturalWidth > 0)), `a diagram of ${name} is broken`);
     }
     for (const anchor of ["musternoleader", "musterstale"]) {
       await view.goto(`${agent.base}/ui/docs/runbook.md#${anchor}`);

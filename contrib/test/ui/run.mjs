@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import * as acl from "./acl.mjs";
 import { Agent, registerMany } from "./agent.mjs";
 import { open, page } from "./browser.mjs";
+import * as example from "./example.mjs";
 import { config, fill } from "./fill.mjs";
 import { steps as keys } from "./kv.mjs";
 import { manualSteps, steps as layout } from "./layout.mjs";
@@ -55,6 +56,9 @@ try {
   await run(browser, timeline, { agent }, expected);
   await run(browser, keys, { agent });
   await run(browser, trouble, { agent }, expected);
+  const ofReadme = await Agent.start("127.61.7.9", await example.config("127.61.7.9"));
+  agents.push(ofReadme);
+  await run(browser, example.steps, { agent: ofReadme });
   const cluster = await outage.start();
   agents.push(...cluster);
   await run(browser, outage.steps, { cluster }, expected);

@@ -1,0 +1,94 @@
+//go:build linux
+
+package replay
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// maxWordsToAnswer is how far below its heading an answer may be.
+const maxWordsToAnswer = 300
+
+// questions are what operators usually ask. A reader finds the cue in the index, opens the page of that line, and reads
+// from the heading.
+var questions = []struct{ question, cue, page, heading, answer string }{
+	{"How do I register a service?",
+		"register a service", "services.md", "Register a service", "muster reload"},
+	{"Which health check should I use?",
+		"choose a check", "services.md", "Choose a check", "Prefer HTTP"},
+	{"How do I find the port of a service?",
+		"addresses and ports", "lookups.md", "Find addresses and ports", "SRV"},
+	{"How do I set one TTL for all services?",
+		"set a TTL", "lookups.md", "Set a TTL", `"service_ttl": {"*":`},
+	{"Why does one instance get all requests?",
+		"spread the load", "lookups.md", "Spread the load", "address_limit"},
+	{"What do I put into dnsmasq?",
+		"dnsmasq", "resolver.md", "dnsmasq", "server=/consul/127.0.0.1#8600"},
+	{"Can resolv.conf name muster directly?",
+		"resolv.conf", "resolver.md", "resolv.conf", "nameserver 127.0.0.1"},
+	{"How does Prometheus find my services?",
+		"scrape", "prometheus.md", "Scrape your services", "http_sd_configs"},
+	{"How do I alert on my service?",
+		"alert on your service", "prometheus.md", "Alert on your service", "MusterServiceDown"},
+	{"What must I do before production?",
+		"Before production", "production.md", "Checklist", "snapshot_agent"},
+	{"How large must the servers be?",
+		"sizes of servers", "production.md", "Sizes of servers", "GiB"},
+	{"Which ports must the firewall allow?",
+		"ports for the firewall", "cluster.md", "Ports", "8301"},
+	{"How do I take a host out for maintenance?",
+		"maintenance", "services.md", "Maintenance", "muster maint -enable"},
+	{"How do I get a name for the primary database?",
+		"primary", "services.md", "Tags that follow a role", "tag_rules"},
+	{"How do I add a host?",
+		"add a host", "enrolment.md", "Add a host", "muster enroll"},
+	{"How does my program get a token?",
+		"give a program a token", "acls.md", "Give a program a token", "muster acl token create"},
+	{"How do I back up and restore?",
+		"backup and restore", "operations.md", "Backup and restore", "muster snapshot restore"},
+	{"How do I upgrade without downtime?",
+		"upgrade a cluster", "upgrades.md", "Upgrade a cluster", "the leader last"},
+	{"Why is my service missing from DNS?",
+		"a name has no answer", "runbook.md", "A name has no answer, or a wrong one", "muster why"},
+	{"Two of three servers are gone. What now?",
+		"servers are lost", "recovery.md", "When most servers are lost", "peers.json"},
+}
+
+func TestOrdinaryQuestionsAreAnswered(t *testing.T) {
+	index := pageText(t, "index.md")
+	for _, q := range questions {
+		if opened := firstPageFor(index, q.cue); opened != q.page {
+			t.Errorf("%s In the index, %q leads to %q, want %s", q.question, q.cue, opened, q.page)
+		}
+		_, section, _ := strings.Cut(pageText(t, q.page), "# "+q.heading+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		before, _, answered := strings.Cut(section, q.answer)
+		if !answered {
+			t.Errorf("%s %s has no section %q with %q", q.question, q.page, q.heading, q.answer)
+		} else if words := len(strings.Fields(before)); words > maxWordsToAnswer {
+			t.Errorf("%s The answer comes %d words after its heading in %s", q.question, words, q.page)
+		}
+	}
+}
+
+// firstPageFor returns the target of the first line of the index that has a link and the cue.
+func firstPageFor(index, cue string) string {
+	for line := range strings.Lines(index) {
+		if m := link.FindStringSubmatch(line); m != nil && strings.Contains(line, cue) {
+			return m[1]
+		}
+	}
+	return ""
+}
+
+func pageText(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(repoRoot, "contrib/docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
