@@ -13,6 +13,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/command"
+	"muster/catalog/internal/rowstream"
 	_ "muster/catalog/pkg/testseed"
 )
 
@@ -199,7 +200,7 @@ func TestFollowACL(t *testing.T) {
 	feed(current, list)
 	feed(older, ForLevel(list, catalog.LevelACL-1))
 
-	rowsOf := func(r *RowStream) []byte {
+	rowsOf := func(r *rowstream.Stream) []byte {
 		defer r.Close()
 		var b bytes.Buffer
 		if err := r.Copy(&b); err != nil {

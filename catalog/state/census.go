@@ -5,6 +5,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 )
 
 // Census is the health of all services.
@@ -50,8 +51,8 @@ func (s *Snapshot) Census() Census {
 			checks = append(append(checks, host.ofNode...), host.ofInstance[id]...)
 		}
 		is := health.Of(nil, checks, nil)
-		if is.Status == catalog.Critical && isGuarded(row) { // guards keep only critical instances
-			is = health.Of(unpackInstance(row), checks, tablesOf(s).transition(node, id))
+		if is.Status == catalog.Critical && packed.IsGuarded(row) { // guards keep only critical instances
+			is = health.Of(packed.UnpackInstance(row), checks, tablesOf(s).transition(node, id))
 		}
 		groups = addToGroups(groups, is)
 		if slices.ContainsFunc(checks, isEndlessForInstance) {
@@ -69,19 +70,19 @@ type troubledHost struct {
 }
 
 // troubledHosts returns the nodes that have such checks, by their folded names. It also lists the nodes whose maintenance
-// has no end. The checks have only the fields that [unpackHealth] sets.
+// has no end. The checks have only the fields that [packed.UnpackHealth] sets.
 func (t *tables) troubledHosts() (hosts map[string]*troubledHost, endless []string) {
 	hosts = map[string]*troubledHost{}
 	var c catalog.Check
 	for row := range t.checks.packed.all() {
-		if isPlainlyPassing(row) {
+		if packed.IsPlainlyPassing(row) {
 			continue
 		}
-		unpackHealth(row, &c)
+		packed.UnpackHealth(row, &c)
 		if health.Of(nil, []*catalog.Check{&c}, nil) == (health.Instance{Status: catalog.Passing}) {
 			continue
 		}
-		node := row.Key(checkNode)
+		node := row.Key(packed.CheckNode)
 		host := hosts[catalog.Fold(node)]
 		if host == nil {
 			host = &troubledHost{ofInstance: map[string][]*catalog.Check{}}

@@ -7,6 +7,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/internal/rowstream"
 	"muster/catalog/pkg/notify"
 )
 
@@ -29,7 +30,7 @@ type ChangeLog struct {
 	head    *Snapshot // the state after the last change
 	moved   notify.Notifier
 	ended   bool
-	rows    [catalog.Level + 1]*RowStream // the latest stream for each follower level
+	rows    [catalog.Level + 1]*rowstream.Stream // the latest stream for each follower level
 
 	maxChanges, maxBytes int
 }
@@ -118,7 +119,7 @@ func (c *ChangeLog) add(steps []*Change, head *Snapshot) {
 func (c *ChangeLog) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended, c.changes, c.rows = true, nil, [catalog.Level + 1]*RowStream{}
+	c.ended, c.changes, c.rows = true, nil, [catalog.Level + 1]*rowstream.Stream{}
 	c.moved.Notify()
 }
 
@@ -352,15 +353,4 @@ func ForLevel(steps []*Change, level int) []*Change {
 		}
 	}
 	return kept
-}
-
-// RowsForLevel is [ChangeLog.Rows] for a follower of the given level. All levels share one stream while the higher ones
-// have no rows.
-func (c *ChangeLog) RowsForLevel(level int) *RowStream {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for level = min(level, catalog.Level); level > 0 && tablesOf(c.head).sums.hashes[level] == 0; {
-		level--
-	}
-	return c.share(level)
 }

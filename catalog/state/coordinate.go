@@ -56,7 +56,7 @@ func (t *tx) removeCoordinate(node string) {
 
 // Coordinates returns all node coordinates, sorted by node.
 func (s *Snapshot) Coordinates() ([]*catalog.NodeCoordinate, QueryIndex) {
-	return visible(s, collect(tablesOf(s).coordinates.rows(byID, nil))), s.queryIndex(resCoordinates)
+	return visible(s, slices.Collect(tablesOf(s).coordinates.rows(byID, nil))), s.queryIndex(resCoordinates)
 }
 
 // Coordinate returns a node's coordinate, or nil.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -202,9 +203,9 @@ func (s *Snapshot) HasRecords(owner dynamic.Name) bool {
 func (s *Snapshot) Records(key string) ([]*dynamic.Record, QueryIndex) {
 	m := s.RecordsQueryIndex()
 	if key != "" {
-		return collect(tablesOf(s).records.rows(recordsByKey, recordsOfKey(key))), m
+		return slices.Collect(tablesOf(s).records.rows(recordsByKey, recordsOfKey(key))), m
 	}
-	return collect(tablesOf(s).records.rows(byID, nil)), m
+	return slices.Collect(tablesOf(s).records.rows(byID, nil)), m
 }
 
 // RecordsQueryIndex returns the query index of all dynamic records.
@@ -308,7 +309,7 @@ func (s *Snapshot) TSIGKey(name string) *dynamic.Key {
 
 // TSIGKeys returns all keys with their secrets, sorted by name.
 func (s *Snapshot) TSIGKeys() ([]*dynamic.Key, QueryIndex) {
-	return collect(tablesOf(s).tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
+	return slices.Collect(tablesOf(s).tsigKeys.rows(byID, nil)), s.queryIndex(resTSIGKeys, resRestored)
 }
 
 func zoneKeysRow() descriptor {

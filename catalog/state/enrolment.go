@@ -208,7 +208,7 @@ func (t *tx) revokeName(node string) error {
 }
 
 func (t *tables) revocable(node string) []*enrolment.Host {
-	return slices.DeleteFunc(collect(t.hostsNamed(node)), func(h *enrolment.Host) bool { return h.Revoked && !h.Lapsed })
+	return slices.DeleteFunc(slices.Collect(t.hostsNamed(node)), func(h *enrolment.Host) bool { return h.Revoked && !h.Lapsed })
 }
 
 // Revocable reports whether a host has a name, or may return with it.
@@ -260,7 +260,7 @@ func (s *Snapshot) Invitation(id string) *enrolment.Invitation { return tablesOf
 
 // Invitations returns all invitations.
 func (s *Snapshot) Invitations() []*enrolment.Invitation {
-	return collect(tablesOf(s).invitations.all())
+	return slices.Collect(tablesOf(s).invitations.all())
 }
 
 // Host returns the host with a key, which may be revoked, or nil.
@@ -271,12 +271,12 @@ func (s *Snapshot) HostNamed(node string) (h *enrolment.Host, revoked bool) {
 	if h := tablesOf(s).hostNamed(node); h != nil {
 		return h, false
 	}
-	return nil, len(collect(tablesOf(s).hostsNamed(node))) > 0
+	return nil, len(slices.Collect(tablesOf(s).hostsNamed(node))) > 0
 }
 
 // Hosts returns all hosts by name, including the revoked ones.
 func (s *Snapshot) Hosts() []*enrolment.Host {
-	return collect(tablesOf(s).hosts.rows(hostsByNode, nil))
+	return slices.Collect(tablesOf(s).hosts.rows(hostsByNode, nil))
 }
 
 // CarryEnrolment copies a persisted state that is about to be restored, and whose index is given. The copy has the CAs,

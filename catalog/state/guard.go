@@ -259,7 +259,7 @@ func (s *Snapshot) Transition(node, id string) *catalog.HealthTransition {
 // Transitions returns all health transitions, sorted by node and ID. The channel closes when a transition or brake
 // changes.
 func (s *Snapshot) Transitions() ([]*catalog.HealthTransition, <-chan struct{}) {
-	return visible(s, collect(tablesOf(s).transitions.rows(byID, nil))), s.watch(watchAnyGuard())
+	return visible(s, slices.Collect(tablesOf(s).transitions.rows(byID, nil))), s.watch(watchAnyGuard())
 }
 
 // FailurePinned reports whether a failure must be kept, because DNS answers still depend on it.
@@ -269,7 +269,7 @@ func (s *Snapshot) FailurePinned(failure *catalog.HealthTransition) bool {
 
 // Brakes returns all brakes, sorted by service.
 func (s *Snapshot) Brakes() ([]*catalog.Brake, QueryIndex) {
-	return visible(s, collect(tablesOf(s).brakes.rows(byID, nil))), s.queryIndex(resBrakes)
+	return visible(s, slices.Collect(tablesOf(s).brakes.rows(byID, nil))), s.queryIndex(resBrakes)
 }
 
 // WatchBrake returns a service's brake, or nil. The channel closes when the brake or a transition of the service

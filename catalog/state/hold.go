@@ -252,7 +252,7 @@ func ErrHoldCheck(id string) error {
 func (s *Snapshot) Holds() ([]*catalog.Hold, QueryIndex) {
 	index := s.queryIndex(resHolds)
 	index.Index = max(index.Index, s.versionIndex(resRestored))
-	return visible(s, collect(tablesOf(s).holds.all())), index
+	return visible(s, slices.Collect(tablesOf(s).holds.all())), index
 }
 
 // HoldEffects returns what a hold on a selection would do to each service, sorted by name. The counts include instances

@@ -273,7 +273,7 @@ func (t *tx) removeCheck(c *catalog.Check) {
 // LocksOn returns the keys that the sessions of a node hold.
 func (s *Snapshot) LocksOn(node string) (keys []string) {
 	for session := range tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)) {
-		for _, p := range visible(s, collect(tablesOf(s).keys.rows(pairsBySession, pairsHeldBy(session.ID)))) {
+		for _, p := range visible(s, slices.Collect(tablesOf(s).keys.rows(pairsBySession, pairsHeldBy(session.ID)))) {
 			keys = append(keys, p.Key)
 		}
 	}
@@ -287,17 +287,17 @@ func (s *Snapshot) Session(id string) (*catalog.Session, QueryIndex) {
 
 // Sessions returns all sessions, sorted by ID.
 func (s *Snapshot) Sessions() ([]*catalog.Session, QueryIndex) {
-	return visible(s, collect(tablesOf(s).sessions.rows(byID, nil))), s.queryIndex(resSessions)
+	return visible(s, slices.Collect(tablesOf(s).sessions.rows(byID, nil))), s.queryIndex(resSessions)
 }
 
 // SessionsOn returns a node's sessions, sorted by ID.
 func (s *Snapshot) SessionsOn(node string) ([]*catalog.Session, QueryIndex) {
-	return visible(s, collect(tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)))), s.queryIndex(resSessionsOn(node), resSessionGone)
+	return visible(s, slices.Collect(tablesOf(s).sessions.rows(sessionsByNode, sessionsOn(node)))), s.queryIndex(resSessionsOn(node), resSessionGone)
 }
 
 // Delays returns the running lock delays. The channel closes when they change.
 func (s *Snapshot) Delays() ([]*catalog.LockDelay, <-chan struct{}) {
-	return visible(s, collect(tablesOf(s).delays.rows(byID, nil))), s.watch(watchDelays())
+	return visible(s, slices.Collect(tablesOf(s).delays.rows(byID, nil))), s.watch(watchDelays())
 }
 
 // ChecksIndex returns the query index of all checks.

@@ -157,14 +157,16 @@ func (t *tables) bindingRule(id string) *acl.BindingRule {
 }
 
 func (t *tables) rulesOf(method string) []*acl.BindingRule {
-	return slices.DeleteFunc(collect(t.bindingRules.all()), func(r *acl.BindingRule) bool { return method != "" && !catalog.EqualFold(r.AuthMethod, method) })
+	return slices.DeleteFunc(slices.Collect(t.bindingRules.all()), func(r *acl.BindingRule) bool { return method != "" && !catalog.EqualFold(r.AuthMethod, method) })
 }
 
 // AuthMethod returns the auth method with a name, ignoring case, or nil.
 func (s *Snapshot) AuthMethod(name string) *acl.StoredMethod { return tablesOf(s).method(name) }
 
 // AuthMethods returns all auth methods by name.
-func (s *Snapshot) AuthMethods() []*acl.StoredMethod { return collect(tablesOf(s).methods.all()) }
+func (s *Snapshot) AuthMethods() []*acl.StoredMethod {
+	return slices.Collect(tablesOf(s).methods.all())
+}
 
 // BindingRule returns the binding rule with an ID, or nil.
 func (s *Snapshot) BindingRule(id string) *acl.BindingRule { return tablesOf(s).bindingRule(id) }

@@ -313,7 +313,7 @@ func answers(s *Snapshot) map[string]string {
 	out["services"] = fmt.Sprint(services)
 	checks, _ := s.ChecksIn("any")
 	out["checks"] = render(checks)
-	out["rows"] = render(nodes) + render(collect(s.Instances)) + render(checks)
+	out["rows"] = render(nodes) + render(slices.Collect(s.Instances)) + render(checks)
 	for _, k := range []string{"", "k"} {
 		pairs, _ := s.Pairs(k)
 		out[strings.TrimSpace("kv "+k)] = render(pairs)

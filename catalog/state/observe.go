@@ -287,7 +287,7 @@ func (t *tables) isObserved(c *catalog.Check) bool {
 // Observed returns the checks that need remote observers, sorted by node and ID. The channel closes when these checks,
 // their definitions or the available observers may have changed.
 func (s *Snapshot) Observed() ([]*catalog.Check, <-chan struct{}) {
-	return visible(s, collect(tablesOf(s).checks.rows(checksObserved, nil))), s.watch(watchObserving())
+	return visible(s, slices.Collect(tablesOf(s).checks.rows(checksObserved, nil))), s.watch(watchObserving())
 }
 
 // Observers returns the nodes whose agents are alive and accept checks, sorted by name.
@@ -313,12 +313,12 @@ func (s *Snapshot) Observation(node, check, observer string) *catalog.Observatio
 
 // Observations returns all results for a check, sorted by observer.
 func (s *Snapshot) Observations(node, check string) []*catalog.Observation {
-	return visible(s, collect(tablesOf(s).observations.rows(byID, observationsOf(node, check))))
+	return visible(s, slices.Collect(tablesOf(s).observations.rows(byID, observationsOf(node, check))))
 }
 
 // ObservationsBy returns all results of an observer, sorted by node and check.
 func (s *Snapshot) ObservationsBy(observer string) []*catalog.Observation {
-	return visible(s, collect(tablesOf(s).observations.rows(byObserver, observationsBy(observer))))
+	return visible(s, slices.Collect(tablesOf(s).observations.rows(byObserver, observationsBy(observer))))
 }
 
 // NeedsAggregation reports whether a check's stored status differs from what its observations call for. That happens

@@ -11,14 +11,15 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/internal/packed"
 	"muster/catalog/internal/testfill"
 )
 
 // Packing preserves any value in any field, because other releases' logs and forged ones may hold anything.
 func TestPackingRoundTrip(t *testing.T) {
-	t.Run("nodes", rapid.MakeCheck(roundTrips(packNode, unpackNode)))
-	t.Run("instances", rapid.MakeCheck(roundTrips(packInstance, unpackInstance)))
-	t.Run("checks", rapid.MakeCheck(roundTrips(packCheck, unpackCheck)))
+	t.Run("nodes", rapid.MakeCheck(roundTrips(packed.PackNode, packed.UnpackNode)))
+	t.Run("instances", rapid.MakeCheck(roundTrips(packed.PackInstance, packed.UnpackInstance)))
+	t.Run("checks", rapid.MakeCheck(roundTrips(packed.PackCheck, packed.UnpackCheck)))
 }
 
 func roundTrips[T, P any](pack func(*T) P, unpack func(P) *T) func(*rapid.T) {
@@ -45,9 +46,9 @@ func asJSON(t *rapid.T, row any) string {
 // This fails for a new field that packing omits.
 func TestEveryFieldIsPacked(t *testing.T) {
 	for _, pair := range []struct{ want, got any }{
-		{filledRow[catalog.Node](), unpackNode(packNode(filledRow[catalog.Node]()))},
-		{filledRow[catalog.Instance](), unpackInstance(packInstance(filledRow[catalog.Instance]()))},
-		{filledRow[catalog.Check](), unpackCheck(packCheck(filledRow[catalog.Check]()))},
+		{filledRow[catalog.Node](), packed.UnpackNode(packed.PackNode(filledRow[catalog.Node]()))},
+		{filledRow[catalog.Instance](), packed.UnpackInstance(packed.PackInstance(filledRow[catalog.Instance]()))},
+		{filledRow[catalog.Check](), packed.UnpackCheck(packed.PackCheck(filledRow[catalog.Check]()))},
 	} {
 		if !reflect.DeepEqual(pair.got, pair.want) {
 			t.Errorf("%+v\nbecame\n%+v", pair.want, pair.got)

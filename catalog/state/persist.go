@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/internal/rowjson"
+	"muster/catalog/internal/rowstream"
 )
 
 // A persisted state has a header (magic, format version, raft index), one record per row, and an end record. A record
@@ -52,15 +53,15 @@ func (s *Snapshot) persistDiscovery(w io.Writer, level int) error {
 
 func (s *Snapshot) persist(w io.Writer, rows func(*persister)) error {
 	p := &persister{w: w, sum: sha256.New()}
-	p.sums, _ = w.(*chunkSummer)
+	p.sums, _ = w.(*rowstream.Summer)
 	p.buf.Data = append(make([]byte, 0, 2*persistFlushBytes), persistMagic...)
 	p.buf.Data = binary.BigEndian.AppendUint64(p.buf.Data, s.Index)
 	if p.sums != nil {
-		p.sums.chunk.Head = len(p.buf.Data)
+		p.sums.Head(len(p.buf.Data))
 	}
 	rows(p)
 	if p.sums != nil {
-		p.sums.end()
+		p.sums.EndRange()
 	}
 	p.buf.Data = binary.BigEndian.AppendUint64(append(p.buf.Data, byte(recordEnd)), p.rows)
 	p.flush()
@@ -83,7 +84,7 @@ type persister struct {
 	rows uint64
 	err  error
 
-	sums *chunkSummer // w, if it is a chunkSummer
+	sums *rowstream.Summer // w, if it is a rowstream.Summer
 }
 
 func (p *persister) flush() {
@@ -124,7 +125,7 @@ func (p *persister) write(k recordKind, body func(*rowjson.Writer) error) {
 	binary.BigEndian.PutUint32(p.buf.Data[start-4:], uint32(size))
 	p.rows++
 	if p.sums != nil {
-		p.sums.row(p.buf.Data[start-recordHead:])
+		p.sums.Row(p.buf.Data[start-recordHead:])
 	}
 	if len(p.buf.Data) >= persistFlushBytes {
 		p.flush()

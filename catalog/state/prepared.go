@@ -89,7 +89,7 @@ func (t *tx) removeQueriesOf(session string) {
 
 // PreparedQueries returns all prepared queries, sorted by ID.
 func (s *Snapshot) PreparedQueries() ([]*catalog.PreparedQuery, QueryIndex) {
-	return visible(s, collect(tablesOf(s).queries.rows(byID, nil))), s.queryIndex(resQueries)
+	return visible(s, slices.Collect(tablesOf(s).queries.rows(byID, nil))), s.queryIndex(resQueries)
 }
 
 // PreparedQuery returns the query with an ID, or nil. The index is the query's own, but the channel closes for any

@@ -8,6 +8,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 )
 
 // Snapshot is a consistent read-only view of a State. It is safe for concurrent use. The rows that it returns must not
@@ -74,7 +75,7 @@ func (s *Snapshot) NodeByID(id string) *catalog.Node {
 
 // Nodes returns all nodes, sorted by name.
 func (s *Snapshot) Nodes() ([]*catalog.Node, QueryIndex) {
-	return visible(s, collect(tablesOf(s).nodes.rows(byID, nil))), s.queryIndex(resNodes)
+	return visible(s, slices.Collect(tablesOf(s).nodes.rows(byID, nil))), s.queryIndex(resNodes)
 }
 
 // NodesAt returns the nodes whose address is a, followed by those that have it as lan_ipv4 or lan_ipv6.
@@ -83,15 +84,15 @@ func (s *Snapshot) NodesAt(a netip.Addr) []*catalog.Node {
 }
 
 func (t *tables) allNodesAt(a netip.Addr) []*catalog.Node {
-	tagged := taggedAt(a, nodeKey(byFamily(a, nodeIPv4, nodeIPv6)))
-	return append(collect(t.nodes.rows(nodesByAddress, nodesAt(a))), collect(t.nodes.rows(byFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
+	tagged := taggedAt(a, nodeKey(byFamily(a, packed.NodeIPv4, packed.NodeIPv6)))
+	return append(slices.Collect(t.nodes.rows(nodesByAddress, nodesAt(a))), slices.Collect(t.nodes.rows(byFamily(a, nodesByIPv4, nodesByIPv6), tagged))...)
 }
 
 // InstancesAt is like NodesAt for instances with their own address.
 func (s *Snapshot) InstancesAt(a netip.Addr) []*catalog.Instance {
-	tagged := taggedAt(a, instanceKey(byFamily(a, instanceIPv4, instanceIPv6)))
-	all := collect(tablesOf(s).instances.rows(instancesByAddress, instancesAt(a)))
-	return visible(s, append(all, collect(tablesOf(s).instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
+	tagged := taggedAt(a, instanceKey(byFamily(a, packed.InstanceIPv4, packed.InstanceIPv6)))
+	all := slices.Collect(tablesOf(s).instances.rows(instancesByAddress, instancesAt(a)))
+	return visible(s, append(all, slices.Collect(tablesOf(s).instances.rows(byFamily(a, instancesByIPv4, instancesByIPv6), tagged))...))
 }
 
 // Instance returns one instance on a node, or nil.
@@ -101,12 +102,12 @@ func (s *Snapshot) Instance(node, id string) *catalog.Instance {
 
 // InstancesOn returns a node's instances, sorted by ID.
 func (s *Snapshot) InstancesOn(node string) []*catalog.Instance {
-	return visible(s, collect(tablesOf(s).instances.rows(byID, instancesOn(node))))
+	return visible(s, slices.Collect(tablesOf(s).instances.rows(byID, instancesOn(node))))
 }
 
 // InstancesOf returns a service's instances, sorted by node and ID.
 func (s *Snapshot) InstancesOf(service string) []*catalog.Instance {
-	return visible(s, collect(tablesOf(s).instances.rows(instancesByService, instancesOf(service))))
+	return visible(s, slices.Collect(tablesOf(s).instances.rows(instancesByService, instancesOf(service))))
 }
 
 // Instances yields every instance, sorted by node and ID.
@@ -125,7 +126,7 @@ func (s *Snapshot) Instances(yield func(*catalog.Instance) bool) {
 // HasService reports whether a service has any instance.
 func (s *Snapshot) HasService(service string) bool {
 	i := tablesOf(s).instances.packed.first(instancesByService, instancesOf(service))
-	return i != nil && !s.hides(acl.Service, i.Key(instanceName))
+	return i != nil && !s.hides(acl.Service, i.Key(packed.InstanceName))
 }
 
 // Services maps each service name to the sorted tags of all its instances. Names that differ only in case are separate
@@ -134,8 +135,8 @@ func (s *Snapshot) Services() (map[string][]string, QueryIndex) {
 	out := map[string][]string{}
 	tags := tagSets{}
 	for i := range tablesOf(s).instances.packed.all() {
-		if name := i.Key(instanceName); !s.hides(acl.Service, name) && !s.hides(acl.Node, i.Key(instanceNode)) {
-			tags.add(name, tagsOf(i))
+		if name := i.Key(packed.InstanceName); !s.hides(acl.Service, name) && !s.hides(acl.Node, i.Key(packed.InstanceNode)) {
+			tags.add(name, packed.TagsOf(i))
 		}
 	}
 	for name, set := range tags {
@@ -156,12 +157,12 @@ func (s *Snapshot) NodeCondition(node string) catalog.Condition {
 
 // ChecksOn returns all checks on a node, including those of its instances, sorted by ID.
 func (s *Snapshot) ChecksOn(node string) []*catalog.Check {
-	return visible(s, collect(tablesOf(s).checks.rows(byID, checksOn(node))))
+	return visible(s, slices.Collect(tablesOf(s).checks.rows(byID, checksOn(node))))
 }
 
 // ChecksOfInstance returns an instance's checks. An empty ID gives the node's own checks.
 func (s *Snapshot) ChecksOfInstance(node, id string) []*catalog.Check {
-	return visible(s, collect(tablesOf(s).checks.rows(checksByOwner, checksOf(node, id))))
+	return visible(s, slices.Collect(tablesOf(s).checks.rows(checksByOwner, checksOf(node, id))))
 }
 
 // ChecksOfService returns the checks of all instances of a service.
@@ -211,14 +212,6 @@ func (s *Snapshot) Entries(service string) []catalog.Entry {
 	return out
 }
 
-func collect[T any](seq func(yield func(*T) bool)) []*T {
-	var out []*T
-	for row := range seq {
-		out = append(out, row)
-	}
-	return out
-}
-
 // versionIndex returns the index of a resource's last change, or 0.
 func (s *Snapshot) versionIndex(resource string) uint64 {
 	if v := tablesOf(s).version(resource); v != nil {
@@ -244,7 +237,7 @@ func (s *Snapshot) InstancesIndex() QueryIndex {
 	m := s.queryIndex(resServiceList) // covers removed instances, which leave no row
 	m.Changed = s.watch(watchAnyInstance())
 	for i := range tablesOf(s).instances.packed.all() {
-		m.Index = max(m.Index, instanceModified(i))
+		m.Index = max(m.Index, packed.InstanceModified(i))
 	}
 	return m
 }
@@ -271,7 +264,7 @@ func (s *Snapshot) ServiceNames(limit int) ([]string, QueryIndex) {
 		if i == nil {
 			break
 		}
-		last = i.Key(instanceName)
+		last = i.Key(packed.InstanceName)
 		if !s.hides(acl.Service, last) {
 			out = append(out, last)
 		}

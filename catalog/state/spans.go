@@ -8,21 +8,22 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/internal/btree"
+	"muster/catalog/internal/packed"
 )
 
 // Spans select ranges of an index. The methods of tables below look up single rows.
 
 func nodeNamed(name string) btree.Span[nodeRow] {
-	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(nodeName), name) }
+	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(packed.NodeName), name) }
 }
 
 func nodeWithUUID(id string) btree.Span[nodeRow] {
-	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(nodeID), id) }
+	return func(n *nodeRow) int { return catalog.CompareFold(n.Key(packed.NodeID), id) }
 }
 
 func nodesAt(a netip.Addr) btree.Span[nodeRow] {
 	a = canonicalAddr(a)
-	return func(n *nodeRow) int { return addressOf(n.Key(nodeAddress)).Compare(a) }
+	return func(n *nodeRow) int { return addressOf(n.Key(packed.NodeAddress)).Compare(a) }
 }
 
 func instanceOn(node, id string) btree.Span[instanceRow] {
@@ -36,17 +37,17 @@ func instanceOn(node, id string) btree.Span[instanceRow] {
 }
 
 func instancesOn(node string) btree.Span[instanceRow] {
-	return func(i *instanceRow) int { return catalog.CompareFold(i.Key(instanceNode), node) }
+	return func(i *instanceRow) int { return catalog.CompareFold(i.Key(packed.InstanceNode), node) }
 }
 
 func instancesOf(service string) btree.Span[instanceRow] {
-	return func(i *instanceRow) int { return catalog.CompareFold(i.Key(instanceName), service) }
+	return func(i *instanceRow) int { return catalog.CompareFold(i.Key(packed.InstanceName), service) }
 }
 
 // instancesPast selects the instances of all services that sort after the given one.
 func instancesPast(service string) btree.Span[instanceRow] {
 	return func(i *instanceRow) int {
-		if catalog.CompareFold(i.Key(instanceName), service) <= 0 {
+		if catalog.CompareFold(i.Key(packed.InstanceName), service) <= 0 {
 			return -1
 		}
 		return 0
@@ -55,7 +56,7 @@ func instancesPast(service string) btree.Span[instanceRow] {
 
 func instancesAt(a netip.Addr) btree.Span[instanceRow] {
 	a = canonicalAddr(a)
-	return func(i *instanceRow) int { return addressOf(i.Key(instanceAddress)).Compare(a) }
+	return func(i *instanceRow) int { return addressOf(i.Key(packed.InstanceAddress)).Compare(a) }
 }
 
 func checkOn(node, id string) btree.Span[checkRow] {
@@ -69,7 +70,7 @@ func checkOn(node, id string) btree.Span[checkRow] {
 }
 
 func checksOn(node string) btree.Span[checkRow] {
-	return func(c *checkRow) int { return catalog.CompareFold(c.Key(checkNode), node) }
+	return func(c *checkRow) int { return catalog.CompareFold(c.Key(packed.CheckNode), node) }
 }
 
 func checksOf(node, serviceID string) btree.Span[checkRow] {

@@ -9,6 +9,7 @@ import (
 
 	"muster/catalog"
 	"muster/catalog/command"
+	"muster/catalog/internal/rowstream"
 )
 
 // large returns a state whose rows fill several chunks.
@@ -79,7 +80,7 @@ func TestRowsAreShared(t *testing.T) {
 		t.Error("rows that everybody left were kept")
 	} else {
 		r.Close()
-		if err := r.Copy(&b); !errors.Is(err, errNoReaders) {
+		if err := r.Copy(&b); !errors.Is(err, rowstream.ErrNoReaders) {
 			t.Errorf("closed rows: %v", err)
 		}
 	}
@@ -93,7 +94,7 @@ func TestSums(t *testing.T) {
 		rows, ranges = map[uint64]int{}, map[uint64]int{}
 		var all []byte
 		inRanges := 0
-		if err := s.Snapshot().Chunks(func(p Chunk) error {
+		if err := s.Snapshot().Chunks(func(p rowstream.Chunk) error {
 			size := p.Head
 			for _, r := range p.Rows {
 				size += int(r.Size)
@@ -125,7 +126,7 @@ func TestSums(t *testing.T) {
 		return n
 	}
 	rows, ranges := sums()
-	if len(ranges) < len(rows)/rangeRows/2 || len(ranges) > 2*len(rows)/rangeRows {
+	if len(ranges) < len(rows)/rowstream.RangeRows/2 || len(ranges) > 2*len(rows)/rowstream.RangeRows {
 		t.Errorf("%d ranges of %d rows", len(ranges), len(rows))
 	}
 	apply(t, s, &command.SetStatus{Node: "node-0", CheckID: "check:id-0", Status: catalog.Critical})

@@ -167,9 +167,6 @@ type packedTable[T any] struct {
 
 func (t *packedTable[T]) typeOfRows() *rowType[T] { return &t.of.rowType }
 
-// packBufferBytes fits most rows, so packing needs no heap buffer.
-const packBufferBytes = 512
-
 func (t *packedTable[T]) first(index int, s btree.Span[packed.Row[T]]) *T {
 	return t.unpacked(t.packed.first(index, s))
 }

@@ -9,6 +9,7 @@ import (
 	"muster/catalog/acl"
 	"muster/catalog/command"
 	"muster/catalog/health"
+	"muster/catalog/internal/packed"
 	"muster/catalog/tags"
 )
 
@@ -136,10 +137,10 @@ func (t *tables) contest(role tags.Role) tags.Contest {
 	contest := tags.Contest{Role: role}
 	survey := sync.OnceValue(func() health.Service { return t.surveyGuards(role.Service) })
 	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
-		if r := (&catalog.Instance{TagRules: tagRulesOf(row)}).TagRule(role.Tag); !r.Exclusive || r.ClaimIndex == 0 {
+		if r := (&catalog.Instance{TagRules: packed.TagRulesOf(row)}).TagRule(role.Tag); !r.Exclusive || r.ClaimIndex == 0 {
 			continue
 		}
-		i := unpackInstance(row)
+		i := packed.UnpackInstance(row)
 		c := tags.NewClaimant(i, role.Tag, t.checksFor(i))
 		if i.HasTag(role.Tag) {
 			contest.Holder = c
@@ -170,10 +171,10 @@ func (t *tables) contests() (contests []tags.Contest) {
 	claims := func(r catalog.TagRule) bool { return r.Exclusive && r.ClaimIndex != 0 }
 	var roles []tags.Role
 	for row := range t.instances.packed.rows(instancesWithTagRules, nil) {
-		if !slices.ContainsFunc(tagRulesOf(row), claims) {
+		if !slices.ContainsFunc(packed.TagRulesOf(row), claims) {
 			continue
 		}
-		if i := unpackInstance(row); slices.ContainsFunc(i.TagRules, i.AwaitsTag) {
+		if i := packed.UnpackInstance(row); slices.ContainsFunc(i.TagRules, i.AwaitsTag) {
 			roles = tags.AppendRoles(roles, i.Name, i.TagRules)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -185,7 +186,7 @@ func watchQueries(s *Snapshot) (reports map[string]string, channels map[string]<
 	}
 	below, c := s.WatchNodeBelow("n1")
 	saw("below", below, c)
-	saw("any instance", render(collect(s.Instances)), s.InstancesIndex().Changed)
+	saw("any instance", render(slices.Collect(s.Instances)), s.InstancesIndex().Changed)
 	blocking := answers(s)
 	for what, m := range queryIndexes(s) {
 		saw("mark "+what, blocking[what], m.Changed)

@@ -103,7 +103,7 @@ func beforeRecordWrite(t *tx, r *dynamic.Record, _ bool) {
 	if t.zoneBefore.records == nil {
 		t.zoneBefore.records = map[dynamic.Name][]*dynamic.Record{}
 	}
-	t.zoneBefore.records[r.Owner] = collect(t.records.rows(byID, recordsAt(r.Owner)))
+	t.zoneBefore.records[r.Owner] = slices.Collect(t.records.rows(byID, recordsAt(r.Owner)))
 }
 
 // sameData reports whether two versions of a record are equal in DNS, regardless of who wrote them and when.
@@ -227,7 +227,7 @@ func (t *tx) zoneDelta() (p ZoneDelta) {
 	}
 	p.Services = slices.Sorted(maps.Keys(t.zoneBefore.services))
 	for name, was := range t.zoneBefore.records {
-		if !slices.EqualFunc(was, collect(t.records.rows(byID, recordsAt(name))), sameData) {
+		if !slices.EqualFunc(was, slices.Collect(t.records.rows(byID, recordsAt(name))), sameData) {
 			p.Records = append(p.Records, name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"muster/catalog/internal/rowstream"
 	"muster/catalog/state"
 )
 
@@ -18,16 +19,16 @@ type localCopy struct {
 	sums   []byte // row checksums in wire format
 	ranges []byte // range checksums in wire format
 
-	nextChunk func() (state.Chunk, bool)
+	nextChunk func() (rowstream.Chunk, bool)
 	stop      func()
-	chunk     state.Chunk // the rest of the current chunk
-	next      uint32      // number of its first row
+	chunk     rowstream.Chunk // the rest of the current chunk
+	next      uint32          // number of its first row
 	err       error
 }
 
 func newLocalCopy(rows *state.Snapshot) (*localCopy, error) {
 	c := &localCopy{rows: rows}
-	err := rows.Chunks(func(p state.Chunk) error {
+	err := rows.Chunks(func(p rowstream.Chunk) error {
 		for _, r := range p.Rows {
 			c.sums = binary.BigEndian.AppendUint64(c.sums, r.Sum)
 		}
@@ -66,8 +67,8 @@ func (c *localCopy) answer(question []byte) ([]byte, error) {
 
 // open starts reading the rows. The caller must call stop.
 func (c *localCopy) open() {
-	c.nextChunk, c.stop = iter.Pull(func(yield func(state.Chunk) bool) {
-		err := c.rows.Chunks(func(p state.Chunk) error {
+	c.nextChunk, c.stop = iter.Pull(func(yield func(rowstream.Chunk) bool) {
+		err := c.rows.Chunks(func(p rowstream.Chunk) error {
 			if !yield(p) {
 				return errStopped
 			}

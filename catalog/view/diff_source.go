@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"muster/catalog/state"
+	"muster/catalog/internal/rowstream"
 )
 
 // compareTimeout is how long a follower may take to send its checksums.
 const compareTimeout = 30 * time.Second
 
-// ranges holds a follower's range checksums; see [state.RangeSum].
+// ranges holds a follower's range checksums; see [rowstream.RangeSum].
 type ranges struct {
 	sums []uint64
 	ends []uint32 // for each range, the number of the row after it
@@ -70,9 +70,9 @@ func (f *feed) askForRanges() (*ranges, error) {
 }
 
 // compare finds the rows that the follower already has. It asks for row checksums only in the ranges that differ.
-func (f *feed) compare(theirs *ranges, rows *state.RowStream) (rowMap, error) {
+func (f *feed) compare(theirs *ranges, rows *rowstream.Stream) (rowMap, error) {
 	lastSent := time.Now()
-	if err := rows.Each(func(state.Chunk) error { // keep the feed alive while the rows are encoded
+	if err := rows.Each(func(rowstream.Chunk) error { // keep the feed alive while the rows are encoded
 		if time.Since(lastSent) < heartbeat {
 			return nil
 		}
@@ -130,7 +130,7 @@ type patcher struct {
 // A patch consists of parts: the first row to copy, the number of rows, a length, and that many literal bytes.
 const patchHead = 4 + 4 + 4
 
-func (p *patcher) send(chunk state.Chunk) error {
+func (p *patcher) send(chunk rowstream.Chunk) error {
 	p.buf = p.buf[:0]
 	p.begin(0)
 	p.buf = append(p.buf, chunk.Data[:chunk.Head]...)

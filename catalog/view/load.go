@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/catalog/state"
+	"muster/catalog/internal/rowstream"
 )
 
 // load sends the follower a snapshot, in full or as a diff, once it is admitted. The follower counts as current only
@@ -31,7 +31,7 @@ func (f *feed) load() error {
 	f.changes = f.src.State().Changes()
 	rows := f.changes.RowsForLevel(f.to.Level)
 	defer rows.Close()
-	send := func(p state.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
+	send := func(p rowstream.Chunk) error { return f.out.send(kindSnapshotChunk, p.Data) }
 	if copied != nil && len(copied.sums) > 0 {
 		has, err := f.compare(copied, rows)
 		if err != nil {

@@ -7,6 +7,9 @@ import (
 	"unsafe"
 )
 
+// packBufferBytes fits most rows, so packing needs no heap buffer.
+const packBufferBytes = 512
+
 // Writer collects the body of a row.
 type Writer struct {
 	body []byte
