@@ -3,6 +3,7 @@ package consensus
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -82,11 +83,7 @@ const ConflictRemedy = "on the server whose data you can do without: save what y
 func (r *Replica) LineageConflicts() []LineageConflict {
 	r.conflictsMu.Lock()
 	defer r.conflictsMu.Unlock()
-	var all []LineageConflict
-	for _, s := range r.conflicts {
-		all = append(all, s)
-	}
-	return all
+	return slices.Collect(maps.Values(r.conflicts))
 }
 
 // handshaker is the replica's policy for new raft connections.

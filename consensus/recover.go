@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/catalog"
+	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/state"
 	"muster/consensus/logstore"
 )
@@ -55,7 +56,7 @@ func recoverCluster(cfg Config, s *logstore.Backend) error {
 		return fmt.Errorf("recovery by %s: %w", path, err)
 	}
 	done := path + ".done"
-	if err := errors.Join(os.Rename(path, done), syncDir(cfg.Dir)); err != nil {
+	if err := errors.Join(os.Rename(path, done), atomicfile.SyncDir(cfg.Dir)); err != nil {
 		return fmt.Errorf("recovery done, but peers.json was not renamed and would be applied again: %w", err)
 	}
 	cfg.Logger.Warn("recovery done: the raft configuration is the one of peers.json", "kept_as", done)
@@ -221,13 +222,4 @@ func offsetOf(err error, fallback int64, size int) int64 {
 		at = int64(size)
 	}
 	return max(0, min(at, int64(size)))
-}
-
-// syncDir makes renames in a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -130,10 +132,7 @@ func (v *View) Watch(read func() ViewReading) (end func()) {
 // readings calls the read functions without holding mu, because they take their own locks.
 func (v *View) readings() []ViewReading {
 	v.mu.Lock()
-	watched := make([]*watchedView, 0, len(v.watched))
-	for w := range v.watched {
-		watched = append(watched, w)
-	}
+	watched := slices.Collect(maps.Keys(v.watched))
 	v.mu.Unlock()
 	var out []ViewReading
 	for _, w := range watched {

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -197,11 +198,7 @@ func (m *authorizerCache) prune(t Tables) {
 			used[r.Authorizer] = true
 		}
 	}
-	for content, a := range m.byContent {
-		if !used[a] {
-			delete(m.byContent, content)
-		}
-	}
+	maps.DeleteFunc(m.byContent, func(_ string, a *Authorizer) bool { return !used[a] })
 }
 
 // Callers maps secrets to callers. See [Resolver.Resolve]. An agent that reaches no server applies its down policy.

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -109,7 +110,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 		n, err := s.admitService(def, fromConfig)
 		switch {
 		case err != nil:
-			errs = append(errs, &DefinitionError{ServiceID: label(def.ID, def.Name), Err: err})
+			errs = append(errs, &DefinitionError{ServiceID: cmp.Or(def.ID, def.Name), Err: err})
 		case t.services[n.ID] != nil:
 			errs = append(errs, catalog.Errorf(catalog.Invalid, "service id %q is defined twice", n.ID))
 		default:
@@ -122,7 +123,7 @@ func (s *Store) admitConfig(services []catalog.ServiceDefinition, checks []catal
 	for _, def := range checks {
 		n, err := s.admitCheck(def, fromConfig)
 		if err != nil {
-			errs = append(errs, &DefinitionError{CheckID: label(def.ID, def.Name), Err: err})
+			errs = append(errs, &DefinitionError{CheckID: cmp.Or(def.ID, def.Name), Err: err})
 			continue
 		}
 		addCheck(n, false)

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"muster/catalog"
@@ -102,7 +103,7 @@ func (ed Editor) DeregisterCheck(checkID string) error {
 // admitService validates and normalizes a service definition.
 func (s *Store) admitService(def catalog.ServiceDefinition, from origin) (catalog.ServiceDefinition, error) {
 	if err := def.Validate().Err(); err != nil {
-		return def, catalog.Errorf(catalog.Invalid, "service %q: %w", label(def.ID, def.Name), err)
+		return def, catalog.Errorf(catalog.Invalid, "service %q: %w", cmp.Or(def.ID, def.Name), err)
 	}
 	if err := catalog.ValidServiceName(def.Name); err != nil {
 		s.cfg.Logger.Warn("service can be found only over HTTP: its name is not valid in DNS", "service", def.Name, "reason", err)
@@ -152,7 +153,7 @@ func (s *Store) checkSize(from origin, i *catalog.Instance, checks ...catalog.Ch
 // admitCheck validates and normalizes a standalone check.
 func (s *Store) admitCheck(def catalog.CheckDefinition, from origin) (catalog.CheckDefinition, error) {
 	if err := def.Validate(false).Err(); err != nil {
-		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", label(def.ID, def.Name), err)
+		return def, catalog.Errorf(catalog.Invalid, "check %q: %w", cmp.Or(def.ID, def.Name), err)
 	}
 	n := def.Normalize()
 	if catalog.IsTagCheck(n.ID) {
@@ -209,12 +210,4 @@ func hasCheck(d catalog.ServiceDefinition, checkID string) bool {
 		}
 	}
 	return false
-}
-
-// label names a definition in errors, even if it has no ID.
-func label(id, name string) string {
-	if id != "" {
-		return id
-	}
-	return name
 }

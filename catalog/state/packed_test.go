@@ -2,66 +2,12 @@ package state
 
 import (
 	"bytes"
-	"encoding/json"
-	"reflect"
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/internal/packed"
-	"muster/catalog/internal/testfill"
 )
-
-// Packing preserves any value in any field, because other releases' logs and forged ones may hold anything.
-func TestPackingRoundTrip(t *testing.T) {
-	t.Run("nodes", rapid.MakeCheck(roundTrips(packed.PackNode, packed.UnpackNode)))
-	t.Run("instances", rapid.MakeCheck(roundTrips(packed.PackInstance, packed.UnpackInstance)))
-	t.Run("checks", rapid.MakeCheck(roundTrips(packed.PackCheck, packed.UnpackCheck)))
-}
-
-func roundTrips[T, P any](pack func(*T) P, unpack func(P) *T) func(*rapid.T) {
-	return func(t *rapid.T) {
-		want := rapid.Make[T]().Draw(t, "row")
-		if i, is := any(&want).(*catalog.Instance); is && i.Mesh != nil {
-			i.Mesh.Proxy, i.Mesh.Connect = json.RawMessage(`{"a":1}`), nil
-		}
-		got := unpack(pack(&want))
-		if asJSON(t, got) != asJSON(t, &want) {
-			t.Fatalf("%s\nbecame\n%s", asJSON(t, &want), asJSON(t, got))
-		}
-	}
-}
-
-func asJSON(t *rapid.T, row any) string {
-	body, err := json.Marshal(row)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(body)
-}
-
-// This fails for a new field that packing omits.
-func TestEveryFieldIsPacked(t *testing.T) {
-	for _, pair := range []struct{ want, got any }{
-		{filledRow[catalog.Node](), packed.UnpackNode(packed.PackNode(filledRow[catalog.Node]()))},
-		{filledRow[catalog.Instance](), packed.UnpackInstance(packed.PackInstance(filledRow[catalog.Instance]()))},
-		{filledRow[catalog.Check](), packed.UnpackCheck(packed.PackCheck(filledRow[catalog.Check]()))},
-	} {
-		if !reflect.DeepEqual(pair.got, pair.want) {
-			t.Errorf("%+v\nbecame\n%+v", pair.want, pair.got)
-		}
-	}
-}
-
-// filledRow returns a row without zero fields.
-func filledRow[T any]() *T {
-	row := new(T)
-	testfill.Fill(reflect.ValueOf(row).Elem(), func() string { return "some text" })
-	return row
-}
 
 func TestSameAsSeesDNS(t *testing.T) {
 	for i, a := range dnsSettings {

@@ -328,14 +328,5 @@ func writeDB(path string, f metadata) error {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(temp, path), syncDir(filepath.Dir(path)))
-}
-
-// syncDir makes renames in a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(os.Rename(temp, path), atomicfile.SyncDir(filepath.Dir(path)))
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/catalog/pkg/atomicfile"
 )
 
 // Directories used by a repair. The new log is built in buildingDir and renamed to repairedDir when it is complete. It
@@ -125,7 +127,7 @@ func (r *repair) rebuild() error {
 	if err := errors.Join(r.copyTo(log), log.Close()); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(path, filepath.Join(r.dir, repairedDir)), syncDir(r.dir))
+	return errors.Join(os.Rename(path, filepath.Join(r.dir, repairedDir)), atomicfile.SyncDir(r.dir))
 }
 
 // copyTo copies the kept entries.
@@ -171,7 +173,7 @@ func finishRepair(dir string) error {
 	} else if err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // pruneDamaged removes the oldest sets of damaged files.

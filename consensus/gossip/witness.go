@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
@@ -270,11 +271,7 @@ func (p *Pool) coordinateLoop() {
 func (t *memberTable) nextUnpinged(pinged map[string]uint64) (Member, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for name := range pinged {
-		if t.byName[name] == nil {
-			delete(pinged, name)
-		}
-	}
+	maps.DeleteFunc(pinged, func(name string, _ uint64) bool { return t.byName[name] == nil })
 	for name, e := range t.byName {
 		if e.alive && !e.Remembered && name != t.self && pinged[name] != e.Run {
 			pinged[name] = e.Run

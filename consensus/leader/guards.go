@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -91,11 +92,7 @@ func dueTransitions(snap *state.Snapshot, due map[transitionID]transitionTimer, 
 		}
 		todo = append(todo, command.TransitionRef{Node: r.Node, ID: r.ID, Index: r.Index, Step: r.Step + 1})
 	}
-	for id := range due {
-		if !seen[id] {
-			delete(due, id)
-		}
-	}
+	maps.DeleteFunc(due, func(id transitionID, _ transitionTimer) bool { return !seen[id] })
 	return todo, next
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -292,11 +293,7 @@ func dueDelays(snap *state.Snapshot, ends map[string]delayEnd, now time.Time) (o
 		ends[d.Key] = end
 		next = earlier(next, end.due)
 	}
-	for key := range ends {
-		if !there[key] {
-			delete(ends, key)
-		}
-	}
+	maps.DeleteFunc(ends, func(key string, _ delayEnd) bool { return !there[key] })
 	return over, next
 }
 

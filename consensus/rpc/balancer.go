@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -28,11 +29,7 @@ func newBalancer(node string) *balancer { return &balancer{node: node, failed: m
 func (s *balancer) order(servers []string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for addr, at := range s.failed {
-		if time.Since(at) >= avoidFor {
-			delete(s.failed, addr)
-		}
-	}
+	maps.DeleteFunc(s.failed, func(_ string, at time.Time) bool { return time.Since(at) >= avoidFor })
 	out := slices.Clone(servers)
 	slices.SortFunc(out, func(a, b string) int {
 		return cmp.Or(s.failed[a].Compare(s.failed[b]), cmp.Compare(s.weight(a), s.weight(b)))

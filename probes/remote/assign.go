@@ -1,6 +1,8 @@
 package remote
 
 import (
+	"slices"
+
 	"muster/catalog"
 )
 
@@ -43,7 +45,8 @@ func Assign(checks []*catalog.Check, observers []*catalog.Node, owned func(node 
 			capacity[best]--
 			each(k, best)
 		}
-		if len(observers) == 0 || wanted > 0 && anyFull(capacity) {
+		// While every observer has capacity left, a shortage only means that there are few agents.
+		if len(observers) == 0 || wanted > 0 && slices.Contains(capacity, 0) {
 			short += wanted
 		}
 	}
@@ -59,16 +62,6 @@ func highest(scores []uint64) int {
 		}
 	}
 	return best
-}
-
-// anyFull reports whether an observer has no capacity left. Otherwise a shortage only means that there are few agents.
-func anyFull(capacity []int) bool {
-	for _, r := range capacity {
-		if r == 0 {
-			return true
-		}
-	}
-	return false
 }
 
 const (

@@ -92,7 +92,7 @@ func replaceBy(path string, mode fs.FileMode, write func(io.Writer) error) (err 
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
 // removeTemp closes and removes a temporary file that may already be closed or renamed.
@@ -116,10 +116,11 @@ func Remove(path string) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
-func syncDir(dir string) error {
+// SyncDir makes renames in a directory durable.
+func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func setAside(path string) (aside string, err error) {
 			aside = fmt.Sprintf("%s.%d%s", path, i+1, DamagedSuffix)
 		}
 		if err = os.Rename(path, aside); err == nil {
-			return aside, errors.Join(pruneDamaged(filepath.Dir(path), aside), syncDir(filepath.Dir(path)))
+			return aside, errors.Join(pruneDamaged(filepath.Dir(path), aside), SyncDir(filepath.Dir(path)))
 		}
 	}
 	return "", err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -231,7 +230,7 @@ func (s *commandSet) trustAnchors(c *cli.Context, t *hostdns.Target) error {
 	ctx, cancel := context.WithTimeout(c.Context, anchorsTimeout)
 	defer cancel()
 	status, err := agent.DNSSEC(ctx, client.Query{Stale: true})
-	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
+	if client.IsNotFound(err) {
 		return nil // older servers do not support DNSSEC
 	}
 	if err != nil {

@@ -243,14 +243,8 @@ func catalogChecksOf(ctx context.Context, agent *client.Client) ([]api.HealthChe
 	return agent.NodeChecks(ctx, self.Config.NodeName, client.Query{Stale: true})
 }
 
-// lacksHolds reports whether an error comes from an agent that does not have the routes of holds.
-func lacksHolds(err error) bool {
-	refused, is := errors.AsType[*client.Error](err)
-	return is && refused.Status == http.StatusNotFound
-}
-
 func explainMissingHolds(err error) error {
-	if lacksHolds(err) {
+	if client.IsNotFound(err) {
 		return fmt.Errorf("holds need a newer version of muster on this agent and on every server: %w", err)
 	}
 	return err

@@ -2,10 +2,8 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -146,7 +144,7 @@ func evaluateNames(services []string, nodes []api.Node) []Finding {
 
 func checkSources(ctx context.Context, c *agentInfo) []Finding {
 	sources, err := c.Agent.Sources(ctx)
-	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusNotFound {
+	if client.IsNotFound(err) {
 		return skip("the agent's version does not report its sources")
 	}
 	if err != nil {

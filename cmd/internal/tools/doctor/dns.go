@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -249,7 +248,7 @@ func checkDNSSEC(ctx context.Context, c *agentInfo) (out []Finding) {
 
 func checkZoneKeys(ctx context.Context, c *agentInfo) []Finding {
 	status, err := c.Agent.DNSSEC(ctx, client.Query{Stale: true})
-	if refused, is := errors.AsType[*client.Error](err); is && refused.Status == http.StatusNotFound {
+	if client.IsNotFound(err) {
 		return nil // older servers do not support DNSSEC
 	}
 	if err != nil {
