@@ -173,7 +173,7 @@ func (l *largeAnswer) get(c *Cache, q *answers.Query) *answers.Response {
 	}
 	var resp *answers.Response
 	if l.inputs == c.inputs && l.generation.SameState(c.generation) {
-		resp = c.patch(l, q)
+		resp = c.patch(l)
 		if resp != nil && c.h.large.patched != nil {
 			c.h.large.patched(resp, c.compile(c.variant()))
 		}
@@ -276,7 +276,7 @@ func (c *Cache) patchable(q *answers.Query, a *resolve.Answer, deps *resolve.Dep
 //
 // The resolver sees only the changed instances and one unchanged instance, the witness. If the witness's record or the
 // fixed part of the response differs, the change affects more than single instances.
-func (c *Cache) patch(l *largeAnswer, q *answers.Query) *answers.Response {
+func (c *Cache) patch(l *largeAnswer) *answers.Response {
 	old, snap := l.resp, c.view.Snapshot
 	if old == nil || old.Patch.Service == "" || snap.Version() < l.version {
 		return nil

@@ -29,7 +29,7 @@ func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) 
 	s := resolve.Signer{Resolver: b.set.resolver, View: b.view, Rand: rng, Deps: b.deps, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
 		return b.cachedSignature(set, &due)
 	}}
-	switch err := s.Sign(q.Name, q.Type, q.UDP, &a); {
+	switch err := s.Sign(q.Name, q.Type, &a); {
 	case errors.Is(err, errNoServer):
 		return b.resolveUnsigned(q)
 	case err != nil:

@@ -59,7 +59,7 @@ func (h *Handler) sign(ctx context.Context, set *settings, q resolve.Question, v
 	s := resolve.Signer{Resolver: set.resolver, View: view, Rand: h.rng, Get: func(set dnssec.Set) (*dnssec.Signed, error) {
 		return h.signatures.Sign(view.Signing, set, now)
 	}}
-	err := s.Sign(q.Name, q.Type, q.UDP, &a)
+	err := s.Sign(q.Name, q.Type, &a)
 	return a, err
 }
 

@@ -134,7 +134,7 @@ func (f *fetcher) fromCache(set *settings, q resolve.Question, view resolve.View
 		}
 		return signed, nil
 	}}
-	err = s.Sign(q.Name, q.Type, q.UDP, &a)
+	err = s.Sign(q.Name, q.Type, &a)
 	missing.question, missing.index = q, view.Snapshot.Index
 	if len(old) > 0 {
 		f.later(unsigned{q, view.Snapshot.Index, old})

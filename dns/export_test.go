@@ -130,7 +130,7 @@ func SignedSets(h *Handler, name string, qtype uint16) (synthetic, known []strin
 		return &dnssec.Signed{Records: of.Records}, nil
 	}}
 	a := set.resolver.Resolve(resolve.Question{Name: name, Type: qtype, Signed: true}, view, h.rng)
-	if err := s.Sign(name, qtype, false, &a); err != nil {
+	if err := s.Sign(name, qtype, &a); err != nil {
 		panic(err)
 	}
 	return synthetic, known

@@ -103,7 +103,7 @@ func (p *Picker) order(w *Plan, seed Seed) []uint32 {
 			for _, d := range p.drawn {
 				p.picks = append(p.picks, d.pick)
 			}
-			p.zeroes(w, from, k-len(p.drawn), seed)
+			p.zeroes(w, k-len(p.drawn), seed)
 		case last && w.positions != nil:
 			p.nearest(w, from, k, seed)
 		default:
@@ -191,7 +191,7 @@ func (p *Picker) byWeight(w *Plan, from, k int, seed Seed, sizes []uint32, space
 	}
 	if rest := k - len(p.drawn); rest > 0 && space >= 0 {
 		first = len(p.picks)
-		p.zeroes(w, from, rest, seed)
+		p.zeroes(w, rest, seed)
 		space = p.fit(first, sizes, space)
 		p.shuffle(first)
 	}
@@ -226,7 +226,7 @@ func (p *Picker) draw(w *Plan, from, k int, seed Seed) (end float64) {
 }
 
 // zeroes picks k of the last group's records of weight 0.
-func (p *Picker) zeroes(w *Plan, from, k int, seed Seed) {
+func (p *Picker) zeroes(w *Plan, k int, seed Seed) {
 	first := len(p.picks)
 	p.arc(0, len(w.zeroes), k, seed)
 	for i := range p.picks[first:] {

@@ -56,7 +56,7 @@ type Signer struct {
 }
 
 // Sign signs the answer to a question. Records outside our zones stay unsigned.
-func (s *Signer) Sign(name string, qtype uint16, udp bool, a *Answer) error {
+func (s *Signer) Sign(name string, qtype uint16, a *Answer) error {
 	if a.Rcode != dns.RcodeSuccess && a.Rcode != dns.RcodeNameError || !a.Authoritative {
 		return nil
 	}
