@@ -55,6 +55,7 @@ var uses = []choice{
 	{12, withKubernetes, (*drawer).rollOut},
 	{5, nil, (*drawer).lock},
 	{2, nil, (*drawer).failOver},
+	{1, twoClients, (*drawer).contest},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "typo", Value: one(d, "stop", "kill")}) }},

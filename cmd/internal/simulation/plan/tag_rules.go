@@ -16,14 +16,19 @@ func (d *drawer) failOver() {
 	d.add(Step{Do: "lock", At: pair[0].At}, promote(pair[0], false))
 	d.add(one(d, promote(pair[0], true), promote(pair[0], true), Step{Do: "bounce", At: pair[0].At, Value: "kill"}, Step{Do: "lock", At: pair[0].At, Off: true}))
 	d.add(promote(pair[1], false))
-	if one(d, true, false) {
-		d.wait(3 * time.Second)
-		d.add(promote(pair[0], false))
-		d.wait(3 * time.Second)
-		fault := one(d, "blip", "outage", "blocked", "absence", "resignation")
-		for _, s := range pair { // it fits only the holder
-			d.add(Step{Do: "challenge", At: s.At, Instance: s.Instance, Value: fault})
-		}
-	}
 	d.last = pair[1]
 }
+
+// contest lets two clients claim a role, and then challenges the holder.
+func (d *drawer) contest() {
+	instance := one(d, Services...) + one(d, "-file-tcp", "-agent-none")
+	for _, at := range []string{"c1", "c2"} {
+		s := &Step{Do: "register", At: at, Instance: instance, Fields: Fields{TagRules: true}}
+		d.registered = append(d.registered, s)
+		d.add(*s, Step{Do: "promote", At: at, Instance: instance})
+		d.wait(3 * time.Second)
+	}
+	d.add(Step{Do: "challenge", At: "c1", Instance: instance, Value: one(d, "blip", "outage", "blocked", "absence", "resignation")})
+}
+
+func twoClients(s Setup) bool { return s.Clients >= 2 }
