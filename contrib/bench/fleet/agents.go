@@ -121,20 +121,12 @@ func (c *crowd) start(ctx context.Context, s *subject, backend string) error {
 	return c.recordTotals("after the start")
 }
 
-// clientNiceness stands for the servers' own machines. Among equals, a server would get a hundredth of this one.
-const clientNiceness = 10
-
 // startClients starts each wave when the one before is healthy.
 func (c *crowd) startClients(ctx context.Context) error {
 	started := 0
 	for wave := range slices.Chunk(c.Clients(), c.wave) {
 		if err := startAll(ctx, wave); err != nil {
 			return err
-		}
-		for _, a := range wave {
-			if err := syscall.Setpriority(syscall.PRIO_PGRP, a.PID(), clientNiceness); err != nil {
-				return fmt.Errorf("lower the priority of %s: %w", a.Name, err)
-			}
 		}
 		started += len(wave)
 		if err := c.awaitHealthy(ctx, c.Servers()[0], started); err != nil {
