@@ -138,6 +138,20 @@ func TestStaleReadWithoutAMajority(t *testing.T) {
 	})
 }
 
+// The feed may never reach a shown index, for example if the leader dies before it announces the commit.
+func TestStaleReadsOfAnImpatientProgram(t *testing.T) {
+	withClient(t, "succeed after one wait", func(t *testing.T, s *clientScene) {
+		s.own.lags.Store(true)
+		s.write()
+		ctx, cancel := context.WithTimeout(t.Context(), writeVisibleTimeout/2)
+		defer cancel()
+		go s.proxy.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/kv/k?stale", nil))
+		time.Sleep(writeVisibleTimeout)
+		synctest.Wait()
+		s.expect("GET /v1/kv/k?stale", "own, short", 0)
+	})
+}
+
 func TestShortcutFails(t *testing.T) {
 	answers := func(status int) func(*clientScene) {
 		return func(s *clientScene) {

@@ -137,12 +137,12 @@ func (w *stateWaiter) catchUp(ctx context.Context, index uint64) {
 
 // catchUpWithShown waits briefly for a client's copy to reach what its programs have written or read. The server that
 // feeds the copy then has that too, and can answer a stale read of keys.
+//
+// The wait outlasts a caller that gives up. Otherwise each read with a short timeout would start it again, and fail.
 func (w *stateWaiter) catchUpWithShown(ctx context.Context) {
 	index := w.shown.Load()
-	w.catchUp(ctx, index)
-	if ctx.Err() == nil {
-		w.shown.CompareAndSwap(index, 0) // the indexes of a rebuilt cluster are lower
-	}
+	w.catchUp(context.WithoutCancel(ctx), index)
+	w.shown.CompareAndSwap(index, 0) // the indexes of a rebuilt cluster are lower
 }
 
 // position is an index in one lineage. A zero lineage is unknown and matches any.
