@@ -79,6 +79,9 @@ func applyLiftBrake(t *tx, c *command.LiftBrake) (command.Result, error) {
 		next.Lifted = true
 		put(t, &t.brakes, &next)
 		t.touch(resBrakes)
+		for i := range t.instances.rows(instancesByService, instancesOf(old.Service)) {
+			t.noteIfKept(i)
+		}
 	}
 	return command.Result{OK: true}, nil
 }
@@ -103,18 +106,12 @@ func (t *tx) guardCheck(was, is *catalog.Check) {
 	}
 }
 
-// checksCovering returns the checks of an instance's node, and its own.
-func (t *tables) checksCovering(i *catalog.Instance) []*catalog.Check {
-	s := &Snapshot{rows: t}
-	return slices.Concat(s.ChecksOfInstance(i.Node, ""), s.ChecksOfInstance(i.Node, i.ID))
-}
-
 // guardInstance is guardCheck for one instance.
 func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
 	if i.Guard == nil {
 		return
 	}
-	checks := t.checksCovering(i)
+	checks := t.checksFor(i)
 	to := catalog.Worst(checks)
 	if is != nil {
 		checks = slices.DeleteFunc(checks, func(c *catalog.Check) bool { return c.ID == is.ID })
@@ -124,6 +121,7 @@ func (t *tx) guardInstance(i *catalog.Instance, was, is *catalog.Check) {
 	}
 	switch from := catalog.Worst(checks); {
 	case from == to:
+		t.noteIfKept(i) // a hold hides the change
 	case is == nil && to == catalog.Critical && health.WasKept(was):
 		t.restoreFailure(i, was.Condition)
 	default:

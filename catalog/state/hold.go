@@ -172,18 +172,56 @@ func (t *tx) followHolds() {
 // syncHoldChecks writes or removes the hold's check of each instance.
 func (t *tx) syncHoldChecks(entries []catalog.Entry) {
 	kept := t.keptConditions(entries) // before any write, because the first may release a brake
+	var failing []*catalog.Check
 	for n, e := range entries {
 		want, have := catalog.CheckOfHolds(t.holds.all(), e), t.holdCheck(e.Node.Name, e.Instance.ID)
 		switch {
-		case want == nil && have != nil:
-			t.deregisterCheck(have)
-			t.sendToFollowers(allFollowers, &command.Deregister{Node: have.Node, CheckID: have.ID})
-		case want != nil && have == nil:
+		case want == nil && have == nil:
+		case want == nil && health.WasKept(have):
+			failing = append(failing, have)
+		case want == nil:
+			t.removeHoldCheck(have)
+		case have == nil:
 			t.putHoldCheck(want, kept[n])
-		case want != nil && have.Notes != want.Notes:
-			t.putHoldCheck(want, have.Condition)
+		default:
+			if is := t.stillKept(e.Instance, have); is != have.Condition || have.Notes != want.Notes {
+				t.putHoldCheck(want, is)
+			}
 		}
 	}
+	for _, c := range failing { // last, so that a brake that returns counts the healthy instances
+		t.removeHoldCheck(c)
+	}
+}
+
+func (t *tx) removeHoldCheck(c *catalog.Check) {
+	t.deregisterCheck(c)
+	t.sendToFollowers(allFollowers, &command.Deregister{Node: c.Node, CheckID: c.ID})
+}
+
+// noteIfKept makes followHolds ask [tables.stillKept] about an instance that a hold took from its guard.
+func (t *tx) noteIfKept(i *catalog.Instance) {
+	if c := t.holdCheck(i.Node, i.ID); c != nil && health.WasKept(c) {
+		t.noteForHolds(i.Node, i.ID)
+	}
+}
+
+// stillKept returns the condition that a hold's check must have now. The end of a hold restores neither a failure that
+// has ended meanwhile, nor a brake that an operator has lifted.
+func (t *tables) stillKept(i *catalog.Instance, held *catalog.Check) catalog.Condition {
+	if !health.WasKept(held) {
+		return held.Condition
+	}
+	others := slices.DeleteFunc(t.checksFor(i), func(c *catalog.Check) bool { return c.ID == held.ID })
+	switch brake := t.brake(i.Name); {
+	case i.Guard == nil || catalog.Worst(others) != catalog.Critical:
+		return ""
+	case brake == nil || !brake.Lifted:
+		return held.Condition
+	case i.Guard.WhenAllCritical == catalog.AnswerLastPassing:
+		return health.WasLastPassing
+	}
+	return ""
 }
 
 func (t *tx) putHoldCheck(c *catalog.Check, condition catalog.Condition) {

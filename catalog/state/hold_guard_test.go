@@ -13,6 +13,7 @@ var guardsByName = map[string]*catalog.Guard{
 	"brake":          {BrakePercent: 50},
 	"last":           {WhenAllCritical: catalog.AnswerLastPassing},
 	"all":            {WhenAllCritical: catalog.AnswerAll},
+	"brake and last": {BrakePercent: 50, WhenAllCritical: catalog.AnswerLastPassing},
 	"brake and slow": {BrakePercent: 50, SlowStart: time.Minute},
 }
 
@@ -34,6 +35,13 @@ func TestEndOfAHoldRestoresWhatAGuardKept(t *testing.T) {
 		{"it is in maintenance", 6, "last", "fail a b c; hold web; maint a; unhold web", "b fell, c fell"},
 		{"no guard kept it", 6, "last", "fail a; hold a; unhold a", ""},
 		{"the brake was lifted", 6, "brake", "fail a b; lift; hold web; unhold web", ""},
+		{"the brake is lifted during the hold", 6, "brake", "fail a b c; hold a; lift; pass b c; unhold a", ""},
+		{"a lifted brake leaves the other guard", 6, "brake and last", "fail a b c; hold a; lift; gone b c; unhold a", "a fell"},
+		{"it recovers and fails alone", 6, "brake", "fail a b c; hold web; pass a b c; fail a; unhold web", ""},
+		{"its node recovers", 6, "brake", "node-pass a b; node-fail a b; hold web; node-pass a b; fail a; unhold web", ""},
+		{"only one of its checks recovers", 6, "brake", "fail b c; hold web; node-fail b; pass b; unhold web", "brake 2/3, b fell, c fell"},
+		{"maintenance has ended the failure", 6, "last", "fail a b c; hold web; maint a; unmaint a; unhold web", "b fell, c fell"},
+		{"the healthy one comes last", 6, "brake", "fail a b; hold web; unhold web", "brake 2/3, a fell, b fell"},
 		{"it fails during the hold", 6, "brake", "hold web; fail a b c; unhold web", ""},
 		{"beside older servers", 5, "last", "fail a b c; hold web; unhold web", ""},
 	} {

@@ -156,7 +156,7 @@ func (t *tables) dnsViewOf(node, id string) dnsView {
 	mayBeIn := health.MayBeIn(is, health.Settings{OnlyPassing: t.zone.Settings.OnlyPassing && !server})
 	if server && t.level >= catalog.LevelNameServers {
 		mayBeIn = true
-		s.serverRank = health.RankServer(t.checksCovering(i))
+		s.serverRank = health.RankServer(t.checksFor(i))
 	}
 	if mayBeIn {
 		s.Instance, s.node, s.health = i, t.node(node), is
