@@ -127,6 +127,7 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader, current func
 	ctx, cancel := context.WithTimeout(ctx, api.RestoreTimeout)
 	defer cancel()
 	before, _ := current().Holds()
+	holders := holdersOfRoles(current())
 	if err := h.Snapshots.Restore(ctx, state); err != nil {
 		return nil, err
 	}
@@ -136,7 +137,31 @@ func (h *handlers) restoreFrom(ctx context.Context, body io.Reader, current func
 		h.Log.Warn("the snapshot is from another datacenter", "snapshot", meta.Datacenter, "here", h.Datacenter)
 	}
 	after, _ := current().Holds()
-	return append(warnings, changedHolds(before, after)...), nil
+	return slices.Concat(warnings, changedHolds(before, after), movedRoles(holders, holdersOfRoles(current()))), nil
+}
+
+// holdersOfRoles describes the instance that has each exclusive tag, by TAG.SERVICE.
+func holdersOfRoles(snap *state.Snapshot) map[string]string {
+	holders := map[string]string{}
+	for i := range snap.Instances {
+		for _, rule := range i.TagRules {
+			if rule.Exclusive && i.HasTag(rule.Tag) {
+				holders[catalog.Fold(rule.Tag+"."+i.Name)] = i.ID + " on " + i.Node
+			}
+		}
+	}
+	return holders
+}
+
+// movedRoles names the roles that a restore has given to a former holder. That keeps the role while it claims it.
+func movedRoles(before, after map[string]string) (lines []string) {
+	for role, was := range before {
+		if is := after[role]; is != "" && is != was {
+			lines = append(lines, fmt.Sprintf("the restore has moved the role %s from %s to %s", role, was, is))
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // changedHolds describes what a restore has done to the holds. It gives the reason and the end, so that the operator can
