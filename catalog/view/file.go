@@ -200,7 +200,7 @@ func (s *saver) run(ctx context.Context) {
 }
 
 // save writes the rows if they changed. Otherwise it writes only the time at which they were current, if the saved time
-// is old or this is the last save.
+// is old, the updates have stopped, or this is the last save.
 func (s *saver) save(last bool) {
 	v := s.view
 	v.mu.Lock()
@@ -210,6 +210,8 @@ func (s *saver) save(last bool) {
 	if current.IsZero() {
 		return // no server has confirmed anything, so the saved copy is as good
 	}
+	// A failover compares the ages of the copies, also after a crash. So a copy without updates needs its exact time.
+	last = last || time.Since(current) > staleSource
 	if revision != s.saved && answers <= s.saved && time.Since(s.savedAt) < coordinateSaveInterval && !last && !s.headerChanged() {
 		return // a newer header would claim that the saved coordinates are current
 	}

@@ -149,6 +149,30 @@ func TestSaving(t *testing.T) {
 	})
 }
 
+func TestCrashWithoutServersKeepsTheAge(t *testing.T) {
+	at := catalog.NodeCoordinate{Node: registration(0).Node.Name, Coord: catalog.Coordinate{Vec: make([]float64, 8), Error: 1, Height: 0.001}}
+	for _, lastWrite := range []command.Command{
+		&command.SetKey{Key: []byte("k")},
+		&command.UpdateCoordinates{Updates: []catalog.NodeCoordinate{at}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newServer("a", filled(t, 3))
+			cfg := Config{File: filepath.Join(t.TempDir(), "view"), Datacenter: "dc1"}
+			v, _, stop := following(t, cfg, a)
+			defer stop()
+			time.Sleep(2*saveInterval + time.Millisecond)
+			add(t, a.state, lastWrite)
+			time.Sleep(2 * saveInterval)
+			a.set(func(s *server) { s.down = true })
+			a.cut()
+			time.Sleep(staleSource + saveInterval)
+			if again, _ := loaded(t, cfg); again.Age() != v.Age() {
+				t.Errorf("after %T, the saved copy is %v old, want %v", lastWrite, again.Age(), v.Age())
+			}
+		})
+	}
+}
+
 // mangled returns a file's content with one byte changed.
 func mangled(t *testing.T, path string, at int) []byte {
 	t.Helper()
