@@ -208,32 +208,3 @@ func (c *cluster) compareWays(h *host, q model.Question) {
 		before = after
 	}
 }
-
-// checkTransfer copies the zone from a server, and compares it with the model.
-func (c *cluster) checkTransfer(h *host) {
-	conn, err := h.dial(context.Background(), "tcp", "127.0.0.1:8600")
-	must(err)
-	messages, err := (&mdns.Transfer{Conn: &mdns.Conn{Conn: conn}}).In(new(mdns.Msg).SetAxfr("consul."), "")
-	must(err)
-	var zone []mdns.RR
-	for m := range messages {
-		if m.Error != nil {
-			broken("a transferred zone parses and agrees", "%s: %v", h.Label, m.Error)
-		}
-		zone = append(zone, m.RR...)
-	}
-	for range 20 {
-		q := c.someQuestion(h)
-		q.Datacenter, q.Spelling = h.Datacenter, pick(c, 0, 2)
-		switch q.Kind {
-		case model.RFC2782Name, model.BrowseName:
-			q.Type = "SRV"
-		case model.ServiceName, model.TagName, model.PortName, model.NodeName, model.ServersName, model.OwnName:
-		default: // not in a copy
-			continue
-		}
-		if err := c.world.ExpectInZone(h.Label, q).Check(recordsOf(zone, zone, q.Name(), q.Type)); err != nil {
-			broken("a transferred zone parses and agrees", "%s, %s %s: %v", h.Label, q.Name(), q.Type, err)
-		}
-	}
-}

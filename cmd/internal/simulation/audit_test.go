@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/cmd/internal/simulation/model"
@@ -118,6 +119,13 @@ func (c *cluster) audit() {
 	c.checkLocks(servers[0])
 	c.await("certificates are renewed", time.Minute, c.renewed)
 	c.await("every copy equals the leader's", 5*time.Second, c.copiesEqual)
+	if c.Transfers {
+		c.awaitSecondary(servers[0])
+	}
+	if c.ACL {
+		c.awaitTokenCopies()
+		c.checkAccess(aclRowsAt(servers[0]))
+	}
 }
 
 func (c *cluster) checkKeys(at *host) {
@@ -140,27 +148,18 @@ func (c *cluster) checkLocks(at *host) {
 
 // copiesEqual returns an error unless each agent of dc1 has the rows of the leader.
 func (c *cluster) copiesEqual() error {
-	paths := []string{"/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/kv/keys/?recurse&"}
-	for _, service := range plan.Services {
-		paths = append(paths, "/v1/catalog/service/"+service+"?")
-	}
-	for _, path := range paths {
-		want := c.named("servers")[0].call("GET", path+"consistent", "")
+	for _, path := range c.tablePaths(model.Home) {
+		if strings.Contains(path, "/node/") { // the other paths have the same rows
+			continue
+		}
+		want := c.named("servers")[0].call("GET", withParameter(path, "consistent"), "")
 		for _, h := range c.observers() {
-			own := "stale"
-			if !h.Server {
-				own = "cached"
-			}
-			if h.Datacenter != model.Home || own == "cached" && path == paths[2] {
+			own, exists := h.ownCopy(path)
+			if h.Datacenter != model.Home || !exists {
 				continue
 			}
-			if got := h.call("GET", path+own, ""); got != want {
-				at := 0
-				for at < min(len(got.body), len(want.body)) && got.body[at] == want.body[at] {
-					at++
-				}
-				at = max(0, at-100)
-				return fmt.Errorf("%s%s at %s: %d ...%.300s, want %d ...%.300s", path, own, h.Label, got.status, got.body[at:], want.status, want.body[at:])
+			if got := h.call("GET", own, ""); got != want {
+				return fmt.Errorf("%s at %s: %s", own, h.Label, difference(got, want))
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"muster/cmd/internal/simulation/model"
 	"muster/cmd/internal/simulation/plan"
 	"muster/cmd/internal/simulation/workload"
+	"muster/cmd/internal/simulation/zone"
 	"muster/consensus/certs"
 )
 
@@ -60,6 +62,10 @@ type cluster struct {
 	// audited is set while nothing has gone wrong since the last audit.
 	audited bool
 
+	stepped   time.Time // when the last step was taken
+	sentry    *sentry
+	zones     map[zoneName][]zone.Copy // the versions that transfers have shown
+	announced atomic.Uint32            // the secondary's serial
 	watchers  []*watcher
 	granted   atomic.Int64 // when a reader's rights last changed, in Unix nanoseconds
 	moments   []moment
@@ -90,6 +96,7 @@ func newCluster(s plan.Setup, dir string, log *runLog) *cluster {
 	c := &cluster{
 		Setup: s, dir: dir, log: log, tally: newTally(), rng: rand.New(rand.NewPCG(s.Seed, 1)), net: memnet.New(s.Seed),
 		world: model.New(s.Guard), externals: map[string]external{}, gossipKey: gossipKey(0),
+		zones: map[zoneName][]zone.Copy{},
 	}
 	c.Settings = map[string]model.Settings{} // steps change them
 	maps.Copy(c.Settings, s.Settings)
@@ -123,6 +130,9 @@ func (c *cluster) run(steps []plan.Step) (failure *violation) {
 	}()
 	c.install()
 	for _, s := range steps {
+		if s.Patient {
+			c.observeUntil(func() bool { return c.world.Calm() && c.world.AllCurrent() })
+		}
 		c.log.note("STEP %v", s)
 		c.begun++
 		c.wasCalm = c.world.Calm()
@@ -134,7 +144,9 @@ func (c *cluster) run(steps []plan.Step) (failure *violation) {
 		}
 		c.tally.count(group, s.Do)
 		c.world.Advance()
+		c.stepped = time.Now()
 		c.observe(time.Duration(s.Wait))
+		c.checkStep()
 	}
 	return nil
 }
@@ -155,7 +167,7 @@ var actions = map[string]map[string]action{
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it
 		"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
 		"script":      (*cluster).script,      // operations on keys and sessions, at all agents
-		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends its session
+		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends it, see unlock
 		"update":      (*cluster).update,      // At, Name, the address in Value; Off deletes it over HTTP
 		"query":       (*cluster).query,       // At, Name, Query; without one it is deleted
 		"watch":       (*cluster).watch,       // At, as the reader Name; by blocking queries, or the Value stream
@@ -167,22 +179,23 @@ var actions = map[string]map[string]action{
 		"pod-service": (*cluster).podService,  // Tags, Weight; Off deletes the Service
 	},
 	"fault": {
-		"stop":       (*cluster).stop,           // At
-		"kill":       (*cluster).stop,           // At
-		"power-cut":  (*cluster).stop,           // At
-		"bounce":     (*cluster).bounce,         // At stops as Value says, and is back at once
-		"typo":       (*cluster).typo,           // the same, while all its service files are wrong
-		"pause":      (*cluster).pause,          // At
-		"disk":       (*cluster).breakDisk,      // At; Value is slow, hung or full
-		"partition":  (*cluster).partition,      // between At and To, or all others
-		"drop":       (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name
-		"loss":       (*cluster).degrade,        // Size percent of all packets
-		"resets":     (*cluster).degrade,        // Size percent of all TCP writes
-		"delay":      (*cluster).degrade,        // all packets by Time
-		"api-server": (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
-		"challenge":  (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
-		"wipe":       (*cluster).wipe,           // At loses its data
-		"outlast":    (*cluster).outlast,        // the server At is dead for long, and returns when another has died
+		"stop":         (*cluster).stop,           // At
+		"kill":         (*cluster).stop,           // At
+		"power-cut":    (*cluster).stop,           // At
+		"bounce":       (*cluster).bounce,         // At stops as Value says, and is back at once
+		"typo":         (*cluster).typo,           // the same, while all its service files are wrong
+		"pause":        (*cluster).pause,          // At
+		"disk":         (*cluster).breakDisk,      // At; Value is slow, hung or full
+		"partition":    (*cluster).partition,      // between At and To, or all others
+		"drop":         (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name; the Value replies adds those
+		"loss":         (*cluster).degrade,        // Size percent of all packets
+		"resets":       (*cluster).degrade,        // Size percent of all TCP writes
+		"delay":        (*cluster).degrade,        // all packets by Time
+		"api-server":   (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
+		"challenge":    (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
+		"lose-servers": (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
+		"wipe":         (*cluster).wipe,           // At loses its data
+		"outlast":      (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},
 	"step of an operator": {
 		"start":             (*cluster).start,           // At; also powers the host on
@@ -196,6 +209,7 @@ var actions = map[string]map[string]action{
 		"move":              (*cluster).move,            // At gets another address
 		"rename":            (*cluster).rename,          // At gets another node name
 		"grant":             (*cluster).grant,           // At gives the reader Name its Rights; Off deletes its token
+		"administer":        (*cluster).administer,      // changes policies, roles and tokens, At
 		"revoke":            (*cluster).revoke,          // the token of revocable instances, At
 		"roam":              (*cluster).roam,            // a new token, At, works in both datacenters until it is revoked
 		"exclude":           (*cluster).exclude,         // dc2 from failover, At; Off includes it
@@ -234,6 +248,7 @@ func actionOf(do string) (group string, a action) {
 func (c *cluster) install() {
 	c.createCA()
 	c.startRecursor()
+	c.startSecondary()
 	c.startKubernetes()
 	first := c.addHost("s", 1)
 	if c.Enrolled {
@@ -387,11 +402,26 @@ type runLog struct {
 	mu     sync.Mutex
 	text   bytes.Buffer
 	closed bool
+	alarm  string // the first line that matches alarming
+}
+
+// alarming matches the messages of an agent that has survived a bug. It may repair the damage before an answer shows it.
+var alarming = regexp.MustCompile(`panic|report this bug|cannot encode|differs from (the server's|that of)`)
+
+func (l *runLog) requireNoAlarm() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.alarm != "" {
+		broken("no agent notices a bug of its own", "%s", l.alarm)
+	}
 }
 
 func (l *runLog) write(prefix string, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.alarm == "" && !bytes.Contains(line, []byte("INFO")) && alarming.Match(line) {
+		l.alarm = prefix + " " + string(line)
+	}
 	if !l.closed {
 		fmt.Fprintf(&l.text, "%s %-4s %.700s\n", time.Now().Format("15:04:05.000"), prefix, bytes.TrimSpace(line))
 	}

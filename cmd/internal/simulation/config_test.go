@@ -71,7 +71,13 @@ func (c *cluster) writeConfig(h *host) {
 		cfg["raft_snapshot_threshold"], cfg["raft_trailing_logs"], cfg["raft_snapshot_interval"] = 40, 10, "2s"
 	}
 	if h.Server && c.Transfers {
-		dns["transfer"] = object{"networks": []string{"127.0.0.0/8"}, "signers": []string{"127.0.0.0/8"}}
+		transfer := object{"networks": []string{"127.0.0.0/8"}, "signers": []string{"127.0.0.0/8", "10.0.9.0/24"}}
+		if h.homeServer() {
+			transfer["secondaries"] = []string{secondaryAddr.String()}
+		}
+		dns["transfer"] = transfer
+		dns["reverse_networks"] = []string{reverseNetwork}
+		dns["service_meta_txt"] = []string{"version"}
 	}
 	if c.Recursors {
 		cfg["recursors"] = []string{recursorAddr.String()}

@@ -1,8 +1,10 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,5 +57,21 @@ func (c *cluster) resumeCopying(remote *host) {
 			remote.call("PUT", "/v1/acl/replication", fmt.Sprintf(`{"Primary": %q, "Force": true}`, model.Home)) // the next status shows the result
 		}
 		return fmt.Errorf("%+v", status)
+	})
+}
+
+// awaitTokenCopies waits until dc2 has exactly the policies, roles and tokens of dc1, if it copies them.
+func (c *cluster) awaitTokenCopies() {
+	remote := c.answering("r1")
+	if remote == nil || !c.copies(remote) {
+		return
+	}
+	c.resumeCopying(remote)
+	c.await("the copies of tokens equal their originals", 5*time.Second, func() error {
+		servers := slices.DeleteFunc(c.named("servers"), func(h *host) bool { return !h.answers() })
+		if got, want := aclRowsAt(remote).those(aclRow.copied), aclRowsAt(servers[0]).those(aclRow.global); got != want {
+			return errors.New(difference(got, want))
+		}
+		return nil
 	})
 }

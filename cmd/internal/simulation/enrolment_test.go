@@ -227,7 +227,7 @@ func (c *cluster) refound(s plan.Step) bool {
 	}
 	c.setUp(servers[0], "", "init", "-snapshot", file, "-gossip-key-file", filepath.Join(client.dataDir(), "gossip", "keyring.json"))
 	c.world.Restored(c.snapshot.model)
-	c.forgetMoments()
+	c.forgetPast()
 	c.startAgent(servers[0])
 	client.insist("PUT", "/v1/agent/join/"+servers[0].Address, "")
 	c.enrollServers()

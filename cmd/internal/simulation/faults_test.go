@@ -95,6 +95,7 @@ type dropRule struct {
 	from, to []netip.Addr
 	port     uint16
 	protocol string
+	fromPort uint16
 }
 
 func addrsOf(hosts []*host) (out []netip.Addr) {
@@ -115,7 +116,11 @@ func (c *cluster) partition(s plan.Step) bool {
 }
 
 func (c *cluster) drop(s plan.Step) bool {
-	c.drops = append(c.drops, dropRule{addrsOf(c.named(s.At)), addrsOf(c.named(s.To)), uint16(s.Port), s.Name})
+	from, to, port := addrsOf(c.named(s.At)), addrsOf(c.named(s.To)), uint16(s.Port)
+	c.drops = append(c.drops, dropRule{from: from, to: to, port: port, protocol: s.Name})
+	if s.Value == "replies" {
+		c.drops = append(c.drops, dropRule{from: to, to: from, fromPort: port, protocol: s.Name})
+	}
 	return c.applyFaults()
 }
 
@@ -148,6 +153,7 @@ func (c *cluster) applyFaults() bool {
 	c.faults.Blocks = func(protocol string, from, to netip.AddrPort) bool {
 		return slices.ContainsFunc(rules, func(r dropRule) bool {
 			return (r.port == 0 || r.port == to.Port()) && (r.protocol == "" || r.protocol == protocol) &&
+				(r.fromPort == 0 || r.fromPort == from.Port()) &&
 				slices.Contains(r.from, from.Addr()) && slices.Contains(r.to, to.Addr())
 		})
 	}

@@ -94,6 +94,7 @@ func (c *cluster) addHost(kind string, n int) *host {
 	h.programs.Store(h.machine.Start())
 	h.powered = true
 	h.transport = &http.Transport{DialContext: h.dial, MaxIdleConnsPerHost: 8}
+	h.transport.DisableCompression = h.Label != "c2" // it is slow, so one host is enough
 	c.writeConfig(h)
 	c.hosts = append(c.hosts, h)
 	return h

@@ -3,12 +3,14 @@ package simulation
 import (
 	"slices"
 	"time"
+
+	"muster/cmd/internal/simulation/model"
 )
 
 // pollInterval is the mean time between two queries to each agent.
 const pollInterval = 200 * time.Millisecond
 
-// witnessSeconds is how long the same agent is asked about everything, once a second. So its cache is full when things change.
+// witnessSeconds is how long the same agent is asked about everything. So its cache is full when things change.
 const witnessSeconds = 30
 
 // observe lets time pass, and checks the answers of all agents meanwhile.
@@ -23,7 +25,7 @@ func (c *cluster) observe(d time.Duration) {
 			c.checkAnswer(h, c.someQuestion(h), way{transport: "udp"})
 		}
 		if len(observers) > 0 && !before.Truncate(time.Second).Equal(time.Now().Truncate(time.Second)) {
-			c.askAboutAll(observers[time.Now().Unix()/witnessSeconds%int64(len(observers))])
+			c.examine(observers[time.Now().Unix()/witnessSeconds%int64(len(observers))])
 			c.checkWatchers()
 		}
 		if len(observers) > 0 {
@@ -34,6 +36,37 @@ func (c *cluster) observe(d time.Duration) {
 				h.flush()
 			}
 		}
+	}
+}
+
+// observeUntil waits for a condition as long as a restart can delay it, and reports whether it holds.
+func (c *cluster) observeUntil(holds func() bool) bool {
+	for deadline := time.Now().Add(model.HealTime + model.MoveTime); !holds() && time.Now().Before(deadline); {
+		c.observe(pollInterval)
+	}
+	return holds()
+}
+
+// examine asks the witness about everything: each second while a step takes effect, and seldom after that.
+func (c *cluster) examine(witness *host) {
+	switch {
+	case time.Since(c.stepped) < 2*time.Second:
+		c.askAboutAll(witness)
+		c.askAboutParts(witness)
+		c.checkEverything(witness)
+	case time.Now().Unix()%3 == 0:
+		c.askAboutAll(witness)
+	}
+}
+
+// checkStep makes the checks that compare the cluster with its own past. It runs after every step, because the next
+// change may cover up what one has left out.
+func (c *cluster) checkStep() {
+	c.log.requireNoAlarm()
+	c.followZones()
+	c.checkIndexes()
+	for _, h := range c.observers() {
+		c.checkNameServers(h)
 	}
 }
 

@@ -288,7 +288,7 @@ func (c *cluster) recover(s plan.Step) bool {
 	must(os.WriteFile(filepath.Join(h.dataDir(), "raft", "peers.json"), []byte(jsonOf(peers)), 0o600))
 	h.backup = nil
 	c.world.Recovered()
-	c.forgetMoments()
+	c.forgetPast()
 	c.startAgent(h)
 	c.startWorkload()
 	// Empty servers that do not meet it would start a new cluster. So it must be at work before they return.

@@ -22,7 +22,7 @@ type moment struct {
 
 // rememberMoment notes what the history must later say about now.
 func (c *cluster) rememberMoment(at *host) {
-	service := pick(c, plan.Services...)
+	service := pick(c, plan.ServiceNames...)
 	m := moment{time.Now(), service, c.world.ExpectHealthy(service)}
 	time.Sleep(time.Millisecond) // the history has no finer times, so the next write must not share this one
 	// A gap in a history begins at the last entry of the log.
@@ -31,8 +31,12 @@ func (c *cluster) rememberMoment(at *host) {
 	}
 }
 
-// forgetMoments keeps only one moment of a history that is lost, to see that the servers say so.
-func (c *cluster) forgetMoments() { c.moments = c.moments[:min(len(c.moments), 1)] }
+// forgetPast keeps only one moment of a history that is lost, to see that the servers say so. The new history may use
+// the serials of the old one again.
+func (c *cluster) forgetPast() {
+	c.moments = c.moments[:min(len(c.moments), 1)]
+	clear(c.zones)
+}
 
 var historyBegins = regexp.MustCompile(`the history of (\S+) begins at`)
 

@@ -17,9 +17,9 @@ func (c *cluster) someQuestion(h *host) model.Question {
 	}
 	switch c.rng.IntN(24) {
 	case 0:
-		q.Subject = "anchor"
+		q.Subject = pick(c, "anchor", plan.RareService)
 	case 1, 2:
-		q.Kind, q.Tags = model.TagName, pick(c, "v1", "v2", model.PrimaryTag, model.LeaderTag)
+		q.Kind, q.Tags = model.TagName, pick(c, plan.Tags...)
 	case 3:
 		q.Kind, q.Tags = model.TagsName, pick(c, "v1.v2", "v2.v1")
 	case 4:
@@ -67,11 +67,34 @@ func (c *cluster) askAboutAll(h *host) {
 			}
 		}
 	}
-	ask(model.ServiceName, plan.Services, "A", "SRV")
+	ask(model.ServiceName, plan.ServiceNames, "A", "SRV")
 	if c.Remote {
 		ask(model.AllName, plan.Services, "SRV")
 	}
 	ask(model.QueryName, plan.Queries, "SRV")
 	ask(model.NodeName, c.world.NodeNames(h.Datacenter), "A")
 	ask(model.OwnName, ownNames, "A")
+}
+
+// askAboutParts asks an agent for the names that show a part of a service, or are derived from several.
+func (c *cluster) askAboutParts(h *host) {
+	ask := func(q model.Question) {
+		q.Datacenter = h.Datacenter
+		c.checkAnswer(h, q, way{transport: "udp"})
+	}
+	for _, service := range plan.Services {
+		for _, tag := range plan.Tags {
+			ask(model.Question{Kind: model.TagName, Subject: service, Tags: tag, Type: "SRV"})
+		}
+		ask(model.Question{Kind: model.PortName, Subject: service, Type: "SRV"})
+		ask(model.Question{Kind: model.BrowseName, Subject: service, Type: "PTR"})
+		ask(model.Question{Kind: model.NearestName, Subject: service, Type: "SRV"})
+	}
+	ask(model.Question{Kind: model.ListName, Type: "PTR"})
+	if c.world.Calm() { // otherwise each may wait for a recursor
+		addresses := c.world.Addresses()
+		for range 4 {
+			ask(model.Question{Kind: model.ReverseName, Subject: pick(c, addresses...), Type: "PTR"})
+		}
+	}
 }

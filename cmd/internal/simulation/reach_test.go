@@ -32,6 +32,8 @@ const (
 	exactAnswers  = "answers with one right value"
 	exactReads    = "tables with one right value"
 	keyOperations = "operations on keys"
+	equalZones    = "zones equal to another copy"
+	wokenQueries  = "blocking queries that a change ended"
 	locksHeld     = "locks held"
 )
 
@@ -43,7 +45,7 @@ var excused = map[string][]string{
 	},
 	"the test's management token comes from a file or from init": {"/v1/acl/bootstrap"},
 	"never answers with 200":                                     {"/", "/v1/acl/{path}"},
-	"needs secondary DNS servers, which contrib/test runs":       {"RaiseSerial"},
+	"needs a secondary that is ahead, which few seeds have":      {"RaiseSerial"},
 	"shows the real machine or process, not a simulated one":     {"/v1/agent/host", "/debug/pprof/{profile}"},
 }
 

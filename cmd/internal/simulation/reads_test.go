@@ -47,6 +47,15 @@ type serviceJSON struct {
 	ID, Service, Address string
 	Port                 int
 	Tags                 []string
+	detailsJSON
+}
+
+// detailsJSON are the fields of an instance that not all routes show.
+type detailsJSON struct {
+	Meta            struct{ Version string }
+	TaggedAddresses struct{ WAN struct{ Port int } }
+	Weights         struct{ Passing int }
+	Locality        struct{ Zone string }
 }
 
 type checkJSON struct{ Node, CheckID, ServiceID, ServiceName, Status, Notes string }
@@ -60,6 +69,12 @@ func (r rows) node(n nodeJSON) {
 func (r rows) instances(node string, all ...serviceJSON) {
 	for _, s := range all {
 		r.put(model.Instances, node+" "+s.ID+" ", model.InstanceRow{Node: node, ID: s.ID, Service: s.Service, Address: s.Address, Port: s.Port, Tags: s.Tags}.String())
+		if s.Meta.Version != "" && s.Service != "consul" {
+			r.put(model.Details, node+" "+s.ID+" ", model.DetailsRow{
+				Node: node, ID: s.ID, Version: s.Meta.Version, Zone: s.Locality.Zone,
+				WANPort: s.TaggedAddresses.WAN.Port, Weight: s.Weights.Passing,
+			}.String())
+		}
 	}
 }
 
@@ -130,7 +145,7 @@ var (
 		ServicePort                                  int
 		ServiceTags                                  []string
 	}) {
-		r.instances(s.Node, serviceJSON{s.ServiceID, s.ServiceName, s.ServiceAddress, s.ServicePort, s.ServiceTags})
+		r.instances(s.Node, serviceJSON{s.ServiceID, s.ServiceName, s.ServiceAddress, s.ServicePort, s.ServiceTags, detailsJSON{}})
 	})
 	parseNodeWithMap = whole(func(r rows, n struct {
 		Node     nodeJSON
@@ -150,7 +165,7 @@ var (
 		label := func(name string) string { return t.Labels["__meta_consul_"+name] }
 		port, _ := strconv.Atoi(label("service_port")) // a wrong one gives a wrong row
 		tags := strings.FieldsFunc(label("tags"), func(r rune) bool { return r == ',' })
-		r.instances(label("node"), serviceJSON{label("service_id"), label("service"), label("service_address"), port, tags})
+		r.instances(label("node"), serviceJSON{label("service_id"), label("service"), label("service_address"), port, tags, detailsJSON{}})
 	})
 	parseResult = whole(func(r rows, result struct{ Nodes []entryJSON }) {
 		for _, e := range result.Nodes {
@@ -260,6 +275,17 @@ func (c *cluster) checkRead(h *host) {
 		r = pick(c, c.blockingReads(all)...)
 		r.path = withParameter(r.path, c.someMode(r)+"&dc="+all.Datacenter)
 	}
+	c.requireRows(h, r)
+}
+
+// checkEverything compares all nodes, instances and checks with the model, if the weather is calm.
+func (c *cluster) checkEverything(h *host) {
+	if !h.open() && c.world.Calm() && c.world.AllCurrent() {
+		c.requireRows(h, everything(model.Selection{Datacenter: h.Datacenter, Reader: model.Management}))
+	}
+}
+
+func (c *cluster) requireRows(h *host, r read) {
 	got, err := r.rowsOf(h.callWith(tokenOf(r.Reader), "GET", r.path, ""))
 	if err == nil {
 		err = c.compareRows(h, r, got)
@@ -271,7 +297,7 @@ func (c *cluster) checkRead(h *host) {
 
 // someMode draws how current a read must be.
 func (c *cluster) someMode(r read) string {
-	if strings.HasPrefix(r.path, "/v1/catalog/") || strings.HasPrefix(r.path, "/v1/health/") {
+	if inEveryCopy(r.path) {
 		return pick(c, "", "stale", "consistent", "cached")
 	}
 	return pick(c, "", "stale", "consistent")

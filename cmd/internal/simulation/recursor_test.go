@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 
 	mdns "github.com/miekg/dns"
@@ -13,7 +14,18 @@ import (
 // startRecursor starts a resolver that answers N.example with the address 192.0.2.N.
 func (c *cluster) startRecursor() {
 	c.recursor = c.net.AddHost(recursorAddr.Addr())
-	conn, err := c.recursor.Start().ListenUDP("udp", net.UDPAddrFromAddrPort(recursorAddr))
+	c.serveDNS(recursorAddr, func(query, r *mdns.Msg) {
+		q := query.Question[0]
+		r.RecursionAvailable = true
+		if rr, err := mdns.NewRR(q.Name + " 20 A 192.0.2." + strings.Split(q.Name, ".")[0]); err == nil && q.Qtype == mdns.TypeA {
+			r.Answer = []mdns.RR{rr}
+		}
+	})
+}
+
+// serveDNS answers over UDP on the recursor's host. answer completes the reply r.
+func (c *cluster) serveDNS(at netip.AddrPort, answer func(query, r *mdns.Msg)) {
+	conn, err := c.recursor.Start().ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 	must(err)
 	go func() {
 		for buffer := make([]byte, 512); ; {
@@ -25,12 +37,8 @@ func (c *cluster) startRecursor() {
 			if query.Unpack(buffer[:n]) != nil {
 				continue
 			}
-			name := query.Question[0].Name
 			r := new(mdns.Msg).SetReply(&query)
-			r.RecursionAvailable = true
-			if rr, err := mdns.NewRR(name + " 20 A 192.0.2." + strings.Split(name, ".")[0]); err == nil && query.Question[0].Qtype == mdns.TypeA {
-				r.Answer = []mdns.RR{rr}
-			}
+			answer(&query, r)
 			if wire, err := r.Pack(); err == nil {
 				_, _ = conn.WriteToUDPAddrPort(wire, from) // fails only at the end of the run
 			}

@@ -15,6 +15,7 @@ import (
 type registration struct {
 	*model.Definition
 	source, check string
+	backendPort   int // where its check finds it
 	guard         model.Guard
 	nodeAddress   string   // of an external one
 	rules         []object // with TagRules
@@ -26,19 +27,24 @@ func (c *cluster) newRegistration(s plan.Step) registration {
 	parts := strings.Split(s.Instance, "-")
 	r := registration{source: parts[1], check: parts[2], nodeAddress: cmp.Or(s.NodeAddress, "10.9.0.1"), large: s.LongTag+s.LongNotes > 100_000}
 	r.Definition = &model.Definition{
-		ID: s.Instance, Service: parts[0], Address: s.Address, AdminPort: s.AdminPort, Tags: slices.Clone(s.Tags), Zone: s.Zone,
+		ID: s.Instance, Service: cmp.Or(s.Service, parts[0]), Address: s.Address, AdminPort: s.AdminPort, Tags: slices.Clone(s.Tags), Zone: s.Zone,
 		Priority: cmp.Or(s.Priority, 1), Weight: cmp.Or(s.Weight, 1), TTL: s.TTL, Notes: s.Notes + strings.Repeat("<", s.LongNotes),
 		Port:     7100 + 100*slices.Index(plan.Services, parts[0]) + 10*slices.Index(plan.Sources, r.source) + slices.Index(plan.Checks, r.check),
 		Interval: map[string]time.Duration{"tcp": time.Second, "http": time.Second, "slow": 10 * time.Second}[r.check],
 	}
+	r.Version, r.WANPort = fmt.Sprint(1+s.Version), 1+s.WANPort
 	if plan.IsExternal(r.source) {
 		r.Check = "up"
+	} else if s.Unchecked {
+		r.check = "none"
 	} else if r.check != "none" {
 		r.Check = "service:" + r.ID
 	}
 	if r.AdminPort > 0 {
 		r.AdminPort -= r.Port - 7100 // instances that share an address and a port would share an SRV record
 	}
+	r.backendPort = r.Port
+	r.Port += s.PortShift
 	if s.LongTag > 0 {
 		filler := "x"
 		if r.large {
@@ -46,7 +52,7 @@ func (c *cluster) newRegistration(s plan.Step) registration {
 		}
 		r.Tags = append(r.Tags, longTag(filler, s.LongTag))
 	}
-	r.meta = map[string]string{"version": "1"}
+	r.meta = map[string]string{"version": r.Version}
 	for n := len(r.meta); n < s.Meta; n++ {
 		r.meta[fmt.Sprintf("%0128d", n)] = strings.Repeat("v", 512)
 	}
@@ -69,7 +75,7 @@ func longTag(filler string, length int) string {
 func (r registration) service() object {
 	s := object{
 		"ID": r.ID, "Address": r.Address, "Tags": r.Tags, "Meta": r.meta, "Weights": object{"Passing": r.Weight, "Warning": 1},
-		"TaggedAddresses": object{"wan": object{"Address": "192.0.2.1", "Port": 1}},
+		"TaggedAddresses": object{"wan": object{"Address": "192.0.2.1", "Port": r.WANPort}},
 		"DNS":             object{"Priority": r.Priority, "TTL": fmt.Sprint(r.TTL, "s")},
 	}
 	if r.AdminPort == 0 {
@@ -96,7 +102,7 @@ func (r registration) service() object {
 func (r registration) forAgent() object {
 	s, check := r.service(), object{"Notes": r.Notes}
 	s["Name"], s["TagRules"] = r.Service, append([]object{}, r.rules...) // only an empty list removes rules
-	target := fmt.Sprint("127.0.0.1:", r.Port)
+	target := fmt.Sprint("127.0.0.1:", r.backendPort)
 	switch r.check {
 	case "none":
 		return s

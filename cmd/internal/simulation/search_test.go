@@ -81,7 +81,7 @@ func TestSeeds(t *testing.T) {
 		trySeed(t, seed+1, total)
 	}
 	t.Log(total.Line(checkGroup))
-	for _, check := range []string{exactAnswers, exactReads, keyOperations, locksHeld} {
+	for _, check := range []string{exactAnswers, exactReads, keyOperations, locksHeld, equalZones, wokenQueries} {
 		if total[checkGroup][check] == 0 {
 			t.Errorf("the runs have no %s", check)
 		}

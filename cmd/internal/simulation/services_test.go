@@ -55,11 +55,14 @@ func (c *cluster) register(s plan.Step) bool {
 		return false
 	}
 	if r.TagRules = s.TagRules; r.TagRules {
-		r.rules = tagRules(h)
+		r.rules = tagRules(cmp.Or(s.LockOf, h.Label))
+	}
+	if s.LockOf != h.Label {
+		r.LockOf = s.LockOf
 	}
 	r.Revocable = s.Revocable && c.ACL && !c.revoked && !h.Server
 	if h.backends[r.ID] == nil {
-		h.backends[r.ID] = &backend{port: r.Port, status: model.Passing}
+		h.backends[r.ID] = &backend{port: r.backendPort, status: model.Passing}
 		h.backends[r.ID].listen(h)
 	}
 	var answer reply
@@ -71,7 +74,11 @@ func (c *cluster) register(s plan.Step) bool {
 			}
 		}
 	} else {
-		answer = h.callWith(r.token(), "PUT", "/v1/agent/service/register", jsonOf(r.forAgent()))
+		path := "/v1/agent/service/register"
+		if s.Unchecked {
+			path += "?replace-existing-checks"
+		}
+		answer = h.callWith(r.token(), "PUT", path, jsonOf(r.forAgent()))
 	}
 	if c.accepted(h, answer, r.large) == model.Done {
 		h.registrations(source)[r.ID] = r
@@ -256,7 +263,14 @@ func (c *cluster) backend(s plan.Step) bool {
 }
 
 func (c *cluster) service(s plan.Step) bool {
-	changed := c.backend(plan.Step{At: "all", Instance: s.Name + "-", Value: s.Value})
+	changed := false
+	for _, h := range c.hosts {
+		for id, r := range h.instances() {
+			if r.Service == s.Name && c.backend(plan.Step{At: h.Label, Instance: id, Value: s.Value}) {
+				changed = true
+			}
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(c.externals)) {
 		if c.externals[id].Service == s.Name && c.backend(plan.Step{At: "c1", Instance: id, Value: s.Value}) {
 			changed = true

@@ -9,11 +9,11 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// tagRules returns the rules of an instance on a host.
-func tagRules(h *host) []object {
+// tagRules returns the rules of an instance. One follows the lock of a host.
+func tagRules(lockOf string) []object {
 	return []object{
 		{"Tag": model.PrimaryTag, "Exclusive": true, "Check": object{"TTL": "24h"}},
-		{"Tag": model.LeaderTag, "Lock": model.Lock{Node: h.Label}.Key()},
+		{"Tag": model.LeaderTag, "Lock": model.Lock{Node: lockOf}.Key()},
 	}
 }
 

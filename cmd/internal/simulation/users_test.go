@@ -72,7 +72,7 @@ func (c *cluster) lock(s plan.Step) (done bool) {
 		case !known:
 			broken("requests succeed in calm weather", "%s cannot read the locks", at.Label)
 		case s.Off && holder[l.Key()] != "":
-			c.world.Unlocked(c.accepted(at, at.callHome("PUT", "/v1/session/destroy/"+holder[l.Key()], ""), false), l)
+			c.unlock(at, l, holder[l.Key()], s.Value)
 			done = true
 		case !s.Off && holder[l.Key()] == "" && c.world.CanLock(l):
 			c.acquire(at, l, session)
@@ -91,6 +91,26 @@ func (c *cluster) acquire(at *host, l model.Lock, session object) {
 	if c.world.Locked(l); !slices.Contains(c.locks, l) {
 		c.locks = append(c.locks, l)
 	}
+}
+
+// unlock ends a lock and its session. If how is release or delete, it does that to the key first. The tag that follows
+// the lock must then be gone while the session still lives.
+func (c *cluster) unlock(at *host, l model.Lock, session, how string) {
+	switch how {
+	case "release":
+		c.accepted(at, at.callHome("PUT", "/v1/kv/"+l.Key()+"?release="+session, ""), false)
+	case "delete":
+		c.accepted(at, at.callHome("DELETE", "/v1/kv/"+l.Key(), ""), false)
+	}
+	if how != "" && l.On == "" {
+		r := at.callHome("GET", "/v1/catalog/node-services/"+c.named(l.Node)[0].Node+"?consistent", "")
+		for _, s := range parsed[struct{ Services []serviceJSON }](r).Services {
+			if slices.Contains(s.Tags, model.LeaderTag) {
+				broken("a tag ends with its lock", "%s on %s has %q after the %s", s.ID, l.Node, s.Tags, how)
+			}
+		}
+	}
+	c.world.Unlocked(c.accepted(at, at.callHome("PUT", "/v1/session/destroy/"+session, ""), false), l)
 }
 
 // holdersAt returns the session of each key that the step "lock" uses.

@@ -3,6 +3,7 @@ package simulation
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,6 +22,8 @@ type watcher struct {
 	read
 	at       *host
 	wasWrong bool // at the last check
+
+	resumeAt string // the parameters with which its stream continues
 
 	believes rows
 	err      error
@@ -94,9 +97,11 @@ func (c *cluster) block(w *watcher, ctx context.Context) {
 	}
 }
 
-// stream follows the stream of changes, as http.md says, until it ends.
+// stream follows the stream of changes, as http.md says, until it ends. With the management token, it often hangs up and
+// resumes. Other readers begin again, because their rights may change meanwhile.
 func (w *watcher) stream(ctx context.Context) {
-	resp, err := w.at.send(ctx, tokenOf(w.Reader), "GET", "/v1/events/stream", "")
+	resp, err := w.at.send(ctx, tokenOf(w.Reader), "GET", "/v1/events/stream"+w.resumeAt, "")
+	w.resumeAt = ""
 	if err != nil || resp.StatusCode != http.StatusOK {
 		w.receive(replyOf(resp, err))
 		return
@@ -115,6 +120,14 @@ func (w *watcher) stream(ctx context.Context) {
 			w.mu.Lock()
 			w.changes = append(w.changes, value)
 			w.mu.Unlock()
+			var at struct {
+				Index   uint64
+				Lineage string
+			}
+			if w.Reader == model.Management && json.Unmarshal([]byte(value), &at) == nil && at.Index%3 == 0 {
+				w.resumeAt = fmt.Sprint("?index=", at.Index, "&lineage=", at.Lineage)
+				return
+			}
 		case w.get(ctx, w.path) == "": // after begin and reset
 			return
 		}

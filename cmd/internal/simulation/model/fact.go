@@ -147,6 +147,9 @@ func (f *fact[T]) possible(in view) (out []T) {
 func (f *fact[T]) may(in view, v T) bool { return slices.Contains(f.possible(in), v) }
 func (f *fact[T]) is(in view, v T) bool  { return slices.Equal(f.possible(in), []T{v}) }
 
+// sure reports whether all current agents report the same value.
+func (f *fact[T]) sure() bool { return len(f.possible(current)) == 1 }
+
 // mayReturn lets agents report any earlier value, until changes spread again.
 func (f *fact[T]) mayReturn() { f.tolerate(0, slices.Clone(f.possible(stale))...) }
 
@@ -165,6 +168,7 @@ func (f *fact[T]) reset() {
 // anyFact is what the world does with facts of all types.
 type anyFact interface {
 	begin()
+	sure() bool
 	expire(from time.Time)
 	mayRevert()
 	mayReturn()

@@ -148,6 +148,16 @@ func (w *World) Settled(label string) bool {
 	return w.Calm() && h.current && h.up.is(current, true)
 }
 
+// Quiet reports whether the weather is calm, and all changes of nodes, instances and checks have reached all agents.
+func (w *World) Quiet() bool {
+	for _, n := range w.nodes {
+		if !n.up.sure() || slices.ContainsFunc(n.facts(), func(f anyFact) bool { return !f.sure() }) {
+			return false
+		}
+	}
+	return w.Calm() && w.AllCurrent()
+}
+
 // Bounced says that a settled client has stopped, and was back within a second. Its instances and locks stay. Call
 // Registered next.
 func (w *World) Bounced(label string) {

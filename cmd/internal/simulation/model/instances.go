@@ -31,6 +31,9 @@ type Definition struct {
 	AdminPort   int // the named port "admin"; 0: none
 	Tags        []string
 	TagRules    bool   // it has rules for PrimaryTag and LeaderTag
+	LockOf      string // the label of the host whose lock the rule of LeaderTag names; empty: its own
+	Version     string // in its meta
+	WANPort     int    // of its tagged address
 	Zone        string // empty: the node's
 	Priority    int
 	Weight      int    // in warning it is 1
@@ -180,8 +183,10 @@ func (w *World) change(i *instance, now Registration) {
 	if now.Maintenance != was.Maintenance || was.Definition == nil {
 		now.Maintenance.record(&i.maintenance)
 	}
-	if was.Definition == nil {
+	if was.Definition == nil || was.Check != now.Check {
 		i.status.tolerate(now.Interval+2*ChangeTime, Critical) // the first probe has a random delay
+	}
+	if was.Definition == nil {
 		i.maintenance.tolerate(ChangeTime, false)
 	}
 	if now.Unreported {
@@ -284,11 +289,21 @@ func (w *World) states(dc, service string, in view) (all [][]state) {
 		for _, i := range n.instances {
 			ever := slices.ContainsFunc(i.definition.possible(stale), func(d *Definition) bool { return d != nil && d.Service == service })
 			if n.datacenter == dc && (ever || service == "") {
-				all = append(all, w.withRuleTags(label, i, in, w.statesOf(n, i, in)))
+				all = append(all, named(service, w.withRuleTags(label, i, in, w.statesOf(n, i, in))))
 			}
 		}
 	}
 	return all
+}
+
+// named makes an instance absent in the ways in which it belongs to another service.
+func named(service string, ways []state) []state {
+	for n, s := range ways {
+		if service != "" && s.Definition != nil && s.Service != service {
+			ways[n] = state{}
+		}
+	}
+	return ways
 }
 
 func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {

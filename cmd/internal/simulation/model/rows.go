@@ -14,6 +14,7 @@ type Table string
 const (
 	Nodes     Table = "nodes"
 	Instances Table = "instances"
+	Details   Table = "details" // of the instances with a version, in all datacenters and for all readers
 	Checks    Table = "checks"
 	Services  Table = "services" // a name, and "NAME TAG" for each tag
 	Keys      Table = "keys"     // "KEY=VALUE", for the keys of [World.Key]
@@ -32,6 +33,12 @@ type InstanceRow struct {
 	Tags                       []string
 }
 
+// DetailsRow has more fields of an instance.
+type DetailsRow struct {
+	Node, ID, Version, Zone string
+	WANPort, Weight         int
+}
+
 // CheckRow is a check. Only that of an instance has Notes.
 type CheckRow struct{ Node, ID, Service, Status, Notes string }
 
@@ -41,6 +48,10 @@ func (r NodeRow) String() string {
 
 func (r InstanceRow) String() string {
 	return fmt.Sprintf("%s/%s %s %s:%d %s", r.Node, r.ID, r.Service, r.Address, r.Port, each(r.Tags, Short))
+}
+
+func (r DetailsRow) String() string {
+	return fmt.Sprintf("%s/%s version %s zone %s wan %d weight %d", r.Node, r.ID, r.Version, r.Zone, r.WANPort, r.Weight)
 }
 
 func (r CheckRow) String() string {
@@ -101,6 +112,8 @@ func (w *World) rows(agent string, t Table, s Selection, r Rights) (e Expectatio
 		return w.runQuery(agent, s.Query, func(dc string, _ view, q *Query) Expectation {
 			return w.instanceRows(dc, q.Service, false, func(i state) bool { return i.healthy(q.OnlyPassing) && i.hasTags(q.Tags) })
 		})
+	case Details:
+		w.addDetails(&e)
 	case Services:
 		w.addServices(&e, s, r)
 	case Keys, KeyNames:
@@ -155,16 +168,32 @@ func (w *World) instanceRows(dc, service string, local bool, shows func(state) b
 	return e
 }
 
+func (w *World) addDetails(e *Expectation) {
+	for _, n := range w.nodes {
+		for _, row := range n.row.possible(current) {
+			for _, i := range n.instances {
+				e.add(each(i.definition.possible(current), func(d *Definition) string {
+					if d == nil || d.Version == "" {
+						return ""
+					}
+					return DetailsRow{row.Name, d.ID, d.Version, d.Zone, d.WANPort, d.Weight}.String()
+				})...)
+			}
+		}
+	}
+}
+
 func (w *World) addServices(e *Expectation, s Selection, r Rights) {
 	for _, ways := range w.states(s.Datacenter, "", current) {
 		for _, way := range ways {
 			if !s.showsInstance(r, way) {
 				continue
 			}
-			e.add(each(ways, func(i state) string { return when(s.showsInstance(r, i), way.Service) })...)
+			shows := func(i state) bool { return s.showsInstance(r, i) && i.Service == way.Service }
+			e.add(each(ways, func(i state) string { return when(shows(i), way.Service) })...)
 			for _, tag := range way.Tags {
 				e.add(each(ways, func(i state) string {
-					return when(s.showsInstance(r, i) && slices.Contains(i.Tags, tag), way.Service+" "+Short(tag))
+					return when(shows(i) && slices.Contains(i.Tags, tag), way.Service+" "+Short(tag))
 				})...)
 			}
 		}

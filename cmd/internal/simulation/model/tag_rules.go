@@ -33,6 +33,9 @@ func (w *World) withRuleTags(label string, i *instance, in view, ways []state) [
 	if l := w.locks[Lock{Node: label}]; l != nil {
 		locked = slices.Clone(l.held.possible(in))
 	}
+	if always(ways, func(s state) bool { return !s.hasRules() || s.LockOf != "" }) { // only that host takes the lock
+		locked = []bool{false}
+	}
 	primary := slices.Clone(i.claims.possible(in))
 	// Gaining a tag needs the servers.
 	settled := in != stale && w.Calm() && time.Since(w.calmFrom) >= StartTime && h.current && len(i.definition.possible(in)) == 1

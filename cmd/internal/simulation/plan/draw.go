@@ -34,7 +34,8 @@ func enrolled(s Setup) bool { return s.Enrolled }
 // uses are what people and programs do.
 var uses = []choice{
 	{8, nil, (*drawer).register},
-	{10, nil, (*drawer).edit},
+	{6, nil, (*drawer).edit},
+	{2, nil, (*drawer).oversize},
 	{3, nil, func(d *drawer) { d.onInstance(Step{Do: "deregister", Off: d.chance(2)}) }},
 	{8, nil, func(d *drawer) { d.onInstance(Step{Do: "backend", Value: d.status()}) }},
 	{2, nil, func(d *drawer) {
@@ -54,7 +55,7 @@ var uses = []choice{
 	{3, nil, (*drawer).hold},
 	{12, withKubernetes, (*drawer).rollOut},
 	{5, nil, (*drawer).lock},
-	{2, nil, (*drawer).failOver},
+	{4, nil, (*drawer).failOver},
 	{1, twoClients, (*drawer).contest},
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
@@ -72,17 +73,18 @@ var uses = []choice{
 		}
 	}},
 	{3, nil, (*drawer).query},
-	{1, func(s Setup) bool { return s.Remote }, func(d *drawer) { d.onHost(Step{Do: "exclude", Off: d.chance(2)}) }},
+	{2, func(s Setup) bool { return s.Remote }, func(d *drawer) { d.onHost(Step{Do: "exclude", Off: d.chance(2)}) }},
 	{2, nil, (*drawer).watch},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "greed"}) }},
 	{1, nil, func(d *drawer) { d.onHost(Step{Do: "tour"}) }},
 	{3, withACL, func(d *drawer) {
 		d.onHost(Step{Do: "grant", Name: one(d, Readers...), Rights: d.rights(), Off: d.chance(4)})
 	}},
+	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "administer"}) }},
 	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "login"}) }},
 	{2, withACL, func(d *drawer) { d.onHost(Step{Do: "revoke"}) }},
 	{2, func(s Setup) bool { return s.Remote && s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "roam"}) }},
-	{1, withACL, func(d *drawer) { d.add(Step{Do: "intrude", At: one(d, d.host(), d.host(), "o1")}) }},
+	{2, withACL, func(d *drawer) { d.add(Step{Do: "intrude", At: one(d, d.host(), d.host(), "o1")}) }},
 }
 
 // faults are what goes wrong.
@@ -104,7 +106,9 @@ var faults = []choice{
 		d.fault(Step{Do: "drop", At: from, To: to}, "repair-network")
 	}},
 	{2, nil, func(d *drawer) {
-		d.fault(Step{Do: "drop", At: d.victims(), To: "all", Port: one(d, 8300, 8301), Name: one(d, "", "", "udp", "tcp")}, "repair-network")
+		s := Step{Do: "drop", At: d.victims(), To: "all", Port: one(d, 8300, 8301), Name: one(d, "", "", "udp", "tcp")}
+		s.Value = one(d, values["drop"]...)
+		d.fault(s, "repair-network")
 	}},
 	{2, nil, func(d *drawer) {
 		d.fault(Step{Do: one(d, "loss", "resets", "delay"), Size: one(d, 2, 20), Time: Duration(150 * time.Millisecond)}, "repair-network")
@@ -154,10 +158,14 @@ func Draw(seed uint64) Plan {
 	d.permissions()
 	d.prepare()
 	someUses, someFaults := d.subset(uses), d.subset(faults)
+	due := d.due()
 	for round := range 2 {
-		d.some(6+d.IntN(10), someUses)
+		d.mix(slices.Concat(due[round], d.choose(3+d.IntN(7), someUses)))
 		if round == 0 || d.chance(2) {
 			d.add(Step{Do: "save", At: d.server()})
+		}
+		if round == 0 && (d.Remote || d.chance(4)) {
+			d.loseServers()
 		}
 		for range d.IntN(5) {
 			d.some(1, someFaults)
@@ -171,11 +179,13 @@ func Draw(seed uint64) Plan {
 	return d.Plan
 }
 
+// configure draws the setup. Enrolment, dc2 and the guard take turns, so that a short search meets their combinations.
 func (d *drawer) configure(seed uint64) {
+	guards := []model.Guard{"", model.AnswerAll, model.LastPassing, model.Brake, model.SlowStart}
 	d.Setup = Setup{
-		Seed: seed, Servers: one(d, 1, 1, 3, 3, 3, 3, 3, 5), Clients: one(d, 1, 2, 2, 3, 4), Remote: d.chance(3),
-		ACL: d.chance(2), TLS: d.chance(3), GossipKey: d.chance(2), Signing: d.chance(2), Transfers: d.chance(2), Recursors: d.chance(3),
-		ShortLog: d.chance(2), Kubernetes: d.chance(3), Guard: one(d, "", model.AnswerAll, model.LastPassing, model.Brake, model.SlowStart),
+		Seed: seed, Servers: one(d, 1, 1, 1, 1, 3, 3, 3, 3, 3, 5), Clients: one(d, 1, 2, 2, 3, 4), Remote: seed%3 == 2,
+		ACL: d.chance(2), TLS: d.chance(3), GossipKey: d.chance(2), Signing: d.chance(2), Transfers: !d.chance(4), Recursors: d.chance(3),
+		ShortLog: d.chance(2), Kubernetes: d.chance(3), Guard: guards[seed%5],
 		Settings: map[string]model.Settings{"servers": d.settings()},
 	}
 	d.Open = d.ACL && d.chance(2)
@@ -222,8 +232,46 @@ func (d *drawer) subset(all []choice) []choice {
 	return append(slices.DeleteFunc(slices.Clone(all[1:]), func(choice) bool { return d.chance(3) }), all[0])
 }
 
-// some draws n of the choices by their weights.
-func (d *drawer) some(n int, choices []choice) {
+// due returns the uses that each of the two rounds surely has, in a settled cluster. A use that needs a certain setup is
+// due whenever it fits, or its chance would be the product of two small ones. One server is cheap, so it gets all uses.
+// Those with the weight 1 are slow, and never due.
+func (d *drawer) due() (rounds [2][]func(*drawer)) {
+	thorough, edits := d.Servers == 1, 10
+	if thorough {
+		edits = 30
+	}
+	draws := slices.Repeat([]func(*drawer){(*drawer).edit}, edits)
+	for _, c := range uses {
+		if c.weight == 1 {
+			continue
+		}
+		if c.fits == nil && thorough || c.fits != nil && c.fits(d.Setup) {
+			draws = append(draws, c.draw)
+		}
+	}
+	for _, draw := range draws {
+		n := d.IntN(len(rounds))
+		rounds[n] = append(rounds[n], func(d *drawer) {
+			first := len(d.Steps)
+			draw(d)
+			d.Steps[first].Patient = true
+		})
+	}
+	return rounds
+}
+
+// mix makes the draws in a random order.
+func (d *drawer) mix(draws []func(*drawer)) {
+	for _, n := range d.Perm(len(draws)) {
+		draws[n](d)
+	}
+}
+
+// some draws n of the choices.
+func (d *drawer) some(n int, choices []choice) { d.mix(d.choose(n, choices)) }
+
+// choose returns n of the choices by their weights.
+func (d *drawer) choose(n int, choices []choice) (draws []func(*drawer)) {
 	var pool []func(*drawer)
 	for _, c := range choices {
 		if c.fits == nil || c.fits(d.Setup) {
@@ -231,8 +279,9 @@ func (d *drawer) some(n int, choices []choice) {
 		}
 	}
 	for range n {
-		one(d, pool...)(d)
+		draws = append(draws, one(d, pool...))
 	}
+	return draws
 }
 
 func one[T any](d *drawer, choices ...T) T { return choices[d.IntN(len(choices))] }
@@ -269,6 +318,11 @@ func (d *drawer) unique() string {
 func (d *drawer) address() string {
 	d.serial++
 	return fmt.Sprintf("10.1.%d.%d", d.serial/256, d.serial%256)
+}
+
+// sharedAddress returns the address that the instances of a host may have in common.
+func (d *drawer) sharedAddress(host string) string {
+	return fmt.Sprint("10.1.255.", slices.Index(d.hosts, host))
 }
 
 func (d *drawer) status() string {
@@ -324,6 +378,9 @@ func (d *drawer) register() {
 		check = "ttl"
 	}
 	d.last = &Step{Do: "register", At: d.host(), Instance: strings.Join([]string{one(d, Services...), source, check}, "-"), Fields: d.fields()}
+	if d.chance(3) {
+		d.last.Address = d.sharedAddress(d.last.At)
+	}
 	d.registered = append(d.registered, d.last)
 	d.add(*d.last)
 }
@@ -336,27 +393,50 @@ func (d *drawer) fields() Fields {
 		Revocable: d.ACL && d.chance(2),
 	}
 	if d.chance(12) {
-		// 160,000 is the most that fits a row, at six bytes each. 360,000 is the most that fits a transaction.
-		long := one(d, 63, 64, 231, 160_000, 360_000, 360_000)
-		f.Meta, f.LongTag, f.LongNotes = one(d, 0, 64), long, one(d, 0, long, long)
+		d.enlarge(&f, one(d, 63, 64, 231))
 	}
 	return f
+}
+
+func (d *drawer) enlarge(f *Fields, long int) {
+	f.Meta, f.LongTag, f.LongNotes = one(d, 0, 64), long, one(d, 0, long, long)
+}
+
+// oversize gives an instance the largest rows, and restarts agents while it has them. They soon end, because they make
+// every read slow.
+func (d *drawer) oversize() {
+	usual := *d.instance()
+	large := usual
+	// 160,000 is the most that fits a row, at six bytes each. 360,000 is the most that fits a transaction.
+	d.enlarge(&large.Fields, one(d, 160_000, 360_000, 360_000))
+	d.add(large)
+	d.wait(time.Second)
+	d.add(one(d, Step{Do: "bounce", At: d.host(), Value: "kill"}, Step{Do: "bounce", At: d.server(), Value: "stop"}))
+	d.wait(model.StartTime + time.Second)
+	d.add(usual)
 }
 
 // edit registers an instance again. Most edits change one field, because a larger change can hide that one is overlooked.
 func (d *drawer) edit() {
 	s, to := d.instance(), d.fields()
 	moveNode := func() { s.NodeAddress = to.NodeAddress }
+	rename := func() { s.Service = one(d, ServiceNames...) }
 	changes := []func(){
 		func() { s.Fields = to }, func() { s.Fields = to }, func() { s.Notes = "note " + d.unique() }, func() { s.Address = to.Address },
 		func() { s.Tags = to.Tags }, func() { s.AdminPort = to.AdminPort }, func() { s.Zone = to.Zone }, func() { s.Priority = to.Priority },
 		func() { s.Weight = to.Weight }, func() { s.TTL = to.TTL },
+		rename, rename, rename, func() { s.PortShift = 20_000 - s.PortShift }, func() { s.Unchecked = !s.Unchecked },
+		func() { s.Version++ }, func() { s.WANPort++ }, func() { s.TagRules = !s.TagRules },
+		func() { s.LockOf = one(d, "", d.host()) }, func() { s.Address = d.sharedAddress(s.At) },
 	}
 	if IsExternal(strings.Split(s.Instance, "-")[1]) {
 		changes = append(changes, slices.Repeat([]func(){moveNode}, 5)...)
 	}
-	one(d, changes...)()
+	for before := s.String(); s.String() == before; {
+		one(d, changes...)()
+	}
 	d.add(*s)
+	d.wait(one(d, 0, 50*time.Millisecond, 700*time.Millisecond, 1600*time.Millisecond))
 }
 
 func (d *drawer) maintenance() Step {
@@ -385,6 +465,10 @@ func (d *drawer) lock() {
 	if d.add(s); d.chance(2) {
 		d.add(next)
 	}
+}
+
+func (d *drawer) unlock(host string) Step {
+	return Step{Do: "lock", At: host, Off: true, Value: one(d, values["lock"]...)}
 }
 
 // failTogether lets all instances of the guarded service fail at once, after a quiet time.

@@ -75,16 +75,25 @@ type Step struct {
 	Query    *model.Query   `json:",omitempty"`
 	Rights   model.Rights   `json:",omitempty"`
 
+	// Patient lets the step wait until the cluster has got over the last restart. The checks are strictest then.
+	Patient bool `json:",omitempty"`
+
 	Time Duration `json:",omitempty"`
 	Wait Duration `json:",omitempty"` // before the next step, while answers are checked
 }
 
 // Fields are the parts of a registration that an edit can change.
 type Fields struct {
+	Service     string   `json:",omitempty"` // empty: the one in its ID
+	PortShift   int      `json:",omitempty"` // added to its port; its check stays the same
+	Unchecked   bool     `json:",omitempty"` // it lacks the check of its ID; only at an agent
+	Version     int      `json:",omitempty"` // in its meta
+	WANPort     int      `json:",omitempty"` // of a tagged address
 	Address     string   `json:",omitempty"`
 	NodeAddress string   `json:",omitempty"` // of an external instance's node
 	Tags        []string `json:",omitempty"`
 	TagRules    bool     `json:",omitempty"` // only at an agent
+	LockOf      string   `json:",omitempty"` // the host whose lock a rule follows; empty: its own
 	AdminPort   int      `json:",omitempty"`
 	Zone        string   `json:",omitempty"`
 	Priority    int      `json:",omitempty"`
@@ -97,11 +106,18 @@ type Fields struct {
 	Revocable   bool     `json:",omitempty"` // it has a token of its own
 }
 
+// RareService gets its instances only from other services, so it often gains its first and loses its last.
+const RareService = "api"
+
+// ServiceNames are all that an instance can have.
+var ServiceNames = append([]string{RareService}, Services...)
+
 // The names that steps use.
 var (
 	Services = []string{"web", model.GuardedService}
 	Sources  = []string{"file", "agent", "catalog", "txn"}
 	Checks   = []string{"none", "ttl", "tcp", "http", "slow"} // a slow check is a TCP check with a long interval
+	Tags     = []string{"v1", "v2", model.PrimaryTag, model.LeaderTag}
 	Pods     = []string{"p1", "p2", "p3"}
 	Queries  = []string{"p", "q"}
 	Readers  = []string{"ann", "bob"} // the first has its rights by a policy, and the second by a role

@@ -1,5 +1,7 @@
 package plan
 
+import "time"
+
 // replaceServers replaces all servers at once. Sometimes one of the old ones returns.
 func (d *drawer) replaceServers() {
 	s := Step{Do: "replace-servers", Value: one(d, "stop", "kill", "power-cut")}
@@ -12,4 +14,16 @@ func (d *drawer) replaceServers() {
 // moveServer moves a server while a client restarts, which may then learn the new address before the others do.
 func (d *drawer) moveServer() {
 	d.add(Step{Do: "move", At: d.server()}, Step{Do: "bounce", At: "c1", Value: "kill"})
+}
+
+// loseServers takes the servers away from the clients. Before that, a service mostly fails in dc1, or dc2 is lost.
+func (d *drawer) loseServers() {
+	s := Step{Do: "lose-servers", Value: one(d, "drop", "drop", "kill", "power-cut"), Time: Duration(12 * time.Second)}
+	service := one(d, Services...)
+	d.add(Step{Do: "service", Name: service, Patient: true, Value: one(d, "critical", "critical", "passing")})
+	if d.Remote {
+		d.add(Step{Do: "register", At: "r1", Instance: service + "-agent-none"})
+		s.To = one(d, "", "", "r1")
+	}
+	d.add(s, Step{Do: "service", Name: service, Value: "passing"})
 }

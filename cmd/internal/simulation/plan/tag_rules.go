@@ -8,14 +8,17 @@ func (d *drawer) failOver() {
 	service := one(d, Services...)
 	for n := range pair {
 		pair[n] = &Step{Do: "register", At: one(d, d.hosts...), Instance: service + one(d, "-file-tcp", "-agent-none"), Fields: d.fields()}
-		pair[n].TagRules = true
+		pair[n].TagRules, pair[n].LockOf = true, pair[0].At
 		d.registered = append(d.registered, pair[n])
 		d.add(*pair[n])
 	}
 	promote := func(s *Step, off bool) Step { return Step{Do: "promote", At: s.At, Instance: s.Instance, Off: off} }
 	d.add(Step{Do: "lock", At: pair[0].At}, promote(pair[0], false))
-	d.add(one(d, promote(pair[0], true), promote(pair[0], true), Step{Do: "bounce", At: pair[0].At, Value: "kill"}, Step{Do: "lock", At: pair[0].At, Off: true}))
+	d.add(one(d, promote(pair[0], true), promote(pair[0], true), Step{Do: "bounce", At: pair[0].At, Value: "kill"}, d.unlock(pair[0].At)))
 	d.add(promote(pair[1], false))
+	if d.chance(2) {
+		d.add(d.unlock(pair[0].At))
+	}
 	d.last = pair[1]
 }
 
