@@ -50,13 +50,13 @@ func spareIDs(kind string) []string {
 	return []string{prefix + "1", prefix + "2"}
 }
 
-// administer creates the spare rows that are missing, and then changes or deletes some.
+// administer creates the spare rows that are missing. Then it changes one of each kind, and deletes one.
 func (c *cluster) administer(s plan.Step) bool {
 	h := c.calmAgent(s.At)
 	if h == nil || h.Datacenter != model.Home || !c.ACL || !c.world.AllCurrent() {
 		return false
 	}
-	c.awaitTokenCopies()
+	c.awaitTokenCopies() // copying may have paused
 	kinds, rows := []string{"policy", "role", "token"}, aclRowsAt(h)
 	for _, kind := range kinds {
 		for _, id := range spareIDs(kind) {
@@ -66,15 +66,15 @@ func (c *cluster) administer(s plan.Step) bool {
 		}
 	}
 	c.checkAccess(rows)
+	for _, kind := range kinds {
+		c.writeSpare(h, rows, kind, pick(c, spareIDs(kind)...))
+		c.checkAccess(rows)
+	}
 	for _, n := range c.rng.Perm(len(kinds)) {
-		kind, id := kinds[n], pick(c, spareIDs(kinds[n])...)
-		if c.rng.IntN(2) == 0 {
-			c.writeSpare(h, rows, kind, id)
-		} else {
-			c.log.note("the %s %s is deleted", kind, id)
-			h.demand("DELETE", "/v1/acl/"+kind+"/"+id, "")
-			delete(rows, kind+"/"+id)
-		}
+		key := kinds[n] + "/" + pick(c, spareIDs(kinds[n])...)
+		c.log.note("DELETE /v1/acl/%s", key)
+		h.demand("DELETE", "/v1/acl/"+key, "")
+		delete(rows, key)
 		c.checkAccess(rows)
 	}
 	return true
@@ -131,7 +131,7 @@ func (rows aclRows) keysOf(id, dc string) (keys []string, valid bool) {
 	return slices.Compact(keys), true
 }
 
-// checkAccess waits until all agents agree with the rows about the spare tokens.
+// checkAccess waits until all agents agree with the rows about the spare tokens, and dc2 has all rows.
 func (c *cluster) checkAccess(rows aclRows) {
 	time.Sleep(50 * time.Millisecond) // mostly saves a second round
 	c.await("a token has the rights of its rows at every agent", time.Second, func() error {
@@ -148,6 +148,7 @@ func (c *cluster) checkAccess(rows aclRows) {
 		}
 		return nil
 	})
+	c.awaitTokenCopies()
 }
 
 // writableKeys asks an agent's own copy which spare keys a token may write, and whether it is valid.

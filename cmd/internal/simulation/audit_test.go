@@ -148,7 +148,7 @@ func (c *cluster) checkLocks(at *host) {
 
 // copiesEqual returns an error unless each agent of dc1 has the rows of the leader.
 func (c *cluster) copiesEqual() error {
-	for _, path := range c.tablePaths(model.Home) {
+	for _, path := range c.tablePaths() {
 		if strings.Contains(path, "/node/") { // the other paths have the same rows
 			continue
 		}

@@ -62,8 +62,8 @@ type cluster struct {
 	// audited is set while nothing has gone wrong since the last audit.
 	audited bool
 
-	stepped   time.Time // when the last step was taken
-	sentry    *sentry
+	stepped   time.Time                // when the last step was taken
+	sentries  map[string]*sentry       // one among the servers, and one among the clients
 	zones     map[zoneName][]zone.Copy // the versions that transfers have shown
 	announced atomic.Uint32            // the secondary's serial
 	watchers  []*watcher
@@ -96,7 +96,7 @@ func newCluster(s plan.Setup, dir string, log *runLog) *cluster {
 	c := &cluster{
 		Setup: s, dir: dir, log: log, tally: newTally(), rng: rand.New(rand.NewPCG(s.Seed, 1)), net: memnet.New(s.Seed),
 		world: model.New(s.Guard), externals: map[string]external{}, gossipKey: gossipKey(0),
-		zones: map[zoneName][]zone.Copy{},
+		zones: map[zoneName][]zone.Copy{}, sentries: map[string]*sentry{},
 	}
 	c.Settings = map[string]model.Settings{} // steps change them
 	maps.Copy(c.Settings, s.Settings)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,8 +15,8 @@ import (
 
 // The check here needs no model: whenever a reply changes, its index has risen, and a blocking query has returned.
 
-// tablePaths returns reads that show the replicated tables of a datacenter, in all the parts that have an own index.
-func (c *cluster) tablePaths(dc string) []string {
+// tablePaths returns reads that show the replicated tables of dc1, in all the parts that have an own index.
+func (c *cluster) tablePaths() []string {
 	paths := []string{
 		"/v1/catalog/nodes", "/v1/catalog/services", "/v1/health/state/any", "/v1/health/state/critical",
 		"/v1/kv/keys/?recurse", "/v1/kv/held/?recurse", "/v1/session/list", "/v1/query", "/v1/holds", "/v1/operator/brakes",
@@ -23,7 +24,7 @@ func (c *cluster) tablePaths(dc string) []string {
 	for _, service := range plan.ServiceNames {
 		paths = append(paths, "/v1/catalog/service/"+service, "/v1/health/service/"+service, "/v1/health/checks/"+service)
 	}
-	for _, node := range c.world.NodeNames(dc) {
+	for _, node := range c.world.NodeNames(model.Home) {
 		paths = append(paths, "/v1/catalog/node/"+node, "/v1/health/node/"+node, "/v1/session/node/"+node)
 	}
 	if c.ACL {
@@ -75,25 +76,28 @@ type openQuery struct {
 	returned chan struct{}
 }
 
-// checkIndexes compares an agent's tables with those at the last call. Bad weather ends the comparison, and the next one
-// is at any agent.
-func (c *cluster) checkIndexes() {
-	if s := c.sentry; s != nil && (c.calmAgent(s.at.Label) == nil || s.at.lives != s.life) {
+// checkIndexes compares the tables of one of the named agents with those at the last call. Bad weather ends the
+// comparison, and the next one is at any of them.
+func (c *cluster) checkIndexes(names string) {
+	if s := c.sentries[names]; s != nil && (c.calmAgent(s.at.Label) == nil || s.at.lives != s.life) {
 		s.dismiss()
-		c.sentry = nil
+		delete(c.sentries, names)
 	}
-	if c.sentry == nil {
-		h := c.calmAgent(pick(c, c.named("servers,clients")...).Label)
-		if h == nil {
+	s := c.sentries[names]
+	if s == nil {
+		hosts := slices.DeleteFunc(c.named(names), func(h *host) bool { return c.calmAgent(h.Label) == nil })
+		if len(hosts) == 0 {
 			return
 		}
-		c.sentry = &sentry{at: h, life: h.lives, queries: map[string]openQuery{}}
-		c.sentry.ctx, c.sentry.dismiss = context.WithCancel(c.running)
+		h := pick(c, hosts...)
+		s = &sentry{at: h, life: h.lives, queries: map[string]openQuery{}}
+		s.ctx, s.dismiss = context.WithCancel(c.running)
+		c.sentries[names] = s
 	}
-	for _, path := range c.tablePaths(model.Home) {
+	for _, path := range c.tablePaths() {
 		// Reads cost time, and those of single nodes are many and alike.
-		if own, exists := c.sentry.at.ownCopy(path); exists && (!strings.Contains(path, "/node/") || c.rng.IntN(4) == 0) {
-			c.checkIndex(c.sentry, own)
+		if own, exists := s.at.ownCopy(path); exists && (!strings.Contains(path, "/node/") || c.rng.IntN(4) == 0) {
+			c.checkIndex(s, own)
 		}
 	}
 }

@@ -64,7 +64,8 @@ func (c *cluster) examine(witness *host) {
 func (c *cluster) checkStep() {
 	c.log.requireNoAlarm()
 	c.followZones()
-	c.checkIndexes()
+	c.checkIndexes("servers")
+	c.checkIndexes("clients")
 	for _, h := range c.observers() {
 		c.checkNameServers(h)
 	}

@@ -1,6 +1,10 @@
 package plan
 
-import "time"
+import (
+	"time"
+
+	"muster/cmd/internal/simulation/model"
+)
 
 // replaceServers replaces all servers at once. Sometimes one of the old ones returns.
 func (d *drawer) replaceServers() {
@@ -20,6 +24,9 @@ func (d *drawer) moveServer() {
 func (d *drawer) loseServers() {
 	s := Step{Do: "lose-servers", Value: one(d, "drop", "drop", "kill", "power-cut"), Time: Duration(12 * time.Second)}
 	service := one(d, Services...)
+	if d.Guard != "" { // its failed instances are the most likely to come back
+		service = model.GuardedService
+	}
 	d.add(Step{Do: "service", Name: service, Patient: true, Value: one(d, "critical", "critical", "passing")})
 	if d.Remote {
 		d.add(Step{Do: "register", At: "r1", Instance: service + "-agent-none"})
