@@ -173,6 +173,14 @@ func TestMistypedAddressIsLogged(t *testing.T) {
 	}
 }
 
+func TestRefusedMaintenanceWarns(t *testing.T) {
+	f, _ := newAgentFixture(t)
+	r := f.do("PUT", "/v1/agent/service/maintenance/refused?enable=true", "")
+	if warning := r.header.Get("X-Muster-Warning"); r.status != 200 || !strings.HasSuffix(warning, "ACL not found") {
+		t.Errorf("%d, warning %q", r.status, warning)
+	}
+}
+
 func TestUnsavedChangeWarns(t *testing.T) {
 	f, a := newAgentFixture(t)
 	for _, unsaved := range []error{nil, syscall.ENOSPC} {

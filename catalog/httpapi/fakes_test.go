@@ -124,6 +124,9 @@ func (a *fakeAgent) SetMaintenance(_ *command.Author, id string, on bool, reason
 	}
 	return a.record("maintenance %q %t %q", id, on, reason)
 }
+func (a *fakeAgent) MaintenanceRefusal(id string) string {
+	return map[string]string{"refused": "ACL not found"}[id]
+}
 func (a *fakeAgent) Unsaved() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -26,6 +26,16 @@ func (y *Syncer) Refusals() []Refusal {
 	return nil
 }
 
+// refusalOf returns why ACLs keep a change of an instance's check out of the catalog, or "".
+func (y *Syncer) refusalOf(serviceID, checkID string) string {
+	for _, r := range y.Refusals() {
+		if r.ServiceID == serviceID && !y.cfg.Store.CheckSynced(y.cfg.Snapshot(), checkID) {
+			return r.Reason
+		}
+	}
+	return ""
+}
+
 // refusedRows holds the rows that their own tokens cannot write. The syncer resends them until a write succeeds, so a
 // refusal stays visible while the node's token keeps their status current.
 type refusedRows map[rowKey]Refusal

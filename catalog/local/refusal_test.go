@@ -122,6 +122,9 @@ func TestRemovalsWithACLs(t *testing.T) {
 			must(t, b.store.SetMaintenance("a", tt.on, "", 0))
 			pause(soon)
 			b.want(t, maintenance, tt.want)
+			if why := b.syncer.refusalOf("a", maintenance); strings.Contains(why, "Permission denied") != (tt.rules == "") {
+				t.Errorf("with the rules %q, the refusal is %q", tt.rules, why)
+			}
 		}
 		b.refuses(t, 1)
 		must(t, b.store.Deregister("a"))

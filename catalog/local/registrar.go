@@ -40,6 +40,7 @@ type Agent interface {
 // RegistrarConfig configures a Registrar. All fields are required.
 type RegistrarConfig struct {
 	Store    *Store
+	Syncer   *Syncer
 	Agent    Agent
 	Observer Observer
 	// NewProber returns the prober that reports to the given function.
@@ -56,6 +57,7 @@ type Registrar struct {
 	node     string
 	agent    Agent
 	store    *Store
+	syncer   *Syncer
 	runner   Prober
 	observer Observer
 	failures *failureTimer
@@ -69,6 +71,7 @@ type Registrar struct {
 // NewRegistrar returns a Registrar. Nothing is probed until SyncProbes or Run.
 func NewRegistrar(cfg RegistrarConfig) *Registrar {
 	r := &Registrar{node: cfg.Store.cfg.Node().Name, agent: cfg.Agent, store: cfg.Store, observer: cfg.Observer, done: cfg.Done, log: cfg.Logger}
+	r.syncer = cfg.Syncer
 	r.unprobed = cfg.Store.Follow()
 	r.failures = newFailureTimer(r.node, cfg.Agent.Snapshot, cfg.Answered)
 	r.runner = cfg.NewProber(r.Report)
@@ -187,6 +190,11 @@ func (r *Registrar) SetMaintenance(by *command.Author, serviceID string, on bool
 		r.awaitService(serviceID)
 	}
 	return err
+}
+
+// MaintenanceRefusal implements httpapi.Registrations.
+func (r *Registrar) MaintenanceRefusal(serviceID string) string {
+	return r.syncer.refusalOf(serviceID, maintenanceCheck(serviceID, "", time.Time{}).ID)
 }
 
 // Drain implements httpapi.Registrations.

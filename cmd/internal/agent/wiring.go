@@ -115,7 +115,8 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 	a.registrar = local.NewRegistrar(local.RegistrarConfig{
-		Store: a.store, Agent: a.node, Observer: a.observer, Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
+		Store: a.store, Syncer: a.syncer, Agent: a.node, Observer: a.observer,
+		Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
 		NewProber: func(report func(string, health.Result) error) local.Prober {
 			a.runner = probes.New(probes.Config{
 				Report: report,

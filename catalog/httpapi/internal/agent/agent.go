@@ -141,6 +141,8 @@ type Registrations interface {
 	// Drain removes a service from answers, or the node if the ID is empty. That lasts until the agent restarts or
 	// maintenance is turned off. Drain returns how long others may still cache older answers.
 	Drain(by *command.Author, serviceID, reason string) (wait time.Duration, err error)
+	// MaintenanceRefusal returns why the servers refuse to start or end maintenance, or "".
+	MaintenanceRefusal(serviceID string) string
 	// Unsaved returns why changes that are in effect are not on disk, or nil if all are.
 	Unsaved() error
 	// UpdateTTL records a heartbeat. The error is Invalid if the check is not a TTL check, and NotFound for an unknown

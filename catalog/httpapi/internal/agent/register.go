@@ -242,7 +242,12 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "expires: requires enable=true")
 		}
 	}
-	return h.warnIfUnsaved(h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration))
+	err = h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration)
+	if why := h.Registrations.MaintenanceRefusal(serviceID); err == nil && why != "" {
+		warning := "this change has no effect yet, because the servers refuse the token of the registration: " + why
+		return endpoint.Response{Header: http.Header{api.WarningHeader: {warning}}}, nil
+	}
+	return h.warnIfUnsaved(err)
 }
 
 // agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
