@@ -104,8 +104,12 @@ func TestServerPutBackInTime(t *testing.T) {
 			for i := range registers {
 				add(t, old, registration(200+i))
 			}
+			short := old.Applied() < v.State().Applied()
 			a.set(func(s *server) { s.state = old })
 			a.cut()
+			if short { // it might still catch up
+				time.Sleep(indexMargin)
+			}
 			time.Sleep(100 * time.Millisecond)
 			sameRows(t, v.State(), old)
 			if s := v.Status(); s.Differences != 1 || s.Difference != nil || s.Resyncs != 1 || !s.Ready {
@@ -113,6 +117,28 @@ func TestServerPutBackInTime(t *testing.T) {
 			}
 		}))
 	}
+}
+
+// A server that has just started or resumed calls itself current a moment too early.
+func TestServerThatCatchesUpTakesNothingBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newest := filled(t, 10)
+		a, old := newServer("a", newest), cloned(t, newest)
+		add(t, newest, registration(100))
+		v, _, stop := following(t, Config{}, a)
+		defer stop()
+		time.Sleep(time.Minute)
+		a.set(func(s *server) { s.state = old })
+		a.cut()
+		time.Sleep(time.Second)
+		sameRows(t, v.State(), newest)
+		add(t, old, registration(100), registration(101))
+		time.Sleep(time.Minute)
+		sameRows(t, v.State(), old)
+		if s := v.Status(); s.Differences != 0 || s.Resyncs != 0 {
+			t.Errorf("%+v", s)
+		}
+	})
 }
 
 // The server never stays at one index.

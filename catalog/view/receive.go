@@ -78,7 +78,7 @@ func (s *stream) snapshot(payload []byte, in *frames) error {
 			errInvalid, index, s.view.state.Applied(), rest))
 	}
 	s.has, s.resync, s.fullSnapshot, s.foreign = true, false, false, false
-	s.arrive(index)
+	s.at = index
 	s.view.setDifference(nil)
 	counts := s.view.state.Snapshot().Counts()
 	log := s.view.cfg.Logger.Info

@@ -37,7 +37,6 @@ type stream struct {
 	resync       bool          // ask for a snapshot
 	fullSnapshot bool          // ask for a full snapshot, because a diff failed
 	staleTimeout time.Duration // for feeds that are not current
-	reached      time.Time     // when the copy's index last moved
 	outage       *outage       // nil while a feed works
 	repairs      repairs
 
@@ -50,6 +49,7 @@ type stream struct {
 	fieldLevel  int        // of the server's rows, as far as this release knows them
 	foreign     bool       // the server has another lineage
 	confirmedAt time.Time  // when the feed last confirmed that the copy is current
+	lagsSince   time.Time  // since when the server calls itself current without the copy's index, or zero
 	own         *localCopy // set once checksums were computed for a diff
 }
 
@@ -60,9 +60,7 @@ func (s *stream) run(ctx context.Context) error {
 	if s.has {
 		s.at = s.view.state.Applied()
 	}
-	if s.reached.IsZero() {
-		s.reached = time.Now()
-	}
+	s.lagsSince = time.Time{}
 	s.ready, s.foreign, s.confirmedAt = false, false, time.Now()
 	s.own = nil
 	r, server, end, err := s.view.open(ctx, s.at, s.view.holdsRows() && !s.fullSnapshot)
@@ -230,7 +228,7 @@ func (s *stream) applyChanges(payload []byte) error {
 			s.differs(fmt.Errorf("step %d, which the server applied, fails here: %w", m.list[i].Index, a.Err))
 		}
 	}
-	s.arrive(m.to)
+	s.at = m.to
 	if m.rows {
 		s.view.changed(!slices.ContainsFunc(m.list, func(step state.LogEntry) bool {
 			_, moves := step.Command.(*command.UpdateCoordinates)
@@ -241,10 +239,9 @@ func (s *stream) applyChanges(payload []byte) error {
 	return s.repair()
 }
 
-func (s *stream) arrive(index uint64) { s.at, s.reached = index, time.Now() }
-
 const (
-	// indexMargin is how much later than this agent a current server may reach an index. It covers network delay.
+	// indexMargin is how long a current server may lack the copy's index. One that has just started or resumed calls
+	// itself current before it has caught up, and a reload from it would take the copy back in time.
 	indexMargin = 2 * time.Second
 
 	// A differing copy is reloaded immediately. If it keeps differing, the pauses between reloads double. They reset
@@ -261,12 +258,18 @@ type repairs struct {
 
 // check compares the copy with a server of the same lineage, whose rows were current at the given time.
 func (s *stream) check(m status, current time.Time, theirs *digest) {
+	lags := m.index < m.sent && m.age <= staleSource
+	if !lags {
+		s.lagsSince = time.Time{}
+	} else if s.lagsSince.IsZero() {
+		s.lagsSince = time.Now()
+	}
 	switch {
 	case theirs != nil && theirs.sum == s.view.state.Snapshot().FeedDigest(theirs.level):
 		s.view.setDifference(nil)
 	case theirs != nil:
 		s.differs(fmt.Errorf("the server has other rows at index %d", m.sent))
-	case m.index < m.sent && current.Sub(s.reached) > indexMargin: // the server lost entries, so it has no digest for our index
+	case lags && current.Sub(s.lagsSince) >= indexMargin: // the server lost entries, so it has no digest for our index
 		s.differs(fmt.Errorf("the server is current at index %d, and the copy is at %d", m.index, m.sent))
 	}
 }
