@@ -222,12 +222,13 @@ func (o outline) mayHaveSettings(harmless outline) bool {
 		top, _, _ := strings.Cut(k.name, ".")
 		_, isSetting := slices.BinarySearch(names.settings, top)
 		_, ofDefinition := names.definitions[k.name]
+		cutOff := o.unclosed > 0 && !k.hasValue && k == o.keys[len(o.keys)-1]
+		k.hasValue = k.hasValue || cutOff // as it stands in the whole file
 		switch {
 		case known[k] > 0:
 			return false
 		case !isSetting: // a misspelt setting is one too
 			fellOut := o.surplus > 0 && ofDefinition // of a service that was closed too early
-			cutOff := o.unclosed > 0 && !k.hasValue && k == o.keys[len(o.keys)-1]
 			return k.depth == 0 && k.registrationKey() == "" && !fellOut && !cutOff
 		case k.depth <= o.unclosed: // with the missing brackets, it may be a key of the file itself
 			return true
