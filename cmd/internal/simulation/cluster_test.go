@@ -419,7 +419,7 @@ func (l *runLog) requireNoAlarm() {
 func (l *runLog) write(prefix string, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.alarm == "" && !bytes.Contains(line, []byte("INFO")) && alarming.Match(line) {
+	if l.alarm == "" && !bytes.HasPrefix(line, []byte("INF")) && alarming.Match(line) {
 		l.alarm = prefix + " " + string(line)
 	}
 	if !l.closed {

@@ -32,12 +32,9 @@ type zoneName struct{ datacenter, origin string }
 func (c *cluster) transferZone(h *host, old zone.Copy, query *mdns.Msg) (zone.Copy, bool) {
 	conn, err := h.dial(context.Background(), "tcp", "127.0.0.1:8600")
 	must(err)
-	messages, err := (&mdns.Transfer{Conn: &mdns.Conn{Conn: conn}}).In(query, "")
-	must(err)
-	var records []mdns.RR
-	for m := range messages {
-		records, err = append(records, m.RR...), m.Error
-	}
+	defer conn.Close()
+	must(conn.SetDeadline(time.Now().Add(2 * time.Second)))
+	records, err := zone.Transfer(&mdns.Conn{Conn: conn}, query)
 	if err != nil && len(records) == 0 && !(c.world.Calm() && c.world.Current(h.Label)) {
 		return old, false
 	}

@@ -189,6 +189,9 @@ func (w *World) change(i *instance, now Registration) {
 	if was.Definition == nil {
 		i.maintenance.tolerate(ChangeTime, false)
 	}
+	if was.Definition != nil && (was.Address != now.Address || was.Port != now.Port) {
+		i.maintenance.tolerate(ChangeTime, true) // gossip may withdraw the old address before the catalog has the new one
+	}
 	if now.Unreported {
 		i.status.set(0, Critical, Warning, Passing)
 	} else if now.Status != was.Status || was.Definition == nil || was.Unreported {

@@ -22,6 +22,37 @@ type Copy struct {
 // Records returns all records but the SOA.
 func (c Copy) Records() []dns.RR { return slices.Collect(maps.Values(c.records)) }
 
+// Transfer sends a query, and returns the records of all replies. [dns.Transfer] would hang when serials wrap around.
+func Transfer(conn *dns.Conn, query *dns.Msg) (records []dns.RR, _ error) {
+	if err := conn.WriteMsg(query); err != nil {
+		return nil, err
+	}
+	for {
+		r, err := conn.ReadMsg()
+		if err != nil {
+			return records, err
+		}
+		if r.Rcode != dns.RcodeSuccess || len(r.Answer) == 0 {
+			return records, fmt.Errorf("the reply is %s with %d records", dns.RcodeToString[r.Rcode], len(r.Answer))
+		}
+		records = append(records, r.Answer...)
+		if complete(records) {
+			return records, nil
+		}
+	}
+}
+
+// complete reports whether a transfer has ended. Its SOAs come in pairs, unless one stands alone.
+func complete(records []dns.RR) bool {
+	soas := 0
+	for _, rr := range records {
+		if isSOA(rr) {
+			soas++
+		}
+	}
+	return len(records) == 1 || soas%2 == 0 && dns.IsDuplicate(records[0], records[len(records)-1])
+}
+
 // After returns the copy after a full or an incremental transfer (RFC 5936, RFC 1995).
 func (c Copy) After(transfer []dns.RR) (Copy, error) {
 	if len(transfer) == 0 || !isSOA(transfer[0]) || !dns.IsDuplicate(transfer[0], transfer[len(transfer)-1]) {
