@@ -341,8 +341,8 @@ func TestRowsAgeFromTheLastRequestThatReachedTheStorage(t *testing.T) {
 		prod.LoseStorage()
 		prod.set("web", 1, -2)
 		w.expect(30*time.Second, "web", 1, 2)
-		w.expectLease("a", "35s ago: agent a: watch services: read from the API server's storage")
-		a.expectStatus("storage")
+		w.expectLease("a", "35s ago: agent a: watch ") // all watches fail at the same moment
+		a.expectStatus("read from the API server's storage")
 		w.expect(10*time.Minute, "web", 1, 2)
 		if c := a.sources.Copies(w.state.Snapshot())[0]; c.Age.Round(time.Second) != 635*time.Second || c.Error == "" || c.Outdated == "" {
 			t.Errorf("the agent reports %+v", c)

@@ -45,7 +45,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/memberlist":     {"consensus/gossip"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/serf":           {"consensus/gossip"},
-	"github.com/miekg/dns":                {"dns", "probes", "contrib/bench/dns"},
+	"github.com/miekg/dns":                {"dns", "probes", "contrib/bench/dns", "cmd/internal/simulation"},
 	"github.com/prometheus/client_golang": {"metrics"},
 	"github.com/prometheus/common":        {"metrics"},
 	"github.com/quic-go/quic-go":          {"dns"},
