@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +42,7 @@ type Agent interface {
 type RegistrarConfig struct {
 	Store    *Store
 	Syncer   *Syncer
+	Overlay  *state.Overlay // DNS answers from it
 	Agent    Agent
 	Observer Observer
 	// NewProber returns the prober that reports to the given function.
@@ -58,6 +60,7 @@ type Registrar struct {
 	agent    Agent
 	store    *Store
 	syncer   *Syncer
+	overlay  *state.Overlay
 	runner   Prober
 	observer Observer
 	failures *failureTimer
@@ -72,6 +75,7 @@ type Registrar struct {
 func NewRegistrar(cfg RegistrarConfig) *Registrar {
 	r := &Registrar{node: cfg.Store.cfg.Node().Name, agent: cfg.Agent, store: cfg.Store, observer: cfg.Observer, done: cfg.Done, log: cfg.Logger}
 	r.syncer = cfg.Syncer
+	r.overlay = cfg.Overlay
 	r.unprobed = cfg.Store.Follow()
 	r.failures = newFailureTimer(r.node, cfg.Agent.Snapshot, cfg.Answered)
 	r.runner = cfg.NewProber(r.Report)
@@ -286,6 +290,7 @@ func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 		changed := snap.NodeIndex(r.node).Changed
 		if shown(snap) {
 			snap.AwaitCommit()
+			r.awaitOverlay(snap)
 			return
 		}
 		r.store.SyncNow()
@@ -296,6 +301,24 @@ func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 		case <-r.done:
 			return
 		}
+	}
+}
+
+// The overlay follows a commit within about 50 ms. These are the limit and the steps of the wait for that.
+const overlayTimeout, overlayPoll = 500 * time.Millisecond, 5 * time.Millisecond
+
+// awaitOverlay waits while DNS leaves out an instance of this agent for a change that snap has already. That happens
+// for some seconds after a slow commit. All such exclusions end together, so it watches only one.
+func (r *Registrar) awaitOverlay(snap *state.Snapshot) {
+	all := r.overlay.Exclusions()
+	i := slices.IndexFunc(all, func(x state.Exclusion) bool {
+		return catalog.EqualFold(x.Node, r.node) && r.store.ServiceSynced(snap, x.ID) && r.store.ServiceSynced(snap, "")
+	})
+	if i < 0 {
+		return
+	}
+	for began := time.Now(); slices.Contains(r.overlay.Exclusions(), all[i]) && time.Since(began) < overlayTimeout; {
+		time.Sleep(overlayPoll)
 	}
 }
 

@@ -118,8 +118,13 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.resumed = began
 		}
 		due = began.Add(max(k.pass(began), passGap))
+		var committed <-chan struct{} // a commit ends this agent's own exclusions
+		if k.ownApplied {
+			committed = k.own.changed
+		}
 		select {
 		case <-ctx.Done():
+		case <-committed:
 		case <-time.After(time.Until(due)):
 		case <-urgent:
 		case <-routine:

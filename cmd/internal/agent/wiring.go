@@ -115,7 +115,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 	a.registrar = local.NewRegistrar(local.RegistrarConfig{
-		Store: a.store, Syncer: a.syncer, Agent: a.node, Observer: a.observer,
+		Store: a.store, Syncer: a.syncer, Overlay: a.node.Overlay, Agent: a.node, Observer: a.observer,
 		Answered: a.metrics.Checks.Answered, Done: a.done, Logger: a.logs.Logger,
 		NewProber: func(report func(string, health.Result) error) local.Prober {
 			a.runner = probes.New(probes.Config{
