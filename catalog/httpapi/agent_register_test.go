@@ -181,6 +181,13 @@ func TestRefusedMaintenanceWarns(t *testing.T) {
 	}
 }
 
+func TestRefusedDrainFails(t *testing.T) {
+	f, _ := newAgentFixture(t)
+	if r := f.do("PUT", "/v1/agent/drain?service=refused", ""); r.status != 403 || !strings.Contains(r.body, "no effect yet") {
+		t.Errorf("%d %s", r.status, r.body)
+	}
+}
+
 func TestUnsavedChangeWarns(t *testing.T) {
 	f, a := newAgentFixture(t)
 	for _, unsaved := range []error{nil, syscall.ENOSPC} {

@@ -244,11 +244,12 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 	}
 	err = h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration)
 	if why := h.Registrations.MaintenanceRefusal(serviceID); err == nil && why != "" {
-		warning := "this change has no effect yet, because the servers refuse the token of the registration: " + why
-		return endpoint.Response{Header: http.Header{api.WarningHeader: {warning}}}, nil
+		return endpoint.Response{Header: http.Header{api.WarningHeader: {refusedChange + why}}}, nil
 	}
 	return h.warnIfUnsaved(err)
 }
+
+const refusedChange = "this change has no effect yet, because the servers refuse the token of the registration: "
 
 // agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
 func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
@@ -259,6 +260,10 @@ func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
 	wait, err := h.Registrations.Drain(r.Author(), service, r.Query.Get("reason"))
 	if err != nil {
 		return endpoint.Response{}, err
+	}
+	// A warning is not enough here, because scripts stop the service once its drain has succeeded.
+	if why := h.Registrations.MaintenanceRefusal(service); why != "" {
+		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "%s", refusedChange+why)
 	}
 	return endpoint.JSON(api.Drained{Wait: wait.String()}), nil
 }
