@@ -49,6 +49,7 @@ type Tags struct {
 // Publish keeps the LAN gossip tags up to date until ctx ends.
 func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncState) {
 	published := map[string]string{}
+	failing := false // only the first failure in a row is logged
 	p := probeGate{unproven: store.Unproven, changed: store.Changed, arrived: func() (bool, <-chan struct{}) { return resultsArrived(tg.Node, store) }}
 	for ctx.Err() == nil {
 		role := tg.Node.tagsExpiry(tg.Node)
@@ -66,12 +67,12 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		var retry <-chan time.Time
 		if next := tg.current(trusted); !maps.Equal(next, published) {
 			if err := tg.Node.LAN.SetTags(next); err == nil {
-				published = next
+				published, failing = next, false
 			} else {
-				if ctx.Err() == nil {
+				if ctx.Err() == nil && !failing {
 					tg.Logger.Warn("cannot send this agent's state to others, trying again", "error", err)
 				}
-				retry = time.After(tagsRetry)
+				retry, failing = time.After(tagsRetry), true
 			}
 		}
 		if !trusted && inSync {
