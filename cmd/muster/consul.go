@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -54,6 +55,24 @@ func (s *commandSet) consulAt(c *cli.Context, flag string) (*client.Client, erro
 	return api, nil
 }
 
+// muster returns a client of the agent at -http-addr, which must be muster's.
+func (s *commandSet) muster(c *cli.Context) (*client.Client, error) {
+	agent, err := s.Agent(c)
+	if err != nil {
+		return nil, err
+	}
+	return agent, requireMuster(c.Context, agent)
+}
+
+// requireMuster returns an error unless an agent is muster's. The default address is also Consul's.
+func requireMuster(ctx context.Context, agent *client.Client) error {
+	_, err := agent.Raw(ctx, "/v1/health/live", nil, 0) // Consul lacks this route
+	if client.IsNotFound(err) {
+		return fmt.Errorf("the agent at %s is not muster: set -http-addr to muster's address", agent.Addr())
+	}
+	return err
+}
+
 func (s *commandSet) consulConfirmCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "confirm",
@@ -70,7 +89,7 @@ func (s *commandSet) consulConfirmCommand() *cli.Command {
 			if p.Owner != consul.OwnerConsul && p.Owner != consul.OwnerMuster {
 				return console.Usagef(c, "set -owner to the side whose keys win: consul or muster")
 			}
-			api, err := s.Agent(c)
+			api, err := s.muster(c)
 			if err != nil {
 				return err
 			}
@@ -99,7 +118,7 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
-			side := map[string]func(*cli.Context) (*client.Client, error){"consul": s.consul, "muster": s.Agent}[c.String("in")]
+			side := map[string]func(*cli.Context) (*client.Client, error){"consul": s.consul, "muster": s.muster}[c.String("in")]
 			if side == nil {
 				return console.Usagef(c, "-in %q is neither consul nor muster", c.String("in"))
 			}

@@ -50,7 +50,7 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 			return console.Usagef(c, "-skip %q is not one of nodes, queries, acls", part)
 		}
 	}
-	muster, err := s.Agent(c)
+	muster, err := s.muster(c)
 	if err != nil {
 		return err
 	}
@@ -58,8 +58,10 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if muster.Addr() == other.Addr() {
-		return console.Usagef(c, "muster and Consul are both at %s: set -http-addr to that of muster, and -consul-addr to that of Consul", muster.Addr())
+	if same, err := sameCluster(c.Context, muster, other); err != nil {
+		return err
+	} else if same {
+		return console.Usagef(c, "the agent at %s belongs to muster too: set -consul-addr to Consul's address", other.Addr())
 	}
 	datacenter := c.String("consul-datacenter")
 	ours, theirs := &compareSide{api: muster}, &compareSide{api: other.In(datacenter), datacenter: datacenter, askAgent: datacenter == ""}
@@ -81,6 +83,17 @@ func (s *commandSet) consulCompare(c *cli.Context) error {
 		return console.ErrReported
 	}
 	return nil
+}
+
+// sameCluster reports whether the other agent is in muster's own cluster. A comparison would then find no difference.
+func sameCluster(ctx context.Context, muster, other *client.Client) (bool, error) {
+	ours, err := muster.Leader(ctx)
+	if err != nil {
+		return false, err
+	}
+	theirs, err := other.Leader(ctx)
+	// On two hosts, a Consul and a muster can each have a leader at the same loopback address.
+	return ours == theirs && requireMuster(ctx, other) == nil, err
 }
 
 func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) ([]consul.Difference, error) {

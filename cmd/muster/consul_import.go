@@ -50,10 +50,7 @@ func (s *commandSet) consulImport(c *cli.Context) error {
 	}
 	ctx, stop := s.Interruptible(c)
 	defer stop()
-	// The default address is also Consul's, and only muster has this route.
-	if _, err := muster.Raw(ctx, "/v1/health/live", nil, 0); client.IsNotFound(err) {
-		return fmt.Errorf("the agent at %s is not muster: set -http-addr to muster's address", muster.Addr())
-	} else if err != nil {
+	if err := requireMuster(ctx, muster); err != nil {
 		return err
 	}
 	snap, err := s.readConsulSnapshot(ctx, c)
