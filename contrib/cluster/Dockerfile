@@ -2,7 +2,7 @@
 # and mounts (/consul/config, /consul/data) work the same. See contrib/docs/containers.md.
 #
 #   docker build -f contrib/cluster/Dockerfile -t muster .      # from the top of the tree
-#   docker run --rm -p 8600:8600/udp -p 8500:8500 muster        # a server that keeps everything in memory
+#   docker run --rm -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8500:8500 muster   # a server that keeps everything in memory
 #
 # To record the commit in the binary: --build-arg SOURCE="$(git log -1 --format='%H %cI %D')"
 # Other base images: --build-arg GO_IMAGE=... --build-arg BASE_IMAGE=...
