@@ -175,16 +175,16 @@ func TestMistypedAddressIsLogged(t *testing.T) {
 
 func TestRefusedMaintenanceWarns(t *testing.T) {
 	f, _ := newAgentFixture(t)
-	r := f.do("PUT", "/v1/agent/service/maintenance/refused?enable=true", "")
-	if warning := r.header.Get("X-Muster-Warning"); r.status != 200 || !strings.HasSuffix(warning, "ACL not found") {
-		t.Errorf("%d, warning %q", r.status, warning)
-	}
-}
-
-func TestRefusedDrainFails(t *testing.T) {
-	f, _ := newAgentFixture(t)
-	if r := f.do("PUT", "/v1/agent/drain?service=refused", ""); r.status != 403 || !strings.Contains(r.body, "no effect yet") {
-		t.Errorf("%d %s", r.status, r.body)
+	for path, want := range map[string]string{
+		"service/maintenance/refused?enable=true":  "DNS follows this change",
+		"service/maintenance/refused?enable=false": "maintenance has not ended",
+		"drain?service=refused":                    "DNS follows this change",
+	} {
+		r := f.do("PUT", "/v1/agent/"+path, "")
+		warning := r.header.Get("X-Muster-Warning")
+		if r.status != 200 || !strings.HasPrefix(warning, want) || !strings.HasSuffix(warning, "ACL not found") {
+			t.Errorf("%s: %d, warning %q", path, r.status, warning)
+		}
 	}
 }
 

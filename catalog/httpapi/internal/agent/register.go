@@ -243,13 +243,24 @@ func (h *handlers) setMaintenance(r *endpoint.Request, serviceID string) (endpoi
 		}
 	}
 	err = h.Registrations.SetMaintenance(r.Author(), serviceID, on, r.Query.Get("reason"), duration)
-	if why := h.Registrations.MaintenanceRefusal(serviceID); err == nil && why != "" {
-		return endpoint.Response{Header: http.Header{api.WarningHeader: {refusedChange + why}}}, nil
+	if warning := h.refusalWarning(serviceID, on); err == nil && warning != nil {
+		return endpoint.Response{Header: warning}, nil
 	}
 	return h.warnIfUnsaved(err)
 }
 
-const refusedChange = "this change has no effect yet, because the servers refuse the token of the registration: "
+// refusalWarning returns a header with a warning if ACLs keep the start or end of maintenance out of the catalog.
+func (h *handlers) refusalWarning(serviceID string, starts bool) http.Header {
+	why := h.Registrations.MaintenanceRefusal(serviceID)
+	if why == "" {
+		return nil
+	}
+	effect := "maintenance has not ended yet"
+	if starts { // gossip announces it
+		effect = "DNS follows this change, but the HTTP API does not"
+	}
+	return http.Header{api.WarningHeader: {effect + ", because the servers refuse the token of the registration: " + why}}
+}
 
 // agentDrain removes the node, or ?service, from answers until the agent restarts or maintenance is turned off.
 func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
@@ -261,11 +272,7 @@ func (h *handlers) agentDrain(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	// A warning is not enough here, because scripts stop the service once its drain has succeeded.
-	if why := h.Registrations.MaintenanceRefusal(service); why != "" {
-		return endpoint.Response{}, catalog.Errorf(catalog.Denied, "%s", refusedChange+why)
-	}
-	return endpoint.JSON(api.Drained{Wait: wait.String()}), nil
+	return endpoint.Response{JSON: api.Drained{Wait: wait.String()}, Header: h.refusalWarning(service, true)}, nil
 }
 
 // Requests are authorized against the agent's own registrations, which are newer than the catalog.
