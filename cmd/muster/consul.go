@@ -64,13 +64,20 @@ func (s *commandSet) muster(c *cli.Context) (*client.Client, error) {
 	return agent, requireMuster(c.Context, agent)
 }
 
-// requireMuster returns an error unless an agent is muster's. The default address is also Consul's.
-func requireMuster(ctx context.Context, agent *client.Client) error {
+// isMuster tells muster's agents from Consul's. Both have the same default address.
+func isMuster(ctx context.Context, agent *client.Client) (bool, error) {
 	_, err := agent.Raw(ctx, "/v1/health/live", nil, 0) // Consul lacks this route
 	if client.IsNotFound(err) {
-		return fmt.Errorf("the agent at %s is not muster: set -http-addr to muster's address", agent.Addr())
+		return false, nil
 	}
-	return err
+	return err == nil, err
+}
+
+func requireMuster(ctx context.Context, agent *client.Client) error {
+	if is, err := isMuster(ctx, agent); is || err != nil {
+		return err
+	}
+	return fmt.Errorf("the agent at %s is not muster: set -http-addr to muster's address", agent.Addr())
 }
 
 func (s *commandSet) consulConfirmCommand() *cli.Command {
@@ -118,7 +125,7 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			if err := console.CheckArgs(c, 0, 0); err != nil {
 				return err
 			}
-			side := map[string]func(*cli.Context) (*client.Client, error){"consul": s.consul, "muster": s.muster}[c.String("in")]
+			side := map[string]func(*cli.Context) (*client.Client, error){"consul": s.consulToClean, "muster": s.muster}[c.String("in")]
 			if side == nil {
 				return console.Usagef(c, "-in %q is neither consul nor muster", c.String("in"))
 			}
@@ -141,6 +148,18 @@ func (s *commandSet) consulRemoveCopiesCommand() *cli.Command {
 			return err
 		},
 	}
+}
+
+// consulToClean is like consul, but refuses muster's agents, which would lose their copies without a question.
+func (s *commandSet) consulToClean(c *cli.Context) (*client.Client, error) {
+	agent, err := s.consul(c)
+	if err != nil {
+		return nil, err
+	}
+	if is, err := isMuster(c.Context, agent); !is {
+		return agent, err
+	}
+	return nil, fmt.Errorf("the agent at %s is not Consul: set -consul-addr to Consul's address, or use -in muster", agent.Addr())
 }
 
 // confirmRemoval asks before muster loses what it has only as a copy.

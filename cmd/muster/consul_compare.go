@@ -92,8 +92,10 @@ func sameCluster(ctx context.Context, muster, other *client.Client) (bool, error
 		return false, err
 	}
 	theirs, err := other.Leader(ctx)
-	// On two hosts, a Consul and a muster can each have a leader at the same loopback address.
-	return ours == theirs && requireMuster(ctx, other) == nil, err
+	if err != nil || ours != theirs {
+		return false, err
+	}
+	return isMuster(ctx, other) // on two hosts, a Consul and a muster can each have a leader at the same loopback address
 }
 
 func compareAgents(ctx context.Context, theirs, ours *compareSide, node string) ([]consul.Difference, error) {
@@ -147,7 +149,7 @@ func (s *commandSet) compareAll(ctx context.Context, theirs, ours *compareSide, 
 	if err != nil {
 		return nil, "", err
 	}
-	compared := fmt.Sprintf("services, %d keys", len(ours.keys))
+	compared := "services, " + terminal.Count(len(ours.keys), "key")
 	if len(ours.queries) > 0 {
 		compared += fmt.Sprintf(", %d queries", len(ours.queries))
 	}

@@ -29,6 +29,9 @@ func RemoveCopies(ctx context.Context, api *client.Client, datacenter, origin st
 	if err != nil {
 		return nil, err
 	}
+	if len(hosts) == 0 { // a catalog always has its servers, and a caller without a token is not told of filters
+		return nil, fmt.Errorf("ACLs hide all nodes at %s: use a token that may write them", api.Addr())
+	}
 	for _, h := range hosts {
 		if copiedBy(h.Node, origin) {
 			names = append(names, h.Node.Name)
