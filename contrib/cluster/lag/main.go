@@ -33,6 +33,7 @@ func run(ctx context.Context) (err error) {
 	muster := flag.String("muster", "muster", "the binary to run")
 	prefix := flag.String("net", "127.8.8", "the first three octets of all addresses")
 	changes := flag.Int("changes", 1000, "how many changes to make")
+	pause := flag.Duration("pause", 0, "the time between changes; servers send changes that follow closely in batches")
 	flag.Parse()
 	dir, err := os.MkdirTemp("", "muster-lag")
 	if err != nil {
@@ -54,6 +55,7 @@ func run(ctx context.Context) (err error) {
 	}
 	took := make([][]time.Duration, len(c.Agents))
 	for n := range *changes {
+		time.Sleep(*pause)
 		if err := change(ctx, c, leader, n, took); err != nil {
 			return err
 		}
