@@ -80,36 +80,48 @@ func (r *rowType[T]) noteWrite(w *Writes, old, row *T) {
 	}
 }
 
-// DiffDiscovery returns the writes of the rows that decide health, from one snapshot to another.
-func DiffDiscovery(was, now *Snapshot) *Writes {
-	return &Writes{
-		Nodes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Node] { return &tablesOf(s).nodes },
+// DiffDiscovery returns the writes of the rows that decide health, from one snapshot to another. It returns nil
+// if more than limit rows differ.
+func DiffDiscovery(was, now *Snapshot, limit int) *Writes {
+	room := limit
+	writes := &Writes{
+		Nodes: diffRows(was, now, &room, func(s *Snapshot) anyTable[catalog.Node] { return &tablesOf(s).nodes },
 			func(s *Snapshot, n *catalog.Node) *catalog.Node { return tablesOf(s).node(n.Name) }, (*catalog.Node).SameAs),
-		Instances: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Instance] { return &tablesOf(s).instances },
+		Instances: diffRows(was, now, &room, func(s *Snapshot) anyTable[catalog.Instance] { return &tablesOf(s).instances },
 			func(s *Snapshot, i *catalog.Instance) *catalog.Instance { return tablesOf(s).instance(i.Node, i.ID) },
 			func(a, b *catalog.Instance) bool { return a.SameAs(b) && a.SameDefinition(b) }),
-		Checks: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Check] { return &tablesOf(s).checks },
+		Checks: diffRows(was, now, &room, func(s *Snapshot) anyTable[catalog.Check] { return &tablesOf(s).checks },
 			func(s *Snapshot, c *catalog.Check) *catalog.Check { return tablesOf(s).check(c.Node, c.ID) }, (*catalog.Check).SameAs),
-		Brakes: diffRows(was, now, func(s *Snapshot) anyTable[catalog.Brake] { return &tablesOf(s).brakes },
+		Brakes: diffRows(was, now, &room, func(s *Snapshot) anyTable[catalog.Brake] { return &tablesOf(s).brakes },
 			func(s *Snapshot, b *catalog.Brake) *catalog.Brake { return tablesOf(s).brake(b.Service) }, func(a, b *catalog.Brake) bool { return *a == *b }),
-		Transitions: diffRows(was, now, func(s *Snapshot) anyTable[catalog.HealthTransition] { return &tablesOf(s).transitions },
+		Transitions: diffRows(was, now, &room, func(s *Snapshot) anyTable[catalog.HealthTransition] { return &tablesOf(s).transitions },
 			func(s *Snapshot, t *catalog.HealthTransition) *catalog.HealthTransition {
 				return tablesOf(s).transition(t.Node, t.ID)
 			},
 			func(a, b *catalog.HealthTransition) bool { return *a == *b }),
 		Zone: Write[catalog.Zone]{tablesOf(was).zone, tablesOf(now).zone},
 	}
+	if room < 0 {
+		return nil
+	}
+	return writes
 }
 
-func diffRows[T any](was, now *Snapshot, tableOf func(*Snapshot) anyTable[T], find func(*Snapshot, *T) *T, same func(a, b *T) bool) (writes []Write[T]) {
+// diffRows subtracts each write from room, and gives up when room is negative.
+func diffRows[T any](was, now *Snapshot, room *int, tableOf func(*Snapshot) anyTable[T], find func(*Snapshot, *T) *T, same func(a, b *T) bool) (writes []Write[T]) {
+	add := func(w Write[T]) (fits bool) {
+		writes = append(writes, w)
+		*room--
+		return *room >= 0
+	}
 	for old := range tableOf(was).all() {
-		if find(now, old) == nil {
-			writes = append(writes, Write[T]{Old: old})
+		if find(now, old) == nil && !add(Write[T]{Old: old}) {
+			return nil
 		}
 	}
 	for row := range tableOf(now).all() {
-		if old := find(was, row); old == nil || !same(old, row) {
-			writes = append(writes, Write[T]{old, row})
+		if old := find(was, row); (old == nil || !same(old, row)) && !add(Write[T]{old, row}) {
+			return nil
 		}
 	}
 	return writes

@@ -162,6 +162,47 @@ func TestRestore(t *testing.T) {
 	})
 }
 
+func TestLargeSnapshotLeavesAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, lagging, restored := newServer(t, ""), newServer(t, ""), newServer(t, "")
+		leader.commit(nil, &command.SetLevel{Level: catalog.Level, Lineage: catalog.NewLineage()}, register("n1", "web-1"))
+		lagging.state.ApplyAll(leader.log)
+		restored.state.ApplyAll(leader.log)
+		before, earlier := leader.state.Snapshot(), time.Now()
+		large := register("n1", "web-2")
+		for i := range maxNetChanges {
+			large.Checks = append(large.Checks, &catalog.Check{ID: fmt.Sprint(i), ServiceID: "web-2", Status: catalog.Passing})
+		}
+		leader.commit(nil, large)
+
+		const gap = "cluster: gap | s1 loaded a snapshot with too many changes to list"
+		var saved bytes.Buffer
+		must(t, leader.state.Snapshot().Persist(&saved))
+		must(t, restored.state.RestoreAs(&saved, before.Index+2, before.Ancestry().Branch(catalog.NewLineage(), 0)))
+		restored.expect(Query{Since: time.Now()}, nil, "cluster: restored | a snapshot replaced all data\n"+gap)
+		lagging.load(leader.state.Snapshot())
+		lagging.expect(Query{Since: time.Now()}, nil, gap)
+
+		go lagging.fill(t.Context(), leader)
+		time.Sleep(time.Minute)
+		lagging.expect(Query{}, nil, describe(leader.events(Query{}, nil)))
+		for _, c := range []struct {
+			name   string
+			server *server
+			at     time.Time
+			doubts int
+		}{
+			{"before the restore", restored, earlier, 1},
+			{"after the restore", restored, time.Now(), 0},
+			{"before the filled gap", lagging, earlier, 0},
+		} {
+			if _, past := c.server.instancesAt(c.at); len(past.Doubts) != c.doubts {
+				t.Errorf("%s: got the doubts %q, want %d", c.name, past.Doubts, c.doubts)
+			}
+		}
+	})
+}
+
 func (s *server) fill(ctx context.Context, from ...*server) {
 	s.Fill(ctx, Peers{
 		Addresses: func() []string { return []string{"0", "1"}[:len(from)] },

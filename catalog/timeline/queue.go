@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxQueued bounds the queue while the disk hangs. It holds the events of a very large restore.
+	// maxQueued bounds the queue while the disk hangs.
 	maxQueued = 1 << 19
 	// An author's first writes of keys in each queue get an event of their own, as long as all authors together stay
 	// below maxKeyEvents. Later writes share one event per action.

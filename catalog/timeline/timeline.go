@@ -128,6 +128,10 @@ func (t *Timeline) survive(index uint64) {
 // restoreSlack is how many log entries without a command may precede a restore. Each election adds two.
 const restoreSlack = 8
 
+// maxNetChanges is the most changed rows for which a snapshot gets events. Each row takes about 2 KiB of memory until its
+// event is written. Without a limit, a restore needs several times the memory of its data.
+const maxNetChanges = 20_000
+
 // Replaced implements state.Recorder.
 func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	t.mu.Lock()
@@ -146,17 +150,22 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	case !current:
 		t.lose(now.Index, when)
 	default:
+		changes := state.DiffDiscovery(was, now, maxNetChanges)
 		branch, restored := now.Ancestry().From(was.Lineage())
 		if restored && branch == now.Index && branch <= was.Index+restoreSlack {
 			missed = Span{}
-		} else {
+		} else if changes != nil {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionGap, From: t.at.Time,
 				Detail: t.cfg.Server + " caught up from a snapshot. The next events show only the net changes"})
 		}
 		if restored {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
 		}
-		d.health(state.DiffDiscovery(was, now), t.censuses)
+		if changes != nil {
+			d.health(changes, t.censuses)
+		} else {
+			t.queue.add(lost(now.Index, when, t.cfg.Server+" loaded a snapshot with too many changes to list"))
+		}
 	}
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {
