@@ -66,6 +66,13 @@ follows() {
   is Ready readiness
   is passing node_health
 }
+# kill_pod also waits for conmon, which cleans up after the container. A late cleanup stops the restarted pod in Podman 4.3.
+kill_pod() {
+  local conmon
+  conmon=$(podman inspect --format '{{.State.ConmonPid}}' "$agent")
+  podman pod stop -t 0 "$pod" >/dev/null
+  await 30 "Podman's cleanup" test ! -e "/proc/$conmon/exe"
+}
 
 step 'the pod enrolls and answers'
 # One node has room for one pod. Podman 4.3 expands no arguments, takes no ports on the host's network, and does not
@@ -80,7 +87,7 @@ is 10.1.0.1 lookup +tcp
 step 'without servers it stays Ready, also after a restart'
 await 90 'the saved copy' podman exec "$agent" grep -rq 10.1.0.1 /var/lib/muster/view
 stop "${pid[server]}"
-podman pod stop -t 0 "$pod" >/dev/null
+kill_pod
 podman pod start "$pod" >/dev/null
 is Ready readiness
 is 10.1.0.1 lookup
@@ -88,7 +95,7 @@ start server
 follows 10.1.0.2
 
 step 'its node is off for too long'
-podman pod stop -t 0 "$pod" >/dev/null
+kill_pod
 await_states revoked
 podman pod start "$pod" >/dev/null
 follows 10.1.0.3
@@ -129,7 +136,7 @@ ip link set cable up
 patience=90 refused 'not ready' readiness
 await 90 'the agent has tried to return' grep 'cannot enroll again.*is revoked. To admit' "$tmp/pod.log"
 refused 'not ready' readiness
-podman pod stop -t 0 "$pod" >/dev/null
+kill_pod
 podman pod start "$pod" >/dev/null
 is 'exited 1' podman inspect --format '{{.State.Status}} {{.State.ExitCode}}' "$agent"
 await_states 'revoked revoked revoked revoked'
