@@ -1,6 +1,9 @@
 #!/bin/sh
 # The container's entry point. It supports the commands, variables and mounts of Consul's image.
 set -e
+# Process 1 gets only the signals that it handles. The shell lets a running enrolment finish first.
+trap 'exit 130' INT
+trap 'exit 143' TERM
 
 # Reads the mount table, because comparing device numbers misses a bind mount from the same disk.
 mounted() { grep -q "^[^ ]* [^ ]* [^ ]* [^ ]* $1 " /proc/self/mountinfo; }

@@ -37,6 +37,12 @@ await 60 'a health check without HTTP' healthy nowhere
 logged nowhere 'CONSUL_ALLOW_PRIVILEGED_PORTS has no effect' || fail "$(engine logs nowhere 2>&1)"
 end plain elsewhere nowhere
 
+step 'a stop during the enrolment starts no agent'
+printf '#!/bin/sh\n[ "$1" != enroll ] || kill 1\n' >"$tmp/stop-in-enrolment"
+chmod 755 "$tmp/stop-in-enrolment"
+run early -e MUSTER_INVITATION=unused -v "$tmp/stop-in-enrolment:/usr/local/bin/muster" muster
+is 143 engine wait early
+
 step "port 53 on the host's network"
 run low --network host --cap-drop ALL --cap-add NET_BIND_SERVICE muster agent -dev -dns-port 53
 is 127.0.0.1 netns_dig @127.0.0.1 +short consul.service.consul
