@@ -195,7 +195,7 @@ func (c *crowd) checkNodes() error {
 	snap := c.copy.State().Snapshot()
 	for _, p := range slices.Backward(c.peers) {
 		if alive := snap.Check(p.node.Name, catalog.SerfHealth); alive == nil || alive.Status != catalog.Passing {
-			return fmt.Errorf("the catalog does not list %s as alive", p.node.Name)
+			return fmt.Errorf("the catalog does not list %s as alive: its check is %+v", p.node.Name, alive)
 		}
 	}
 	return nil
