@@ -165,7 +165,8 @@ func TestRestore(t *testing.T) {
 func TestLargeSnapshotLeavesAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader, lagging, restored := newServer(t, ""), newServer(t, ""), newServer(t, "")
-		leader.commit(nil, &command.SetLevel{Level: catalog.Level, Lineage: catalog.NewLineage()}, register("n1", "web-1"))
+		leader.commit(nil, &command.SetLevel{Level: catalog.Level, Lineage: catalog.NewLineage()}, register("n1", "web-1"),
+			status("n1", "web-1", catalog.Critical, ""), register("n1", "db-1"), register("n1", "old-1"))
 		lagging.state.ApplyAll(leader.log)
 		restored.state.ApplyAll(leader.log)
 		before, earlier := leader.state.Snapshot(), time.Now()
@@ -173,12 +174,14 @@ func TestLargeSnapshotLeavesAGap(t *testing.T) {
 		for i := range maxNetChanges {
 			large.Checks = append(large.Checks, &catalog.Check{ID: fmt.Sprint(i), ServiceID: "web-2", Status: catalog.Passing})
 		}
-		leader.commit(nil, large)
+		leader.commit(nil, large, status("n1", "db-1", catalog.Critical, ""), &command.Deregister{Node: "n1", ServiceID: "old-1"})
 
-		const gap = "cluster: gap | s1 loaded a snapshot with too many changes to list"
+		const gap = `cluster: gap | s1 loaded a snapshot with too many changes to list
+			service old: no healthy instance | none is registered
+			service db: no healthy instance`
 		var saved bytes.Buffer
 		must(t, leader.state.Snapshot().Persist(&saved))
-		must(t, restored.state.RestoreAs(&saved, before.Index+2, before.Ancestry().Branch(catalog.NewLineage(), 0)))
+		must(t, restored.state.RestoreAs(&saved, before.Index+4, before.Ancestry().Branch(catalog.NewLineage(), 0)))
 		restored.expect(Query{Since: time.Now()}, nil, "cluster: restored | a snapshot replaced all data\n"+gap)
 		lagging.load(leader.state.Snapshot())
 		lagging.expect(Query{Since: time.Now()}, nil, gap)
@@ -186,6 +189,10 @@ func TestLargeSnapshotLeavesAGap(t *testing.T) {
 		go lagging.fill(t.Context(), leader)
 		time.Sleep(time.Minute)
 		lagging.expect(Query{}, nil, describe(leader.events(Query{}, nil)))
+		restored.expect(Query{Service: "web", Since: time.Now()}, nil, "") // its outage has ended
+		if _, past := restored.instancesAt(time.Now()); !past.Instances[0].Since.IsZero() {
+			t.Errorf("an event before the gap explains %+v", past.Instances[0])
+		}
 		for _, c := range []struct {
 			name   string
 			server *server

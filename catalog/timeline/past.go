@@ -136,6 +136,11 @@ func (r *rewind) see(e *api.HistoryEvent) {
 		if later && r.onlyPassing == nil {
 			r.onlyPassing = new(wasOnlyPassing(e))
 		}
+	case e.Action == api.ActionGap && e.Kind == api.HistoryCluster && e.From.IsZero() && !later:
+		// Any instance may have changed in the gap, so the events before it do not explain its state.
+		for _, i := range r.instances {
+			i.Since, i.By, i.Kept, i.deregistered = time.Time{}, nil, false, false
+		}
 	case e.Action == api.ActionGap:
 		if !later || e.From.After(r.when) {
 			return

@@ -165,6 +165,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 			d.health(changes, t.censuses)
 		} else {
 			t.queue.add(lost(now.Index, when, t.cfg.Server+" loaded a snapshot with too many changes to list"))
+			d.outagesSince(was)
 		}
 	}
 	t.at.Index, t.at.Time = now.Index, when
