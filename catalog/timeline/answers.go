@@ -3,7 +3,6 @@ package timeline
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"muster/catalog"
@@ -21,13 +20,6 @@ type census []health.Group
 // censuses holds the census of each service by folded name, once it was needed. Counting at each event would make a mass
 // failure quadratic.
 type censuses map[string]census
-
-func censusOf(s *state.Snapshot, service string) (c census) {
-	for _, e := range s.Entries(service) {
-		c.add(subjectOf(s, e), 1)
-	}
-	return c
-}
 
 // add counts an instance n more times, if it is registered.
 func (c *census) add(s subject, n int) {
@@ -105,7 +97,9 @@ func (c *serviceChange) count(now *state.Snapshot, before census) {
 		c.wasCounts, c.isCounts = before, moved(before, 1)
 		return
 	}
-	c.isCounts = censusOf(now, c.name)
+	for _, e := range now.Entries(c.name) {
+		c.isCounts.add(subjectOf(now, e), 1)
+	}
 	c.wasCounts = moved(c.isCounts, -1)
 }
 
@@ -205,23 +199,6 @@ func (d *deriver) outage(c *serviceChange) {
 		e.Action, e.Detail = api.ActionOutage, c.describeOutage()
 	}
 	d.add(e)
-}
-
-// outagesSince derives only the outages that start or end between two states. It reads one service at a time.
-func (d *deriver) outagesSince(was *state.Snapshot) {
-	judge := func(s *state.Snapshot, service string) (census, health.Service) {
-		counts := censusOf(s, service)
-		brake, _ := s.WatchBrake(service)
-		return counts, health.Survey(counts, brake.Holds(), health.Settings{OnlyPassing: s.OnlyPassing()})
-	}
-	former, _ := was.ServiceNames(math.MaxInt)
-	present, _ := d.now.ServiceNames(math.MaxInt)
-	for _, name := range append(slices.DeleteFunc(former, d.now.HasService), present...) {
-		c := serviceChange{name: name}
-		c.wasCounts, c.was = judge(was, name)
-		c.isCounts, c.is = judge(d.now, name)
-		d.outage(&c)
-	}
 }
 
 func (c *serviceChange) describeOutage() string {

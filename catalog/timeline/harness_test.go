@@ -31,6 +31,8 @@ type server struct {
 	state *state.State
 	log   []state.LogEntry
 	lines bytes.Buffer // of its logger
+
+	follows bool // it is not the leader
 }
 
 func newServer(t fataler, dir string) *server {
@@ -44,7 +46,7 @@ func (s *server) open() {
 	s.state = state.New()
 	s.Timeline = Open(Config{
 		Limits: DefaultLimits(), Dir: s.dir, Server: "s1", Snapshot: s.state.Snapshot,
-		Age: func() time.Duration { return 0 }, Leads: func() bool { return true },
+		Age: func() time.Duration { return 0 }, Leads: func() bool { return !s.follows },
 		RecordText: func(r *dynamic.Record) (string, string) { return "TXT", string(r.Data[1:]) },
 		Logger: slog.New(slog.NewTextHandler(&s.lines, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
@@ -76,6 +78,16 @@ func (s *server) load(snap *state.Snapshot) {
 	s.t.Helper()
 	var saved bytes.Buffer
 	if err := cmp.Or(snap.Persist(&saved), s.state.Restore(&saved)); err != nil {
+		s.t.Fatalf("%v", err)
+	}
+}
+
+// restore replaces the state by an earlier one, as `muster snapshot restore` does.
+func (s *server) restore(snap *state.Snapshot) {
+	s.t.Helper()
+	var saved bytes.Buffer
+	index, next := max(s.state.Applied(), snap.Index)+1, s.state.Snapshot().Ancestry().Branch(catalog.NewLineage(), 0)
+	if err := cmp.Or(snap.Persist(&saved), s.state.RestoreAs(&saved, index, next)); err != nil {
 		s.t.Fatalf("%v", err)
 	}
 }

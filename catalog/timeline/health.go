@@ -212,9 +212,13 @@ func (d *deriver) health(w *state.Writes, known censuses) {
 		}
 	}
 	if flipped {
-		d.add(api.HistoryEvent{Kind: api.HistorySetting, Action: api.ActionChanged, Name: onlyPassingKey, Detail: strconv.FormatBool(d.now.OnlyPassing())})
+		d.onlyPassing()
 	}
 	d.answers(steps, d.survey(w, steps, known), w.Brakes)
+}
+
+func (d *deriver) onlyPassing() {
+	d.add(api.HistoryEvent{Kind: api.HistorySetting, Action: api.ActionChanged, Name: onlyPassingKey, Detail: strconv.FormatBool(d.now.OnlyPassing())})
 }
 
 // nodes derives the events of nodes. It returns the instances that the entry may have changed, sorted.
@@ -225,7 +229,7 @@ func (d *deriver) nodes(before *earlier) (instances []ref) {
 	for _, at := range slices.Compact(touched) {
 		if at.id != "" {
 			instances = append(instances, at)
-		} else if d.node(at, before) {
+		} else if now := subjectIn(d.now, at); d.node(before.subject(at, now), now) {
 			for _, i := range d.now.InstancesOn(at.node) {
 				instances = append(instances, ref{at.node, i.ID})
 			}
@@ -236,9 +240,8 @@ func (d *deriver) nodes(before *earlier) (instances []ref) {
 }
 
 // node derives a node's event, and reports whether there is one.
-func (d *deriver) node(at ref, before *earlier) bool {
-	now := subjectIn(d.now, at)
-	e, changed := d.compare(before.subject(at, now), now)
+func (d *deriver) node(was, now subject) bool {
+	e, changed := d.compare(was, now)
 	if !changed {
 		return false
 	}

@@ -100,15 +100,16 @@ func (s *server) instancesAt(when time.Time) (all []string, past *api.PastServic
 	return all, past
 }
 
-// At gives the state and the verdicts of every moment, whatever the batches, crashes and snapshots in between. Outages are exactly the
+// At gives the state and the verdicts of every moment, whatever the batches, crashes, snapshots and restores in between. Outages are exactly the
 // moments without a healthy instance. After trimming, whatever At does not call unknown or doubtful is still right.
 func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		dir := t.TempDir()
 		rapid.SyncTest(rt, func(t *rapid.T) {
 			s, saved := newServer(t, dir), state.New().Snapshot()
-			s.commit(nil, &command.SetLevel{Level: catalog.Level})
+			s.commit(nil, founding())
 			states := map[time.Time]*state.Snapshot{}
+			var backups []*state.Snapshot
 			for range rapid.IntRange(1, 30).Draw(t, "steps") {
 				commands := rapid.SliceOfN(rapid.Custom(drawCommand), 1, 4).Draw(t, "commands")
 				if failures, _ := s.state.Snapshot().Transitions(); len(failures) > 0 && rapid.Bool().Draw(t, "a failure expires") {
@@ -120,17 +121,23 @@ func TestPastEqualsTheStateOfThatTime(t *testing.T) {
 				}
 				s.commit(deploy, commands...)
 				states[time.Now()] = s.state.Snapshot()
+				backups = append(backups, s.state.Snapshot())
 				switch rapid.IntRange(0, 9).Draw(t, "then") {
 				case 7:
 					s.events(Query{}, nil)
+				case 5, 6:
+					time.Sleep(time.Second)
+					s.restore(backups[rapid.IntRange(0, len(backups)-1).Draw(t, "backup")])
+					states[time.Now()] = s.state.Snapshot()
+					fallthrough
 				case 8:
 					s.Sync()
-					saved = s.state.Snapshot()
+					saved, s.log = s.state.Snapshot(), nil
 				case 9:
 					if s.open(); saved.Index > 0 {
 						s.load(saved)
 					}
-					s.state.ApplyAll(s.log[saved.Index:])
+					s.state.ApplyAll(s.log)
 				}
 			}
 			events, wasHealthy := s.events(Query{Service: "web"}, nil), time.Now().Add(time.Second)

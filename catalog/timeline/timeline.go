@@ -125,58 +125,6 @@ func (t *Timeline) survive(index uint64) {
 	}
 }
 
-// restoreSlack is how many log entries without a command may precede a restore. Each election adds two.
-const restoreSlack = 8
-
-// maxNetChanges is the most changed rows for which a snapshot gets events. Each row takes about 2 KiB of memory until its
-// event is written. Without a limit, a restore needs several times the memory of its data.
-const maxNetChanges = 20_000
-
-// Replaced implements state.Recorder.
-func (t *Timeline) Replaced(was, now *state.Snapshot) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	defer t.survive(now.Index)
-	clear(t.censuses)
-	current := was.Index >= t.at.Index
-	if !current && now.Index <= t.at.Index {
-		return // a restart loads a snapshot
-	}
-	when, missed, queued := time.Now().UTC(), Span{After: t.at.Index, Through: now.Index}, len(t.queue.events)
-	d := deriver{queue: &t.queue, now: now, time: when}
-	switch {
-	case t.at.Begins.IsZero():
-		t.at.Begins, missed.After = when.Truncate(time.Millisecond), 0
-	case !current:
-		t.lose(now.Index, when)
-	default:
-		changes := state.DiffDiscovery(was, now, maxNetChanges)
-		branch, restored := now.Ancestry().From(was.Lineage())
-		if restored && branch == now.Index && branch <= was.Index+restoreSlack {
-			missed = Span{}
-		} else if changes != nil {
-			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionGap, From: t.at.Time,
-				Detail: t.cfg.Server + " caught up from a snapshot. The next events show only the net changes"})
-		}
-		if restored {
-			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
-		}
-		if changes != nil {
-			d.health(changes, t.censuses)
-		} else {
-			t.queue.add(lost(now.Index, when, t.cfg.Server+" loaded a snapshot with too many changes to list"))
-			d.outagesSince(was)
-		}
-	}
-	t.at.Index, t.at.Time = now.Index, when
-	if missed != (Span{}) {
-		missed.Time = when
-		t.lack(missed)
-		t.queue.leaveUndated(queued)
-	}
-	notify.Signal(t.wake)
-}
-
 // lose records a gap whose net changes are unknown too. It has no From, because it also hides what held before it.
 func (t *Timeline) lose(index uint64, when time.Time) {
 	t.queue.add(lost(index, when, t.cfg.Server+" recorded nothing since "+t.at.Time.Format(time.RFC3339)))

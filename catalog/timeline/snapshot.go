@@ -1,0 +1,145 @@
+package timeline
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/api"
+	"muster/catalog/health"
+	"muster/catalog/pkg/notify"
+	"muster/catalog/state"
+)
+
+// bytesPerNetChange is how much of MaxBytes allows a snapshot one event of an instance. A line takes about a third of
+// that. Without a limit, a large restore pushes the events that led to it out of the file.
+const bytesPerNetChange = 1 << 10
+
+// Replaced implements state.Recorder.
+func (t *Timeline) Replaced(was, now *state.Snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer t.survive(now.Index)
+	clear(t.censuses)
+	current := was.Index >= t.at.Index
+	if !current && now.Index <= t.at.Index {
+		return // a restart loads a snapshot
+	}
+	when, missed, queued := time.Now().UTC(), Span{After: t.at.Index, Through: now.Index}, len(t.queue.events)
+	d := deriver{queue: &t.queue, now: now, time: when}
+	switch {
+	case t.at.Begins.IsZero():
+		t.at.Begins, missed.After = when.Truncate(time.Millisecond), 0
+	case !current:
+		t.lose(now.Index, when)
+	default:
+		_, restored := now.Ancestry().From(was.Lineage())
+		if restored && t.cfg.Leads() {
+			missed = Span{} // a follower knows neither the time of the restore, nor whether it has all entries before it
+		} else {
+			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionGap, From: t.at.Time,
+				Detail: t.cfg.Server + " caught up from a snapshot. The next events show only the net changes"})
+		}
+		if restored {
+			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
+		}
+		d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange)
+	}
+	t.at.Index, t.at.Time = now.Index, when
+	if missed != (Span{}) {
+		missed.Time = when
+		t.lack(missed)
+		t.queue.leaveUndated(queued)
+	}
+	notify.Signal(t.wake)
+}
+
+// netChanges derives the events of nodes, instances, services and brakes since an earlier state. room is the most events
+// of instances. The services of the earlier state come first, because users ask about their past.
+func (d *deriver) netChanges(was *state.Snapshot, room int) {
+	for _, name := range inEither(was, d.now, nodeNames) {
+		d.node(subjectIn(was, refTo(name, "")), subjectIn(d.now, refTo(name, "")))
+	}
+	if was.OnlyPassing() != d.now.OnlyPassing() {
+		d.onlyPassing()
+	}
+	for _, name := range inEither(was, d.now, serviceNames) {
+		c := compareService(was, d.now, name)
+		room -= d.instancesOrGap(c, room)
+		d.outage(c)
+		d.brake(c.brake)
+	}
+}
+
+// instancesOrGap derives the events of a service's instances, and returns their number. If they exceed room, the service
+// gets one gap instead.
+func (d *deriver) instancesOrGap(c *serviceChange, room int) int {
+	first := len(d.queue.events)
+	for _, s := range c.steps {
+		d.instance(s, c)
+		if len(d.queue.events)-first > room {
+			d.queue.events = d.queue.events[:first]
+			d.add(api.HistoryEvent{Kind: api.HistoryInstance, Action: api.ActionGap, Service: c.name,
+				Detail: "a snapshot changed more instances than history.max_bytes has room for"})
+			return 0
+		}
+	}
+	return len(d.queue.events) - first
+}
+
+// compareService returns how a service differs between two states. It has a step for each instance of either.
+func compareService(was, now *state.Snapshot, name string) *serviceChange {
+	c := &serviceChange{name: name}
+	positions := map[ref]int{}
+	for n, e := range was.Entries(name) {
+		positions[refTo(e.Node.Name, e.Instance.ID)] = n
+		c.steps = append(c.steps, step{was: subjectOf(was, e)})
+	}
+	for _, e := range now.Entries(name) {
+		if n, existed := positions[refTo(e.Node.Name, e.Instance.ID)]; existed {
+			c.steps[n].now = subjectOf(now, e)
+		} else {
+			c.steps = append(c.steps, step{now: subjectOf(now, e)})
+		}
+	}
+	for _, s := range c.steps {
+		c.wasCounts.add(s.was, 1)
+		c.isCounts.add(s.now, 1)
+	}
+	c.brake.Old, _ = was.WatchBrake(name)
+	c.brake.New, _ = now.WatchBrake(name)
+	c.was = health.Survey(c.wasCounts, c.brake.Old.Holds(), health.Settings{OnlyPassing: was.OnlyPassing()})
+	c.is = health.Survey(c.isCounts, c.brake.New.Holds(), health.Settings{OnlyPassing: now.OnlyPassing()})
+	return c
+}
+
+// inEither returns the names of two states. Names that differ only in case appear once.
+func inEither(was, now *state.Snapshot, names func(*state.Snapshot) []string) (all []string) {
+	listed := map[string]bool{}
+	for _, name := range slices.Concat(names(was), names(now)) {
+		if key := catalog.Fold(name); !listed[key] {
+			listed[key] = true
+			all = append(all, name)
+		}
+	}
+	return all
+}
+
+func nodeNames(s *state.Snapshot) (names []string) {
+	nodes, _ := s.Nodes()
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// serviceNames includes the services of which only a brake is left.
+func serviceNames(s *state.Snapshot) []string {
+	names, _ := s.ServiceNames(math.MaxInt)
+	brakes, _ := s.Brakes()
+	for _, b := range brakes {
+		names = append(names, b.Service)
+	}
+	return names
+}
