@@ -71,6 +71,9 @@ func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, 
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		took := time.Since(began)
+		if err := wait.Sleep(ctx, aftermath); err != nil {
+			return err
+		}
 		after, err := readUsage(server.PID())
 		fmt.Fprintf(out, "%s: %s\t%.2f s\t%.2f s\t%d MiB\t%d MiB\n", s.label, what, took.Seconds(), (after.cpu - before.cpu).Seconds(), before.anon>>10, after.peak>>10)
 		return err
@@ -127,11 +130,12 @@ func (s *subject) measureLarge(ctx context.Context, out io.Writer, file string, 
 	if err := measureStep("save a snapshot", snapshot("save", file+".saved")); err != nil {
 		return err
 	}
-	if err := wait.Sleep(ctx, settleTime); err != nil {
-		return err
-	}
 	return measureStep("restore a snapshot", snapshot("restore", file))
 }
+
+// aftermath is how long CPU time and memory still count for a step. After a restore returns, the server writes its
+// history and sends the catalog to its clients.
+const aftermath = 15 * time.Second
 
 // settleTime is the idle time before a measurement that depends on the server's memory.
 const settleTime = 5 * time.Second
