@@ -35,9 +35,9 @@ type Config struct {
 	Level func(id string) int
 	// OpenBackend opens the log and the snapshots. Nil means the files in Dir.
 	OpenBackend logstore.OpenBackend
-	// BeforeSnapshot is called before a snapshot is written. A restart does not apply the entries up to that snapshot
-	// again, so whatever was derived from them must be saved now. It may be nil.
-	BeforeSnapshot func()
+	// SaveDerived is called before a snapshot is written, and before a restore returns. A restart does not apply the
+	// entries up to that snapshot again, so whatever was derived from them must be saved now. It may be nil.
+	SaveDerived func()
 	// Bootstrap makes this replica the first member of a new cluster. It is ignored if Dir already holds state.
 	Bootstrap bool
 	// Seed is the path of a persisted state. If that file exists, this replica becomes the only member of a cluster with

@@ -32,7 +32,7 @@ func (r transportHost) ObserveAppendEntries(req *raft.AppendEntriesRequest) {
 	r.leaderCommit.Store(commit)
 	r.votes.leftBehind.Store(false)
 	r.votes.require(string(req.ID), logstore.Position{Index: commit, Term: req.Term})
-	if r.freshness.observeCommit(commit, r.appliedThrough()) && r.ready.Load() {
+	if r.freshness.observeCommit(commit, r.AppliedThrough()) && r.ready.Load() {
 		return
 	}
 	r.readyIndex.CompareAndSwap(0, commit)
@@ -164,7 +164,7 @@ func (r *Replica) Age() time.Duration {
 	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return 0
 	}
-	r.freshness.advance(r.appliedThrough())
+	r.freshness.advance(r.AppliedThrough())
 	return r.freshness.age()
 }
 
@@ -174,12 +174,12 @@ func (r *Replica) currentAt() time.Time {
 	if node := r.raft.Load(); node != nil && r.isEstablishedLeader(node) {
 		return time.Now().Round(0).Add(-r.cfg.HeartbeatTimeout)
 	}
-	r.freshness.advance(r.appliedThrough())
+	r.freshness.advance(r.AppliedThrough())
 	return r.freshness.currentAt()
 }
 
-// appliedThrough returns a committed index up to which the state holds all entries. The state may hold more.
-func (r *Replica) appliedThrough() uint64 { return max(r.state.Applied(), r.appliedMark.Load()) }
+// AppliedThrough returns a committed index up to which the state holds all entries. The state may hold more.
+func (r *Replica) AppliedThrough() uint64 { return max(r.state.Applied(), r.appliedMark.Load()) }
 
 // resolveDelay is how long the state may lag behind the leader's commit index before resolvePendingCommit reads the
 // log.

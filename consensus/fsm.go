@@ -44,7 +44,7 @@ type fsmHost interface {
 	// checkSnapshot may veto loading a snapshot, and snapshotLoaded follows the load.
 	checkSnapshot(index uint64) error
 	snapshotLoaded(index uint64) error
-	// beforePersist is [Config.BeforeSnapshot].
+	// beforePersist is [Config.SaveDerived].
 	beforePersist()
 	// isRestoring reports whether a user's restore is in progress.
 	isRestoring() bool
@@ -68,8 +68,8 @@ func (h liveHost) checkSnapshot(index uint64) error {
 }
 
 func (h liveHost) beforePersist() {
-	if h.cfg.BeforeSnapshot != nil {
-		h.cfg.BeforeSnapshot()
+	if h.cfg.SaveDerived != nil {
+		h.cfg.SaveDerived()
 	}
 }
 

@@ -43,7 +43,7 @@ func (r *Replica) awaitFresh(ctx context.Context, mode catalog.Consistency) erro
 // to the FSM, so the state's index can stay below the commit index forever. It therefore waits for the last entry that
 // does reach the FSM.
 func (r *Replica) awaitApplied(ctx context.Context, index uint64) error {
-	if r.appliedThrough() >= index {
+	if r.AppliedThrough() >= index {
 		return nil
 	}
 	target, err := r.lastFSMIndex(index)
@@ -75,7 +75,7 @@ func (r *Replica) markAppliedThrough(index uint64) {
 // lastFSMIndex returns the index of the last entry at or below a committed index that raft passes to the FSM. If all
 // such entries are applied, it returns the state's index.
 func (r *Replica) lastFSMIndex(index uint64) (uint64, error) {
-	applied := r.appliedThrough()
+	applied := r.AppliedThrough()
 	for ; index > applied; index-- {
 		var l raft.Log
 		err := r.store.Backend().Log.GetLog(index, &l)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -374,4 +375,18 @@ func TestRestoreThatOnlyTheLeaderHas(t *testing.T) {
 			c.expectNot(c.others(old), "backup")
 		})
 	}
+}
+
+func TestRestoreSavesWhatWasDerived(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		var saves atomic.Int32
+		l := form(t, 1, func(cfg *Config) { cfg.SaveDerived = func() { saves.Add(1) } }).leader()
+		put(t, l.Replica, "key")
+		if err := l.Restore(testwait.Context(t), bytes.NewReader(dump(t, l.state))); err != nil {
+			t.Fatal(err)
+		}
+		if got := saves.Load(); got != 1 {
+			t.Errorf("saved %d times, want once", got)
+		}
+	})
 }

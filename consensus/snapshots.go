@@ -151,6 +151,9 @@ func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool,
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
 	}
+	if r.cfg.SaveDerived != nil {
+		r.cfg.SaveDerived()
+	}
 	return nil
 }
 

@@ -153,6 +153,7 @@ func newFixture(t *testing.T, adjust func(*Config, *Deps)) *fixture {
 	past := timeline.Open(timeline.Config{
 		Limits: timeline.DefaultLimits(), Server: "n1", Snapshot: state.Snapshot, Age: func() time.Duration { return 0 }, Leads: func() bool { return false },
 		RecordText: func(*dynamic.Record) (string, string) { return "", "" }, Logger: deps.Logger,
+		AppliedThrough: state.Applied,
 	})
 	state.Record(past)
 	deps.Timeline = past

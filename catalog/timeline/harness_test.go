@@ -45,7 +45,7 @@ func newServer(t fataler, dir string) *server {
 func (s *server) open() {
 	s.state = state.New()
 	s.Timeline = Open(Config{
-		Limits: DefaultLimits(), Dir: s.dir, Server: "s1", Snapshot: s.state.Snapshot,
+		Limits: DefaultLimits(), Dir: s.dir, Server: "s1", Snapshot: s.state.Snapshot, AppliedThrough: s.state.Applied,
 		Age: func() time.Duration { return 0 }, Leads: func() bool { return !s.follows },
 		RecordText: func(r *dynamic.Record) (string, string) { return "TXT", string(r.Data[1:]) },
 		Logger: slog.New(slog.NewTextHandler(&s.lines, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {

@@ -27,6 +27,28 @@ func (d *deriver) holds(writes []state.Write[catalog.Hold]) {
 	}
 }
 
+// compareHolds returns the writes that lead from the holds of one state to those of another.
+func compareHolds(was, now *state.Snapshot) (writes []state.Write[catalog.Hold]) {
+	former, _ := was.Holds()
+	present, _ := now.Holds()
+	unmatched := map[string]*catalog.Hold{}
+	for _, h := range former {
+		unmatched[h.ID] = h
+	}
+	for _, h := range present {
+		if old := unmatched[h.ID]; old == nil || old.Reason != h.Reason || !old.Until.Equal(h.Until) {
+			writes = append(writes, state.Write[catalog.Hold]{Old: old, New: h})
+		}
+		delete(unmatched, h.ID)
+	}
+	for _, h := range former {
+		if unmatched[h.ID] != nil {
+			writes = append(writes, state.Write[catalog.Hold]{Old: h})
+		}
+	}
+	return writes
+}
+
 func expiresHold(c command.Command) bool {
 	lift, is := c.(*command.LiftHold)
 	return is && lift.Expired != 0

@@ -136,7 +136,7 @@ func (r *rewind) see(e *api.HistoryEvent) {
 		if later && r.onlyPassing == nil {
 			r.onlyPassing = new(wasOnlyPassing(e))
 		}
-	case hidesInstances(e) && !later:
+	case e.Action == api.ActionGap && e.Kind == api.HistoryCluster && e.From.IsZero() && !later:
 		// Any instance may have changed in the gap, so the events before it do not explain its state.
 		for _, i := range r.instances {
 			i.Since, i.By, i.Kept, i.deregistered = time.Time{}, nil, false, false
@@ -158,14 +158,6 @@ func (r *rewind) see(e *api.HistoryEvent) {
 		i := r.instance(e.Node, e.Name)
 		i.Since, i.By, i.Kept, i.deregistered = e.Time, e.By, e.Kept, e.Action == api.ActionDeregistered
 	}
-}
-
-// hidesInstances reports whether an event is a gap in all instances of a service, whose net changes are unknown too.
-func hidesInstances(e *api.HistoryEvent) bool {
-	if e.Action != api.ActionGap || !e.From.IsZero() {
-		return false
-	}
-	return e.Kind == api.HistoryCluster || e.Kind == api.HistoryInstance && e.Name == ""
 }
 
 func wasOnlyPassing(e *api.HistoryEvent) bool { return e.Detail != strconv.FormatBool(true) }

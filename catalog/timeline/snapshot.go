@@ -9,6 +9,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
+	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -34,9 +35,9 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	case !current:
 		t.lose(now.Index, when)
 	default:
-		_, restored := now.Ancestry().From(was.Lineage())
-		if restored && t.cfg.Leads() {
-			missed = Span{} // a follower knows neither the time of the restore, nor whether it has all entries before it
+		branch, restored := now.Ancestry().From(was.Lineage())
+		if restored && branch == now.Index && t.witnessed(branch, when) {
+			missed = Span{}
 		} else {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionGap, From: t.at.Time,
 				Detail: t.cfg.Server + " caught up from a snapshot. The next events show only the net changes"})
@@ -44,7 +45,9 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 		if restored {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
 		}
-		d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange)
+		if !d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange) {
+			t.queue.add(lost(now.Index, when, "a snapshot changed more instances than history.max_bytes has room for"))
+		}
 	}
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {
@@ -55,37 +58,53 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 	notify.Signal(t.wake)
 }
 
-// netChanges derives the events of nodes, instances, services and brakes since an earlier state. room is the most events
-// of instances. The services of the earlier state come first, because users ask about their past.
-func (d *deriver) netChanges(was *state.Snapshot, room int) {
+// maxRestoreDelay is how long after its last sign of the leader a follower may still date a restore by its own clock.
+const maxRestoreDelay = 5 * time.Second
+
+// witnessed reports whether this server has all entries before the restore at an index, and knows its time.
+func (t *Timeline) witnessed(index uint64, loaded time.Time) bool {
+	if t.cfg.Leads() {
+		return true
+	}
+	delay := loaded.Sub(wait.Later(t.at.Time, t.confirmed))
+	return index == t.cfg.AppliedThrough()+1 && delay <= maxRestoreDelay
+}
+
+// netChanges derives the events of holds, nodes, instances, services and brakes since an earlier state. room is the most
+// events of instances. The services of the earlier state come first, because users ask about their past.
+func (d *deriver) netChanges(was *state.Snapshot, room int) (complete bool) {
+	d.holds(compareHolds(was, d.now))
 	for _, name := range inEither(was, d.now, nodeNames) {
 		d.node(subjectIn(was, refTo(name, "")), subjectIn(d.now, refTo(name, "")))
 	}
 	if was.OnlyPassing() != d.now.OnlyPassing() {
 		d.onlyPassing()
 	}
+	complete = true
 	for _, name := range inEither(was, d.now, serviceNames) {
 		c := compareService(was, d.now, name)
-		room -= d.instancesOrGap(c, room)
+		if used, fit := d.instancesWithin(c, room); fit {
+			room -= used
+		} else {
+			complete = false
+		}
 		d.outage(c)
 		d.brake(c.brake)
 	}
+	return complete
 }
 
-// instancesOrGap derives the events of a service's instances, and returns their number. If they exceed room, the service
-// gets one gap instead.
-func (d *deriver) instancesOrGap(c *serviceChange, room int) int {
+// instancesWithin derives the events of all instances of a service, or none if they exceed room.
+func (d *deriver) instancesWithin(c *serviceChange, room int) (used int, fit bool) {
 	first := len(d.queue.events)
 	for _, s := range c.steps {
 		d.instance(s, c)
-		if len(d.queue.events)-first > room {
+		if used = len(d.queue.events) - first; used > room {
 			d.queue.events = d.queue.events[:first]
-			d.add(api.HistoryEvent{Kind: api.HistoryInstance, Action: api.ActionGap, Service: c.name,
-				Detail: "a snapshot changed more instances than history.max_bytes has room for"})
-			return 0
+			return 0, false
 		}
 	}
-	return len(d.queue.events) - first
+	return used, true
 }
 
 // compareService returns how a service differs between two states. It has a step for each instance of either.

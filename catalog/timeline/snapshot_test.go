@@ -54,12 +54,12 @@ func TestRestore(t *testing.T) {
 }
 
 // The restore changes one row, the address of n1, and with it the instances on that node.
-func TestLargeRestoreHidesOnlyServicesThatDoNotFit(t *testing.T) {
+func TestLargeRestoreListsTheServicesThatFit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, "")
 		s.cfg.MaxBytes = 2 * bytesPerNetChange
 		s.commit(deploy, founding(), register("n1", "api-1"), register("n1", "db-1"), register("n1", "db-2"),
-			register("n1", "web-1"), register("n2", "zoo-1"))
+			register("n1", "web-1"))
 		backup := s.state.Snapshot()
 		s.commit(deploy, &command.Register{Node: catalog.Node{Name: "n1", Address: "10.9.9.9"}})
 		before, earlier := s.state.Snapshot(), time.Now()
@@ -69,33 +69,48 @@ func TestLargeRestoreHidesOnlyServicesThatDoNotFit(t *testing.T) {
 			cluster: restored | a snapshot replaced all data
 			node n1: changed | now 10.0.0.1
 			instance api n1 api-1: changed | now 10.0.0.1:80
-			instance db: gap | a snapshot changed more instances than history.max_bytes has room for
-			instance web n1 web-1: changed | now 10.0.0.1:80`)
-		s.expectPast(earlier, before)
-		for _, c := range []struct {
-			service   string
-			at        time.Time
-			doubts    int
-			hasAuthor bool
-		}{
-			{"db", earlier, 1, true},
-			{"db", time.Now(), 0, false},
-			{"zoo", earlier, 0, true},
-			{"zoo", time.Now(), 0, true},
-		} {
-			past, err := s.At(Moment{Service: c.service, At: c.at}, &Reader{})
-			must(t, err)
-			if len(past.Doubts) != c.doubts || (past.Instances[0].By != nil) != c.hasAuthor {
-				t.Errorf("got %+v, want %+v", past, c)
-			}
+			instance web n1 web-1: changed | now 10.0.0.1:80
+			cluster: gap | a snapshot changed more instances than history.max_bytes has room for`)
+		if got, past := s.instancesAt(earlier); !slices.Equal(got, instancesIn(before)) || len(past.Doubts) != 1 {
+			t.Errorf("got %q with the doubts %q, want %q with one", got, past.Doubts, instancesIn(before))
 		}
+		s.expectPast(time.Now(), backup)
 	})
 }
 
-func TestFollowerCopiesARestore(t *testing.T) {
-	for name, missed := range map[string][]command.Command{
-		"it missed only the restore": nil,
-		"it also missed an entry":    {maintain("n1", "web-1", "kernel")},
+func TestRestoreWithoutRoomStillListsHoldsAndOutages(t *testing.T) {
+	hold := func(node, reason string) command.Command {
+		return &command.SetHold{Hold: catalog.Hold{Selection: catalog.Selection{Node: node}, Reason: reason}}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "")
+		s.cfg.MaxBytes = bytesPerNetChange - 1
+		s.commit(nil, founding(), hold("n1", "stays"), hold("n2", "disks"), hold("n3", "fans"))
+		backup := s.state.Snapshot()
+		s.commit(nil, hold("n2", "kernel"), &command.LiftHold{Selection: catalog.Selection{Node: "n3"}},
+			hold("n4", "cables"), register("n5", "web-1"))
+		time.Sleep(time.Hour)
+		s.restore(backup)
+		s.expect(Query{Since: time.Now()}, nil, `
+			cluster: restored | a snapshot replaced all data
+			hold n2 node=n2: changed | disks
+			hold n3 node=n3: created | fans
+			hold n4 node=n4: lifted | cables
+			node n5: deregistered
+			service web: no healthy instance | none is registered
+			cluster: gap | a snapshot changed more instances than history.max_bytes has room for`)
+	})
+}
+
+func TestRestoreAtAFollower(t *testing.T) {
+	for name, c := range map[string]struct {
+		missed command.Command
+		late   time.Duration
+		gaps   int // until it has copied the leader's events
+	}{
+		"it is current":      {},
+		"it returns later":   {late: time.Hour, gaps: 1},
+		"it missed an entry": {missed: maintain("n1", "web-1", "kernel"), gaps: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -105,22 +120,25 @@ func TestFollowerCopiesARestore(t *testing.T) {
 				backup := leader.state.Snapshot()
 				leader.commit(deploy, register("n1", "web-2"))
 				follower.state.ApplyAll(leader.log)
-				for _, c := range missed {
-					leader.commit(deploy, c)
+				time.Sleep(time.Hour)
+				follower.Confirm(time.Now())
+				if c.missed != nil {
+					leader.commit(deploy, c.missed)
 				}
-				time.Sleep(time.Hour)
-				before, restoredAt := leader.state.Snapshot(), time.Now()
+				before, earlier := leader.state.Snapshot(), time.Now()
+				time.Sleep(time.Second)
 				leader.restore(backup)
-				time.Sleep(time.Hour)
+				restoredAt := time.Now()
+				time.Sleep(c.late)
 				follower.load(leader.state.Snapshot())
-				if _, past := follower.instancesAt(restoredAt); len(past.Doubts) != 1 {
-					t.Errorf("before the copy: got the doubts %q, want one", past.Doubts)
+				if _, past := follower.instancesAt(earlier); len(past.Doubts) != c.gaps {
+					t.Errorf("before the copy: got the doubts %q, want %d", past.Doubts, c.gaps)
 				}
 
 				go follower.fill(t.Context(), leader)
 				time.Sleep(time.Minute)
 				follower.expect(Query{}, nil, describe(leader.events(Query{}, nil)))
-				follower.expectPast(restoredAt.Add(-time.Second), before)
+				follower.expectPast(earlier, before)
 				follower.expectPast(restoredAt, backup)
 			})
 		})

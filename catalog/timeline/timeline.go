@@ -38,6 +38,9 @@ type Config struct {
 	// Snapshot returns the state that the timeline records, and Age how long ago that was last known to be current.
 	Snapshot func() *state.Snapshot
 	Age      func() time.Duration
+	// AppliedThrough returns a log index up to which the state has all entries. Unlike the state's index, it counts
+	// raft's own entries too. It does not block.
+	AppliedThrough func() uint64
 	// Leads reports whether this server is the leader, without blocking. Only the leader logs changes, so that each is
 	// logged once.
 	Leads func() bool

@@ -82,7 +82,7 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 		Address:           s.addr,
 		Transport:         s.mux.Layer(transport.ProtoRaft),
 		OpenBackend:       a.opts.OpenRaftBackend,
-		BeforeSnapshot:    func() { s.timeline.Sync() },
+		SaveDerived:       func() { s.timeline.Sync() },
 		Locate:            func(id string) string { return a.node.ServerAddr(id) },
 		Level:             func(id string) int { return a.node.LevelOf(id) },
 		Bootstrap:         cfg.Bootstrap && !cluster.JoinsBeforeBootstrap(cfg) || enroll.FoundingIn(cfg.DataDir) != "",
@@ -104,7 +104,8 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	// The timeline must record from the state's first change, and be closed after raft.
 	s.timeline = timeline.Open(timeline.Config{
 		Limits: cfg.History, Dir: datadir.Path(cfg.DataDir, "history"), Server: cfg.NodeName,
-		Snapshot: self.State.Snapshot, Age: s.replica.Age, Leads: s.replica.IsLeader, RecordText: update.Text,
+		Snapshot: self.State.Snapshot, Age: s.replica.Age, AppliedThrough: s.replica.AppliedThrough,
+		Leads: s.replica.IsLeader, RecordText: update.Text,
 		Logger: a.logs.With("component", "history"),
 	})
 	self.State.Record(s.timeline)
