@@ -45,16 +45,19 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 		if restored {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
 		}
-		if !d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange) {
-			t.queue.add(lost(now.Index, when, "a snapshot changed more instances than history.max_bytes has room for"))
+		// The gap precedes the net changes, because At explains nothing by the events before a gap.
+		gap := len(t.queue.events)
+		added := t.queue.add(lost(now.Index, when, "a snapshot changed more instances than history.max_bytes has room for"))
+		if added && d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange) {
+			t.queue.events = slices.Delete(t.queue.events, gap, gap+1)
 		}
 	}
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {
 		missed.Time = when
 		t.lack(missed)
-		t.queue.leaveUndated(queued)
 	}
+	t.queue.leaveUndated(queued)
 	notify.Signal(t.wake)
 }
 

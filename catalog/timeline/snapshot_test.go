@@ -67,10 +67,10 @@ func TestLargeRestoreListsTheServicesThatFit(t *testing.T) {
 		s.restore(backup)
 		s.expect(Query{Since: time.Now()}, nil, `
 			cluster: restored | a snapshot replaced all data
+			cluster: gap | a snapshot changed more instances than history.max_bytes has room for
 			node n1: changed | now 10.0.0.1
 			instance api n1 api-1: changed | now 10.0.0.1:80
-			instance web n1 web-1: changed | now 10.0.0.1:80
-			cluster: gap | a snapshot changed more instances than history.max_bytes has room for`)
+			instance web n1 web-1: changed | now 10.0.0.1:80`)
 		if got, past := s.instancesAt(earlier); !slices.Equal(got, instancesIn(before)) || len(past.Doubts) != 1 {
 			t.Errorf("got %q with the doubts %q, want %q with one", got, past.Doubts, instancesIn(before))
 		}
@@ -93,12 +93,12 @@ func TestRestoreWithoutRoomStillListsHoldsAndOutages(t *testing.T) {
 		s.restore(backup)
 		s.expect(Query{Since: time.Now()}, nil, `
 			cluster: restored | a snapshot replaced all data
+			cluster: gap | a snapshot changed more instances than history.max_bytes has room for
 			hold n2 node=n2: changed | disks
 			hold n3 node=n3: created | fans
 			hold n4 node=n4: lifted | cables
 			node n5: deregistered
-			service web: no healthy instance | none is registered
-			cluster: gap | a snapshot changed more instances than history.max_bytes has room for`)
+			service web: no healthy instance | none is registered`)
 	})
 }
 
@@ -143,6 +143,25 @@ func TestRestoreAtAFollower(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLateFollowerKeepsTheOrderOfEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower := newServer(t, ""), newServer(t, "")
+		follower.follows = true
+		leader.commit(nil, founding(), register("n1", "web-1"))
+		backup := leader.state.Snapshot()
+		leader.commit(nil, register("n1", "web-2"))
+		follower.state.ApplyAll(leader.log)
+		leader.restore(backup)
+		restored := leader.state.Snapshot()
+		leader.commit(nil, register("n1", "web-3"))
+		registered := time.Now()
+		time.Sleep(3 * time.Second)
+		follower.load(restored)
+		follower.state.ApplyAll(leader.log[len(leader.log)-1:])
+		follower.expectPast(registered, leader.state.Snapshot())
+	})
 }
 
 func TestCrashBeforeTheNetChangesLeavesAGap(t *testing.T) {
