@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -35,6 +36,11 @@ var (
 // TestMain trades memory for time, because the agents of a run are short-lived.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
+	if raceEnabled() {
+		// In Go 1.26, all timers of a synctest bubble share one context of the race detector. The detector can crash
+		// when two threads run timers at once. It finds races on one thread too.
+		runtime.GOMAXPROCS(1)
+	}
 	os.Exit(m.Run())
 }
 
