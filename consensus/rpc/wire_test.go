@@ -143,6 +143,7 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Add([]byte("\x01\x07{}"))
 	f.Add([]byte("\x01\x06[]"))
+	f.Add([]byte("\x01!{\"0000\":\"\"}")) // needs level 6
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := &cluster{t: t, leader: "here"}
 		n := &node{cluster: c, addr: "here", state: state.New()}
@@ -157,7 +158,9 @@ func FuzzApply(f *testing.F) {
 		cmd, bad := command.Decode(body)
 		want, entries := catalog.Invalid, 0
 		if bad == nil {
-			bad = s.validate(t.Context(), cmd)
+			if bad = s.validate(t.Context(), cmd); bad == nil {
+				bad = command.RequireLevel(cmd, 0) // the level of the empty state
+			}
 			want = catalog.CodeOf(bad)
 		}
 		if bad == nil {
