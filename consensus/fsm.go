@@ -44,8 +44,8 @@ type fsmHost interface {
 	// checkSnapshot may veto loading a snapshot, and snapshotLoaded follows the load.
 	checkSnapshot(index uint64) error
 	snapshotLoaded(index uint64) error
-	// beforePersist is [Config.SaveDerived].
-	beforePersist()
+	// saveDerived is [Config.SaveDerived].
+	saveDerived()
 	// isRestoring reports whether a user's restore is in progress.
 	isRestoring() bool
 	// fail gets the reason why the fsm has halted.
@@ -67,12 +67,6 @@ func (h liveHost) checkSnapshot(index uint64) error {
 	return h.store.Backend().CheckNoGap(index)
 }
 
-func (h liveHost) beforePersist() {
-	if h.cfg.SaveDerived != nil {
-		h.cfg.SaveDerived()
-	}
-}
-
 // offlineHost is the fsmHost while a data directory is read without raft. Its caller takes errors from the fsm.
 type offlineHost struct{ backend *logstore.Backend }
 
@@ -81,7 +75,7 @@ func (offlineHost) waitDurable(uint64) error           { return nil }
 func (offlineHost) committed(logstore.Position)        {}
 func (offlineHost) changed()                           {}
 func (offlineHost) snapshotLoaded(uint64) error        { return nil }
-func (offlineHost) beforePersist()                     {}
+func (offlineHost) saveDerived()                       {}
 func (offlineHost) isRestoring() bool                  { return false }
 func (offlineHost) fail(error)                         {}
 
@@ -201,7 +195,7 @@ type fsmSnapshot struct {
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	s.host.beforePersist()
+	s.host.saveDerived()
 	_, err := sink.Write(levelHeader(s.view.Level()))
 	if err == nil {
 		err = s.view.Persist(sink)

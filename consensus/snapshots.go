@@ -151,10 +151,14 @@ func (r *Replica) installSnapshot(ctx context.Context, snapshot *logstore.Spool,
 	if err != nil {
 		return catalog.Errorf(catalog.Unavailable, "restore: %w", err)
 	}
+	r.saveDerived()
+	return nil
+}
+
+func (r *Replica) saveDerived() {
 	if r.cfg.SaveDerived != nil {
 		r.cfg.SaveDerived()
 	}
-	return nil
 }
 
 func (r *Replica) isRestoring() bool { return r.restoring.Load() > 0 }
