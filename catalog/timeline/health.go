@@ -218,7 +218,8 @@ func (d *deriver) health(w *state.Writes, known censuses) {
 }
 
 func (d *deriver) onlyPassing() {
-	d.add(api.HistoryEvent{Kind: api.HistorySetting, Action: api.ActionChanged, Name: onlyPassingKey, Detail: strconv.FormatBool(d.now.OnlyPassing())})
+	d.add(api.HistoryEvent{Kind: api.HistorySetting, Action: api.ActionChanged, Name: onlyPassingKey,
+		Detail: strconv.FormatBool(d.now.OnlyPassing())})
 }
 
 // nodes derives the events of nodes. It returns the instances that the entry may have changed, sorted.

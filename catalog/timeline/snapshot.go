@@ -45,12 +45,7 @@ func (t *Timeline) Replaced(was, now *state.Snapshot) {
 		if restored {
 			d.add(api.HistoryEvent{Kind: api.HistoryCluster, Action: api.ActionRestored, Detail: "a snapshot replaced all data"})
 		}
-		// The gap precedes the net changes, because At explains nothing by the events before a gap.
-		gap := len(t.queue.events)
-		added := t.queue.add(lost(now.Index, when, "a snapshot changed more instances than history.max_bytes has room for"))
-		if added && d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange) {
-			t.queue.events = slices.Delete(t.queue.events, gap, gap+1)
-		}
+		d.netChanges(was, t.cfg.MaxBytes/bytesPerNetChange)
 	}
 	t.at.Index, t.at.Time = now.Index, when
 	if missed != (Span{}) {
@@ -75,7 +70,12 @@ func (t *Timeline) witnessed(index uint64, loaded time.Time) bool {
 
 // netChanges derives the events of holds, nodes, instances, services and brakes since an earlier state. room is the most
 // events of instances. The services of the earlier state come first, because users ask about their past.
-func (d *deriver) netChanges(was *state.Snapshot, room int) (complete bool) {
+func (d *deriver) netChanges(was *state.Snapshot, room int) {
+	// The gap precedes the changes, because At explains nothing by the events before a gap. It goes if all changes fit.
+	gap := len(d.queue.events)
+	if !d.queue.add(lost(d.now.Index, d.time, "a snapshot changed more instances than history.max_bytes has room for")) {
+		return
+	}
 	d.holds(compareHolds(was, d.now))
 	for _, name := range inEither(was, d.now, nodeNames) {
 		d.node(subjectIn(was, refTo(name, "")), subjectIn(d.now, refTo(name, "")))
@@ -83,7 +83,7 @@ func (d *deriver) netChanges(was *state.Snapshot, room int) (complete bool) {
 	if was.OnlyPassing() != d.now.OnlyPassing() {
 		d.onlyPassing()
 	}
-	complete = true
+	complete := true
 	for _, name := range inEither(was, d.now, serviceNames) {
 		c := compareService(was, d.now, name)
 		if used, fit := d.instancesWithin(c, room); fit {
@@ -94,7 +94,9 @@ func (d *deriver) netChanges(was *state.Snapshot, room int) (complete bool) {
 		d.outage(c)
 		d.brake(c.brake)
 	}
-	return complete
+	if complete {
+		d.queue.events = slices.Delete(d.queue.events, gap, gap+1)
+	}
 }
 
 // instancesWithin derives the events of all instances of a service, or none if they exceed room.
