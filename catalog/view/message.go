@@ -97,7 +97,7 @@ func parseStatus(b []byte) (s status, err error) {
 		s.hasSerial, s.serial = true, binary.BigEndian.Uint32(more)
 		more = more[4:]
 	}
-	if len(more) >= 4 {
+	if s.hasSerial && len(more) >= 4 {
 		size := binary.BigEndian.Uint32(more)
 		if uint64(size) > uint64(len(more)-4) {
 			return s, fmt.Errorf("%w: keys of %d bytes in a status of %d", errInvalid, size, len(b))
