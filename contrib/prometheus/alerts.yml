@@ -121,7 +121,11 @@ groups:
 
       - alert: MusterLeaderChanges
         # Servers that restarted do not count: a planned replacement changes the leader, too.
-        expr: max by (job, cluster, datacenter) (increase(muster_raft_leader_changes_total[15m]) and resets(muster_raft_leader_changes_total[15m]) == 0) > 3
+        # increase() would extrapolate, and count too many changes.
+        expr: >-
+          max by (job, cluster, datacenter) (
+            max_over_time(muster_raft_leader_changes_total[15m]) - min_over_time(muster_raft_leader_changes_total[15m])
+            and resets(muster_raft_leader_changes_total[15m]) == 0) > 3
         labels: {severity: warning}
         annotations:
           summary: "The leader changed {{ $value | humanize }} times within 15 minutes"

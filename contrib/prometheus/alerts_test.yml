@@ -186,6 +186,17 @@ tests:
       - {expr: 'ALERTS{alertname="MusterGossipRefused",alertstate="firing"}', eval_time: 11m30s}
       - {expr: 'ALERTS{alertname="MusterLeaderChanges",alertstate="firing"}', eval_time: 8m}
 
+  - name: changes of the leader count exactly, also just after the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'muster_raft_leader_changes_total{job="muster-two", instance="a"}', values: '5 7x20'}
+      - {series: 'muster_raft_leader_changes_total{job="muster-three", instance="a"}', values: '5 6 7 8x20'}
+      - {series: 'muster_raft_leader_changes_total{job="muster-four", instance="a"}', values: '5 6 7 8 9x20'}
+    promql_expr_test:
+      - expr: max by (job) (max_over_time(ALERTS{alertname="MusterLeaderChanges"}[20m]))
+        eval_time: 20m
+        exp_samples: [{labels: '{job="muster-four"}', value: 1}]
+
   - name: only the servers are scraped, and all die
     interval: 15s
     input_series:

@@ -53,7 +53,7 @@ await 30 'a policy' put acl/policy '{"Name": "limited", "Rules": "service \"db\"
 put acl/token "{\"SecretID\": \"$limited\", \"Policies\": [{\"Name\": \"limited\"}]}"
 deploy db-1 web-1 web-2 web-3 web-4 web-5 batch-1 batch-2
 
-# Changes of leader keep their range: over a few samples, increase() would extrapolate one change to several.
+# Changes of leader keep their range: all restarts together must stay below the limit.
 sed -E "s/^( *for:) .*/\1 ${wait_seconds}s/; /leader_changes/!s/\[[0-9]+m\]/[12s]/g" contrib/prometheus/alerts.yml >"$tmp/alerts.yml"
 targets="http_sd_configs: [{url: 'http://$net.4:8500/v1/prometheus/sd?service=muster', refresh_interval: 5s}]"
 cat >"$tmp/prometheus.yml" <<YML
