@@ -40,9 +40,14 @@ func (f *Forwarder) ProxyToLeader() http.Handler {
 // retried only if there was no connection to send them on.
 //
 // The caller must have done the checks for browsers. The server sees a request from an agent, without the headers of
-// browsers and other proxies.
+// browsers and other proxies. The request must name the datacenter, or a peer serves it for its own.
 func (f *Forwarder) ProxyTo(dc string, servers func() []string) http.Handler {
 	return f.newProxy(remoteTransport{&failover{f: f, dc: dc, servers: servers}}, noDatacenter)
+}
+
+// ProxyDirectlyTo is like ProxyTo, but never asks a peer.
+func (f *Forwarder) ProxyDirectlyTo(dc string, servers func() []string) http.Handler {
+	return f.newProxy(&failover{f: f, dc: dc, servers: servers}, noDatacenter)
 }
 
 func (f *Forwarder) proxy(servers func() []string, hold time.Duration) http.Handler {

@@ -216,7 +216,8 @@ keys() {
     status=0
     # shellcheck disable=SC2086 # a flag and its value
     on eu 2 keyring $action >"$tmp/result" 2>&1 || status=$?
-    if [ $status = 0 ] || ! has 'no key was changed: datacenter us' "$tmp/result"; then
+    # Just after the last partition, gossip may count ap as failed too.
+    if [ $status = 0 ] || ! has 'no key was changed: .*datacenter us did not answer' "$tmp/result"; then
       fail "keyring ${action%% *} while us is cut off: $(<"$tmp/result")"
     fi
   done

@@ -169,8 +169,10 @@ func eachRemote[T any](o *Operator, ask func(dc string, keys remoteKeyring) T) [
 
 // keyringClient returns a client for a remote datacenter's LAN keyring. Releases that ignore the header also repeat the
 // change in the WAN pool, which is harmless.
+//
+// It asks only servers that are alive in this server's WAN pool, because only those get the change of that pool.
 func (o *Operator) keyringClient(dc string) *client.Client {
-	proxy := o.Forwarder.ProxyTo(dc, func() []string { return o.Node.RemoteServers(dc) })
+	proxy := o.Forwarder.ProxyDirectlyTo(dc, func() []string { return o.Node.RemoteServers(dc) })
 	c, _ := client.New(client.Config{Timeout: keyTimeout, Via: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(api.KeysHeader, api.KeysOfDatacenter)
 		if o.Enforcer != nil { // the caller is authorized here, but has no token in that datacenter
@@ -239,13 +241,16 @@ func (c keyChange) allReady(rings []api.Keyring, key string) error {
 	if len(rings) > 0 && rings[0].WAN { // check the WAN pool last, so that the error names the unreachable datacenter
 		rings = append(rings[1:len(rings):len(rings)], rings[0])
 	}
+	var silent []string
 	for _, r := range rings {
-		if len(r.Messages) > 0 {
+		if len(r.Messages) > 0 && (!r.WAN || len(silent) == 0) {
 			names := slices.Sorted(maps.Keys(r.Messages))
-			return catalog.Errorf(catalog.Unavailable, "no key was changed: %s did not answer completely: %s: %s. "+
-				"Repeat the command when it does, or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER",
-				ringName(&r), strings.Join(names, ", "), r.Messages[names[0]])
+			silent = append(silent, fmt.Sprintf("%s did not answer completely: %s: %s", ringName(&r), strings.Join(names, ", "), r.Messages[names[0]]))
 		}
+	}
+	if len(silent) > 0 {
+		return catalog.Errorf(catalog.Unavailable, "no key was changed: %s. Repeat the command when all answer, "+
+			"or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER", strings.Join(silent, "; "))
 	}
 	for _, r := range rings {
 		if why := c.blocker(&r, key); why != "" {
