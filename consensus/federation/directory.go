@@ -87,7 +87,18 @@ func (dir *Directory) nearestByGossip() []string {
 // Servers returns the RPC addresses of a remote datacenter's live servers, except those of another cluster that uses
 // the same datacenter name.
 func (dir *Directory) Servers(dc string) []string {
-	at := dir.Node.RemoteServers(dc)
+	return dir.withoutOthers(dc, dir.Node.RemoteServers(dc))
+}
+
+// isFailedServer reports whether an RPC address belongs to a server of a datacenter that gossip counts as failed.
+func (dir *Directory) isFailedServer(dc, addr string) bool {
+	return dir.WAN != nil && slices.ContainsFunc(dir.WAN.Members(), func(m gossip.Member) bool {
+		return m.Status == gossip.Failed && m.RPC.String() == addr && catalog.EqualFold(m.Datacenter, dc)
+	})
+}
+
+// withoutOthers removes the RPC addresses of another cluster that uses the same datacenter name.
+func (dir *Directory) withoutOthers(dc string, at []string) []string {
 	d := dir.Node.Replicated().Find(dc)
 	if len(at) == 0 || d == nil || len(d.Others) == 0 { // at is empty without a WAN pool
 		return at

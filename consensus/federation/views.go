@@ -296,7 +296,19 @@ func (vs *Views) Proxy(dc string) (http.Handler, bool) {
 	if _, known := vs.Find(dc); !known && len(vs.Servers(dc)) == 0 {
 		return nil, false
 	}
-	return vs.forwarder.ProxyTo(dc, func() []string { return vs.Servers(dc) }), true
+	return vs.forwarder.ProxyTo(dc, func() []string { return vs.serversForRequests(dc) }), true
+}
+
+// serversForRequests is like Servers, but keeps a failed server that still sends its catalog. After a partition, gossip
+// spreads the verdicts of the other side, and counts healthy servers as failed until they refute that.
+func (vs *Views) serversForRequests(dc string) []string {
+	at := vs.Node.RemoteServers(dc)
+	if v, held := vs.View(dc); held {
+		if s := v.Status(); s.Connected && !slices.Contains(at, s.Server) && vs.isFailedServer(dc, s.Server) {
+			at = append(at, s.Server)
+		}
+	}
+	return vs.withoutOthers(dc, at)
 }
 
 // checkFeedServer moves a datacenter's feed to another server if the current one belongs to another cluster with the

@@ -12,6 +12,7 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
+	"muster/consensus/gossip"
 )
 
 // twoDatacenters starts dc1 with three servers and a client, and dc2 with one of each. The service web is in both, at
@@ -134,6 +135,37 @@ func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testC
 		a.resolves("at "+a.name, "web.service.ap.consul", "192.0.2.3")
 	}
 	return dc1, us, ap
+}
+
+// Gossip can count a healthy server as failed. Requests still reach it while it sends its catalog. Keys must not change,
+// because it would miss the change in the WAN pool.
+func TestDatacentersFailOnlyInGossip(t *testing.T) {
+	scenario(t)
+	n := newTestNetwork()
+	dc1, us, ap := threeDatacenters(t, n, setup{files: encrypted(oldKey), tweak: func(cfg *config.Config) {
+		cfg.Gossip.WAN.Timing.ProbeInterval, cfg.Gossip.WAN.Timing.ProbeTimeout = 200*time.Millisecond, 100*time.Millisecond
+	}})
+	s1, s2 := dc1.by["s1"], dc1.by["s2"]
+	for _, dc := range []string{"us", "ap"} {
+		testwait.Equal(t, "the leader has recorded "+dc, true, func() bool { return s1.node.Replicated().Find(dc) != nil })
+	}
+	n.cutWANGossip(s1, s2, us.by["s1"], ap.by["s1"])
+	for _, a := range []*testAgent{s1, s2} {
+		testwait.Equal(t, "failed servers at "+a.name, 3, func() int {
+			return len(slices.DeleteFunc(a.node.WAN.Members(), func(m gossip.Member) bool { return m.Status != gossip.Failed }))
+		})
+	}
+	for _, a := range dc1.running() {
+		a.want("PUT", "/v1/kv/k?dc=us", a.name, 200, "true")
+		us.by["s1"].want("GET", "/v1/kv/k?raw", "", 200, a.name)
+		a.want("GET", "/v1/kv/k?dc=ap", "", 404, "")
+	}
+	code, text := s1.call("PUT", "/v1/operator/keyring", fmt.Sprintf(`{"Key":%q}`, oldKey))
+	for _, want := range []string{"no key was changed", "datacenter ap did not answer", "datacenter us did not answer"} {
+		if code != 500 || !strings.Contains(text, want) {
+			t.Errorf("a change of keys: %d %s, want %q", code, text, want)
+		}
+	}
 }
 
 // A server that is cut off from a remote datacenter reaches it through another local server.

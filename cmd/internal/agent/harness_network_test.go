@@ -39,6 +39,17 @@ func (n *testNetwork) cutBetween(a, b string) {
 	n.set(func(from, to string) bool { return from == a && to == b || from == b && to == a })
 }
 
+// cutWANGossip closes the WAN gossip ports of servers to everyone. Their other ports stay open.
+func (n *testNetwork) cutWANGossip(servers ...*testAgent) {
+	const closed = "a closed port"
+	n.mu.Lock()
+	for _, a := range servers {
+		n.owner[a.node.WAN.Addr().String()] = closed
+	}
+	n.mu.Unlock()
+	n.set(func(_, to string) bool { return to == closed })
+}
+
 func (n *testNetwork) heal() { n.set(func(string, string) bool { return false }) }
 
 func (n *testNetwork) set(cut func(from, to string) bool) {
