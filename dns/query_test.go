@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -164,12 +163,13 @@ func TestMutations(t *testing.T) {
 	seeds, loopback := goodMessages(t), netip.MustParseAddr("127.0.0.1")
 	var mu sync.Mutex
 	var workers sync.WaitGroup
-	for w := range runtime.GOMAXPROCS(0) {
+	const workerCount = 4 // fixed, so that a seed gives the same messages on every machine
+	for w := range workerCount {
 		workers.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(report.Seed), uint64(w)))
 			codes, fast := map[int]int{}, 0
 			cache, out := h.NewCacheDriver(true, 1), make([]byte, 4096)
-			for i := w; i < report.Messages && !t.Failed(); i += runtime.GOMAXPROCS(0) {
+			for i := w; i < report.Messages && !t.Failed(); i += workerCount {
 				udp := rng.IntN(2) == 0
 				query := mutate(rng, seeds)
 				reply := dnstest.Exchange(h, query, udp)
