@@ -12,7 +12,6 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/pkg/testwait"
 	"muster/cmd/internal/config"
-	"muster/consensus/gossip"
 )
 
 // twoDatacenters starts dc1 with three servers and a client, and dc2 with one of each. The service web is in both, at
@@ -142,19 +141,14 @@ func threeDatacenters(t *testing.T, n *testNetwork, s setup) (dc1, us, ap *testC
 func TestDatacentersFailOnlyInGossip(t *testing.T) {
 	scenario(t)
 	n := newTestNetwork()
-	dc1, us, ap := threeDatacenters(t, n, setup{files: encrypted(oldKey), tweak: func(cfg *config.Config) {
-		cfg.Gossip.WAN.Timing.ProbeInterval, cfg.Gossip.WAN.Timing.ProbeTimeout = 200*time.Millisecond, 100*time.Millisecond
-	}})
+	dc1, us, ap := threeDatacenters(t, n, setup{files: encrypted(oldKey), tweak: quickWANDetection})
 	s1, s2 := dc1.by["s1"], dc1.by["s2"]
 	for _, dc := range []string{"us", "ap"} {
 		testwait.Equal(t, "the leader has recorded "+dc, true, func() bool { return s1.node.Replicated().Find(dc) != nil })
 	}
 	n.cutWANGossip(s1, s2, us.by["s1"], ap.by["s1"])
-	for _, a := range []*testAgent{s1, s2} {
-		testwait.Equal(t, "failed servers at "+a.name, 3, func() int {
-			return len(slices.DeleteFunc(a.node.WAN.Members(), func(m gossip.Member) bool { return m.Status != gossip.Failed }))
-		})
-	}
+	s1.awaitFailedInWAN(3)
+	s2.awaitFailedInWAN(3)
 	for _, a := range dc1.running() {
 		a.want("PUT", "/v1/kv/k?dc=us", a.name, 200, "true")
 		us.by["s1"].want("GET", "/v1/kv/k?raw", "", 200, a.name)

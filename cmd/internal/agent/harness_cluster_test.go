@@ -303,3 +303,16 @@ func shortHold(cfg *config.Config) { cfg.RPCHoldTimeout = 2 * time.Second }
 
 // slowDetection gives a restarting agent several seconds before it is considered failed.
 func slowDetection(cfg *config.Config) { cfg.Gossip.LAN.Timing = gossip.WANTiming() }
+
+// quickWANDetection lets the WAN pool find a failure within seconds.
+func quickWANDetection(cfg *config.Config) {
+	cfg.Gossip.WAN.Timing.ProbeInterval, cfg.Gossip.WAN.Timing.ProbeTimeout = 200*time.Millisecond, 100*time.Millisecond
+}
+
+// awaitFailedInWAN waits until the server counts so many members of the WAN pool as failed.
+func (a *testAgent) awaitFailedInWAN(want int) {
+	a.t.Helper()
+	testwait.Equal(a.t, "failed in the WAN pool of "+a.name, want, func() int {
+		return len(slices.DeleteFunc(a.node.WAN.Members(), func(m gossip.Member) bool { return m.Status != gossip.Failed }))
+	})
+}

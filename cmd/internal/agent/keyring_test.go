@@ -103,6 +103,25 @@ func TestKeysAreRotated(t *testing.T) {
 	c.awaitStable()
 }
 
+// A server that only WAN gossip cannot reach would miss a change of keys. A dead server does not hold the change up.
+func TestKeysWaitForRunningServer(t *testing.T) {
+	scenario(t)
+	n := newTestNetwork()
+	c := setup{files: encrypted(oldKey), tweak: quickWANDetection}.startCluster(t, n, 2, 0)
+	c.joinWAN()
+	s1, s2 := c.by["s1"], c.by["s2"]
+	n.cutWANGossip(s1, s2)
+	s1.awaitFailedInWAN(1)
+	useKey := func() string {
+		code, text := s1.call("PUT", "/v1/operator/keyring", fmt.Sprintf(`{"Key":%q}`, oldKey))
+		reason, _, _ := strings.Cut(text, ". ")
+		return fmt.Sprint(code, " ", reason)
+	}
+	testwait.Equal(t, "while s2 runs", "500 no key was changed: these servers run, but count as failed in the WAN pool: s2.dc1", useKey)
+	c.kill(s2)
+	testwait.Equal(t, "after its crash", "200 ", useKey)
+}
+
 // Keys are changed from one datacenter, and each command is repeated in the other, as in Consul's runbooks.
 func TestKeysOfAllDatacenters(t *testing.T) {
 	scenario(t)

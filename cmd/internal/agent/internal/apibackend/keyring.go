@@ -119,6 +119,9 @@ func (o *Operator) change(ctx context.Context, key string, localOnly bool, c key
 		if err := c.allReady(rings, key); err != nil {
 			return err
 		}
+		if err := o.checkFailedServers(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
@@ -142,6 +145,33 @@ func (o *Operator) change(ctx context.Context, key string, localOnly bool, c key
 		return catalog.Errorf(catalog.Unavailable, "some members have not changed their keys: %s. Repeat the command when they answer", strings.Join(failed, "; "))
 	}
 	return nil
+}
+
+// checkFailedServers returns an error if a server runs although the WAN pool counts it as failed. A change of keys skips
+// failed members, and would shut that server out.
+func (o *Operator) checkFailedServers() error {
+	if o.Node.WAN == nil {
+		return nil
+	}
+	members := o.Node.WAN.Members()
+	running := make([]string, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		if m.Status != gossip.Failed || slices.Contains(o.Node.RemoteServers(m.Datacenter), m.RPC.String()) { // a successor has its port
+			continue
+		}
+		wg.Go(func() {
+			if o.Node.WAN.Accepts(m.RPC, time.Second) {
+				running[i] = m.Name
+			}
+		})
+	}
+	wg.Wait()
+	if running = slices.DeleteFunc(running, func(name string) bool { return name == "" }); len(running) == 0 {
+		return nil
+	}
+	return catalog.Errorf(catalog.Unavailable, "no key was changed: these servers run, but count as failed in the WAN pool: %s. "+
+		"Check their serf_wan port and their keys, or remove them: muster force-leave -wan -prune SERVER.DATACENTER", strings.Join(running, ", "))
 }
 
 // keyError adds an error code to a keyring error.
@@ -249,8 +279,8 @@ func (c keyChange) allReady(rings []api.Keyring, key string) error {
 		}
 	}
 	if len(silent) > 0 {
-		return catalog.Errorf(catalog.Unavailable, "no key was changed: %s. Repeat the command when all answer, "+
-			"or remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER", strings.Join(silent, "; "))
+		return catalog.Errorf(catalog.Unavailable, "no key was changed: %s. Repeat the command when all answer, or at another server. "+
+			"Remove servers that are gone for good: muster force-leave -wan -prune SERVER.DATACENTER", strings.Join(silent, "; "))
 	}
 	for _, r := range rings {
 		if why := c.blocker(&r, key); why != "" {
