@@ -117,6 +117,9 @@ func (s *commandSet) undo(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+
+	defer s.warnOfFilesByHand(h) // last, where it is seen
+
 	if len(files) == 0 {
 		fmt.Fprintln(s.Stdout, "There is nothing that muster wrote.")
 		return nil
@@ -130,6 +133,18 @@ func (s *commandSet) undo(c *cli.Context) error {
 	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()
 	return s.removeFiles(ctx, h, files)
+}
+
+// warnOfFilesByHand names the files that still send lookups to muster after an undo.
+func (s *commandSet) warnOfFilesByHand(h *hostdns.Host) {
+	warnings, err := h.ByHand(hostdns.Listeners)
+	if err != nil {
+		warnings = []string{fmt.Sprintf("it is not known whether this host still asks muster: %v", err)}
+	}
+
+	for _, text := range warnings {
+		safePrintf(s.Stderr, "Warning: %s.\n", text)
+	}
 }
 
 func reasonSuffix(why string) string {

@@ -61,7 +61,7 @@ func (s *commandSet) undoCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "undo",
 		Usage:       "remove what apply wrote, and reload the resolver",
-		Description: "This removes only files that muster wrote and that no one has changed since.",
+		Description: "This removes only files that muster wrote and that no one has changed since. It warns of other files that send lookups to muster.",
 		Flags:       []cli.Flag{withFlag(), rootFlag(), console.SwitchFlag("dry-run", "show what would be removed, and remove nothing")},
 		Action:      s.undo,
 	}

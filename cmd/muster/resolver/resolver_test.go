@@ -195,6 +195,20 @@ func TestResolverUndoKeepsEditedFile(t *testing.T) {
 	}
 }
 
+func TestUndoWarnsOfAFileByHand(t *testing.T) {
+	root := image(t)
+	if err := os.WriteFile(root+"/etc/dnsmasq.conf", []byte("server=/consul/127.0.0.1#8600\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	_, stderr, code := consoletest.Run(t, program, "", nil, "resolver", "undo", "-root", root)
+
+	const want = "Warning: /etc/dnsmasq.conf sends lookups to muster at 127.0.0.1:8600"
+	if code != 0 || !strings.HasPrefix(stderr, want) {
+		t.Errorf("exit code %d and %q, want 0 and %q", code, stderr, want)
+	}
+}
+
 // TestResolverOfSignedZones configures unbound below a directory, for each DNSSEC status that the agent can report.
 func TestResolverOfSignedZones(t *testing.T) {
 	root := t.TempDir()
