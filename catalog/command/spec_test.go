@@ -53,6 +53,7 @@ func TestKindsAndLevels(t *testing.T) {
 		},
 		4: {"ChangeEnrolment": 90},
 		5: {"SetHold": 35, "LiftHold": 36, "ChangeLogins": 67, "CopyACL": 68},
+		6: {"GrantTag": 33},
 	}
 	for _, c := range All() {
 		name, level := reflect.TypeOf(c).Elem().Name(), c.Spec().Feature.level

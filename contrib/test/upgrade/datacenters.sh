@@ -3,8 +3,7 @@
 
 datacenters() {
   local host
-  # Releases below level 5 cannot link enrolled datacenters. old_level is from the scenario before.
-  if [ "$old_level" -ge 5 ]; then link_datacenters; else join_datacenters; fi
+  link_datacenters
   switch s1 new
   await_new_level s1
   register_pool s1 2
@@ -36,16 +35,4 @@ link_datacenters() {
   enroll_host s2 "$(at_old s1 invite create -datacenter dc2 2>>"$tmp/s1.log")"
   for host in c1 c2; do enroll_host $host "$(client_invitation s2)"; done
   await 60 'dc2 copies the tokens of dc1' request s2 /v1/acl/token/self
-}
-
-join_datacenters() {
-  local host server='"server": true, "bootstrap_expect": 1'
-  configure s1 role "$server"
-  configure s2 role "$server, \"datacenter\": \"dc2\", \"retry_join_wan\": [\"${ip[s1]}\"]"
-  for host in c1 c2; do configure $host role "\"datacenter\": \"dc2\", \"retry_join\": [\"${ip[s2]}\"]"; done
-  for host in s1 s2 c1 c2; do
-    configure $host node "\"node_name\": \"$host\", \"data_dir\": \"$tmp/$host\", \"bind_addr\": \"${ip[$host]}\""
-    configure $host local "\"client_addr\": \"${ip[$host]}\", $settings"
-    boot $host old
-  done
 }

@@ -41,10 +41,8 @@ go_back_before_the_level_rises() {
   for host in s2 s3 c1; do switch $host new; done
   lead s2
   register_web c1
-  if [ "$old_level" -ge 5 ]; then # old and new servers must apply this alike
-    register_pool c1 2
-    register_pool c1 1
-  fi
+  register_pool c1 2 # old and new servers must apply this alike
+  register_pool c1 1
   await_load
   is "$old_level" level_at s2
   expect_no_alarm c1 c2
@@ -82,8 +80,7 @@ use_new_level_beside_old_client() {
   events="[.Events[] | select(.Index > $was and .Action == \"changed\").Name] | unique[]"
   is 'pool1 pool2' read_json s1 '/v1/history?service=pool' "$events"
   expect_no_alarm c1 c2
-  # The release of level 4 refuses the rows of level 5.
-  [ "$old_level" -lt 5 ] || await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
+  await 60 'the old program saves a snapshot' at_old c2 snapshot save "$work/old.snap"
 }
 
 upgrade_last_client() {
@@ -103,12 +100,12 @@ take_client_back() {
     is "${ip[c1]}" query s1 primary.db.service
   done
   is 1 count_rivals
-  [ "$old_level" -lt 5 ] || register_pool c2 3
+  register_pool c2 3
   add_service c2 db
   switch c2 old
   is 0 count_rivals
   is "${ip[c1]} ${ip[c2]}" query c2 db.service
-  [ "$old_level" -lt 5 ] || is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit
+  is 3 read_json c2 /v1/agent/service/pool1 .DNS.AddressLimit
   expect_web c2
   expect_no_alarm c1 c2
 }

@@ -16,7 +16,7 @@ setup ''
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
 
-from=(d89b4530 ${UPGRADE_FULL:+8318bdb5})
+from=(c9809584 ${UPGRADE_FULL:+d89b4530})
 programs=${BUILD_DIR:-$tmp/build}/releases
 for release in "${from[@]}"; do
   [ ! -x "$programs/$release" ] || continue
