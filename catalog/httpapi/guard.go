@@ -152,7 +152,7 @@ func (s *Server) listenControl() {
 		s.log.Warn("no control socket: reloads and health checks that use it fail", "error", err)
 		return
 	}
-	s.plain = append(s.plain, ln)
+	s.control = append(s.control, ln)
 }
 
 // guardControl replaces guard on the control socket. http_config does not restrict the agent's own user.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -27,17 +28,85 @@ type SocketFile struct {
 	UID, GID *int        // nil: the user or group of the process
 }
 
-// listenAll binds every address, or none.
-func listenAll(on sockets.Network, addresses []string, file SocketFile, limit *connLimit) ([]net.Listener, error) {
-	var bound []net.Listener
-	for _, addr := range addresses {
-		ln, err := listen(on, networkOf(addr, addresses), addr, file)
-		if err != nil {
-			return nil, errors.Join(err, closeAll(bound))
-		}
-		bound = append(bound, limit.wrap(ln))
+// Listen changes the addresses of the API, and binds those that it could not bind before. It returns the status of each
+// address. Connections to an address that is given up stay. Listen must not be called before Start.
+func (s *Server) Listen(addresses, tlsAddresses []string) []sockets.Status {
+	s.listenMu.Lock()
+	defer s.listenMu.Unlock()
+	if s.closed {
+		return nil
 	}
-	return bound, nil
+
+	all := append(s.plain.set(addresses), s.secure.set(tlsAddresses)...)
+	s.serveNew()
+	return all
+}
+
+// listeners are the sockets of HTTP or of HTTPS.
+type listeners struct {
+	sockets.Group[*listener]
+	addresses []string // all that are wanted
+}
+
+type listener struct {
+	net.Listener
+	served bool
+}
+
+func newListeners(protocol string, on sockets.Network, file SocketFile, limit *connLimit) *listeners {
+	l := &listeners{}
+	l.Protocol = protocol
+	l.Network = on
+	l.Close = func(ln *listener) { _ = ln.Close() } // a listener has nothing to flush
+	l.Open = func(addr string) (*listener, error) {
+		ln, err := listen(on, networkOf(addr, l.addresses), addr, file)
+		if err != nil {
+			return nil, err
+		}
+
+		return &listener{Listener: limit.wrap(ln)}, nil
+	}
+
+	return l
+}
+
+func (l *listeners) set(addresses []string) []sockets.Status {
+	l.addresses = addresses
+	return l.Set(addresses)
+}
+
+// bound returns the open sockets.
+func (l *listeners) bound() []net.Listener {
+	var all []net.Listener
+	for _, ln := range l.All() {
+		all = append(all, ln.Listener)
+	}
+
+	return all
+}
+
+// serveNew serves the listeners that are not served yet. The caller holds listenMu.
+func (s *Server) serveNew() {
+	for _, ln := range s.plain.All() {
+		s.serveOn(ln, s.http.Serve)
+	}
+	for _, ln := range s.secure.All() {
+		s.serveOn(ln, func(ln net.Listener) error { return s.http.ServeTLS(ln, "", "") })
+	}
+}
+
+func (s *Server) serveOn(ln *listener, serve func(net.Listener) error) {
+	if ln.served {
+		return
+	}
+	ln.served = true
+
+	s.serving.Go(func() {
+		err := serve(ln.Listener)
+		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			s.log.Error("http listener failed", "address", ln.Addr().String(), "error", err)
+		}
+	})
 }
 
 // closeAll closes listeners. Some may be closed already.

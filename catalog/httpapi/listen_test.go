@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/testwait"
 	"muster/consensus/certs"
 )
@@ -66,7 +67,14 @@ func listenOnOnePort(hosts []string) (bound []net.Listener, port string, err err
 		for _, host := range hosts {
 			addresses = append(addresses, host+port)
 		}
-		if bound, err = listenAll(nil, addresses, SocketFile{}, newConnLimit(10, nil, nil)); !errors.Is(err, syscall.EADDRINUSE) {
+		l := newListeners("http", nil, SocketFile{}, newConnLimit(10, nil, nil))
+		err = sockets.StartError(l.set(addresses))
+		if err == nil {
+			return l.bound(), port, nil
+		}
+
+		l.set(nil)
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -88,10 +89,14 @@ type Server struct {
 	hosts      atomic.Pointer[hostList]
 	access     access
 	limit      *connLimit
-	plain      []net.Listener
-	secure     []net.Listener // not yet wrapped in TLS
 	http       *http.Server
 	csrf       *http.CrossOriginProtection
+
+	listenMu sync.Mutex // guards changes of the listeners, and closed
+	plain    *listeners
+	secure   *listeners     // not yet wrapped in TLS
+	control  []net.Listener // the control socket, if there is one
+	closed   bool
 
 	endWaits context.CancelFunc // ends blocking queries and streams
 	stopOnce sync.Once
@@ -100,7 +105,7 @@ type Server struct {
 	conns    sync.WaitGroup // open connections
 }
 
-// New validates the configuration and binds every address, or none.
+// New validates the configuration and binds the addresses that the host has, or none. [Server.Listen] adds the others.
 func New(cfg Config, deps Deps) (*Server, error) {
 	if len(cfg.TLSAddresses) > 0 && cfg.TLS == nil {
 		return nil, errors.New("https: there is no certificate")
@@ -125,13 +130,16 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.metrics.Route(unmatched)
 	s.http = s.newHTTPServer()
 	s.limit = newConnLimit(cfg.MaxConnsPerClient, s.log, s.metrics)
-	var err error
-	if s.plain, err = listenAll(cfg.Network, cfg.Addresses, cfg.SocketFile, s.limit); err != nil {
-		return nil, fmt.Errorf("http: %w", err)
+
+	s.plain = newListeners("http", cfg.Network, cfg.SocketFile, s.limit)
+	s.secure = newListeners("https", cfg.Network, cfg.SocketFile, s.limit)
+	if err := sockets.StartError(s.plain.set(cfg.Addresses)); err != nil {
+		return nil, errors.Join(fmt.Errorf("http: %w", err), s.closeListeners())
 	}
-	if s.secure, err = listenAll(cfg.Network, cfg.TLSAddresses, cfg.SocketFile, s.limit); err != nil {
-		return nil, errors.Join(fmt.Errorf("https: %w", err), closeAll(s.plain))
+	if err := sockets.StartError(s.secure.set(cfg.TLSAddresses)); err != nil {
+		return nil, errors.Join(fmt.Errorf("https: %w", err), s.closeListeners())
 	}
+
 	s.listenControl()
 	return s, nil
 }
@@ -162,33 +170,34 @@ func (s *Server) newHTTPServer() *http.Server {
 }
 
 // Addrs returns the bound addresses in the order of Config.Addresses.
-func (s *Server) Addrs() []net.Addr { return addrs(s.plain)[:len(s.cfg.Addresses)] }
+func (s *Server) Addrs() []net.Addr { return addrs(s.plain.bound()) }
 
 // TLSAddrs returns the bound addresses in the order of Config.TLSAddresses.
-func (s *Server) TLSAddrs() []net.Addr { return addrs(s.secure) }
+func (s *Server) TLSAddrs() []net.Addr { return addrs(s.secure.bound()) }
 
 // Start begins serving. It must be called at most once.
 func (s *Server) Start() {
-	for _, ln := range s.plain {
-		s.serveOn(ln, func() error { return s.http.Serve(ln) })
-	}
-	for _, ln := range s.secure {
-		s.serveOn(ln, func() error { return s.http.ServeTLS(ln, "", "") })
+	s.listenMu.Lock()
+	defer s.listenMu.Unlock()
+
+	s.serveNew()
+	for _, ln := range s.control {
+		s.serveOn(&listener{Listener: ln}, s.http.Serve)
 	}
 }
 
-func (s *Server) serveOn(ln net.Listener, serve func() error) {
-	s.serving.Go(func() {
-		if err := serve(); !errors.Is(err, http.ErrServerClosed) {
-			s.log.Error("http listener failed", "address", ln.Addr().String(), "error", err)
-		}
-	})
+func (s *Server) closeListeners() error {
+	return closeAll(slices.Concat(s.plain.bound(), s.secure.bound(), s.control))
 }
 
 // Close stops listening and ends blocking queries with their current result. Other requests get a few seconds to
 // finish. Close returns when all connections have ended. It may be called more than once, and without Start.
 func (s *Server) Close() error {
 	s.stopOnce.Do(func() {
+		s.listenMu.Lock()
+		s.closed = true
+		s.listenMu.Unlock()
+
 		s.endWaits()
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
@@ -196,7 +205,7 @@ func (s *Server) Close() error {
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = s.http.Close()
 		}
-		s.stopErr = errors.Join(err, closeAll(s.plain), closeAll(s.secure)) // in case Serve has not closed them
+		s.stopErr = errors.Join(err, s.closeListeners()) // in case Serve has not closed them
 		s.serving.Wait()
 		s.conns.Wait()
 	})

@@ -41,20 +41,32 @@ func inheritSockets(files []*os.File, notifySocket string) *dnsSockets {
 
 // takeFrom keeps the sockets of an agent that this process is about to replace.
 func (d *dnsSockets) takeFrom(a *agent.Agent) {
+	a.FollowDNSFiles(nil)
+
 	var err error
 	d.previous, err = a.DNSFiles()
 	d.storeErr = errors.Join(err, d.store.Clear())
 }
 
-// started stores the sockets of an agent that has started.
+// started stores the sockets of an agent that has started, and again whenever it binds or gives up an address.
 func (d *dnsSockets) started(a *agent.Agent) {
 	server.CloseFiles(d.previous)
 	d.previous = nil
-	files, err := a.DNSFiles()
-	defer server.CloseFiles(files)
-	if err := errors.Join(d.storeErr, err, d.store.Add(files)); err != nil {
-		a.Logger().Warn("cannot keep the DNS sockets open across a restart: it may lose queries", "error", err)
-	}
+
+	stored := false
+	a.FollowDNSFiles(func(files []*os.File, err error) {
+		defer server.CloseFiles(files)
+
+		// systemd cannot drop single sockets of one name. A copy that it kept would hold the port without a reader.
+		if stored {
+			d.storeErr = d.store.Clear()
+		}
+		stored = true
+
+		if err := errors.Join(d.storeErr, err, d.store.Add(files)); err != nil {
+			a.Logger().Warn("cannot keep the DNS sockets open across a restart: it may lose queries", "error", err)
+		}
+	})
 }
 
 // turnAway fails the queries that wait for an agent that could not start.

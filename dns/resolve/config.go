@@ -18,6 +18,8 @@ type Config struct {
 	TLSAddrs, HTTPSAddrs []string
 	// QUICAddrs are the same for DNS over QUIC (RFC 9250).
 	QUICAddrs []string
+	// ContainerAddrs are like Addrs, but answer only this host and its containers.
+	ContainerAddrs []string
 	// Domain is the zone, "consul" by default. A trailing dot is ignored. AltDomain is an optional second zone with the
 	// same names.
 	Domain    string `key:"domain"`

@@ -18,7 +18,7 @@ import (
 // Validate returns all problems of a configuration, each with its configuration key.
 func (c *Config) Validate() catalog.Problems {
 	p := problems{}
-	for i, a := range slices.Concat(c.Addrs, c.TLSAddrs, c.HTTPSAddrs, c.QUICAddrs) {
+	for i, a := range slices.Concat(c.Addrs, c.TLSAddrs, c.HTTPSAddrs, c.QUICAddrs, c.ContainerAddrs) {
 		if _, err := netip.ParseAddrPort(a); err != nil {
 			p.add(fmt.Sprintf("addrs[%d]", i), "%q is not ip:port", a)
 		}

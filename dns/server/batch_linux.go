@@ -29,7 +29,7 @@ func (c *batchSocket) serve(w *udpWorker) {
 	b := &batch{udpWorker: w, batchSocket: c, packets: newPackets(c.wildcard), used: batchSize}
 	raw, err := c.epoll.SyscallConn()
 	poll := b.poll // allocate the closure once
-	for err == nil || w.s.retryRead("udp", err) {
+	for err == nil || w.retryRead(err) {
 		if err = raw.Read(poll); err == nil {
 			err, b.err = b.err, nil
 		}

@@ -2,7 +2,7 @@ package server
 
 // ReadSingly makes a server that is not started yet read one packet at a time.
 func ReadSingly(s *Server) error {
-	for i, b := range s.binds {
+	for _, b := range s.bindings() {
 		for k, c := range b.udp {
 			c.close()
 			network := "udp4"
@@ -13,7 +13,7 @@ func ReadSingly(s *Server) error {
 			if err != nil {
 				return err
 			}
-			s.binds[i].udp[k] = single
+			b.udp[k] = single
 		}
 	}
 	return nil

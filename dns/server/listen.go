@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -179,55 +180,81 @@ func addrPortOf(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 }
 
-// listen binds the server's addresses. It uses an inherited socket instead if one has the address, and adds those named
-// SocketName. Other inherited sockets are ignored with a warning.
-func (s *Server) listen(o *opener, files []*os.File) error {
+// adoptManaged takes the inherited sockets that have one of the server's addresses, or are named SocketName. It ignores
+// the others with a warning.
+func (s *Server) adoptManaged(files []*os.File, addresses []string) error {
 	given, err := adoptAll(files)
 	if err != nil {
 		return err
 	}
-	pick := func(want func(p inherited) bool) (*inherited, bool) {
-		i := slices.IndexFunc(given, want)
-		if i < 0 {
-			return nil, false
-		}
-		p := given[i]
-		given = slices.Delete(given, i, i+1)
-		return &p, true
-	}
-	defer func() {
-		for _, p := range given {
-			s.log.Warn("ignoring an inherited socket: neither its address nor its name is for DNS", "name", p.name, "address", p.addr.String(), "want", SocketName)
+
+	for _, p := range given {
+		configured := slices.ContainsFunc(addresses, func(a string) bool { return netip.MustParseAddrPort(a) == p.addr })
+		if !configured && p.name != SocketName {
+			s.log.Warn("ignoring an inherited socket: neither its address nor its name is for DNS",
+				"name", p.name, "address", p.addr.String(), "want", SocketName)
 			p.close()
-		}
-	}()
-	for _, a := range s.cfg.Addrs {
-		addr := netip.MustParseAddrPort(a) // validated
-		if p, ok := pick(func(p inherited) bool { return p.addr == addr }); ok {
-			s.binds = append(s.binds, p.binding)
-			if err := p.validate(); err != nil {
-				return err
-			}
 			continue
 		}
-		b, err := o.bind(addr)
+
+		s.managed = append(s.managed, &p.binding)
+		err = cmp.Or(err, p.validate())
+	}
+
+	return err
+}
+
+// openPlain returns the sockets of an address of Config.Addrs. It uses inherited ones if they have the address.
+func (s *Server) openPlain(address string) (*binding, error) {
+	addr := netip.MustParseAddrPort(address) // validated
+	for _, b := range s.managed {
+		if b.addr == addr {
+			return b, nil
+		}
+	}
+
+	if err := s.checkNoRecursorAt(addr); err != nil {
+		return nil, err
+	}
+
+	inheritsFilter := len(s.opener.previous) > 0
+	b, err := s.opener.bind(addr)
+	if err != nil {
+		return nil, err
+	}
+
+	// A socket from before a restart may have been one for containers.
+	if inheritsFilter {
+		if err := b.controlUDP(admitAll); err != nil {
+			b.close()
+			return nil, err
+		}
+	}
+
+	if b.ipv4Err != nil {
+		s.log.Warn("DNS answers on IPv6 only: another program has the port on an IPv4 address. List the addresses to use instead of ::",
+			"address", address, "error", b.ipv4Err)
+	}
+
+	return &b, nil
+}
+
+// controlUDP calls set with a descriptor of each UDP socket.
+func (b *binding) controlUDP(set func(syscall.RawConn) error) error {
+	for _, socket := range b.udp {
+		f, err := socket.File()
 		if err != nil {
 			return err
 		}
-		if b.ipv4Err != nil {
-			s.log.Warn("DNS answers on IPv6 only: another program has the port on an IPv4 address. List the addresses to use instead of ::",
-				"address", a, "error", b.ipv4Err)
+
+		raw, err := f.SyscallConn()
+		if err == nil {
+			err = set(raw)
 		}
-		s.binds = append(s.binds, b)
-	}
-	for {
-		p, ok := pick(func(p inherited) bool { return p.name == SocketName })
-		if !ok {
-			return nil
-		}
-		s.binds = append(s.binds, p.binding)
-		if err := p.validate(); err != nil {
+		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
 	}
+
+	return nil
 }

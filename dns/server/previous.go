@@ -20,8 +20,11 @@ import (
 // open, queries wait in the socket when no server reads it. The caller closes the files, and must not call their Fd
 // method, which makes the sockets block. A file that stays open slows the server down.
 func (s *Server) Files() (files []*os.File, err error) {
+	s.listenMu.Lock()
+	defer s.listenMu.Unlock()
+
 	var all []any
-	for _, b := range s.binds {
+	for _, b := range s.bindings() {
 		if b.managed {
 			continue
 		}
@@ -32,10 +35,10 @@ func (s *Server) Files() (files []*os.File, err error) {
 			all = append(all, c)
 		}
 	}
-	for _, b := range s.secure {
+	for _, b := range s.secureBindings() {
 		all = append(all, b.tcp)
 	}
-	for _, b := range s.quic {
+	for _, b := range s.quic.All() {
 		all = append(all, b.udp)
 	}
 	for _, socket := range all {
@@ -109,12 +112,17 @@ func socketsOf(cfg resolve.Config) map[socketID]bool {
 		all[socketID{"tcp" + familyOf(addr), addr}] = true
 		all[socketID{"udp" + familyOf(addr), addr}] = true
 	}
+	var open []netip.AddrPort
 	for _, a := range cfg.Addrs {
 		addr := netip.MustParseAddrPort(a) // validated
+		open = append(open, addr)
 		addPlain(addr)
 		if addr.Addr() == netip.IPv6Unspecified() {
 			addPlain(netip.AddrPortFrom(netip.IPv4Unspecified(), addr.Port()))
 		}
+	}
+	for _, a := range notCovered(cfg.ContainerAddrs, open) {
+		addPlain(netip.MustParseAddrPort(a))
 	}
 	for _, a := range cfg.TLSAddrs {
 		all[encryptedID("tcp", a)] = true
@@ -176,6 +184,7 @@ func (o *opener) close() {
 			_ = socket.Close()
 		}
 	}
+	clear(o.previous)
 }
 
 func (o *opener) listenTCP(id socketID) (net.Listener, error) {

@@ -34,32 +34,34 @@ type quicBinding struct {
 	udp       *net.UDPConn
 	transport *quic.Transport
 	listener  *quic.Listener
+
+	served bool
 }
 
-// listenQUIC binds the addresses of DNS over QUIC (RFC 9250). Connections are served from Start on.
-func (s *Server) listenQUIC(o *opener, cfg *tls.Config) error {
-	for _, a := range s.cfg.QUICAddrs {
-		if cfg == nil {
-			return errors.New("DNS over QUIC has no certificate")
-		}
-		udp, err := o.listenQUIC(encryptedID("udp", a))
-		if err != nil {
-			return fmt.Errorf("DNS over QUIC: %w", err)
-		}
-		t := &quic.Transport{
-			Conn: udp, ConnContext: s.admitQUIC,
-			// Require a Retry, or a token from an earlier connection, before an address counts or costs CPU time.
-			// Otherwise forged addresses could lock a client out, also over TCP.
-			VerifySourceAddress: func(net.Addr) bool { return true },
-		}
-		var l *quic.Listener
-		quicsock.Quietly(func() { l, err = t.Listen(cfg, s.quicConfig()) })
-		if err != nil {
-			return errors.Join(fmt.Errorf("DNS over QUIC: %w", err), udp.Close())
-		}
-		s.quic = append(s.quic, quicBinding{addrPortOf(udp.LocalAddr()), udp, t, l})
+// openQUIC binds an address of DNS over QUIC (RFC 9250).
+func (s *Server) openQUIC(address string, cfg *tls.Config) (*quicBinding, error) {
+	if cfg == nil {
+		return nil, errors.New("DNS over QUIC has no certificate")
 	}
-	return nil
+
+	udp, err := s.opener.listenQUIC(encryptedID("udp", address))
+	if err != nil {
+		return nil, fmt.Errorf("DNS over QUIC: %w", err)
+	}
+
+	t := &quic.Transport{
+		Conn: udp, ConnContext: s.admitQUIC,
+		// Require a Retry, or a token from an earlier connection, before an address counts or costs CPU time.
+		// Otherwise forged addresses could lock a client out, also over TCP.
+		VerifySourceAddress: func(net.Addr) bool { return true },
+	}
+	var l *quic.Listener
+	quicsock.Quietly(func() { l, err = t.Listen(cfg, s.quicConfig()) })
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("DNS over QUIC: %w", err), udp.Close())
+	}
+
+	return &quicBinding{addr: addrPortOf(udp.LocalAddr()), udp: udp, transport: t, listener: l}, nil
 }
 
 func (s *Server) quicConfig() *quic.Config {
@@ -77,7 +79,7 @@ func (s *Server) quicConfig() *quic.Config {
 // QUICAddrs returns the addresses of DNS over QUIC, in the order of the configuration.
 func (s *Server) QUICAddrs() []netip.AddrPort {
 	var out []netip.AddrPort
-	for _, b := range s.quic {
+	for _, b := range s.quic.All() {
 		out = append(out, b.addr)
 	}
 	return out
@@ -127,7 +129,7 @@ func (s *Server) admitQUIC(ctx context.Context, client *quic.ClientInfo) (contex
 }
 
 // serveQUIC hands established connections to their serveLink goroutines until the server closes.
-func (s *Server) serveQUIC(b quicBinding) {
+func (s *Server) serveQUIC(b *quicBinding) {
 	for {
 		conn, err := b.listener.Accept(context.Background())
 		if errors.Is(err, quic.ErrServerClosed) {
@@ -161,12 +163,13 @@ func (s *Server) serveLink(ctx context.Context, c *clientConn, l *quicLink) {
 
 // closeQUIC stops accepting connections. Open ones continue.
 func (s *Server) closeQUIC() {
-	for _, b := range s.quic {
+	for _, b := range s.quic.All() {
 		_ = b.listener.Close()
 	}
 }
 
-func (b quicBinding) close() {
+func (b *quicBinding) close() {
+	_ = b.listener.Close()
 	_ = b.transport.Close()
 	_ = b.udp.Close()
 }

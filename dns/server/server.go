@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +31,7 @@ type Server struct {
 	*dns.Handler
 	log     *slog.Logger
 	metrics *metrics.DNS
-	cfg     resolve.Config // as passed to New; only the addresses and Limits are used, which never change
-	binds   []binding
+	cfg     resolve.Config // as passed to New; only Limits are used, which never change
 	conns   connTable
 	misses  *missQueue
 	caches  []*tcpCache // shared by the connections of all transports
@@ -41,18 +39,17 @@ type Server struct {
 	handOver chan slowQuery // to a spare goroutine of the slow path
 	spare    atomic.Int32   // number of those goroutines
 
-	secure     []secureBinding // Config.TLSAddrs, then Config.HTTPSAddrs
-	handshakes chan struct{}   // one token per TLS handshake that is using the CPU
-	https      *http.Server    // nil if DNS over HTTPS is off
-	queue      httpsQueue      // feeds connections to https
-	quic       []quicBinding   // Config.QUICAddrs
+	handshakes chan struct{} // one token per TLS handshake that is using the CPU
+	https      *http.Server  // nil if DNS over HTTPS is off
+	queue      httpsQueue    // feeds connections to https
+
+	listeners
 
 	ctx       context.Context // ends when Close stops waiting
 	cancel    context.CancelFunc
 	closing   chan struct{}
 	accepting sync.WaitGroup // the goroutines that accept TCP connections
 	running   sync.WaitGroup // all other goroutines of the server
-	start     sync.Once
 	close     sync.Once
 }
 
@@ -66,10 +63,13 @@ type Deps struct {
 	// still has. It closes the other files, because they may block a new address. The caller closes the rest after New.
 	Previous []*os.File
 	// TLS, HTTPS and QUIC configure the listeners of Config.TLSAddrs, Config.HTTPSAddrs and Config.QUICAddrs. Each may
-	// be nil if it has no addresses.
+	// be nil if it never gets an address.
 	TLS, HTTPS, QUIC *tls.Config
 	// Network is where all addresses but those of QUIC are bound. Nil means the host's network.
 	Network sockets.Network
+	// Links decide who may ask at Config.ContainerAddrs. Each call of [Server.Listen] lists them, if there are such
+	// addresses. It may be nil if there never are.
+	Links Links
 }
 
 // binding holds the UDP and TCP sockets of one address.
@@ -81,23 +81,25 @@ type binding struct {
 	managed bool
 	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
 	ipv4Err error
+	// readers is set once the sockets are served.
+	readers *udpReaders
 }
 
-func (b binding) close() {
+func (b *binding) close() {
 	for _, c := range b.udp {
 		c.close()
 	}
 	b.closeTCP()
 }
 
-func (b binding) closeTCP() {
+func (b *binding) closeTCP() {
 	for _, l := range b.tcp {
 		_ = l.Close()
 	}
 }
 
-// New validates the configuration and binds its addresses. The server answers from
-// Start on, and holds the sockets until Close.
+// New validates the configuration and binds those of its addresses that the host has. [Server.Listen] adds the others.
+// The server answers from Start on, and holds the sockets until Close.
 func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	if deps.Logger == nil {
 		deps.Logger = slog.New(slog.DiscardHandler)
@@ -114,82 +116,56 @@ func New(cfg resolve.Config, src resolve.Source, deps Deps) (*Server, error) {
 	}
 	s.caches = newTCPCaches(h)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	o := newOpener(deps.Network, deps.Previous, cfg, s.log)
-	defer o.close()
-	if err = s.listen(o, deps.Sockets); err == nil {
-		err = s.checkLoop(cfg)
+	if deps.HTTPS != nil {
+		s.https = s.newHTTPServer()
+		s.queue = httpsQueue{make(chan net.Conn), s.closing}
 	}
+
+	err = s.listenFirst(cfg, deps)
 	if err == nil {
-		err = s.listenSecure(o, deps)
-	}
-	if err == nil {
-		err = s.listenQUIC(o, deps.QUIC)
+		err = checkLoop(cfg, s.ownAddrs())
 	}
 	if err != nil {
 		s.Close()
 		return nil, fmt.Errorf("dns: %w", err)
 	}
-	return s, nil
-}
 
-// Addrs returns the bound addresses: those of Config.Addrs in order, then those of inherited sockets.
-func (s *Server) Addrs() []netip.AddrPort {
-	out := make([]netip.AddrPort, len(s.binds))
-	for i, b := range s.binds {
-		out[i] = b.addr
-	}
-	return out
+	return s, nil
 }
 
 // Start starts serving.
 func (s *Server) Start() {
-	s.start.Do(func() {
-		s.Recursors().Start(s.Addrs())
-		workers := 0
-		for _, b := range s.binds {
-			workers += len(b.udp)
-		}
-		for _, b := range s.binds {
-			for _, c := range b.udp {
-				w := &udpWorker{s: s, cache: newCache(s.Handler, true, workers)}
-				s.running.Go(func() { c.serve(w) })
-			}
-			for _, l := range b.tcp {
-				s.accepting.Go(func() { s.serveTCP(l) })
-			}
-		}
-		for _, b := range s.secure {
-			s.accepting.Go(func() { s.serveSecure(b) })
-		}
-		for _, b := range s.quic {
-			s.running.Go(func() { s.serveQUIC(b) })
-		}
-		if s.https != nil {
-			s.running.Go(func() { _ = s.https.Serve(s.queue) }) // ends when the server closes
-		}
-	})
+	s.listenMu.Lock()
+	defer s.listenMu.Unlock()
+	if s.phase != bound {
+		return
+	}
+	s.phase = serving
+
+	s.Recursors().Start(s.ownAddrs())
+	s.serveNew()
+	if s.https != nil {
+		s.running.Go(func() { _ = s.https.Serve(s.queue) }) // ends when the server closes
+	}
 }
 
-// Reload replaces the configuration. On error nothing changes. The addresses and Limits cannot change.
+// Reload replaces the configuration. On error nothing changes. Limits cannot change, and only [Server.Listen] changes
+// the sockets.
 func (s *Server) Reload(cfg resolve.Config) error {
-	if !slices.Equal(cfg.Addrs, s.cfg.Addrs) || !slices.Equal(cfg.TLSAddrs, s.cfg.TLSAddrs) || !slices.Equal(cfg.HTTPSAddrs, s.cfg.HTTPSAddrs) ||
-		!slices.Equal(cfg.QUICAddrs, s.cfg.QUICAddrs) {
-		return catalog.Errorf(catalog.Invalid, "dns: changing addresses needs a restart")
-	}
 	if cfg.Limits != s.cfg.Limits {
 		return catalog.Errorf(catalog.Invalid, "dns: changing limits needs a restart")
 	}
-	if err := s.checkLoop(cfg); err != nil {
+	if err := checkLoop(cfg, s.ownAddrs()); err != nil {
 		return err
 	}
 	return s.Handler.Reload(cfg)
 }
 
-// checkLoop returns an error if a recursor is this server itself.
-func (s *Server) checkLoop(cfg resolve.Config) error {
+// checkLoop returns an error if a recursor is one of this server's own addresses.
+func checkLoop(cfg resolve.Config, own []netip.AddrPort) error {
 	for _, servers := range cfg.RecursorRules() {
 		for _, server := range servers {
-			if to, err := netip.ParseAddrPort(server); err == nil && upstream.Reaches(to, s.Addrs()) {
+			if to, err := netip.ParseAddrPort(server); err == nil && upstream.Reaches(to, own) {
 				return catalog.Errorf(catalog.Invalid, "recursor %s is this server itself", server)
 			}
 		}
@@ -201,9 +177,13 @@ func (s *Server) checkLoop(cfg resolve.Config) error {
 // idempotent.
 func (s *Server) Close() error {
 	s.close.Do(func() {
+		s.listenMu.Lock()
+		s.phase = closed
+		s.listenMu.Unlock()
+
 		s.stopAccepting()
 		close(s.closing)
-		for _, b := range s.binds {
+		for _, b := range s.bindings() {
 			for _, c := range b.udp {
 				c.wake() // the socket stays open for pending replies
 			}
@@ -219,10 +199,10 @@ func (s *Server) Close() error {
 		forceClose.Stop()
 		s.cancel()
 		s.Recursors().Close()
-		for _, b := range s.binds {
+		for _, b := range s.bindings() {
 			b.close()
 		}
-		for _, b := range s.quic {
+		for _, b := range s.quic.All() {
 			b.close()
 		}
 	})
@@ -233,10 +213,10 @@ func (s *Server) Close() error {
 // stopAccepting closes the TCP listeners, and waits for the first query of each new connection. A client retries when a
 // connection that it has used is closed, but not when a new one is.
 func (s *Server) stopAccepting() {
-	for _, b := range s.binds {
+	for _, b := range s.bindings() {
 		b.closeTCP()
 	}
-	for _, b := range s.secure {
+	for _, b := range s.secureBindings() {
 		_ = b.tcp.Close()
 	}
 	s.accepting.Wait()

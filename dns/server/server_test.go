@@ -49,11 +49,10 @@ func TestSockets(t *testing.T) {
 		t.Errorf("after reload: %s", got)
 	}
 	for name, change := range map[string]func(*resolve.Config){
-		"invalid":   func(c *resolve.Config) { c.RecursorStrategy = "guess" },
-		"addresses": func(c *resolve.Config) { c.Addrs = nil },
-		"limits":    func(c *resolve.Config) { c.Limits.Conns++ },
-		"loop":      func(c *resolve.Config) { c.Recursors = []string{addr} },
-		"wildcard":  func(c *resolve.Config) { c.Recursors = []string{"127.0.0.1:" + dnstest.PortOf(s.Addrs()[1])} },
+		"invalid":  func(c *resolve.Config) { c.RecursorStrategy = "guess" },
+		"limits":   func(c *resolve.Config) { c.Limits.Conns++ },
+		"loop":     func(c *resolve.Config) { c.Recursors = []string{addr} },
+		"wildcard": func(c *resolve.Config) { c.Recursors = []string{"127.0.0.1:" + dnstest.PortOf(s.Addrs()[1])} },
 	} {
 		bad := cfg
 		bad.OnlyPassing = false

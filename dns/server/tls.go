@@ -24,50 +24,46 @@ type secureBinding struct {
 	tcp  net.Listener
 	tls  *tls.Config
 	http bool
+
+	served bool
 }
 
-// listenSecure binds the addresses of DNS over TLS and HTTPS.
-func (s *Server) listenSecure(o *opener, deps Deps) error {
-	for _, kind := range []struct {
-		name  string
-		addrs []string
-		tls   *tls.Config
-		http  bool
-	}{{"DNS over TLS", s.cfg.TLSAddrs, deps.TLS, false}, {"DNS over HTTPS", s.cfg.HTTPSAddrs, deps.HTTPS, true}} {
-		if len(kind.addrs) == 0 {
-			continue
-		}
-		if kind.tls == nil {
-			return fmt.Errorf("%s has no certificate", kind.name)
-		}
-		if kind.http {
-			s.https, s.queue = s.newHTTPServer(), httpsQueue{make(chan net.Conn), s.closing}
-		}
-		for _, a := range kind.addrs {
-			l, err := o.listenTCP(encryptedID("tcp", a))
-			if err != nil {
-				return fmt.Errorf("%s: %w", kind.name, err)
-			}
-			s.secure = append(s.secure, secureBinding{addrPortOf(l.Addr()), l, kind.tls, kind.http})
-		}
+// openSecure binds an address of DNS over TLS, or over HTTPS if http is set.
+func (s *Server) openSecure(address string, cfg *tls.Config, http bool) (*secureBinding, error) {
+	name := "DNS over TLS"
+	if http {
+		name = "DNS over HTTPS"
 	}
-	return nil
+
+	if cfg == nil {
+		return nil, fmt.Errorf("%s has no certificate", name)
+	}
+
+	l, err := s.opener.listenTCP(encryptedID("tcp", address))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+
+	return &secureBinding{addr: addrPortOf(l.Addr()), tcp: l, tls: cfg, http: http}, nil
 }
+
+// close closes the listener. Its connections stay.
+func (b *secureBinding) close() { _ = b.tcp.Close() }
 
 // SecureAddrs returns the addresses of DNS over TLS and over HTTPS, in the order of the configuration.
 func (s *Server) SecureAddrs() (tls, https []netip.AddrPort) {
-	for _, b := range s.secure {
-		if b.http {
-			https = append(https, b.addr)
-		} else {
-			tls = append(tls, b.addr)
-		}
+	for _, b := range s.overTLS.All() {
+		tls = append(tls, b.addr)
 	}
+	for _, b := range s.overHTTPS.All() {
+		https = append(https, b.addr)
+	}
+
 	return tls, https
 }
 
 // serveSecure accepts connections until the server closes.
-func (s *Server) serveSecure(b secureBinding) {
+func (s *Server) serveSecure(b *secureBinding) {
 	for {
 		conn, err := b.tcp.Accept()
 		if err != nil {

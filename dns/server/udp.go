@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -42,8 +44,22 @@ type udpSocket interface {
 // udpWorker answers the queries of one socket from its cache, on one goroutine. Each query on the slow path gets
 // another goroutine.
 type udpWorker struct {
-	s     *Server
-	cache *dns.Cache
+	s       *Server
+	cache   *dns.Cache
+	readers *udpReaders
+}
+
+// udpReaders are the goroutines that use the UDP sockets of one address.
+type udpReaders struct {
+	// busy counts the workers, and the queries on the slow path. A socket must stay open until it is 0. Replies are sent
+	// by the number of the descriptor, and after a close that number may belong to any other file.
+	busy    sync.WaitGroup
+	stopped atomic.Bool // the address is given up
+}
+
+// retryRead is [Server.retryRead] for a socket that may be given up.
+func (w *udpWorker) retryRead(err error) bool {
+	return !w.readers.stopped.Load() && w.s.retryRead("udp", err)
 }
 
 // answerable reports whether a packet is a query. It counts others as dropped.
@@ -63,7 +79,8 @@ func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
 		w.s.serveMiss(m, reply, query)
 		return
 	}
-	q := slowQuery{m, reply, bytes.Clone(query)}
+	w.readers.busy.Add(1)
+	q := slowQuery{m, reply, bytes.Clone(query), w.readers}
 	select {
 	case w.s.handOver <- q:
 	default:
@@ -73,9 +90,10 @@ func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
 
 // slowQuery is a UDP query for the slow path.
 type slowQuery struct {
-	miss  *miss
-	reply dns.ResponseWriter
-	msg   []byte
+	miss    *miss
+	reply   dns.ResponseWriter
+	msg     []byte
+	readers *udpReaders
 }
 
 // serveSlow answers a query, and then waits for more unless enough goroutines do. A new goroutine has to grow its
@@ -83,6 +101,7 @@ type slowQuery struct {
 func (s *Server) serveSlow(q slowQuery) {
 	for ok := true; ok; q, ok = s.nextSlow() {
 		s.serveMiss(q.miss, q.reply, q.msg)
+		q.readers.busy.Done()
 	}
 }
 
@@ -146,7 +165,7 @@ func (c singleSocket) serve(w *udpWorker) {
 	for {
 		n, reply, err := c.read(msg, w.s.Handler)
 		if err != nil {
-			if !w.s.retryRead("udp", err) {
+			if !w.retryRead(err) {
 				return
 			}
 			continue

@@ -59,6 +59,7 @@ type Resolver struct {
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	routes   atomic.Pointer[routes]
+	own      atomic.Pointer[[]netip.AddrPort] // where this server listens; set from Start on
 	flights  flights
 	patient  atomic.Bool // see DisableHedging
 	probes   *loopProbes
@@ -69,7 +70,6 @@ type Resolver struct {
 
 	// Only Start and Reload set these.
 	started       bool
-	own           []netip.AddrPort
 	stopFollowing context.CancelFunc
 
 	reloading longlock.Mutex // serializes Reload and Start: an agent starts DNS in the background

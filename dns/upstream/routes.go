@@ -167,9 +167,14 @@ func (r *Resolver) reload(cfg Config) {
 func (r *Resolver) Start(own []netip.AddrPort) {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
-	r.started, r.own = true, own
+
+	r.started = true
+	r.SetOwn(own)
 	r.reload(r.routes.Load().Config)
 }
+
+// SetOwn replaces the addresses that were passed to Start. They apply from the next reading of the file or a host name.
+func (r *Resolver) SetOwn(own []netip.AddrPort) { r.own.Store(&own) }
 
 // install makes a configuration the current one, unless ctx has ended because a later one is on its way.
 func (r *Resolver) install(ctx context.Context, cfg Config, found map[string]source, names *hosts) {
@@ -233,7 +238,7 @@ func (r *Resolver) readSource(ctx context.Context, name string, isFile bool, s s
 	} else {
 		addrs, s.err = r.lookUpHost(ctx, name)
 	}
-	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return Reaches(a, r.own) })
+	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return Reaches(a, *r.own.Load()) })
 	switch {
 	case len(addrs) > 0:
 		s.addrs = addrs

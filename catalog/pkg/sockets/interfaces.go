@@ -3,6 +3,7 @@ package sockets
 import (
 	"net"
 	"net/netip"
+	"strconv"
 )
 
 // HostPrefixes returns the addresses of the host's network interfaces, each with the length of its subnet.
@@ -15,4 +16,15 @@ func HostPrefixes() ([]netip.Prefix, error) {
 		}
 	}
 	return out, err
+}
+
+// hasInterface reports whether the zone of an IPv6 address names an interface of the host, by name or by index.
+func hasInterface(zone string) bool {
+	if index, err := strconv.Atoi(zone); err == nil {
+		_, err = net.InterfaceByIndex(index)
+		return err == nil
+	}
+
+	_, err := net.InterfaceByName(zone)
+	return err == nil
 }

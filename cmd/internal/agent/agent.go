@@ -31,6 +31,7 @@ import (
 	"muster/cmd/internal/agent/internal/configfiles"
 	"muster/cmd/internal/agent/internal/dnsbackend"
 	"muster/cmd/internal/agent/internal/leave"
+	"muster/cmd/internal/agent/internal/listeners"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/logging"
@@ -123,6 +124,8 @@ type Agent struct {
 	dns       *server.Server  // nil: off
 	http      *httpapi.Server // has no addresses if it is off
 	zones     []zoneServer    // get the DNS settings of a reload
+	listeners *listeners.Keeper
+	dnsFiles  dnsFilesFollower
 	reporter  *apibackend.Reporter
 	watches   *watches.Manager
 

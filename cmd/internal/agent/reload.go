@@ -112,6 +112,7 @@ func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 	}
 	a.store.SetGuard(next.DefaultGuard())
 	a.cfg.Store(&next)
+	a.listeners.Wake()
 	if a.enforcer != nil && old.ACL.Tokens != next.ACL.Tokens {
 		a.enforcer.ConfigureTokens(next.ACL.Tokens)
 		a.store.SyncNow() // refused registrations may be allowed now

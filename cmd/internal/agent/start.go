@@ -87,6 +87,8 @@ func (a *Agent) Start() error {
 	a.cfgFiles.Started()
 	a.background("config files", a.cfgFiles.Run)
 	a.http.Start()
+	a.listeners.Look()
+	a.background("listeners", a.listeners.Run)
 	a.closers.add("watches", func() error { a.watches.Close(); return nil })
 	a.watches.Set(a.config().Watches)
 	if !a.copied {
@@ -233,6 +235,7 @@ func (a *Agent) logDNSAddrs() {
 	}
 	overTLS, overHTTPS := a.dns.SecureAddrs()
 	log("dns", a.dns.Addrs())
+	log("dns-containers", a.dns.ContainerAddrs())
 	log("dns-tls", overTLS)
 	log("dns-https", overHTTPS)
 	log("dns-quic", a.dns.QUICAddrs())

@@ -13,6 +13,7 @@ import (
 	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/dnsbackend"
+	"muster/cmd/internal/agent/internal/listeners"
 	"muster/cmd/internal/config"
 	"muster/dns"
 	"muster/dns/resolve"
@@ -24,6 +25,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	log := a.logs.With("component", "dns")
 	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, log)
 	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
+	deps.Links = listeners.Links{}
 	deps.Deps = dns.Deps{Logger: log, Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: dnsbackend.Servers{Forwarder: a.forwarder, Logger: log}.Update}
 	deps.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)
@@ -31,7 +33,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	if err := a.role.configureDNS(cfg, &deps); err != nil {
 		return err
 	}
-	if len(cfg.DNSListen()) == 0 && !cfg.EncryptsDNS() {
+	if cfg.Ports.DNS < 0 && !cfg.EncryptsDNS() {
 		return nil
 	}
 	var err error
@@ -60,6 +62,7 @@ func (a *Agent) dnsConfig(cfg *config.Config) resolve.Config {
 }
 
 func (a *Agent) buildHTTP(cfg *config.Config) error {
+	a.listeners = a.newListenerKeeper()
 	sources := &apibackend.Sources{Node: a.node, Store: a.store, External: &a.sources, Started: a.started}
 	a.reporter = &apibackend.Reporter{
 		Build:      apibackend.Build{Version: a.opts.Version, Revision: a.opts.Revision, Date: a.opts.BuildDate},
@@ -79,6 +82,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 		Metrics:    a.metrics,
 		Admission:  a.admission,
 		LogCopies:  a.opts.LogCopies,
+		Listeners:  a.listeners,
 	}
 	if a.dns != nil {
 		a.reporter.DNS = a.dns.Handler
@@ -112,7 +116,7 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 			return fmt.Errorf("https: %w", err)
 		}
 	}
-	if secure == nil && len(cfg.HTTPSListen()) > 0 {
+	if secure == nil && cfg.Ports.HTTPS >= 0 {
 		secure = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return nil, errors.New("no certificate is configured for https")
 		}}

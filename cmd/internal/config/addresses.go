@@ -41,6 +41,12 @@ type Addresses struct {
 	DNSTLSAddrs   []netip.Addr `key:"addresses.dns_tls"`
 	DNSHTTPSAddrs []netip.Addr `key:"addresses.dns_https"`
 	DNSQUICAddrs  []netip.Addr `key:"addresses.dns_quic"`
+
+	// DNSContainerAddrs serve DNS on port 53, only to this host and its containers. Not in Consul.
+	DNSContainerAddrs []netip.Addr `key:"addresses.dns_containers" reload:"yes"`
+
+	// listenTemplates has those of the lists above that are templates, by key. It is never changed, only replaced.
+	listenTemplates map[string]listenTemplate
 }
 
 // Listeners is a list of IP addresses or unix sockets.
@@ -61,12 +67,8 @@ type Ports struct {
 
 // HTTPListen returns the HTTP API's addresses as "ip:port" or "unix:///path". It is empty if HTTP is off.
 func (c *Config) HTTPListen() []string {
-	hosts := c.HTTPAddrs
-	if len(hosts) == 0 {
-		hosts = toStrings(c.ClientAddrs)
-	}
 	var out []string
-	for _, host := range hosts {
+	for _, host := range c.httpHosts() {
 		switch {
 		case strings.HasPrefix(host, unixPrefix):
 			out = append(out, host)
@@ -79,22 +81,22 @@ func (c *Config) HTTPListen() []string {
 
 // DNSListen returns the DNS server's addresses as "ip:port". It is empty if DNS is off.
 func (c *Config) DNSListen() []string {
-	return c.clientListen(c.DNSAddrs, c.Ports.DNS)
+	return c.clientListen(dnsKey, c.Ports.DNS)
 }
 
 // DNSTLSListen is like DNSListen, for DNS over TLS.
 func (c *Config) DNSTLSListen() []string {
-	return c.clientListen(orDNS(c, c.DNSTLSAddrs), c.Ports.DNSTLS)
+	return c.clientListen(dnsTLSKey, c.Ports.DNSTLS)
 }
 
 // DNSHTTPSListen is like DNSListen, for DNS over HTTPS.
 func (c *Config) DNSHTTPSListen() []string {
-	return c.clientListen(orDNS(c, c.DNSHTTPSAddrs), c.Ports.DNSHTTPS)
+	return c.clientListen(dnsHTTPSKey, c.Ports.DNSHTTPS)
 }
 
 // DNSQUICListen is like DNSListen, for DNS over QUIC.
 func (c *Config) DNSQUICListen() []string {
-	return c.clientListen(orDNS(c, c.DNSQUICAddrs), c.Ports.DNSQUIC)
+	return c.clientListen(dnsQUICKey, c.Ports.DNSQUIC)
 }
 
 // EncryptsDNS reports whether any encrypted DNS port is on.
@@ -102,28 +104,26 @@ func (c *Config) EncryptsDNS() bool {
 	return c.Ports.DNSTLS >= 0 || c.Ports.DNSHTTPS >= 0 || c.Ports.DNSQUIC >= 0
 }
 
-// orDNS returns own, or the addresses of plaintext DNS if own is empty.
-func orDNS(c *Config, own []netip.Addr) []netip.Addr {
-	if len(own) == 0 {
-		return c.DNSAddrs
+// DNSContainerListen is like DNSListen, for containers. Their resolv.conf cannot name a port, so it is always 53.
+func (c *Config) DNSContainerListen() []string {
+	if c.Ports.DNS < 0 || len(c.DNSContainerAddrs) == 0 {
+		return nil
 	}
-	return own
+
+	return c.clientListen(containersKey, 53)
 }
 
 // HTTPSListen returns the HTTPS API's addresses as "ip:port". It is empty if HTTPS is off.
 func (c *Config) HTTPSListen() []string {
-	return c.clientListen(c.HTTPSAddrs, c.Ports.HTTPS)
+	return c.clientListen(httpsKey, c.Ports.HTTPS)
 }
 
-// clientListen joins a port with addrs, or with ClientAddrs if addrs is empty.
-func (c *Config) clientListen(addrs []netip.Addr, port int) []string {
+// clientListen joins a port with the addresses of a listener.
+func (c *Config) clientListen(key string, port int) []string {
 	if port < 0 {
 		return nil
 	}
-	if len(addrs) == 0 {
-		addrs = c.ClientAddrs
-	}
-	out := toStrings(addrs)
+	out := toStrings(c.addrsFor(key))
 	for i, host := range out {
 		out[i] = net.JoinHostPort(host, strconv.Itoa(port))
 	}
@@ -178,6 +178,7 @@ func (c *Config) DNSConfig() resolve.Config {
 	d := c.DNS
 	d.Addrs, d.Datacenter, d.Node, d.Locality = c.DNSListen(), c.Datacenter, c.NodeName, c.Locality
 	d.TLSAddrs, d.HTTPSAddrs, d.QUICAddrs = c.DNSTLSListen(), c.DNSHTTPSListen(), c.DNSQUICListen()
+	d.ContainerAddrs = c.DNSContainerListen()
 	return d
 }
 
@@ -270,8 +271,8 @@ func readAddr(b *builder, key string, to any, from string) error {
 // result.
 func readAddrs(b *builder, key string, to any, from string) error {
 	addrs := to.(*[]netip.Addr)
-	if list, known := b.expand(key, from); known {
-		*addrs = b.parseAddrs(key, strings.Fields(list))
+	if words, known := b.expandList(key, from); known {
+		*addrs = b.parseAddrs(key, words)
 	} else {
 		*addrs = []netip.Addr{{}}
 	}
@@ -281,13 +282,14 @@ func readAddrs(b *builder, key string, to any, from string) error {
 // readListeners is like readAddrs, but also accepts unix sockets.
 func readListeners(b *builder, key string, to any, from string) error {
 	out := to.(*Listeners)
-	list, known := b.expand(key, from)
+	words, known := b.expandList(key, from)
 	if !known {
 		*out = toStrings([]netip.Addr{{}})
 		return nil
 	}
+	*out = nil
 	var sockets, rest []string
-	for _, text := range strings.Fields(list) {
+	for _, text := range words {
 		path, unix := strings.CutPrefix(text, unixPrefix)
 		switch {
 		case unix && !strings.HasPrefix(path, "/"):
@@ -319,7 +321,8 @@ func (b *builder) parseAddrs(key string, list []string) []netip.Addr {
 		}
 		out = append(out, a)
 	}
-	if len(list) == 0 {
+	_, mayComeLater := b.cfg.listenTemplates[key]
+	if len(list) == 0 && !mayComeLater && key != containersKey {
 		b.problem(key, "has no address; to turn a port off, set it to -1")
 	}
 	return withoutCovered(out)

@@ -228,6 +228,8 @@ func DevConfig() Config {
 // KeepFixed copies the values of non-reloadable keys from running to next. It returns the keys that differed, and so
 // need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
+	templates := keepListenTemplates(running, next)
+
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
 	for _, k := range allKeys() {
 		if k.Tag("reload") != "no" {
@@ -239,6 +241,13 @@ func KeepFixed(running, next *Config) (waiting []string) {
 			waiting = append(waiting, cmp.Or(k.Tag("as"), k.Name))
 		}
 	}
+
+	for _, key := range templates {
+		if !slices.Contains(waiting, key) {
+			waiting = append(waiting, key)
+		}
+	}
+
 	return slices.Compact(waiting)
 }
 

@@ -34,6 +34,10 @@ func (b *builder) dns() {
 		b.warn("dns_config.prefer_local does nothing without locality.region")
 	}
 	c.Addrs = nil
+	c.TLSAddrs = nil
+	c.HTTPSAddrs = nil
+	c.QUICAddrs = nil
+	c.ContainerAddrs = nil
 	for _, p := range c.Validate() {
 		b.problem(p.Field, "%s", p.Message)
 	}

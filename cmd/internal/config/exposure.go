@@ -103,29 +103,20 @@ const quicPort = "ports.dns_quic"
 func (b *builder) portClashes() {
 	c := &b.cfg
 	var httpAddrs []netip.Addr
-	for _, text := range c.HTTPAddrs {
+	for _, text := range c.httpHosts() {
 		if !strings.HasPrefix(text, unixPrefix) {
 			a, _ := netip.ParseAddr(text) // an unevaluated template gives the zero Addr
 			httpAddrs = append(httpAddrs, a)
 		}
 	}
-	if len(c.HTTPAddrs) == 0 {
-		httpAddrs = c.ClientAddrs
-	}
-	orClient := func(addrs []netip.Addr) []netip.Addr {
-		if len(addrs) == 0 {
-			return c.ClientAddrs
-		}
-		return addrs
-	}
 	all := []endpoint{
 		{"ports.serf_lan", c.Ports.SerfLAN, []netip.Addr{c.SerfLANListen().Addr()}},
-		{"ports.dns", c.Ports.DNS, orClient(c.DNSAddrs)},
-		{quicPort, c.Ports.DNSQUIC, orClient(orDNS(c, c.DNSQUICAddrs))},
-		{"ports.dns_tls", c.Ports.DNSTLS, orClient(orDNS(c, c.DNSTLSAddrs))},
-		{"ports.dns_https", c.Ports.DNSHTTPS, orClient(orDNS(c, c.DNSHTTPSAddrs))},
+		{"ports.dns", c.Ports.DNS, c.addrsFor(dnsKey)},
+		{quicPort, c.Ports.DNSQUIC, c.addrsFor(dnsQUICKey)},
+		{"ports.dns_tls", c.Ports.DNSTLS, c.addrsFor(dnsTLSKey)},
+		{"ports.dns_https", c.Ports.DNSHTTPS, c.addrsFor(dnsHTTPSKey)},
 		{"ports.http", c.Ports.HTTP, httpAddrs},
-		{"ports.https", c.Ports.HTTPS, orClient(c.HTTPSAddrs)},
+		{"ports.https", c.Ports.HTTPS, c.addrsFor(httpsKey)},
 	}
 	if c.Server { // clients have no server or WAN port
 		all = append([]endpoint{{"ports.server", c.Ports.Server, []netip.Addr{c.BindAddr}}}, all...)

@@ -148,6 +148,7 @@ func TestClusterSettings(t *testing.T) {
 			own := addrs("10.0.0.5")[0]
 			want.BindAddr, want.AdvertiseAddr, want.AdvertiseAddrWAN = own, own, own
 			c.want(&want, dir)
+			got.listenTemplates = nil // they hold functions
 			for _, d := range differences(got, want) {
 				t.Error(d)
 			}
@@ -215,7 +216,7 @@ func TestClusterProblems(t *testing.T) {
 			`a.json:1:15: bind_addr: "{{ GetPrivateIPs }}" gives 2 addresses, one is needed: "10.0.0.5 10.0.0.6"`,
 			`a.json:1:50: serf_lan: "{{ GetInterfaceIP \"eth9\" }}" gives 0 addresses, one is needed: ""`,
 			`a.json:1:101: advertise_addr: "{{ GetIt }}" cannot be evaluated: function "GetIt" not defined`,
-			`a.json:1:139: addresses.https: has no address; to turn a port off, set it to -1`}},
+		}},
 		{"ports", true, `{"ports": {"serf_lan": -1, "serf_wan": 8500}}`, []string{
 			"a.json:1:24: ports.serf_lan: port -1 is outside 0..65535", "a.json:1:40: ports.serf_wan: port 8500 is also ports.http"}},
 		{"encrypted dns without a certificate", true, `{"ports": {"dns_tls": 853}}`, []string{

@@ -41,7 +41,7 @@ func (c *Config) DNSCerts() certs.Config { return c.withIdentity(c.TLS.DNS) }
 // ListenerCerts returns the TLS settings of the listeners that are open.
 func (c *Config) ListenerCerts() certs.Listeners {
 	var https, dns certs.Config
-	if len(c.HTTPSListen()) > 0 {
+	if c.Ports.HTTPS >= 0 {
 		https = c.HTTPSCerts()
 	}
 	if c.EncryptsDNS() {

@@ -40,14 +40,14 @@ func (l lookup) reason() string {
 func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 	var at string
 	for _, url := range c.settings.DNSAddrs {
-		if address, isUDP := strings.CutPrefix(url, "udp://"); isUDP {
+		if address, isUDP := strings.CutPrefix(url, "udp://"); isUDP && !c.lacksListener(address) {
 			at = address
 			break
 		}
 	}
 	switch {
 	case at == "":
-		return skip("the agent's DNS is off")
+		return skip("the agent's DNS is off, or has no address yet")
 	case strings.HasSuffix(at, ":0"):
 		return skip("the agent's DNS has no fixed port")
 	}

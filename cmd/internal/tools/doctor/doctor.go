@@ -85,6 +85,7 @@ var allChecks = []check{
 	{name: "datacenters", needs: []precondition{needsAgent}, diagnose: checkDatacenters},
 	{name: "versions", needs: []precondition{needsAgent}, diagnose: checkVersions},
 	{name: "ports", needs: []precondition{needsSettings, needsLocalAgent}, diagnose: checkPorts},
+	{name: "listeners", diagnose: checkListeners},
 	{name: "gossip", needs: []precondition{needsAgent, needsLocalAgent}, diagnose: checkGossip},
 	{name: "keyring", needs: []precondition{needsAgent}, diagnose: checkKeyring},
 	{name: "tokens", diagnose: checkTokens},

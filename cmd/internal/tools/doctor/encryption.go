@@ -252,7 +252,7 @@ func checkCertificates(_ context.Context, c *agentInfo) []Finding {
 	}
 	if c.cfg != nil {
 		server.load(c.cfg.RPCCerts())
-		if len(c.cfg.HTTPSListen()) > 0 {
+		if c.cfg.Ports.HTTPS >= 0 {
 			https.load(c.cfg.HTTPSCerts())
 		}
 		if c.cfg.EncryptsDNS() {

@@ -39,6 +39,8 @@ func checkPorts(_ context.Context, c *agentInfo) []Finding {
 		return skip("cannot see which processes listen: %v", err)
 	}
 	if c.self != nil {
+		// The check "listeners" reports the addresses that the agent knows to lack.
+		wanted = slices.DeleteFunc(wanted, func(p port) bool { return c.lacksListener(p.at.String()) })
 		return evaluateServedPorts(wanted, all)
 	}
 	return evaluateFreePorts(wanted, all)

@@ -16,6 +16,7 @@ import (
 	"muster/catalog/view"
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/configfiles"
+	"muster/cmd/internal/agent/internal/listeners"
 	"muster/cmd/internal/logging"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
@@ -47,6 +48,7 @@ type Reporter struct {
 	Metrics              *metrics.Registry
 	Admission            *admission.Control
 	LogCopies            *logging.Copies // nil: none
+	Listeners            *listeners.Keeper
 }
 
 // Stats returns the figures of `muster info`, by group. They use Consul's names where those exist.
@@ -93,6 +95,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 	}
 	if problems := rp.LogCopies.Problems(); len(problems) > 0 {
 		out["log"] = problems
+	}
+	if missing := rp.Listeners.Missing(); len(missing) > 0 {
+		out["not_listening"] = missing
 	}
 	if n := rp.excluded(); n > 0 {
 		out["catalog"]["uncommitted"] = strconv.Itoa(n)

@@ -1,0 +1,19 @@
+package doctor
+
+import (
+	"testing"
+
+	"muster/catalog/pkg/sockets"
+)
+
+func TestEvaluateListeners(t *testing.T) {
+	for why, want := range map[string]Finding{
+		sockets.ErrAbsent.Error(): {Level: Warn, Text: "the agent waits for dns 172.17.0.1:53: the host does not have this address"},
+		"address already in use":  {Level: Fail, Text: "the agent cannot listen on dns 172.17.0.1:53: address already in use"},
+	} {
+		got := evaluateListeners(map[string]string{"dns 172.17.0.1:53": why})
+		if len(got) != 1 || got[0].Level != want.Level || got[0].Text != want.Text {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
