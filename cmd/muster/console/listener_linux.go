@@ -92,8 +92,17 @@ func unixPeer(conn *net.UnixConn) (peer, error) {
 	return peer{int(cred.Uid), func() string { return fmt.Sprintf("/proc/%d", cred.Pid) }}, nil
 }
 
-// acceptTimeout is how long a listener may take to accept a connection.
-const acceptTimeout = 5 * time.Second
+const (
+	// listTimeout is how long the kernel may take to list the other end of a connection.
+	listTimeout = 5 * time.Second
+	// acceptTimeout is how long a listener may take to accept a connection. It is as long as the wait for an answer,
+	// and longer than systemd's watchdog. A unit ends its drain with one command when it starts. If that command gave
+	// up on an agent that stalls for some seconds, the instance would stay drained.
+	acceptTimeout = time.Minute
+)
+
+// noInode is the inode of a socket that waits to be accepted. It belongs to no process, and may show root as its owner.
+const noInode = "0"
 
 // tcpPeer finds the other end of this very connection, because the port may have a new listener since the dial. That end
 // has an owner only after the listener has accepted it.
@@ -101,22 +110,33 @@ func tcpPeer(ctx context.Context, local, remote netip.AddrPort) (peer, error) {
 	if err := checkLocal(remote.Addr()); err != nil {
 		return peer{}, err
 	}
+
+	began := time.Now()
+	lastListed := began
 	backoff := wait.Backoff{Min: time.Millisecond, Max: 200 * time.Millisecond}
-	for began := time.Now(); time.Since(began) < acceptTimeout; {
+	for time.Since(lastListed) < listTimeout && time.Since(began) < acceptTimeout {
 		for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 			table, err := os.ReadFile(name)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) { // tcp6 is missing without IPv6
 				return peer{}, fmt.Errorf("the listener's user is not known: %w", err)
 			}
-			if uid, inode, found := acceptedSocket(string(table), remote, local); found {
+
+			uid, inode, found := establishedSocket(string(table), remote, local)
+			if found && inode != noInode {
 				return peer{uid, func() string { return holderOf(inode) }}, nil
 			}
+			if found {
+				lastListed = time.Now()
+			}
 		}
+
 		if err := wait.Sleep(ctx, backoff.Next()); err != nil {
 			return peer{}, err
 		}
 	}
-	return peer{}, fmt.Errorf("no program on this host has accepted the connection in %v", acceptTimeout)
+
+	waited := time.Since(began).Round(time.Second)
+	return peer{}, fmt.Errorf("no program on this host has accepted the connection in %v", waited)
 }
 
 // checkLocal returns an error for the address of another host, whose sockets this kernel never lists.
@@ -136,13 +156,13 @@ func checkLocal(addr netip.Addr) error {
 	return errors.New("the listener is on another host")
 }
 
-// acceptedSocket looks for the established socket at one address that is connected to another. The table has the form
-// of /proc/net/tcp; see proc_net(5). A socket without an inode belongs to no process, and may show root as its owner.
-func acceptedSocket(table string, at, to netip.AddrPort) (uid int, inode string, found bool) {
+// establishedSocket looks for the established socket at one address that is connected to another. The table has the
+// form of /proc/net/tcp; see proc_net(5).
+func establishedSocket(table string, at, to netip.AddrPort) (uid int, inode string, found bool) {
 	const established = "01"
 	own, other := spellings(at), spellings(to)
 	for line := range strings.Lines(table) {
-		if f := strings.Fields(line); len(f) > 9 && slices.Contains(own, f[1]) && slices.Contains(other, f[2]) && f[3] == established && f[9] != "0" {
+		if f := strings.Fields(line); len(f) > 9 && slices.Contains(own, f[1]) && slices.Contains(other, f[2]) && f[3] == established {
 			uid, err := strconv.Atoi(f[7])
 			return uid, f[9], err == nil
 		}

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/catalog/client"
 )
@@ -48,17 +50,62 @@ func TestWhoIsTheAgent(t *testing.T) {
 func TestOnlyAnAcceptedSocketHasAnOwner(t *testing.T) {
 	agent, command := netip.MustParseAddrPort("127.0.0.1:8500"), netip.MustParseAddrPort("127.0.0.1:40000")
 	names := strings.NewReplacer("AGENT6", spellings(agent)[1], "COMMAND6", spellings(command)[1], "AGENT", spellings(agent)[0], "COMMAND", spellings(command)[0])
-	for line, want := range map[string]bool{
-		"0: AGENT COMMAND 01 0:0 0:0 0 990 0 77":       true,
-		"0: AGENT6 COMMAND6 01 0:0 0:0 0 990 0 77":     true,
-		"0: AGENT COMMAND 01 0:0 0:0 0 0 0 0":          false, // waits to be accepted
-		"0: AGENT COMMAND 08 0:0 0:0 0 990 0 77":       false, // of an earlier connection
-		"0: COMMAND AGENT 01 0:0 0:0 0 0 0 78":         false, // the command's own end
-		"0: AGENT 00000000:0000 0A 0:0 0:0 0 990 0 76": false, // listens
+	for line, want := range map[string]string{
+		"0: AGENT COMMAND 01 0:0 0:0 0 990 0 77":       "77",
+		"0: AGENT6 COMMAND6 01 0:0 0:0 0 990 0 77":     "77",
+		"0: AGENT COMMAND 01 0:0 0:0 0 0 0 0":          noInode, // waits to be accepted
+		"0: AGENT COMMAND 08 0:0 0:0 0 990 0 77":       "",      // of an earlier connection
+		"0: COMMAND AGENT 01 0:0 0:0 0 0 0 78":         "",      // the command's own end
+		"0: AGENT 00000000:0000 0A 0:0 0:0 0 990 0 76": "",      // listens
 	} {
-		if uid, _, found := acceptedSocket(names.Replace(line), agent, command); found != want || found && uid != 990 {
-			t.Errorf("%s: user %d, found %t", line, uid, found)
+		uid, inode, found := establishedSocket(names.Replace(line), agent, command)
+		if inode != want || found != (want != "") || (want == "77" && uid != 990) {
+			t.Errorf("%s: user %d, inode %q, found %t", line, uid, inode, found)
 		}
+	}
+}
+
+func TestACommandWaitsForAnAgentThatStalls(t *testing.T) {
+	for _, row := range []struct {
+		name     string
+		stall    time.Duration
+		accepted bool
+	}{
+		{"a stall that the watchdog allows", 30 * time.Second, true},
+		{"a listener that never accepts", time.Hour, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			ln, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer ln.Close()
+
+			conn, err := net.Dial("tcp", ln.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+
+			synctest.Test(t, func(t *testing.T) {
+				result := make(chan error, 1)
+				go func() {
+					_, err := peerOf(t.Context(), conn)
+					result <- err
+				}()
+
+				time.Sleep(row.stall)
+				accepted, err := ln.Accept()
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer accepted.Close()
+
+				if err := <-result; (err == nil) != row.accepted {
+					t.Errorf("the search for the listener ends with the error %v", err)
+				}
+			})
+		})
 	}
 }
 
