@@ -119,7 +119,7 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 			return begin()
 		})
 	}
-	return errors.Join(err, pidFile(cfg.PidFile).remove())
+	return errors.Join(err, dns.yieldToSocketUnit(socketUnitLink), pidFile(cfg.PidFile).remove())
 }
 
 // startAgent starts an agent and writes its pid file. On error no agent is left running.

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -29,7 +30,14 @@ func main() {
 	if child.IsSupervisor(os.Args) {
 		os.Exit(child.Supervise(os.Args))
 	}
-	os.Exit(program.Run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv))
+
+	status := program.Run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv)
+	if status != 0 {
+		if err := turnAwayUnclaimed(os.Getenv("NOTIFY_SOCKET")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+	}
+	os.Exit(status)
 }
 
 // program is the command tree of this binary.

@@ -18,6 +18,7 @@ contents:
   - {src: "${OUT}/muster", dst: /usr/bin/muster, expand: true, file_info: {mode: 0755}}
   - {src: "${OUT}/muster-discover", dst: /usr/bin/muster-discover, expand: true, file_info: {mode: 0755}}
   - {src: contrib/systemd/muster.service, dst: /usr/lib/systemd/system/muster.service, file_info: {mode: 0644}}
+  - {src: contrib/systemd/muster-retry.service, dst: /usr/lib/systemd/system/muster-retry.service, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-dns.socket, dst: /usr/lib/systemd/system/muster-dns.socket, file_info: {mode: 0644}}
   - {src: contrib/systemd/muster-containers.service, dst: /usr/lib/systemd/system/muster-containers.service, file_info: {mode: 0644}}
   - {src: contrib/package/ping.conf, dst: /usr/lib/sysctl.d/50-muster.conf, file_info: {mode: 0644}}

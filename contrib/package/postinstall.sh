@@ -24,11 +24,29 @@ can_restart() {
     /usr/bin/muster agent -check
 }
 
+# Gives muster-dns.socket the one link that it needs, from muster.service. This must come before systemd reads the new
+# units, because systemd then closes a socket that no unit wants.
+link_socket() {
+  # Earlier releases also linked the socket to sockets.target. After a boot, the first query then started the agent.
+  if [ -L /etc/systemd/system/sockets.target.wants/muster-dns.socket ] &&
+    systemctl -q is-active muster.service && ! systemctl -q is-enabled muster.service; then
+    echo "muster-dns.socket no longer starts the agent at boot, so muster.service is now enabled." >&2
+    systemctl -q --no-reload enable muster.service
+  fi
+
+  if [ "$(systemctl is-enabled muster-dns.socket)" = enabled ]; then
+    systemctl -q --no-reload reenable muster-dns.socket
+  elif systemctl -q is-active muster-dns.socket; then
+    # A socket that was started by hand stays until the next boot.
+    rm -f /run/systemd/system/sockets.target.wants/muster-dns.socket
+    systemctl -q --no-reload --runtime enable muster-dns.socket
+  fi
+}
+
 # A new agent is not started, because it is not configured yet. A running agent restarts with the new binary.
 if [ -d /run/systemd/system ]; then
+  link_socket
   systemctl daemon-reload
-  # A socket that an earlier version enabled lacks the link that starts it with the agent.
-  if systemctl -q is-enabled muster-dns.socket 2>/dev/null; then systemctl reenable muster-dns.socket; fi
   if can_restart; then
     systemctl try-restart muster.service muster-containers.service
   else
