@@ -2,7 +2,7 @@
 # The steps of contrib/docs/start.md and prometheus.md, on four booted hosts. run.sh sources it.
 
 hosts=(server1 server2 server3 web1)
-on() { podman exec -i "$@"; }
+declare -A debian_of=([server1]=12 [server2]=12 [server3]=13 [web1]=13)
 
 # from_page HOST TEXT: runs the sh block of these pages that contains TEXT, or else the host's commands in transcripts that do.
 # The steps up to the installation are left out, because the hosts have no network.
@@ -21,17 +21,14 @@ from_page() {
 # add_job TEXT: gives Prometheus the job of prometheus.md that contains TEXT.
 add_job() {
   local job
-  job=$(awk -v text="$1" '
-    /^```/ { if (kind == "```yaml" && index(block, text)) printf "%s", block; kind = $0; block = ""; next }
-    { block = block $0 "\n" }' "$repo/contrib/docs/prometheus.md")
-  [ -n "$job" ] || fail "prometheus.md has no job with $1"
+  job=$(block_with "$repo/contrib/docs/prometheus.md" yaml "$1")
   on server1 tee -a /etc/prometheus/prometheus.yml <<<"$job" >/dev/null
   on server1 systemctl restart prometheus
 }
 
 step 'four hosts with the package'
 for host in "${hosts[@]}"; do
-  boot "$host"
+  boot "$host" "${debian_of[$host]}"
   on "$host" sh -c 'dpkg -i /packages/new/*.deb' >/dev/null
 done
 # Prometheus is copied from this machine, because its dependencies would double the size of the image.
@@ -99,6 +96,18 @@ is 4 instances # Prometheus asks only once a minute
 on server1 sed -i '/job_name: muster/,/targets:/d' /etc/prometheus/prometheus.yml
 add_job 'sd?service=muster'
 await_match 60 'four agents are scraped' '*=> 4 @*' on server1 promtool query instant http://127.0.0.1:9090 'sum(up{job="muster", instance!~"127.*"})'
+
+step 'a client is uninstalled as install.md says'
+on web1 muster resolver apply >/dev/null
+on web1 tee /etc/apt/apt.conf.d/yes <<<'APT::Get::Assume-Yes "true";' >/dev/null
+for text in 'resolver undo' 'apt remove'; do
+  commands=$(block_with "$repo/contrib/docs/install.md" sh "$text")
+  podman exec web1 bash -e -c "$commands" >>"$tmp/uninstall.log" 2>&1 || fail "$commands"
+done
+is 'server1 server2 server3' members alive on server1 muster
+is web1 members left on server1 muster
+on web1 test ! -e /etc/systemd/resolved.conf.d/muster.conf || fail 'systemd-resolved still forwards to muster'
+is '' on web1 systemctl list-units --no-legend --state=active,activating,failed 'muster*'
 
 step 'a purge removes the credentials'
 on server1 rm /etc/muster.d/scrape.json # a purge keeps the operator's files

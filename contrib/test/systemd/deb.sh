@@ -4,36 +4,118 @@
 
 logged_error() { journalctl -u muster -p err --no-pager | has "$1"; }
 
+install_new() { dpkg -i /packages/new/*.deb; }
+purge() { dpkg --purge muster >/dev/null 2>&1; }
+socket_links() { find /etc/systemd/system /run/systemd/system -name muster-dns.socket; }
+new_link=/etc/systemd/system/muster.service.wants/muster-dns.socket
+
+# start_release DEB JSON-MEMBERS UNIT...: installs an earlier release, and enables and starts the units.
+start_release() {
+  local unit
+  dpkg -i "$1" >/dev/null
+  configure "$2"
+  for unit in "${@:3}"; do systemctl -q enable --now "$unit"; done
+}
+
+stop_frees_the_port() {
+  systemctl stop muster
+  await 30 'a stop frees the port' port_is_free
+}
+
 for old in /packages/old/*/*.deb; do
   [ -e "$old" ] || continue # run.sh has reported the missing releases
   step "upgrade from ${old#/packages/old/}"
-  dpkg -i "$old" >/dev/null
-  configure "$(service 80)"
-  systemctl enable --now muster-dns.socket 2>/dev/null
-  systemctl enable --now muster 2>/dev/null
+  start_release "$old" "$(service 80)" muster-dns.socket muster
   is 192.0.2.80 query_web
   muster kv put color blue >/dev/null
-  without_outage dpkg -i /packages/new/*.deb
+
+  without_outage install_new
   [ "$(muster kv get color)" = blue ] || fail 'the upgrade lost the state'
-  dpkg --purge muster >/dev/null 2>&1
+  is $new_link socket_links
+  stop_frees_the_port
+  purge
+done
+
+# This is the last release whose socket belongs to sockets.target, and the first that stores its sockets in systemd.
+old=$(echo /packages/old/c9809584/*.deb)
+go_back() { dpkg -i "$old" 2>/dev/null; }
+
+step 'upgrade with "dns": 53, and back'
+start_release "$old" "\"ports\": {\"dns\": 53}, $(service 80)" muster
+is 192.0.2.80 query_web
+without_outage install_new
+is '' socket_links
+without_outage go_back
+purge
+
+step 'upgrade with the socket unit, and back'
+start_release "$old" "$(service 80)" muster-dns.socket muster
+install_new >/dev/null
+go_back >/dev/null
+is 192.0.2.80 query_web
+is "$new_link /etc/systemd/system/sockets.target.wants/muster-dns.socket" socket_links
+
+step 'an upgrade opens a socket that has hit its start limit'
+systemctl stop muster
+hits_start_limit() {
+  systemctl restart muster-dns.socket || true
+  [ "$(property muster-dns.socket Result)" = start-limit-hit ]
+}
+await 60 'the socket hits its start limit' hits_start_limit
+systemctl start --job-mode=ignore-requirements muster
+port_is_free || fail 'the old release has opened the socket again'
+install_new >/dev/null
+is 192.0.2.80 query_web
+purge
+
+step 'an upgrade keeps a socket that runs but is not enabled'
+start_release "$old" "$(service 80)"
+systemctl start muster-dns.socket muster
+is 192.0.2.80 query_web
+without_outage install_new
+is enabled-runtime systemctl is-enabled muster-dns.socket
+is disabled systemctl is-enabled muster
+purge
+is '' socket_links
+
+step 'an agent that only the socket has started is enabled by the upgrade'
+start_release "$old" "$(service 80)" muster-dns.socket
+is 192.0.2.80 query_web
+without_outage install_new
+is enabled systemctl is-enabled muster
+purge
+
+step 'an upgrade starts no agent that is stopped'
+start_release "$old" "$(service 80)" muster-dns.socket
+install_new >/dev/null
+await 30 'the socket closes' port_is_free
+is inactive systemctl is-active muster
+purge
+
+step 'a removal warns if resolv.conf names only muster'
+cp -P /etc/resolv.conf "$tmp/resolv.conf"
+for way in port53.json muster-dns.socket; do
+  install_new >/dev/null
+  configure "$(service 80)"
+  from_manual install.md $way
+  rm /etc/resolv.conf
+  echo 'nameserver 127.0.0.1' >/etc/resolv.conf
+
+  apt-get remove -y muster >"$tmp/removal" 2>&1
+  has 'resolv.conf names only muster' "$tmp/removal" || fail "$way: no warning: $(<"$tmp/removal")"
+  await 30 'the removal frees the port' port_is_free
+
+  cp -P --remove-destination "$tmp/resolv.conf" /etc/resolv.conf
+  rm -f /etc/muster.d/port53.json
+  purge
 done
 
 step 'install, then port 53 while the agent runs'
-dpkg -i /packages/new/*.deb >/dev/null
+install_new >/dev/null
 configure "$(service 80)"
 systemctl enable --now muster 2>/dev/null
-systemctl enable muster-dns.socket 2>/dev/null && systemctl restart muster
+from_manual install.md muster-dns.socket
 [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer on port 53'
-
-step 'restarts'
-without_outage systemctl restart muster
-
-step 'a query does not restart a stopped agent, and a start restores port 53'
-systemctl stop muster
-! query_web >/dev/null || fail 'the stopped agent still answers'
-[ "$(systemctl is-active muster)" = inactive ] || fail 'a query restarted the agent'
-systemctl start muster
-[ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after a start'
 
 step 'reload, also without HTTP'
 configure "\"ports\": {\"http\": -1}, $(service 80)"

@@ -1,7 +1,20 @@
 # shellcheck shell=bash
-# Functions for deb.sh, rpm.sh and lookups.sh, which run inside a container with systemd.
+# Functions for the scripts that run inside a container with systemd.
 . "$(dirname "$0")/../lib.sh"
+. "$(dirname "$0")/manual.sh"
 make_tmp
+
+# from_manual PAGE TEXT: runs the sh block of the installed manual that contains TEXT.
+from_manual() {
+  local commands
+  commands=$(block_with "/usr/share/doc/muster/$1" sh "$2")
+  bash -e -o pipefail -c "$commands"
+}
+
+# property UNIT NAME: prints a property of a unit.
+property() { systemctl show -P "$2" "$1"; }
+
+port_is_free() { [ -z "$(ss -Hlntu src 127.0.0.1:53)" ]; }
 
 query_web() { dig @127.0.0.1 +short +tries=1 +time=5 web.service.consul; }
 

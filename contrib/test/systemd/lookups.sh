@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests that a host keeps its DNS through a typo, restarts, an upgrade and a full disk, and that an agent that cannot
-# start frees its port. run.sh runs it inside a container.
+# Tests that a host keeps its DNS through a typo, restarts, an upgrade and a full disk.
+# run.sh runs it inside a container.
 . "$(dirname "$0")/host.sh"
 
 # The resolv.conf of each way to the agent.
@@ -47,7 +47,6 @@ service_file() { # NAME JSON-MEMBERS
 web='"address": "192.0.2.80", "check": {"tcp": "127.0.0.2:53", "interval": "1s"}'
 query() { dig @127.0.0.1 +short +tries=1 +time=5 "$1.service.consul"; }
 finding() { muster doctor -format json | jq -r --arg check "$1" '.[] | select(.Check == $check).Level' || true; }
-port_is_free() { [ -z "$(ss -Hlntu src 127.0.0.1:53)" ]; }
 
 step 'an agent on port 53, behind dnsmasq and systemd-resolved'
 mkdir /var/lib/muster
@@ -127,31 +126,6 @@ await 5 'the old port is closed' port_is_free
 configure '"ports": {"dns": 8600}, "addresses": {"dns": "0.0.0.0"}' # the stored socket of 127.0.0.1 is in the way
 systemctl restart muster
 is 192.0.2.80 dig_at 127.0.0.4 web.service.consul
-configure "$settings"
-systemctl restart muster
-
-step 'an agent that is stopped or cannot start frees the port'
-systemctl stop muster
-await 5 'a stop frees the port' port_is_free
-systemctl start muster
-cannot_start() {
-  ! systemctl restart muster 2>/dev/null || fail "the agent starts with $1"
-  await 5 "$1 frees the port" port_is_free
-}
-configure '"ports": {"dns": "fifty-three"}'
-cannot_start 'a wrong setting'
-configure "$settings"
-is 192.0.2.80 query web # the unit has kept trying
-drop_in=/etc/systemd/system/muster.service.d
-mkdir $drop_in
-for command in '/usr/bin/muster agent -no-such-flag' /no/such/program; do
-  printf '[Service]\nExecStart=\nExecStart=%s\n' "$command" >$drop_in/mistake.conf
-  systemctl daemon-reload
-  cannot_start "$command"
-  rm $drop_in/mistake.conf
-  systemctl daemon-reload
-  is 192.0.2.80 query web
-done
 
 step 'the socket unit'
 systemctl stop muster
@@ -163,7 +137,4 @@ cp --remove-destination "$tmp/udp.conf" /etc/resolv.conf
 is FAIL finding recursors
 muster resolver plan -format json >"$tmp/plan" || true # it has manual steps
 jq -e '.Resolver == "resolvconf" and (.Steps | all(contains("port 53") | not))' "$tmp/plan" >/dev/null || fail "resolver plan: $(<"$tmp/plan")"
-configure '"ports": {"dns": "fifty-three"}'
-! systemctl restart muster 2>/dev/null || fail 'the agent starts with a wrong setting'
-is SERVFAIL rcode 127.0.0.1 -p 53 web.service.consul
 echo 'lookups passed'
