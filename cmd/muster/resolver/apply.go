@@ -20,6 +20,10 @@ func (s *commandSet) apply(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
+	if c.Bool("containers") {
+		return s.applyContainers(c)
+	}
+
 	h, p, err := s.makePlan(c)
 	if err != nil {
 		return err
@@ -113,12 +117,14 @@ func (s *commandSet) undo(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	files, err := hostdns.PlanUndo(h, hostdns.Kind(c.String("with")))
+	files, err := planUndo(c, h)
 	if err != nil {
 		return err
 	}
 
-	defer s.warnOfFilesByHand(h) // last, where it is seen
+	if !c.Bool("containers") {
+		defer s.warnOfFilesByHand(h) // last, where it is seen
+	}
 
 	if len(files) == 0 {
 		fmt.Fprintln(s.Stdout, "There is nothing that muster wrote.")
@@ -133,6 +139,20 @@ func (s *commandSet) undo(c *cli.Context) error {
 	ctx, stop := s.Interruptible(c) // an interrupt must not leave the files half changed
 	defer stop()
 	return s.removeFiles(ctx, h, files)
+}
+
+// planUndo finds the files that -with and -containers select. Without either, it finds all.
+func planUndo(c *cli.Context, h *hostdns.Host) ([]hostdns.UndoFile, error) {
+	var ofResolver, ofContainers []hostdns.UndoFile
+	var resolverErr, containersErr error
+	if c.IsSet("with") || !c.Bool("containers") {
+		ofResolver, resolverErr = hostdns.PlanUndo(h, hostdns.Kind(c.String("with")))
+	}
+	if c.Bool("containers") || !c.IsSet("with") {
+		ofContainers, containersErr = hostdns.PlanUndoContainers(h)
+	}
+
+	return append(ofResolver, ofContainers...), errors.Join(resolverErr, containersErr)
 }
 
 // warnOfFilesByHand names the files that still send lookups to muster after an undo.
@@ -181,5 +201,12 @@ func (s *commandSet) removeFiles(ctx context.Context, h *hostdns.Host, files []h
 		}
 		fmt.Fprintln(s.Stdout, did)
 	}
+
+	// A reload of the agent now would take every name from the containers that run.
+	if touched[hostdns.Containers] && h.Live() {
+		fmt.Fprintln(s.Stdout, "Left for you: containers that ask the agent keep doing so until they and Docker restart. "+
+			"Restart them before the agent reloads or stops.")
+	}
+
 	return failed
 }

@@ -28,6 +28,10 @@ func (s *commandSet) plan(c *cli.Context) error {
 	if err := console.CheckArgs(c, 0, 0); err != nil {
 		return err
 	}
+	if c.Bool("containers") {
+		return s.planContainers(c)
+	}
+
 	_, p, err := s.makePlan(c)
 	if err != nil {
 		return err
@@ -87,12 +91,9 @@ func selectHost(c *cli.Context) (*hostdns.Host, error) {
 
 // detectResolver returns the resolver that -with names or the host uses, and the listeners on port 53.
 func detectResolver(c *cli.Context, h *hostdns.Host) (*hostdns.Detection, []hostdns.Listener, error) {
-	var listeners []hostdns.Listener
-	var err error
-	if h.Live() {
-		if listeners, err = hostdns.Listeners(53); err != nil {
-			return nil, nil, fmt.Errorf("find out which process uses port 53: %w", err)
-		}
+	listeners, err := port53Listeners(h)
+	if err != nil {
+		return nil, nil, err
 	}
 	if c.IsSet("with") {
 		return &hostdns.Detection{Kind: hostdns.Kind(c.String("with")), Why: "as stated"}, listeners, nil
@@ -102,6 +103,20 @@ func detectResolver(c *cli.Context, h *hostdns.Host) (*hostdns.Detection, []host
 		err = fmt.Errorf("%w: choose it with -with %s", err, kindNames())
 	}
 	return use, listeners, err
+}
+
+// port53Listeners returns the listeners on port 53. An image has none.
+func port53Listeners(h *hostdns.Host) ([]hostdns.Listener, error) {
+	if !h.Live() {
+		return nil, nil
+	}
+
+	listeners, err := hostdns.Listeners(53)
+	if err != nil {
+		return nil, fmt.Errorf("find out which process uses port 53: %w", err)
+	}
+
+	return listeners, nil
 }
 
 // printPlan prints a plan as text.
@@ -126,7 +141,17 @@ func writePlan(w io.Writer, p *hostPlan) {
 	}
 	rows = append(rows, []string{"Ask:", fmt.Sprintf("%s%s (%s)", p.Server, overTLS(p.TLSName), terminal.OneLine(p.From))})
 	console.Table(w, append(rows, portRows(p.Port53)...))
-	for _, f := range p.Files {
+	writeFiles(w, p.Files, p.Notes)
+	if p.Refused == "" {
+		fmt.Fprintf(w, "\nThen: %s\n", p.Reload)
+		return
+	}
+	fmt.Fprintf(w, "\nNothing will be written: %s.\n", p.Refused)
+	printSteps(w, p.Steps)
+}
+
+func writeFiles(w io.Writer, files []hostdns.File, notes []string) {
+	for _, f := range files {
 		fmt.Fprintf(w, "\n%s %s\n", f.Action, f.Path)
 		if f.Text == "" || f.Action == hostdns.Keep || f.Action == hostdns.Refuse {
 			continue
@@ -135,15 +160,10 @@ func writePlan(w io.Writer, p *hostPlan) {
 			fmt.Fprintf(w, "    %s", line)
 		}
 	}
-	for _, n := range p.Notes {
+
+	for _, n := range notes {
 		fmt.Fprintf(w, "\nNote: %s.\n", n)
 	}
-	if p.Refused == "" {
-		fmt.Fprintf(w, "\nThen: %s\n", p.Reload)
-		return
-	}
-	fmt.Fprintf(w, "\nNothing will be written: %s.\n", p.Refused)
-	printSteps(w, p.Steps)
 }
 
 func overTLS(name string) string {

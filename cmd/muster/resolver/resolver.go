@@ -24,12 +24,14 @@ func Command(c *console.Console) *cli.Command {
 	}
 }
 
+const forContainers = "set up the containers of this host, instead of its resolver"
+
 func (s *commandSet) planCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "plan",
 		Usage:       "show what apply would write",
 		Description: "The exit code is 0 if apply can do it or has nothing to do, and 1 if you must do it by hand.",
-		Flags:       console.AgentFlags(append(targetFlags(), withFlag(), rootFlag(), noAnchorsFlag(), console.FormatFlag())...),
+		Flags:       console.AgentFlags(append(targetFlags(), withFlag(), rootFlag(), noAnchorsFlag(), containersFlag(forContainers), console.FormatFlag())...),
 		Action:      s.plan,
 	}
 }
@@ -40,7 +42,8 @@ func (s *commandSet) applyCommand() *cli.Command {
 		Usage: "write the resolver's configuration, reload the resolver, and check",
 		Description: "apply never touches files that muster did not write, or that someone has edited since. It reverts what the resolver's own checker rejects.\n" +
 			"The exit code is 0 if muster answers at every hop.",
-		Flags:  console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), noAnchorsFlag(), console.SwitchFlag("dry-run", "show the plan, and write nothing"))...),
+		Flags: console.AgentFlags(append(targetFlags(), withFlag(), atFlag(), rootFlag(), noAnchorsFlag(), containersFlag(forContainers),
+			console.SwitchFlag("dry-run", "show the plan, and write nothing"))...),
 		Action: s.apply,
 	}
 }
@@ -62,8 +65,11 @@ func (s *commandSet) undoCommand() *cli.Command {
 		Name:        "undo",
 		Usage:       "remove what apply wrote, and reload the resolver",
 		Description: "This removes only files that muster wrote and that no one has changed since. It warns of other files that send lookups to muster.",
-		Flags:       []cli.Flag{withFlag(), rootFlag(), console.SwitchFlag("dry-run", "show what would be removed, and remove nothing")},
-		Action:      s.undo,
+		Flags: []cli.Flag{
+			withFlag(), containersFlag("remove only what apply -containers wrote"), rootFlag(),
+			console.SwitchFlag("dry-run", "show what would be removed, and remove nothing"),
+		},
+		Action: s.undo,
 	}
 }
 

@@ -23,11 +23,15 @@ import (
 type dnsSettings struct {
 	DNSDomain, DNSAltDomain, DNSRecursorFile   string
 	DNSAddrs, DNSRecursors, DNSReverseNetworks []string
-	DNSTLSAddrs                                []string
+	DNSTLSAddrs, DNSHTTPSAddrs, DNSQUICAddrs   []string
+	DNSContainerAddrs                          []string
+	DNSPort                                    int
 	from                                       string // origin of the settings, for messages
 
 	defaulted bool         // no agent answered, so these are the defaults
 	remote    []netip.Addr // the agent's addresses if it runs on another machine
+
+	notListening map[string]string // why, by "PROTOCOL ADDRESS"
 }
 
 // target builds the target from the flags, and asks the agent for what they leave out. d records the origin.
@@ -92,7 +96,7 @@ func (s *commandSet) dnsSettings(c *cli.Context) (*dnsSettings, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dnsSettings{from: fmt.Sprintf("as agent %s says", self.Config.NodeName)}
+	d := &dnsSettings{from: fmt.Sprintf("as agent %s says", self.Config.NodeName), notListening: self.Stats["not_listening"]}
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("read the agent's DNS settings: %w", err)
 	}

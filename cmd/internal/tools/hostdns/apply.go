@@ -27,27 +27,9 @@ func (p *Plan) Apply(ctx context.Context, h *Host, run Runner) (changed bool, no
 	if p.Refused != "" {
 		return false, nil, &RefusedError{p.Refused}
 	}
-	var written []func() error
-	rollBack := func(why error) error {
-		for _, undo := range written {
-			why = errors.Join(why, undo())
-		}
-		return why
-	}
-	for _, f := range p.Files {
-		var undo func() error
-		switch f.Action {
-		case Keep:
-			continue
-		case Remove:
-			undo, err = h.remove(f.Path)
-		default:
-			undo, err = h.put(f)
-		}
-		if err != nil {
-			return false, nil, rollBack(err)
-		}
-		written = append(written, undo)
+	var written changes
+	if err := written.apply(h, p.Files); err != nil {
+		return false, nil, written.rollBack(err)
 	}
 	if len(written) == 0 {
 		return false, nil, nil
@@ -57,9 +39,44 @@ func (p *Plan) Apply(ctx context.Context, h *Host, run Runner) (changed bool, no
 		err = fmt.Errorf("the previous files are restored: %w", context.Cause(ctx))
 	}
 	if err != nil {
-		return false, nil, rollBack(err)
+		return false, nil, written.rollBack(err)
 	}
 	return true, notes, nil
+}
+
+// changes holds a function for each file that was written or removed. It puts the file back.
+type changes []func() error
+
+// apply carries out the actions of files, up to the first error.
+func (c *changes) apply(h *Host, files []File) error {
+	for _, f := range files {
+		var undo func() error
+		var err error
+		switch f.Action {
+		case Keep:
+			continue
+		case Remove:
+			undo, err = h.remove(f.Path)
+		default:
+			undo, err = h.put(f)
+		}
+		if err != nil {
+			return err
+		}
+
+		*c = append(*c, undo)
+	}
+
+	return nil
+}
+
+// rollBack puts all files back. It returns why, with its own errors.
+func (c changes) rollBack(why error) error {
+	for _, undo := range c {
+		why = errors.Join(why, undo())
+	}
+
+	return why
 }
 
 // runChecker runs the resolver's config checker, if it has one.
@@ -114,6 +131,10 @@ func PlanUndo(h *Host, kind Kind) ([]UndoFile, error) {
 
 // Undo removes a file that PlanUndo found. It refuses one that was edited.
 func (h *Host) Undo(u UndoFile) error {
+	if u.Action == Refuse {
+		return &RefusedError{fmt.Sprintf("%s is not changed: %s", u.Path, u.Why)}
+	}
+
 	_, err := h.remove(u.Path)
 	return err
 }

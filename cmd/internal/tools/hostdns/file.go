@@ -27,6 +27,10 @@ func withHeader(body string) string {
 
 // fileText returns the full content of a file. In the trust anchor file, comments start with a semicolon.
 func fileText(path, body string) string {
+	if path == daemonJSON {
+		return body
+	}
+
 	text := withHeader(body)
 	if path == anchorsPath {
 		text = strings.Replace(text, "#", ";", 2)
@@ -91,7 +95,12 @@ func (h *Host) inspect(path string) (fileState, error) {
 		return fileState{}, err
 	}
 	f := fileState{exists: true, text: string(data)}
-	if body, ours := bodyOf(f.text); !ours {
+	signed := f.text
+	if path == daemonJSON {
+		signed = h.text(daemonJSONCopy)
+	}
+
+	if body, ours := bodyOf(signed); !ours {
 		f.refusal = "muster did not write it"
 	} else if fileText(path, body) != f.text {
 		f.refusal = "it was changed since muster wrote it"
