@@ -12,6 +12,8 @@ type Cluster struct {
 	leader prometheus.Gauge
 	backup prometheus.Gauge
 
+	noAddress prometheus.Gauge
+
 	healthy, tolerance  prometheus.Gauge
 	differs, withdrawn  prometheus.Gauge
 	uncommitted, paused prometheus.Gauge
@@ -53,13 +55,20 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 		Name: "muster_health_verdicts_paused",
 		Help: "1 while this server leads and fails no node, because nearly all clients are silent, else 0.",
 	})
+	c.noAddress = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_address_missing",
+		Help: "1 while the host lacks an address at which other agents reach this one, else 0.",
+	})
 	c.NotLeading()
-	reg.MustRegister(c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
+	reg.MustRegister(c.noAddress, c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
 	return c
 }
 
 // LeaderKnown records whether this agent knows a leader.
 func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(boolValue(known)) }
+
+// AddressMissing records whether the agent lacks an address for the cluster.
+func (c *Cluster) AddressMissing(missing bool) { c.noAddress.Set(boolValue(missing)) }
 
 // BackupFailed records whether the last backup failed.
 func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(boolValue(failed)) }

@@ -90,6 +90,19 @@ func writeCopy(w io.Writer, l fileHeader, rows *state.Snapshot) error {
 	return rows.PersistDiscovery(w)
 }
 
+// SavedState returns the rows that a view of a datacenter has saved in a file. It changes nothing.
+func SavedState(file, datacenter string) (*state.Snapshot, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	saved := state.NewFollower()
+	_, err = readCopy(f, datacenter, saved)
+	return saved.Snapshot(), err
+}
+
 // readCopy restores a saved copy into a state, if it belongs to the datacenter.
 func readCopy(r io.Reader, datacenter string, into *state.State) (fileHeader, error) {
 	l, err := readHeader(r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -20,9 +21,9 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
 
-	"muster/catalog/pkg/sockets"
 	"muster/cmd/internal/agent"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 	"muster/cmd/internal/logging"
 	"muster/cmd/muster/console"
 	"muster/cmd/muster/enroll"
@@ -44,6 +45,9 @@ func (s *commandSet) agentCommand() *cli.Command {
 				return err
 			}
 			from := config.LoadOptions{Dev: c.Bool("dev"), Paths: *paths, Texts: c.StringSlice("hcl"), Flags: flags}
+			onlyLooks := c.Bool("check") || c.Bool("dry-run")
+			from.Published = agent.PublishedAddr(slog.New(slog.NewTextHandler(s.Stderr, nil)), onlyLooks)
+
 			if c.Bool("check") {
 				return s.checkRestart(from)
 			}
@@ -84,10 +88,10 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	opts := agent.Options{
 		Version: build.Version, Revision: build.Revision, BuildDate: build.BuildDate,
 		LogOutput: s.Stderr, LogColour: colour, LogJournal: console.ToJournal(), LogCopies: copies, LoadConfig: from.Load,
-		ControlSocket: s.Env(console.ControlEnv), HostAddrs: sockets.HostPrefixes, EnrollAgain: enroll.Again(s.Console, from.Paths),
+		ControlSocket: s.Env(console.ControlEnv), Host: new(hostaddr.Polled), EnrollAgain: enroll.Again(s.Console, from.Paths),
 	}
 	if cfg.DevMode {
-		opts.HostAddrs = nil // a restart would lose its data
+		opts.Host = nil // a restart would lose its data
 	}
 	var a *agent.Agent
 	begin := func() (d daemon, err error) {
@@ -110,7 +114,8 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		if err = sup.run(ctx); !errors.As(err, &moved) {
 			break
 		}
-		opts.FormerAddr, cfg = cfg.AdvertiseAddr, moved.next
+		cfg = moved.Config
+		opts.FormerAddr = moved.FormerAddr
 		err = sup.start(func() (daemon, error) {
 			dns.takeFrom(a)
 			if err := a.Close(); err != nil {

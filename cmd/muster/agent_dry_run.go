@@ -28,6 +28,9 @@ func (s *commandSet) checkRestart(from config.LoadOptions) error {
 	if err := agent.CheckRestart(&cfg); err != nil {
 		return err
 	}
+	if cfg.Waits() {
+		fmt.Fprintf(s.Stderr, "Warning: the agent would wait for an address: %s\n", terminal.OneLine(cfg.NoAddress))
+	}
 	for _, line := range slices.Concat(cfg.Origin.Mistakes, cfg.Origin.Substitutes()) {
 		fmt.Fprintf(s.Stderr, "Warning: %s\n", terminal.OneLine(line))
 	}

@@ -12,7 +12,7 @@ import (
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 
-	"muster/cmd/internal/config"
+	"muster/cmd/internal/agent"
 )
 
 const (
@@ -43,7 +43,7 @@ type daemon interface {
 type supervisor struct {
 	daemon  daemon // nil before start
 	signals <-chan os.Signal
-	moves   <-chan config.Config // see [agent.Agent.Moves]
+	moves   <-chan agent.Move    // see [agent.Agent.Moves]
 	pending []os.Signal          // signals received during startup
 	leaves  func(os.Signal) bool // reports whether a stop signal also means leaving the cluster
 	log     *slog.Logger
@@ -55,7 +55,7 @@ var errSecondSignal = errors.New("stopped immediately by a second signal")
 
 // moveError means that the daemon must start again with another configuration. It still runs, and the service manager
 // has heard of no stop.
-type moveError struct{ next config.Config }
+type moveError struct{ agent.Move }
 
 // Error implements error.
 func (*moveError) Error() string { return "the agent must move to another address" }

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"muster/catalog/pkg/testwait"
-	"muster/cmd/internal/config"
+	"muster/cmd/internal/agent"
 )
 
 // fakeDaemon records the calls that it gets, and can be slow to stop.
@@ -126,7 +126,7 @@ func TestSupervise(t *testing.T) {
 // A move is no stop: systemd would end a process that reports one.
 func TestSuperviseMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, moves := &fakeDaemon{}, make(chan config.Config, 1)
+		d, moves := &fakeDaemon{}, make(chan agent.Move, 1)
 		manager := noServiceManager()
 		manager.send = func(state string) (bool, error) {
 			if strings.Contains(state, "STOPPING") {
@@ -135,7 +135,7 @@ func TestSuperviseMoves(t *testing.T) {
 			return true, nil
 		}
 		s := supervisor{daemon: d, moves: moves, manager: manager}
-		moves <- config.Config{}
+		moves <- agent.Move{}
 		var moved *moveError
 		if err := s.run(t.Context()); !errors.As(err, &moved) || len(d.calls) > 0 {
 			t.Errorf("%v, did %q", err, d.calls)

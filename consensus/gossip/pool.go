@@ -313,6 +313,11 @@ func (p *Pool) Close() error {
 	}
 	p.work.Wait()
 	p.log.close()
+
+	// A pool that never ran has an empty table, which must not replace the members of the last run.
+	if list == nil {
+		return err
+	}
 	return errors.Join(err, p.save())
 }
 

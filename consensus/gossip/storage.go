@@ -62,6 +62,36 @@ func (p *Pool) readMembers() membersFile {
 	return f
 }
 
+// SavedMembers returns the members that an agent has saved in a directory, without those that had left. It changes
+// nothing. A file that is missing or damaged has none; [New] reports the damage.
+func SavedMembers(dir string) []Member {
+	var f membersFile
+	if readFile(filepath.Join(dir, membersFileName), &f) != nil {
+		return nil
+	}
+
+	var members []Member
+	for _, k := range f.Members {
+		m, err := decodeMeta(k.Meta)
+		if err != nil || !k.Addr.IsValid() {
+			continue
+		}
+		if e := k.entry(m); e.Status != Left {
+			members = append(members, e.Member)
+		}
+	}
+	return members
+}
+
+// entry returns a saved member's row of the table. m is its decoded metadata.
+func (k savedMember) entry(m meta) *entry {
+	e := &entry{Member: Member{Name: k.Name, Remembered: k.Alive}, alive: k.Alive, endedRun: k.Over, pruned: k.Pruned}
+	e.setMeta(k.Addr, m)
+	e.Status = e.status()
+	e.Since = k.Since
+	return e
+}
+
 // restore adds the members of the last run to the table.
 func (p *Pool) restore(f membersFile) {
 	p.members.mu.Lock()
@@ -74,9 +104,7 @@ func (p *Pool) restore(f membersFile) {
 		if checkPool(p.cfg.WAN, p.cfg.Datacenter, candidate{k.Name, k.Addr, m}) != nil {
 			continue // this agent moved to another datacenter
 		}
-		e := &entry{Member: Member{Name: k.Name, Remembered: k.Alive}, alive: k.Alive, endedRun: k.Over, pruned: k.Pruned}
-		e.setMeta(k.Addr, m)
-		e.Status, e.Since = e.status(), k.Since
+		e := k.entry(m)
 		p.members.byName[k.Name] = e
 		p.members.markChanged(e)
 	}

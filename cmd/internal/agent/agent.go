@@ -34,6 +34,7 @@ import (
 	"muster/cmd/internal/agent/internal/listeners"
 	"muster/cmd/internal/agent/internal/watches"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 	"muster/cmd/internal/logging"
 	"muster/consensus/certs"
 	"muster/consensus/enroll"
@@ -69,8 +70,9 @@ type Options struct {
 	PreviousSockets []*os.File
 	// ControlSocket is [httpapi.Config.ControlSocket]. Empty means none.
 	ControlSocket string
-	// HostAddrs lists the host's addresses for [Agent.Moves]. It needs LoadConfig. If it is nil, the agent does not watch them.
-	HostAddrs func() ([]netip.Prefix, error)
+	// Host has the addresses that the agent follows; see [Agent.Moves]. It needs LoadConfig. If it is nil, the agent
+	// neither watches nor saves its address.
+	Host hostaddr.Host
 	// FormerAddr is the address that this process advertised before it moved. Zero means that it has not moved.
 	FormerAddr netip.Addr
 	// EnrollAgain replaces a client's credentials if it was revoked for its absence, and reports whether it has. It needs
@@ -105,7 +107,8 @@ type Agent struct {
 	tags        *cluster.Tags
 	autojoin    *autojoin.Resolver
 	remoteViews *federation.Views
-	current     chan struct{} // closed when the catalog has caught up with the cluster
+	addresses   *address.Watcher // nil: the agent does not move
+	current     chan struct{}    // closed when the catalog has caught up with the cluster
 
 	// This node's services and checks.
 	journal   *restartstate.Journal // saves the state of checks for the next start
@@ -134,7 +137,7 @@ type Agent struct {
 	closeOnce  sync.Once
 	closeErr   error
 	done       chan struct{}
-	moves      chan config.Config // has room for the only move
+	moves      chan Move // has room for the only move
 	finishOnce sync.Once
 	failure    error       // why the agent must stop; set before done is closed
 	crashed    atomic.Bool // set by abandon
@@ -171,7 +174,7 @@ type zoneServer interface{ Reload(resolve.Config) error }
 // opened.
 func New(cfg config.Config, opts Options) (*Agent, error) {
 	opts.Network = sockets.OrSystem(opts.Network)
-	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{}), moves: make(chan config.Config, 1)}
+	a := &Agent{opts: opts, started: time.Now(), done: make(chan struct{}), current: make(chan struct{}), moves: make(chan Move, 1)}
 	a.cfg.Store(&cfg)
 	if err := a.build(&cfg); err != nil {
 		_ = a.closers.closeAll() // the build error is the one that matters
@@ -221,6 +224,10 @@ func (a *Agent) HTTPAddrs() []net.Addr { return a.http.Addrs() }
 // gossip, and the leader removes the node from the catalog. The node's registrations stay on its disk and return if it
 // rejoins. A Conflict error means that the other servers need this one for a quorum; then nothing has changed.
 func (a *Agent) Leave(ctx context.Context) error {
+	if err := a.node.RequireAddress(); err != nil {
+		return err
+	}
+
 	if !a.copied && !a.node.Refusal.Revoked() { // otherwise the node is not this agent's
 		l := leave.Agent{Node: a.node, Role: a.role.leaver(), Store: a.store, Registrar: a.registrar, Sync: &a.sync, Logger: a.logs.Logger}
 		if err := l.Leave(ctx); err != nil {
@@ -285,6 +292,8 @@ func (a *Agent) StatusLine() (string, error) {
 		role, place = "server", "no leader"
 	}
 	switch leader := a.forwarder.Leader(); {
+	case a.missingAddress() != "":
+		place = "no address (" + a.missingAddress() + ")"
 	case a.node.IsLeader():
 		place = "leads"
 	case leader != "":
@@ -324,29 +333,4 @@ func (c *closers) closeAll() error {
 	}
 	c.list = nil
 	return errors.Join(errs...)
-}
-
-// Moves delivers a configuration when the host has replaced this agent's address, or the agent has enrolled again or
-// found that it is a copy. The caller then closes the agent, and starts another with
-// that configuration and [Options.FormerAddr].
-func (a *Agent) Moves() <-chan config.Config { return a.moves }
-
-// watchAddress follows the host's addresses until the agent must move, or ctx ends.
-func (a *Agent) watchAddress(ctx context.Context) {
-	load := func() (config.Config, error) { return config.Start(a.opts.LoadConfig, a.config().Origin.Files.Again()) }
-	w := &address.Watcher{
-		Running: a.config(), Host: a.opts.HostAddrs, Load: load, Agent: address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
-		Logger: a.logs.With("component", "address"),
-	}
-	if next := w.Run(ctx); next != nil {
-		a.restart(*next)
-	}
-}
-
-// restart asks the caller of [Agent.Moves] to replace this agent.
-func (a *Agent) restart(next config.Config) {
-	select {
-	case a.moves <- next:
-	default: // it has been asked already
-	}
 }

@@ -88,7 +88,9 @@ func (c *clientRole) startDuties() error { return nil }
 // startDNS waits for an update if a server may be reachable, because the saved copy lacks the last seconds before the restart.
 func (c *clientRole) startDNS() {
 	c.background("dns start", func(ctx context.Context) {
-		c.awaitCurrent(ctx, max(minCurrentTimeout, currentTimeout-time.Since(c.started)))
+		if !c.config().Waits() {
+			c.awaitCurrent(ctx, max(minCurrentTimeout, currentTimeout-time.Since(c.started)))
+		}
 		c.serveDNS(ctx)
 	})
 	c.background("dns signatures", c.dns.KeepSignatures)

@@ -73,6 +73,9 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	a.closers.add("server port", s.mux.Close)
 	s.rpcLayer, s.enrolmentLayer = s.mux.Layer(transport.ProtoRPC), s.mux.Layer(transport.ProtoEnroll)
 	addr := netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(s.mux.Addr().(*net.TCPAddr).Port)) // the configuration may ask for port 0
+	if cfg.Waits() && cfg.Ports.Server != 0 {                                               // a bootstrap stores the port, and this one is only a stand-in
+		addr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(cfg.Ports.Server))
+	}
 	s.addr = addr.String()
 
 	// Raft calls the timeline and the node only after Start.
@@ -329,7 +332,8 @@ func (s *serverRole) livenessLimits() liveness.Limits {
 }
 
 func (s *serverRole) startCatalog() error {
-	if s.host != nil {
+	waits := s.config().Waits()
+	if s.host != nil && !waits {
 		if err := s.host.CheckServerTwin(); err != nil {
 			return err
 		}
@@ -347,6 +351,12 @@ func (s *serverRole) startCatalog() error {
 		}
 	})
 	s.rpc.Start()
+
+	// An only server leads even without an address. Its duties would take all other hosts for dead.
+	if waits {
+		return nil
+	}
+
 	s.background("zone transfers", s.transfer.Run)
 	s.background("leader duties", func(ctx context.Context) { s.leader.Run(ctx, s.replica.Leading()) })
 	if s.keeper != nil {
@@ -357,8 +367,12 @@ func (s *serverRole) startCatalog() error {
 
 func (s *serverRole) startDuties() error {
 	cfg := s.config()
-	s.startBootstrap(cfg)
 	s.background("history writer", s.timeline.Run)
+	if cfg.Waits() {
+		return nil
+	}
+
+	s.startBootstrap(cfg)
 	s.background("history of leaders", func(ctx context.Context) { s.timeline.RecordLeaders(ctx, s.replica, s.node.ServerNamed) })
 	s.background("missing history", func(ctx context.Context) {
 		s.timeline.Fill(ctx, timeline.Peers{Export: s.forwarder.Timeline, Addresses: func() []string {

@@ -34,10 +34,10 @@ func (a *Agent) Start() error {
 	if err := a.role.startDuties(); err != nil {
 		return err
 	}
-	if a.host != nil {
+	if a.host != nil && !a.config().Waits() {
 		a.background("renewal", a.tags.Renewer.Run)
 	}
-	if a.host != nil && !a.copied {
+	if a.host != nil && a.isMember() {
 		a.background("refusals", a.watchRefusals)
 		if a.opts.EnrollAgain != nil && !a.config().Server {
 			a.background("return", a.awaitReturn)
@@ -71,12 +71,12 @@ func (a *Agent) Start() error {
 		var work sync.WaitGroup
 		defer work.Wait()
 		work.Go(func() { a.newOverlayKeeper().Run(ctx) })
-		if a.awaitOwnNode(ctx) {
+		if a.isMember() && a.awaitOwnNode(ctx) {
 			a.sync.Run(ctx, a.syncer.Run)
 		}
 	})
 	a.background("probe watch", a.registrar.Run)
-	if !a.copied {
+	if a.isMember() {
 		a.background("observer", a.observer.Run)
 	}
 	a.closers.add("probes", func() error { a.runner.Close(); return nil })
@@ -91,13 +91,13 @@ func (a *Agent) Start() error {
 	a.background("listeners", a.listeners.Run)
 	a.closers.add("watches", func() error { a.watches.Close(); return nil })
 	a.watches.Set(a.config().Watches)
-	if !a.copied {
+	if a.isMember() {
 		a.background("remote execution", a.runRemoteExec)
 	}
 	if cfg := a.config(); cfg.AutoReload && cfg.Origin != nil {
 		a.background("automatic reload", a.followFiles)
 	}
-	if a.opts.HostAddrs != nil {
+	if a.addresses != nil {
 		a.background("address watch", a.watchAddress)
 	}
 	for _, addr := range a.HTTPAddrs() {
@@ -105,6 +105,10 @@ func (a *Agent) Start() error {
 	}
 	return nil
 }
+
+// isMember reports whether this agent takes part in the cluster. A copy of another host only reads, and an agent that
+// waits for its address sends nothing at all.
+func (a *Agent) isMember() bool { return !a.copied && !a.config().Waits() }
 
 // watchRefusals reports why the servers refuse this host, until ctx ends. It takes a revoked host out of the cluster.
 func (a *Agent) watchRefusals(ctx context.Context) {
@@ -169,6 +173,9 @@ func (a *Agent) background(name string, f func(context.Context)) {
 
 // startGossip starts the pools and joins the configured addresses in the background.
 func (a *Agent) startGossip() error {
+	if a.config().Waits() {
+		return nil
+	}
 	if a.copied {
 		a.node.LAN.Recall() // so that it finds the servers
 		return nil

@@ -33,6 +33,10 @@ func (a *Agent) build(cfg *config.Config) error {
 		a.logs.Warn("configuration", "warning", w)
 	}
 
+	if choice := cfg.AddrChoice; choice != nil && choice.Addr.IsValid() && !cfg.Waits() {
+		a.logs.Info("address for the cluster", "address", choice.Addr.String(), "reason", choice.Why)
+	}
+
 	a.cfgFiles = &configfiles.Status{Config: a.config, Load: a.opts.LoadConfig, Logger: a.logs.Logger}
 
 	a.metrics = metrics.New(metrics.Build{Version: a.opts.Version, Revision: a.opts.Revision, GoVersion: runtime.Version(), Datacenter: cfg.Datacenter})
@@ -127,6 +131,8 @@ func (a *Agent) build(cfg *config.Config) error {
 			return a.runner
 		},
 	})
+
+	a.buildAddressWatch(cfg)
 
 	// The listeners: DNS, then HTTP.
 	if err := a.buildDNS(cfg); err != nil {

@@ -65,8 +65,11 @@ func (a *Agent) buildHTTP(cfg *config.Config) error {
 	a.listeners = a.newListenerKeeper()
 	sources := &apibackend.Sources{Node: a.node, Store: a.store, External: &a.sources, Started: a.started}
 	a.reporter = &apibackend.Reporter{
-		Build:      apibackend.Build{Version: a.opts.Version, Revision: a.opts.Revision, Date: a.opts.BuildDate},
-		Started:    a.started,
+		Build:   apibackend.Build{Version: a.opts.Version, Revision: a.opts.Revision, Date: a.opts.BuildDate},
+		Started: a.started,
+
+		MissingAddress: a.missingAddress,
+
 		Node:       a.node,
 		Forwarder:  a.forwarder,
 		Renewer:    a.tags.Renewer,

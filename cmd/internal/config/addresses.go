@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/cmd/internal/hostaddr"
 	"muster/dns/resolve"
 )
 
@@ -132,12 +133,12 @@ func (c *Config) clientListen(key string, port int) []string {
 
 // ServerListen returns the address of the server port as "ip:port".
 func (c *Config) ServerListen() string {
-	return net.JoinHostPort(c.BindAddr.String(), strconv.Itoa(c.Ports.Server))
+	return c.clusterListen(c.BindAddr, c.Ports.Server).String()
 }
 
 // SerfLANListen returns the address of LAN gossip. Port 0 means any free port.
 func (c *Config) SerfLANListen() netip.AddrPort {
-	return netip.AddrPortFrom(cmp.Or(c.SerfLANAddr, c.BindAddr), uint16(c.Ports.SerfLAN))
+	return c.clusterListen(cmp.Or(c.SerfLANAddr, c.BindAddr), c.Ports.SerfLAN)
 }
 
 // SerfWANListen returns the address of WAN gossip. on is false on clients and if the port is off.
@@ -145,7 +146,16 @@ func (c *Config) SerfWANListen() (at netip.AddrPort, on bool) {
 	if !c.Server || c.Ports.SerfWAN < 0 {
 		return netip.AddrPort{}, false
 	}
-	return netip.AddrPortFrom(cmp.Or(c.SerfWANAddr, c.BindAddr), uint16(c.Ports.SerfWAN)), true
+	return c.clusterListen(cmp.Or(c.SerfWANAddr, c.BindAddr), c.Ports.SerfWAN), true
+}
+
+// clusterListen returns where a port for other agents listens. An agent that waits for its address uses a free port on
+// loopback, where none of them looks.
+func (c *Config) clusterListen(a netip.Addr, port int) netip.AddrPort {
+	if c.Waits() {
+		return netip.AddrPortFrom(hostaddr.Loopback(), 0)
+	}
+	return netip.AddrPortFrom(a, uint16(port))
 }
 
 // TaggedAddresses returns this node's addresses under the tags that Consul clients use.
@@ -196,14 +206,8 @@ func loopbackOnly() []netip.Addr {
 
 const unixPrefix = "unix://"
 
-// carrierNAT (RFC 6598) is not routed publicly. Overlay networks use it.
-var carrierNAT = netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10)
-
 // isPublic reports whether an address is routable on the internet.
-func isPublic(a netip.Addr) bool {
-	a = a.Unmap()
-	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)
-}
+func isPublic(a netip.Addr) bool { return hostaddr.IsPublic(a) }
 
 func (b *builder) addresses() {
 	c := &b.cfg
@@ -249,22 +253,6 @@ func (b *builder) refuseLinkLocal(key string, a netip.Addr) {
 	if a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() {
 		b.problem(key, "%s works only on one link of this machine, so other agents cannot use it: choose an address that does not begin with fe80", a)
 	}
-}
-
-// readAddr parses one address, or a template that yields one.
-func readAddr(b *builder, key string, to any, from string) error {
-	text, known := b.expand(key, from)
-	if !known || from == "" {
-		return nil
-	}
-	if found := strings.Fields(text); text != from && len(found) != 1 {
-		return fmt.Errorf("%q gives %d addresses, one is needed: %.200q", from, len(found), text)
-	}
-	a, err := b.parseAddr(key, strings.TrimSpace(text))
-	if err == nil {
-		*to.(*netip.Addr) = a
-	}
-	return err
 }
 
 // readAddrs parses addresses separated by spaces. Validate evaluates no templates, so the zero Addr stands in for their

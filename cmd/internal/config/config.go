@@ -52,6 +52,10 @@ type Config struct {
 
 	Addresses `key:"*" reload:"no"`
 	Ports     Ports `key:"ports.*" reload:"no"`
+	// NoAddress says why the agent lacks an address for the cluster, or is empty; see [Config.Waits].
+	NoAddress string
+	// AddrChoice is nil after the function [Load].
+	AddrChoice *AddrChoice
 
 	Gossip        Gossip `key:"*" reload:"no"`
 	TLS           TLS    `key:"*" reload:"no" as:"tls"`
@@ -229,6 +233,8 @@ func DevConfig() Config {
 // need a restart.
 func KeepFixed(running, next *Config) (waiting []string) {
 	templates := keepListenTemplates(running, next)
+	next.NoAddress = running.NoAddress
+	next.AddrChoice = running.AddrChoice
 
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
 	for _, k := range allKeys() {

@@ -73,9 +73,8 @@ func (b *builder) exposed(a netip.Addr) bool {
 }
 
 // findPrivate records whether the machine has no public address. If the lookup fails, it assumes that there is one.
-func (b *builder) findPrivate(find func() ([]netip.Addr, error)) {
-	host, err := find()
-	b.private = err == nil && !slices.ContainsFunc(host, isPublic)
+func (b *builder) findPrivate() {
+	b.private = b.hostErr == nil && !slices.ContainsFunc(b.host.IPs(), isPublic)
 }
 
 // refuseExposedServer refuses an unprotected server port. Validate does not know the machine, so it only warns about a

@@ -1,233 +1,277 @@
 package config
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
-	text "text/template"
 
-	"muster/catalog/pkg/sockets"
-
-	"github.com/hashicorp/go-sockaddr"
-	"github.com/hashicorp/go-sockaddr/template"
+	"muster/cmd/internal/hostaddr"
 )
 
-// hostAddrs derives the unset bind and advertise addresses from the host's addresses.
-func (b *builder) hostAddrs(find func() ([]netip.Addr, error)) {
+// AddrChoice says how an agent has come to its address in the cluster.
+type AddrChoice struct {
+	hostaddr.Choice
+	// Seen are the addresses that the host had then.
+	Seen hostaddr.Addrs
+}
+
+// Waits reports whether the agent lacks an address. It then serves only its own host, and takes no part in the cluster.
+func (c *Config) Waits() bool { return c.NoAddress != "" }
+
+// clusterAddrs completes bind_addr and advertise_addr, and finds out whether the agent must wait for an address.
+func (b *builder) clusterAddrs(o LoadOptions) {
 	c := &b.cfg
+	if b.isUnreadable("bind_addr", c.BindAddr) || b.isUnreadable("advertise_addr", c.AdvertiseAddr) {
+		return
+	}
+
+	// The key that no file or flag has given a value, if there is one.
+	var open *netip.Addr
+	key := "bind_addr"
 	switch {
-	case c.BindAddr.IsUnspecified():
-		if !c.AdvertiseAddr.IsValid() && !b.hasText("advertise_addr") {
-			c.AdvertiseAddr = b.advertised(find)
-		}
-	case c.BindAddr.IsValid(), b.hasText("bind_addr"): // set but invalid, which is already reported
-	default:
-		c.BindAddr = b.privateAddr(find, "bind_addr", "-bind")
+	case !c.BindAddr.IsValid():
+		open = &c.BindAddr
+	case c.BindAddr.IsUnspecified() && !c.AdvertiseAddr.IsValid():
+		open = &c.AdvertiseAddr
+		key = "advertise_addr"
 	}
-	if !c.AdvertiseAddr.IsValid() {
-		c.AdvertiseAddr = c.BindAddr
+	if open != nil && b.hostErr != nil {
+		b.problem(key, "is missing and the host's addresses cannot be found: %v", b.hostErr)
+		return
 	}
-	if !c.AdvertiseAddrWAN.IsValid() {
-		c.AdvertiseAddrWAN = c.AdvertiseAddr
+
+	choice := b.configuredAddr(o)
+	if open != nil && !c.Waits() {
+		choice = b.chooseAddr(o, key)
+		*open = choice.Addr
 	}
+	if open != nil && !open.IsValid() {
+		*open = b.lastAddr(choice.Record, o)
+	}
+
+	if !c.Waits() {
+		choice.Record.Templates = b.templates
+	}
+	c.AddrChoice = &AddrChoice{Choice: choice, Seen: b.host}
+	c.AdvertiseAddr = cmp.Or(c.AdvertiseAddr, c.BindAddr)
+	c.AdvertiseAddrWAN = cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)
 	if c.BindAddr == netip.IPv6Unspecified() && !c.AdvertiseAddr.IsLoopback() {
-		c.OtherFamilyAddr = otherFamilyAddr(c, find)
+		c.OtherFamilyAddr = b.otherFamilyAddr()
 	}
 }
 
+// isUnreadable reports whether a key has a value that gives no address. That is reported as a mistake already.
+func (b *builder) isUnreadable(key string, value netip.Addr) bool {
+	return b.hasText(key) && !value.IsValid() && !b.cfg.Waits()
+}
+
+// configuredAddr makes the agent wait if the host lacks a configured address that it had. It returns the first
+// configured address that the host has.
+//
+// An address that the host never had is not waited for. As advertise_addr it belongs to a NAT gateway. As bind_addr it is
+// a mistake, and the start fails.
+func (b *builder) configuredAddr(o LoadOptions) hostaddr.Choice {
+	c := &b.cfg
+	type setting struct {
+		key  string
+		addr netip.Addr
+	}
+	settings := []setting{{"bind_addr", c.BindAddr}, {"advertise_addr", c.AdvertiseAddr}, {"serf_lan", c.SerfLANAddr}}
+	if _, on := c.SerfWANListen(); on {
+		settings = append(settings, setting{"serf_wan", c.SerfWANAddr})
+	}
+
+	choice := hostaddr.Choice{Record: b.record()}
+	for _, s := range settings {
+		own, has := b.host.Find(s.addr)
+		switch {
+		case !s.addr.IsGlobalUnicast() || b.hostErr != nil:
+		case has && !choice.Addr.IsValid():
+			// A template such as GetPrivateIP gives the bridge's address while the lease is late.
+			choice.Interim = own.Kind != hostaddr.Ordinary && isTemplate(b.pending[s.key].text)
+			choice.Addr = s.addr
+			choice.Why = s.key + " names it"
+			choice.Record = choice.Record.At(own, b.host)
+		case !has && b.recordOrEarlier(o).Had(s.addr):
+			c.NoAddress = fmt.Sprintf("the host lacks %s, which %s names", s.addr, s.key)
+		}
+	}
+	return choice
+}
+
+// chooseAddr chooses the address for a key that is not set. If none fits, the agent waits.
+func (b *builder) chooseAddr(o LoadOptions, key string) hostaddr.Choice {
+	c := &b.cfg
+	if own, has := b.host.Find(c.AdvertiseAddr); has && b.mayUse(own.IP(), o) {
+		return hostaddr.Choice{Addr: own.IP(), Why: "advertise_addr names it", Record: b.record().At(own, b.host)}
+	}
+
+	choice, tie := hostaddr.Choose(hostaddr.Question{
+		Host:       o.Host,
+		Addrs:      b.host,
+		Record:     b.recordOrEarlier(o),
+		Peers:      func() hostaddr.Peers { return b.peers(o) },
+		Public:     b.mayBePublic(o),
+		PreferIPv6: b.prefersIPv6(),
+		Founds:     c.Bootstrap,
+	})
+	if stated := b.statedFamilyAddr(choice.Addr); stated.IsValid() && stated != choice.Addr {
+		return hostaddr.Choice{Addr: stated, Why: "it is configured", Record: b.record()}
+	}
+
+	switch {
+	case choice.Addr.IsLoopback():
+		b.warn("the host has no private address: other agents cannot reach this one at 127.0.0.1 (bind_addr, advertise_addr)")
+	case choice.Addr.IsValid():
+	case tie == nil && c.DevMode: // it has no saved copy, and a move would lose its data
+		choice.Addr = hostaddr.Loopback()
+	case tie == nil:
+		c.NoAddress = choice.Why
+	case o.Enrolling || b.hasRun():
+		c.NoAddress = fmt.Sprintf("%v. Choose one with %s or %s", tie, flagOf(key), key)
+	default:
+		b.problem(key, "is missing, and %v. Choose one with %s", tie, flagOf(key))
+	}
+	return choice
+}
+
+// lastAddr returns what an agent that waits calls its address. It tells no other agent.
+func (b *builder) lastAddr(r hostaddr.Record, o LoadOptions) netip.Addr {
+	if last := cmp.Or(r.StandIn, r.Own.Addr()); b.mayUse(last, o) {
+		return last
+	}
+	return hostaddr.Loopback()
+}
+
+// mayUse reports whether the agent may take an address by itself.
+func (b *builder) mayUse(a netip.Addr, o LoadOptions) bool {
+	return hostaddr.IsPrivate(a) || (isPublic(a) && b.mayBePublic(o))
+}
+
+// mayBePublic reports whether the agent may choose a public address.
+func (b *builder) mayBePublic(o LoadOptions) bool {
+	c := &b.cfg
+	switch {
+	case o.Enrolling:
+		return true
+	case c.DevMode, !b.encrypted(), !c.Gossip.VerifyIncoming, !c.Gossip.VerifyOutgoing:
+		return false
+	case c.BindAddr == netip.IPv6Unspecified(): // the user has opened all addresses, and checkExposure has agreed
+		return true
+	case c.Server && !c.TLS.RPC.VerifyIncoming:
+		return false
+	}
+	return c.TLS.RPC.VerifyOutgoing
+}
+
+// prefersIPv6 reports whether an agent that listens on "::" advertises IPv6 where no route decides.
+func (b *builder) prefersIPv6() bool {
+	if b.cfg.BindAddr != netip.IPv6Unspecified() {
+		return false
+	}
+
+	// Providers return IPv4 unless asked otherwise, as with addr_type=public_v6.
+	if i := slices.IndexFunc(b.cfg.Gossip.LAN.Join, IsDiscovery); i >= 0 {
+		return strings.Contains(b.cfg.Gossip.LAN.Join[i], "v6")
+	}
+	return !slices.ContainsFunc(b.host, func(a hostaddr.Addr) bool {
+		return a.Kind == hostaddr.Ordinary && a.IP().Is4() && hostaddr.IsPrivate(a.IP())
+	})
+}
+
+// statedFamilyAddr returns the configured address that an agent on "::" advertises instead of a chosen one. It is
+// advertise_addr_ipv4 or advertise_addr_ipv6, by the family of the chosen one. It may be zero.
+func (b *builder) statedFamilyAddr(chosen netip.Addr) netip.Addr {
+	c := &b.cfg
+	switch {
+	case c.BindAddr != netip.IPv6Unspecified():
+		return netip.Addr{}
+	case !chosen.IsGlobalUnicast():
+		return cmp.Or(c.AdvertiseIPv4, c.AdvertiseIPv6)
+	case chosen.Is4():
+		return c.AdvertiseIPv4
+	}
+	return c.AdvertiseIPv6
+}
+
 // otherFamilyAddr returns an address in the family that AdvertiseAddr is not in: the configured one, or else the host's
-// only one.
-func otherFamilyAddr(c *Config, find func() ([]netip.Addr, error)) netip.Addr {
-	configured, family := c.AdvertiseIPv6, netip.Addr.Is6
+// only private one, or else its only public one.
+func (b *builder) otherFamilyAddr() netip.Addr {
+	c := &b.cfg
+	configured := c.AdvertiseIPv6
 	if c.AdvertiseAddr.Is6() {
-		configured, family = c.AdvertiseIPv4, netip.Addr.Is4
+		configured = c.AdvertiseIPv4
 	}
-	host, err := find()
-	if all := candidates(host, configured, family); err == nil && len(all) == 1 {
-		return all[0]
+	if configured.IsValid() {
+		return configured
 	}
-	return configured
+
+	for _, inScope := range []func(netip.Addr) bool{hostaddr.IsPrivate, isPublic} {
+		found := b.host.Where(func(a hostaddr.Addr) bool {
+			return a.Kind == hostaddr.Ordinary && a.IP().Is4() != c.AdvertiseAddr.Is4() && inScope(a.IP())
+		})
+		if len(found) == 1 {
+			return found[0].IP()
+		}
+		if len(found) > 1 {
+			break
+		}
+	}
+	return netip.Addr{}
+}
+
+// record returns what the agent has saved about its address. It is zero if there is nothing.
+func (b *builder) record() hostaddr.Record {
+	if b.saved != nil {
+		return *b.saved
+	}
+	b.saved = new(hostaddr.Record)
+	if b.cfg.DataDir == "" || b.cfg.DevMode {
+		return *b.saved
+	}
+
+	r, err := hostaddr.ReadRecord(b.cfg.DataDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		path := filepath.Join(b.cfg.DataDir, hostaddr.RecordFile)
+		b.warn(fmt.Sprintf("%s cannot be read, so the agent finds its address anew: %s", path, withoutPath(err)))
+	}
+	*b.saved = r
+	return r
+}
+
+// recordOrEarlier is like record. Without one, it has the address at which an earlier release has run.
+func (b *builder) recordOrEarlier(o LoadOptions) hostaddr.Record {
+	c := &b.cfg
+	r := b.record()
+	if o.Enrolling && !b.host.Has(r.Own.Addr()) { // an operator sets the host up where it is now
+		return hostaddr.Record{}
+	}
+
+	// With advertise_addr, the cluster knows only that one. It may never have been on the host.
+	if r.Own.IsValid() || c.DataDir == "" || b.hasText("advertise_addr") || o.Published == nil {
+		return r
+	}
+	if earlier := o.Published(c); earlier.IsGlobalUnicast() {
+		r.Own = netip.PrefixFrom(earlier, earlier.BitLen())
+	}
+	return r
+}
+
+// hasRun reports whether an agent has run with the data directory.
+func (b *builder) hasRun() bool {
+	if b.cfg.DataDir == "" {
+		return false
+	}
+	_, err := readAccepted(b.cfg.DataDir)
+	return hasRun(b.cfg.DataDir, err)
 }
 
 // hasText reports whether a file or flag gives a key a non-empty value, even an invalid one.
 func (b *builder) hasText(key string) bool {
 	return b.pending[key].text != "" || b.invalid(key)
 }
-
-// privateAddr picks the host's private address for an unset key. It prefers IPv4.
-func (b *builder) privateAddr(find func() ([]netip.Addr, error), key, flag string) netip.Addr {
-	host, err := find()
-	if err != nil {
-		b.problem(key, "is missing and the host's addresses cannot be found: %v", err)
-		return netip.Addr{}
-	}
-	private := ofFamily(host, isPrivate, netip.Addr.Is4)
-	if len(private) == 0 {
-		private = ofFamily(host, isPrivate, netip.Addr.Is6)
-	}
-	switch {
-	case slices.Contains(private, b.cfg.AdvertiseAddr):
-		return b.cfg.AdvertiseAddr
-	case len(private) > 1:
-		b.problem(key, "is missing and the host has several private addresses, choose one (%s): %s", flag, strings.Join(toStrings(private), ", "))
-		return netip.Addr{}
-	case len(private) == 1:
-		return private[0]
-	}
-	return b.loopbackFallback()
-}
-
-// loopbackFallback warns that other agents cannot reach this one, and returns the loopback address.
-func (b *builder) loopbackFallback() netip.Addr {
-	loopback := loopbackOnly()[0]
-	b.warn("the host has no private address: other agents cannot reach this one at " + loopback.String() + " (bind_addr, advertise_addr)")
-	return loopback
-}
-
-// advertised picks the advertise address of an agent that binds to a wildcard. "::" covers both families, but the other
-// agents may have only one, so the family of the join addresses decides.
-func (b *builder) advertised(find func() ([]netip.Addr, error)) netip.Addr {
-	const key, flag = "advertise_addr", "-advertise"
-	if b.cfg.BindAddr.Is4() || b.cfg.DevMode {
-		return b.privateAddr(find, key, flag)
-	}
-	host, err := find()
-	if err != nil {
-		b.problem(key, "is missing and the host's addresses cannot be found: %v", err)
-		return netip.Addr{}
-	}
-	v4 := candidates(host, b.cfg.AdvertiseIPv4, netip.Addr.Is4)
-	v6 := candidates(host, b.cfg.AdvertiseIPv6, netip.Addr.Is6)
-	all, peerFamily := v4, "" // peerFamily stays empty if unknown; agents of the other family then use OtherFamilyAddr
-	if len(v4) == 0 {
-		all = v6
-	}
-	switch ipv4, ipv6 := b.joinFamilies(); {
-	case ipv4 && !ipv6:
-		all, peerFamily = v4, "IPv4"
-	case ipv6 && !ipv4:
-		all, peerFamily = v6, "IPv6"
-	case len(v6) > 0 && len(v4) > 0 && isPublic(v4[0]): // "::" prefers IPv6 to a public IPv4 address
-		all = v6
-	}
-	switch {
-	case len(all) == 1:
-		return all[0]
-	case len(all) > 1:
-		b.problem(key, "is missing and the host has several addresses, choose one that all other agents can reach (%s): %s", flag, strings.Join(toStrings(all), ", "))
-	case peerFamily != "":
-		b.problem(key, "is missing: the agents to join have %[1]s addresses, and this host has no %[1]s address (%[2]s)", peerFamily, flag)
-	default:
-		return b.loopbackFallback()
-	}
-	return netip.Addr{}
-}
-
-// candidates returns the possible advertise addresses in one family: the configured one, else the private ones, else
-// the public ones.
-func candidates(host []netip.Addr, configured netip.Addr, family func(netip.Addr) bool) []netip.Addr {
-	if configured.IsValid() {
-		return []netip.Addr{configured}
-	}
-	if private := ofFamily(host, isPrivate, family); len(private) > 0 {
-		return private
-	}
-	return ofFamily(host, isPublic, family)
-}
-
-// joinFamilies reports which IP families the join addresses use. Host names count for neither.
-func (b *builder) joinFamilies() (ipv4, ipv6 bool) {
-	for _, text := range b.cfg.Gossip.LAN.Join {
-		if IsDiscovery(text) { // providers return IPv4 unless asked otherwise, as with addr_type=public_v6
-			ipv6 = ipv6 || strings.Contains(text, "v6")
-			ipv4 = ipv4 || !strings.Contains(text, "v6")
-			continue
-		}
-		a, err := netip.ParseAddr(text)
-		if at, withPort := netip.ParseAddrPort(text); withPort == nil {
-			a, err = at.Addr(), nil
-		}
-		ipv4 = ipv4 || err == nil && a.Unmap().Is4()
-		ipv6 = ipv6 || err == nil && a.Unmap().Is6()
-	}
-	return ipv4, ipv6
-}
-
-// ofFamily returns the host's addresses that match both predicates, without duplicates.
-func ofFamily(host []netip.Addr, match, family func(netip.Addr) bool) []netip.Addr {
-	var out []netip.Addr
-	for _, a := range host {
-		if a = a.Unmap(); match(a) && family(a) && !slices.Contains(out, a) {
-			out = append(out, a)
-		}
-	}
-	return out
-}
-
-// isPrivate reports whether an address is in a private or carrier NAT range.
-func isPrivate(a netip.Addr) bool { return a.IsPrivate() || carrierNAT.Contains(a) }
-
-// hostAddrs is [sockets.HostPrefixes] without the subnets.
-func hostAddrs() ([]netip.Addr, error) {
-	prefixes, err := sockets.HostPrefixes()
-	var out []netip.Addr
-	for _, p := range prefixes {
-		out = append(out, p.Addr())
-	}
-	return out, err
-}
-
-// expand evaluates a go-sockaddr template such as {{ GetPrivateIP }}, and returns other text unchanged. known is false
-// if the template is invalid, which it reports, or if templates are only parsed.
-func (b *builder) expand(key, value string) (expanded string, known bool) {
-	if !strings.Contains(value, "{{") {
-		return value, true
-	}
-	var err error
-	if b.evaluate == nil {
-		_, err = text.New("address").Funcs(template.SourceFuncs).Funcs(template.SortFuncs).
-			Funcs(template.FilterFuncs).Funcs(template.HelperFuncs).Funcs(familyFuncs(nil)).Parse(value)
-	} else {
-		expanded, err = b.evaluate(value)
-	}
-	if err != nil {
-		b.problem(key, "%q cannot be evaluated: %s", value, oneLine(err))
-		return "", false
-	}
-	return expanded, b.evaluate != nil
-}
-
-// evaluator returns a function that evaluates templates with the host's interfaces.
-func evaluator(host func() ([]netip.Addr, error)) func(string) (string, error) {
-	return func(value string) (string, error) {
-		interfaces, err := sockaddr.GetAllInterfaces()
-		if err != nil {
-			return "", err
-		}
-		return template.ParseIfAddrsTemplate(value, interfaces, text.New("address").Funcs(familyFuncs(host)))
-	}
-}
-
-// familyFuncs returns template functions for the first private or public address of one IP family, or "" if there is
-// none. The library's GetPrivateIP and GetPublicIP use the IPv4 routes and may return either family.
-func familyFuncs(host func() ([]netip.Addr, error)) text.FuncMap {
-	first := func(match, family func(netip.Addr) bool) func() (string, error) {
-		return func() (string, error) {
-			all, err := host()
-			if err != nil {
-				return "", err
-			}
-			for _, a := range ofFamily(all, match, family) {
-				return a.String(), nil
-			}
-			return "", nil
-		}
-	}
-	return text.FuncMap{
-		"GetPrivateIPv4": first(isPrivate, netip.Addr.Is4), "GetPrivateIPv6": first(isPrivate, netip.Addr.Is6),
-		"GetPublicIPv4": first(isPublic, netip.Addr.Is4), "GetPublicIPv6": first(isPublic, netip.Addr.Is6),
-	}
-}
-
-// oneLine returns an error's text on one line, because problems are listed one per line.
-func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }

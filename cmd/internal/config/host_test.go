@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// With "::", an agent advertises an address that the others can reach, or does not start.
+// With "::", an agent advertises an address that the others can reach, or waits for one.
 func TestAdvertiseAddrForWildcard(t *testing.T) {
-	const several = "advertise_addr: is missing and the host has several addresses, choose one that all other agents can reach (-advertise): "
 	for _, c := range []struct {
 		name    string
 		bind    string // default "::"
@@ -20,6 +19,7 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 		want    string
 		altAddr string
 		problem string
+		waits   string
 	}{
 		{name: "only public IPv6", host: []string{"2001:db8::5"}, want: "2001:db8::5"},
 		{name: "private before public", host: []string{"2001:db8::5", "fd00::5"}, want: "fd00::5"},
@@ -34,12 +34,14 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 		{name: "IPv4 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"10.0.0.1:8301", "10.0.0.2"}, want: "10.0.0.5", altAddr: "2001:db8::5"},
 		{name: "a cloud to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws tag_key=a tag_value=b"}, want: "10.0.0.5", altAddr: "2001:db8::5"},
 		{name: "a cloud's IPv6 to join", host: []string{"10.0.0.5", "2001:db8::5"}, join: []string{"provider=aws addr_type=public_v6"}, want: "2001:db8::5", altAddr: "10.0.0.5"},
-		{name: "IPv6 to join, several to advertise", host: []string{"10.0.0.5", "fd00::5", "fd00::6"}, join: []string{"fd00::1"}, problem: several + "fd00::5, fd00::6"},
+		{name: "IPv6 to join, several to advertise", host: []string{"10.0.0.5", "fd01::6", "fd00::5"}, join: []string{"fd00::1"}, want: "fd00::5", altAddr: "10.0.0.5"},
+		{name: "several, and no join address", host: []string{"10.0.0.5", "10.1.0.5"},
+			problem: "advertise_addr: is missing, and the host has several addresses that fit equally well: 10.0.0.5, 10.1.0.5. Choose one with -advertise"},
 		{name: "IPv6 to join, one of several stated", host: []string{"10.0.0.5", "fd00::5", "fd00::6"}, join: []string{"fd00::1"}, also: `, "advertise_addr_ipv6": "fd00::6"`, want: "fd00::6", altAddr: "10.0.0.5"},
 		{name: "stated", host: []string{"10.0.0.5", "10.0.0.6", "fd00::5"}, also: `, "advertise_addr": "fd00::5", "advertise_addr_ipv4": "10.0.0.6"`, want: "fd00::5", altAddr: "10.0.0.6"},
 		{name: "IPv6 to join without any", host: []string{"10.0.0.5"}, join: []string{"fd00::1"},
-			problem: "advertise_addr: is missing: the agents to join have IPv6 addresses, and this host has no IPv6 address (-advertise)"},
-		{name: "all of IPv4", bind: "0.0.0.0", host: []string{"10.0.0.5", "fd00::5"}, join: []string{"fd00::1"}, want: "10.0.0.5"},
+			waits: "the host has no route to fd00::1"},
+		{name: "all of IPv4", bind: "0.0.0.0", host: []string{"10.0.0.5", "fd00::5"}, join: []string{"10.0.0.1"}, want: "10.0.0.5"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bind := c.bind
@@ -54,6 +56,12 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 				if err == nil || err.Error() != c.problem {
 					t.Errorf("%v (%v), want %s", err, cfg.AdvertiseAddr, c.problem)
 				}
+				return
+			}
+			if cfg.NoAddress != c.waits {
+				t.Errorf("waits because %q, want %q", cfg.NoAddress, c.waits)
+			}
+			if cfg.Waits() {
 				return
 			}
 			if err != nil || cfg.AdvertiseAddr.String() != c.want || cfg.BindAddr.String() != bind || addrOrEmpty(cfg.OtherFamilyAddr) != c.altAddr {
@@ -90,7 +98,7 @@ func TestTemplatesOfFamilies(t *testing.T) {
 	for template, want := range map[string]string{
 		"{{ GetPublicIPv6 }}": "2001:db8::5", "{{ GetPrivateIPv6 }}": "", "{{GetPrivateIPv4}}": "10.0.0.5", "{{ GetPublicIPv4 }}": "8.8.8.8",
 	} {
-		if got, err := evaluator(host.HostAddrs)(template); got != want || err != nil {
+		if got, err := evaluator(host.Host)(template); got != want || err != nil {
 			t.Errorf("%s: %q, %v", template, got, err)
 		}
 		if _, problems := Validate([]string{write(t, file{"a.json", `{"advertise_addr": "` + template + `"}`})}); len(problems) > 0 {

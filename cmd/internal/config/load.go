@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/decode"
+	"muster/cmd/internal/hostaddr"
 )
 
 // invalid reports whether a key failed to decode in any file.
@@ -29,16 +30,28 @@ type LoadOptions struct {
 	Texts []string       // from the -hcl flag
 	Flags map[string]any // values of [Flags] by key, each of its [Flag.Type]
 
-	Hostname  func() (string, error)       // nil means os.Hostname
-	HostAddrs func() ([]netip.Addr, error) // lists the host's addresses; nil asks the system
-	Template  func(string) (string, error) // evaluates a go-sockaddr template; nil uses the host's interfaces
+	Hostname func() (string, error)       // nil means os.Hostname
+	Host     hostaddr.Host                // nil means this machine
+	Template func(string) (string, error) // evaluates a go-sockaddr template; nil uses the host's interfaces
+
+	// Published returns the address that the cluster had for an agent which has saved no [hostaddr.Record], or the zero
+	// Addr. Only the node's name, its datacenter, role and data directory are complete in its argument. It may be nil.
+	Published func(*Config) netip.Addr
+
+	// Enrolling is set by init and enroll, which give the agent a gossip key and certificates afterwards.
+	Enrolling bool
+	// Servers are the addresses in an invitation.
+	Servers []string
 }
 
 // Load reads config files, applies flags, and returns settings with which an agent can start. The error lists all
 // problems, one per line.
 func Load(o LoadOptions) (Config, error) {
 	cfg, err := o.Load(ReadFiles(o.Paths))
-	cfg.Origin = nil // so that equal settings are equal values
+
+	// Equal settings are then equal values.
+	cfg.Origin = nil
+	cfg.AddrChoice = nil
 	return cfg, err
 }
 
@@ -73,15 +86,16 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 	if o.Hostname == nil {
 		o.Hostname = os.Hostname
 	}
-	if o.HostAddrs == nil {
-		o.HostAddrs = hostAddrs
+	if o.Host == nil {
+		o.Host = hostaddr.System{}
 	}
 	if o.Template == nil {
-		o.Template = evaluator(o.HostAddrs)
+		o.Template = evaluator(o.Host)
 	}
 	b := builderOf(o, files)
 	b.evaluate = o.Template
-	b.findPrivate(o.HostAddrs)
+	b.host, b.hostErr = o.Host.Addrs()
+	b.findPrivate()
 	b.build()
 	b.complete(o)
 	b.portClashes()
@@ -121,6 +135,11 @@ type builder struct {
 	checkIDs     claims
 	validateOnly bool // flags and the machine are unknown
 	private      bool // the machine has no public address
+
+	host      hostaddr.Addrs
+	hostErr   error            // why they are not known
+	saved     *hostaddr.Record // nil until record has read it
+	templates []string         // those that have given one address
 }
 
 func newBuilder(o LoadOptions) *builder { return builderOf(o, ReadFiles(o.Paths)) }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/cmd/internal/hostaddr/hosttest"
 )
 
 // file is a config file of a test.
@@ -33,18 +34,17 @@ func write(t *testing.T, files ...file) string {
 	return dir
 }
 
-// onHost returns options for a fake host with the given addresses.
+// onHost returns options for a fake host with the given addresses. Each has a link and a subnet of its own.
 func onHost(addrs ...string) LoadOptions {
-	return LoadOptions{
-		Hostname: func() (string, error) { return "web-1", nil },
-		HostAddrs: func() ([]netip.Addr, error) {
-			out := []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("fe80::1")}
-			for _, a := range addrs {
-				out = append(out, netip.MustParseAddr(a))
-			}
-			return out, nil
-		},
+	text := "eth0=fe80::1/64"
+	for i, a := range addrs {
+		bits := 24
+		if strings.Contains(a, ":") {
+			bits = 64
+		}
+		text += fmt.Sprintf(" eth%d=%s/%d", i, a, bits)
 	}
+	return LoadOptions{Hostname: func() (string, error) { return "web-1", nil }, Host: hosttest.Parse(text)}
 }
 
 func addrs(list ...string) []netip.Addr {
@@ -276,7 +276,7 @@ func TestBindAddrFromHost(t *testing.T) {
 		{name: "none", host: []string{"8.8.8.8"}, bind: "127.0.0.1", announced: "127.0.0.1"},
 		{name: "none, but one to advertise", host: []string{"8.8.8.8"}, advertise: "10.9.9.9", bind: "127.0.0.1", announced: "10.9.9.9"},
 		{name: "a public one to advertise", host: []string{"8.8.8.8"}, advertise: "8.8.8.8", problem: "-advertise: 8.8.8.8 is public, and would open gossip to everyone: set encrypt to what `muster keygen` prints, or use a private address"},
-		{name: "several", host: []string{"10.0.0.5", "172.17.0.1"}, problem: "bind_addr: is missing and the host has several private addresses, choose one (-bind): 10.0.0.5, 172.17.0.1"},
+		{name: "several", host: []string{"10.0.0.5", "172.17.0.1"}, problem: "bind_addr: is missing, and the host has several addresses that fit equally well: 10.0.0.5, 172.17.0.1. Choose one with -bind"},
 		{name: "several, one of them advertised", host: []string{"10.0.0.5", "172.17.0.1"}, advertise: "10.0.0.5", bind: "10.0.0.5", announced: "10.0.0.5"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -158,7 +158,7 @@ func (b *builder) complete(o LoadOptions) {
 		b.warn("retry_join is not set: this agent waits until another one joins it")
 	}
 	b.nodeName(o.Hostname)
-	b.hostAddrs(o.HostAddrs)
+	b.clusterAddrs(o)
 	b.uiDir()
 	b.checkTLSFiles()
 }

@@ -179,23 +179,25 @@ var actions = map[string]map[string]action{
 		"pod-service": (*cluster).podService,  // Tags, Weight; Off deletes the Service
 	},
 	"fault": {
-		"stop":         (*cluster).stop,           // At
-		"kill":         (*cluster).stop,           // At
-		"power-cut":    (*cluster).stop,           // At
-		"bounce":       (*cluster).bounce,         // At stops as Value says, and is back at once
-		"typo":         (*cluster).typo,           // the same, while all its service files are wrong
-		"pause":        (*cluster).pause,          // At
-		"disk":         (*cluster).breakDisk,      // At; Value is slow, hung or full
-		"partition":    (*cluster).partition,      // between At and To, or all others
-		"drop":         (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name; the Value replies adds those
-		"loss":         (*cluster).degrade,        // Size percent of all packets
-		"resets":       (*cluster).degrade,        // Size percent of all TCP writes
-		"delay":        (*cluster).degrade,        // all packets by Time
-		"api-server":   (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
-		"challenge":    (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
-		"lose-servers": (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
-		"wipe":         (*cluster).wipe,           // At loses its data
-		"outlast":      (*cluster).outlast,        // the server At is dead for long, and returns when another has died
+		"stop":           (*cluster).stop,           // At
+		"kill":           (*cluster).stop,           // At
+		"power-cut":      (*cluster).stop,           // At
+		"bounce":         (*cluster).bounce,         // At stops as Value says, and is back at once
+		"typo":           (*cluster).typo,           // the same, while all its service files are wrong
+		"second-address": (*cluster).secondAddress,  // At gets the Value docker, floating or vpn, reloads and restarts
+		"late-lease":     (*cluster).lateLease,      // At restarts, and has no address for Time
+		"pause":          (*cluster).pause,          // At
+		"disk":           (*cluster).breakDisk,      // At; Value is slow, hung or full
+		"partition":      (*cluster).partition,      // between At and To, or all others
+		"drop":           (*cluster).drop,           // packets from At to To, optionally only for a Port and the protocol in Name; the Value replies adds those
+		"loss":           (*cluster).degrade,        // Size percent of all packets
+		"resets":         (*cluster).degrade,        // Size percent of all TCP writes
+		"delay":          (*cluster).degrade,        // all packets by Time
+		"api-server":     (*cluster).breakAPIServer, // of Kubernetes; Value is down, busy or no-storage
+		"challenge":      (*cluster).challenge,      // At, Instance that holds a contested tag; Value is one of challenges
+		"lose-servers":   (*cluster).loseServers,    // for Time, as Value says: drop, kill or power-cut; To is lost before
+		"wipe":           (*cluster).wipe,           // At loses its data
+		"outlast":        (*cluster).outlast,        // the server At is dead for long, and returns when another has died
 	},
 	"step of an operator": {
 		"start":             (*cluster).start,           // At; also powers the host on

@@ -57,7 +57,7 @@ const certLifetime = 365 * 24 * time.Hour
 func (c *cluster) writeConfig(h *host) {
 	must(os.MkdirAll(h.configDir(), 0o700))
 	dns := object{"prefer_local": h.PreferLocal, "only_passing": h.OnlyPassing, "a_record_limit": h.Limit}
-	cfg := object{"bind_addr": h.Address, "dns_config": dns}
+	cfg := object{"bind_addr": h.bindAddr(), "dns_config": dns}
 	if h.Zone != "" {
 		cfg["locality"] = object{"region": "eu", "zone": h.Zone}
 	}

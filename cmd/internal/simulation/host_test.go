@@ -26,6 +26,8 @@ type host struct {
 	model.Host
 	tally   *tally
 	addr    netip.Addr
+	links   links
+	second  string // a key of secondAddresses, or empty
 	machine *memnet.Host
 	dir     string // has the configuration, and a data directory for each life of the agent
 	lives   int
@@ -127,16 +129,18 @@ func (c *cluster) startAgent(h *host) {
 
 // launch powers a host on if necessary, and starts its agent as the program does.
 func (c *cluster) launch(h *host) {
+	h.setLinks(true)
+	c.startProcess(h)
+}
+
+// startProcess is like launch, with the addresses that the host has now.
+func (c *cluster) startProcess(h *host) {
 	h.powerOn()
 	maps.DeleteFunc(h.saved.maintenance, func(_ string, m maintenance) bool { return m.drain })
 	if c.Enrolled {
 		h.followDataDir()
 	}
-	addr := h.addr
-	options := config.LoadOptions{
-		Paths: []string{h.configDir()}, Flags: object{"data_dir": h.dataDir()},
-		HostAddrs: func() ([]netip.Addr, error) { return []netip.Addr{addr}, nil },
-	}
+	options := config.LoadOptions{Paths: []string{h.configDir()}, Flags: object{"data_dir": h.dataDir()}, Host: &h.links}
 	cfg, err := config.Start(options.Load, config.ReadFiles(options.Paths))
 	if err != nil {
 		broken("every agent starts", "%s refuses its configuration: %v", h.Label, err)
@@ -144,6 +148,7 @@ func (c *cluster) launch(h *host) {
 	h.process, h.gone, h.disk = h.machine.Start(), new(atomic.Bool), &faultyDisk{dir: filepath.Join(h.dataDir(), "raft"), tally: c.tally, dc: h.Datacenter}
 	h.agent, err = agent.New(cfg, agent.Options{
 		Version: "0.0.0-test", LogOutput: agentLog{c.log, h.Label, h.gone}, LoadConfig: options.Load, Network: h.process, OpenRaftBackend: h.disk.open,
+		Host: &h.links,
 	})
 	if err == nil {
 		err = h.agent.Start()

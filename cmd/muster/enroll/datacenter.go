@@ -29,7 +29,7 @@ func (s *commandSet) foundInvited(c *cli.Context, h *host, t enroll.Ticket) erro
 	case cfg.Ports.SerfWAN < 0:
 		return fmt.Errorf("a file in %s turns gossip between datacenters off: remove ports.serf_wan there", h.conf.Name())
 	}
-	if err := cmp.Or(h.checkFresh(s.Network), catalog.ValidNodeName(cfg.NodeName)); err != nil {
+	if err := cmp.Or(h.checkFresh(s.Network, nil), catalog.ValidNodeName(cfg.NodeName)); err != nil {
 		return err
 	}
 	pending := "tls/pending-ca-" + t.ID() + ".json"

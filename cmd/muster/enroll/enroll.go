@@ -188,10 +188,13 @@ func (s *commandSet) enroll(c *cli.Context, h *host) error {
 		return fmt.Errorf("this machine is a copy of a server: %s. Stop its agent, and empty %s", h.copied, h.data.Name())
 	case h.copied != "":
 		me.CAs = h.trusted(done)
+		if err := h.chooseAddress(t.Servers); err != nil {
+			return err
+		}
 	case done || h.hasState():
 		me.Node, me.CAs, server = h.before.NodeName, h.trusted(done), server || h.data.has("raft")
 	default:
-		if err := h.checkFresh(s.Network); err != nil {
+		if err := h.checkFresh(s.Network, t.Servers); err != nil {
 			return err
 		}
 	}

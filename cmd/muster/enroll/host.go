@@ -27,6 +27,7 @@ import (
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 	"muster/cmd/muster/console"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
@@ -88,7 +89,7 @@ func hostFlags(own ...cli.Flag) []cli.Flag {
 		&cli.StringFlag{Name: "config-dir", Usage: "write the configuration to `DIR`. With another one than the default, the agent is not started", Value: console.ConfigDir},
 		&cli.StringFlag{Name: "data-dir", Usage: "the agent's state is in `DIR`", DefaultText: console.DataDir + ", or with -config-dir its data_dir"},
 		&cli.StringFlag{Name: "node", Usage: "`NAME` of this node", DefaultText: "the host's name"},
-		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the host's private address"},
+		&cli.StringFlag{Name: "bind", Usage: "`IP` address for traffic within the cluster", DefaultText: "the one that leads to the servers"},
 		&cli.StringFlag{Name: "advertise", Usage: "`IP` address at which other agents reach this one", DefaultText: "-bind"},
 		console.FormatFlag(),
 	)
@@ -99,8 +100,10 @@ type host struct {
 	conf, data *directory
 	// before is the configuration that the flags and the other files give.
 	before          config.Config
-	bind, advertise string    // from the flags, or else from an earlier run
-	out             io.Writer // for messages to people
+	options         config.LoadOptions // that have given before
+	chosen          *hostaddr.Choice   // nil unless chooseAddress was called
+	bind, advertise string             // from the flags, or else from an earlier run
+	out             io.Writer          // for messages to people
 
 	earlier    settings // of an earlier run
 	earlierErr error    // why the file holds more than that
@@ -160,7 +163,7 @@ func (h *host) load(c flags) error {
 		earlier = &settings{}
 	}
 	h.bind, h.advertise = cmp.Or(c.String("bind"), earlier.Bind), cmp.Or(c.String("advertise"), earlier.Advertise)
-	o := config.LoadOptions{Flags: map[string]any{}}
+	o := config.LoadOptions{Flags: map[string]any{}, Enrolling: true}
 	for key, value := range map[string]string{
 		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "bind_addr": h.bind, "advertise_addr": h.advertise,
 		"datacenter": c.String("datacenter"),
@@ -179,6 +182,7 @@ func (h *host) load(c flags) error {
 			o.Paths = append(o.Paths, filepath.Join(h.conf.Name(), name))
 		}
 	}
+	h.options = o
 	if h.before, err = config.Load(o); err != nil {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
@@ -232,8 +236,13 @@ func (h *host) errHasState() error {
 	return fmt.Errorf("%s holds the state of a cluster, and nothing was changed. To start anew, stop the agent and empty that directory", h.data.Name())
 }
 
-// checkFresh refuses settings with which a new agent would not start, or would start a cluster of its own.
-func (h *host) checkFresh(network sockets.Network) error {
+// checkFresh chooses the address of a new agent that joins some servers, or none. It refuses settings with which the
+// agent would not start, or would start a cluster of its own.
+func (h *host) checkFresh(network sockets.Network, servers []string) error {
+	if err := h.chooseAddress(servers); err != nil {
+		return err
+	}
+
 	probe, err := network.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.before.BindAddr, 0)))
 	if err != nil {
 		return fmt.Errorf("%s is no address of this host: correct -bind (%w)", h.before.BindAddr, err)
@@ -280,6 +289,9 @@ func (h *host) install(node string, role enrolment.Role, key []byte, g enroll.Gr
 		if err := h.data.write(f.name, f.data, 0o600); err != nil {
 			return err
 		}
+	}
+	if err := h.saveAddress(); err != nil {
+		return err
 	}
 	if err := h.conf.write(console.HostTokenFile, []byte(g.Token+"\n"), 0o600); err != nil {
 		return err

@@ -83,7 +83,8 @@ func (s *commandSet) found(c *cli.Context, h *host) error {
 	if len(h.before.Gossip.LAN.Join) > 0 && !recovers {
 		return fmt.Errorf("a file in %s names a cluster to join: remove retry_join there, or run `%s enroll`", h.conf.Name(), s.Name)
 	}
-	from, err := newCluster(&h.before), h.checkFresh(s.Network)
+	from := newCluster(&h.before)
+	err := h.checkFresh(s.Network, nil)
 	if err == nil && recovers {
 		err = s.useSnapshot(c, h, &from)
 	}

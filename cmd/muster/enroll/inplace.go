@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -55,6 +56,11 @@ func (s *commandSet) runningCluster(c *cli.Context, h *host) (origin, error) {
 	case slices.ContainsFunc(members, func(m api.AgentMember) bool { return m.Tags[enroll.Tag] != "" }):
 		return origin{}, errors.New("another server has begun to enroll this cluster: run `muster enroll` here, with its invitation for servers")
 	}
+	// The agent's word counts, because it may have flags, or an address that its host has outgrown.
+	if cfg.AdvertiseAddr, err = netip.ParseAddr(self.Member.Addr); err != nil {
+		return origin{}, fmt.Errorf("the agent's address: %w", err)
+	}
+
 	from := newCluster(cfg)
 	from.cluster.Step, from.cluster.PlainGossip = enroll.Accepts, true
 	from.cluster.ACL = acl.Mode{Enabled: true, DefaultDeny: true, ReportOnly: true}.String()

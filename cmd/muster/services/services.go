@@ -4,7 +4,6 @@ package services
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"muster/catalog/client"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 	"muster/cmd/muster/console"
 )
 
@@ -146,8 +146,8 @@ func (s *commandSet) loadServices(paths []string) ([]client.Service, error) {
 		Dev:   true, // so that files with only services are a complete configuration
 		Paths: paths,
 		// The services may be for an agent on another host, so do not inspect this one.
-		Hostname:  func() (string, error) { return "localhost", nil },
-		HostAddrs: func() ([]netip.Addr, error) { return nil, nil },
+		Hostname: func() (string, error) { return "localhost", nil },
+		Host:     hostaddr.Fixed{},
 	})
 	if err != nil {
 		return nil, err

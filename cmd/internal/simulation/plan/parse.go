@@ -60,7 +60,8 @@ var values = map[string][]string{
 	"backend": statuses, "service": statuses, "node-check": append([]string{""}, statuses...),
 	"disk": {"slow", "hung", "full"}, "bounce": {"stop", "kill"}, "watch": {"", "stream"}, "maintenance": {"", "drain"},
 	"drop": {"", "replies"}, "lock": {"", "release", "delete"}, "lose-servers": {"drop", "kill", "power-cut"},
-	"hold": {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy", "no-storage"}, "repair-api-server": {"", "compacted"},
+	"second-address": {"docker", "floating", "vpn"},
+	"hold":           {"", "rack"}, "pod": {"passing", "critical", "terminating"}, "api-server": {"down", "busy", "no-storage"}, "repair-api-server": {"", "compacted"},
 }
 
 func (p *Plan) parseStep(line string) error {

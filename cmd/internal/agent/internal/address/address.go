@@ -1,32 +1,40 @@
-// Package address notices when the host loses an address that the agent uses, and finds the configuration with which
-// the agent can continue at a new one. It also explains why a port cannot be bound.
+// Package address keeps an agent at an address of its host. It saves the address, notices when the host loses it or gets
+// a better one, and finds the configuration with which the agent continues. It also explains why a port cannot be bound.
 //
 // Only the host can tell. Its connections to the servers continue from the new address, so its lease stays valid, and to
 // a server that looks the same as NAT.
 package address
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
 )
 
-// interval is the time between two looks at the host's addresses.
-const interval = time.Second
+const (
+	// interval is the time between two looks at the host's addresses.
+	interval = time.Second
+	// settleLooks is how long routes and names may change after the host's addresses have.
+	settleLooks = 10
+)
 
 // Agent is the agent whose address is watched.
 type Agent interface {
-	// Bind returns an error unless a socket can be bound to an address. A new IPv6 address is listed before that works.
+	// Bind returns an error unless a socket can be bound to an address.
 	Bind(netip.Addr) error
-	// RoutesFrom reports whether the host sends from an address to another member, or there is no other member.
-	RoutesFrom(netip.Addr) bool
+	// Reaches reports whether a peer's host answers a connection from an address.
+	Reaches(ctx context.Context, from netip.Addr, peer netip.AddrPort) bool
 	// SetStranded is called at each look while an address is gone and the agent cannot move. It is called once with the
 	// zero Addr when the address is back.
 	SetStranded(gone netip.Addr) error
@@ -34,91 +42,188 @@ type Agent interface {
 
 // Watcher follows the host's addresses for one agent.
 type Watcher struct {
-	Running *config.Config
-	// Host lists the host's addresses, each with the length of its subnet.
-	Host func() ([]netip.Prefix, error)
-	// Load reads the configuration as a start does, which detects the addresses again.
+	Running *config.Config // with its AddrChoice
+	Host    hostaddr.Host
+	// Load reads the configuration as a start does, which chooses the address again.
 	Load   func() (config.Config, error)
 	Agent  Agent
 	Logger *slog.Logger
 
-	before   []netip.Prefix // the host's addresses at the last look that missed none
+	before   hostaddr.Addrs // the host's addresses at the last look that missed none
 	misses   int            // looks since then
-	reported string         // the last problem in the log
+	calm     int            // looks since the host's addresses have changed
+	trial    trial
+	saved    []byte // the record in the data directory
+	reported string // the last problem in the log
+	missing  atomic.Pointer[string]
+}
+
+// Missing says why the agent has no address now, or returns "". It is safe for concurrent use.
+func (w *Watcher) Missing() string {
+	if why := w.missing.Load(); why != nil {
+		return *why
+	}
+	return w.Running.NoAddress
 }
 
 // Run returns the configuration for a new address. It returns nil when ctx ends.
 func (w *Watcher) Run(ctx context.Context) *config.Config {
+	w.before = w.Running.AddrChoice.Seen
+	if r, err := hostaddr.ReadRecord(w.Running.DataDir); err == nil { // otherwise the first look writes it
+		w.saved = r.File()
+	}
+
 	for {
-		next, err := w.look()
+		next, err := w.look(ctx)
 		if next != nil {
 			return next
 		}
-		if err == nil {
-			w.reported = ""
-		} else if err.Error() != w.reported {
-			w.reported = err.Error()
-			w.Logger.Error("this agent cannot follow the host's address", "error", err)
-		}
+		w.report(err)
+
 		if wait.Sleep(ctx, interval) != nil {
 			return nil
 		}
 	}
 }
 
+// report logs a problem once.
+func (w *Watcher) report(err error) {
+	switch {
+	case err == nil:
+		w.reported = ""
+	case err.Error() == w.reported:
+	case w.Running.Waits():
+		w.reported = err.Error()
+		w.Logger.Warn("the agent waits for an address, and answers DNS from its saved copy", "reason", err)
+	default:
+		w.reported = err.Error()
+		w.Logger.Error("this agent cannot follow the host's address", "error", err)
+	}
+}
+
 // look compares the host's addresses with those of the agent. It returns a configuration if the agent must move.
-func (w *Watcher) look() (*config.Config, error) {
-	host, err := w.Host()
+func (w *Watcher) look(ctx context.Context) (*config.Config, error) {
+	host, err := w.Host.Addrs()
 	if err != nil {
 		return nil, fmt.Errorf("list the host's addresses: %w", err)
 	}
+	if w.Running.Waits() {
+		return w.awaitAddress(ctx)
+	}
+
 	// An address that the host never had is not gone: it belongs to a NAT gateway.
-	gone := slices.DeleteFunc(slices.Clone(w.before), func(p netip.Prefix) bool { return has(host, p.Addr()) })
-	lost := slices.IndexFunc(gone, func(p netip.Prefix) bool { return slices.Contains(clusterAddrs(w.Running), p.Addr()) })
-	if lost < 0 {
-		if w.misses > 1 {
-			if err := w.Agent.SetStranded(netip.Addr{}); err != nil {
-				return nil, err
-			}
-			w.Logger.Info("the host has this agent's address again")
+	for _, a := range clusterAddrs(w.Running) {
+		if w.before.Has(a) && !host.Has(a) {
+			return w.replace(ctx, a)
 		}
-		w.before, w.misses = host, 0
-		return nil, nil
 	}
-	next, err := w.detect(gone)
-	if err == nil {
-		w.Logger.Warn("the host has a new address, and the agent restarts there", "gone", gone[lost].Addr().String(), "address", next.AdvertiseAddr.String())
-		return next, nil
+
+	if err := w.resume(); err != nil {
+		return nil, err
 	}
-	if w.misses++; w.misses == 1 { // a DHCP client may remove an address and add it again
-		return nil, nil
+	w.calm++
+	if !slices.Equal(host, w.before) {
+		w.calm = 0
 	}
-	err = fmt.Errorf("%s is gone, so this node's services are out of DNS: %w", gone[lost].Addr(), err)
-	return nil, errors.Join(err, w.Agent.SetStranded(gone[lost].Addr()))
+	w.before = host
+
+	if err := w.remember(host); err != nil {
+		return nil, err
+	}
+	if w.Running.AddrChoice.Interim && w.calm <= settleLooks {
+		return w.improve()
+	}
+	return nil, nil
 }
 
-// detect returns a configuration that needs none of the addresses that are gone.
-func (w *Watcher) detect(gone []netip.Prefix) (*config.Config, error) {
+// awaitAddress is a look of an agent that has started without an address.
+func (w *Watcher) awaitAddress(ctx context.Context) (*config.Config, error) {
+	next, err := w.choose(ctx)
+	if err != nil {
+		w.missing.Store(new(err.Error()))
+		return nil, err
+	}
+
+	w.Logger.Info("the host has an address, and the agent restarts there", "address", next.AdvertiseAddr.String())
+	return next, nil
+}
+
+// replace is a look of an agent whose address is gone.
+func (w *Watcher) replace(ctx context.Context, gone netip.Addr) (*config.Config, error) {
+	next, err := w.choose(ctx)
+	if err == nil && slices.Contains(clusterAddrs(next), gone) {
+		err = fmt.Errorf("the configuration names %s: correct it", gone)
+	}
+	if err == nil {
+		w.Logger.Warn("the host has a new address, and the agent restarts there", "gone", gone.String(), "address", next.AdvertiseAddr.String())
+		return next, nil
+	}
+
+	// A DHCP client may remove an address and add it again.
+	w.misses++
+	if w.misses == 1 {
+		return nil, nil
+	}
+
+	w.missing.Store(new(err.Error()))
+	err = fmt.Errorf("%s is gone, so this node's services are out of DNS: %w", gone, err)
+	return nil, errors.Join(err, w.Agent.SetStranded(gone))
+}
+
+// resume ends what replace has begun, because the host has all addresses of the agent.
+func (w *Watcher) resume() error {
+	if w.misses > 1 {
+		if err := w.Agent.SetStranded(netip.Addr{}); err != nil {
+			return err
+		}
+		w.missing.Store(nil)
+		w.Logger.Info("the host has this agent's address again")
+	}
+
+	w.misses = 0
+	w.trial = trial{}
+	return nil
+}
+
+// improve is a look of an agent at an interim address.
+func (w *Watcher) improve() (*config.Config, error) {
+	next, err := w.Load()
+	switch {
+	case err != nil:
+		return nil, err
+	case next.Waits():
+		return nil, errors.New(next.NoAddress)
+	case slices.Equal(clusterAddrs(&next), clusterAddrs(w.Running)):
+		return nil, nil
+	}
+	if err := w.Agent.Bind(next.BindAddr); err != nil {
+		return nil, err
+	}
+
+	w.Logger.Warn("the host has a new address, and the agent restarts there", "was", w.Running.AdvertiseAddr.String(), "address", next.AdvertiseAddr.String())
+	return &next, nil
+}
+
+// choose returns a configuration with an address that the host has, or else why there is none.
+func (w *Watcher) choose(ctx context.Context) (*config.Config, error) {
 	next, err := w.Load()
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range slices.Concat(clusterAddrs(&next), clientAddrs(&next)) {
-		if has(gone, a) {
-			return nil, fmt.Errorf("the configuration names %s: correct it", a)
+
+	if standIn := w.trial.look(ctx, next.AddrChoice.Trial, w.Agent); standIn.IsValid() {
+		record := next.AddrChoice.Record
+		record.StandIn = standIn
+		if err := w.save(record); err != nil {
+			return nil, err
+		}
+		if next, err = w.Load(); err != nil {
+			return nil, err
 		}
 	}
-	for _, a := range clusterAddrs(&next) {
-		// Without its real address, a host detects loopback or the bridge of its containers, and would stay there.
-		switch sameSubnet := slices.ContainsFunc(gone, func(p netip.Prefix) bool { return p.Contains(a) }); {
-		case sameSubnet || slices.Contains(clusterAddrs(w.Running), a):
-		case a.IsLoopback():
-			return nil, errors.New("the host has no new address")
-		case has(w.before, a):
-			return nil, fmt.Errorf("the host has no new address: restart the agent if %s is the right one", a)
-		case !w.Agent.RoutesFrom(a):
-			return nil, fmt.Errorf("no route to another agent starts at %s: restart the agent if that address is the right one", a)
-		}
+
+	if next.Waits() {
+		return nil, errors.New(next.NoAddress)
 	}
 	if err := w.Agent.Bind(next.BindAddr); err != nil {
 		return nil, err
@@ -126,21 +231,42 @@ func (w *Watcher) detect(gone []netip.Prefix) (*config.Config, error) {
 	return &next, nil
 }
 
+// remember saves the agent's address, with the others that the host has now.
+func (w *Watcher) remember(host hostaddr.Addrs) error {
+	choice := w.Running.AddrChoice
+	record := choice.Record
+	if own, has := host.Find(choice.Addr); has && own.IP() == record.Own.Addr() {
+		record = record.At(own, host)
+	}
+
+	if !record.Own.IsValid() && len(record.Templates) == 0 {
+		return nil
+	}
+	return w.save(record)
+}
+
+func (w *Watcher) save(r hostaddr.Record) error {
+	file := r.File()
+	if bytes.Equal(file, w.saved) {
+		return nil
+	}
+
+	if err := r.Save(w.Running.DataDir); err != nil {
+		return fmt.Errorf("save the agent's address: %w", withoutPath(err))
+	}
+	w.saved = file
+	return nil
+}
+
+// withoutPath drops the name of a temporary file from an error, because it differs at each attempt.
+func withoutPath(err error) error {
+	if failed, is := errors.AsType[*fs.PathError](err); is {
+		return failed.Err
+	}
+	return err
+}
+
 // clusterAddrs returns the addresses at which other agents reach this one.
 func clusterAddrs(c *config.Config) []netip.Addr {
 	return []netip.Addr{c.AdvertiseAddr, c.BindAddr, c.SerfLANListen().Addr()}
-}
-
-// clientAddrs returns the addresses of the listeners for DNS and HTTP.
-func clientAddrs(c *config.Config) (addrs []netip.Addr) {
-	for _, text := range slices.Concat(c.DNSListen(), c.DNSTLSListen(), c.DNSHTTPSListen(), c.DNSQUICListen(), c.HTTPListen(), c.HTTPSListen()) {
-		if at, err := netip.ParseAddrPort(text); err == nil { // otherwise it is a unix socket
-			addrs = append(addrs, at.Addr())
-		}
-	}
-	return addrs
-}
-
-func has(list []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Addr() == a })
 }

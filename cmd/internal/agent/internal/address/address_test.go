@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -14,18 +13,46 @@ import (
 	"time"
 
 	"muster/cmd/internal/config"
+	"muster/cmd/internal/hostaddr"
+	"muster/cmd/internal/hostaddr/hosttest"
 )
 
-const old, moved, bridge = "10.0.0.5/24", "10.0.1.9/24", "172.17.0.1/16"
+const (
+	old    = "eth0=10.0.0.5/24 "
+	moved  = "eth0=10.0.1.9/24,gateway "
+	bridge = "docker0=172.17.0.1/16,bridge "
+	nat    = "eth1=10.0.2.15/24,gateway " // the servers answer there
+	dead   = "wg0=10.8.0.2/24,gateway "   // they do not
 
-// fakeAgent has no route from the bridge, and cannot bind one address. It notes when it goes out of DNS, and back in.
-type fakeAgent struct{ did *[]string }
+	joins = `{"retry_join": ["10.0.0.1"]}`
+)
 
-func (fakeAgent) Bind(a netip.Addr) error {
-	return map[string]error{"fd00::bad": errors.New("tentative")}[a.String()]
+// scriptedHost has other addresses at each look.
+type scriptedHost struct {
+	began time.Time
+	looks []string
 }
 
-func (fakeAgent) RoutesFrom(a netip.Addr) bool { return !netip.MustParsePrefix(bridge).Contains(a) }
+func (h scriptedHost) now() string { return h.looks[time.Since(h.began)/interval] }
+
+func (h scriptedHost) Addrs() (hostaddr.Addrs, error) {
+	if h.now() == "fails" {
+		return nil, errors.New("no list")
+	}
+	return hosttest.Parse(h.now()).Addrs()
+}
+
+func (h scriptedHost) Source(to netip.Addr) netip.Addr { return hosttest.Parse(h.now()).Source(to) }
+func (h scriptedHost) Lookup(string) []netip.Addr      { return nil }
+
+// fakeAgent notes when it goes out of DNS, and back in.
+type fakeAgent struct{ did *[]string }
+
+func (fakeAgent) Bind(netip.Addr) error { return nil }
+
+func (fakeAgent) Reaches(_ context.Context, from netip.Addr, _ netip.AddrPort) bool {
+	return strings.Contains(nat, from.String())
+}
 
 func (f fakeAgent) SetStranded(gone netip.Addr) error {
 	*f.did = append(*f.did, map[bool]string{true: "out", false: "in"}[gone.IsValid()])
@@ -33,77 +60,94 @@ func (f fakeAgent) SetStranded(gone netip.Addr) error {
 }
 
 func TestWatcher(t *testing.T) {
+	const reboot = "reboot" // takes the place of a look
+	times := func(n int, look string) []string { return slices.Repeat([]string{look}, n) }
+
 	for _, tc := range []struct {
-		name     string
-		config   string
-		looks    []string // the host's addresses besides loopback, one look after the other
-		want     string
-		logged   string
-		problems int // different ones, if more than one
+		name   string
+		config string
+		looks  []string // the host's addresses besides loopback, one look after the other
+		want   string
+		logged string
 	}{
-		{name: "nothing changes", looks: []string{old, old, old}},
-		{name: "another address comes and goes", looks: []string{old, old + " " + bridge, old, old}},
-		{name: "a new address", looks: []string{old, moved}, want: "move to 10.0.1.9", logged: "gone=10.0.0.5 address=10.0.1.9"},
-		{name: "which comes late", looks: []string{old, "", "", moved}, want: "out, move to 10.0.1.9", logged: "the host has no new address"},
-		{name: "or early", looks: []string{old, old + " 10.0.0.6/24", "10.0.0.6/24"}, want: "move to 10.0.0.6"},
-		{name: "or cannot be bound yet", looks: []string{old, "fd00::bad/64", "fd00::bad/64"}, want: "out", logged: "tentative"},
-		{name: "a wildcard", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, moved}, want: "move to 10.0.1.9"},
-		{name: "a template", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{old, moved}, want: "move to 10.0.1.9"},
-		{name: "a short gap", looks: []string{old, "", old, "", old}},
-		{name: "a long gap", looks: []string{old, "", "", "", old, old}, want: "out, in", logged: "has this agent's address again"},
-		{name: "a bridge is no new address", looks: []string{old, old + " " + bridge, bridge, bridge}, want: "out", logged: "if 172.17.0.1 is the right one"},
-		{name: "nor is one that comes meanwhile", looks: []string{old, "", "", bridge, old + " " + bridge}, want: "out, in", logged: "no route to another agent starts at 172.17.0.1", problems: 2},
-		{name: "several new ones", looks: []string{old, moved + " " + bridge, moved + " " + bridge}, want: "out", logged: "several private addresses"},
-		{name: "a fixed address", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, moved, moved}, want: "out", logged: "the configuration names 10.0.0.5"},
-		{name: "a fixed address for DNS", config: `{"addresses": {"dns": "10.0.0.5"}}`, looks: []string{old, moved, moved}, want: "out", logged: "the configuration names 10.0.0.5"},
-		{name: "NAT", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.9.9.9"}`, looks: []string{old, old, moved, moved}},
-		{name: "NAT, and a new address to bind", config: `{"advertise_addr": "10.9.9.9"}`, looks: []string{old, old, moved}, want: "move to 10.9.9.9"},
-		{name: "the list fails", looks: []string{old, "fails", "fails", old}, logged: "list the host's addresses"},
+		{name: "nothing changes", looks: []string{old, old, old}, want: "10.0.0.5"},
+		{name: "other addresses come and go", looks: []string{old, dead + old + bridge, reboot, dead + old + bridge, old}, want: "10.0.0.5"},
+		{name: "a new address", looks: []string{old, moved}, want: "10.0.0.5, 10.0.1.9", logged: "gone=10.0.0.5 address=10.0.1.9"},
+		{name: "which comes late", looks: []string{old, "", "", moved}, want: "10.0.0.5, out, 10.0.1.9", logged: "the host lacks 10.0.0.5"},
+		{name: "or early", looks: []string{old, old + "eth0=10.0.0.6/24,leased", "eth0=10.0.0.6/24,leased"}, want: "10.0.0.5, 10.0.0.6", logged: "new address"},
+		{name: "or cannot be bound yet", looks: []string{old, "eth0=fd00::5/64,tentative", "eth0=fd00::5/64,tentative"}, want: "10.0.0.5, out", logged: "is gone"},
+		{name: "or with a bridge", looks: []string{old, bridge + moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
+		{name: "a wildcard", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
+		{name: "a short gap", looks: []string{old, "", old, "", old}, want: "10.0.0.5"},
+		{name: "a long gap", looks: []string{old, "", "", "", old, old}, want: "10.0.0.5, out, in", logged: "has this agent's address again"},
+		{name: "a bridge is no new address", looks: slices.Concat([]string{old}, times(20, bridge), []string{old}), want: "10.0.0.5, out, in", logged: "no other address"},
+		{name: "the list fails", looks: []string{old, "fails", "fails", old}, want: "10.0.0.5", logged: "list the host's addresses"},
+
+		{name: "a late lease", config: joins, looks: []string{old, reboot, "", bridge, bridge + old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "waits for an address"},
+		{name: "a late first lease", config: joins, looks: []string{bridge, bridge, bridge + old}, want: "waits, 10.0.0.5", logged: "no route to 10.0.0.1"},
+		{name: "a late first lease, alone", looks: []string{"", bridge, bridge + old}, want: "127.0.0.1, 172.17.0.1, 10.0.0.5", logged: "new address"},
+		{name: "a late lease beside NAT", config: joins, looks: slices.Concat([]string{old, reboot}, times(9, nat), []string{nat + old}), want: "10.0.0.5, waits, 10.0.0.5", logged: "10.0.2.15 stands in if"},
+		{name: "a very late one", config: joins, looks: slices.Concat([]string{old, reboot}, times(30, nat), []string{reboot, nat, nat + old}), want: "10.0.0.5, waits, 10.0.2.15, 10.0.0.5", logged: "new address"},
+		{name: "a route on which nobody answers", config: joins, looks: slices.Concat([]string{old}, times(30, dead)), want: "10.0.0.5, out", logged: "stands in if"},
+		{name: "and a new network", config: joins, looks: slices.Concat([]string{old}, times(12, dead+"eth0=10.0.1.9/24")), want: "10.0.0.5, out, 10.0.1.9", logged: "new address"},
+
+		{name: "a fixed address goes", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, moved, moved}, want: "10.0.0.5, out", logged: "which bind_addr names"},
+		{name: "a fixed address comes late", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, reboot, moved, old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "which bind_addr names"},
+		{name: "so does one to advertise", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.0.0.5"}`, looks: []string{old, reboot, "", old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "which advertise_addr names"},
+		{name: "a template", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{old, moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
+		{name: "a template that gives nothing yet", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{old, reboot, "", old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "gives 0 addresses"},
+		{name: "a template that gives the bridge first", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{bridge, old + bridge}, want: "172.17.0.1, 10.0.0.5", logged: "new address"},
+		{name: "NAT", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.9.9.9"}`, looks: []string{old, moved, reboot, "", ""}, want: "10.9.9.9"},
+		{name: "NAT, and a new address to bind", config: `{"advertise_addr": "10.9.9.9"}`, looks: []string{old, old, moved}, want: "10.9.9.9", logged: "gone=10.0.0.5"},
+		{name: "loopback on purpose", config: `{"bind_addr": "127.0.0.1"}`, looks: []string{"", old, reboot, old}, want: "127.0.0.1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began := time.Now()
-				host := func() ([]netip.Prefix, error) {
-					var list []netip.Prefix
-					for _, text := range strings.Fields("127.0.0.1/8 " + tc.looks[time.Since(began)/interval]) {
-						p, err := netip.ParsePrefix(text)
-						if err != nil {
-							return nil, err
-						}
-						list = append(list, p)
-					}
-					return list, nil
+				o := config.LoadOptions{Flags: map[string]any{"data_dir": t.TempDir(), "node_name": "n1"}}
+				if tc.config != "" {
+					o.Texts = []string{tc.config}
 				}
-				o := config.LoadOptions{Flags: map[string]any{"data_dir": t.TempDir(), "node_name": "n1"}, Texts: strings.FieldsFunc(tc.config, func(r rune) bool { return r == '\n' })}
-				o.HostAddrs = func() (addrs []netip.Addr, err error) {
-					list, err := host()
-					for _, p := range list {
-						addrs = append(addrs, p.Addr())
-					}
-					return addrs, err
-				}
-				running, err := config.Load(o)
-				if err != nil {
-					t.Fatal(err)
-				}
+
 				var did []string
 				var log bytes.Buffer
-				w := &Watcher{
-					Running: &running, Host: host, Load: func() (config.Config, error) { return config.Load(o) }, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-					Agent: fakeAgent{&did},
+				for life := range strings.SplitSeq(strings.Join(tc.looks, "|"), "|"+reboot+"|") {
+					o.Host = scriptedHost{time.Now(), strings.Split(life, "|")}
+					runLife(t, o, fakeAgent{&did}, slog.New(slog.NewTextHandler(&log, nil)))
 				}
-				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(len(tc.looks))*interval-interval/2)
-				defer cancel()
-				if next := w.Run(ctx); next != nil {
-					did = append(did, fmt.Sprint("move to ", next.AdvertiseAddr))
-				}
+
 				if got := strings.Join(slices.Compact(did), ", "); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
-				if !strings.Contains(log.String(), tc.logged) || tc.logged+tc.want == "" && log.Len() > 0 || strings.Count(log.String(), "level=ERROR") > max(1, tc.problems) {
+				if !strings.Contains(log.String(), tc.logged) || (tc.logged == "" && log.Len() > 0) {
 					t.Errorf("logged %q, want %q", &log, tc.logged)
+				}
+				if strings.Count(log.String(), "level=ERROR") > 1 {
+					t.Errorf("one problem was logged several times:\n%s", &log)
 				}
 			})
 		})
+	}
+}
+
+// runLife starts an agent, and moves it as the program does until the host's script ends.
+func runLife(t *testing.T, o config.LoadOptions, agent fakeAgent, log *slog.Logger) {
+	looks := len(o.Host.(scriptedHost).looks)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(looks)*interval-interval/2)
+	defer cancel()
+
+	load := func() (config.Config, error) { return o.Load(config.ReadFiles(nil)) }
+	first, err := load()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for running := &first; running != nil; {
+		at := running.AdvertiseAddr.String()
+		if running.Waits() {
+			at = "waits"
+		}
+		*agent.did = append(*agent.did, at)
+
+		running = (&Watcher{Running: running, Host: o.Host, Load: load, Agent: agent, Logger: log}).Run(ctx)
 	}
 }

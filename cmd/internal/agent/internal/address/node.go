@@ -2,15 +2,16 @@ package address
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
+	"syscall"
+	"time"
 
 	"muster/catalog/local"
 	"muster/cmd/internal/agent/internal/cluster"
-	"muster/consensus/gossip"
 )
 
 // Node is the [Agent] of a running node.
@@ -29,18 +30,19 @@ func (n Node) Bind(at netip.Addr) error {
 	return c.Close()
 }
 
-// RoutesFrom reports whether the host sends from an address to another member, or there is none. Connecting a UDP socket
-// only looks up the route.
-func (n Node) RoutesFrom(source netip.Addr) bool {
-	others := slices.DeleteFunc(n.Cluster.LAN.Members(), func(m gossip.Member) bool { return m.ID == n.Cluster.ID || m.Status == gossip.Left })
-	return len(others) == 0 || slices.ContainsFunc(others, func(m gossip.Member) bool {
-		c, err := n.Cluster.Network.Dial(context.Background(), &net.Dialer{}, "udp", netip.AddrPortFrom(m.Addr, m.Port).String())
-		if err != nil {
-			return false // there is no route
-		}
-		defer c.Close()
-		return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() == source
-	})
+// reachTimeout is how long a peer has to answer.
+const reachTimeout = time.Second
+
+// Reaches implements [Agent]. A refused connection is an answer too, because the peer may be waiting like this agent.
+func (n Node) Reaches(ctx context.Context, from netip.Addr, peer netip.AddrPort) bool {
+	dialer := &net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0)), Timeout: reachTimeout}
+	c, err := n.Cluster.Network.Dial(ctx, dialer, "tcp", peer.String())
+	if err != nil {
+		return errors.Is(err, syscall.ECONNREFUSED)
+	}
+
+	_ = c.Close() // nothing was sent
+	return true
 }
 
 // SetStranded keeps this node in maintenance while its address is gone, and ends that for the zero Addr. Maintenance

@@ -69,6 +69,9 @@ func (a *Agent) pool(wan bool) (*gossip.Pool, error) {
 
 // Members implements httpapi.Agent.
 func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
+	if err := a.Node.RequireAddress(); err != nil {
+		return nil, err
+	}
 	if wan && a.Node.WAN == nil {
 		return nil, nil // like a Consul client, which is not in the WAN pool either
 	}
@@ -123,6 +126,10 @@ var memberStatus = map[gossip.Status]api.MemberStatus{
 
 // Join implements httpapi.Agent.
 func (a *Agent) Join(ctx context.Context, address string, wan bool) error {
+	if err := a.Node.RequireAddress(); err != nil {
+		return err
+	}
+
 	pool, err := a.pool(wan)
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ type Reporter struct {
 	Build                Build
 	Started              time.Time
 	Node                 *cluster.Node
+	MissingAddress       func() string // why the agent has no address for the cluster, or ""
 	Role                 RoleReporter
 	Forwarder            *rpc.Forwarder
 	Renewer              *enroll.Renewer // nil: the agent has not enrolled
@@ -73,6 +74,7 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			"ready": strconv.FormatBool(rp.Node.Ready()),
 			"age":   rp.Node.Age().Round(time.Millisecond).String(),
 		},
+		"address":     rp.addressStats(),
 		"config":      rp.Files.Stats(),
 		"callers":     rp.callerStats(),
 		"storage":     rp.storageStats(),
@@ -142,6 +144,19 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		out["tls"] = tls
 	}
 	return out
+}
+
+// addressStats says which address the agent has in the cluster and why, or why it has none.
+func (rp *Reporter) addressStats() map[string]string {
+	if why := rp.MissingAddress(); why != "" {
+		return map[string]string{"missing": why, "waits": strconv.FormatBool(rp.Node.Config().Waits())}
+	}
+
+	cfg := rp.Node.Config()
+	if choice := cfg.AddrChoice; choice != nil && choice.Addr.IsValid() {
+		return map[string]string{"address": choice.Addr.String(), "reason": choice.Why}
+	}
+	return map[string]string{"address": cfg.AdvertiseAddr.String()}
 }
 
 // addHoldsAndConflicts counts the held instances of a node, and names the conflicts of exclusive tags as the metrics do.

@@ -84,6 +84,9 @@ func (n *Node) CanAnswerDNS() bool { return n.Ready() && n.Withdrawal() == nil }
 
 // NotReady returns why this agent should get no traffic even though it has a catalog, or nil.
 func (n *Node) NotReady() error {
+	if err := n.RequireAddress(); err != nil {
+		return err
+	}
 	if err := n.Refusal.Err(); err != nil {
 		return err
 	}
@@ -91,6 +94,14 @@ func (n *Node) NotReady() error {
 		return errors.New("this server has withdrawn, because its data differs from that of the others: run `muster doctor` on it")
 	}
 	return errors.Join(n.certError(), n.gossipError())
+}
+
+// RequireAddress returns an error while this agent waits for its address, and so contacts no other.
+func (n *Node) RequireAddress() error {
+	if !n.Config().Waits() {
+		return nil
+	}
+	return catalog.Errorf(catalog.Unavailable, "this agent waits for an address of its host: run `muster doctor` here")
 }
 
 // IsLastVoter reports whether this agent knows no other server with a vote.
@@ -113,6 +124,10 @@ func (n *Node) HandOver(log *slog.Logger) {
 // Dial connects to another agent's server port. If the host has no route to the address's family, it tries the agent's
 // address of the other family, if that agent advertises one.
 func (n *Node) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if err := n.RequireAddress(); err != nil {
+		return nil, err
+	}
+
 	c, err := n.Network.Dial(ctx, new(net.Dialer), network, addr)
 	if err == nil || !gossip.IsNoRoute(err) {
 		return c, err

@@ -1,0 +1,203 @@
+package hostaddr
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Question is what [Choose] knows about an agent whose address is not configured.
+type Question struct {
+	Host   Host
+	Addrs  Addrs  // what Host has listed
+	Record Record // zero on a new host
+	// Peers returns the agent's servers. It is called only if the recorded address does not do.
+	Peers func() Peers
+	// Public allows a public address.
+	Public bool
+	// PreferIPv6 ranks IPv6 before IPv4, where no route decides.
+	PreferIPv6 bool
+	// Founds is set for a server that starts a cluster if it reaches none.
+	Founds bool
+}
+
+// Peers are the agents that an agent must reach: its servers, or the clients of an only server.
+type Peers struct {
+	Addrs []netip.AddrPort // of gossip
+	// Unknown is set if there are more, whose addresses are not known yet.
+	Unknown bool
+}
+
+// Choice is the answer to a [Question].
+type Choice struct {
+	Addr netip.Addr // zero if no address fits
+	// Why says why the agent takes Addr, or else why no address fits.
+	Why string
+	// Interim is set if the agent gives Addr up as soon as the host has a better one.
+	Interim bool
+	// Trial is set if no address fits now, but one may prove itself.
+	Trial *Trial
+	// Record is what the agent remembers when it runs at Addr.
+	Record Record
+}
+
+// Trial is an address that leads to the servers, but may not be meant for the cluster.
+//
+// A host often has a second way out, such as a VPN or a network behind NAT. If its lease is late, the route to the
+// servers starts there for some seconds. Other hosts could not reach services at that address. So the agent takes it only
+// after some time, only if a peer answers, and only until its own address is back.
+type Trial struct {
+	Addr  netip.Addr
+	Peers []netip.AddrPort // empty if the agent is alone
+	// Otherwise is the address to take if no peer answers. It may be zero.
+	Otherwise netip.Addr
+}
+
+// ErrTie is wrapped by the error of [Choose] if nothing speaks for one of several addresses.
+var ErrTie = errors.New("the host has several addresses that fit equally well")
+
+// Choose returns the address of an agent.
+func Choose(q Question) (Choice, error) {
+	own, has := q.Addrs.Find(q.Record.Own.Addr())
+
+	// An earlier release took a bridge's address if the lease was late.
+	if has && own.Kind == Bridge && q.Record.Link == "" {
+		q.Record = Record{Templates: q.Record.Templates}
+		has = false
+	}
+	if has && q.allows(own) {
+		return q.take(own, "the agent had it before"), nil
+	}
+
+	s := survey{Question: q, peers: q.Peers()}
+	s.peers.Addrs = slices.DeleteFunc(slices.Clone(s.peers.Addrs), func(p netip.AddrPort) bool {
+		return p.Addr().IsLoopback() || p.Addr() == q.Record.Own.Addr()
+	})
+
+	if q.Record.Own.IsValid() {
+		return s.replace(), nil
+	}
+	return s.first()
+}
+
+// allows reports whether an agent may use an address at all.
+func (q Question) allows(a Addr) bool {
+	if a.Kind == Tentative || !a.IP().IsGlobalUnicast() {
+		return false
+	}
+	return q.Public || IsPrivate(a.IP())
+}
+
+// take returns the choice of an address that the agent keeps.
+func (q Question) take(a Addr, why string) Choice {
+	return Choice{Addr: a.IP(), Why: why, Record: q.Record.At(a, q.Addrs)}
+}
+
+// borrow returns the choice of an address that the agent does not keep.
+func (q Question) borrow(ip netip.Addr, why string) Choice {
+	return Choice{Addr: ip, Why: why, Interim: true, Record: q.Record}
+}
+
+// none returns the choice of no address.
+func (q Question) none(format string, args ...any) Choice {
+	return Choice{Why: fmt.Sprintf(format, args...), Record: q.Record}
+}
+
+// first chooses the address of a new host.
+func (s survey) first() (Choice, error) {
+	if lead, found := s.leading(); found {
+		return s.take(lead, "it leads to the servers"), nil
+	}
+
+	best := s.best()
+	ordinary := len(best) > 0 && best[0].Kind == Ordinary
+	switch {
+	case s.isAlone():
+	case !ordinary:
+		return s.none("%s", s.whyNoRoute()), nil
+	case len(s.peers.Addrs) > 0 && !s.hasRoute() && !s.Founds:
+		return s.none("%s", s.whyNoRoute()), nil
+	}
+
+	switch {
+	case len(best) == 0:
+		return s.borrow(Loopback(), "the host has no other address that fits"), nil
+	case !ordinary:
+		return s.borrow(best[0].IP(), "the host has no better address yet"), nil
+	case len(best) == 1:
+		return s.take(best[0], "no other suits as well"), nil
+	}
+
+	sources := defaultSources(s.Host)
+	if i := slices.IndexFunc(best, func(a Addr) bool { return slices.Contains(sources, a.IP()) }); i >= 0 {
+		return s.take(best[i], "the default route starts there"), nil
+	}
+
+	var tied []string
+	for _, a := range best {
+		tied = append(tied, a.IP().String())
+	}
+	err := fmt.Errorf("%w: %s", ErrTie, strings.Join(tied, ", "))
+	return s.none("%v", err), err
+}
+
+// replace chooses the address of a host that has lost the agent's own.
+func (s survey) replace() Choice {
+	lost := s.Record.Own
+	fresh := s.ranked(s.Addrs.Where(s.isFresh))
+	lead, leads := s.leading()
+
+	if leads && s.isFresh(lead) && (lead.Link == s.Record.Link || s.hasPeerOn(lead)) {
+		return s.take(lead, fmt.Sprintf("%s is gone, and it leads to the servers", lost.Addr()))
+	}
+	if same := fresh.Where(func(a Addr) bool { return lost.Contains(a.IP()) }); len(same) > 0 {
+		return s.take(same[0], fmt.Sprintf("%s is gone, and it is in the same subnet", lost.Addr()))
+	}
+
+	onLink := fresh.Where(func(a Addr) bool { return a.Link == s.Record.Link })
+	if len(onLink) > 0 && !leads {
+		return s.take(onLink[0], fmt.Sprintf("%s is gone, and it is on the same link", lost.Addr()))
+	}
+
+	if standIn, has := s.Addrs.Find(s.Record.StandIn); has && s.allows(standIn) {
+		return s.borrow(standIn.IP(), fmt.Sprintf("it stands in while %s is gone", lost.Addr()))
+	}
+
+	// Without the addresses of peers no route can tell, and only time speaks for an address.
+	if best := s.best(); len(s.peers.Addrs) == 0 && len(best) > 0 && best[0].Kind == Ordinary {
+		lead = best[0]
+		leads = true
+	}
+
+	gone := fmt.Sprintf("the host lacks %s, which the agent had", lost.Addr())
+	if s.Addrs.Has(lost.Addr()) {
+		gone = fmt.Sprintf("%s, which the agent had, %s", lost.Addr(), needsSecurity)
+	}
+	if !leads {
+		return s.none("%s, and no other address leads to the servers", gone)
+	}
+
+	c := s.none("%s; %s stands in if that lasts, and other agents answer there", gone, lead.IP())
+	c.Trial = &Trial{Addr: lead.IP(), Peers: s.peersFrom(lead)}
+	if len(onLink) > 0 {
+		c.Trial.Otherwise = onLink[0].IP()
+	}
+	return c
+}
+
+// isFresh reports whether an address may be the successor of the agent's own.
+func (s survey) isFresh(a Addr) bool {
+	switch {
+	case !s.allows(a) || a.Kind != Ordinary:
+		return false
+	case a.IP().Is4() != s.Record.Own.Addr().Is4(): // the other family often comes up first
+		return false
+	case a.Leased:
+		return true
+	case slices.Contains(s.Record.Beside, a.IP()): // a floating address looks ordinary when it is the last one left
+		return false
+	}
+	return !a.Prefix.IsSingleIP() || s.Record.Own.IsSingleIP()
+}
