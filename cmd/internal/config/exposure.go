@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/internal/hostaddr"
 	"muster/consensus/certs"
 )
 
@@ -69,7 +70,55 @@ func (b *builder) checkAdvertised(key string, a netip.Addr) {
 // exposed reports whether anyone can reach a listener on an address. A wildcard is safe on a machine without a public
 // address, such as a container.
 func (b *builder) exposed(a netip.Addr) bool {
-	return isPublic(a) || a.IsUnspecified() && !b.private
+	if a.IsUnspecified() {
+		return !b.private && !b.canNarrow()
+	}
+	return isPublic(a)
+}
+
+// protected reports whether gossip and the server port may face the internet.
+func (b *builder) protected() bool {
+	c := &b.cfg
+	if c.Server && !c.TLS.RPC.VerifyIncoming {
+		return false
+	}
+	return b.encrypted() && c.Gossip.VerifyIncoming && c.Gossip.VerifyOutgoing
+}
+
+// canNarrow reports whether the agent has run at a private address, which can take the place of a wildcard.
+func (b *builder) canNarrow() bool {
+	return !b.validateOnly && b.hostErr == nil && hostaddr.IsPrivate(b.record().Own.Addr())
+}
+
+// narrowWildcards keeps unprotected ports off a public address that has come after the agent's first start.
+//
+// A wildcard is allowed while all addresses are private. But a floating address or IPv6 from a router may come at any
+// time. Refusing the next start would take the host's DNS away, and until then the ports would be open to everyone. So
+// the agent follows the host's addresses, and listens only on its own while there is a public one.
+func (b *builder) narrowWildcards(choice *hostaddr.Choice) {
+	c := &b.cfg
+	if b.protected() || c.DevMode || c.Waits() {
+		return
+	}
+
+	for _, key := range []*netip.Addr{&c.BindAddr, &c.SerfLANAddr, &c.SerfWANAddr} {
+		if !key.IsUnspecified() {
+			continue
+		}
+		choice.Interim = true
+
+		switch {
+		case choice.Addr.IsLoopback(): // nobody can join it anyway, and its first lease may be public
+			*key = choice.Addr
+		case b.private || !b.canNarrow():
+		case hostaddr.IsPrivate(choice.Addr):
+			b.warn(fmt.Sprintf("the host has a public address, so the agent listens on %s instead of %s: "+
+				"all addresses need encrypt, and on servers verify_incoming", choice.Addr, *key))
+			*key = choice.Addr
+		default:
+			c.NoAddress = fmt.Sprintf("%s would open the agent to everyone, because the host has a public address", *key)
+		}
+	}
 }
 
 // findPrivate records whether the machine has no public address. If the lookup fails, it assumes that there is one.

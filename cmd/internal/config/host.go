@@ -54,6 +54,7 @@ func (b *builder) clusterAddrs(o LoadOptions) {
 		*open = b.lastAddr(choice.Record, o)
 	}
 
+	b.narrowWildcards(&choice)
 	if !c.Waits() {
 		choice.Record.Templates = b.templates
 	}
@@ -159,12 +160,10 @@ func (b *builder) mayBePublic(o LoadOptions) bool {
 	switch {
 	case o.Enrolling:
 		return true
-	case c.DevMode, !b.encrypted(), !c.Gossip.VerifyIncoming, !c.Gossip.VerifyOutgoing:
+	case c.DevMode, !b.protected():
 		return false
-	case c.BindAddr == netip.IPv6Unspecified(): // the user has opened all addresses, and checkExposure has agreed
+	case c.BindAddr == netip.IPv6Unspecified(): // the user has opened all addresses
 		return true
-	case c.Server && !c.TLS.RPC.VerifyIncoming:
-		return false
 	}
 	return c.TLS.RPC.VerifyOutgoing
 }

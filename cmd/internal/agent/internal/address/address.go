@@ -193,7 +193,7 @@ func (w *Watcher) improve() (*config.Config, error) {
 		return nil, err
 	case next.Waits():
 		return nil, errors.New(next.NoAddress)
-	case slices.Equal(clusterAddrs(&next), clusterAddrs(w.Running)):
+	case slices.Equal(clusterAddrs(&next), clusterAddrs(w.Running)) && next.SerfWANAddr == w.Running.SerfWANAddr:
 		return nil, nil
 	}
 	if err := w.Agent.Bind(next.BindAddr); err != nil {

@@ -21,6 +21,7 @@ const (
 	old    = "eth0=10.0.0.5/24 "
 	moved  = "eth0=10.0.1.9/24,gateway "
 	bridge = "docker0=172.17.0.1/16,bridge "
+	public = "ens3=198.51.100.7/24 "
 	nat    = "eth1=10.0.2.15/24,gateway " // the servers answer there
 	dead   = "wg0=10.8.0.2/24,gateway "   // they do not
 
@@ -77,7 +78,7 @@ func TestWatcher(t *testing.T) {
 		{name: "or early", looks: []string{old, old + "eth0=10.0.0.6/24,leased", "eth0=10.0.0.6/24,leased"}, want: "10.0.0.5, 10.0.0.6", logged: "new address"},
 		{name: "or cannot be bound yet", looks: []string{old, "eth0=fd00::5/64,tentative", "eth0=fd00::5/64,tentative"}, want: "10.0.0.5, out", logged: "is gone"},
 		{name: "or with a bridge", looks: []string{old, bridge + moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
-		{name: "a wildcard", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
+		{name: "a wildcard", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, moved}, want: "10.0.0.5 on all, 10.0.1.9 on all", logged: "new address"},
 		{name: "a short gap", looks: []string{old, "", old, "", old}, want: "10.0.0.5"},
 		{name: "a long gap", looks: []string{old, "", "", "", old, old}, want: "10.0.0.5, out, in", logged: "has this agent's address again"},
 		{name: "a bridge is no new address", looks: slices.Concat([]string{old}, times(20, bridge), []string{old}), want: "10.0.0.5, out, in", logged: "no other address"},
@@ -93,12 +94,16 @@ func TestWatcher(t *testing.T) {
 
 		{name: "a fixed address goes", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, moved, moved}, want: "10.0.0.5, out", logged: "which bind_addr names"},
 		{name: "a fixed address comes late", config: `{"bind_addr": "10.0.0.5"}`, looks: []string{old, reboot, moved, old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "which bind_addr names"},
-		{name: "so does one to advertise", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.0.0.5"}`, looks: []string{old, reboot, "", old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "which advertise_addr names"},
+		{name: "so does one to advertise", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.0.0.5"}`, looks: []string{old, reboot, "", old}, want: "10.0.0.5 on all, waits, 10.0.0.5 on all", logged: "which advertise_addr names"},
 		{name: "a template", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{old, moved}, want: "10.0.0.5, 10.0.1.9", logged: "new address"},
 		{name: "a template that gives nothing yet", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{old, reboot, "", old}, want: "10.0.0.5, waits, 10.0.0.5", logged: "gives 0 addresses"},
 		{name: "a template that gives the bridge first", config: `{"bind_addr": "{{ GetPrivateIPv4 }}"}`, looks: []string{bridge, old + bridge}, want: "172.17.0.1, 10.0.0.5", logged: "new address"},
-		{name: "NAT", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.9.9.9"}`, looks: []string{old, moved, reboot, "", ""}, want: "10.9.9.9"},
+		{name: "NAT", config: `{"bind_addr": "0.0.0.0", "advertise_addr": "10.9.9.9"}`, looks: []string{old, moved, reboot, "", ""}, want: "10.9.9.9 on all"},
 		{name: "NAT, and a new address to bind", config: `{"advertise_addr": "10.9.9.9"}`, looks: []string{old, old, moved}, want: "10.9.9.9", logged: "gone=10.0.0.5"},
+		{name: "an open wildcard gets a public address", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, old + public, reboot, old + public}, want: "10.0.0.5 on all, 10.0.0.5", logged: "new address"},
+		{name: "and loses it", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, old + public, old}, want: "10.0.0.5 on all, 10.0.0.5, 10.0.0.5 on all", logged: "new address"},
+		{name: "or has only that", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{old, reboot, public, public}, want: "10.0.0.5 on all, waits", logged: "the host lacks"},
+		{name: "or gets it as its first", config: `{"bind_addr": "0.0.0.0"}`, looks: []string{"", public, public}, want: "127.0.0.1", logged: "would open gossip"},
 		{name: "loopback on purpose", config: `{"bind_addr": "127.0.0.1"}`, looks: []string{"", old, reboot, old}, want: "127.0.0.1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -145,6 +150,8 @@ func runLife(t *testing.T, o config.LoadOptions, agent fakeAgent, log *slog.Logg
 		at := running.AdvertiseAddr.String()
 		if running.Waits() {
 			at = "waits"
+		} else if running.BindAddr.IsUnspecified() {
+			at += " on all"
 		}
 		*agent.did = append(*agent.did, at)
 
