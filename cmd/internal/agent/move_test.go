@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"log/slog"
 	"net/netip"
 	"testing"
 
@@ -27,4 +28,24 @@ func TestStranded(t *testing.T) {
 	set(back, "", "repair")
 	a.want("PUT", "/v1/agent/maintenance?enable=true&reason=the+host+has+lost+the+address+twice", "", 200, "")
 	set(back, "", "twice")
+}
+
+// Releases up to 0.2.0 saved an agent's address only in its catalog.
+func TestPublishedAddr(t *testing.T) {
+	scenario(t)
+	c := startCluster(t, 1, 1)
+	c.awaitEqualCatalogs()
+
+	for _, a := range c.running() {
+		cfg := a.config()
+		if err := a.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := PublishedAddr(slog.Default(), false)(cfg); got != cfg.AdvertiseAddr {
+			t.Errorf("%s had %v, want %v", cfg.NodeName, got, cfg.AdvertiseAddr)
+		}
+		if got := PublishedAddr(slog.Default(), true)(cfg); got.IsValid() == cfg.Server {
+			t.Errorf("agent -check finds %v at %s: it must read a client's copy, and leave a server's log alone", got, cfg.NodeName)
+		}
+	}
 }
