@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
+
+	"muster/catalog/pkg/fileversion"
 )
 
 // Files is one reading of an agent's config files and directories. It is immutable.
@@ -25,15 +26,11 @@ type configFile struct {
 	path string
 	text []byte
 	err  error
-	// info is set if the same info means the same text. It is nil for a file that was written just before it was read,
-	// because file times are coarse.
-	info fs.FileInfo
+	// version is zero if the next poll must read the file again.
+	version fileversion.Version
 	// onlySettings leaves out the file's services and checks.
 	onlySettings bool
 }
-
-// timeGranularity is the resolution of the coarsest file times.
-const timeGranularity = 2 * time.Second
 
 // ReadFiles reads files of any name, and the *.json and *.hcl files of directories in name order. It skips
 // subdirectories. Errors surface when the files are loaded.
@@ -48,7 +45,7 @@ func (f *Files) Again() *Files {
 	return readFiles(f.paths, func(path string, info fs.FileInfo) configFile {
 		was, known := before[path]
 		switch {
-		case known && (!info.Mode().IsRegular() || sameInfo(was.info, info)):
+		case known && (!info.Mode().IsRegular() || was.version.Matches(info)):
 			return was
 		case info.Mode()&fs.ModeNamedPipe != 0:
 			return configFile{path: path, err: errors.New("is a pipe")}
@@ -88,11 +85,6 @@ func (f *Files) with(list []configFile) *Files {
 
 func (f configFile) equal(other configFile) bool {
 	return bytes.Equal(f.text, other.text) && (f.err == nil) == (other.err == nil)
-}
-
-func sameInfo(a, b fs.FileInfo) bool {
-	return a != nil && b != nil && os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() &&
-		a.Mode() == b.Mode() && ownerOf(a) == ownerOf(b)
 }
 
 func readFiles(paths []string, read func(string, fs.FileInfo) configFile) *Files {
@@ -139,10 +131,10 @@ func (f *Files) readDir(dir string, read func(string, fs.FileInfo) configFile) {
 
 func readFile(path string, info fs.FileInfo) configFile {
 	f := configFile{path: path}
-	old := time.Since(info.ModTime()).Abs() > timeGranularity
+	version := fileversion.Of(info)
 	f.text, f.err = readLimited(path)
-	if f.err == nil && old {
-		f.info = info
+	if f.err == nil {
+		f.version = version
 	}
 	return f
 }
