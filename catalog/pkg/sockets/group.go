@@ -92,9 +92,8 @@ func (g *Group[T]) Set(addresses []string) []Status {
 			members = append(members, member[T]{address, listener})
 		}
 
-		if (err != nil || MayGo(address)) && g.isAbsent(address) {
-			err = ErrAbsent
-		} else if errors.Is(err, syscall.EADDRNOTAVAIL) { // it has come in between
+		worthAProbe := err != nil || MayGo(address)
+		if errors.Is(err, syscall.EADDRNOTAVAIL) || (worthAProbe && g.isAbsent(address)) {
 			err = ErrAbsent
 		}
 		all = append(all, Status{g.Protocol, address, err})

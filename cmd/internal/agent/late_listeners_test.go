@@ -31,11 +31,11 @@ func (h *lateHost) Listen(network, address string) (net.Listener, error) {
 
 func TestAddressThatComesLate(t *testing.T) {
 	scenario(t)
-	if l, err := net.Listen("tcp", lateAddr+":0"); err != nil {
+	l, err := net.Listen("tcp", lateAddr+":0")
+	if err != nil {
 		t.Skipf("this system has no second address on loopback: %v", err)
-	} else {
-		_ = l.Close()
 	}
+	_ = l.Close()
 
 	host := &lateHost{}
 	a := setup{network: host, files: map[string]string{"a.json": `{"client_addr": "127.0.0.1 ` + lateAddr + `"}`}}.start(t)

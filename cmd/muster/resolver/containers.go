@@ -228,7 +228,8 @@ func (s *commandSet) checkContainerDNS(ctx context.Context, c *cli.Context, engi
 	for _, e := range engines {
 		at := netip.AddrPortFrom(e.Addr, 53)
 		if !slices.Contains(addrsIn(d.DNSContainerAddrs), at) {
-			return nil, fmt.Errorf("the agent has not taken %s. It does not read /etc/muster.d, or another file sets addresses.dns_containers", e.Addr)
+			return nil, fmt.Errorf("the agent has not taken %s. "+
+				"It does not read /etc/muster.d, or another file sets addresses.dns_containers", e.Addr)
 		}
 
 		if !slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == e.Addr }) {
@@ -257,7 +258,8 @@ func askAsContainer(ctx context.Context, at netip.AddrPort, domain string) error
 
 	// Only a refusal is the agent's own doing. A recursor may be slow, or may not know the root.
 	if r, err := dnsclient.Query(ctx, at.String(), ".", "NS", o); err == nil && r.Rcode == "REFUSED" {
-		return fmt.Errorf("the agent refuses other names at %s: add the networks of the containers to dns_config.recursor_networks", at)
+		return fmt.Errorf("the agent refuses other names at %s: "+
+			"add the networks of the containers to dns_config.recursor_networks", at)
 	}
 
 	return nil

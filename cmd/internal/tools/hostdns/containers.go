@@ -57,6 +57,11 @@ func (p *ContainerPlan) refuse(why string, steps ...string) {
 	p.Steps = append([]string{}, steps...)
 }
 
+// leave adds a step for the user.
+func (p *ContainerPlan) leave(format string, args ...any) {
+	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
+}
+
 func (p *ContainerPlan) findEngines(h *Host) error {
 	if h.hasProgram("dockerd") {
 		settings, err := h.dockerSettings()
@@ -216,7 +221,8 @@ func (p *ContainerPlan) planEngines(h *Host) error {
 			p.Notes = append(p.Notes, fmt.Sprintf("on Podman's default network, run containers with --dns %s. "+
 				"Networks that you create need nothing: they ask the host's resolver", e.Addr))
 		case Nomad:
-			p.Notes = append(p.Notes, fmt.Sprintf(`in Nomad's jobs, add dns { servers = ["%s"] } to each network of the mode "bridge"`, e.Addr))
+			p.Notes = append(p.Notes, fmt.Sprintf(`in Nomad's jobs, add dns { servers = ["%s"] } `+
+				`to each network of the mode "bridge"`, e.Addr))
 		}
 	}
 
@@ -238,14 +244,14 @@ func (p *ContainerPlan) planDocker(h *Host, addr netip.Addr) error {
 	flagFile := h.dockerFlagIn("dns", "config-file")
 	switch {
 	case flagFile != "": // dockerd does not start if a flag and its file both set a key
-		p.Steps = append(p.Steps, fmt.Sprintf("%s gives dockerd --dns or --config-file: make %s its only DNS server there, and restart Docker", flagFile, addr))
+		p.leave("%s gives dockerd --dns or --config-file: make %s its only DNS server there, and restart Docker", flagFile, addr)
 	case now.refusal == "":
 		text := "{\n  " + line + "\n}\n"
 		return errors.Join(p.addFile(h, daemonJSON, text), p.addFile(h, daemonJSONCopy, text))
 	case len(settings.DNS) == 0:
-		p.Steps = append(p.Steps, fmt.Sprintf("add %s to %s, which muster did not write, and restart Docker", line, daemonJSON))
+		p.leave("add %s to %s, which muster did not write, and restart Docker", line, daemonJSON)
 	case !slices.Equal(settings.DNS, []string{addr.String()}):
-		p.Steps = append(p.Steps, fmt.Sprintf("set %s in %s, and restart Docker. Its present servers can be the agent's recursors", line, daemonJSON))
+		p.leave("set %s in %s, and restart Docker. Its present servers can be the agent's recursors", line, daemonJSON)
 	}
 
 	return nil
@@ -289,7 +295,8 @@ func PlanUndoContainers(h *Host) ([]UndoFile, error) {
 	for _, path := range []string{daemonJSON, daemonJSONCopy, agentPath} {
 		now, err := h.inspect(path)
 		if errors.Is(err, fs.ErrPermission) {
-			out = append(out, UndoFile{File{Path: path, Action: Refuse, Why: "only root can see whether muster wrote it"}, Containers})
+			f := File{Path: path, Action: Refuse, Why: "only root can see whether muster wrote it"}
+			out = append(out, UndoFile{f, Containers})
 			continue
 		}
 		if err != nil {
@@ -326,7 +333,8 @@ func (h *Host) dockerStillAsks(agentText string) string {
 	words := strings.Fields(strings.ReplaceAll(agentText, `"`, " "))
 	for _, server := range settings.DNS {
 		if slices.Contains(words, server) {
-			return fmt.Sprintf(`Docker's containers still ask the agent. Take %s out of "dns" in %s, restart Docker, and run undo again`, server, daemonJSON)
+			return fmt.Sprintf("Docker's containers still ask the agent. "+
+				`Take %s out of "dns" in %s, restart Docker, and run undo again`, server, daemonJSON)
 		}
 	}
 

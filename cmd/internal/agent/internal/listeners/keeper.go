@@ -152,7 +152,7 @@ func (k *Keeper) Look() {
 
 	listening := map[string]bool{}
 	missing := map[string]string{}
-	k.mayChange = cfg.HasListenTemplates()
+	k.mayChange = cfg.HasListenTemplates() || len(cfg.DNSContainerListen()) > 0 // new bridges must be admitted
 	k.failing = false
 	for _, s := range k.agent.Listen() {
 		what := s.Protocol + " " + s.Address
