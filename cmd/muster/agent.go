@@ -118,8 +118,10 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		opts.FormerAddr = moved.FormerAddr
 		err = sup.start(func() (daemon, error) {
 			dns.takeFrom(a)
+
+			// On a full disk the old agent cannot save its state. The new one starts without it, as after a crash.
 			if err := a.Close(); err != nil {
-				return nil, fmt.Errorf("stop at the old address: %w", err)
+				a.Logger().Warn("the agent has not stopped cleanly at its old address", "error", err)
 			}
 			return begin()
 		})

@@ -18,6 +18,8 @@ type AddrChoice struct {
 	hostaddr.Choice
 	// Seen are the addresses that the host had then.
 	Seen hostaddr.Addrs
+	// Configured are bind_addr, advertise_addr, serf_lan and serf_wan as they are written.
+	Configured [4]string
 }
 
 // Waits reports whether the agent lacks an address. It then serves only its own host, and takes no part in the cluster.
@@ -59,6 +61,10 @@ func (b *builder) clusterAddrs(o LoadOptions) {
 		choice.Record.Templates = b.templates
 	}
 	c.AddrChoice = &AddrChoice{Choice: choice, Seen: b.host}
+	for i, key := range []string{"bind_addr", "advertise_addr", "serf_lan", "serf_wan"} {
+		c.AddrChoice.Configured[i] = b.pending[key].text
+	}
+
 	c.AdvertiseAddr = cmp.Or(c.AdvertiseAddr, c.BindAddr)
 	c.AdvertiseAddrWAN = cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr)
 	if c.BindAddr == netip.IPv6Unspecified() && !c.AdvertiseAddr.IsLoopback() {
@@ -97,7 +103,9 @@ func (b *builder) configuredAddr(o LoadOptions) hostaddr.Choice {
 			choice.Interim = own.Kind != hostaddr.Ordinary && isTemplate(b.pending[s.key].text)
 			choice.Addr = s.addr
 			choice.Why = s.key + " names it"
-			choice.Record = choice.Record.At(own, b.host)
+			if !choice.Interim {
+				choice.Record = choice.Record.At(own, b.host)
+			}
 		case !has && b.recordOrEarlier(o).Had(s.addr):
 			c.NoAddress = fmt.Sprintf("the host lacks %s, which %s names", s.addr, s.key)
 		}

@@ -35,7 +35,7 @@ type Choice struct {
 	Addr netip.Addr // zero if no address fits
 	// Why says why the agent takes Addr, or else why no address fits.
 	Why string
-	// Interim is set if the agent gives Addr up as soon as the host has a better one.
+	// Interim is set if the agent must choose again when the host's addresses change.
 	Interim bool
 	// Trial is set if no address fits now, but one may prove itself.
 	Trial *Trial
@@ -51,6 +51,8 @@ type Choice struct {
 type Trial struct {
 	Addr  netip.Addr
 	Peers []netip.AddrPort // empty if the agent is alone
+	// Routed is set if a router lies between Addr and the peers. It may hide Addr by NAT, and they answer all the same.
+	Routed bool
 	// Otherwise is the address to take if no peer answers. It may be zero.
 	Otherwise netip.Addr
 }
@@ -62,24 +64,53 @@ var ErrTie = errors.New("the host has several addresses that fit equally well")
 func Choose(q Question) (Choice, error) {
 	own, has := q.Addrs.Find(q.Record.Own.Addr())
 
-	// An earlier release took a bridge's address if the lease was late.
-	if has && own.Kind == Bridge && q.Record.Link == "" {
+	// An earlier release took the address of a bridge or of lo if the lease was late.
+	if has && (own.Kind == Bridge || own.Kind == OnLoopback) && q.Record.Link == "" {
 		q.Record = Record{Templates: q.Record.Templates}
 		has = false
 	}
-	if has && q.allows(own) {
-		return q.take(own, "the agent had it before"), nil
+
+	switch {
+	case has && q.allows(own):
+		return q.keep(own), nil
+	case q.Record.Own.IsValid():
+		return newSurvey(q).replace(), nil
+	}
+	return newSurvey(q).first()
+}
+
+// keep returns the choice of a host that has the agent's address.
+func (q Question) keep(own Addr) Choice {
+	kept := q.take(own, "the agent had it before")
+	if !q.Record.Unproven {
+		return kept
 	}
 
-	s := survey{Question: q, peers: q.Peers()}
-	s.peers.Addrs = slices.DeleteFunc(slices.Clone(s.peers.Addrs), func(p netip.AddrPort) bool {
-		return p.Addr().IsLoopback() || p.Addr() == q.Record.Own.Addr()
-	})
-
-	if q.Record.Own.IsValid() {
-		return s.replace(), nil
+	if former, back := q.Addrs.Find(q.Record.Former); back && q.allows(former) {
+		return q.take(former, "the agent had it before, and it is back")
 	}
-	return s.first()
+
+	s := newSurvey(q)
+	if lead, found := s.leading(); found && lead.Kind == Ordinary && s.hasPeerOn(lead) && !s.hasPeerOn(own) {
+		return q.take(lead, "it is in the subnet of the servers")
+	}
+
+	// A router's IPv6 often comes before the lease of DHCP.
+	if best := s.best(); s.isAlone() && own.IP().Is6() && best[0].Link == own.Link && s.compare(best[0], own) < 0 {
+		return q.take(best[0], "no other suits as well")
+	}
+	return kept
+}
+
+// unproven marks a choice that holds for good only from the next start on. Until then the agent corrects it.
+//
+// Addresses come one after the other while a host boots. keepalived's may come before the host's own, and that of a
+// network behind NAT before that of the servers' network.
+func (c Choice) unproven(former netip.Addr) Choice {
+	c.Interim = true
+	c.Record.Unproven = true
+	c.Record.Former = former
+	return c
 }
 
 // allows reports whether an agent may use an address at all.
@@ -108,7 +139,11 @@ func (q Question) none(format string, args ...any) Choice {
 // first chooses the address of a new host.
 func (s survey) first() (Choice, error) {
 	if lead, found := s.leading(); found {
-		return s.take(lead, "it leads to the servers"), nil
+		c := s.take(lead, "it leads to the servers")
+		if !s.hasPeerOn(lead) {
+			c = c.unproven(netip.Addr{})
+		}
+		return c, nil
 	}
 
 	best := s.best()
@@ -126,13 +161,19 @@ func (s survey) first() (Choice, error) {
 		return s.borrow(Loopback(), "the host has no other address that fits"), nil
 	case !ordinary:
 		return s.borrow(best[0].IP(), "the host has no better address yet"), nil
-	case len(best) == 1:
-		return s.take(best[0], "no other suits as well"), nil
+	}
+
+	// A VPN often takes over the default route, but the other hosts are more likely on the host's own network.
+	if wired := best.Where(func(a Addr) bool { return !a.Tunnel }); len(wired) > 0 {
+		best = wired
+	}
+	if len(best) == 1 {
+		return s.take(best[0], "no other suits as well").unproven(netip.Addr{}), nil
 	}
 
 	sources := defaultSources(s.Host)
 	if i := slices.IndexFunc(best, func(a Addr) bool { return slices.Contains(sources, a.IP()) }); i >= 0 {
-		return s.take(best[i], "the default route starts there"), nil
+		return s.take(best[i], "the default route starts there").unproven(netip.Addr{}), nil
 	}
 
 	var tied []string
@@ -150,15 +191,15 @@ func (s survey) replace() Choice {
 	lead, leads := s.leading()
 
 	if leads && s.isFresh(lead) && (lead.Link == s.Record.Link || s.hasPeerOn(lead)) {
-		return s.take(lead, fmt.Sprintf("%s is gone, and it leads to the servers", lost.Addr()))
+		return s.succeed(lead, "it leads to the servers")
 	}
 	if same := fresh.Where(func(a Addr) bool { return lost.Contains(a.IP()) }); len(same) > 0 {
-		return s.take(same[0], fmt.Sprintf("%s is gone, and it is in the same subnet", lost.Addr()))
+		return s.succeed(same[0], "it is in the same subnet")
 	}
 
 	onLink := fresh.Where(func(a Addr) bool { return a.Link == s.Record.Link })
 	if len(onLink) > 0 && !leads {
-		return s.take(onLink[0], fmt.Sprintf("%s is gone, and it is on the same link", lost.Addr()))
+		return s.succeed(onLink[0], "it is on the same link")
 	}
 
 	if standIn, has := s.Addrs.Find(s.Record.StandIn); has && s.allows(standIn) {
@@ -181,10 +222,21 @@ func (s survey) replace() Choice {
 
 	c := s.none("%s; %s stands in if that lasts, and other agents answer there", gone, lead.IP())
 	c.Trial = &Trial{Addr: lead.IP(), Peers: s.peersFrom(lead)}
+	c.Trial.Routed = len(c.Trial.Peers) > 0 && !s.hasPeerOn(lead)
 	if len(onLink) > 0 {
 		c.Trial.Otherwise = onLink[0].IP()
 	}
 	return c
+}
+
+// succeed returns the choice of an address that replaces the agent's own. Only a lease is sure to be meant for this host.
+func (s survey) succeed(a Addr, why string) Choice {
+	lost := s.Record.Own.Addr()
+	c := s.take(a, fmt.Sprintf("%s is gone, and %s", lost, why))
+	if a.Leased {
+		return c
+	}
+	return c.unproven(lost)
 }
 
 // isFresh reports whether an address may be the successor of the agent's own.

@@ -56,7 +56,7 @@ func (e example) check(t *testing.T, record hostaddr.Record) {
 		t.Fatalf("got %q because %q, want %q because %q", got, choice.Why, e.want, e.why)
 	}
 
-	keeps := choice.Addr.IsValid() && !choice.Interim
+	keeps := !strings.HasPrefix(e.want, "borrow")
 	if recorded := choice.Record.Own.Addr() == choice.Addr; choice.Addr.IsValid() && recorded != keeps {
 		t.Errorf("the record has %v, and an agent must remember exactly the addresses that it keeps", choice.Record.Own)
 	}
@@ -77,7 +77,7 @@ func describe(c hostaddr.Choice, err error) string {
 		return "try " + c.Trial.Addr.String()
 	case !c.Addr.IsValid():
 		return "wait"
-	case c.Interim:
+	case c.Interim && !c.Record.Unproven:
 		return "borrow " + c.Addr.String()
 	}
 	return c.Addr.String()
@@ -92,6 +92,8 @@ func TestAHostWithoutPeers(t *testing.T) {
 		{name: "beside a link that is down", host: "eth1=10.1.0.5/24,down " + eth0, want: "10.0.0.5"},
 		{name: "beside a temporary address", host: "eth0=fd00::99/64,temporary eth0=fd00::5/64", want: "fd00::5"},
 		{name: "the default route decides", host: vpn + routed, want: "10.0.0.5", why: "default route"},
+		{name: "but not for a tunnel", host: "wg0=10.8.0.2/32,tunnel,gateway " + eth0, want: "10.0.0.5"},
+		{name: "init had only the bridge", host: docker + eth0, peers: "172.17.0.1", want: "10.0.0.5"},
 		{name: "nothing decides", host: vpn + eth0 + docker, want: "tie", why: "10.8.0.2, 10.0.0.5"},
 		{name: "IPv4 before IPv6", host: "eth0=fd00::5/64 " + eth0, want: "10.0.0.5"},
 		{name: "private before public", host: public + eth0, public: true, want: "10.0.0.5"},
@@ -185,6 +187,7 @@ func TestTheAddressOfAnEarlierRelease(t *testing.T) {
 			{name: "is waited for", host: docker + vpn, peers: near, want: "wait"},
 			{name: "is replaced", host: "eth0=10.0.0.6/24", peers: near, want: "10.0.0.6"},
 		},
+		"10.53.53.53/32":  {{name: "is not kept on lo", host: "lo=10.53.53.53/32,lo " + routed, peers: far, want: "10.0.0.5"}},
 		"172.17.0.1/32":   {{name: "is not kept on a bridge", host: docker + routed, peers: far, want: "10.0.0.5"}},
 		"198.51.100.7/32": {{name: "is not kept without security", host: public, peers: far, want: "wait", why: "needs a gossip key"}},
 	} {
@@ -196,10 +199,11 @@ func TestTheAddressOfAnEarlierRelease(t *testing.T) {
 
 // Later releases must read this file.
 func TestRecordFile(t *testing.T) {
-	const text = `{"Own":"10.0.0.5/24","Link":"eth0","Beside":["fd00::5"],"StandIn":"10.8.0.2","Templates":["{{ GetPrivateIP }}"]}`
+	const text = `{"Own":"10.0.0.5/24","Link":"eth0","Beside":["fd00::5"],"StandIn":"10.8.0.2","Unproven":true,"Former":"10.0.0.4","Templates":["{{ GetPrivateIP }}"]}`
 	want := hostaddr.Record{
 		Own: netip.MustParsePrefix("10.0.0.5/24"), Link: "eth0", Beside: []netip.Addr{netip.MustParseAddr("fd00::5")},
-		StandIn: netip.MustParseAddr("10.8.0.2"), Templates: []string{"{{ GetPrivateIP }}"},
+		StandIn: netip.MustParseAddr("10.8.0.2"), Unproven: true, Former: netip.MustParseAddr("10.0.0.4"),
+		Templates: []string{"{{ GetPrivateIP }}"},
 	}
 	dir := t.TempDir()
 	if err := want.Save(dir); err != nil {
@@ -208,7 +212,7 @@ func TestRecordFile(t *testing.T) {
 
 	path := filepath.Join(dir, "address")
 	file, err := os.ReadFile(path)
-	if string(file) != "crc32c f0fecdbf\n"+text+"\n" {
+	if string(file) != "crc32c d5e39014\n"+text+"\n" {
 		t.Errorf("the file has %q, %v", file, err)
 	}
 	if got, err := hostaddr.ReadRecord(dir); !reflect.DeepEqual(got, want) {

@@ -24,6 +24,7 @@ type Addr struct {
 	Prefix netip.Prefix // the address, with the length of its subnet
 	Link   string       // the name of the network interface
 	Leased bool         // it expires unless DHCP or a router renews it
+	Tunnel bool         // the link is point-to-point, as that of a VPN is
 	Kind   Kind
 }
 
@@ -39,7 +40,7 @@ const (
 	Floating
 	// Temporary is an IPv6 privacy address, or one that is about to expire.
 	Temporary
-	// OnLoopback is on lo. Many hosts may have the same one, for anycast or behind a load balancer.
+	// OnLoopback is on lo, or alone on a dummy link. Many hosts may have the same one, for anycast or behind a load balancer.
 	OnLoopback
 	// Bridge leads only to the containers and virtual machines of this host.
 	Bridge

@@ -24,7 +24,9 @@ func (p *Polled) Addrs() (Addrs, error) {
 	}
 
 	// These kinds end without a change of the bare addresses.
-	unsettled := slices.ContainsFunc(p.full, func(a Addr) bool { return a.Kind == Tentative || a.Kind == LinkDown })
+	unsettled := slices.ContainsFunc(p.full, func(a Addr) bool {
+		return a.IP().IsGlobalUnicast() && (a.Kind == Tentative || a.Kind == LinkDown)
+	})
 	if slices.Equal(bare, p.bare) && !unsettled {
 		return p.full, nil
 	}

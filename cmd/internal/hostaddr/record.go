@@ -24,6 +24,10 @@ type Record struct {
 	Beside []netip.Addr `json:",omitempty"`
 	// StandIn is the address that the agent uses while Own is gone; see [Trial].
 	StandIn netip.Addr `json:",omitzero"`
+	// Unproven is set until the next start, if the agent may have taken Own only because a better address is late.
+	Unproven bool `json:",omitempty"`
+	// Former is the address that an unproven Own has replaced.
+	Former netip.Addr `json:",omitzero"`
 	// Templates are the configured templates that have given an address.
 	Templates []string `json:",omitempty"`
 }

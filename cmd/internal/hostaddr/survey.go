@@ -13,6 +13,17 @@ type survey struct {
 	peers Peers // without loopback and the agent itself
 }
 
+func newSurvey(q Question) survey {
+	s := survey{Question: q, peers: q.Peers()}
+
+	// init writes the host's address of that day into retry_join. It is no evidence if init had nothing better.
+	s.peers.Addrs = slices.DeleteFunc(slices.Clone(s.peers.Addrs), func(p netip.AddrPort) bool {
+		own, isOwn := q.Addrs.Find(p.Addr())
+		return p.Addr().IsLoopback() || p.Addr() == q.Record.Own.Addr() || (isOwn && own.Kind == Bridge)
+	})
+	return s
+}
+
 func (s survey) isAlone() bool { return len(s.peers.Addrs) == 0 && !s.peers.Unknown }
 
 // hasPeerOn reports whether a peer is in the subnet of an address.

@@ -52,6 +52,8 @@ func (System) Lookup(name string) []netip.Addr {
 type link struct {
 	name     string
 	loopback bool
+	dummy    bool
+	tunnel   bool
 	down     bool
 	// guestsOnly is set for a bridge whose ports all lead to containers or virtual machines.
 	guestsOnly bool
@@ -86,33 +88,46 @@ func classify(listed []listedAddr, defaultSources func() []netip.Addr) Addrs {
 		}
 	}
 
-	// A cloud or a VPN gives a link one address without a subnet. Beside an address with a subnet, it was added.
+	// A cloud or a VPN gives a link one address without a subnet. Such an address was added if its link also has a
+	// lease or a subnet, or if it lies in the subnet of another link.
 	type linkFamily struct {
 		link string
 		ipv4 bool
 	}
-	hasSubnet := map[linkFamily]bool{}
+	hasMain := map[linkFamily]bool{}
+	var subnets []netip.Prefix
 	for _, a := range listed {
-		if ip := a.prefix.Addr(); ip.IsGlobalUnicast() && !a.prefix.IsSingleIP() {
-			hasSubnet[linkFamily{a.link.name, ip.Is4()}] = true
+		ip := a.prefix.Addr()
+		if !ip.IsGlobalUnicast() || (a.prefix.IsSingleIP() && !a.leased) {
+			continue
 		}
+		hasMain[linkFamily{a.link.name, ip.Is4()}] = true
+		if !a.link.tunnel {
+			subnets = append(subnets, a.prefix)
+		}
+	}
+	isAdded := func(a listedAddr) bool {
+		ip := a.prefix.Addr()
+		if a.leased || !a.prefix.IsSingleIP() || a.link.tunnel {
+			return a.secondary && !a.leased
+		}
+		return hasMain[linkFamily{a.link.name, ip.Is4()}] || slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(ip) })
 	}
 
 	list := make(Addrs, len(listed))
 	for i, a := range listed {
-		besideSubnet := a.prefix.IsSingleIP() && hasSubnet[linkFamily{a.link.name, a.prefix.Addr().Is4()}]
-		list[i] = Addr{Prefix: a.prefix, Link: a.link.name, Leased: a.leased}
+		list[i] = Addr{Prefix: a.prefix, Link: a.link.name, Leased: a.leased, Tunnel: a.link.tunnel}
 
 		switch {
 		case a.tentative:
 			list[i].Kind = Tentative
 		case hasGuestName(a.link.name), a.link.guestsOnly && !slices.Contains(uplinks, a.link.name):
 			list[i].Kind = Bridge
-		case a.link.loopback:
+		case a.link.loopback, a.link.dummy && a.prefix.IsSingleIP():
 			list[i].Kind = OnLoopback
 		case a.temporary:
 			list[i].Kind = Temporary
-		case !a.leased && (a.secondary || besideSubnet):
+		case isAdded(a):
 			list[i].Kind = Floating
 		case a.link.down:
 			list[i].Kind = LinkDown

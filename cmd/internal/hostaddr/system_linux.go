@@ -61,6 +61,8 @@ func listLinks() (map[int]link, error) {
 		links[attrs.Index] = link{
 			name:       attrs.Name,
 			loopback:   attrs.RawFlags&unix.IFF_LOOPBACK != 0,
+			dummy:      l.Type() == "dummy",
+			tunnel:     attrs.RawFlags&unix.IFF_POINTOPOINT != 0,
 			down:       attrs.RawFlags&(unix.IFF_LOWER_UP|unix.IFF_RUNNING) == 0,
 			guestsOnly: l.Type() == "bridge" && !hasUplink[attrs.Index],
 		}

@@ -21,7 +21,12 @@ func listAddrs() ([]listedAddr, error) {
 			return nil, fmt.Errorf("list the addresses of %s: %w", i.Name, err)
 		}
 
-		on := link{name: i.Name, loopback: i.Flags&net.FlagLoopback != 0, down: i.Flags&net.FlagRunning == 0}
+		on := link{
+			name:     i.Name,
+			loopback: i.Flags&net.FlagLoopback != 0,
+			tunnel:   i.Flags&net.FlagPointToPoint != 0,
+			down:     i.Flags&net.FlagRunning == 0,
+		}
 		for _, a := range addrs {
 			network, isIP := a.(*net.IPNet)
 			if !isIP {

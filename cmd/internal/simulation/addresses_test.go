@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"net/http"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -86,6 +87,10 @@ func (c *cluster) lateLease(s plan.Step) bool {
 	reply := c.ask(h, h.Node+".node.consul.", "A", way{transport: "udp"})
 	if len(reply.Answer) != 1 || mdns.Field(reply.Answer[0], 1) != h.Address {
 		broken("an agent without an address answers from its saved copy", "%s: %v", h.Label, reply)
+	}
+
+	if self := h.call("GET", "/v1/agent/self", ""); self.status != http.StatusOK {
+		broken("doctor works at an agent without an address", "%s: %v", h.Label, self)
 	}
 
 	h.setLinks(true)

@@ -2,6 +2,8 @@ package enroll
 
 import (
 	"fmt"
+	"net/netip"
+	"path/filepath"
 
 	"muster/cmd/internal/config"
 	"muster/cmd/internal/hostaddr"
@@ -28,6 +30,22 @@ func (h *host) chooseAddress(servers []string) error {
 	return nil
 }
 
+// noteUnusedFlags says that -bind and -advertise have not changed a host that was set up before.
+func (h *host) noteUnusedFlags(c flags, cfg *config.Config) {
+	for _, f := range []struct {
+		flag, key string
+		inUse     netip.Addr
+	}{{"bind", "bind_addr", cfg.BindAddr}, {"advertise", "advertise_addr", cfg.AdvertiseAddr}} {
+		wanted, err := netip.ParseAddr(c.String(f.flag))
+		if err != nil || wanted == f.inUse {
+			continue
+		}
+		file := filepath.Join(h.conf.Name(), "host.json")
+		fmt.Fprintf(h.out, "-%s has no effect now. To change %s, write {%q: \"%s\"} into a file such as %s, and restart the agent.\n",
+			f.flag, f.inUse, f.key, wanted, file)
+	}
+}
+
 // saveAddress records the chosen address, so that the agent has it even if the host's addresses change before its first
 // start. It says which one it is.
 func (h *host) saveAddress() error {
@@ -36,7 +54,7 @@ func (h *host) saveAddress() error {
 	}
 
 	if h.bind == "" && h.chosen.Addr.IsValid() {
-		fmt.Fprintf(h.out, "The agent uses the address %s, because %s. -bind chooses another.\n", h.chosen.Addr, h.chosen.Why)
+		fmt.Fprintf(h.out, "The agent listens on %s, because %s.\n", h.chosen.Addr, h.chosen.Why)
 	}
 	if !h.chosen.Record.Own.IsValid() {
 		return nil

@@ -73,6 +73,9 @@ func (s *commandSet) finish(c *cli.Context, h *host, o outcome, format string) e
 	}
 	o.Node, o.Role, o.Datacenter = cfg.NodeName, roleOf(cfg.Server), cfg.Datacenter
 	fmt.Fprintf(h.out, format+"\n", o.Node, o.Role, o.Datacenter)
+	if !o.Changed {
+		h.noteUnusedFlags(c, &cfg)
+	}
 	if err := s.start(c.Context, h, &cfg, o.Changed); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ var kinds = map[string]hostaddr.Kind{
 //
 //	eth0=10.0.0.5/24,leased,gateway docker0=172.17.0.1/16,bridge
 //
-// The word "gateway" gives a link the default route. Other words are "leased", or the kind of the address.
+// The word "gateway" gives a link the default route. Other words are "leased", "tunnel", or the kind of the address.
 func Parse(text string) hostaddr.Fixed {
 	var host hostaddr.Fixed
 	for entry := range strings.FieldsSeq("lo=127.0.0.1/8,lo " + text) {
@@ -32,6 +32,8 @@ func Parse(text string) hostaddr.Fixed {
 				a.Kind = kind
 			case word == "leased":
 				a.Leased = true
+			case word == "tunnel":
+				a.Tunnel = true
 			case word == "gateway":
 				host.Gateway = link
 			default:

@@ -10,11 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"muster/catalog/pkg/wait"
@@ -22,12 +23,8 @@ import (
 	"muster/cmd/internal/hostaddr"
 )
 
-const (
-	// interval is the time between two looks at the host's addresses.
-	interval = time.Second
-	// settleLooks is how long routes and names may change after the host's addresses have.
-	settleLooks = 10
-)
+// interval is the time between two looks at the host's addresses.
+const interval = time.Second
 
 // Agent is the agent whose address is watched.
 type Agent interface {
@@ -122,7 +119,7 @@ func (w *Watcher) look(ctx context.Context) (*config.Config, error) {
 		return nil, err
 	}
 	w.calm++
-	if !slices.Equal(host, w.before) {
+	if !slices.Equal(host.Where(isGlobal), w.before.Where(isGlobal)) {
 		w.calm = 0
 	}
 	w.before = host
@@ -130,11 +127,18 @@ func (w *Watcher) look(ctx context.Context) (*config.Config, error) {
 	if err := w.remember(host); err != nil {
 		return nil, err
 	}
-	if w.Running.AddrChoice.Interim && w.calm <= settleLooks {
+	if w.Running.AddrChoice.Interim && isTimeToChoose(w.calm) {
 		return w.improve()
 	}
 	return nil, nil
 }
+
+// isGlobal leaves out the link-local addresses, which come and go with each container.
+func isGlobal(a hostaddr.Addr) bool { return a.IP().IsGlobalUnicast() }
+
+// isTimeToChoose reports whether an agent at an interim address chooses again. A route or a name may follow an address
+// at any time. But a choice loads all files, so it becomes rarer: the number of calm looks must be a power of two.
+func isTimeToChoose(calm int) bool { return bits.OnesCount(uint(calm)) <= 1 }
 
 // awaitAddress is a look of an agent that has started without an address.
 func (w *Watcher) awaitAddress(ctx context.Context) (*config.Config, error) {
@@ -191,6 +195,8 @@ func (w *Watcher) improve() (*config.Config, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case next.AddrChoice.Configured != w.Running.AddrChoice.Configured: // an edit waits for the operator's restart
+		return nil, nil
 	case next.Waits():
 		return nil, errors.New(next.NoAddress)
 	case slices.Equal(clusterAddrs(&next), clusterAddrs(w.Running)) && next.SerfWANAddr == w.Running.SerfWANAddr:
@@ -211,7 +217,7 @@ func (w *Watcher) choose(ctx context.Context) (*config.Config, error) {
 		return nil, err
 	}
 
-	if standIn := w.trial.look(ctx, next.AddrChoice.Trial, w.Agent); standIn.IsValid() {
+	if standIn := w.trial.look(ctx, next.AddrChoice.Trial, w.Running.AddrChoice.Record, w.Agent); standIn.IsValid() {
 		record := next.AddrChoice.Record
 		record.StandIn = standIn
 		if err := w.save(record); err != nil {
@@ -236,7 +242,7 @@ func (w *Watcher) remember(host hostaddr.Addrs) error {
 	choice := w.Running.AddrChoice
 	record := choice.Record
 	if own, has := host.Find(choice.Addr); has && own.IP() == record.Own.Addr() {
-		record = record.At(own, host)
+		record.Beside = record.At(own, host).Beside
 	}
 
 	if !record.Own.IsValid() && len(record.Templates) == 0 {
@@ -260,8 +266,8 @@ func (w *Watcher) save(r hostaddr.Record) error {
 
 // withoutPath drops the name of a temporary file from an error, because it differs at each attempt.
 func withoutPath(err error) error {
-	if failed, is := errors.AsType[*fs.PathError](err); is {
-		return failed.Err
+	if cause, is := errors.AsType[syscall.Errno](err); is {
+		return cause
 	}
 	return err
 }

@@ -21,6 +21,7 @@ const (
 	old    = "eth0=10.0.0.5/24 "
 	moved  = "eth0=10.0.1.9/24,gateway "
 	bridge = "docker0=172.17.0.1/16,bridge "
+	vip    = "eth0=10.0.0.100/24 "
 	public = "ens3=198.51.100.7/24 "
 	nat    = "eth1=10.0.2.15/24,gateway " // the servers answer there
 	dead   = "wg0=10.8.0.2/24,gateway "   // they do not
@@ -89,6 +90,12 @@ func TestWatcher(t *testing.T) {
 		{name: "a late first lease, alone", looks: []string{"", bridge, bridge + old}, want: "127.0.0.1, 172.17.0.1, 10.0.0.5", logged: "new address"},
 		{name: "a late lease beside NAT", config: joins, looks: slices.Concat([]string{old, reboot}, times(9, nat), []string{nat + old}), want: "10.0.0.5, waits, 10.0.0.5", logged: "10.0.2.15 stands in if"},
 		{name: "a very late one", config: joins, looks: slices.Concat([]string{old, reboot}, times(30, nat), []string{reboot, nat, nat + old}), want: "10.0.0.5, waits, 10.0.2.15, 10.0.0.5", logged: "new address"},
+		{name: "NAT that the host always had", config: joins, looks: slices.Concat([]string{nat + old, reboot}, times(100, nat), []string{nat + old}), want: "10.0.0.5, waits, 10.0.0.5", logged: "stands in if"},
+		{name: "stands in much later", config: joins, looks: slices.Concat([]string{nat + old, reboot}, times(125, nat)), want: "10.0.0.5, waits, 10.0.2.15", logged: "stands in if"},
+		{name: "NAT comes first on a new host", config: joins, looks: []string{nat, nat, nat + old, reboot, nat + old}, want: "10.0.2.15, 10.0.0.5", logged: "new address"},
+		{name: "a floating address comes first", config: joins, looks: []string{old, reboot, vip, vip + old, reboot, vip + old}, want: "10.0.0.5, 10.0.0.100, 10.0.0.5", logged: "new address"},
+		{name: "the old address returns as an alias later", config: joins, looks: []string{old, vip, reboot, vip, vip + old}, want: "10.0.0.5, 10.0.0.100", logged: "new address"},
+		{name: "IPv6 comes first, alone", looks: []string{"eth0=fd00::5/64", "eth0=fd00::5/64 " + old}, want: "fd00::5, 10.0.0.5", logged: "new address"},
 		{name: "a route on which nobody answers", config: joins, looks: slices.Concat([]string{old}, times(30, dead)), want: "10.0.0.5, out", logged: "stands in if"},
 		{name: "and a new network", config: joins, looks: slices.Concat([]string{old}, times(12, dead+"eth0=10.0.1.9/24")), want: "10.0.0.5, out, 10.0.1.9", logged: "new address"},
 

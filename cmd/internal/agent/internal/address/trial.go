@@ -7,8 +7,13 @@ import (
 	"muster/cmd/internal/hostaddr"
 )
 
-// trialLooks is how long an address must lead to the servers before it stands in. Most leases come sooner.
-const trialLooks = 10
+const (
+	// trialLooks is how long an address must lead to the servers before it stands in. Most leases come sooner.
+	trialLooks = 10
+	// longTrialLooks is that time for a routed address that the agent has once passed over, and so is probably behind
+	// NAT. systemd gives up on a lease after the same time.
+	longTrialLooks = 120
+)
 
 // trial decides whether an address stands in for the agent's own; see [hostaddr.Trial].
 type trial struct {
@@ -16,8 +21,9 @@ type trial struct {
 	looks int // in a row, with that address
 }
 
-// look returns the address that has passed, or the zero Addr. t is nil if no address is on trial.
-func (tr *trial) look(ctx context.Context, t *hostaddr.Trial, agent Agent) netip.Addr {
+// look returns the address that has passed, or the zero Addr. t is nil if no address is on trial. atStart is the
+// record with which the agent has started.
+func (tr *trial) look(ctx context.Context, t *hostaddr.Trial, atStart hostaddr.Record, agent Agent) netip.Addr {
 	if t == nil {
 		*tr = trial{}
 		return netip.Addr{}
@@ -26,8 +32,13 @@ func (tr *trial) look(ctx context.Context, t *hostaddr.Trial, agent Agent) netip
 		*tr = trial{addr: t.Addr}
 	}
 
+	needed := trialLooks
+	if t.Routed && atStart.Had(t.Addr) && !t.Otherwise.IsValid() {
+		needed = longTrialLooks
+	}
+
 	tr.looks++
-	asked := tr.looks - trialLooks // peers that were asked before this look
+	asked := tr.looks - needed // peers that were asked before this look
 	switch {
 	case asked < 0:
 		return netip.Addr{}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -69,9 +70,6 @@ func (a *Agent) pool(wan bool) (*gossip.Pool, error) {
 
 // Members implements httpapi.Agent.
 func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
-	if err := a.Node.RequireAddress(); err != nil {
-		return nil, err
-	}
 	if wan && a.Node.WAN == nil {
 		return nil, nil // like a Consul client, which is not in the WAN pool either
 	}
@@ -79,6 +77,16 @@ func (a *Agent) Members(wan bool) ([]api.AgentMember, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// An agent that waits for its address has not started gossip. Like any agent before its join, it knows only itself.
+	if cfg := a.Node.Config(); cfg.Waits() && !wan {
+		return []api.AgentMember{apiMember(&gossip.Member{
+			Name: cfg.NodeName, ID: a.Node.ID, Datacenter: cfg.Datacenter, Server: cfg.Server, Build: a.Reporter.Build.Version,
+			Addr: cfg.AdvertiseAddr, Port: uint16(cfg.Ports.SerfLAN), Status: gossip.Alive,
+			RPC: netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(cfg.Ports.Server)),
+		})}, nil
+	}
+
 	var out []api.AgentMember
 	for _, m := range pool.Members() {
 		out = append(out, apiMember(&m))
