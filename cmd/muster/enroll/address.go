@@ -54,7 +54,7 @@ func (h *host) saveAddress() error {
 	}
 
 	if h.bind == "" && h.chosen.Addr.IsValid() {
-		fmt.Fprintf(h.out, "The agent listens on %s, because %s.\n", h.chosen.Addr, h.chosen.Why)
+		fmt.Fprintf(h.out, "The agent listens on the address %s, because %s.\n", h.chosen.Addr, h.chosen.Why)
 	}
 	if !h.chosen.Record.Own.IsValid() {
 		return nil
