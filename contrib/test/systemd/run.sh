@@ -11,7 +11,7 @@ setup "$@"
 . "$repo/contrib/test/systemd/manual.sh"
 
 # A part NAME:VERSION is a script that runs inside one host with that Debian. The other parts boot their own hosts.
-parts=${PARTS:-deb:12 deb:13 rpm:12 units:12 units:13 drain:12 drain:13 lookups:12 lookups:13 cluster}
+parts=${PARTS:-deb:12 deb:13 rpm:12 units:12 units:13 drain:12 drain:13 lookups:12 lookups:13 cluster addresses}
 
 # Runs that get the same $BUILD_DIR share the images.
 images=${BUILD_DIR:-$tmp/build}/images
