@@ -31,8 +31,10 @@ expect_applied() {
 }
 expect_undone() {
   expect 'check after undo' 1 exit_code "$MUSTER" resolver check api.service.consul
-  expect 'nothing is left' 'There is nothing that muster wrote.' output "$MUSTER" resolver undo
+  expect 'nothing is left' 'There is nothing that muster wrote.' undo_without_warnings
 }
+# undo warns of the files that earlier parts have written by hand.
+undo_without_warnings() { output "$MUSTER" resolver undo | grep -v '^Warning: .* muster did not write it'; }
 
 test_setup_unbound() { # muster validates the whole configuration and reloads unbound with a signal
   who='muster resolver, unbound'
