@@ -9,22 +9,32 @@ import (
 
 	"github.com/miekg/dns"
 
+	"muster/catalog/pkg/fileversion"
 	"muster/dns/internal/wire"
 )
 
-// hostsSettleTime is how long the hosts file must stay the same before it removes anything. A script may be rewriting
-// it, and an upstream may have other addresses for its names.
+// hostsSettleTime is how long an entry must be missing from the hosts file before it is removed. A script may be
+// rewriting the file, and an upstream may have other addresses for its names.
+//
+// Each entry has its own wait. With one wait for the file, a file that changes every 3 s would never lose an entry.
 const hostsSettleTime = 5 * time.Second
 
 // hosts is what a hosts file says. Its keys are lower-case names in wire format. It is immutable, and nil has no names.
 type hosts struct {
 	addrs    map[string][]netip.Addr
 	pointers map[string]string // the first name of each address, by its reverse name
-	file     os.FileInfo       // when it was read; nil if that failed
-	err      error
-	text     string
-	since    time.Time // when the file got that text
-	keeps    bool      // it has entries that the text has lost
+	// missingSince holds the entries that are still answered, although the text has lost them.
+	missingSince map[hostsEntry]time.Time
+
+	text    string
+	version fileversion.Version
+	err     error // why the file cannot be read
+}
+
+// hostsEntry is one address of a name. Without an address, it is the pointer at a reverse name.
+type hostsEntry struct {
+	name string
+	addr netip.Addr
 }
 
 // answer answers A, AAAA and PTR questions. A name without an address of the type has none: the upstream's would lead
@@ -49,8 +59,8 @@ func (h *hosts) has(name []byte) bool {
 	return h != nil && (h.addrs[string(name)] != nil || h.pointers[string(name)] != "")
 }
 
-// readHosts returns the names of a hosts file, which are those from before if the file is unchanged. They also stay while
-// it cannot be read, because an editor may be replacing it. Names that the file has lost stay until it is as old as settle.
+// readHosts returns the names of a hosts file, which are those from before if the file is unchanged. They also stay
+// while it cannot be read, because an editor may be replacing it. An entry stays until it has been missing for settle.
 func (r *Resolver) readHosts(path string, before *hosts, settle time.Duration) *hosts {
 	if path == "" {
 		return nil
@@ -58,45 +68,76 @@ func (r *Resolver) readHosts(path string, before *hosts, settle time.Duration) *
 	if before == nil {
 		before = &hosts{}
 	}
-	info, err := os.Stat(path)
-	if err == nil && !before.keeps && sameVersion(before.file, info) {
-		return before
+	settled := len(before.missingSince) == 0
+
+	var version fileversion.Version
+	if info, err := os.Stat(path); err == nil { // readText reports the error
+		if settled && before.version.Matches(info) {
+			return before
+		}
+		version = fileversion.Of(info)
 	}
+
 	text, err := readText(path)
 	if err != nil {
 		if before.err == nil {
 			r.log.Warn("cannot read the hosts file, and keeps trying", "file", path, "error", err, "kept", len(before.addrs))
 		}
-		return &hosts{addrs: before.addrs, pointers: before.pointers, err: err}
+		return &hosts{addrs: before.addrs, pointers: before.pointers, missingSince: before.missingSince, err: err}
 	}
+
+	sameText := before.err == nil && text == before.text
+	if sameText && settled {
+		return &hosts{addrs: before.addrs, pointers: before.pointers, text: text, version: version}
+	}
+
 	h, skipped := parseHosts(text)
-	h.file, h.text, h.since = info, text, time.Now()
-	if before.file != nil && text == before.text {
-		h.since = before.since
-	} else if len(skipped) > 0 {
-		r.log.Warn("hosts file has words that are no address or name, and they are skipped", "file", path, "count", len(skipped), "first", skipped[0])
+	if !sameText && len(skipped) > 0 {
+		r.log.Warn("hosts file has words that are no address or name, and they are skipped",
+			"file", path, "count", len(skipped), "first", skipped[0])
 	}
-	if time.Since(h.since) < settle {
-		h.keep(before)
-	}
+
+	h.text = text
+	h.version = version
+	h.keepMissing(before, settle)
 	return h
 }
 
-func sameVersion(was, now os.FileInfo) bool {
-	return was != nil && os.SameFile(was, now) && was.ModTime().Equal(now.ModTime()) && was.Size() == now.Size()
-}
+// keepMissing takes over the entries that have been missing for less than settle. A name with a new address has been
+// edited, so it loses its old addresses at once.
+func (h *hosts) keepMissing(before *hosts, settle time.Duration) {
+	now := time.Now()
+	h.missingSince = map[hostsEntry]time.Time{}
 
-// keep takes over the names that have only lost addresses. A name with a new address has been edited.
-func (h *hosts) keep(before *hosts) {
+	keep := func(entry hostsEntry) bool {
+		since, wasMissing := before.missingSince[entry]
+		if !wasMissing {
+			since = now
+		}
+		if now.Sub(since) >= settle {
+			return false
+		}
+
+		h.missingSince[entry] = since
+		return true
+	}
+
 	for name, had := range before.addrs {
-		has := h.addrs[name]
-		if len(has) < len(had) && !slices.ContainsFunc(has, func(a netip.Addr) bool { return !slices.Contains(had, a) }) {
-			h.addrs[name], h.keeps = had, true
+		isNew := func(addr netip.Addr) bool { return !slices.Contains(had, addr) }
+		if slices.ContainsFunc(h.addrs[name], isNew) {
+			continue
+		}
+
+		for _, addr := range had {
+			if !slices.Contains(h.addrs[name], addr) && keep(hostsEntry{name, addr}) {
+				h.addrs[name] = append(h.addrs[name], addr)
+			}
 		}
 	}
+
 	for reverse, name := range before.pointers {
-		if h.pointers[reverse] == "" {
-			h.pointers[reverse], h.keeps = name, true
+		if h.pointers[reverse] == "" && keep(hostsEntry{name: reverse}) {
+			h.pointers[reverse] = name
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -38,8 +39,9 @@ func TestHostsFileSettlesBeforeItRemoves(t *testing.T) {
 			want string
 		}{
 			{one + two, 2 * time.Second, "10.0.0.1 10.0.0.2"},
-			{"", 4 * time.Second, "10.0.0.1 10.0.0.2"},
-			{"10.0.0.", 4 * time.Second, "10.0.0.1 10.0.0.2"},
+			{"", 2 * time.Second, "10.0.0.1 10.0.0.2"},
+			{"10.0.0.", 2 * time.Second, "10.0.0.1 10.0.0.2"},
+			{one + two, 2 * time.Second, "10.0.0.1 10.0.0.2"}, // an entry that returns gets a new wait
 			{one, 4 * time.Second, "10.0.0.1 10.0.0.2"},
 			{one, 3 * time.Second, "10.0.0.1"},
 			{"10.0.0.33 db", 2 * time.Second, "10.0.0.33"},
@@ -54,6 +56,36 @@ func TestHostsFileSettlesBeforeItRemoves(t *testing.T) {
 			if got := s.fromHosts(question(t, "db.")); err != nil || got != c.want || s.HostsFileError() != nil {
 				t.Errorf("step %d: %q, %v, %v; want %q", i, got, err, s.HostsFileError(), c.want)
 			}
+		}
+	})
+}
+
+func TestHostsFileThatKeepsChanging(t *testing.T) {
+	cfg := defaults(1)
+	cfg.HostsFile = filepath.Join(t.TempDir(), "hosts")
+	date := time.Date(1990, 1, 1, 0, 0, 0, 0, time.UTC)
+
+	play(t, cfg, []server{company}, func(s *stage) {
+		for _, step := range []struct{ name, text, want string }{
+			{"all are there", "10.0.0.1 db\n10.0.0.2 db\n10.0.0.3 db\n", "10.0.0.1 10.0.0.2 10.0.0.3"},
+			{"the third waits", "10.0.0.1 db\n10.0.0.2 db\n", "10.0.0.1 10.0.0.2 10.0.0.3"},
+			{"the third goes while the second waits", "10.0.0.1 db\n", "10.0.0.1 10.0.0.2"},
+			{"the second goes although the file changes", "10.0.0.1 db #1", "10.0.0.1"},
+			{"a change with the same size and date is seen", "10.0.0.9 db #1", "10.0.0.9"},
+		} {
+			err := errors.Join(os.WriteFile(cfg.HostsFile, []byte(step.text), 0o600), os.Chtimes(cfg.HostsFile, date, date))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			time.Sleep(3*time.Second + ms)
+			if got := s.fromHosts(question(t, "db.")); got != step.want {
+				t.Errorf("%s: db has %q, want %q", step.name, got, step.want)
+			}
+		}
+
+		if left := len(s.routes.Load().hosts.pointers); left != 2 {
+			t.Errorf("%d reverse names are left, want those of 10.0.0.9 and of 10.0.0.1, which still waits", left)
 		}
 	})
 }
