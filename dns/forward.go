@@ -307,6 +307,26 @@ func (h *Handler) ExplainForwarding(e *resolve.Explanation) *upstream.Explanatio
 	return h.upstream.Explain(q)
 }
 
+// NoRecursorFor returns the target of an explained answer's last alias, if neither a recursor nor the hosts file would
+// resolve it. Otherwise it returns "".
+func (h *Handler) NoRecursorFor(e *resolve.Explanation) string {
+	target := e.Answer.Outside
+	if target == "" {
+		return ""
+	}
+
+	q, err := upstream.NewQuestion(dns.Question{Name: target, Qtype: e.Question.Type}, false, false)
+	if err != nil { // there is no such name
+		return ""
+	}
+
+	rule, _ := h.upstream.Rule(q)
+	if rule != "" || h.upstream.InHostsFile(q) {
+		return ""
+	}
+	return target
+}
+
 // targetWait limits the wait for the addresses of SRV targets. The reply is valid without them.
 const targetWait = 500 * time.Millisecond
 

@@ -21,8 +21,11 @@ type Explanation struct {
 	// Forwarding is set if recursors would resolve the rest. If Names is empty, that is the question's own name, and Rcode
 	// and Reason are what a client gets that does not ask for recursion.
 	Forwarding *ExplainedForwarding `json:",omitempty"`
-	Message    ExplainedMessage
-	Agent      ExplainedAgent
+	// NoRecursorFor is the target of the last alias, if it is outside the zones and the agent has no recursor for it.
+	// The answer then has no address, and only a resolver that follows aliases itself finds one.
+	NoRecursorFor string `json:",omitempty"`
+	Message       ExplainedMessage
+	Agent         ExplainedAgent
 }
 
 // ExplainedForwarding says where a name outside the zones is forwarded, and what is cached for it.

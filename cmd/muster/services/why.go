@@ -50,14 +50,16 @@ func (s *commandSet) why(c *cli.Context) error {
 	}
 	e, err := agent.Explain(c.Context, c.Args().Get(0), c.Args().Get(1), c.Bool("tcp"))
 	if err != nil {
-		return err
+		return withSimilarService(c.Context, agent, c.Args().Get(0), err)
 	}
 	if c.IsSet("at") {
 		start, _ := parseTime(c.String("at"), now, false) // timeFlag has accepted it
 		return s.whyAt(c, agent, e, at, at.Sub(start))
 	}
 	addTimes(c.Context, agent, e)
-	if err := s.Show(c, e, func(w io.Writer) { printExplanation(w, e, c.Bool("verbose")) }); err != nil {
+
+	asText := func(w io.Writer) { printExplanation(w, e, similarRows(c.Context, agent, e), c.Bool("verbose")) }
+	if err := s.Show(c, e, asText); err != nil {
 		return err
 	}
 	if !hasAnswer(e) {
@@ -67,8 +69,8 @@ func (s *commandSet) why(c *cli.Context) error {
 }
 
 // printExplanation prints an explanation as text: the answer, how it was built, and the instances considered. With
-// verbose it also prints checks that do not affect the answer.
-func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
+// verbose it also prints checks that do not affect the answer. hints are further rows for its last table.
+func printExplanation(w io.Writer, e *api.Explanation, hints [][]string, verbose bool) {
 	fmt.Fprintf(w, "%s %s: %s\n", e.Name, e.Type, answerSummary(e))
 	for _, record := range e.Answer {
 		fmt.Fprintf(w, "    %s\n", record)
@@ -78,7 +80,9 @@ func printExplanation(w io.Writer, e *api.Explanation, verbose bool) {
 		printName(w, &e.Names[i], i > 0, verbose)
 	}
 	fmt.Fprintln(w)
-	console.Table(w, slices.Concat(deliveryRows(e), biasRows(e), recoveryRows(e), fileRows(e), [][]string{{"Agent:", answeredBy(e)}}))
+
+	rows := slices.Concat(hints, deliveryRows(e), bareAliasRows(e), biasRows(e), recoveryRows(e), fileRows(e))
+	console.Table(w, append(rows, []string{"Agent:", answeredBy(e)}))
 }
 
 // fileRows says that the agent does not run with what its config files say.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/catalog/api"
+	"muster/cmd/internal/tools/hostdns"
 )
 
 // forwarded reports whether the question's own name goes to the recursors.
@@ -15,6 +16,19 @@ func forwarded(e *api.Explanation) bool { return e.Forwarding != nil && len(e.Na
 // hasAnswer reports whether the agent has a record for the question, of its own or from a recursor.
 func hasAnswer(e *api.Explanation) bool {
 	return len(e.Answer) > 0 || forwarded(e) && slices.ContainsFunc(e.Forwarding.Cached, func(c api.CachedAnswer) bool { return len(c.Answer) > 0 })
+}
+
+// bareAliasRows says that the answer ends in an alias which the agent cannot follow.
+func bareAliasRows(e *api.Explanation) [][]string {
+	if e.NoRecursorFor == "" {
+		return nil
+	}
+
+	return [][]string{
+		{"No address:", "this agent has no recursor for " + e.NoRecursorFor + ", so it answers only with the alias"},
+		{"", "Programs that ask it directly or through dnsmasq find nothing"},
+		{"Remedy:", hostdns.RecursorsRemedy},
+	}
 }
 
 // forwardingRows says which rule applies to a name outside the zones, how its recursors are, and what is cached.

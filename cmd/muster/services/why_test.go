@@ -262,7 +262,7 @@ func TestWhyNamesURLsAndListeners(t *testing.T) {
 		{ID: "a", URLs: []string{"grpc://10.0.0.5:9000", "http://10.0.0.5:8000"}, Checks: []api.ExplainedCheck{{ListenerWhy: "Nothing listens on the port."}}},
 		{ID: "b", LoopbackOnly: "10.0.0.5:80"},
 	}}
-	printExplanation(&out, &api.Explanation{Names: []api.ExplainedName{n}}, true)
+	printExplanation(&out, &api.Explanation{Names: []api.ExplainedName{n}}, nil, true)
 	for _, want := range []string{
 		"DNS cannot return an address that is a URL: grpc://10.0.0.5:9000 of a, and 1 more\n",
 		"    Nothing listens on the port.\n",
@@ -279,7 +279,7 @@ func TestWhyWithoutServers(t *testing.T) {
 	for _, tc := range []struct{ stale, uncommitted, wantRecovery bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
 		var out strings.Builder
 		c := api.ExplainedInstance{Node: "n1", ID: "web", Verdict: "critical", Checks: []api.ExplainedCheck{{Against: true, Uncommitted: tc.uncommitted}}}
-		printExplanation(&out, &api.Explanation{Stale: tc.stale, Names: []api.ExplainedName{{Considered: []api.ExplainedInstance{c}}}}, false)
+		printExplanation(&out, &api.Explanation{Stale: tc.stale, Names: []api.ExplainedName{{Considered: []api.ExplainedInstance{c}}}}, nil, false)
 		if strings.Contains(out.String(), recovery) != tc.wantRecovery || strings.Contains(out.String(), change) != tc.uncommitted {
 			t.Errorf("%+v:\n%s", tc, &out)
 		}

@@ -12,7 +12,17 @@ import (
 type Reply struct {
 	Rcode string // "NOERROR", "NXDOMAIN", ...
 	Addrs []netip.Addr
+	Alias string // the target of the last CNAME, if any
 }
+
+// isBareAlias reports whether the reply has an alias, but not the alias's address.
+func (r Reply) isBareAlias() bool { return r.Rcode == "NOERROR" && r.Alias != "" && len(r.Addrs) == 0 }
+
+// isFinal reports whether a program accepts the reply, and asks no other server.
+func (r Reply) isFinal() bool { return r.Rcode == "NOERROR" || r.Rcode == "NXDOMAIN" }
+
+// RecursorsRemedy says what to do about an alias that the agent cannot follow.
+const RecursorsRemedy = `add {"recursors": ["ADDRESS OF YOUR RESOLVER"]} to the agent's config files, and run "muster reload"`
 
 // Checker follows a name from muster through the host's resolver to its programs.
 type Checker struct {
@@ -29,6 +39,7 @@ type Checker struct {
 
 	agrees func([]netip.Addr) bool // compares an answer with muster's
 	remedy string                  // for a resolver that fails to validate muster's answers
+	alias  string                  // muster's answer, if that is only an alias
 }
 
 // Hop is the result of one step of a lookup.
@@ -45,6 +56,14 @@ type Report struct {
 	Hops []Hop
 	// Bias says which address glibc prefers, if any. That is no failure.
 	Bias string `json:",omitempty"`
+	// Warnings name what fails for other programs or other names. They do not change OK.
+	Warnings []Warning `json:",omitempty"`
+}
+
+// Warning is a problem at a hop that the checked lookup does not have.
+type Warning struct {
+	Hop  string
+	Text string
 }
 
 func (r *Report) add(hop string, ok bool, format string, args ...any) {
@@ -55,7 +74,7 @@ func (r *Report) add(hop string, ok bool, format string, args ...any) {
 // DefaultName returns a name in zone that has an answer in every cluster with a server.
 func DefaultName(zone string) string { return "consul.service." + zone }
 
-// Check resolves a name at muster, at the resolver, at the first server of resolv.conf, and as programs do. It compares
+// Check resolves a name at muster, at the resolver, at the servers of resolv.conf, and as programs do. It compares
 // each answer with muster's. If muster has no answer, it stops there.
 func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver netip.AddrPort, name string) (*Report, error) {
 	rc, err := c.Host.resolvConf()
@@ -71,14 +90,22 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 	case err != nil:
 		r.add("muster", false, "muster does not answer at %s: %v", t.Server, err)
 		return r, nil
+	case ours.isBareAlias() && !t.forwards():
+		// Most resolvers follow the alias themselves, so the later hops decide. Any address will do.
+		r.add("muster", true, "muster at %s answers with the alias %s, and no address", t.Server, ours.Alias)
+		c.alias = ours.Alias
+		c.agrees = func(theirs []netip.Addr) bool { return len(theirs) > 0 }
 	case len(ours.Addrs) == 0:
 		r.add("muster", false, "muster itself answers %s, without an address: check a name that has one", ours.Rcode)
 		return r, nil
+	default:
+		r.add("muster", true, "muster at %s answers %s", t.Server, formatAddrs(ours.Addrs))
+		c.alias = ""
+		c.agrees = func(theirs []netip.Addr) bool {
+			return overlap(theirs, ours.Addrs) || c.draws(ctx, t.Server, name, ours)
+		}
 	}
-	r.add("muster", true, "muster at %s answers %s", t.Server, formatAddrs(ours.Addrs))
-	c.agrees = func(theirs []netip.Addr) bool {
-		return overlap(theirs, ours.Addrs) || c.draws(ctx, t.Server, name, ours)
-	}
+
 	if kind == Unbound {
 		c.unboundConfig(r, t)
 	}
@@ -93,6 +120,11 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 			c.hop(ctx, r, "resolv.conf", fmt.Sprintf("%s, which %s asks instead of %s,", first, resolvConfPath, resolver.Addr()), netip.AddrPortFrom(first, 53))
 		}
 	}
+
+	if r.OK { // otherwise the first server needs work, and the others may be right as they are
+		c.fallbacks(ctx, r, c.Host.fallbacksOf(rc))
+	}
+
 	if c.Host.Live() {
 		c.program(ctx, r)
 		if c.Bias != nil {
@@ -100,6 +132,27 @@ func (c *Checker) Check(ctx context.Context, t *Target, kind Kind, resolver neti
 		}
 	}
 	return r, nil
+}
+
+// fallbacks reports each further server of resolv.conf that gives programs another answer than muster's.
+func (c *Checker) fallbacks(ctx context.Context, r *Report, f Fallbacks) {
+	for _, server := range f.Servers {
+		theirs, err := c.Query(ctx, netip.AddrPortFrom(server, 53), r.Name)
+		if err != nil || !theirs.isFinal() { // programs then use another server
+			continue
+		}
+		if len(theirs.Addrs) > 0 && c.agrees(theirs.Addrs) {
+			continue
+		}
+
+		harm, always := f.Harm(server)
+		text := harm + ": " + FallbackRemedy
+		if always {
+			r.add("resolv.conf", false, "%s", text)
+		} else {
+			r.Warnings = append(r.Warnings, Warning{"resolv.conf", text})
+		}
+	}
 }
 
 // unboundConfig adds a failed hop for each zone that unbound may come to deny, whatever it answers now.
@@ -141,6 +194,10 @@ func (c *Checker) hop(ctx context.Context, r *Report, hop, who string, server ne
 		r.add(hop, false, "%s does not answer: %v", who, err)
 	case theirs.Rcode == "SERVFAIL" && c.FailsValidation(ctx, server, r.Name):
 		r.add(hop, false, "%s validates, and rejects muster's answer: %s", who, c.remedy)
+	case c.alias != "" && theirs.isBareAlias():
+		r.add(hop, false, "%s does not follow the alias, and muster has no recursor for it: %s", who, RecursorsRemedy)
+	case c.alias != "" && theirs.Alias != "" && len(theirs.Addrs) == 0:
+		r.add(hop, false, "%s follows the alias, and answers %s for %s", who, theirs.Rcode, theirs.Alias)
 	case len(theirs.Addrs) == 0:
 		r.add(hop, false, "%s answers %s: it does not ask muster", who, theirs.Rcode)
 	case !c.agrees(theirs.Addrs):

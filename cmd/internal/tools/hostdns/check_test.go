@@ -16,7 +16,7 @@ func TestCheck(t *testing.T) {
 		}
 		return out
 	}
-	good := Reply{"NOERROR", addrs("10.0.0.1", "10.0.0.2")}
+	good := Reply{Rcode: "NOERROR", Addrs: addrs("10.0.0.1", "10.0.0.2")}
 	nothing := Reply{Rcode: "NXDOMAIN"}
 	gone := errors.New("connection refused")
 	const muster, stub, far = "127.0.0.1:8600", "127.0.0.53:53", "192.0.2.1:53"
@@ -29,17 +29,17 @@ func TestCheck(t *testing.T) {
 		says    string
 	}{
 		"all well":         {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: good}, good, "ok muster, ok resolver, ok resolv.conf, ok program", "10.0.0.1, 10.0.0.2"},
-		"another draw":     {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: {"NOERROR", addrs("10.0.0.2", "10.0.0.9")}}, good, "ok muster, ok resolver, ok resolv.conf, ok program", ""},
+		"another draw":     {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: {Rcode: "NOERROR", Addrs: addrs("10.0.0.2", "10.0.0.9")}}, good, "ok muster, ok resolver, ok resolv.conf, ok program", ""},
 		"muster is down":   {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{stub: good}, good, "FAIL muster", "muster does not answer at 127.0.0.1:8600: connection refused"},
 		"a name of none":   {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: nothing, stub: good}, good, "FAIL muster", "NXDOMAIN, without an address"},
 		"not forwarded":    {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: nothing}, nothing, "ok muster, FAIL resolver, ok resolv.conf, FAIL program", "systemd-resolved at 127.0.0.53:53 answers NXDOMAIN: it does not ask muster"},
 		"distrust":         {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: {Rcode: "SERVFAIL"}}, nothing, "ok muster, FAIL resolver, ok resolv.conf, FAIL program", "validates, and rejects muster's answer: sign the zone with"},
 		"no answer at all": {"nameserver 192.0.2.1\n", Resolved, map[string]Reply{muster: good, stub: good, far: {Rcode: "SERVFAIL"}}, nothing, "ok muster, ok resolver, FAIL resolv.conf, FAIL program", "answers SERVFAIL: it does not ask muster"},
 		"resolver is down": {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good}, Reply{}, "ok muster, FAIL resolver, ok resolv.conf, FAIL program", "does not answer: connection refused"},
-		"a liar":           {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: {"NOERROR", addrs("198.51.100.1")}}, good, "ok muster, FAIL resolver, ok resolv.conf, ok program", "asks another server"},
+		"a liar":           {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: {Rcode: "NOERROR", Addrs: addrs("198.51.100.1")}}, good, "ok muster, FAIL resolver, ok resolv.conf, ok program", "asks another server"},
 		"elsewhere":        {"nameserver 192.0.2.1\n", Resolved, map[string]Reply{muster: good, stub: good, far: nothing}, nothing, "ok muster, ok resolver, FAIL resolv.conf, FAIL program", "192.0.2.1, which /etc/resolv.conf asks instead of 127.0.0.53, answers NXDOMAIN"},
 		"another that can": {"nameserver 192.0.2.1\n", Resolved, map[string]Reply{muster: good, stub: good, far: good}, good, "ok muster, ok resolver, ok resolv.conf, ok program", ""},
-		"hosts first":      {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: good}, Reply{"NOERROR", addrs("127.0.0.1")}, "ok muster, ok resolver, ok resolv.conf, FAIL program", "finds 127.0.0.1, which is not muster's answer"},
+		"hosts first":      {"nameserver 127.0.0.53\n", Resolved, map[string]Reply{muster: good, stub: good}, Reply{Rcode: "NOERROR", Addrs: addrs("127.0.0.1")}, "ok muster, ok resolver, ok resolv.conf, FAIL program", "finds 127.0.0.1, which is not muster's answer"},
 		"no resolver":      {"nameserver 127.0.0.1\n", Resolvconf, map[string]Reply{muster: good, "127.0.0.1:53": good}, good, "ok muster, ok resolv.conf, ok program", "127.0.0.1, which /etc/resolv.conf asks, answers"},
 		"not at 53":        {"nameserver 127.0.0.1\n", Resolvconf, map[string]Reply{muster: good}, Reply{}, "ok muster, FAIL resolv.conf, FAIL program", "127.0.0.1, which /etc/resolv.conf asks, does not answer"},
 		"one far away":     {"nameserver 192.0.2.1\n", Resolvconf, map[string]Reply{muster: good, far: good}, good, "ok muster, ok resolv.conf, ok program", ""},

@@ -289,6 +289,9 @@ func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 	}
 	if rc.exists && rc.first() == server {
 		p.note("%s asks %s first already", resolvConfPath, server)
+		if len(h.fallbacksOf(rc).Servers) > 0 {
+			p.Steps = append(p.Steps, "remove the other nameserver lines, unless their servers also answer for muster's zones")
+		}
 		return
 	}
 	line := "nameserver " + server.String()
@@ -296,7 +299,7 @@ func (p *Plan) resolvConf(h *Host, rc *resolvConf) {
 		p.Steps = append(p.Steps, fmt.Sprintf("echo %q | %s -a lo.muster, at each start of the system: it writes %s", line, tool, resolvConfPath))
 		return
 	}
-	how := "put this line before the others in " + resolvConfPath + ": " + line
+	how := "make this the only nameserver line in " + resolvConfPath + ": " + line
 	if rc.managedByNetworkManager() {
 		how = fmt.Sprintf("set %s as ipv4.dns, with ipv4.ignore-auto-dns, in the connections of NetworkManager, which writes %s", server, resolvConfPath)
 	}

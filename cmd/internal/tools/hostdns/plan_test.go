@@ -61,13 +61,14 @@ func TestPlan(t *testing.T) {
 		"NetworkManager without DNS":      {NetworkManager, map[string]string{"/etc/NetworkManager/conf.d/a.conf": "[main]\ndns=none\n"}, defaultTarget(), nil, "", "leaves DNS to others (dns=none", "-with"},
 
 		"resolv.conf":                 {Resolvconf, map[string]string{"/etc/resolv.conf": plain}, defaultTarget(), nil, "", "does not write to it", `{"ports": {"dns": 53}, "recursors": ["192.0.2.1"]}`},
-		"resolv.conf, known recursor": {Resolvconf, map[string]string{"/etc/resolv.conf": plain}, ready, nil, "", "does not write to it", "before the others in /etc/resolv.conf: nameserver 127.0.0.1"},
+		"resolv.conf, known recursor": {Resolvconf, map[string]string{"/etc/resolv.conf": plain}, ready, nil, "", "does not write to it", "only nameserver line in /etc/resolv.conf: nameserver 127.0.0.1"},
 		"resolv.conf, port taken":     {Resolvconf, map[string]string{"/etc/resolv.conf": plain}, ready, taken, "", "does not write to it", "free port 53 of 127.0.0.1, which dnsmasq (pid 9) uses"},
 		"resolv.conf, hidden owner":   {Resolvconf, map[string]string{"/etc/resolv.conf": plain}, defaultTarget(), hidden, "", "does not write to it", "free port 53 of 127.0.0.1, which a process of user root"},
 		"resolv.conf, done":           {Resolvconf, map[string]string{"/etc/resolv.conf": "nameserver 127.0.0.1\n"}, ready, nil, "", "does not write to it", "asks 127.0.0.1 first already"},
+		"resolv.conf, a fallback":     {Resolvconf, map[string]string{"/etc/resolv.conf": "nameserver 127.0.0.1\n" + plain}, ready, nil, "", "does not write to it", "remove the other nameserver lines"},
 		"resolv.conf, socket unit":    {Resolvconf, withSocketUnit(plain, ""), defaultTarget(), hidden, "", "does not write to it", `all other names: {"recursors": ["192.0.2.1"]}`},
 		"resolv.conf by openresolv":   {Resolvconf, map[string]string{"/etc/resolv.conf": plain, "/sbin/resolvconf": "#!/bin/sh\n"}, ready, nil, "", "does not write to it", "/sbin/resolvconf -a lo.muster"},
-		"resolv.conf by resolvectl":   {Resolvconf, map[string]string{"/etc/resolv.conf": plain, "/usr/sbin/resolvconf": "-> ../bin/resolvectl", "/usr/bin/resolvectl": ""}, ready, nil, "", "does not write to it", "before the others"},
+		"resolv.conf by resolvectl":   {Resolvconf, map[string]string{"/etc/resolv.conf": plain, "/usr/sbin/resolvconf": "-> ../bin/resolvectl", "/usr/bin/resolvectl": ""}, ready, nil, "", "does not write to it", "only nameserver line"},
 	} {
 		h := newHost(t, tc.files)
 		p, err := NewPlan(h, &Detection{Kind: tc.kind}, tc.target, tc.listeners)

@@ -58,6 +58,7 @@ func (x *Explainer) Explain(name, qtype string, tcp bool) (api.Explanation, erro
 		},
 	}
 	out.Forwarding, out.Recursors = forwarding(x.DNS.ExplainForwarding(&e))
+	out.NoRecursorFor = x.DNS.NoRecursorFor(&e)
 	for i, s := range e.Steps {
 		out.Names[i] = x.name(s)
 	}
