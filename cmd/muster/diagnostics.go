@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,8 @@ func (s *commandSet) doctorCommand() *cli.Command {
 		Name:  "doctor",
 		Usage: "find problems of an agent and its machine, and say what to do",
 		Description: "Each line is a finding: ok, warn (works, but not well or not for long), FAIL, or skip (cannot be checked from here).\n" +
-			"If no agent runs, doctor checks the files of -config-dir, or else of " + console.ConfigDir + ". The exit code is 1 if anything is FAIL.",
+			"doctor also checks the files of -config-dir, or else the package's in " + console.ConfigDir + ".\n" +
+			"The exit code is 1 if anything is FAIL.",
 		Flags: console.AgentFlags(
 			&cli.GenericFlag{Name: "config-file", Value: paths, Usage: "also check `FILE` of the agent's configuration (repeatable)"},
 			&cli.GenericFlag{Name: "config-dir", Value: paths, Usage: "also check the files of `DIR` (repeatable)"},
@@ -58,7 +60,8 @@ func (s *commandSet) doctor(c *cli.Context, paths []string) error {
 	}
 	if err := s.ShowRaw(c, found, func(w io.Writer) {
 		printFindings(w, found, s.Colour(s.Stdout))
-		fmt.Fprint(w, runbookHint(agent.Addr(), found))
+		fmt.Fprint(w, cmp.Or(runbookHint(agent.Addr(), found), "\n"))
+		fmt.Fprintln(w, doctor.Summary(found))
 	}); err != nil {
 		return err
 	}

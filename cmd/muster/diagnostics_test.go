@@ -341,3 +341,32 @@ func TestValidate(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, stdout)
 	}
 }
+
+// Without recursors, why and doctor name the services whose address is a host name.
+func TestServicesWithHostNames(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	const settings = `{"server": true, "bootstrap": true, "bind_addr": "127.88.9.7",
+		"dns_config": {"recursor_domains": {"corp.example": ["127.88.9.8"]}},
+		"services": [
+			{"name": "db", "address": "db.example.com"}, {"name": "crm", "address": "crm.corp.example"},
+			{"name": "inner", "address": "web.service.consul"}, {"name": "web", "address": "2001:db8::a"}]}`
+	if err := os.WriteFile(filepath.Join(dir, "agent.json"), []byte(settings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	agent := startProcess(t, "-config-dir", dir, "-data-dir", t.TempDir())
+
+	eventually(t, "doctor's warning", func() (bool, string) {
+		found, _ := runDoctor(t, "-http-addr", agent.http)
+		const want = "warn programs here get no address for db (db.example.com), because"
+		return strings.HasPrefix(found["recursors"], want), found["recursors"]
+	})
+
+	for service, advised := range map[string]bool{"db": true, "crm": false, "inner": false} {
+		stdout, _, _ := consoletest.Run(t, program, "", nil, "why", "-http-addr", agent.http, service)
+		if strings.Contains(stdout, `add {"recursors"`) != advised {
+			t.Errorf("why %s: want advice: %v\n%s", service, advised, stdout)
+		}
+	}
+}

@@ -327,3 +327,10 @@ func isLocal(addr netip.Addr) bool {
 		return ok && n.IP.Equal(addr.AsSlice())
 	})
 }
+
+// FileError returns why the last reading of Config.File gave no recursor, or nil. The recursors of an earlier reading
+// stay in use, but only until the process ends.
+func (r *Resolver) FileError() error {
+	rt := r.routes.Load()
+	return rt.found[rt.File].err
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"muster/cmd/internal/terminal"
+	"muster/cmd/internal/tools/doctor"
 	"muster/cmd/internal/tools/hostdns"
 	"muster/cmd/muster/console"
 	"muster/dns/client"
@@ -37,11 +38,47 @@ func (s *commandSet) check(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+
+	if c.NArg() == 0 && report.OK && h.Live() {
+		if err := s.warnOfBareAliases(c, &p.Target, report); err != nil {
+			return err
+		}
+	}
+
 	if err := s.Show(c, report, func(w io.Writer) { printReport(w, report) }); err != nil {
 		return err
 	}
 	if !report.OK {
 		return console.ErrReported
+	}
+	return nil
+}
+
+// warnOfBareAliases adds a warning if services with a host name do not resolve, although the default name does.
+func (s *commandSet) warnOfBareAliases(c *cli.Context, t *hostdns.Target, report *hostdns.Report) error {
+	// With -dns-addr, the agent that has the HTTP API may not be the one that is checked.
+	if c.IsSet("dns-addr") || len(t.Recursors) > 0 || t.RecursorFile != "" {
+		return nil
+	}
+
+	agent, err := s.Agent(c)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(c.Context, 2*hopTimeout)
+	defer cancel()
+
+	resolves := func(ctx context.Context, name string) bool {
+		addrs, _, err := hostdns.Lookup(ctx, name)
+		return err == nil && len(addrs) > 0
+	}
+	for _, f := range doctor.BareAliases(ctx, agent, resolves) {
+		text := f.Text
+		if f.Remedy != "" {
+			text += ": " + f.Remedy
+		}
+		report.Warnings = append(report.Warnings, hostdns.Warning{Hop: "program", Text: text})
 	}
 	return nil
 }
@@ -89,6 +126,9 @@ func queryAddresses(ctx context.Context, server netip.AddrPort, name string, o c
 		}
 		for _, record := range r.Answer { // NAME TTL CLASS TYPE DATA
 			f := strings.Fields(record)
+			if len(f) == 5 && f[3] == "CNAME" {
+				out.Alias = strings.TrimSuffix(f[4], ".")
+			}
 			if len(f) == 5 && f[3] == qtype {
 				if a, err := netip.ParseAddr(f[4]); err == nil {
 					out.Addrs = append(out.Addrs, a)
@@ -108,6 +148,9 @@ func printReport(w io.Writer, r *hostdns.Report) {
 			verdict = "FAIL"
 		}
 		rows = append(rows, []string{verdict, hop.Hop, terminal.OneLine(hop.Text)})
+	}
+	for _, warning := range r.Warnings {
+		rows = append(rows, []string{"warn", warning.Hop, terminal.OneLine(warning.Text)})
 	}
 	if r.Bias != "" {
 		rows = append(rows, []string{"note", "program", r.Bias})

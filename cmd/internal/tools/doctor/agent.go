@@ -35,6 +35,7 @@ type agentInfo struct {
 	hasSettings bool     // settings is valid
 
 	configFiles
+	defaultDirDenied bool // this user may not read the files of DefaultDir
 }
 
 // configFiles is the result of reading the config files. It is zero if none were given.
@@ -81,10 +82,7 @@ func collectInfo(ctx context.Context, p Target) agentInfo {
 	}()
 	c.queryAgent(ctx)
 	c.configFiles = <-files
-	if c.needsDefaultDir() {
-		c.Paths = []string{p.DefaultDir}
-		c.configFiles = readDefaultDir(ctx, p)
-	}
+	c.addDefaultDir(ctx)
 	if c.cfg != nil && !c.hasSettings {
 		c.loadErr = c.decodeSettings(c.cfg.Settings(c.cfg.NodeID))
 	}
@@ -232,7 +230,7 @@ func checkConfig(_ context.Context, c *agentInfo) []Finding {
 		f.problems = append(f.problems, p.Error())
 	}
 	exposed, err := exposedKeys(c.Paths)
-	if err != nil {
+	if err != nil && len(f.problems) == 0 {
 		return fail("run doctor as a user who may read them", "cannot be read: %v", err)
 	}
 	f.exposed = exposed

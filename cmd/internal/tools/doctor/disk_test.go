@@ -32,8 +32,8 @@ func TestEvaluateDisk(t *testing.T) {
 		{"open", of(diskFacts{mode: 0o777}).evaluate(), "warn other users may write to /d (mode 0777), and replace files that the agent trusts"},
 		{"root once", of(diskFacts{foreign: []string{"/d/raft"}}).evaluate(), "warn other users own /d/raft"},
 		{"new", of(diskFacts{err: fs.ErrNotExist}).evaluate(), "warn /d does not exist"},
-		{"not for us", of(diskFacts{err: fs.ErrPermission}).evaluate(), "warn /d cannot be read"},
-		{"not to write", of(diskFacts{syncErr: fs.ErrPermission}).evaluate(), "warn /d cannot be read"},
+		{"not for us", of(diskFacts{err: fs.ErrPermission}).evaluate(), "skip this user may not use /d: run doctor with sudo to check it"},
+		{"not to write", of(diskFacts{syncErr: fs.ErrPermission}).evaluate(), "skip this user may not use /d: run doctor with sudo to check it"},
 		{"no space", of(diskFacts{syncErr: syscall.ENOSPC}).evaluate(), "FAIL /d is full: no space left on device"},
 		{"broken", of(diskFacts{syncErr: errors.New("EIO")}).evaluate(), "FAIL /d cannot be written to: EIO"},
 	} {
@@ -53,7 +53,7 @@ func TestDamagedFilesAreFound(t *testing.T) {
 		{"two", evaluateFiles("/d", found, err), "warn the agent found 3 damaged files in /d, and runs without: node-id.damaged, raft/damaged-20261219T194500.000Z, view/dc1.damaged"},
 		{"none", evaluateFiles("/d", nil, nil), "ok the agent found no damaged file in /d"},
 		{"new", evaluateFiles("/d", nil, missing), "skip /d does not exist yet"},
-		{"locked", evaluateFiles("/d", nil, fs.ErrPermission), "warn not known: permission denied"},
+		{"locked", evaluateFiles("/d", nil, fs.ErrPermission), "skip this user may not use /d: run doctor with sudo to check it"},
 	} {
 		v.check(t)
 	}

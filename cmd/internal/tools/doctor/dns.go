@@ -52,10 +52,29 @@ func checkResolver(ctx context.Context, c *agentInfo) []Finding {
 		return skip("the agent's DNS has no fixed port")
 	}
 	name := fmt.Sprintf("%s.node.%s.%s", c.settings.NodeName, c.settings.Datacenter, c.settings.DNSDomain)
-	direct := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, dialAddr(at))
+
+	direct := lookupHost(ctx, resolverAt(dialAddr(at)), name)
+	system := lookupHost(ctx, net.DefaultResolver, name)
+	found := evaluateLookups(name, at, direct, system)
+
+	systemReplies := system.err == nil || system.notFound()
+	if direct.err != nil || !systemReplies {
+		return found
+	}
+
+	// With a wrong fallback, the machine's answer is a matter of luck, and says nothing.
+	fallbacks := checkFallbacks(ctx, name, direct.addresses)
+	if slices.ContainsFunc(fallbacks, func(f Finding) bool { return f.Level == Fail }) {
+		return fallbacks
+	}
+	return append(found, fallbacks...)
+}
+
+// resolverAt returns a resolver that asks only the server at "host:port".
+func resolverAt(server string) *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, server)
 	}}
-	return evaluateLookups(name, at, lookupHost(ctx, direct, name), lookupHost(ctx, net.DefaultResolver, name))
 }
 
 // dialAddr replaces a wildcard listen address by one that reaches this machine.
@@ -114,13 +133,15 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 			return fail(remedy, "the agent finds no recursor, and names outside the zones get SERVFAIL: %s", shortList(missing))
 		}
 		out = warn(remedy, "the agent does not find all recursors: %s", shortList(missing))
+	} else {
+		out = evaluateRecursorFile(c.settings, c.stat("config", "recursor_file_error"))
 	}
 	if len(all) == 0 && isOnlyNameserver(new(hostdns.Host), c.settings) {
 		return fail("set recursors to the resolvers of your network, and reload",
 			"none are set, and /etc/resolv.conf names only this agent: this host cannot resolve other names")
 	}
-	if domains := c.settings.DNSRecursorDomains; len(all) == 0 && len(domains) > 0 {
-		return ok("are set only for %s: other names outside the zones are refused", shortList(domains))
+	if len(all) == 0 {
+		return evaluateNoRecursors(c.settings.DNSRecursorDomains, checkBareAliases(ctx, c))
 	}
 	results := make([]lookup, len(all))
 	var wg sync.WaitGroup
@@ -129,6 +150,35 @@ func checkRecursors(ctx context.Context, c *agentInfo) []Finding {
 	}
 	wg.Wait()
 	return append(out, evaluateRecursors(all, results)...)
+}
+
+// evaluateNoRecursors describes an agent that has recursors for some domains at most. aliases are from BareAliases.
+func evaluateNoRecursors(domains []string, aliases []Finding) []Finding {
+	switch {
+	case len(aliases) > 0 && aliases[0].Level == Warn:
+		return aliases
+	case len(domains) > 0:
+		return append(ok("are set only for %s: other names outside the zones are refused", shortList(domains)), aliases...)
+	}
+	return append(evaluateRecursors(nil, nil), aliases...)
+}
+
+// evaluateRecursorFile warns while the agent uses recursors that its file no longer has. why is the agent's error, or "".
+//
+// It happens when recursor_file is /etc/resolv.conf, and that file is then changed to name muster. All lookups work
+// until the next restart, which may be weeks later.
+func evaluateRecursorFile(s settings, why string) []Finding {
+	if why == "" {
+		return nil
+	}
+
+	loss := "all names outside the zones fail"
+	if len(s.DNSRecursors) > 0 {
+		loss = "only those in recursors are left"
+	}
+	return warn("set recursors, or set dns_config.recursor_file to the file that DHCP writes, and reload",
+		"%s gives no recursor any more (%s). The agent still uses the earlier ones. After its next restart, %s",
+		s.DNSRecursorFile, why, loss)
 }
 
 // isOnlyNameserver reports whether every server in the host's resolv.conf is the agent.
@@ -161,10 +211,7 @@ func queryRecursor(ctx context.Context, at string) lookup {
 	if _, _, err := net.SplitHostPort(at); err != nil {
 		at = net.JoinHostPort(at, "53")
 	}
-	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, at)
-	}}
-	_, err := r.LookupNS(ctx, ".")
+	_, err := resolverAt(at).LookupNS(ctx, ".")
 	return lookup{err: err}
 }
 

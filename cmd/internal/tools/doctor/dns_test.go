@@ -125,3 +125,17 @@ func TestRecursorsInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestEvaluateRecursorFile(t *testing.T) {
+	const onlyMuster = "has no address but this server's own"
+	s := settings{DNSRecursorFile: "/etc/resolv.conf"}
+
+	if got := evaluateRecursorFile(s, ""); got != nil {
+		t.Errorf("a sound file is reported: %v", got)
+	}
+
+	got := evaluateRecursorFile(s, onlyMuster)
+	if len(got) != 1 || got[0].Level != Warn || !strings.Contains(got[0].Text, "next restart, all names outside") {
+		t.Errorf("a file that names only muster: %v", got)
+	}
+}

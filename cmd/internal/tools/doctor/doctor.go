@@ -48,7 +48,7 @@ type Target struct {
 	Version string        // of this program
 	Paths   []string      // the agent's config files and directories; empty if unknown
 	Timeout time.Duration // for each check; zero means five seconds
-	// DefaultDir takes the place of Paths if no agent answers and it exists.
+	// DefaultDir takes the place of Paths if it exists, unless the agent is known not to be the package's.
 	DefaultDir string
 }
 
@@ -134,6 +134,9 @@ func needsSettings(c *agentInfo) string {
 }
 
 func needsConfigFiles(c *agentInfo) string {
+	if c.defaultDirDenied {
+		return "this user may not read all files of " + c.DefaultDir + ": run doctor with sudo to check them"
+	}
 	if len(c.Paths) == 0 {
 		return "add -config-dir, such as /etc/muster.d, to check the files"
 	}

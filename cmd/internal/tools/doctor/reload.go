@@ -2,11 +2,8 @@ package doctor
 
 import (
 	"context"
-	"errors"
-	"os"
 	"strconv"
 
-	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
 )
 
@@ -34,20 +31,4 @@ func evaluateReload(stats map[string]string) []Finding {
 		return warn("run `muster reload`", "changed since the last reload: %s", changed)
 	}
 	return ok("the agent runs with its present config files")
-}
-
-// needsDefaultDir reports whether only the default directory can tell why no agent answers.
-func (c *agentInfo) needsDefaultDir() bool {
-	if _, unreachable := errors.AsType[*client.UnreachableError](c.agentErr); !unreachable || len(c.Paths) > 0 {
-		return false
-	}
-	_, err := os.Stat(c.DefaultDir)
-	return err == nil
-}
-
-// readDefaultDir has a timeout of its own, because a hung agent may have used up that of ctx.
-func readDefaultDir(ctx context.Context, p Target) configFiles {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.Timeout)
-	defer cancel()
-	return readConfigFiles(ctx, []string{p.DefaultDir})
 }

@@ -3,7 +3,9 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"strings"
 	"time"
@@ -212,6 +214,8 @@ func (f snapshotFacts) evaluate(now time.Time) []Finding {
 		return skip("servers make them")
 	case f.dev:
 		return skip("everything is kept in memory")
+	case errors.Is(f.err, fs.ErrPermission):
+		return skip(needsRoot, "their directory")
 	case f.err != nil:
 		return warn("run doctor as root, or as the agent's user", "not known: %v", f.err)
 	case f.interval == 0:

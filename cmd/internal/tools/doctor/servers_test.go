@@ -84,7 +84,7 @@ func TestEvaluateSnapshots(t *testing.T) {
 		{"none", snapshotFacts{server: true}.evaluate(now), "warn the servers make none automatically"},
 		{"client", snapshotFacts{}.evaluate(now), "skip servers make them"},
 		{"dev", snapshotFacts{server: true, dev: true}.evaluate(now), "skip everything is kept in memory"},
-		{"locked", snapshotFacts{server: true, isLeader: true, interval: time.Hour, err: os.ErrPermission}.evaluate(now), "warn not known: permission denied"},
+		{"locked", snapshotFacts{server: true, isLeader: true, interval: time.Hour, err: os.ErrPermission}.evaluate(now), "skip this user may not use their directory: run doctor with sudo to check it"},
 	} {
 		v.check(t)
 	}

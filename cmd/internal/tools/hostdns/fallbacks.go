@@ -74,5 +74,6 @@ func (f Fallbacks) Harm(server netip.Addr) (text string, always bool) {
 	case f.rotate:
 		return text + `With "options rotate", programs ask the servers in turn, so lookups of services fail at random`, true
 	}
-	return text + "Programs built with musl, as in Alpine, ask all servers at once, so their lookups of services fail at random", false
+	return text + "Programs built with musl, as in Alpine, ask all servers at once, " +
+		"so their lookups of services fail at random", false
 }

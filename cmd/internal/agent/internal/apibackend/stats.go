@@ -111,6 +111,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		if err := rp.DNS.Recursors().HostsFileError(); err != nil {
 			out["config"]["hosts_file_error"] = err.Error()
 		}
+		if err := rp.DNS.Recursors().FileError(); err != nil {
+			out["config"]["recursor_file_error"] = err.Error()
+		}
 		if records := rp.DNS.NotConfirmed(); len(records) > 0 {
 			out["dnssec"] = map[string]string{"not_confirmed": firstOf(records)}
 		}
