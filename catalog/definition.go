@@ -165,12 +165,14 @@ func (d *ServiceDefinition) Validate() Problems {
 	d.validateTagRules(&p)
 	if d.Check != nil {
 		p.addNested("check", d.Check.Validate(true))
+		p.addNested("check", d.ValidateCheck(d.Check))
 	}
 	seen := map[string]int{}
 	for i := range d.Checks {
 		c := &d.Checks[i]
 		at := fmt.Sprintf("checks[%d]", i)
 		p.addNested(at, c.Validate(true))
+		p.addNested(at, d.ValidateCheck(c))
 		if first, dup := seen[c.ID]; dup && c.ID != "" {
 			p.add(at+".id", "check id %q is already used by checks[%d]", c.ID, first)
 		}

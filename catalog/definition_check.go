@@ -21,7 +21,7 @@ type CheckDefinition struct {
 	Token     acl.Secret `key:"token" json:"-"`           // registers it; empty: its service's token
 	Status    Status     `key:"status" json:",omitempty"` // initial status; empty: critical
 
-	HTTP             string              `key:"http" json:",omitempty"`   // URL
+	HTTP             string              `key:"http" json:",omitempty"`   // URL, or a path; see [CheckDefinition.HasOnlyPath]
 	Method           string              `key:"method" json:",omitempty"` // empty: GET
 	Header           map[string][]string `key:"header" json:",omitempty"`
 	Body             string              `key:"body" json:",omitempty"`
@@ -333,8 +333,14 @@ func (d *CheckDefinition) validateKind(p *Problems) {
 }
 
 func (d *CheckDefinition) validateURL(p *Problems) {
-	if u, err := url.Parse(d.HTTP); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		p.add("http", "%q is not an http:// or https:// URL with a host", d.HTTP)
+	if d.HasOnlyPath() {
+		d.validatePath(p)
+		return
+	}
+
+	u, err := url.Parse(d.HTTP)
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+		p.add("http", "%q is not an http:// or https:// URL with a host, or a path that begins with a slash", d.HTTP)
 	}
 }
 

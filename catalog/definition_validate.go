@@ -32,6 +32,9 @@ func (d *CheckDefinition) Validate(ofService bool) Problems {
 	if d.Status != "" && !d.Status.Valid() {
 		p.add("status", "%q is not one of passing, warning, critical", string(d.Status))
 	}
+	if !ofService && d.ServiceID == "" && d.HasOnlyPath() {
+		p.add("http", "%q is only a path, and the check has no service; set service_id, or %s", d.HTTP, d.wholeURLAdvice())
+	}
 	d.validateKind(&p)
 	d.validateTimes(&p)
 	d.validateFlapping(&p)
@@ -291,6 +294,8 @@ func (d *CheckDefinition) ValidateObserved() Problems {
 			case !slices.Contains(set, key):
 			case !s.remote:
 				p.add(key, "other agents cannot probe a %s check; they can probe %s", s.kind, strings.Join(can, ", "))
+			case s.kind == KindHTTP && d.HasOnlyPath():
+				p.add(key, "%q is only a path, which other agents cannot probe; %s", d.HTTP, d.wholeURLAdvice())
 			case s.address != nil && strings.HasPrefix(s.address(d), ":"):
 				p.add(key, "%q has no host, so other agents would probe themselves; write host:port", s.address(d))
 			case s.address != nil && hasPortName(s.address(d)):

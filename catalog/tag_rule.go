@@ -163,6 +163,7 @@ func (d *ServiceDefinition) validateTagRules(p *Problems) {
 	for n, r := range d.TagRules {
 		at := fmt.Sprintf("tag_rules[%d]", n)
 		p.addNested(at, r.validate())
+		p.addNested(at+".check", d.ValidateCheck(r.Check))
 		switch {
 		case r.Tag == "":
 		case (&Instance{Tags: d.Tags}).HasTag(r.Tag):

@@ -77,8 +77,9 @@ func (c *Changes) probes() (defs []catalog.CheckDefinition, last map[string]cata
 	defer s.mu.Unlock()
 	last = map[string]catalog.Status{}
 	for key := range c.take() {
-		if st := s.states[key.check]; st != nil && s.probed(st.check) {
-			defs, last[key.check] = append(defs, st.check.def), st.row.Status
+		if st := s.states[key.check]; st != nil && s.probed(st) {
+			defs = append(defs, st.probe())
+			last[key.check] = st.row.Status
 		} else if key.check != "" {
 			gone = append(gone, key.check)
 		}

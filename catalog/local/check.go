@@ -13,7 +13,8 @@ import (
 // trackedCheck is a registered check with its runtime state. It is immutable.
 type trackedCheck struct {
 	check         *check
-	fingerprint   string         // of the definition
+	target        target
+	fingerprint   string         // of the definition, with its target
 	row           *catalog.Check // the definition and the latest result
 	seen          time.Time      // time of the result that set the status; zero if there was none
 	since         time.Time      // when the definition was registered or restored
@@ -35,9 +36,17 @@ func notRunReason(c *check) string {
 	return "not run: script checks are switched off until this agent is restarted with enable_local_script_checks"
 }
 
+// notRunReason is like the function of that name, and also covers a check that lacks its target.
+func (st *trackedCheck) notRunReason() string {
+	if st.target.lacking != "" {
+		return "not run: " + st.target.lacking
+	}
+	return notRunReason(st.check)
+}
+
 // redefine returns the state after the check is registered as c. A check keeps its status, output and transitions as long
-// as its ID and service are unchanged. old is nil for a new check.
-func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now time.Time) *trackedCheck {
+// as its ID and service are unchanged. Another target counts as an edit. old is nil for a new check.
+func (old *trackedCheck) redefine(c *check, to target, mayRun bool, row catalog.Check, now time.Time) *trackedCheck {
 	if old != nil && old.check.def.ServiceID != c.def.ServiceID {
 		old = nil // the status belonged to another service
 	}
@@ -53,8 +62,9 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 		row.Condition = health.Pending
 	}
 	st.check, st.row = c, &row
-	if old == nil || old.check != c {
-		st.fingerprint = restartstate.Fingerprint(c.def)
+	st.target = to
+	if old == nil || old.check != c || old.target != to {
+		st.fingerprint = restartstate.Fingerprint(st.probe())
 	}
 	if row.Status == catalog.Critical && (old == nil || old.fingerprint != st.fingerprint) {
 		st.criticalSince = now // an edit restarts the deregister_critical_service_after timer
@@ -63,10 +73,10 @@ func (old *trackedCheck) redefine(c *check, mayRun bool, row catalog.Check, now 
 		return &st
 	}
 	if old == nil {
-		row.Status, row.Output, st.criticalSince = catalog.Critical, notRunReason(c), now
+		row.Status, row.Output, st.criticalSince = catalog.Critical, st.notRunReason(), now
 		return &st
 	}
-	return st.withResult(health.Result{Status: catalog.Critical, Output: notRunReason(c), Seen: now})
+	return st.withResult(health.Result{Status: catalog.Critical, Output: st.notRunReason(), Seen: now})
 }
 
 // startsPending reports whether a new check is [health.Pending]. The catalog stores no condition for a check with observers.
@@ -112,7 +122,8 @@ func (s *Store) Report(checkID string, res health.Result) error {
 		s.mu.Unlock()
 		return catalog.Errorf(catalog.Invalid, "check %q is not probed, so it accepts no result", checkID)
 	}
-	if !res.AppliesTo(old.row) {
+	// A probe of a check's last target may end after the target is gone. No later probe would correct its result.
+	if !res.AppliesTo(old.row) || old.target.lacking != "" {
 		s.mu.Unlock()
 		return nil
 	}

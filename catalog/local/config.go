@@ -167,6 +167,12 @@ func (e *edit) load(wanted *table) error {
 			errs = append(errs, &DefinitionError{CheckID: c.def.ID, Orphan: true, Err: err})
 			continue
 		}
+		if owner := e.service(c.def.ServiceID); owner != nil {
+			if err := owner.requireTarget(&c.def); err != nil {
+				errs = append(errs, &DefinitionError{CheckID: c.def.ID, Err: err})
+				continue
+			}
+		}
 		e.putCheck(c)
 	}
 	return joinErrors(errs)

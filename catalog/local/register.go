@@ -43,6 +43,12 @@ func (ed Editor) Register(def catalog.ServiceDefinition, replaceChecks bool) err
 			}
 			e.putCheck(&check{def: c, from: fromHTTP, attached: true})
 		}
+
+		for _, c := range e.checksOf(n.ID) { // also those that stay from earlier registrations
+			if err := e.service(n.ID).requireTarget(&c.def); err != nil {
+				return err
+			}
+		}
 		return nil
 	})
 	if err == nil {
@@ -66,8 +72,16 @@ func (ed Editor) RegisterCheck(def catalog.CheckDefinition) error {
 		if err := e.mayOwn(n); err != nil {
 			return err
 		}
+
+		owner := e.service(n.ServiceID)
+		if owner != nil {
+			if err := owner.requireTarget(&n); err != nil {
+				return err
+			}
+		}
+
 		// An attached check is replaced in its service's file. Two files for one check could disagree after a crash.
-		old, owner := e.check(n.ID), e.service(n.ServiceID)
+		old := e.check(n.ID)
 		attached := old != nil && old.attached && owner != nil && owner.from == fromHTTP
 		e.putCheck(&check{def: n, from: fromHTTP, attached: attached})
 		return nil

@@ -17,8 +17,8 @@ import (
 
 // Config configures a Store.
 type Config struct {
-	// Node returns this node's catalog row. New already calls it, and it must be safe for concurrent use. The Name must
-	// never change.
+	// Node returns this node's catalog row. New already calls it, and it must be safe for concurrent use. The Name and the
+	// addresses must never change.
 	Node func() catalog.Node
 	// Dir is where HTTP registrations are saved. If empty, nothing is saved.
 	Dir string
@@ -214,9 +214,9 @@ func (s *Store) Definitions() []catalog.CheckDefinition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make([]catalog.CheckDefinition, 0, len(s.table.checks))
-	for _, c := range s.table.checks {
-		if s.probed(c) {
-			out = append(out, c.def)
+	for _, st := range s.states {
+		if s.probed(st) {
+			out = append(out, st.probe())
 		}
 	}
 	return sorted(slices.Values(out), func(d catalog.CheckDefinition) string { return d.ID })
@@ -234,7 +234,8 @@ func (s *Store) Unsynced() (urgent, routine <-chan struct{}) {
 
 // commit publishes an edit.
 func (s *Store) commit(e *edit) {
-	node, now := s.cfg.Node().Name, time.Now()
+	node := s.cfg.Node()
+	now := time.Now()
 	s.mu.Lock()
 	s.table.apply(e)
 	s.authors.note(e)
@@ -242,13 +243,13 @@ func (s *Store) commit(e *edit) {
 	for id, v := range e.dirty.services {
 		delete(s.instances, id)
 		if v != nil {
-			s.instances[id] = instanceRow(node, &v.def, s.guard)
+			s.instances[id] = instanceRow(node.Name, &v.def, s.guard)
 		}
 		s.markInstance(id)
-		maps.Copy(checks, s.table.owned[id]) // a check row repeats its service's name and tags
+		maps.Copy(checks, s.table.owned[id]) // a check row repeats its service's name and tags, and a path follows its port
 	}
 	for id, c := range checks {
-		s.publishCheck(node, id, c, now)
+		s.publishCheck(&node, id, c, now)
 	}
 	for id := range e.dirty.services { // a tag's check changes only with its service
 		s.applyTagChecks(id)
@@ -262,7 +263,7 @@ func (s *Store) commit(e *edit) {
 }
 
 // publishCheck gives a check the state for its definition, or removes it if c is nil. The caller holds mu.
-func (s *Store) publishCheck(node, id string, c *check, now time.Time) {
+func (s *Store) publishCheck(node *catalog.Node, id string, c *check, now time.Time) {
 	old := s.states[id]
 	if old != nil {
 		s.markCheck(old.row) // it may leave its service
@@ -275,9 +276,12 @@ func (s *Store) publishCheck(node, id string, c *check, now time.Time) {
 		s.journal.states.Forget(id)
 		return
 	}
-	st := old.redefine(c, s.mayRun(c), checkRow(node, &c.def, s.instances[c.def.ServiceID]), now)
+
+	to := s.targetOf(c, node)
+	runs := s.mayRun(c) && to.lacking == ""
+	st := old.redefine(c, to, runs, checkRow(node.Name, &c.def, s.instances[c.def.ServiceID]), now)
 	if old == nil {
-		st = s.journal.resume(st, s.mayRun(c), now)
+		st = s.journal.resume(st, runs, now)
 	}
 	s.states[id] = st
 	s.journal.save(st, false)
@@ -307,8 +311,9 @@ func (s *Store) SetGuard(g *catalog.Guard) {
 }
 
 // probed reports whether the agent's prober runs a check.
-func (s *Store) probed(c *check) bool {
-	return c.def.Kind() != catalog.KindNone && c.def.Kind() != catalog.KindContainer && s.mayRun(c)
+func (s *Store) probed(st *trackedCheck) bool {
+	kind := st.check.def.Kind()
+	return kind != catalog.KindNone && kind != catalog.KindContainer && s.mayRun(st.check) && st.target.lacking == ""
 }
 
 // mayRun reports whether this agent supports a check and allows it to run, given its origin.

@@ -188,6 +188,7 @@ func (b *builder) build() {
 	b.consul()
 	b.exec()
 	b.registrations()
+	b.checkPaths()
 	b.watches()
 	b.recordClashes()
 	b.checkExposure()

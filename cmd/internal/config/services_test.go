@@ -67,7 +67,7 @@ func TestDefinitionProblems(t *testing.T) {
 	}{
 		{"of a service", []file{{"a.json", "{\"service\": {\n  \"name\": \"my api\",\n  \"port\": 70000,\n  \"checks\": [{\"ttl\": \"1m\"}, {\"http\": \"x\",\n  \"interval\": \"1ms\"}]}}"}}, []string{
 			`a.json:3:11: service.port: port 70000 is outside 0..65535`,
-			`a.json:4:38: service.checks[1].http: "x" is not an http:// or https:// URL with a host`,
+			`a.json:4:38: service.checks[1].http: "x" is not an http:// or https:// URL with a host, or a path that begins with a slash`,
 			`a.json:5:15: service.checks[1].interval: 1ms is less than the minimum, 100ms`}},
 		{"beside a key that is misspelt", []file{{"a.json", `{"service": {"name": "my api", "check": {"htpp": "x", "interval": "1ms"}}}`}}, []string{
 			`a.json:1:42: service.check.htpp: unknown key, did you mean "http"?`}},

@@ -110,6 +110,9 @@ func (r registration) forAgent() object {
 		check["TTL"] = "24h"
 	case "http":
 		check["HTTP"], check["Interval"] = "http://"+target+"/health", r.Interval.String()
+		if r.Address == "" && r.Port == r.backendPort { // DNS hands out the backend's own address and port
+			check["HTTP"] = "/health"
+		}
 		check["Header"] = map[string][]string{"Authorization": {secret("check")}}
 	default:
 		check["TCP"], check["Interval"] = target, r.Interval.String()

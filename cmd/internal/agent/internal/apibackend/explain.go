@@ -136,7 +136,7 @@ func (x *Explainer) considered(c *resolve.Considered) api.ExplainedInstance {
 		out.URLs = urlAddresses(i)
 		where := (&catalog.Entry{Node: c.Node, Instance: i}).Locality()
 		out.Region, out.Zone = where.Region, where.Zone
-		if out.In && catalog.EqualFold(c.Node.Name, x.Node.Config().NodeName) {
+		if catalog.EqualFold(c.Node.Name, x.Node.Config().NodeName) { // also if it is out: a check with only a path fails for that
 			out.LoopbackOnly = unreachableAt(x.Probes, c.Node, i)
 		}
 	}

@@ -1,0 +1,105 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// An HTTP check may name only a path, such as "/health". It then probes the address and port that DNS hands out for its
+// service. The definition keeps the path, and the service's agent completes it each time that it hands the check to its
+// prober. So the check follows a new port or address, and neither the catalog nor a probe ever sees a path.
+
+// HasOnlyPath reports whether an HTTP check leaves the address and port to its service.
+func (d *CheckDefinition) HasOnlyPath() bool {
+	return d.Foreign == nil && strings.HasPrefix(d.HTTP, "/")
+}
+
+// validatePath validates the value of a check that has only a path.
+func (d *CheckDefinition) validatePath(p *Problems) {
+	if strings.HasPrefix(d.HTTP, "//") {
+		p.add("http", "%q begins with two slashes; write a path with one, or a whole URL with http:// or https://", d.HTTP)
+		return
+	}
+
+	if _, err := url.Parse("http://host" + d.HTTP); err != nil {
+		p.add("http", "%q is not the path of a URL; write %% as %%25, and leave out control characters", d.HTTP)
+	}
+}
+
+// wholeURLAdvice says what to write where a path cannot work.
+func (d *CheckDefinition) wholeURLAdvice() string {
+	return fmt.Sprintf("write a whole URL, such as %q", "http://HOST:PORT"+d.HTTP)
+}
+
+// ValidateCheck returns why a check cannot belong to the service: it has only a path, and the service does not say where
+// it listens. The definitions need not be normalized.
+func (d *ServiceDefinition) ValidateCheck(c *CheckDefinition) Problems {
+	if c == nil || !c.HasOnlyPath() {
+		return nil
+	}
+
+	var p Problems
+	id := cmp.Or(d.ID, d.Name)
+	switch {
+	case d.Port == 0 && len(d.Ports) == 0:
+		p.add("http", "%q is only a path, and service %q has no port; give it one, or %s", c.HTTP, id, c.wholeURLAdvice())
+	case d.Address != "" && d.ownHost() == "":
+		p.add("http", "%q is only a path, and DNS hands out no address for service %q; give it an IP address or a host name, or %s",
+			c.HTTP, id, c.wholeURLAdvice())
+	}
+	return p
+}
+
+// URLOf returns the URL for the path of a check, if the service runs on a node. The definition must be normalized, and
+// the check must pass [ServiceDefinition.ValidateCheck].
+func (d *ServiceDefinition) URLOf(path string, n *Node) string {
+	host := d.ownHost()
+	if host == "" {
+		host = hostInDNS(n.Address, n.TaggedAddresses[TaggedLANIPv4], n.TaggedAddresses[TaggedLANIPv6])
+	}
+
+	return "http://" + net.JoinHostPort(host, strconv.Itoa(d.Port)) + path
+}
+
+// ownHost returns what DNS hands out for the service instead of its node's address, or "".
+func (d *ServiceDefinition) ownHost() string {
+	return hostInDNS(d.Address, d.TaggedAddresses[TaggedLANIPv4].Address, d.TaggedAddresses[TaggedLANIPv6].Address)
+}
+
+// hostInDNS returns the main IP address or the host name that DNS hands out for an address, or "" if there is none. As in
+// DNS, a tagged address replaces one of its family, and any IP address replaces a host name.
+func hostInDNS(address, tagged4, tagged6 string) string {
+	main := ipInDNS(address)
+	v4 := ipInDNS(tagged4)
+	v6 := ipInDNS(tagged6)
+
+	switch {
+	case main.Is6() && v6.Is6():
+		return v6.String()
+	case main.Is6():
+		return main.String()
+	case v4.Is4():
+		return v4.String()
+	case main.Is4():
+		return main.String()
+	case v6.Is6():
+		return v6.String()
+	case ValidHostName(address) == nil && !MistypedIP(address):
+		return address
+	}
+	return ""
+}
+
+// ipInDNS returns the zero Addr unless a text is an IP address that DNS can carry.
+func ipInDNS(text string) netip.Addr {
+	ip, err := netip.ParseAddr(text)
+	if err != nil || ip.Zone() != "" {
+		return netip.Addr{}
+	}
+	return ip.Unmap()
+}
