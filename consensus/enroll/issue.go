@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -34,10 +35,17 @@ const day = 24 * time.Hour
 // days appear only if renewal has failed for two weeks.
 func DefaultConfig() Config { return Config{Lifetime: 60 * day, Grace: 90 * day} }
 
+// ownCAName begins the name of each CA that a cluster creates for itself.
+const ownCAName = "Muster Cluster CA "
+
+// IsFromOwnCA reports whether the CA of a certificate is one from [NewAuthority], and not an imported one. Only the
+// servers have the key of such a CA, so all its certificates have the datacenter and domain of the cluster.
+func IsFromOwnCA(c *x509.Certificate) bool { return strings.HasPrefix(c.Issuer.CommonName, ownCAName) }
+
 // NewAuthority creates a CA for a cluster.
 func NewAuthority() (enrolment.Authority, error) {
 	pem, err := certs.NewAuthority(certs.AuthorityOptions{
-		CommonName: "Muster Cluster CA " + time.Now().UTC().Format(time.RFC3339), Lifetime: 3650 * day,
+		CommonName: ownCAName + time.Now().UTC().Format(time.RFC3339), Lifetime: 3650 * day,
 	})
 	return enrolment.Authority{Cert: string(pem.Cert), Key: string(pem.Key)}, err
 }

@@ -46,11 +46,11 @@ func (a *Agent) Reload() (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// reloadWarnings returns the warnings that are new, and one for each service that DNS lacks.
+// reloadWarnings returns the warnings that are new, and one for each overridden value and each service that DNS lacks.
 func (a *Agent) reloadWarnings(old, next *config.Config) []string {
 	warnings := slices.DeleteFunc(slices.Clone(next.Warnings), func(w string) bool {
 		known := slices.Contains(old.Warnings, w) || strings.Contains(w, ": skipped: ") // the first line has those
-		return known && !slices.Contains(next.NotInDNS, w)
+		return known && !slices.Contains(next.NotInDNS, w) && !slices.Contains(next.Overridden, w)
 	})
 	if a.enforcer == nil || !a.node.Ready() {
 		return warnings

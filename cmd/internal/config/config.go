@@ -151,6 +151,8 @@ type Config struct {
 	Warnings []string
 	// NotInDNS are those of the Warnings that name a service which DNS lacks.
 	NotInDNS []string
+	// Overridden are those of the Warnings that name a value which [EnrolmentFile] overrides.
+	Overridden []string
 	// Skipped lists the files in config directories that were not read because of their names, each with the reason.
 	Skipped []string
 }

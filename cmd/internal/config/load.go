@@ -194,6 +194,8 @@ func (b *builder) build() {
 	b.checkExposure()
 	b.acl()
 	b.warnExposure()
+	b.checkIdentity()
+	b.warnOverridden()
 	b.warnings = append(b.warnings, b.foreign.warnings()...)
 }
 

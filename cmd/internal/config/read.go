@@ -20,6 +20,7 @@ const maxConfigBytes = 16 << 20
 
 // source is one decoded config file, or the flags.
 type source struct {
+	text     []byte
 	keys     fileKeys
 	pos      decode.Positions
 	problems decode.Problems
@@ -89,7 +90,7 @@ func (r *reader) read(files *Files) {
 }
 
 func (r *reader) decode(name string, data []byte) {
-	s := &source{keys: r.keys}
+	s := &source{text: data, keys: r.keys}
 	opts := r.opts
 	opts.Positions = &s.pos
 	s.problems = decode.Decode(name, data, &s.keys, opts)

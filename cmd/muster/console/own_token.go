@@ -21,7 +21,7 @@ const (
 
 // Files in a config directory that `muster init` and `muster enroll` write.
 const (
-	SettingsFile        = "enrolment.json"
+	SettingsFile        = config.EnrolmentFile
 	ManagementTokenFile = "tokens/management.token" // on the first server
 	HostTokenFile       = "tokens/host.token"
 )

@@ -71,6 +71,10 @@ func (s *commandSet) finish(c *cli.Context, h *host, o outcome, format string) e
 	if err != nil {
 		return err
 	}
+	for _, warning := range cfg.Overridden {
+		fmt.Fprintf(s.Stderr, "Warning: %s\n", warning)
+	}
+
 	o.Node, o.Role, o.Datacenter = cfg.NodeName, roleOf(cfg.Server), cfg.Datacenter
 	fmt.Fprintf(h.out, format+"\n", o.Node, o.Role, o.Datacenter)
 	if !o.Changed {

@@ -167,6 +167,7 @@ func (h *host) load(c flags) error {
 	for key, value := range map[string]string{
 		"data_dir": dataDir, "node_name": cmp.Or(c.String("node"), earlier.NodeName), "bind_addr": h.bind, "advertise_addr": h.advertise,
 		"datacenter": c.String("datacenter"),
+		"domain":     c.String("domain"),
 		"encrypt":    base64.StdEncoding.EncodeToString(make([]byte, 32)), // a public address needs a key, and the real one comes later
 	} {
 		if value != "" {
@@ -186,10 +187,7 @@ func (h *host) load(c flags) error {
 	if h.before, err = config.Load(o); err != nil {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
-	// A host that starts anew keeps the names of its cluster, unless a flag or a file changes them.
-	if usual := config.DefaultConfig(); !c.IsSet("datacenter") && h.before.Datacenter == usual.Datacenter && h.before.DNS.Domain == usual.DNS.Domain {
-		h.before.Datacenter, h.before.DNS.Domain = cmp.Or(h.earlier.Datacenter, usual.Datacenter), cmp.Or(h.earlier.Domain, usual.DNS.Domain)
-	}
+	h.keepEarlierNames(c)
 	if dataDir, err = filepath.Abs(h.before.DataDir); err != nil {
 		return err
 	}

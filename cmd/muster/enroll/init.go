@@ -27,6 +27,7 @@ func (s *commandSet) initCommand() *cli.Command {
 			"Other hosts join with `muster enroll` and one of the invitations that init prints. It overwrites no cluster.",
 		Flags: hostFlags(
 			&cli.StringFlag{Name: "datacenter", Usage: "`NAME` of the datacenter", DefaultText: "dc1, or that of an earlier run"},
+			&cli.StringFlag{Name: "domain", Usage: "`NAME` of the cluster's DNS zone, which all hosts inherit", DefaultText: "consul, or that of an earlier run"},
 			&cli.BoolFlag{Name: "in-place", Usage: "begin to secure the running, open cluster of this server, and keep its data"},
 			&cli.StringFlag{Name: "snapshot", Usage: "found the cluster in `FILE` again, with its CA, hosts and tokens, after all its servers are lost"},
 			&cli.StringFlag{Name: "gossip-key-file", Usage: "with -snapshot: a surviving host's gossip/keyring.json, or a `FILE` with the key"},
@@ -58,6 +59,10 @@ func newCluster(cfg *config.Config) origin {
 }
 
 func (s *commandSet) found(c *cli.Context, h *host) error {
+	if err := h.checkDomainFlag(c); err != nil {
+		return err
+	}
+
 	recovers := c.IsSet("snapshot")
 	switch invitation, done := h.done(); {
 	case !recovers && (c.IsSet("revoke") || c.IsSet("gossip-key-file")):

@@ -56,6 +56,10 @@ func (s *commandSet) runningCluster(c *cli.Context, h *host) (origin, error) {
 	case slices.ContainsFunc(members, func(m api.AgentMember) bool { return m.Tags[enroll.Tag] != "" }):
 		return origin{}, errors.New("another server has begun to enroll this cluster: run `muster enroll` here, with its invitation for servers")
 	}
+	if err := checkRunningDomain(self, cfg.DNS.Domain); err != nil {
+		return origin{}, err
+	}
+
 	// The agent's word counts, because it may have flags, or an address that its host has outgrown.
 	if cfg.AdvertiseAddr, err = netip.ParseAddr(self.Member.Addr); err != nil {
 		return origin{}, fmt.Errorf("the agent's address: %w", err)
@@ -110,6 +114,9 @@ func (s *commandSet) takeStep(c *cli.Context, h *host) error {
 	}
 	if err := h.writeSettings(next); err != nil {
 		return err
+	}
+	if _, err := h.configuration(); err != nil { // the agent must be able to restart at its present step
+		return errors.Join(err, h.writeSettings(h.earlier))
 	}
 	return s.finish(c, h, outcome{Changed: true}, fmt.Sprintf("%%s, a %%s of %%s, is at step %d of 3.", n))
 }

@@ -36,7 +36,7 @@ func (s *commandSet) useSnapshot(c *cli.Context, h *host, from *origin) error {
 		return console.Usagef(c, "the snapshot is of the datacenter %q, and its hosts accept no other: remove -datacenter", r.Meta.Datacenter)
 	}
 	if zone, dns := r.Zone(), h.before.DNSConfig(); zone != nil && slices.Contains(zone.Settings.Differing(dns.ZoneSettings()), "domain") && len(zone.Settings.Sums) > 0 {
-		return fmt.Errorf("the snapshot's cluster has another domain than %q, and its hosts accept no other: set domain in a file in %s, as in their %s", dns.Domain, h.conf.Name(), console.SettingsFile)
+		return fmt.Errorf("the snapshot's cluster has another domain than %q, and its hosts accept no other: give -domain the value in their %s", dns.Domain, console.SettingsFile)
 	}
 	if earlier, err := h.data.Open(enroll.SeedFile); err == nil {
 		defer earlier.Close()
