@@ -66,10 +66,10 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 	}
 	// Files unsets LISTEN_*, so that child processes do not claim the sockets.
 	dns := inheritSockets(activation.Files(true), s.Env("NOTIFY_SOCKET"))
-	cfg, err := config.Start(from.Load, config.ReadFiles(from.Paths))
+	cfg, attempt, err := config.Begin(from.Load, config.ReadFiles(from.Paths))
 	if err != nil {
 		dns.turnAway()
-		return fmt.Errorf("the configuration cannot be used:\n%w", err)
+		return fmt.Errorf("the configuration cannot be used:\n%w", attempt.Failed(err))
 	}
 	colour := s.Colour(s.Stderr)
 	s.LogTo(logging.NewBuffer(s.Stderr)) // the fatal error also goes to the log
@@ -98,8 +98,11 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		a, err = startAgent(cfg, opts, dns)
 		return a, err
 	}
-	if err := sup.start(begin); err != nil {
+	switch err := sup.start(begin); {
+	case errors.Is(err, errSecondSignal):
 		return err
+	case err != nil:
+		return attempt.Failed(err)
 	}
 	sup.manager = newServiceManager(a.Logger())
 	if cfg.DevMode {
@@ -138,12 +141,14 @@ func startAgent(cfg config.Config, opts agent.Options, dns *dnsSockets) (*agent.
 		return nil, err
 	}
 	limitMemory(a.Logger(), memlimit.FromCgroup)
-	err = a.Start()
+
+	// Start saves the settings as accepted, so nothing may fail after it.
+	err = pidFile(cfg.PidFile).write()
 	if err == nil {
-		err = pidFile(cfg.PidFile).write()
+		err = a.Start()
 	}
 	if err != nil {
-		err = errors.Join(err, a.Close())
+		err = errors.Join(err, a.Close(), pidFile(cfg.PidFile).remove())
 		dns.turnAway()
 		return nil, err
 	}

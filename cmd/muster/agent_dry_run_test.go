@@ -74,8 +74,9 @@ func TestAgentCheck(t *testing.T) {
 	startProcess(t, flags...)
 	check(typo, 0)
 	check(`{"acl": {"enabld": true}}`, 1)
+	check(`{"serf_lan": "10.255.255.254"}`, 1) // no address of this host
 	check(`{"cert_file": "/none.pem", "key_file": "/none.key"}`, 1)
-	if err := os.WriteFile(filepath.Join(data, "accepted-files"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(data, "accepted-config"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	check(typo, 1) // web would be lost

@@ -275,12 +275,13 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#mustercertificateexpires"
 
       - alert: MusterConfigWrong
-        expr: muster_config_mistakes > 0
+        # Agents up to 0.2.0 do not name the file.
+        expr: muster_config_wrong_file > 0 or ignoring (file) muster_config_mistakes > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The agent at {{ $labels.instance }} does not use its config files as they are"
-          description: "Its last start or reload found a mistake. Run muster doctor there, correct the file, and reload."
+          description: "Its last start or reload found a mistake{{ with $labels.file }} in {{ . }}{{ end }}. Run muster doctor there, correct the file, and reload."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
 
       - alert: MusterGossipRefused

@@ -112,6 +112,8 @@ tests:
     input_series:
       - {series: 'muster_config_mistakes{job="muster", instance="a"}', values: '0 2x9'}
       - {series: 'muster_config_mistakes{job="muster", instance="b"}', values: '0 1x2 0x6'}
+      - {series: 'muster_config_mistakes{job="muster", instance="c"}', values: '0 1x9'}
+      - {series: 'muster_config_wrong_file{job="muster", instance="c", file="/etc/muster.d/acl.json"}', values: '_ 1x9'}
     alert_rule_test:
       - {eval_time: 4m, alertname: MusterConfigWrong}
       - eval_time: 7m
@@ -121,6 +123,11 @@ tests:
             exp_annotations:
               summary: "The agent at a does not use its config files as they are"
               description: "Its last start or reload found a mistake. Run muster doctor there, correct the file, and reload."
+              runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
+          - exp_labels: {severity: warning, job: muster, instance: c, file: /etc/muster.d/acl.json}
+            exp_annotations:
+              summary: "The agent at c does not use its config files as they are"
+              description: "Its last start or reload found a mistake in /etc/muster.d/acl.json. Run muster doctor there, correct the file, and reload."
               runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterconfigwrong"
 
   - name: a server is missing

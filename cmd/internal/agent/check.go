@@ -2,17 +2,46 @@ package agent
 
 import (
 	"errors"
+	"fmt"
+	"net/netip"
 	"strings"
 
+	"muster/catalog/pkg/sockets"
+	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/config"
 )
 
 // CheckRestart returns an error if a running agent should not be restarted into a configuration from [config.Start].
-// It opens no port and writes nothing.
+// It opens none of the agent's ports, and writes nothing.
 func CheckRestart(cfg *config.Config) error {
 	if o := cfg.Origin; o.Unrecorded {
 		return errors.New("the agent would start without the services of these files, because it has saved no accepted version of them:\n" +
 			strings.Join(o.Mistakes, "\n"))
 	}
+
+	if _, err := cfg.HTTP.Sockets.File(); err != nil {
+		return err
+	}
+	if err := checkClusterAddrs(cfg); err != nil {
+		return err
+	}
 	return cfg.ListenerCerts().Check()
+}
+
+// checkClusterAddrs returns an error if a port for other agents cannot be bound to its address.
+func checkClusterAddrs(cfg *config.Config) error {
+	addrs := []netip.Addr{cfg.SerfLANListen().Addr()}
+	if wan, on := cfg.SerfWANListen(); on {
+		addrs = append(addrs, wan.Addr())
+	}
+	if cfg.Server && !cfg.Waits() {
+		addrs = append(addrs, cfg.BindAddr)
+	}
+
+	for _, a := range addrs {
+		if err := address.TryBind(sockets.System{}, a); err != nil {
+			return fmt.Errorf("%s is no address of this host: correct bind_addr, serf_lan or serf_wan (%w)", a, err)
+		}
+	}
+	return nil
 }

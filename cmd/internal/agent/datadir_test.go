@@ -134,7 +134,7 @@ var keptFiles = []keptFile{
 	{pattern: "local/checks/*.json"},
 	{pattern: "removals", late: true},
 	// The start writes it anew.
-	{pattern: "accepted-files", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": unseen, "locked": unseen}},
+	{pattern: "accepted-config", want: map[string]string{"cut": unseen, "emptied": unseen, "zeroed": unseen, "one bit flipped": unseen, "a directory": unseen, "locked": unseen}},
 	{pattern: "gossip/members.json"},
 	{pattern: "gossip/keyring.json", want: map[string]string{"locked": stops}},
 	{pattern: "gossip-wan/members.json"},

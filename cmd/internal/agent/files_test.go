@@ -30,7 +30,8 @@ func (a *testAgent) reportsMistake(when, file string) {
 		}
 	}
 	_, metrics := a.call("GET", "/metrics", "")
-	if strings.Contains(metrics, "\nmuster_config_mistakes 0\n") != (file == "") {
+	namesFile := strings.Contains(metrics, `muster_config_wrong_file{file="`+filepath.Join(a.dir, file)+`"} 1`)
+	if strings.Contains(metrics, "\nmuster_config_mistakes 0\n") != (file == "") || namesFile != (file != "") {
 		a.t.Errorf("%s: the metric is wrong", when)
 	}
 }
@@ -66,9 +67,22 @@ func TestRestartWithAWrongServiceFile(t *testing.T) {
 	a.reportsMistake("corrected", "")
 }
 
+func TestReloadOfEmptiedFiles(t *testing.T) {
+	a := startAgent(t, "", map[string]string{"web.json": `{"service": {"name": "web"}}`, "meta.json": `{"node_meta": {"rack": "a"}}`})
+	a.write("web.json", "")
+	a.reloads(200, "-1 service")
+
+	a.write("meta.json", "")
+	a.reloads(400, "meta.json: is empty, but had content")
+	a.reportsMistake("after the refusal", "meta.json")
+
+	a.write("meta.json", "{}")
+	a.reloads(200, "node meta")
+}
+
 func TestAcceptedFilesThatCannotBeSavedStopNothing(t *testing.T) {
 	dataDir := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(dataDir, "accepted-files", "in the way"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dataDir, "accepted-config", "in the way"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	a := startAgent(t, dataDir, nil)

@@ -42,20 +42,21 @@ func (a *Agent) buildAddressWatch(cfg *config.Config) {
 	a.addresses = &address.Watcher{
 		Running: cfg,
 		Host:    a.opts.Host,
-		Load:    a.loadForMove,
+		Load:    a.loadForRestart,
 		Agent:   address.Node{Cluster: a.node, Store: a.store, Logger: a.logs.Logger},
 		Logger:  a.logs.With("component", "address"),
 	}
 }
 
-// loadForMove reads the configuration as a start does. If the files are wrong now, those in use stay, so that a mistake
-// does not keep the agent from its address.
-func (a *Agent) loadForMove() (config.Config, error) {
-	inUse := a.config().Origin.Files
-	if next, err := config.Start(a.opts.LoadConfig, inUse.Again()); err == nil {
-		return next, nil
+// loadForRestart reads the configuration for this agent's successor. A mistake in the files must not keep it from its new
+// address, so a strict agent keeps those in use.
+func (a *Agent) loadForRestart() (config.Config, error) {
+	origin := a.config().Origin
+	next, err := config.Resume(a.opts.LoadConfig, origin.Files.Again())
+	if err != nil && len(origin.Mistakes) == 0 {
+		return a.opts.LoadConfig(origin.Files)
 	}
-	return a.opts.LoadConfig(inUse)
+	return next, err
 }
 
 // watchAddress follows the host's addresses until the agent must move, or ctx ends.

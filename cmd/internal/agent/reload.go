@@ -31,7 +31,7 @@ func (a *Agent) Reload() (string, error) {
 		return "", catalog.Errorf(catalog.Invalid, "reload: this agent was not started from files")
 	}
 	var changed string
-	next, err := a.opts.LoadConfig(old.Origin.Files.Afresh())
+	next, err := a.opts.LoadConfig(old.Origin.Files.Afresh().RefusingEmptiedSettings(old.Origin.Files))
 	if err == nil {
 		changed, err = a.apply(next, a.zones)
 	}
@@ -104,7 +104,7 @@ func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 		for _, z := range zones {
 			_ = z.Reload(a.dnsConfig(old)) // cannot fail: this configuration was just running
 		}
-		return "", err
+		return "", next.Placed(err)
 	}
 	newCerts := slices.ContainsFunc(certificates, (*certs.Change).Any) // before Commit, which replaces what they are compared with
 	for _, c := range certificates {

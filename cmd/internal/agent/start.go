@@ -130,7 +130,7 @@ func (a *Agent) awaitReturn(ctx context.Context) {
 	if !enroll.AwaitReturn(ctx, a.node, attempt, a.host.Logger) {
 		return
 	}
-	next, err := config.Start(a.opts.LoadConfig, a.config().Origin.Files.Again())
+	next, err := a.loadForRestart()
 	if err != nil {
 		a.fail(fmt.Errorf("the configuration after the new enrolment: %w", err))
 		return

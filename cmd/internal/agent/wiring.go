@@ -102,7 +102,11 @@ func (a *Agent) build(cfg *config.Config) error {
 		return err
 	}
 	a.closers.add("registrations", func() error { a.store.SaveAgain(); return nil })
-	if err := cfg.Admit(a.opts.LoadConfig, a.store); err != nil {
+	loadDefinitions := a.store.LoadConfig
+	if cfg.Origin != nil && len(cfg.Origin.Mistakes) > 0 {
+		loadDefinitions = a.store.LoadIncompleteConfig
+	}
+	if _, err := loadDefinitions(cfg.Services, cfg.Checks); err != nil {
 		return fmt.Errorf("services of the configuration: %w", err)
 	}
 	a.store.SetGuard(cfg.DefaultGuard())

@@ -9,41 +9,103 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"muster/catalog/pkg/atomicfile"
 	"muster/catalog/pkg/checksum"
 )
 
-// acceptedName is the file in the data directory that holds the last accepted config files.
-const acceptedName = "accepted-files"
+// acceptedName is the file in the data directory that holds [accepted], as JSON after a line with its checksum.
+const acceptedName = "accepted-config"
 
-// acceptedFiles is the body of that file, after a line with its checksum. It is JSON, by absolute path.
-type acceptedFiles map[string]acceptedFile
+// accepted holds the config files with which an agent has last run. A file with both settings and definitions is in both
+// lists, perhaps in different versions. The field names are JSON keys.
+type accepted struct {
+	// Settings are the files with settings, in their order.
+	Settings []acceptedFile `json:",omitempty"`
+	// Started are the files with settings at the agent's start, if a reload has since left keys that wait for a restart.
+	// The agent has never run with the new values of those keys.
+	Started *[]acceptedFile `json:",omitempty"`
+	// Definitions are the files with services and checks, and those that hold nothing.
+	Definitions []acceptedFile `json:",omitempty"`
+	// Deleted are the IDs of services in Definitions that a start has found deleted.
+	Deleted []string `json:",omitempty"`
+	// Strict is strict_service_files.
+	Strict bool `json:",omitempty"`
+}
 
-// acceptedFile is the last accepted version of a config file. Its field names are JSON keys.
+// acceptedFile is one version of a config file.
 type acceptedFile struct {
-	SHA256   []byte
-	Settings bool   `json:",omitempty"` // it has settings. Its text is not kept then, and so neither are their secrets
-	Text     string `json:",omitempty"`
-	// ServiceChecks counts the checks that name their service, in a file with settings.
-	ServiceChecks int `json:",omitempty"`
+	Path string // absolute
+	Text string `json:",omitempty"`
+	// SHA256 stands in for a text that is not saved. The version is then known only while the file is unchanged.
+	SHA256 []byte `json:",omitempty"`
 }
 
-func accept(text []byte) acceptedFile {
-	sum := sha256.Sum256(text)
-	if o := outlineOf(text); o.hasSettings() {
-		return acceptedFile{SHA256: sum[:], Settings: true, ServiceChecks: o.serviceChecks()}
+func (a acceptedFile) isKnown() bool { return a.SHA256 == nil }
+
+// acceptedOf returns the record of files that are used as they are.
+func acceptedOf(files *Files, strict bool) accepted {
+	record := accepted{Strict: strict}
+	for _, f := range files.list {
+		if f.isEmpty() {
+			continue
+		}
+
+		// Whoever passes settings through a pipe keeps them off the disk on purpose. A strict agent needs no text.
+		version := acceptedFile{Path: absolute(f.path), Text: string(f.text)}
+		if f.pipe || strict {
+			sum := sha256.Sum256(f.text)
+			version = acceptedFile{Path: version.Path, SHA256: sum[:]}
+		}
+
+		o := outlineOf(f.path, f.text)
+		if o.hasSettings() {
+			record.Settings = append(record.Settings, version)
+		}
+		if o.hasDefinitions() || !o.hasSettings() {
+			record.Definitions = append(record.Definitions, version)
+		}
 	}
-	return acceptedFile{SHA256: sum[:], Text: string(text)}
+	return record
 }
 
-// is reports whether a file is still this version.
-func (a acceptedFile) is(f configFile) bool {
-	sum := sha256.Sum256(f.text)
-	return f.err == nil && bytes.Equal(a.SHA256, sum[:])
+// versions are the versions of files, by absolute path.
+type versions map[string]acceptedFile
+
+func versionsOf(list []acceptedFile) versions {
+	byPath := make(versions, len(list))
+	for _, a := range list {
+		byPath[a.Path] = a
+	}
+	return byPath
 }
 
-// absolute returns the key of a file in acceptedFiles.
+// of returns the version of a file.
+func (v versions) of(f configFile) (acceptedFile, bool) {
+	a, found := v[absolute(f.path)]
+	return a, found
+}
+
+// has reports whether a file is unchanged.
+func (v versions) has(f configFile) bool {
+	a, found := v.of(f)
+	return found && f.err == nil && a.isKnown() && a.Text == string(f.text)
+}
+
+// completed returns a list with the texts that are not saved, where the files still have them.
+func completed(list []acceptedFile, now map[string]configFile) []acceptedFile {
+	list = slices.Clone(list)
+	for i, a := range list {
+		f := now[a.Path]
+		if sum := sha256.Sum256(f.text); !a.isKnown() && bytes.Equal(a.SHA256, sum[:]) {
+			list[i] = acceptedFile{Path: a.Path, Text: string(f.text)}
+		}
+	}
+	return list
+}
+
+// absolute returns the path under which a file is saved.
 func absolute(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
@@ -51,59 +113,104 @@ func absolute(path string) string {
 	return path // the working directory is gone
 }
 
-func readAccepted(dataDir string) (acceptedFiles, error) {
-	data, err := os.ReadFile(filepath.Join(dataDir, acceptedName))
-	if err == nil {
-		data, err = checksum.CutHeader(data)
-	}
-	var files acceptedFiles
-	if err == nil {
-		err = json.Unmarshal(data, &files)
+// readAccepted returns fs.ErrNotExist if no agent has saved its files. now are the present files.
+func readAccepted(dataDir string, now *Files) (accepted, error) {
+	// This release deletes the former file. So if both exist, the former is from a return to an earlier release.
+	record, err := readFormerAccepted(dataDir, now)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = readChecked(filepath.Join(dataDir, acceptedName), &record)
 	}
 	if err != nil {
-		return nil, err
+		return accepted{}, err
 	}
-	return files, nil
+	return record, nil
 }
 
-// hasRun reports whether an agent has run with a data directory, given the error of readAccepted. Earlier releases
-// saved no accepted files, but a catalog.
-func hasRun(dataDir string, readErr error) bool {
-	if !errors.Is(readErr, fs.ErrNotExist) {
-		return true
+// readChecked reads JSON after a line with its checksum.
+func readChecked(path string, into any) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
 	}
+	data, err = checksum.CutHeader(data)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, into)
+}
+
+// hasRun reports whether an agent has run with a data directory. Early releases saved no accepted files, but a catalog.
+func hasRun(dataDir string) bool {
+	if dataDir == "" {
+		return false
+	}
+	for _, name := range []string{acceptedName, formerAcceptedName} {
+		if _, err := os.Stat(filepath.Join(dataDir, name)); !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+	}
+
 	views, _ := os.ReadDir(filepath.Join(dataDir, "view")) // a client's; it may be missing
-	committed, err := os.Stat(filepath.Join(dataDir, "raft", "committed"))
-	return len(views) > 0 || err == nil && committed.Size() > 0
+	return len(views) > 0 || hasCommitted(dataDir)
 }
 
-// SaveAccepted saves the files of a configuration that the agent has applied, for a later [Start]. Only the agent's user
-// can read the copy, because definitions may hold tokens.
+// hasCommitted reports whether a server has been part of a cluster.
+func hasCommitted(dataDir string) bool {
+	committed, err := os.Stat(filepath.Join(dataDir, "raft", "committed"))
+	return err == nil && committed.Size() > 0
+}
+
+// accepted returns the record of a configuration that has an Origin.
+func (c *Config) accepted() accepted {
+	if c.Origin.record != nil {
+		return *c.Origin.record
+	}
+
+	record := acceptedOf(c.Origin.Files, c.StrictServiceFiles)
+	if len(c.PendingRestart) > 0 {
+		record.Started = c.Origin.started
+	}
+	return record
+}
+
+// startedWith returns the files with the settings that the agent has had since its start.
+func (c *Config) startedWith() *[]acceptedFile {
+	record := c.accepted()
+	if record.Started != nil {
+		return record.Started
+	}
+	return &record.Settings
+}
+
+// SaveAccepted saves the files of a configuration with which the agent runs, for a later [Start]. Only the agent's user
+// can read the copy, because it holds keys and tokens.
 func (c *Config) SaveAccepted() error {
 	if c.DataDir == "" || c.Origin == nil {
 		return nil
 	}
-	saved, _ := readAccepted(c.DataDir) // without it, all is saved anew
-	files, changed := acceptedFiles{}, saved == nil
-	for _, f := range c.Origin.Files.list {
-		path := absolute(f.path)
-		was, known := saved[path]
-		switch held := c.Origin.fallback.holds(f.path); {
-		case known && (held || was.is(f)):
-			files[path] = was
-		case !held:
-			files[path], changed = accept(f.text), true
-		}
-	}
-	if !changed && len(files) == len(saved) {
-		return nil
-	}
-	data, err := json.Marshal(files)
-	if err == nil {
-		err = atomicfile.Replace(filepath.Join(c.DataDir, acceptedName), checksum.PrependHeader(data))
-	}
-	if err != nil {
+	if err := c.accepted().save(c.DataDir); err != nil {
 		return fmt.Errorf("save the accepted config files: %w", err)
 	}
 	return nil
+}
+
+func (a accepted) save(dataDir string) error {
+	data, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	data = checksum.PrependHeader(data)
+
+	path := filepath.Join(dataDir, acceptedName)
+	if saved, _ := os.ReadFile(path); !bytes.Equal(saved, data) { // what cannot be read is written anew
+		if err := atomicfile.Replace(path, data); err != nil {
+			return err
+		}
+	}
+
+	former := filepath.Join(dataDir, formerAcceptedName)
+	if _, err := os.Lstat(former); err != nil {
+		return nil
+	}
+	return atomicfile.Remove(former)
 }

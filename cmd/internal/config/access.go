@@ -18,17 +18,24 @@ const (
 	PackageDataDir   = "/var/lib/muster"
 )
 
+func isPackaged(path string) bool { return strings.HasPrefix(absolute(path)+"/", PackageConfigDir+"/") }
+
+// dataDirFor returns the data directory of the agent that reads a path, or "" if that is unknown.
+func (b *builder) dataDirFor(path string) string {
+	if b.cfg.DataDir == "" && isPackaged(path) {
+		return PackageDataDir
+	}
+	return b.cfg.DataDir
+}
+
 // checkAccess reports files that root can read, but not the agent. The agent's user is the owner of its data directory.
 func (b *builder) checkAccess(paths []string) {
 	if os.Geteuid() != 0 {
 		return
 	}
 	for _, path := range paths {
-		dataDir, packaged := b.cfg.DataDir, strings.HasPrefix(absolute(path)+"/", PackageConfigDir+"/")
-		if packaged && dataDir == "" {
-			dataDir = PackageDataDir
-		}
-		info, err := os.Stat(dataDir)
+		packaged := isPackaged(path)
+		info, err := os.Stat(b.dataDirFor(path))
 		if err != nil || ownerOf(info).uid == 0 {
 			continue
 		}

@@ -237,6 +237,9 @@ func KeepFixed(running, next *Config) (waiting []string) {
 	templates := keepListenTemplates(running, next)
 	next.NoAddress = running.NoAddress
 	next.AddrChoice = running.AddrChoice
+	if running.Origin != nil && next.Origin != nil {
+		next.Origin.started = running.startedWith()
+	}
 
 	from, to := reflect.ValueOf(keysOf(running)), reflect.ValueOf(keysOf(next))
 	for _, k := range allKeys() {

@@ -28,6 +28,8 @@ type configFile struct {
 	err  error
 	// version is zero if the next poll must read the file again.
 	version fileversion.Version
+	// pipe is set for a path that can be read only once.
+	pipe bool
 	// onlySettings leaves out the file's services and checks.
 	onlySettings bool
 }
@@ -130,7 +132,7 @@ func (f *Files) readDir(dir string, read func(string, fs.FileInfo) configFile) {
 }
 
 func readFile(path string, info fs.FileInfo) configFile {
-	f := configFile{path: path}
+	f := configFile{path: path, pipe: !info.Mode().IsRegular()}
 	version := fileversion.Of(info)
 	f.text, f.err = readLimited(path)
 	if f.err == nil {

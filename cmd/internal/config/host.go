@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -141,7 +142,7 @@ func (b *builder) chooseAddr(o LoadOptions, key string) hostaddr.Choice {
 		choice.Addr = hostaddr.Loopback()
 	case tie == nil:
 		c.NoAddress = choice.Why
-	case o.Enrolling || b.hasRun():
+	case o.Enrolling || hasRun(c.DataDir):
 		c.NoAddress = fmt.Sprintf("%v. Choose one with %s or %s", tie, flagOf(key), key)
 	default:
 		b.problem(key, "is missing, and %v. Choose one with %s", tie, flagOf(key))
@@ -242,6 +243,11 @@ func (b *builder) record() hostaddr.Record {
 		return *b.saved
 	}
 
+	// The agent has gone back to a release that does not update the record, and may have moved with it.
+	if _, err := os.Stat(filepath.Join(b.cfg.DataDir, formerAcceptedName)); err == nil {
+		return *b.saved
+	}
+
 	r, err := hostaddr.ReadRecord(b.cfg.DataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		path := filepath.Join(b.cfg.DataDir, hostaddr.RecordFile)
@@ -267,15 +273,6 @@ func (b *builder) recordOrEarlier(o LoadOptions) hostaddr.Record {
 		r.Own = netip.PrefixFrom(earlier, earlier.BitLen())
 	}
 	return r
-}
-
-// hasRun reports whether an agent has run with the data directory.
-func (b *builder) hasRun() bool {
-	if b.cfg.DataDir == "" {
-		return false
-	}
-	_, err := readAccepted(b.cfg.DataDir)
-	return hasRun(b.cfg.DataDir, err)
 }
 
 // hasText reports whether a file or flag gives a key a non-empty value, even an invalid one.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/catalog/local"
 	"muster/catalog/pkg/decode"
 	"muster/cmd/internal/hostaddr"
 )
@@ -63,22 +64,42 @@ type refusal struct {
 	problems decode.Problems
 	dataDir  string
 	strict   bool
+	// byStore is set if the files load, and only the store of registrations refuses them. Their settings are valid then.
+	byStore bool
 }
 
 // Error implements error.
 func (r *refusal) Error() string { return r.problems.Join("\n") }
 
-// PlaceOf says where the first mistake of a refused configuration is. It leaves out the message, which may quote a secret.
-func PlaceOf(err error) string {
+// problemsOf returns the mistakes of a refused configuration, or none for another error.
+func problemsOf(err error) decode.Problems {
 	if refused, is := errors.AsType[*refusal](err); is {
-		return placeOf(refused.problems[0])
+		return refused.problems
 	}
-	return placeOf(decode.Problem{})
+	return nil
 }
 
-func placeOf(p decode.Problem) string {
-	p.Message = ""
+// FirstOf returns the first mistake of a refused configuration. It leaves out the message, which may quote a secret.
+func FirstOf(err error) decode.Problem {
+	var first decode.Problem
+	if problems := problemsOf(err); len(problems) > 0 {
+		first = problems[0]
+	}
+	first.Message = ""
+	return first
+}
+
+// PlaceOf says where a result of [FirstOf] is.
+func PlaceOf(p decode.Problem) string {
 	return cmp.Or(strings.TrimSuffix(p.Error(), ": "), "see `muster validate` or the agent's log")
+}
+
+// Placed returns an error of the store of registrations with the positions of its definitions.
+func (c *Config) Placed(err error) error {
+	if c.Origin == nil || len(local.Refused(err)) == 0 {
+		return err
+	}
+	return &refusal{problems: c.Origin.place(err)}
 }
 
 // Load is like the function [Load], but takes a reading of o.Paths, and sets [Config.Origin].
@@ -101,7 +122,7 @@ func (o LoadOptions) Load(files *Files) (Config, error) {
 	b.portClashes()
 	fatal, tolerated := b.sorted().Split()
 	if len(fatal) > 0 {
-		return Config{}, &refusal{fatal, b.cfg.DataDir, b.cfg.StrictServiceFiles}
+		return Config{}, &refusal{problems: fatal, dataDir: b.cfg.DataDir, strict: b.cfg.StrictServiceFiles}
 	}
 	for _, p := range tolerated {
 		b.warn(p.Error())
@@ -119,6 +140,7 @@ func Validate(paths []string) (warnings []string, problems decode.Problems) {
 	b.build()
 	b.portClashes()
 	b.checkAccess(paths)
+	b.checkServiceIDs(paths)
 	return b.warnings, b.sorted()
 }
 

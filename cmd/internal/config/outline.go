@@ -1,247 +1,132 @@
 package config
 
 import (
+	"bytes"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"unicode"
 
+	"muster/catalog"
 	"muster/catalog/pkg/decode"
 )
 
-// outline holds the keys that a reader sees in a file. Any text has one, so it also describes a file that cannot be
-// parsed. Where the syntax leaves doubt, a word counts as a key.
+// outline holds the keys of a file, as folded paths such as "acl.enabled".
 type outline struct {
-	keys     []seenKey
-	names    []string // the names and IDs of services and checks
-	unsure   []string // the folded words of lines in which strings and comments cannot be told from the rest
-	unclosed int      // brackets that are open at the end
-	surplus  int      // closing brackets that close nothing
+	keys   []string
+	top    []string // those of the file itself
+	parses bool
 }
 
-// seenKey is a word in the place of a key. Its names are folded.
-type seenKey struct {
-	name     string
-	parent   string // the nearest enclosing key
-	depth    int    // 0 for a key of the file itself
-	hasValue bool
-}
-
-// tokenPattern matches comments, Markdown's fences, strings, words and punctuation. A comment does not follow a colon,
-// because that is a URL without its quote.
-var tokenPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile("```.*|" + `://|(?s:/\*.*?\*/)|//.*|#.*|"(?:[^"\\\n]|\\.)*"|[\w.-]+|[][{}:=,]`)
-})
-
-func tokensOf(text string) []string {
-	return slices.DeleteFunc(tokenPattern().FindAllString(text, -1), func(t string) bool {
-		return strings.ContainsAny(t[:1], "`/#") || t == "://"
-	})
-}
-
-func inWord(r rune) bool { return r == '_' || r == '-' || unicode.IsLetter(r) || unicode.IsDigit(r) }
-
-// lacksQuote reports whether a line has a quote outside its strings, or a word that touches a string's end or a comment.
-func lacksQuote(line string) bool {
-	end := 0
-	for _, at := range tokenPattern().FindAllStringIndex(line, -1) {
-		switch first := line[at[0]]; {
-		case strings.Contains(line[end:at[0]], `"`),
-			first == '"' && at[1] < len(line) && inWord(rune(line[at[1]])),
-			(first == '#' || first == '/') && at[0] > 0 && (inWord(rune(line[at[0]-1])) || line[at[0]-1] == '/'):
-			return true
-		}
-		end = at[1]
-	}
-	return strings.Contains(line[end:], `"`)
-}
-
-// unsureWords returns the words that a missing quote may hide in what looks like a string or a comment.
-func unsureWords(text string) (words []string) {
-	inComment := false
-	for line := range strings.Lines(text) {
-		if inComment || lacksQuote(line) {
-			words = append(words, strings.FieldsFunc(decode.Fold(line), func(r rune) bool { return !inWord(r) })...)
-			inComment = inComment || strings.Contains(line, "/*")
+func outlineOf(path string, text []byte) outline {
+	var o outline
+	o.keys, o.parses = decode.KeysIn(path, text, maxConfigBytes)
+	for _, key := range o.keys {
+		if !strings.Contains(key, ".") {
+			o.top = append(o.top, key)
 		}
 	}
-	return words
-}
-
-func outlineOf(data []byte) (o outline) {
-	text := strings.NewReplacer("\x00", "", "\r", "\n").Replace(string(data)) // NUL is from UTF-16
-	o.unsure = unsureWords(text)
-	type bracket struct {
-		key  string
-		list bool
-	}
-	var open []bracket
-	tokens, last, root := tokensOf(text), "", 0
-	for root < len(tokens) && (tokens[root] == "{" || tokens[root] == "[") { // JSON has brackets around the file's keys
-		root++
-	}
-	for i, t := range tokens {
-		var in bracket
-		if len(open) > 0 {
-			in = open[len(open)-1]
-		}
-		switch t {
-		case "{", "[":
-			if in.list {
-				last = in.key
-			}
-			open = append(open, bracket{last, t == "["})
-		case "}", "]":
-			if len(open) == 0 {
-				o.surplus++
-			}
-			open = open[:max(len(open)-1, 0)]
-		case ":", "=", ",":
-		default:
-			hasValue := i+1 < len(tokens) && slices.Contains([]string{":", "=", "{"}, tokens[i+1])
-			isValue := i > 0 && (tokens[i-1] == ":" || tokens[i-1] == "=") || in.list && t[0] == '"'
-			isLabel := i > 0 && t[0] == '"' && slices.Contains(registrationKeys, tokens[i-1]) // service "web" {
-			if isLabel || isValue && (last == "name" || last == "id") {
-				o.names = append(o.names, strings.Trim(t, `"`))
-			}
-			if !isLabel && (hasValue || !isValue) {
-				last = decode.Fold(strings.Trim(t, `"`))
-				o.keys = append(o.keys, seenKey{name: last, parent: in.key, depth: max(len(open)-root, 0), hasValue: hasValue})
-			}
-		}
-	}
-	o.unclosed = len(open)
 	return o
-}
-
-// vocabulary holds folded key names.
-type vocabulary struct {
-	settings    []string        // the top-level keys other than those of registrations, sorted
-	definitions map[string]bool // all keys in services and checks; true if the value is a map with names of the user
 }
 
 // registrationKeys are the top-level keys of a service file.
 var registrationKeys = []string{"service", "services", "check", "checks"}
 
-var keyNames = sync.OnceValue(func() *vocabulary {
-	v := &vocabulary{definitions: map[string]bool{}}
-	v.addDefinition(reflect.TypeFor[registrations]())
-	names := sortedKeys(formerKeys)
-	for _, k := range allKeys() {
-		names = append(names, k.Name)
-	}
-	for _, name := range names {
-		if top, _, _ := strings.Cut(decode.Fold(name), "."); !slices.Contains(registrationKeys, top) {
-			v.settings = append(v.settings, top)
-		}
-	}
-	slices.Sort(v.settings)
-	v.settings = slices.Compact(v.settings)
-	return v
-})
+func isRegistration(key string) bool { return slices.Contains(registrationKeys, key) }
 
-func (v *vocabulary) addDefinition(t reflect.Type) {
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Map:
-		v.addDefinition(t.Elem())
-	case reflect.Struct:
-		for _, k := range decode.Keys(t) {
-			for _, name := range append(strings.Split(k.Name, "."), k.Aliases...) {
-				v.definitions[decode.Fold(name)] = k.Type.Kind() == reflect.Map
-			}
-			v.addDefinition(k.Type)
-		}
-	}
-}
-
-// registrationKey returns the one of registrationKeys that a key is or resembles most, or "".
-func (k seenKey) registrationKey() string {
-	if k.depth > 0 {
-		return ""
-	}
-	if slices.Contains(registrationKeys, k.name) {
-		return k.name
-	}
-	near := decode.Suggest(k.name, slices.Concat(keyNames().settings, registrationKeys)) // a tie goes to settings
-	if slices.Contains(registrationKeys, near) {
-		return near
-	}
-	return ""
-}
-
-// hasDefinitions reports whether a file shows services or checks.
-func (o outline) hasDefinitions() bool {
-	return slices.ContainsFunc(o.keys, func(k seenKey) bool { return k.registrationKey() != "" })
-}
-
-// hasLooseChecks reports whether a file shows checks outside its services. They may be for those of other files.
-func (o outline) hasLooseChecks() bool {
-	return slices.ContainsFunc(o.keys, func(k seenKey) bool {
-		return strings.HasPrefix(k.registrationKey(), "check") || k.name == "serviceid"
-	})
-}
-
-// serviceChecks counts the checks that name their service.
-func (o outline) serviceChecks() (n int) {
-	for _, k := range o.keys {
-		if k.name == "serviceid" {
-			n++
-		}
-	}
-	return n
-}
-
-// namesBeyond returns the names that another outline lacks.
-func (o outline) namesBeyond(other outline) []string {
-	others := slices.Sorted(slices.Values(other.names))
-	return slices.DeleteFunc(slices.Clone(o.names), func(name string) bool {
-		_, found := slices.BinarySearch(others, name)
-		return found
-	})
-}
+// hasDefinitions reports whether a valid file has services or checks.
+func (o outline) hasDefinitions() bool { return slices.ContainsFunc(o.top, isRegistration) }
 
 // hasSettings reports whether a valid file has settings.
 func (o outline) hasSettings() bool {
-	return slices.ContainsFunc(o.keys, func(k seenKey) bool { return k.depth == 0 && !slices.Contains(registrationKeys, k.name) })
+	return slices.ContainsFunc(o.top, func(key string) bool { return !isRegistration(key) })
 }
 
-// mayHaveSettings reports whether a file that may be wrong shows a key of settings, or one that could be. The keys of
-// harmless, a valid service file, do not count.
-func (o outline) mayHaveSettings(harmless outline) bool {
-	names, known := keyNames(), harmless.counts()
-	for _, word := range o.unsure {
-		_, isSetting := slices.BinarySearch(names.settings, word)
-		_, ofDefinition := names.definitions[word]
-		if isSetting && !(ofDefinition && slices.ContainsFunc(harmless.keys, func(k seenKey) bool { return k.name == word })) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(o.keys, func(k seenKey) bool {
-		top, _, _ := strings.Cut(k.name, ".")
-		_, isSetting := slices.BinarySearch(names.settings, top)
-		_, ofDefinition := names.definitions[k.name]
-		cutOff := o.unclosed > 0 && !k.hasValue && k == o.keys[len(o.keys)-1]
-		k.hasValue = k.hasValue || cutOff // as it stands in the whole file
-		switch {
-		case known[k] > 0:
-			return false
-		case !isSetting: // a misspelt setting is one too
-			fellOut := o.surplus > 0 && ofDefinition // of a service that was closed too early
-			return k.depth == 0 && k.registrationKey() == "" && !fellOut && !cutOff
-		case k.depth <= o.unclosed: // with the missing brackets, it may be a key of the file itself
-			return true
-		}
-		return !ofDefinition && !names.definitions[k.parent]
+// settingKeys and apiKeys are the top-level keys of settings, and of one service or check.
+var (
+	settingKeys = sync.OnceValue(func() []string {
+		return slices.DeleteFunc(topNames(allKeys()), isRegistration)
 	})
+	apiKeys = sync.OnceValue(func() []string {
+		service := decode.Keys(reflect.TypeFor[catalog.ServiceDefinition]())
+		check := decode.Keys(reflect.TypeFor[catalog.CheckDefinition]())
+		return topNames(slices.Concat(service, check))
+	})
+)
+
+func topNames(keys []decode.Key) []string {
+	var names []string
+	for _, k := range keys {
+		top, _, _ := strings.Cut(decode.Fold(k.Name), ".")
+		names = append(names, top)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// counts says how often each key occurs.
-func (o outline) counts() map[seenKey]int {
-	n := map[seenKey]int{}
-	for _, k := range o.keys {
-		n[k]++
+// meansRegistration reports whether a key is one of registrationKeys, or a misspelling of one.
+func meansRegistration(key string) bool {
+	if isRegistration(key) || slices.Contains(settingKeys(), key) {
+		return isRegistration(key)
 	}
-	return n
+	return isRegistration(decode.Suggest(key, slices.Concat(settingKeys(), registrationKeys))) // a tie goes to settings
+}
+
+// isServiceFile reports whether the top-level keys of a file are those of services and checks. The form of the HTTP API,
+// which lacks the key "service", counts too.
+func (o outline) isServiceFile() bool {
+	apiForm := slices.Contains(o.top, "name") || slices.Contains(o.top, "id")
+	for _, key := range o.top {
+		onlyOfSettings := slices.Contains(settingKeys(), key) && !slices.Contains(apiKeys(), key)
+		if onlyOfSettings || (!apiForm && !meansRegistration(key)) {
+			return false
+		}
+	}
+	return len(o.top) > 0
+}
+
+// The functions below look at text that may not parse. They only guess; see [start.isServiceFile].
+
+// foldText returns a text in the form in which keys are compared. NUL is from UTF-16.
+func foldText(text []byte) string { return decode.Fold(string(bytes.ReplaceAll(text, []byte{0}, nil))) }
+
+// firstWord skips comments and Markdown's fences.
+var firstWord = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile("^(?:(?:```|//|#).*|(?s:/\\*.*?\\*/)|\\W)*(\\w*)")
+})
+
+// beginsAsServiceFile reports whether the first key of a text is one of a service file.
+func beginsAsServiceFile(text []byte) bool {
+	key := firstWord().FindStringSubmatch(foldText(text))[1]
+	return key != "" && outline{top: []string{key}}.isServiceFile()
+}
+
+var namePattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\b(?:(?:name|id)"?\s*[:=]|service)\s*"([^"\s,]+)`)
+})
+
+// namesIn returns the folded names and IDs that a text shows.
+func namesIn(text []byte) []string {
+	var names []string
+	for _, match := range namePattern().FindAllStringSubmatch(foldText(text), -1) {
+		names = append(names, match[1])
+	}
+	return names
+}
+
+// mayCheckOthers reports whether a wrong file may hold checks for the services of other files. The end of a file that
+// was cut off may have held anything.
+func mayCheckOthers(f configFile) bool {
+	text := foldText(f.text)
+	cutOff := strings.Count(text, "{") > strings.Count(text, "}") || !strings.Contains(text, "}")
+	if f.err != nil || cutOff || strings.Contains(text, "serviceid") {
+		return true
+	}
+
+	o := outlineOf(f.path, f.text)
+	if !o.parses {
+		o.top = []string{firstWord().FindStringSubmatch(text)[1]}
+	}
+	return slices.ContainsFunc(o.top, func(key string) bool { return key != "service" && key != "services" })
 }

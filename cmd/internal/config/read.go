@@ -105,6 +105,10 @@ func (r *reader) decode(name string, data []byte) {
 }
 
 func unreadable(path string, err error) decode.Problem {
+	if err == errEmptied {
+		return decode.Problem{File: path, Message: err.Error()}
+	}
+
 	message := "cannot be read: " + withoutPath(err)
 	if errors.Is(err, fs.ErrPermission) {
 		message += permissionHint(path)

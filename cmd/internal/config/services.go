@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"reflect"
 	"strings"
 
@@ -48,6 +49,38 @@ func (b *builder) registrations() {
 			if n := p.def.Normalize(); !firstChecks.repeats(b, s, p.at, n.ID, n) {
 				b.check(s, p, checks)
 			}
+		}
+	}
+}
+
+// checkServiceIDs reports checks whose service is in none of the files. The service may come from another file, or over
+// HTTP. So that is a mistake only if a whole directory is given, and its agent has saved no such service.
+func (b *builder) checkServiceIDs(paths []string) {
+	if fatal, _ := b.problems.Split(); len(fatal) > 0 {
+		return
+	}
+
+	cfg := Config{Services: b.cfg.Services, Checks: b.cfg.Checks}
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil || !info.IsDir() || b.dataDirFor(path) == "" {
+			continue
+		}
+		if _, err := os.ReadDir(b.dataDirFor(path)); err == nil {
+			cfg.DataDir = b.dataDirFor(path)
+		}
+	}
+
+	err := cfg.vetDefinitions()
+	if err == nil {
+		return
+	}
+
+	for _, p := range (&Origin{services: b.serviceIDs, checks: b.checkIDs}).place(err) {
+		if cfg.DataDir == "" {
+			b.warn(p.Error())
+		} else {
+			b.problems = append(b.problems, p)
 		}
 	}
 }

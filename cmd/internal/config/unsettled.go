@@ -6,19 +6,28 @@ import (
 	"muster/catalog"
 )
 
-// Ready returns the files to use while some are being written. Those in busy stay as they are in running. So do those in
-// unsettled that have lost settings. ok is false if such a file is missing, because its place in the order is unknown.
-func (f *Files) Ready(running *Files, busy, unsettled []string) (ready *Files, ok bool) {
-	before, now := running.byPath(), f.byPath()
-	for _, path := range unsettled {
-		if _, exists := now[path]; !exists && outlineOf(before[path].text).hasSettings() {
+// Unsettled reports whether a file has lost an entry so lately that a script may only be rewriting it. The entry is
+// "settings", or the kind and ID of a definition.
+type Unsettled func(path, entry string) bool
+
+// Ready returns the files to use while some are being written. Those in busy stay as they are in running. So do unsettled
+// ones that are empty or have lost settings. ok is false if such a file is missing, because its place in the order is
+// unknown.
+func (f *Files) Ready(running *Files, busy []string, unsettled Unsettled) (ready *Files, ok bool) {
+	before := running.byPath()
+	now := f.byPath()
+	for path, was := range before {
+		if _, exists := now[path]; !exists && losesSettings(was, configFile{}) && unsettled(path, "settings") {
 			return nil, false
 		}
 	}
+
 	var list []configFile
 	for _, file := range f.list {
 		was, known := before[file.path]
-		waits := slices.Contains(busy, file.path) || slices.Contains(unsettled, file.path) && losesSettings(was, file)
+		incomplete := known && !was.equal(file) && (file.isEmpty() || losesSettings(was, file))
+		waits := (incomplete && unsettled(file.path, "settings")) || slices.Contains(busy, file.path)
+
 		switch {
 		case !waits:
 			list = append(list, file)
@@ -31,49 +40,60 @@ func (f *Files) Ready(running *Files, busy, unsettled []string) (ready *Files, o
 
 // losesSettings reports whether a file with settings lacks a key that it had.
 func losesSettings(was, now configFile) bool {
-	before := outlineOf(was.text)
+	before := outlineOf(was.path, was.text)
 	if !before.hasSettings() {
 		return false
 	}
-	left := outlineOf(now.text).counts()
-	for key, n := range before.counts() {
-		if left[key] < n {
+
+	left := map[string]int{}
+	for _, key := range outlineOf(now.path, now.text).keys {
+		left[key]++
+	}
+	for _, key := range before.keys {
+		left[key]--
+		if left[key] < 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// KeepDefinitions adds the services and checks that running has from some files, if c lacks them. A service that has
-// lost a check stays as it was. It reports whether there were any. Both configurations have an Origin.
-func (c *Config) KeepDefinitions(running *Config, files []string) (kept bool) {
-	keep := func(id string, before, now claims) bool {
-		if _, defined := now[id]; defined || !slices.Contains(files, before[id].File) {
+// KeepDefinitions adds the unsettled services and checks of running that c lacks. A service that has lost a check stays
+// as it was. It reports whether there were any. Both configurations have an Origin.
+func (c *Config) KeepDefinitions(running *Config, unsettled Unsettled) (kept bool) {
+	keep := func(kind, id string, before, now claims) bool {
+		if _, defined := now[id]; defined || !unsettled(before[id].File, kind+" "+id) {
 			return false
 		}
-		now[id], kept = before[id], true
+		now[id] = before[id]
+		kept = true
 		return true
-	}
-	index := map[string]int{}
-	for i, s := range c.Services {
-		index[s.Normalize().ID] = i
 	}
 	isGone := func(k catalog.CheckDefinition) bool {
 		_, defined := c.Origin.checks[k.ID]
 		return !defined
 	}
+
+	index := map[string]int{}
+	for i, s := range c.Services {
+		index[s.Normalize().ID] = i
+	}
 	for _, s := range running.Services {
 		was := s.Normalize()
-		switch i, defined := index[was.ID]; {
-		case keep(was.ID, running.Origin.services, c.Origin.services):
+		i, defined := index[was.ID]
+		lostCheck := defined && len(c.Services[i].Normalize().Checks) < len(was.Checks) && slices.ContainsFunc(was.Checks, isGone)
+
+		switch {
+		case keep("service", was.ID, running.Origin.services, c.Origin.services):
 			c.Services = append(c.Services, s)
-		case defined && slices.Contains(files, running.Origin.services[was.ID].File) &&
-			len(c.Services[i].Normalize().Checks) < len(was.Checks) && slices.ContainsFunc(was.Checks, isGone):
-			c.Services[i], kept = s, true
+		case lostCheck && unsettled(running.Origin.services[was.ID].File, "checks of "+was.ID):
+			c.Services[i] = s
+			kept = true
 		}
 	}
+
 	for _, k := range running.Checks {
-		if keep(k.Normalize().ID, running.Origin.checks, c.Origin.checks) {
+		if keep("check", k.Normalize().ID, running.Origin.checks, c.Origin.checks) {
 			c.Checks = append(c.Checks, k)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/catalog/local"
+	"muster/catalog/pkg/sockets"
 	"muster/cmd/internal/agent/internal/cluster"
 )
 
@@ -22,8 +23,11 @@ type Node struct {
 }
 
 // Bind implements [Agent].
-func (n Node) Bind(at netip.Addr) error {
-	c, err := n.Cluster.Network.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at, 0)))
+func (n Node) Bind(at netip.Addr) error { return TryBind(n.Cluster.Network, at) }
+
+// TryBind returns an error unless a socket can be bound to an address.
+func TryBind(network sockets.Network, at netip.Addr) error {
+	c, err := network.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at, 0)))
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.updateGuardGauges(snap)
 	rp.Metrics.Tags.Set(tagConflicts(snap))
 	rp.updateSourceGauges()
-	rp.Metrics.Config.SetMistakes(len(rp.Files.Mistakes()))
+	rp.Metrics.Config.SetMistakes(len(rp.Files.Mistakes()), rp.Files.WrongFile())
 	rp.Metrics.Config.SetMissingListeners(len(rp.Listeners.Missing()))
 	rp.Metrics.ACL.SetRefusedRegistrations(len(rp.Syncer.Refusals()))
 	rp.Metrics.Checks.Set(byStatus[catalog.Passing], byStatus[catalog.Warning], byStatus[catalog.Critical])

@@ -28,12 +28,13 @@ type Follower struct {
 	// Apply makes a configuration the running one, all or nothing.
 	Apply func(config.Config) error
 
-	files, certs changes
-	tried        *config.Files // at the last attempt
-	waitedFor    []string      // the files that were unsettled then
-	unfinished   bool          // its result may change when one of them settles
-	failingSince time.Time
-	reported     string // the last error that Status has got
+	files, certs          changes
+	tried                 *config.Files // at the last attempt
+	settings, definitions losses
+	waitedFor             []string // the files that were unsettled then
+	unfinished            bool     // its result may change when one of them settles
+	failingSince          time.Time
+	reported              string // the last error that Status has got
 }
 
 // changes knows when files have changed.
@@ -80,8 +81,9 @@ func (f *Follower) look(now time.Time) {
 	defer f.Lock.Unlock()
 	f.files.look(now)
 	f.certs.look(now)
-	running, unsettled := f.Status.Config(), f.files.within(settleTime, now)
-	ready, ok := f.files.seen.Ready(running.Origin.Files, f.files.within(quietTime, now), unsettled)
+	running := f.Status.Config()
+	unsettled := f.files.within(settleTime, now)
+	ready, ok := f.files.seen.Ready(running.Origin.Files, f.files.within(quietTime, now), f.settings.observe(unsettled, now))
 	if !ok {
 		return
 	}
@@ -91,7 +93,7 @@ func (f *Follower) look(now time.Time) {
 	}
 	differs := len(ready.Changed(running.Origin.Files)) > 0 || len(f.Status.Mistakes()) > 0
 	changed := len(ready.Changed(f.tried)) > 0 && differs
-	settled := f.unfinished && !slices.Equal(unsettled, f.waitedFor)
+	settled := f.unfinished && (!slices.Equal(unsettled, f.waitedFor) || f.definitions.takeDue(now))
 	newCerts := len(f.certs.at) > 0 && len(f.certs.within(quietTime, now)) == 0
 	f.tried, f.waitedFor = ready, unsettled
 	if !changed && !settled && !newCerts {
@@ -100,9 +102,9 @@ func (f *Follower) look(now time.Time) {
 	if newCerts {
 		clear(f.certs.at)
 	}
-	next, err := f.Status.Load(ready)
+	next, err := f.Status.Load(ready.RefusingEmptied(running.Origin.Files))
 	if err == nil {
-		partial = next.KeepDefinitions(running, unsettled) || partial
+		partial = next.KeepDefinitions(running, f.definitions.observe(unsettled, now)) || partial
 		err = f.Apply(next)
 	}
 	f.unfinished = partial || err != nil

@@ -44,9 +44,16 @@ func TestFollower(t *testing.T) {
 	const second, recursor = time.Second, `recursors = ["10.0.0.53"]`
 	a, b, c := service("a"), service("b"), service("c")
 	for name, steps := range map[string][]step{
-		"a new file":         {{"c.hcl", c, second, "a b c"}},
-		"a removed file":     {{"a.hcl", gone, 4 * second, "a b"}, {wait: 2 * second, want: ""}},
-		"an emptied file":    {{"a.hcl", "", 4 * second, "a b"}, {wait: 2 * second, want: ""}},
+		"a new file":      {{"c.hcl", c, second, "a b c"}},
+		"a removed file":  {{"a.hcl", gone, 4 * second, "a b"}, {wait: 2 * second, want: ""}},
+		"an emptied file": {{"a.hcl", "", 4 * second, "a b"}, {wait: 7 * second, want: "a b (mistake)"}, {"a.hcl", "{}", 6 * second, ""}},
+		"a file that changes every 3 s": {
+			{"a.hcl", a + "# 1", 3 * second, "a b"}, {"a.hcl", a + "# 2", 3 * second, "a"}, {"a.hcl", a + b, 3 * second, "a b"},
+			{"a.hcl", b + "# 3", 3 * second, "a b"}, {"a.hcl", a + "# 4", 3 * second, "a b"}, {"a.hcl", a + "# 5", 3 * second, "a"},
+		},
+		"settings that change every 3 s": {
+			{"s.hcl", recursor, second, "a b 10.0.0.53"}, {"s.hcl", "# 1", 3 * second, "a b 10.0.0.53"}, {"s.hcl", "# 2", 3 * second, "a b"},
+		},
 		"a replaced service": {{"a.hcl", a + service("cc"), second, "a b cc"}, {wait: 5 * second, want: "a cc"}},
 		"a renamed file":     {{"a.hcl", gone, 0, "a b"}, {"c.hcl", a + b + c, second, "a b c"}, {wait: 9 * second, want: "a b c"}},
 		"a slow rewrite": {
@@ -65,7 +72,7 @@ func TestFollower(t *testing.T) {
 		},
 		"a wrong file is removed": {{"c.hcl", "service {", 6 * second, "a b (mistake)"}, {"c.hcl", gone, second, "a b"}},
 		"settings are emptied": {
-			{"s.hcl", recursor, second, "a b 10.0.0.53"}, {"s.hcl", "", 4 * second, "a b 10.0.0.53"}, {wait: 2 * second, want: "a b"},
+			{"s.hcl", recursor, second, "a b 10.0.0.53"}, {"s.hcl", "", 4 * second, "a b 10.0.0.53"}, {wait: 7 * second, want: "a b 10.0.0.53 (mistake)"},
 		},
 		"settings are removed": {
 			{"s.hcl", recursor, second, "a b 10.0.0.53"}, {"s.hcl", gone, 4 * second, "a b 10.0.0.53"}, {wait: 2 * second, want: "a b"},

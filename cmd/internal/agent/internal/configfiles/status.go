@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/catalog/pkg/decode"
 	"muster/catalog/pkg/longlock"
 	"muster/catalog/pkg/wait"
 	"muster/cmd/internal/config"
@@ -29,8 +30,8 @@ type Status struct {
 
 // mistakes are those of one start or reload. Their texts may quote secrets, so only the log gets them.
 type mistakes struct {
-	texts      []string
-	firstPlace string
+	texts []string
+	first decode.Problem // without its message
 }
 
 // look is a reading of the files, and the error of loading it.
@@ -42,11 +43,11 @@ type look struct {
 // Started takes over the mistakes with which the agent has started, and saves the accepted files.
 func (s *Status) Started() {
 	if o := s.Config().Origin; o != nil && len(o.Mistakes) > 0 {
-		s.mistakes.Store(&mistakes{o.Mistakes, o.FirstPlace})
+		s.mistakes.Store(&mistakes{o.Mistakes, o.First})
 		for _, m := range o.Mistakes {
-			s.Logger.Error("the agent starts although a service file is wrong", "problem", m)
+			s.Logger.Error("the agent starts although a config file is wrong", "problem", m)
 		}
-		for _, line := range o.Substitutes() {
+		for _, line := range o.Substitutes {
 			s.Logger.Warn("configuration", "warning", line)
 		}
 	}
@@ -61,7 +62,7 @@ func (s *Status) Reloaded(err error) {
 		return
 	}
 	texts := strings.Split(strings.TrimSpace(err.Error()), "\n")
-	s.mistakes.Store(&mistakes{texts, config.PlaceOf(err)})
+	s.mistakes.Store(&mistakes{texts, config.FirstOf(err)})
 	for _, m := range texts {
 		s.Logger.Error("configuration not reloaded", "problem", m)
 	}
@@ -73,7 +74,7 @@ func (s *Status) save() {
 	defer s.saveMu.Unlock()
 	err := s.Config().SaveAccepted()
 	if err != nil && !s.unsaved {
-		s.Logger.Warn("a start with a wrong service file would use older definitions; the agent keeps trying", "error", err)
+		s.Logger.Warn("a start with a wrong file would use older ones; the agent keeps trying", "error", err)
 	}
 	s.unsaved = err != nil
 }
@@ -86,6 +87,9 @@ func (s *Status) isUnsaved() bool {
 
 // Mistakes returns the mistakes of the last start or reload.
 func (s *Status) Mistakes() []string { return s.last().texts }
+
+// WrongFile returns the file with the first of those mistakes, or "".
+func (s *Status) WrongFile() string { return s.last().first.File }
 
 func (s *Status) last() mistakes {
 	if m := s.mistakes.Load(); m != nil {
@@ -127,7 +131,7 @@ func (s *Status) changes() (changed []string, err error) {
 	}
 	now := &look{files: last.files.Again(), err: last.err}
 	if len(now.files.Changed(last.files)) > 0 {
-		_, now.err = s.Load(now.files)
+		_, now.err = s.Load(now.files.RefusingEmptied(origin.Files))
 	}
 	s.lastLook.Store(now)
 	if changed = now.files.Changed(origin.Files); len(changed) == 0 {
@@ -141,14 +145,14 @@ func (s *Status) Stats() map[string]string {
 	m := s.last()
 	out := map[string]string{"mistakes": strconv.Itoa(len(m.texts))}
 	if len(m.texts) > 0 {
-		out["first_mistake"] = m.firstPlace
+		out["first_mistake"] = config.PlaceOf(m.first)
 	}
 	changed, err := s.changes()
 	if len(changed) > 0 {
 		out["changed_files"] = someOf(changed)
 	}
 	if err != nil {
-		out["next_mistake"] = config.PlaceOf(err)
+		out["next_mistake"] = config.PlaceOf(config.FirstOf(err))
 	}
 	return out
 }
@@ -157,11 +161,11 @@ func (s *Status) Stats() map[string]string {
 func (s *Status) Summary() string {
 	switch changed, err := s.changes(); {
 	case err != nil:
-		return "not in use because of a mistake: " + config.PlaceOf(err)
+		return "not in use because of a mistake: " + config.PlaceOf(config.FirstOf(err))
 	case len(changed) > 0:
 		return "changed since the last reload: " + someOf(changed)
 	case len(s.Mistakes()) > 0:
-		return "the last start or reload found a mistake: " + s.last().firstPlace
+		return "the last start or reload found a mistake: " + config.PlaceOf(s.last().first)
 	}
 	return ""
 }
@@ -172,7 +176,7 @@ func (s *Status) Headline() string {
 	if len(m.texts) == 0 {
 		return ""
 	}
-	return terminal.Count(len(m.texts), "mistake") + " in the config files (" + terminal.OneLine(m.firstPlace) + "); "
+	return terminal.Count(len(m.texts), "mistake") + " in the config files (" + terminal.OneLine(config.PlaceOf(m.first)) + "); "
 }
 
 func someOf(paths []string) string {
