@@ -184,6 +184,7 @@ var actions = map[string]map[string]action{
 		"power-cut":      (*cluster).stop,           // At
 		"bounce":         (*cluster).bounce,         // At stops as Value says, and is back at once
 		"typo":           (*cluster).typo,           // the same, while all its service files are wrong
+		"lose-settings":  (*cluster).loseSettings,   // the same, while its settings are emptied
 		"second-address": (*cluster).secondAddress,  // At gets the Value docker, floating or vpn, reloads and restarts
 		"late-lease":     (*cluster).lateLease,      // At restarts, and has no address for Time
 		"pause":          (*cluster).pause,          // At

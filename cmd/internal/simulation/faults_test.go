@@ -68,6 +68,30 @@ func (c *cluster) typo(s plan.Step) bool {
 	return c.bounce(s)
 }
 
+// loseSettings restarts an agent whose settings a full disk has emptied. No answer may change, and no door may open.
+//
+// Each life of an agent has its own data directory here, so an enrolled host's accepted settings name certificates that
+// are gone.
+func (c *cluster) loseSettings(s plan.Step) bool {
+	h := c.answering(s.At)
+	if h == nil || c.Enrolled || !c.world.Settled(h.Label) || !c.world.AllCurrent() {
+		return false
+	}
+
+	path := filepath.Join(h.configDir(), "host.json")
+	text := readFile(path)
+	must(os.WriteFile(path, nil, 0o600))
+	h.wrongSettings = true
+	c.bounce(s)
+
+	must(os.WriteFile(path, []byte(text), 0o600))
+	h.wrongSettings = false
+	if _, err := h.agent.Reload(); err != nil {
+		broken("a corrected file can be reloaded", "%s: %v", h.Label, err)
+	}
+	return true
+}
+
 func (c *cluster) pause(s plan.Step) bool {
 	return c.each(s.At, (*host).answers, func(h *host) {
 		h.paused = true

@@ -45,6 +45,8 @@ type host struct {
 	transport *http.Transport
 	backends  map[string]*backend // by instance
 
+	wrongSettings bool // set during the step lose-settings
+
 	files  map[string]registration // by instance
 	saved  saved
 	backup *backup
@@ -141,7 +143,14 @@ func (c *cluster) startProcess(h *host) {
 		h.followDataDir()
 	}
 	options := config.LoadOptions{Paths: []string{h.configDir()}, Flags: object{"data_dir": h.dataDir()}, Host: &h.links}
-	cfg, err := config.Start(options.Load, config.ReadFiles(options.Paths))
+	cfg, attempt, err := config.Begin(options.Load, config.ReadFiles(options.Paths))
+	if h.wrongSettings {
+		if err == nil {
+			broken("wrong settings fail one start", "%s starts at once", h.Label)
+		}
+		_ = attempt.Failed(err) // the unit starts the agent again
+		cfg, _, err = config.Begin(options.Load, config.ReadFiles(options.Paths))
+	}
 	if err != nil {
 		broken("every agent starts", "%s refuses its configuration: %v", h.Label, err)
 	}

@@ -41,7 +41,7 @@ for signal in TERM KILL; do
 done
 
 step 'the unit restarts while the agent cannot start'
-echo '{"ports": {"http": "eighty"}}' >/etc/muster.d/mistake.json
+echo '{"strict_service_files": true, "ports": {"http": "eighty"}}' >/etc/muster.d/mistake.json
 ! systemctl restart muster 2>/dev/null || fail 'the agent starts with a wrong setting'
 systemctl restart web
 is active systemctl is-active web

@@ -76,6 +76,24 @@ undisturbed typo
 service_file web "$web"
 systemctl reload muster
 
+step 'wrong settings fail the restart, and the agent returns with the last accepted ones'
+restart_into_mistake() {
+  ! systemctl restart muster 2>/dev/null || fail "the restart has not failed: $1"
+  is 192.0.2.80 query web
+  await_match 30 'the status names the file' '*/etc/muster.d/site.json*' systemctl show -P StatusText muster
+  is FAIL finding reload
+
+  configure "$settings"
+  systemctl reload muster
+  is ok finding reload
+}
+configure '"ports": {"dsn": 53}'
+restart_into_mistake 'a typo'
+: >/etc/muster.d/site.json
+restart_into_mistake 'an emptied file'
+configure '"ports": {"dns": 53}, "addresses": {"dns": "127.0.0.1 127.0.0.2"}'
+restart_into_mistake 'the port of dnsmasq'
+
 step 'a reinstallation'
 reinstall() {
   local before

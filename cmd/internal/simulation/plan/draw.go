@@ -60,6 +60,9 @@ var uses = []choice{
 	{3, nil, func(d *drawer) { d.add(Step{Do: "script"}) }},
 	{5, nil, func(d *drawer) { d.onHost(Step{Do: "bounce", Value: one(d, "stop", "kill")}) }},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "typo", Value: one(d, "stop", "kill")}) }},
+	{2, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) {
+		d.onHost(Step{Do: "lose-settings", Value: one(d, "stop", "kill"), Patient: true})
+	}},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "second-address", Value: one(d, values["second-address"]...)}) }},
 	{1, nil, func(d *drawer) {
 		d.onHost(Step{Do: "late-lease", Patient: true, Time: Duration(one(d, time.Second, 6*time.Second))})
