@@ -98,12 +98,27 @@ func (s *commandSet) runAgent(ctx context.Context, from config.LoadOptions) (err
 		a, err = startAgent(cfg, opts, dns)
 		return a, err
 	}
-	switch err := sup.start(begin); {
+	first := func() (daemon, error) {
+		d, err := begin()
+		if err == nil {
+			return d, nil
+		}
+
+		fallback, ok := attempt.FallBack(err)
+		if !ok {
+			return nil, err
+		}
+		cfg = fallback
+		return begin()
+	}
+	switch err := sup.start(first); {
 	case errors.Is(err, errSecondSignal):
 		return err
 	case err != nil:
 		return attempt.Failed(err)
 	}
+	defer attempt.ClearMarks()
+
 	sup.manager = newServiceManager(a.Logger())
 	if cfg.DevMode {
 		s.printHints(a, &cfg)

@@ -81,7 +81,13 @@ func (d *dnsSockets) started(a *agent.Agent) {
 }
 
 // turnAway fails the queries that wait for an agent that could not start.
-func (d *dnsSockets) turnAway() { server.TurnAway(slices.Concat(d.managed, d.previous)) }
+func (d *dnsSockets) turnAway() {
+	server.TurnAway(slices.Concat(d.managed, d.previous))
+
+	// The start may have closed some of them, and a fallback binds its own.
+	server.CloseFiles(d.previous)
+	d.previous = nil
+}
 
 // turnAwayUnclaimed is for a process that ends before an agent has taken systemd's sockets, as after a wrong flag.
 // It closes the stored sockets and fails the queries that wait. It does nothing in a process that got no sockets.

@@ -32,25 +32,17 @@ type Origin struct {
 
 // Start loads the configuration for the start of an agent. It changes no file. If the agent has run before, a wrong
 // service file does not stop it. Wrong settings are an error, and [Begin] says what follows from that.
-func Start(load Loader, files *Files) (Config, error) {
-	s := newStart(load, files)
-	if s.err == nil {
-		return s.cfg, nil
-	}
-	if cfg, ok := s.withoutWrongServices(); ok {
-		return cfg, nil
-	}
-	return Config{}, s.err
-}
+func Start(load Loader, files *Files) (Config, error) { return newStart(load, files).result() }
 
 // Resume is like [Start], for an agent that runs and must restart in its process. It falls back at once, because nobody
 // has asked for that restart.
 func Resume(load Loader, files *Files) (Config, error) {
-	cfg, err := Start(load, files)
+	s := newStart(load, files)
+	cfg, err := s.result()
 	if err == nil {
 		return cfg, nil
 	}
-	if cfg, ok := newStart(load, files).withAcceptedSettings(err); ok {
+	if cfg, ok := s.withAcceptedSettings(err); ok {
 		return cfg, nil
 	}
 	return Config{}, err
@@ -108,6 +100,17 @@ func newStart(load Loader, files *Files) *start {
 	// The file that asks for strictness may be the wrong one.
 	s.lenient = !strict && !(saved.Strict && s.wrongSettings() != "")
 	return s
+}
+
+// result returns the configuration with the present settings.
+func (s *start) result() (Config, error) {
+	if s.err == nil {
+		return s.cfg, nil
+	}
+	if cfg, ok := s.withoutWrongServices(); ok {
+		return cfg, nil
+	}
+	return Config{}, s.err
 }
 
 // loadAndVet loads files, and also finds the mistakes that only the store of registrations knows.

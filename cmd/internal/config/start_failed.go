@@ -2,9 +2,7 @@ package config
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,67 +10,81 @@ import (
 	"muster/catalog/pkg/decode"
 )
 
-// failedPrefix begins the name of the file that marks a failed start. A hash of the config files follows. The name says
-// all that is needed, because a full disk takes no content, and a full disk is what empties config files.
+// failedPrefix begins the name of the file that marks a failed start. A hash of the config files follows. The file is
+// empty, because a full disk takes no content, and a full disk is what empties config files.
 const failedPrefix = "failed-start."
 
 // Attempt is one start of an agent.
 //
 // Wrong settings fail one start, so that whoever has restarted the agent sees that. The service manager then starts it
-// again. That start finds the same files, and falls back to the last accepted ones, so the host keeps its DNS.
+// again. If that start fails with the same files, it falls back to the last accepted ones, so the host keeps its DNS.
 type Attempt struct {
 	start    *start
+	repeated bool // the last start has failed with the same files
 	fellBack bool
 }
 
-// Begin loads the configuration like [Start]. It falls back if the last start has failed with the same files. If this
-// one fails too, here or later, the caller passes the error to [Attempt.Failed].
+// Begin loads the configuration like [Start], and falls back if that fails for the second time. The caller passes an
+// error to [Attempt.Failed].
 func Begin(load Loader, files *Files) (Config, *Attempt, error) {
-	s := newStart(load, files)
-	a := &Attempt{start: s}
-
-	cfg, err := s.cfg, s.err
-	if err != nil {
-		if partial, ok := s.withoutWrongServices(); ok {
-			cfg = partial
-			err = nil
-		}
+	a := &Attempt{start: newStart(load, files)}
+	if a.start.recorded {
+		_, err := os.Lstat(a.markPath())
+		a.repeated = err == nil
+		a.ClearMarks()
 	}
 
-	earlier, failed := a.takeMark()
-	if !failed {
-		return cfg, a, err
+	cfg, err := a.start.result()
+	if err == nil {
+		return cfg, a, nil
 	}
-
-	cause := err
-	if cause == nil { // the files load, so the start has failed later, as on a port that is in use
-		cause = &refusal{problems: decode.Problems{{File: s.changedSettings(), Message: "the start has failed: " + earlier}}}
-	}
-	if fallback, ok := s.withAcceptedSettings(cause); ok {
-		a.fellBack = true
+	if fallback, ok := a.FallBack(err); ok {
 		return fallback, a, nil
 	}
-	return cfg, a, err
+	return Config{}, a, err
+}
+
+// FallBack returns the last accepted configuration, if this is the second start that fails with new settings. Settings
+// that load can fail later, as on a port that is in use.
+func (a *Attempt) FallBack(cause error) (Config, bool) {
+	if !a.repeated || a.fellBack {
+		return Config{}, false
+	}
+	if problemsOf(cause) == nil {
+		p := decode.Problem{File: a.start.changedSettings(), Message: "the start has failed: " + oneLine(cause)}
+		cause = &refusal{problems: decode.Problems{p}}
+	}
+
+	cfg, ok := a.start.withAcceptedSettings(cause)
+	a.fellBack = ok
+	return cfg, ok
 }
 
 // Failed marks a start as failed, if the next one can fall back. It returns the error to report.
 func (a *Attempt) Failed(cause error) error {
 	s := a.start
-	if a.fellBack || s.changedSettings() == "" {
+	if s.changedSettings() == "" {
 		return cause
 	}
 	if _, ok := s.withAcceptedSettings(cause); !ok {
 		return cause
 	}
 
-	mark, err := os.OpenFile(a.markPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	if err := os.WriteFile(a.markPath(), nil, 0o600); err != nil {
 		return fmt.Errorf("%w\nThe next start cannot fall back to the last accepted files: %w", cause, err)
 	}
-	_, _ = mark.WriteString(oneLine(cause)) // the mark counts without it
-	_ = mark.Close()
+	return fmt.Errorf("%w\nIf the next start fails with the same files, it uses the last accepted ones", cause)
+}
 
-	return fmt.Errorf("%w\nIf these files stay as they are, the next start uses the last accepted ones", cause)
+// ClearMarks forgets all failed starts, so that the next restart into wrong settings fails again. An agent also calls it
+// when it stops, because somebody may have tried to start a second one by hand.
+func (a *Attempt) ClearMarks() {
+	entries, _ := os.ReadDir(a.start.dataDir) // the start reports a directory that it cannot use
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), failedPrefix) {
+			_ = os.Remove(filepath.Join(a.start.dataDir, e.Name())) // a mark that stays only saves a failure
+		}
+	}
 }
 
 // markPath returns the file that marks a failed start with the present files.
@@ -83,29 +95,6 @@ func (a *Attempt) markPath() string {
 		hash.Write(f.text)
 	}
 	return filepath.Join(a.start.dataDir, fmt.Sprintf("%s%x", failedPrefix, hash.Sum(nil)[:8]))
-}
-
-// takeMark removes all marks, so that the next restart tries the files again. It reports whether one was for the present
-// files, and why that start has failed.
-func (a *Attempt) takeMark() (why string, found bool) {
-	if !a.start.recorded {
-		return "", false
-	}
-
-	text, err := os.ReadFile(a.markPath())
-	found = !errors.Is(err, fs.ErrNotExist)
-	why = string(text)
-	if why == "" {
-		why = "see the log"
-	}
-
-	entries, _ := os.ReadDir(a.start.dataDir) // the start reports a directory that it cannot use
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), failedPrefix) {
-			_ = os.Remove(filepath.Join(a.start.dataDir, e.Name()))
-		}
-	}
-	return why, found
 }
 
 // changedSettings returns a file whose settings the agent may not have run with, or "". Without one, a failure has

@@ -312,28 +312,40 @@ func TestFallbackAfterALateFailure(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil)
 	m.mustStart(texts{"a.json": `{"ports": {"dns": 8600}}`})
-	failStart := func() {
+	inUse := errors.New("port in use")
+	failLate := func() (Config, bool) {
 		_, attempt, err := Begin(m.Load, ReadFiles(m.Paths))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = attempt.Failed(errors.New("port in use"))
+		cfg, fellBack := attempt.FallBack(inUse)
+		if !fellBack {
+			_ = attempt.Failed(inUse)
+		}
+		return cfg, fellBack
 	}
 
-	failStart()
-	if cfg := m.mustStart(nil); len(cfg.Origin.Mistakes) > 0 {
-		t.Errorf("unchanged files are blamed: %v", cfg.Origin.Mistakes)
+	for range 2 {
+		if _, fellBack := failLate(); fellBack {
+			t.Error("unchanged files are blamed")
+		}
 	}
 
 	m.put(texts{"a.json": `{"ports": {"dns": 53}}`})
-	failStart()
-	cfg := m.mustStart(nil)
-	if want := filepath.Join(m.dir, "a.json") + ": the start has failed: port in use"; cfg.Ports.DNS != 8600 || !slices.Equal(cfg.Origin.Mistakes, []string{want}) {
-		t.Errorf("the fallback has port %d, and the mistakes %q", cfg.Ports.DNS, cfg.Origin.Mistakes)
+	for range 2 {
+		if _, fellBack := failLate(); fellBack {
+			t.Fatal("the restart must fail")
+		}
+		cfg, fellBack := failLate()
+		want := filepath.Join(m.dir, "a.json") + ": the start has failed: port in use"
+		if !fellBack || cfg.Ports.DNS != 8600 || !slices.Equal(cfg.Origin.Mistakes, []string{want}) {
+			t.Fatalf("the second start falls back: %v, to port %d, with %+v", fellBack, cfg.Ports.DNS, cfg.Origin)
+		}
 	}
 
+	failLate()
 	if cfg := m.mustStart(nil); cfg.Ports.DNS != 53 {
-		t.Errorf("the next restart has port %d: it must try the files again", cfg.Ports.DNS)
+		t.Errorf("the port is free now, but the agent has %d", cfg.Ports.DNS)
 	}
 }
 
