@@ -21,10 +21,23 @@ import (
 // checkRestart fails if an agent cannot start with a configuration, or would lose services. It prints the mistakes with
 // which the agent would start.
 func (s *commandSet) checkRestart(from config.LoadOptions) error {
-	cfg, err := config.Start(from.Load, config.ReadFiles(from.Paths))
+	files := config.ReadFiles(from.Paths)
+	cfg, err := config.Start(from.Load, files)
 	if err != nil {
 		return fmt.Errorf("the configuration cannot be used:\n%w", err)
 	}
+
+	// Root can read files that the packaged agent cannot.
+	if cfg.DataDir == config.PackageDataDir {
+		asAgent, err := files.AsAgent(cfg.DataDir)
+		if err != nil {
+			return fmt.Errorf("read the files as the agent's user: %w", err)
+		}
+		if cfg, err = config.Start(from.Load, asAgent); err != nil {
+			return fmt.Errorf("the agent's user cannot use the configuration:\n%w", err)
+		}
+	}
+
 	if err := agent.CheckRestart(&cfg); err != nil {
 		return err
 	}

@@ -75,6 +75,8 @@ func TestAgentCheck(t *testing.T) {
 	check(typo, 0)
 	check(`{"acl": {"enabld": true}}`, 1)
 	check(`{"serf_lan": "10.255.255.254"}`, 1) // no address of this host
+	check(`{"node_id": "11111111-2222-3333-4444-555555555555"}`, 1)
+	check(`{"pid_file": "/no/such/directory/muster.pid"}`, 1)
 	check(`{"cert_file": "/none.pem", "key_file": "/none.key"}`, 1)
 	if err := os.WriteFile(filepath.Join(data, "accepted-config"), nil, 0o600); err != nil {
 		t.Fatal(err)

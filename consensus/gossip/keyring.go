@@ -24,8 +24,9 @@ const (
 
 // keyring holds this agent's keys, in memberlist and on disk.
 type keyring struct {
-	path string // "" means that the keys are not saved
-	ring *memberlist.Keyring
+	unsaved bool   // the file was missing or damaged at the start
+	path    string // "" means that the keys are not saved
+	ring    *memberlist.Keyring
 
 	mu sync.Mutex // serializes changes
 }
@@ -33,10 +34,12 @@ type keyring struct {
 // keyFile is the body of keyring.json. The first key encrypts.
 type keyFile struct{ Keys [][]byte }
 
-// openKeyring loads the keys from the file. If the file is missing or damaged, it uses the given keys and saves them.
+// openKeyring loads the keys from the file. If the file is missing or damaged, it uses the given keys, and
+// [keyring.saveFirst] saves them.
 // It returns nil if there are no keys. differs means that the file's primary key is not the first given one.
 func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, differs bool, err error) {
 	keys := given
+	unsaved := false
 	if path != "" {
 		var saved keyFile
 		err := readFile(path, &saved)
@@ -59,11 +62,7 @@ func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, dif
 			atomicfile.GiveUp(log, path, "the keys of gossip that were changed since the start of the cluster; the configured one is used. "+
 				"If other agents refuse it, put the key that `muster keyring -list` shows there into encrypt, remove the file, and restart", err)
 		}
-		if err != nil && len(given) > 0 {
-			if err := writeFile(path, keyFile{given}); err != nil {
-				return nil, false, fmt.Errorf("keyring: %w", atomicfile.Explain(err))
-			}
-		}
+		unsaved = err != nil
 	}
 	if len(keys) == 0 {
 		return nil, false, nil
@@ -75,7 +74,21 @@ func openKeyring(path string, given [][]byte, log *slog.Logger) (k *keyring, dif
 	if err != nil {
 		return nil, false, fmt.Errorf("keyring: %w", err)
 	}
-	return &keyring{path: path, ring: ring}, differs, nil
+	return &keyring{path: path, ring: ring, unsaved: unsaved}, differs, nil
+}
+
+// saveFirst saves keys that came from the configuration. k may be nil.
+//
+// The file takes precedence from then on. So it is written only when gossip starts: an agent whose start fails before
+// that must not keep a key with which it has never run.
+func (k *keyring) saveFirst() error {
+	if k == nil || !k.unsaved {
+		return nil
+	}
+	if err := writeFile(k.path, keyFile{k.keys()}); err != nil {
+		return fmt.Errorf("keyring: %w", atomicfile.Explain(err))
+	}
+	return nil
 }
 
 // keyringPath returns the path of keyring.json, or "" if keys are not saved.

@@ -164,6 +164,10 @@ func (p *Pool) Start() error {
 	if p.closed || p.list != nil {
 		return ErrStarted
 	}
+	if err := p.keyManager.keys.saveFirst(); err != nil {
+		return fmt.Errorf("gossip: %w", err)
+	}
+
 	p.restore(p.saved)
 	in := &inspector{
 		Transport: p.transport, keys: p.keyManager.keys, acceptPlain: p.cfg.AcceptPlain, log: p.log, metrics: p.cfg.Metrics,

@@ -3,11 +3,15 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"muster/catalog/pkg/sockets"
 	"muster/cmd/internal/agent/internal/address"
+	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
 )
 
@@ -19,6 +23,12 @@ func CheckRestart(cfg *config.Config) error {
 			strings.Join(o.Mistakes, "\n"))
 	}
 
+	if err := datadir.CheckNodeID(cfg.DataDir, cfg.NodeID); err != nil {
+		return err
+	}
+	if err := checkDirectories(cfg); err != nil {
+		return err
+	}
 	if _, err := cfg.HTTP.Sockets.File(); err != nil {
 		return err
 	}
@@ -26,6 +36,28 @@ func CheckRestart(cfg *config.Config) error {
 		return err
 	}
 	return cfg.ListenerCerts().Check()
+}
+
+// checkDirectories returns an error if the agent would create a file in a directory that does not exist.
+func checkDirectories(cfg *config.Config) error {
+	files := []string{cfg.PidFile}
+	for _, address := range cfg.HTTPListen() {
+		if path, isSocket := strings.CutPrefix(address, "unix://"); isSocket {
+			files = append(files, path)
+		}
+	}
+
+	for _, file := range files {
+		// The start creates the data directory, and systemd that of the unit.
+		dir := filepath.Dir(file)
+		if file == "" || dir == filepath.Clean(cfg.DataDir) || dir == "/run/muster" {
+			continue
+		}
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("the agent cannot create %s, because its directory does not exist", file)
+		}
+	}
+	return nil
 }
 
 // checkClusterAddrs returns an error if a port for other agents cannot be bound to its address.

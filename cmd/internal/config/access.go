@@ -53,6 +53,26 @@ func (b *builder) checkAccess(paths []string) {
 	}
 }
 
+// AsAgent returns the files as the agent's user gets them. For a caller other than root, that is f.
+func (f *Files) AsAgent(dataDir string) (*Files, error) {
+	info, err := os.Stat(dataDir)
+	if err != nil || os.Geteuid() != 0 || ownerOf(info).uid == 0 {
+		return f, nil
+	}
+
+	var read *Files
+	before := f.byPath()
+	err = accountOf(ownerOf(info)).impersonate(func() {
+		read = readFiles(f.paths, func(path string, info fs.FileInfo) configFile {
+			if !info.Mode().IsRegular() { // a pipe can be read only once
+				return before[path]
+			}
+			return readFile(path, info)
+		})
+	})
+	return read, err
+}
+
 // account is a user with all its groups.
 type account struct {
 	owner

@@ -9,7 +9,10 @@ import (
 // errEmptied is the error of a file that had content, and has none now. A full disk or a power cut leaves such a file.
 var errEmptied = errors.New("is empty, but had content: restore it. If that is meant, delete it, or write {}")
 
-func isBlank(text []byte) bool { return len(bytes.TrimSpace(text)) == 0 }
+// isBlank allows a byte order mark, which editors on Windows leave in an empty file.
+func isBlank(text []byte) bool {
+	return len(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))) == 0
+}
 
 func (f configFile) isEmpty() bool { return (f.err == nil || f.err == errEmptied) && isBlank(f.text) }
 

@@ -115,6 +115,13 @@ func namesIn(text []byte) []string {
 	return names
 }
 
+var guardPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\b(?:(?:acl|tls|httpconfig)"?\s*[:=]?\s*\{|(?:encrypt|verifyincoming)"?\s*[:=])`)
+})
+
+// showsGuard reports whether a text shows a setting that restricts access to the agent.
+func showsGuard(text []byte) bool { return guardPattern().MatchString(foldText(text)) }
+
 // mayCheckOthers reports whether a wrong file may hold checks for the services of other files. The end of a file that
 // was cut off may have held anything.
 func mayCheckOthers(f configFile) bool {

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,8 @@ type Origin struct {
 	First decode.Problem
 	// Substitutes say what the agent uses instead of the wrong files.
 	Substitutes []string
+	// Failed is set if the files load, and a start has failed with them all the same. It is a reading of them.
+	Failed *Files
 	// Unrecorded is set if there are Mistakes, and no accepted versions were found. Services may be missing then.
 	Unrecorded bool
 
@@ -85,13 +88,14 @@ func newStart(load Loader, files *Files) *start {
 	saved, err := readAccepted(s.dataDir, files)
 	s.saved = saved
 	s.recorded = err == nil
+	recordIsLost := err != nil && !errors.Is(err, fs.ErrNotExist) // what has damaged it may have emptied any file
 	s.settings = versionsOf(completed(saved.Settings, s.now))
 	s.definitions = versionsOf(completed(saved.Definitions, s.now))
 
 	s.files = files.refusingEmptied(func(f configFile) bool {
 		_, hadSettings := s.settings.of(f)
 		_, hadDefinitions := s.definitions.of(f)
-		return hadSettings || hadDefinitions
+		return hadSettings || hadDefinitions || recordIsLost
 	})
 	if s.files != files {
 		s.cfg, s.err = s.loadAndVet(s.files)
@@ -192,8 +196,8 @@ func (s *start) wrongSettings() string {
 // isServiceFile reports whether a wrong file holds only services and checks.
 //
 // For text that does not parse, that is a guess. Taking a service file for settings costs one failed start. Taking
-// settings for a service file leaves them out, which opens nothing: the agent has never run with them. The exception
-// is a setting that has moved here from another file, so a file that shows such a key counts as settings.
+// settings for a service file leaves them out, which opens nothing: the agent has never run with them. That holds only
+// while the other settings are as they were. Otherwise a key may have moved here, or may be meant to guard a new one.
 func (s *start) isServiceFile(f configFile) bool {
 	if s.showsLostSetting(f) {
 		return false
@@ -202,6 +206,9 @@ func (s *start) isServiceFile(f configFile) bool {
 	o := outlineOf(f.path, f.text)
 	if f.err == nil && o.parses {
 		return o.isServiceFile()
+	}
+	if showsGuard(f.text) && s.changedValidSettings() != "" {
+		return false
 	}
 
 	was, hadDefinitions := s.definitions.of(f)
@@ -214,7 +221,7 @@ func (s *start) isServiceFile(f configFile) bool {
 	return beginsAsServiceFile(f.text)
 }
 
-// showsLostSetting reports whether a wrong file shows a top-level key that a file of settings no longer has.
+// showsLostSetting reports whether a wrong file shows a key that a file of settings no longer has.
 func (s *start) showsLostSetting(wrong configFile) bool {
 	text := foldText(wrong.text)
 	for path, was := range s.settings {
@@ -222,13 +229,17 @@ func (s *start) showsLostSetting(wrong configFile) bool {
 		if s.settings.has(now) {
 			continue
 		}
-		if !was.isKnown() || wrong.text == nil { // nobody can tell what has moved
+		if !was.isKnown() && showsGuard(wrong.text) {
 			return true
 		}
 
-		left := outlineOf(path, now.text).top
-		for _, key := range outlineOf(path, []byte(was.Text)).top {
-			if !isRegistration(key) && !slices.Contains(left, key) && strings.Contains(text, key) {
+		left := outlineOf(path, now.text).keys
+		for _, key := range outlineOf(path, []byte(was.Text)).keys {
+			names := strings.Split(key, ".")
+			if isRegistration(names[0]) || slices.Contains(left, key) {
+				continue
+			}
+			if strings.Contains(text, names[0]) && strings.Contains(text, names[len(names)-1]) {
 				return true
 			}
 		}

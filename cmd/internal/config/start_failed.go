@@ -50,12 +50,16 @@ func (a *Attempt) FallBack(cause error) (Config, bool) {
 	if !a.repeated || a.fellBack {
 		return Config{}, false
 	}
-	if problemsOf(cause) == nil {
+	late := problemsOf(cause) == nil
+	if late {
 		p := decode.Problem{File: a.start.changedSettings(), Message: "the start has failed: " + oneLine(cause)}
 		cause = &refusal{problems: decode.Problems{p}}
 	}
 
 	cfg, ok := a.start.withAcceptedSettings(cause)
+	if ok && late {
+		cfg.Origin.Failed = a.start.files
+	}
 	a.fellBack = ok
 	return cfg, ok
 }
@@ -103,13 +107,17 @@ func (s *start) changedSettings() string {
 	if path := s.wrongSettings(); path != "" {
 		return path
 	}
+	return s.changedValidSettings()
+}
 
+// changedValidSettings returns a file that parses and has new settings, or a file of settings that has changed, or "".
+func (s *start) changedValidSettings() string {
 	ran := s.settings
 	if s.saved.Started != nil {
 		ran = versionsOf(completed(*s.saved.Started, s.now))
 	}
 	for _, f := range s.files.list {
-		if !ran.has(f) && outlineOf(f.path, f.text).hasSettings() {
+		if o := outlineOf(f.path, f.text); !ran.has(f) && o.hasSettings() && !o.isServiceFile() {
 			return f.path
 		}
 	}

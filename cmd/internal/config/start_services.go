@@ -149,8 +149,8 @@ func (s *start) acceptedDefinitions() (d definitions, known bool) {
 
 // deleted returns the IDs of the accepted services that the operator has deleted.
 //
-// A service is not deleted while its own file is wrong. It has only moved or got another ID if a wrong file has gained its
-// name, or if a new service has that name.
+// A service is not deleted while its own file is wrong. It has only moved if a wrong file has gained its name. And it is
+// in the middle of a change of its ID if a check still has the old one.
 func (s *start) deleted(before definitions) map[string]bool {
 	wrong := s.wrongFiles()
 	now := definitionsIn(s.files)
@@ -163,10 +163,15 @@ func (s *start) deleted(before definitions) map[string]bool {
 			gained[name] = gained[name] || !slices.Contains(had, name)
 		}
 	}
+
+	hasCheck := map[string]bool{}
+	for _, def := range now.checks {
+		hasCheck[def.ServiceID] = true
+	}
+	hasNewID := map[string]bool{}
 	for _, def := range now.services {
-		if _, isOld := before.serviceFiles[def.Normalize().ID]; !isOld {
-			gained[decode.Fold(def.Name)] = true
-		}
+		_, isOld := before.serviceFiles[def.Normalize().ID]
+		hasNewID[def.Name] = hasNewID[def.Name] || !isOld
 	}
 
 	deleted := map[string]bool{}
@@ -177,10 +182,12 @@ func (s *start) deleted(before definitions) map[string]bool {
 		hidden := slices.ContainsFunc(wrong, func(f configFile) bool { return hides(f, file) })
 
 		switch {
-		case defined:
-		case slices.Contains(s.saved.Deleted, id):
+		case slices.Contains(s.saved.Deleted, id): // a new service with its ID is not the accepted one
 			deleted[id] = true
-		case !hidden && !gained[decode.Fold(id)] && !gained[decode.Fold(def.Name)]:
+		case defined:
+		case hidden, gained[decode.Fold(id)], gained[decode.Fold(def.Name)]:
+		case hasCheck[id] && hasNewID[def.Name]:
+		default:
 			deleted[id] = true
 		}
 	}

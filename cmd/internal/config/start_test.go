@@ -208,6 +208,20 @@ func TestStartWithWrongFiles(t *testing.T) {
 			"settings in use move there", texts{"acl.json": `{"acl": {"enabled": true}}`},
 			texts{"acl.json": removed, "api.json": `{"service": {"name": "api", "acl": {"enabled": true}}}`}, failsOnce,
 		},
+		{
+			"a part of them moves there", texts{"acl.json": `{"acl": {"enabled": true, "default_policy": "deny"}}`},
+			texts{"acl.json": `{"acl": {"enabled": true}}`, "api.json": `{"service": {"name": "api"} "acl": {"default_policy": "deny"}}`}, failsOnce,
+		},
+		{
+			"they should guard a new setting", nil,
+			texts{"a.json": `{"client_addr": "0.0.0.0"}`, "api.json": `{"service": {"name": "api"} "acl": {"enabled": true}}`}, failsOnce,
+		},
+		{"settings change beside an unreadable service file", texts{"a.json": `{"ui": true}`}, texts{"a.json": `{"ui": false}`, "api.json": dangling}, asBefore},
+		{"only a byte order mark is left", texts{"acl.json": `{"acl": {"enabled": true}}`}, texts{"acl.json": "\ufeff"}, failsOnce},
+		{
+			"another instance replaces a deleted one", texts{"db.json": db},
+			texts{"db.json": `{"service": {"name": "db", "id": "green"}}`, "api.json": api[:30]}, asBefore,
+		},
 		{"strictness is asked for", nil, texts{"a.json": `{"strict_service_files": true}`, "db.json": db[:20]}, "fails, then no start"},
 		{"the file that asked for it is emptied", texts{"a.json": `{"strict_service_files": true}`}, texts{"a.json": ""}, "fails, then no start"},
 		{"a founder without a cluster", texts{"a.json": `{"server": true, "bootstrap": true}`}, texts{"a.json": `{"server": true,,}`}, "fails, then no start"},
@@ -226,6 +240,32 @@ func TestStartWithWrongFiles(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestADeletedServiceDoesNotStandInForANewOne(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil)
+	m.mustStart(texts{"web.json": `{"service": {"name": "web", "port": 80}}`})
+	m.mustStart(texts{"web.json": removed, "up.json": `{"check": {"nam": "up"}}`})
+
+	cfg := m.mustStart(texts{"web.json": `{"service": {"name": "web", "port": 81, "check": {"ttl": "1m"}}}`})
+	if got := defined(cfg, nil); got != "" {
+		t.Errorf("the agent has %s", got)
+	}
+}
+
+func TestWithoutTheRecordAnEmptyFileIsAMistake(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, nil)
+	m.mustStart(texts{"acl.json": `{"acl": {"enabled": true}}`})
+	if err := os.Truncate(filepath.Join(m.dataDir, acceptedName), 0); err != nil {
+		t.Fatal(err)
+	}
+
+	m.put(texts{"acl.json": ""})
+	if got, _ := m.restart(); got != "fails, then no start" {
+		t.Errorf("the restart: %q", got)
 	}
 }
 
@@ -358,6 +398,7 @@ func TestAcceptedFilesOfTheLastRelease(t *testing.T) {
 		want string
 	}{
 		{"a wrong service file", texts{"api.json": `{"service": {`}, "api:1"},
+		{"beside changed settings", texts{"api.json": `{"service": {`, "acl.json": settings + " "}, "api:1"},
 		{"new settings that are wrong", texts{"b.json": `{"ui": 1}`}, "fails, then api:1"},
 		{"emptied settings, whose text is lost", texts{"acl.json": ""}, "fails, then no start"},
 	} {

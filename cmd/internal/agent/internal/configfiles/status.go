@@ -4,6 +4,7 @@ package configfiles
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -24,6 +25,7 @@ type Status struct {
 
 	mistakes atomic.Pointer[mistakes]
 	lastLook atomic.Pointer[look]
+	failed   *config.Files // see [config.Origin.Failed]; set before any reload
 	saveMu   longlock.Mutex
 	unsaved  bool // the last save has failed
 }
@@ -44,6 +46,7 @@ type look struct {
 func (s *Status) Started() {
 	if o := s.Config().Origin; o != nil && len(o.Mistakes) > 0 {
 		s.mistakes.Store(&mistakes{o.Mistakes, o.First})
+		s.failed = o.Failed
 		for _, m := range o.Mistakes {
 			s.Logger.Error("the agent starts although a config file is wrong", "problem", m)
 		}
@@ -57,7 +60,9 @@ func (s *Status) Started() {
 // Reloaded takes the result of a reload.
 func (s *Status) Reloaded(err error) {
 	if err == nil {
-		s.mistakes.Store(nil)
+		if !s.wouldFailAgain() {
+			s.mistakes.Store(nil)
+		}
 		s.save()
 		return
 	}
@@ -66,6 +71,16 @@ func (s *Status) Reloaded(err error) {
 	for _, m := range texts {
 		s.Logger.Error("configuration not reloaded", "problem", m)
 	}
+}
+
+// wouldFailAgain reports whether the settings that have failed the start still wait for a restart. A reload accepts them,
+// because it binds no port.
+func (s *Status) wouldFailAgain() bool {
+	cfg := s.Config()
+	if s.failed == nil || len(cfg.PendingRestart) == 0 {
+		return false
+	}
+	return !slices.Contains(cfg.Origin.Files.Changed(s.failed), s.WrongFile())
 }
 
 // save only logs a failure, because the agent runs well without the copy.

@@ -33,6 +33,9 @@ func NodeID(dir, configured string, log *slog.Logger) (string, error) {
 	case dir == "":
 		return strings.ToLower(configured), nil
 	case configured != "":
+		if err := CheckNodeID(dir, configured); err != nil {
+			return "", err
+		}
 		return writeNodeID(dir, configured)
 	}
 	path := filepath.Join(dir, nodeIDFile)
@@ -67,6 +70,23 @@ func NodeID(dir, configured string, log *slog.Logger) (string, error) {
 		}
 	}
 	return writeNodeID(dir, known)
+}
+
+// CheckNodeID refuses a configured ID if a server has voted under another. Raft would refuse it too, but only after it has
+// replaced the saved ID.
+func CheckNodeID(dir, configured string) error {
+	if dir == "" || configured == "" {
+		return nil
+	}
+
+	owner, err := logstore.Owner(filepath.Join(dir, "raft"))
+	if err != nil {
+		return fmt.Errorf("read node id: %w", atomicfile.Explain(err))
+	}
+	if owner != "" && !strings.EqualFold(owner, configured) {
+		return fmt.Errorf("data directory %s belongs to node id %s, but node_id is %s: remove that key, or use another directory", dir, owner, configured)
+	}
+	return nil
 }
 
 // knownNodeID returns the ID recorded outside node-id, or "" if there is none. A client whose node-id was deleted gets
