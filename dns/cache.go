@@ -37,6 +37,10 @@ const (
 // A response never outlives what it was made from. Its [resolve.Validity] is checked once in each batch that uses it. One
 // that read only local rows needs no check while the catalog's [state.Generation] is unchanged.
 type Cache struct {
+	// ForContainers says that the next queries came to an address for containers; see [ContainerWriter]. No cached
+	// response depends on it.
+	ForContainers bool
+
 	h   *Handler
 	udp bool
 
@@ -369,7 +373,7 @@ func (c *Cache) store(hash uint64, resp *answers.Response) {
 // fillParams sets the per-client reply parameters, except for texts and seed. It takes a pointer because returning the
 // struct causes a store-forwarding stall.
 func (c *Cache) fillParams(to *answers.ReplyParams, client netip.Addr) {
-	to.Limit, to.Serial, to.Recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client)
+	to.Limit, to.Serial, to.Recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client, c.ForContainers)
 	to.MarkTC = c.udp && (c.set.cfg.EnableTruncate || c.wantsSignatures())
 	if c.udp {
 		to.Limit = c.query.EDNS.UDPLimit()
@@ -434,7 +438,7 @@ func (c *Cache) rateLimit(msg []byte, n, rcode int, client netip.Addr) int {
 		e := &c.query.EDNS
 		// The reply has the query's ID, flags and question at the same offsets, so it can stand in for the query.
 		return len(appendSlip(msg[:0], msg, c.query.End(), slip{
-			rcode: rcode, ra: c.set.offersRecursion(client), edns: e.Present, do: e.DO, cookie: c.cookie.reply(),
+			rcode: rcode, ra: c.set.offersRecursion(client, c.ForContainers), edns: e.Present, do: e.DO, cookie: c.cookie.reply(),
 		}))
 	}
 	return n

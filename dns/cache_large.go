@@ -243,7 +243,7 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 		return reply{}, false
 	}
 	to := answers.ReplyParams{
-		Limit: q.limit(), Serial: c.serial, Recursion: set.offersRecursion(q.client),
+		Limit: q.limit(), Serial: c.serial, Recursion: set.offersRecursion(q.client, q.forContainers),
 		MarkTC: q.udp && set.cfg.EnableTruncate, Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
 	resp = c.personalize(resp, &to, q.client)

@@ -16,7 +16,7 @@ import (
 
 // recurses reports whether the query asks for recursion and its client may have it.
 func (s *settings) recurses(q *query) bool {
-	return q.msg.RecursionDesired && s.offersRecursion(q.client)
+	return q.msg.RecursionDesired && s.offersRecursion(q.client, q.forContainers)
 }
 
 // forward answers a query outside our zones from the recursors. It returns refusal if the client may not use them.
@@ -24,7 +24,7 @@ func (h *Handler) forward(ctx context.Context, set *settings, q *query, refusal 
 	if set.recursor == nil || !q.msg.RecursionDesired {
 		return refusal
 	}
-	if !set.offersRecursion(q.client) {
+	if !set.offersRecursion(q.client, q.forContainers) {
 		refusal.Reason.Kind = resolve.Prohibited
 		return refusal
 	}

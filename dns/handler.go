@@ -43,6 +43,18 @@ type StreamWriter interface {
 	Stream()
 }
 
+// ContainerWriter is a ResponseWriter that knows whether its query came to an address for containers.
+type ContainerWriter interface {
+	ResponseWriter
+	// ForContainers reports whether the query has passed the guard of an address in Config.ContainerAddrs.
+	ForContainers() bool
+}
+
+func isForContainers(w ResponseWriter) bool {
+	cw, ok := w.(ContainerWriter)
+	return ok && cw.ForContainers()
+}
+
 // Deps are the dependencies of a Handler. Only Metrics is required.
 type Deps struct {
 	Logger  *slog.Logger
@@ -142,6 +154,7 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 		h.metrics.Dropped()
 		return
 	}
+	forContainers := isForContainers(w) // preprocess may wrap w
 	w, head, msg, done := h.preprocess(ctx, w, head, msg)
 	if done {
 		return
@@ -150,6 +163,7 @@ func (h *Handler) ServeWire(ctx context.Context, w ResponseWriter, msg []byte) {
 	q, code := readQuery(head, msg)
 	if code == dns.RcodeSuccess {
 		q.client, q.udp = w.Client().Unmap(), w.UDP()
+		q.forContainers = forContainers
 		h.checkCookie(q, started)
 		q.size = h.paths.Limit(q.client, set.udpSize(q.edns, q.client), started)
 	}
@@ -334,8 +348,16 @@ func refuseType(qtype uint16) (resolve.Answer, bool) {
 }
 
 // offersRecursion reports whether a client may use the recursors.
-func (s *settings) offersRecursion(client netip.Addr) bool {
-	return s.recursor != nil && resolve.InNetworks(s.cfg.RecursorNetworks, client)
+//
+// Every client of an address for containers may, because only this host and its containers get through to it. A list of
+// networks could not say that: Docker takes the range of each new bridge from 172.16.0.0/12 and 192.168.0.0/16, and so
+// do LANs.
+func (s *settings) offersRecursion(client netip.Addr, forContainers bool) bool {
+	if s.recursor == nil {
+		return false
+	}
+
+	return forContainers || resolve.InNetworks(s.cfg.RecursorNetworks, client)
 }
 
 // udpSize returns the size limit of a UDP reply to a client.
@@ -352,7 +374,7 @@ func (s *settings) compose(q *query, a resolve.Answer) *dns.Msg {
 		MsgHdr: dns.MsgHdr{
 			Id: q.msg.Id, Response: true, Authoritative: a.Authoritative, Rcode: a.Rcode,
 			RecursionDesired: q.msg.RecursionDesired, CheckingDisabled: q.msg.CheckingDisabled,
-			RecursionAvailable: s.offersRecursion(q.client), AuthenticatedData: a.Validated, Truncated: a.Truncated,
+			RecursionAvailable: s.offersRecursion(q.client, q.forContainers), AuthenticatedData: a.Validated, Truncated: a.Truncated,
 		},
 		Compress: !s.cfg.DisableCompression,
 		Question: q.msg.Question,

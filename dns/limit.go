@@ -71,7 +71,7 @@ func (h *Handler) rateLimit(set *settings, client netip.Addr, msg []byte, q *que
 			return r // only a header, which is no longer than the query
 		}
 		r.msg = appendSlip(make([]byte, 0, wire.MinUDPSize), msg, q.end, slip{
-			rcode: r.rcode, ra: set.offersRecursion(client), edns: q.edns.Present, do: q.edns.DO, cookie: q.cookie.reply(),
+			rcode: r.rcode, ra: set.offersRecursion(client, q.forContainers), edns: q.edns.Present, do: q.edns.DO, cookie: q.cookie.reply(),
 		})
 		if class != ratelimit.Error {
 			r.rcode = dns.RcodeSuccess

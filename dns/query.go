@@ -26,6 +26,8 @@ type query struct {
 	recursed bool // the answer for one of our names needed the recursors
 	returns  int  // how often an alias has led back into our zones
 	cookie   checkedCookie
+
+	forContainers bool // see ContainerWriter
 }
 
 // readQuery parses a message that is not a response. A code other than NOERROR means that it gets only an error reply.

@@ -115,7 +115,7 @@ type Config struct {
 	// RecursorMaxStale is how long past its TTL a cached reply is used while the recursors fail (RFC 8767). 0 means
 	// never.
 	RecursorMaxStale time.Duration `key:"dns_config.recursor_max_stale"`
-	// RecursorNetworks are the clients that may use the recursors. Others are REFUSED.
+	// RecursorNetworks are the clients that may use the recursors. Others are REFUSED, except at ContainerAddrs.
 	RecursorNetworks []netip.Prefix `key:"dns_config.recursor_networks"`
 	// RecursorStrategy is the order in which recursors are tried: Sequential or Random.
 	RecursorStrategy string `key:"dns_config.recursor_strategy"`

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"muster/catalog/pkg/sockets"
+	"muster/dns"
 )
 
 // Links shows the host's network interfaces, by their indexes. Its methods are safe for concurrent use.
@@ -123,7 +124,7 @@ func (s *Server) openForContainers(address string) (*binding, error) {
 	}
 
 	addr = netip.AddrPortFrom(addr.Addr(), addrPortOf(l.Addr()).Port())
-	b := &binding{addr: addr, tcp: []net.Listener{containerListener{l, s}}}
+	b := &binding{addr: addr, tcp: []net.Listener{containerListener{l, s}}, forContainers: true}
 	if err := s.bindFiltered(b); err != nil {
 		b.close()
 		return nil, err
@@ -177,7 +178,7 @@ func (l containerListener) Accept() (net.Conn, error) {
 		client := addrOf(conn.RemoteAddr())
 		link, err := l.s.links.host.Towards(client)
 		if err == nil && slices.Contains(l.s.links.admitted(), link) {
-			return conn, nil
+			return containerConn{conn.(stream)}, nil
 		}
 
 		l.s.log.Debug("closed a connection to an address for containers", "client", client, "link", link, "error", err)
@@ -187,3 +188,18 @@ func (l containerListener) Accept() (net.Conn, error) {
 
 // File returns a copy of the socket.
 func (l containerListener) File() (*os.File, error) { return fileOf(l.Listener) }
+
+// containerConn marks a connection that a containerListener has admitted.
+type containerConn struct{ stream }
+
+// ForContainers implements dns.ContainerWriter for the replies on a connection.
+func (c *clientConn) ForContainers() bool {
+	_, admitted := c.stream.(containerConn)
+	return admitted
+}
+
+// containerReply marks the reply to a packet that a filter has admitted.
+type containerReply struct{ dns.ResponseWriter }
+
+// ForContainers implements dns.ContainerWriter.
+func (containerReply) ForContainers() bool { return true }

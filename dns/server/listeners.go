@@ -137,6 +137,7 @@ func (s *Server) servePlain(b *binding, workers int) {
 	b.readers = &udpReaders{}
 	for _, c := range b.udp {
 		w := &udpWorker{s: s, cache: newCache(s.Handler, true, workers), readers: b.readers}
+		w.cache.ForContainers = b.forContainers
 		w.readers.busy.Add(1)
 		s.running.Go(func() {
 			defer w.readers.busy.Done()

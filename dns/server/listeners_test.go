@@ -218,3 +218,30 @@ func TestTakenPortForContainersDoesNotStopAStart(t *testing.T) {
 		t.Error("Listen does not report the port")
 	}
 }
+
+func TestOnlyContainersRecurseFromOutsideRecursorNetworks(t *testing.T) {
+	recursor, _ := dnstest.StartServer(t, dnstest.SourceOf(dnstest.Catalog(t, dnstest.SmallWorld)), func(c *resolve.Config) {
+		c.Domain = "example"
+	})
+
+	cfg := configWith(listenOn("127.0.0.1:0"))
+	cfg.ContainerAddrs = []string{"127.0.0.2:0"}
+	cfg.Recursors = []string{recursor.Addrs()[0].String()}
+	cfg.RecursorNetworks = nil
+	s := startForContainers(t, nil, &[]int{loopbackLink}, cfg)
+
+	// The later rounds find the caches filled, and TCP connections share theirs.
+	for range 5 {
+		for _, network := range []string{"udp", "tcp"} {
+			r := dnstest.QueryServer(t, network, s.ContainerAddrs()[0].String(), "example.", mdns.TypeSOA)
+			if len(r.Answer) == 0 || !r.RecursionAvailable {
+				t.Fatalf("%s: a container gets no recursion:\n%v", network, r)
+			}
+
+			r = dnstest.QueryServer(t, network, s.Addrs()[0].String(), "example.", mdns.TypeSOA)
+			if r.Rcode != mdns.RcodeRefused || r.RecursionAvailable {
+				t.Fatalf("%s: the same client gets recursion at an open address:\n%v", network, r)
+			}
+		}
+	}
+}

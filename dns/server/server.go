@@ -79,6 +79,8 @@ type binding struct {
 	tcp  []net.Listener // one per family
 	// managed is set if the sockets belong to the service manager.
 	managed bool
+	// forContainers is set if only this host and its containers get through.
+	forContainers bool
 	// ipv4Err says why "::" serves only IPv6. It is nil if it serves both families.
 	ipv4Err error
 	// readers is set once the sockets are served.

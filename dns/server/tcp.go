@@ -334,6 +334,7 @@ func (d *tcpCache) serve(query []byte, r *bufio.Reader, c *clientConn, out []byt
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.cache.ForContainers = c.ForContainers()
 	d.cache.Begin()
 	defer d.cache.FlushMetrics()
 	defer d.cache.End()

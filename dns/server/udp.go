@@ -74,6 +74,10 @@ func (w *udpWorker) answerable(query []byte) bool {
 
 // slow answers a copy of the query on another goroutine. If the queue is full, it sheds the query itself.
 func (w *udpWorker) slow(reply dns.ResponseWriter, query []byte) {
+	if w.cache.ForContainers {
+		reply = containerReply{reply}
+	}
+
 	m := w.s.misses.enter()
 	if !m.hasSlot {
 		w.s.serveMiss(m, reply, query)

@@ -214,6 +214,8 @@ func (c *Config) needsToken() bool {
 
 // warnExposure warns about HTTP and DNS listeners that anyone can reach, because they do not authenticate connections.
 func (b *builder) warnExposure() {
+	b.warnUnguardedContainers()
+
 	c := &b.cfg
 	for _, s := range []struct {
 		what   string
@@ -237,4 +239,32 @@ func (b *builder) warnExposure() {
 			}
 		}
 	}
+}
+
+// warnUnguardedContainers warns about an address for containers whose queries go to an ordinary socket of DNS.
+func (b *builder) warnUnguardedContainers() {
+	for _, guarded := range b.cfg.DNSContainerListen() {
+		for _, open := range b.cfg.DNSListen() {
+			if receives(open, guarded) {
+				b.warn(fmt.Sprintf("addresses.dns_containers has no effect on %s, because DNS listens on %s: the network can ask there too, "+
+					"and containers find other names only if they are in dns_config.recursor_networks", guarded, open))
+				break
+			}
+		}
+	}
+}
+
+// receives reports whether a socket gets the packets for an address. Both are "ip:port".
+func receives(socket, address string) bool {
+	own, _ := netip.ParseAddrPort(socket) // the zero value receives nothing
+	at, err := netip.ParseAddrPort(address)
+	if err != nil || own.Port() != at.Port() {
+		return false
+	}
+
+	if !own.Addr().IsUnspecified() {
+		return own == at
+	}
+
+	return own.Addr().Is6() || at.Addr().Is4() // "::" has both families
 }

@@ -47,3 +47,24 @@ func TestOpenHTTPIsAWarningUnlessACLsDeny(t *testing.T) {
 		}
 	}
 }
+
+func TestUnguardedAddressForContainersIsAWarning(t *testing.T) {
+	for _, c := range []struct {
+		dns   string
+		port  string
+		warns bool
+	}{
+		{"127.0.0.1", "53", false},
+		{"127.0.0.1 172.17.0.1", "53", true},
+		{"0.0.0.0", "53", true},
+		{"0.0.0.0", "8600", false},
+	} {
+		text := `{"addresses": {"dns_containers": "172.17.0.1", "dns": "` + c.dns + `"}, "ports": {"dns": ` + c.port + `}}`
+
+		warnings, _ := Validate([]string{write(t, file{"a.json", text})})
+
+		if strings.Contains(strings.Join(warnings, "\n"), "dns_containers has no effect") != c.warns {
+			t.Errorf("%s: got the warnings %q, want one about containers: %v", text, warnings, c.warns)
+		}
+	}
+}

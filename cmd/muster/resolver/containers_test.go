@@ -2,6 +2,7 @@ package resolver
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -39,6 +40,10 @@ func TestContainersOfAnImage(t *testing.T) {
 	cfg, err := config.Load(config.LoadOptions{Dev: true, Paths: []string{root + "/etc/muster.d"}})
 	if err != nil || strings.Join(cfg.DNSContainerListen(), " ") != "172.17.0.1:53" || cfg.DNS.RecursorFile == "" {
 		t.Errorf("the agent reads the addresses %v and the file %q: %v", cfg.DNSContainerListen(), cfg.DNS.RecursorFile, err)
+	}
+
+	if got := fmt.Sprint(cfg.DNS.RecursorNetworks); got != "[127.0.0.0/8 ::1/128]" {
+		t.Errorf("the agent forwards for %s, want only loopback", got)
 	}
 
 	muster("undo -with resolved", 0, "There is nothing that muster wrote.")

@@ -128,7 +128,7 @@ func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS) error {
 		return err
 	}
 	if file != "" {
-		body += recursorFileText(file)
+		body += "dns_config {\n" + recursorFileLine(file) + onlyLoopbackLine + "}\n"
 	}
 
 	if dir := filepath.Dir(agentPath); !h.exists(dir) {
@@ -139,9 +139,12 @@ func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS) error {
 	return p.addFile(h, agentPath, body)
 }
 
-func recursorFileText(path string) string {
-	return fmt.Sprintf("dns_config {\n  recursor_file = %q\n}\n", path)
-}
+func recursorFileLine(path string) string { return fmt.Sprintf("  recursor_file = %q\n", path) }
+
+// onlyLoopbackLine keeps the recursors that the plan adds from the network. The agent may be on loopback today, and get
+// another address tomorrow, from a template or from an edit. Containers need no entry: addresses.dns_containers
+// forwards for all whom it answers.
+const onlyLoopbackLine = `  recursor_networks = ["127.0.0.0/8", "::1/128"]` + "\n"
 
 // resolvedUpstreams lists the servers that systemd-resolved asks.
 const resolvedUpstreams = "/run/systemd/resolve/resolv.conf"
@@ -149,7 +152,7 @@ const resolvedUpstreams = "/run/systemd/resolve/resolv.conf"
 // recursorFile returns the file from which the agent must take recursors, or "" if the user has given it some.
 // Containers send all their queries to the agent, so without recursors they would find no other name.
 func (p *ContainerPlan) recursorFile(h *Host, agent AgentDNS) (string, error) {
-	fromLastApply := strings.Contains(h.text(agentPath), recursorFileText(agent.RecursorFile))
+	fromLastApply := strings.Contains(h.text(agentPath), recursorFileLine(agent.RecursorFile))
 	if len(agent.Recursors) > 0 || (agent.RecursorFile != "" && !fromLastApply) {
 		return "", nil
 	}
@@ -160,11 +163,13 @@ func (p *ContainerPlan) recursorFile(h *Host, agent AgentDNS) (string, error) {
 		return "", nil
 	}
 
-	// Recursors apply to every address of the agent, and their default admits all private networks.
+	// The user decides who may recurse at an agent that serves other hosts. onlyLoopbackLine would take recursor_domains
+	// away from them, and would lose against a recursor_networks in the user's files.
 	for _, addr := range append(h.socketUnitAddrs(), addrsOf(agent.Addrs)...) {
 		if !addr.IsLoopback() {
-			p.refuse(fmt.Sprintf("containers need recursors, and other hosts could use those too, because the agent has DNS on %s", addr),
-				`set dns_config.recursor_networks to loopback and the networks of the containers`, setRecursors)
+			p.refuse(fmt.Sprintf("containers need recursors, and you must decide whether other hosts "+
+				"may use those too, because the agent has DNS on %s", addr),
+				`set dns_config.recursor_networks to the clients that may, such as ["127.0.0.0/8", "::1/128"]`, setRecursors)
 			return "", nil
 		}
 	}

@@ -45,6 +45,10 @@ func TestContainerPlan(t *testing.T) {
 			files: map[string]string{dockerd: "", resolvConfPath: stubLink}, agent: usual,
 			agentGets: resolvedUpstreams, writesDocker: true,
 		},
+		"an address that the agent gets later has no recursors for the network": {
+			files: map[string]string{dockerd: ""}, agent: usual,
+			agentGets: `recursor_networks = ["127.0.0.0/8", "::1/128"]`, writesDocker: true,
+		},
 		"the user's recursors stay alone": {
 			files: map[string]string{dockerd: ""}, agent: agentAt("0.0.0.0:53", "192.0.2.53"),
 			agentLacks: "recursor", writesDocker: true,
@@ -82,7 +86,7 @@ func TestContainerPlan(t *testing.T) {
 		"no engine": {agent: usual, refused: "no Docker", step: "addresses.dns_containers"},
 		"recursors would serve the network": {
 			files: map[string]string{dockerd: ""}, agent: agentAt("10.0.0.5:8600"),
-			refused: "other hosts could use those too", step: "recursor_networks",
+			refused: "other hosts may use those too", step: "recursor_networks",
 		},
 		"recursors would serve the network through the socket unit": {
 			files: func() map[string]string {
