@@ -135,9 +135,14 @@ func (s *Server) openForContainers(address string) (*binding, error) {
 
 // bindFiltered gives b the UDP sockets of the previous server, or else a new one. That gets its filter before it is
 // bound, so that no packet slips in.
+//
+// It shares its address like an open socket. The next server may have the address in Config.Addrs, and then binds more
+// sockets beside this one.
 func (s *Server) bindFiltered(b *binding) error {
 	id := socketID{"udp" + familyOf(b.addr), b.addr}
-	filtered := net.ListenConfig{Control: func(_, _ string, socket syscall.RawConn) error { return s.links.setFilter(socket) }}
+	filtered := net.ListenConfig{Control: func(network, address string, socket syscall.RawConn) error {
+		return errors.Join(shareAddress(network, address, socket), s.links.setFilter(socket))
+	}}
 
 	for len(b.udp) == 0 || len(s.opener.previous[id]) > 0 { // each previous socket may hold queries
 		c, reused := s.opener.take(id).(net.PacketConn)

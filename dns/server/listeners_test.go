@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -243,5 +244,28 @@ func TestOnlyContainersRecurseFromOutsideRecursorNetworks(t *testing.T) {
 				t.Fatalf("%s: the same client gets recursion at an open address:\n%v", network, r)
 			}
 		}
+	}
+}
+
+func TestSocketForContainersOpensAndClosesAcrossRestarts(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // an open address gets a socket for each
+
+	links := []int{otherLink}
+	cfg := configWith(listenOn("127.0.0.1:0"))
+	cfg.ContainerAddrs = []string{"127.0.0.2:0"}
+	s := startForContainers(t, nil, &links, cfg)
+	addr := s.ContainerAddrs()[0].String()
+	cfg.ContainerAddrs = []string{addr}
+
+	open := cfg
+	open.Addrs = []string{addr}
+	s = startForContainers(t, stop(t, s), &links, open)
+	for range 10 { // the kernel spreads clients over the sockets
+		requireAnswers(t, addr)
+	}
+
+	startForContainers(t, stop(t, s), &links, cfg)
+	for range 3 {
+		requireSilence(t, addr)
 	}
 }
