@@ -319,7 +319,7 @@ func TestConsulImportLeavesRowsToTheirOwners(t *testing.T) {
 		return strings.Contains(body, "db0") && strings.Contains(body, "gone") && strings.Contains(body, "muster-copy"), body
 	})
 
-	reload("")
+	reload("{}")
 	if stderr, code := removeCopies(); code != 1 || !strings.Contains(stderr, "external node rds: db0, gone") {
 		t.Errorf("remove-copies before the import: exit code %d\n%s", code, stderr)
 	}
