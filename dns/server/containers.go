@@ -19,6 +19,8 @@ import (
 type Links interface {
 	// OfContainers returns the interfaces on which only this host and its containers can send.
 	OfContainers() ([]int, error)
+	// KeptOut returns an error if containers that ask at an address are on none of those interfaces.
+	KeptOut(netip.Addr) error
 	// Towards returns the interface by which the host sends to an address.
 	Towards(netip.Addr) (int, error)
 }
@@ -51,6 +53,16 @@ func (l *containerLinks) setFilter(socket syscall.RawConn) error {
 	return admitOnly(socket, l.admitted())
 }
 
+// fault returns why containers get no answer at an address that is bound, or nil. The kernel drops their packets
+// unseen, so nothing else would tell.
+func (l *containerLinks) fault(address string) error {
+	if l.err != nil {
+		return l.err
+	}
+
+	return l.host.KeptOut(netip.MustParseAddrPort(address).Addr()) // validated
+}
+
 // listenForContainers updates the filters, and then the addresses. The caller holds listenMu.
 func (s *Server) listenForContainers(addresses []string) []sockets.Status {
 	// An address that is open to all needs no second socket, and the kernel would refuse one.
@@ -62,7 +74,7 @@ func (s *Server) listenForContainers(addresses []string) []sockets.Status {
 	all := s.containers.Set(addresses)
 	for i := range all {
 		if all[i].Err == nil {
-			all[i].Err = s.links.err
+			all[i].Err = s.links.fault(all[i].Address)
 		}
 	}
 

@@ -135,6 +135,16 @@ type fakeLinks struct{ ofContainers *[]int }
 func (l fakeLinks) OfContainers() ([]int, error)  { return *l.ofContainers, nil }
 func (fakeLinks) Towards(netip.Addr) (int, error) { return loopbackLink, nil }
 
+var errKeptOut = errors.New("no interface is admitted")
+
+func (l fakeLinks) KeptOut(netip.Addr) error {
+	if len(*l.ofContainers) == 0 {
+		return errKeptOut
+	}
+
+	return nil
+}
+
 // startForContainers starts a server whose addresses for containers admit the interfaces in *links.
 func startForContainers(t *testing.T, previous []*os.File, links *[]int, cfg resolve.Config) *server.Server {
 	t.Helper()
@@ -176,7 +186,9 @@ func TestContainerAddressAnswersOnlyItsLinks(t *testing.T) {
 	requireAnswers(t, addr)
 
 	links = nil
-	s.Listen(cfg)
+	if !slices.ContainsFunc(s.Listen(cfg), func(s sockets.Status) bool { return errors.Is(s.Err, errKeptOut) }) {
+		t.Error("Listen does not report that the containers are kept out")
+	}
 	requireSilence(t, addr)
 }
 

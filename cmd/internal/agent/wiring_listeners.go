@@ -13,7 +13,7 @@ import (
 	"muster/cmd/internal/agent/internal/address"
 	"muster/cmd/internal/agent/internal/apibackend"
 	"muster/cmd/internal/agent/internal/dnsbackend"
-	"muster/cmd/internal/agent/internal/listeners"
+	"muster/cmd/internal/bridges"
 	"muster/cmd/internal/config"
 	"muster/dns"
 	"muster/dns/resolve"
@@ -25,7 +25,7 @@ func (a *Agent) buildDNS(cfg *config.Config) error {
 	log := a.logs.With("component", "dns")
 	a.dnsSource = dnsbackend.NewSource(a.node, a.enforcer, a.remoteViews, log)
 	deps := server.Deps{Sockets: a.opts.Sockets, Previous: a.opts.PreviousSockets, Network: a.opts.Network}
-	deps.Links = listeners.Links{}
+	deps.Links = bridges.Links{}
 	deps.Deps = dns.Deps{Logger: log, Metrics: a.metrics.DNS, Recursor: a.metrics.Recursor, Updates: dnsbackend.Servers{Forwarder: a.forwarder, Logger: log}.Update}
 	deps.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return a.opts.Network.Dial(ctx, new(net.Dialer), network, addr)

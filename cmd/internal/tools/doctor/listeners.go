@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/sockets"
+	"muster/cmd/internal/bridges"
 )
 
 // checkListeners reports nothing while the agent listens on all its addresses.
@@ -41,6 +42,11 @@ func evaluateListeners(missing map[string]string) []Finding {
 		if why == sockets.ErrAbsent.Error() {
 			const remedy = "the agent adds it when it comes, as with a bridge of containers. If it never will, correct the configuration"
 			out = append(out, warn(remedy, "the agent waits for %s: %s", what, why)...)
+			continue
+		}
+
+		if bridges.SaysKeptOut(why) {
+			out = append(out, fail(bridges.Remedy, "at %s, %s", what, why)...)
 			continue
 		}
 

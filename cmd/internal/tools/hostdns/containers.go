@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"muster/cmd/internal/bridges"
 )
 
 // agentPath is read before the user's files, so those win.
@@ -32,12 +34,13 @@ type ContainerPlan struct {
 }
 
 // NewContainerPlan makes the plan for the engines that a host has. listeners are those on port 53 of this machine. It
-// fails only if a file cannot be read.
+// fails only if a file or the host's interfaces cannot be read.
 func NewContainerPlan(h *Host, agent AgentDNS, listeners []Listener) (*ContainerPlan, error) {
 	p := &ContainerPlan{Engines: []Engine{}, Files: []File{}, Notes: []string{}, Steps: []string{}}
 	for _, step := range []func() error{
 		func() error { return p.findEngines(h) },
 		func() error { p.requireFreePorts(h, agent, listeners); return nil },
+		func() error { return p.checkGuards(h, agent) },
 		func() error { return p.planAgent(h, agent) },
 		func() error { return p.planEngines(h) },
 	} {
@@ -112,6 +115,41 @@ func (p *ContainerPlan) requireFreePorts(h *Host, agent AgentDNS, listeners []Li
 			}
 		}
 	}
+}
+
+// checkGuards refuses the plan if the guard of an address would keep its containers out.
+func (p *ContainerPlan) checkGuards(h *Host, agent AgentDNS) error {
+	for _, e := range p.Engines {
+		if hasOpenPort53(h, agent, e.Addr) { // it has no guard
+			continue
+		}
+
+		err := h.checkBridges(e.Addr)
+		if errors.Is(err, bridges.ErrKeptOut) {
+			p.refuse(fmt.Sprintf("at %s, %v", e.Addr, err), bridges.Remedy)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// hasOpenPort53 reports whether the agent answers everybody on port 53 of an address.
+func hasOpenPort53(h *Host, agent AgentDNS, addr netip.Addr) bool {
+	return slices.ContainsFunc(openSockets(h, agent, addr), func(at netip.AddrPort) bool { return at.Port() == 53 })
+}
+
+// openSockets returns the agent's sockets that answer everybody at an address.
+func openSockets(h *Host, agent AgentDNS, addr netip.Addr) []netip.AddrPort {
+	all := slices.Clone(agent.Addrs)
+	for _, held := range h.socketUnitAddrs() {
+		all = append(all, netip.AddrPortFrom(held, 53))
+	}
+
+	return slices.DeleteFunc(all, func(at netip.AddrPort) bool { return !covers(at.Addr(), addr) })
 }
 
 func (p *ContainerPlan) planAgent(h *Host, agent AgentDNS) error {

@@ -3,11 +3,14 @@ package hostdns
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"os"
 	"strings"
 	"testing"
+
+	"muster/cmd/internal/bridges"
 )
 
 // hostWith returns a host with the agent's directory, dnsmasq as its resolver, and further files.
@@ -130,6 +133,26 @@ func TestContainerPlan(t *testing.T) {
 				t.Errorf("daemon.json is written: %v, want %v", p.ChangesDocker(), c.writesDocker)
 			}
 		})
+	}
+}
+
+func TestBridgeWithAPortToTheNetwork(t *testing.T) {
+	for dns, refused := range map[string]bool{
+		"127.0.0.1:53":    true,
+		"172.17.0.1:8600": true,
+		"172.17.0.1:53":   false, // an open socket answers the containers
+	} {
+		h := hostWith(t, map[string]string{dockerd: ""})
+		h.keptOut = func(netip.Addr) error { return fmt.Errorf("%w: docker0 has tap0", bridges.ErrKeptOut) }
+
+		p, err := NewContainerPlan(h, agentAt(dns, "192.0.2.53"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if strings.Contains(p.Refused, "docker0 has tap0") != refused {
+			t.Errorf("with DNS on %s the refusal is %q, want one: %v", dns, p.Refused, refused)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/catalog/pkg/sockets"
+	"muster/cmd/internal/bridges"
 )
 
 // Engine is a program that runs containers, and the address at which they reach this host.
@@ -59,6 +60,18 @@ func (h *Host) bridgeAddr(name string) (netip.Addr, bool) {
 	}
 
 	return netip.Addr{}, false
+}
+
+// checkBridges returns an error if the agent would drop the queries that containers send to an address.
+func (h *Host) checkBridges(addr netip.Addr) error {
+	switch {
+	case h.keptOut != nil:
+		return h.keptOut(addr)
+	case h.Root != "":
+		return nil
+	}
+
+	return bridges.Links{}.KeptOut(addr)
 }
 
 // dockerSettings are the keys of daemon.json that matter here.

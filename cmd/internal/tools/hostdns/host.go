@@ -23,7 +23,8 @@ import (
 type Host struct {
 	Root string // absolute path of the host's "/"; empty for this machine
 
-	forceLive bool // for tests: treat it as running, whatever Root is
+	forceLive bool                   // for tests: treat it as running, whatever Root is
+	keptOut   func(netip.Addr) error // for tests: takes the place of this machine's bridges
 }
 
 // Live reports whether the host is this machine, so that its programs can be queried and reloaded.

@@ -31,6 +31,3 @@ func (simulated) Prefixes() ([]netip.Prefix, error) { return nil, nil }
 
 // Watch implements Host.
 func (simulated) Watch(context.Context, func()) error { return errors.ErrUnsupported }
-
-// Links shows the interfaces of this machine to the DNS server.
-type Links struct{}

@@ -3,13 +3,8 @@ package listeners
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/netip"
 	"os"
-	"slices"
-	"strings"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,57 +34,4 @@ func (system) Watch(ctx context.Context, changed func()) error {
 			return err
 		}
 	}
-}
-
-// Towards implements server.Links.
-func (Links) Towards(addr netip.Addr) (int, error) {
-	routes, err := netlink.RouteGet(addr.AsSlice())
-	if err != nil {
-		return 0, err
-	}
-	if len(routes) == 0 {
-		return 0, fmt.Errorf("no route to %s", addr)
-	}
-
-	return routes[0].LinkIndex, nil
-}
-
-// OfContainers implements server.Links.
-func (Links) OfContainers() ([]int, error) {
-	// A listing that a change has interrupted may lack the port that joins a bridge to the LAN.
-	links, err := netlink.LinkList()
-	for attempt := 1; attempt < 10 && errors.Is(err, netlink.ErrDumpInterrupted); attempt++ {
-		links, err = netlink.LinkList()
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	return containerLinks(links), nil
-}
-
-// containerLinks selects loopback, and the bridges whose ports all lead to containers.
-//
-// The name of a bridge says little, because users choose it. Its ports say more: Docker, Podman and CNI connect each
-// container by a pair of the type veth, whose name starts with "veth". Any other port may lead to the network, such as
-// eth0 in br0, a tunnel, or the tap of a VPN. On a host that is itself a container, eth0 has the type veth too.
-func containerLinks(links []netlink.Link) []int {
-	leadsOut := map[int]bool{}
-	for _, l := range links {
-		if l.Type() != "veth" || !strings.HasPrefix(l.Attrs().Name, "veth") {
-			leadsOut[l.Attrs().MasterIndex] = true
-		}
-	}
-
-	var indexes []int
-	for _, l := range links {
-		index := l.Attrs().Index
-		isLoopback := l.Attrs().RawFlags&unix.IFF_LOOPBACK != 0
-		if isLoopback || (l.Type() == "bridge" && !leadsOut[index]) {
-			indexes = append(indexes, index)
-		}
-	}
-
-	slices.Sort(indexes)
-	return indexes
 }

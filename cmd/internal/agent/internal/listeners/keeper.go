@@ -18,6 +18,7 @@ import (
 
 	"muster/catalog/pkg/sockets"
 	"muster/catalog/pkg/wait"
+	"muster/cmd/internal/bridges"
 	"muster/cmd/internal/config"
 )
 
@@ -160,7 +161,7 @@ func (k *Keeper) Look() {
 
 		if s.Err != nil {
 			missing[what] = s.Err.Error()
-			k.failing = k.failing || !errors.Is(s.Err, sockets.ErrAbsent)
+			k.failing = k.failing || !endsWithAChange(s.Err)
 			continue
 		}
 
@@ -182,12 +183,22 @@ func (k *Keeper) Look() {
 	k.missing.Store(&missing)
 }
 
+// endsWithAChange reports whether only a change of the host's interfaces can end an error.
+func endsWithAChange(err error) bool {
+	return errors.Is(err, sockets.ErrAbsent) || errors.Is(err, bridges.ErrKeptOut)
+}
+
 // logLosses logs each address once when it goes missing, or when the agent gives it up.
 func (k *Keeper) logLosses(listening map[string]bool, missing map[string]string) {
 	before := k.Missing()
 	for _, what := range slices.Sorted(maps.Keys(missing)) {
-		if before[what] != missing[what] {
-			k.log.Warn("not listening yet, and the agent keeps trying", "on", what, "why", missing[what])
+		why := missing[what]
+		switch {
+		case why == before[what]:
+		case bridges.SaysKeptOut(why):
+			k.log.Error("containers get no DNS", "on", what, "why", why, "remedy", bridges.Remedy)
+		default:
+			k.log.Warn("not listening yet, and the agent keeps trying", "on", what, "why", why)
 		}
 	}
 
