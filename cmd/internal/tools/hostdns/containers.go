@@ -117,10 +117,17 @@ func (p *ContainerPlan) requireFreePorts(h *Host, agent AgentDNS, listeners []Li
 	}
 }
 
-// checkGuards refuses the plan if the guard of an address would keep its containers out.
+// checkGuards refuses the plan if the guard of an address would keep its containers out. It warns where there
+// is no guard.
 func (p *ContainerPlan) checkGuards(h *Host, agent AgentDNS) error {
 	for _, e := range p.Engines {
-		if hasOpenPort53(h, agent, e.Addr) { // it has no guard
+		if open := openSockets(h, agent, e.Addr); len(open) > 0 {
+			p.Notes = append(p.Notes, fmt.Sprintf("the network can ask the agent at %s too, because its DNS on %s has no guard. "+
+				"To prevent that, take %s out of addresses.dns, client_addr or %s, and restart the agent",
+				e.Addr, open[0], open[0].Addr(), socketUnit))
+		}
+
+		if hasOpenPort53(h, agent, e.Addr) { // the containers ask that socket
 			continue
 		}
 

@@ -156,6 +156,25 @@ func TestBridgeWithAPortToTheNetwork(t *testing.T) {
 	}
 }
 
+func TestAddressWithoutAGuardIsNoted(t *testing.T) {
+	for dns, noted := range map[string]bool{
+		"127.0.0.1:53":    false,
+		"10.0.0.5:53":     false,
+		"172.17.0.1:53":   true,
+		"172.17.0.1:8600": true,
+		"0.0.0.0:53":      true,
+	} {
+		p, err := NewContainerPlan(hostWith(t, map[string]string{dockerd: ""}), agentAt(dns, "192.0.2.53"), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if p.Refused != "" || strings.Contains(strings.Join(p.Notes, " "), dns+" has no guard") != noted {
+			t.Errorf("with DNS on %s the refusal is %q and the notes are %q, want a note: %v", dns, p.Refused, p.Notes, noted)
+		}
+	}
+}
+
 func applyForContainers(t *testing.T, h *Host, agent AgentDNS, activation error) error {
 	t.Helper()
 	p, err := NewContainerPlan(h, agent, nil)
