@@ -117,6 +117,9 @@ step 'a revoked host takes no other name'
 crash "${pid[clone]}" "${pid[web3]}"
 await_match 60 'web3 is off' 1 json length admin members -status failed -filter 'Name == "web3"'
 place clone 14 '"node_name": "web3"'
+says 'its files are refused' 'this host has enrolled as "clone"' "$MUSTER" agent -check -config-dir "$tmp/clone.d"
+# Only the servers can notice a name that is changed in the file of enroll.
+sed -i 's/"node_name": "clone"/"node_name": "web3"/' "$tmp/clone.d/enrolment.json"
 start clone
 says 'it is told' 'the host clone is revoked' readiness clone
 is "${ip[web3]}" query web1 web3.node.fra1
