@@ -121,10 +121,19 @@ func (b *builder) chooseAddr(o LoadOptions, key string) hostaddr.Choice {
 		return hostaddr.Choice{Addr: own.IP(), Why: "advertise_addr names it", Record: b.record().At(own, b.host)}
 	}
 
+	// On "::", an operator moves an agent to the other family by giving it only addresses of that family to join.
+	record := b.recordOrEarlier(o)
+	canJoin := func(a hostaddr.Addr) bool {
+		return a.Kind == hostaddr.Ordinary && a.IP().IsGlobalUnicast() && b.joinsFamilyOf(a.IP())
+	}
+	if record.Own.IsValid() && !b.joinsFamilyOf(record.Own.Addr()) && slices.ContainsFunc(b.host, canJoin) {
+		record = hostaddr.Record{}
+	}
+
 	choice, tie := hostaddr.Choose(hostaddr.Question{
 		Host:       o.Host,
 		Addrs:      b.host,
-		Record:     b.recordOrEarlier(o),
+		Record:     record,
 		Peers:      func() hostaddr.Peers { return b.peers(o) },
 		Public:     b.mayBePublic(o),
 		PreferIPv6: b.prefersIPv6(),

@@ -71,6 +71,23 @@ func TestAdvertiseAddrForWildcard(t *testing.T) {
 	}
 }
 
+func TestJoinAddressesMoveAWildcardToTheOtherFamily(t *testing.T) {
+	opts := onHost("10.0.0.5", "fd00::5")
+	dataDir := t.TempDir()
+	for _, step := range []struct{ join, want string }{
+		{"10.0.0.1", "10.0.0.5"}, {"fd00::1 10.0.0.1", "10.0.0.5"}, {"fd00::1", "fd00::5"}, {"fd00::1 10.0.0.1", "fd00::5"},
+	} {
+		opts.Flags = map[string]any{"data_dir": dataDir, "bind_addr": "::", "retry_join": strings.Fields(step.join)}
+		cfg, err := opts.Load(ReadFiles(nil))
+		if err != nil || cfg.AdvertiseAddr.String() != step.want {
+			t.Fatalf("to join %s: %v, %v; want %s", step.join, cfg.AdvertiseAddr, err, step.want)
+		}
+		if err := cfg.AddrChoice.Record.Save(dataDir); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestTaggedAddresses(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"advertise_addr": "10.0.0.5"}`:                                                                                     "lan=10.0.0.5 lan_ipv4=10.0.0.5 wan=10.0.0.5 wan_ipv4=10.0.0.5",

@@ -51,7 +51,9 @@ func (b *builder) peers(o LoadOptions) hostaddr.Peers {
 	}
 
 	for _, m := range b.savedPeers(o) {
-		add(m.Addr, m.Port)
+		if b.joinsFamilyOf(m.Addr) {
+			add(m.Addr, m.Port)
+		}
 	}
 
 	// A lookup takes time, and the host's resolver may be this agent. So names come last, and the first failure ends it.
@@ -69,6 +71,27 @@ func (b *builder) peers(o LoadOptions) hostaddr.Peers {
 		}
 	}
 	return peers
+}
+
+// joinsFamilyOf is false if the agent listens on "::", and all IP addresses to join are in the other family than a.
+func (b *builder) joinsFamilyOf(a netip.Addr) bool {
+	if b.cfg.BindAddr != netip.IPv6Unspecified() {
+		return true
+	}
+
+	other := false
+	for _, text := range b.cfg.Gossip.LAN.Join {
+		host, _ := splitPeer(text, 0)
+		ip, err := netip.ParseAddr(host)
+		if err != nil {
+			continue
+		}
+		if ip.Unmap().Is4() == a.Is4() {
+			return true
+		}
+		other = true
+	}
+	return !other
 }
 
 // savedPeers returns the servers that the agent knew at its last run, or else the clients.
