@@ -75,8 +75,8 @@ test_way() {
   systemctl start muster
   [ "$(query_web)" = 192.0.2.80 ] || fail 'no answer after a start'
 
-  step "$1: a wrong setting"
-  configure '"ports": {"http": "eighty"}'
+  step "$1: a wrong setting, without a fallback"
+  configure '"strict_service_files": true, "ports": {"http": "eighty"}'
   ! systemctl restart muster 2>/dev/null || fail 'the agent starts with a wrong setting'
   is "$2" outcome
   configure "$(service 80)"
