@@ -62,7 +62,10 @@ import (
 //   - a hold needs force to empty a name that a guard keeps, and its end restores the guard's failures
 //   - a zone transfer has NS records even if no server is healthy
 //   - a host that was revoked only for its absence may return
-const Level = 6
+//
+// Level 7 adds:
+//   - the size of the cluster decides which dead voters go
+const Level = 7
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
 func RequireKnownLevel(level int) error {
