@@ -257,7 +257,7 @@ func (c *Cache) personalize(resp *answers.Response, to *answers.ReplyParams, cli
 		resp = of.Responses[c.picker.Pick(&of.Plan, 1, 0, nil, 0)[0]]
 	}
 	if resp.Unsigned {
-		to.MarkTC = c.udp && c.set.cfg.EnableTruncate
+		to.MarkTC = c.udp && c.wantsTC()
 	}
 	if !resp.HasErrors() || !c.query.EDNS.Present || !resolve.InNetworks(c.set.cfg.ExplainNetworks, client) {
 		return resp
@@ -313,6 +313,11 @@ func (c *Cache) hitCell(qtype uint16, rcode int, foreign bool) int {
 
 // wantsSignatures reports whether the reply to the current query is signed.
 func (c *Cache) wantsSignatures() bool { return c.signing != nil && c.query.EDNS.DO }
+
+// wantsTC is [query.wantsTC] for the current query.
+func (c *Cache) wantsTC() bool {
+	return c.set.marksTruncation(c.query.Qtype, c.query.RD, &c.query.EDNS)
+}
 
 // limited reports whether Config.UDPAnswerLimit applies to the current query.
 func (c *Cache) limited() bool { return !c.query.EDNS.Present && c.udp && c.set.cfg.UDPAnswerLimit > 0 }
@@ -374,7 +379,7 @@ func (c *Cache) store(hash uint64, resp *answers.Response) {
 // struct causes a store-forwarding stall.
 func (c *Cache) fillParams(to *answers.ReplyParams, client netip.Addr) {
 	to.Limit, to.Serial, to.Recursion = dns.MaxMsgSize, c.serial, c.set.offersRecursion(client, c.ForContainers)
-	to.MarkTC = c.udp && (c.set.cfg.EnableTruncate || c.wantsSignatures())
+	to.MarkTC = c.udp && (c.wantsTC() || c.wantsSignatures())
 	if c.udp {
 		to.Limit = c.query.EDNS.UDPLimit()
 		if c.pathLimits {

@@ -244,7 +244,7 @@ func (h *Handler) answerLarge(set *settings, msg []byte, q *query, want bool) (r
 	}
 	to := answers.ReplyParams{
 		Limit: q.limit(), Serial: c.serial, Recursion: set.offersRecursion(q.client, q.forContainers),
-		MarkTC: q.udp && set.cfg.EnableTruncate, Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
+		MarkTC: q.udp && q.wantsTC(set), Seed: balance.ClientSeed(q.edns.Origin(q.client), time.Now().Unix()),
 	}
 	resp = c.personalize(resp, &to, q.client)
 	buf = append(buf, make([]byte, max(0, min(q.limit(), math.MaxUint16)-len(buf)))...)

@@ -239,13 +239,13 @@ func (h *Handler) answer(ctx context.Context, set *settings, head wire.Header, m
 		}
 		return reply{msg: packed, rcode: m.Rcode, qtype: qtype, reason: a.Reason}
 	}
-	packed, cut, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+	packed, cut, err := wire.Pack(m, q.limit(), q.udp, q.wantsTC(set))
 	if cut && a.Authoritative && a.Outside == "" && !a.InSelectionOrder(q.room) {
 		// The dropped records were random. Resolve again so that the client's seed selects them.
 		q.room = 1
 		a = h.answerQuestion(ctx, set, q)
 		m = set.compose(q, a)
-		packed, _, err = wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+		packed, _, err = wire.Pack(m, q.limit(), q.udp, q.wantsTC(set))
 	}
 	if err != nil {
 		h.log.Error("cannot encode a dns reply", "name", q.question.Name, "type", qtype, "error", err)
@@ -437,7 +437,7 @@ func (h *Handler) Explain(question resolve.Question) resolve.Explanation {
 		e.Answer.Reason = resolve.Reason{Kind: resolve.AnsweredLocally, Subject: source}
 	}
 	m := set.compose(q, e.Answer)
-	msg, _, err := wire.Pack(m, q.limit(), q.udp, set.cfg.EnableTruncate)
+	msg, _, err := wire.Pack(m, q.limit(), q.udp, q.wantsTC(set))
 	if err != nil {
 		e.Answer = resolve.Failed(resolve.InternalError)
 		return e

@@ -79,5 +79,10 @@ func (q *query) limit() int {
 	return dns.MaxMsgSize
 }
 
+// wantsTC reports whether an unsigned UDP reply gets TC if only a part of its records fits.
+func (q *query) wantsTC(set *settings) bool {
+	return set.marksTruncation(q.question.Qtype, q.msg.RecursionDesired, &q.edns)
+}
+
 // IsSimpleQuery reports whether a message has the form that a [Cache] can answer.
 func IsSimpleQuery(msg []byte) bool { return new(answers.Query).Read(msg) }

@@ -18,7 +18,7 @@ import (
 )
 
 // TestSizes queries services of every size over every transport. Ask checks the size limit. TC must be set exactly when
-// a UDP reply lacks records, and OPT must stay.
+// a UDP reply lacks records, and OPT must stay. TestHAProxyGetsAddressesWithoutTC has the exception.
 func TestSizes(t *testing.T) {
 	dnstest.Slow(t)
 	src := dnstest.SourceOf(dnstest.LargeCatalogOf(t, 1, 60, 5000))
@@ -26,7 +26,7 @@ func TestSizes(t *testing.T) {
 		h := dnstest.NewHandler(t, src, func(c *resolve.Config) { c.DisableCompression = !compression })
 		for _, n := range []int{1, 60, 5000} {
 			for _, qtype := range []string{"A", "AAAA", "SRV"} {
-				for _, c := range []dnstest.Case{{}, {EDNS: "512"}, {EDNS: "100"}, {EDNS: "1000 do"}, {EDNS: "65535"}, {TCP: true}, {TCP: true, EDNS: "512"}} {
+				for _, c := range []dnstest.Case{{}, {EDNS: "512 unknown"}, {EDNS: "100"}, {EDNS: "1000 do"}, {EDNS: "65535"}, {TCP: true}, {TCP: true, EDNS: "512"}} {
 					c.Ask = fmt.Sprintf("s%d.service.consul. %s", n, qtype)
 					reply, size := dnstest.Ask(t, h, c)
 					got := len(reply.Answer)

@@ -12,6 +12,7 @@ type Query struct {
 	Key     [wire.MaxName + 2]byte // lower-case name in wire format, then the type
 	NameLen int                    // length of the name
 	Qtype   uint16
+	RD      bool      // recursion desired
 	EDNS    wire.EDNS // its options share the query's memory, which the reply overwrites
 
 	Options []byte // the reply's options, except for extended errors
@@ -67,6 +68,7 @@ func (q *Query) Read(msg []byte) bool {
 	foldInto(q.Key[:], msg[wire.HeaderSize:end])
 	q.Key[q.NameLen], q.Key[q.NameLen+1] = msg[end], msg[end+1]
 	q.Qtype = binary.BigEndian.Uint16(msg[end:])
+	q.RD = msg[2]&wire.BitRD != 0
 	return q.readOPT(msg[end+4:], msg[11] == 1)
 }
 

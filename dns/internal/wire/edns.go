@@ -24,16 +24,17 @@ const (
 
 // EDNS is the parsed OPT record of a query (RFC 6891).
 type EDNS struct {
-	Present   bool
-	Version   uint8
-	Size      uint16
-	DO        bool
-	Malformed bool          // an option is invalid; the reply is FORMERR
-	nsid      bool          // RFC 5001
-	Keepalive bool          // RFC 7828
-	padding   bool          // RFC 7830
-	Subnet    []byte        // client subnet option as sent (RFC 7871), or nil
-	Cookie    cookie.Option // nil if there is none
+	Present    bool
+	Version    uint8
+	Size       uint16
+	DO         bool
+	HasOptions bool          // known or not
+	Malformed  bool          // an option is invalid; the reply is FORMERR
+	nsid       bool          // RFC 5001
+	Keepalive  bool          // RFC 7828
+	padding    bool          // RFC 7830
+	Subnet     []byte        // client subnet option as sent (RFC 7871), or nil
+	Cookie     cookie.Option // nil if there is none
 }
 
 // UDPLimit returns the size limit of a UDP reply that may cross any network.
@@ -248,6 +249,8 @@ func parseOPT(r Record) EDNS {
 
 // ReadOptions parses the data of an OPT record. Subnet and Cookie share its memory.
 func (e *EDNS) ReadOptions(options []byte) {
+	e.HasOptions = len(options) > 0
+
 	for len(options) > 0 {
 		code, data, rest, ok := cutOption(options)
 		if !ok {
