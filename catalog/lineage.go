@@ -65,6 +65,7 @@ import (
 //
 // Level 7 adds:
 //   - the size of the cluster decides which dead voters go
+//   - a zone transfer gives the address of a node only the node's name
 const Level = 7
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -121,6 +122,9 @@ const LevelHeldGuards = 6
 
 // LevelNameServers is the level from which a transferred zone names servers that are out, if it has no others.
 const LevelNameServers = 6
+
+// LevelReverseNames is the level from which a transferred zone gives the address of a node only the node's name.
+const LevelReverseNames = 7
 
 // LevelFields is the level from which every field of a registration moves indexes, and new fields are hashed and saved
 // by their tags alone.

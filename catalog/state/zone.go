@@ -64,7 +64,7 @@ func (t *tx) setZone(z *catalog.Zone) {
 // reshapesZones reports whether the same rows give other records after a change of level.
 func reshapesZones(from, to int) bool {
 	reaches := func(level int) bool { return from < level && to >= level }
-	return reaches(catalog.LevelAddresses) || reaches(catalog.LevelNameServers)
+	return reaches(catalog.LevelAddresses) || reaches(catalog.LevelNameServers) || reaches(catalog.LevelReverseNames)
 }
 
 // resetZoneIndex makes index the zones' last change, if the state's level has a zone row.

@@ -254,8 +254,11 @@ func isPartialReverse(labels []label) bool {
 	return ok
 }
 
-// pointers returns the PTR records of an address: first the nodes, then the services with a healthy instance at that
-// address. Instances that use their node's address get no record of their own.
+// pointers returns the PTR records of an address: the nodes that have it, or else the services with a healthy instance
+// that was registered with it.
+//
+// Programs take the first record as the host's name, and caches shuffle the records. So if services stood beside a
+// node, logs and access rules would see another name for the host in each lookup.
 func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 	var out []dns.RR
 	have := map[string]bool{}
@@ -277,6 +280,10 @@ func (l *lookup) pointers(a netip.Addr, tally *Tally) []dns.RR {
 			add(n.Name, "node", l.nodeTTL, seen)
 		}
 	}
+	if len(out) > 0 && !l.servicesBesideNodes {
+		return out
+	}
+
 	tally.OnlyPassing = l.cfg.OnlyPassing
 	for _, i := range l.snap.InstancesAt(a) {
 		checks := append(slices.Clone(l.snap.ChecksOfInstance(i.Node, "")), l.snap.ChecksOfInstance(i.Node, i.ID)...)

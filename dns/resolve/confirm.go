@@ -83,10 +83,12 @@ type variant func(*Signer)
 // seesOtherStandings is an agent that notices earlier or later that a datacenter is lost.
 func seesOtherStandings(s *Signer) { s.Resolver.anyDatacenter = true }
 
-// runsOlderRelease also stands for an agent that answers with a stand-by because it may not read the others.
+// runsOlderRelease also stands for an agent that answers with a stand-by because it may not read the others, and
+// for one that answers a reverse name with services because it may not read the node.
 func runsOlderRelease(s *Signer) {
 	s.Resolver.withStandBys = true
 	s.Resolver.onlyHealthyServers = true
+	s.Resolver.servicesBesideNodes = true
 }
 
 func answersOnlyPassing(s *Signer) { s.Resolver.cfg.OnlyPassing = true }

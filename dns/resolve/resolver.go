@@ -81,6 +81,9 @@ type Resolver struct {
 	metaKeys  []string
 	// withStandBys gives address answers the instances of all priorities, as older releases do.
 	withStandBys bool
+	// servicesBesideNodes gives the reverse name of a node's address the services at that address too, as older
+	// releases do.
+	servicesBesideNodes bool
 	// onlyHealthyServers leaves a zone without NS records if no server is healthy, as older releases do.
 	onlyHealthyServers bool
 	// unlimited ignores the address limits of instances.

@@ -105,21 +105,33 @@ func (w *World) expectNode(in view, q Question) (e Expectation) {
 	return e
 }
 
-// expectPointers expects the nodes with an address, and the services that have a healthy instance with it as its own.
+// expectPointers expects the nodes with an address, or else the services that have a healthy instance with it as its own.
 func (w *World) expectPointers(in view, at Settings, q Question) (e Expectation) {
 	zone := q.Datacenter + ".consul."
+	var surelyNode, possiblyNode bool
 	for _, n := range w.nodes {
-		e.add(each(n.row.possible(in), func(row NodeRow) string {
+		names := each(n.row.possible(in), func(row NodeRow) string {
 			return when(n.datacenter == q.Datacenter && row.Address == q.Subject, row.Name+".node."+zone)
-		})...)
+		})
+		e.add(names...)
+		surelyNode = surelyNode || !slices.Contains(names, "")
+		possiblyNode = possiblyNode || slices.ContainsFunc(names, func(name string) bool { return name != "" })
 	}
+	if surelyNode {
+		return e
+	}
+
 	for _, ways := range w.states(q.Datacenter, "", in) {
-		e.add(each(ways, func(s state) string {
+		names := each(ways, func(s state) string {
 			if !s.healthy(at.OnlyPassing) || s.Address != q.Subject {
 				return ""
 			}
 			return s.Service + ".service." + zone
-		})...)
+		})
+		if possiblyNode {
+			names = append(names, "")
+		}
+		e.add(names...)
 	}
 	return e
 }
