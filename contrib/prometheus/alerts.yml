@@ -16,10 +16,13 @@ groups:
           (muster_datacenter_age_seconds and on (job, cluster, instance, datacenter) muster_services_unnamed)
 
       # One series for each service: 0 up, 1 degraded, 2 down.
+      # If the targets have a label "service" and the job lacks honor_labels, Prometheus moves the name of the service to
+      # "exported_service". Without label_replace, all services would then merge into one.
       - record: muster:service_status
         expr: >-
-          max by (job, cluster, datacenter, service)
-          (muster_service_status and on (job, cluster, instance) muster:current_server)
+          max by (job, cluster, datacenter, service) (
+          label_replace(muster_service_status, "service", "$1", "exported_service", "(.+)")
+          and on (job, cluster, instance) muster:current_server)
 
       - record: muster:services_unnamed
         expr: >-
@@ -218,7 +221,10 @@ groups:
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterbrake"
 
       - alert: MusterTagConflict
-        expr: max by (job, cluster, datacenter, service, tag, holder, rival) (muster_tag_conflict) > 0
+        # See muster:service_status for the reason of label_replace.
+        expr: >-
+          max by (job, cluster, datacenter, service, tag, holder, rival)
+          (label_replace(muster_tag_conflict, "service", "$1", "exported_service", "(.+)")) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -60,6 +60,26 @@ tests:
           - {labels: '{alertname="MusterServiceDown", service="web"}', value: 1}
           - {labels: '{alertname="MusterServiceDegraded", service="flaps"}', value: 1}
 
+  - name: the targets have a label service, and the job lacks honor_labels
+    interval: 1m
+    input_series:
+      - {series: 'muster_datacenter_age_seconds{job="muster", instance="a", service="muster", datacenter="dc1"}', values: '0x10'}
+      - {series: 'muster_services_unnamed{job="muster", instance="a", service="muster", datacenter="dc1", reason="hidden", status="down"}', values: '1x10'}
+      - {series: 'muster_service_status{job="muster", instance="a", service="muster", datacenter="dc1", exported_service="db"}', values: '2x10'}
+      - {series: 'muster_service_status{job="muster", instance="a", service="muster", datacenter="dc1", exported_service="cache"}', values: '2x10'}
+      - {series: 'muster_service_status{job="muster", instance="a", service="muster", datacenter="dc1", exported_service="web"}', values: '1x10'}
+      - {series: 'muster_service_status{job="muster", instance="a", service="muster", datacenter="dc1", exported_service="muster"}', values: '0x10'}
+      - {series: 'muster_tag_conflict{job="muster", instance="a", service="muster", exported_service="redis", tag="primary", holder="r1", rival="r2"}', values: '1x10'}
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertname=~"MusterService.*|MusterTagConflict", alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="MusterServiceDown", service="db"}', value: 1}
+          - {labels: '{alertname="MusterServiceDown", service="cache"}', value: 1}
+          - {labels: '{alertname="MusterServiceDown"}', value: 1} # the hidden one
+          - {labels: '{alertname="MusterServiceDegraded", service="web"}', value: 1}
+          - {labels: '{alertname="MusterTagConflict", service="redis"}', value: 1}
+
   - name: Prometheus restarts, and finds no targets
     interval: 1m
     input_series:
