@@ -33,7 +33,8 @@ grow() {
   await 30 "a stub resolver gets all $2 addresses" has_addresses "$2"
 }
 has_addresses() { [ "$(dig +short +noedns -p "${dns#*:}" "@${dns%:*}" web.service.consul | wc -l)" = "$1" ]; }
-uses_all_servers() { [ "$(timeout 30 curl -sf "http://$net.3:8000/[1-30]" | sort -u | wc -l)" = 10 ]; }
+# A server may get another address meanwhile, so the requests can reach more than ten.
+uses_all_servers() { [ "$(timeout 30 curl -sf "http://$net.3:8000/[1-30]" | sort -u | wc -l)" -ge 10 ]; }
 # keeps_servers WHEN: HAProxy must use its ten servers for longer than "hold other".
 keeps_servers() {
   local _
