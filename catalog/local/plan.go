@@ -48,6 +48,9 @@ func (r rows) addKeys(to rowSet) {
 }
 
 // rank orders the commands of a pass. Those that take instances out of answers go first, recoveries last.
+//
+// A check is removed only after the registrations, which may hold its successor. In between, the instance would have no
+// check. It would look healthy although it fails, and its guard would take the successor for its first check.
 type rank int
 
 const (
@@ -55,6 +58,7 @@ const (
 	rankRemoval
 	rankInheritance
 	rankRegistration
+	rankCheckRemoval
 	rankRecovery
 )
 
@@ -321,7 +325,7 @@ func (d *planner) removeCheck(id string) step {
 	w := newRows()
 	w.checks[id] = nil
 	s := step{
-		rank: rankRemoval, key: id, service: c.ServiceID, secret: d.secrets.check(c), writes: w,
+		rank: rankCheckRemoval, key: id, service: c.ServiceID, secret: d.secrets.check(c), writes: w,
 		command: &command.Deregister{Node: d.node.Name, CheckID: id},
 	}
 	return s.withToken(d.secrets.service(c.ServiceID)).withToken(d.secrets.service(""))
