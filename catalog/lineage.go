@@ -66,6 +66,7 @@ import (
 // Level 7 adds:
 //   - the size of the cluster decides which dead voters go
 //   - a zone transfer gives the address of a node only the node's name
+//   - guards count a critical check that is added to an instance which has passed another one
 const Level = 7
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -125,6 +126,9 @@ const LevelNameServers = 6
 
 // LevelReverseNames is the level from which a transferred zone gives the address of a node only the node's name.
 const LevelReverseNames = 7
+
+// LevelAddedChecks is the level from which guards count a critical check that is added to a working instance.
+const LevelAddedChecks = 7
 
 // LevelFields is the level from which every field of a registration moves indexes, and new fields are hashed and saved
 // by their tags alone.

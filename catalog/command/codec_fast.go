@@ -60,6 +60,8 @@ func readRegister(r *rowjson.Reader, c *Register) {
 			})
 		case "Own":
 			c.Own = r.Bool()
+		case "Proven":
+			c.Proven = r.Texts()
 		default:
 			r.Fail()
 		}

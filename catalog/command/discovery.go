@@ -17,6 +17,9 @@ type Register struct {
 	// Own is set by the node's own agent. The status of a check with remote observers then counts as one observation.
 	// Without Own, the status holds until the first observation arrives.
 	Own bool `json:",omitempty"`
+	// Proven lists the instances on the node whose guards count a failure if the command leaves them critical. The
+	// servers' state sets it for its followers, and ignores what a sender has set.
+	Proven []string `json:",omitempty" level:"7"`
 }
 
 // Deregister removes an instance with its checks (ServiceID), a check (CheckID), or the node with everything on it

@@ -1,6 +1,10 @@
 package health
 
-import "muster/catalog"
+import (
+	"slices"
+
+	"muster/catalog"
+)
 
 // This file has the rules of guards. They are rules of the replicated state, and followers apply them too.
 
@@ -18,7 +22,7 @@ const (
 // StatusChange is a change of the worst status among an instance's checks.
 type StatusChange struct {
 	From, To catalog.Status
-	// ByNewCheck means that a new check caused it. One that has not passed yet is no failure.
+	// ByNewCheck means that a new check caused it. That is no failure by itself; see [HasPassed].
 	ByNewCheck bool
 	// Braked means that a brake has kept the instance. It never lost its traffic, so it needs no slow start.
 	Braked bool
@@ -35,6 +39,21 @@ func (c StatusChange) Step(g *catalog.Guard) GuardStep {
 		return StartSlowly
 	}
 	return Forget
+}
+
+// HasPassed reports whether a healthy instance has shown by a check that it works. Only then does a guard count an
+// added check as its failure. Otherwise a new release that never starts would be kept in DNS, if its instances are
+// registered first and get their checks afterwards.
+//
+// checks are those of the instance and its node, before the addition. byNodeCheck says that the added check is the
+// node's. A check of the node says nothing about the program, so it counts only against another check of the node.
+func HasPassed(checks []*catalog.Check, byNodeCheck bool) bool {
+	return slices.ContainsFunc(checks, func(c *catalog.Check) bool {
+		if c.Origin() != catalog.FromRegistration || FromOverlay(c) {
+			return false
+		}
+		return c.ServiceID != "" || byNodeCheck
+	})
 }
 
 // Failures compares the recent failures of a service with a brake's threshold.

@@ -158,7 +158,7 @@ func (t *tx) restoreFailure(i *catalog.Instance, was catalog.Condition) {
 	if !i.Guard.TracksFailures() {
 		return
 	}
-	t.rulesLevel = catalog.LevelHeldGuards
+	t.rulesLevel = max(t.rulesLevel, catalog.LevelHeldGuards)
 	t.putFailure(i)
 	if was != health.WasBraked {
 		return

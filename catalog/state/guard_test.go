@@ -16,7 +16,8 @@ import (
 // guardScript runs a transcript against a service "web" with one instance per node. Each line is a verb and instance
 // names. "new" registers, and "pass", "warn" and "fail" report. The other verbs are "maint", "unmaint", "gone",
 // "node-fail", "node-pass", "forget" (expires a failure), "ramp N" (advances a slow start) and "lift". "hold" and "unhold"
-// take nodes, or "web" for the service.
+// take nodes, or "web" for the service. "bare" registers without a check, and "disk" gives the node a passing one. "add"
+// and "node-add" add a critical check.
 func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 	t.Helper()
 	for line := range strings.SplitSeq(script, ";") {
@@ -36,8 +37,31 @@ func guardScript(t testing.TB, s *State, g *catalog.Guard, script string) {
 				}
 				return &command.AdvanceTransitions{Transitions: []command.TransitionRef{{Node: n, ID: "web", Index: transition.Index, Step: step}}}
 			}
+			add := func(k catalog.Check) command.Command {
+				return &command.Register{Node: catalog.Node{Name: n}, SkipNodeUpdate: true, Checks: []*catalog.Check{&k}}
+			}
+			bare := instance(n, "10.0.0.1", "web", "web", &catalog.Check{ID: catalog.SerfHealth, Status: catalog.Passing})
+			bare.Instance.Guard = g
+			second := add(catalog.Check{ID: "added", ServiceID: "web", Status: catalog.Critical})
+
 			var c command.Command
 			switch words[0] {
+			case "bare":
+				c = bare
+			case "new-in-parts":
+				c = &command.Batch{Commands: []command.Command{bare, add(catalog.Check{ID: "up", ServiceID: "web", Status: catalog.Passing}), second}}
+			case "add":
+				c = second
+			case "node-add":
+				c = add(catalog.Check{ID: "memory", Status: catalog.Critical})
+			case "disk":
+				c = add(catalog.Check{ID: "disk", Status: catalog.Passing})
+			case "pass-added":
+				c = status("added", catalog.Passing)
+			case "drop-added":
+				c = &command.Deregister{Node: n, CheckID: "added"}
+			case "drop-first":
+				c = &command.Deregister{Node: n, CheckID: "up"}
 			case "new":
 				r := instance(n, "10.0.0.1", "web", "web", &catalog.Check{ID: "up", ServiceID: "web", Status: catalog.Critical}, &catalog.Check{ID: catalog.SerfHealth, Status: catalog.Passing})
 				r.Instance.Guard = g
@@ -189,12 +213,14 @@ func TestGuardIsWatched(t *testing.T) {
 func TestGuardsAreReplicated(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, again := New(), New()
-		f := &follower{source: s, follower: New(), changes: s.Changes()}
+		f := &follower{source: s, follower: NewFollower(), changes: s.Changes()}
 		g := &catalog.Guard{
 			WhenAllCritical: rapid.SampledFrom([]catalog.AllCritical{"", catalog.AnswerLastPassing}).Draw(t, "when"),
 			BrakePercent:    rapid.IntRange(0, 99).Draw(t, "percent"), SlowStart: time.Second,
 		}
-		var steps []LogEntry
+		level := rapid.SampledFrom([]int{0, catalog.Level}).Draw(t, "level")
+		steps := []LogEntry{{Index: 1, Command: &command.SetLevel{Level: level}}}
+		s.ApplyAll(steps)
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			index := s.Applied() + 1
 			c := drawCommand(t, index)
@@ -218,9 +244,6 @@ func TestGuardsAreReplicated(t *testing.T) {
 			checkGuards(t, s.Snapshot())
 		}
 		again.ApplyAll(steps)
-		if len(steps) == 0 {
-			return
-		}
 		f.catchUp(t)
 		want := discovery(t, s.Snapshot())
 		restored := New()

@@ -17,8 +17,10 @@ type ExclusionKind int
 
 // The kinds of exclusion.
 const (
-	// Failed is a critical check. Guards apply.
+	// Failed is a critical check of the instance. Guards apply.
 	Failed ExclusionKind = iota
+	// NodeFailed is Failed for a check of its node.
+	NodeFailed
 	// Maintenance is a maintenance check. No guard keeps the instance.
 	Maintenance
 	// Removed is Maintenance for a registration that is gone.
@@ -175,10 +177,21 @@ func (t *tx) exclude(i *catalog.Instance, x Exclusion) {
 		t.putInstance(i)
 		c.ID += ":" + x.Tag
 	}
-	passing := c
-	t.putCheck(&passing) // guards do not count a check that starts as critical
+	if !t.failsFirstCheck(i, x) {
+		passing := c
+		t.putCheck(&passing) // guards do not count a check that starts as critical
+	}
 	if x.Kind != Untagged {
 		c.Status = catalog.Critical
 		t.putCheck(&c)
 	}
+}
+
+// failsFirstCheck reports whether an exclusion is about a check that was added to an instance which has passed none.
+// An announcement does not name the check, but it can only be a new one if the catalog has no other.
+func (t *tx) failsFirstCheck(i *catalog.Instance, x Exclusion) bool {
+	if x.Kind != Failed && x.Kind != NodeFailed {
+		return false
+	}
+	return !health.HasPassed(t.checksFor(i), x.Kind == NodeFailed)
 }

@@ -34,6 +34,7 @@ func applyRegister(t *tx, c *command.Register) (command.Result, error) {
 		k.Node = name
 		t.registerCheck(&k, c.Own)
 	}
+	t.countAddedFailures(c)
 	return command.Result{OK: true}, nil
 }
 

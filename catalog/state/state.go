@@ -232,6 +232,7 @@ func (t *tx) runEntry(c command.Command) (command.Result, error) {
 // run applies a command, and queues it for the [ChangeLog] if followers need it.
 func (t *tx) run(c command.Command) (command.Result, error) {
 	c = t.withStoredClaims(t.withStorableConditions(t.withKnownFields(c)))
+	c = t.withProvenInstances(c)
 	res, err := dispatch(t, c)
 	if err != nil {
 		return res, err

@@ -155,7 +155,7 @@ func exclusions(snap *state.Snapshot, instances []*catalog.Instance, source stri
 		case has(fact{kind: failed, id: i.ID}):
 			add(state.Failed, "", "a check of the instance fails")
 		case has(fact{kind: failed}):
-			add(state.Failed, "", "a check of the node fails, or more instances than an announcement holds")
+			add(state.NodeFailed, "", "a check of the node fails, or more instances than an announcement holds")
 		}
 		for _, tag := range i.Tags {
 			if has(fact{untagged, i.ID, tag}) {
