@@ -165,6 +165,7 @@ var actions = map[string]map[string]action{
 		"promote":     (*cluster).promote,     // At, Instance with TagRules; it claims the exclusive tag, or with Off no longer
 		"maintenance": (*cluster).maintenance, // At, optionally Instance; for Time, or as the Value drain; Off ends it
 		"node-check":  (*cluster).nodeCheck,   // At; Value is its status; Off deregisters it
+		"bad-check":   (*cluster).badCheck,    // all instances of the service Name get one, for Time
 		"key":         (*cluster).key,         // At, Name, Value, padded to Size; Off deletes it
 		"script":      (*cluster).script,      // operations on keys and sessions, at all agents
 		"lock":        (*cluster).lock,        // At, optionally on the check of Instance, asked at To; Off ends it, see unlock

@@ -32,6 +32,8 @@ type guarded struct {
 	healthyAt time.Time  // when all instances were last healthy after a quiet time; zero: unknown
 	failed    []state    // the instances that may have failed since
 	keeps     fact[bool] // the guard keeps all critical instances, or none; both: it may keep any
+
+	neverEmpty bool // see RollOutBadCheck
 }
 
 func (g *guarded) forget() {
@@ -42,6 +44,9 @@ func (g *guarded) forget() {
 // follows reports whether the model's knowledge lasts through a state. Maintenance ends a failure, but the end of a hold
 // restores one that the guard kept.
 func (g *guarded) follows(s state) bool {
+	if s.unproven {
+		return false
+	}
 	return !s.maintenance || s.onlyHeld && g.keeps.is(latest, true)
 }
 
@@ -57,14 +62,19 @@ func (w *World) quietFor(dc string, d time.Duration) bool {
 	return w.Calm() && time.Since(later(w.guarded[dc].changed, w.calmFrom)) > d+time.Second
 }
 
+// guardedInstances returns the states of the instances that the guarded service may have in a datacenter.
+func (w *World) guardedInstances(dc string) [][]state {
+	return slices.DeleteFunc(w.states(dc, GuardedService, current), func(ways []state) bool {
+		return always(ways, func(s state) bool { return s.Definition == nil })
+	})
+}
+
 func (w *World) advanceGuards() {
 	if w.guard == "" {
 		return
 	}
 	for dc, g := range w.guarded {
-		instances := slices.DeleteFunc(w.states(dc, GuardedService, current), func(ways []state) bool {
-			return always(ways, func(s state) bool { return s.Definition == nil })
-		})
+		instances := w.guardedInstances(dc)
 		fixed, failing := len(instances) > 0, 0
 		for _, ways := range instances {
 			first := ways[0]

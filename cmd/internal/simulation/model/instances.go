@@ -110,6 +110,7 @@ type node struct {
 type instance struct {
 	definition  fact[*Definition] // nil: not registered
 	status      fact[Status]
+	badCheck    fact[bool] // it has a second check, which is critical
 	claims      fact[bool] // the check of PrimaryTag passes
 	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
 	maintenance fact[bool]
@@ -127,7 +128,7 @@ func (w *World) node(label, dc string) *node {
 func (n *node) facts() []anyFact {
 	all := []anyFact{&n.row, &n.check, &n.maintenance}
 	for _, i := range n.instances {
-		all = append(all, &i.definition, &i.status, &i.claims, &i.maintenance)
+		all = append(all, &i.definition, &i.status, &i.badCheck, &i.claims, &i.maintenance)
 	}
 	return all
 }
@@ -255,6 +256,7 @@ type state struct {
 	status      Status // of its check and its node together
 	maintenance bool   // its own, its node's, or a hold
 	onlyHeld    bool   // a hold is its only maintenance
+	unproven    bool   // it may fail a new check, and has passed none
 }
 
 // statuses returns what the checks of a node may say together.
@@ -310,7 +312,7 @@ func named(service string, ways []state) []state {
 }
 
 func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
-	statuses := combine(i.status.possible(in), n.statuses(in), worse)
+	statuses := combine(i.ownStatuses(in), n.statuses(in), worse)
 	maintenance := combine(i.maintenance.possible(in), n.maintenance.possible(in), or)
 	for _, row := range n.row.possible(in) {
 		for _, d := range i.definition.possible(in) {
@@ -321,7 +323,7 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 			for _, s := range statuses {
 				for _, own := range maintenance {
 					for _, held := range w.held(n.datacenter, row, d, in) {
-						ways = append(ways, state{d, row, s, own || held, held && !own})
+						ways = append(ways, state{d, row, s, own || held, held && !own, n.mayFailFirstCheck(i, d, in)})
 					}
 				}
 			}

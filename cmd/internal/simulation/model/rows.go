@@ -229,6 +229,7 @@ func (n *node) addChecks(e *Expectation, s Selection, r Rights) {
 	add(closed)
 	for _, i := range n.instances {
 		own, closed = nil, nil
+		var bad []CheckRow
 		for _, d := range i.definition.possible(current) {
 			d = cmp.Or(d, &Definition{})
 			for _, status := range i.status.possible(current) {
@@ -237,8 +238,12 @@ func (n *node) addChecks(e *Expectation, s Selection, r Rights) {
 			for _, on := range i.maintenance.possible(current) {
 				closed = append(closed, CheckRow{ID: when(on && d.ID != "", "_service_maintenance:"+d.ID), Service: d.Service})
 			}
+			for _, exists := range i.badCheck.possible(current) {
+				bad = append(bad, CheckRow{ID: when(exists && d.ID != "", BadCheckID(d.ID)), Service: d.Service})
+			}
 		}
 		add(own)
+		add(bad)
 		add(closed)
 	}
 }

@@ -43,6 +43,7 @@ var uses = []choice{
 		d.add(Step{Do: "backend", At: at, Value: "critical"}, Step{Do: "backend", At: at, Value: "passing"})
 	}},
 	{3, func(s Setup) bool { return s.Guard != "" }, (*drawer).failTogether},
+	{3, func(s Setup) bool { return s.Guard != "" }, (*drawer).rollOutBadCheck},
 	{1, nil, func(d *drawer) {
 		s := Step{Do: "register", At: d.host(), Instance: one(d, Services...) + one(d, "-file-slow", "-agent-slow"), Fields: Fields{Address: d.address()}}
 		d.add(s, Step{Do: "restart", At: s.At, Instance: s.Instance, Time: Duration(one(d, 300*time.Millisecond, time.Second, 4*time.Second))})
@@ -480,16 +481,34 @@ func (d *drawer) unlock(host string) Step {
 
 // failTogether lets all instances of the guarded service fail at once, after a quiet time.
 func (d *drawer) failTogether() {
-	for _, at := range []string{"s1", "c1"} {
-		d.add(Step{Do: "register", At: at, Instance: model.GuardedService + "-agent-ttl"})
-	}
-	d.add(Step{Do: "service", Name: model.GuardedService, Value: "passing"})
-	d.wait(model.BrakeWindow + 3*time.Second)
+	d.settleGuardedService()
 	d.add(Step{Do: "service", Name: model.GuardedService, Value: "critical"})
 	if d.wait(3 * time.Second); d.Guard == model.Brake {
 		d.add(Step{Do: "lift", At: d.server()})
 	}
 	d.add(Step{Do: "service", Name: model.GuardedService, Value: "passing"})
+}
+
+// rollOutBadCheck adds a check that fails to all instances of the guarded service or to two nodes, and takes it back.
+func (d *drawer) rollOutBadCheck() {
+	d.settleGuardedService()
+	if !d.chance(3) {
+		d.add(Step{Do: "bad-check", Name: model.GuardedService, Time: Duration(model.BrakeWindow + 3*time.Second)})
+		return
+	}
+
+	d.add(Step{Do: "node-check", At: "s1", Value: "critical"}, Step{Do: "node-check", At: "c1", Value: "critical"})
+	d.wait(3 * time.Second)
+	d.add(Step{Do: "node-check", At: "s1", Off: true}, Step{Do: "node-check", At: "c1", Off: true})
+}
+
+// settleGuardedService gives the guarded service at least two instances, and lets all pass for a quiet time.
+func (d *drawer) settleGuardedService() {
+	for _, at := range []string{"s1", "c1"} {
+		d.add(Step{Do: "register", At: at, Instance: model.GuardedService + "-agent-ttl"})
+	}
+	d.add(Step{Do: "service", Name: model.GuardedService, Value: "passing"})
+	d.wait(model.BrakeWindow + 3*time.Second)
 }
 
 func (d *drawer) query() {
