@@ -101,3 +101,12 @@ func TestServerSignsTheReverseNameOfAnOlderClient(t *testing.T) {
 		}
 	}
 }
+
+func TestReverseNameOfAHiddenNode(t *testing.T) {
+	view := dnstest.SourceOf(dnstest.Catalog(t, hostWithServices))
+	view.Access = dnstest.ReadToken(t, "service:db node:n2")
+
+	dnstest.Run(t, dnstest.NewHandler(t, view, nil), []dnstest.Case{
+		{Ask: reverseOfHost + " PTR", Answer: reverseOfHost + " PTR db.service.dc1.consul."},
+	})
+}
