@@ -67,6 +67,7 @@ import (
 //   - the size of the cluster decides which dead voters go
 //   - a zone transfer gives the address of a node only the node's name
 //   - guards count a critical check that is added to an instance which has passed another one
+//   - the holder of an exclusive tag keeps its place through a break of its claim, unless a rival was promoted
 const Level = 7
 
 // RequireKnownLevel returns an error if this build lacks the rules of a level.
@@ -105,6 +106,9 @@ const LevelTagRules = 5
 
 // LevelRoles is the level from which an exclusive tag moves at once only if the role has moved.
 const LevelRoles = 6
+
+// LevelBreaks is the level from which the end of a claim to an exclusive tag is a failure, and no resignation.
+const LevelBreaks = 7
 
 // LevelHosts is the level that adds short-lived hosts, invitations for datacenters, and the services of a host.
 const LevelHosts = 5

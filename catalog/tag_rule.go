@@ -33,7 +33,26 @@ type TagRule struct {
 	// Promoted says that the instance ran without the role just before its check passed. Its agent reports it, and the
 	// state keeps the value with which the claim began.
 	Promoted bool `json:",omitempty" level:"6"`
+
+	// The instance's agent reports the next three fields. It dates an event by the index that its copy of the catalog
+	// had then. So the event came after that entry, and no clocks need to agree.
+
+	// Down says that the check fails because the instance is silent or unhealthy. Otherwise it has denied the role.
+	Down bool `json:",omitempty" level:"7"`
+	// PassedIndex dates the last pass of the check before its latest break. It stays when the check passes again, so a
+	// new value tells the servers of a break that they have missed.
+	PassedIndex uint64 `json:",omitempty" level:"7"`
+	// DeniedIndex dates the last denial before the promotion. It is set only with Promoted.
+	DeniedIndex uint64 `json:",omitempty" level:"7"`
+
+	// HeldIndex is the raft index since which the instance is the holder of an exclusive tag, or 0. The state sets it. It
+	// stays through a break of the claim, while the instance lacks the tag.
+	HeldIndex uint64 `json:",omitempty" level:"7"`
 }
+
+// SurvivesBreaks reports whether a holder keeps its place when its claim ends. With a lock it does not, because the
+// lock already says who has the role.
+func (r TagRule) SurvivesBreaks() bool { return r.Exclusive && r.Lock == "" }
 
 // MaxTagRules is the most tag rules of one instance.
 const MaxTagRules = 16

@@ -48,6 +48,7 @@ type check struct {
 	reported     catalog.Status    // the last status that Report accepted; empty before the first
 	reportedAs   catalog.Condition // the condition of that report
 	reportFailed bool              // the last report failed, and the error was logged
+	socket       targetSocket      // checks of tags only
 	ttl          ttlState          // TTL checks only
 	next         atomic.Int64      // when the next probe is due, in Unix nanoseconds; 0 if unknown
 }
@@ -114,6 +115,9 @@ func (c *check) applyResult(res Result, seen time.Time, by trigger) (counted boo
 	}
 	c.state, counted = c.state.next(res.Status, seen, by, c.thresholds)
 	c.succeeded = c.succeeded || res.Status != catalog.Critical
+	if catalog.IsTagCheck(c.def.ID) {
+		c.socket = c.socket.after(c.listener)
+	}
 	c.save()
 	c.reportOrLog(res.reply(), c.state.output(res, c.thresholds, outputLimit(&c.def)), seen)
 	return counted
@@ -155,7 +159,7 @@ func (c *check) reportOrLog(reply catalog.Status, output string, seen time.Time)
 func (c *check) report(reply catalog.Status, output string, seen time.Time) error {
 	s := c.state.status
 	output = truncate(output, outputLimit(&c.def))
-	res := health.Result{Status: s, Output: output, Seen: seen, Reply: reply}
+	res := health.Result{Status: s, Output: output, Seen: seen, Reply: reply, Restarted: c.socket.restarted}
 	if c.state.unconfirmed() {
 		res.Condition = health.Unconfirmed
 	}

@@ -153,6 +153,7 @@ func (l *listenerPoller) refresh(addresses []netip.AddrPort, ids []socketID) {
 		}
 		for w := range t.watches {
 			w.hidden = false
+			w.replaced = true
 			notify.Signal(w.changed)
 		}
 	}
@@ -188,6 +189,8 @@ type listenerWatch struct {
 	remote bool                    // a probe dialed another host
 	hidden bool                    // a probe succeeded without a visible socket
 	closed bool
+
+	replaced bool // a socket has changed since the last call of lookUp
 }
 
 func (l *listenerPoller) newWatch() *listenerWatch {
@@ -272,6 +275,51 @@ func (w *listenerWatch) probed(result catalog.Status) {
 		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
 	}
 	w.hidden = !w.visible() && len(w.changed) == 0 // a pending signal means that it closed during the probe
+}
+
+// lookUp returns a watched socket, or 0, and whether one has changed since the last call. It asks the kernel now, so it
+// also finds a restart that fits between two polls.
+func (w *listenerWatch) lookUp() (socket socketID, replaced bool) {
+	if w == nil {
+		return 0, false
+	}
+	w.poller.mu.Lock()
+	defer w.poller.mu.Unlock()
+
+	if len(w.dialed) > 0 {
+		w.poller.refresh(slices.Collect(maps.Keys(w.dialed)), make([]socketID, len(w.dialed)))
+	}
+	for at := range w.dialed {
+		socket = max(socket, w.poller.targets[at].socket)
+	}
+
+	replaced = w.replaced
+	w.replaced = false
+	return socket, replaced
+}
+
+// targetSocket follows the listening socket of a tag's target from result to result. A restart of the target then shows
+// even if no probe fails, as when the agent was down too.
+type targetSocket struct {
+	id        socketID // 0 if unknown; it is saved across restarts of the agent
+	looked    bool     // this process has looked it up
+	restarted bool     // the socket has changed before the latest result
+}
+
+// after returns the state after a probe.
+func (t targetSocket) after(w *listenerWatch) targetSocket {
+	id, replaced := w.lookUp()
+	if !t.looked && t.id != 0 && id != t.id {
+		replaced = true
+	}
+
+	// With SO_REUSEPORT each lookup may return another socket of the group, which is no change.
+	if replaced || !t.looked {
+		t.id = id
+	}
+	t.looked = true
+	t.restarted = replaced
+	return t
 }
 
 func (w *listenerWatch) close() {

@@ -271,6 +271,35 @@ func TestSocketsOfOneGroupCauseNoProbes(t *testing.T) {
 	})
 }
 
+func TestARestartShowsWithoutAFailedProbe(t *testing.T) {
+	for name, c := range map[string]struct {
+		saved     socketID
+		sockets   []socketID // at each probe
+		restarted []bool
+	}{
+		"between two polls":        {0, []socketID{1, 2, 2}, []bool{false, true, false}},
+		"while the agent was down": {1, []socketID{2, 2}, []bool{true, false}},
+		"only the agent restarts":  {1, []socketID{1, 1}, []bool{false, false}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := &fakeHost{}
+			w := newListenerPoller(h, nil).newWatch()
+			defer w.close()
+
+			target := targetSocket{id: c.saved}
+			for n, socket := range c.sockets {
+				h.set(catalog.Passing, socket)
+				w.dialing("127.0.0.1:80")
+
+				target = target.after(w)
+				if target.restarted != c.restarted[n] || target.id != socket {
+					t.Errorf("%s: after probe %d: %+v", name, n, target)
+				}
+			}
+		})
+	}
+}
+
 func TestWatchFollowsTheDialedAddress(t *testing.T) {
 	l := newListenerPoller(&fakeHost{}, nil)
 	defer l.close()

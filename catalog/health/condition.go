@@ -112,6 +112,8 @@ type Result struct {
 	// Reply is what the target itself has just said, before thresholds. It is empty if the target said nothing, as after
 	// a timeout, a refused connection or an expired TTL.
 	Reply catalog.Status
+	// Restarted says that the target's listening socket has changed since the last result. Only checks of tags set it.
+	Restarted bool
 }
 
 // AppliesTo reports whether a result may change a check. An unconfirmed failure takes only its own instance out. A check

@@ -131,10 +131,10 @@ func (s *Store) Report(checkID string, res health.Result) error {
 	st := old.withResult(res)
 	s.states[checkID] = st
 	if catalog.IsTagCheck(checkID) {
-		st.role = old.role.after(res, s.healthySince(st.row.ServiceID, old.role.denied))
+		st.role = s.roleAfter(old, res)
 		s.applyTagChecks(st.row.ServiceID)
 	}
-	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition
+	statusChanged := st.row.Status != old.row.Status || st.row.Condition != old.row.Condition || res.Restarted
 	if statusChanged || st.row.Output != old.row.Output {
 		s.journal.save(st, statusChanged)
 		s.markCheck(st.row)

@@ -22,6 +22,7 @@ type savedState struct {
 	Since         time.Time            `json:",omitzero"`
 	CriticalSince time.Time            `json:",omitzero"`
 	Transitions   []catalog.Transition `json:"History,omitempty"`
+	Role          roleState            `json:",omitzero"`
 }
 
 // stateJournal saves check states across agent restarts.
@@ -67,6 +68,7 @@ func (m stateJournal) resume(st *trackedCheck, mayRun bool, now time.Time) *trac
 			row.Condition = k.Condition
 		}
 		next.seen, next.since, next.resumed = k.Seen, k.Since, now
+		next.role = k.Role
 	}
 	next.criticalSince = time.Time{}
 	if row.Status == catalog.Critical {
@@ -87,7 +89,7 @@ func (m stateJournal) save(st *trackedCheck, statusChanged bool) {
 	}
 	write(st.check.def.ID, savedState{
 		Definition: st.fingerprint, Status: st.row.Status, Condition: st.row.Condition, Output: st.row.Output,
-		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, Transitions: st.transitions,
+		Seen: st.seen, Since: st.since, CriticalSince: st.criticalSince, Transitions: st.transitions, Role: st.role,
 	})
 }
 

@@ -19,12 +19,13 @@ type process struct {
 	dir     string
 }
 
-func startProcess(t *testing.T, dir, boot string) *process {
+func startProcess(t *testing.T, dir, boot string, tune ...func(*Config)) *process {
 	t.Helper()
 	j, err := restartstate.Open(dir, boot, slog.New(slog.DiscardHandler))
 	must(t, err)
 	t.Cleanup(func() { j.Close() })
-	return &process{open(t, dir, func(c *Config) { c.Journal = j }), j, dir}
+	tune = append(tune, func(c *Config) { c.Journal = j })
+	return &process{open(t, dir, tune...), j, dir}
 }
 
 // killed returns a copy of the directory as a kill at this moment would leave it.

@@ -17,7 +17,7 @@ import (
 // command. If it rejected one, sent is true and err is the first rejection.
 func (y *Syncer) pass(ctx context.Context, now time.Time) (sent bool, err error) {
 	node := y.cfg.Store.cfg.Node()
-	d := planner{node: node, done: newRows(), refused: y.refused, acls: y.cfg.ACLs}
+	d := planner{node: node, done: newRows(), refused: y.refused, reported: y.reported, acls: y.cfg.ACLs}
 	defer y.publishRefusals(&d)
 	if own, err := y.registerNode(ctx, node, now); err != nil || !own {
 		return err == nil, err
@@ -254,6 +254,9 @@ func (y *Syncer) recordSent(steps []step, accepted bool) {
 	for _, s := range steps {
 		maps.Copy(y.sent.instances, s.writes.instances)
 		maps.Copy(y.sent.checks, s.writes.checks)
+		if accepted {
+			y.reported.record(s.writes.instances)
+		}
 		if accepted && !s.isFallback && len(y.refused)+len(y.authors) > 0 {
 			for _, key := range s.keys() {
 				delete(y.refused, key)

@@ -103,6 +103,7 @@ type planner struct {
 	// syncedTags holds, by service ID, the registered tags that last reached the catalog. Registering different tags
 	// overrides any external change.
 	syncedTags map[string][]string
+	reported   reportedRules
 	secrets    *secrets
 	acls       ACLs        // nil: they are off
 	refused    refusedRows // also written again
@@ -172,7 +173,8 @@ func (d *planner) instanceSteps() map[registrationKey]*command.Register {
 			want = &kept
 		}
 		// The catalog drops the fields that its level lacks. Each pass offers them again, until they are stored.
-		if have == nil || d.mustRewriteInstance(want) || d.refused.has(rowKey{instance: id}) || !sameInstance(want, have) {
+		differs := have == nil || !sameInstance(want, have) || d.reported.lackBreak(want)
+		if differs || d.mustRewriteInstance(want) || d.refused.has(rowKey{instance: id}) {
 			d.register(out, registrationKey{id, d.secrets.service(id)}).Instance = want
 		}
 	}

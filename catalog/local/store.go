@@ -34,6 +34,9 @@ type Config struct {
 	DiscardOutput func() bool
 	// RequireTagRules returns an error while the servers are too old for tag rules. Nil means that they never are.
 	RequireTagRules func() error
+	// CopyIndex returns the raft index of this agent's copy of the catalog, or 0 until that is loaded. It dates what the
+	// checks of tags see, and must not block. It may be nil.
+	CopyIndex func() uint64
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.
@@ -282,6 +285,9 @@ func (s *Store) publishCheck(node *catalog.Node, id string, c *check, now time.T
 	st := old.redefine(c, to, runs, checkRow(node.Name, &c.def, s.instances[c.def.ServiceID]), now)
 	if old == nil {
 		st = s.journal.resume(st, runs, now)
+	}
+	if old == nil && catalog.IsTagCheck(id) {
+		st.role = st.role.started(st.row.Status, s.copyIndex())
 	}
 	s.states[id] = st
 	s.journal.save(st, false)

@@ -82,6 +82,7 @@ type Syncer struct {
 	syncedTags map[string][]string
 	// overriddenTags holds the catalog's tags of services with EnableTagOverride or tag rules, by service ID.
 	overriddenTags map[string][]string
+	reported       reportedRules
 	doubt          doubt
 	// flushed is when output-only changes were last sent.
 	flushed         time.Time
@@ -120,7 +121,8 @@ func NewSyncer(cfg SyncConfig) *Syncer {
 	}
 	return &Syncer{
 		cfg: cfg, sent: newRows(), refused: refusedRows{}, authors: authors{}, doubt: doubtAtStart(),
-		changes: cfg.Store.Follow(), syncedTags: map[string][]string{}, overriddenTags: map[string][]string{},
+		reported: reportedRules{},
+		changes:  cfg.Store.Follow(), syncedTags: map[string][]string{}, overriddenTags: map[string][]string{},
 		backoff: wait.Backoff{Min: minPause, Max: maxPause},
 	}
 }

@@ -2,49 +2,13 @@ package local
 
 import (
 	"slices"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
-	"muster/catalog/health"
 )
 
 // The check of a tag rule is stored, probed and resumed like any other. But it is no part of its instance's health, and
 // has no row in the catalog: its result travels in the instance's row, as [catalog.TagRule.Failing].
-
-// roleState tells a promotion from a restart. An instance is promoted if it has denied the role, and has run ever since.
-// A former primary that restarts goes from no reply to passing. The state is not saved, so an agent that restarts has seen
-// no promotion either.
-type roleState struct {
-	denied   time.Time // when the instance last denied the role; zero if it has been silent or had the role since
-	promoted bool      // the check passes, and began to by a promotion
-}
-
-// after returns the state after a result. ran says that the instance has been healthy since the denial. That is needed
-// because a script fails in the same way for a replica and for a dead instance.
-func (r roleState) after(res health.Result, ran bool) roleState {
-	switch {
-	case res.Status == catalog.Passing:
-		return roleState{promoted: r.promoted || !r.denied.IsZero() && ran}
-	case res.Reply == "":
-		return roleState{}
-	case res.Reply == catalog.Passing: // the check needs more successes in a row
-		return roleState{denied: r.denied}
-	}
-	return roleState{denied: res.Seen}
-}
-
-// healthySince reports whether none of an instance's own checks has been critical since a time. Maintenance does not
-// count. The caller holds mu.
-func (s *Store) healthySince(serviceID string, since time.Time) bool {
-	recovered := func(t catalog.Transition) bool { return t.From == catalog.Critical && t.At.After(since) }
-	for _, c := range s.checksOf(serviceID) {
-		if !c.IsMaintenance() && (c.Status == catalog.Critical || slices.ContainsFunc(s.states[c.ID].transitions, recovered)) {
-			return false
-		}
-	}
-	return true
-}
 
 // keepTagRules gives a definition the rules of the registered service, if [catalog.ServiceDefinition.KeepsTagRules] says
 // so. It reports whether it did. Their checks then stay as they are, with their origin.
@@ -72,13 +36,26 @@ func (s *Store) applyTagChecks(serviceID string) {
 	i.TagRules = slices.Clone(old.TagRules)
 	for n, def := range s.table.services[serviceID].def.TagRules {
 		st := s.states[catalog.TagCheckID(serviceID, def.Tag)]
-		i.TagRules[n].Failing = def.Check != nil && (st == nil || st.row.ServiceID != serviceID || st.row.Status != catalog.Passing)
-		i.TagRules[n].Promoted = st != nil && st.role.promoted
+		if st != nil && st.row.ServiceID == serviceID {
+			i.TagRules[n] = withReport(i.TagRules[n], st.role.report(st.row.Status))
+		} else {
+			i.TagRules[n] = withReport(i.TagRules[n], catalog.TagRule{Failing: def.Check != nil})
+		}
 	}
 	if !slices.Equal(i.TagRules, old.TagRules) {
 		s.instances[serviceID] = &i
 		s.markInstance(serviceID)
 	}
+}
+
+// withReport returns a rule with the fields that an agent reports, taken from another.
+func withReport(r, report catalog.TagRule) catalog.TagRule {
+	r.Failing = report.Failing
+	r.Down = report.Down
+	r.PassedIndex = report.PassedIndex
+	r.Promoted = report.Promoted
+	r.DeniedIndex = report.DeniedIndex
+	return r
 }
 
 // TagChecks returns the checks of tag rules with their latest results, sorted by ID.
@@ -112,6 +89,31 @@ func losesTag(want, have *catalog.Instance) bool {
 	return have != nil && slices.ContainsFunc(want.TagRules, func(r catalog.TagRule) bool { return r.Failing && have.HasTag(r.Tag) })
 }
 
+// reportedRules holds the tag rules that the servers have last accepted, by service ID.
+//
+// A claim that breaks and returns while no server is in reach leaves no difference in Failing, and the servers must still
+// hear of it. The copy cannot show whether they have, because they drop PassedIndex below [catalog.LevelBreaks].
+type reportedRules map[string][]catalog.TagRule
+
+// record notes the instances of an accepted step. A nil one was removed.
+func (r reportedRules) record(written map[string]*catalog.Instance) {
+	for id, i := range written {
+		if i == nil || len(i.TagRules) == 0 {
+			delete(r, id)
+		} else {
+			r[id] = i.TagRules
+		}
+	}
+}
+
+// lackBreak reports whether a claim of an instance has had a break since the servers last accepted its rules.
+func (r reportedRules) lackBreak(want *catalog.Instance) bool {
+	reported := catalog.Instance{TagRules: r[want.ID]}
+	return slices.ContainsFunc(want.TagRules, func(rule catalog.TagRule) bool {
+		return rule.SurvivesBreaks() && rule.PassedIndex != reported.TagRule(rule.Tag).PassedIndex
+	})
+}
+
 // tagFallback returns the step that the node's token writes when the registration of an instance is refused: the results
 // for the rules that the catalog has. A rule that is no longer wanted fails. want may be nil.
 func (d *planner) tagFallback(want *catalog.Instance) []step {
@@ -123,14 +125,17 @@ func (d *planner) tagFallback(want *catalog.Instance) []step {
 	row.TagRules = slices.Clone(have.TagRules)
 	for n, r := range row.TagRules {
 		now := want.TagRule(r.Tag)
-		row.TagRules[n].Failing = now.Failing || now.Tag == "" || now.Lock != r.Lock
-		if r.Failing && !row.TagRules[n].Failing {
-			row.TagRules[n].Promoted = now.Promoted
+		if now.Tag == "" || now.Lock != r.Lock {
+			now = catalog.TagRule{Failing: true}
 		}
+		row.TagRules[n] = withReport(r, now)
 	}
-	if len(row.TagRules) == 0 || slices.Equal(row.TagRules, have.TagRules) && !d.mustRewriteInstance(have) {
+
+	current := sameInstance(&row, have) && !d.mustRewriteInstance(have) && !d.reported.lackBreak(&row)
+	if len(row.TagRules) == 0 || current {
 		return nil
 	}
+
 	w := newRows()
 	w.instances[row.ID] = &row
 	return []step{{

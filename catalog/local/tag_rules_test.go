@@ -124,41 +124,6 @@ func TestOnlyRulesDefineTagChecks(t *testing.T) {
 	}
 }
 
-func TestOnlyADenialLeadsToAPromotion(t *testing.T) {
-	results := map[string]struct {
-		check         string
-		status, reply catalog.Status
-	}{
-		"denies": {primaryCheck, catalog.Critical, catalog.Critical},
-		"silent": {primaryCheck, catalog.Critical, ""},
-		"nearly": {primaryCheck, catalog.Critical, catalog.Passing},
-		"passes": {primaryCheck, catalog.Passing, catalog.Passing},
-		"down":   {"c", catalog.Critical, ""},
-		"up":     {"c", catalog.Passing, catalog.Passing},
-	}
-	for script, want := range map[string]bool{
-		"up denies passes":               true,
-		"up denies nearly passes passes": true,
-		"up silent denies passes":        true,
-		"up passes":                      false,
-		"up denies passes silent passes": false,
-		"up denies silent nearly passes": false,
-		"up denies down up passes":       false,
-		"down denies passes up passes":   false,
-	} {
-		s, now := open(t, ""), time.Now()
-		must(t, s.Register(withPrimary(ttl("")), false))
-		for word := range strings.FieldsSeq(script) {
-			now = now.Add(time.Second)
-			r := results[word]
-			must(t, s.Report(r.check, health.Result{Status: r.status, Reply: r.reply, Seen: now}))
-		}
-		if got := s.Instance("a").TagRule("primary").Promoted; got != want {
-			t.Errorf("%s: promoted is %t", script, got)
-		}
-	}
-}
-
 func TestANewCheckIsPendingUntilItFails(t *testing.T) {
 	for level, pending := range map[int]catalog.Condition{catalog.LevelRoles - 1: "", catalog.LevelRoles: health.Pending} {
 		inBubble(t, func(*Config, *SyncConfig, *fixture) {}, func(b *fixture) {

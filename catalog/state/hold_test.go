@@ -241,7 +241,7 @@ func TestHoldsAndTagRules(t *testing.T) {
 	}
 	for name, script := range map[string]string{
 		"a check":          "hold the tag::; a fails::; a passes:a:a; b passes:ab:ab; a fails:b:b; lift the tag:b:",
-		"a failover":       "a claims:a:; hold the tag:a:a; a resigns::; b claims::b; lift the tag:b:",
+		"a failover":       "a claims:a:; hold the tag:a:a; a resigns::; b resigns::; b is promoted::b; lift the tag:b:",
 		"a rival":          "a claims:a:; b claims:a/b:; hold the tag:a:ab; a claims:a:ab; lift the tag:a/b:",
 		"a rival comes":    "a claims:a:; hold the tag:a:a; b claims:a:ab; b resigns:a:a",
 		"a lock":           "hold the tag::; a follows::; a opens a session::; a locks:a:a; a unlocks::; a locks:a:a; a ends its session::",

@@ -23,7 +23,7 @@ func (t *tx) withStoredClaims(cmd command.Command) command.Command {
 		return cmd
 	}
 	r := *c
-	r.Instance = tags.Registered(c.Instance, t.instance(c.Node.Name, c.Instance.ID))
+	r.Instance = tags.Registered(c.Instance, t.instance(c.Node.Name, c.Instance.ID), t.index, t.level)
 	return &r
 }
 
@@ -107,7 +107,7 @@ func (t *tx) settleRole(role tags.Role) {
 	if heir, wait := contest.Decide(t.level); wait == tags.AtOnce {
 		t.grant(contest, heir)
 	}
-	if len(contest.Rivals) > 0 {
+	if len(contest.Rivals) > 0 || t.level >= catalog.LevelBreaks { // the leader also times a break without rivals
 		t.notify(watchContests())
 	}
 }
@@ -127,22 +127,25 @@ func applyGrantTag(t *tx, c *command.GrantTag) (command.Result, error) {
 
 func (t *tx) grant(contest tags.Contest, heir *tags.Claimant) {
 	if contest.Holder != nil {
-		t.putAndSendInstance(tags.Set(contest.Holder.Instance, contest.Tag, false))
+		t.putAndSendInstance(tags.Replaced(contest.Holder.Instance, contest.Tag))
 	}
-	t.putAndSendInstance(tags.Set(heir.Instance, contest.Tag, true))
+	t.putAndSendInstance(tags.Granted(heir.Instance, contest.Tag, t.index, t.level))
 }
+
+// contends reports whether a rule claims an exclusive tag, or is that of a holder whose claim is broken.
+func contends(r catalog.TagRule) bool { return r.Exclusive && (r.ClaimIndex != 0 || r.HeldIndex != 0) }
 
 // contest collects the claims to a role.
 func (t *tables) contest(role tags.Role) tags.Contest {
 	contest := tags.Contest{Role: role}
 	survey := sync.OnceValue(func() health.Service { return t.surveyGuards(role.Service) })
 	for row := range t.instances.packed.rows(instancesByService, instancesOf(role.Service)) {
-		if r := (&catalog.Instance{TagRules: packed.TagRulesOf(row)}).TagRule(role.Tag); !r.Exclusive || r.ClaimIndex == 0 {
+		if !contends((&catalog.Instance{TagRules: packed.TagRulesOf(row)}).TagRule(role.Tag)) {
 			continue
 		}
 		i := packed.UnpackInstance(row)
 		c := tags.NewClaimant(i, role.Tag, t.checksFor(i))
-		if i.HasTag(role.Tag) {
+		if c.Holds() {
 			contest.Holder = c
 			continue
 		}
@@ -161,27 +164,28 @@ func (t *tables) surveyGuards(service string) health.Service {
 	return health.Survey(all, t.braked(service), health.Settings{})
 }
 
-// Contests returns the roles that an instance claims and does not have. The channel closes when the claims to such a
-// role change, or the health of its claimants. It ignores ACLs.
+// Contests returns the roles that have a rival, or a holder whose claim is broken. The channel closes when the claims to
+// such a role change, or the health of its claimants. It ignores ACLs.
 func (s *Snapshot) Contests() ([]tags.Contest, <-chan struct{}) {
 	return tablesOf(s).contests(), s.watch(watchContests())
 }
 
 func (t *tables) contests() (contests []tags.Contest) {
-	claims := func(r catalog.TagRule) bool { return r.Exclusive && r.ClaimIndex != 0 }
 	var roles []tags.Role
 	for row := range t.instances.packed.rows(instancesWithTagRules, nil) {
-		if !slices.ContainsFunc(packed.TagRulesOf(row), claims) {
+		if !slices.ContainsFunc(packed.TagRulesOf(row), contends) {
 			continue
 		}
-		if i := packed.UnpackInstance(row); slices.ContainsFunc(i.TagRules, i.AwaitsTag) {
-			roles = tags.AppendRoles(roles, i.Name, i.TagRules)
-		}
+
+		i := packed.UnpackInstance(row)
+		open := slices.DeleteFunc(slices.Clone(i.TagRules), func(r catalog.TagRule) bool {
+			return !contends(r) || i.HasTag(r.Tag)
+		})
+		roles = tags.AppendRoles(roles, i.Name, open)
 	}
+
 	for _, role := range tags.Distinct(roles) {
-		if contest := t.contest(role); len(contest.Rivals) > 0 {
-			contests = append(contests, contest)
-		}
+		contests = append(contests, t.contest(role))
 	}
 	return contests
 }
@@ -196,7 +200,7 @@ type TagConflict struct {
 func (s *Snapshot) TagConflicts() (conflicts []TagConflict) {
 	for _, c := range tablesOf(s).contests() {
 		for _, rival := range c.Rivals {
-			if c.Holder != nil && rival.Status.Healthy() {
+			if c.Holder != nil && c.Holder.Claims() && rival.Status.Healthy() {
 				conflicts = append(conflicts, TagConflict{c.Tag, c.Holder.Instance, rival.Instance})
 			}
 		}

@@ -31,7 +31,7 @@ func tagStep(text string) command.Command {
 		return &command.Register{Node: catalog.Node{Name: node, Address: "10.0.0.1"}, Checks: []*catalog.Check{check}}
 	}
 	maintenance := catalog.ServiceMaintenancePrefix + "db"
-	forged := db(node, catalog.TagRule{Exclusive: true, Failing: true, ClaimIndex: 99})
+	forged := db(node, catalog.TagRule{Exclusive: true, Failing: true, ClaimIndex: 99, HeldIndex: 99})
 	forged.Instance.Tags = []string{"primary", "v1"}
 	guarded := func(failing bool) command.Command {
 		c := db(node, catalog.TagRule{Exclusive: true, Failing: failing})
@@ -51,6 +51,9 @@ func tagStep(text string) command.Command {
 		"fails":                db(node, catalog.TagRule{Failing: true}),
 		"follows":              db(node, catalog.TagRule{Lock: "db/leader"}),
 		"follows and fails":    db(node, catalog.TagRule{Lock: "db/leader", Failing: true}),
+		"crashes":              db(node, catalog.TagRule{Exclusive: true, Failing: true, Down: true}),
+		"has restarted":        db(node, catalog.TagRule{Exclusive: true, PassedIndex: 3}),
+		"took over":            db(node, catalog.TagRule{Exclusive: true, Promoted: true, DeniedIndex: 2}),
 		"sends the tag":        forged,
 		"has no rule":          instance(node, "10.0.0.1", "db", "db"),
 		"deregisters":          &command.Deregister{Node: node, ServiceID: "db"},
@@ -203,6 +206,7 @@ func TestTagRulesInAnyOrder(t *testing.T) {
 	steps := rapid.SampledFrom([]string{
 		"claims", "claims", "is promoted", "resigns", "passes", "follows", "has no rule", "deregisters", "leaves", "lives", "dies", "is cut off",
 		"enters maintenance", "ends maintenance", "opens a session", "ends its session", "locks", "unlocks", "deletes the key",
+		"crashes", "has restarted", "took over", "sends the tag",
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		server, follower, older := New(), NewFollower(), NewFollower()
@@ -253,7 +257,7 @@ func checkTags(t *rapid.T, s *Snapshot) {
 		}
 		eligible := r.Exclusive && claims && tablesOf(s).healthOf(i).Status.Healthy() && tablesOf(s).healthOf(i).Agent == ""
 		eligibleClaim, eligibleHolder = eligibleClaim || eligible, eligibleHolder || eligible && has
-		if has && r.Exclusive {
+		if r.Exclusive && (has || r.HeldIndex != 0) {
 			holders++
 		}
 	}

@@ -7,26 +7,32 @@ import (
 	"muster/catalog/health"
 )
 
-// Claimant is an instance that claims a role, with all that the decision reads of it.
+// Claimant is an instance that claims a role, or a holder whose claim is broken. It has all that the decision reads.
 type Claimant struct {
 	Instance *catalog.Instance
 	Rule     catalog.TagRule
 	Status   catalog.Status
 	// Node is the condition of its node. A node without an agent is alive.
 	Node catalog.Condition
-	// FailedIndex is the raft index since which a check has failed or its agent has not reported. Otherwise it is 0. New
-	// output of the check moves it forward, which only makes a rival wait.
+	// FailedIndex is the raft index since which a check has failed, its claim has been broken, or its agent has not
+	// reported. Otherwise it is 0. New output of the check moves it forward, which only makes a rival wait.
 	FailedIndex uint64
 	// Kept says that it is critical, and a guard keeps it in the answers. The caller of [NewClaimant] sets it.
 	Kept bool
 
 	nodeIndex uint64 // since which its node has had that condition
+	heldIndex uint64 // since which it is the holder, or 0
 	confirmed bool   // a registered check has failed, and that is more than a short restart
 }
 
 // NewClaimant reduces an instance's rows. checks are those of its node and its own.
 func NewClaimant(i *catalog.Instance, tag string, checks []*catalog.Check) *Claimant {
 	c := &Claimant{Instance: i, Rule: i.TagRule(tag), Status: catalog.Worst(checks), Node: health.Alive}
+	c.heldIndex = heldIndex(i, tag)
+	if c.Holds() && !c.Claims() {
+		c.FailedIndex = c.breakIndex()
+	}
+
 	for _, k := range checks {
 		failed := false
 		switch k.Origin() {
@@ -45,8 +51,14 @@ func NewClaimant(i *catalog.Instance, tag string, checks []*catalog.Check) *Clai
 	return c
 }
 
+// Claims reports whether the conditions of the instance's rule hold.
+func (c *Claimant) Claims() bool { return c.Rule.ClaimIndex != 0 }
+
+// Holds reports whether the instance is the holder. It has the tag only while it claims it too.
+func (c *Claimant) Holds() bool { return c.heldIndex != 0 }
+
 // Fit reports whether the instance may gain the tag. The claim of an agent that does not report may be outdated.
-func (c *Claimant) Fit() bool { return c.Status.Healthy() && health.Reports(c.Node) }
+func (c *Claimant) Fit() bool { return c.Claims() && c.Status.Healthy() && health.Reports(c.Node) }
 
 // reports reports whether the instance's rule is known to pass now.
 func (c *Claimant) reports() bool { return c.Node == health.Alive }
@@ -63,7 +75,7 @@ func (c *Claimant) PromotedAfter(index uint64) bool {
 // Contest is all the claims to a role.
 type Contest struct {
 	Role
-	Holder *Claimant // nil if no instance has the tag
+	Holder *Claimant // nil if there is none
 	Rivals []*Claimant
 }
 
@@ -90,13 +102,14 @@ const (
 // A rival may be a former primary, and a new holder keeps the tag. So the tag moves at once only on evidence that the role
 // has moved.
 func (c Contest) Decide(level int) (heir *Claimant, wait Wait) {
+	if successor := c.successor(level); successor != nil {
+		return successor, AtOnce
+	}
 	if c.Holder != nil && c.Holder.Fit() {
 		return nil, Never
 	}
-	heir = c.newest((*Claimant).Fit)
-	if heir == nil && level >= catalog.LevelRoles {
-		heir = c.soleKept()
-	}
+
+	heir = c.next(level)
 	switch {
 	case heir == nil:
 		return nil, Never
@@ -108,17 +121,36 @@ func (c Contest) Decide(level int) (heir *Claimant, wait Wait) {
 	if promoted := c.newest(c.replacesHolder); promoted != nil {
 		return promoted, AtOnce
 	}
+
 	switch holder := c.Holder; {
 	case holder.Node == health.Dead && heir.nodeIndex < holder.nodeIndex:
 		return heir, AfterGrace
 	case !holder.Heard(): // both were away, or it is on its way back
 		return heir, AfterReturnTime
-	case holder.confirmed:
+	case holder.brokeWhileAway(): // a promoted rival may be on its way back
+		return heir, AfterReturnTime
+	case holder.confirmed, !holder.Claims():
 		return heir, AfterGrace
 	case holder.Node == health.Announcing: // its sessions stay too
 		return heir, AfterAnnouncement
 	}
 	return nil, Never // the failure may be a short restart
+}
+
+// next returns the rival that is first in line, or nil.
+func (c Contest) next(level int) *Claimant {
+	if level >= catalog.LevelBreaks && c.Holder != nil {
+		promoted := c.newest(func(r *Claimant) bool { return r.Fit() && r.promotedUnder(c.Holder) })
+		if promoted != nil {
+			return promoted
+		}
+	}
+
+	heir := c.newest((*Claimant).Fit)
+	if heir == nil && level >= catalog.LevelRoles {
+		return c.soleKept()
+	}
+	return heir
 }
 
 // replacesHolder reports whether a rival was promoted since the holder failed.
@@ -138,7 +170,9 @@ func (c Contest) newest(accept func(*Claimant) bool) (found *Claimant) {
 
 // soleKept returns the rival that a guard keeps, if no other instance in service is known to claim the tag now.
 func (c Contest) soleKept() (sole *Claimant) {
-	claimsNow := func(c *Claimant) bool { return c != nil && c.reports() && c.Status != catalog.Maintenance }
+	claimsNow := func(c *Claimant) bool {
+		return c != nil && c.Claims() && c.reports() && c.Status != catalog.Maintenance
+	}
 	if claimsNow(c.Holder) {
 		return nil
 	}

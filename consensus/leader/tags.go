@@ -41,9 +41,13 @@ type tagClock struct {
 	timers map[tags.Role]tagTimer
 	// claimed holds when the waiting claims began, by their raft index. The time is zero for those from before this term.
 	claimed map[uint64]time.Time
+
+	// termBegan and termIndex are the time of the first pass, and the raft index then.
+	termBegan time.Time
+	termIndex uint64
 }
 
-// tagTimer runs while a rival could replace a holder.
+// tagTimer runs while a rival could replace a holder, and while the holder's claim is broken.
 type tagTimer struct {
 	holder state.RowRef
 	began  time.Time
@@ -70,10 +74,22 @@ func (c *tagClock) run(ctx context.Context) {
 // due starts and stops timers to match the contests. It returns the grants that are due, and when to check again if
 // nothing changes.
 func (c *tagClock) due(snap *state.Snapshot, contests []tags.Contest, now time.Time) (grants []command.Command, next time.Time) {
+	if c.termBegan.IsZero() {
+		c.termBegan = now
+		c.termIndex = snap.Index
+	}
 	c.noteClaims(contests, now)
+
 	next = now.Add(time.Hour)
 	running := map[tags.Role]tagTimer{}
 	for _, contest := range contests {
+		if contest.Holder != nil && !contest.Holder.Claims() { // the grace runs also before a rival appears
+			running[contest.Role] = c.timerOf(snap, contest, now)
+		}
+		if len(contest.Rivals) == 0 {
+			continue
+		}
+
 		next = earlier(next, now.Add(contestInterval))
 		heir, waits := contest.Decide(snap.Level())
 		if snap.Level() < catalog.LevelRoles || waits == tags.Never || waits == tags.AfterAnnouncement && !c.announced(contest) {
@@ -123,6 +139,9 @@ func (c *tagClock) timerOf(snap *state.Snapshot, contest tags.Contest, now time.
 	}
 	if !contest.Holder.Heard() && (c.silence.PausedFor() > 0 || awayWithAllClients(snap, holder.Node)) {
 		timer.outage = now
+	}
+	if contest.Holder.BrokenSince(c.termIndex) { // a rival that was promoted without a leader may not have reported yet
+		timer.outage = wait.Later(timer.outage, c.termBegan)
 	}
 	return timer
 }

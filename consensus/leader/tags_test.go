@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -52,6 +53,16 @@ func (c *roleCluster) play(t *testing.T, step string) {
 		if !c.state.Snapshot().Instance(node, "db").HasTag("primary") {
 			t.Fatalf("%s lacks the tag", node)
 		}
+	case "waits":
+		if c.state.Snapshot().Instance(node, "db").HasTag("primary") {
+			t.Fatalf("%s has the tag", node)
+		}
+	case "crashes", "crashed-earlier":
+		rule := catalog.TagRule{Tag: "primary", Exclusive: true, Failing: true, Down: true, PassedIndex: c.state.Applied()}
+		if what == "crashed-earlier" {
+			rule.PassedIndex = 1
+		}
+		r.Instance = &catalog.Instance{ID: "db", Name: "db", TagRules: []catalog.TagRule{rule}}
 	case "announces":
 		c.overlay.Set([]state.Exclusion{{Node: node, ID: "db", Kind: state.Untagged, Tag: "primary"}})
 	case "serves":
@@ -73,7 +84,6 @@ func (c *roleCluster) play(t *testing.T, step string) {
 }
 
 func TestWhenARivalGetsATag(t *testing.T) {
-	const start = "s serves, s alive, a alive, b alive, a claims, b resigns, 1s, "
 	for name, script := range map[string]string{
 		"a host dies":              "b promoted, 2s, a dead, 4.9s, a holds, 0.4s, b holds",
 		"a check fails":            "b claims, 1s, a critical, 4.9s, a holds, 0.4s, b holds",
@@ -87,24 +97,56 @@ func TestWhenARivalGetsATag(t *testing.T) {
 		"a rival on the server":    "s claims, a dead, b dead, 1m, b alive, 14s, a holds, 2s, s holds",
 		"a blocked port":           "b claims, a announcing, 1m, a announces, 4.9s, a holds, 1s, b holds",
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := state.New()
-				c := &roleCluster{state: s, overlay: state.NewOverlay(s), silent: map[string]time.Time{}}
-				if _, err := c.Apply(t.Context(), &command.SetLevel{Level: catalog.LevelRoles}); err != nil {
-					t.Fatal(err)
-				}
-				clock := &tagClock{
-					applier: c, snapshot: s.Snapshot, exclusions: c.overlay.Exclusions, silence: c, log: slog.New(slog.DiscardHandler),
-					limits: func() liveness.Limits {
-						return liveness.Limits{Silence: liveness.DefaultSilence, Serving: 5 * time.Second}
-					},
-				}
-				defer background(t.Context(), clock.run)()
-				for step := range strings.SplitSeq(start+script, ", ") {
-					c.play(t, step)
-				}
-			})
-		})
+		for _, level := range []int{catalog.LevelRoles, catalog.LevelBreaks} {
+			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) { playRoles(t, level, roleStart+script) })
+		}
 	}
+}
+
+func TestWhenARivalGetsTheTagOfABrokenClaim(t *testing.T) {
+	for name, script := range map[string]string{
+		"a crash":                "b claims, 1s, a crashes, 4.9s, b waits, 0.4s, b holds",
+		"a denial":               "b claims, 1s, a resigns, 4.9s, b waits, 0.4s, b holds",
+		"breaks do not add up":   "b claims, a crashes, 4s, a claims, 1s, a crashes, 4s, a claims, 1m, a holds",
+		"the rival comes later":  "a crashes, 3s, b claims, 1.9s, b waits, 0.4s, b holds",
+		"the grace is over":      "a crashes, 1m, b claims, 0.3s, b holds",
+		"a return without rival": "a crashes, 1m, a claims, 1s, b claims, a crashes, 4.9s, b waits, 0.4s, b holds",
+		"the host dies too":      "b claims, a crashes, 2s, a dead, 2.9s, b waits, 0.4s, b holds",
+		"it broke in an absence": "b claims, a announcing, 1m, a crashes, a alive, 14s, b waits, 2s, b holds",
+	} {
+		t.Run(name, func(t *testing.T) { playRoles(t, catalog.LevelBreaks, roleStart+script) })
+	}
+
+	t.Run("it broke without a leader", func(t *testing.T) {
+		playRoles(t, catalog.LevelBreaks, "a alive, b alive, a claims, b claims, elect, a crashed-earlier, 14s, b waits, 2s, b holds")
+	})
+}
+
+// roleStart leaves a as the holder, and b as a replica.
+const roleStart = "elect, s serves, s alive, a alive, b alive, a claims, b resigns, 1s, "
+
+// playRoles takes the steps of a script. The leader's clock runs from the step "elect" on.
+func playRoles(t *testing.T, level int, script string) {
+	synctest.Test(t, func(t *testing.T) {
+		s := state.New()
+		c := &roleCluster{state: s, overlay: state.NewOverlay(s), silent: map[string]time.Time{}}
+		if _, err := c.Apply(t.Context(), &command.SetLevel{Level: level}); err != nil {
+			t.Fatal(err)
+		}
+
+		clock := &tagClock{
+			applier: c, snapshot: s.Snapshot, exclusions: c.overlay.Exclusions, silence: c, log: slog.New(slog.DiscardHandler),
+			limits: func() liveness.Limits {
+				return liveness.Limits{Silence: liveness.DefaultSilence, Serving: 5 * time.Second}
+			},
+		}
+		for step := range strings.SplitSeq(script, ", ") {
+			if step != "elect" {
+				c.play(t, step)
+				continue
+			}
+			t.Cleanup(background(t.Context(), clock.run))
+			synctest.Wait()
+		}
+	})
 }

@@ -95,6 +95,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		DiscardOutput:     a.discardsOutput,
 		Sources:           a.sources.LocalKinds(),
 		RequireTagRules:   a.node.RequireTagRules,
+		CopyIndex:         a.node.LoadedIndex,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

@@ -27,6 +27,12 @@ func (c *cluster) promote(s plan.Step) bool {
 	if !exists || !r.TagRules {
 		return false
 	}
+
+	// A replica denies the role until its promotion.
+	if !s.Off && !h.backends[r.ID].promoted && c.reportRole(h, r.ID) {
+		c.world.Promoting(h.Label, r.ID)
+	}
+
 	h.backends[r.ID].promoted = !s.Off
 	c.registered(h)
 	c.observe(model.ChangeTime + 100*time.Millisecond)
@@ -46,9 +52,11 @@ var challenges = map[string]struct {
 	onlyTCP        bool   // only TCP to and from the servers is cut, so gossip goes on
 	lasts          time.Duration
 	resigns, moves bool
+	failsOver      bool // during the fault the holder resigns, the rival is promoted, and the holder claims the tag again
 }{
 	"blip":        {lasts: 2500 * time.Millisecond},
 	"outage":      {cut: "servers", lasts: 36 * time.Second},
+	"failover":    {cut: "servers", lasts: 20 * time.Second, failsOver: true},
 	"blocked":     {onlyTCP: true, lasts: 30 * time.Second},
 	"absence":     {lasts: model.DeathTime + model.GraceTime + 2*time.Second, moves: true},
 	"resignation": {onlyTCP: true, lasts: 30 * time.Second, resigns: true, moves: true},
@@ -57,9 +65,14 @@ var challenges = map[string]struct {
 // challenge lets the holder of a contested tag suffer a fault, and requires that the tag stays or moves.
 func (c *cluster) challenge(s plan.Step) bool {
 	h, server, fault := c.homeAgent(s.At), c.homeAgent("leader"), challenges[s.Value]
-	if h == nil || server == nil || !c.world.Contested(h.Label, s.Instance) {
+	if h == nil || server == nil {
 		return false
 	}
+	rivalAt, rival, contested := c.world.Contested(h.Label, s.Instance)
+	if !contested {
+		return false
+	}
+
 	holds := func() bool {
 		type node struct {
 			Services map[string]struct{ Tags []string }
@@ -81,11 +94,19 @@ func (c *cluster) challenge(s plan.Step) bool {
 	if fault.resigns {
 		c.promote(plan.Step{At: h.Label, Instance: s.Instance, Off: true})
 	}
+	if fault.failsOver {
+		c.promote(plan.Step{At: rivalAt, Instance: rival, Off: true})
+		c.promote(plan.Step{At: h.Label, Instance: s.Instance, Off: true})
+		c.promote(plan.Step{At: rivalAt, Instance: rival})
+		c.promote(plan.Step{At: h.Label, Instance: s.Instance})
+	}
 	c.observe(fault.lasts)
 	during := holds()
 	c.repairNetwork(s)
 	c.observe(model.HealTime + model.StartTime + model.GraceTime)
-	if after := holds(); during == fault.moves || after == fault.moves {
+
+	after := holds()
+	if during == fault.moves || after == (fault.moves || fault.failsOver) {
 		broken("a tag moves only with its role", "%s on %s has it during the %s: %t, and afterwards: %t", s.Instance, h.Label, s.Value, during, after)
 	}
 	return true

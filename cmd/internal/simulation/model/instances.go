@@ -113,6 +113,7 @@ type instance struct {
 	badCheck    fact[bool] // it has a second check, which is critical
 	claims      fact[bool] // the check of PrimaryTag passes
 	holderSince time.Time  // since when it is sure to have PrimaryTag, or zero
+	promotedAt  time.Time  // when it was last promoted while no rival claimed the tag, or zero
 	maintenance fact[bool]
 	last        Registration // at the last call of Registered
 }

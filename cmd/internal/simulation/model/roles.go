@@ -1,12 +1,13 @@
 package model
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
 
-// The model knows the holder of PrimaryTag once an instance has been its only claimant. That instance keeps the tag against
-// all rivals, until anything about it is in doubt.
+// The model knows the holder of PrimaryTag once an instance has been its first claimant, or was promoted while no other
+// claimed it. That instance keeps the tag against all rivals, until anything about it is in doubt.
 
 // advanceRoles notes and forgets holders. It runs before facts expire, so it misses no doubt.
 func (w *World) advanceRoles() {
@@ -23,9 +24,21 @@ func (w *World) advanceRoles() {
 	}
 }
 
+// Promoting records that an instance has just denied the role, and is about to claim it.
+func (w *World) Promoting(label, id string) {
+	h := w.hosts[label]
+	i := h.instances[id]
+	if i != nil && w.surelyReports(h, i, false) && !w.anyClaim(i, i.last.Service, current, current) {
+		i.promotedAt = time.Now()
+	}
+}
+
 // surelyClaims reports whether all agents know that an instance is healthy and claims the tag.
-func (w *World) surelyClaims(h *host, i *instance) bool {
-	if i.last.Definition == nil || !i.claims.is(current, true) || !i.definition.is(current, i.last.Definition) {
+func (w *World) surelyClaims(h *host, i *instance) bool { return w.surelyReports(h, i, true) }
+
+// surelyReports reports whether all agents know that an instance is healthy, and that it claims the tag or does not.
+func (w *World) surelyReports(h *host, i *instance, claims bool) bool {
+	if i.last.Definition == nil || !i.claims.is(current, claims) || !i.definition.is(current, i.last.Definition) {
 		return false
 	}
 	if !w.Calm() || time.Since(w.calmFrom) < StartTime || !h.current {
@@ -53,12 +66,25 @@ func (w *World) anyRival(at *host, of *instance, test func(*host, *instance) boo
 	return false
 }
 
-// Contested reports whether an instance on a client is sure to claim the tag, and so is one on another client.
-func (w *World) Contested(label, id string) bool {
+// Contested returns the host and ID of a rival, if an instance on a client is sure to claim the tag, and so is that rival
+// on another client.
+func (w *World) Contested(label, id string) (rivalAt, rivalID string, contested bool) {
 	at := w.hosts[label]
 	i := at.instances[id]
 	if i == nil || at.Server || !w.AllCurrent() || !w.surelyClaims(at, i) {
-		return false
+		return "", "", false
 	}
-	return w.anyRival(at, i, func(h *host, rival *instance) bool { return h != at && !h.Server && w.surelyClaims(h, rival) })
+
+	for _, other := range slices.Sorted(maps.Keys(w.hosts)) {
+		h := w.hosts[other]
+		if h == at || h.Server || h.Datacenter != at.Datacenter {
+			continue
+		}
+		for _, otherID := range slices.Sorted(maps.Keys(h.instances)) {
+			if rival := h.instances[otherID]; w.surelyClaims(h, rival) && rival.last.Service == i.last.Service {
+				return other, otherID, true
+			}
+		}
+	}
+	return "", "", false
 }

@@ -53,12 +53,23 @@ func (w *World) withRuleTags(label string, i *instance, in view, ways []state) [
 
 func (s state) hasRules() bool { return s.Definition != nil && s.TagRules }
 
-// mayHaveRival reports whether another instance of the service may claim the exclusive tag, in any datacenter.
+// mayHaveRival reports whether another instance of the service may hold the exclusive tag, in any datacenter. A holder
+// keeps its place when its claim ends, so a former claim counts too. It does not against an instance that was just promoted.
 func (w *World) mayHaveRival(i *instance, service string, in view) bool {
+	claimed := stale
+	if time.Since(i.promotedAt) < 2*ChangeTime {
+		claimed = in
+	}
+	return w.anyClaim(i, service, in, claimed)
+}
+
+// anyClaim reports whether another instance of the service may claim the exclusive tag. Its definition and its claim are
+// read in a view each.
+func (w *World) anyClaim(i *instance, service string, defined, claimed view) bool {
 	sameService := func(d *Definition) bool { return d != nil && d.TagRules && d.Service == service }
 	for _, n := range w.nodes {
 		for _, other := range n.instances {
-			if other != i && other.claims.may(in, true) && slices.ContainsFunc(other.definition.possible(in), sameService) {
+			if other != i && other.claims.may(claimed, true) && slices.ContainsFunc(other.definition.possible(defined), sameService) {
 				return true
 			}
 		}

@@ -31,7 +31,7 @@ func (d *drawer) contest() {
 		d.add(*s, Step{Do: "promote", At: at, Instance: instance})
 		d.wait(3 * time.Second)
 	}
-	d.add(Step{Do: "challenge", At: "c1", Instance: instance, Value: one(d, "blip", "outage", "blocked", "absence", "resignation")})
+	d.add(Step{Do: "challenge", At: "c1", Instance: instance, Value: one(d, "blip", "outage", "failover", "blocked", "absence", "resignation")})
 }
 
 func twoClients(s Setup) bool { return s.Clients >= 2 }

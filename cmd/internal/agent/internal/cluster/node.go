@@ -70,6 +70,14 @@ func nodeMeta(cfg *config.Config) map[string]string {
 // Snapshot returns this agent's catalog as committed.
 func (s *Self) Snapshot() *state.Snapshot { return s.State.Snapshot() }
 
+// LoadedIndex returns the raft index of this agent's catalog, or 0 until there is one to answer from.
+func (s *Self) LoadedIndex() uint64 {
+	if !s.Ready() {
+		return 0
+	}
+	return s.State.Applied()
+}
+
 // LongestTTL returns the longest TTL of this agent's DNS answers with an instance.
 func (n *Node) LongestTTL(i *catalog.Instance) time.Duration {
 	cfg := n.Config().DNSConfig()
