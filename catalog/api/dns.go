@@ -144,6 +144,15 @@ type ExplainedInstance struct {
 	Datacenter string `json:",omitempty"`
 	// LoopbackOnly is the instance's address and port if its program listens only on loopback. Only its own agent knows.
 	LoopbackOnly string `json:",omitempty"`
+	// TagChecks are the checks of the instance's tag rules. Only its own agent knows them.
+	TagChecks []ExplainedTagCheck `json:",omitempty"`
+}
+
+// ExplainedTagCheck is the latest result of the check of a tag rule. The catalog has no row for it, so it has no index.
+type ExplainedTagCheck struct {
+	Tag   string
+	Asked bool // the name has this tag
+	Check ExplainedCheck
 }
 
 // ExplainedCheck is a check of an instance or of its node.

@@ -234,6 +234,7 @@ func printName(w io.Writer, n *api.ExplainedName, alias, verbose bool) {
 	console.Table(w, consideredRows(n))
 	for i := range n.Considered {
 		printChecks(w, &n.Considered[i], verbose)
+		printTagChecks(w, &n.Considered[i], verbose)
 	}
 }
 
@@ -376,6 +377,21 @@ func printChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
 		}
 		printObservers(w, &check, verbose)
 		printTransitions(w, check.Transitions, verbose)
+	}
+}
+
+// printTagChecks prints what the checks of the name's tags say on this host. With verbose it prints those of all tags.
+func printTagChecks(w io.Writer, c *api.ExplainedInstance, verbose bool) {
+	for _, t := range c.TagChecks {
+		if !t.Asked && !verbose {
+			continue
+		}
+
+		fmt.Fprintf(w, "\n%s on %s: the check of the tag %q is %s%s\n", c.ID, c.Node, t.Tag, t.Check.Status, sinceText(&t.Check))
+		for _, line := range firstLines(t.Check.Output) {
+			fmt.Fprintf(w, "    %s\n", line)
+		}
+		printTransitions(w, t.Check.Transitions, verbose)
 	}
 }
 

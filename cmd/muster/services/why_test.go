@@ -285,3 +285,22 @@ func TestWhyWithoutServers(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyShowsTheChecksOfTags(t *testing.T) {
+	instance := api.ExplainedInstance{ID: "db", Node: "n1", TagChecks: []api.ExplainedTagCheck{
+		{Tag: "primary", Asked: true, Check: api.ExplainedCheck{Status: "critical", Output: "# Replication\r\nrole:slave"}},
+		{Tag: "backup", Check: api.ExplainedCheck{Status: "passing"}},
+	}}
+	const (
+		asked = "\ndb on n1: the check of the tag \"primary\" is critical\n    # Replication\n    role:slave\n"
+		other = "\ndb on n1: the check of the tag \"backup\" is passing\n"
+	)
+
+	for verbose, want := range map[bool]string{false: asked, true: asked + other} {
+		var out strings.Builder
+		printTagChecks(&out, &instance, verbose)
+		if out.String() != want {
+			t.Errorf("verbose: %t: %q, want %q", verbose, &out, want)
+		}
+	}
+}

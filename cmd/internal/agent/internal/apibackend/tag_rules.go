@@ -9,6 +9,7 @@ import (
 	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/health"
+	"muster/catalog/httpapi/convert"
 	"muster/catalog/state"
 	"muster/catalog/tags"
 	"muster/dns/resolve"
@@ -24,8 +25,8 @@ func tagConflicts(snap *state.Snapshot) (out []metrics.TagConflict) {
 	return out
 }
 
-// explainTagRules adds why instances lack a tag of the name that has a rule, and which exclusive tags have rivals. It
-// names no key, because the caller needs no permission for keys.
+// explainTagRules adds why instances lack a tag of the name that has a rule, what the rules' checks on this host say, and
+// which exclusive tags have rivals. It names no key, because the caller needs no permission for keys.
 func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 	asked := append(strings.Split(s.Tag, "."), s.Tag)
 	for n, c := range s.Considered {
@@ -34,14 +35,22 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 		}
 		for _, r := range c.Instance.TagRules {
 			holder := holderOf(s, c, r.Tag)
-			if holder != nil && c.Instance.AwaitsTag(r) && c.Status.Healthy() {
+			if holder != nil && holder.HasTag(r.Tag) && c.Instance.AwaitsTag(r) && c.Status.Healthy() {
 				out.Conflicts = append(out.Conflicts, fmt.Sprintf("%s on %s has the exclusive tag %q, and %s on %s claims it too", holder.ID, holder.Node, r.Tag, c.Instance.ID, c.Instance.Node))
 			}
-			if c.Verdict == resolve.LacksTag && !c.Instance.HasTag(r.Tag) && slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) }) {
-				out.Considered[n].Why += whyUntagged(c, r, holder, x.tagCheckPasses(s, c, r))
+
+			isAsked := slices.ContainsFunc(asked, func(tag string) bool { return catalog.EqualFold(tag, r.Tag) })
+			check, runsHere := x.tagCheck(s, c, r)
+			if runsHere {
+				explained := api.ExplainedTagCheck{Tag: r.Tag, Asked: isAsked, Check: check}
+				out.Considered[n].TagChecks = append(out.Considered[n].TagChecks, explained)
+			}
+			if isAsked && c.Verdict == resolve.LacksTag && !c.Instance.HasTag(r.Tag) {
+				out.Considered[n].Why += whyUntagged(c, r, holder, check.Status == string(catalog.Passing))
 			}
 		}
 	}
+
 	out.Conflicts = append(out.Conflicts, holdersByDatacenter(s, asked)...)
 	for _, i := range x.Registrations.Instances() {
 		if len(i.TagRules) == 0 || !catalog.EqualFold(i.Name, s.Service) {
@@ -53,12 +62,12 @@ func (x *Explainer) explainTagRules(s *resolve.Step, out *api.ExplainedName) {
 	}
 }
 
-// holdsRole reports whether a considered instance has a tag, and that is exclusive.
+// holdsRole reports whether a considered instance is the holder of an exclusive tag. Its claim may be broken.
 func holdsRole(c *resolve.Considered, tag string) bool {
-	return c.Instance != nil && c.Instance.TagRule(tag).Exclusive && c.Instance.HasTag(tag)
+	return c.Instance != nil && c.Instance.TagRule(tag).Exclusive && tags.NewClaimant(c.Instance, tag, nil).Holds()
 }
 
-// holderOf returns the instance that has an exclusive tag in the service and datacenter of another, or nil.
+// holderOf returns the holder of an exclusive tag in the service and datacenter of another, or nil.
 func holderOf(s *resolve.Step, other *resolve.Considered, tag string) *catalog.Instance {
 	for _, c := range s.Considered {
 		if holdsRole(c, tag) && c.Datacenter == other.Datacenter && catalog.EqualFold(c.Instance.Name, other.Instance.Name) {
@@ -84,15 +93,23 @@ func holdersByDatacenter(s *resolve.Step, asked []string) (remarks []string) {
 	return remarks
 }
 
-// tagCheckPasses reports whether this agent runs the check of a rule, and its latest result passes.
-func (x *Explainer) tagCheckPasses(s *resolve.Step, c *resolve.Considered, r catalog.TagRule) bool {
+// tagCheck returns the latest result of a rule's check, if this agent runs it.
+func (x *Explainer) tagCheck(s *resolve.Step, c *resolve.Considered, r catalog.TagRule) (api.ExplainedCheck, bool) {
 	cfg := x.Node.Config()
 	datacenter := cmp.Or(c.Datacenter, s.Datacenter, cfg.Datacenter)
 	if !catalog.EqualFold(c.Instance.Node, cfg.NodeName) || !catalog.EqualFold(datacenter, cfg.Datacenter) {
-		return false
+		return api.ExplainedCheck{}, false
 	}
-	now, runs := x.Registrations.CheckState(catalog.TagCheckID(c.Instance.ID, r.Tag))
-	return runs && now.Status == catalog.Passing
+
+	id := catalog.TagCheckID(c.Instance.ID, r.Tag)
+	now, runs := x.Registrations.CheckState(id)
+	if !runs {
+		return api.ExplainedCheck{}, false
+	}
+	return api.ExplainedCheck{
+		CheckID: id, Status: string(now.Status), Output: now.Output,
+		Since: &now.Since, OrBefore: now.OrBefore, Transitions: convert.Transitions(now.Transitions),
+	}, true
 }
 
 // whyUntagged continues the text of [resolve.LacksTag]. holder may be nil.
@@ -107,12 +124,14 @@ func whyUntagged(c *resolve.Considered, r catalog.TagRule, holder *catalog.Insta
 		return ": its node does not hold the tag's lock"
 	case slices.ContainsFunc(c.Checks, health.FromOverlay):
 		return "" // the evidence says why
-	case holder != nil:
+	case holder != nil && holder.HasTag(r.Tag):
 		return fmt.Sprintf(": it claims it, but %s on %s has it", holder.ID, holder.Node)
 	case maintenance >= 0:
 		return fmt.Sprintf(": it claims it, but is in maintenance: %s", catalog.FirstLine(c.Checks[maintenance].Notes))
 	case !tags.NewClaimant(c.Instance, r.Tag, c.Checks).Fit():
 		return ": it claims it, but is not healthy, or its agent cannot reach a server"
+	case holder != nil:
+		return fmt.Sprintf(": it claims it, and waits whether %s on %s claims it again", holder.ID, holder.Node)
 	}
 	return ": it claims it, and the servers have not granted it"
 }

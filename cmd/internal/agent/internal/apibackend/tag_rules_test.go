@@ -29,6 +29,21 @@ func TestWhyUntagged(t *testing.T) {
 	}
 }
 
+func TestWhyARivalWaits(t *testing.T) {
+	rival := &resolve.Considered{Instance: &catalog.Instance{ID: "db", Node: "b"}}
+	rule := catalog.TagRule{Tag: "primary", Exclusive: true, ClaimIndex: 7}
+	rival.Instance.TagRules = []catalog.TagRule{rule}
+
+	for want, holder := range map[string]*catalog.Instance{
+		": it claims it, but db on a has it":                        {ID: "db", Node: "a", Tags: []string{"primary"}},
+		": it claims it, and waits whether db on a claims it again": {ID: "db", Node: "a"},
+	} {
+		if got := whyUntagged(rival, rule, holder, true); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestEachDatacenterHasItsHolder(t *testing.T) {
 	claimant := func(node, datacenter string, verdict resolve.Verdict, tags ...string) *resolve.Considered {
 		i := &catalog.Instance{Node: node, ID: "db", Name: "db", Tags: tags, TagRules: []catalog.TagRule{{Tag: "primary", Exclusive: true, ClaimIndex: 7}}}
