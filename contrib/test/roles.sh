@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Fails a real Redis primary over to its replica, on two clients of a cluster from `muster init`. The hosts have only the
-# service file of the manual, and the name of the primary follows. Another tag follows a lock.
+# service files of the manual, and the name of the primary follows, by hand and with Sentinel. Another tag follows a lock.
 # Usage: contrib/test/roles.sh [MUSTER-BINARY]
 . "$(dirname "$0")/lib.sh"
 require dig:bind9-dnsutils jq:jq curl:curl redis-server:redis-server ip:iproute2
@@ -15,12 +15,15 @@ tell() { redis-cli -h "${ip[$1]}" "${@:2}" >/dev/null; }
 # primary_is ADDRESS: both clients answer with it, and with no other.
 primary_is() { for host in a b; do await_match 30 "$host answers '$1'" "$1" query $host primary.redis.service; done; }
 run_redis() {
-  spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
+  spawn "redis-$1" redis-server --bind "${ip[$1]}" --protected-mode no --save '' --repl-diskless-sync-delay 0 \
+    --replica-announce-ip "${ip[$1]}" --dir "$tmp" --dbfilename "$1.rdb" "${@:2}"
   redis[$1]=$!
 }
-service_file() {
-  sed -n '/^## Tags that follow a role/,/^```$/p' contrib/docs/services.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
+# manual_file HOST HEADING: prints the first service file below a heading of the manual, for a host's address.
+manual_file() {
+  sed -n "/^#* $2/,/^\`\`\`\$/p" contrib/docs/services.md | sed -n '/^{/,/^}/p' | sed "s/127.0.0.1/${ip[$1]}/"
 }
+service_file() { manual_file "$1" 'Tags that follow a role'; }
 
 step 'a primary and a replica'
 init server
@@ -38,6 +41,7 @@ is "${ip[a]} ${ip[b]}" query server redis.service
 critical() { api b /v1/health/state/critical | jq length; }
 is 0 critical
 await_match 30 'why explains the replica' "*the tag's check does not pass*" at b why primary.redis.service.consul
+await_match 30 'why shows the output of the check' '*the check of the tag "primary" is critical*role:slave*' at b why primary.redis.service.consul
 tag_check() { json '.[] | select(.CheckID == "_service_tag:redis:primary").Status' at "$1" checks; }
 is critical tag_check b
 
@@ -62,6 +66,22 @@ step 'the primary is busy for longer than the interval'
 tell b client pause 2500 all
 tell b ping
 primary_is "${ip[b]}"
+
+step 'the primary restarts, and then answers with an error'
+configure server grace '"session_node_grace": "5m"' # so that a slow machine does not use it up
+at server reload >/dev/null
+crash "${redis[b]}"
+await_match 30 'the former primary waits' '*waits whether redis on b claims it again*' at a why primary.redis.service.consul
+primary_is ''
+run_redis b --lua-time-limit 1
+primary_is "${ip[b]}"
+spawn script redis-cli -h "${ip[b]}" eval 'while true do end' 0
+await_match 30 'the check sees the error' '*-BUSY*' at b why primary.redis.service.consul
+primary_is ''
+tell b script kill
+primary_is "${ip[b]}"
+rm "$tmp/server.d/grace.json"
+at server reload >/dev/null
 
 step 'a reload adds a check, which passes only after the grace'
 service_file b | jq '.service.checks = [{id: "slow", tcp: .service.check.tcp, interval: "1s", success_before_passing: 8}]' >"$tmp/b.d/redis.json"
@@ -127,11 +147,44 @@ for host in b a; do
 done
 
 step 'without servers the tag is lost, and not gained'
-crash "${pid[server]}"
-tell a replicaof "${ip[b]}" 6379
+is critical tag_check b
+crash "${pid[server]}" "${redis[a]}"
+is critical tag_check a
 tell b replicaof no one
 is passing tag_check b
 primary_is ''
-is "${ip[a]} ${ip[b]}" query b redis.service
+is "${ip[b]}" query b redis.service
+
+step 'that failover holds, although the former primary is back before the servers'
+run_redis a
+is passing tag_check a
 start server
 primary_is "${ip[b]}"
+await_match 30 'both claim the tag' '*redis on b has the exclusive tag "primary", and redis on a claims it too*' at a why primary.redis.service.consul
+
+step 'the rule for Sentinel'
+tell a replicaof "${ip[b]}" 6379
+await 30 'the replica has the data' linked
+sentinel() { redis-cli -h "${ip[$1]}" -p 26379 sentinel "${@:2}"; }
+for host in a b; do
+  printf '%s\n' "bind ${ip[$host]}" 'protected-mode no' "dir $tmp" "sentinel announce-ip ${ip[$host]}" \
+    "sentinel monitor mymaster ${ip[b]} 6379 2" >"$tmp/sentinel-$host.conf"
+  spawn "sentinel-$host" redis-server "$tmp/sentinel-$host.conf" --sentinel
+  await_match 30 "the Sentinel of $host answers" "${ip[b]}*" sentinel $host get-master-addr-by-name mymaster
+
+  manual_file $host 'Redis with Sentinel' |
+    jq --arg own "${ip[$host]//./\\.}" '.service.tag_rules[0].check.expect |= (split("10\\.0\\.0\\.11") | join($own))' >"$tmp/$host.d/redis.json"
+  at $host reload >/dev/null
+done
+for host in a b; do
+  await_match 30 "the rule of $host asks Sentinel" "*26379*Output: *${ip[b]}*" at $host why primary.redis.service.consul
+done
+primary_is "${ip[b]}"
+
+step 'Sentinel promotes the replica, and the name moves before the old primary is demoted'
+tell b acl setuser default -slaveof -replicaof # so that the time until the demotion does not matter
+await_match 60 'Sentinel begins a failover' OK sentinel a failover mymaster
+await_match 60 'the Sentinel of the old primary knows' "${ip[a]}*" sentinel b get-master-addr-by-name mymaster
+primary_is "${ip[a]}"
+await_match 0 'the old primary still takes writes' '*role:master*' redis-cli -h "${ip[b]}" info replication
+is 0 conflicts
