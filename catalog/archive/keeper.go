@@ -83,12 +83,18 @@ const retryAfter = 5 * time.Minute
 
 // firstDelay returns the time until the first snapshot.
 func (k *Keeper) firstDelay() time.Duration {
-	newest, err := newestIn(k.cfg.Dir)
-	if err != nil || newest == nil { // the first attempt hits the same error and logs it
+	files, err := listPeriodic(k.cfg.Dir, 0)
+	if err != nil { // the first attempt hits the same error and logs it
 		return k.cfg.Interval
 	}
-	// A clock that was set back must not delay snapshots for long.
-	return min(max(time.Until(newest.at.Add(k.cfg.Interval)), 0), k.cfg.Interval)
+
+	// A date in the future must not delay snapshots at each restart.
+	for _, f := range slices.Backward(files) {
+		if age := time.Since(f.at); age >= 0 {
+			return max(k.cfg.Interval-age, 0)
+		}
+	}
+	return k.cfg.Interval
 }
 
 // runOnce writes a snapshot if one is needed, and then deletes the surplus.
@@ -99,11 +105,11 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 	if err := atomicfile.Dir(k.cfg.Dir); err != nil { // it may have been deleted
 		return err
 	}
-	newest, err := newestIn(k.cfg.Dir)
+	snap := k.cfg.Snapshot()
+	newest, err := newestIn(k.cfg.Dir, snap.Index)
 	if err != nil {
 		return err
 	}
-	snap := k.cfg.Snapshot()
 	if newest != nil && newest.index == snap.Index && k.verify(newest.name()) {
 		return nil
 	}
@@ -132,7 +138,7 @@ func (k *Keeper) runOnce(ctx context.Context) error {
 
 // newestWithMoreData returns the newest snapshot that has data which m lacks, or nil.
 func (k *Keeper) newestWithMoreData(m Meta) (*periodicFile, error) {
-	files, err := listPeriodic(k.cfg.Dir)
+	files, err := listPeriodic(k.cfg.Dir, m.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +168,7 @@ func (k *Keeper) verify(name string) bool {
 // prune deletes the oldest snapshots. It never deletes the one just made, whatever the clock says, nor protected, which
 // may be nil.
 func (k *Keeper) prune(made periodicFile, protected *periodicFile) error {
-	files, err := listPeriodic(k.cfg.Dir)
+	files, err := listPeriodic(k.cfg.Dir, made.index)
 	if err != nil {
 		return err
 	}
@@ -213,8 +219,22 @@ func (f periodicFile) name() string {
 	return fmt.Sprintf("muster-%d-%s.snap", f.index, f.at.Format(nameTimeLayout))
 }
 
-func (f periodicFile) compare(o periodicFile) int {
-	return cmp.Or(f.at.Compare(o.at), cmp.Compare(f.index, o.index))
+// compare orders two snapshots by age, given the index that the state has reached.
+//
+// The index decides, because a date may be wrong: snapshots from a clock that was ahead would otherwise count as the
+// newest, and push out all real ones. An index beyond the state's is from before the cluster was rebuilt. Those
+// snapshots come first, by their dates.
+func (f periodicFile) compare(o periodicFile, reached uint64) int {
+	byDate := f.at.Compare(o.at)
+	byIndex := cmp.Compare(f.index, o.index)
+
+	switch {
+	case f.index > reached && o.index > reached:
+		return cmp.Or(byDate, byIndex)
+	case f.index > reached || o.index > reached:
+		return -byIndex
+	}
+	return cmp.Or(byIndex, byDate)
 }
 
 // parsePeriodicName parses a file name. It returns false for other files.
@@ -231,8 +251,8 @@ func parsePeriodicName(name string) (periodicFile, bool) {
 	return periodicFile{index: index, at: at}, err == nil
 }
 
-// listPeriodic returns a directory's periodic snapshots, oldest first.
-func listPeriodic(dir string) ([]periodicFile, error) {
+// listPeriodic returns a directory's periodic snapshots, oldest first. reached is the index of the state.
+func listPeriodic(dir string, reached uint64) ([]periodicFile, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -243,13 +263,14 @@ func listPeriodic(dir string) ([]periodicFile, error) {
 			files = append(files, f)
 		}
 	}
-	slices.SortFunc(files, periodicFile.compare)
+	slices.SortFunc(files, func(a, b periodicFile) int { return a.compare(b, reached) })
 	return files, nil
 }
 
-// Newest returns the index and time of a directory's newest periodic snapshot. The time is zero if there is none.
-func Newest(dir string) (index uint64, made time.Time, err error) {
-	newest, err := newestIn(dir)
+// Newest returns the index and time of a directory's newest periodic snapshot, given the index that the state has
+// reached. The time is zero if there is none.
+func Newest(dir string, reached uint64) (index uint64, made time.Time, err error) {
+	newest, err := newestIn(dir, reached)
 	if err != nil || newest == nil {
 		return 0, time.Time{}, err
 	}
@@ -257,8 +278,8 @@ func Newest(dir string) (index uint64, made time.Time, err error) {
 }
 
 // newestIn returns a directory's newest periodic snapshot, or nil.
-func newestIn(dir string) (*periodicFile, error) {
-	files, err := listPeriodic(dir)
+func newestIn(dir string, reached uint64) (*periodicFile, error) {
+	files, err := listPeriodic(dir, reached)
 	if err != nil || len(files) == 0 {
 		return nil, err
 	}

@@ -288,7 +288,7 @@ func TestInterruptedWritesFail(t *testing.T) {
 
 func TestNewest(t *testing.T) {
 	dir := t.TempDir()
-	if index, made, err := Newest(dir); err != nil || index != 0 || !made.IsZero() {
+	if index, made, err := Newest(dir, 100); err != nil || index != 0 || !made.IsZero() {
 		t.Errorf("empty directory: %d, %v, %v", index, made, err)
 	}
 	for _, name := range []string{"muster-9-20260101T000000Z.snap", "muster-12-20260102T000000Z.snap", "muster-10-20260101T120000Z.snap", "mine.snap"} {
@@ -296,10 +296,10 @@ func TestNewest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if index, made, err := Newest(dir); err != nil || index != 12 || !made.Equal(time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)) {
+	if index, made, err := Newest(dir, 100); err != nil || index != 12 || !made.Equal(time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)) {
 		t.Errorf("%d, %v, %v", index, made, err)
 	}
-	if _, _, err := Newest(filepath.Join(dir, "none")); err == nil {
+	if _, _, err := Newest(filepath.Join(dir, "none"), 100); err == nil {
 		t.Error("a directory that is not there has a snapshot")
 	}
 }

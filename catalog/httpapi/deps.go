@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"muster/catalog"
 	rules "muster/catalog/acl"
@@ -25,6 +26,9 @@ import (
 
 // Deps are the components that the server uses. A field is required unless its comment allows nil.
 type Deps struct {
+	// ClockCorrection is what to add to this machine's time to get that of most servers. It may be nil.
+	ClockCorrection func() time.Duration
+
 	State          State
 	Consensus      Consensus
 	Admission      *admission.Control // nil: one of its own, without a limit on data
@@ -125,7 +129,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		}),
 		discovery.Routes(discovery.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.ToServer != nil, TranslateWAN: cfg.TranslateWAN,
-			State: d.State, Datacenters: d.datacenters(cfg),
+			State: d.State, Datacenters: d.datacenters(cfg), ClockCorrection: d.ClockCorrection,
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,9 +15,11 @@ import (
 // duration; zero means never. Turning it on again replaces the reason and the duration. Turning it off when it is off
 // does nothing.
 func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, duration time.Duration) error {
-	var until time.Time
+	var until, deadline time.Time
 	if duration > 0 {
-		until = catalog.MaintenanceEnd(time.Now(), duration)
+		now := time.Now()
+		until = catalog.MaintenanceEnd(now, duration)
+		deadline = now.Add(until.Sub(now))
 	}
 	def := maintenanceCheck(serviceID, reason, until)
 	return ed.change(func(e *edit) error {
@@ -25,7 +28,7 @@ func (ed Editor) SetMaintenance(serviceID string, on bool, reason string, durati
 		}
 		switch {
 		case on:
-			e.putCheck(&check{def: def, from: fromHTTP, until: until})
+			e.putCheck(&check{def: def, from: fromHTTP, until: until, deadline: deadline})
 		case e.check(def.ID) != nil:
 			e.dropCheck(def.ID)
 		}
@@ -79,7 +82,7 @@ func (s *Store) EndStranding() error {
 
 // expireMaintenance ends maintenance whose duration has passed.
 func (s *Store) expireMaintenance(now time.Time) {
-	over := func(c *check) bool { return c != nil && !c.until.IsZero() && !now.Before(c.until) }
+	over := func(c *check) bool { return c != nil && !c.until.IsZero() && !now.Before(cmp.Or(c.deadline, c.until)) }
 	s.mu.Lock()
 	var due []string
 	for id, st := range s.states {

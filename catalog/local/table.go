@@ -36,6 +36,9 @@ type check struct {
 	// service is never restored without its checks.
 	attached bool
 	until    time.Time // when maintenance expires; zero means never
+	// deadline is until by the monotonic clock, so that a jump of the wall clock ends no maintenance. It is zero for
+	// maintenance from before the agent's start.
+	deadline time.Time
 }
 
 // table holds registrations by ID.

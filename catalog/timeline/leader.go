@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"muster/catalog/api"
-	"muster/catalog/pkg/wait"
 )
 
 // Confirm notes a time at which the leader was working. An idle cluster has no log entries that would show it.
 func (t *Timeline) Confirm(when time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.confirmed = wait.Later(t.confirmed, when.UTC())
+	if when.After(t.confirmed) || inFuture(t.confirmed) {
+		t.confirmed = when.UTC()
+	}
 }
 
 // Follow records the leader's node and term, once this server has caught up with it. An empty node means that no leader
@@ -47,7 +48,7 @@ func (t *Timeline) enterTerm(term uint64, when time.Time) {
 	if term <= t.at.Term {
 		return
 	}
-	if since := wait.Later(t.at.Time, t.confirmed); t.at.Term > 0 && when.Sub(since) >= longElection {
+	if since := t.lastSign(); t.at.Term > 0 && !since.IsZero() && when.Sub(since) >= longElection {
 		t.queue.add(api.HistoryEvent{From: since.Truncate(time.Millisecond), Time: when, Index: t.at.Index, Kind: api.HistoryCluster, Action: api.ActionGap,
 			Detail: t.cfg.Server + " knows of no leader in this time. Without one, agents drop failed instances by themselves, and the events come later"})
 		// A new server knows the earlier elections only from the log. The others have seen them.

@@ -50,11 +50,20 @@ func (t *Timeline) At(m Moment, reader *Reader) (*api.PastService, error) {
 	}
 	r := rewind{when: when, from: wait.Later(begins, when.Add(-m.Span)), reader: reader, instances: map[ref]*rewound{}}
 	group := groupOf(service)
+	var dated time.Time // of the last line that is not in the future
 	err := t.file.scan(func(l *line) error {
+		misdated := inFuture(l.time)
+		if !misdated {
+			dated = l.time.UTC()
+		}
 		if (!l.concerns(group) || l.is(api.HistoryService)) && !l.is(api.HistoryCluster) && !l.is(api.HistorySetting) {
 			return nil
 		}
 		e, err := l.event()
+		if misdated { // with its own date, it would be undone for every moment
+			e.Time = dated
+			r.doubt("some events were recorded under a clock that was ahead, and their time is not known")
+		}
 		r.see(&e)
 		return err
 	})

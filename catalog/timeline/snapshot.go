@@ -9,7 +9,6 @@ import (
 	"muster/catalog/api"
 	"muster/catalog/health"
 	"muster/catalog/pkg/notify"
-	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
 )
 
@@ -64,7 +63,7 @@ func (t *Timeline) witnessed(index uint64, loaded time.Time) bool {
 	if t.cfg.Leads() {
 		return true
 	}
-	delay := loaded.Sub(wait.Later(t.at.Time, t.confirmed))
+	delay := loaded.Sub(t.lastSign())
 	return index == t.cfg.AppliedThrough()+1 && delay <= maxRestoreDelay
 }
 

@@ -30,7 +30,7 @@ type Limits struct {
 // DefaultLimits returns a week and 64 MiB.
 func DefaultLimits() Limits { return Limits{MaxAge: 7 * 24 * time.Hour, MaxBytes: 64 << 20} }
 
-// Config configures a Timeline. All fields but Dir are required.
+// Config configures a Timeline. All fields but Dir and Now are required.
 type Config struct {
 	Limits
 	Dir    string // empty: the events are kept in memory
@@ -44,6 +44,9 @@ type Config struct {
 	// Leads reports whether this server is the leader, without blocking. Only the leader logs changes, so that each is
 	// logged once.
 	Leads func() bool
+	// Now returns the time that most servers agree on. No event expires while agreed is false. If it is nil, this
+	// machine's clock counts.
+	Now func() (now time.Time, agreed bool)
 	// RecordText formats a dynamic DNS record as in a zone file.
 	RecordText func(*dynamic.Record) (rtype, data string)
 	Logger     *slog.Logger
@@ -66,6 +69,7 @@ type Timeline struct {
 	// fileMu guards the file, and is taken before mu. Queries hold it too, so only one runs at a time.
 	fileMu   longlock.Mutex
 	file     *file
+	expiry   expiry
 	warnings throttle.Log
 }
 
@@ -106,6 +110,7 @@ func (t *Timeline) Applied(entry *state.LogEntry, wrote *state.Writes, now *stat
 		t.at.Begins = when.Truncate(time.Millisecond)
 	}
 	t.queue.date(when)
+	t.reopen(entry.Index, when)
 	t.enterTerm(entry.Term, when)
 	t.at.Index = entry.Index
 	if when.After(t.at.Time) {

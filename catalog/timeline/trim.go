@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"slices"
-	"time"
 
 	"muster/catalog/api"
 	"muster/catalog/pkg/wait"
@@ -10,7 +9,7 @@ import (
 
 // trim keeps the file within its limits. The caller holds fileMu.
 func (t *Timeline) trim() error {
-	cutoff := time.Now().UTC().Add(-t.cfg.MaxAge)
+	cutoff := t.cutoff()
 	expired := !t.file.oldest.IsZero() && t.file.oldest.Before(cutoff.Add(-t.cfg.MaxAge/16))
 	if t.file.len() <= int64(t.cfg.MaxBytes) && !expired {
 		return nil

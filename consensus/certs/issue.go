@@ -21,6 +21,10 @@ import (
 // Skew is how far certificates are backdated, to allow for clock skew.
 const Skew = 5 * time.Minute
 
+// authoritySkew is how far a CA is backdated. It is often made on a new machine, before NTP has set the clock. If that was
+// ahead, no certificate of the CA would be valid until the true time has caught up.
+const authoritySkew = 365 * 24 * time.Hour
+
 // PEM is a PEM-encoded certificate and its key.
 type PEM struct {
 	Cert, Key []byte
@@ -43,7 +47,7 @@ func NewAuthority(o AuthorityOptions) (PEM, error) {
 	now := time.Now()
 	t := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: o.CommonName},
-		NotBefore:             now.Add(-Skew),
+		NotBefore:             now.Add(-authoritySkew),
 		NotAfter:              now.Add(o.Lifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
@@ -88,7 +92,7 @@ func parseAuthority(certPEM, keyPEM []byte, certFile, keyFile string) (*Authorit
 	case !pair.Leaf.IsCA:
 		return nil, fmt.Errorf("%s is not the certificate of a CA", certFile)
 	case time.Now().After(pair.Leaf.NotAfter):
-		return nil, fmt.Errorf("%s expired at %s", certFile, formatTime(pair.Leaf.NotAfter))
+		return nil, fmt.Errorf("%s expired at %s, and it is %s here", certFile, formatTime(pair.Leaf.NotAfter), formatTime(time.Now()))
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok {
@@ -198,6 +202,8 @@ type IssueOptions struct {
 	Lifetime           time.Duration // counted from now; must end before the CA expires
 	// PublicKey is the key to certify. If it is nil, Issue creates one.
 	PublicKey crypto.PublicKey
+	// Unchecked issues the certificate even if it is not valid under the CA.
+	Unchecked bool
 }
 
 // Issue creates a certificate named ROLE.DATACENTER.DOMAIN. Agent certificates are also valid for localhost
@@ -239,6 +245,9 @@ func (a *Authority) Issue(o IssueOptions) (PEM, error) {
 	issued, err := sign(t, a.cert, a.key, o.PublicKey)
 	if err != nil {
 		return PEM{}, err
+	}
+	if o.Unchecked {
+		return issued, nil
 	}
 	if err := a.verifyIssued(issued, o.Role); err != nil {
 		return PEM{}, err

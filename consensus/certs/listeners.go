@@ -123,9 +123,11 @@ func ServerPortError(c *Store, enrolled bool) error {
 	}
 	switch {
 	case c.Early():
-		return fmt.Errorf("the certificate of the server port is not valid before %s; %s", c.Start().UTC().Format(time.RFC3339), clockHint+hint)
+		return fmt.Errorf("the certificate of the server port is not valid before %s, and it is %s here; %s",
+			formatTime(c.Start()), formatTime(time.Now()), clockHint+hint)
 	case c.Expired():
-		return fmt.Errorf("the certificate of the server port expired at %s; %s", c.Expiry().UTC().Format(time.RFC3339), hint)
+		return fmt.Errorf("the certificate of the server port expired at %s, and it is %s here; %s",
+			formatTime(c.Expiry()), formatTime(time.Now()), hint)
 	}
 	return nil
 }

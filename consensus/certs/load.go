@@ -69,7 +69,7 @@ func (m *material) expire(at time.Time, format string, args ...any) {
 // untimely names the files that had expired at the time of loading, or were not valid yet.
 func (m *material) untimely(loaded time.Time) error {
 	if loaded.Before(m.start) {
-		return errors.Join(m.expired, fmt.Errorf("cert_file %s: not valid before %s", m.cfg.CertFile, formatTime(m.start)))
+		return errors.Join(m.expired, fmt.Errorf("cert_file %s: not valid before %s, and it is %s here", m.cfg.CertFile, formatTime(m.start), formatTime(loaded)))
 	}
 	return m.expired
 }
@@ -97,6 +97,7 @@ func (m *material) loadCAs(now time.Time, sum hash.Hash) error {
 			switch {
 			case now.After(c.NotAfter):
 				m.warn("%s %s: the certificate %q expired at %s and is not used", f.key, f.path, c.Subject, formatTime(c.NotAfter))
+				m.pool.AddCert(c) // each handshake checks its dates again, and the clock may be set back
 				continue
 			case c.BasicConstraintsValid && !c.IsCA:
 				m.warn("%s %s: the certificate %q is not that of a CA", f.key, f.path, c.Subject)
@@ -170,7 +171,7 @@ func (m *material) loadOwn(now time.Time, sum hash.Hash) error {
 	}
 	leaf := own.Leaf
 	if now.After(leaf.NotAfter) {
-		m.expire(leaf.NotAfter, "cert_file %s: expired at %s", m.cfg.CertFile, formatTime(leaf.NotAfter))
+		m.expire(leaf.NotAfter, "cert_file %s: expired at %s, and it is %s here", m.cfg.CertFile, formatTime(leaf.NotAfter), formatTime(now))
 	}
 	if name := m.ownServerName(); m.cfg.Server && m.cfg.VerifyServerHostname && !hasName(leaf, name) {
 		return fmt.Errorf("cert_file %s: a server needs the DNS name %s with verify_server_hostname; the certificate has %s",

@@ -91,6 +91,11 @@ func (s *Store) Start() time.Time { return s.current.Load().start }
 // Early reports whether Start is still to come. Usually the clock is wrong then.
 func (s *Store) Early() bool { return time.Now().Before(s.Start()) }
 
+// Dates names Start, Expiry and this machine's time, for an error.
+func (s *Store) Dates() string {
+	return fmt.Sprintf("it is valid from %s to %s, and it is %s here", formatTime(s.Start()), formatTime(s.Expiry()), formatTime(time.Now()))
+}
+
 // VerifyIncoming reports whether incoming connections without TLS must be refused.
 func (s *Store) VerifyIncoming() bool { return s.current.Load().cfg.VerifyIncoming }
 

@@ -37,7 +37,9 @@ type AbsenceWatch struct {
 	Raft     Raft
 	Snapshot func() *state.Snapshot
 	Members  func() ([]gossip.Member, <-chan struct{})
-	Logger   *slog.Logger
+	// Now is [clock.Common.Now]. No row is deleted without agreement on the time.
+	Now    func() (now time.Time, agreed bool)
+	Logger *slog.Logger
 
 	absent map[string]time.Duration // by key
 	cutOff time.Duration            // how long nearly all clients have been silent
@@ -55,7 +57,10 @@ func (w AbsenceWatch) Run(ctx context.Context) {
 
 // look counts the absences once, and commits what is due.
 func (w *AbsenceWatch) look(ctx context.Context) error {
-	snap, now := w.Snapshot(), time.Now().UTC().Truncate(time.Second)
+	snap := w.Snapshot()
+	now, agreed := w.Now()
+	now = now.UTC().Truncate(time.Second)
+
 	var away, end, forget, kept []*enrolment.Host
 	for _, h := range snap.Hosts() {
 		switch {
@@ -66,7 +71,7 @@ func (w *AbsenceWatch) look(ctx context.Context) error {
 			}
 		case h.Ended.IsZero(): // by an operator, or by a successor
 			end = append(end, h)
-		case now.Sub(h.Ended) <= enrolment.KeepEnded:
+		case !agreed, now.Sub(h.Ended) <= enrolment.KeepEnded:
 		case h.ShortLived():
 			forget = append(forget, h)
 		default:

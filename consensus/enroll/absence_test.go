@@ -74,7 +74,7 @@ func (f *fleet) do(steps string) {
 		case "frozen":
 			time.Sleep(must(time.ParseDuration(name)))
 		case "leader":
-			f.watch = &AbsenceWatch{Raft: f, Snapshot: f.state.Snapshot, Logger: slog.New(slog.DiscardHandler), Members: func() (all []gossip.Member, _ <-chan struct{}) {
+			f.watch = &AbsenceWatch{Raft: f, Snapshot: f.state.Snapshot, Now: among().Now, Logger: slog.New(slog.DiscardHandler), Members: func() (all []gossip.Member, _ <-chan struct{}) {
 				for name, status := range f.members {
 					all = append(all, gossip.Member{Name: name, Status: status})
 				}

@@ -29,6 +29,9 @@ type client struct {
 	name string   // in the certificates of servers
 	cas  []string // fingerprints of the trusted CAs
 	own  *tls.Certificate
+
+	sawClock func(addr string, theirs time.Time) // optional: gets the time that a server has proved
+	anyClock bool                                // go on although the clocks differ
 }
 
 const (
@@ -122,7 +125,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 		MinVersion: tls.VersionTLS13, NextProtos: c.cas,
 		InsecureSkipVerify: true, // VerifyConnection does all the verification
 		VerifyConnection: func(s tls.ConnectionState) error {
-			untrusted = c.verify(s.PeerCertificates, time.Now())
+			untrusted = c.verify(addr, s.PeerCertificates, time.Now())
 			return untrusted
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.own, nil },
@@ -137,7 +140,7 @@ func (c client) ask(ctx context.Context, addr string, q request) (r reply, err e
 	case untrusted != nil:
 		return r, fmt.Errorf("%s: %w", addr, untrusted)
 	case isAlert(err):
-		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet: after `muster init -in-place`, restart that server, and see its log (%w)", addr, err)
+		return reply{Code: catalog.Unavailable}, fmt.Errorf("%s refuses the handshake, so it may have no CA yet, or a wrong clock: see its log. After `muster init -in-place`, restart that server (%w)", addr, err)
 	case err != nil:
 		return reply{}, fmt.Errorf("%s does not answer as a server that enrolls hosts: see its log (%w)", addr, err)
 	case r.Error != "":
@@ -153,23 +156,35 @@ func isAlert(err error) bool {
 }
 
 // verify checks what [Issuer.proof] returns.
-func (c client) verify(chain []*x509.Certificate, now time.Time) error {
+func (c client) verify(addr string, chain []*x509.Certificate, now time.Time) error {
 	leaf, ca := chain[0], chain[len(chain)-1]
 	if !slices.Contains(c.cas, Fingerprint(ca)) {
 		return errors.New("this server belongs to another cluster: its CA is not the expected one, so nothing was sent to it")
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(ca)
-	serverTime := certs.IssuedAt(leaf)
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: serverTime}); err != nil {
-		return fmt.Errorf("the server's certificate: %w", err)
+	if err := leaf.CheckSignatureFrom(ca); err != nil {
+		return fmt.Errorf("the server's certificate is signed by an unknown authority: %w", err)
 	}
 	if !slices.Contains(leaf.DNSNames, c.name) {
 		return fmt.Errorf("the certificate is not that of %s", c.name)
 	}
-	if off := now.Sub(serverTime); off.Abs() > certs.Skew {
-		return fmt.Errorf("the clocks differ by %v: it is %s here, and %s on the server. Set the wrong one, for example with `timedatectl set-ntp true`",
-			off.Abs().Round(time.Second), now.UTC().Format(time.RFC3339), serverTime.UTC().Format(time.RFC3339))
+
+	// The clocks come before the dates of the CA, because a wrong clock is the likely cause if those do not fit.
+	serverTime := certs.IssuedAt(leaf)
+	if c.sawClock != nil {
+		c.sawClock(addr, serverTime)
+	}
+	if now.Sub(serverTime).Abs() > certs.Skew && !c.anyClock {
+		return errClocksDiffer(now, serverTime)
+	}
+	if serverTime.Before(ca.NotBefore) {
+		return fmt.Errorf("the cluster's CA is not valid before %s, and it is %s here: the clocks are behind, or the CA was made under one that was ahead",
+			ca.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	}
+
+	roots := x509.NewCertPool()
+	roots.AddCert(ca)
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: serverTime}); err != nil {
+		return fmt.Errorf("the server's certificate: %w", err)
 	}
 	return nil
 }

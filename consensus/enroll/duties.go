@@ -11,6 +11,7 @@ import (
 
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
+	"muster/consensus/clock"
 )
 
 // Duties is what a server does for trust besides answering hosts. All fields are required.
@@ -19,6 +20,7 @@ type Duties struct {
 	DataDir string
 	Raft    Raft
 	Linker  *Linker
+	Clock   *clock.Common
 	Logger  *slog.Logger
 }
 
@@ -47,7 +49,7 @@ func (d *Duties) Lead(ctx context.Context) {
 	work.Go(func() {
 		Replacer{Raft: d.Raft, Node: d.Node, Behind: d.Linker.Behind, Logger: d.Logger}.Run(ctx)
 	})
-	AbsenceWatch{Raft: d.Raft, Snapshot: d.Node.Snapshot, Members: d.Node.Members, Logger: d.Logger}.Run(ctx)
+	AbsenceWatch{Raft: d.Raft, Snapshot: d.Node.Snapshot, Members: d.Node.Members, Now: d.Clock.Now, Logger: d.Logger}.Run(ctx)
 }
 
 // FoundingIn returns the path of the [FoundingFile] in a data directory, or "" if there is none.

@@ -3,7 +3,6 @@ package enroll
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
@@ -290,13 +289,13 @@ func TestTheHostVerifiesTheServer(t *testing.T) {
 		}
 		me := client{name: "server.dc1.consul", cas: []string{c.founding.Clients.CA}}
 		proof := chainOf(must(c.issuer.proof(c.state.Snapshot().Trust(), nil)))
-		c.check(me.verify(proof, time.Now().Add(4*time.Minute)))
-		c.refused(me.verify(proof, time.Now().Add(time.Hour)), "the clocks differ by 1h0m0s")
-		c.refused(me.verify(proof, time.Now().Add(-6*time.Minute)), "the clocks differ by 6m0s")
+		c.check(me.verify(serverAddr, proof, time.Now().Add(4*time.Minute)))
+		c.refused(me.verify(serverAddr, proof, time.Now().Add(time.Hour)), "the clocks differ by 1h0m0s")
+		c.refused(me.verify(serverAddr, proof, time.Now().Add(-6*time.Minute)), "the clocks differ by 6m0s")
 		ofClient := must(c.enroll("web1", c.founding.Clients)).store.Own().Leaf
-		c.refused(me.verify([]*x509.Certificate{ofClient, proof[1]}, time.Now()), "not that of server.dc1.consul")
+		c.refused(me.verify(serverAddr, []*x509.Certificate{ofClient, proof[1]}, time.Now()), "not that of server.dc1.consul")
 		foreign := chainOf(must(c.issuer.proof(&enrolment.Trust{Signer: must(NewAuthority())}, nil)))
-		c.refused(me.verify([]*x509.Certificate{foreign[0], proof[1]}, time.Now()), "unknown authority")
+		c.refused(me.verify(serverAddr, []*x509.Certificate{foreign[0], proof[1]}, time.Now()), "unknown authority")
 	})
 }
 
@@ -345,29 +344,6 @@ func TestAnExpiredCertificatePermitsOnlyItsRenewal(t *testing.T) {
 		c.refused(err, "is from no CA of this cluster")
 		c.issuer.Grace = 2208 * time.Hour
 		c.check(c.renew(late))
-	})
-}
-
-// A server with a wrong clock has issued the certificates. A server replaces its own only through another.
-func TestACertificateThatIsNotValidYetIsRenewed(t *testing.T) {
-	inCluster(t, func(t *testing.T, c *cluster) {
-		web := must(c.enroll("web1", c.founding.Clients))
-		signer := c.state.Snapshot().Trust().Signer
-		ca := must(tls.X509KeyPair([]byte(signer.Cert), []byte(signer.Key)))
-		postdate := func(h *host) {
-			leaf := *h.store.Own().Leaf
-			leaf.NotBefore, leaf.NotAfter = leaf.NotBefore.Add(300*day), leaf.NotAfter.Add(300*day)
-			c.check(os.WriteFile(h.cfg.CertFile, certs.Encode(must(x509.CreateCertificate(rand.Reader, &leaf, ca.Leaf, leaf.PublicKey, ca.PrivateKey))), 0o600))
-			h.store = must(certs.New(h.cfg))
-		}
-		postdate(web)
-		c.run(c.renewer(web).Run)
-		time.Sleep(time.Second)
-		if web.store.Early() || !c.admits(web) {
-			t.Errorf("valid from %v", web.store.Start())
-		}
-		postdate(c.first)
-		c.refused(c.renew(c.first), "no server")
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"muster/catalog/pkg/memnet"
 	"muster/catalog/state"
 	"muster/consensus/certs"
+	"muster/consensus/clock"
 	"muster/consensus/gossip"
 	"muster/consensus/transport"
 )
@@ -38,6 +39,7 @@ type cluster struct {
 	addr     string // of the server
 	state    *state.State
 	issuer   Issuer
+	clock    *clock.Common // of the server
 	founding Founding
 	first    *host // the server
 	mux      *transport.Mux
@@ -80,7 +82,7 @@ func newCluster(t testing.TB) *cluster {
 
 // sibling returns a cluster on the same network that has not started yet.
 func (c *cluster) sibling(datacenter, addr string) *cluster {
-	return &cluster{t: c.t, network: c.network, dial: c.dial, addr: addr, state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: datacenter, Domain: "consul."}}
+	return &cluster{t: c.t, network: c.network, dial: c.dial, addr: addr, clock: among(), state: state.New(), issuer: Issuer{Config: DefaultConfig(), Datacenter: datacenter, Domain: "consul."}}
 }
 
 func (c *cluster) port(h *host) Port {
@@ -133,7 +135,7 @@ func (c *cluster) start(f Founding, key crypto.Signer, keyPEM []byte) {
 // server returns a server with the cluster's state, which knows the given other servers.
 func (c *cluster) server(raft Raft, others []string) *Server {
 	return &Server{
-		Raft: raft, Node: fakeNode{cluster: c, own: c.state, servers: others}, Datacenter: c, Keyring: c.Keyring, Logger: slog.New(slog.DiscardHandler),
+		Raft: raft, Node: fakeNode{cluster: c, own: c.state, servers: others}, Datacenter: c, Clock: c.clock, Keyring: c.Keyring, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -268,11 +270,13 @@ func (c *cluster) install(key crypto.Signer, keyPEM []byte, g Grant) *host {
 func (c *cluster) renewer(h *host) *Renewer {
 	cfg := RenewerConfig{
 		Store: h.store, CAFile: h.cfg.CAFile, CertFile: h.cfg.CertFile, Files: new(sync.Mutex), Installed: func() {},
-		Node: fakeNode{cluster: c, own: state.New(), servers: []string{serverAddr}},
-		Dial: c.dial, Logger: slog.New(slog.DiscardHandler),
+		Node:      fakeNode{cluster: c, own: state.New(), servers: []string{serverAddr}},
+		HasLeader: c.IsLeader, Clock: among(), Dial: c.dial, Logger: slog.New(slog.DiscardHandler),
 	}
 	if h == c.first {
 		cfg.Node, cfg.Installed = c.node(nil), c.mux.Recheck
+		cfg.Addr = c.addr
+		cfg.Clock = c.clock
 	}
 	return must(NewRenewer(cfg))
 }

@@ -101,7 +101,7 @@ type Issuer struct {
 // ServerName returns the name in the certificates of servers.
 func (i Issuer) ServerName() string { return certs.ServerName(i.Datacenter, i.Domain) }
 
-// sign returns a certificate that ends no later than its CA. A nil key means a new one.
+// sign returns a certificate that ends no later than its CA. A nil key means a new one, for [Issuer.proof].
 func (i Issuer) sign(by *certs.Authority, role enrolment.Role, key crypto.PublicKey, lifetime time.Duration) (certs.PEM, error) {
 	var units []string
 	if role == enrolment.Client {
@@ -110,6 +110,8 @@ func (i Issuer) sign(by *certs.Authority, role enrolment.Role, key crypto.Public
 	return by.Issue(certs.IssueOptions{
 		Role: certs.Role(role), Units: units, Datacenter: i.Datacenter, Domain: i.Domain, PublicKey: key,
 		Lifetime: min(lifetime, time.Until(by.Expiry())-time.Second),
+		// A proof tells the host this server's time, which matters most when that is wrong.
+		Unchecked: key == nil,
 	})
 }
 
@@ -151,10 +153,10 @@ func (i Issuer) Renew(snap *state.Snapshot, old *x509.Certificate) (Certificates
 		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %s is from no CA of this cluster", host.Node)
 	case time.Since(old.NotAfter) > i.Grace:
 		enough := time.Since(old.NotAfter).Truncate(day) + 2*day
-		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %[1]s expired at %[2]s, and enrolment.renewal_grace is over. "+
+		return Certificates{}, catalog.Errorf(catalog.Denied, "the certificate of %[1]s expired at %[2]s, it is %[5]s on the server, and enrolment.renewal_grace is over. "+
 			"If the cluster has a leader, enroll the host again with `muster invite create -role %[3]s -node %[1]s`. "+
 			"If not, set enrolment.renewal_grace to \"%[4]dh\" on the servers and reload them, until the hosts are back",
-			host.Node, old.NotAfter.UTC().Format(time.RFC3339), host.Role, enough/time.Hour)
+			host.Node, old.NotAfter.UTC().Format(time.RFC3339), host.Role, enough/time.Hour, time.Now().UTC().Format(time.RFC3339))
 	}
 	return i.Issue(trust, host.Role, old.PublicKey)
 }

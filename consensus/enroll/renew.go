@@ -19,6 +19,7 @@ import (
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
 	"muster/consensus/certs"
+	"muster/consensus/clock"
 	"muster/consensus/gossip"
 )
 
@@ -39,9 +40,14 @@ type RenewerConfig struct {
 	// Installed is called when the store has a new generation.
 	Installed func()
 	// Node is this agent. A server renews from its own state, without asking another.
-	Node   Node
-	Dial   Dial
-	Logger *slog.Logger
+	Node Node
+	// Addr is this agent's own server port. It is empty on a client.
+	Addr string
+	// HasLeader reports whether this agent knows a leader.
+	HasLeader func() bool
+	Clock     *clock.Common
+	Dial      Dial
+	Logger    *slog.Logger
 }
 
 // Renewer keeps the certificates of an enrolled agent up to date.
@@ -91,19 +97,29 @@ const (
 func (r *Renewer) Run(ctx context.Context) {
 	backoff := wait.Backoff{Min: minPause, Max: maxPause}
 	failures := throttle.Log{Interval: time.Minute, MaxInterval: time.Hour}
+	retired := r.isFromRetiredCA()
 	for ctx.Err() == nil {
+		if r.cfg.Store.Expired() {
+			if err := r.restoreFormer(); err != nil && failures.Allow() {
+				r.cfg.Logger.Warn("cannot go back to the former certificate", "error", err)
+			}
+			retired = r.isFromRetiredCA()
+		}
+
+		clockChanged := r.cfg.Clock.Changed()
 		trustChanged := r.cfg.Node.Snapshot().TrustChanged()
 		members, membersChanged := r.cfg.Node.Members()
 		own, wanted := r.cfg.Store.Own().Leaf, r.newest(members)
 		issued := certs.IssuedAt(own)
 		pause := time.Until(issued.Add(own.NotAfter.Sub(issued) / 4))
-		if due := pause <= 0 || r.cfg.Store.Early(); !due && wanted <= r.generation.Load() {
+		if due := pause <= 0 || r.cfg.Store.Early() || retired; !due && wanted <= r.generation.Load() {
 			r.failure.Store(nil)
 		} else {
 			err := r.renew(ctx, own, wanted, due)
 			if r.failure.Store(&err); err == nil {
 				backoff.Reset()
 				pause = 0
+				retired = false
 			} else if pause = backoff.Next(); ctx.Err() == nil && failures.Allow() {
 				r.cfg.Logger.Warn("cannot renew the certificate, trying again", "expires", own.NotAfter.UTC().Format(time.RFC3339), "error", err)
 			}
@@ -113,6 +129,7 @@ func (r *Renewer) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+		case <-clockChanged:
 		case <-trustChanged:
 		case <-membersChanged:
 		case <-time.After(min(pause, maxPause)):
@@ -151,13 +168,13 @@ func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint6
 	}
 	have := r.generation.Load()
 	wanted = max(wanted, have, 1)
-	// A server whose clock is behind would issue itself a certificate that has long expired. Others compare the clocks.
-	if snap := r.cfg.Node.Snapshot(); snap.Trust() != nil && !r.cfg.Store.Early() {
-		offer(r.cfg.Node.Issuer().Renew(snap, own))
+	if snap := r.cfg.Node.Snapshot(); snap.Trust() != nil {
+		offer(r.renewHere(ctx, snap, own))
 	}
 	servers := r.cfg.Node.ServerAddrs()
 	for _, i := range rand.Perm(len(servers)) {
-		if best.Generation < wanted {
+		// A server that asks itself always finds that the clocks agree.
+		if best.Generation < wanted && servers[i] != r.cfg.Addr {
 			offer(r.ask(ctx, servers[i]))
 		}
 	}
@@ -176,23 +193,36 @@ func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint6
 }
 
 func (r *Renewer) ask(ctx context.Context, server string) (Certificates, error) {
-	file, err := os.ReadFile(r.cfg.CAFile)
+	c, err := r.client()
 	if err != nil {
 		return Certificates{}, err
 	}
-	cas, err := certs.Parse(file)
-	if err != nil {
-		return Certificates{}, fmt.Errorf("%s: %w", r.cfg.CAFile, err)
-	}
-	c := client{dial: r.cfg.Dial, name: r.cfg.Node.Issuer().ServerName(), cas: fingerprints(cas), own: r.cfg.Store.Own()}
+
+	c.sawClock = r.cfg.Clock.Note
 	answer, err := c.ask(ctx, server, request{Renew: true})
 	return answer.Certificates, err
+}
+
+// client returns a client with this host's certificate and CAs.
+func (r *Renewer) client() (client, error) {
+	file, err := os.ReadFile(r.cfg.CAFile)
+	if err != nil {
+		return client{}, err
+	}
+	cas, err := certs.Parse(file)
+	if err != nil {
+		return client{}, fmt.Errorf("%s: %w", r.cfg.CAFile, err)
+	}
+	return client{dial: r.cfg.Dial, name: r.cfg.Node.Issuer().ServerName(), cas: fingerprints(cas), own: r.cfg.Store.Own()}, nil
 }
 
 // install replaces the files. The CA file comes last: after a crash in between, its old generation causes a renewal.
 func (r *Renewer) install(c Certificates) error {
 	r.cfg.Files.Lock()
 	defer r.cfg.Files.Unlock()
+	if err := r.keepFormer(); err != nil {
+		return err
+	}
 	if err := atomicfile.Publish(r.cfg.CertFile, []byte(c.Cert)); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"muster/catalog/enrolment"
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/state"
+	"muster/consensus/clock"
 	"muster/consensus/gossip"
 )
 
@@ -115,6 +116,7 @@ type Server struct {
 	Raft       Raft
 	Node       Node
 	Datacenter Datacenter
+	Clock      *clock.Common
 	// Keyring lists or changes the gossip keys of this datacenter's agents.
 	Keyring func(context.Context, KeyringRequest) ([]api.Keyring, error)
 	Logger  *slog.Logger
@@ -177,11 +179,15 @@ const errNoLeader = "this server has no leader: run `muster doctor` there"
 
 func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificate, source string) (r reply, err error) {
 	peer := chain[0]
+	wrongClock := CheckClock(s.Clock)
+
 	switch {
 	case q.Describe:
 		return s.describe(chain), nil
 	case q.Keyring != nil:
 		return s.changeKeys(ctx, *q.Keyring, chain)
+	case wrongClock != nil:
+		return reply{Error: wrongClock.Error(), Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Node.ServerAddrs()}, nil
 	case q.Renew:
 		snap := s.Node.Snapshot()
 		if h := snap.Host(KeyOf(peer)); h != nil {

@@ -20,6 +20,7 @@ import (
 type tokenClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
+	now      CommonTime
 	initial  func() string
 	log      *slog.Logger
 }
@@ -46,7 +47,7 @@ func (c *tokenClock) run(ctx context.Context) {
 				made = secret
 			}
 			if at, ok := c.snapshot().ACL().NextExpiry(); ok && err == nil {
-				next = earlier(next, at)
+				next = time.Now().Add(c.now.until(at))
 			}
 		}
 		if wait.Sleep(ctx, minPassInterval) != nil {
@@ -66,14 +67,19 @@ func (c *tokenClock) run(ctx context.Context) {
 func (c *tokenClock) maintain(ctx context.Context, t acl.Tables, secret string, initial bool) error {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
-	now := time.Now().UTC()
+
+	now, agreed := c.now.read()
 	if initial && secret != "" && !t.HasSecret(secret) {
-		token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now})
+		token := acl.InitialToken(secret, acl.Fresh{ID: uuid.NewString(), Now: now.UTC()})
 		if _, err := c.applier.Apply(ctx, &command.ChangeACL{Change: token}); err != nil {
 			return fmt.Errorf("make the initial management token: %w", err)
 		}
 		c.log.Info("made the management token of acl.tokens.initial_management", "accessor", token.SetToken.AccessorID)
 	}
+	if !agreed {
+		return nil
+	}
+
 	var over command.Batch
 	for _, accessor := range t.Expired(now, maxBatch) {
 		over.Commands = append(over.Commands, &command.ChangeACL{Change: acl.Change{DeleteToken: accessor}})

@@ -15,6 +15,7 @@ import (
 type recordClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
+	now      CommonTime
 	log      *slog.Logger
 }
 
@@ -24,12 +25,16 @@ func (c *recordClock) run(ctx context.Context) {
 		snap := c.snapshot()
 		queryIndex := snap.RecordsQueryIndex()
 		lineage := snap.LineageChanged()
-		over, at, ok := snap.ExpiredRecords(time.Now())
+		now, agreed := c.now.read()
+		over, at, ok := snap.ExpiredRecords(now)
 		next := time.Now().Add(idleInterval)
-		if ok {
-			next = earlier(next, at)
+		switch {
+		case over != nil && !agreed:
+			next = time.Now().Add(pendingInterval)
+		case ok:
+			next = time.Now().Add(c.now.until(at))
 		}
-		if over != nil {
+		if over != nil && agreed {
 			err := c.drop(ctx, over)
 			if ctx.Err() != nil {
 				return
@@ -65,7 +70,7 @@ func (c *recordClock) drop(ctx context.Context, over *command.DropRecords) error
 type zoneKeyClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
-	now      func() (now time.Time, known bool) // see [healthMonitor.commonTime]
+	now      CommonTime
 	log      *slog.Logger
 }
 
@@ -74,14 +79,14 @@ func (c *zoneKeyClock) run(ctx context.Context) {
 	for retry := (retrier{}); ; {
 		snap := c.snapshot()
 		set, queryIndex := snap.ZoneKeys()
-		now, known := c.now()
+		now, agreed := c.now.read()
 		pause := time.Hour
 		if set != nil {
 			if at := set.DueFirst(); !at.IsZero() {
-				pause = min(pause, at.Sub(now))
+				pause = c.now.until(at)
 			}
-			if moved := set.Next(now); moved != set && !known {
-				pause = pendingInterval // until a majority of servers has reported its time
+			if moved := set.Next(now); moved != set && !agreed {
+				pause = pendingInterval // until a majority of servers agrees with this clock
 			} else if moved != set {
 				err := c.move(ctx, set, moved)
 				if ctx.Err() != nil {

@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -35,7 +34,6 @@ type ServerHealth struct {
 	Since   time.Time // when Healthy last changed
 	// ClockOffset is at least how far its clock is ahead of the leader's. It is 0 if they agree or it does not say.
 	ClockOffset time.Duration
-	hasClock    bool // it answered and reported its time
 }
 
 // clockOffset returns at least how far a server's clock is ahead, given a time that it read between asked and answered.
@@ -101,7 +99,7 @@ func (c *healthMonitor) round(ctx context.Context) map[string]ServerHealth {
 			received := time.Now()
 			reported[i] = c.evaluate(s.ID, now, answered, leader, settings)
 			if answered && s.ID != c.self {
-				reported[i].ClockOffset, reported[i].hasClock = clockOffset(now.Clock, asked, received), now.Clock != 0
+				reported[i].ClockOffset = clockOffset(now.Clock, asked, received)
 			}
 		})
 	}
@@ -157,19 +155,4 @@ func followerProblem(s, leader rpc.ServerStatus, settings catalog.Autopilot) str
 		return fmt.Sprintf("it holds other data than the leader: its history is %s, the leader's %s", s.Lineage, leader.Lineage)
 	}
 	return ""
-}
-
-// commonTime returns the median time of the servers' clocks. known is false until a majority has reported. A leader
-// with a wrong clock would otherwise take irreversible steps too early.
-func (c *healthMonitor) commonTime() (now time.Time, known bool) {
-	servers := c.servers()
-	ahead := []time.Duration{0} // this server
-	for _, s := range servers {
-		if k, _ := c.get(s.ID); k.hasClock && s.ID != c.self {
-			ahead = append(ahead, k.ClockOffset)
-		}
-	}
-	slices.Sort(ahead)
-	// Of two middle values take the earlier: a late step is harmless.
-	return time.Now().Add(ahead[(len(ahead)-1)/2]).UTC(), 2*len(ahead) > len(servers)
 }

@@ -15,6 +15,7 @@ import (
 type holdClock struct {
 	applier  applier
 	snapshot func() *state.Snapshot
+	now      CommonTime
 	log      *slog.Logger
 }
 
@@ -28,9 +29,9 @@ func (c *holdClock) run(ctx context.Context) {
 				first = h
 			}
 		}
-		pause := idleInterval // the wall clock may jump
+		pause := idleInterval
 		if first != nil {
-			pause = min(pause, time.Until(first.Until))
+			pause = c.now.until(first.Until)
 		}
 		if pause <= 0 {
 			err := c.lift(ctx, first)

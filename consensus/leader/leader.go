@@ -48,6 +48,9 @@ type Config struct {
 	DrainTime time.Duration     // how long agents keep serving clients after they have left
 	Logger    *slog.Logger
 
+	// Now is the time by which tokens, holds, records and keys expire.
+	Now CommonTime
+
 	// Duties are the tasks of other packages, such as those for the DNS zones and the CA.
 	Duties []Duty
 
@@ -170,18 +173,18 @@ func (d *Leader) startTerm(ctx context.Context) (stop func()) {
 	work.Go(func() { roles.run(ctx) })
 	guards := &guardClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 	work.Go(func() { guards.run(ctx) })
-	zoneKeys := &zoneKeyClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.health.commonTime, log: d.cfg.Logger}
+	zoneKeys := &zoneKeyClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.cfg.Now, log: d.cfg.Logger}
 	work.Go(func() { zoneKeys.run(ctx) })
-	records := &recordClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
+	records := &recordClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.cfg.Now, log: d.cfg.Logger}
 	work.Go(func() { records.run(ctx) })
-	holds := &holdClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
+	holds := &holdClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.cfg.Now, log: d.cfg.Logger}
 	work.Go(func() { holds.run(ctx) })
 	if d.cfg.WAN != nil {
 		datacenters := &datacenterSync{WAN: d.cfg.WAN, home: d.cfg.Datacenter, applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, log: d.cfg.Logger}
 		work.Go(func() { datacenters.run(ctx) })
 	}
 	if d.cfg.InitialManagement != nil {
-		tokens := &tokenClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, initial: d.cfg.InitialManagement, log: d.cfg.Logger}
+		tokens := &tokenClock{applier: d.cfg.Raft, snapshot: d.cfg.Snapshot, now: d.cfg.Now, initial: d.cfg.InitialManagement, log: d.cfg.Logger}
 		work.Go(func() { tokens.run(ctx) })
 	}
 	for _, duty := range d.cfg.Duties {

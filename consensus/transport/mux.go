@@ -176,6 +176,9 @@ func (m *Mux) Recheck() {
 	}
 }
 
+// AbortAll aborts all connections. The port stays open.
+func (m *Mux) AbortAll() { m.closeConns(func(*conn) bool { return true }) }
+
 // closeConns aborts the matching connections.
 func (m *Mux) closeConns(match func(*conn) bool) {
 	m.mu.Lock()

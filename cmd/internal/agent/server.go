@@ -67,6 +67,7 @@ type serverRole struct {
 func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Self, port uint16, err error) {
 	s := &serverRole{Agent: a}
 	a.role, self.State = s, state.New()
+	self.Clock = a.newClock(s.voters)
 	if s.mux, err = transport.Listen(a.transportConfig(cfg, self, cfg.ServerListen())); err != nil {
 		return self, 0, address.PortHint(err, cfg.Ports)
 	}
@@ -108,7 +109,7 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	s.timeline = timeline.Open(timeline.Config{
 		Limits: cfg.History, Dir: datadir.Path(cfg.DataDir, "history"), Server: cfg.NodeName,
 		Snapshot: self.State.Snapshot, Age: s.replica.Age, AppliedThrough: s.replica.AppliedThrough,
-		Leads: s.replica.IsLeader, RecordText: update.Text,
+		Leads: s.replica.IsLeader, Now: self.Clock.Now, RecordText: update.Text,
 		Logger: a.logs.With("component", "history"),
 	})
 	self.State.Record(s.timeline)
@@ -230,6 +231,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 		return err
 	}
 	deps.Answers = s.node.Overlay.Snapshot
+	deps.ClockCorrection = s.node.Clock.Correction
 	snapshots := &apibackend.Snapshotter{Version: s.opts.Version, Node: s.node, Replica: s.replica}
 	if err := s.buildSnapshots(cfg, snapshots); err != nil {
 		return err
@@ -249,7 +251,7 @@ func (s *serverRole) buildServices(cfg *config.Config, deps *httpapi.Deps) error
 		_, err := enrolment.ReplaceCA(ctx)
 		return err
 	}
-	s.trust = &enroll.Duties{Pools: pools, DataDir: cfg.DataDir, Raft: s.replica, Linker: linker, Logger: enrolment.Logger}
+	s.trust = &enroll.Duties{Pools: pools, DataDir: cfg.DataDir, Raft: s.replica, Linker: linker, Clock: s.node.Clock, Logger: enrolment.Logger}
 	if s.enforcer != nil {
 		s.copier = &aclcopy.Copier{
 			Datacenter: cfg.Datacenter, Config: s.enforcer.Config, Snapshot: s.node.State.Snapshot, Raft: s.replica, Primary: s.forwarder,
@@ -301,12 +303,12 @@ func (s *serverRole) buildSnapshots(cfg *config.Config, snapshots *apibackend.Sn
 // leaderConfig returns the dependencies of the leader's duties.
 func (s *serverRole) leaderConfig(cfg *config.Config, sessions *leader.SessionClock) leader.Config {
 	var initial func() string
-	duties := []leader.Duty{s.transfer, s.trust, &s.sources}
+	duties := []leader.Duty{s.transfer, s.trust, &s.sources, s.resigner()}
 	if s.copier != nil {
 		initial, duties = s.copier.InitialManagement, append(duties, s.copier)
 	}
 	return leader.Config{
-		InitialManagement: initial, Duties: duties,
+		InitialManagement: initial, Duties: duties, Now: s.node.Clock.Now,
 		Datacenter: cfg.Datacenter, Version: cfg.HTTP.ConsulVersion, Node: s.node.ID, Expect: cfg.BootstrapExpect,
 		Raft: s.replica, Snapshot: s.node.Snapshot, Cluster: s.node, Exclusions: s.node.Overlay.Exclusions,
 		Status: s.Status, Ask: s.forwarder.Status,
@@ -387,7 +389,9 @@ func (s *serverRole) startDuties() error {
 	} else if err := s.trust.Found(); err != nil {
 		return err
 	}
-	hosts := &enroll.Server{Raft: s.replica, Node: s.node, Datacenter: s.trust.Pools, Keyring: s.operator.KeyringForLink, Logger: s.trust.Logger}
+	hosts := &enroll.Server{
+		Raft: s.replica, Node: s.node, Datacenter: s.trust.Pools, Clock: s.node.Clock, Keyring: s.operator.KeyringForLink, Logger: s.trust.Logger,
+	}
 	s.background("enrolment", func(ctx context.Context) { hosts.Serve(ctx, s.enrolmentLayer) })
 	s.background("revocations", func(ctx context.Context) { s.trust.WatchRevocations(ctx, s.recheckPeers) })
 	return nil

@@ -31,6 +31,7 @@ func (a *Agent) Start() error {
 	if err := a.startGossip(); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
+	a.background("clock", a.node.Clock.Run)
 	if err := a.role.startDuties(); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"muster/cmd/internal/agent/internal/cluster"
 	"muster/cmd/internal/agent/internal/datadir"
 	"muster/cmd/internal/config"
+	"muster/consensus/clock"
 	"muster/consensus/enroll"
 	"muster/consensus/federation"
 	"muster/consensus/gossip"
@@ -35,6 +36,7 @@ func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) 
 	if cfg.Server {
 		self, port, err = a.buildServer(cfg, self)
 	} else {
+		self.Clock = a.newClock(func() clock.Voters { return clock.Voters{} })
 		self, err = a.buildClient(cfg, self)
 	}
 	if err != nil {
@@ -67,7 +69,7 @@ func (a *Agent) buildCluster(cfg *config.Config, self cluster.Self) (err error) 
 
 	open := func(dc string) (*view.View, error) { return a.newView(cfg, dc) }
 	a.remoteViews = federation.NewViews(a.directory(), a.forwarder, datadir.Path(cfg.DataDir, viewDir), open, a.logs.Logger)
-	return a.buildHost(cfg)
+	return a.buildHost(cfg, port)
 }
 
 func (a *Agent) directory() *federation.Directory {
@@ -92,15 +94,21 @@ func (a *Agent) buildForwarder(cfg *config.Config) {
 	a.closers.add("forwarder", a.forwarder.Close)
 }
 
-// buildHost builds what an enrolled agent needs, above all the renewer of its certificates.
-func (a *Agent) buildHost(cfg *config.Config) (err error) {
+// buildHost builds what an enrolled agent needs, above all the renewer of its certificates. port is the server port, or 0.
+func (a *Agent) buildHost(cfg *config.Config, port uint16) (err error) {
 	if !cfg.Enrolment.Renew {
 		return nil
 	}
+
+	addr := ""
+	if cfg.Server {
+		addr = netip.AddrPortFrom(cfg.AdvertiseAddr, port).String()
+	}
+
 	log := a.logs.With("component", "enrolment")
 	a.tags.Renewer, err = enroll.NewRenewer(enroll.RenewerConfig{
 		Store: a.certs.RPC, CAFile: cfg.TLS.RPC.CAFile, CertFile: cfg.TLS.RPC.CertFile, Files: &a.reloadMu, Installed: a.role.recheckPeers,
-		Node: a.node, Dial: a.node.Dial, Logger: log,
+		Node: a.node, Addr: addr, HasLeader: a.node.HasLeader, Clock: a.node.Clock, Dial: a.node.Dial, Logger: log,
 	})
 	a.host = &enroll.Identity{
 		Place: placeOf(cfg), ID: a.node.ID, FormerAddr: a.opts.FormerAddr, LAN: a.node.LAN, Snapshot: a.node.Snapshot, Logger: log,

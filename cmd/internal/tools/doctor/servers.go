@@ -200,12 +200,18 @@ func checkSnapshots(_ context.Context, c *agentInfo) []Finding {
 	}
 	f.interval, f.err = time.ParseDuration(c.settings.SnapshotAgent.Interval)
 	if f.interval > 0 && f.isLeader && c.local {
-		var index uint64
-		if index, f.newest, f.err = archive.Newest(f.dir); f.err == nil {
-			f.current = strconv.FormatUint(index, 10) == c.stat("catalog", "index")
-		}
+		f.readNewest(c.stat("catalog", "index"))
 	}
 	return f.evaluate(time.Now())
+}
+
+// readNewest looks at the directory, given the index of the agent's catalog.
+func (f *snapshotFacts) readNewest(catalogIndex string) {
+	reached, _ := strconv.ParseUint(catalogIndex, 10, 64) // without it, the dates decide
+
+	var index uint64
+	index, f.newest, f.err = archive.Newest(f.dir, reached)
+	f.current = index == reached
 }
 
 func (f snapshotFacts) evaluate(now time.Time) []Finding {
@@ -229,6 +235,9 @@ func (f snapshotFacts) evaluate(now time.Time) []Finding {
 	}
 	age := now.Sub(f.newest).Round(time.Second)
 	switch {
+	case age < -clockFailOffset:
+		return warn("check this machine's clock. If it is right, the next snapshot gets the right date",
+			"the newest is dated %s, which is %s in the future", f.newest.Format(time.RFC3339), -age)
 	case f.current:
 		return ok("the newest is %s old, and nothing has changed since", age)
 	case age > 2*f.interval: // only a warning: the leader may be new, or the state was unchanged until now

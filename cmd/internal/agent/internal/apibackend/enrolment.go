@@ -48,6 +48,9 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	if holder, _ := e.Node.State.Snapshot().HostNamed(r.Node); holder != nil && holder.Role == enrolment.Server && r.Role == string(enrolment.Client) {
 		return api.Invitation{}, enrolment.ErrNameOfServer(holder.Node)
 	}
+	if err := enroll.CheckClock(e.Node.Clock); err != nil { // a new invitation deletes those that expired long before it
+		return api.Invitation{}, err
+	}
 	now := time.Now().UTC().Truncate(time.Second)
 	i := &enrolment.Invitation{Role: enrolment.Role(r.Role), Node: r.Node, Services: r.Services, Created: now, RevokeAfter: r.RevokeAfter, Datacenter: catalog.Fold(r.Datacenter)}
 	known := true

@@ -20,6 +20,7 @@ import (
 	"muster/cmd/internal/config"
 	"muster/consensus"
 	"muster/consensus/certs"
+	"muster/consensus/clock"
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 )
@@ -32,6 +33,7 @@ type Self struct {
 	State   *state.State
 	Certs   *certs.Store // of the server port; nil: plaintext
 	Refusal *enroll.Refusal
+	Clock   *clock.Common
 }
 
 // Node is this agent as a member of its datacenter. Its fields never change.

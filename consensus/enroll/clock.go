@@ -1,0 +1,69 @@
+package enroll
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"muster/catalog"
+	"muster/catalog/state"
+	"muster/consensus/clock"
+)
+
+// ReadClock returns the time of the server at an address, to the second. The handshake of enrolment proves it whatever
+// the two clocks say. So it works when the dates of the certificates prevent every other connection.
+func (r *Renewer) ReadClock(ctx context.Context, server string) (time.Time, error) {
+	c, err := r.client()
+	if err != nil {
+		return time.Time{}, err
+	}
+
+	var theirs time.Time
+	c.anyClock = true
+	c.sawClock = func(_ string, t time.Time) { theirs = t }
+
+	// Servers log a connection without a request as a refusal. This request changes nothing.
+	if _, err := c.ask(ctx, server, request{Describe: true}); theirs.IsZero() {
+		return time.Time{}, err
+	}
+	return theirs, nil
+}
+
+// renewHere lets a server issue its own certificate. No second clock is involved, so it needs a majority that agrees
+// with this one.
+//
+// There are two exceptions, as long as no majority contradicts it. A server without a leader renews an expired
+// certificate, because that may be why there is no leader. And a server follows a replacement of the CA, which does not
+// wait for it.
+func (r *Renewer) renewHere(ctx context.Context, snap *state.Snapshot, own *x509.Certificate) (Certificates, error) {
+	r.cfg.Clock.Poll(ctx)
+	if err := CheckClock(r.cfg.Clock); err != nil {
+		return Certificates{}, err
+	}
+
+	_, agreed := r.cfg.Clock.Now()
+	lockedOut := r.cfg.Store.Expired() && !r.cfg.HasLeader()
+	newCA := snap.Trust().Generation > r.generation.Load() && !r.cfg.Store.Early()
+	if !agreed && !lockedOut && !newCA {
+		return Certificates{}, errNoCommonTime
+	}
+	return r.cfg.Node.Issuer().Renew(snap, own)
+}
+
+var errNoCommonTime = errors.New("no majority of the servers confirms this server's clock: see the line `clock` of `muster doctor`")
+
+// CheckClock returns an Unavailable error if a majority of the servers says that this server's clock is wrong.
+func CheckClock(c *clock.Common) error {
+	if err := c.Err(); err != nil {
+		return catalog.Errorf(catalog.Unavailable, "%w. Set it, for example with `timedatectl set-ntp true`", err)
+	}
+	return nil
+}
+
+// errClocksDiffer describes the clocks of a host and a server that are too far apart for a certificate.
+func errClocksDiffer(here, there time.Time) error {
+	return fmt.Errorf("the clocks differ by %v: it is %s here, and %s on the server. Set the wrong one, for example with `timedatectl set-ntp true`",
+		here.Sub(there).Abs().Round(time.Second), here.UTC().Format(time.RFC3339), there.UTC().Format(time.RFC3339))
+}
