@@ -55,6 +55,10 @@ func (b *builder) resolveSigned(q resolve.Question) (a resolve.Answer, ok bool) 
 	return a, true
 }
 
+// datesCheck is how long a signed answer is cached before the dates of its signatures are checked again. They may have
+// been made under a clock that was ahead, and has been set since.
+const datesCheck = 30 * time.Second
+
 // renewalCheck is how long a client agent caches an answer while it waits for new signatures.
 const renewalCheck = time.Second
 
@@ -63,7 +67,7 @@ func (b *builder) cachedSignature(set dnssec.Set, due *unsigned) (*dnssec.Signed
 	signed, client := b.h.signatures.Lookup(b.signing, set, b.now), b.h.fetcher
 	switch {
 	case signed != nil && b.now.Before(signed.Renew):
-		b.deps.Until(signed.Renew)
+		b.deps.Until(b.now.Add(min(signed.Renew.Sub(b.now), datesCheck)))
 		return signed, nil
 	case client == nil:
 		return nil, errNoSignature

@@ -70,6 +70,9 @@ type Deps struct {
 	// Transfers serves zone transfers. If it is nil, they are refused.
 	Transfers Transfers
 
+	// ClockCorrection is set on a server. It returns what to add to this machine's time for the dates of signatures.
+	ClockCorrection func() time.Duration
+
 	// Servers is set on a client agent. Whoever sets it runs [Handler.KeepSignatures].
 	Servers Servers
 	// SignatureFile keeps a client's signatures across restarts. If it is empty, they are not kept.
@@ -117,6 +120,7 @@ func NewHandler(cfg resolve.Config, src resolve.Source, deps Deps) (*Handler, er
 		deps.Logger = slog.New(slog.DiscardHandler)
 	}
 	h := &Handler{src: src, log: deps.Logger, metrics: deps.Metrics, updates: deps.Updates, transfers: deps.Transfers, rng: rand.New(balance.GlobalSource{}), signatures: dnssec.NewSignatureCache()}
+	h.signatures.Correction = deps.ClockCorrection
 	h.signed.seed, h.large.minInstances = maphash.MakeSeed(), largeService
 	h.upstream = upstream.New(upstream.Config{}, upstream.Deps{Logger: deps.Logger, Metrics: deps.Recursor, Dial: deps.Dial})
 	now := time.Now()

@@ -13,6 +13,7 @@ type Cluster struct {
 	backup prometheus.Gauge
 
 	noAddress prometheus.Gauge
+	clock     prometheus.Gauge
 
 	healthy, tolerance  prometheus.Gauge
 	differs, withdrawn  prometheus.Gauge
@@ -59,8 +60,13 @@ func newCluster(reg prometheus.Registerer, datacenter string) *Cluster {
 		Name: "muster_address_missing",
 		Help: "1 while the host lacks an address at which other agents reach this one, else 0.",
 	})
+	c.clock = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "muster_clock_offset_seconds",
+		Help: "How far this server's clock is ahead of the time that most servers agree on. Without such a time, the largest difference to another server. NaN if not known.",
+	})
+	c.ClockOffset(0, false)
 	c.NotLeading()
-	reg.MustRegister(c.noAddress, c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
+	reg.MustRegister(c.noAddress, c.clock, c.leader, c.backup, c.healthy, c.tolerance, c.differs, c.withdrawn, c.uncommitted, c.paused)
 	return c
 }
 
@@ -69,6 +75,15 @@ func (c *Cluster) LeaderKnown(known bool) { c.leader.Set(boolValue(known)) }
 
 // AddressMissing records whether the agent lacks an address for the cluster.
 func (c *Cluster) AddressMissing(missing bool) { c.noAddress.Set(boolValue(missing)) }
+
+// ClockOffset records how far this agent's clock is ahead of those of the servers, if that is known.
+func (c *Cluster) ClockOffset(offset time.Duration, known bool) {
+	if !known {
+		c.clock.Set(math.NaN())
+		return
+	}
+	c.clock.Set(offset.Seconds())
+}
 
 // BackupFailed records whether the last backup failed.
 func (c *Cluster) BackupFailed(failed bool) { c.backup.Set(boolValue(failed)) }

@@ -55,7 +55,7 @@ func commands(c *console.Console) []*cli.Command {
 			acl.Command(c), dns.Command(c), dns.DNSSECCommand(c), kv.Command(c), operator.Command(c), resolver.Command(c), snapshot.Command(c),
 			tls.Command(c), acl.LoginCommand(c), acl.LogoutCommand(c),
 		},
-		cluster.Commands(c), enroll.Commands(c), run.Commands(c), services.Commands(c),
+		cluster.Commands(c), enroll.Commands(c, commitTime()), run.Commands(c), services.Commands(c),
 	)
 	slices.SortFunc(all, func(a, b *cli.Command) int { return strings.Compare(a.Name, b.Name) })
 	return all

@@ -36,6 +36,12 @@ func readBuildInfo() buildInfo {
 	return b
 }
 
+// commitTime returns the time of this program's commit. It is zero if the build does not say.
+func commitTime() time.Time {
+	at, _ := time.Parse(time.RFC3339, readBuildInfo().BuildDate)
+	return at
+}
+
 func (s *commandSet) versionCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "version",

@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"

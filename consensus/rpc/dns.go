@@ -46,6 +46,9 @@ type Message struct {
 	// Sign marks a request for DNSSEC signatures. Only a server whose catalog has reached Index answers it.
 	Sign  bool
 	Index uint64
+	// Prefer, if set, says whether a response is good. After one that is not, the next server is asked. It is returned
+	// only if no server has a better one.
+	Prefer func(response []byte) bool
 }
 
 // limit returns the size limit of the message.
@@ -139,12 +142,18 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 	if m.Sign {
 		q.path, q.params = pathSign, url.Values{indexParam: {strconv.FormatUint(m.Index, 10)}}
 	}
+
+	var poor []byte
 	err := errors.New("no server is known")
 	for _, addr := range f.balancer.order(f.cfg.Servers()) {
 		if addr == f.cfg.Address {
 			continue
 		}
 		r, failure := f.sendMessage(ctx, addr, q)
+		if failure == nil && m.Prefer != nil && !m.Prefer(r.Message) {
+			poor = r.Message
+			continue
+		}
 		if failure == nil {
 			return r.Message, nil
 		}
@@ -154,6 +163,9 @@ func (f *Forwarder) Message(ctx context.Context, m Message) ([]byte, error) {
 		if ctx.Err() != nil {
 			break
 		}
+	}
+	if poor != nil {
+		return poor, nil
 	}
 	return nil, catalog.Errorf(catalog.Unavailable, "%w", err)
 }

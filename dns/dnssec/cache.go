@@ -14,6 +14,10 @@ import (
 // SignatureCache caches signatures by the content of the RRset, and limits the CPU time spent on signing. An RRset that
 // changes and changes back finds its old signatures. It is safe for concurrent use.
 type SignatureCache struct {
+	// Correction returns what to add to this machine's time if most servers say that it is wrong. It may be nil. Set it
+	// before the first use.
+	Correction func() time.Duration
+
 	mu              sync.Mutex
 	known           generations // RRsets from the catalog or the configuration
 	synthetic       generations // RRsets that clients can invent
@@ -75,16 +79,20 @@ func (b *SignatureCache) Lookup(k *Keys, s Set, now time.Time) *Signed {
 		found = b.synthetic.find(id)
 	}
 	b.mu.Unlock()
+
+	correction := b.correction()
+	now = now.Add(correction)
+
 	// If the clock was ahead when they were made, the signatures are not valid yet.
 	if found == nil || k.activeSignature(found.Signatures) == nil || now.Before(found.begins) || !now.Before(found.expires) {
 		return nil
 	}
-	if s.AnySerial {
-		return found
+
+	of := found.byLocalClock(correction)
+	if !s.AnySerial {
+		of.Records = s.Records
 	}
-	of := *found
-	of.Records = s.Records
-	return &of
+	return of
 }
 
 // Admits reports whether there is budget to start an answer that needs a synthetic RRset signed. It is cheap.
@@ -107,13 +115,19 @@ func (b *SignatureCache) Sign(k *Keys, s Set, now time.Time) (*Signed, error) {
 		}
 		return nil, ErrBusy
 	}
+	correction := b.correction()
 	began := time.Now()
-	signatures, err := k.Sign(s.Records, s.Zone, now)
+	signatures, err := k.Sign(s.Records, s.Zone, now.Add(correction))
 	from.took(reserved, time.Since(began))
 	if err != nil {
 		return nil, err
 	}
-	return b.store(s, signatures)
+
+	signed, err := b.store(s, signatures)
+	if err != nil {
+		return nil, err
+	}
+	return signed.byLocalClock(correction), nil
 }
 
 func (b *SignatureCache) store(s Set, signatures []dns.RR) (*Signed, error) {

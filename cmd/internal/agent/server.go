@@ -222,6 +222,7 @@ func (s *serverRole) configureDNS(cfg *config.Config, deps *server.Deps) (err er
 		State: s.node.State, Ready: s.node.CanAnswerDNS, Raft: s.forwarder, Network: s.opts.Network,
 		Logger: deps.Logger, Metrics: s.metrics.Secondaries,
 	})
+	deps.ClockCorrection = s.node.Clock.Correction
 	deps.Transfers, s.zones = s.transfer, append(s.zones, s.transfer)
 	return err
 }

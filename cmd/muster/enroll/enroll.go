@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
@@ -30,11 +31,14 @@ import (
 )
 
 // commandSet implements the commands of this package.
-type commandSet struct{ *console.Console }
+type commandSet struct {
+	*console.Console
+	committed time.Time // of this program's source; zero if it is not known
+}
 
-// Commands returns the commands of this package.
-func Commands(c *console.Console) []*cli.Command {
-	s := &commandSet{c}
+// Commands returns the commands of this package. committed is the time of this program's commit, or zero.
+func Commands(c *console.Console, committed time.Time) []*cli.Command {
+	s := &commandSet{c, committed}
 	return []*cli.Command{s.initCommand(), s.enrollCommand(), s.inviteCommand(), s.hostCommand()}
 }
 

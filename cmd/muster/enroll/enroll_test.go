@@ -48,7 +48,7 @@ func (m machine) run(command, stdin string, code int, want string) string {
 	m.t.Helper()
 	var out bytes.Buffer
 	args := slices.Concat([]string{"muster"}, strings.Fields(command), []string{"-config-dir", m.dir + "/conf", "-data-dir", m.dir + "/data", "-bind", "127.0.0.1", "-node", "n1"})
-	got := console.Program{Commands: Commands}.Run(m.t.Context(), args, strings.NewReader(stdin), &out, &out, func(string) string { return "" })
+	got := console.Program{Commands: undatedCommands}.Run(m.t.Context(), args, strings.NewReader(stdin), &out, &out, func(string) string { return "" })
 	if got != code || !strings.Contains(out.String(), want) {
 		m.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, &out)
 	}
@@ -80,7 +80,7 @@ func TestInitWritesASecuredServer(t *testing.T) {
 func TestInitPrintsJSON(t *testing.T) {
 	dir := t.TempDir()
 	run := func() (o outcome) {
-		stdout, stderr, code := consoletest.Run(t, console.Program{Commands: Commands}, "", nil,
+		stdout, stderr, code := consoletest.Run(t, console.Program{Commands: undatedCommands}, "", nil,
 			"init", "-format", "json", "-config-dir", dir+"/conf", "-data-dir", dir+"/data", "-bind", "127.0.0.1", "-node", "n1")
 		if err := json.Unmarshal([]byte(stdout), &o); err != nil || code != 0 || strings.Contains(stderr, enroll.TicketPrefix) {
 			t.Fatalf("exit code %d, %v:\n%s%s", code, err, stdout, stderr)
@@ -184,7 +184,7 @@ func TestMistypedArguments(t *testing.T) {
 		var out bytes.Buffer
 		dir := t.TempDir()
 		args = append([]string{"muster", args[0], "-config-dir", dir + "/conf", "-data-dir", dir + "/data"}, args[1:]...)
-		code := console.Program{Commands: Commands}.Run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" })
+		code := console.Program{Commands: undatedCommands}.Run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" })
 		if code == 0 || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "secret") {
 			t.Errorf("%q: exit code %d: %s", args, code, &out)
 		}

@@ -7,12 +7,14 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"muster/catalog"
 	"muster/catalog/acl"
 	"muster/catalog/enrolment"
+	"muster/catalog/pkg/timesync"
 	"muster/cmd/internal/config"
 	"muster/cmd/muster/console"
 	"muster/consensus/certs"
@@ -105,6 +107,12 @@ func (s *commandSet) foundFrom(c *cli.Context, h *host, from origin) error {
 	if err := catalog.ValidNodeName(cfg.NodeName); err != nil {
 		return err
 	}
+
+	synced, _ := timesync.Kernel()
+	if err := checkClock(s.Stderr, time.Now(), s.committed, synced); err != nil {
+		return err
+	}
+
 	at := func(port int) string { return netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(port)).String() }
 	key, keyPEM, err := certs.NewKey()
 	if err != nil {

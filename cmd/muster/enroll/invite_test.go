@@ -44,7 +44,7 @@ func TestInvitationsOfOtherKinds(t *testing.T) {
 		{Args: "invite create -datacenter ams -uses 2", Stderr: "-datacenter goes only with -ttl", Code: 2},
 		{Args: "host revoke -datacenter ams web1", Stderr: `unexpected argument "web1"`, Code: 2},
 	} {
-		e.Check(t, console.Program{Commands: Commands})
+		e.Check(t, console.Program{Commands: undatedCommands})
 	}
 }
 
@@ -58,7 +58,7 @@ func TestRevocationIsRepeatedIfItsOutcomeIsUnknown(t *testing.T) {
 		consoletest.Example{
 			Args: "host revoke -yes s1", Responses: map[string]string{peers: "200 {}", revoke: reply},
 			Requests: requests, Stderr: reply[4:], Code: 1,
-		}.Check(t, console.Program{Commands: Commands})
+		}.Check(t, console.Program{Commands: undatedCommands})
 	}
 }
 

@@ -327,9 +327,10 @@ func (d tlsPort) evaluate(now time.Time) []Finding {
 	day := at.UTC().Format(dayForm)
 	switch {
 	case d.notBefore != "":
-		return append(out, fail("set this machine's clock. If the clock is right, "+renew, "%s: not valid before %s", d.name, d.notBefore)...)
+		return append(out, fail("set this machine's clock. If the clock is right, "+renew, "%s: not valid before %s, and it is %s here",
+			d.name, d.notBefore, now.UTC().Format(time.RFC3339))...)
 	case left <= 0:
-		return append(out, fail(renew, "%s: expired on %s", d.name, day)...)
+		return append(out, fail(renew, "%s: expired on %s, and it is %s here", d.name, day, now.UTC().Format(time.RFC3339))...)
 	case d.renews && d.renewalErr == "":
 		return append(out, ok("%s: until %s, and the agent renews it", d.name, day)...)
 	case left < expiryFailure:

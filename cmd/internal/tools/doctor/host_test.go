@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/catalog/pkg/timesync"
 	"muster/cmd/internal/tools/hostdns"
 	"muster/metrics"
 )
@@ -62,14 +63,17 @@ func TestEvaluateClock(t *testing.T) {
 	at := func(lo, hi time.Duration) *offsetRange { return &offsetRange{lo, hi} }
 	near := at(-500*time.Millisecond, 500*time.Millisecond)
 	for _, v := range []findingsCase{
-		{"well", clockFacts{agent: near, leader: near, synced: syncOn, maxError: 3 * time.Millisecond}.evaluate(),
+		{"well", clockFacts{agent: near, leader: near, synced: timesync.On, maxError: 3 * time.Millisecond}.evaluate(),
 			"ok the agent's machine agrees; the leader's machine agrees; synchronized to 3ms"},
 		{"a little", clockFacts{agent: near, leader: at(200*time.Millisecond, 1200*time.Millisecond)}.evaluate(),
 			"ok the agent's machine agrees; the leader's machine is 200ms ahead of this one"},
 		{"off", clockFacts{agent: near, leader: at(-9*time.Second, -8*time.Second)}.evaluate(), "warn the clock of the leader's machine is 8s behind this one"},
 		{"bad", clockFacts{agent: at(time.Hour, time.Hour+time.Second)}.evaluate(), "FAIL the clock of the agent's machine is 1h0m0s ahead of this one"},
-		{"not kept", clockFacts{agent: near, synced: syncOff}.evaluate(), "warn the agent's machine agrees; this machine does not synchronize its clock"},
-		{"alone", clockFacts{synced: syncOn, maxError: time.Millisecond}.evaluate(), "ok synchronized to 1ms"},
+		{"servers", clockFacts{servers: []serverClock{{"s2", time.Second, "the agent's"}}}.evaluate(), "ok server s2 agrees"},
+		{"a leader that is off", clockFacts{agent: near, leader: near, servers: []serverClock{{"s2", -time.Hour, "the agent's"}, {"s3", 0, "the agent's"}}}.evaluate(),
+			"FAIL the clock of server s2 is 1h0m0s behind the agent's"},
+		{"not kept", clockFacts{agent: near, synced: timesync.Off}.evaluate(), "warn the agent's machine agrees; this machine does not synchronize its clock"},
+		{"alone", clockFacts{synced: timesync.On, maxError: time.Millisecond}.evaluate(), "ok synchronized to 1ms"},
 		{"nothing", clockFacts{}.evaluate(), "skip neither the agent nor the system reports it"},
 	} {
 		v.check(t)

@@ -21,6 +21,7 @@ func (rp *Reporter) UpdateGauges() {
 	rp.Metrics.Cluster.LeaderKnown(rp.Node.HasLeader() && rp.Node.IsServed())
 	rp.Metrics.Cluster.Health(rp.excluded(), rp.Role.verdictsPausedFor() > 0)
 	rp.Metrics.Cluster.AddressMissing(rp.MissingAddress() != "")
+	rp.Metrics.Cluster.ClockOffset(rp.Node.Clock.Deviation())
 	rp.Metrics.Cluster.NotLeading()
 	rp.Role.updateGauges(rp.Metrics)
 	var expiry [3]time.Time // zero for a listener without certificates

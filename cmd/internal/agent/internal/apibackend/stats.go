@@ -1,6 +1,7 @@
 package apibackend
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -143,8 +144,20 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 			tls["renewal_error"] = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
 	}
+	if clocks := rp.clockStats(); len(clocks) > 0 {
+		out["clocks"] = clocks
+	}
 	if len(tls) > 0 {
 		out["tls"] = tls
+	}
+	return out
+}
+
+// clockStats says how far the clock of each other server is ahead of this agent's, by name.
+func (rp *Reporter) clockStats() map[string]string {
+	out := map[string]string{}
+	for address, ahead := range rp.Node.Clock.Others() {
+		out[cmp.Or(rp.Node.ServerNamed(address), address)] = ahead.Round(time.Millisecond).String()
 	}
 	return out
 }

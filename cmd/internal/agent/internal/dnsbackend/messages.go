@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"muster/catalog"
 	"muster/catalog/command"
@@ -22,7 +23,9 @@ type Servers struct {
 
 // Sign implements dns.Servers.
 func (s Servers) Sign(ctx context.Context, request []byte, index uint64) ([]byte, error) {
-	return s.send(ctx, rpc.Message{Wire: request, Sign: true, Index: index})
+	// A server with a wrong clock signs for another time, unless a majority tells it so.
+	timely := func(reply []byte) bool { return dnssec.IsTimely(reply, time.Now()) }
+	return s.send(ctx, rpc.Message{Wire: request, Sign: true, Index: index, Prefer: timely})
 }
 
 // Query implements dns.Servers.
