@@ -201,7 +201,7 @@ func TestKeeperKeepsScheduleAcrossRestarts(t *testing.T) {
 	})
 }
 
-// A clock that went back makes the new snapshot look like the oldest. It is kept.
+// Dates in the future do not delay the first snapshot.
 func TestKeeperWithAClockSetBack(t *testing.T) {
 	inBubble(t, func(k *keeperFixture) {
 		future := []string{"muster-4-20300101T000000Z.snap", "muster-5-20310101T000000Z.snap"}
@@ -302,4 +302,19 @@ func TestNewest(t *testing.T) {
 	if _, _, err := Newest(filepath.Join(dir, "none"), 100); err == nil {
 		t.Error("a directory that is not there has a snapshot")
 	}
+}
+
+func TestSnapshotsOfTheFuturePushOutNoRealOnes(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		for _, name := range []string{"muster-4-20300101T000000Z.snap", "muster-5-20310101T000000Z.snap"} {
+			if err := os.WriteFile(filepath.Join(k.dir, name), nil, 0o600); err != nil {
+				k.Fatal(err)
+			}
+		}
+
+		k.expect("the first", time.Hour, "muster-5-20310101T000000Z.snap", "muster-6-20000101T010000Z.snap")
+		k.expect("nothing has changed", time.Hour, "muster-5-20310101T000000Z.snap", "muster-6-20000101T010000Z.snap")
+		k.change()
+		k.expect("the second", time.Hour, "muster-6-20000101T010000Z.snap", "muster-7-20000101T030000Z.snap")
+	})
 }

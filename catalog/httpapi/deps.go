@@ -111,7 +111,7 @@ func newDispatcher(cfg Config, d Deps, closing context.Context) *endpoint.Dispat
 	}
 	d.Datacenters = d.datacenters(cfg)
 	return &endpoint.Dispatcher{
-		Admission:  d.Admission,
+		Admission: d.Admission, ClockCorrection: d.ClockCorrection,
 		Datacenter: cfg.Datacenter, Node: cfg.Node, ControlSocket: cfg.ControlSocket, TranslateWAN: cfg.TranslateWAN, HoldTimeout: cfg.HoldTimeout,
 		State: d.State, Consensus: d.Consensus, Cluster: d.Forwarding, ACL: d.ACL, Log: d.Logger, Closing: closing,
 	}
@@ -129,7 +129,7 @@ func routes(cfg Config, d Deps, closing <-chan struct{}) []endpoint.Route {
 		}),
 		discovery.Routes(discovery.Deps{
 			Datacenter: cfg.Datacenter, Node: cfg.Node, ClientAgent: d.ToServer != nil, TranslateWAN: cfg.TranslateWAN,
-			State: d.State, Datacenters: d.datacenters(cfg), ClockCorrection: d.ClockCorrection,
+			State: d.State, Datacenters: d.datacenters(cfg),
 			ACL: d.ACL, Log: d.Logger, Closing: closing,
 		}),
 		dnsadmin.Routes(dnsadmin.Deps{DNS: d.DNS, Zones: d.Zones, RecordText: d.RecordText}),

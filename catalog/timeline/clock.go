@@ -63,8 +63,7 @@ func inFuture(date time.Time) bool { return time.Until(date) > maxSkew }
 const maxSkew = 6 * time.Minute
 
 // reopen moves the beginning back to an entry's time, if the history began under a clock that was ahead. Otherwise all
-// events would be hidden until the true time has caught up. It may also be this entry that has the wrong date, so
-// the time in between counts as a gap. The caller holds mu.
+// events would be hidden until the true time has caught up. A gap event says so. The caller holds mu.
 func (t *Timeline) reopen(index uint64, when time.Time) {
 	if !inFuture(t.at.Begins) || t.at.Begins.Sub(when) <= maxSkew {
 		return

@@ -105,3 +105,24 @@ func TestMessageBounds(t *testing.T) {
 		t.Errorf("one too many: %v", err)
 	}
 }
+
+func TestMessagePrefersAGoodResponse(t *testing.T) {
+	c := newCluster(t, 3)
+	for _, n := range c.nodes {
+		n.setDNS(echoDNS(n))
+	}
+	f := c.agent(nil)
+
+	for _, n := range c.nodes {
+		fromIt := func(response []byte) bool { return strings.HasPrefix(string(response), n.addr+" ") }
+		got, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("query"), Prefer: fromIt})
+		if err != nil || !fromIt(got) {
+			t.Errorf("got %q, %v, want the response of %s", got, err, n.addr)
+		}
+	}
+
+	got, err := f.Message(testwait.Context(t), Message{Client: client, Wire: []byte("query"), Prefer: func([]byte) bool { return false }})
+	if err != nil || len(got) == 0 {
+		t.Errorf("without a good response: %q, %v", got, err)
+	}
+}

@@ -176,6 +176,15 @@ groups:
           description: "At the limit, writes that add data are refused. Delete some, or give the servers more memory."
           runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterdatalimit"
 
+      - alert: MusterClockWrong
+        expr: abs(muster_clock_offset_seconds) > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from those of the servers by {{ $value | humanizeDuration }}"
+          description: "From five minutes on, it issues no certificates. Without a majority that agrees, no hold or record expires."
+          runbook_url: "http://127.0.0.1:8500/ui/docs/runbook.md#musterclockwrong"
+
       - alert: MusterBackupFails
         expr: muster_backup_failed == 1
         for: 15m

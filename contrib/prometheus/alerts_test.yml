@@ -298,6 +298,18 @@ tests:
         eval_time: 30m
         exp_samples: [{labels: '{instance="a"}', value: 1}]
 
+  - name: one clock stays behind, one jumps for a moment, one is a little ahead, and a client has none
+    interval: 1m
+    input_series:
+      - {series: 'muster_clock_offset_seconds{job="muster", instance="a"}', values: '0x5 -3600x10'}
+      - {series: 'muster_clock_offset_seconds{job="muster", instance="b"}', values: '0x8 3600 0x6'}
+      - {series: 'muster_clock_offset_seconds{job="muster", instance="c"}', values: '20x15'}
+      - {series: 'muster_clock_offset_seconds{job="muster", instance="d"}', values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="MusterClockWrong", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+
   - name: leaders come and go, a disk stalls, agents fail, a view grows old
     interval: 1m
     input_series:

@@ -4,7 +4,6 @@ package acl
 import (
 	"log/slog"
 	"net/http"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -185,8 +184,8 @@ func unlessDeleted[T any](row T, known bool) (endpoint.Response, error) {
 }
 
 // freshValues generates the ID, secret and creation time of a new row.
-func freshValues() acl.Fresh {
-	return acl.Fresh{ID: uuid.NewString(), Secret: uuid.NewString(), Now: time.Now().UTC()}
+func freshValues(r *endpoint.Request) acl.Fresh {
+	return acl.Fresh{ID: uuid.NewString(), Secret: uuid.NewString(), Now: r.Now().UTC()}
 }
 
 // accessQuery asks whether the request's token has some access to an object. The keys are Consul's.

@@ -59,7 +59,7 @@ func (h *handlers) loginChange(r *endpoint.Request, in *acl.LoginRequest) (*comm
 	token, err := snap.ACL().LoginToken(acl.Login{
 		Method: m, Workload: who.Subject, Claims: who.Claims, Meta: in.Meta, Datacenter: h.Datacenter,
 		Rules: login.Matching(m.Config, snap.BindingRules(m.Name), who.Claims),
-	}, freshValues())
+	}, freshValues(r))
 	return &command.ChangeLogins{Login: token, MethodIndex: m.CreateIndex}, err
 }
 

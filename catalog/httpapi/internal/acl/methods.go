@@ -188,6 +188,6 @@ func importToken(r *endpoint.Request, snap *state.Snapshot) (*command.ChangeLogi
 		return nil, err
 	}
 	in.AuthMethod = m.Name
-	token, err := snap.ACL().ImportLoginToken(in, freshValues())
+	token, err := snap.ACL().ImportLoginToken(in, freshValues(r))
 	return &command.ChangeLogins{Login: token, MethodIndex: m.CreateIndex}, err
 }

@@ -23,7 +23,7 @@ func createRow[T any](create func(acl.Tables, T, acl.Fresh) (acl.Change, error))
 		if err := decodeBody(r, &in); err != nil {
 			return acl.Change{}, err
 		}
-		return create(t, in, freshValues())
+		return create(t, in, freshValues(r))
 	}
 }
 
@@ -90,7 +90,7 @@ func cloneToken(r *endpoint.Request, t acl.Tables, _ acl.Caller) (acl.Change, er
 			return acl.Change{}, err
 		}
 	}
-	return t.CloneToken(accessor, in.Description, freshValues())
+	return t.CloneToken(accessor, in.Description, freshValues(r))
 }
 
 var errRemoteBootstrap = catalog.Errorf(catalog.Denied, "Permission denied: a bootstrap is not forwarded to another datacenter; send it to an agent there")
@@ -118,7 +118,7 @@ func (h *handlers) bootstrap(r *endpoint.Request) (endpoint.Response, error) {
 	if err := h.checkBootstrap(snap); err != nil && !allowed {
 		return endpoint.Response{}, err
 	}
-	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, freshValues())
+	c, err := snap.ACL().BootstrapToken(in.BootstrapSecret, reset, freshValues(r))
 	if err == nil {
 		snap, err = h.commit(r, c)
 	}

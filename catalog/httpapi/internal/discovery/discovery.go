@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"muster/catalog/httpapi/internal/endpoint"
 )
@@ -20,9 +19,6 @@ type Deps struct {
 
 	State       endpoint.State
 	Datacenters endpoint.Datacenters
-
-	// ClockCorrection is what to add to this machine's time to get that of most servers. It may be nil.
-	ClockCorrection func() time.Duration
 
 	ACL     *endpoint.ACL // nil: ACLs are disabled
 	Log     *slog.Logger

@@ -16,7 +16,7 @@ import (
 
 func (h *handlers) holdRoutes() []endpoint.Route {
 	return []endpoint.Route{
-		endpoint.NewRoute("/v1/holds", endpoint.OnServer, endpoint.Get(endpoint.PerObject, listHolds), endpoint.Put(endpoint.PerObject, h.setHold)),
+		endpoint.NewRoute("/v1/holds", endpoint.OnServer, endpoint.Get(endpoint.PerObject, listHolds), endpoint.Put(endpoint.PerObject, setHold)),
 		endpoint.NewRoute("/v1/holds/lift", endpoint.OnServer, endpoint.Put(endpoint.PerObject, liftHold)),
 	}
 }
@@ -40,16 +40,8 @@ func rejectUnknownKeys(decode.ForeignKey) (refusal string, known bool) {
 	return "is not a known key", true
 }
 
-// now returns the time of most servers. Any server takes a hold, and one that is behind would set an end in the past.
-func (h *handlers) now() time.Time {
-	if h.ClockCorrection == nil {
-		return time.Now()
-	}
-	return time.Now().Add(h.ClockCorrection())
-}
-
 // setHold sets a hold unless the body has DryRun. It responds with what the hold takes out.
-func (h *handlers) setHold(r *endpoint.Request) (endpoint.Response, error) {
+func setHold(r *endpoint.Request) (endpoint.Response, error) {
 	var body api.HoldRequest
 	if err := r.DecodeWith(&body, rejectUnknownKeys); err != nil {
 		return endpoint.Response{}, err
@@ -59,7 +51,7 @@ func (h *handlers) setHold(r *endpoint.Request) (endpoint.Response, error) {
 		if body.Expires < time.Second || body.Expires > catalog.MaxMaintenance {
 			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Expires: %v is outside %v..%v", body.Expires, time.Second, catalog.MaxMaintenance)
 		}
-		hold.Until = catalog.MaintenanceEnd(h.now(), body.Expires)
+		hold.Until = catalog.MaintenanceEnd(r.Now(), body.Expires)
 	}
 	cmd := &command.SetHold{Hold: hold, Force: body.Force}
 	cmd.Hold.Owner = new(catalog.HoldOwner)

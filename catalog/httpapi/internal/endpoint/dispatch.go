@@ -73,6 +73,9 @@ type Dispatcher struct {
 	Log       *slog.Logger
 	Closing   context.Context // ends when blocking queries and streams must end
 
+	// ClockCorrection returns what to add to this machine's time to get that of most servers. It may be nil.
+	ClockCorrection func() time.Duration
+
 	shapes decode.Shapes // caches the layout of the types that bodies decode into
 	lists  sharedLists
 	feed   feedWatch

@@ -47,6 +47,15 @@ type Request struct {
 	waitEnd    time.Time // when a blocking query times out; zero until it has waited
 }
 
+// Now returns the time for the dates of a new row. Any server takes a hold or a token, and one whose clock is behind
+// would otherwise give it an end in the past.
+func (r *Request) Now() time.Time {
+	if r.d.ClockCorrection == nil {
+		return time.Now()
+	}
+	return time.Now().Add(r.d.ClockCorrection())
+}
+
 func (d *Dispatcher) newRequest(w http.ResponseWriter, r *http.Request, args map[string]string) (*Request, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
