@@ -27,7 +27,7 @@ func Again(con *console.Console, configDirs []string) func(ctx context.Context, 
 	if i < 0 || con.Env("MUSTER_INVITATION_FILE")+con.Env("MUSTER_INVITATION") == "" {
 		return nil
 	}
-	s := &commandSet{con}
+	s := &commandSet{Console: con}
 	return func(ctx context.Context, servers []string) (bool, error) {
 		t, err := s.readTicket(noFlags{}) // each time, because the file may get a newer invitation
 		if err != nil {
