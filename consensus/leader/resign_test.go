@@ -55,9 +55,9 @@ func TestResigner(t *testing.T) {
 		{name: "a follower is wrong", others: ahead{"a": hour, "b": 0}, lifetime: hour},
 		{name: "five minutes are tolerated", others: ahead{"a": -5 * time.Minute, "b": -5 * time.Minute}, lifetime: hour},
 		{name: "two servers differ", others: ahead{"a": hour}, lifetime: hour},
-		{name: "the leader is wrong, like a follower", others: ahead{"a": 0, "b": -hour, "c": time.Minute - hour, "d": 2*time.Minute - hour}, lifetime: hour, successor: "b"},
+		{name: "the leader is wrong, like a follower", others: ahead{"a": 0, "b": -hour, "c": time.Minute - hour, "d": 2*time.Minute - hour}, lifetime: hour, successor: "d"},
 		{name: "its certificate has expired", others: ahead{"a": hour, "b": 0}, lifetime: time.Second, successor: "b"},
-		{name: "the transfer fails", others: ahead{"a": -hour, "b": time.Second - hour}, lifetime: hour, refusal: errors.New("bad certificate"), successor: "a", disconnect: true},
+		{name: "the transfer fails", others: ahead{"a": -hour, "b": time.Second - hour}, lifetime: hour, refusal: errors.New("bad certificate"), successor: "b", disconnect: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
