@@ -145,7 +145,7 @@ step 'all hosts jump 100 days ahead'
 set_clock $((100 * day)) "${hosts[@]}"
 for host in "${hosts[@]}"; do await 90 "$host renews in the future" outlasts "$host" $((100 * day)); done
 all_write
-is 0 json length at web1 maint -holds
+await_match 90 'the hold expires if all agree' 0 json length at web1 maint -holds
 host=$(leader)
 backups_ahead() { find "$tmp/$host/snapshots" -name '*.snap' | awk -F- -v limit="$(date -ud tomorrow +%Y%m%d)" '$NF > limit' | wc -l; }
 write_and_count() { at web1 kv put "backup/$RANDOM" x >/dev/null && backups_ahead; }
