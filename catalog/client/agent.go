@@ -140,11 +140,16 @@ func (c *Client) Monitor(ctx context.Context, level string, asJSON bool) (io.Rea
 type Service = catalog.ServiceDefinition
 
 // RegisterService registers a service with the agent, or replaces the one with its ID. As with Consul's clients,
-// existing checks that def lacks remain.
+// existing checks that def lacks remain. Tag rules that def lacks are removed.
 func (c *Client) RegisterService(ctx context.Context, def Service) error {
 	// The struct can be sent as it is: the API ignores case and underscores in keys, gives zero values the same
 	// meaning, and accepts durations in nanoseconds.
-	body, err := json.Marshal(def)
+	//
+	// Only the tag rules need more. The agent keeps them if the key is missing or null, so it is always a list.
+	body, err := json.Marshal(struct {
+		Service
+		TagRules []catalog.TagRuleDefinition
+	}{def, append([]catalog.TagRuleDefinition{}, def.TagRules...)})
 	if err != nil {
 		return fmt.Errorf("encode service %q: %w", def.Name, err)
 	}
