@@ -101,6 +101,7 @@ func (d *decoder) structure(to reflect.Value, schema *objectSchema, v *hujson.Va
 		before := len(d.problems)
 		switch {
 		case m.Value.Value.Kind() == 'n':
+		case f.table == nil && d.isUnsetDuration(to.FieldByIndex(f.index).Type(), &m.Value):
 		case several > 1:
 			d.report(m.Value.StartOffset, here, "takes one value, not %d; the key for several is %q", several, many)
 		case f.table != nil:

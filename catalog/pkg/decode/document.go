@@ -78,7 +78,7 @@ const (
 // that are missing or have a problem keep their values, and maps are extended.
 //
 // Keys match struct fields regardless of case and underscores. Null counts as a missing key. Durations are strings such
-// as "10s", or nanoseconds. Tags name the keys:
+// as "10s", or nanoseconds. Outside of files, an empty duration counts as a missing key too. Tags name the keys:
 //   - `key:"canonical,alias"` sets a field's keys. The default is its name, and `key:"-"` has none.
 //   - `key:"dns_config.node_ttl"` is a key in the object dns_config, which needs no struct.
 //   - A star flattens a struct: each of its tagged fields replaces the star. `key:"*"` keeps the names,

@@ -119,6 +119,15 @@ func numberProblem(literal string, err error) string {
 	return shown + " is negative"
 }
 
+// isUnsetDuration reports whether a request gives "" for a duration. That counts as a missing key, because the HTTP API
+// prints an unset duration in this way, and programs send back what they have read. In a file it is a mistake.
+func (d *decoder) isUnsetDuration(t reflect.Type, v *hujson.Value) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t == durationType && !d.opts.File && v.Value.Kind() == '"' && text(v.Value) == ""
+}
+
 func (d *decoder) duration(to reflect.Value, v *hujson.Value, at path) {
 	switch v.Value.Kind() {
 	case '"':
