@@ -462,3 +462,31 @@ func TestPrometheusSD(t *testing.T) {
 		}
 	}
 }
+
+func TestPrometheusTargetsWithoutALeader(t *testing.T) {
+	for _, c := range []struct {
+		name, query string
+		headers     []string
+		noCopy      bool
+		status      int
+		want        string
+	}{
+		{name: "the agent answers from its copy", status: 200, want: `"__meta_consul_service":"web"`},
+		{name: "parameters still select", query: "?service=db", status: 200, want: "[]"},
+		{name: "a consistent read needs a leader", query: "?consistent", status: 500, want: "no leader"},
+		{name: "a limit of age holds", query: "?cached", headers: []string{"Cache-Control: max-age=1"}, status: 500, want: "no leader"},
+		{name: "no copy is not an empty list", noCopy: true, status: 500, want: "still being loaded"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := newFixture(t, nil)
+			twoWebs(f)
+			f.consensus.fail(catalog.Errorf(catalog.Unavailable, "no leader"))
+			f.consensus.empty.Store(c.noCopy)
+
+			r := f.do("GET", "/v1/prometheus/sd"+c.query, "", c.headers...)
+			if r.status != c.status || !strings.Contains(r.body, c.want) {
+				t.Errorf("got %d %s, want %d with %s", r.status, r.body, c.status, c.want)
+			}
+		})
+	}
+}

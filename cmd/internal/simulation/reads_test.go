@@ -238,7 +238,7 @@ func (c *cluster) ownReads(h *host, all model.Selection) []read {
 	own, instances := all, []model.Table{model.Instances}
 	own.Node, own.Local = h.Node, true
 	reads := []read{
-		{"/v1/prometheus/sd", all, instances, parseTargets},
+		{"/v1/prometheus/sd?consistent", all, instances, parseTargets},
 		{"/v1/agent/services", own, instances, whole(func(r rows, all map[string]serviceJSON) { r.instances(h.Node, slices.Collect(maps.Values(all))...) })},
 		{"/v1/agent/checks", own, []model.Table{model.Checks}, whole(func(r rows, all map[string]checkJSON) { r.checks(slices.Collect(maps.Values(all))...) })},
 	}

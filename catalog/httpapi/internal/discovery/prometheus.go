@@ -23,6 +23,9 @@ type targetGroup struct {
 // prometheusSD lists instances as Prometheus targets. The labels are those of consul_sd, so existing relabeling rules
 // keep working. ?service and ?tag (both repeatable), ?node-meta, ?passing and ?filter narrow the list; ?filter sees the
 // entries of health/service. It never blocks, because Prometheus polls.
+//
+// The route is stale by default. Otherwise a Prometheus that starts while the servers have no quorum would get no targets,
+// and no alert would report the outage.
 func (h *handlers) prometheusSD(r *endpoint.Request) (endpoint.Response, error) {
 	rowFilter, err := filter.New(r.Query.Get("filter"), convert.SampleEntry)
 	if err != nil {

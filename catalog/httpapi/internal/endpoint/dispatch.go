@@ -84,6 +84,7 @@ type Dispatcher struct {
 // Serve answers a request for a route. It reports whether the request blocked or streamed. sent returns the status and
 // the size of the response.
 func (d *Dispatcher) Serve(w http.ResponseWriter, r *http.Request, rt *Route, args map[string]string, sent func() (status, bytes int)) (blocked bool) {
+	r = rt.withDefaults(r)
 	m, err := rt.method(r.Method)
 	var req *Request
 	if err == nil {

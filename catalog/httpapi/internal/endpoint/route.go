@@ -42,6 +42,31 @@ type Route struct {
 	Placement   Placement
 	Methods     map[string]Method // by name
 	StreamsBody bool              // the body may be large, so the handler reads it itself
+
+	staleByDefault bool
+}
+
+// StaleByDefault returns a route that serves reads as with ?stale, unless they ask for another consistency.
+func (rt Route) StaleByDefault() Route {
+	rt.staleByDefault = true
+	return rt
+}
+
+// withDefaults adds ?stale to a request if its route implies that. It goes into the URL, so that it also holds at an
+// agent to which the request is forwarded.
+func (rt *Route) withDefaults(r *http.Request) *http.Request {
+	if !rt.staleByDefault {
+		return r
+	}
+
+	params := r.URL.Query()
+	if params.Has("stale") || params.Has("consistent") || params.Has("cached") {
+		return r
+	}
+
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&stale", "&")
+	return r
 }
 
 // NewRoute returns a route with the given methods.
