@@ -158,15 +158,29 @@ func TestBlockedReadEndsWithItsClient(t *testing.T) {
 	testwait.Until(t, "end of the handler", func() bool { return strings.Contains(f.log.String(), "status=499") })
 }
 
-func TestBlockedReadEndsWithTheServer(t *testing.T) {
-	f := newFixture(t, nil)
-	f.put("/v1/kv/a", "last words")
-	out := f.blocked(t.Context(), "/v1/kv/a?raw&index=1&wait=10m")
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if r := testwait.Receive(t, "closing", out); r.status != 200 || r.body != "last words" {
-		t.Errorf("%+v", r)
+// A result would make the program send further reads, which the agent no longer accepts.
+func TestBlockedReadFailsWhenTheAgentStops(t *testing.T) {
+	for _, path := range []string{
+		"/v1/kv/a?index=1",
+		"/v1/kv/?recurse&stale&index=1",
+		"/v1/health/state/any?consistent&index=1",
+		"/v1/health/service/web?cached&index=1",
+		"/v1/session/list?index=1",
+	} {
+		t.Run(path, func(t *testing.T) {
+			f := newFixture(t, nil)
+			f.put("/v1/kv/a", "value")
+			out := f.blocked(t.Context(), path+"&wait=10m")
+
+			if err := f.Close(); err != nil {
+				t.Fatal(err)
+			}
+
+			r := testwait.Receive(t, "the blocked read", out)
+			if r.status != 500 || r.body != "the agent is stopping" {
+				t.Errorf("got %d %q, want an error that clients retry", r.status, r.body)
+			}
+		})
 	}
 }
 

@@ -312,6 +312,21 @@ func TestStoppingServerLeavesReadsToOthers(t *testing.T) {
 	}
 }
 
+// The program at a client agent does not notice that the server of its blocking query stops.
+func TestStoppingServerLeavesBlockedReadsToOthers(t *testing.T) {
+	f := newFixture(t, nil)
+	f.put("/v1/kv/a", "value")
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	w := httptest.NewRecorder()
+	f.ForwardedHandler().ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/a?index=1&wait=10m", nil))
+	if w.Code != http.StatusInternalServerError || w.Header().Get(behindHeader) == "" {
+		t.Errorf("got %d %q with %v, want to be sent to another server", w.Code, w.Body, w.Header())
+	}
+}
+
 // A server that is behind does not deny a token that may be new. It forwards the request or, for a local route, asks
 // the client to retry.
 func TestUnknownTokenAtLaggingServer(t *testing.T) {

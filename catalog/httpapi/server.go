@@ -190,7 +190,7 @@ func (s *Server) closeListeners() error {
 	return closeAll(slices.Concat(s.plain.bound(), s.secure.bound(), s.control))
 }
 
-// Close stops listening and ends blocking queries with their current result. Other requests get a few seconds to
+// Close stops listening and ends blocking queries with an error. Other requests get a few seconds to
 // finish. Close returns when all connections have ended. It may be called more than once, and without Start.
 func (s *Server) Close() error {
 	s.stopOnce.Do(func() {

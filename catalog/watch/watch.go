@@ -34,7 +34,7 @@ type Watch struct {
 const (
 	firstRetry = time.Second
 	lastRetry  = time.Minute
-	// idlePause separates reads that return without a change, as they do while an agent shuts down.
+	// idlePause separates reads that return without a change, as they do while an agent of release 0.2.0 stops.
 	idlePause = 200 * time.Millisecond
 )
 

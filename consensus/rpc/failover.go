@@ -44,9 +44,10 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	body := &reusableBody{ReadCloser: req.Body} // ReverseProxy closes the body itself
 	var until time.Time                         // set at the first failure: a blocking query may have run for long before that
 	backoff := wait.Backoff{Min: minRoundPause, Max: maxRoundPause}
+	began := time.Now()
 	for {
 		_, changed := c.f.leader()
-		resp, again, err := c.round(ctx, req, body)
+		resp, again, err := c.round(ctx, req, body, began)
 		if err == nil {
 			if c.answered != nil {
 				c.answered(resp.Header)
@@ -77,8 +78,9 @@ func (c *failover) order() []string {
 	return servers
 }
 
-// round tries each server once. With an error, again reports whether the round may be repeated.
-func (c *failover) round(ctx context.Context, req *http.Request, body *reusableBody) (_ *http.Response, again bool, err error) {
+// round tries each server once. began is when the first round began. With an error, again reports whether the round may
+// be repeated.
+func (c *failover) round(ctx context.Context, req *http.Request, body *reusableBody, began time.Time) (_ *http.Response, again bool, err error) {
 	policy := retryPolicyOf(req)
 	err = errNoServer
 	for n, addr := range c.order() {
@@ -87,7 +89,7 @@ func (c *failover) round(ctx context.Context, req *http.Request, body *reusableB
 		}
 		var resp *http.Response
 		var sent bool
-		resp, sent, err = c.try(ctx, req, addr, body, policy)
+		resp, sent, err = c.try(ctx, withWaitLeft(req, time.Since(began)), addr, body, policy)
 		if err == nil {
 			return resp, false, nil
 		}
@@ -99,6 +101,26 @@ func (c *failover) round(ctx context.Context, req *http.Request, body *reusableB
 		}
 	}
 	return nil, true, err
+}
+
+// withWaitLeft takes the time that a blocking query has spent at other servers off its ?wait. Programs set their timeout
+// a little above the wait, so they would give up on a query that began anew after its server had stopped.
+func withWaitLeft(req *http.Request, spent time.Duration) *http.Request {
+	if spent < minRoundPause {
+		return req
+	}
+
+	params := req.URL.Query()
+	asked, err := time.ParseDuration(params.Get("wait"))
+	if err != nil || asked <= 0 { // the server applies its default, or refuses the value
+		return req
+	}
+
+	left := max(asked-spent, time.Millisecond)
+	params.Set("wait", left.Round(time.Millisecond).String())
+	out := req.Clone(req.Context())
+	out.URL.RawQuery = params.Encode()
+	return out
 }
 
 // try sends the request to one server. sent is false if the server saw none of it. A short response to a retryable

@@ -109,6 +109,7 @@ func (f *Forwarder) proxyError(w http.ResponseWriter, r *http.Request, err error
 	switch {
 	case r.Context().Err() != nil: // the client is gone, or this agent is shutting down
 		class, text = "gone", "the request was canceled"
+		w.Header().Set(behindHeader, "1") // an agent that has forwarded it to this one tries its next server
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		text = "the server was lost; " + command.ErrOutcomeUnknown.Error()
 		w.Header().Set(api.ErrorHeader, string(api.OutcomeUnknown))
@@ -140,7 +141,8 @@ func (f *Forwarder) ProxyRead() http.Handler {
 	}, f.cfg.Hold)
 }
 
-// behindHeader marks the response of a server whose state is too far behind to serve a read.
+// behindHeader marks the response of a server that cannot serve a read, because its state is too far behind or
+// because it stops.
 const behindHeader = "X-Muster-Behind"
 
 // idempotentWrites are the paths of writes that may safely run twice and whose body is ignored. A lock must not be lost

@@ -155,7 +155,7 @@ func (l *lock) monitor(ctx context.Context, retries int) (lost bool) {
 		case !l.held(pairs):
 			return true
 		case at == index:
-			_ = wait.Sleep(ctx, 200*time.Millisecond) // a stopping agent answers immediately
+			_ = wait.Sleep(ctx, 200*time.Millisecond) // up to release 0.2.0, a stopping agent answers immediately
 			fallthrough
 		default:
 			failed, index = 0, at

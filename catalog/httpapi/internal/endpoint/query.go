@@ -108,8 +108,8 @@ func (res *Result) maxIndex() uint64 { return max(res.Index.Index, res.AlsoIndex
 type QueryFunc func(*state.Snapshot) (Result, error)
 
 // Read serves a read of the state. It first waits for the freshness that the client asks for. With ?index it then
-// blocks until the result's index is greater, ?wait passes, the server closes or the client disconnects. It starts no
-// goroutine.
+// blocks until the result's index is greater or ?wait passes. It fails if the agent stops or the client disconnects
+// meanwhile. It starts no goroutine.
 func (r *Request) Read(query QueryFunc) (Response, error) {
 	return r.read(func(uint64) (Result, error) { return r.RunQuery(query) })
 }
@@ -289,8 +289,16 @@ type Waiter struct {
 // NewWaiter returns a Waiter. The caller must stop it.
 func (r *Request) NewWaiter(opts ReadOptions) Waiter { return Waiter{r: r, opts: opts} }
 
+// errStopping ends the queries that wait while the agent stops.
+//
+// A result would tell the program that its agent works. Fabio, for example, follows each result of its query for checks
+// with a read of each service. The agent would refuse those connections, and Fabio takes a failed read for a service
+// without instances. It would then have no routes until its next query returns, five minutes later. After an error it
+// keeps its routes and asks again.
+var errStopping = catalog.Errorf(catalog.Unavailable, "the agent is stopping")
+
 // Wait blocks until one of the channels is closed; either may be nil. done means that the next result is final: the
-// timeout has passed, the server is closing, or the caller's permissions have changed. Wait fails if the client
+// timeout has passed, or the caller's permissions have changed. Wait fails if the agent stops, or if the client
 // disconnects or loses the route's permission.
 func (w *Waiter) Wait(changed, alsoChanged <-chan struct{}) (done bool, err error) {
 	r := w.r
@@ -324,9 +332,12 @@ func (w *Waiter) Wait(changed, alsoChanged <-chan struct{}) (done bool, err erro
 		case <-w.timer.C:
 			done = true
 		case <-r.d.Closing.Done():
-			done = true
 		case <-r.Context().Done():
 			err = ErrClientGone
+		}
+
+		if r.d.Closing.Err() != nil { // also if a change or the timeout came at the same time
+			return false, errStopping
 		}
 		return done, err
 	}
