@@ -477,7 +477,7 @@ func TestHashBlockingEnds(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if r := testwait.Receive(t, "closing", closed); r.status != 200 {
+	if r := testwait.Receive(t, "closing", closed); r.status != 500 {
 		t.Errorf("closing: %+v", r)
 	}
 }

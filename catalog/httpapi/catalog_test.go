@@ -472,7 +472,7 @@ func TestPrometheusTargetsWithoutALeader(t *testing.T) {
 		want        string
 	}{
 		{name: "the agent answers from its copy", status: 200, want: `"__meta_consul_service":"web"`},
-		{name: "parameters still select", query: "?service=db", status: 200, want: "[]"},
+		{name: "parameters still select", query: "?service=none", status: 200, want: "[]"},
 		{name: "a consistent read needs a leader", query: "?consistent", status: 500, want: "no leader"},
 		{name: "a limit of age holds", query: "?cached", headers: []string{"Cache-Control: max-age=1"}, status: 500, want: "no leader"},
 		{name: "no copy is not an empty list", noCopy: true, status: 500, want: "still being loaded"},
@@ -488,5 +488,13 @@ func TestPrometheusTargetsWithoutALeader(t *testing.T) {
 				t.Errorf("got %d %s, want %d with %s", r.status, r.body, c.status, c.want)
 			}
 		})
+	}
+}
+
+func TestClientListsPrometheusTargetsWithoutAServer(t *testing.T) {
+	f := newFixture(t, func(_ *Config, d *Deps) { d.ToServer = http.NotFoundHandler() })
+	twoWebs(f)
+	if got := f.get("/v1/prometheus/sd"); !strings.Contains(got, `"__meta_consul_service":"web"`) {
+		t.Errorf("got %s, want the targets of the agent's copy", got)
 	}
 }

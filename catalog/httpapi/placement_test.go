@@ -86,7 +86,7 @@ GET /v1/catalog/gateway-services/gw             here      here      server
 GET /v1/health/service/web?index=7              here      here      server
 GET /v1/health/service/web?stale                here      here      here
 GET /v1/health/state/any                        here      here      server
-GET /v1/prometheus/sd                           here      here      here
+GET /v1/prometheus/sd?stale                     here      here      here
 GET /v1/prometheus/sd?consistent                here      here      server
 GET /v1/internal/ui/nodes                       here      here      server
 GET /v1/internal/ui/nodes?stale                 here      here      here

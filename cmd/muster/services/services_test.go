@@ -28,7 +28,7 @@ func TestServicesRegisterAndDeregister(t *testing.T) {
 			Code: 1, Stderr: `deregister service "w1" (0 of 2 are gone): the agent answered 404: no service with id "w1"`},
 		{Args: "services register " + at("web.hcl"), Responses: map[string]string{"PUT /v1/agent/service/register": "200 "},
 			Requests: `PUT /v1/agent/service/register <- {"ID":"","Name":"web","Tags":null,"Address":"","Port":0,"Ports":null,"TaggedAddresses":null,"Meta":null,"Weights":null,` +
-				`"EnableTagOverride":false,"DNS":null,"Locality":null,"Guard":null,"Check":{"Args":["/bin/sh","-c","true"],"Interval":10000000000},"Checks":null}`,
+				`"EnableTagOverride":false,"DNS":null,"Locality":null,"Guard":null,"Check":{"Args":["/bin/sh","-c","true"],"Interval":10000000000},"Checks":null,"TagRules":[]}`,
 			Stdout: "Registered service: web\n", Stderr: "Warning: " + at("web.hcl") + `:3:11: service.check.script: is "args" now`},
 		{Args: "services register " + at("none.json"), Code: 1, Stderr: "no service is defined in"},
 		{Args: "services register " + at("bad.json"), Code: 1, Stderr: `bad.json:1:14: service.nam: unknown key, did you mean "name"?`},
