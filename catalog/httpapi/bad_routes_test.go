@@ -344,6 +344,8 @@ GET /v1/holds?index=x => 400 index: "x" is not a number in 0..184467440737095516
 PUT /v1/holds < {} => 400 the selection is empty: name a node, service, tag, node meta, region or zone
 PUT /v1/holds < {"Selection":{"Zone":"a","Servce":"web"}} => 400 body:1:26: Selection.Servce: is not a known key
 PUT /v1/holds < {"Selection":{"Zone":"a"},"Expires":60} => 400 Expires: 60ns is outside 1s..8760h0m0s
+PUT /v1/holds < {"Selection":{"Zone":"a"},"Until":"noon"} => 400 Until: "noon" is not a time such as 2030-01-31T12:00:00Z
+PUT /v1/holds < {"Selection":{"Zone":"a"},"Until":"1999-01-01T00:00:00Z"} => 400 Until: 1999-01-01T00:00:00Z is not within the next 8760h0m0s
 PUT /v1/holds/lift < {"NodeMeta":{"":"a"}} => 400 NodeMeta: a key is empty
 GET /v1/operator/brakes?index=x => 400 index: "x" is not a number in 0..18446744073709551615
 PUT /v1/operator/brake/lift => 400 service: say which service, such as service=web

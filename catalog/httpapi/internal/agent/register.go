@@ -27,12 +27,16 @@ func (h *handlers) agentRegisterService(r *endpoint.Request) (endpoint.Response,
 	var body struct {
 		catalog.ServiceDefinition
 		registration.MeshFields
+		Service any // reads print the name under this key; other values are ignored, as unknown keys are
 	}
 	unsupported := unsupportedChecks{}
 	if err := r.DecodeWith(&body, unsupported.checkKey); err != nil {
 		return endpoint.Response{}, err
 	}
 	def := body.ServiceDefinition
+	if name, isText := body.Service.(string); isText && def.Name == "" {
+		def.Name = name
+	}
 	if def.Mesh = body.MeshFields.Mesh(); def.Mesh != nil {
 		h.meshWarning.Do(func() {
 			h.Log.Warn("a service has settings for Consul's service mesh; muster stores them without effect", "service", def.Name)

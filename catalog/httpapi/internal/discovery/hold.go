@@ -40,19 +40,51 @@ func rejectUnknownKeys(decode.ForeignKey) (refusal string, known bool) {
 	return "is not a known key", true
 }
 
+// holdBody is a request for a hold. It may also be a hold as the API prints it.
+type holdBody struct {
+	api.HoldRequest
+	Until string // RFC 3339
+
+	// These have no effect.
+	ID, Host                 string
+	HostRevoked              bool
+	CreateIndex, ModifyIndex uint64
+}
+
+// end returns when the hold ends, or the zero time if it lasts until it is lifted. Expires replaces Until.
+func (b *holdBody) end(now time.Time) (time.Time, error) {
+	if b.Expires != 0 {
+		if b.Expires < time.Second || b.Expires > catalog.MaxMaintenance {
+			return time.Time{}, catalog.Errorf(catalog.Invalid, "Expires: %v is outside %v..%v", b.Expires, time.Second, catalog.MaxMaintenance)
+		}
+		return catalog.MaintenanceEnd(now, b.Expires), nil
+	}
+	if b.Until == "" {
+		return time.Time{}, nil
+	}
+
+	until, err := time.Parse(time.RFC3339, b.Until)
+	if err != nil {
+		return time.Time{}, catalog.Errorf(catalog.Invalid, "Until: %.40q is not a time such as 2030-01-31T12:00:00Z", b.Until)
+	}
+	if !until.After(now) || until.After(catalog.MaintenanceEnd(now, catalog.MaxMaintenance)) {
+		return time.Time{}, catalog.Errorf(catalog.Invalid, "Until: %s is not within the next %v", b.Until, catalog.MaxMaintenance)
+	}
+	return until.UTC().Truncate(time.Second), nil
+}
+
 // setHold sets a hold unless the body has DryRun. It responds with what the hold takes out.
 func setHold(r *endpoint.Request) (endpoint.Response, error) {
-	var body api.HoldRequest
+	var body holdBody
 	if err := r.DecodeWith(&body, rejectUnknownKeys); err != nil {
 		return endpoint.Response{}, err
 	}
-	hold := catalog.Hold{Selection: catalog.Selection(body.Selection), Reason: body.Reason}
-	if body.Expires != 0 {
-		if body.Expires < time.Second || body.Expires > catalog.MaxMaintenance {
-			return endpoint.Response{}, catalog.Errorf(catalog.Invalid, "Expires: %v is outside %v..%v", body.Expires, time.Second, catalog.MaxMaintenance)
-		}
-		hold.Until = catalog.MaintenanceEnd(r.Now(), body.Expires)
+	until, err := body.end(r.Now())
+	if err != nil {
+		return endpoint.Response{}, err
 	}
+
+	hold := catalog.Hold{Selection: catalog.Selection(body.Selection), Reason: body.Reason, Until: until}
 	cmd := &command.SetHold{Hold: hold, Force: body.Force}
 	cmd.Hold.Owner = new(catalog.HoldOwner)
 	if err := mayChangeHold(r, hold.Validate(), cmd, cmd.Hold.Owner); err != nil {
