@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -119,6 +120,25 @@ func TestWatchersShareAResult(t *testing.T) {
 			t.Errorf("another list, the same one, and a watcher whose time has passed: %s", got)
 		}
 	})
+}
+
+func TestWhoAnswersWhileTheCopyLacksAWrite(t *testing.T) {
+	f := newFixture(t, func(_ *Config, d *Deps) {
+		d.LacksOwnWrite = func(context.Context) bool { return true }
+		d.ToServer = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "server") })
+	})
+
+	const fromCopy = "[]"
+	for params, want := range map[string]string{
+		"?stale":                  "server",
+		"?stale&index=0":          "server",
+		"?stale&index=1&wait=1ms": fromCopy,
+		"?cached":                 fromCopy,
+	} {
+		if got := f.get("/v1/catalog/nodes" + params); got != want {
+			t.Errorf("%s: got %q, want %q", params, got, want)
+		}
+	}
 }
 
 func TestAClientServesTheCatalogWhileItFollows(t *testing.T) {

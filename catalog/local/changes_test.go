@@ -32,7 +32,7 @@ func newHost(tb testing.TB, services int) *host {
 	store, err := New(Config{Node: func() catalog.Node { return self }})
 	must(tb, err)
 	h.syncer = NewSyncer(SyncConfig{Store: store, Applier: h.replica, Snapshot: h.Snapshot, Interval: time.Hour, ACLs: onlyToken("")})
-	h.Registrar = NewRegistrar(RegistrarConfig{Store: store, Agent: h, Logger: log, NewProber: func(report func(string, health.Result) error) Prober {
+	h.Registrar = NewRegistrar(RegistrarConfig{Store: store, Syncer: h.syncer, Agent: h, Logger: log, NewProber: func(report func(string, health.Result) error) Prober {
 		r := probes.New(probes.Config{Report: report, State: h.state, Logger: log, Metrics: metrics.New(metrics.Build{}).Checks})
 		tb.Cleanup(r.Close)
 		return r

@@ -285,7 +285,7 @@ func (r *Registrar) awaitCheck(id string) {
 func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 	over := time.NewTimer(ownWriteTimeout)
 	defer over.Stop()
-	for r.agent.HasLeader() {
+	for r.maySyncSoon() {
 		snap := r.agent.Snapshot()
 		changed := snap.NodeIndex(r.node).Changed
 		if shown(snap) {
@@ -302,6 +302,15 @@ func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 			return
 		}
 	}
+}
+
+// maySyncSoon reports whether it is worth waiting for a change to reach the catalog. In an outage it is not.
+//
+// An agent that knows no leader is no proof of an outage. A client hears of the leader from one server, which may be cut
+// off from the others. Its writes then still succeed through another server, and a call that returned at once would let
+// the program read the catalog before its registration is there.
+func (r *Registrar) maySyncSoon() bool {
+	return r.agent.HasLeader() || r.syncer.gotThrough.Load()
 }
 
 // The overlay follows a commit within about 50 ms. These are the limit and the steps of the wait for that.

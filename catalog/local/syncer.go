@@ -93,6 +93,8 @@ type Syncer struct {
 	authors         authors
 	// published is a copy of refused for other goroutines.
 	published atomic.Pointer[[]Refusal]
+	// gotThrough says that the catalog answered all commands of the last pass. Other goroutines read it.
+	gotThrough atomic.Bool
 	// tokens holds the tokens of the last round.
 	tokens        *secrets
 	failures      int // consecutive failed passes
@@ -145,6 +147,7 @@ func (y *Syncer) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		y.gotThrough.Store(sent)
 		y.reportSyncState(sent, time.Now())
 		pause := y.nextPause(err)
 		if len(y.denied.until) == 0 {

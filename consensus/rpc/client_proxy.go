@@ -32,6 +32,7 @@ type clientProxy struct {
 	toRemote    http.Handler // through the preferred server
 	toPreferred http.Handler
 	toFeeding   http.Handler // tries the server of the feed first
+	toAhead     http.Handler // tries the server with the highest shown index first
 	shortcuts   *breaker     // by server address
 }
 
@@ -41,13 +42,15 @@ func (f *Forwarder) ProxyForClient() http.Handler {
 	p := &clientProxy{f: f, toRemote: f.Proxy(), shortcuts: newBreaker()}
 	p.toPreferred = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, answered: p.show}, noServer)
 	p.toFeeding = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: f.feeds.localServer}, noServer)
+	ahead := func() string { return f.shown.get().server }
+	p.toAhead = f.newProxy(&failover{f: f, servers: f.cfg.Servers, hold: f.cfg.Hold, first: ahead, answered: p.show}, noServer)
 	return p
 }
 
 // show records the index of a response, so that no later stale read returns older data.
-func (p *clientProxy) show(h http.Header) {
+func (p *clientProxy) show(server string, h http.Header) {
 	if index, err := strconv.ParseUint(h.Get("X-Consul-Index"), 10, 64); err == nil {
-		raise(&p.f.local.shown, index)
+		p.f.shown.note(index, server)
 	}
 }
 
@@ -58,14 +61,24 @@ func (p *clientProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.toRemote.ServeHTTP(w, r)
 		return
 	}
-	server, otherwise := p.f.Leader, p.toPreferred
-	if params.Has("stale") {
-		p.f.local.catchUpWithShown(r.Context())
-		server, otherwise = p.f.feeds.localServer, p.toFeeding
-	}
-	if !isShort(r, params) || !p.shortcut(w, r, server()) {
+
+	server, otherwise := p.choose(r.Context(), params.Has("stale"))
+	if !isShort(r, params) || !p.shortcut(w, r, server) {
 		otherwise.ServeHTTP(w, r)
 	}
+}
+
+// choose returns the server for a request's shortcut, and the handler for a request that takes none.
+func (p *clientProxy) choose(ctx context.Context, stale bool) (server string, otherwise http.Handler) {
+	if !stale {
+		return p.f.Leader(), p.toPreferred
+	}
+
+	p.f.awaitShown(ctx)
+	if ahead := p.f.serverAhead(ctx); ahead != "" {
+		return ahead, p.toAhead
+	}
+	return p.f.feeds.localServer(), p.toFeeding
 }
 
 // isShort reports whether a request of the HTTP API is about one row, does not block, and may run twice.
@@ -111,7 +124,7 @@ func (p *clientProxy) shortcut(w http.ResponseWriter, r *http.Request, addr stri
 		return false
 	}
 	if addr != p.f.feeds.localServer() {
-		p.show(resp.Header)
+		p.show(addr, resp.Header)
 	}
 	p.f.countProxied(resp.Status)
 	maps.Copy(w.Header(), resp.Header)

@@ -148,7 +148,56 @@ func TestStaleReadsOfAnImpatientProgram(t *testing.T) {
 		go s.proxy.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/kv/k?stale", nil))
 		time.Sleep(writeVisibleTimeout)
 		synctest.Wait()
+		s.expect("GET /v1/kv/k?stale", "leader, short, with k", 0)
+	})
+}
+
+// The client's own server is cut off from its peers, and the client reaches all servers.
+func TestOwnServerIsCutOff(t *testing.T) {
+	missWrite := func(s *clientScene) {
+		s.own.lags.Store(true)
+		s.write()
+		s.expect("GET /v1/kv/k?stale", "leader, short, with k", writeVisibleTimeout)
+	}
+
+	withClient(t, "stale reads go to the leader until the copy catches up", func(t *testing.T, s *clientScene) {
+		missWrite(s)
+		s.expect("GET /v1/kv/k?stale&recurse", "leader, with k", 0)
+		if !s.f.LacksOwnWrite(t.Context()) {
+			t.Error("the copy would answer stale reads of the catalog")
+		}
+
+		s.own.stopLagging()
+		time.Sleep(time.Second)
+		s.expect("GET /v1/kv/k?stale", "own, short, with k", 0)
+		if s.f.LacksOwnWrite(t.Context()) {
+			t.Error("the copy does not answer again")
+		}
+	})
+	withClient(t, "the relay of a write is not taken for the leader", func(t *testing.T, s *clientScene) {
+		s.own.lags.Store(true)
+		s.third.lags.Store(true)
+		if _, eff, err := s.f.forward(t.Context(), s.third.addr, true, &write{command: set("k"), origin: s.f.origin}); eff != effectFinal {
+			t.Fatal(err)
+		}
+		s.expect("GET /v1/kv/k?stale", "leader, short, with k", writeVisibleTimeout)
+	})
+	withClient(t, "other reads avoid that server", func(_ *testing.T, s *clientScene) {
+		missWrite(s)
+		s.expect("GET /v1/kv/k?recurse", "leader, with k", 0)
+	})
+	withClient(t, "a frozen leader delays one stale read", func(t *testing.T, s *clientScene) {
+		missWrite(s)
+		t.Cleanup(s.leader.ln.freeze())
+		s.expect("GET /v1/kv/k?stale", "own, short", connectTimeout)
 		s.expect("GET /v1/kv/k?stale", "own, short", 0)
+	})
+	withClient(t, "a write of keys alone leaves the catalog to the copy", func(t *testing.T, s *clientScene) {
+		s.own.lags.Store(true)
+		s.write()
+		if s.f.LacksOwnWrite(t.Context()) {
+			t.Error("a server would answer stale reads of the catalog")
+		}
 	})
 }
 
@@ -163,7 +212,6 @@ func TestShortcutFails(t *testing.T) {
 		fault func(*clientScene)
 		takes time.Duration
 	}{
-		{"no leader", func(s *clientScene) { s.lead("") }, 0},
 		{"dead leader", func(s *clientScene) { s.leader.die() }, 0},
 		{"frozen leader", func(s *clientScene) { s.t.Cleanup(s.leader.ln.freeze()) }, shortcutTimeout},
 		{"leader without a majority", answers(http.StatusInternalServerError), 0},
@@ -178,6 +226,19 @@ func TestShortcutFails(t *testing.T) {
 			s.expect("GET /v1/kv/k", "third, short", 0)
 		})
 	}
+}
+
+// The client's own server tells it who leads. If that server knows no leader, it may be the only one that does not.
+func TestClientWithoutALeader(t *testing.T) {
+	withClient(t, "asks another server", func(_ *testing.T, s *clientScene) {
+		s.lead("")
+		s.expect("GET /v1/kv/k", "leader", 0) // the second in the client's order
+		s.expect("GET /v1/kv/k?stale", "own, short", 0)
+
+		s.lead(s.third.addr)
+		s.expect("GET /v1/kv/k", "third, short", 0)
+		s.expect("GET /v1/kv/k?recurse", "own", 0)
+	})
 }
 
 func TestFrozenLeader(t *testing.T) {

@@ -26,9 +26,9 @@ type failover struct {
 	f        *Forwarder
 	dc       string
 	servers  func() []string
-	hold     time.Duration     // how long to keep trying once no server is reachable
-	first    func() string     // optional; returns a server to try before the others
-	answered func(http.Header) // optional; gets the header of each response
+	hold     time.Duration                      // how long to keep trying once no server is reachable
+	first    func() string                      // optional; returns a server to try before the others
+	answered func(server string, h http.Header) // optional; gets the header of each response
 }
 
 // Bounds of the pause between two rounds. It grows because thousands of requests may wait. A change of leader ends it
@@ -50,7 +50,7 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp, again, err := c.round(ctx, req, body, began)
 		if err == nil {
 			if c.answered != nil {
-				c.answered(resp.Header)
+				c.answered(resp.Request.URL.Host, resp.Header)
 			}
 			resp.Body = &cancelOnClose{resp.Body, cancel}
 			return resp, nil
@@ -68,7 +68,7 @@ func (c *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // order returns the servers in the order in which to try them.
 func (c *failover) order() []string {
-	servers := c.f.balancer.order(c.servers())
+	servers := c.f.rank(c.servers())
 	if c.first == nil {
 		return servers
 	}

@@ -293,3 +293,23 @@ func TestPeek(t *testing.T) {
 		t.Errorf("one that is being loaded says %+v", g)
 	}
 }
+
+func TestBlockingQueryMovesWithTheRestOfItsWait(t *testing.T) {
+	inVirtualTime(t, 2, func(t *testing.T, c *cluster) {
+		var asked atomic.Int32
+		c.serveAll(func(_ *node, w http.ResponseWriter, r *http.Request) {
+			if asked.Add(1) == 1 { // this server stops
+				time.Sleep(40 * time.Second)
+				w.Header().Set(behindHeader, "1")
+				w.WriteHeader(http.StatusInternalServerError)
+				return
+			}
+			fmt.Fprint(w, r.URL.RawQuery)
+		})
+
+		w := get(c.agent(nil).Proxy(), "/v1/kv/k?index=7&wait=1m")
+		if want := "index=7&wait=20s"; w.Code != 200 || w.Body.String() != want {
+			t.Errorf("got %d %q, want %q", w.Code, w.Body, want)
+		}
+	})
+}

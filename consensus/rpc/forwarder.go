@@ -76,6 +76,7 @@ type Forwarder struct {
 	calls         *callPool
 	feeds         *feedClient
 	local         *stateWaiter
+	shown         highestShown
 	balancer      *balancer
 	leaderBreaker *breaker // by server address
 	remoteBreaker *breaker // by datacenter name
@@ -191,7 +192,7 @@ func (f *Forwarder) target(leader string, attempt int) (addr string, relay bool)
 	case leader != "" && attempt%2 == 0 && f.leaderBreaker.allow(leader):
 		return leader, false
 	}
-	others := slices.DeleteFunc(f.balancer.order(f.cfg.Servers()), func(addr string) bool {
+	others := slices.DeleteFunc(f.rank(f.cfg.Servers()), func(addr string) bool {
 		return addr == leader || addr == f.cfg.Address
 	})
 	if len(others) == 0 {

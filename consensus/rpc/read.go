@@ -80,7 +80,6 @@ type stateWaiter struct {
 	pull    func(index uint64) // hurries a client's feed; it may be nil
 	closed  <-chan struct{}
 	missed  atomic.Pointer[position] // the last position that the state did not reach in time
-	shown   atomic.Uint64            // the highest index of writes and reads at other servers; see catchUpWithShown
 }
 
 // awaitWithin waits a short time for the local state to reach a position. After a miss it does not wait again until the
@@ -135,14 +134,15 @@ func (w *stateWaiter) catchUp(ctx context.Context, index uint64) {
 	_ = w.awaitWithin(ctx, writeVisibleTimeout, position{index: index}) // the write has succeeded either way
 }
 
-// catchUpWithShown waits briefly for a client's copy to reach what its programs have written or read. The server that
-// feeds the copy then has that too, and can answer a stale read of keys.
-//
-// The wait outlasts a caller that gives up. Otherwise each read with a short timeout would start it again, and fail.
-func (w *stateWaiter) catchUpWithShown(ctx context.Context) {
-	index := w.shown.Load()
-	w.catchUp(context.WithoutCancel(ctx), index)
-	w.shown.CompareAndSwap(index, 0) // the indexes of a rebuilt cluster are lower
+// isBehind reports whether the local state still lacks a position that it did not reach in time.
+func (w *stateWaiter) isBehind() bool {
+	missed := w.missed.Load()
+	if missed == nil {
+		return false
+	}
+
+	now := w.current().Snapshot()
+	return missed.inLineageOf(now) && now.Index < missed.index
 }
 
 // position is an index in one lineage. A zero lineage is unknown and matches any.
@@ -154,7 +154,11 @@ type position struct {
 // reachedBy reports whether a state holds everything up to the position. A higher index in another lineage does not
 // count.
 func (p position) reachedBy(s *state.Snapshot) bool {
-	return s.Index >= p.index && (p.lineage == catalog.Lineage{} || p.lineage == s.Lineage())
+	return s.Index >= p.index && p.inLineageOf(s)
+}
+
+func (p position) inLineageOf(s *state.Snapshot) bool {
+	return p.lineage == catalog.Lineage{} || p.lineage == s.Lineage()
 }
 
 // readPosition returns the position that a state must reach to serve a read in the given mode. The member must be the

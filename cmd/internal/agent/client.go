@@ -64,6 +64,7 @@ func (c *clientRole) configureDNS(cfg *config.Config, deps *server.Deps) error {
 func (c *clientRole) buildServices(_ *config.Config, deps *httpapi.Deps) error {
 	c.reporter.Role = apibackend.ClientReporter{View: c.place.View}
 	deps.ToServer, deps.Following = c.forwarder.ProxyForClient(), c.following
+	deps.LacksOwnWrite = c.forwarder.LacksOwnWrite
 	if c.enforcer == nil {
 		deps.ACL = apibackend.WithoutACL(c.metrics.ACL)
 	} else {

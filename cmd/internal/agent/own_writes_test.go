@@ -24,3 +24,34 @@ func TestProgramsReadTheirOwnWrites(t *testing.T) {
 	c.kill(c.leader())
 	writeAndRead()
 }
+
+// The client still reaches all servers. Its feed moves to another server only after several seconds.
+func TestOwnWritesWhileTheFeedsServerIsCutOff(t *testing.T) {
+	scenario(t)
+	n := newTestNetwork()
+	c := setup{}.startCluster(t, n, 3, 1)
+	a := c.by["c1"]
+
+	var cutOff string
+	for _, s := range c.servers() {
+		if s.raftAddr().String() == a.view().Status().Server {
+			cutOff = s.name
+		}
+	}
+	n.set(func(from, to string) bool {
+		return from != a.name && to != a.name && (from == cutOff) != (to == cutOff)
+	})
+	defer n.heal()
+
+	for _, value := range []string{"1", "2", "3"} {
+		a.put("/v1/kv/k", value)
+		a.want("GET", "/v1/kv/k?raw&stale", "", 200, value)
+
+		a.put("/v1/catalog/register", `{"Node": "ext", "Address": "192.0.2.`+value+`"}`)
+		for _, mode := range []string{"?stale", ""} {
+			if _, got := a.call("GET", "/v1/catalog/node/ext"+mode, ""); !strings.Contains(got, `"192.0.2.`+value+`"`) {
+				t.Errorf("the read%s after write %s: %s", mode, value, got)
+			}
+		}
+	}
+}

@@ -55,6 +55,9 @@ type Cluster struct {
 	ToServer http.Handler
 	// Following reports whether a client agent's copy follows a server, and gives that server's answers. If it is nil, it never does.
 	Following func() bool
+	// LacksOwnWrite reports whether a client agent's copy has failed to catch up with what its programs have written, while
+	// ToServer reaches a server that has it. It may ask that server. If it is nil, the copy never lacks a write.
+	LacksOwnWrite func(ctx context.Context) bool
 	// ToCurrentServer forwards to another server of this datacenter whose state is current. A server uses it for reads while its
 	// own state is behind. It may be nil.
 	ToCurrentServer http.Handler
@@ -195,6 +198,8 @@ func (d *Dispatcher) nextHop(r *Request, p Placement, dc string) (hop, http.Hand
 		return anyServer, d.Cluster.ToServer
 	case !r.IsLocalDatacenter(dc):
 		return remoteDatacenter, d.remote(dc)
+	case client && p == ViewData && stale && d.wouldMissOwnWrite(r):
+		return anyServer, d.Cluster.ToServer
 	case client && (p == ViewData && stale || !read && p <= ServerData):
 		return thisAgent, nil
 	case client && p == ViewData && r.placement == ViewData && d.Cluster.Following != nil && d.Cluster.Following():
@@ -206,6 +211,19 @@ func (d *Dispatcher) nextHop(r *Request, p Placement, dc string) (hop, http.Hand
 		return d.leader(r.Context())
 	}
 	return thisAgent, nil
+}
+
+// wouldMissOwnWrite reports whether a server must answer a stale read of a client's copy, so that the program finds its
+// own write.
+//
+// ?cached asks for the copy itself. A blocking query also stays, because it returns when the copy catches up. Otherwise
+// the watchers of all clients would move to the leader just when it is too busy to feed them.
+func (d *Dispatcher) wouldMissOwnWrite(r *Request) bool {
+	blocks := r.Query.Get("index") != "" && r.Query.Get("index") != "0"
+	if d.Cluster.LacksOwnWrite == nil || r.placement != ViewData || r.cached || blocks {
+		return false
+	}
+	return d.Cluster.LacksOwnWrite(r.Context())
 }
 
 // IsLeader reports whether this server is the leader. It waits for an election until ctx ends.
