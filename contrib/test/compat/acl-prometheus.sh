@@ -26,4 +26,8 @@ has_target() { curl -sf "http://$net.3:9090/api/v1/targets?state=active" | jq -e
 await 30 'muster is scraped' has_target muster .health up
 await 30 'a scrape with a wrong token' has_target refused .lastError 'server returned HTTP status 403 Forbidden'
 await 30 'a target' has_target found '.discoveredLabels.__address__' "$net.21:9100"
+restart_server
+manage PUT agent/service/register '{"Name": "api", "Address": "'"$net.22"'", "Port": 9100}'
+await 30 'a new target after a restart of the agent' has_target found '.discoveredLabels.__address__' "$net.22:9100"
+await 30 'muster is scraped after its restart' has_target muster .health up
 echo 'prometheus: scrapes and finds targets with a token'

@@ -10,6 +10,14 @@ token() {
   manage PUT acl/policy "$(jq -nc --arg name "$1" --arg rules "$2" '{Name: $name, Rules: $rules}')" >/dev/null
   manage PUT acl/token "{\"Policies\": [{\"Name\": \"$1\"}]}" | jq -r .SecretID
 }
-start_agent compat "$net.1" -server -bootstrap -config-file "$tmp/acl.json"
 has_leader() { manage GET 'health/service/consul?passing' | has '"serfHealth"'; }
-await 30 'a leader' has_leader
+start_server() {
+  start_agent compat "$net.1" -server -bootstrap -config-file "$tmp/acl.json"
+  server_pid=$!
+  await 30 'a leader' has_leader
+}
+restart_server() {
+  stop "$server_pid"
+  start_server
+}
+start_server

@@ -20,7 +20,9 @@ play() { # CHANGES
 play 3
 [ "$(curl -sf "http://$http/v1/kv/app/color?raw")" = red ] || fail 'the key was not written'
 await_match 30 'the service is in the catalog' '*"Port":80*' curl -sf "http://$http/v1/health/service/web"
-restart_client
-curl -sf "http://$http/v1/agent/services" | has '"web"' || fail 'the service is lost after a restart'
+for how in crash_and_restart_client restart_client; do
+  "$how"
+  curl -sf "http://$http/v1/agent/services" | has '"web"' || fail "the service is lost after $how"
+done
 play 2 # the modules register services and list sessions each time
 echo "ansible: modules consul, consul_kv and consul_session"

@@ -3,11 +3,15 @@
 . "$(dirname "$0")/server.sh"
 http=$net.9:8500 dns=$net.9:8600
 start_client() {
-  start_agent compat-client "$net.9" -retry-join "$net.1"
+  start_agent compat-client "$net.9" -retry-join "$net.1" -config-file "$tmp/stay.json"
   client=$!
   await 30 'the client agent is ready' curl -sf "http://$http/v1/health/ready"
 }
 restart_client() {
+  stop "$client"
+  start_client
+}
+crash_and_restart_client() {
   crash "$client"
   start_client
 }

@@ -2,7 +2,8 @@
 # A Patroni cluster (Debian: patroni, postgresql) on muster: three servers, and two database hosts with a client
 # agent each. The hosts are configured as contrib/docs/operations.md recommends.
 #
-# 1. The muster leader freezes and then dies while Patroni renews its session. The primary must stay primary.
+# 1. The agents of both database hosts restart. Then the muster leader freezes and dies while Patroni renews its session.
+#    The primary must stay primary.
 # 2. A lock with Patroni's lock delay must be free once the delay has passed.
 # 3. The primary's host dies. Its lock must last for Patroni's whole TTL. The replica must take the lock on the first try,
 #    and must accept writes and appear in DNS as the primary within 6 s.
@@ -25,7 +26,7 @@ at_exit kill_databases
 
 declare -A muster patroni # pids by host
 start_muster() { # HOST FLAG...
-  start_agent "host$1" "$net.$1" -retry-join "$net.1" -config-file "$tmp/agent.json" "${@:2}"
+  start_agent "host$1" "$net.$1" -retry-join "$net.1" -config-file "$tmp/stay.json" "${@:2}"
   muster[$1]=$!
 }
 start_patroni() { # HOST
@@ -65,7 +66,6 @@ assert() { # WHAT ARITHMETIC-CONDITION
   if (($2)); then echo "ok: $1"; fi
 }
 
-echo '{"leave_on_terminate": false}' >"$tmp/agent.json"
 for host in 1 2 3; do start_muster $host -server -bootstrap-expect 3; done
 for host in 11 12; do start_muster $host; done
 has_leader() { [ -n "$(leader)" ]; }
@@ -78,6 +78,17 @@ sql 11 'CREATE TABLE t (n int)'
 await 30 'a row arrives' sql 12 'SELECT n FROM t'
 await 30 'the primary is in DNS' in_dns 11
 echo "a primary and a replica run (${SECONDS}s)"
+
+for host in 11 12; do
+  stop "${muster[$host]}"
+  start_muster $host
+  await 30 "the agent of db$host is back" curl -sf "http://$net.$host:8500/v1/health/ready"
+done
+sleep $((2 * loop))
+demoted=$(grep -ci 'demot' "$tmp/patroni11.log" || true)
+assert "the agents of both hosts restart: the primary steps down $demoted times" "demoted == 0"
+holds db11 || fail 'the primary has lost its lock in the restart'
+await 30 'the primary is in DNS after the restart' in_dns 11
 
 address=$(leader)
 victim=${muster[${address##*.}]}

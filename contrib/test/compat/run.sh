@@ -11,7 +11,7 @@ go vet ./...
 go test -count=1 -v . >"$tmp/go-test" 2>&1 || { grep -vE '^(=== |\s*--- PASS)' "$tmp/go-test" || true; fail 'the official Go client'; }
 grep '^official client:' "$tmp/go-test"
 
-for name in scripts haproxy haproxy-defaults nginx prometheus patroni template exporter ansible acl-client acl-python acl-ansible acl-prometheus; do
+for name in scripts haproxy haproxy-defaults nginx prometheus patroni template exporter ansible ansible-current acl-client acl-python acl-ansible acl-prometheus; do
   step "$name"
   supervise timeout 600 "./$name.sh"
 done

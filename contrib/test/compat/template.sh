@@ -14,7 +14,15 @@ await 30 'the first rendering' both_rendered '192.0.2.1:80 red'
 put color blue
 register '{"ID": "w2", "Name": "web", "Address": "192.0.2.2", "Port": 80}' >/dev/null
 await 30 'changes are rendered' both_rendered '192.0.2.1:80 192.0.2.2:80 blue'
+
+rendered_at=$(stat -c %y "$tmp"/out[12])
 restart_client
+sleep 3 # its first retries
+[ "$(stat -c %y "$tmp"/out[12])" = "$rendered_at" ] || fail 'a restart of the agent has changed the files'
 put color green
 await 60 'changes are rendered after a restart of the agent' both_rendered '192.0.2.1:80 192.0.2.2:80 green'
+
+crash_and_restart_client
+put color white
+await 60 'changes are rendered after a crash of the agent' both_rendered '192.0.2.1:80 192.0.2.2:80 white'
 echo 'consul-template: renders services and keys, with -dedup'

@@ -4,6 +4,7 @@ package prometheus
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -61,6 +62,35 @@ func TestConsulSD(t *testing.T) {
 				await(t, seen)
 			}
 		})
+	}
+}
+
+// TestRestart follows the instance "before", while prometheus.sh restarts the agent and then registers "later".
+func TestRestart(t *testing.T) {
+	conf := consul.DefaultSDConfig
+	conf.Server = os.Getenv("CONSUL_HTTP_ADDR")
+	if conf.Server == "" {
+		t.Skip("CONSUL_HTTP_ADDR names no agent")
+	}
+	conf.Services = []string{"sdtest"}
+	conf.RefreshInterval = model.Duration(100 * time.Millisecond)
+
+	seen := run(t, &conf)
+	await(t, seen, "before")
+	fmt.Println("restart the agent")
+
+	for deadline := time.After(time.Minute); ; { // after an error, consul_sd pauses for 15 s
+		select {
+		case groups := <-seen:
+			switch len(groups[0].Targets) {
+			case 0:
+				t.Fatal("the target is lost")
+			case 2:
+				return
+			}
+		case <-deadline:
+			t.Fatal("the new target is missing")
+		}
 	}
 }
 
