@@ -17,8 +17,8 @@ cat >"$tmp/play.yml" <<YML
   tasks:
     - community.general.consul_agent_service: {name: web, service_port: "{{ port }}", tags: [a], meta: {k: v}}
     - community.general.consul_agent_check: {name: port, id: port, service_id: web, tcp: "$http", interval: 10s}
-    - community.general.consul_agent_check: {name: page, id: page, http: "http://$http/v1/health/live", interval: 10s, timeout: 2s}
-    - community.general.consul_agent_check: {name: beat, id: beat, ttl: 1h, notes: "{{ note }}"}
+    - community.general.consul_agent_check: {name: page, id: page, service_id: web, http: "http://$http/v1/health/live", interval: 10s, timeout: 2s}
+    - community.general.consul_agent_check: {name: beat, id: beat, service_id: web, ttl: 1h, notes: "{{ note }}"}
     - community.general.consul_kv: {key: app/note, value: "{{ note }}"}
       vars: {ansible_python_interpreter: /usr/bin/python3} # the only module here that needs python-consul
     - community.general.consul_session: {state: list}
