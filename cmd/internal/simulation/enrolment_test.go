@@ -33,7 +33,7 @@ func (c *cluster) setUp(h *host, invitation string, args ...string) {
 	defer process.Kill()
 	program := console.Program{Commands: func(con *console.Console) []*cli.Command {
 		con.Network = process
-		return enroll.Commands(con)
+		return enroll.Commands(con, time.Time{}) // virtual time begins in 2000
 	}}
 	args = slices.Concat([]string{"muster"}, args, []string{"-config-dir", h.configDir(), "-data-dir", h.dataDir(), "-node", h.Node, "-bind", h.Address})
 	var out strings.Builder
