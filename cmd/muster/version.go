@@ -36,9 +36,12 @@ func readBuildInfo() buildInfo {
 	return b
 }
 
-// commitTime returns the time of this program's commit. It is zero if the build does not say.
+// commitTime returns the time of this program's commit. If the build does not say, it returns a time before all releases.
 func commitTime() time.Time {
-	at, _ := time.Parse(time.RFC3339, readBuildInfo().BuildDate)
+	at, err := time.Parse(time.RFC3339, readBuildInfo().BuildDate)
+	if err != nil {
+		return time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	}
 	return at
 }
 

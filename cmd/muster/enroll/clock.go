@@ -15,7 +15,7 @@ func checkClock(warnings io.Writer, now, committed time.Time, synced timesync.St
 	here := now.UTC().Format(time.RFC3339)
 
 	if !committed.IsZero() && now.Before(committed.AddDate(-1, 0, 0)) {
-		return fmt.Errorf("this machine's clock says %s, but this program is from %s: set the clock first, %s",
+		return fmt.Errorf("this machine's clock says %s, but this program is not older than %s: set the clock first, %s",
 			here, committed.UTC().Format(time.DateOnly), remedy)
 	}
 

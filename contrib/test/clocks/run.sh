@@ -3,7 +3,7 @@
 # a token, a hold, a dynamic record, the history and the backups must be as good as before.
 # Usage: contrib/test/clocks/run.sh [BINARY-FROM-BUILD.SH]
 . "$(dirname "$0")/../lib.sh"
-require dig:bind9-dnsutils jq:jq curl:curl ip:iproute2 openssl:openssl
+require dig:bind9-dnsutils nsupdate:bind9-dnsutils jq:jq curl:curl ip:iproute2 openssl:openssl
 make_tmp
 if [ -z "$isolated" ]; then
   if [ $# -gt 0 ]; then cp "$1" "$tmp/muster"; else contrib/test/clocks/build.sh "$tmp"; fi
@@ -72,10 +72,8 @@ nothing_is_lost() {
 
 step 'init refuses 1970, and works two hours ahead'
 settings='"autopilot": {"server_stabilization_time": "1s"}, "snapshot_agent": {"interval": "1s", "retain": 3}'
-if "$MUSTER" version | has 'Build Date'; then
-  set_clock $((day - EPOCHSECONDS)) s1
-  MUSTER_TEST_CLOCK=$tmp/s1.clock refused 'set the clock first' set_up s1 init
-fi
+set_clock $((day - EPOCHSECONDS)) s1
+MUSTER_TEST_CLOCK=$tmp/s1.clock refused 'set the clock first' set_up s1 init
 set_clock $((2 * hour)) s1
 MUSTER_TEST_CLOCK=$tmp/s1.clock init s1
 boot s1
