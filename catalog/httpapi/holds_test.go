@@ -95,8 +95,8 @@ func TestRestoreNamesTheHoldsThatItChanges(t *testing.T) {
 func TestRestoreNamesTheRolesThatItMoves(t *testing.T) {
 	f, _ := newSnapshotFixture(t)
 	f.reachLevel()
-	report := func(node, service string, failing bool) {
-		rules := []catalog.TagRule{{Tag: "primary", Exclusive: true, Failing: failing}}
+	report := func(node, service string) {
+		rules := []catalog.TagRule{{Tag: "primary", Exclusive: true}}
 		if _, err := f.state.Apply(f.state.Applied()+1, &command.Register{
 			Node:     catalog.Node{Name: node, Address: "10.0.0.1"},
 			Instance: &catalog.Instance{ID: service, Name: service, TagRules: rules},
@@ -104,11 +104,13 @@ func TestRestoreNamesTheRolesThatItMoves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report("a", "db", false)
-	report("a", "stays", false)
+	report("a", "db")
+	report("a", "stays")
 	saved := f.get("/v1/snapshot")
-	report("a", "db", true)
-	report("b", "db", false)
+
+	f.do("PUT", "/v1/catalog/deregister", `{"Node": "a", "ServiceID": "db"}`) // a holder that only fails keeps its place
+	report("b", "db")
+
 	const want = "the restore has moved the role primary.db from db on b to db on a"
 	if r := f.do("PUT", "/v1/snapshot", saved); r.status != 200 || r.body != want {
 		t.Errorf("got %d %q, want %q", r.status, r.body, want)
