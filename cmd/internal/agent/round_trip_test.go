@@ -54,6 +54,10 @@ var roundTrips = []roundTrip{
 		read: "/v1/catalog/node/ext", at: "Node", write: `PUT /v1/txn [{"Node": {"Verb": "cas", "Node": {object}}}]`,
 	},
 	{
+		name: "node in a registration",
+		read: "/v1/catalog/node/ext", at: "Node", write: "PUT /v1/catalog/register {object}",
+	},
+	{
 		name: "instance", create: `PUT /v1/catalog/register {` + externalNode + `, "Service": {"Service": "db", ` + fullService + `}}`,
 		read: "/v1/catalog/node/ext", at: "Services/db", write: `PUT /v1/catalog/register {` + externalNode + `, "Service": {object}}`,
 	},

@@ -26,6 +26,7 @@ type registerBody struct {
 	Datacenter      string
 	TaggedAddresses map[string]string
 	NodeMeta        map[string]string
+	Meta            map[string]string // a node is printed with this key; NodeMeta comes first
 	Locality        *catalog.Locality
 	SkipNodeUpdate  bool
 	Service         *serviceBody
@@ -106,7 +107,7 @@ func (b *registerBody) command(datacenter string) (*command.Register, error) {
 	c := &command.Register{
 		Node: catalog.Node{
 			ID: b.ID, Name: b.Node, Address: b.Address, Datacenter: datacenter,
-			TaggedAddresses: b.TaggedAddresses, Meta: b.NodeMeta, Locality: b.Locality,
+			TaggedAddresses: b.TaggedAddresses, Meta: b.nodeMeta(), Locality: b.Locality,
 		},
 		SkipNodeUpdate: b.SkipNodeUpdate,
 	}
@@ -129,6 +130,13 @@ func (b *registerBody) command(datacenter string) (*command.Register, error) {
 		c.Checks = append(c.Checks, check)
 	}
 	return c, nil
+}
+
+func (b *registerBody) nodeMeta() map[string]string {
+	if b.NodeMeta != nil {
+		return b.NodeMeta
+	}
+	return b.Meta
 }
 
 func (b *registerBody) validNode() error {
