@@ -148,6 +148,25 @@ type CheckDefinition struct {
 	ICMP                           string              `json:",omitempty"`
 	Observers                      int                 `json:",omitempty"`
 	NotProbed                      string              `json:",omitempty"` // why no agent probes it
+
+	// A program that reads a check and writes it back would drop each setting that is missing here.
+	FollowRedirects        *bool    `json:",omitempty"`
+	DisableRedirects       bool     `json:",omitempty"`
+	ExpectStatus           string   `json:",omitempty"`
+	ExpectBody             string   `json:",omitempty"`
+	HTTP2                  bool     `json:",omitempty"`
+	Send                   string   `json:",omitempty"`
+	Expect                 string   `json:",omitempty"`
+	DNSType                string   `json:",omitempty"`
+	DNSRcode               string   `json:",omitempty"`
+	DNSRecords             []string `json:",omitempty"`
+	Hold                   bool     `json:",omitempty"`
+	OutputMaxSize          int      `json:",omitempty"`
+	SuccessBeforePassing   int      `json:",omitempty"`
+	FailuresBeforeWarning  int      `json:",omitempty"`
+	FailuresBeforeCritical int      `json:",omitempty"`
+	FlapLimit              int      `json:",omitempty"`
+	FlapWindow             string   `json:",omitempty"` // a Go duration
 }
 
 // NodeServices is a node with its instances by ID.

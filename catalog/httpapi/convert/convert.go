@@ -136,6 +136,12 @@ func checkDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
 		TCP: d.TCP, TCPUseTLS: d.TCPUseTLS, UDP: d.UDP, GRPC: d.GRPC, GRPCUseTLS: d.GRPCUseTLS,
 		Interval: OptionalDuration(d.Interval), Timeout: OptionalDuration(d.Timeout), DeregisterCriticalServiceAfter: OptionalDuration(d.DeregisterCriticalServiceAfter),
 		DNS: d.DNS, DNSName: d.DNSName, ICMP: d.ICMP, Observers: d.Observers,
+		FollowRedirects: d.FollowRedirects, DisableRedirects: d.DisableRedirects, HTTP2: d.HTTP2,
+		ExpectStatus: d.ExpectStatus, ExpectBody: d.ExpectBody, Send: d.Send, Expect: d.Expect,
+		DNSType: d.DNSType, DNSRcode: d.DNSRcode, DNSRecords: d.DNSRecords,
+		Hold: d.Hold, OutputMaxSize: d.OutputMaxSize, SuccessBeforePassing: d.SuccessBeforePassing,
+		FailuresBeforeWarning: d.FailuresBeforeWarning, FailuresBeforeCritical: d.FailuresBeforeCritical,
+		FlapLimit: d.FlapLimit, FlapWindow: OptionalDuration(d.FlapWindow),
 	}
 	if d.Foreign != nil {
 		out.NotProbed = d.Foreign.Why

@@ -1,11 +1,14 @@
 package convert
 
 import (
+	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 
 	"muster/catalog"
 	"muster/catalog/httpapi/filter"
+	"muster/catalog/pkg/decode"
 )
 
 // Valid selectors must compile against each sample.
@@ -40,4 +43,46 @@ func TestDefinitionShowsEveryRemoteKind(t *testing.T) {
 	if shown == 0 {
 		t.Error("no kind was found")
 	}
+}
+
+// A program reads an external check, changes its interval, and writes it back. The check must keep its other settings.
+func TestPrintedDefinitionKeepsEverySetting(t *testing.T) {
+	notForObservers := []string{
+		"ID", "Name", "ServiceID", "Notes", "Token", "Status", "Foreign", "Told",
+		"OSService", "File", "MaxAge", "TTL", "Args", "AliasNode", "AliasService",
+		"TLSCAFile", "TLSCertFile", "TLSKeyFile", "Pid", "PidFile",
+	}
+
+	for field := range reflect.TypeFor[catalog.CheckDefinition]().Fields() {
+		if slices.Contains(notForObservers, field.Name) {
+			continue
+		}
+
+		var stored, written catalog.CheckDefinition
+		setNonZero(t, reflect.ValueOf(&stored).Elem().FieldByIndex(field.Index))
+		printed, err := json.Marshal(checkDefinition(&stored))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if problems := decode.Decode("body", printed, &written, decode.Options{}); len(problems) > 0 {
+			t.Errorf("%s is refused: %v", printed, problems)
+		}
+		if !reflect.DeepEqual(written, stored) {
+			t.Errorf("%s is lost in %s", field.Name, printed)
+		}
+	}
+}
+
+// setNonZero gives a field the first sample that fits its type.
+func setNonZero(t *testing.T, field reflect.Value) {
+	t.Helper()
+	for _, sample := range []string{`"x"`, `true`, `2`, `["x"]`, `{"X": ["x"]}`} {
+		value := reflect.New(field.Type())
+		if json.Unmarshal([]byte(sample), value.Interface()) == nil {
+			field.Set(value.Elem())
+			return
+		}
+	}
+	t.Fatalf("no sample fits %s", field.Type())
 }
