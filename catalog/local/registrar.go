@@ -310,7 +310,7 @@ func (r *Registrar) awaitCatalog(shown func(*state.Snapshot) bool) {
 // off from the others. Its writes then still succeed through another server, and a call that returned at once would let
 // the program read the catalog before its registration is there.
 func (r *Registrar) maySyncSoon() bool {
-	return r.agent.HasLeader() || r.syncer.gotThrough.Load()
+	return r.agent.HasLeader() || r.syncer.getsThrough(ownWriteTimeout)
 }
 
 // The overlay follows a commit within about 50 ms. These are the limit and the steps of the wait for that.

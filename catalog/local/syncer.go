@@ -95,6 +95,8 @@ type Syncer struct {
 	published atomic.Pointer[[]Refusal]
 	// gotThrough says that the catalog answered all commands of the last pass. Other goroutines read it.
 	gotThrough atomic.Bool
+	// passBegan is when the running pass began, or nil between passes. Other goroutines read it.
+	passBegan atomic.Pointer[time.Time]
 	// tokens holds the tokens of the last round.
 	tokens        *secrets
 	failures      int // consecutive failed passes
@@ -143,11 +145,10 @@ func (y *Syncer) Run(ctx context.Context) {
 		if y.cfg.ACLs != nil {
 			wake.aclChanged = y.cfg.Snapshot().ACLChanged()
 		}
-		sent, err := y.pass(ctx, time.Now())
+		sent, err := y.watchedPass(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		y.gotThrough.Store(sent)
 		y.reportSyncState(sent, time.Now())
 		pause := y.nextPause(err)
 		if len(y.denied.until) == 0 {
@@ -162,6 +163,29 @@ func (y *Syncer) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// watchedPass runs a pass, and records its progress for getsThrough.
+func (y *Syncer) watchedPass(ctx context.Context) (sent bool, err error) {
+	began := time.Now()
+	y.passBegan.Store(&began)
+	defer y.passBegan.Store(nil)
+
+	sent, err = y.pass(ctx, began)
+	y.gotThrough.Store(sent)
+	return sent, err
+}
+
+// getsThrough reports whether the catalog answers this agent's commands within a time. Any goroutine may call it.
+//
+// The first pass of an outage fails only after rpc_hold_timeout, so a pass that is overdue counts as failed. Otherwise a
+// script that registers several services would wait in vain for each of them until then.
+func (y *Syncer) getsThrough(within time.Duration) bool {
+	began := y.passBegan.Load()
+	if began != nil && time.Since(*began) >= within {
+		return false
+	}
+	return y.gotThrough.Load()
 }
 
 // reportSyncState calls the callback if the sync state has changed.
