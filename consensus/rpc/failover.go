@@ -93,11 +93,14 @@ func (c *failover) round(ctx context.Context, req *http.Request, body *reusableB
 		if err == nil {
 			return resp, false, nil
 		}
-		if ctx.Err() != nil || body.broken.Load() {
+		if body.broken.Load() {
 			return nil, false, err
 		}
-		if sent && policy == retryNever {
+		if sent && policy == retryNever { // also if this agent stops, because the server may still apply the write
 			return nil, false, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
+		}
+		if ctx.Err() != nil {
+			return nil, false, err
 		}
 	}
 	return nil, true, err

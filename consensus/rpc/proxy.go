@@ -106,19 +106,25 @@ var strippedHeaders = []string{
 // proxyError answers a request that no server served.
 func (f *Forwarder) proxyError(w http.ResponseWriter, r *http.Request, err error, lost string) {
 	class, text := "unserved", lost
+	mayBeWritten := errors.Is(err, command.ErrOutcomeUnknown)
 	switch {
-	case r.Context().Err() != nil: // the client is gone, or this agent is shutting down
-		class, text = "gone", "the request was canceled"
-		w.Header().Set(behindHeader, "1") // an agent that has forwarded it to this one tries its next server
-	case errors.Is(err, command.ErrOutcomeUnknown):
-		text = "the server was lost; " + command.ErrOutcomeUnknown.Error()
-		w.Header().Set(api.ErrorHeader, string(api.OutcomeUnknown))
+	case r.Context().Err() != nil: // or the client is gone, and then nobody reads the text
+		class = "gone"
+		text = "the agent is stopping"
+		w.Header().Set(behindHeader, "1") // an agent that has forwarded a read to this one tries its next server
+	case mayBeWritten:
+		text = "the server was lost"
 	case errors.Is(err, errNoServer) && lost != noDatacenter:
 		text = "no server is known"
 	}
-	if r.Header.Get(viaPeerHeader) != "" && !errors.Is(err, command.ErrOutcomeUnknown) {
+
+	if mayBeWritten {
+		text += "; " + command.ErrOutcomeUnknown.Error()
+		w.Header().Set(api.ErrorHeader, string(api.OutcomeUnknown))
+	} else if r.Header.Get(viaPeerHeader) != "" {
 		w.Header().Set(noRouteHeader, "1")
 	}
+
 	f.cfg.Metrics.Proxied(class)
 	f.cfg.Logger.Debug("cannot forward a request", "error", err)
 	http.Error(w, text, catalog.Unavailable.HTTPStatus())

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"muster/catalog/api"
+	"muster/catalog/command"
 	"muster/catalog/pkg/testwait"
 )
 
@@ -70,6 +72,29 @@ func (c *cluster) ranked(f *Forwarder) []*node {
 func (c *cluster) serveAll(h func(n *node, w http.ResponseWriter, r *http.Request)) {
 	for _, n := range c.nodes {
 		n.serves(func(w http.ResponseWriter, r *http.Request) { h(n, w, r) })
+	}
+}
+
+// An agent that stops cancels the requests that it has forwarded.
+func TestStoppingAgentSaysWhatBecameOfARequest(t *testing.T) {
+	for _, want := range []struct{ method, text, errorHeader string }{
+		{http.MethodGet, "the agent is stopping\n", ""},
+		{http.MethodPut, "the agent is stopping; " + command.ErrOutcomeUnknown.Error() + "\n", string(api.OutcomeUnknown)},
+	} {
+		c := newCluster(t, 1)
+		ctx, stop := context.WithCancel(testwait.Context(t))
+		c.serveAll(func(_ *node, _ http.ResponseWriter, r *http.Request) {
+			stop()
+			<-r.Context().Done()
+		})
+
+		w := httptest.NewRecorder()
+		c.agent(nil).Proxy().ServeHTTP(w, httptest.NewRequestWithContext(ctx, want.method, "/v1/kv/a", nil))
+
+		header := w.Header().Get(api.ErrorHeader)
+		if w.Code != http.StatusInternalServerError || w.Body.String() != want.text || header != want.errorHeader {
+			t.Errorf("%s: got %d %q with %q, want 500 %q with %q", want.method, w.Code, w.Body, header, want.text, want.errorHeader)
+		}
 	}
 }
 
