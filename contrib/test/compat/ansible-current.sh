@@ -3,7 +3,9 @@
 # work a second time, after a restart of the agent.
 . "$(dirname "$0")/acl-server.sh"
 require /usr/lib/python3/dist-packages/consul:python3-consul
-micromamba create -q -y -p "$tmp/ansible" -c conda-forge ansible==13.4.0 requests >"$tmp/install.log" 2>&1 || fail 'install Ansible'
+# Compiling the modules of all collections would take minutes.
+micromamba create -q -y --no-pyc -p "$tmp/ansible" -c conda-forge ansible==13.4.0 requests >"$tmp/install.log" 2>&1 ||
+  fail 'install Ansible'
 key=$("$tmp/ansible/bin/openssl" genpkey -algorithm ed25519 | "$tmp/ansible/bin/openssl" pkey -pubout | jq -Rs .)
 
 cat >"$tmp/play.yml" <<YML

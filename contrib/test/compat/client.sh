@@ -16,5 +16,5 @@ crash_and_restart_client() {
   start_client
 }
 # go_install PACKAGE@VERSION: builds a program from the Go module proxy into $tmp/bin.
-go_install() { GOFLAGS=-buildvcs=false GOBIN=$tmp/bin go install "$1" >"$tmp/install.log" 2>&1 || fail "go install $1"; }
+go_install() { GOBIN=$tmp/bin go install -buildvcs=false "$1" >"$tmp/install.log" 2>&1 || fail "go install $1"; }
 start_client
