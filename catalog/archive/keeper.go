@@ -142,6 +142,12 @@ func (k *Keeper) newestWithMoreData(m Meta) (*periodicFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The last snapshot of a lost cluster is worth most. Its first ones may have an index that this cluster has passed,
+	// and they too have more data than an empty cluster.
+	beyond := slices.DeleteFunc(slices.Clone(files), func(f periodicFile) bool { return f.index <= m.Index })
+	files = slices.Concat(files[len(beyond):], beyond)
+
 	for _, f := range slices.Backward(files) {
 		old, err := metaOf(filepath.Join(k.cfg.Dir, f.name()))
 		if err == nil && m.losesDataOf(old) {

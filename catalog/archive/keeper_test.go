@@ -318,3 +318,23 @@ func TestSnapshotsOfTheFuturePushOutNoRealOnes(t *testing.T) {
 		k.expect("the second", time.Hour, "muster-6-20000101T010000Z.snap", "muster-7-20000101T030000Z.snap")
 	})
 }
+
+func TestAnEmptyClusterKeepsTheLastSnapshotOfALostOne(t *testing.T) {
+	inBubble(t, func(k *keeperFixture) {
+		k.expect("the first", time.Hour, "muster-6-20000101T010000Z.snap")
+		k.state.Advance(100)
+		k.change()
+		k.expect("the last", time.Hour, "muster-6-20000101T010000Z.snap", "muster-101-20000101T020000Z.snap")
+
+		k.stop()
+		k.state = state.New()
+		k.run()
+		for _, index := range []uint64{10, 11, 12} {
+			k.state.Advance(index)
+			time.Sleep(time.Hour)
+			synctest.Wait()
+		}
+		k.expect("the new cluster has passed the index of the first", 0,
+			"muster-101-20000101T020000Z.snap", "muster-11-20000101T040000Z.snap", "muster-12-20000101T050000Z.snap")
+	})
+}
