@@ -42,8 +42,23 @@ type Voters struct {
 // reading is the time of another server. It advances with the monotonic clock, so a jump of this machine's wall clock
 // shows as an offset at once, and not only after the next poll.
 type reading struct {
-	theirs time.Time // without a monotonic part
-	taken  time.Time
+	theirs   time.Time // without a monotonic part
+	taken    time.Time
+	differed bool // from this machine's time when it was taken, by more than Tolerance
+}
+
+// ahead returns how far that clock is ahead of this one.
+func (r reading) ahead(now time.Time) time.Duration { return r.theirs.Add(now.Sub(r.taken)).Sub(now) }
+
+// counts reports whether the reading still says something about that server.
+//
+// Two clocks agree only if they were seen to agree. A bad time source may put one server a month ahead, and another one
+// just after the first was set right or turned off. The old reading would give the second a majority that never existed.
+func (r reading) counts(now time.Time) bool {
+	if now.Sub(r.taken) > readingLifetime {
+		return false
+	}
+	return !r.differed || r.ahead(now).Abs() > Tolerance
 }
 
 // New returns a Common that knows no other clock yet.
@@ -56,7 +71,9 @@ func (c *Common) Note(address string, theirs time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.readings[address] = reading{theirs: theirs.Round(0), taken: time.Now()}
+	r := reading{theirs: theirs.Round(0), taken: time.Now()}
+	r.differed = r.ahead(r.taken).Abs() > Tolerance
+	c.readings[address] = r
 }
 
 // Others returns how far the clock of each other server is ahead of this one, by address. Silent servers are missing.
@@ -65,11 +82,11 @@ func (c *Common) Others() map[string]time.Duration {
 	defer c.mu.Unlock()
 
 	now := time.Now()
-	maps.DeleteFunc(c.readings, func(_ string, r reading) bool { return now.Sub(r.taken) > readingLifetime })
+	maps.DeleteFunc(c.readings, func(_ string, r reading) bool { return !r.counts(now) })
 
 	ahead := make(map[string]time.Duration, len(c.readings))
 	for address, r := range c.readings {
-		ahead[address] = r.theirs.Add(now.Sub(r.taken)).Sub(now)
+		ahead[address] = r.ahead(now)
 	}
 	return ahead
 }

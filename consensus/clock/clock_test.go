@@ -114,3 +114,36 @@ func TestRunFollowsTheOtherClocks(t *testing.T) {
 		}
 	})
 }
+
+// jump does to the readings what a jump of this machine's wall clock does.
+func (c *Common) jump(by time.Duration) {
+	for address, r := range c.readings {
+		r.theirs = r.theirs.Add(-by)
+		c.readings[address] = r
+	}
+}
+
+func TestTwoClocksThatAreWrongInTurnAreNoMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		others := []time.Duration{year, 0}
+		c := among(2, func(server int) time.Duration { return others[server] })
+		c.Poll(t.Context())
+
+		c.jump(year)
+		if _, agreed := c.Now(); agreed {
+			t.Error("a reading from before the jump confirms this clock")
+		}
+
+		others = []time.Duration{silent, -year}
+		c.Poll(t.Context())
+		if _, agreed := c.Now(); agreed {
+			t.Error("a server that is off confirms this clock")
+		}
+
+		others = []time.Duration{0, -year}
+		c.Poll(t.Context())
+		if _, agreed := c.Now(); !agreed {
+			t.Error("a new reading does not count")
+		}
+	})
+}
