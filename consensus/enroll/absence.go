@@ -14,6 +14,7 @@ import (
 	"muster/catalog/pkg/throttle"
 	"muster/catalog/pkg/wait"
 	"muster/catalog/state"
+	"muster/consensus/clock"
 	"muster/consensus/gossip"
 )
 
@@ -27,6 +28,8 @@ const (
 	maxCutOff = day
 	// maxHostsAtOnce limits the hosts in one log entry.
 	maxHostsAtOnce = 200
+	// firstRowDeletion is how long a new leader deletes no row. All servers may have booted with a clock that is ahead.
+	firstRowDeletion = time.Hour
 )
 
 // AbsenceWatch revokes short-lived hosts that stay away and deletes the rows of long revoked clients, while this server
@@ -43,10 +46,16 @@ type AbsenceWatch struct {
 
 	absent map[string]time.Duration // by key
 	cutOff time.Duration            // how long nearly all clients have been silent
+
+	date      time.Time // the common time at the last look that had one, without a monotonic part
+	dateRead  time.Time // when that was
+	keepUntil time.Time // no row is deleted before, by the monotonic clock
 }
 
 // Run works for one term, until ctx ends.
 func (w AbsenceWatch) Run(ctx context.Context) {
+	w.keepUntil = time.Now().Add(firstRowDeletion)
+
 	failures := throttle.Log{Interval: time.Minute}
 	for wait.Sleep(ctx, lookInterval) == nil {
 		if err := w.look(ctx); err != nil && ctx.Err() == nil && failures.Allow() {
@@ -60,6 +69,7 @@ func (w *AbsenceWatch) look(ctx context.Context) error {
 	snap := w.Snapshot()
 	now, agreed := w.Now()
 	now = now.UTC().Truncate(time.Second)
+	mayDelete := agreed && w.isSteady(now)
 
 	var away, end, forget, kept []*enrolment.Host
 	for _, h := range snap.Hosts() {
@@ -71,7 +81,7 @@ func (w *AbsenceWatch) look(ctx context.Context) error {
 			}
 		case h.Ended.IsZero(): // by an operator, or by a successor
 			end = append(end, h)
-		case !agreed, now.Sub(h.Ended) <= enrolment.KeepEnded:
+		case !mayDelete, now.Sub(wait.Later(h.Ended, h.Enrolled)) <= enrolment.KeepEnded:
 		case h.ShortLived():
 			forget = append(forget, h)
 		default:
@@ -94,6 +104,23 @@ func (w *AbsenceWatch) look(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isSteady notes the common time, and reports whether its last jump is long enough ago to delete rows.
+//
+// The server port accepts a certificate without a row on its first day; see [Issuer.CheckClient]. Say that all clocks
+// jump a month ahead for a minute, or that a host is revoked while they are all a month behind. Its row then looks old,
+// although its certificate is new. Without the row, the revoked host would get in again.
+func (w *AbsenceWatch) isSteady(date time.Time) bool {
+	now := time.Now()
+	jump := date.Sub(w.date) - now.Sub(w.dateRead)
+	if !w.date.IsZero() && jump.Abs() > clock.Tolerance {
+		w.keepUntil = now.Add(day)
+	}
+
+	w.date = date
+	w.dateRead = now
+	return !now.Before(w.keepUntil)
 }
 
 func keysOf(hosts []*enrolment.Host) []string {

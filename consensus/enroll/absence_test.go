@@ -188,3 +188,44 @@ func TestNothingNewBelowLevelHosts(t *testing.T) {
 		}
 	})
 }
+
+func TestWrongClocksLetNoRevokedHostReturn(t *testing.T) {
+	const month = 30 * day
+	for _, row := range []struct {
+		name              string
+		atRevocation, now time.Duration // how far all clocks are ahead
+		newLeader         bool          // between the two
+	}{
+		{name: "all clocks jump ahead", now: month},
+		{name: "all servers boot ahead", now: month, newLeader: true},
+		{name: "it was revoked in the past", atRevocation: -month},
+		{name: "it was revoked in the past, and the servers boot", atRevocation: -month, newLeader: true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				f := newFleet(c)
+				f.watch.Now = aheadBy(row.atRevocation)
+				f.do("a is revoked, 2s")
+
+				if row.newLeader {
+					f.do("new leader")
+					f.watch.Now = aheadBy(row.now)
+					c.run(f.watch.Run)
+					time.Sleep(30 * time.Minute)
+				} else {
+					f.watch.Now = aheadBy(row.now)
+					f.do("1s, 2h frozen, 1s")
+				}
+
+				if c.admits(f.hosts["a"]) {
+					t.Error("the revoked host is back")
+				}
+			})
+		})
+	}
+}
+
+// aheadBy returns the common time of servers whose clocks are all ahead.
+func aheadBy(offset time.Duration) func() (time.Time, bool) {
+	return func() (time.Time, bool) { return time.Now().Add(offset), true }
+}
