@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/enrolment"
 	"muster/catalog/state"
+	"muster/consensus/certs"
 	"muster/consensus/clock"
 )
 
@@ -60,6 +62,26 @@ func CheckClock(c *clock.Common) error {
 		return catalog.Errorf(catalog.Unavailable, "%w. Set it, for example with `timedatectl set-ntp true`", err)
 	}
 	return nil
+}
+
+// CheckSuccessor returns an error if a new CA ends before the present one begins. The clock is then years behind, as
+// after a boot in 1970. Once it is set, such a CA has expired, and no host can renew any more.
+func CheckSuccessor(present, next enrolment.Authority) error {
+	chain, err := certs.Parse([]byte(present.Cert))
+	if err != nil {
+		return err
+	}
+	begins := chain[0].NotBefore
+
+	chain, err = certs.Parse([]byte(next.Cert))
+	if err != nil {
+		return err
+	}
+	if chain[0].NotAfter.After(begins) {
+		return nil
+	}
+	return catalog.Errorf(catalog.Conflict, "it is %s on the leader, and the cluster's CA is valid only from %s: set the clock first, "+
+		"for example with `timedatectl set-ntp true`", time.Now().UTC().Format(time.RFC3339), begins.UTC().Format(time.RFC3339))
 }
 
 // errClocksDiffer describes the clocks of a host and a server that are too far apart for a certificate.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/catalog/command"
@@ -166,5 +167,48 @@ func TestANewCAIsValidHoursBeforeItWasMade(t *testing.T) {
 	ca := must(parse(must(NewAuthority()))).Certificate()
 	if time.Since(ca.NotBefore) < day {
 		t.Errorf("it is valid from %v", ca.NotBefore)
+	}
+}
+
+func TestAShorterLifetimeBringsNoFormerCertificateBack(t *testing.T) {
+	for _, renewals := range []int{1, 2} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			web := must(c.enroll("web1", c.founding.Clients))
+			c.issuer.Lifetime = time.Hour
+			c.issuer.Grace = time.Hour
+			for range renewals {
+				time.Sleep(time.Minute)
+				c.check(c.renew(web))
+			}
+
+			time.Sleep(3 * time.Hour)
+			c.run(c.renewer(web).Run)
+			time.Sleep(time.Second)
+			if c.admits(web) {
+				t.Errorf("after %d renewals, the host returns beyond the grace; %s", renewals, web.store.Dates())
+			}
+		})
+	}
+}
+
+func TestNoCAIsReplacedUnderAClockOf1970(t *testing.T) {
+	const year = 365 * day
+	for _, row := range []struct {
+		name    string
+		behind  time.Duration // of the clock that makes the new CA
+		refused bool
+	}{
+		{name: "the clock is right"},
+		{name: "the present CA was made two years ahead", behind: 2 * year},
+		{name: "a boot in 1970", behind: 56 * year, refused: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			next := must(NewAuthority())
+			time.Sleep(row.behind)
+
+			if err := CheckSuccessor(must(NewAuthority()), next); (err != nil) != row.refused {
+				t.Errorf("%s: the error is %v", row.name, err)
+			}
+		})
 	}
 }

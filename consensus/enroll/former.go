@@ -61,9 +61,17 @@ func (r *Renewer) keepFormer() error {
 	return atomicfile.Publish(r.cfg.CertFile+formerSuffix, text)
 }
 
+// clocksWentBack reports whether the dates of a certificate lie before those of the one that the host had earlier.
+//
+// An earlier end alone proves nothing. An operator may have shortened enrolment.certificate_lifetime from 60 days to an
+// hour. The former certificate would then bring a host back weeks after its enrolment.renewal_grace is over.
+func clocksWentBack(former, newer *x509.Certificate) bool {
+	return newer.NotBefore.Before(former.NotBefore) && newer.NotAfter.Before(former.NotAfter)
+}
+
 // staysFormer reports whether the saved certificate is worth more than the one that is being replaced.
 func staysFormer(former, replaced *x509.Certificate, now time.Time) bool {
-	if former.NotAfter.After(replaced.NotAfter) {
+	if clocksWentBack(former, replaced) {
 		return true
 	}
 
@@ -73,13 +81,13 @@ func staysFormer(former, replaced *x509.Certificate, now time.Time) bool {
 	return formerIsValid && now.Before(replaced.NotBefore)
 }
 
-// restoreFormer replaces an expired certificate by the former one, if that ends later.
+// restoreFormer replaces an expired certificate by the former one, if the clocks had gone back between the two.
 func (r *Renewer) restoreFormer() error {
 	r.cfg.Files.Lock()
 	defer r.cfg.Files.Unlock()
 
 	former, text, err := r.loadFormer()
-	if former == nil || !former.NotAfter.After(r.cfg.Store.Own().Leaf.NotAfter) {
+	if former == nil || !clocksWentBack(former, r.cfg.Store.Own().Leaf) {
 		return err
 	}
 

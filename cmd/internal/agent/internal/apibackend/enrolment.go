@@ -238,6 +238,10 @@ func (e *Enrolment) replaceBy(ctx context.Context, next enrolment.Authority) (ap
 	case trust.Replacing():
 		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the CA is being replaced: wait until `muster tls ca status` no longer says so")
 	}
+
+	if err := cmp.Or(enroll.CheckClock(e.Node.Clock), enroll.CheckSuccessor(trust.Signer, next)); err != nil {
+		return api.ClusterCA{}, err
+	}
 	if err := e.checkFollowers(ctx); err != nil {
 		return api.ClusterCA{}, err
 	}
