@@ -25,12 +25,14 @@ const (
 
 // Common compares this agent's clock with those of the servers. It is safe for concurrent use.
 type Common struct {
-	cfg     Config
-	changes notify.Notifier
+	cfg        Config
+	changes    notify.Notifier
+	confirming chan struct{} // capacity 1: held during [Common.Confirm]
 
 	mu       sync.Mutex
 	voters   Voters
 	readings map[string]reading // by address
+	polled   time.Time          // when the last poll of these voters ended
 }
 
 // Voters are the servers whose clocks count.
@@ -63,7 +65,7 @@ func (r reading) counts(now time.Time) bool {
 
 // New returns a Common that knows no other clock yet.
 func New(cfg Config) *Common {
-	return &Common{cfg: cfg, readings: map[string]reading{}}
+	return &Common{cfg: cfg, confirming: make(chan struct{}, 1), readings: map[string]reading{}}
 }
 
 // Note records the time that the server at an address has just reported.

@@ -147,3 +147,46 @@ func TestTwoClocksThatAreWrongInTurnAreNoMajority(t *testing.T) {
 		}
 	})
 }
+
+func TestConfirmAsksOnceBeforeItTrustsThisClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := among(4, func(server int) time.Duration { return []time.Duration{0, year, year, year}[server] })
+
+		var asked atomic.Int64
+		ask := c.cfg.Ask
+		c.cfg.Ask = func(ctx context.Context, address string) (time.Time, error) {
+			asked.Add(1)
+			return ask(ctx, address)
+		}
+
+		for range 100 {
+			c.Confirm(t.Context())
+		}
+		if c.Err() == nil || asked.Load() != 4 {
+			t.Errorf("the error is %v after %d questions, want one after 4", c.Err(), asked.Load())
+		}
+	})
+}
+
+func TestRunReadsANewVoterAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var grown atomic.Bool
+		c := among(2, func(int) time.Duration { return 0 })
+		all := c.cfg.Voters()
+		c.cfg.Voters = func() Voters {
+			if grown.Load() {
+				return all
+			}
+			return Voters{Self: true, Others: all.Others[:1]}
+		}
+		go c.Run(t.Context())
+		synctest.Wait()
+
+		grown.Store(true)
+		time.Sleep(lookInterval)
+		synctest.Wait()
+		if known := c.Others(); len(known) != 2 {
+			t.Errorf("it knows only %v", known)
+		}
+	})
+}

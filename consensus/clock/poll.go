@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,8 +37,10 @@ func (c *Common) Poll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 
+	voters := c.loadVoters()
+
 	var polls sync.WaitGroup
-	for _, address := range c.loadVoters().Others {
+	for _, address := range voters.Others {
 		polls.Go(func() {
 			theirs, err := c.cfg.Ask(ctx, address)
 			if err != nil {
@@ -48,6 +51,42 @@ func (c *Common) Poll(ctx context.Context) {
 		})
 	}
 	polls.Wait()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.voters.equal(voters) {
+		c.polled = time.Now()
+	}
+}
+
+// Confirm reads the other clocks unless a majority agrees with this one. Many callers cause at most one poll a second.
+//
+// A server that has just started, or has just got new voters, is contradicted by nobody because it has not asked yet. Two
+// of five that boot with the same wrong date would give each other certificates for it.
+func (c *Common) Confirm(ctx context.Context) {
+	if _, agreed := c.Now(); agreed {
+		return
+	}
+
+	select {
+	case c.confirming <- struct{}{}:
+		defer func() { <-c.confirming }()
+	case <-ctx.Done():
+		return
+	}
+
+	c.loadVoters()
+	if c.isPollOlder(lookInterval) {
+		c.Poll(ctx)
+	}
+}
+
+// isPollOlder reports whether the last poll of the present voters has at least an age.
+func (c *Common) isPollOlder(age time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.polled.IsZero() || time.Since(c.polled) >= age
 }
 
 func (c *Common) loadVoters() Voters {
@@ -55,13 +94,17 @@ func (c *Common) loadVoters() Voters {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.voters.equal(voters) {
+		c.polled = time.Time{}
+	}
 	c.voters = voters
 	return voters
 }
 
+func (v Voters) equal(o Voters) bool { return v.Self == o.Self && slices.Equal(v.Others, o.Others) }
+
 // Run polls the voters and watches this machine's clock, until ctx ends.
 func (c *Common) Run(ctx context.Context) {
-	var polled time.Time
 	var wasAgreed, wasWrong bool
 
 	for looked := time.Now(); ctx.Err() == nil; _ = wait.Sleep(ctx, lookInterval) {
@@ -74,9 +117,8 @@ func (c *Common) Run(ctx context.Context) {
 		}
 
 		c.loadVoters()
-		if _, agreed := c.Now(); !agreed || jumped || now.Sub(polled) >= pollInterval {
+		if _, agreed := c.Now(); !agreed || jumped || c.isPollOlder(pollInterval) {
 			c.Poll(ctx)
-			polled = now
 		}
 
 		wasWrong = c.report(wasWrong)

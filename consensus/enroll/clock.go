@@ -3,7 +3,6 @@ package enroll
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"time"
 
@@ -41,7 +40,7 @@ func (r *Renewer) ReadClock(ctx context.Context, server string) (time.Time, erro
 // wait for it.
 func (r *Renewer) renewHere(ctx context.Context, snap *state.Snapshot, own *x509.Certificate) (Certificates, error) {
 	r.cfg.Clock.Poll(ctx)
-	if err := CheckClock(r.cfg.Clock); err != nil {
+	if err := CheckClock(ctx, r.cfg.Clock); err != nil {
 		return Certificates{}, err
 	}
 
@@ -54,10 +53,29 @@ func (r *Renewer) renewHere(ctx context.Context, snap *state.Snapshot, own *x509
 	return r.cfg.Node.Issuer().Renew(snap, own)
 }
 
-var errNoCommonTime = errors.New("no majority of the servers confirms this server's clock: see the line `clock` of `muster doctor`")
+var errNoCommonTime = catalog.Errorf(catalog.Unavailable,
+	"no majority of the servers confirms this server's clock: see the line `clock` of `muster doctor`")
+
+// checkClock returns why this server's clock is not good enough for a request, or nil.
+//
+// A host's clock agrees with this one, or it would not ask. That is enough unless a majority contradicts both, so hosts
+// renew during an outage too. But only a majority may replace a certificate that is not valid yet. After a power cut, the
+// first two machines may both boot half a year back, and the good certificate is the only sign of that.
+func (s *Server) checkClock(ctx context.Context, q request, peer *x509.Certificate) error {
+	if err := CheckClock(ctx, s.Clock); err != nil {
+		return err
+	}
+
+	now, agreed := s.Clock.Now()
+	if q.Renew && !agreed && now.Before(peer.NotBefore) {
+		return errNoCommonTime
+	}
+	return nil
+}
 
 // CheckClock returns an Unavailable error if a majority of the servers says that this server's clock is wrong.
-func CheckClock(c *clock.Common) error {
+func CheckClock(ctx context.Context, c *clock.Common) error {
+	c.Confirm(ctx)
 	if err := c.Err(); err != nil {
 		return catalog.Errorf(catalog.Unavailable, "%w. Set it, for example with `timedatectl set-ntp true`", err)
 	}

@@ -13,12 +13,20 @@ import (
 	"time"
 
 	"muster/catalog/command"
+	"muster/catalog/state"
 	"muster/consensus/certs"
 	"muster/consensus/clock"
 )
 
 // among returns the clock of a voter, given how far those of the other voters are ahead.
 func among(others ...time.Duration) *clock.Common {
+	c := justStartedAmong(others...)
+	c.Poll(context.Background())
+	return c
+}
+
+// justStartedAmong is like among, but the voter has read no other clock yet.
+func justStartedAmong(others ...time.Duration) *clock.Common {
 	voters := clock.Voters{Self: true}
 	ahead := map[string]time.Duration{}
 	for i, by := range others {
@@ -27,13 +35,11 @@ func among(others ...time.Duration) *clock.Common {
 		ahead[address] = by
 	}
 
-	c := clock.New(clock.Config{
+	return clock.New(clock.Config{
 		Voters: func() clock.Voters { return voters },
 		Ask:    func(_ context.Context, address string) (time.Time, error) { return time.Now().Add(ahead[address]), nil },
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	c.Poll(context.Background())
-	return c
 }
 
 // shift moves the dates of a host's certificate, and returns the result. For the host, its clock has moved the other way.
@@ -209,6 +215,42 @@ func TestNoCAIsReplacedUnderAClockOf1970(t *testing.T) {
 			if err := CheckSuccessor(must(NewAuthority()), next); (err != nil) != row.refused {
 				t.Errorf("%s: the error is %v", row.name, err)
 			}
+		})
+	}
+}
+
+func TestTwoWrongClocksMakeNoCertificate(t *testing.T) {
+	const due, early = -20 * day, 180 * day
+	for _, row := range []struct {
+		name         string
+		shift        time.Duration
+		host, server []time.Duration // the other voters as each sees them; nil for a client
+		renews       bool
+	}{
+		{name: "the server has just started", shift: due, server: []time.Duration{due, due}},
+		{name: "the host is a server that the majority contradicts", shift: due, host: []time.Duration{0, due, due, due}},
+		{name: "both have booted in the past, and no majority is there", shift: early, server: []time.Duration{early}},
+		{name: "an ordinary renewal needs no majority", shift: due, server: []time.Duration{day}, renews: true},
+		{name: "a majority replaces a certificate of the future", shift: early, server: []time.Duration{0, day}, renews: true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				web := must(c.enroll("web1", c.founding.Clients))
+				before := c.shift(web, row.shift)
+
+				const second = "10.0.0.3:8300"
+				c.clock = justStartedAmong(row.server...)
+				c.addFollower(second, follower{})
+
+				r := c.renewer(web)
+				r.cfg.Clock = among(row.host...)
+				r.cfg.Node = fakeNode{cluster: c, own: state.New(), servers: []string{second}}
+				err := r.renew(t.Context(), before, 0, true)
+
+				if renewed := !web.store.Own().Leaf.Equal(before); renewed != row.renews {
+					t.Errorf("renewed is %v, with the error %v", renewed, err)
+				}
+			})
 		})
 	}
 }

@@ -171,6 +171,10 @@ func (r *Renewer) renew(ctx context.Context, own *x509.Certificate, wanted uint6
 	if snap := r.cfg.Node.Snapshot(); snap.Trust() != nil {
 		offer(r.renewHere(ctx, snap, own))
 	}
+	if err := CheckClock(ctx, r.cfg.Clock); err != nil { // only a server whose clock is wrong alike would answer
+		return err
+	}
+
 	servers := r.cfg.Node.ServerAddrs()
 	for _, i := range rand.Perm(len(servers)) {
 		// A server that asks itself always finds that the clocks agree.

@@ -178,16 +178,19 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, source string) error {
 const errNoLeader = "this server has no leader: run `muster doctor` there"
 
 func (s *Server) answer(ctx context.Context, q request, chain []*x509.Certificate, source string) (r reply, err error) {
-	peer := chain[0]
-	wrongClock := CheckClock(s.Clock)
-
 	switch {
 	case q.Describe:
 		return s.describe(chain), nil
 	case q.Keyring != nil:
 		return s.changeKeys(ctx, *q.Keyring, chain)
-	case wrongClock != nil:
-		return reply{Error: wrongClock.Error(), Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Node.ServerAddrs()}, nil
+	}
+
+	peer := chain[0]
+	if err := s.checkClock(ctx, q, peer); err != nil {
+		return reply{Error: err.Error(), Code: catalog.Unavailable, Leader: s.Raft.Leader(), Servers: s.Node.ServerAddrs()}, nil
+	}
+
+	switch {
 	case q.Renew:
 		snap := s.Node.Snapshot()
 		if h := snap.Host(KeyOf(peer)); h != nil {

@@ -48,7 +48,7 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	if holder, _ := e.Node.State.Snapshot().HostNamed(r.Node); holder != nil && holder.Role == enrolment.Server && r.Role == string(enrolment.Client) {
 		return api.Invitation{}, enrolment.ErrNameOfServer(holder.Node)
 	}
-	if err := enroll.CheckClock(e.Node.Clock); err != nil { // a new invitation deletes those that expired long before it
+	if err := enroll.CheckClock(ctx, e.Node.Clock); err != nil { // a new invitation deletes those that expired long before it
 		return api.Invitation{}, err
 	}
 	now := time.Now().UTC().Truncate(time.Second)
@@ -239,7 +239,7 @@ func (e *Enrolment) replaceBy(ctx context.Context, next enrolment.Authority) (ap
 		return api.ClusterCA{}, catalog.Errorf(catalog.Conflict, "the CA is being replaced: wait until `muster tls ca status` no longer says so")
 	}
 
-	if err := cmp.Or(enroll.CheckClock(e.Node.Clock), enroll.CheckSuccessor(trust.Signer, next)); err != nil {
+	if err := cmp.Or(enroll.CheckClock(ctx, e.Node.Clock), enroll.CheckSuccessor(trust.Signer, next)); err != nil {
 		return api.ClusterCA{}, err
 	}
 	if err := e.checkFollowers(ctx); err != nil {
