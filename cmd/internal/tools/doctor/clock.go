@@ -19,6 +19,7 @@ type clockFacts struct {
 	agent    *offsetRange // of the agent's machine; nil if unknown
 	leader   *offsetRange // nil if unknown
 	servers  []serverClock
+	issued   string // the start of the agent's certificate if that is still to come, or ""
 	synced   timesync.State
 	maxError time.Duration // the kernel's estimate; valid only if synchronized
 }
@@ -55,14 +56,35 @@ func serverClocks(ctx context.Context, c *agentInfo) (clocks []serverClock) {
 	return clocks
 }
 
-func (s serverClock) String() string {
-	switch {
-	case s.ahead >= clockWarnOffset:
-		return fmt.Sprintf("the clock of server %s is %s ahead of %s", s.name, roundOffset(s.ahead), s.of)
-	case s.ahead <= -clockWarnOffset:
-		return fmt.Sprintf("the clock of server %s is %s behind %s", s.name, roundOffset(-s.ahead), s.of)
+// difference says how a clock differs, such as "2h0m0s behind the agent's".
+func (s serverClock) difference() string {
+	if s.ahead < 0 {
+		return fmt.Sprintf("%s behind %s", roundOffset(-s.ahead), s.of)
 	}
-	return fmt.Sprintf("server %s agrees", s.name)
+	return fmt.Sprintf("%s ahead of %s", roundOffset(s.ahead), s.of)
+}
+
+// describeOff describes servers whose clocks differ. Those that differ alike share a sentence, which points to the one
+// clock that they are compared with.
+func describeOff(servers []serverClock) (sentences []string) {
+	var differences []string
+	names := map[string][]string{}
+	for _, s := range servers {
+		by := s.difference()
+		if names[by] == nil {
+			differences = append(differences, by)
+		}
+		names[by] = append(names[by], s.name)
+	}
+
+	for _, by := range differences {
+		form := "the clock of server %s is %s"
+		if len(names[by]) > 1 {
+			form = "the clocks of the servers %s are %s"
+		}
+		sentences = append(sentences, fmt.Sprintf(form, strings.Join(names[by], ", "), by))
+	}
+	return sentences
 }
 
 // offsetRange holds the bounds on how far a clock is ahead.
@@ -86,11 +108,22 @@ func (d offsetRange) String() string {
 	return fmt.Sprintf("%s behind this one", roundOffset(-d.high))
 }
 
-func roundOffset(d time.Duration) time.Duration {
-	if d > time.Second {
-		return d.Round(100 * time.Millisecond)
+// roundOffset formats an offset that is not negative. Nobody sees that 499626h44m17s means 1970.
+func roundOffset(d time.Duration) string {
+	const day = 24 * time.Hour
+	const year = 365 * day
+
+	switch {
+	case d >= 2*year:
+		return fmt.Sprintf("%d years", d.Round(year)/year)
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d.Round(day)/day)
+	case d >= 30*time.Minute:
+		return d.Round(time.Minute).String()
+	case d > time.Second:
+		return d.Round(100 * time.Millisecond).String()
 	}
-	return d.Round(time.Millisecond)
+	return d.Round(time.Millisecond).String()
 }
 
 func checkClock(ctx context.Context, c *agentInfo) []Finding {
@@ -101,6 +134,7 @@ func checkClock(ctx context.Context, c *agentInfo) []Finding {
 	}
 	if c.self != nil {
 		f.servers = serverClocks(ctx, c)
+		f.issued = c.stat("tls", "server_port_not_before")
 	}
 	f.synced, f.maxError = timesync.Kernel()
 	return f.evaluate()
@@ -149,19 +183,24 @@ func (f clockFacts) evaluate() []Finding {
 			seen = append(seen, d.machine+" agrees")
 		}
 	}
+
+	var differing []serverClock
 	for _, s := range f.servers {
 		worst = max(worst, s.ahead.Abs())
 
 		if s.ahead.Abs() >= clockWarnOffset {
-			off = append(off, s.String())
+			differing = append(differing, s)
 		} else {
-			seen = append(seen, s.String())
+			seen = append(seen, fmt.Sprintf("server %s agrees", s.name))
 		}
 	}
+	off = append(off, describeOff(differing)...)
 
 	switch {
 	case worst >= clockFailOffset:
 		return fail(remedy, "%s", strings.Join(off, "; "))
+	case f.issued != "": // the only sign if no server answers, or if all clocks are behind
+		return fail(remedy, "the agent's certificate begins only at %s, so its clock is behind, or the issuer's was ahead", f.issued)
 	case worst >= clockWarnOffset:
 		return warn(remedy, "%s", strings.Join(off, "; "))
 	}
