@@ -20,14 +20,22 @@ import (
 	"syscall"
 )
 
-var stepSeconds, stepReadAt atomic.Int64
+var stepSeconds atomic.Int64
+
+// A goroutine reads the file. Timers call Now on the scheduler's stack, where a system call crashes the program.
+func init() {
+	readStep()
+
+	go func() {
+		for {
+			Sleep(20 * Millisecond)
+			readStep()
+		}
+	}()
+}
 
 func steppedNow() (sec int64, nsec int32, mono int64) {
 	sec, nsec, mono = runtimeNow()
-	if mono-stepReadAt.Load() > 20e6 {
-		readStep()
-		stepReadAt.Store(mono)
-	}
 	return sec + stepSeconds.Load(), nsec, mono
 }
 
