@@ -211,7 +211,7 @@ func (s *Server) apply(q *request) reply {
 		answer.Leader, _ = s.cfg.Member.LeaderWatch()
 	}
 	if answer.Effect == effectFinal || answer.Effect == effectTooLate {
-		answer.Leader = s.cfg.Address // the caller may have asked a relay, which lacks the write for a moment
+		answer.Leader = s.cfg.Address        // the caller may have asked a relay, which lacks the write for a moment
 		answer.Index = s.cfg.State.Applied() // at least the command's index, so that a retry is not too late again
 		answer.Needed = s.cfg.State.Changes().Needed(answer.Index)
 	}
