@@ -33,7 +33,7 @@ leader() {
 follower() { if [ "$(leader)" = s3 ]; then echo s2; else echo s3; fi; }
 leads_not() { [[ $(leader) == s? && $(leader) != "$1" ]]; }
 doctor_says() { await_match 40 "doctor on $1" "*$2*" doctor_line "$1"; }
-doctor_line() { MUSTER_TEST_CLOCK=$tmp/$1.clock at "$1" doctor | grep -w clock; }
+doctor_line() { MUSTER_TEST_CLOCK=$tmp/$1.clock as_host "$1" doctor | grep -w clock; }
 offset() { api "$1" '/v1/agent/metrics?format=prometheus' | awk '$1 == "muster_clock_offset_seconds" { printf "%.0f\n", $2 / 3600 }'; }
 certificates() { cat "$tmp"/*/tls/agent.pem | cksum; }
 ends_within() { ! openssl x509 -noout -checkend "$2" -in "$tmp/$1/tls/agent.pem"; }
@@ -97,6 +97,7 @@ nothing_is_lost
 before=$(certificates)
 
 step 'a client boots a year back, and jumps a month ahead'
+await 60 'web1 has saved the catalog' test -s "$tmp/web1/view/dc1" # without it, no token is known after the boot
 set_clock $((-365 * day)) web1
 reboot web1
 doctor_says web1 'FAIL*ahead of'
