@@ -5,13 +5,13 @@ import "time"
 // Autopilot configures how the leader manages the servers. It is replicated, so every leader behaves alike. The names
 // are Consul's.
 type Autopilot struct {
-	// CleanupDeadServers removes a failed server once another one has taken its seat.
+	// CleanupDeadServers removes dead servers beyond the size of the cluster.
 	CleanupDeadServers bool `key:"cleanup_dead_servers"`
 	// LastContactThreshold is how long a server may go without leader contact and still count as healthy.
 	LastContactThreshold time.Duration `key:"last_contact_threshold" least:"1ms"`
 	// MaxTrailingLogs is how many log entries a server may lag and still count as healthy.
 	MaxTrailingLogs uint64 `key:"max_trailing_logs"`
-	// MinQuorum is the number of voters that cleanup always leaves. 0 means no limit.
+	// MinQuorum is the least size of the cluster. The size is also at least three, and bootstrap_expect.
 	MinQuorum uint `key:"min_quorum"`
 	// ServerStabilizationTime is how long a new server must be healthy before it votes.
 	ServerStabilizationTime time.Duration `key:"server_stabilization_time" least:"0s"`

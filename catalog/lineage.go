@@ -79,6 +79,9 @@ func RequireKnownLevel(level int) error {
 		level, Level)
 }
 
+// LevelRemedy ends the error for a feature that the cluster's level lacks.
+const LevelRemedy = "If all servers are upgraded, raise max_level"
+
 // LevelACL is the level that adds tokens, policies and roles. Older servers stop at their command and at their snapshot
 // records.
 const LevelACL = 2
@@ -137,6 +140,12 @@ const LevelAddedChecks = 7
 // LevelFields is the level from which every field of a registration moves indexes, and new fields are hashed and saved
 // by their tags alone.
 const LevelFields = 6
+
+// LevelSize is the level from which dead voters go only if they are beyond the size of the cluster.
+const LevelSize = 7
+
+// LevelPaths is the first level whose releases all know checks with only a path.
+const LevelPaths = 7
 
 // Lineage identifies one unbroken sequence of log entries. Two states with the same lineage and index are equal.
 // Indexes of different lineages cannot be compared. A rebuilt cluster gets a new lineage, so a copy of the old state is

@@ -217,7 +217,8 @@ func spoolAndVerify(saved io.Reader, into *logstore.Spool, level int) (index uin
 	case err != nil:
 		return 0, catalog.Errorf(catalog.Invalid, "restore: %w", err)
 	case found.Level > level:
-		return 0, catalog.Errorf(catalog.Conflict, "restore: the snapshot uses rules of level %d, the cluster is at level %d: upgrade every server first", found.Level, level)
+		return 0, catalog.Errorf(catalog.Conflict, "restore: the snapshot uses rules of level %d, the cluster is at level %d: upgrade every server first. %s",
+			found.Level, level, catalog.LevelRemedy)
 	case found.Index > maxRestoredIndex:
 		return 0, catalog.Errorf(catalog.Invalid, "restore: index %d is out of range", found.Index)
 	}

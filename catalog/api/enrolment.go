@@ -37,7 +37,8 @@ type Invitation struct {
 	Datacenter  string        `json:",omitempty"`
 	// Text is what `muster enroll` asks for. Only the reply to the creation has it.
 	Text string `json:",omitempty"`
-	// Warning, in the reply to the creation, says that the limit of the node's last holder is not known.
+	// Warning, in the reply to the creation, says that the limit of the node's last holder is not known, or that
+	// the new servers exceed the size of the cluster.
 	Warning string `json:",omitempty"`
 }
 

@@ -43,7 +43,9 @@ type AutopilotConfig struct {
 type AutopilotHealth struct {
 	Healthy          bool // all servers are healthy and vote
 	FailureTolerance int  // healthy voters that can fail without losing the quorum
-	Servers          []AutopilotServerHealth
+	// Size is how many voters keep their vote when they die. It is 0 below level 7.
+	Size    int `json:",omitempty"`
+	Servers []AutopilotServerHealth
 }
 
 // AutopilotServerHealth is the health of one server.

@@ -32,8 +32,8 @@ func (f Feature) Require(level int) error {
 		return nil
 	}
 	return catalog.Errorf(catalog.Unavailable,
-		"%s a newer version of muster on every server: %s rules of level %d, the cluster is at level %d",
-		f.needs, f.uses, f.level, level)
+		"%s a newer version of muster on every server: %s rules of level %d, the cluster is at level %d. %s",
+		f.needs, f.uses, f.level, level, catalog.LevelRemedy)
 }
 
 // RequireLevel returns an error while a command must stay out of the log of a cluster at a level. A server stops at a

@@ -242,6 +242,8 @@ func (o *fakeOperator) TransferLeader(ctx context.Context, id string) error {
 	return o.record("transfer %q", id)
 }
 
+func (o *fakeOperator) Size() int { return 0 }
+
 func (o *fakeOperator) Health() ([]api.AutopilotServerHealth, error) { return o.health, o.failure }
 
 func (o *fakeOperator) Keys(_ context.Context, localOnly bool) ([]api.Keyring, error) {

@@ -1,6 +1,10 @@
 package local
 
-import "muster/catalog"
+import (
+	"slices"
+
+	"muster/catalog"
+)
 
 // A check with only a path takes its address and port from its service; see [catalog.CheckDefinition.HasOnlyPath]. Each
 // change of a service publishes its checks again, so they follow it. The node's address is fixed for the life of a store,
@@ -49,4 +53,16 @@ func (v *service) requireTarget(c *catalog.CheckDefinition) error {
 		return catalog.Errorf(catalog.Invalid, "check %q: %w", c.ID, err)
 	}
 	return nil
+}
+
+// requirePaths refuses checks with only a path while the agent must be able to go back. The older release would find such
+// a saved check critical, and take its instance out of DNS. Files need no such guard: that release refuses them, and says
+// why.
+func (s *Store) requirePaths(checks ...catalog.CheckDefinition) error {
+	hasPath := slices.ContainsFunc(checks, func(c catalog.CheckDefinition) bool { return c.HasOnlyPath() })
+	if !hasPath || s.cfg.RequirePaths == nil {
+		return nil
+	}
+
+	return s.cfg.RequirePaths()
 }

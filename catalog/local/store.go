@@ -37,6 +37,9 @@ type Config struct {
 	// CopyIndex returns the raft index of this agent's copy of the catalog, or 0 until that is loaded. It dates what the
 	// checks of tags see, and must not block. It may be nil.
 	CopyIndex func() uint64
+	// RequirePaths returns an error while the operator keeps the way back to a release without checks that have only a
+	// path. Nil means never.
+	RequirePaths func() error
 	// Journal saves check states across agent restarts. If nil, checks start from their initial status.
 	Journal *restartstate.Journal
 	// Logger receives problems that cannot be returned to a caller. It may be nil.

@@ -149,7 +149,7 @@ func (l *Linker) follow(ctx context.Context, dc string) {
 	}
 }
 
-var errOlderServers = errors.New("links need a newer version of muster on every server of both datacenters")
+var errOlderServers = errors.New("links need a newer version of muster on every server of both datacenters. " + catalog.LevelRemedy)
 
 // Sync asks a datacenter for its CAs and revocations, and stores them. It links a datacenter that shares a CA with this one.
 func (l *Linker) Sync(ctx context.Context, dc string) error {

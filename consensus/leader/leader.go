@@ -321,6 +321,9 @@ func (d *Leader) execute(ctx context.Context, todo plan) error {
 			errs = append(errs, out.Err)
 		}
 	}
+	if todo.firstSize > 0 {
+		d.cfg.Logger.Info("min_quorum is raised to the number of voters, so that dead servers keep their vote", "min_quorum", todo.firstSize)
+	}
 	for _, name := range todo.expel {
 		if err := d.cfg.Cluster.Expel(name); err != nil {
 			return fmt.Errorf("expel %s: %w", name, err)

@@ -75,7 +75,7 @@ func (s *clusterState) planServer(d *plan, m *gossip.Member, listed []consensus.
 	if !in.Voter {
 		since, healthy := s.healthy[in.ID]
 		promote = healthy && s.now.Sub(since) >= s.autopilot.ServerStabilizationTime &&
-			!slices.ContainsFunc(listed, func(r consensus.Server) bool { return r.Voter && s.replaced(r, listed) })
+			!slices.ContainsFunc(listed, func(r consensus.Server) bool { return r.Voter && s.surplus(r, listed) })
 		d.wait = true
 	}
 	if promote || in.Address != address {
@@ -101,9 +101,9 @@ func (s *clusterState) freeAddress(d *plan, address string, in *consensus.Server
 	}
 }
 
-// planRemovals removes servers that left from raft, and dead ones that another has replaced.
+// planRemovals removes servers that left from raft, and dead ones beyond the size of the cluster.
 func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) {
-	var replaced []consensus.Server
+	var surplus []consensus.Server
 	for _, r := range s.servers {
 		m := members[catalog.Fold(r.ID)]
 		switch {
@@ -115,19 +115,22 @@ func (s *clusterState) planRemovals(d *plan, members map[string]*gossip.Member) 
 			d.remove = append(d.remove, r.ID)
 		case m == nil || m.Status == gossip.Failed:
 			d.wait = true
-			if s.replaced(r, s.servers) {
-				replaced = append(replaced, r)
+			if s.surplus(r, s.servers) {
+				surplus = append(surplus, r)
 			}
 		}
 	}
-	if len(replaced) == 0 || len(d.remove) > 0 {
+
+	if len(surplus) == 0 || len(d.remove) > 0 || !s.hasHealthyMajority() {
 		return
 	}
+
 	// A pass removes one server, so that each removal sees the result of the last.
-	r := slices.MinFunc(replaced, func(a, b consensus.Server) int { return s.missing[a.ID].Compare(s.missing[b.ID]) })
-	if s.now.Sub(s.missing[r.ID]) < max(s.autopilot.ServerStabilizationTime, missingIsFailed) {
+	r := s.longestDead(surplus)
+	if !s.staysDead(r) {
 		return
 	}
+
 	d.remove = append(d.remove, r.ID)
 	if m := members[catalog.Fold(r.ID)]; m != nil {
 		d.expel = append(d.expel, m.Name)

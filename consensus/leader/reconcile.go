@@ -19,7 +19,7 @@ type clusterState struct {
 	datacenter string
 	version    string // the Consul version that is reported to clients
 	self       string // the leader's node ID
-	expect     int    // bootstrap_expect; the cluster never shrinks below it
+	expect     int    // the leader's bootstrap_expect
 	now        time.Time
 
 	members   []gossip.Member
@@ -30,7 +30,7 @@ type clusterState struct {
 	lineage   catalog.Lineage   // random; used if the catalog has none yet
 	// healthy holds since when each healthy server has been alive and caught up, by node ID.
 	healthy map[string]time.Time
-	// newcomers are the voters that may replace older ones.
+	// newcomers are the voters that may replace older ones, below catalog.LevelSize.
 	newcomers []newcomer
 	// missing holds since when gossip has not known a catalog node with its ID and address (by name), and since when a raft
 	// server is dead (by ID).
@@ -68,6 +68,8 @@ type plan struct {
 	put      []consensus.Server // raft servers to add, move or promote
 	foreign  []string           // servers that stay out of raft because they have another cluster's data, by name
 	tooOld   []string           // servers that stay out of raft because their catalog level is too low, by name
+	// firstSize is the min_quorum that the commands set for a cluster that had no size, or 0.
+	firstSize int
 	// wait is set if more changes can become due as time passes.
 	wait bool
 }
@@ -90,12 +92,10 @@ func (s *clusterState) decide() plan {
 		lineage = s.lineage
 		d.commands = append(d.commands, &command.SetLineage{Lineage: lineage})
 	}
-	if s.autopilot.ModifyIndex == 0 && s.autopilot != s.initial {
+	if s.awaitsInitialAutopilot() {
 		d.commands = append(d.commands, &command.SetAutopilot{Config: s.initial, CAS: true})
 	}
-	if level := s.commonLevel(); level > s.catalog.Level() {
-		d.commands = append(d.commands, &command.SetLevel{Level: level, Lineage: lineage})
-	}
+	s.planLevel(&d, lineage)
 	members := make(map[string]*gossip.Member, len(s.members)) // by folded name
 	for i := range s.members {
 		if m := &s.members[i]; catalog.EqualFold(m.Datacenter, s.datacenter) {
@@ -117,6 +117,11 @@ func (s *clusterState) decide() plan {
 	s.planUnknownNodes(&d, members)
 	s.planRaft(&d)
 	return d
+}
+
+// awaitsInitialAutopilot reports whether the autopilot settings in the leader's files are yet to be stored.
+func (s *clusterState) awaitsInitialAutopilot() bool {
+	return s.autopilot.ModifyIndex == 0 && s.autopilot != s.initial
 }
 
 // planRows brings a member's catalog rows up to date.
@@ -318,18 +323,4 @@ func succeeds(m, other *gossip.Member) bool {
 		return alive
 	}
 	return m.Run > other.Run
-}
-
-// commonLevel returns the newest catalog level that every server in raft supports. A server that gossip does not know
-// counts as level 0.
-func (s *clusterState) commonLevel() int {
-	members, common := s.raftMembers(), catalog.Level
-	for _, r := range s.servers {
-		if m := members[catalog.Fold(r.ID)]; m != nil {
-			common = min(common, m.Level)
-		} else {
-			common = 0
-		}
-	}
-	return common
 }

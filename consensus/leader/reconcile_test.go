@@ -97,6 +97,7 @@ type scenario struct {
 type duration = time.Duration
 
 func TestDecide(t *testing.T) {
+	allButS3 := map[string]duration{"id-s1": time.Minute, "id-s2": time.Minute, "id-s4": time.Minute}
 	three := []string{"s1 server", "s2 server", "s3 server"}
 	raft3 := []string{"s1", "s2", "s3"}
 	notReporting := map[string]liveness.Verdict{"c4": {State: liveness.NotReporting}}
@@ -207,14 +208,15 @@ func TestDecide(t *testing.T) {
 			want: []string{"deregister s3", "register s3 passing", "remove id-s3", "put id-new 10.0.0.3:8300 novote"}, wait: true},
 		{name: "a dead server is kept while it is needed", members: append(three[:2:2], "s3 server failed"), nodes: append(three[:2:2], "s3 failed server"), raft: raft3, expect: 3, wait: true},
 		{name: "and goes when it is replaced", members: append(three[:2:2], "s3 server failed", "s4 server"), expect: 3,
-			nodes: append(three[:2:2], "s3 failed server", "s4 server"), raft: append(raft3, "s4"), want: []string{"remove id-s3", "expel s3"}, wait: true},
-		{name: "unless that is switched off", members: append(three[:2:2], "s3 server failed", "s4 server"), expect: 3, keepDead: true,
+			nodes: append(three[:2:2], "s3 failed server", "s4 server"), raft: append(raft3, "s4"), healthy: allButS3,
+			want: []string{"remove id-s3", "expel s3"}, wait: true},
+		{name: "unless that is switched off", members: append(three[:2:2], "s3 server failed", "s4 server"), expect: 3, keepDead: true, healthy: allButS3,
 			nodes: append(three[:2:2], "s3 failed server", "s4 server"), raft: append(raft3, "s4"), wait: true},
-		{name: "or it has only just failed", members: append(three[:2:2], "s3 server failed now", "s4 server"), expect: 3,
+		{name: "or it has only just failed", members: append(three[:2:2], "s3 server failed now", "s4 server"), expect: 3, healthy: allButS3,
 			nodes: append(three[:2:2], "s3 failed server", "s4 server"), raft: append(raft3, "s4"), wait: true},
-		{name: "a raft server nobody knows, at first", members: append(three[:2:2], "s4 server"), nodes: append(three[:2:2], "s4 server"), raft: append(raft3, "s4"), expect: 3, wait: true},
+		{name: "a raft server nobody knows, at first", members: append(three[:2:2], "s4 server"), nodes: append(three[:2:2], "s4 server"), raft: append(raft3, "s4"), expect: 3, healthy: allButS3, wait: true},
 		{name: "goes too in the end", members: append(three[:2:2], "s4 server"), nodes: append(three[:2:2], "s4 server"), raft: append(raft3, "s4"), expect: 3,
-			missing: map[string]duration{"id-s3": time.Minute}, want: []string{"remove id-s3"}, wait: true},
+			missing: map[string]duration{"id-s3": time.Minute}, healthy: allButS3, want: []string{"remove id-s3"}, wait: true},
 		{name: "a server under a name that sorts before the former one", members: append(three[:2:2], "a3#s3 server", "s3 server failed"),
 			nodes: append(three[:2:2], "a3#s3 server"), raft: raft3, want: []string{"expel s3"}},
 		{name: "or after it", members: append(three[:2:2], "s3 server failed", "t3#s3 server"), nodes: append(three[:2:2], "t3#s3 server"), raft: raft3, want: []string{"expel s3"}},
@@ -382,6 +384,10 @@ func TestLevelDuringUpgrade(t *testing.T) {
 	server := func(id string, level int, status gossip.Status) gossip.Member {
 		return gossip.Member{Name: id, ID: id, Server: true, Datacenter: "dc1", Level: level, Status: status}
 	}
+	withMaxLevel := func(m gossip.Member, level int) gossip.Member {
+		m.Tags = map[string]string{"max-level": fmt.Sprint(level)}
+		return m
+	}
 	old, current := 0, catalog.Level
 	for _, tc := range []struct {
 		name    string
@@ -392,6 +398,9 @@ func TestLevelDuringUpgrade(t *testing.T) {
 		{"one is old", []gossip.Member{server("a", current, gossip.Alive), server("b", old, gossip.Alive)}, old},
 		{"one old and down", []gossip.Member{server("a", current, gossip.Alive), server("b", old, gossip.Failed)}, old},
 		{"one upgraded and down", []gossip.Member{server("a", current, gossip.Alive), server("b", current, gossip.Failed)}, current},
+		{"max_level on one", []gossip.Member{server("a", current, gossip.Alive), withMaxLevel(server("b", current, gossip.Alive), 5)}, 5},
+		{"max_level on one that is down", []gossip.Member{server("a", current, gossip.Alive), withMaxLevel(server("b", current, gossip.Failed), 5)}, 5},
+		{"max_level above an old one", []gossip.Member{withMaxLevel(server("a", current, gossip.Alive), 5), server("b", 4, gossip.Alive)}, 4},
 		{"one not met yet", []gossip.Member{server("a", current, gossip.Alive)}, old},
 		{"old client", []gossip.Member{server("a", current, gossip.Alive), server("b", current, gossip.Alive), {Name: "c", ID: "c", Datacenter: "dc1", Status: gossip.Alive}}, current},
 		{"renamed, the dead name is old", []gossip.Member{server("a", current, gossip.Alive), server("b", current, gossip.Alive),
@@ -403,7 +412,7 @@ func TestLevelDuringUpgrade(t *testing.T) {
 				set, ok := c.(*command.SetLevel)
 				return ok && set.Level == tc.want
 			})
-			if got := s.commonLevel(); got != tc.want || raised != (tc.want > 0) {
+			if got := s.nextLevel(); got != tc.want || raised != (tc.want > 0) {
 				t.Errorf("level %d, raised %v, want %d", got, raised, tc.want)
 			}
 		})

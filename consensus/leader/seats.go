@@ -2,74 +2,104 @@ package leader
 
 import (
 	"slices"
-	"time"
 
 	"muster/catalog"
 	"muster/consensus"
 	"muster/consensus/gossip"
 )
 
-// This file decides whether a dead server has lost its seat. consensus/DESIGN.md has the reasons.
-
-const (
-	// replaceTime is how long after a new server's first vote an older one may die, and still count as replaced by it.
-	replaceTime = time.Hour
-	// minSeats is the size below which no cluster shrinks by itself. Two voters tolerate no failure.
-	minSeats = 3
-)
-
-// newcomer is a healthy voter that has joined a running cluster.
-type newcomer struct {
-	voted time.Time // when it got its vote, by the leader's clock
-	older []string  // the node IDs of the voters before it
-}
-
-// newcomerOf returns what a voter says about its arrival. A server whose clock was set back cannot tell when that was.
-func newcomerOf(k ServerHealth, now time.Time) (newcomer, bool) {
-	if k.Arrival == nil || k.Arrival.Age < 0 {
-		return newcomer{}, false
-	}
-	return newcomer{voted: now.Add(-k.Arrival.Age), older: k.Arrival.Older}, true
-}
-
-// replaced reports whether a server is dead, and the others fill all seats without it.
-func (s *clusterState) replaced(r consensus.Server, servers []consensus.Server) bool {
-	if _, dead := s.missing[r.ID]; !dead || !s.autopilot.CleanupDeadServers {
-		return false
-	}
-	others := 0
-	for _, other := range servers {
-		if other.Voter && other.ID != r.ID {
-			others++
-		}
-	}
-	least := max(s.expect, int(s.autopilot.MinQuorum))
-	switch {
-	case others < least:
-		return false
-	case others%2 == 1: // this costs no quorum: every majority of four voters contains a majority of any three of them
-		return true
-	case others < minSeats:
-		return false
-	}
-	return others == least || s.hasSuccessor(r, others)
-}
-
-// hasSuccessor reports whether a newcomer takes the seat of a dead server. others counts the voters that would remain.
+// This file decides whether a dead server loses its seat.
 //
-// A newcomer shrinks the cluster only to the size that it found. So each replaces one server, however many come together,
-// and a new leader need not know what the last one has removed. One that found an even number has filled an empty seat,
-// and replaces nobody.
-func (s *clusterState) hasSuccessor(r consensus.Server, others int) bool {
-	died := s.missing[r.ID]
-	if m := s.raftMembers()[catalog.Fold(r.ID)]; m != nil && m.Status == gossip.Failed && m.Since.Before(died) {
-		died = m.Since // before this leader's term
+// A cluster has a size. Dead voters beyond it go, and those within it keep their vote. Both halves matter:
+//
+//   - A cluster of three gets two new servers, and the rollout is cancelled. If the two dead voters stayed, the next
+//     restart of one server would leave two of five, and stop all writes.
+//   - One of three servers dies. If it went, the other two would tolerate no failure, and it could not restore the quorum
+//     when it returns.
+//
+// The raft configuration cannot tell a cancelled rollout from a cluster of five that has lost two servers. So the size is
+// the operator's number.
+
+// minSize is the size below which no cluster shrinks by itself. Two voters tolerate no failure.
+const minSize = 3
+
+// Size returns how many voters keep their vote when they die. It is 0 below [catalog.LevelSize].
+func (d *Leader) Size() int {
+	snap := d.cfg.Snapshot()
+	if snap.Level() < catalog.LevelSize {
+		return 0
 	}
-	return slices.ContainsFunc(s.newcomers, func(n newcomer) bool {
-		seats := len(n.older)
-		if seats%2 == 0 {
-			seats++
+
+	members, _ := d.cfg.Cluster.AdmittedMembers()
+	autopilot, _ := snap.Autopilot()
+
+	return sizeOf(autopilot, d.cfg.Expect, d.cfg.Raft.Servers(), Holders(members))
+}
+
+// sizeOf returns the largest of three, min_quorum and bootstrap_expect. expect is the leader's own. That of the other live
+// servers counts too, so that the size does not change with the leader.
+func sizeOf(autopilot catalog.Autopilot, expect int, servers []consensus.Server, members map[string]*gossip.Member) int {
+	size := max(minSize, int(autopilot.MinQuorum), expect)
+
+	for _, r := range servers {
+		if m := members[catalog.Fold(r.ID)]; m != nil && m.Status == gossip.Alive {
+			size = max(size, m.Expect)
 		}
-		return others >= seats && slices.Contains(n.older, r.ID) && died.Sub(n.voted) <= replaceTime
-	})
+	}
+
+	return size
+}
+
+func (s *clusterState) size() int { return sizeOf(s.autopilot, s.expect, s.servers, s.holders()) }
+
+// surplus reports whether a server is dead, and the cluster has its size without it.
+func (s *clusterState) surplus(r consensus.Server, servers []consensus.Server) bool {
+	if !s.dead(r) || !s.autopilot.CleanupDeadServers {
+		return false
+	}
+
+	others := countVoters(servers, func(other consensus.Server) bool { return other.ID != r.ID })
+	if s.catalog.Level() < catalog.LevelSize {
+		return s.replaced(r, others)
+	}
+
+	return others >= s.size()
+}
+
+func (s *clusterState) dead(r consensus.Server) bool {
+	_, dead := s.missing[r.ID]
+	return dead
+}
+
+// staysDead reports whether a server has been dead for longer than a restart takes.
+func (s *clusterState) staysDead(r consensus.Server) bool {
+	return s.dead(r) && s.now.Sub(s.missing[r.ID]) >= max(s.autopilot.ServerStabilizationTime, missingIsFailed)
+}
+
+func (s *clusterState) isHealthy(r consensus.Server) bool {
+	_, healthy := s.healthy[r.ID]
+	return healthy
+}
+
+// hasHealthyMajority reports whether most voters keep up with this leader. A leader that is cut off from them finds them
+// all dead, and must not take that for their fault.
+func (s *clusterState) hasHealthyMajority() bool {
+	voters := countVoters(s.servers, func(consensus.Server) bool { return true })
+	return countVoters(s.servers, s.isHealthy) > voters/2
+}
+
+// longestDead returns the one of some dead servers that died first.
+func (s *clusterState) longestDead(dead []consensus.Server) consensus.Server {
+	return slices.MinFunc(dead, func(a, b consensus.Server) int { return s.missing[a.ID].Compare(s.missing[b.ID]) })
+}
+
+func countVoters(servers []consensus.Server, counts func(consensus.Server) bool) int {
+	n := 0
+	for _, r := range servers {
+		if r.Voter && counts(r) {
+			n++
+		}
+	}
+
+	return n
 }

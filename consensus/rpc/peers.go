@@ -46,7 +46,8 @@ type ServerStatus struct {
 	// Digest is the digest of its data at the requested index. It is nil if none was requested or is available.
 	// Servers up to level 3 do not send it.
 	Digest *state.Digest `json:",omitempty"`
-	// Arrival is set by a voter that has joined a running cluster. Servers up to level 5 do not send it.
+	// Arrival is set by a voter that has joined a running cluster. Only a cluster of level 6 or lower needs it.
+	// Servers up to level 5 do not send it.
 	Arrival *Arrival `json:",omitempty"`
 }
 
@@ -54,6 +55,8 @@ type ServerStatus struct {
 type Arrival struct {
 	Older []string      // the node IDs of the voters before it; read-only
 	Age   time.Duration // by its own clock
+	// FirstRun says that it has not restarted since. Servers up to level 6 do not send it.
+	FirstRun bool `json:",omitempty"`
 }
 
 const (

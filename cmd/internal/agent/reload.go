@@ -157,6 +157,9 @@ func (a *Agent) apply(next config.Config, zones []zoneServer) (string, error) {
 	if old.RequestLimits != next.RequestLimits || old.MaxDataBytes != next.MaxDataBytes {
 		changed = append(changed, "limits")
 	}
+	if old.MaxLevel != next.MaxLevel {
+		changed = append(changed, "max_level")
+	}
 	if old.LogLevel != next.LogLevel {
 		changed = append(changed, "log level")
 	}

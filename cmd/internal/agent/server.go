@@ -33,6 +33,7 @@ import (
 	"muster/consensus/enroll"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/leader/maxlevel"
 	"muster/consensus/liveness"
 	"muster/consensus/rpc"
 	"muster/consensus/transport"
@@ -53,6 +54,7 @@ type serverRole struct {
 	rpc                      *rpc.Server
 	promises                 leader.Promises
 	arrival                  *leader.ArrivalRecorder
+	maxLevel                 *maxlevel.Keeper
 	comparison               *divergence.Comparison
 	transfer                 *transfer.Server
 	answerer                 *dnsbackend.Answerer
@@ -74,7 +76,9 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	a.closers.add("server port", s.mux.Close)
 	s.rpcLayer, s.enrolmentLayer = s.mux.Layer(transport.ProtoRPC), s.mux.Layer(transport.ProtoEnroll)
 	addr := netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(s.mux.Addr().(*net.TCPAddr).Port)) // the configuration may ask for port 0
-	if cfg.Waits() && cfg.Ports.Server != 0 {                                               // a bootstrap stores the port, and this one is only a stand-in
+
+	// A bootstrap stores the port, and that of a waiting server is only a stand-in.
+	if cfg.Waits() && cfg.Ports.Server != 0 {
 		addr = netip.AddrPortFrom(cfg.AdvertiseAddr, uint16(cfg.Ports.Server))
 	}
 	s.addr = addr.String()
@@ -115,7 +119,18 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	self.State.Record(s.timeline)
 	a.closers.add("history", func() error { s.timeline.Sync(); return nil })
 	a.closers.add("raft", s.replica.Close)
-	self.Role = &cluster.Server{Replica: s.replica, State: self.State}
+
+	s.maxLevel, err = maxlevel.Open(maxlevel.Config{
+		Dir:     cfg.DataDir,
+		Setting: func() int { return a.config().MaxLevel },
+		Level:   func() int { return self.Snapshot().Level() },
+		Logger:  a.logs.With("component", "cluster"),
+	})
+	if err != nil {
+		return self, 0, err
+	}
+
+	self.Role = &cluster.Server{Replica: s.replica, State: self.State, MaxLevel: s.maxLevel}
 	return self, addr.Port(), nil
 }
 
@@ -187,10 +202,16 @@ func (c ownCatalog) Datacenters() *catalog.Datacenters { return c.node.Replicate
 // Status implements [rpc.PeerService]. It reports this server's raft position and health to the leader.
 func (s *serverRole) Status() rpc.ServerStatus {
 	r := s.replica
+
+	var arrival *rpc.Arrival
+	if s.node.Snapshot().Level() < catalog.LevelSize {
+		arrival = s.arrival.Update()
+	}
+
 	return rpc.ServerStatus{
 		Term: r.Term(), LastIndex: r.LastIndex(), LastContact: r.LastContact(), Ready: r.Ready(), SlowDisk: r.SlowDisk(), Clock: time.Now().UnixMilli(),
 		Applied: s.node.State.Applied(), Lineage: divergence.LineageID(s.node.Snapshot()), Difference: s.comparison.Difference(),
-		Arrival: s.arrival.Update(),
+		Arrival: arrival,
 	}
 }
 
@@ -354,6 +375,7 @@ func (s *serverRole) startCatalog() error {
 		}
 	})
 	s.rpc.Start()
+	s.background("max_level", func(ctx context.Context) { s.maxLevel.Run(ctx, s.node.PresentServers) })
 
 	// An only server leads even without an address. Its duties would take all other hosts for dead.
 	if waits {

@@ -96,6 +96,7 @@ func (a *Agent) build(cfg *config.Config) error {
 		Sources:           a.sources.LocalKinds(),
 		RequireTagRules:   a.node.RequireTagRules,
 		CopyIndex:         a.node.LoadedIndex,
+		RequirePaths:      a.node.RequirePaths,
 		Journal:           a.journal,
 		Logger:            a.logs.With("component", "local"),
 	})

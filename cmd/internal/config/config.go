@@ -126,6 +126,9 @@ type Config struct {
 	// WithdrawIfDataDiffers makes a server withdraw from the cluster if its data differs from the majority's. Otherwise
 	// it only reports the difference.
 	WithdrawIfDataDiffers bool `key:"withdraw_if_data_differs"`
+	// MaxLevel keeps the cluster from rising above a level, so that its servers can go back. 0 leaves the limit as the
+	// servers remember it. Clients ignore it.
+	MaxLevel int `key:"max_level" least:"0"`
 	// RPCHoldTimeout is how long a request waits for a leader before it fails. It may be 0.
 	RPCHoldTimeout time.Duration `key:"performance.rpc_hold_timeout" least:"0s" reload:"no"`
 

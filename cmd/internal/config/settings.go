@@ -22,6 +22,7 @@ func (c *Config) Settings(nodeID string) map[string]any {
 		"ClientAddrs":     nonNil(toStrings(c.ClientAddrs)),
 		"DNSAddrs":        dnsAddrs(c.DNSListen()), "HTTPAddrs": httpAddrs(c.HTTPListen()), "HTTPSAddrs": httpAddrs(c.HTTPSListen()),
 		"DNSTLSAddrs": httpAddrs(c.DNSTLSListen()), "DNSHTTPSAddrs": httpAddrs(c.DNSHTTPSListen()), "DNSQUICAddrs": udpAddrs(c.DNSQUICListen()), // not in Consul
+		"MaxLevel":          c.MaxLevel,                       // not in Consul
 		"DNSContainerAddrs": dnsAddrs(c.DNSContainerListen()), // not in Consul
 		"RPCBindAddr":       c.rpcBind(), "SerfBindAddrLAN": "tcp://" + c.SerfLANListen().String(), "SerfBindAddrWAN": c.serfWANBind(),
 		"SerfAdvertiseAddrLAN": advertised(c.AdvertiseAddr, c.Ports.SerfLAN), "SerfAdvertiseAddrWAN": advertised(cmp.Or(c.AdvertiseAddrWAN, c.AdvertiseAddr), c.Ports.SerfWAN),

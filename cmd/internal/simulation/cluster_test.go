@@ -230,6 +230,7 @@ var actions = map[string]map[string]action{
 		"add-server":        (*cluster).addServer,       //
 		"retire":            (*cluster).retire,          // the server At leaves for good; with Off it dies
 		"replace-servers":   (*cluster).replaceServers,  // all at once; the old ones end as Value says, and At returns
+		"cancel-rollout":    (*cluster).cancelRollout,   // Size new servers run for Time, or until they have replaced At; they end as Value says
 		"rotate-key":        (*cluster).rotateKey,       // of gossip, At
 		"replace-ca":        (*cluster).replaceCA,       // At
 		"lapse":             (*cluster).lapse,           // the client At stays away until it is revoked, and returns

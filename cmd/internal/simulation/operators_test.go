@@ -298,10 +298,7 @@ func (c *cluster) recover(s plan.Step) bool {
 }
 
 func (c *cluster) addServer(plan.Step) bool {
-	n := c.Servers + 1
-	for c.everAdded(n) {
-		n++
-	}
+	n := c.nextServer()
 	if !c.audited || n > maxServers {
 		return false
 	}
@@ -348,7 +345,7 @@ func (c *cluster) retire(s plan.Step) bool {
 	}
 	c.hosts = slices.DeleteFunc(c.hosts, func(other *host) bool { return other == h })
 	c.disturbed()
-	if s.Off && servers%2 == 1 {
+	if s.Off && servers <= c.size() {
 		if r := c.named("servers")[0].call("PUT", "/v1/agent/force-leave/"+h.Node, ""); r.status != http.StatusOK {
 			broken("an operator can remove a dead server", "%s: %v", h.Label, r)
 		}

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/internal/simulation/plan"
 )
 
-// seatTime is how long the leader may take to remove replaced servers. It must find them dead for 10 s.
+// seatTime is how long the leader may take to remove dead servers beyond the size. It must find them dead for 10 s.
 const seatTime = 25 * time.Second
 
 // keepSeats follows the steps for growing. An enrolled cluster has no bootstrap_expect that keeps it at five servers.
@@ -19,20 +19,80 @@ func (c *cluster) keepSeats(at *host) {
 	}
 }
 
-// keepsAllSeats reports whether no server loses its vote when it dies. The leader removes a dead server from an even number
-// of voters, and from a cluster that has just grown beyond its minimum.
+// keepsAllSeats reports whether no server loses its vote when it dies. It also wants an odd number of them, which the
+// steps that lose a minority rely on.
 func (c *cluster) keepsAllSeats() bool {
 	n := len(c.named("servers"))
-	return n%2 == 1 && n <= max(3, c.Servers)
+	return n%2 == 1 && n <= c.size()
+}
+
+// size returns how many dead voters keep their vote.
+func (c *cluster) size() int { return max(3, c.Servers) }
+
+// nextServer returns the lowest number that no server has had.
+func (c *cluster) nextServer() int {
+	next := c.Servers + 1
+	for c.everAdded(next) {
+		next++
+	}
+
+	return next
+}
+
+// cancelRollout starts a minority of new servers, and switches them off for good. Nobody runs a command. Afterwards the old
+// servers must be the only voters.
+func (c *cluster) cancelRollout(s plan.Step) bool {
+	old := c.named("servers")
+	next := c.nextServer()
+	if !c.audited || !c.votersKnown || len(old) != c.size() || next+s.Size-1 > maxServers {
+		return false
+	}
+
+	replaced := c.named(s.At)
+	c.votersKnown = false
+
+	var added []*host
+	for n := range s.Size {
+		h := c.addHost("s", next+n)
+		c.join(h)
+		added = append(added, h)
+	}
+
+	if s.Time > 0 {
+		c.observe(time.Duration(s.Time))
+	} else {
+		c.heal(s)
+		c.replaceForAWhile(replaced, added[0], len(old)+len(added))
+	}
+
+	for _, h := range added {
+		c.stopAgent(h, s.Value)
+		c.world.Forgotten(h.Label)
+		h.machine.PowerOff()
+		c.hosts = slices.DeleteFunc(c.hosts, func(other *host) bool { return other == h })
+	}
+
+	c.disturbed()
+	c.awaitSeats(old[0], len(old))
+
+	return c.heal(s)
+}
+
+// replaceForAWhile switches old servers off until they have lost their seats, and starts them again.
+func (c *cluster) replaceForAWhile(old []*host, at *host, voters int) {
+	for _, h := range old {
+		c.stopAgent(h, "stop")
+		c.world.Forgotten(h.Label)
+		c.awaitSeats(at, voters-1)
+		c.heal(plan.Step{})
+	}
 }
 
 // replaceServers does what an autoscaling group does. It starts a new server for each old one, and switches the old ones off
 // as fast as the quorum allows. Nobody runs a command.
 func (c *cluster) replaceServers(s plan.Step) bool {
-	old, next := c.named("servers"), c.Servers+1
-	for c.everAdded(next) {
-		next++
-	}
+	old := c.named("servers")
+	next := c.nextServer()
 	if !c.audited || !c.votersKnown || len(old) < 3 || next+len(old)-1 > maxServers {
 		return false
 	}
@@ -65,7 +125,7 @@ func (c *cluster) replaceServers(s plan.Step) bool {
 }
 
 func (c *cluster) awaitSeats(at *host, want int) {
-	c.await("each new server replaces an old one", seatTime, func() error {
+	c.await("dead servers beyond the size go", seatTime, func() error {
 		raft, err := decode[api.RaftConfiguration](at.call("GET", "/v1/operator/raft/configuration", ""))
 		if err == nil && len(raft.Servers) != want {
 			return fmt.Errorf("raft has %+v, want %d servers", raft.Servers, want)

@@ -42,10 +42,10 @@ func (s *commandSet) autopilotSetCommand() *cli.Command {
 		Usage:       "change the autopilot settings",
 		Description: "Settings without a flag stay unchanged.",
 		Flags: console.AgentFlags(console.DatacenterFlag(),
-			&cli.BoolFlag{Name: "cleanup-dead-servers", Usage: "remove failed servers once a healthy one replaces them", DefaultText: "unchanged"},
+			&cli.BoolFlag{Name: "cleanup-dead-servers", Usage: "remove dead servers beyond the size of the cluster", DefaultText: "unchanged"},
 			&cli.DurationFlag{Name: "last-contact-threshold", Usage: "a server is unhealthy after `TIME` without contact to the leader", DefaultText: "unchanged"},
 			&cli.Uint64Flag{Name: "max-trailing-logs", Usage: "a server is unhealthy if it is more than `N` log entries behind", DefaultText: "unchanged"},
-			&cli.UintFlag{Name: "min-quorum", Usage: "never remove dead servers if fewer than `N` voters would remain", DefaultText: "unchanged"},
+			&cli.UintFlag{Name: "min-quorum", Usage: "the size of the cluster is at least `N`: that many voters keep their vote when they die", DefaultText: "unchanged"},
 			&cli.DurationFlag{Name: "server-stabilization-time", Usage: "a new server can vote after it has been healthy for `TIME`", DefaultText: "unchanged"},
 		),
 		Action: s.autopilotSet,
@@ -129,7 +129,12 @@ func (s *commandSet) autopilotHealthCommand() *cli.Command {
 }
 
 func printHealth(w io.Writer, health *api.AutopilotHealth) {
-	fmt.Fprintf(w, "Healthy:            %t\nFailure Tolerance:  %d\n\n", health.Healthy, health.FailureTolerance)
+	fmt.Fprintf(w, "Healthy:            %t\nFailure Tolerance:  %d\n", health.Healthy, health.FailureTolerance)
+	if health.Size > 0 {
+		fmt.Fprintf(w, "Size:               %d\n", health.Size)
+	}
+	fmt.Fprintln(w)
+
 	rows := [][]string{{"Node", "ID", "Address", "Status", "Leader", "Voter", "Healthy", "Last Contact", "Stable Since"}}
 	for _, h := range health.Servers {
 		rows = append(rows, []string{

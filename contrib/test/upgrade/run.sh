@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds the release before it, and two
-# datacenters. Scripts that get the same $BUILD_DIR share the programs of the releases.
+# Upgrades real clusters from the last release to this tree, or to $MUSTER. -full adds the release before it, two
+# datacenters, and an upgrade that keeps its level and is taken back. UPGRADE_SCENARIOS names the scenarios to run instead.
+# Scripts that get the same $BUILD_DIR share the programs of the releases.
 # Usage: contrib/test/upgrade/run.sh [-full]
 . "$(dirname "$0")/../lib.sh"
 case ${1:-} in
@@ -15,6 +16,7 @@ setup ''
 . contrib/test/upgrade/load.sh
 . contrib/test/upgrade/rolling.sh
 . contrib/test/upgrade/datacenters.sh
+. contrib/test/upgrade/kept_level.sh
 
 from=(c9809584 ${UPGRADE_FULL:+d89b4530})
 programs=${BUILD_DIR:-$tmp/build}/releases
@@ -29,7 +31,7 @@ done
 isolate --net || true # without namespaces, the random network keeps runs apart
 
 for release in "${from[@]}"; do
-  for scenario in rolling ${UPGRADE_FULL:+datacenters}; do
+  for scenario in ${UPGRADE_SCENARIOS:-rolling ${UPGRADE_FULL:+datacenters kept_level}}; do
     step "$scenario, from $release"
     new_hosts "$programs/$release"
     "$scenario"

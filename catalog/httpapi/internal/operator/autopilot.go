@@ -96,7 +96,7 @@ func (h *handlers) autopilotHealth(*endpoint.Request) (endpoint.Response, error)
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	out := api.AutopilotHealth{Servers: convert.NonNil(servers)}
+	out := api.AutopilotHealth{Servers: convert.NonNil(servers), Size: h.Operator.Size()}
 	out.Healthy, out.FailureTolerance = Tolerance(servers)
 	res := endpoint.JSON(out)
 	if !out.Healthy {

@@ -82,6 +82,8 @@ type Operator interface {
 	TransferLeader(ctx context.Context, id string) error
 	// Health returns the leader's view of each server, without Version. On other servers the error is Unavailable.
 	Health() ([]api.AutopilotServerHealth, error)
+	// Size returns how many voters keep their vote when they die, or 0 if the cluster's level has no size.
+	Size() int
 
 	// Keys reports which gossip keys the members hold, for the WAN pool and for each datacenter's pool. With localOnly
 	// it covers only this datacenter's pool. Members that do not answer are listed in Messages.

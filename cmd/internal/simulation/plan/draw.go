@@ -148,6 +148,7 @@ var operations = []choice{
 		d.add(Step{Do: "add-server"}, Step{Do: "heal"}, Step{Do: "add-server"}, Step{Do: "heal"}, Step{Do: "retire", At: d.server(), Off: true})
 	}},
 	{3, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).replaceServers},
+	{3, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).cancelRollout},
 	{1, func(s Setup) bool { return s.Servers >= 3 }, (*drawer).moveServer},
 	{2, nil, func(d *drawer) { d.onHost(Step{Do: "move"}) }},
 	{3, func(s Setup) bool { return !s.Enrolled }, func(d *drawer) { d.onHost(Step{Do: "rename"}) }},

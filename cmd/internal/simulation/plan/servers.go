@@ -15,6 +15,21 @@ func (d *drawer) replaceServers() {
 	d.add(s)
 }
 
+// cancelRollout starts to replace the servers, and gives up: at any moment while the new ones join, after they vote, or
+// after an old one has gone.
+func (d *drawer) cancelRollout() {
+	s := Step{Do: "cancel-rollout", Size: one(d, 1, 2, 2), Value: one(d, "stop", "kill", "power-cut")}
+
+	switch {
+	case d.chance(2):
+		s.Time = Duration(one(d, 50*time.Millisecond, time.Second, 5*time.Second, 11*time.Second, 13*time.Second))
+	case d.chance(2):
+		s.At = one(d, "leader", "follower")
+	}
+
+	d.add(s)
+}
+
 // moveServer moves a server while a client restarts, which may then learn the new address before the others do.
 func (d *drawer) moveServer() {
 	d.add(Step{Do: "move", At: d.server()}, Step{Do: "bounce", At: "c1", Value: "kill"})

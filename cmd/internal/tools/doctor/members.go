@@ -118,7 +118,10 @@ func checkVersions(ctx context.Context, c *agentInfo) []Finding {
 	if err != nil {
 		return fail("see the agent's log", "%v", err)
 	}
-	return evaluateVersions(members, c.self.Config.Own(), c.Version)
+
+	versions := evaluateVersions(members, c.self.Config.Own(), c.Version)
+
+	return append(versions, evaluateLevel(c.self.Stats["catalog"], c.settings.MaxLevel)...)
 }
 
 // evaluateVersions compares the versions of the alive members, the agent and this program.

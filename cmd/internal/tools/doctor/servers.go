@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,7 +61,25 @@ func (f quorumFacts) evaluate() []Finding {
 	case f.healthErr != nil:
 		return fail("make sure that a majority of the servers runs, and that they reach each other on port 8300", "the leader, %s, does not report the servers' health: %v", f.leader, f.healthErr)
 	}
-	return append(f.evaluateServers(), f.evaluateDisks()...)
+	return slices.Concat(f.evaluateServers(), f.evaluateSize(), f.evaluateDisks())
+}
+
+// evaluateSize warns if more servers are healthy than the cluster's size protects.
+func (f quorumFacts) evaluateSize() []Finding {
+	servers := 0
+	for _, s := range f.health.Servers {
+		if s.Healthy {
+			servers++
+		}
+	}
+
+	if f.health.Size == 0 || servers <= f.health.Size {
+		return nil
+	}
+
+	remedy := fmt.Sprintf("that is right during a replacement. If all %d stay, run `muster operator autopilot set-config -min-quorum %[1]d`", servers)
+
+	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote", servers, f.health.Size)
 }
 
 // evaluateDisks names the servers that report a slow disk.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/catalog"
@@ -90,7 +91,31 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 	if !known {
 		out.Warning = fmt.Sprintf("the servers cannot tell which services %s could register, so this invitation permits any. For a limit, revoke it, and create one with -service", r.Node)
 	}
+	if warning := e.sizeWarning(i); warning != "" {
+		out.Warning = strings.TrimPrefix(out.Warning+". "+warning, ". ")
+	}
 	return out, nil
+}
+
+// sizeWarning says so if the servers of an invitation take the cluster beyond its size.
+func (e *Enrolment) sizeWarning(i *enrolment.Invitation) string {
+	size := e.Size()
+	if i.Role != enrolment.Server || size == 0 {
+		return ""
+	}
+
+	servers := len(e.Replica.Servers())
+	if holder, _ := e.Node.State.Snapshot().HostNamed(i.Node); holder == nil || holder.Role != enrolment.Server {
+		servers += max(i.MaxUses, 1)
+	}
+
+	if servers <= size {
+		return ""
+	}
+
+	return fmt.Sprintf("with this invitation the cluster has %d servers, and its size is %d. A dead server beyond the size "+
+		"loses its vote. That is right for a replacement. If all %[1]d stay, run: muster operator autopilot set-config -min-quorum %[1]d",
+		servers, size)
 }
 
 // serversFor returns the server ports at which the holder of an invitation presents it.

@@ -60,6 +60,9 @@ func (o *Operator) TransferLeader(ctx context.Context, id string) error {
 	return o.Replica.TransferLeadership(ctx, id)
 }
 
+// Size implements httpapi.Operator.
+func (o *Operator) Size() int { return o.Leader.Size() }
+
 // never is the last contact of a server that the leader has not heard.
 const never time.Duration = -1
 

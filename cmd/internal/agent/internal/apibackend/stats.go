@@ -88,6 +88,10 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		},
 	}
 	rp.Role.addStats(out)
+	if kept := rp.Node.KeptLevel(); kept > 0 {
+		out["catalog"]["max_level"] = strconv.Itoa(kept)
+		out["catalog"]["newest_level"] = strconv.Itoa(catalog.Level)
+	}
 	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
 	addLoopbackOnly(out["agent"], rp.Probes, rp.Node.State.Snapshot(), cfg.NodeName)
 	if n := len(rp.Store.TagChecks()); n > 0 {

@@ -19,12 +19,13 @@ func (n *Node) RunsOlderRelease(node string) bool {
 // ServersWithoutACL returns the sorted names of the local servers from before level 2, which have no ACLs.
 func (n *Node) ServersWithoutACL() []string { return n.serversBelow(catalog.LevelACL) }
 
-// RequireTagRules returns an error while a local server is too old for tag rules.
+// RequireTagRules returns an error while a local server is too old for tag rules, or the cluster is kept below them.
 func (n *Node) RequireTagRules() error {
 	if old := n.serversBelow(catalog.LevelTagRules); len(old) > 0 {
 		return catalog.Errorf(catalog.Unavailable, "tag_rules need a newer version of muster on every server; upgrade %s", strings.Join(old, ", "))
 	}
-	return nil
+
+	return n.requireNotKeptBelow(catalog.LevelTagRules, "tag_rules need")
 }
 
 func (n *Node) serversBelow(level int) []string {

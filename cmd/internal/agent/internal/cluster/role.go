@@ -15,6 +15,7 @@ import (
 	"muster/consensus/divergence"
 	"muster/consensus/gossip"
 	"muster/consensus/leader"
+	"muster/consensus/leader/maxlevel"
 	"muster/consensus/liveness"
 )
 
@@ -68,14 +69,15 @@ type Role interface {
 
 // expiry has a channel for each change that is signalled, and the time after which to look for the others. 0 means never.
 type expiry struct {
-	leader, lineage, failure <-chan struct{}
-	after                    time.Duration
+	leader, lineage, failure, maxLevel <-chan struct{}
+	after                              time.Duration
 }
 
 // Server is the role of a raft member.
 type Server struct {
-	Replica *consensus.Replica
-	State   *state.State
+	Replica  *consensus.Replica
+	State    *state.State
+	MaxLevel *maxlevel.Keeper
 }
 
 // Ready implements [Role].
@@ -140,6 +142,7 @@ func (s *Server) addTags(self *Self, t map[string]string) {
 	if !s.IsLeader() && self.certError() != nil {
 		t[leader.TagNoServer] = "1"
 	}
+	s.MaxLevel.AddTags(t)
 	t[tagRoom] = strconv.Itoa(self.ownRoom())
 }
 
@@ -148,6 +151,7 @@ func (s *Server) missesServers(*gossip.Pool) bool { return false }
 func (s *Server) tagsExpiry(n *Node) (e expiry) {
 	_, e.leader = s.Replica.LeaderWatch()
 	e.lineage = s.State.Snapshot().LineageChanged()
+	e.maxLevel = s.MaxLevel.Changed()
 	if s.Replica.Err() == nil {
 		e.failure = s.Replica.Failed()
 	}

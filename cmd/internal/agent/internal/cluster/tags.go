@@ -86,6 +86,7 @@ func (tg *Tags) Publish(ctx context.Context, store *local.Store, synced *SyncSta
 		case <-role.leader:
 		case <-role.lineage:
 		case <-role.failure:
+		case <-role.maxLevel:
 		case <-wanChanged:
 		case <-renewed:
 		case <-reloaded:

@@ -18,7 +18,7 @@ import (
 )
 
 // ArrivalRecorder remembers when this server got its vote, and which servers voted before it. The leader learns from that
-// which dead servers are replaced. Its methods are safe for concurrent use.
+// which dead servers are replaced, below [catalog.LevelSize]. Its methods are safe for concurrent use.
 //
 // Each server keeps its own record. So the record outlasts a change of the leader, needs no common clock, and also exists
 // when a leader of an older release has added the server.
@@ -28,8 +28,9 @@ type ArrivalRecorder struct {
 	servers func() []consensus.Server
 	log     *slog.Logger
 
-	mu     longlock.Mutex
-	record arrivalRecord
+	mu       longlock.Mutex
+	record   arrivalRecord
+	firstRun bool // the vote came while this recorder ran
 }
 
 // arrivalRecord is the content of the file. Its field names are JSON keys.
@@ -91,11 +92,12 @@ func (r *ArrivalRecorder) Update() *rpc.Arrival {
 		r.save(arrivalRecord{Older: others})
 	case votes && waited:
 		r.save(arrivalRecord{Older: r.record.Older, Voted: time.Now()})
+		r.firstRun = true
 	}
 	if !votes || r.record.Voted.IsZero() {
 		return nil
 	}
-	return &rpc.Arrival{Older: r.record.Older, Age: time.Since(r.record.Voted)}
+	return &rpc.Arrival{Older: r.record.Older, Age: time.Since(r.record.Voted), FirstRun: r.firstRun}
 }
 
 // save replaces the record. If the disk refuses it, the record lasts until the agent stops.

@@ -1,0 +1,87 @@
+# shellcheck shell=bash disable=SC2154 # uses lib.sh, hosts.sh, load.sh and rolling.sh
+# Every agent of an enrolled cluster is upgraded under load with max_level, and goes back with all that was written.
+
+kept_level() {
+  local host
+  start_old_cluster
+  start_load c1 c2 s1 s2 s3
+
+  step 'all agents are upgraded, and only s3 has max_level'
+  upgrade_with_max_level s3
+  for host in s2 s1 c1 c2; do switch $host new; done
+  await_load
+  expect_kept_level
+
+  step 'the key is removed, and its server stops'
+  rm "$tmp/s3.d/level.json"
+  await 60 's3 reloads' at s3 reload
+  halt_host s3
+  lead s2
+  write_everything
+  expect_kept_level s1 s2 c1
+  boot s3 new
+  await 90 'the cluster is healthy' at s1 operator autopilot health
+  await_load
+  expect_kept_level
+
+  step 'all agents go back'
+  await 60 'a snapshot is saved' at s1 snapshot save "$work/kept.snap"
+  contents >"$work/before"
+  for host in c2 c1 s3 s1 s2; do switch $host old; done
+  await 60 'the old release has the same contents' has_contents "$work/before"
+  await 60 'the old program reads the snapshot' at_old s1 snapshot inspect "$work/kept.snap"
+  is "${ip[c1]}" query c2 web.service
+  expect_no_alarm c1 c2
+
+  step 'a second upgrade finishes only when the operator says so'
+  for host in s3 s2 s1; do switch $host new; done
+  expect_kept_level s1 s2 s3
+  configure s2 level "\"max_level\": $new_level"
+  await 60 's2 reloads' at s2 reload
+  for host in s1 s2 s3; do await_new_level $host; done
+  is '' find "$tmp"/s[0-9] -name 'kept-level.*'
+  stop_load
+}
+
+upgrade_with_max_level() {
+  halt_host "$1"
+  configure "$1" level "\"max_level\": $old_level"
+  boot "$1" new
+  await 90 "the cluster is healthy with $1" at "$1" operator autopilot health
+}
+
+# expect_kept_level [HOST...]: the level has not risen, and the hosts say why.
+expect_kept_level() {
+  local host
+  [ $# -gt 0 ] || set -- s1 s2 s3 c1 c2
+  for host; do is "$old_level" read_json "$host" /v1/agent/self .Stats.catalog.max_level; done
+  is "$old_level" level_at s1
+  await_match 60 'doctor names the setting' "*max_level keeps the cluster at level $old_level*" at s1 doctor
+}
+
+# write_everything writes each kind of data that operators would miss, with the new release.
+write_everything() {
+  register_web c1
+  register_pool c1 1
+  write_json s1 /v1/kv/kept/key value >/dev/null
+  write_json s1 /v1/acl/policy '{"Name": "kept", "Rules": "key_prefix \"kept/\" { policy = \"read\" }"}' >/dev/null
+  write_json s1 /v1/acl/token '{"Description": "kept", "Policies": [{"Name": "kept"}], "ExpirationTTL": "1h"}' >/dev/null
+  request s1 /v1/query -d '{"Name": "kept", "Service": {"Service": "web"}}' >/dev/null
+  write_json s1 /v1/holds '{"Selection": {"Node": "c2", "Service": "web"}, "Reason": "kept"}' >/dev/null
+  at s1 invite create >/dev/null 2>&1
+  is "${ip[c1]}" query c2 web.service
+
+  refused max_level at c1 services register <(echo '{"service": {"name": "path", "port": 80, "check": {"http": "/", "interval": "1s"}}}')
+}
+
+# contents prints what the servers and a client hold, without the rows that the load changes.
+contents() {
+  local path
+  for path in kv/kept/key acl/policies acl/tokens query holds session/list operator/enrolment/hosts operator/enrolment/invitations; do
+    request s1 "/v1/$path" | jq -S 'walk(if type == "object" then del(.Remaining) else . end)'
+  done
+  read_json s1 /v1/catalog/service/pool '.[] | [.Node, .ServiceID, .ServiceAddress] | @tsv'
+  request c1 /v1/agent/services | jq -S .
+  read_json c1 /v1/agent/checks '.[] | [.CheckID, .Status] | @tsv'
+}
+has_contents() { contents | diff "$1" -; }
