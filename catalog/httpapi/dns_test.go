@@ -182,6 +182,23 @@ func (fakeSigner) NewKey() (zonekeys.Key, error) {
 func (fakeSigner) Anchors(*zonekeys.Set) ([]api.DNSSECZone, error) { return nil, nil }
 func (s fakeSigner) NonSigners() []string                          { return s.nonSigners }
 
+func TestRolloverIsDatedByTheCommonTime(t *testing.T) {
+	const behind = 40 * 24 * time.Hour
+	f := newFixture(t, func(_ *Config, d *Deps) {
+		d.Zones = fakeSigner{}
+		d.ClockCorrection = func() time.Duration { return behind }
+	})
+	f.reachLevel()
+
+	earliest := time.Now().Add(behind - time.Second)
+	f.do("PUT", "/v1/operator/dnssec", `{"Action": "enable"}`)
+	f.do("PUT", "/v1/operator/dnssec", `{"Action": "roll"}`)
+
+	if since := f.state.Snapshot().ZoneKeySet().Find(zonekeys.Coming).Since; since.Before(earliest) {
+		t.Errorf("the hold-down began at %v, want %v or later", since, earliest)
+	}
+}
+
 func TestSigningCutsOffSecondariesOnlyByForce(t *testing.T) {
 	f := newFixture(t, func(_ *Config, d *Deps) { d.Zones = fakeSigner{[]string{"192.0.2.53:53", "192.0.2.54:53"}} })
 	if _, err := f.consensus.Apply(t.Context(), &command.SetLevel{Level: catalog.Level, Lineage: catalog.Lineage{1}}); err != nil {

@@ -85,16 +85,16 @@ func (h *handlers) changeDNSSEC(r *endpoint.Request) (endpoint.Response, error) 
 	if old == nil && body.Action != "enable" {
 		return endpoint.Response{}, catalog.Errorf(catalog.Conflict, "the DNS zones are not signed")
 	}
-	next, err := h.nextZoneKeys(old, &body)
+	next, err := h.nextZoneKeys(old, &body, r.Now().UTC())
 	if err != nil {
 		return endpoint.Response{}, err
 	}
 	return h.setZoneKeys(r, old, next)
 }
 
-// nextZoneKeys returns the key set after an action, or nil if the zones become unsigned.
-func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody) (next *zonekeys.Set, err error) {
-	now := time.Now().UTC()
+// nextZoneKeys returns the key set after an action, or nil if the zones become unsigned. now is the common time: a
+// rollover that is dated by a clock that is behind would skip its hold-down.
+func (h *handlers) nextZoneKeys(old *zonekeys.Set, body *dnssecBody, now time.Time) (next *zonekeys.Set, err error) {
 	switch body.Action {
 	case "enable", "roll":
 		if old != nil && body.Action == "enable" {
