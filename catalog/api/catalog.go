@@ -155,7 +155,7 @@ type CheckDefinition struct {
 	ExpectStatus           string   `json:",omitempty"`
 	ExpectBody             string   `json:",omitempty"`
 	HTTP2                  bool     `json:",omitempty"`
-	Send                   string   `json:",omitempty"`
+	Send                   string   `json:",omitempty"` // <hidden> in replies; writing that keeps the text
 	Expect                 string   `json:",omitempty"`
 	DNSType                string   `json:",omitempty"`
 	DNSRcode               string   `json:",omitempty"`

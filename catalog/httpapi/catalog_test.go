@@ -284,6 +284,42 @@ func TestCheckDefinition(t *testing.T) {
 	}
 }
 
+func TestSendIsHiddenAndKept(t *testing.T) {
+	const secret = "AUTH secret"
+	check := func(target, send string) string {
+		return fmt.Sprintf(`{"Node": "n1", "Name": "up", "Definition": {"TCP": %q, "Send": %q, "Expect": "OK"}}`, target, send)
+	}
+	register := func(check string) string { return `{"Node": "n1", "Address": "192.0.2.1", "Check": ` + check + `}` }
+	txn := func(check string) string { return `[{"Check": {"Verb": "set", "Check": ` + check + `}}]` }
+
+	for _, tc := range []struct {
+		name, path, body string
+		status           int
+		stored           string
+	}{
+		{"written back", "/v1/catalog/register", register(check("db:1", "<hidden>")), 200, secret},
+		{"written back in a transaction", "/v1/txn", txn(check("db:1", "<hidden>")), 200, secret},
+		{"another target", "/v1/catalog/register", register(check("other:1", "<hidden>")), 400, secret},
+		{"another target in a transaction", "/v1/txn", txn(check("other:1", "<hidden>")), 400, secret},
+		{"another text", "/v1/catalog/register", register(check("other:1", "PING")), 200, "PING"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			f := newFixture(t, nil)
+			f.put("/v1/catalog/register", register(check("db:1", secret)))
+
+			if shown := f.get("/v1/health/node/n1"); strings.Contains(shown, secret) || !strings.Contains(shown, "hidden") {
+				t.Errorf("the text is not hidden in %s", shown)
+			}
+			if r := f.do("PUT", tc.path, tc.body); r.status != tc.status {
+				t.Errorf("got %d %s, want %d", r.status, r.body, tc.status)
+			}
+			if got := f.state.Snapshot().Check("n1", "up").Definition.Send; got != tc.stored {
+				t.Errorf("the check sends %q, want %q", got, tc.stored)
+			}
+		})
+	}
+}
+
 // A check that no agent can probe keeps its registered status, and reports why it is not probed.
 func TestBadCheckDefinition(t *testing.T) {
 	f := newFixture(t, nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/catalog"
+	"muster/catalog/acl"
 	"muster/catalog/api"
 	"muster/catalog/dynamic"
 	"muster/catalog/state"
@@ -137,11 +138,14 @@ func checkDefinition(d *catalog.CheckDefinition) api.CheckDefinition {
 		Interval: OptionalDuration(d.Interval), Timeout: OptionalDuration(d.Timeout), DeregisterCriticalServiceAfter: OptionalDuration(d.DeregisterCriticalServiceAfter),
 		DNS: d.DNS, DNSName: d.DNSName, ICMP: d.ICMP, Observers: d.Observers,
 		FollowRedirects: d.FollowRedirects, DisableRedirects: d.DisableRedirects, HTTP2: d.HTTP2,
-		ExpectStatus: d.ExpectStatus, ExpectBody: d.ExpectBody, Send: d.Send, Expect: d.Expect,
+		ExpectStatus: d.ExpectStatus, ExpectBody: d.ExpectBody, Expect: d.Expect,
 		DNSType: d.DNSType, DNSRcode: d.DNSRcode, DNSRecords: d.DNSRecords,
 		Hold: d.Hold, OutputMaxSize: d.OutputMaxSize, SuccessBeforePassing: d.SuccessBeforePassing,
 		FailuresBeforeWarning: d.FailuresBeforeWarning, FailuresBeforeCritical: d.FailuresBeforeCritical,
 		FlapLimit: d.FlapLimit, FlapWindow: OptionalDuration(d.FlapWindow),
+	}
+	if d.Send != "" { // it may hold a password
+		out.Send = acl.Hidden
 	}
 	if d.Foreign != nil {
 		out.NotProbed = d.Foreign.Why

@@ -54,7 +54,7 @@ func TestPrintedDefinitionKeepsEverySetting(t *testing.T) {
 	}
 
 	for field := range reflect.TypeFor[catalog.CheckDefinition]().Fields() {
-		if slices.Contains(notForObservers, field.Name) {
+		if slices.Contains(notForObservers, field.Name) || field.Name == "Send" { // see TestSendIsHiddenAndKept
 			continue
 		}
 

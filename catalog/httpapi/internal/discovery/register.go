@@ -84,6 +84,13 @@ func (h *handlers) register(r *endpoint.Request) (endpoint.Response, error) {
 	if err != nil {
 		return endpoint.Response{}, err
 	}
+
+	for _, c := range cmd.Checks {
+		if err := restoreSend(r, cmd.Node.Name, c); err != nil {
+			return endpoint.Response{}, err
+		}
+	}
+
 	i, serviceID := cmd.Instance, ""
 	if i != nil {
 		serviceID = i.ID

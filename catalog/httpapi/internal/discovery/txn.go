@@ -80,10 +80,15 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	}
 	c := &command.Txn{Ops: make([]command.TxnOp, len(body))}
 	for i := range body {
-		var err error
-		if c.Ops[i], err = body[i].op(h.Datacenter); err != nil {
+		op, err := body[i].op(h.Datacenter)
+		if err == nil && op.Check != nil && setsRow(op) {
+			err = restoreSend(r, op.Check.Check.Node, &op.Check.Check)
+		}
+		if err != nil {
 			return endpoint.Response{}, catalog.Errorf(catalog.CodeOf(err), "operation %d: %w", i, err)
 		}
+
+		c.Ops[i] = op
 	}
 	if err := c.Validate(); err != nil {
 		return endpoint.Response{}, err
@@ -114,11 +119,13 @@ func (h *handlers) txn(r *endpoint.Request) (endpoint.Response, error) {
 	return txnReply(rows, errs), nil
 }
 
+func setsRow(op command.TxnOp) bool { return op.Verb() == "set" || op.Verb() == "cas" }
+
 // checkRoom returns an error if the catalog has no room for a transaction's new nodes, instances or checks.
 func checkRoom(r *endpoint.Request, c *command.Txn) (err error) {
 	for _, op := range c.Ops {
-		switch verb := op.Verb(); {
-		case err != nil || verb != "set" && verb != "cas":
+		switch {
+		case err != nil || !setsRow(op):
 		case op.Node != nil:
 			err = r.CheckRoom(op.Node.Node.Name, "")
 		case op.Service != nil:
