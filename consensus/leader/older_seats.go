@@ -19,8 +19,10 @@ import (
 // replaceTime is how long after a new server's first vote an older one may die, and still count as replaced by it.
 const replaceTime = time.Hour
 
-// planFirstSize raises min_quorum to the five or seven servers that a cluster runs. It reports false while it cannot tell
-// their number: the level rises just when the last server has restarted, and that server is not healthy yet.
+// planFirstSize raises min_quorum to the five or seven servers that a cluster runs. It reports false while the level must wait:
+//
+//   - It cannot tell their number. The level rises just when the last server has restarted, and that one is not healthy yet.
+//   - The new min_quorum is not stored yet. That write loses against an operator who changes autopilot at the same time.
 func (s *clusterState) planFirstSize(d *plan) (decided bool) {
 	if len(s.servers) < 5 || s.size() >= min(len(s.servers), 7) {
 		return true
@@ -41,7 +43,7 @@ func (s *clusterState) planFirstSize(d *plan) (decided bool) {
 	d.commands = append(d.commands, &command.SetAutopilot{Config: config, CAS: true, Index: config.ModifyIndex})
 	d.firstSize = size
 
-	return true
+	return false
 }
 
 // servingSize returns the number of healthy voters that are meant to stay, and seven at most. It is 0 if a replacement is
