@@ -22,7 +22,7 @@ import (
 type fsm struct {
 	state       *state.State
 	host        fsmHost
-	snapshotErr error                   // the last result of.host.checkSnapshot
+	snapshotErr error                   // the last result of host.checkSnapshot
 	onApplied   func(logstore.Position) // optional; gets the last applied entry before any caller gets a result
 
 	configIndex atomic.Uint64 // index of the last applied raft configuration

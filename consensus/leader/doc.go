@@ -4,5 +4,5 @@
 // state cannot have: sessions, lock delays, guards, tokens, DNS records and zone keys. Timers that count durations
 // restart when the leader changes, so they can be late but never early.
 //
-// Two parts run on every server: [Founder] bootstraps a new cluster, and [Comparison] detects diverged data.
+// [Founder] runs on every server, and bootstraps a new cluster.
 package leader

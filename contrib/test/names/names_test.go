@@ -24,6 +24,7 @@ var pages = []string{
 	"contrib/docs/tours.md",
 	"contrib/docs/terms.md",
 	"catalog/local/DESIGN.md",
+	"consensus/leader/DESIGN.md",
 }
 
 // notNames look like names of Go, and are something else.
