@@ -150,10 +150,23 @@ func TestFollowersHoldWhatWasStored(t *testing.T) {
 			}
 			return b.Bytes()
 		}
+		loaded := func(saved []byte) *State {
+			s := of.empty()
+			if err := s.Restore(bytes.NewReader(saved)); err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+
 		source, copied := New(), of.empty()
 		for range rapid.IntRange(1, 80).Draw(t, "commands") {
 			_, _ = source.Apply(source.Applied()+1, logged(t, drawForState(t, source.Snapshot())))
 			list, head, _ := source.Changes().Follow(copied.Applied())
+			if !copied.follower && !Derivable(list, 3) { // the feed then sends the rows
+				copied = loaded(rows(source))
+				list = nil
+			}
+
 			for _, step := range ForLevel(list, of.level) {
 				var err error
 				if !copied.follower {
@@ -169,11 +182,7 @@ func TestFollowersHoldWhatWasStored(t *testing.T) {
 			}
 			copied.Advance(head.Index)
 			if rapid.IntRange(0, 9).Draw(t, "restart") == 0 {
-				saved := rows(copied)
-				copied = of.empty()
-				if err := copied.Restore(bytes.NewReader(saved)); err != nil {
-					t.Fatal(err)
-				}
+				copied = loaded(rows(copied))
 			}
 			if got, want := rows(copied), rows(source); !bytes.Equal(got, want) {
 				t.Fatalf("%s at level %d holds\n%q, want\n%q", of.name, head.Level(), got, want)

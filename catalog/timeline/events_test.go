@@ -42,7 +42,7 @@ func TestEvents(t *testing.T) {
 	moved.Instance.Name = "api"
 	claiming := func(on, id string, failing bool) command.Command {
 		r := register(on, id)
-		r.Instance.TagRules = []catalog.TagRule{{Tag: "primary", Exclusive: true, Failing: failing}}
+		r.Instance.TagRules = []catalog.TagRule{{Tag: "primary", Exclusive: true, Failing: failing, Promoted: !failing}}
 		return r
 	}
 	record := dynamic.Record{ID: dynamic.ID{Owner: dynamic.MakeName([]string{"a"}, false), Type: 16, Data: []byte("\x02hi")}, TTL: 5, Key: "acme", Written: time.Unix(9, 0)}
