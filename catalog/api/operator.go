@@ -48,6 +48,21 @@ type AutopilotHealth struct {
 	Servers []AutopilotServerHealth
 }
 
+// GrownSize returns the size to advise for a cluster that has more servers than its size. It is odd. With a size of four,
+// a dead voter would stay, and the next restart would stop all writes, although three servers run.
+func GrownSize(size, servers int) int {
+	grown := size + 1
+	if grown%2 == 0 {
+		grown++
+	}
+
+	if servers%2 == 0 {
+		servers--
+	}
+
+	return max(grown, servers)
+}
+
 // AutopilotServerHealth is the health of one server.
 type AutopilotServerHealth struct {
 	ID            string // raft ID, which is the node's UUID

@@ -78,7 +78,7 @@ step 'a dead server keeps its seat until another takes it'
 crash "${pid[s3]}"
 await_match 60 'the health' false json .Healthy admin operator autopilot health
 is 's1 s2 s3' voters admin
-says 'a fourth server is beyond the size' 'its size is 3*set-config -min-quorum 4' admin invite create -role server
+says 'more servers are beyond the size' 'its size is 3*set-config -min-quorum 5' admin invite create -role server
 place s4 4 "$fast"
 enroll s4 "$(invite -role server)" -node s4 >/dev/null
 boot s4

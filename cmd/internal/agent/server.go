@@ -121,10 +121,11 @@ func (a *Agent) buildServer(cfg *config.Config, self cluster.Self) (_ cluster.Se
 	a.closers.add("raft", s.replica.Close)
 
 	s.maxLevel, err = maxlevel.Open(maxlevel.Config{
-		Dir:     cfg.DataDir,
-		Setting: func() int { return a.config().MaxLevel },
-		Level:   func() int { return self.Snapshot().Level() },
-		Logger:  a.logs.With("component", "cluster"),
+		Dir:            cfg.DataDir,
+		Setting:        func() int { return a.config().MaxLevel },
+		FormerSettings: func() bool { return a.config().HasFormerSettings() },
+		Level:          func() int { return self.Snapshot().Level() },
+		Logger:         a.logs.With("component", "cluster"),
 	})
 	if err != nil {
 		return self, 0, err

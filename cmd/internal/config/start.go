@@ -24,6 +24,8 @@ type Origin struct {
 	Substitutes []string
 	// Failed is set if the files load, and a start has failed with them all the same. It is a reading of them.
 	Failed *Files
+	// FormerSettings is set if the agent runs with the last accepted settings, and so without the present ones.
+	FormerSettings bool
 	// Unrecorded is set if there are Mistakes, and no accepted versions were found. Services may be missing then.
 	Unrecorded bool
 
@@ -32,6 +34,9 @@ type Origin struct {
 	record  *accepted       // to save; nil means that Files tell it
 	started *[]acceptedFile // after a reload: the settings of the start
 }
+
+// HasFormerSettings reports whether the last accepted settings stand in for those in the files.
+func (c *Config) HasFormerSettings() bool { return c.Origin != nil && c.Origin.FormerSettings }
 
 // Start loads the configuration for the start of an agent. It changes no file. If the agent has run before, a wrong
 // service file does not stop it. Wrong settings are an error, and [Begin] says what follows from that.
@@ -317,6 +322,7 @@ func (s *start) withAcceptedSettings(cause error) (Config, bool) {
 		return Config{}, false
 	}
 	cfg.Origin.Substitutes = []string{"the agent uses the last accepted settings, services and checks, without deleted services"}
+	cfg.Origin.FormerSettings = true
 	s.noteMistakes(&cfg, cause)
 	return cfg, true
 }

@@ -347,6 +347,32 @@ func TestFallbackHasTheSettingsThatRan(t *testing.T) {
 	}
 }
 
+// A server that lacks its present settings keeps the level from rising, because they may have a max_level.
+func TestStartSaysIfItLacksThePresentSettings(t *testing.T) {
+	t.Parallel()
+
+	for _, tc := range []struct {
+		name  string
+		files texts
+		want  bool
+	}{
+		{"right files", texts{"level.json": `{"max_level": 6}`}, false},
+		{"a string for a number", texts{"level.json": `{"max_level": "6"}`}, true},
+		{"a file that is cut off", texts{"level.json": `{"max_level": 6`}, true},
+		{"a file that cannot be read", texts{"level.json": dangling}, true},
+		{"a mistake in other settings", texts{"level.json": `{"max_level": 6}`, "a.json": `{"node_nam": "a"}`}, true},
+		{"a wrong service file", texts{"level.json": `{"max_level": 6}`, "web.json": `{"service": {"nam": "web"}}`}, false},
+	} {
+		m := newMachine(t, nil)
+		m.mustStart(texts{"a.json": `{"node_name": "a"}`})
+		m.put(tc.files)
+
+		if outcome, cfg := m.restart(); cfg.HasFormerSettings() != tc.want {
+			t.Errorf("%s: HasFormerSettings is %v, want %v (the start: %q)", tc.name, !tc.want, tc.want, outcome)
+		}
+	}
+}
+
 // Files that load can still fail a start, as with a port that is in use.
 func TestFallbackAfterALateFailure(t *testing.T) {
 	t.Parallel()

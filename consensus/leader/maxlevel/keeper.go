@@ -34,6 +34,8 @@ type Config struct {
 	Setting func() int // max_level; 0 if the files lack it
 	Level   func() int // the cluster's level, as far as this server has loaded it
 	Logger  *slog.Logger
+	// FormerSettings reports whether the server runs with its last accepted settings, because its files are wrong.
+	FormerSettings func() bool
 }
 
 // Keeper remembers the limit of the level on one server. Its methods are safe for concurrent use, but only one may Run.
@@ -64,6 +66,11 @@ func Open(cfg Config) (*Keeper, error) {
 // AddTags adds what this server tells the others.
 func (k *Keeper) AddTags(tags map[string]string) {
 	level := k.cfg.Level()
+
+	// This comes before the setting, so that a reload between the two reads cannot hide both.
+	if level < catalog.Level && k.cfg.FormerSettings() {
+		tags[tagWaits] = strconv.Itoa(max(level, 1))
+	}
 
 	if setting := k.cfg.Setting(); setting > 0 {
 		tags[tagSet] = strconv.Itoa(max(setting, level)) // no setting lowers a level
@@ -115,7 +122,7 @@ func (k *Keeper) Run(ctx context.Context, servers func() ([]gossip.Member, <-cha
 func (k *Keeper) update(servers []gossip.Member) error {
 	next := k.Remembered()
 
-	limit, limited := Of(servers)
+	limit, limited := Kept(servers)
 	if limited && limit >= k.cfg.Level() && limit < catalog.Level {
 		next = limit
 	}

@@ -18,6 +18,7 @@ type cluster struct {
 	dir      string
 	level    int
 	settings map[string]int
+	wrong    string // the server whose files are wrong
 	keepers  map[string]*Keeper
 }
 
@@ -28,10 +29,11 @@ func (c *cluster) start(name string) {
 	}
 
 	k, err := Open(Config{
-		Dir:     dir,
-		Setting: func() int { return c.settings[name] },
-		Level:   func() int { return c.level },
-		Logger:  slog.New(slog.DiscardHandler),
+		Dir:            dir,
+		Setting:        func() int { return c.settings[name] },
+		FormerSettings: func() bool { return c.wrong == name },
+		Level:          func() int { return c.level },
+		Logger:         slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -42,17 +44,18 @@ func (c *cluster) start(name string) {
 
 func (c *cluster) members() []gossip.Member {
 	var members []gossip.Member
-	for _, k := range c.keepers {
+	for name, k := range c.keepers {
 		tags := map[string]string{}
 		k.AddTags(tags)
-		members = append(members, gossip.Member{Tags: tags})
+		members = append(members, gossip.Member{Name: name, Tags: tags})
 	}
 
 	return members
 }
 
 // take takes a step, and lets all servers hear of it. +a starts or restarts a server, and -a stops it. a=5 sets its
-// max_level, and a=0 removes the key. level=5 is the cluster's new level.
+// max_level, and a=0 removes the key. level=5 is the cluster's new level. wrong=a gives a server wrong files, and
+// wrong= corrects them.
 func (c *cluster) take(step string) {
 	name, value, sets := strings.Cut(step, "=")
 	number, _ := strconv.Atoi(value)
@@ -60,6 +63,8 @@ func (c *cluster) take(step string) {
 	switch {
 	case name == "level":
 		c.level = number
+	case name == "wrong":
+		c.wrong = value
 	case sets:
 		c.settings[name] = number
 	case step[0] == '+':
@@ -95,6 +100,11 @@ func TestLimit(t *testing.T) {
 		{name: "a limit between is remembered", steps: "a=5 a=6 level=6 a=0", want: 6, marks: "kept-level.6"},
 		{name: "a finished upgrade leaves nothing", steps: "a=5 a=" + newest + " level=" + newest + " a=0"},
 		{name: "nor does a server that has missed it", steps: "a=5 -b a=" + newest + " level=" + newest + " a=0 +b"},
+		{name: "wrong files may hide the key", steps: "wrong=a", want: 5},
+		{name: "they are corrected, and have it", steps: "wrong=a a=5 wrong=", want: 5, marks: "kept-level.5"},
+		{name: "they are corrected, and lack it", steps: "wrong=a wrong="},
+		{name: "they count against a higher setting", steps: "wrong=a b=" + newest, want: 5},
+		{name: "they do not count at the newest level", steps: "level=" + newest + " wrong=a"},
 		{name: "no setting lowers a level", steps: "a=4", want: 5, marks: "kept-level.5"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -146,5 +156,19 @@ func TestLimitHoldsWhileTheDiskRefusesIt(t *testing.T) {
 
 	if got, _ := Of(c.members()); got != 5 {
 		t.Errorf("after the disk is back, and a restart: the limit is %d, want 5", got)
+	}
+}
+
+func TestWrongFilesAreNoLimitOfTheOperator(t *testing.T) {
+	c := &cluster{t: t, dir: t.TempDir(), level: 5, wrong: "b", keepers: map[string]*Keeper{}}
+	c.take("+a")
+	c.take("+b")
+
+	if got := strings.Join(Awaited(c.members()), " "); got != "b" {
+		t.Errorf("the level waits for %q, want b", got)
+	}
+
+	if limit, limited := Kept(c.members()); limited {
+		t.Errorf("the operator's limit is %d, want none", limit)
 	}
 }

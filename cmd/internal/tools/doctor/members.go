@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/catalog"
 	"muster/catalog/api"
 	"muster/catalog/client"
 	"muster/cmd/internal/terminal"
@@ -121,7 +122,12 @@ func checkVersions(ctx context.Context, c *agentInfo) []Finding {
 
 	versions := evaluateVersions(members, c.self.Config.Own(), c.Version)
 
-	return append(versions, evaluateLevel(c.self.Stats["catalog"], c.settings.MaxLevel)...)
+	level := levelFacts{stats: c.self.Stats["catalog"], setting: c.settings.MaxLevel, server: c.settings.ServerMode}
+	if c.self.Config.Own() == c.Version {
+		level.newest = catalog.Level
+	}
+
+	return append(versions, level.evaluate()...)
 }
 
 // evaluateVersions compares the versions of the alive members, the agent and this program.

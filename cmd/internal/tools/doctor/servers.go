@@ -27,6 +27,7 @@ type quorumFacts struct {
 	failure   string // why this server's replica has stopped; empty if it runs
 	health    *api.AutopilotHealth
 	healthErr error
+	keepsDead bool // cleanup_dead_servers is off
 }
 
 func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
@@ -42,6 +43,12 @@ func checkQuorum(ctx context.Context, c *agentInfo) []Finding {
 	if f.leader != "" {
 		f.health, f.healthErr = c.Agent.AutopilotHealth(ctx, client.Query{})
 	}
+
+	if f.exceedsSize() {
+		config, err := c.Agent.AutopilotConfig(ctx, client.Query{})
+		f.keepsDead = err == nil && !config.CleanupDeadServers
+	}
+
 	return f.evaluate()
 }
 
@@ -66,6 +73,22 @@ func (f quorumFacts) evaluate() []Finding {
 
 // evaluateSize warns if more servers are healthy than the cluster's size protects.
 func (f quorumFacts) evaluateSize() []Finding {
+	if !f.exceedsSize() || f.keepsDead {
+		return nil
+	}
+
+	servers := f.healthyServers()
+	remedy := fmt.Sprintf("that is right during a replacement. To keep %d servers, run `muster operator autopilot set-config -min-quorum %[1]d`",
+		api.GrownSize(f.health.Size, servers))
+
+	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote", servers, f.health.Size)
+}
+
+func (f quorumFacts) exceedsSize() bool {
+	return f.health != nil && f.health.Size > 0 && f.healthyServers() > f.health.Size
+}
+
+func (f quorumFacts) healthyServers() int {
 	servers := 0
 	for _, s := range f.health.Servers {
 		if s.Healthy {
@@ -73,13 +96,7 @@ func (f quorumFacts) evaluateSize() []Finding {
 		}
 	}
 
-	if f.health.Size == 0 || servers <= f.health.Size {
-		return nil
-	}
-
-	remedy := fmt.Sprintf("that is right during a replacement. If all %d stay, run `muster operator autopilot set-config -min-quorum %[1]d`", servers)
-
-	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote", servers, f.health.Size)
+	return servers
 }
 
 // evaluateDisks names the servers that report a slow disk.

@@ -99,23 +99,37 @@ func (e *Enrolment) Invite(ctx context.Context, r api.InvitationRequest) (api.In
 
 // sizeWarning says so if the servers of an invitation take the cluster beyond its size.
 func (e *Enrolment) sizeWarning(i *enrolment.Invitation) string {
-	size := e.Size()
-	if i.Role != enrolment.Server || size == 0 {
+	servers, err := e.Health()
+	if err != nil { // the next leader has taken over, and the invitation is valid all the same
 		return ""
 	}
 
-	servers := len(e.Replica.Servers())
-	if holder, _ := e.Node.State.Snapshot().HostNamed(i.Node); holder == nil || holder.Role != enrolment.Server {
-		servers += max(i.MaxUses, 1)
-	}
+	autopilot, _ := e.Node.State.Snapshot().Autopilot()
 
-	if servers <= size {
+	return beyondSize(i, servers, e.Size(), autopilot.CleanupDeadServers)
+}
+
+// beyondSize returns the text of sizeWarning. Dead servers do not count: whoever replaces one does not grow the cluster.
+func beyondSize(i *enrolment.Invitation, servers []api.AutopilotServerHealth, size int, cleanup bool) string {
+	if i.Role != enrolment.Server || size == 0 || !cleanup {
 		return ""
 	}
 
-	return fmt.Sprintf("with this invitation the cluster has %d servers, and its size is %d. A dead server beyond the size "+
-		"loses its vote. That is right for a replacement. If all %[1]d stay, run: muster operator autopilot set-config -min-quorum %[1]d",
-		servers, size)
+	running := max(i.MaxUses, 1)
+	for _, s := range servers {
+		if s.SerfStatus == api.MemberAlive.String() && !catalog.EqualFold(s.Name, i.Node) {
+			running++
+		}
+	}
+
+	if running <= size {
+		return ""
+	}
+
+	return fmt.Sprintf("with this invitation the cluster can have %d running servers, and its size is %d. "+
+		"A dead server beyond the size loses its vote. That is right for a replacement. "+
+		"To keep %d servers, run: muster operator autopilot set-config -min-quorum %[3]d",
+		running, size, api.GrownSize(size, running))
 }
 
 // serversFor returns the server ports at which the holder of an invitation presents it.

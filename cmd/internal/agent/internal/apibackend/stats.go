@@ -92,6 +92,9 @@ func (rp *Reporter) Stats() map[string]map[string]string {
 		out["catalog"]["max_level"] = strconv.Itoa(kept)
 		out["catalog"]["newest_level"] = strconv.Itoa(catalog.Level)
 	}
+	if servers := rp.Node.LevelWaitsFor(); len(servers) > 0 {
+		out["catalog"]["level_waits_for"] = strings.Join(servers, ", ")
+	}
 	addHoldsAndConflicts(out["catalog"], rp.Node.State.Snapshot(), cfg.NodeName)
 	addLoopbackOnly(out["agent"], rp.Probes, rp.Node.State.Snapshot(), cfg.NodeName)
 	if n := len(rp.Store.TagChecks()); n > 0 {

@@ -20,12 +20,19 @@ func (n *Node) PresentServers() ([]gossip.Member, <-chan struct{}) {
 func (n *Node) KeptLevel() int {
 	servers, _ := n.PresentServers()
 
-	limit, limited := maxlevel.Of(servers)
+	limit, limited := maxlevel.Kept(servers)
 	if !limited || limit >= catalog.Level {
 		return 0
 	}
 
 	return limit
+}
+
+// LevelWaitsFor returns the sorted names of the servers whose wrong files keep the level from rising.
+func (n *Node) LevelWaitsFor() []string {
+	servers, _ := n.PresentServers()
+
+	return maxlevel.Awaited(servers)
 }
 
 // RequirePaths returns an error while the cluster is kept at the level of a release without checks that have only a path.
