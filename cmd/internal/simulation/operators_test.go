@@ -330,7 +330,7 @@ func (c *cluster) outlast(s plan.Step) bool {
 	return true
 }
 
-// retire removes a server for good, once another has joined. A dead one needs a command only among an odd number of servers.
+// retire removes a server for good, once another has joined. Among an odd number of servers, the operator removes a dead one.
 func (c *cluster) retire(s plan.Step) bool {
 	h, servers := c.answering(s.At), len(c.named("servers"))
 	if h == nil || !h.homeServer() || !c.audited || servers <= c.Servers || s.Off && servers < 3 {
@@ -345,7 +345,7 @@ func (c *cluster) retire(s plan.Step) bool {
 	}
 	c.hosts = slices.DeleteFunc(c.hosts, func(other *host) bool { return other == h })
 	c.disturbed()
-	if s.Off && servers <= c.size() {
+	if s.Off && servers%2 == 1 {
 		if r := c.named("servers")[0].call("PUT", "/v1/agent/force-leave/"+h.Node, ""); r.status != http.StatusOK {
 			broken("an operator can remove a dead server", "%s: %v", h.Label, r)
 		}
