@@ -112,7 +112,9 @@ func (r *Renewer) Run(ctx context.Context) {
 		own, wanted := r.cfg.Store.Own().Leaf, r.newest(members)
 		issued := certs.IssuedAt(own)
 		pause := time.Until(issued.Add(own.NotAfter.Sub(issued) / 4))
-		if due := pause <= 0 || r.cfg.Store.Early() || retired; !due && wanted <= r.generation.Load() {
+
+		due := pause <= 0 || r.cfg.Store.Early() || retired
+		if !due && wanted <= r.generation.Load() {
 			r.failure.Store(nil)
 		} else {
 			err := r.renew(ctx, own, wanted, due)

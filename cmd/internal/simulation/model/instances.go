@@ -324,7 +324,11 @@ func (w *World) statesOf(n *node, i *instance, in view) (ways []state) {
 			for _, s := range statuses {
 				for _, own := range maintenance {
 					for _, held := range w.held(n.datacenter, row, d, in) {
-						ways = append(ways, state{d, row, s, own || held, held && !own, n.mayFailFirstCheck(i, d, in)})
+						way := state{Definition: d, node: row, status: s, unproven: n.mayFailFirstCheck(i, d, in)}
+						way.maintenance = own || held
+						way.onlyHeld = held && !own
+
+						ways = append(ways, way)
 					}
 				}
 			}

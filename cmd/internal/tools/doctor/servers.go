@@ -78,10 +78,12 @@ func (f quorumFacts) evaluateSize() []Finding {
 	}
 
 	servers := f.healthyServers()
-	remedy := fmt.Sprintf("that is right during a replacement. To keep %d servers, run `muster operator autopilot set-config -min-quorum %[1]d`",
-		api.GrownSize(f.health.Size, servers))
+	size := f.health.Size
+	remedy := fmt.Sprintf("that is right during a replacement. To keep %d servers, "+
+		"run `muster operator autopilot set-config -min-quorum %[1]d`", api.GrownSize(size, servers))
 
-	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote", servers, f.health.Size)
+	return warn(remedy, "%d servers run, and the size of the cluster is %d: a dead server beyond the size loses its vote",
+		servers, size)
 }
 
 func (f quorumFacts) exceedsSize() bool {
